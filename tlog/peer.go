@@ -2,6 +2,7 @@ package tlog
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,8 @@ type Peer struct {
 	HTTP *http.Client
 	// Size is that of the newest checkpoint of the log that it has, as far as is known here.
 	Size uint64
+
+	next uint64 // the first entry that a mirror lacks; 0: that is not known
 }
 
 // addTries is how often a checkpoint is submitted: with what is remembered, with what the answer says,
@@ -134,13 +137,22 @@ func (a *answer) refused() error {
 	return &RefusedError{Status: a.status, Text: text}
 }
 
-// post sends a request.
+// post sends a request. Entries go compressed, which every mirror takes.
 func (p *Peer) post(ctx context.Context, path, kind string, body []byte) (*answer, error) {
+	if kind == EntriesType {
+		var packed bytes.Buffer
+		z, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // there is such a level, and room in a buffer
+		_, _ = z.Write(body)
+		_ = z.Close()
+		body = packed.Bytes()
+	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(p.URL, "/")+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	r.Header.Set("Content-Type", kind)
+	if r.Header.Set("Content-Type", kind); kind == EntriesType {
+		r.Header.Set("Content-Encoding", "gzip")
+	}
 	got, err := p.HTTP.Do(r)
 	if err != nil {
 		return nil, err
