@@ -680,7 +680,8 @@ read_wal() { # EVERY: not empty: take the artifacts of all groups, not only of t
 			IFS=' '
 			set -- "${1-}" $frame
 			IFS=$NL
-			[ $# = 15 ] && [ "$2 $3 $4" = "graven-wal 1 $vault" ] && [ "${generation:-$5}" = "$5" ] || break
+			case "$# ${2-} ${3-} ${4-}" in "15 graven-wal 1 $vault" | "16 graven-wal 2 $vault") ;; *) break ;; esac
+			[ "${generation:-$5}" = "$5" ] || break
 			is_num "$7" && is_num "$8" && is_num "${11}" && is_num "${12}" && is_num "${13}" && is_num "${14}" || break
 			generation=$5 body=$((off + ${#frame} + 1)) next=$((off + ${#frame} + 1 + ${14}))
 			if [ $next -gt "$end" ]; then
@@ -699,13 +700,25 @@ read_wal() { # EVERY: not empty: take the artifacts of all groups, not only of t
 		check_taken
 	done
 }
+whole_groups() { # each commit line has the hash of the lines before it; a mirror has several in a frame
+	: >"$W/wal-lines"
+	while IFS= read -r line; do
+		case $line in
+		'{"v":1,"kind":"commit",'*)
+			member lines
+			is=$(sha256sum <"$W/wal-lines")
+			[ "$got" = "sha256:${is%% *}" ] || return 1
+			: >"$W/wal-lines"
+			;;
+		*) say "$line" >>"$W/wal-lines" ;;
+		esac
+	done
+	[ ! -s "$W/wal-lines" ]
+}
 wal_group() { # HEIGHT FIRST RECORDS LENGTH SECTIONS: a frame's body, at descriptor 3
 	group=$W/wal/$(printf '%016d' "$1")
 	head -c "$4" <&3 >"$group"
-	line=$(tail -n 1 "$group")
-	member lines
-	is=$(head -n $(($3 - 1)) "$group" | sha256sum)
-	if [ "$got" != "sha256:${is%% *}" ] || [ "$(wc -l <"$group")" -ne "$3" ]; then
+	if ! whole_groups <"$group" || [ "$(wc -l <"$group")" -ne "$3" ]; then
 		note "$f: offset $off: records $2-$(($2 + $3 - 1)) are torn: a write that was not finished, or damage"
 		rm -f -- "$group"
 		return 1

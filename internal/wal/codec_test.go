@@ -68,7 +68,7 @@ func goldenFrames(t testing.TB) (groups []*Group, file []byte) {
 // reads those back. Bytes of another version are another version, not damage.
 func TestGolden(t *testing.T) {
 	groups, want := goldenFrames(t)
-	next := bytes.ReplaceAll(want, []byte("graven-wal 1 "), []byte("graven-wal 2 "))
+	next := bytes.ReplaceAll(want, []byte("graven-wal 1 "), []byte("graven-wal 3 "))
 	if *update {
 		if err := errors.Join(os.MkdirAll(golden, 0o755), os.WriteFile(filepath.Join(golden, "frames.wal"), want, 0o644), os.WriteFile(filepath.Join(golden, "next-version.wal"), next, 0o644)); err != nil {
 			t.Fatal(err)
@@ -174,7 +174,7 @@ func TestHeaders(t *testing.T) {
 			t.Errorf("%s: %+v %v", name, h, err)
 		}
 	}
-	for _, v := range []string{"2", "10", "9007199254740991"} {
+	for _, v := range []string{"3", "10", "9007199254740991"} {
 		if _, _, err := parseHeader([]byte(edit(1, v))); !errors.Is(err, ErrUnknownVersion) {
 			t.Errorf("version %s: %v", v, err)
 		}
@@ -193,7 +193,7 @@ func FuzzHeader(f *testing.F) {
 	_, file := goldenFrames(f)
 	line, _, _ := bytes.Cut(file, []byte("\n"))
 	f.Add(append(line, '\n'))
-	f.Add([]byte("graven-wal 2 what ever\n"))
+	f.Add([]byte("graven-wal 3 what ever\n"))
 	f.Add([]byte("graven-wal 1 \n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, n, err := parseHeader(b)

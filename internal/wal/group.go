@@ -17,6 +17,9 @@ type Group struct {
 	Records   int       // number of lines, at least 1
 	Lines     []byte    // the lines, each with its newline
 	Sections  []Section // one per class touched, classes ascending by bytes
+	// Joined is for a mirror, which makes groups durable in a row: how many this is. Height is
+	// then that of the first. It is 0 in all that is appended to an open log, or in nothing.
+	Joined int
 }
 
 // Section is what a group appends to the open block of one class.
@@ -70,7 +73,7 @@ func (g *Group) BodyLen() int {
 // header returns the group's header without generation, salt and checksum.
 func (g *Group) header() header {
 	return header{
-		height: g.Height, first: g.First, logFile: g.LogFile, logOffset: uint64(g.LogOffset),
+		height: g.Height, groups: uint64(g.Joined), first: g.First, logFile: g.LogFile, logOffset: uint64(g.LogOffset),
 		records: uint64(g.Records), lines: uint64(len(g.Lines)), sections: uint64(len(g.Sections)), body: uint64(g.BodyLen()),
 	}
 }
@@ -98,7 +101,7 @@ func (g *Group) appendFrame(dst []byte, h *header) []byte {
 // parseBody cuts a body into a group. The group's bytes are those of body.
 func parseBody(h *header, body []byte) (Group, error) {
 	g := Group{
-		Height: h.height, First: h.first, LogFile: h.logFile, LogOffset: int64(h.logOffset),
+		Height: h.height, Joined: int(h.groups), First: h.first, LogFile: h.logFile, LogOffset: int64(h.logOffset),
 		Records: int(h.records), Lines: body[:h.lines:h.lines],
 	}
 	rest := body[h.lines:]
@@ -151,6 +154,8 @@ func (g *Group) validate() error {
 		return fmt.Errorf("%w: seq %d at offset %d of log file %d", ErrInvalid, g.First, g.LogOffset, g.LogFile)
 	case g.BodyLen() > maxBody:
 		return fmt.Errorf("%w: body of %d bytes, the limit is %d", ErrInvalid, g.BodyLen(), maxBody)
+	case g.Joined < 0 || g.Joined > g.Records:
+		return fmt.Errorf("%w: %d groups in %d records", ErrInvalid, g.Joined, g.Records)
 	case g.Records < 1 || g.Records != lines || g.Lines[len(g.Lines)-1] != '\n':
 		return fmt.Errorf("%w: %d records, but %d whole lines in %d bytes", ErrInvalid, g.Records, lines, len(g.Lines))
 	}

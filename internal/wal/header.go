@@ -31,6 +31,9 @@ import (
 //	body         1 … 2^53-1             bytes behind the header
 //	checksum     16 hex digits          xxHash64 of the header before it, with the space, and the body
 //
+// Version 2 is for frames that may hold several groups. It has one more number behind body, how
+// many they are, and its height is that of the first. All frames of a generation have one version.
+//
 // Vault, generation and salt stand at fixed offsets, so that one search for
 // these bytes finds every later frame of a generation.
 type header struct {
@@ -45,19 +48,23 @@ type header struct {
 	lines      uint64
 	sections   uint64
 	body       uint64
+	groups     uint64 // 0: the frame is of version 1
 	sum        uint64
 }
 
+// newest is the height of the frame's last commit.
+func (h *header) newest() uint64 { return h.height + max(h.groups, 1) - 1 }
+
 const (
 	magic     = "graven-wal "
-	version   = 1
+	version   = 2  // the newest
 	sumLength = 16 // hex digits of the checksum
 
 	// maxNumber is the greatest number of a record, and of a header.
 	maxNumber = 1<<53 - 1
-	// maxHeader bounds a header of this version: its fixed fields and eight
+	// maxHeader bounds a header of this version: its fixed fields and nine
 	// numbers of at most 16 digits.
-	maxHeader = len(magic) + 2 + 33 + 21 + 17 + 8*17 + sumLength + 1
+	maxHeader = len(magic) + 2 + 33 + 21 + 17 + 9*17 + sumLength + 1
 )
 
 var (
@@ -72,7 +79,7 @@ var (
 // appendKey appends what all frames of one generation begin with.
 func (h *header) appendKey(dst []byte) []byte {
 	dst = append(dst, magic...)
-	dst = strconv.AppendUint(dst, version, 10)
+	dst = strconv.AppendUint(dst, 1+min(h.groups, 1), 10)
 	dst = append(dst, ' ')
 	dst = hex.AppendEncode(dst, h.vault[:])
 	dst = fmt.Appendf(dst, " %020d %016x ", h.generation, h.salt)
@@ -80,8 +87,8 @@ func (h *header) appendKey(dst []byte) []byte {
 }
 
 // numbers returns the decimal fields in their order.
-func (h *header) numbers() [8]*uint64 {
-	return [...]*uint64{&h.height, &h.first, &h.logFile, &h.logOffset, &h.records, &h.lines, &h.sections, &h.body}
+func (h *header) numbers() []*uint64 {
+	return []*uint64{&h.height, &h.first, &h.logFile, &h.logOffset, &h.records, &h.lines, &h.sections, &h.body, &h.groups}[:8+min(h.groups, 1)]
 }
 
 // appendPrefix appends what the checksum covers: all before it, with the space.
@@ -127,9 +134,10 @@ func parseHeader(b []byte) (header, int, error) {
 	if !ok || v == 0 {
 		return h, 0, errNotHeader
 	}
-	if v != version {
-		return h, 0, fmt.Errorf("%w: %d, this program knows %d", ErrUnknownVersion, v, version)
+	if v > version {
+		return h, 0, fmt.Errorf("%w: %d, this program knows up to %d", ErrUnknownVersion, v, version)
 	}
+	h.groups = v - 1 // until it is read
 	end := bytes.IndexByte(b[:min(len(b), maxHeader)], '\n') + 1
 	if end == 0 {
 		return h, 0, errNotHeader
@@ -167,7 +175,7 @@ func (h *header) parseFields(rest []byte) bool {
 	}
 	sum, _, ok := bytes.Cut(rest, []byte("\n"))
 	h.sum, err = strconv.ParseUint(string(sum), 16, 64)
-	return ok && err == nil && h.records > 0 && h.lines > 0 && h.body >= h.lines
+	return ok && err == nil && h.records >= max(h.groups, 1) && h.lines > 0 && h.body >= h.lines
 }
 
 // cutNumber reads a decimal number of at most maxNumber and the byte that ends it.

@@ -252,11 +252,11 @@ func (r *reader) group(s *source, off int64, fr *frame) error {
 		r.report.First = h.height
 	}
 	r.report.Groups++
-	r.report.Last = h.height
-	r.any, r.height, r.first = true, h.height+1, h.first+h.records
-	r.frames = append(r.frames, pending{h.height, fr.length})
+	r.report.Last = h.newest()
+	r.any, r.height, r.first = true, h.newest()+1, h.first+h.records
+	r.frames = append(r.frames, pending{h.newest(), fr.length})
 	r.tail = h
-	s.end, s.last = off+fr.length, h.height
+	s.end, s.last = off+fr.length, h.newest()
 	return r.fn(fr.group)
 }
 

@@ -110,7 +110,7 @@ func (w *WAL) TakeBack() error {
 	if !w.unsynced {
 		return fmt.Errorf("take back: %w: the last group is synced", ErrNotReady)
 	}
-	height := w.last.height
+	height := w.last.newest()
 	w.last, w.cur.end, w.cur.last, w.unsynced = w.before.last, w.before.end, w.before.height, false
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -117,8 +117,8 @@ func (w *WAL) Append(g *Group) error {
 		return err
 	}
 	h := g.header()
-	if l := w.last; l != nil && (h.height != l.height+1 || h.first != l.first+l.records) {
-		return fmt.Errorf("%w: height %d from seq %d; wanted height %d from seq %d", ErrOrder, h.height, h.first, l.height+1, l.first+l.records)
+	if l := w.last; l != nil && (h.height != l.newest()+1 || h.first != l.first+l.records) {
+		return fmt.Errorf("%w: height %d from seq %d; wanted height %d from seq %d", ErrOrder, h.height, h.first, l.newest()+1, l.first+l.records)
 	}
 	h.vault = w.opts.Vault
 	frame := int64(len(h.append(nil))) + int64(h.body)
@@ -146,11 +146,11 @@ func (w *WAL) Append(g *Group) error {
 		f.first = h.first
 	}
 	f.end += frame
-	f.last = h.height
+	f.last = h.newest()
 	w.last, w.unsynced = &h, true
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.pending = append(w.pending, pending{h.height, frame})
+	w.pending = append(w.pending, pending{h.newest(), frame})
 	w.bytes += frame
 	return nil
 }
