@@ -174,7 +174,7 @@ func (s *Store) readerOf(ctx context.Context, name string) (*Vault, error) {
 		if err := v.Publish(); err != nil && !errors.Is(err, ErrReadOnly) {
 			return nil, err
 		}
-	} else if err := s.unlock(ctx, name); err != nil {
+	} else if err := s.Unlock(ctx, name); err != nil {
 		return nil, err
 	}
 	beside := &Store{host: s.host, opts: s.opts, dir: s.dir, vaults: map[string]*Vault{}}
@@ -186,10 +186,14 @@ func (s *Store) readerOf(ctx context.Context, name string) (*Vault, error) {
 	return v, nil
 }
 
-// unlock recovers a vault that was not closed cleanly, if nobody holds the store,
-// and gives up the lock that readers share: it would keep writers out for as long
-// as a backup takes.
-func (s *Store) unlock(ctx context.Context, name string) error {
+// Unlock is for a store that was opened for reading, and does nothing to others. It recovers a
+// vault that was not closed cleanly, if nobody holds the store, and gives up the lock that
+// readers share: that would keep writers out for as long as a backup or a sync takes. Vaults are
+// read up to their published checkpoints from then on.
+func (s *Store) Unlock(ctx context.Context, name string) error {
+	if !s.opts.ReadOnly {
+		return nil
+	}
 	end, err := s.claim(name)
 	if err != nil {
 		return err

@@ -106,7 +106,7 @@ func (p *backupPlan) add(f planned) {
 
 // manifest is what the backup will say of itself.
 func (p *backupPlan) manifest() *manifest {
-	m := &manifest{vault: p.v.genesis.Vault, name: p.v.name, time: p.time, note: p.note, head: p.head}
+	m := &manifest{vault: p.v.genesis.Vault, name: p.v.genesis.Name, time: p.time, note: p.note, head: p.head}
 	files := make([]backedUp, 0, len(p.files))
 	for _, f := range p.files {
 		files = append(files, f.backedUp)

@@ -101,7 +101,7 @@ func (v *Vault) endCatchUp() error {
 
 // takeOver applies lines of another replica.
 func (v *Vault) takeOver(ctx context.Context, lines []byte, from Elder) error {
-	groups, err := v.unpackAll(lines)
+	groups, err := scannerAt(v).groups(lines)
 	if err != nil {
 		return fmt.Errorf("vault %q: %w: %w", v.name, ErrDiverged, err)
 	}
@@ -113,41 +113,13 @@ func (v *Vault) takeOver(ctx context.Context, lines []byte, from Elder) error {
 			return err
 		}
 		for _, g := range groups[:n] {
-			if err := f.apply(ctx, g); err != nil {
+			if _, err := f.apply(ctx, g); err != nil {
 				return v.diverged(err)
 			}
 		}
 		groups = groups[n:]
 	}
 	return nil
-}
-
-// unpackAll cuts lines into groups, held against those before them.
-func (v *Vault) unpackAll(lines []byte) ([]*received, error) {
-	s := scannerAt(v)
-	var groups []*received
-	for len(lines) > 0 {
-		g := &received{first: s.next}
-		s.leaf = g.sawLeaf
-		for {
-			line, rest, _ := bytes.Cut(lines, []byte{'\n'})
-			if err := s.line(s.next, line, journal.Pos{}); err != nil {
-				return nil, err
-			}
-			g.lines = append(append(g.lines, line...), '\n')
-			g.ends = append(g.ends, len(g.lines))
-			if lines = rest; s.size == s.next {
-				break
-			}
-			if len(lines) == 0 {
-				return nil, fmt.Errorf("%w: record %d ends no group", ErrDamaged, s.next-1)
-			}
-		}
-		g.blocks, s.blocks = s.blocks, nil
-		g.state, g.after = s.state, s.tip()
-		groups = append(groups, g)
-	}
-	return groups, nil
 }
 
 // elderOrigin lets groups come from another replica.
@@ -314,8 +286,10 @@ func (o *elderOrigin) blockEnded(class string, number, count uint64) bool {
 // Head returns the signed checkpoint of the newest commit.
 func (v *Vault) Head() []byte { return v.View().note }
 
-// lineBytes is how much of the log Lines returns at a time, about.
-const lineBytes = 4 << 20
+const (
+	lineBytes  = 4 << 20 // of the log that Lines returns at a time, about
+	aheadLines = 512     // that are read from the log at once
+)
 
 // Lines returns whole groups from a record on: see [Elder]. A vault is an Elder to others
 // with Head, Lines, Artifacts, Ended and OpenBlock.

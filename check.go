@@ -349,7 +349,7 @@ func (c *checker) run() error {
 		return nil // without genesis nothing says what the rest should be
 	}
 	c.genesis = g
-	if g.Name != c.report.Vault {
+	if mirror, _ := readMirror(c.dir); g.Name != c.report.Vault && mirror == "" {
 		c.find(logName(0), 0, "it is the ledger of vault %q, not of %q", g.Name, c.report.Vault)
 	}
 	if c.limit == 0 {

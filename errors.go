@@ -26,6 +26,9 @@ var (
 	ErrUnfinished = errors.New("not finished yet")
 	// ErrFork: two checkpoints that one log cannot both have signed honestly; see [ForkError].
 	ErrFork = errors.New("fork")
+	// ErrInterrupted: a delta broke off, or the mirror is no longer where it was when the delta was
+	// made. What came is kept: ask for its position again, and go on from there.
+	ErrInterrupted = errors.New("interrupted")
 	// ErrOtherKey: the log has another key than the one that the caller, or a mirror, knows.
 	ErrOtherKey = errors.New("another key")
 	// ErrUnsupported: a version, format or feature that this program does not know.

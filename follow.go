@@ -1,6 +1,7 @@
 package graven
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"graven/internal/journal"
 	"graven/internal/wal"
 	"graven/merkle"
-	"graven/proof"
 	"graven/record"
 )
 
@@ -39,25 +39,6 @@ func (g *received) line(i int) []byte {
 	return g.lines[from : g.ends[i]-1]
 }
 
-// intake reads the groups of a source in order, from a place where mirror and
-// source agree, up to a checkpoint of the source.
-type intake struct {
-	from *Vault
-	head proof.Checkpoint
-	scan *scanner
-	next uint64 // the first record that no group has yet
-	// ahead are the lines from next on that were read from the source already.
-	ahead [][]byte
-}
-
-// readFrom begins behind the tip of a mirror; nil: at the source's beginning.
-func readFrom(from *Vault, head proof.Checkpoint, mirror *Vault) *intake {
-	if mirror == nil {
-		return &intake{from: from, head: head, scan: newScanner()}
-	}
-	return &intake{from: from, head: head, scan: scannerAt(mirror), next: mirror.tip.next}
-}
-
 // scannerAt is a scanner for the lines behind the tip.
 func scannerAt(v *Vault) *scanner {
 	t, s := &v.tip, newScanner()
@@ -66,83 +47,28 @@ func scannerAt(v *Vault) *scanner {
 	return s
 }
 
-const (
-	stretchBytes = 4 << 20 // of lines that are read, about, before they are applied
-	aheadLines   = 512     // that are read from the source at once
-)
-
-// stretch reads some groups, at least one, and shows that they are in the tree of the
-// checkpoint. So no line is accepted that the source's signature does not cover. At
-// the checkpoint's size there are none.
-func (r *intake) stretch() (groups []*received, err error) {
-	bytes := 0
-	for r.next < r.head.Size && bytes < stretchBytes {
-		g, err := r.group()
-		if err != nil {
-			return nil, err
+// groups cuts lines into groups, held against those before them. They share the lines' memory.
+func (s *scanner) groups(lines []byte) (groups []*received, err error) {
+	for len(lines) > 0 {
+		g, end := &received{first: s.next}, 0
+		s.leaf = g.sawLeaf
+		for end == 0 || s.size != s.next {
+			line, _, whole := bytes.Cut(lines[end:], []byte{'\n'})
+			if !whole {
+				return nil, fmt.Errorf("%w: the group from record %d on does not end", ErrDamaged, g.first)
+			}
+			if err := s.line(s.next, line, journal.Pos{}); err != nil {
+				return nil, err
+			}
+			end += len(line) + 1
+			g.ends = append(g.ends, end)
 		}
+		g.lines, lines = lines[:end], lines[end:]
+		g.blocks, s.blocks = s.blocks, nil
+		g.state, g.after = s.state, s.tip()
 		groups = append(groups, g)
-		bytes += len(g.lines)
 	}
-	if len(groups) == 0 {
-		return nil, nil
-	}
-	return groups, r.covered()
-}
-
-// group reads one group.
-func (r *intake) group() (*received, error) {
-	g := &received{first: r.next}
-	r.scan.leaf = g.sawLeaf
-	for r.next < r.head.Size {
-		line, err := r.line()
-		if err != nil {
-			return nil, err
-		}
-		g.lines = append(append(g.lines, line...), '\n')
-		g.ends = append(g.ends, len(g.lines))
-		if r.scan.size == r.next {
-			g.blocks, r.scan.blocks = r.scan.blocks, nil
-			g.state, g.after = r.scan.state, r.scan.tip()
-			return g, nil
-		}
-	}
-	return nil, fmt.Errorf("%w: record %d, the last that the checkpoint covers, ends no group", ErrDamaged, r.head.Size-1)
-}
-
-// line reads the next line and holds it against those before.
-func (r *intake) line() ([]byte, error) {
-	if len(r.ahead) == 0 {
-		lines, err := r.from.journal.Lines(r.next, min(r.head.Size, r.next+aheadLines))
-		if err != nil {
-			return nil, r.from.damaged(err)
-		}
-		r.ahead = lines
-	}
-	line := r.ahead[0]
-	if err := r.scan.line(r.next, line, journal.Pos{}); err != nil {
-		// To find a place in an old part of the log costs reading it: only for the error.
-		if at, lost := r.from.journal.Position(r.next); lost == nil {
-			err = r.scan.line(r.next, line, at)
-		}
-		return nil, err
-	}
-	r.ahead = r.ahead[1:]
-	r.next++
-	return line, nil
-}
-
-// covered shows that what was read is the beginning of the tree of the checkpoint.
-func (r *intake) covered() error {
-	size, root := r.next, r.scan.tree.Root()
-	path, err := merkle.ConsistencyProof(size, r.head.Size, treeHashes{r.from.View()})
-	if err != nil {
-		return r.from.damaged(err)
-	}
-	if err := merkle.VerifyConsistency(size, r.head.Size, root, r.head.Root, path); err != nil {
-		return fmt.Errorf("%w: the first %d records have root %v, which is not in the tree of the checkpoint of size %d: %w", ErrDamaged, size, root, r.head.Size, err)
-	}
-	return nil
+	return groups, nil
 }
 
 // follower applies groups that were written elsewhere, to a mirror or to a replica, each
@@ -168,56 +94,59 @@ type origin interface {
 	place(seq uint64) (journal.Pos, error)
 }
 
-func (v *Vault) chunkBlock(rec record.Block) (fsx.File, error) {
-	f, err := v.blocks.OpenFile(rec)
-	return f, v.damaged(err)
-}
-
-func (v *Vault) blockEnded(class string, number, count uint64) bool {
-	n, ok := v.blocks.EndedCount(class, number)
-	return ok && n == count
-}
-
-func (v *Vault) place(seq uint64) (journal.Pos, error) { return v.journal.Position(seq) }
-
 // moved counts what came over.
 type moved struct {
 	artifacts uint64 // values, documents, op lines; chunk blocks count with all of theirs
 	bytes     int64  // of lines and artifacts
 }
 
-// apply makes one group durable in the mirror. An error leaves the mirror as it was
-// before the group, or poisoned; the follower is of no more use then.
-func (f *follower) apply(ctx context.Context, in *received) error {
+// apply makes the first of some groups durable, and with the same sync those behind it up to a
+// border at which more happens than that the next one begins. It returns how many they are. Only a
+// mirror may be given several. An error leaves the vault as it was before them, or poisoned; the
+// follower is of no more use then.
+func (f *follower) apply(ctx context.Context, groups ...*received) (n int, err error) {
 	v := f.v
-	v.changeGround()
 	defer v.arriving.Clear()
 	g := v.newGroup()
-	g.decided = in.decided
+	g.decided = groups[0].decided
 	e := &arrivals{f: f, g: g}
 	txs := v.recent.transactions()
-	err := f.blocks(ctx, g, in)
-	if err == nil {
-		err = f.records(g, e, in)
+	err = f.blocks(ctx, g, groups[0])
+	for ; err == nil && (n == 0 || n < len(groups) && e.joins(groups[n])); n++ {
+		err = f.records(g, e, groups[n])
 	}
 	g.txs = v.recent.transactions() - txs
-	if err == nil {
-		err = v.writable() // it may have met what this program does not know
+	if v.following {
+		g.joined = n
 	}
 	if err == nil {
-		for _, class := range g.classes {
-			f.advance(class)
-		}
 		err = v.persist(g)
 	}
 	if err != nil {
 		f.giveBack(g)
 		v.revert(g)
-		return fmt.Errorf("records %d to %d: %w", in.first, in.after.next-1, v.damaged(err))
+		return 0, fmt.Errorf("records %d to %d: %w", groups[0].first, groups[max(n, 1)-1].after.next-1, v.damaged(err))
 	}
 	v.forgetPending(g)
-	f.move.bytes += int64(len(in.lines))
-	return nil
+	f.move.bytes += int64(len(g.lines))
+	return n, nil
+}
+
+// joins reports whether the next group may become durable with those before it: no run, log file
+// or block ends between them, so that log and blocks, and a recovery, may take them for one.
+func (e *arrivals) joins(next *received) bool {
+	v, g := e.f.v, e.g
+	if g.ended != nil || len(next.blocks)+len(g.admits)+len(g.seals) > 0 || v.journal.Fills(len(g.lines), g.records) {
+		return false
+	}
+	for _, class := range g.classes {
+		number, offset, count := v.blocks.Tail(class)
+		more := len(g.artifacts[class])
+		if uint64(offset)+uint64(block.SectionBound(more, e.bytes)) >= v.genesis.BlockBytes || e.f.from.blockEnded(class, number, uint64(count+more)) {
+			return false
+		}
+	}
+	return true
 }
 
 // blocks does what the block records of a group tell: chunk blocks come over as whole
@@ -362,7 +291,12 @@ func (f *follower) records(g *group, e *arrivals, in *received) error {
 			return err
 		}
 	}
-	g.lines, g.leaves, g.records, g.commit = in.lines, in.leaves, len(in.ends), in.line(last)
+	if g.records == 0 {
+		g.lines, g.leaves = in.lines, in.leaves
+	} else { // its lines stand right behind those, see scanner.groups
+		g.lines, g.leaves = g.lines[:len(g.lines)+len(in.lines)], append(g.leaves, in.leaves...)
+	}
+	g.records, g.commit = g.records+len(in.ends), in.line(last)
 	v.tip.state = g.edit.Map()
 	if got := v.tip.state.Root(); got != in.state {
 		return fmt.Errorf("%w: they give state root %v, the commit line says %v", ErrDamaged, got, in.state)
@@ -371,15 +305,22 @@ func (f *follower) records(g *group, e *arrivals, in *received) error {
 	v.tip.next, v.tip.time, v.tip.tree, v.tip.epoch, v.tip.height, v.tip.prev = t.next, t.time, t.tree, t.epoch, t.height, t.prev
 	v.tip.run.records++ // the commit line
 	g.ended = v.endRun(v.tip.next, v.tip.prev)
-	g.after = v.tip
+	g.after, g.edit = v.tip, v.tip.state.Edit()
+	if err := v.writable(); err != nil { // it may have met what this program does not know
+		return err
+	}
+	for _, class := range g.classes {
+		f.advance(class)
+	}
 	return nil
 }
 
 // arrivals lets the artifacts of one group enter the mirror's blocks at their first
 // mention, as the committer does.
 type arrivals struct {
-	f *follower
-	g *group
+	f     *follower
+	g     *group
+	bytes int // of those that have entered
 }
 
 // Mention implements [entering].
@@ -396,7 +337,10 @@ func (e *arrivals) Mention(class string, id record.ID) error {
 	if err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
-	v.arriving.Store(id, b)
+	if class == classLog { // a replay reads no others
+		v.arriving.Store(id, b)
+	}
+	e.bytes += len(b)
 	v.mention(e.g, class, block.Artifact{ID: id, Bytes: b}, 0)
 	e.f.move.artifacts++
 	e.f.move.bytes += int64(len(b))

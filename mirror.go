@@ -2,6 +2,8 @@ package graven
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -45,13 +47,16 @@ func (e *ForkError) Is(target error) bool { return target == ErrFork }
 // fork keeps the evidence of one. The file's name follows from what is in it. One
 // fork is evidence enough, and a forked source that goes on has a new checkpoint at
 // each sync: of those behind the first only the newest is kept.
-func (v *Vault) fork(mine, source []byte) error {
+func (v *Vault) fork(mine []byte, shown proof.ConsistencyProof) error {
+	source := shown.Checkpoint
 	const rule = "--------\n"
 	var text bytes.Buffer
 	text.WriteString("Two signed checkpoints of one log, of which none extends the other.\nThe mirror had:\n" + rule)
 	text.Write(mine)
 	text.WriteString(rule + "The source has:\n" + rule)
 	text.Write(source)
+	text.WriteString(rule + "And this proves what its tree was at a size that the mirror has:\n" + rule)
+	text.Write(shown.Encode())
 	text.WriteString(rule)
 	name := forkFolder + "/" + record.IDOf(text.Bytes()).Hex()[:16] + ".txt"
 	kept, err := v.dir.ReadDir(forkFolder)
@@ -86,31 +91,94 @@ func readMirror(dir fsx.Dir) (string, error) {
 	return "a vault of which " + mirrorFile + " does not tell", nil
 }
 
-// openFollowing opens a mirror for whoever adds to it. Like an open for writing it
-// recovers what a crash left and makes derived files again. Its views are not for
-// others: they stand where the log ends, for which there may be no checkpoint.
-func (s *Store) openFollowing(name string) (*Vault, error) {
-	v := s.newVault(name, s.opts)
-	v.following = true
-	var err error
+// following returns a mirror for whoever adds to it, who has its claim. It is opened once, and like
+// an open for writing that recovers what a crash left and makes derived files again. Its views are
+// not for others: they stand where the log ends, for which there may be no checkpoint.
+//
+// [ErrNoVault]: there is no vault of that name. [ErrVaultExists]: it is no mirror.
+func (s *Store) following(name string) (v *Vault, err error) {
+	s.mu.Lock()
+	v = s.filled[name]
+	s.mu.Unlock()
+	if v != nil {
+		return v, nil
+	}
+	if there, err := s.dir.Exists(vaultsName + "/" + name); err != nil || !there {
+		return nil, cmp.Or(err, ErrNoVault)
+	}
+	v = s.newVault(name, s.opts)
+	v.following, v.host.Share = true, nil
 	if v.mirror, err = readMirror(v.dir); err != nil {
 		return nil, err
+	}
+	if v.mirror == "" {
+		return nil, fmt.Errorf("%w: the vault of that name in the store that is to be synced is no mirror, and stays as it is", ErrVaultExists)
 	}
 	if err := v.open(true); err != nil {
 		return nil, errors.Join(v.damaged(err), v.closeRooms())
 	}
 	v.start()
+	if err := v.showAgain(); err != nil {
+		return nil, errors.Join(err, v.close())
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.filled[name] = v
 	return v, nil
 }
 
-// recoverMirror brings a mirror in order, as an open for writing does with other
-// vaults, and returns it closed, for what it put right.
-func (s *Store) recoverMirror(name string) (*Vault, error) {
-	v, err := s.openFollowing(name)
+// newFront is what readers of this process get of a mirror that is followed: a vault that refuses
+// writes, over the same rooms, whose view is that of the published checkpoint. It is nil unless
+// the log ends with that one; readers then open the folder for themselves.
+func (v *Vault) newFront() *Vault {
+	note, err := v.readNote()
+	if err != nil || v.readOnly != "" {
+		return nil
+	}
+	view, err := v.viewUnder(note)
+	if err != nil {
+		return nil
+	}
+	f := &Vault{
+		name: v.name, host: v.host, opts: v.opts, dir: v.dir, genesis: v.genesis, mirror: v.mirror, readOnly: onlySynced(v.mirror), front: true,
+		recovered: v.recovered, found: v.found, remade: v.remade, first: v.first, founder: v.founder, recent: v.recent,
+		journal: v.journal, blocks: v.blocks, tiles: v.tiles, index: v.index, pages: v.pages, read: v.read, opPlaces: v.opPlaces,
+	}
+	f.opts.ReadOnly, f.scrub = true, newScrubber(f)
+	f.mending.ctx, f.stopKeeping = context.WithCancel(context.Background())
+	f.present(view)
+	f.start()
+	return f
+}
+
+// onlySynced says why a mirror cannot be written.
+func onlySynced(of string) string { return "it is a mirror of " + of + "; only graven sync adds to it" }
+
+// present moves a front to a view that was published.
+func (v *Vault) present(view *View) {
+	v.view.Store(view)
+	v.published.Store(view.Size())
+	v.grown.ring()
+}
+
+// viewUnder is the newest view of a mirror under a checkpoint of its source, which the key must
+// have signed that is in force there.
+func (v *Vault) viewUnder(note []byte) (*View, error) {
+	view := *v.View()
+	head, err := view.authority.open(note)
 	if err != nil {
 		return nil, err
 	}
-	return v, errors.Join(v.showAgain(), v.close())
+	if head != view.head {
+		return nil, fmt.Errorf("%w: the mirror has %d records with root %v, the checkpoint says %d and %v", ErrDamaged, view.head.Size, view.head.Root, head.Size, head.Root)
+	}
+	view.note, view.both, err = v.splitNote(note)
+	return &view, err
+}
+
+// open verifies a checkpoint that was signed while the authority was in force.
+func (a *authority) open(note []byte) (proof.Checkpoint, error) {
+	return openNote(note, a.vkeys[:min(len(a.vkeys), 2)]...)
 }
 
 // showAgain publishes the checkpoint that the last sync went to, if the mirror got so far
@@ -149,17 +217,9 @@ func (v *Vault) publicKeys() (keys []string) {
 
 // makeMirror makes the folder of a mirror, with the group of genesis: whole, synced,
 // then named. It has no checkpoint, so nobody can read it until its first sync is done.
-func (s *Store) makeMirror(from *Vault, first *received, text string) error {
-	authority, err := from.artifact(from.genesis.Authority)
-	if err != nil {
-		return fmt.Errorf("authority of the source: %w", err)
-	}
-	policy, err := from.artifact(from.genesis.Policy)
-	if err != nil {
-		return fmt.Errorf("policy of the source: %w", err)
-	}
+func (s *Store) makeMirror(name, text string, g *record.Genesis, first *received, authority, policy []byte, vkeys []string) error {
 	readme, script := rescue.Files()
-	err = s.dir.PublishFolder(vaultsName+"/"+from.name, func(d fsx.Disk) error {
+	err := s.dir.PublishFolder(vaultsName+"/"+name, func(d fsx.Disk) error {
 		dir := fsx.NewDir(d, fsx.VaultRules())
 		for _, f := range []struct {
 			name string
@@ -174,7 +234,7 @@ func (s *Store) makeMirror(from *Vault, first *received, text string) error {
 			}
 		}
 		for i, name := range []string{logPub, cosignerPub} {
-			if vkeys := from.founder.vkeys; i < len(vkeys) {
+			if i < len(vkeys) {
 				if err := dir.PublishBytes(name, []byte(vkeys[i]+"\n")); err != nil {
 					return err
 				}
@@ -185,7 +245,7 @@ func (s *Store) makeMirror(from *Vault, first *received, text string) error {
 				return err
 			}
 		}
-		if err := fileFirstGroup(dir, from.genesis, first.lines, authority, policy); err != nil {
+		if err := fileFirstGroup(dir, g, first.lines, authority, policy); err != nil {
 			return err
 		}
 		return dir.Replace(cleanFile, cleanMark(first.after.next))

@@ -43,8 +43,11 @@ func (s *Store) open(ctx context.Context, name string) (*Vault, error) {
 	}
 	o := s.opts
 	if mirror != "" && !o.ReadOnly {
-		if first, err = s.recoverMirror(name); err != nil {
+		if first, err = s.following(name); err != nil {
 			return nil, err
+		}
+		if front := first.newFront(); front != nil {
+			return front, nil
 		}
 		o.ReadOnly = true
 	}
@@ -113,7 +116,7 @@ func (v *Vault) open(alone bool) error {
 		return err
 	}
 	v.genesis = genesis
-	if genesis.Name != v.name {
+	if genesis.Name != v.name && v.mirror == "" { // a mirror writes nothing, and is called what its keeper likes
 		return fmt.Errorf("%w: this folder holds the vault %q, not %q; folders were exchanged, or one was copied, and two vaults that write under one key would be two histories", ErrDamaged, genesis.Name, v.name)
 	}
 	if err := v.openJournal(); err != nil {
@@ -487,6 +490,9 @@ func (v *Vault) loadBlocks(sealed []record.Block, mend bool) error {
 
 // closeRooms closes what an open that failed had opened.
 func (v *Vault) closeRooms() error {
+	if v.front {
+		return nil
+	}
 	var errs []error
 	if v.wal != nil {
 		errs = append(errs, v.wal.Close())

@@ -72,7 +72,7 @@ func (v *Vault) openReading(alone bool) error {
 		v.readOnly = restoredWhy(size)
 	}
 	if v.mirror != "" {
-		v.readOnly = "it is a mirror of " + v.mirror + "; only graven sync adds to it"
+		v.readOnly = onlySynced(v.mirror)
 	}
 	head, note, err := v.readCheckpoint()
 	if v.mirror != "" && errors.Is(err, fs.ErrNotExist) {

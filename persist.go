@@ -76,7 +76,7 @@ func (v *Vault) persist(g *group) error {
 		return err
 	}
 	w := &wal.Group{
-		Height: g.before.height, First: g.before.next,
+		Height: g.before.height, Joined: g.joined, First: g.before.next,
 		LogFile: v.journal.Tail().File, LogOffset: v.journal.Tail().Offset,
 		Records: g.records, Lines: g.lines,
 	}

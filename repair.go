@@ -87,7 +87,7 @@ func (s *Store) Repair(ctx context.Context, name string, from fsx.Disk, o Repair
 	if s.opened(name) != nil {
 		return nil, fmt.Errorf("vault %q: %w: it is open here; close it to repair it", name, ErrInvalid)
 	}
-	if err := s.checkVault(ctx, name); err != nil {
+	if err := errors.Join(s.checkVault(ctx, name), s.closeVault(name)); err != nil { // a sync may have left it open
 		return nil, err
 	}
 	disk := fsx.Under(s.host.Disk, vaultsName+"/"+name)
@@ -227,7 +227,7 @@ func (r *repairer) identify() error {
 	if r.genesis.Vault != theirs.Vault {
 		return fmt.Errorf("%w: the copy is of vault %v (%s), this is %v (%s)", ErrConflict, theirs.Vault, theirs.Name, r.genesis.Vault, r.genesis.Name)
 	}
-	if theirs.Name != r.report.Vault {
+	if mirror, _ := readMirror(r.dir); theirs.Name != r.report.Vault && mirror == "" {
 		return fmt.Errorf("%w: the copy is of a vault %q, this is %q", ErrConflict, theirs.Name, r.report.Vault)
 	}
 	return nil

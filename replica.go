@@ -234,7 +234,8 @@ func (v *Vault) apply(g *wal.Group) error {
 		return fmt.Errorf("vault %q: %w: %w", v.name, ErrDiverged, err)
 	}
 	f := &follower{v: v, from: from}
-	return v.diverged(f.apply(context.Background(), in))
+	_, err = f.apply(context.Background(), in)
+	return v.diverged(err)
 }
 
 // has holds a group that the replica should have against what it has: its commit line, which

@@ -52,6 +52,7 @@ type group struct {
 	ended   *endedRun  // the run that ends with it, if one does; set by seal
 	broken  error      // why it can only be refused: pages of the state could not be read
 	decided *wal.Group // as the leader of a cluster made it; nil: it is decided here
+	joined  int        // in a mirror, how many groups of its source this is; otherwise 0
 
 	classes   []string                    // classes touched, in order of first touch
 	artifacts map[string][]block.Artifact // what enters the open block of each class, in order

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -20,8 +21,9 @@ import (
 const (
 	lockFile    = "lock"
 	vaultsName  = "vaults"
-	asideName   = "aside"   // replicas that were made again, see Retire
-	clusterName = "cluster" // what a cluster keeps of this machine
+	asideName   = "aside"    // replicas that were made again, see Retire
+	clusterName = "cluster"  // what a cluster keeps of this machine
+	spoolsName  = "incoming" // what has come for mirrors and cannot be applied yet, see spool
 )
 
 // Store is a directory of vaults, owned by one process at a time. It is safe
@@ -34,6 +36,7 @@ type Store struct {
 
 	mu     sync.Mutex        // guards what follows
 	vaults map[string]*Vault // those that are open
+	filled map[string]*Vault // mirrors that are open for syncs, see following
 	claims map[string]bool   // names whose vault somebody opens, closes or changes, see claim
 	freed  sync.Cond         // of mu: a claim has ended
 	closed bool
@@ -75,7 +78,7 @@ func (s *Store) vacant(ctx context.Context) error {
 	}
 	for _, e := range entries {
 		switch e.Name {
-		case lockFile, vaultsName, clusterName, "lost+found": // the last is there if the store has a file system of its own
+		case lockFile, vaultsName, clusterName, spoolsName, "lost+found": // the last is there if the store has a file system of its own
 			continue
 		}
 		if !strings.HasPrefix(e.Name, ".") {
@@ -107,7 +110,7 @@ func Open(ctx context.Context, host Host, o Options) (*Store, error) {
 
 func newStore(host Host, o Options) *Store {
 	s := &Store{
-		host: host, opts: o.withDefaults(), vaults: map[string]*Vault{}, claims: map[string]bool{},
+		host: host, opts: o.withDefaults(), vaults: map[string]*Vault{}, filled: map[string]*Vault{}, claims: map[string]bool{},
 		dir: fsx.NewDir(host.Disk, fsx.StoreRules()),
 	}
 	s.freed.L = &s.mu
@@ -145,15 +148,18 @@ func (s *Store) opened(name string) *Vault {
 }
 
 // closeVault closes a vault if it is open. The caller has its claim.
-func (s *Store) closeVault(name string) error {
+func (s *Store) closeVault(name string) (err error) {
 	s.mu.Lock()
-	v := s.vaults[name]
+	open := []*Vault{s.vaults[name], s.filled[name]}
 	delete(s.vaults, name)
+	delete(s.filled, name)
 	s.mu.Unlock()
-	if v == nil {
-		return nil
+	for _, v := range open {
+		if v != nil {
+			err = errors.Join(err, v.close())
+		}
 	}
-	return v.close()
+	return err
 }
 
 // takeLock makes this process the owner, waiting up to LockWait.
@@ -194,6 +200,14 @@ func (s *Store) shareLock() error {
 }
 
 var vaultName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
+
+// CheckName refuses what cannot be the name of a vault, with [ErrInvalid].
+func CheckName(name string) error {
+	if !vaultName.MatchString(name) {
+		return fmt.Errorf("%w: the name %q: wanted 1 to 63 of a-z, 0-9, '.', '_' and '-', a letter or digit first", ErrInvalid, name)
+	}
+	return nil
+}
 
 // Vaults lists the store's vaults by name.
 func (s *Store) Vaults(context.Context) ([]string, error) {
@@ -330,8 +344,9 @@ func (s *Store) Close() error {
 	for len(s.claims) > 0 {
 		s.freed.Wait()
 	}
-	vaults := s.vaults
-	s.vaults = map[string]*Vault{}
+	vaults := slices.AppendSeq(slices.Collect(maps.Values(s.vaults)), maps.Values(s.filled))
+	clear(s.vaults)
+	clear(s.filled)
 	s.mu.Unlock()
 	var errs []error
 	for _, v := range vaults {

@@ -40,7 +40,8 @@ func syncWith(ctx context.Context, from, to fsx.Disk, o SyncOptions) (report *Sy
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, target.Close()) }()
-	return target.Sync(ctx, v, o)
+	moved, err := Sync(ctx, v, target.Mirror("main", o))
+	return &moved, err
 }
 
 func mustSync(t testing.TB, from, to fsx.Disk) *SyncReport {

@@ -32,12 +32,18 @@ type witness struct {
 // startWitness starts one for some logs until the test ends.
 func startWitness(t *testing.T, logs ...string) *witness {
 	t.Helper()
+	return startWatcher(t, "witness", logs...)
+}
+
+// startWatcher is startWitness, also of a mirror.
+func startWatcher(t *testing.T, verb string, logs ...string) *witness {
+	t.Helper()
 	dir := t.TempDir()
 	policy := filepath.Join(dir, "logs")
 	if err := os.WriteFile(policy, []byte("log "+strings.Join(logs, "\nlog ")+"\nquorum none\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(program, "witness", "--dir", filepath.Join(dir, "w"), "--logs", policy, "--name", "witness.example/w1", "--listen", "127.0.0.1:0")
+	cmd := exec.Command(program, verb, "--dir", filepath.Join(dir, "w"), "--logs", policy, "--name", "witness.example/w1", "--listen", "127.0.0.1:0")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {

@@ -139,7 +139,7 @@ func (s *Server) vault(ctx context.Context, name string, root bool) (*graven.Vau
 	case err == nil:
 		s.shut.Delete(name)
 	case s.opts.Cluster != nil: // the node opens its vaults by itself, and asking costs it nothing
-	case ctx.Err() == nil && !errors.Is(err, graven.ErrNoVault) && !errors.Is(err, graven.ErrFuture): // who has gone, or is ahead, says nothing about the vault
+	case ctx.Err() == nil && !errors.Is(err, graven.ErrNoVault) && !errors.Is(err, graven.ErrUnfinished) && !errors.Is(err, graven.ErrFuture): // who has gone, or is ahead, says nothing about the vault
 		s.shut.Store(name, shut{err, s.now()})
 	}
 	return v, err
@@ -155,6 +155,9 @@ func (s *Server) known(ctx context.Context, credential string) (caller, error) {
 			}
 		}
 		s.seen.Delete(credential)
+	}
+	if _, listed := s.edge(credential, ""); listed {
+		return who, nil
 	}
 	names, err := s.store.Vaults(ctx)
 	if err != nil {

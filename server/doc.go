@@ -8,6 +8,7 @@
 //	GET  /records/<vault>/<seq>/<op>           the value that an op wrote
 //	POST /uploads/<vault>                      a value ahead of its transaction, over lines that are cut
 //	GET  /log/<vault>/checkpoint, tile/…       the log, as C2SP tlog-tiles has it
+//	GET  /sync/<vault>/delta                   what a mirror elsewhere lacks; POST: the same for a mirror here
 //	GET  /livez, /readyz                       whether the process lives, and whether to send requests here
 //
 // The way of a request:

@@ -28,6 +28,12 @@ var codes = []struct {
 	{context.DeadlineExceeded, connect.CodeDeadlineExceeded},
 	{os.ErrDeadlineExceeded, connect.CodeDeadlineExceeded}, // of a body that stood still
 	{graven.ErrConflict, connect.CodeFailedPrecondition},
+	{graven.ErrFork, connect.CodeFailedPrecondition},
+	{graven.ErrLost, connect.CodeFailedPrecondition},
+	{graven.ErrOtherKey, connect.CodeFailedPrecondition},
+	{graven.ErrUnsupported, connect.CodeFailedPrecondition},
+	{graven.ErrInterrupted, connect.CodeUnavailable},
+	{graven.ErrUnfinished, connect.CodeUnavailable},
 	{graven.ErrLimit, connect.CodeInvalidArgument},
 	{graven.ErrInvalid, connect.CodeInvalidArgument},
 	{graven.ErrNotFound, connect.CodeNotFound},
@@ -63,12 +69,18 @@ var statuses = map[connect.Code]int{
 }
 
 func codeOf(err error) connect.Code {
+	code, _ := kindOf(err)
+	return code
+}
+
+// kindOf is the code of an error, and the text of its row, which tells apart those with one code.
+func kindOf(err error) (code connect.Code, kind string) {
 	for _, row := range codes {
 		if errors.Is(err, row.err) {
-			return row.code
+			return row.code, row.err.Error()
 		}
 	}
-	return connect.CodeInternal
+	return connect.CodeInternal, ""
 }
 
 // asConnect is an error as the typed API answers it.
@@ -96,7 +108,7 @@ const retryAfter = "1"
 
 // fail answers a plain request with an error, in the form in which the typed API does.
 func fail(w http.ResponseWriter, err error) {
-	code := codeOf(err)
+	code, kind := kindOf(err)
 	status, ok := statuses[code]
 	if !ok {
 		status = http.StatusInternalServerError
@@ -115,6 +127,8 @@ func fail(w http.ResponseWriter, err error) {
 	}
 	if status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", "Bearer")
+	} else if kind != "" {
+		h.Set("Graven-Error", kind)
 	}
 	if status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", retryAfter)

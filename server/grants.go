@@ -51,16 +51,10 @@ func (g *Grant) check() error {
 			return invalid("role %q: wanted some of %s", role, strings.Join(Roles, ", "))
 		}
 	}
-	kind, name, _ := strings.Cut(g.Credential, ":")
+	if err := checkCredential(g.Credential); err != nil {
+		return err
+	}
 	switch {
-	case name == "" || !slices.Contains([]string{"token", "cert", "oidc"}, kind):
-		return invalid("credential %q: wanted token:…, cert:… or oidc:…", g.Credential)
-	case len(grantPrefix)+len(g.Credential) > record.MaxKey:
-		return invalid("credential of %d bytes: wanted at most %d", len(g.Credential), record.MaxKey-len(grantPrefix))
-	case kind == "cert" && !isCertificateName(name):
-		return invalid("credential %q: wanted cert:uri:…, cert:dns:…, cert:email:… or cert:cn:…, the kind of name that the certificate has", g.Credential)
-	case kind == "token" && !isHash(name):
-		return invalid("credential %q: wanted the SHA-256 of the token in 64 hex digits, and not the token", g.Credential)
 	case g.Actor == "" || g.Actor == admin:
 		return invalid("actor %q: wanted a name, and not that of the server's own token", g.Actor)
 	case len(g.Actor) > record.MaxName || !utf8.ValidString(g.Actor):
@@ -71,6 +65,22 @@ func (g *Grant) check() error {
 		return invalid("prefix of %d bytes: wanted at most %d", len(g.Prefix), record.MaxKey)
 	case !utf8.ValidString(g.Prefix):
 		return invalid("prefix %q: wanted UTF-8", g.Prefix)
+	}
+	return nil
+}
+
+// checkCredential refuses what nobody can show.
+func checkCredential(credential string) error {
+	kind, name, _ := strings.Cut(credential, ":")
+	switch {
+	case name == "" || !slices.Contains([]string{"token", "cert", "oidc"}, kind):
+		return invalid("credential %q: wanted token:…, cert:… or oidc:…", credential)
+	case len(grantPrefix)+len(credential) > record.MaxKey:
+		return invalid("credential of %d bytes: wanted at most %d", len(credential), record.MaxKey-len(grantPrefix))
+	case kind == "cert" && !isCertificateName(name):
+		return invalid("credential %q: wanted cert:uri:…, cert:dns:…, cert:email:… or cert:cn:…, the kind of name that the certificate has", credential)
+	case kind == "token" && !isHash(name):
+		return invalid("credential %q: wanted the SHA-256 of the token in 64 hex digits, and not the token", credential)
 	}
 	return nil
 }

@@ -1,23 +1,11 @@
 package server
 
 import (
-	"compress/gzip"
 	"net/http"
-	"strconv"
 	"strings"
-)
 
-// takesGzip reports whether a client wants answers compressed: gzip;q=0 says no.
-func takesGzip(h http.Header) bool {
-	for part := range strings.SplitSeq(strings.Join(h["Accept-Encoding"], ","), ",") {
-		name, weight, _ := strings.Cut(strings.ToLower(part), ";")
-		_, q, _ := strings.Cut(weight, "=")
-		if strings.TrimSpace(name) == "gzip" {
-			return strings.Trim(q, " 0.") != "" || strings.TrimSpace(q) == ""
-		}
-	}
-	return false
-}
+	"graven/tlog"
+)
 
 // getLog answers with what C2SP tlog-tiles has: a checkpoint, a tile, a bundle of entries; and
 // with the proof of who speaks for the log now.
@@ -38,7 +26,7 @@ func (s *Server) getLog(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	body, kind, err := v.View().Resource(path)
+	body, _, err := v.View().Resource(path)
 	if err == nil {
 		err = bodyOf(r.Context()).keep(len(body))
 	}
@@ -49,32 +37,14 @@ func (s *Server) getLog(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	h := w.Header()
-	h.Set("Content-Type", kind)
-	h.Set("X-Content-Type-Options", "nosniff")
+	cache := "private, max-age=604800, immutable" // a cache between must not answer others with it
 	switch {
 	case path == "checkpoint", path == "handover":
-		h.Set("Cache-Control", "no-store")
+		cache = "no-store"
 	case bodyOf(r.Context()).recorded: // each time anew
-		h.Set("Cache-Control", "private, no-store")
+		cache = "private, no-store"
 	case s.opts.PublicLogs:
-		h.Set("Cache-Control", "public, max-age=604800, immutable")
-	default: // a cache between must not answer others with it
-		h.Set("Cache-Control", "private, max-age=604800, immutable")
+		cache = tlog.CacheForever
 	}
-	if strings.HasPrefix(path, "tile/entries/") {
-		h.Set("Vary", "Accept-Encoding")
-		if takesGzip(r.Header) {
-			h.Set("Content-Encoding", "gzip")
-			if r.Method == http.MethodHead {
-				return
-			}
-			z := gzip.NewWriter(w)
-			_, _ = z.Write(body) // who has gone reads nothing
-			_ = z.Close()
-			return
-		}
-	}
-	h.Set("Content-Length", strconv.Itoa(len(body)))
-	_, _ = w.Write(body)
+	tlog.ServeFile(w, r, path, body, cache)
 }

@@ -83,6 +83,16 @@ var routes = []route{
 		pattern: "POST /sql/{vault}", does: "Runs SQL. The body is {sql, args} with parameters $1 and so on, or a list of such, which are one transaction. The answer has columns, rows and a tag, or is a list of as many.",
 		body: anyJSON, status: "200", gives: anyJSON,
 	},
+	{pattern: "GET /sync/{vault}/position", does: "What a mirror in this store has, in one line: for its edge, and for the server's own token.", status: "200", gives: plainText},
+	{
+		pattern: "POST /sync/{vault}/delta", does: "Applies a delta to that mirror, and makes it if it is missing. What has come of a body that breaks off is kept.",
+		takes: []string{"query vkey: the verifier key that the log must have; that of an edge stands in the server's list"}, body: anyBytes, status: "200", gives: anyJSON,
+	},
+	{
+		pattern: "GET /sync/{vault}/delta", does: "The records and values that a mirror elsewhere lacks, with their proofs: for the role audit.",
+		takes: []string{"query position: what the mirror has; without it, nothing"}, status: "200", gives: anyBytes,
+	},
+	{pattern: "GET /sync/{vault}/files/{path...}", does: "A file of log or blocks as it lies here, not verified, for a repair; with a slash at the end the names in a folder. For the role audit. Range works.", status: "200", gives: anyBytes},
 	{pattern: "GET /status", does: "What is wrong with the server, if anything, and how its process is kept apart from those of other tenants; null: not at all.", status: "200", gives: anyJSON},
 	{pattern: "GET /cluster/status", does: "How the cluster is, as this node sees it: nodes, groups, and where each vault is. This and what follows is for the server's own token.", status: "200", gives: anyJSON},
 	{pattern: "POST /cluster/nodes", does: "Lets a new node in. Answers with its number, and all nodes, which it must be told.", body: anyJSON, status: "200", gives: anyJSON},

@@ -28,6 +28,9 @@ type Options struct {
 	Token string
 	// PublicLogs lets everybody read the logs. They hold keys, and no values.
 	PublicLogs bool
+	// Edges says who may keep mirrors here now, besides who shows Token. It is called for each
+	// request, concurrently. Nil: nobody.
+	Edges func() []Edge
 	// OIDC knows people by tokens of their identity provider; nil: there is none.
 	OIDC *OIDC
 	// Gateway is a header in which all that may reach this server says what the caller has shown
@@ -149,6 +152,10 @@ func (s *Server) routes() map[string]http.HandlerFunc {
 		"HEAD /uploads/{vault}/{id}":        s.headUpload,
 		"PATCH /uploads/{vault}/{id}":       s.patchUpload,
 		"DELETE /uploads/{vault}/{id}":      s.deleteUpload,
+		"GET /sync/{vault}/position":        s.getPosition,
+		"POST /sync/{vault}/delta":          s.postDelta,
+		"GET /sync/{vault}/delta":           s.getDelta,
+		"GET /sync/{vault}/files/{path...}": s.getFile,
 		"GET /status":                       s.getStatus,
 		"GET /cluster/status":               s.manage,
 		"POST /cluster/nodes":               s.manage,

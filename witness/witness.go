@@ -51,6 +51,9 @@ const (
 	logsFolder = "logs"
 )
 
+// CopiesFolder is what makes a folder that of a mirror. Its keys say more than a witness may.
+const CopiesFolder = "copies"
+
 var rules = fsx.Rules{
 	{Pattern: logsFolder + "/*", Verbs: fsx.Publish},
 	{Pattern: logsFolder + "/*/" + checkpointFile, Verbs: fsx.Replace},
@@ -117,6 +120,9 @@ func (w *Witness) begin(host graven.Host, o Options) (err error) {
 	}
 	if err := errors.Join(w.dir.MakeFolder(logsFolder), w.dir.Sweep(logsFolder)); err != nil || o.Unsigned {
 		return err
+	}
+	if copies, err := w.dir.Exists(CopiesFolder); err != nil || copies {
+		return cmp.Or(err, fmt.Errorf("%w: this is the folder of a mirror, whose signatures say that it has the entries; a witness wants one of its own", graven.ErrInvalid))
 	}
 	if w.cosigners, err = OpenKeys(host.Disk, host.Rand, o.Name, o.Keys); err != nil {
 		return err

@@ -141,7 +141,7 @@ func undoing(dir string) func(error) {
 		made = append(made, at)
 	}
 	var names []string
-	for _, name := range []string{"vaults", "lock", ".lock"} { // once vaults/ is gone there is no store
+	for _, name := range []string{"incoming", "vaults", "lock", ".lock"} { // once vaults/ is gone there is no store
 		if _, err := os.Lstat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
 			names = append(names, name)
 		}

@@ -103,7 +103,7 @@ func (a *app) root() *cobra.Command {
 	group("log", "The log:", a.logCommand(), a.showCommand())
 	group("trust", "Proof and care:", a.proveCommand(), a.verifyCommand(), a.checkCommand(), a.rebuildCommand(), a.snapshotCommand(), a.readsCommand(), a.demoCommand())
 	group("copies", "Copies:", a.backupCommand(), a.restoreCommand(), a.adoptCommand(), a.repairCommand(), a.syncCommand())
-	group("network", "Over a network:", a.serveCommand(), a.grantCommand(), a.clusterCommand(), a.signerCommand(), a.witnessCommand())
+	group("network", "Over a network:", a.serveCommand(), a.grantCommand(), a.clusterCommand(), a.signerCommand(), a.witnessCommand(), a.mirrorCommand())
 	root.AddCommand(a.manCommand())
 	a.addCompletions(root)
 	return root

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -321,13 +322,15 @@ func readSmall(ctx context.Context, name string) ([]byte, error) {
 func (a *app) repairCommand() *cobra.Command {
 	var from, vkey string
 	cmd := &cobra.Command{
-		Use:   "repair --from BACKUP [--vkey KEY|@FILE]",
+		Use:   "repair --from BACKUP|URL [--vkey KEY|@FILE]",
 		Short: "Replace damaged files of a vault with those of a backup",
 		Long: "Replace damaged log files, sealed blocks and open blocks of a vault with the bytes of BACKUP, the directory of a\n" +
 			"backup, any other copy of the vault's folder, or a store that has one, such as one of mirrors. They are taken\n" +
 			"only if they are what the vault itself says: lines that lead to its signed checkpoint, blocks with the hashes that\n" +
 			"its records name, values that its log mentions in open blocks. What is sound stays as it is, whatever the copy\n" +
 			"holds; what is damaged or missing, and not in the copy, is named.\n\n" +
+			"URL is a server or a graven mirror with a mirror of the vault: https://HOST, or https://HOST/log/NAME if it has\n" +
+			"another name there. Only what is damaged is fetched. That wants the role audit: --token-file FILE or GRAVEN_TOKEN.\n\n" +
 			"If the vault lost its checkpoint and its log is damaged, the checkpoint of the copy says what the log must come\n" +
 			"to, if it is signed by the vault's key. The vault's first record says which that is; if it cannot, give the key\n" +
 			"with --vkey.\n\n" +
@@ -350,7 +353,7 @@ func (a *app) repairCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&vkey, "vkey", "", "the log's verifier key, or @FILE with it, if the vault cannot say it any more")
-	cmd.Flags().StringVar(&from, "from", "", "directory of a backup, of another copy of the vault's folder, or of a store with one")
+	cmd.Flags().StringVar(&from, "from", "", "directory of a backup, of another copy of the vault's folder, or of a store with one; or the address of a server with one")
 	return cmd
 }
 
@@ -358,6 +361,8 @@ func (a *app) repairCommand() *cobra.Command {
 // those of other commands.
 func repairAdvice(err error) error {
 	switch {
+	case errors.Is(err, graven.ErrDenied):
+		return &advisedError{err, "Show a token with the role audit, with --token-file FILE or GRAVEN_TOKEN. A mirror has the grants of its vault."}
 	case errors.Is(err, graven.ErrNotFound):
 		return &advisedError{err, "Name the directory of a backup, another copy of the vault's folder, or a store that has one: --from DIR"}
 	case errors.Is(err, graven.ErrConflict):
@@ -373,6 +378,9 @@ func repairAdvice(err error) error {
 // copyIn is the folder of the vault's copy in a directory: of a store, such as one of
 // mirrors, that of the vault with the same name.
 func (a *app) copyIn(from string) (string, error) {
+	if isURL(from) {
+		return from, nil
+	}
 	if err := wantDirectory("--from", from); err != nil {
 		return "", err
 	}
@@ -385,6 +393,19 @@ func (a *app) copyIn(from string) (string, error) {
 	return from, nil
 }
 
+// repairFrom repairs from a directory or a server.
+func (a *app) repairFrom(ctx context.Context, s *graven.Store, from string, o graven.RepairOptions) (*graven.RepairReport, error) {
+	if !isURL(from) {
+		return local.Repair(ctx, s, a.conf.Vault, from, o)
+	}
+	server, name := cutVault(from)
+	remote, err := a.reach(server, cmp.Or(name, a.conf.Vault))
+	if err != nil {
+		return nil, err
+	}
+	return s.Repair(ctx, a.conf.Vault, remote.Disk(ctx), o)
+}
+
 func (a *app) repair(ctx context.Context, s *graven.Store, from, vkey string) (err error) {
 	o := graven.RepairOptions{}
 	if vkey != "" {
@@ -395,7 +416,7 @@ func (a *app) repair(ctx context.Context, s *graven.Store, from, vkey string) (e
 			return usage("--vkey: %w", err)
 		}
 	}
-	r, err := local.Repair(ctx, s, a.conf.Vault, from, o)
+	r, err := a.repairFrom(ctx, s, from, o)
 	if r != nil {
 		for _, f := range r.Files {
 			item := map[string]any{"file": f.File, "what": f.What, "replaced": f.Err == nil}

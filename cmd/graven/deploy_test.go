@@ -207,7 +207,7 @@ func TestUnit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"graven.service", "graven-witness.service"} {
+	for _, name := range []string{"graven.service", "graven-witness.service", "graven-mirror.service"} {
 		file := filepath.Join(t.TempDir(), name)
 		text := strings.ReplaceAll(deployed(t, name), strings.Fields(unitOf(t, name, "ExecStart")[0])[0], program)
 		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {

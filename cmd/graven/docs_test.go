@@ -231,6 +231,10 @@ func TestDocsCompliance(t *testing.T) { docsTest(t, "docs/compliance.md") }
 
 func TestDocsTenants(t *testing.T) { docsTest(t, "docs/tenants.md") }
 
+func TestDocsMirror(t *testing.T) { docsTest(t, "docs/mirror.md") }
+
+func TestDocsSync(t *testing.T) { docsTest(t, "docs/sync.md") }
+
 func TestDocsWitness(t *testing.T) { docsTest(t, "docs/witness.md") }
 
 func TestDocsReads(t *testing.T) { docsTest(t, "docs/reads.md") }

@@ -50,7 +50,11 @@ func (p *progress) text(items int, done, total int64, spent time.Duration) strin
 		text += fmt.Sprintf(" %d files,", items)
 	}
 	rate := float64(done) / spent.Seconds()
-	text += fmt.Sprintf(" %s of %s, %s/s", formatBytes(done), formatBytes(total), formatBytes(int64(rate)))
+	text += " " + formatBytes(done)
+	if total >= done { // else it is not known
+		text += " of " + formatBytes(total)
+	}
+	text += fmt.Sprintf(", %s/s", formatBytes(int64(rate)))
 	if done > 0 && total > done {
 		left := time.Duration(float64(total-done) / rate * float64(time.Second))
 		text += fmt.Sprintf(", %v left", left.Round(time.Second))

@@ -29,6 +29,7 @@ import (
 type serveOptions struct {
 	listen, debug string
 	tokenFile     string
+	edges         string // file that says who may keep mirrors here; empty: nobody
 	tls           server.TLSFiles
 	issuer        string
 	audience      string
@@ -71,6 +72,7 @@ func (a *app) serveCommand() *cobra.Command {
 	f.StringVar(&o.tls.ClientCAs, "tls-client-ca", "", "PEM file with authorities whose certificates clients may show instead of a token")
 	f.StringVar(&o.issuer, "oidc-issuer", "", "URL of an OpenID Connect provider whose ID tokens clients may show")
 	f.StringVar(&o.audience, "oidc-audience", "", "for whom those tokens must be made")
+	f.StringVar(&o.edges, "edges", "", "file with a line MIRROR VKEY CREDENTIAL for each vault that graven sync may bring here; it is read again when it changes")
 	f.BoolVar(&o.publicLogs, "public-logs", false, "let everybody who can reach the address read the logs, without a token")
 	f.StringSliceVar(&o.origins, "allow-origin", nil, "web site whose pages may talk to the server, such as https://app.example.com")
 	f.DurationVar(&o.drain, "drain", time.Second, "how long requests are still taken at the end, after /readyz has begun to say so")
@@ -116,6 +118,8 @@ func (o *serveOptions) check() error {
 		return usage("--apart %q: wanted W0, W1 or W2", o.apart)
 	case o.apart != "W0" && o.tenants == "":
 		return usage("--apart is about processes of tenants: it wants --tenants")
+	case o.edges != "" && o.tenants+o.cluster != "":
+		return usage("--edges is for one store on one machine: not with --tenants or --cluster")
 	case (o.tls.Cert == "") != (o.tls.Key == ""):
 		return usage("--tls-cert and --tls-key belong together")
 	case o.tls.ClientCAs != "" && !encrypted:
@@ -256,6 +260,13 @@ func (a *app) servedBy(ctx context.Context, o *serveOptions) (options server.Opt
 	if options.Token, err = readToken(o.tokenFile); err != nil {
 		return options, nil, err
 	}
+	if o.edges != "" {
+		list := &edgeList{name: o.edges, talk: a.talk}
+		if err := list.load(); err != nil {
+			return options, nil, err
+		}
+		options.Edges = list.now
+	}
 	if o.issuer != "" {
 		if options.OIDC, err = server.NewOIDC(ctx, o.issuer, o.audience); err != nil {
 			return options, nil, err
@@ -307,7 +318,11 @@ func (a *app) openServed(ctx context.Context, o *serveOptions, options *server.O
 	if err := ofNoCluster(a.conf.Store); err != nil {
 		return nil, nil, err
 	}
-	store, err := local.Open(ctx, a.conf.Store, o.store)
+	open := local.Open
+	if o.edges != "" {
+		open = local.OpenForSync // a centre needs no vault of its own
+	}
+	store, err := open(ctx, a.conf.Store, o.store)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,49 +1,66 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"graven"
 	"graven/local"
 	"graven/proof"
+	"graven/transport"
 )
 
 // syncOptions are the flags of sync.
 type syncOptions struct {
-	vkey string
-	only string // the vault; empty: all
+	vkey     string
+	only     string // the vault; empty: all
+	as       string // its name at TO; empty: the same
+	patience time.Duration
 }
 
 func (a *app) syncCommand() *cobra.Command {
 	var o syncOptions
 	cmd := &cobra.Command{
-		Use:   "sync FROM TO [--vault NAME [--vkey VKEY|@FILE]]",
+		Use:   "sync FROM TO [--vault NAME [--as NAME] [--vkey VKEY|@FILE]]",
 		Short: "Make mirrors of a store's vaults in another store, or bring them up to date",
-		Long: "Make mirrors of the vaults of the store FROM in the store TO, or bring those that are there up to FROM's published\n" +
-			"checkpoints: only log lines and artifacts that TO lacks are moved. TO is made if it is missing. A mirror has the\n" +
-			"same log, blocks, tiles and index, byte by byte, and its source's checkpoint; everything can be read and proven\n" +
-			"there, and nothing written. FROM may be in use, and may hold mirrors itself.\n\n" +
+		Long: "Make mirrors of the vaults of FROM at TO, or bring those that are there up to FROM's published checkpoints: only log\n" +
+			"lines and artifacts that TO lacks are moved. A mirror has the same log, blocks, tiles and index, byte by byte, and its\n" +
+			"source's checkpoint; everything can be read and proven there, and nothing written. FROM may be in use, and may hold\n" +
+			"mirrors itself. See docs/sync.md. Each of the two is one of:\n\n" +
+			"  DIR           a store; as TO it is made if it is missing\n" +
+			"  https://HOST  a server, with --token-file or --client-cert: FROM wants the role audit, TO a line in serve --edges\n" +
+			"  files:DIR     a folder that is carried back and forth, such as a USB stick\n\n" +
 			"Nothing is accepted that FROM's signed checkpoint does not cover, and the key must be the one that the mirror\n" +
 			"knows; a new mirror takes the key of its source, or wants the one that --vkey gives. If the histories of FROM and\n" +
 			"TO contradict each other, nothing is moved, and both signed checkpoints are kept in TO's vault, under\n" +
 			"meta/host/fork. If FROM has fewer records than TO, it was put back to an older state: that is an error, and neither\n" +
-			"is changed. A sync that was interrupted is simply run again.\n\n" +
+			"is changed. When a line breaks, or the command is run again, it goes on at the byte where it ended.\n\n" +
 			"Without --vault all vaults are synced; one that fails keeps none of the others back.",
-		Example: "  graven sync /srv/ledger /mnt/mirror\n  graven sync /srv/ledger /mnt/mirror --vault main --vkey @ledger.vkey",
-		Args:    args(cobra.ExactArgs(2)),
+		Example: "  graven sync /srv/ledger /mnt/mirror --vault main --vkey @ledger.vkey\n" +
+			"  graven sync graven-data https://centre.example --vault main --as sensor-17 --token-file token\n" +
+			"  graven sync graven-data files:/media/stick\n  graven sync files:/media/stick /srv/centre",
+		Args: args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if f := cmd.Flags().Lookup("vkey"); f.Changed && o.vkey == "" {
 				return usage("--vkey is empty") // a variable that was never set is not to switch a check off
 			}
 			if f := cmd.Flags().Lookup("vault"); f.Changed {
 				o.only = a.conf.Vault
+			}
+			from, to := parseSyncEnd(argv[0]), parseSyncEnd(argv[1])
+			o.only, o.as = cmp.Or(from.vault, o.only), cmp.Or(to.vault, o.as)
+			if o.as != "" && o.only == "" {
+				return usage("%q is the name of one mirror: name its vault with --vault", o.as)
 			}
 			if o.vkey != "" && o.only == "" {
 				return usage("--vkey is the key of one vault: name it with --vault")
@@ -57,52 +74,122 @@ func (a *app) syncCommand() *cobra.Command {
 					return usage("--vkey: %w", err)
 				}
 			}
-			return a.sync(cmd.Context(), argv[0], argv[1], o)
+			return a.sync(cmd.Context(), from, to, o)
 		},
 	}
 	cmd.Flags().StringVar(&o.vkey, "vkey", "", "verifier key that the log must have, or @FILE that holds it")
+	cmd.Flags().StringVar(&o.as, "as", "", "name of the mirror at TO (default: that of the vault)")
+	cmd.Flags().DurationVar(&o.patience, "patience", 30*time.Second, "how long a server is tried again while nothing gets through")
 	return cmd
 }
 
-func (a *app) sync(ctx context.Context, from, to string, o syncOptions) (err error) {
-	if same(from, to) {
-		return usage("FROM and TO are the same directory")
+// syncEnd is FROM or TO: one of server, folder and dir is set.
+type syncEnd struct {
+	server, vault string // vault: if the address names one
+	folder        string
+	dir           string
+	store         *graven.Store // in dir, of TO
+}
+
+func parseSyncEnd(text string) *syncEnd {
+	if folder, is := strings.CutPrefix(text, "files:"); is {
+		return &syncEnd{folder: cmp.Or(folder, ".")}
 	}
-	if err := wantDirectory("FROM", from); err != nil {
-		return err
+	if isURL(text) {
+		server, vault := cutVault(text)
+		return &syncEnd{server: server, vault: vault}
 	}
-	if err := apart("TO", to, from); err != nil {
-		return err
+	return &syncEnd{dir: cmp.Or(text, ".")}
+}
+
+func (e *syncEnd) String() string { return e.server + e.folder + e.dir }
+
+func isURL(text string) bool {
+	return strings.HasPrefix(text, "https://") || strings.HasPrefix(text, "http://")
+}
+
+// cutVault parts the address of a log, SERVER/log/VAULT, or returns that of a server.
+func cutVault(address string) (server, vault string) {
+	address = strings.TrimSuffix(address, "/")
+	rest, vault := path.Split(address)
+	if server, is := strings.CutSuffix(rest, "/log/"); is && !strings.HasSuffix(server, ":/") {
+		return server, vault
 	}
-	source, err := local.Open(ctx, from, graven.Options{ReadOnly: true})
+	return address, ""
+}
+
+// reach is a vault of a server, with the token and the certificates of the settings.
+func (a *app) reach(server, vault string) (*transport.Remote, error) {
+	o, err := a.options()
 	if err != nil {
-		return adviseStore(err)
+		return nil, err
 	}
-	defer func() { err = errors.Join(err, source.Close()) }()
+	return &transport.Remote{URL: server, Vault: vault, Token: o.Token, Transport: o.HTTP.Transport}, nil
+}
+
+// checkEnds refuses two that cannot be synced.
+func checkEnds(from, to *syncEnd, o syncOptions) error {
+	switch {
+	case from.server != "" && to.server != "":
+		return usage("FROM and TO are both servers, and each would be shown the other's token: sync into a store, and from there on")
+	case from.folder != "" && to.folder != "":
+		return usage("FROM and TO are both folders: copy the files")
+	case to.folder != "" && o.vkey != "":
+		return usage("--vkey is for the mirror: give it where the folder is delivered")
+	case to.folder != "":
+		return errors.Join(wantDirectory("TO", to.folder), outside("TO", to.folder))
+	case same(from.dir, to.dir):
+		return usage("FROM and TO are the same directory")
+	case to.dir != "":
+		return errors.Join(apart("TO", to.dir, from.dir), ofNoCluster(to.dir))
+	}
+	return nil
+}
+
+// namesAt lists what FROM has.
+func (a *app) namesAt(ctx context.Context, from *syncEnd) (names []string, err error) {
+	switch {
+	case from.server != "":
+		a.conf.Server = from.server
+		return a.remoteVaults(ctx)
+	case from.folder != "":
+		return transport.Names(from.folder)
+	}
+	source, err := local.Open(ctx, from.dir, graven.Options{ReadOnly: true})
+	if err != nil {
+		return nil, adviseStore(err)
+	}
+	names, err = source.Vaults(ctx)
+	return names, errors.Join(err, source.Close())
+}
+
+func (a *app) sync(ctx context.Context, from, to *syncEnd, o syncOptions) (err error) {
+	if err := cmp.Or(wantDirectory("FROM", from.dir+from.folder), checkEnds(from, to, o)); err != nil {
+		return err
+	}
 	names := []string{o.only}
 	if o.only == "" {
-		if names, err = source.Vaults(ctx); err != nil {
+		if names, err = a.namesAt(ctx, from); err != nil {
 			return err
 		}
 	}
-	if o.only != "" { // before TO is made for nothing
-		if _, err := source.Vault(ctx, o.only); err != nil {
-			return adviseSync(fmt.Errorf("%s: %w", from, err))
+	if len(names) == 0 {
+		return &advisedError{fmt.Errorf("%v: %w: it has no vault to sync", from, graven.ErrNotFound), "Look whether FROM is what you mean, and whether a token may see its vaults."}
+	}
+	if to.dir != "" {
+		undo := undoing(to.dir)
+		defer func() { undo(err) }()
+		if to.store, err = local.OpenForSync(ctx, to.dir, graven.Options{LockWait: a.conf.LockWait}); err != nil {
+			return err
 		}
+		defer func() { err = errors.Join(err, to.store.Close()) }()
 	}
-	undo := undoing(to)
-	defer func() { undo(err) }()
-	if err := ofNoCluster(to); err != nil {
-		return err
-	}
-	target, err := local.OpenForSync(ctx, to, graven.Options{LockWait: a.conf.LockWait})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, target.Close()) }()
 	var failed []error
 	for _, name := range names {
-		err := a.syncVault(ctx, source, target, name, from, to, o.vkey)
+		r, err := a.syncVault(ctx, from, to, name, o)
+		if err = adviseSync(fullAt(to.String(), err)); err == nil {
+			err = a.saySynced(r, to, o)
+		}
 		if ctx.Err() != nil {
 			return err
 		}
@@ -127,8 +214,12 @@ func adviseSync(err error) error {
 	switch {
 	case errors.Is(err, graven.ErrFork):
 		return err
+	case errors.Is(err, graven.ErrDenied):
+		return &advisedError{err, "Show a token with --token-file FILE or GRAVEN_TOKEN. To pull it wants the role audit (graven grant), to push a line in the file of serve --edges."}
+	case errors.Is(err, graven.ErrInterrupted):
+		return &advisedError{err, "What has come is kept. Run the sync again, a folder's at its source; it goes on where it ended."}
 	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
-		return &advisedError{err, "Sync into another directory: what is there belongs to something else, and was left as it was."}
+		return &advisedError{err, "Sync under another name (--as), or into another directory: what is there belongs to something else, and was left as it was."}
 	case errors.Is(err, graven.ErrLost):
 		return &advisedError{err, "If FROM was put back to an older state, write nothing there: make it again from a backup of TO. If FROM is a mirror, sync that first."}
 	case errors.Is(err, graven.ErrOtherKey):
@@ -138,7 +229,7 @@ func adviseSync(err error) error {
 	case errors.Is(err, graven.ErrDamaged), errors.Is(err, proof.ErrSignature):
 		return &advisedError{err, "Look at both with: graven check --store DIR   Readers of the mirror see what it had."}
 	}
-	return err
+	return answered(err)
 }
 
 // adviseStore gives an error about a store that was named as an argument the advice
@@ -169,36 +260,78 @@ func same(x, y string) bool {
 	return errA == nil && errB == nil && os.SameFile(a, b)
 }
 
-// syncVault syncs one vault and says what moved.
-func (a *app) syncVault(ctx context.Context, source, target *graven.Store, name, from, to, vkey string) error {
-	v, err := source.Vault(ctx, name)
-	if err != nil {
-		return adviseSync(fmt.Errorf("%s: %w", from, err))
-	}
-	where, err := filepath.Abs(from)
-	if err != nil {
-		where = from
-	}
-	p := a.newProgress("moved")
-	r, err := target.Sync(ctx, v, graven.SyncOptions{
-		VKey: vkey, Where: where, Progress: func(done, total int64) { p.show(0, done, total) },
-	})
-	p.end()
-	if err != nil {
-		return adviseSync(fullAt(to, err))
-	}
-	if r.Created && vkey == "" {
-		a.talk("vault %q is new in the mirror; its key was taken from the source on trust: %s", name, v.VKeys()[0])
-	}
-	out := map[string]any{
-		"vault": r.Vault, "created": r.Created, "from": r.From, "size": r.Size,
-		"records": r.Records, "artifacts": r.Artifacts, "bytes": r.Bytes,
-	}
-	return a.print(out, func(w io.Writer) {
-		if r.Records == 0 {
-			fmt.Fprintf(w, "%s: nothing to move: the mirror has all %d records\n", r.Vault, r.Size)
-			return
+// syncVault syncs one vault.
+func (a *app) syncVault(ctx context.Context, from, to *syncEnd, name string, o syncOptions) (r transport.Report, err error) {
+	var source graven.Source
+	if from.dir != "" {
+		store, err := local.Open(ctx, from.dir, graven.Options{ReadOnly: true})
+		if err != nil {
+			return r, adviseStore(err)
 		}
-		fmt.Fprintf(w, "%s: %d records and %d artifacts moved, %s; the mirror has %d records\n", r.Vault, r.Records, r.Artifacts, formatBytes(r.Bytes), r.Size)
+		defer store.Close() // it was only read
+		if source, err = store.Vault(ctx, name); err == nil {
+			err = store.Unlock(ctx, name) // a slow line must keep no writer out
+		}
+		if err != nil {
+			return r, fmt.Errorf("%v: %w", from, err)
+		}
+	} else if from.server != "" {
+		if source, err = a.reach(from.server, name); err != nil {
+			return r, err
+		}
+	}
+	p, mirror := a.newProgress("moved"), cmp.Or(o.as, name)
+	defer p.end()
+	tries := transport.Options{Patience: o.patience, Broke: func(why error) { a.talk("%s: %s; trying again", name, oneLine(why.Error())) }}
+	var target graven.Target
+	switch {
+	case to.store != nil:
+		target = to.store.Mirror(mirror, graven.SyncOptions{VKey: o.vkey, Where: from.where(), Progress: func(done, total int64) { p.show(0, done, total) }})
+		defer to.store.Release(mirror) // a thousand do not stay in memory
+	case to.folder != "":
+		target = transport.Folder{Dir: to.folder, Name: mirror}
+	default:
+		remote, err := a.reach(to.server, mirror)
+		if err != nil {
+			return r, err
+		}
+		target, remote.VKey = remote, o.vkey
+		tries.Progress = func(carried int64) { p.show(0, carried, 0) }
+	}
+	if from.folder != "" {
+		r, err = transport.Folder{Dir: from.folder, Name: name}.Deliver(ctx, target)
+	} else {
+		r, err = transport.Sync(ctx, source, target, tries)
+	}
+	if r.Vault = mirror; err != nil {
+		return r, fmt.Errorf("sync of vault %q: %w", name, err)
+	}
+	return r, nil
+}
+
+// where says for people where FROM is.
+func (e *syncEnd) where() string {
+	if abs, err := filepath.Abs(e.String()); err == nil && e.server == "" {
+		return abs
+	}
+	return e.String()
+}
+
+// saySynced says what has moved.
+func (a *app) saySynced(r transport.Report, to *syncEnd, o syncOptions) error {
+	if r.Created && o.vkey == "" && to.store != nil {
+		a.talk("vault %q is new in the mirror; its key was taken from the source on trust: %s", r.Vault, r.VKey)
+	}
+	return a.print(r, func(w io.Writer) {
+		switch {
+		case to.folder != "":
+			fmt.Fprintf(w, "%s: %s written, for a mirror that has %d records\n", r.Vault, formatBytes(r.Carried), r.From)
+		case r.Records == 0:
+			fmt.Fprintf(w, "%s: nothing to move: the mirror has all %d records\n", r.Vault, r.Size)
+		case r.Breaks > 0:
+			fmt.Fprintf(w, "%s: %d records moved in %d tries, %s; the mirror has %d records\n", r.Vault, r.Records, r.Breaks+1, formatBytes(r.Carried), r.Size)
+		default:
+			fmt.Fprintf(w, "%s: %d records and %d artifacts moved, %s; the mirror has %d records\n", r.Vault, r.Records, r.Artifacts, formatBytes(r.Bytes), r.Size)
+		}
 	})
 }

@@ -34,8 +34,22 @@ type twoFaced struct {
 
 // growing is one history.
 type growing struct {
-	nodes map[merkle.NodeID]merkle.Hash
-	roots []merkle.Hash // by size
+	nodes   map[merkle.NodeID]merkle.Hash
+	roots   []merkle.Hash // by size
+	entries [][]byte
+}
+
+// file is a [tlog.Log].
+func (g *growing) file(path string) ([]byte, error) {
+	id, width, entries, err := merkle.ParseTilePath(path)
+	if entries {
+		return tlog.Bundle(g.entries[id.Index*merkle.TileWidth:][:width]), err
+	}
+	hashes := make([]merkle.Hash, width)
+	for i := range hashes {
+		hashes[i] = g.nodes[merkle.NodeID{Level: id.Level * merkle.TileHeight, Index: id.Index*merkle.TileWidth + uint64(i)}]
+	}
+	return merkle.TileBytes(hashes), err
 }
 
 // ReadHashes implements [merkle.HashReader].
@@ -66,14 +80,14 @@ func newTwoFaced(t *testing.T, origin string, size, parts int) (*twoFaced, strin
 				leaf += fmt.Sprint(" of way ", way)
 			}
 			tree.AppendNodes(merkle.LeafHash([]byte(leaf)), func(id merkle.NodeID, h merkle.Hash) { g.nodes[id] = h })
-			g.roots = append(g.roots, tree.Root())
+			g.roots, g.entries = append(g.roots, tree.Root()), append(g.entries, []byte(leaf))
 		}
 		l.ways[way] = g
 	}
 	return l, keys.Log.VKey
 }
 
-// submit brings a checkpoint of one history to a witness.
+// submit brings a checkpoint of one history to a witness, and to a mirror the entries too.
 func (l *twoFaced) submit(ctx context.Context, p *tlog.Peer, way int, size uint64) (proof.Checkpoint, error) {
 	g := l.ways[way]
 	head := proof.Checkpoint{Origin: l.signer.Origin(), Size: size, Root: g.roots[size]}
@@ -82,13 +96,22 @@ func (l *twoFaced) submit(ctx context.Context, p *tlog.Peer, way int, size uint6
 		return head, err
 	}
 	_, err = p.AddCheckpoint(ctx, head, note, func(old uint64) ([]merkle.Hash, error) { return merkle.ConsistencyProof(old, size, g) })
+	if errors.Is(err, tlog.ErrUnsigned) {
+		_, err = p.AddEntries(ctx, head, g.file)
+	}
 	return head, err
 }
 
 // startWitness returns when the witness answers. It is killed when the test ends.
 func startWitness(t *testing.T, args ...string) (cmd *exec.Cmd, url string, keys []proof.VKey) {
 	t.Helper()
-	cmd = command(t, "", append([]string{"witness", "--listen", "127.0.0.1:0", "-o", "json"}, args...)...)
+	return startWatcher(t, "witness", args...)
+}
+
+// startWatcher is startWitness, also of a mirror.
+func startWatcher(t *testing.T, verb string, args ...string) (cmd *exec.Cmd, url string, keys []proof.VKey) {
+	t.Helper()
+	cmd = command(t, "", append([]string{verb, "--listen", "127.0.0.1:0", "-o", "json"}, args...)...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -161,7 +184,32 @@ func (l *watched) submitAll(t *testing.T, p *tlog.Peer, way int) {
 
 // TestWitnessKilled: a witness is killed again and again while two logs, each with two histories, want
 // signatures. No size ever gets two roots, none is cosigned behind a greater one, and all are of one history.
-func TestWitnessKilled(t *testing.T) {
+func TestWitnessKilled(t *testing.T) { watcherKilled(t, "witness") }
+
+// TestMirrorKilled is the same for a mirror, which behind each kill also has all entries that it signed for.
+func TestMirrorKilled(t *testing.T) { watcherKilled(t, "mirror") }
+
+// mirrored holds the bundles of a mirror against what it has cosigned last.
+func (l *watched) mirrored(t *testing.T, url string) {
+	var tree merkle.Tree
+	for id := (merkle.TileID{}); id.Width(l.newest) > 0; id.Index++ {
+		a, err := http.Get(url + "/" + tlog.OriginHash(l.log.signer.Origin()) + "/" + merkle.EntriesPath(id.Index, id.Width(l.newest)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		bundle, _ := io.ReadAll(a.Body)
+		entries, _ := tlog.Entries(bundle)
+		for _, e := range entries {
+			tree.Append(merkle.LeafHash(e))
+		}
+		a.Body.Close()
+	}
+	if l.newest > 0 && tree.Root() != l.roots[l.newest] {
+		t.Fatalf("size %d was cosigned; it has %d entries, with another root", l.newest, tree.Size())
+	}
+}
+
+func watcherKilled(t *testing.T, verb string) {
 	const parts = 1 // two histories from the second record on
 	rounds := tally.Cases(3, 10, 200)
 	dir := t.TempDir()
@@ -177,7 +225,7 @@ func TestWitnessKilled(t *testing.T) {
 	}
 	first := ""
 	for round := range rounds {
-		cmd, url, keys := startWitness(t, "--dir", filepath.Join(dir, "w"), "--logs", filepath.Join(dir, "logs"), "--name", "witness.example/w1")
+		cmd, url, keys := startWatcher(t, verb, "--dir", filepath.Join(dir, "w"), "--logs", filepath.Join(dir, "logs"), "--name", "witness.example/w1")
 		if now := fmt.Sprint(keys); first == "" {
 			first = now
 		} else if now != first {
@@ -185,6 +233,9 @@ func TestWitnessKilled(t *testing.T) {
 		}
 		var all sync.WaitGroup
 		for _, l := range logs {
+			if verb == "mirror" {
+				l.mirrored(t, url)
+			}
 			for i := range 4 {
 				all.Go(func() { l.submitAll(t, &tlog.Peer{URL: url, Keys: keys, HTTP: http.DefaultClient}, i%2) })
 			}
@@ -281,7 +332,11 @@ func TestWitnessRefuses(t *testing.T) {
 
 // TestDeployedWitness starts a witness as its unit does, in other places, behind a link as systemd makes it for
 // a user of the moment.
-func TestDeployedWitness(t *testing.T) {
+func TestDeployedWitness(t *testing.T) { deployedWatcher(t, "witness", "witness.example/w1", ":742") }
+
+func TestDeployedMirror(t *testing.T) { deployedWatcher(t, "mirror", "mirror.example/m1", ":743") }
+
+func deployedWatcher(t *testing.T, verb, name, ports string) {
 	dir := t.TempDir()
 	pool := secrets(t, dir)
 	_, vkey := newTwoFaced(t, "a.example/log", 1, 1)
@@ -289,10 +344,10 @@ func TestDeployedWitness(t *testing.T) {
 		os.Mkdir(filepath.Join(dir, "private"), 0o700), os.Symlink("private", filepath.Join(dir, "state"))); err != nil {
 		t.Fatal(err)
 	}
-	args := strings.Fields(strings.NewReplacer("${CREDENTIALS_DIRECTORY}", dir, "/var/lib/graven-witness", filepath.Join(dir, "state"), ":7420", "127.0.0.1:0", ":7421", ":0").
-		Replace(unitOf(t, "graven-witness.service", "ExecStart")[0]))
-	_, url, keys := startWitness(t, args[2:]...)
-	if keys[0].Name() != "witness.example/w1" {
+	args := strings.Fields(strings.NewReplacer("${CREDENTIALS_DIRECTORY}", dir, "/var/lib/graven-"+verb, filepath.Join(dir, "state"), ports+"0", "127.0.0.1:0", ports+"1", ":0").
+		Replace(unitOf(t, "graven-"+verb+".service", "ExecStart")[0]))
+	_, url, keys := startWatcher(t, args[1], args[2:]...)
+	if keys[0].Name() != name {
 		t.Errorf("its name is %q", keys[0].Name())
 	}
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}}}

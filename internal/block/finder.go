@@ -127,7 +127,7 @@ func (s *Store) resolve(p Place) (Ref, error) {
 		case at.Offset+int64(at.Size) < fits && b != nil:
 			return ref, nil
 		case at.Offset+int64(at.Size) < fits:
-			ref.file = s.sourceOf(&sealed.source, sealed.id)
+			ref.file = s.sourceOf(&sealed.source, sealed.id, at.Number)
 			return ref, nil
 		case b != nil:
 			return Ref{}, wrongPlace(p, fmt.Sprintf("an end before offset %d", fits))
@@ -162,11 +162,11 @@ func (s *Store) resolveChunk(p Place) (Ref, error) {
 	if end := int64(b.size) - TrailerSize; p.Offset+int64(p.Size) >= end {
 		return Ref{}, wrongPlace(p, fmt.Sprintf("an end before offset %d", end))
 	}
-	return Ref{file: s.sourceOf(&b.source, b.id), size: p.Size, off: p.Offset}, nil
+	return Ref{file: s.sourceOf(&b.source, b.id, 0), size: p.Size, off: p.Offset}, nil
 }
 
 // sourceOf returns the source of a sealed block, making it at the first time.
-func (s *Store) sourceOf(source *uint32, id record.ID) uint32 {
+func (s *Store) sourceOf(source *uint32, id record.ID, number uint64) uint32 {
 	s.mu.RLock()
 	at := *source
 	s.mu.RUnlock()
@@ -176,7 +176,7 @@ func (s *Store) sourceOf(source *uint32, id record.ID) uint32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if *source == noSource {
-		*source = s.addSource(sealedName(id))
+		*source = s.addSource(sealedName(id), number)
 	}
 	return *source
 }

@@ -51,7 +51,7 @@ func (s *Store) loadRest(class string, number uint64) error {
 		return err
 	}
 	s.mu.Lock()
-	at := s.addSource(openName(class, number))
+	at := s.addSource(openName(class, number), number)
 	src := s.sources[at]
 	s.mu.Unlock()
 	h, err := s.files.open(src)

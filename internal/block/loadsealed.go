@@ -96,7 +96,7 @@ func (s *Store) locate(rec record.Block) (entries []Entry, end int64, err error)
 // it finds. Callers hold mu.
 func (s *Store) registerSealed(c *class, rec record.Block, entries []Entry, end int64, damage error) (located int, err error) {
 	name := sealedName(rec.ID)
-	source := s.addSource(name)
+	source := s.addSource(name, s.headerOf(rec).Number)
 	into := c.chunks
 	var frames *frameList
 	if rec.Number != nil {

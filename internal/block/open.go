@@ -196,7 +196,7 @@ func (s *Store) target(sec section) (*openBlock, error) {
 
 // newOpen makes an open block without artifacts. Callers hold write and mu.
 func (s *Store) newOpen(c *class, number uint64) *openBlock {
-	source := s.addSource(openName(c.name, number))
+	source := s.addSource(openName(c.name, number), number)
 	b := &openBlock{class: c.name, number: number, source: source, frames: c.artifacts.newList(source, number), loose: c.found[number]}
 	c.open[number] = b
 	delete(c.found, number)

@@ -15,8 +15,9 @@ import (
 // source is a block file that artifacts are read from. It stays the same while
 // the file gets another name.
 type source struct {
-	name string  // below the folder of blocks; guarded by files.mu
-	h    *handle // open for reading, or nil; guarded by files.mu
+	number uint64  // of its block, if that has one; fixed
+	name   string  // below the folder of blocks; guarded by files.mu
+	h      *handle // open for reading, or nil; guarded by files.mu
 }
 
 // handle is an open file and how many readers use it. An evicted handle is

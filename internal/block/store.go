@@ -92,6 +92,23 @@ type Ref struct {
 // Size is the artifact's length in bytes.
 func (r Ref) Size() int64 { return int64(r.size) }
 
+// Start says where the frame of an artifact begins that Lookup found in a class, as Tail would
+// have said it before the artifact entered: offset 0 for the first of a block.
+func (s *Store) Start(class string, ref Ref) (number uint64, offset int64) {
+	s.mu.RLock()
+	number = s.sources[ref.file].number
+	s.mu.RUnlock()
+	offset = Entry{Offset: ref.off, Size: ref.Size()}.start()
+	if offset <= int64(maxHeader) && offset == int64(len(AppendHeader(nil, s.header(class, number)))) {
+		offset = 0
+	}
+	return number, offset
+}
+
+// SectionBound is a length that the section of so many artifacts, with so many bytes in all,
+// does not pass.
+func SectionBound(count, bytes int) int { return maxHeader + count*(maxFrameHeader+1) + bytes }
+
 // maxNumber is the greatest block number that a file name of 8 digits tells.
 const maxNumber = 99_999_999
 
@@ -204,8 +221,8 @@ func (c *class) total() uint64 {
 }
 
 // addSource gives a file a number for Refs. Callers hold mu.
-func (s *Store) addSource(name string) uint32 {
-	s.sources = append(s.sources, &source{name: name})
+func (s *Store) addSource(name string, number uint64) uint32 {
+	s.sources = append(s.sources, &source{name: name, number: number})
 	return uint32(len(s.sources) - 1)
 }
 

@@ -133,6 +133,15 @@ func (l *Log) EndGroup() {
 	l.cursor.EndGroup()
 }
 
+// Fills reports whether the file that so many more lines go to would take no group behind them.
+func (l *Log) Fills(bytes, records int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.cursor
+	c.Add(int64(bytes), records)
+	return c.full()
+}
+
 // enter makes the file of a position, which is the tail, the active one.
 func (l *Log) enter(at Pos) (*writer, error) {
 	if n := len(l.listed); n > 1 || n == 1 && l.listed[0] != at.File {

@@ -1,0 +1,200 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"graven"
+	"graven/proof"
+	"graven/reads"
+)
+
+// Edge is a store elsewhere that may keep a mirror of one vault here.
+type Edge struct {
+	// Mirror is the name of the vault in this store.
+	Mirror string
+	// VKey is the verifier key of its log, or one that the log has had.
+	VKey string
+	// Credential is what the edge shows, as in a [Grant]. It gets nothing else for it.
+	Credential string
+}
+
+// ParseEdges reads a list of edges: a line `MIRROR VKEY CREDENTIAL` for each. Empty lines and those that
+// begin with # do not count. Errors wrap [graven.ErrInvalid].
+func ParseEdges(text string) (edges []Edge, err error) {
+	keys := map[string]string{}
+	for i, line := range strings.Split(text, "\n") {
+		words := strings.Fields(line)
+		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
+			continue
+		}
+		if len(words) < 3 {
+			return nil, invalid("line %d has %d words: wanted the name of a mirror, its log's verifier key and a credential", i+1, len(words))
+		}
+		e := Edge{words[0], words[1], strings.Join(words[2:], " ")}
+		if _, err := proof.NewVerifier(e.VKey); err != nil {
+			return nil, invalid("line %d: %v", i+1, err)
+		}
+		if err := errors.Join(graven.CheckName(e.Mirror), checkCredential(e.Credential)); err != nil {
+			return nil, fmt.Errorf("line %d: %w", i+1, err)
+		}
+		if keys[e.Mirror] = cmp.Or(keys[e.Mirror], e.VKey); keys[e.Mirror] != e.VKey {
+			return nil, invalid("line %d: an earlier line has another key for the mirror %q; each log wants a name of its own", i+1, e.Mirror)
+		}
+		edges = append(edges, e)
+	}
+	return edges, nil
+}
+
+// edge finds the one that shows a credential for a mirror; empty: for any.
+func (s *Server) edge(credential, mirror string) (Edge, bool) {
+	if s.opts.Edges != nil {
+		for _, e := range s.opts.Edges() {
+			if e.Credential == credential && (mirror == "" || e.Mirror == mirror) {
+				return e, true
+			}
+		}
+	}
+	return Edge{}, false
+}
+
+// mirror is the one that a request may fill. What a vault grants does not count: the mirror of
+// an edge has the edge's grants.
+func (s *Server) mirror(r *http.Request) (*graven.Mirror, error) {
+	name, who := r.PathValue("vault"), callerOf(r.Context())
+	e, listed := s.edge(who.credential, name)
+	if who.root {
+		e.VKey = r.URL.Query().Get("vkey")
+	} else if !listed {
+		return nil, fmt.Errorf("%w: this server's list of edges has no line with the mirror %q and the credential %s", graven.ErrDenied, name, who.credential)
+	}
+	store, ok := s.store.(*graven.Store)
+	if !ok {
+		return nil, invalid("a node of a cluster keeps no mirrors: sync to a server of one machine")
+	}
+	return store.Mirror(name, graven.SyncOptions{VKey: e.VKey}), nil
+}
+
+// getPosition says what a mirror has.
+func (s *Server) getPosition(w http.ResponseWriter, r *http.Request) {
+	var at graven.Position
+	m, err := s.mirror(r)
+	if err == nil {
+		at, err = m.Position(r.Context())
+	}
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	fmt.Fprintln(w, at)
+}
+
+// postDelta applies one to a mirror.
+func (s *Server) postDelta(w http.ResponseWriter, r *http.Request) {
+	var report graven.SyncReport
+	m, err := s.mirror(r)
+	if err == nil {
+		// What came before the line broke is applied all the same.
+		report, err = m.ReadDelta(s.drained, r.Body)
+	}
+	if errors.Is(err, context.Canceled) {
+		err = errEnding
+	}
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(report) // who has gone asks for the position again
+}
+
+// whole returns a vault for who may read all of it, records and values, and records that he does.
+func (s *Server) whole(w http.ResponseWriter, r *http.Request, what string) (*graven.Vault, error) {
+	d, err := s.desk(r.Context(), r.PathValue("vault"))
+	if err != nil {
+		return nil, err
+	}
+	d.all = false // public logs have no values
+	v, err := d.vault(readLog, nil)
+	if err != nil {
+		return nil, err
+	}
+	h := w.Header()
+	h.Set("Content-Type", "application/octet-stream")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-store")
+	return v, d.body.record(reads.Event{How: "Sync", Range: true, Query: what}, &reads.Items{})
+}
+
+// deltaMemory is what the making of a delta holds, about.
+const deltaMemory = 4 << 20
+
+// getDelta answers with what a mirror elsewhere lacks.
+func (s *Server) getDelta(w http.ResponseWriter, r *http.Request) {
+	var v *graven.Vault
+	at, err := graven.ParsePosition(cmp.Or(r.URL.Query().Get("position"), graven.Position{}.String()))
+	if err == nil {
+		v, err = s.whole(w, r, fmt.Sprintf("records and values from record %d on", at.Size))
+	}
+	if err == nil {
+		err = bodyOf(r.Context()).keep(deltaMemory)
+	}
+	out := &begun{Writer: w}
+	if err == nil {
+		err = v.WriteDelta(s.drained, out, at)
+	}
+	if errors.Is(err, context.Canceled) {
+		err = errEnding
+	}
+	// A later error ends the delta early. It is the first thing that the next one meets.
+	if err != nil && !out.written {
+		fail(w, err)
+	}
+}
+
+// begun knows whether an answer has.
+type begun struct {
+	io.Writer
+	written bool
+}
+
+func (b *begun) Write(p []byte) (int, error) {
+	b.written = true
+	return b.Writer.Write(p)
+}
+
+// getFile answers a repair with a file of the ledger as it lies here, or with the names in a folder,
+// a line each. Those of folders end with a slash.
+func (s *Server) getFile(w http.ResponseWriter, r *http.Request) {
+	name, isFolder := strings.CutSuffix(r.PathValue("path"), "/")
+	v, err := s.whole(w, r, "the file "+name)
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	if isFolder {
+		names, err := v.LedgerFolder(name)
+		if err != nil {
+			fail(w, err)
+		}
+		for _, name := range names {
+			fmt.Fprintln(w, name)
+		}
+		return
+	}
+	f, size, err := v.LedgerFile(name)
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	defer f.Close()
+	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(f, 0, size))
+}

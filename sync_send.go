@@ -1,0 +1,311 @@
+package graven
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"strconv"
+
+	"github.com/cespare/xxhash/v2"
+
+	"graven/merkle"
+	"graven/proof"
+	"graven/record"
+)
+
+// WriteDelta writes what a mirror at a position lacks of the vault's published checkpoint: log
+// lines, the artifacts that they mention first, and proofs. A vault that is being written
+// publishes first. Lines and artifacts are hashed again before they leave. It takes the memory of
+// a megabyte or of one group, a few times, and may run beside everything else.
+//
+// A mirror that is no beginning of this log gets the checkpoint alone, as evidence, and the error
+// is [ErrFork], [ErrLost] if it has more records, or [ErrConflict] if it is of another vault.
+func (v *Vault) WriteDelta(ctx context.Context, w io.Writer, at Position) error {
+	d := &sender{v: v}
+	if err := d.readHead(); err != nil {
+		return err
+	}
+	err := d.send(ctx, w, at)
+	if errors.Is(err, errNotKept) {
+		at.Kept = 0
+		err = d.send(ctx, w, at)
+	}
+	return err
+}
+
+// sender is one delta under way.
+type sender struct {
+	v    *Vault
+	view *View
+	head proof.Checkpoint // published
+	note []byte
+
+	out   *resumer
+	tree  merkle.Tree           // of the records that the mirror has, or was sent
+	tails map[string]blockPlace // behind the artifacts that it has, or was sent
+	ahead [][]byte              // lines behind tree that were read already
+}
+
+// readHead reads the published checkpoint and holds it against the log.
+func (d *sender) readHead() (err error) {
+	v := d.v
+	if v.writable() == nil {
+		if err := v.Publish(); err != nil {
+			return err
+		}
+	}
+	d.note, err = v.readNote()
+	d.view = v.View()
+	if d.view.authority.lacks != "" {
+		return fmt.Errorf("%w: %s", ErrUnsupported, d.view.authority.lacks)
+	}
+	if err == nil {
+		d.head, err = d.view.authority.open(d.note)
+	}
+	if err != nil || d.head.Size > d.view.Size() { // it was replaced since the vault was opened, or the keys were
+		if d.head, d.note = d.view.head, d.view.both; d.note == nil {
+			d.note = d.view.note
+		}
+	}
+	has, err := d.has(d.head.Size, d.head.Root)
+	if err == nil && !has {
+		err = fmt.Errorf("%w: its checkpoint says root %v at size %d, its log has another", ErrDamaged, d.head.Root, d.head.Size)
+	}
+	return err
+}
+
+// has reports whether a tree is a beginning of the published log.
+func (d *sender) has(size uint64, root merkle.Hash) (bool, error) {
+	if size == 0 || size > d.head.Size {
+		return size == 0, nil
+	}
+	own, err := d.v.rootAt(size)
+	return own == root, err
+}
+
+func (d *sender) send(ctx context.Context, w io.Writer, at Position) error {
+	d.out = &resumer{w: w, envelope: envelope{from: at.Size, to: d.head.Size, skip: at.Kept}, sum: at.sum, skipped: xxhash.New()}
+	extends, err := d.has(at.Size, at.Root)
+	if err != nil {
+		return err
+	}
+	if !extends {
+		if err := d.offer(min(at.Size, d.head.Size), true); err != nil {
+			return err
+		}
+		return cmp.Or(d.out.begin(), d.contradiction(at))
+	}
+	if d.tree, err = merkle.ReadTree(at.Size, treeHashes{d.view}); err != nil {
+		return d.v.damaged(err)
+	}
+	d.tails, d.ahead = map[string]blockPlace{}, nil
+	maps.Copy(d.tails, at.tails)
+	if at.Size == d.head.Size && at.shown == xxhash.Sum64(d.note) {
+		at.goalSize, at.goalRoot = at.Size, at.Root // nothing is new
+	}
+	// To the mirror's own goal first: what it has kept was made for that, however the log has grown.
+	known, err := d.has(at.goalSize, at.goalRoot)
+	if err == nil && known && at.goalSize >= at.Size {
+		d.out.goal = at.goalSize
+		err = d.stretches(ctx, at.goalSize, at.goalRoot)
+	}
+	if err == nil && d.out.goal < d.head.Size {
+		if err = d.offer(d.tree.Size(), d.view.authority.seq >= d.tree.Size()); err == nil {
+			err = d.stretches(ctx, d.head.Size, d.head.Root)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return d.out.begin()
+}
+
+// contradiction says why a position is none of this log.
+func (d *sender) contradiction(at Position) error {
+	switch {
+	case at.vault != d.v.genesis.Vault:
+		return fmt.Errorf("%w: the mirror is of vault %v, this is vault %v", ErrConflict, at.vault, d.v.genesis.Vault)
+	case at.Size > d.head.Size:
+		return fmt.Errorf("%w: the mirror says that it has %d records, the checkpoint here is of size %d", ErrLost, at.Size, d.head.Size)
+	}
+	return fmt.Errorf("%w: the mirror says that its %d records have root %v, here they have another", ErrFork, at.Size, at.Root)
+}
+
+// offer writes the checkpoint, and what the tree under it was at a size.
+func (d *sender) offer(size uint64, withSuccession bool) error {
+	root, err := d.v.rootAt(size)
+	if err != nil {
+		return err
+	}
+	path, err := merkle.ConsistencyProof(size, d.head.Size, treeHashes{d.view})
+	if err != nil {
+		return d.v.damaged(err)
+	}
+	var succession []byte
+	if withSuccession {
+		succession = d.view.authority.succession().Append(nil)
+	}
+	frames := checkpointFrame.append(successionFrame.append(nil, succession), d.note)
+	_, err = d.out.Write(pathFrame.append(frames, append(root[:], merkle.TileBytes(path)...)))
+	return err
+}
+
+// outgoing is a stretch that is being put together.
+type outgoing struct {
+	lines, ended, artifacts []byte
+	blocks                  []record.Block
+}
+
+// stretches writes all records up to a goal.
+func (d *sender) stretches(ctx context.Context, size uint64, root merkle.Hash) error {
+	var s outgoing
+	var frames []byte
+	for d.tree.Size() < size {
+		first := d.tree.Size()
+		s = outgoing{lines: s.lines[:0], artifacts: s.artifacts[:0]}
+		if err := errors.Join(ctx.Err(), d.gather(&s, size)); err != nil {
+			return err
+		}
+		path, err := merkle.ConsistencyProof(d.tree.Size(), size, treeHashes{d.view})
+		if err != nil {
+			return d.v.damaged(err)
+		}
+		if err := merkle.VerifyConsistency(d.tree.Size(), size, d.tree.Root(), root, path); err != nil {
+			return fmt.Errorf("%w: records %d to %d are not those of the checkpoint: %w", ErrDamaged, first, d.tree.Size()-1, err)
+		}
+		frames = pathFrame.append(recordsFrame.append(frames[:0], s.lines), merkle.TileBytes(path))
+		frames = artifactsFrame.append(endedFrame.append(frames, s.ended), s.artifacts)
+		if _, err := d.out.Write(frames); err != nil {
+			return err
+		}
+		for _, rec := range s.blocks {
+			if _, err := io.WriteString(d.out, blockFrame(rec).header(int64(rec.Size))); err != nil {
+				return err
+			}
+			if _, err := d.v.blocks.CopySealed(rec, d.out); err != nil {
+				return d.v.damaged(err)
+			}
+		}
+	}
+	return nil
+}
+
+// gather reads groups until the stretch is long enough, an eighth of a file of the WAL, or has a chunk
+// block. The first group stands alone: a mirror's folder is made of it.
+func (d *sender) gather(s *outgoing, size uint64) (err error) {
+	for alone := d.tree.Size() == 0; d.tree.Size() < size; {
+		seq := d.tree.Size()
+		if len(d.ahead) == 0 {
+			if d.ahead, err = d.v.journal.Lines(seq, min(size, seq+aheadLines)); err != nil {
+				return d.v.damaged(err)
+			}
+		}
+		line := d.ahead[0]
+		d.ahead = d.ahead[1:]
+		d.tree.Append(merkle.LeafHash(line))
+		s.lines = append(append(s.lines, line...), '\n')
+		rec, err := record.Parse(line)
+		if err != nil {
+			return fmt.Errorf("%w: record %d: %w", ErrDamaged, seq, err)
+		}
+		if err := d.mentions(s, line, rec); err != nil {
+			return fmt.Errorf("record %d: %w", seq, err)
+		}
+		if _, ends := rec.Body.(*record.Commit); ends && (alone || len(s.blocks) > 0 || int64(len(s.lines)+len(s.artifacts)) >= d.v.opts.walBytes/8) {
+			break
+		}
+	}
+	return nil
+}
+
+// mentions adds what a record names, in the order of docs/format.md §5.1.
+func (d *sender) mentions(s *outgoing, line []byte, rec *record.Record) (err error) {
+	switch b := rec.Body.(type) {
+	case *record.Genesis:
+		return errors.Join(d.artifact(s, classLog, b.Authority), d.artifact(s, classLog, b.Policy))
+	case *record.Document:
+		return d.artifact(s, classLog, b.Doc)
+	case *record.Block:
+		if b.Number == nil {
+			s.blocks = append(s.blocks, *b)
+		}
+	case *record.Tx:
+		ops := b.Ops
+		if b.Wide != nil {
+			if ops, _, err = d.v.opsOf(line, rec.Seq, b); err == nil {
+				err = d.artifact(s, classLog, b.Wide.Lines)
+			}
+		}
+		for i := 0; i < len(ops) && err == nil; i++ {
+			if ops[i].HasValue() && ops[i].Chunks == nil {
+				err = d.artifact(s, d.v.className(b.Class), ops[i].Value)
+			}
+		}
+	}
+	return err
+}
+
+// artifact adds one, unless the mirror has it by then.
+func (d *sender) artifact(s *outgoing, class string, id record.ID) error {
+	blocks := d.v.blocks
+	ref, ok, err := blocks.Lookup(class, id)
+	if err != nil || !ok {
+		return cmp.Or(d.v.damaged(err), fmt.Errorf("%w: artifact %v is in no block of class %s", ErrDamaged, id, class))
+	}
+	number, offset := blocks.Start(class, ref)
+	if (blockPlace{number, uint64(offset)}).before(d.tails[class]) {
+		return nil
+	}
+	d.tails[class] = blockPlace{number, uint64(offset) + 1}
+	if offset == 0 && number > 0 {
+		if count, ok := blocks.EndedCount(class, number-1); ok {
+			s.ended = append(s.ended, endedLine(blockNumber{class, number - 1}, count)...)
+		}
+	}
+	b, err := blocks.Read(ref, id)
+	s.artifacts = append(append(strconv.AppendInt(s.artifacts, int64(len(b)), 10), '\n'), b...)
+	return d.v.damaged(err)
+}
+
+// errNotKept: the frames do not begin with what the mirror has kept. Nothing was written.
+var errNotKept = errors.New("the mirror has kept something else")
+
+// resumer writes the envelope, and the frames without those bytes that the mirror has kept. It
+// writes nothing before it must, so an early error can still be the whole answer.
+type resumer struct {
+	envelope
+	w       io.Writer
+	sum     uint64 // of what the mirror has kept
+	skipped *xxhash.Digest
+	passed  uint64 // bytes in skipped
+	begun   bool
+}
+
+func (r *resumer) Write(p []byte) (int, error) {
+	n := int(min(uint64(len(p)), r.skip-r.passed))
+	_, _ = r.skipped.Write(p[:n]) // it cannot fail
+	if r.passed += uint64(n); n == len(p) {
+		return n, nil
+	}
+	if err := r.begin(); err != nil {
+		return 0, err
+	}
+	m, err := r.w.Write(p[n:])
+	return n + m, err
+}
+
+// begin writes the envelope, once.
+func (r *resumer) begin() error {
+	if r.begun {
+		return nil
+	}
+	if r.skip > 0 && (r.passed < r.skip || r.skipped.Sum64() != r.sum) {
+		return errNotKept
+	}
+	r.begun = true
+	_, err := io.WriteString(r.w, r.String())
+	return err
+}

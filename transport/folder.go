@@ -1,0 +1,121 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"graven"
+)
+
+// Folder is a directory that somebody carries back and forth between a source and its mirror, as on a
+// USB stick. It needs nothing of its file system but plain files:
+//
+//	<name>.position    what the mirror had when the folder was there last; without it, nothing
+//	<name>.delta       what the source has put there for that position
+//
+// At the source it is a [graven.Target]. At the mirror see [Folder.Deliver].
+type Folder struct {
+	Dir  string
+	Name string // of the mirror
+}
+
+const positionSuffix, deltaSuffix = ".position", ".delta"
+
+// Names lists the mirrors of which a directory has something.
+func Names(dir string) (names []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		suffix := filepath.Ext(e.Name())
+		if name := strings.TrimSuffix(e.Name(), suffix); (suffix == positionSuffix || suffix == deltaSuffix) && graven.CheckName(name) == nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), err
+}
+
+func (f Folder) path(suffix string) string { return filepath.Join(f.Dir, f.Name+suffix) }
+
+// open opens a plain file. A stick may have been anywhere, and hold links and pipes.
+func (f Folder) open(suffix string) (*os.File, error) {
+	if err := graven.CheckName(f.Name); err != nil {
+		return nil, err
+	}
+	if info, err := os.Lstat(f.path(suffix)); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%w: %s is no plain file; remove it", graven.ErrInvalid, f.path(suffix))
+	}
+	return os.Open(f.path(suffix))
+}
+
+// write makes a file anew. The old one goes first, since a stick may not have room for both, and the
+// beginning of a delta is worth carrying too.
+func (f Folder) write(suffix string, from io.Reader) error {
+	if err := os.Remove(f.path(suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	file, err := os.OpenFile(f.path(suffix), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(file, from)
+	if err = errors.Join(err, file.Sync(), file.Close()); errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EFBIG) {
+		return fmt.Errorf("%w: %w; what has found room can be carried, and the next trip goes on behind it", graven.ErrFull, err)
+	}
+	return err
+}
+
+// Position implements [graven.Target].
+func (f Folder) Position(context.Context) (at graven.Position, err error) {
+	file, err := f.open(positionSuffix)
+	if errors.Is(err, fs.ErrNotExist) {
+		return at, nil
+	} else if err != nil {
+		return at, err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, graven.MaxPosition))
+	if err == nil {
+		at, err = graven.ParsePosition(strings.TrimSpace(string(text)))
+	}
+	if err != nil {
+		return at, fmt.Errorf("%s: %w; without that file the whole vault is written", f.path(positionSuffix), err)
+	}
+	return at, nil
+}
+
+// ReadDelta implements [graven.Target]. The delta takes the place of one that is there.
+func (f Folder) ReadDelta(_ context.Context, delta io.Reader) (graven.SyncReport, error) {
+	return graven.SyncReport{Vault: f.Name}, f.write(deltaSuffix, delta)
+}
+
+// Deliver gives a mirror the delta, if there is one, and removes it if all went well. Whatever has
+// happened, it leaves the mirror's position for the next trip.
+func (f Folder) Deliver(ctx context.Context, to graven.Target) (r Report, err error) {
+	file, err := f.open(deltaSuffix)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	} else if err != nil {
+		return r, err
+	} else {
+		t := &tracked{Target: to}
+		r.SyncReport, err = t.ReadDelta(ctx, file)
+		if r.Carried, _ = t.carried.Load(), file.Close(); err == nil {
+			err = os.Remove(f.path(deltaSuffix))
+		}
+	}
+	at, unknown := to.Position(ctx)
+	if unknown != nil {
+		return r, cmp.Or(err, unknown)
+	}
+	r.Size = at.Size
+	return r, errors.Join(err, f.write(positionSuffix, strings.NewReader(at.String()+"\n")))
+}

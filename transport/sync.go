@@ -1,0 +1,101 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"graven"
+)
+
+// Options say how long a sync is tried. The zero value is useful.
+type Options struct {
+	// Patience is for how long it is tried again while nothing gets through. As long as something
+	// does, it always is.
+	Patience time.Duration
+	// Progress is told how many bytes of deltas were carried so far. It must be quick.
+	Progress func(carried int64)
+	// Broke is told why a try has ended, if another one follows.
+	Broke func(why error)
+}
+
+// Report says what a sync has done in all of its tries. Artifacts and Bytes lack what a server took
+// in tries that broke off.
+type Report struct {
+	graven.SyncReport
+	Carried int64 `json:"carried"` // bytes of deltas that left the source, or came from it
+	Breaks  int   `json:"breaks"`  // tries before the last one
+}
+
+// Pauses between tries that bring nothing grow from the first to the second.
+const shortestPause, longestPause = 50 * time.Millisecond, 30 * time.Second
+
+// Sync is [graven.Sync] until it comes to its end, or meets another error than
+// [graven.ErrInterrupted]. That one it returns when its patience is over.
+func Sync(ctx context.Context, from graven.Source, to graven.Target, o Options) (r Report, err error) {
+	t := &tracked{Target: to, progress: o.Progress}
+	for since, pause := time.Now(), time.Duration(0); ; r.Breaks++ {
+		t.moved = false
+		try, err := graven.Sync(ctx, from, t)
+		try.Artifacts, try.Bytes = r.Artifacts+try.Artifacts, r.Bytes+try.Bytes
+		try.From, try.Size = t.from, max(try.Size, t.size)
+		try.Records, try.Created = try.Size-try.From, try.From == 0 && try.Size > 0
+		r.SyncReport, r.Carried = try, t.carried.Load()
+		if t.moved {
+			since, pause = time.Now(), 0
+		}
+		if !errors.Is(err, graven.ErrInterrupted) || !t.moved && time.Since(since) >= o.Patience {
+			return r, err
+		}
+		if o.Broke != nil {
+			o.Broke(err)
+		}
+		select {
+		case <-time.After(min(pause, o.Patience-time.Since(since))):
+		case <-ctx.Done():
+			return r, ctx.Err()
+		}
+		pause = min(max(2*pause, shortestPause), longestPause)
+	}
+}
+
+// tracked is a target of which it is noted how far it has come.
+type tracked struct {
+	graven.Target
+	progress   func(int64)
+	carried    atomic.Int64 // a request's body is read by another goroutine
+	asked      bool
+	from       uint64 // size of the first position
+	size, kept uint64 // of the furthest
+	moved      bool   // that is the newest one
+}
+
+func (t *tracked) Position(ctx context.Context) (graven.Position, error) {
+	at, err := t.Target.Position(ctx)
+	if err != nil {
+		return at, err
+	}
+	if !t.asked {
+		t.from = at.Size
+	}
+	if t.moved = !t.asked || at.Size > t.size || at.Size == t.size && at.Kept != t.kept; t.moved {
+		t.asked, t.size, t.kept = true, at.Size, at.Kept
+	}
+	return at, nil
+}
+
+func (t *tracked) ReadDelta(ctx context.Context, r io.Reader) (graven.SyncReport, error) {
+	return t.Target.ReadDelta(ctx, readerFunc(func(p []byte) (int, error) {
+		n, err := r.Read(p)
+		if all := t.carried.Add(int64(n)); t.progress != nil && n > 0 {
+			t.progress(all)
+		}
+		return n, err
+	}))
+}
+
+type readerFunc func(p []byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
