@@ -190,22 +190,46 @@ func (p *TransitionProof) follow(g *groupReader, from merkle.Hash) error {
 	if err != nil {
 		return fmt.Errorf("%w: the state before the group: %w", ErrProof, err)
 	}
+	if _, err = g.apply(m); err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrUnknownVersion) {
+		return fmt.Errorf("%w: %w", ErrProof, err)
+	}
+	return err
+}
+
+// Replay holds the group to the rules that Verify has for it, for who has the whole state and knows
+// already that the records are the log's: Size, Before and Group count. tree is that of the records
+// before Before, m the state before the group; it returns the state behind it. An error that wraps
+// ErrDamaged says that the proof, once it is completed, is evidence against the log. Others are those
+// of Verify, or of the pages of m.
+func (p *TransitionProof) Replay(tree merkle.Tree, m state.Map) (state.Map, error) {
+	if len(p.Group) == 0 {
+		return m, fmt.Errorf("%w: a group without records, wanted at least its commit", ErrInvalid)
+	}
+	g, from, err := p.chained(tree)
+	if err != nil {
+		return m, err
+	}
+	if m.Root() != from {
+		return m, fmt.Errorf("%w: the state has root %v, behind %d records the log has %v", ErrProof, m.Root(), p.Size, from)
+	}
+	return g.apply(m)
+}
+
+// apply puts the versions of a whole group into the state before it, and compares with its commit.
+func (g *groupReader) apply(m state.Map) (next state.Map, err error) {
 	edit := m.Edit()
 	for _, tx := range g.txs {
 		if err = Apply(edit, tx.seq, tx.ops, tx.lines); err != nil {
 			break
 		}
 	}
-	if got := edit.Map().Root(); err == nil && got != g.commit.State {
-		err = fmt.Errorf("%w %d: its group leads from state root %v to %v, it says %v", ErrDamaged, g.last.Seq, from, got, g.commit.State)
+	if next = edit.Map(); err == nil && next.Root() != g.commit.State {
+		err = fmt.Errorf("%w %d: its group leads from state root %v to %v, it says %v", ErrDamaged, g.last.Seq, m.Root(), next.Root(), g.commit.State)
 	}
-	switch {
-	case errors.Is(err, ErrDamaged) && g.strange != nil:
-		return fmt.Errorf("%w: %w; what it does to the state this program cannot say", ErrUnknownVersion, g.strange)
-	case err != nil && !errors.Is(err, ErrDamaged):
-		return fmt.Errorf("%w: %w", ErrProof, err)
+	if errors.Is(err, ErrDamaged) && g.strange != nil {
+		err = fmt.Errorf("%w: %w; what it does to the state this program cannot say", ErrUnknownVersion, g.strange)
 	}
-	return err
+	return next, err
 }
 
 // NextCommit is for who follows a log group by group: last is the line of the commit that he

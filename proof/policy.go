@@ -365,6 +365,24 @@ func (p *Policy) check(n Note, c Checkpoint) error {
 	return fmt.Errorf("%w: the checkpoint of %q at size %d is cosigned by %s; missing: %s", ErrQuorum, c.Origin, c.Size, by, missing.String())
 }
 
+// OpenWitnessed opens a checkpoint of any log as [OpenForeign] does, by the keys that the caller knows
+// the log by, and demands the policy's quorum: for a log whose key has changed since the policy was
+// written, or whose checkpoints have extension lines. Too few cosignatures are ErrQuorum.
+func (p *Policy) OpenWitnessed(note []byte, log ...VKey) (Checkpoint, error) {
+	keys := slices.Clone(log)
+	for _, w := range p.Witnesses() {
+		keys = append(keys, w.Key)
+	}
+	c, n, err := OpenForeign(note, keys...)
+	if err == nil {
+		err = p.check(n, c)
+	}
+	if err != nil {
+		return Checkpoint{}, err
+	}
+	return c, nil
+}
+
 // missing writes what a node that is not met lacks, as in `2 more of "g" ("a",
 // "b", 1 more of "h" ("c", "d"))`. It stops when that gets long.
 func (p *Policy) missing(b *strings.Builder, at int, met []bool) {
