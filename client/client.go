@@ -265,6 +265,9 @@ func (c *Client) Update(ctx context.Context) error {
 // under a checkpoint that belongs to the history that the client knows.
 func (c *Client) proven(ctx context.Context, size uint64, file, consistency string) (*proof.Result, error) {
 	r, err := c.verify(ctx, size, file)
+	if errors.Is(err, proof.ErrDamaged) && !errors.Is(err, proof.ErrSignature) {
+		err = &DamagedError{Proof: []byte(file), err: err}
+	}
 	if err != nil {
 		return nil, lie(err)
 	}

@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"net/http"
-	"net/url"
 	"os"
 	"slices"
 
@@ -53,17 +50,9 @@ func (c *Client) verify(ctx context.Context, size uint64, file string) (*proof.R
 	return r, err
 }
 
-// maxHandover bounds what a server can make a client hold of one.
-const maxHandover = 16 << 20
-
 // handover asks for the proof of one, and holds its history against what the client knows.
 func (c *Client) handover(ctx context.Context, v *proof.Verifier) ([]byte, error) {
-	a, err := c.line.ask(ctx, http.MethodGet, "/log/"+url.PathEscape(c.vault)+"/handover", nil, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer a.Body.Close()
-	file, err := io.ReadAll(io.LimitReader(a.Body, maxHandover))
+	file, err := c.LogFile(ctx, "handover")
 	if err != nil {
 		return nil, err
 	}
@@ -91,6 +80,9 @@ func (c *Client) handover(ctx context.Context, v *proof.Verifier) ([]byte, error
 		r, err := next.AtLeast(max(old.Size, shown.Size)).Verify([]byte(p.Msg.Proofs[i]))
 		if err == nil {
 			err = c.same(k, r, p.Msg.Proofs[i])
+		}
+		if fork := (*ForkError)(nil); errors.As(err, &fork) {
+			fork.Handover = file
 		}
 		if err != nil {
 			return nil, err

@@ -149,6 +149,8 @@ type ForkError struct {
 	Known, Shown []byte
 	// Proof is the file that shows, under Shown, what Known's size has in the other history.
 	Proof []byte
+	// Handover leads to the key that has signed Shown, if that is one which only the other history has.
+	Handover []byte
 }
 
 func (e *ForkError) Error() string {

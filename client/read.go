@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -220,15 +219,7 @@ func (c *Client) Ops(ctx context.Context, seq uint64, tx *record.Tx) ([]record.O
 	if tx.Wide == nil {
 		return tx.Ops, nil
 	}
-	if tx.Wide.Size > maxOpLines {
-		return nil, fmt.Errorf("client: record %d has %d bytes of ops, wanted at most %d", seq, tx.Wide.Size, maxOpLines)
-	}
-	a, err := c.line.ask(ctx, "GET", fmt.Sprintf("/records/%s/%d", c.vault, seq), nil, 0)
-	if err != nil {
-		return nil, denied(err, true)
-	}
-	defer a.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(a.Body, int64(tx.Wide.Size)+1))
+	b, err := c.OpLines(ctx, seq, tx.Wide)
 	if err != nil {
 		return nil, err
 	}
@@ -240,4 +231,20 @@ func (c *Client) Ops(ctx context.Context, seq uint64, tx *record.Tx) ([]record.O
 		return nil, lie(err)
 	}
 	return ops, nil
+}
+
+// OpLines returns the bytes that the record of a wide transaction names as its op lines. Whether
+// they keep the rules is not looked at.
+func (c *Client) OpLines(ctx context.Context, seq uint64, wide *record.Wide) ([]byte, error) {
+	if wide.Size > maxOpLines {
+		return nil, fmt.Errorf("client: record %d has %d bytes of ops, wanted at most %d", seq, wide.Size, maxOpLines)
+	}
+	b, err := c.line.get(ctx, fmt.Sprintf("/records/%s/%d", c.vault, seq), int64(wide.Size)+1)
+	if err != nil {
+		return nil, denied(err, true)
+	}
+	if id := record.IDOf(b); id != wide.Lines {
+		return nil, lie(fmt.Errorf("the op lines of record %d are %d bytes with %v, it names %d with %v", seq, len(b), id, wide.Size, wide.Lines))
+	}
+	return b, nil
 }
