@@ -92,6 +92,14 @@ func (s *Server) getValue(w http.ResponseWriter, r *http.Request) {
 
 // serveValue answers with a value, or the ranges of it that are asked for.
 func serveValue(w http.ResponseWriter, r *http.Request, value io.ReaderAt, mediaType string, id record.ID, size uint64) {
+	// Damage in the middle of an answer can only cut it off. Who goes on from there is told why.
+	var from int64
+	if _, err := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &from); err == nil && from >= 0 && uint64(from) < size {
+		if _, err := value.ReadAt(make([]byte, 1), from); errors.Is(err, graven.ErrDamaged) {
+			fail(w, err)
+			return
+		}
+	}
 	h := w.Header()
 	h.Set("Content-Type", "application/octet-stream")
 	if mediaType != "" && !strings.ContainsFunc(mediaType, unicode.IsControl) {
@@ -122,7 +130,9 @@ func (s *Server) opsOf(r *http.Request) (view *graven.View, seq uint64, ops []re
 	}
 	view = v.View()
 	ops, err = view.Ops(seq)
-	grants := func(op record.Op) bool { return op.Kind.WritesKey() && op.Space != record.SpaceUser }
+	grants := func(op record.Op) bool {
+		return op.Kind.WritesKey() && op.Space != record.SpaceUser && op.Space != record.SpaceSQL
+	}
 	if err == nil && slices.ContainsFunc(ops, grants) {
 		_, err = d.vault(manage, nil)
 	}
