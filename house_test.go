@@ -79,11 +79,16 @@ var floors = map[string][]string{
 	"graven/signer": {"graven", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record"},
 	// What watches logs, of any program.
 	"graven/witness": {"graven", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/tlog"},
+	// A second opinion: it knows nothing of the hall.
+	"graven/audit": {
+		"graven/client", "graven/internal/cache", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/internal/statestore",
+		"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/state", "graven/tlog",
+	},
 	// The host, and the command on top.
 	"graven/local": {"graven", "graven/internal/fsx/osfs"},
 	"graven/cmd/graven": {
 		"graven", "graven/client", "graven/client/sqlview", "graven/cluster", "graven/cluster/mesh", "graven/local", "graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/rescue", "graven/server", "graven/signer", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/types", "graven/sql/wire", "graven/tenants", "graven/witness",
-		"graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect",
+		"graven/audit", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect",
 	},
 	// For tests alone.
 	"graven/faults":               {},
@@ -101,7 +106,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/table"}
+var hosts = []string{"graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/table"}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}

@@ -101,7 +101,7 @@ func (a *app) root() *cobra.Command {
 	group("values", "Values:", a.putCommand(), a.getCommand(), a.deleteCommand(), a.appendCommand(), a.applyCommand(), a.captureCommand(), a.listCommand(), a.historyCommand(), a.diffCommand(), a.findCommand(), a.sqlCommand())
 	group("trees", "Trees of files:", a.importCommand(), a.exportCommand())
 	group("log", "The log:", a.logCommand(), a.showCommand())
-	group("trust", "Proof and care:", a.proveCommand(), a.verifyCommand(), a.checkCommand(), a.rebuildCommand(), a.snapshotCommand(), a.readsCommand(), a.demoCommand())
+	group("trust", "Proof and care:", a.proveCommand(), a.verifyCommand(), a.checkCommand(), a.auditCommand(), a.rebuildCommand(), a.snapshotCommand(), a.readsCommand(), a.demoCommand())
 	group("copies", "Copies:", a.backupCommand(), a.restoreCommand(), a.adoptCommand(), a.repairCommand(), a.syncCommand())
 	group("network", "Over a network:", a.serveCommand(), a.grantCommand(), a.clusterCommand(), a.signerCommand(), a.witnessCommand())
 	root.AddCommand(a.manCommand())

@@ -127,16 +127,11 @@ func (a *app) serveWatch(ctx context.Context, o *watchOptions, handler http.Hand
 	}
 	said := map[string]any{"url": scheme + "://" + l.Addr().String(), "vkeys": vkeys}
 	if o.debug != "" {
-		debug, err := net.Listen("tcp", o.debug)
+		debug, err := serveMetrics(o.debug, metrics...)
 		if err != nil {
 			return errors.Join(err, l.Close())
 		}
 		said["debug"] = "http://" + debug.Addr().String()
-		registry := prometheus.NewRegistry()
-		registry.MustRegister(append(metrics, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))...)
-		mux := profiles()
-		mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-		go func() { _ = http.Serve(debug, mux) }() // until it is closed
 		defer debug.Close()
 	}
 	if err := a.print(said, func(w io.Writer) {
@@ -151,4 +146,18 @@ func (a *app) serveWatch(ctx context.Context, o *watchOptions, handler http.Hand
 		return errors.Join(err, l.Close())
 	}
 	return serveUntil(ctx, netutil.LimitListener(l, maxConnections()), handler, secure, 0, func(context.Context) {})
+}
+
+// serveMetrics answers with metrics and profiles at an address, until the listener is closed.
+func serveMetrics(address string, metrics ...prometheus.Collector) (net.Listener, error) {
+	debug, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(append(metrics, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))...)
+	mux := profiles()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	go func() { _ = http.Serve(debug, mux) }() // until it is closed
+	return debug, nil
 }
