@@ -2,6 +2,7 @@ package proof
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -109,6 +110,9 @@ func (v *Verifier) handover(file []byte) (*Result, *Verifier, error) {
 		return nil, nil, err
 	}
 	s, err := p.Verify()
+	if errors.Is(err, ErrDamaged) { // nothing has shown yet that these records are the log's: anybody can write them
+		err = fmt.Errorf("%w succession: %s", ErrFormat, strings.Replace(err.Error(), ErrDamaged.Error(), "record", 1))
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -193,7 +193,7 @@ func TestForgedHandovers(t *testing.T) {
 			other := testKeys(r.t, "other.example/log", "x")
 			r.next(other, r.document(1, plain(other)...), r.log[0].Log.SKey, other.Log.SKey)
 			return r.file(r.log[0].Log.SKey)
-		}, ErrDamaged},
+		}, ErrFormat},
 		"a gap": {func(r *reigning) []byte {
 			r.rotate()
 			r.rotate()
