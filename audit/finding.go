@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"time"
 	"unicode"
@@ -75,15 +76,20 @@ func (r *round) judge(err error) (f *Finding) {
 		f = found(Broken, "%v", damaged)
 		f.proof, f.handover = damaged.Proof, r.keptHandover()
 	case r.note == nil: // it has promised nothing yet
-	case unanswered(err), errors.Is(err, proof.ErrUnknownVersion), r.overtaken(err):
+	case unanswered(err), ofOwnDisk(err), errors.Is(err, proof.ErrUnknownVersion), r.overtaken(err):
 	case errors.Is(err, proof.ErrTooOld):
 		f = found(Rollback, "%v", err)
-	case lacks(err):
+	case lacks(err) && !errors.Is(err, proof.ErrSignature): // of a wrong key there is no handover
 		f = found(Lost, "%v", err)
 	case errors.Is(err, client.ErrLie):
 		f = found(Altered, "%v", err)
 	}
 	return f
+}
+
+// ofOwnDisk reports whether a file here failed. A client that cannot keep a handover refuses the new key.
+func ofOwnDisk(err error) bool {
+	return errors.As(err, new(*fs.PathError)) || errors.As(err, new(*os.LinkError))
 }
 
 // overtaken reports whether a signature was refused in a round in which the log changed its key: the

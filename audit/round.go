@@ -51,6 +51,8 @@ func (a *Auditor) round(ctx context.Context, t *target) Report {
 		return r.Report
 	}
 	switch {
+	case ofOwnDisk(err) && errors.Is(err, client.ErrLie):
+		err = fmt.Errorf("the auditor's own folder fails: %v", err)
 	case r.overtaken(err):
 		err = fmt.Errorf("%w: the log has just changed its key: %v", ErrAway, err)
 	case errors.Is(err, proof.ErrUnknownVersion):

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	mathrand "math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"graven"
+	"graven/local"
+	"graven/merkle"
+	"graven/proof"
+	"graven/record"
+	"graven/server"
+	"graven/server/ledgerpb"
+	"graven/tlog"
+)
+
+func TestDocsAudit(t *testing.T) { docsTest(t, "docs/audit.md") }
+
+// audited is a line of graven audit -o json.
+type audited struct {
+	Debug, Result, Finding string
+	Size, Checked, Records uint64
+}
+
+// TestAuditKilled: an auditor that is killed at any time accuses nobody, and replays nothing again of
+// which it has told.
+func TestAuditKilled(t *testing.T) {
+	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	token := server.NewToken()
+	h, _ := server.New(store, server.Options{Token: token})
+	web := httptest.NewServer(h)
+	defer web.Close()
+	v, _ := store.Vault(t.Context(), "main")
+	ctx, stop := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer stop()
+	writer.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			tx := &graven.Tx{}
+			tx.Put(fmt.Append(nil, i%500), graven.Bytes(fmt.Append(nil, i)), graven.PutOptions{})
+			_, _ = v.Commit(ctx, tx) // the last one is cut off
+		}
+	})
+	dir, checked := t.TempDir(), uint64(0)
+	for range 8 {
+		cmd := command(t, "", "audit", web.URL, "--dir", dir, "--vkey", v.VKeys()[0], "--every", "1ms", "--samples", "1", "--debug-listen", "127.0.0.1:0", "-o", "json")
+		cmd.Env = append(cmd.Env, "GRAVEN_TOKEN="+token)
+		out, _ := cmd.StdoutPipe()
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = cmd.Process.Kill() })
+		var said audited
+		for lines := json.NewDecoder(out); said.Result == "" && lines.Decode(&said) == nil; {
+		}
+		if said.Result != "ok" || said.Checked != said.Size || said.Checked-said.Records < checked {
+			t.Fatalf("%+v; the one before it had come to %d", said, checked)
+		}
+		checked = said.Checked
+		a, err := http.Get(said.Debug + "/metrics")
+		if err != nil {
+			t.Fatal(err)
+		}
+		metrics, _ := io.ReadAll(a.Body)
+		if a.Body.Close(); !regexp.MustCompile(`graven_audit_log_checked_records\{url="\S+/log/main"\} [1-9]`).Match(metrics) {
+			t.Errorf("%s", metrics)
+		}
+		time.Sleep(mathrand.N(30 * time.Millisecond)) // to anywhere in a round
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}
+}
+
+// TestAuditEvidence: of a wrong state root, the command in the report says what the report promises.
+func TestAuditEvidence(t *testing.T) {
+	g := record.DefaultGenesis()
+	g.Name, g.Origin = "main", "liar.example/main"
+	key, _ := proof.GenerateKey(g.Origin, proof.TypeEd25519, rand.Reader)
+	signer, _ := proof.NewSigner(key.SKey)
+	now := time.Now()
+	genesis, _ := record.New(0, now, &g).Append(nil)
+	commit, _ := record.New(1, now, &record.Commit{Lines: record.IDOf(fmt.Appendf(nil, "%s\n", genesis)), Root: merkle.LeafHash(genesis)}).Append(nil)
+	leaves := []merkle.Hash{merkle.LeafHash(genesis), merkle.LeafHash(commit)}
+	note, _ := signer.SignCheckpoint(proof.Checkpoint{Origin: g.Origin, Size: 2, Root: merkle.RootOf(leaves)})
+	grown := proof.ConsistencyProof{Size: 1, Root: leaves[0], Path: leaves[1:], Checkpoint: note}
+	answers := map[string][]byte{"checkpoint": note, "tile/0/000.p/2": merkle.TileBytes(leaves), "tile/entries/000.p/2": tlog.Bundle([][]byte{genesis, commit})}
+	answers["ProveConsistency"], _ = proto.Marshal(&ledgerpb.ProveConsistencyResponse{Proofs: []string{string(grown.Encode())}})
+	answers["ListVaults"], _ = proto.Marshal(&ledgerpb.ListVaultsResponse{Vaults: []*ledgerpb.Vault{{Name: "main", Vkeys: []string{key.VKey}}}})
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, ok := strings.CutPrefix(r.URL.Path, "/log/main/")
+		if !ok {
+			name = path.Base(name)
+		}
+		w.Header().Set("Content-Type", "application/proto")
+		_, _ = w.Write(answers[name])
+	}))
+	cmd := command(t, "", "audit", web.URL+"/log/main", "--dir", t.TempDir(), "--vkey", key.VKey, "--once", "-o", "json")
+	out, _ := cmd.Output()
+	web.Close()
+	var said audited
+	if err := json.Unmarshal(out, &said); err != nil || said.Result != "evidence" || cmd.ProcessState.ExitCode() != exitDamage {
+		t.Fatalf("%v: %s", cmd.ProcessState, out)
+	}
+	report, _ := os.ReadFile(filepath.Join(said.Finding, "report.txt"))
+	m := regexp.MustCompile(`    graven (verify .*)\n\n.* the words "(.*)"`).FindSubmatch(report)
+	if m == nil {
+		t.Fatalf("%s", report)
+	}
+	cmd = command(t, "", strings.Fields(string(m[1]))...)
+	cmd.Dir, cmd.Stderr = said.Finding, nil
+	if out, _ = cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exitDamage || !bytes.Contains(out, m[2]) || !bytes.Contains(out, []byte("state root")) {
+		t.Errorf("%v: %s", cmd.ProcessState, out)
+	}
+}
