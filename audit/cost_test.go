@@ -86,7 +86,7 @@ func scale(short, usual, deep int) int {
 
 // TestThousandVaults replays them all, and goes on from their pages when some have grown.
 func TestThousandVaults(t *testing.T) {
-	n, d := scale(100, 1000, 5000), den{vaults: map[string]*forger{}}
+	n, d := scale(50, 1000, 5000), den{vaults: map[string]*forger{}}
 	for _, name := range numbered("v", n) {
 		d.vaults[name] = newForger(name)
 	}

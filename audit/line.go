@@ -107,6 +107,8 @@ func unfinished(err error) error {
 	switch code := connect.CodeOf(err); {
 	case code == connect.CodeUnauthenticated || code == connect.CodePermissionDenied:
 		return fmt.Errorf("%w: %v", ErrDenied, err)
+	case code == connect.CodeInvalidArgument: // a proof that is too long, a read without a purpose: waiting does not help
+		return fmt.Errorf("a request is refused: %v", err)
 	case errors.Is(err, ErrAway) && !errors.Is(err, client.ErrLie):
 		return err
 	case unanswered(err) || lacks(err):
