@@ -72,7 +72,7 @@ type policyNode struct {
 	members []int // indexes of nodes
 }
 
-// Logs returns the logs in the order of their lines, at least one.
+// Logs returns the logs in the order of their lines: of [ParsePolicy], at least one.
 func (p *Policy) Logs() []PolicyLog { return slices.Clone(p.logs) }
 
 // Witnesses returns the witnesses in the order of their lines.
@@ -104,7 +104,9 @@ func (p *Policy) Quorum() (name string, ok bool) {
 // number of a group has no leading zero and no sign. No two keys have the same name
 // and id, which would make it unclear whose a signature is. The last line ends like
 // the others: a file that was cut could mean something else.
-func ParsePolicy(text []byte) (*Policy, error) {
+func ParsePolicy(text []byte) (*Policy, error) { return parsePolicy(text, true) }
+
+func parsePolicy(text []byte, wantLog bool) (*Policy, error) {
 	if len(text) > MaxPolicy {
 		return nil, fmt.Errorf("%w policy: %d bytes, wanted at most %d", ErrFormat, len(text), MaxPolicy)
 	}
@@ -124,7 +126,7 @@ func ParsePolicy(text []byte) (*Policy, error) {
 		rest = behind
 	}
 	switch {
-	case len(r.policy.logs) == 0:
+	case wantLog && len(r.policy.logs) == 0:
 		return nil, fmt.Errorf("%w policy: no `log` in %d lines, wanted at least one", ErrFormat, r.line)
 	case r.quorumLine == 0:
 		return nil, fmt.Errorf("%w policy: no `quorum` in %d lines, wanted one; `quorum none` asks for no witness", ErrFormat, r.line)

@@ -15,7 +15,7 @@ import (
 //
 //	graven-proposal 1
 //	vault <vault id, 32 hex> <origin>
-//	authority N after P H          or policy: the document's number, seq and leaf hash of
+//	authority N after P H          or policy, or witness: the document's number, seq and leaf hash of
 //	                               the record of that kind before it
 //	document {"v":1,"kind":…}
 //	sig NAME+HHHHHHHH <b64>        those so far, by key
@@ -24,7 +24,7 @@ import (
 type Proposal struct {
 	Vault  record.VaultID
 	Origin string
-	Kind   string // record.KindAuthority or record.KindPolicy
+	Kind   string // record.KindAuthority, record.KindPolicy or record.KindWitness
 	Number uint64
 	After  uint64 // the record before it
 	Leaf   merkle.Hash
@@ -62,7 +62,7 @@ func ParseProposal(file []byte) (*Proposal, error) {
 		return nil, r.fail("wanted `vault <32 hex digits> <origin>`")
 	}
 	p.Origin = origin
-	for _, kind := range []string{record.KindAuthority, record.KindPolicy} {
+	for _, kind := range []string{record.KindAuthority, record.KindPolicy, record.KindWitness} {
 		text, ok := r.field(kind + " ")
 		if !ok {
 			continue
@@ -78,7 +78,7 @@ func ParseProposal(file []byte) (*Proposal, error) {
 	}
 	var ok bool
 	if p.Text, ok = r.field("document "); !ok || p.Kind == "" {
-		return nil, r.fail("behind it: wanted `authority N after P H` or `policy …`, and `document {…}`")
+		return nil, r.fail("behind it: wanted `authority N after P H`, `policy …` or `witness …`, and `document {…}`")
 	}
 	for {
 		text, ok := r.field("sig ")
