@@ -199,7 +199,7 @@ func (s *stateChecker) documents() {
 	if s.docErr = s.v.loadDocuments(); s.docErr != nil {
 		s.v.founder, s.v.first = &authority{lacks: "it cannot be read"}, &policy{lacks: "it cannot be read"}
 	}
-	s.v.tip.policy, s.v.tip.authority = s.v.first, s.v.founder
+	s.v.tip.policy, s.v.tip.authority, s.v.tip.witnesses = s.v.first, s.v.founder, nil
 }
 
 // line replays the line that is held.

@@ -246,6 +246,9 @@ func (v *Vault) encodeProposal(p *proof.Proposal) (*request, error) {
 	if p.Vault != v.genesis.Vault {
 		return nil, fmt.Errorf("%w: the proposal is for vault %v, %s; this is vault %v, %s", ErrInvalid, p.Vault, p.Origin, v.genesis.Vault, v.genesis.Origin)
 	}
+	if p.Kind == record.KindWitness {
+		return v.encodeWitnesses(p)
+	}
 	if p.Kind == record.KindPolicy {
 		doc, err := record.ParsePolicy(p.Text)
 		if err != nil {
@@ -321,7 +324,7 @@ func (v *Vault) succeed(p *proof.Proposal) error {
 		return err
 	}
 	if r.authority == nil {
-		return fmt.Errorf("%w: the proposal is of a policy, wanted one of an authority", ErrInvalid)
+		return fmt.Errorf("%w: the proposal is of a %s, wanted one of an authority", ErrInvalid, p.Kind)
 	}
 	g := v.newGroup()
 	if err := v.sequenceAuthority(g, r); err != nil {

@@ -11,9 +11,9 @@ import (
 )
 
 // Others may cosign what a vault says of itself: the machines that hold its replicas, each with a
-// key of its own, so that nobody has to believe the one that has the vault's. Which keys these
-// are, and how many are enough, the vault does not know. It is given their signatures behind the
-// acknowledgements, and shows them.
+// key of its own, so that nobody has to believe the one that has the vault's; or the witnesses
+// that its records name. Whoever asks them decides how many are enough. The vault is given their
+// signatures behind the acknowledgements, and shows them.
 //
 //	view ─▶ receipts, proofs                               the log's signature
 //	     └▶ cosigned by others, a moment later ─▶ Endorse ─▶ the checkpoint that is served
@@ -71,11 +71,28 @@ func (v *Vault) Endorse(head proof.Checkpoint, sigs []proof.NoteSignature) error
 	if v.ended.Load() || v.published.Load() != head.Size {
 		return nil // what publishes this size takes them along
 	}
-	w, err := w.Cosigned()
+	w, err := w.Endorsed()
 	if err != nil {
 		return err
 	}
 	return v.dir.Replace("checkpoint", w.note)
+}
+
+// Endorsed is the view with all signatures that are here under its checkpoint, also in its proofs,
+// and with more, which the caller has verified. Unlike [View.Cosigned] it can do without the
+// vault's second key.
+func (w *View) Endorsed(more ...proof.NoteSignature) (all *View, err error) {
+	if w.both != nil || w.authority.hands.cosigner != nil {
+		all, err = w.Cosigned()
+	} else {
+		all = new(*w)
+		all.note, err = w.endorsedBy(w.vault.endorsed.Load(), w.note)
+	}
+	if err == nil && len(more) > 0 {
+		all.note, err = w.endorsedBy(&endorsement{w.head, more}, all.note)
+		all.both = all.note
+	}
+	return all, err
 }
 
 // endorsedBy adds the signatures of others to a note of the view, if there are any under it.
@@ -87,7 +104,7 @@ func (w *View) endorsedBy(e *endorsement, note []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.Sigs = append(n.Sigs, e.sigs...)
+	n.Sigs = proof.JoinSignatures(n.Sigs, e.sigs)
 	return n.Bytes(), nil
 }
 
@@ -95,21 +112,51 @@ func (w *View) endorsedBy(e *endorsement, note []byte) ([]byte, error) {
 // it bears signatures of others. If nobody cosigns any more, readers still see the log grow.
 const endorsedWithin = 10
 
-// served is the view whose checkpoint readers of the log get: the newest that others have
-// cosigned, or if that is long ago w itself.
+// served is the view whose checkpoint readers of the log get, with its signatures: the newest that
+// others have cosigned, or if that is long ago w itself.
 func (w *View) served() *View {
-	e := w.vault.endorsed.Load()
-	if e == nil || e.head.Size >= w.head.Size {
-		return w
+	e, within := w.vault.endorsed.Load(), endorsedWithin*max(w.vault.opts.PublishEvery, time.Second)
+	if w.witnessed() {
+		e = w.heldBack(e, within)
 	}
-	at, err := w.timeOf(e.head.Size - 1)
-	if err != nil || w.at.Sub(at) > endorsedWithin*max(w.vault.opts.PublishEvery, time.Second) {
-		return w
+	if e != nil && e.head.Size < w.head.Size {
+		if at, err := w.timeOf(e.head.Size - 1); err == nil && (w.witnessed() || w.at.Sub(at) <= within) {
+			then := *w
+			then.head, then.at, then.both = e.head, at, nil
+			if then.note, err = w.authority.hands.signer.SignCheckpoint(then.head); err == nil {
+				w = &then
+			}
+		}
 	}
-	then := *w
-	then.head, then.at, then.both = e.head, at, nil
-	if then.note, err = w.authority.hands.signer.SignCheckpoint(then.head); err != nil {
-		return w
+	var sigs []proof.NoteSignature // those of a newer one may have taken their place by now
+	if e != nil && e.head == w.head {
+		sigs = e.sigs
 	}
-	return &then
+	if all, err := w.Endorsed(sigs...); err == nil {
+		return all
+	}
+	return w
+}
+
+// heldBack is what is served where witnesses cosign: e, until a record has waited for them too
+// long. Witnesses are slower than replicas, and may be away for days; so the wait begins with the
+// first record that is not shown, and signatures that come late do not take readers back.
+func (w *View) heldBack(e *endorsement, within time.Duration) *endorsement {
+	for {
+		last := w.vault.unaided.Load()
+		if e == nil || last != nil && last.head.Size > e.head.Size {
+			e = last
+		}
+		if e != nil && e.head.Size >= w.head.Size {
+			return e
+		}
+		if e != nil {
+			if since, err := w.timeOf(e.head.Size); err == nil && w.vault.host.Now().Sub(since).Abs() <= within {
+				return e
+			}
+		}
+		if now := (&endorsement{head: w.head}); w.vault.unaided.CompareAndSwap(last, now) {
+			return now
+		}
+	}
 }

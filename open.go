@@ -230,6 +230,7 @@ func (v *Vault) openWriting() error {
 		return v.damaged(err)
 	}
 	v.lookAtPolicy(view.policy)
+	v.recallEndorsed(view)
 	if v.adopting != nil && v.adopting.next != nil {
 		return nil // nothing is published before the new key is in force
 	}

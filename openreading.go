@@ -133,7 +133,7 @@ func (v *Vault) openReading(alone bool) error {
 	v.published.Store(head.Size)
 	v.view.Store(&View{
 		vault: v, head: head, note: own, both: both, at: s.time, commit: s.commit, pos: head.Size - 1, state: v.tip.state,
-		tree: v.tiles.Snapshot(), height: s.chain.Height, epoch: s.chain.Epoch, policy: v.tip.policy, authority: v.tip.authority, space: record.SpaceUser, versions: v.tip.versions, newest: true,
+		tree: v.tiles.Snapshot(), height: s.chain.Height, epoch: s.chain.Epoch, policy: v.tip.policy, authority: v.tip.authority, witnesses: v.tip.witnesses, space: record.SpaceUser, versions: v.tip.versions, newest: true,
 	})
 	return nil
 }

@@ -118,27 +118,35 @@ func (v *Vault) sequencePolicy(g *group, r *request) error {
 		return fmt.Errorf("%w: policy: %w", ErrInvalid, err)
 	}
 	doc := &record.Document{Kind: record.KindPolicy, Number: next.number, Doc: record.IDOf(next.text)}
-	message := doc.SignedMessage(v.genesis.Vault, now.seq, now.leaf)
-	by := v.tip.authority
 	var err error
-	if doc.Sigs, err = signatures(message, r.sigs, []*authority{by}); err != nil {
+	if next.seq, next.leaf, err = v.sequenceDocument(g, r, doc, next.text, doc.SignedMessage(v.genesis.Vault, now.seq, now.leaf)); err != nil {
 		return err
 	}
+	v.tip.policy = &next
+	return nil
+}
+
+// sequenceDocument writes the record of a document whose message the authority in force signs,
+// and returns its place and leaf hash. Nothing of one that is refused is left behind.
+func (v *Vault) sequenceDocument(g *group, r *request, doc *record.Document, text, message []byte) (seq uint64, leaf merkle.Hash, err error) {
+	by := v.tip.authority
+	if doc.Sigs, err = signatures(message, r.sigs, []*authority{by}); err != nil {
+		return 0, leaf, err
+	}
 	if err := proof.VerifyDocument(&by.Authority, message, doc.Sigs); err != nil {
-		return tooFew(err)
+		return 0, leaf, tooFew(err)
 	}
 	mark, seq := v.markOf(g), v.tip.next
 	if err := v.add(g, doc); err != nil {
 		v.backTo(g, mark)
-		return err
+		return 0, leaf, err
 	}
-	next.seq, next.leaf = seq, g.leaves[len(g.leaves)-1]
-	v.mention(g, classLog, block.Artifact{ID: doc.Doc, Bytes: next.text}, 0)
-	v.tip.policy = &next
+	leaf = g.leaves[len(g.leaves)-1]
+	v.mention(g, classLog, block.Artifact{ID: doc.Doc, Bytes: text}, 0)
 	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: v.tip.time})
 	g.ops++
 	g.bytes += r.bytes
-	return nil
+	return seq, leaf, nil
 }
 
 // succeeds holds a policy against the one before it and against genesis.
@@ -205,20 +213,29 @@ func (v *Vault) replayPolicy(seq uint64, line []byte, d *record.Document) error 
 		return err
 	}
 	v.tip.policy = next
-	switch {
-	case d.Number != now.number+1:
-		return fmt.Errorf("%w: record %d: policy %d follows policy %d", ErrDamaged, seq, d.Number, now.number)
-	case v.tip.authority.lacks != "":
-		return nil // no authority that this program knows: the vault is read-only, and nobody can say
+	if err := v.authorized(seq, d, now.number, d.SignedMessage(v.genesis.Vault, now.seq, now.leaf)); err != nil {
+		return err
 	}
-	if err := proof.VerifyDocument(&v.tip.authority.Authority, d.SignedMessage(v.genesis.Vault, now.seq, now.leaf), d.Sigs); err != nil {
-		return fmt.Errorf("%w: record %d: policy %d: %w", ErrDamaged, seq, d.Number, err)
-	}
-	if now.lacks != "" || next.lacks != "" {
+	if now.lacks != "" || next.lacks != "" || v.tip.authority.lacks != "" {
 		return nil
 	}
 	if err := v.succeeds(next, now); err != nil {
 		return fmt.Errorf("%w: record %d: policy %d: %w", ErrDamaged, seq, d.Number, err)
+	}
+	return nil
+}
+
+// authorized says, in a replay, whether the record of a document follows the one with number
+// after, and the authority in force has signed its message.
+func (v *Vault) authorized(seq uint64, d *record.Document, after uint64, message []byte) error {
+	switch {
+	case d.Number != after+1:
+		return fmt.Errorf("%w: record %d: %s %d follows %s %d", ErrDamaged, seq, d.Kind, d.Number, d.Kind, after)
+	case v.tip.authority.lacks != "":
+		return nil // no authority that this program knows: the vault is read-only, and nobody can say
+	}
+	if err := proof.VerifyDocument(&v.tip.authority.Authority, message, d.Sigs); err != nil {
+		return fmt.Errorf("%w: record %d: %s %d: %w", ErrDamaged, seq, d.Kind, d.Number, err)
 	}
 	return nil
 }

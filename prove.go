@@ -2,7 +2,6 @@ package graven
 
 import (
 	"fmt"
-	"slices"
 
 	"graven/merkle"
 	"graven/proof"
@@ -187,12 +186,7 @@ func (w *View) firstReceipt(seq uint64) (*Receipt, error) {
 // checkpoints, the checkpoint is the newest that they have signed: see [Vault.Endorse].
 func (w *View) Resource(path string) (body []byte, contentType string, err error) {
 	if path == "checkpoint" {
-		w = w.served()
-		note := w.note
-		if both, err := w.Cosigned(); err == nil {
-			note = both.note
-		}
-		return slices.Clone(note), "text/plain; charset=utf-8", nil
+		return w.served().Checkpoint(), "text/plain; charset=utf-8", nil
 	}
 	if path == "handover" {
 		body, err = w.ProveHandover()

@@ -162,6 +162,8 @@ func (r *replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 		case err != nil:
 		case b.Kind == record.KindPolicy:
 			err = v.replayPolicy(seq, line, b)
+		case b.Kind == record.KindWitness:
+			err = v.replayWitnesses(seq, line, b)
 		case b.Kind == record.KindAuthority:
 			err = v.replayAuthority(seq, line, b)
 		}

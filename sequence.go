@@ -33,6 +33,7 @@ type tip struct {
 	policy *policy     // in force for the next record
 
 	authority *authority // likewise, and for the next checkpoint
+	witnesses *Witnesses // of the next checkpoint; nil: there never were any
 
 	run      run    // that the next record belongs to
 	versions uint64 // of keys, since genesis
@@ -140,6 +141,9 @@ func (v *Vault) sequence(g *group, r *request) error {
 	}
 	if r.authority != nil {
 		return v.sequenceAuthority(g, r)
+	}
+	if r.witnesses != nil {
+		return v.sequenceWitnesses(g, r)
 	}
 	if r.errand != nil {
 		return v.sequenceErrand(g, r)

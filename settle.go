@@ -141,15 +141,11 @@ func (v *Vault) publish(view *View) error {
 	if view.head.Size <= v.published.Load() {
 		return v.announce(view.authority, nil)
 	}
-	note := view.note
-	if view.authority.hands.cosigner != nil {
-		both, err := view.Cosigned()
-		if err != nil {
-			return err
-		}
-		note = both.note
+	all, err := view.Endorsed()
+	if err != nil {
+		return err
 	}
-	if err := v.announce(view.authority, note); err != nil {
+	if err := v.announce(view.authority, all.note); err != nil {
 		return err
 	}
 	v.published.Store(view.head.Size)

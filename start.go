@@ -300,9 +300,9 @@ func (v *Vault) begin() (*block.Order, error) {
 	v.runsEnded = nil // those of a replay before this one, which came to nothing
 	v.runsMu.Unlock()
 	v.tip.run = run{number: v.runs, from: v.indexed, before: v.indexedBy}
-	v.tip.policy, v.tip.authority = v.first, v.founder
+	v.tip.policy, v.tip.authority, v.tip.witnesses = v.first, v.founder, nil
 	if v.entry.size > 0 {
-		if err := errors.Join(v.authorityBefore(), v.policyBefore(), v.segmentsBefore()); err != nil {
+		if err := errors.Join(v.authorityBefore(), v.policyBefore(), v.newestBefore(record.KindWitness, v.readWitnesses), v.segmentsBefore()); err != nil {
 			return nil, err
 		}
 	}
@@ -330,7 +330,15 @@ func notDocument(seq uint64, kind, want string) error {
 
 // policyBefore puts the policy in force at the start into the tip.
 func (v *Vault) policyBefore() error {
-	seqs, err := v.documents(record.KindPolicy, 1)
+	return v.newestBefore(record.KindPolicy, func(seq uint64, line []byte, d *record.Document) (err error) {
+		v.tip.policy, err = v.readPolicy(d.Doc, &policy{number: d.Number, seq: seq, leaf: merkle.LeafHash(line)})
+		return err
+	})
+}
+
+// newestBefore hands over the newest record of a kind of documents before the start, if there is one.
+func (v *Vault) newestBefore(kind string, take func(seq uint64, line []byte, d *record.Document) error) error {
+	seqs, err := v.documents(kind, 1)
 	if err != nil || len(seqs) == 0 {
 		return err
 	}
@@ -340,10 +348,9 @@ func (v *Vault) policyBefore() error {
 	}
 	doc, ok := rec.Body.(*record.Document)
 	if !ok {
-		return notDocument(seqs[0], rec.Kind, record.KindPolicy)
+		return notDocument(seqs[0], rec.Kind, kind)
 	}
-	v.tip.policy, err = v.readPolicy(doc.Doc, &policy{number: doc.Number, seq: seqs[0], leaf: merkle.LeafHash(line)})
-	return err
+	return take(seqs[0], line, doc)
 }
 
 // segmentsBefore finds, of each level, the newest segment that a record before the

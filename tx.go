@@ -238,7 +238,8 @@ type request struct {
 	done    chan requestDone // buffered 1
 
 	authority *authority   // or a new authority
-	sigs      []record.Sig // of a new policy or authority, by keys that are not here
+	witnesses *Witnesses   // or new witnesses
+	sigs      []record.Sig // of a new document, by keys that are not here
 }
 
 type requestDone struct {

@@ -121,6 +121,7 @@ type Vault struct {
 	leading  atomic.Bool                 // this replica may write; stored by Lead
 	chores   chan *chore                 // for the committer
 	endorsed atomic.Pointer[endorsement] // the newest that others have cosigned; nil: nothing; stored by Endorse
+	unaided  atomic.Pointer[endorsement] // the newest that was served without its witnesses; nil: none
 
 	snapping gate                 // held while a snapshot is made or dropped; taken before settling and keeping
 	pinsMu   sync.Mutex           // guards pins

@@ -39,6 +39,7 @@ type View struct {
 	asked time.Time
 
 	authority *authority // in force behind commit; it has signed head
+	witnesses *Witnesses // who are to cosign head; nil: there never were any
 }
 
 // View returns the newest durable position.
