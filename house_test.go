@@ -50,7 +50,7 @@ var floors = map[string][]string{
 		"graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
 	// The wings stand on the hall, not on each other.
-	"graven/server":                          {"graven", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog"},
+	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog"},
 	"graven/server/ledgerpb":                 {},
 	"graven/server/ledgerpb/ledgerpbconnect": {"graven/server/ledgerpb"},
 	// The cluster stands on rooms of its own, which know nothing of vaults.
@@ -75,6 +75,8 @@ var floors = map[string][]string{
 	"graven/tenants": {"graven", "graven/internal/confine", "graven/internal/keeper", "graven/record"},
 	// What logs, witnesses and mirrors say to each other.
 	"graven/tlog": {"graven/merkle", "graven/proof"},
+	// Who asks them for a server.
+	"graven/cosign": {"graven", "graven/merkle", "graven/proof", "graven/record", "graven/tlog"},
 	// Keys in a process of their own.
 	"graven/signer": {"graven", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record"},
 	// What watches logs, of any program.
@@ -91,7 +93,7 @@ var floors = map[string][]string{
 	// The host, and the command on top.
 	"graven/local": {"graven", "graven/internal/fsx/osfs"},
 	"graven/cmd/graven": {
-		"graven", "graven/client", "graven/client/sqlview", "graven/cluster", "graven/cluster/mesh", "graven/local", "graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/rescue", "graven/server", "graven/signer", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/types", "graven/sql/wire", "graven/tenants", "graven/witness",
+		"graven", "graven/client", "graven/client/sqlview", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/local", "graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/rescue", "graven/server", "graven/signer", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/types", "graven/sql/wire", "graven/tenants", "graven/witness",
 		"graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/audit", "graven/mirror", "graven/transport",
 	},
 	// For tests alone.
@@ -110,7 +112,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/table"}
+var hosts = []string{"graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/table"}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}
