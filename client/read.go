@@ -66,6 +66,9 @@ type ProveOptions struct {
 	// Cosigned: the checkpoint bears the signature of the vault's second key too, which the
 	// client does not check.
 	Cosigned bool
+	// Witnesses must have cosigned the checkpoint, so many as its quorum says, or the error is
+	// [proof.ErrQuorum]. Its logs do not count: the client knows its own. Nil: nobody must.
+	Witnesses *proof.Policy
 	// Values: of a list, and of a key at a moment.
 	Values bool
 }
@@ -74,7 +77,7 @@ type ProveOptions struct {
 // which the log has no record yet, the proof is about now.
 func (c *Client) Prove(ctx context.Context, subject string, o ProveOptions) (*Proof, error) {
 	known := c.memory.newest().Size
-	a, err := c.api.Prove(ctx, connect.NewRequest(&ledgerpb.ProveRequest{Vault: c.vault, Subject: subject, KnownSize: known, Cosigned: o.Cosigned, Values: o.Values}))
+	a, err := c.api.Prove(ctx, connect.NewRequest(&ledgerpb.ProveRequest{Vault: c.vault, Subject: subject, KnownSize: known, Cosigned: o.Cosigned || o.Witnesses != nil, Values: o.Values}))
 	at, about := parseSubject(subject)
 	if err != nil { // no proof says that there is no such op, signature or group, or that the log is younger
 		unproven := strings.HasPrefix(subject, "op:") || strings.HasPrefix(subject, "signed:") || strings.HasPrefix(subject, "transition:") || !at.Time.IsZero()
@@ -86,6 +89,11 @@ func (c *Client) Prove(ctx context.Context, subject string, o ProveOptions) (*Pr
 	}
 	if err := asked(r, at, about); err != nil {
 		return nil, err
+	}
+	if q := o.Witnesses; q != nil {
+		if err := q.Met(r.Checkpoint(), q.Cosignatures(r.Checkpoint(), r.Note())); err != nil {
+			return nil, err
+		}
 	}
 	p := &Proof{Result: r, File: []byte(a.Msg.Proof), Values: make(map[record.ID][]byte, len(a.Msg.Values))}
 	for _, v := range a.Msg.Values {

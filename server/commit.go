@@ -95,6 +95,9 @@ func (l *ledger) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledger
 	if err != nil {
 		return nil, err
 	}
+	if err := l.s.CanWait(d.open); err != nil {
+		return nil, err
+	}
 	ops := int64(len(r.Ops)) * opMemory
 	if err := l.s.hold(d.who, ops); err != nil {
 		return nil, err
@@ -114,13 +117,21 @@ func (l *ledger) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledger
 	for _, up := range b.sent {
 		up.taken()
 	}
+	w, err := l.s.Witnessed(ctx, d.open, receipt.Seq, r.KnownSize)
+	if err != nil {
+		return nil, err
+	}
+	if w != nil {
+		receipt = receipt.Under(w)
+	} else {
+		w = d.open.View()
+	}
 	l.s.position(ctx, receipt.Size)
 	out := &ledgerpb.CommitResponse{
 		Seq: receipt.Seq, Size: receipt.Size, Root: receipt.Root.String(), Time: timestamppb.New(receipt.Time),
 		Checkpoint: string(receipt.Checkpoint), Replayed: receipt.Replayed,
 	}
-	if r.Prove {
-		w := d.open.View() // the proof is of nothing but what the caller wrote himself
+	if r.Prove { // the proof is of nothing but what the caller wrote himself
 		out.Proof, out.Consistency, err = makeProof(w, r.KnownSize, func() ([]byte, error) { return w.ProveRecord(receipt.Seq) })
 	}
 	return out, err

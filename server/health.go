@@ -72,10 +72,15 @@ func (s *Server) health() http.Handler {
 }
 
 // getStatus says to all who are known how the server is.
-func (s *Server) getStatus(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
 	said := map[string]any{"apart": s.opts.Apart}
 	if err := s.problem(); err != nil {
 		said["problem"] = err.Error()
+	}
+	if callerOf(r.Context()).root { // it names vaults
+		if all := s.witnessStatuses(); len(all) > 0 {
+			said["witnesses"] = all
+		}
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(said) // who has gone hears nothing

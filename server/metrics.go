@@ -33,7 +33,7 @@ func newMetrics(s *Server) *metrics {
 			Buckets: prometheus.ExponentialBuckets(0.0001, 3, 12), // to 18 seconds
 		}, []string{"method"}),
 	}
-	m.registry.MustRegister(m.requests, m.seconds, &vaultMetrics{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	m.registry.MustRegister(m.requests, m.seconds, &vaultMetrics{s}, witnessMetrics{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_request_bytes", Help: "Memory that the bodies of requests take."}, func() float64 { return float64(s.held.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_streams", Help: "Streams that are open."}, func() float64 { return float64(s.open.Load()) }))
 	if s.opts.Cluster != nil {

@@ -78,6 +78,8 @@ var routes = []route{
 	{pattern: "DELETE /uploads/{vault}/{id}", does: "Ends an upload.", takes: []string{tus}, status: "204"},
 	{pattern: "GET /log/{vault}/{path...}", does: "The log as C2SP tlog-tiles has it: checkpoint, tile/…, tile/entries/…; and handover, the proof of the key that it has now. HEAD works too.", status: "200", gives: anyBytes},
 	{pattern: "POST /keys/{vault}", does: "Gives the log and its cosigner new keys, and answers with the verifier keys; for the server's own token. GET /log/{vault}/handover proves the new one to those who have an old one.", status: "200", gives: anyJSON},
+	{pattern: "GET /witnesses/{vault}", does: "The vault's witnesses, how each answers, and which quorum the last checkpoints have reached; for who manages it.", status: "200", gives: anyJSON},
+	{pattern: "PUT /witnesses/{vault}", does: "Puts other witnesses into force; for the server's own token. The body is {policy, mirrors, wait_ms}: a C2SP tlog-policy, the names in it that get the records, and how long receipts wait for the quorum.", body: anyJSON, status: "200", gives: anyJSON},
 	{pattern: "GET /sql/{vault}/proof", does: "The rows of a query with their proof, as the SQL function graven_prove gives them: what graven verify takes.", takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, status: "200", gives: plainText},
 	{
 		pattern: "POST /sql/{vault}", does: "Runs SQL. The body is {sql, args} with parameters $1 and so on, or a list of such, which are one transaction. The answer has columns, rows and a tag, or is a list of as many.",

@@ -400,17 +400,17 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 			return nil, err
 		}
 	}
+	w := v.View()
+	if r.Msg.Cosigned { // nobody waits for witnesses in his turn
+		if w, err = l.s.cosigned(ctx, v); err != nil {
+			return nil, err
+		}
+	}
 	done, err := l.turn(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	w := v.View()
-	if r.Msg.Cosigned {
-		if w, err = w.Cosigned(); err != nil {
-			return nil, err
-		}
-	}
 	out := &ledgerpb.ProveResponse{}
 	out.Proof, out.Consistency, err = makeProof(w, r.Msg.KnownSize, func() ([]byte, error) { return w.Prove(r.Msg.Subject) })
 	if err == nil && r.Msg.Values {

@@ -54,6 +54,8 @@ var entries = map[string]entry{
 	"GET /records/{vault}/{seq}":      {right: readAll, path: "/records/VAULT/2"},
 	"GET /records/{vault}/{seq}/{op}": {right: readAll, path: "/records/VAULT/2/0"},
 	"POST /keys/{vault}":              {right: nobodys, path: "/keys/VAULT"},
+	"GET /witnesses/{vault}":          {right: manages, path: "/witnesses/VAULT"},
+	"PUT /witnesses/{vault}":          {right: nobodys, path: "/witnesses/VAULT", body: `{"policy":"quorum none\n"}`},
 	"GET /sql/{vault}/proof":          {right: readAll, path: "/sql/VAULT/proof?query=x"},
 	"POST /sql/{vault}":               {right: readAll, path: "/sql/VAULT", body: `{}`},
 	"GET /reads/{vault}":              {right: looks, path: "/reads/VAULT"}, // each his own

@@ -17,6 +17,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/cosign"
 	"graven/reads"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
@@ -51,6 +52,9 @@ type Options struct {
 	Streams int64
 	// Cluster is this server's node, if several machines hold the vaults; nil: this one does.
 	Cluster Cluster
+	// Cosigning asks the witnesses of vaults; nil: nobody does. It stays the caller's, who closes
+	// it behind the server and before the store. It is not for a cluster.
+	Cosigning *cosign.Collector
 	// SQL answers the body of a request to /sql/ with what becomes JSON; nil: there is no SQL
 	// here. Its errors may have a method SQLState, for the code that PostgreSQL has for them. It
 	// counts its answers by [Guest.Keep].
@@ -108,6 +112,9 @@ func New(store Store, o Options) (*Server, error) {
 	if err := CheckToken(o.Token); err != nil {
 		return nil, err
 	}
+	if o.Cosigning != nil && o.Cluster != nil {
+		return nil, invalid("a node of a cluster asks no witnesses: wanted Cosigning or Cluster")
+	}
 	if o.Memory <= 0 {
 		o.Memory = 1 << 30
 	}
@@ -131,6 +138,9 @@ func New(store Store, o Options) (*Server, error) {
 	path, api = ledgerpbconnect.NewAdminServiceHandler(&administration{ledger{s}}, with)
 	s.mux.Handle(path, s.admit(api))
 	s.mux.Handle(healthPath, s.health())
+	if o.Cosigning != nil {
+		s.witnessStatuses() // witnesses do not wait for a vault's first request
+	}
 	return s, nil
 }
 
@@ -140,6 +150,8 @@ func (s *Server) routes() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
 		"GET /log/{vault}/{path...}":        s.getLog,
 		"POST /keys/{vault}":                s.rotate,
+		"GET /witnesses/{vault}":            s.witnesses,
+		"PUT /witnesses/{vault}":            s.witnesses,
 		"POST /sql/{vault}":                 s.postSQL,
 		"GET /sql/{vault}/proof":            s.getRows,
 		"GET /values/{vault}/{key...}":      s.getValue,

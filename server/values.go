@@ -239,7 +239,7 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 	}
 	tx := &graven.Tx{Actor: d.actor(), ID: r.Header.Get("Idempotency-Key")}
 	tx.Put(key, content, graven.PutOptions{Type: r.Header.Get("Content-Type"), If: cond})
-	receipt, err := v.Commit(r.Context(), tx)
+	receipt, err := s.commit(r.Context(), v, tx)
 	if err != nil {
 		content.Discard() // does nothing if the transaction took it
 		fail(w, d.hush(err))
@@ -263,7 +263,7 @@ func (s *Server) deleteValue(w http.ResponseWriter, r *http.Request) {
 	}
 	tx := &graven.Tx{Actor: d.actor(), ID: r.Header.Get("Idempotency-Key")}
 	tx.Delete(key, graven.DeleteOptions{If: cond})
-	receipt, err := v.Commit(r.Context(), tx)
+	receipt, err := s.commit(r.Context(), v, tx)
 	if err != nil {
 		fail(w, d.hush(err))
 		return

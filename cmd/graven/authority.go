@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven"
+	"graven/cosign"
 	"graven/proof"
 	"graven/record"
 )
@@ -36,12 +37,16 @@ func (a *app) keyRotateCommand() *cobra.Command {
 				if err := a.askNode(ctx, http.MethodPost, "/keys/"+url.PathEscape(a.conf.Vault), nil, &answer); err != nil {
 					return err
 				}
+				if st := (cosign.Status{}); a.askNode(ctx, http.MethodGet, a.witnessesPath(), nil, &st) == nil {
+					a.remindOfWitnesses(st)
+				}
 				return a.newKeys(answer.VKeys)
 			}
 			return a.withVault(ctx, false, func(v *graven.Vault) error {
 				if _, err := v.Rotate(ctx); err != nil {
 					return signedBy(err)
 				}
+				a.remindOfWitnesses(cosign.StatusOf(v))
 				return a.newKeys(v.VKeys())
 			})
 		},
@@ -222,9 +227,13 @@ func (a *app) applyProposal(ctx context.Context, names []string) error {
 		}
 	}
 	return a.withVault(ctx, false, func(v *graven.Vault) error {
+		old := v.VKeys()[0]
 		r, err := v.Enact(context.WithoutCancel(ctx), p)
 		if err != nil {
 			return signedBy(err)
+		}
+		if v.VKeys()[0] != old {
+			a.remindOfWitnesses(cosign.StatusOf(v))
 		}
 		return a.receipt(r)
 	})
@@ -233,7 +242,7 @@ func (a *app) applyProposal(ctx context.Context, names []string) error {
 // signedBy advises whose document was refused because too few keys have signed it.
 func signedBy(err error) error {
 	if errors.Is(err, graven.ErrDenied) {
-		return &advisedError{err, "See whose signatures it needs with: graven authority. To collect them: graven authority propose, or graven policy set --propose."}
+		return &advisedError{err, "See whose signatures it needs with: graven authority. To collect them: graven authority propose, or graven policy set --propose, or graven witnesses set --propose."}
 	}
 	return err
 }

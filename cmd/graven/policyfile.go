@@ -67,14 +67,20 @@ func (a *app) trusted(ctx context.Context, o verifyOptions) (t trust, err error)
 	return t, nil
 }
 
-// readPolicy reads a tlog-policy file.
-func (a *app) readPolicy(ctx context.Context, name string) (*proof.Policy, error) {
+// readPolicyText reads a tlog-policy file; of one that is too long, enough to see that.
+func readPolicyText(ctx context.Context, name string) ([]byte, error) {
 	f, err := openInput(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	b, err := io.ReadAll(io.LimitReader(f, proof.MaxPolicy+1))
-	if err := errors.Join(err, f.Close()); err != nil {
+	return b, errors.Join(err, f.Close())
+}
+
+// readPolicy reads a tlog-policy file.
+func (a *app) readPolicy(ctx context.Context, name string) (*proof.Policy, error) {
+	b, err := readPolicyText(ctx, name)
+	if err != nil {
 		return nil, err
 	}
 	p, err := proof.ParsePolicy(b)

@@ -108,7 +108,7 @@ func (a *app) proveCommand() *cobra.Command {
 	f.IntVar(&o.limit, "limit", 0, "list at most so many (0: all)")
 	f.BoolVar(&o.reverse, "reverse", false, "list from the last key down")
 	f.BoolVar(&o.compact, "compact", false, "leave runs of deleted keys out of the list's file")
-	f.BoolVar(&o.cosigned, "cosigned", false, "with the ML-DSA-44 cosignature of the vault's second key (3.3 KB more)")
+	f.BoolVar(&o.cosigned, "cosigned", false, "with the ML-DSA-44 cosignature of the vault's second key (3.3 KB more), and those of its witnesses")
 	atFlag(cmd, &o.at)
 	rangeFlags(cmd, &o.from, &o.to)
 	return cmd

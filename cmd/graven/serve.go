@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/pprof"
@@ -21,6 +22,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"graven"
+	"graven/cosign"
 	"graven/local"
 	"graven/server"
 )
@@ -43,6 +45,7 @@ type serveOptions struct {
 	sqlTimeout    time.Duration
 	url           string // as others reach the server; empty: what it listens on
 	store         graven.Options
+	cosign        cosign.Options
 	tenants       string // folder with a store of each tenant; empty: there are none
 	apart         string // the least level at which a tenant is served
 	part          string // what this process is called that --tenants has started; empty: nobody has
@@ -82,6 +85,7 @@ func (a *app) serveCommand() *cobra.Command {
 	f.Int64Var(&o.store.CacheBytes, "cache-bytes", 0, "memory for what was read, of each vault (default 128 MiB)")
 	f.StringVar(&o.sqlListen, "sql-listen", "", "address and port for clients of PostgreSQL, such as psql; each vault is a database")
 	f.DurationVar(&o.sqlTimeout, "sql-timeout", 0, "how long a statement of SQL may run whose session sets no statement_timeout; 0: for ever")
+	f.DurationVar(&o.cosign.Timeout, "witness-timeout", 0, "how long a witness has to cosign a checkpoint; see graven witnesses (default 5s)")
 	f.StringVar(&o.url, "public-url", "", "address that others reach this server by, for links to proofs (default: what it listens on)")
 	f.StringVar(&o.cluster, "cluster", "", "folder with the ticket of a node: the store is made if it is missing, and is a part of that cluster; see graven cluster")
 	f.StringVar(&o.clusterListen, "cluster-listen", "", "address and port where the other nodes come in, if it is not the one in the ticket")
@@ -187,6 +191,11 @@ func (a *app) serve(ctx context.Context, o serveOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
+	if o.cluster == "" {
+		o.cosign.Logger = slog.New(slog.NewTextHandler(a.err, nil))
+		options.Cosigning = cosign.New(o.cosign)
+		defer options.Cosigning.Close()
+	}
 	handler, tables, err := newHandler(ctx, store, options, &o)
 	if err != nil {
 		return err

@@ -297,7 +297,7 @@ func (a *app) checkpointCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&cosigned, "cosigned", false, "with the ML-DSA-44 cosignature of the vault's second key")
+	cmd.Flags().BoolVar(&cosigned, "cosigned", false, "with the ML-DSA-44 cosignature of the vault's second key, and those of its witnesses")
 	return cmd
 }
 

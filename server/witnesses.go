@@ -1,0 +1,178 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"graven"
+	"graven/cosign"
+	"graven/proof"
+	"graven/record"
+)
+
+// noCosigning is said where [Options.Cosigning] is nil.
+const noCosigning = "this server asks no witnesses, as none does in a cluster or with tenants"
+
+// CanWait refuses, before anything is written, a vault whose receipts are to wait for witnesses
+// whom this server does not ask. The error is [graven.ErrReadOnly].
+func (s *Server) CanWait(v *graven.Vault) error {
+	if s.opts.Cosigning == nil && v.View().Witnesses().Wait() > 0 {
+		return fmt.Errorf("vault %q: %w: its receipts are to wait for witnesses, and %s; serve it alone, or: graven witnesses clear", v.Name(), graven.ErrReadOnly, noCosigning)
+	}
+	return nil
+}
+
+// Witnessed waits, if the vault's receipts are to, until its witnesses have cosigned record seq,
+// which is durable, and a size that the caller knows. The view has their signatures; nil: nothing
+// waits here. The error says that the record stays. It is [graven.ErrUnknown], since the caller does
+// the same: he asks again with his idempotency id.
+func (s *Server) Witnessed(ctx context.Context, v *graven.Vault, seq, known uint64) (*graven.View, error) {
+	now := v.View()
+	wait := now.Witnesses().Wait()
+	if wait == 0 || s.opts.Cosigning == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	w, err := s.opts.Cosigning.Await(ctx, v, max(seq+1, min(known, now.Size())))
+	if err != nil {
+		return nil, unwitnessedError(fmt.Sprintf("the write IS durable, as record %d of vault %q, but has no quorum of witnesses yet (receipts wait %v); repeat it only with the same idempotency id: %v", seq, v.Name(), wait, err))
+	}
+	return w, nil
+}
+
+// commit is [graven.Vault.Commit] with a receipt that has waited, if it is to.
+func (s *Server) commit(ctx context.Context, v *graven.Vault, tx *graven.Tx) (*graven.Receipt, error) {
+	if err := s.CanWait(v); err != nil {
+		return nil, err
+	}
+	receipt, err := v.Commit(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	w, err := s.Witnessed(ctx, v, receipt.Seq, 0)
+	if w != nil {
+		receipt = receipt.Under(w)
+	}
+	return receipt, err
+}
+
+type unwitnessedError string
+
+func (e unwitnessedError) Error() string { return string(e) }
+
+// Is makes errors.Is(err, graven.ErrUnknown) hold.
+func (unwitnessedError) Is(target error) bool { return target == graven.ErrUnknown }
+
+// cosigned is a view with all that is durable now, and the quorum of its witnesses if that comes
+// within their time limit. Whether it has enough is for the reader's policy to say.
+func (s *Server) cosigned(ctx context.Context, v *graven.Vault) (*graven.View, error) {
+	if c := s.opts.Cosigning; c != nil {
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout())
+		defer cancel()
+		if w, err := c.Await(ctx, v, v.View().Size()); err == nil {
+			return w.Cosigned()
+		}
+	}
+	return v.View().Cosigned()
+}
+
+// witnesses answers with how a vault stands with its witnesses, after a PUT has changed them.
+func (s *Server) witnesses(w http.ResponseWriter, r *http.Request) {
+	v, _, err := (&administration{ledger{s}}).desk(r.Context(), r.PathValue("vault"))
+	if err == nil && r.Method == http.MethodPut {
+		err = s.setWitnesses(r, v)
+	}
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(s.witnessStatus(v)) // who has gone can ask again
+}
+
+func (s *Server) setWitnesses(r *http.Request, v *graven.Vault) error {
+	if !callerOf(r.Context()).root { // they are addresses that this machine then sends requests to
+		return fmt.Errorf("%w: only the server's own token changes a vault's witnesses", graven.ErrDenied)
+	}
+	var change cosign.Change
+	body := json.NewDecoder(io.LimitReader(r.Body, 2*proof.MaxPolicy))
+	body.DisallowUnknownFields()
+	if err := body.Decode(&change); err != nil {
+		return invalid("wanted {policy, mirrors, wait_ms}: %v", err)
+	}
+	p, err := change.Propose(v)
+	if err != nil {
+		return err
+	}
+	if doc, err := record.ParseWitnesses(p.Text); s.opts.Cosigning == nil && (err != nil || len(doc.Policy) > 1) { // more than `quorum none`
+		return invalid(noCosigning)
+	}
+	_, err = v.Enact(context.WithoutCancel(r.Context()), p)
+	return err
+}
+
+// witnessStatus also lets the collector take up a vault that has just got its first witnesses.
+func (s *Server) witnessStatus(v *graven.Vault) cosign.Status {
+	if c := s.opts.Cosigning; c != nil {
+		return c.Status(v)
+	}
+	st := cosign.StatusOf(v)
+	if len(st.Witnesses) > 0 {
+		st.Problems = append(st.Problems, noCosigning)
+	}
+	return st
+}
+
+// witnessStatuses are those of all vaults with witnesses, by name. Mirrors have no say in theirs.
+func (s *Server) witnessStatuses() map[string]cosign.Status {
+	ctx, all := context.Background(), map[string]cosign.Status{}
+	names, _ := s.store.Vaults(ctx) // who asks for a vault hears why there is none
+	for _, name := range names {
+		if v, err := s.vault(ctx, name, false); err == nil && v.View().Witnesses().Any() && v.Status().Mirror == "" {
+			all[name] = s.witnessStatus(v)
+		}
+	}
+	return all
+}
+
+// witnessMetrics tell how vaults stand with their witnesses when they are asked for.
+type witnessMetrics struct{ s *Server }
+
+var (
+	byWitness       = []string{"vault", "witness"}
+	quorumRecords   = prometheus.NewDesc("graven_cosign_quorum_records", "Records under the newest checkpoint that has the quorum of witnesses.", byWitness[:1], nil)
+	witnessRecords  = prometheus.NewDesc("graven_cosign_records", "Records under the newest checkpoint that the witness has cosigned.", byWitness, nil)
+	witnessUp       = prometheus.NewDesc("graven_cosign_up", "1 if the witness cosigned when it was last asked, else 0.", byWitness, nil)
+	witnessDisputes = prometheus.NewDesc("graven_cosign_disputed", "1 if the witness says that it knows another history of the log, else 0.", byWitness, nil)
+	witnessFailures = prometheus.NewDesc("graven_cosign_failures_total", "Requests to the witness without a good answer.", byWitness, nil)
+)
+
+// Describe implements [prometheus.Collector].
+func (witnessMetrics) Describe(to chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{quorumRecords, witnessRecords, witnessUp, witnessDisputes, witnessFailures} {
+		to <- d
+	}
+}
+
+// Collect implements [prometheus.Collector].
+func (m witnessMetrics) Collect(to chan<- prometheus.Metric) {
+	one := map[bool]float64{true: 1}
+	for vault, st := range m.s.witnessStatuses() {
+		to <- prometheus.MustNewConstMetric(quorumRecords, prometheus.GaugeValue, float64(st.Witnessed), vault)
+		for _, w := range st.Witnesses {
+			if w.URL == "" {
+				continue
+			}
+			to <- prometheus.MustNewConstMetric(witnessRecords, prometheus.GaugeValue, float64(w.Size), vault, w.Name)
+			to <- prometheus.MustNewConstMetric(witnessUp, prometheus.GaugeValue, one[w.Size > 0 && w.Error == ""], vault, w.Name)
+			to <- prometheus.MustNewConstMetric(witnessDisputes, prometheus.GaugeValue, one[w.Disputes], vault, w.Name)
+			to <- prometheus.MustNewConstMetric(witnessFailures, prometheus.CounterValue, float64(w.Failures), vault, w.Name)
+		}
+	}
+}
