@@ -191,6 +191,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 	if err != nil {
 		return "", err
 	}
+	written := s.written
 	var out [][]any
 	if p.change == nil {
 		tag, err = s.define(ctx, r, p.parsed.Statement)
@@ -198,11 +199,11 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 		tag, out, err = p.change.run(ctx, s, r, p, args)
 	}
 	if err == nil && s.txn == nil {
-		err = s.commit(ctx, r)
+		err = s.confirm(ctx, written, s.commit(ctx, r))
 	}
 	if x, is := p.parsed.Statement.(*syntax.CreateIndex); is && s.txn == nil && (errors.Is(err, errMany) || sqlstate.Of(err) == sqlstate.SerializationFailure) {
 		s.statement = nil // it has many positions
-		return tag, s.buildIndex(ctx, x)
+		return tag, s.confirm(ctx, written, s.buildIndex(ctx, x))
 	}
 	if err != nil {
 		return "", err

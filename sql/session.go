@@ -39,6 +39,9 @@ type Options struct {
 	ProofURL func(query string) string
 	// ReadOnly: nothing can be written. Advisory locks are refused, since others would not hear of them.
 	ReadOnly bool
+	// Confirm is called when all of a transaction is durable, with its last record, before the client hears so. Its error is
+	// the client's, and undoes nothing. Numbers of sequences and steps of an index do not wait for it. It may be nil.
+	Confirm func(ctx context.Context, seq uint64) error
 }
 
 // DB is a vault as a database. It is safe for concurrent use.
@@ -473,6 +476,7 @@ func (s *Session) end(ctx context.Context) (err error) {
 	if t == nil {
 		return nil
 	}
+	written := s.written
 	t.closeCursors(-1)
 	if !t.failed {
 		err = s.settle(ctx, true)
@@ -484,7 +488,15 @@ func (s *Session) end(ctx context.Context) (err error) {
 		s.configured = t.before
 	}
 	s.settings = s.lasting
-	return err
+	return s.confirm(ctx, written, err)
+}
+
+// confirm waits for Options.Confirm, if the session has written since a record, and without an error.
+func (s *Session) confirm(ctx context.Context, since uint64, err error) error {
+	if err != nil || s.written == since || s.db.opts.Confirm == nil {
+		return err
+	}
+	return ledgerError(s.db.opts.Confirm(ctx, s.written))
 }
 
 // Begin begins the transaction that several statements of one message are, unless there is one. End ends it.

@@ -39,7 +39,8 @@ type databases struct {
 // database is a vault for SQL. A cluster may make its replica here anew, so each statement brings the present one.
 type database struct {
 	*sql.DB
-	vault atomic.Pointer[graven.Vault]
+	server *server.Server
+	vault  atomic.Pointer[graven.Vault]
 }
 
 // View implements [sql.Ledger].
@@ -50,7 +51,17 @@ func (d *database) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, 
 	if err := wire.MayWrite(ctx); err != nil {
 		return nil, err
 	}
-	return d.vault.Load().Commit(ctx, tx)
+	v := d.vault.Load()
+	if err := d.server.CanWait(v); err != nil {
+		return nil, err
+	}
+	return v.Commit(ctx, tx)
+}
+
+// confirm waits for the vault's witnesses, where receipts do.
+func (d *database) confirm(ctx context.Context, seq uint64) error {
+	_, err := d.server.Witnessed(ctx, d.vault.Load(), seq, 0)
+	return err
 }
 
 // StageBytes implements [sql.Ledger].
@@ -112,9 +123,9 @@ func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB
 	defer ds.mu.Unlock()
 	d := ds.open[name]
 	if d == nil {
-		d = &database{}
+		d = &database{server: ds.server}
 		d.vault.Store(v)
-		if d.DB, err = sql.Open(d, sql.Options{Rand: rand.Reader, Now: time.Now, Name: name, ProofURL: func(query string) string {
+		if d.DB, err = sql.Open(d, sql.Options{Rand: rand.Reader, Now: time.Now, Name: name, Confirm: d.confirm, ProofURL: func(query string) string {
 			return ds.url + "/sql/" + url.PathEscape(name) + "/proof?" + url.Values{"query": {query}}.Encode()
 		}}); err != nil {
 			return nil, "", nil, err
