@@ -150,7 +150,7 @@ func (w *View) heldBack(e *endorsement, within time.Duration) *endorsement {
 		if e != nil && e.head.Size >= w.head.Size {
 			return e
 		}
-		if e != nil {
+		if e != nil && w.witnesses.Any() {
 			if since, err := w.timeOf(e.head.Size); err == nil && w.vault.host.Now().Sub(since).Abs() <= within {
 				return e
 			}

@@ -142,24 +142,21 @@ func (v *Vault) replayWitnesses(seq uint64, line []byte, d *record.Document) err
 }
 
 // recallEndorsed takes up, at an open, what witnesses have put under the published checkpoint.
-// What is lost or has rotted there they are asked for again.
+// What is lost there, rotten or of an older size they are asked for again.
 func (v *Vault) recallEndorsed(w *View) {
-	if !w.witnessed() {
+	if !w.witnessed() || !w.witnesses.Any() {
 		return
 	}
-	head, note, err := v.readCheckpointBy(v.ownKeys()...)
-	if err != nil {
-		return
-	}
-	if sigs := w.witnesses.Quorum.Cosignatures(head, note); len(sigs) > 0 {
-		v.endorsed.Store(&endorsement{head, sigs})
+	note, _ := v.readNote()
+	if sigs := w.witnesses.Quorum.Cosignatures(w.head, note); len(sigs) > 0 {
+		v.endorsed.Store(&endorsement{w.head, sigs})
 	}
 }
 
-// witnessed reports whether it is witnesses whose signatures are brought to this vault.
+// witnessed reports whether it is witnesses whose signatures are, or were, brought to this vault.
 func (w *View) witnessed() bool {
 	v := w.vault
-	return w.witnesses.Any() && v.shared == nil && v.readOnly == "" && !v.following
+	return w.witnesses != nil && v.shared == nil && v.readOnly == "" && !v.following
 }
 
 // Under is the receipt with the checkpoint of a view of its vault that is not older than its own,
