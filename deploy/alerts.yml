@@ -70,6 +70,22 @@ groups:
           summary: Node {{ $labels.node }} does not keep up with group {{ $labels.group }}
           description: It lacks {{ $value }} entries, or nothing is heard of it (-1). Until it is back, one more loss may stop writes.
 
+      - alert: GravenWitnessDisputes
+        expr: graven_cosign_disputed == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Witness {{ $labels.witness }} knows another history of vault {{ $labels.vault }}
+          description: The vault was rolled back, a copy of it is written too, or the witness lies. See docs/cosigning.md.
+
+      - alert: GravenWitnessAway
+        expr: graven_cosign_up == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Witness {{ $labels.witness }} does not cosign vault {{ $labels.vault }}
+          description: The command graven witnesses, with --server, says why.
+
       - alert: GravenReplicaMissing
         expr: graven_replica_here == 0
         for: 15m

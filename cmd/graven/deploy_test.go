@@ -23,6 +23,7 @@ import (
 
 	"graven"
 	"graven/local"
+	"graven/record"
 	"graven/server"
 )
 
@@ -239,6 +240,13 @@ func exported(t *testing.T) map[string]bool {
 		t.Fatal(err)
 	}
 	defer store.Close()
+	v, err := store.Vault(t.Context(), "main")
+	if err == nil {
+		_, err = v.SetWitnesses(t.Context(), record.Witnesses{Policy: []string{"witness w " + v.VKeys()[1] + " https://w.example", "quorum w"}}, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	s, err := server.New(store, server.Options{Token: "a-token-of-the-tests", Cluster: healthy{}})
 	if err != nil {
 		t.Fatal(err)

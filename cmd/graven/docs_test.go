@@ -229,6 +229,8 @@ func TestDocsCluster(t *testing.T) {
 
 func TestDocsCompliance(t *testing.T) { docsTest(t, "docs/compliance.md") }
 
+func TestDocsCosigning(t *testing.T) { docsTest(t, "docs/cosigning.md") }
+
 func TestDocsTenants(t *testing.T) { docsTest(t, "docs/tenants.md") }
 
 func TestDocsMirror(t *testing.T) { docsTest(t, "docs/mirror.md") }
