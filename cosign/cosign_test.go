@@ -178,7 +178,7 @@ func TestRestart(t *testing.T) {
 	copied := t.TempDir()
 	from := must(local.Open(t.Context(), s.dir, graven.Options{ReadOnly: true}))
 	to := must(local.OpenForSync(t.Context(), copied, graven.Options{}))
-	must(to.Sync(t.Context(), must(from.Vault(t.Context(), "main")), graven.SyncOptions{Where: "a test"}))
+	must(graven.Sync(t.Context(), must(from.Vault(t.Context(), "main")), to.Mirror("main", graven.SyncOptions{Where: "a test"})))
 	must(0, errors.Join(from.Close(), to.Close()))
 	for dir, collecting := range map[string]bool{s.dir: true, copied: false} {
 		s := serve(t, dir, patient())
