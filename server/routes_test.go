@@ -47,22 +47,26 @@ const ledgerAPI, adminAPI = "/graven.v1.LedgerService/", "/graven.v1.AdminServic
 
 // entries has one for each route: TestRights fails if one is missing.
 var entries = map[string]entry{
-	"GET /log/{vault}/{path...}":      {right: looks, path: "/log/VAULT/checkpoint"},
-	"GET /values/{vault}/{key...}":    {right: reads, path: "/values/VAULT/p%2Fa"},
-	"PUT /values/{vault}/{key...}":    {right: writes, path: "/values/VAULT/p%2Fb", body: "v"},
-	"DELETE /values/{vault}/{key...}": {right: writes, path: "/values/VAULT/p%2Fnone", gone: "not_found"},
-	"GET /records/{vault}/{seq}":      {right: readAll, path: "/records/VAULT/2"},
-	"GET /records/{vault}/{seq}/{op}": {right: readAll, path: "/records/VAULT/2/0"},
-	"POST /keys/{vault}":              {right: nobodys, path: "/keys/VAULT"},
-	"GET /witnesses/{vault}":          {right: manages, path: "/witnesses/VAULT"},
-	"PUT /witnesses/{vault}":          {right: nobodys, path: "/witnesses/VAULT", body: `{"policy":"quorum none\n"}`},
-	"GET /sql/{vault}/proof":          {right: readAll, path: "/sql/VAULT/proof?query=x"},
-	"POST /sql/{vault}":               {right: readAll, path: "/sql/VAULT", body: `{}`},
-	"GET /reads/{vault}":              {right: looks, path: "/reads/VAULT"}, // each his own
-	"POST /uploads/{vault}":           {right: writes, path: "/uploads/VAULT"},
-	"HEAD /uploads/{vault}/{id}":      {right: writes, path: "/uploads/VAULT/UPLOAD"},
-	"PATCH /uploads/{vault}/{id}":     {right: writes, path: "/uploads/VAULT/UPLOAD", body: "v"},
-	"DELETE /uploads/{vault}/{id}":    {right: writes, path: "/uploads/VAULT/UPLOAD"},
+	"GET /log/{vault}/{path...}":        {right: looks, path: "/log/VAULT/checkpoint"},
+	"GET /values/{vault}/{key...}":      {right: reads, path: "/values/VAULT/p%2Fa"},
+	"PUT /values/{vault}/{key...}":      {right: writes, path: "/values/VAULT/p%2Fb", body: "v"},
+	"DELETE /values/{vault}/{key...}":   {right: writes, path: "/values/VAULT/p%2Fnone", gone: "not_found"},
+	"GET /records/{vault}/{seq}":        {right: readAll, path: "/records/VAULT/2"},
+	"GET /records/{vault}/{seq}/{op}":   {right: readAll, path: "/records/VAULT/2/0"},
+	"POST /keys/{vault}":                {right: nobodys, path: "/keys/VAULT"},
+	"GET /sync/{vault}/position":        {right: nobodys, path: "/sync/VAULT/position", gone: "already_exists"},
+	"POST /sync/{vault}/delta":          {right: nobodys, path: "/sync/VAULT/delta", body: "graven-delta 1 0 0 2 0\n", gone: "already_exists"},
+	"GET /sync/{vault}/delta":           {right: audits, path: "/sync/VAULT/delta"},
+	"GET /sync/{vault}/files/{path...}": {right: audits, path: "/sync/VAULT/files/checkpoint"},
+	"GET /witnesses/{vault}":            {right: manages, path: "/witnesses/VAULT"},
+	"PUT /witnesses/{vault}":            {right: nobodys, path: "/witnesses/VAULT", body: `{"policy":"quorum none\n"}`},
+	"GET /sql/{vault}/proof":            {right: readAll, path: "/sql/VAULT/proof?query=x"},
+	"POST /sql/{vault}":                 {right: readAll, path: "/sql/VAULT", body: `{}`},
+	"GET /reads/{vault}":                {right: looks, path: "/reads/VAULT"}, // each his own
+	"POST /uploads/{vault}":             {right: writes, path: "/uploads/VAULT"},
+	"HEAD /uploads/{vault}/{id}":        {right: writes, path: "/uploads/VAULT/UPLOAD"},
+	"PATCH /uploads/{vault}/{id}":       {right: writes, path: "/uploads/VAULT/UPLOAD", body: "v"},
+	"DELETE /uploads/{vault}/{id}":      {right: writes, path: "/uploads/VAULT/UPLOAD"},
 
 	"GET /status": {right: right{all: true}, path: "/status"},
 

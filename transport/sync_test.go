@@ -13,6 +13,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
@@ -192,6 +193,18 @@ func TestRepair(t *testing.T) {
 	same(t, edge, centre)
 }
 
+// hasty is a disk on which 30 days pass in a minute: it syncs no file.
+type hasty struct{ fsx.Disk }
+
+type hastyFile struct{ fsx.File }
+
+func (h hasty) Open(name string, mode fsx.Mode) (fsx.File, error) {
+	f, err := h.Disk.Open(name, mode)
+	return hastyFile{f}, err
+}
+
+func (hastyFile) Sync() error { return nil }
+
 // BenchmarkCatchUp pushes the readings of 30 days to a centre: a million, or GRAVEN_READINGS. Beside it
 // stand a copy of log and blocks with a sync of each file, and what graven check takes to replay them.
 func BenchmarkCatchUp(b *testing.B) {
@@ -199,7 +212,7 @@ func BenchmarkCatchUp(b *testing.B) {
 	for _, together := range []int{1, 100} {
 		b.Run(fmt.Sprint(together, "-a-commit"), func(b *testing.B) {
 			dir := b.TempDir()
-			edge, centre := newEdge(b, must(local.Host(dir)).Disk), siteOn(b, must(local.Host(b.TempDir())).Disk)
+			edge, centre := newEdge(b, hasty{must(local.Host(dir)).Disk}), siteOn(b, must(local.Host(b.TempDir())).Disk)
 			began := time.Now()
 			for i := 0; i < n; {
 				tx := &graven.Tx{Actor: "sensor"}
@@ -209,11 +222,11 @@ func BenchmarkCatchUp(b *testing.B) {
 				}
 				must(edge.main().Commit(b.Context(), tx))
 			}
-			writing := time.Since(began)
 			must(edge.main().Snapshot(b.Context())) // so that none is due, and it stands still
 			check(b, edge.Release("main"))
 			l := &line{lasts: func() int { return math.MaxInt }}
 			from, to := ends("push", edge, centre, l)
+			syscall.Sync()
 			b.ResetTimer()
 			r := must(Sync(b.Context(), from, to, Options{}))
 			b.StopTimer()
@@ -233,7 +246,7 @@ func BenchmarkCatchUp(b *testing.B) {
 			took := b.Elapsed().Seconds()
 			for unit, value := range map[string]float64{
 				"readings/s": float64(n) / took, "MB/s": float64(r.Bytes) / 1e6 / took, "x-missing": float64(l.bytes.Load()) / float64(r.Bytes),
-				"x-copy": took / copying.Seconds(), "x-check": took / time.Since(began).Seconds(), "x-writing": took / writing.Seconds(),
+				"x-copy": took / copying.Seconds(), "x-check": took / time.Since(began).Seconds(),
 			} {
 				b.ReportMetric(value, unit)
 			}
