@@ -80,3 +80,7 @@ proto: ## make the code of the typed API again from its .proto (needs protoc)
 .PHONY: golden
 golden: ## write the golden vectors of testdata/format again
 	$(GO) test ./... -run 'Golden|Vectors' -update
+
+.PHONY: noble
+noble: ## make the third-party module of the JavaScript verifier again (needs npm)
+	sh console/verifier/third_party/make.sh

@@ -25,6 +25,8 @@ var floors = map[string][]string{
 	"graven/internal/cache": {},
 	"graven/internal/fsx":   {},
 	"graven/rescue":         {},
+	// Nor does the verifier for browsers, which is JavaScript.
+	"graven/console/verifier": {},
 	// Nor does what a process does to itself.
 	"graven/internal/confine": {},
 	// The light side: all that a client or an auditor needs.

@@ -1,0 +1,97 @@
+// Keys, signatures and checkpoints (§7).
+import { base64, bytesOf, decimal, hash, hash64, hex, need, numberOf, orNull, rawOf, show, textOf } from "./bytes.js";
+import { Point, sha512 } from "./third_party/noble.js";
+
+export const LOG = 1;
+export const WITNESS = 4;
+export const MLDSA = 6;
+const ORDER = Point.CURVE().n;
+const littleEndian = (raw) => numberOf([...raw].reverse());
+
+export const isOrigin = (text) => /^[^\p{White_Space}\p{Cc}+]+$/u.test(text) && rawOf(text).length <= 255;
+
+// Remembers the newest results: many proofs come under one key and one checkpoint.
+function cached(compute) {
+  const results = new Map();
+  return (text) => {
+    if (results.size > 64) results.clear();
+    if (!results.has(text)) results.set(text, compute(text));
+    return results.get(text);
+  };
+}
+
+export function splitKey(vkey) {
+  const [, name, id, rest] = /^([^+]*)\+([0-9a-f]{8})\+(.+)$/.exec(vkey) ?? [];
+  need(name && isOrigin(name), "format", "a verifier key is not NAME+HHHHHHHH+base64");
+  const raw = base64(rest);
+  need(hex(hash(rawOf(name) + "\n" + raw)).startsWith(id), "format", `${id} is not the id of the key ${show(name)}`);
+  return { vkey, name, id, raw, type: raw.charCodeAt(0), label: `${name}+${id}` };
+}
+
+export const parseKey = cached((vkey) => {
+  const key = splitKey(vkey);
+  need([LOG, WITNESS, MLDSA].includes(key.type), "version", `key ${key.id} is of the unknown type ${key.type}`);
+  const bytes = bytesOf(key.raw.slice(1));
+  const good = key.type === MLDSA ? bytes.length === 1312 : orNull(() => !Point.fromBytes(bytes).isSmallOrder());
+  need(good, "format", `key ${key.id} is no public key, or a weak one`);
+  return key;
+});
+
+// The equation without the cofactor, which the library's own verify multiplies by.
+const ed25519 = cached((raw) => {
+  const [r, s, key] = [raw.slice(0, 32), littleEndian(raw.slice(32, 64)), raw.slice(64, 96)];
+  if (s >= ORDER) return false;
+  const k = littleEndian(rawOf(sha512(bytesOf(r + raw.slice(64))))) % ORDER;
+  // Negated, the base point goes without the library's table, which takes longer than a page's checks.
+  const sum = Point.BASE.negate().multiplyUnsafe(s).add(Point.fromBytes(bytesOf(key)).multiplyUnsafe(k));
+  return rawOf(sum.negate().toBytes()) === r;
+});
+
+export const signs = (key, message, sig) => sig.length === 64 && ed25519(sig + key.raw.slice(1) + message);
+
+function parseSignature(line) {
+  const [, name, rest] = /^— ([^\p{White_Space}+]+) (.*)$/u.exec(line) ?? [];
+  need(name, "format", `${show(line)} is no signature line`);
+  const raw = base64(rest);
+  need(raw.length > 4, "format", `the signature of ${show(name)} is empty`);
+  return { name, id: hex(raw.slice(0, 4)), sig: raw.slice(4) };
+}
+
+function checkSignature({ name, id, sig }, key, text) {
+  const type = key?.type ?? { 64: LOG, 72: WITNESS, 2428: MLDSA }[sig.length];
+  const seconds = type > LOG ? numberOf(sig.slice(0, 8)) : 0n;
+  if (key) {
+    let good = sig.length === 2428;
+    if (type === LOG) good = signs(key, text, sig);
+    if (type === WITNESS) good = signs(key, `cosignature/v1\ntime ${seconds}\n${text}`, sig.slice(8));
+    need(good && seconds < 1n << 63n, "signature", `the signature of ${show(key.label)} is wrong`);
+  }
+  const algorithm = type === MLDSA ? "ML-DSA-44" : type ? "Ed25519" : "unknown";
+  return { name, id, checked: Boolean(key) && type !== MLDSA, algorithm, ...(type > LOG && { seconds: Number(seconds) }) };
+}
+
+// Returns the checkpoint, and its exact size.
+export function openNote(raw, keys) {
+  const note = textOf(raw);
+  need(note && raw.length <= 512 << 10 && !/[\0-\t\v-\x1f]/.test(raw), "format", "a checkpoint is not plain text of at most 512 KiB");
+  const [origin, digits, root, gap, ...lines] = note.split("\n");
+  const end = lines.pop();
+  need(gap === "" && end === "" && lines.length >= 1 && lines.length <= 100, "format", "a checkpoint is not three lines and 1 to 100 signatures");
+  need(isOrigin(origin), "format", `${show(origin)} is no origin`);
+  const size = decimal(digits);
+  need(hash64(root) === hash("") || size > 0n, "format", "size 0 has another root than the empty tree");
+  const parsed = lines.map(parseSignature);
+  const logs = keys.filter((key) => key.type === LOG && key.name === origin);
+  need(logs.length > 0, "origin", `no key was given for the log ${show(origin)}`);
+  const seen = new Set();
+  const signatures = parsed.map((line) => {
+    const key = keys.find(({ name, id }) => name === line.name && id === line.id);
+    need(!key || !seen.has(key), "signature", `key ${line.id} has signed twice`);
+    seen.add(key);
+    return checkSignature(line, key, rawOf(`${origin}\n${digits}\n${root}\n`));
+  });
+  need(logs.some((key) => seen.has(key)), "signature", `the key of ${show(origin)} has not signed; if it has changed, ask for a handover`);
+  return { size, root, checkpoint: { origin, size: Number(size), root, note, signatures } };
+}
+
+export const openCheckpoint = (note, vkeys) => openNote(rawOf(note), vkeys.map(parseKey)).checkpoint;
