@@ -39,19 +39,26 @@ test: ## everything that must pass before a change lands, and how much it tried
 	$(GO) vet ./...
 	$(MAKE) fuzz FUZZED="./record ./state ./proof" FUZZTIME=5000x
 	$(MAKE) interop
-	@tally=$$(mktemp) && GRAVEN_TALLY=$$tally $(GO) test -timeout 30m ./... && $(GO) run ./internal/tally/table $$tally; \
+	@tally=$$(mktemp) && GRAVEN_TALLY=$$tally $(GO) test -timeout 30m ./... && GRAVEN_TALLY=$$tally $(MAKE) browser && $(GO) run ./internal/tally/table $$tally; \
 	  status=$$?; rm -f $$tally; exit $$status
 
 .PHONY: test-deep
 test-deep: ## hours: more states, more fuzzing, and the short tests with the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -skip 'TestScale$$' -timeout 60m ./...
-	@tally=$$(mktemp) && GRAVEN_DEEP=1 GRAVEN_TALLY=$$tally $(GO) test -timeout 240m ./... && $(GO) run ./internal/tally/table -deep $$tally; \
+	@tally=$$(mktemp) && GRAVEN_DEEP=1 GRAVEN_TALLY=$$tally $(GO) test -timeout 240m ./... && GRAVEN_DEEP=1 GRAVEN_TALLY=$$tally $(MAKE) browser && $(GO) run ./internal/tally/table -deep $$tally; \
 	  status=$$?; rm -f $$tally; exit $$status
 	$(MAKE) fuzz FUZZTIME=5m
 
 .PHONY: interop
 interop: ## clients that others wrote against the server; fetches their modules, needs curl
 	cd interop && $(GO) vet ./... && $(GO) test -count=1 -timeout 5m ./...
+
+.PHONY: browser screenshots
+browser: ## the console in Chromium, alone, since it measures; needs node, npm and chromium
+	$(GO) test -tags browser -count=1 -v ./console/browser
+
+screenshots: ## the same, and its pictures go into docs/console
+	GRAVEN_SCREENSHOTS=$(CURDIR)/docs/console $(MAKE) browser
 
 .PHONY: fuzz
 fuzz: ## run every fuzz target of the packages FUZZED for FUZZTIME, which may be a number of inputs (5000x)

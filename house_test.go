@@ -85,6 +85,8 @@ var floors = map[string][]string{
 	"graven/witness": {"graven", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/tlog"},
 	// A mirror is a witness that also keeps the entries.
 	"graven/mirror": {"graven", "graven/internal/fsx", "graven/internal/tilestore", "graven/merkle", "graven/proof", "graven/tlog", "graven/witness"},
+	// Web pages, which get all that they show from the API.
+	"graven/console": {"graven", "graven/console/verifier", "graven/tlog"},
 	// A sync between machines.
 	"graven/transport": {"graven", "graven/internal/fsx"},
 	// A second opinion: it knows nothing of the hall.
@@ -96,7 +98,7 @@ var floors = map[string][]string{
 	"graven/local": {"graven", "graven/internal/fsx/osfs"},
 	"graven/cmd/graven": {
 		"graven", "graven/client", "graven/client/sqlview", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/local", "graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/rescue", "graven/server", "graven/signer", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/types", "graven/sql/wire", "graven/tenants", "graven/witness",
-		"graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/audit", "graven/mirror", "graven/transport",
+		"graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/audit", "graven/console", "graven/mirror", "graven/transport",
 	},
 	// For tests alone.
 	"graven/faults":               {},
@@ -114,7 +116,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/table"}
+var hosts = []string{"graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/table"}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -97,7 +96,7 @@ func (g *gate) Unlock() { <-g.held() }
 func (v *Vault) Snapshots() ([]SnapshotInfo, error) {
 	w := v.View()
 	var list []SnapshotInfo
-	for seq, err := range v.snapshotSeqs(w) {
+	for seq, err := range w.OfKind(record.KindSnapshot) {
 		if err != nil {
 			return nil, err
 		}
@@ -116,7 +115,7 @@ func (v *Vault) Snapshots() ([]SnapshotInfo, error) {
 func (v *Vault) findSnapshot(w *View, number uint64) (SnapshotInfo, error) {
 	unknown := fmt.Errorf("snapshot %d: %w", number, ErrNotFound)
 	skip, first := uint64(0), true
-	for seq, err := range v.snapshotSeqs(w) {
+	for seq, err := range w.OfKind(record.KindSnapshot) {
 		if err != nil {
 			return SnapshotInfo{}, err
 		}
@@ -140,7 +139,7 @@ func (v *Vault) findSnapshot(w *View, number uint64) (SnapshotInfo, error) {
 // newestSnapshot is the one that was recorded last; its number is 0 if there is none.
 // It is for the vault's own decisions, and does not look at tiles.
 func (v *Vault) newestSnapshot(w *View) (SnapshotInfo, error) {
-	for seq, err := range v.snapshotSeqs(w) {
+	for seq, err := range w.OfKind(record.KindSnapshot) {
 		if err != nil {
 			return SnapshotInfo{}, err
 		}
@@ -175,35 +174,6 @@ func (v *Vault) snapshotOf(rec *record.Record) (SnapshotInfo, error) {
 	info := SnapshotInfo{Number: s.Number, Position: s.Position, Size: s.Position + 1, Seq: rec.Seq, Time: rec.Time, Manifest: s.Manifest}
 	info.Pages = slices.ContainsFunc(v.pinned(), func(p pin) bool { return p.number == info.Number })
 	return info, nil
-}
-
-// snapshotSeqs yields the records of snapshots in a view, the newest first. An error
-// is the last that it yields.
-func (v *Vault) snapshotSeqs(w *View) iter.Seq2[uint64, error] {
-	return func(yield func(uint64, error) bool) {
-		// Memory first: what leaves it meanwhile is in segments by then, and met twice.
-		before := w.head.Size
-		for _, seq := range v.recent.ofKind(record.KindSnapshot) {
-			if seq >= before {
-				continue
-			}
-			if before = seq; !yield(seq, nil) {
-				return
-			}
-		}
-		for seq, err := range v.index.Documents(record.KindSnapshot) {
-			if err != nil {
-				yield(0, v.damaged(err))
-				return
-			}
-			if seq >= before {
-				continue
-			}
-			if !yield(seq, nil) {
-				return
-			}
-		}
-	}
 }
 
 // ofKind returns the remembered records of a kind in this version, the newest first.

@@ -322,3 +322,44 @@ func (w *View) transaction(seq uint64) (line []byte, tx *record.Tx, err error) {
 	}
 	return line, tx, nil
 }
+
+// OfKind yields the seqs of the records of a kind under the view's checkpoint, the newest first, from
+// the index. That has no list of transactions and commits: [ErrInvalid]. An error is the last that it yields.
+func (w *View) OfKind(kind string) iter.Seq2[uint64, error] {
+	return func(yield func(uint64, error) bool) {
+		if kind == record.KindTx || kind == record.KindCommit {
+			yield(0, fmt.Errorf("%w: kind %q: nearly all records are such; read the log instead", ErrInvalid, kind))
+			return
+		}
+		v, before := w.vault, w.head.Size
+		older := func(seq uint64, err error) bool {
+			if err == nil && seq >= before {
+				return true
+			}
+			before = seq
+			return yield(seq, v.damaged(err)) && err == nil
+		}
+		// Memory first: what leaves it meanwhile is in segments by then, and met twice.
+		for _, seq := range v.recent.ofKind(kind) {
+			if !older(seq, nil) {
+				return
+			}
+		}
+		if kind != record.KindBlock {
+			v.index.Documents(kind)(older)
+			return
+		}
+		var blocks []uint64 // which the index has in ascending order
+		for seq, err := range v.index.Blocks() {
+			if blocks = append(blocks, seq); err != nil {
+				older(0, err)
+				return
+			}
+		}
+		for _, seq := range slices.Backward(blocks) {
+			if !older(seq, nil) {
+				return
+			}
+		}
+	}
+}

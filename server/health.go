@@ -77,7 +77,8 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
 	if err := s.problem(); err != nil {
 		said["problem"] = err.Error()
 	}
-	if callerOf(r.Context()).root { // it names vaults
+	if callerOf(r.Context()).root { // it is about all vaults
+		said["writes"] = map[string]any{"count": s.metrics.writes.Load(), "seconds": float64(s.metrics.writing.Load()) / 1e6}
 		if all := s.witnessStatuses(); len(all) > 0 {
 			said["witnesses"] = all
 		}

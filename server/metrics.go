@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -20,6 +21,14 @@ type metrics struct {
 	registry *prometheus.Registry
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
+
+	writes, writing atomic.Int64 // transactions that have ended, and their microseconds in all
+}
+
+// wrote counts a transaction that has ended.
+func (m *metrics) wrote(began time.Time) {
+	m.writing.Add(time.Since(began).Microseconds())
+	m.writes.Add(1)
 }
 
 func newMetrics(s *Server) *metrics {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven"
@@ -316,74 +315,6 @@ func (l *ledger) Find(ctx context.Context, r *connect.Request[ledgerpb.FindReque
 		}
 	}
 	return nil
-}
-
-// records reads lines from a record on: what an answer may hold of them.
-func records(w *graven.View, from uint64, most int) (lines []string, err error) {
-	bytes := 0
-	for seq := from; seq < w.Size() && len(lines) < most && bytes < maxLines; seq++ {
-		line, err := w.Record(seq)
-		if err != nil {
-			return nil, err
-		}
-		lines = append(lines, string(line))
-		bytes += len(line)
-	}
-	return lines, nil
-}
-
-func (l *ledger) ListRecords(ctx context.Context, r *connect.Request[ledgerpb.ListRecordsRequest]) (*connect.Response[ledgerpb.ListRecordsResponse], error) {
-	v, err := l.vault(ctx, r.Msg.Vault, readLog, nil)
-	if err != nil {
-		return nil, err
-	}
-	w := v.View()
-	lines, err := records(w, r.Msg.From, limit(r.Msg.Limit))
-	return connect.NewResponse(&ledgerpb.ListRecordsResponse{Size: w.Size(), Records: lines}), err
-}
-
-func (l *ledger) Follow(ctx context.Context, r *connect.Request[ledgerpb.FollowRequest], stream *connect.ServerStream[ledgerpb.FollowResponse]) error {
-	v, err := l.vault(ctx, r.Msg.Vault, readLog, nil)
-	if err != nil {
-		return err
-	}
-	edge, err := v.View().Edge(r.Msg.From)
-	if err != nil {
-		return err
-	}
-	out := &ledgerpb.FollowResponse{First: r.Msg.From}
-	for _, hash := range edge {
-		out.Edge = append(out.Edge, hash.String())
-	}
-	for {
-		w, err := l.s.await(ctx, v, out.First)
-		if err != nil {
-			return err
-		}
-		// What was granted may have ended meanwhile.
-		if _, err := l.vault(ctx, r.Msg.Vault, readLog, nil); err != nil {
-			return err
-		}
-		if out.Records, err = records(w, out.First, maxPage); err != nil {
-			return err
-		}
-		next := out.First + uint64(len(out.Records))
-		file, err := w.ProveConsistency(next)
-		if err != nil {
-			return err
-		}
-		out.Proof = string(file)
-		size := int64(proto.Size(out))
-		if err := l.s.hold(callerOf(ctx), size); err != nil {
-			return err
-		}
-		err = stream.Send(out)
-		l.s.charge(callerOf(ctx), -size)
-		if err != nil {
-			return err
-		}
-		out = &ledgerpb.FollowResponse{First: next}
-	}
 }
 
 func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveRequest]) (*connect.Response[ledgerpb.ProveResponse], error) {

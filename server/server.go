@@ -48,6 +48,8 @@ type Options struct {
 	// Origins are the web sites whose pages may talk to the server, such as
 	// https://app.example.com.
 	Origins []string
+	// Console answers below /console/, to everybody; nil: there is none.
+	Console http.Handler
 	// Streams is how many streams there may be at a time. Default: 4,096.
 	Streams int64
 	// Cluster is this server's node, if several machines hold the vaults; nil: this one does.
@@ -88,6 +90,7 @@ type Server struct {
 	pause   time.Duration
 	metrics *metrics
 	uploads uploads
+	sites   http.CrossOriginProtection
 
 	seen    sync.Map      // credential → name of a vault that grants it something
 	shut    sync.Map      // name of a vault that could not be opened → shut
@@ -129,6 +132,9 @@ func New(store Store, o Options) (*Server, error) {
 	s.mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	s.mux.HandleFunc("GET /readyz", s.readyz)
 	s.mux.HandleFunc("GET /openapi.json", getOpenAPI)
+	if o.Console != nil {
+		s.mux.Handle("/console/", o.Console)
+	}
 	for route, h := range s.routes() {
 		s.mux.Handle(route, s.counted(route, s.admit(h)))
 	}
@@ -208,6 +214,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// Before it answers, a server of HTTP/1 reads what is left of a body. Who is refused must
 		// not keep it waiting for that.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(s.pause))
+	}
+	// A browser shows a client certificate by itself, whichever page has made it ask.
+	if origin := r.Header.Get("Origin"); !slices.Contains(s.opts.Origins, origin) && s.sites.Check(r) != nil {
+		refuseAs(w, r, fmt.Errorf("%w: pages of %.255q may not talk to this server; see graven serve --allow-origin", graven.ErrDenied, origin))
+		return
 	}
 	// The mux would lead a//b and a/./b to a/b, and those are other keys.
 	path := r.URL.EscapedPath()

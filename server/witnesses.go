@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -51,6 +52,7 @@ func (s *Server) commit(ctx context.Context, v *graven.Vault, tx *graven.Tx) (*g
 	if err := s.CanWait(v); err != nil {
 		return nil, err
 	}
+	defer s.metrics.wrote(time.Now())
 	receipt, err := v.Commit(ctx, tx)
 	if err != nil {
 		return nil, err

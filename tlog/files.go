@@ -30,7 +30,7 @@ func ServeFile(w http.ResponseWriter, r *http.Request, path string, body []byte,
 	}
 	if strings.HasPrefix(path, "tile/entries/") {
 		h.Set("Vary", "Accept-Encoding")
-		if takesGzip(r.Header) {
+		if TakesGzip(r.Header) {
 			h.Set("Content-Encoding", "gzip")
 			if r.Method == http.MethodHead {
 				return
@@ -45,8 +45,8 @@ func ServeFile(w http.ResponseWriter, r *http.Request, path string, body []byte,
 	_, _ = w.Write(body)
 }
 
-// takesGzip reports whether a client wants answers compressed: gzip;q=0 says no.
-func takesGzip(h http.Header) bool {
+// TakesGzip reports whether a client wants answers compressed: gzip;q=0 says no.
+func TakesGzip(h http.Header) bool {
 	for part := range strings.SplitSeq(strings.Join(h["Accept-Encoding"], ","), ",") {
 		name, weight, _ := strings.Cut(strings.ToLower(part), ";")
 		_, q, _ := strings.Cut(weight, "=")

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"net/url"
 	"os"
 	"runtime"
 	"slices"
@@ -22,6 +23,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"graven"
+	"graven/console"
 	"graven/cosign"
 	"graven/local"
 	"graven/server"
@@ -36,6 +38,7 @@ type serveOptions struct {
 	issuer        string
 	audience      string
 	publicLogs    bool
+	console       bool
 	rate          float64
 	origins       []string
 	drain         time.Duration
@@ -76,6 +79,7 @@ func (a *app) serveCommand() *cobra.Command {
 	f.StringVar(&o.issuer, "oidc-issuer", "", "URL of an OpenID Connect provider whose ID tokens clients may show")
 	f.StringVar(&o.audience, "oidc-audience", "", "for whom those tokens must be made")
 	f.StringVar(&o.edges, "edges", "", "file with a line MIRROR VKEY CREDENTIAL for each vault that graven sync may bring here; it is read again when it changes")
+	f.BoolVar(&o.console, "console", true, "offer web pages under /console/, in which the browser verifies what it shows; not with --tenants")
 	f.BoolVar(&o.publicLogs, "public-logs", false, "let everybody who can reach the address read the logs, without a token")
 	f.StringSliceVar(&o.origins, "allow-origin", nil, "web site whose pages may talk to the server, such as https://app.example.com")
 	f.DurationVar(&o.drain, "drain", time.Second, "how long requests are still taken at the end, after /readyz has begun to say so")
@@ -86,7 +90,7 @@ func (a *app) serveCommand() *cobra.Command {
 	f.StringVar(&o.sqlListen, "sql-listen", "", "address and port for clients of PostgreSQL, such as psql; each vault is a database")
 	f.DurationVar(&o.sqlTimeout, "sql-timeout", 0, "how long a statement of SQL may run whose session sets no statement_timeout; 0: for ever")
 	f.DurationVar(&o.cosign.Timeout, "witness-timeout", 0, "how long a witness has to cosign a checkpoint; see graven witnesses (default 5s)")
-	f.StringVar(&o.url, "public-url", "", "address that others reach this server by, for links to proofs (default: what it listens on)")
+	f.StringVar(&o.url, "public-url", "", "address that others reach this server by, for links to proofs and for the console (default: what it listens on)")
 	f.StringVar(&o.cluster, "cluster", "", "folder with the ticket of a node: the store is made if it is missing, and is a part of that cluster; see graven cluster")
 	f.StringVar(&o.clusterListen, "cluster-listen", "", "address and port where the other nodes come in, if it is not the one in the ticket")
 	f.StringVar(&o.tenants, "tenants", "", "folder with a store of each tenant, which get processes of their own; their requests begin with /t/NAME. See docs/tenants.md")
@@ -196,6 +200,9 @@ func (a *app) serve(ctx context.Context, o serveOptions) (err error) {
 		options.Cosigning = cosign.New(o.cosign)
 		defer options.Cosigning.Close()
 	}
+	if o.console {
+		options.Console = console.New(hostOf(o.url))
+	}
 	handler, tables, err := newHandler(ctx, store, options, &o)
 	if err != nil {
 		return err
@@ -208,6 +215,9 @@ func (a *app) serve(ctx context.Context, o serveOptions) (err error) {
 	l = netutil.LimitListener(l, maxConnections())
 	said := map[string]string{"url": o.scheme() + "://" + l.Addr().String()}
 	tables.url = cmp.Or(strings.TrimSuffix(o.url, "/"), said["url"])
+	if o.console {
+		said["web"] = tables.url + console.Path
+	}
 	if o.tokenFile == "" {
 		said["token"] = options.Token
 	}
@@ -244,6 +254,15 @@ func (a *app) serve(ctx context.Context, o serveOptions) (err error) {
 	}), failed())
 }
 
+// hostOf is the name in an address; empty if it has none.
+func hostOf(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
+}
+
 // scheme is that of the server's address.
 func (o *serveOptions) scheme() string {
 	if o.tls.Cert != "" {
@@ -255,7 +274,7 @@ func (o *serveOptions) scheme() string {
 // sayServed says where the server answers.
 func (a *app) sayServed(said map[string]string) error {
 	return a.print(said, func(w io.Writer) {
-		for _, name := range []string{"url", "token", "sql", "debug"} {
+		for _, name := range []string{"url", "token", "sql", "debug", "web"} {
 			if text, ok := said[name]; ok {
 				fmt.Fprintf(w, "%-6s %s\n", name, text)
 			}

@@ -30,6 +30,7 @@ const (
 	Kills       Kind = "kills"           // a real process that was ended with signal 9
 	PowerCuts   Kind = "power cuts"      // a real file system that lost what its disk had not been told to keep
 	Histories   Kind = "histories"       // a random history held against a simple model, or lived twice in different ways
+	Visits      Kind = "browser visits"  // a story that a real browser goes through in the console
 	PlantedBugs Kind = "planted bugs"    // a defect that a test must catch
 )
 

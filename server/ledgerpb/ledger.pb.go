@@ -21,12 +21,13 @@
 package ledgerpb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 )
 
 const (
@@ -1966,10 +1967,15 @@ func (x *ListVersionsResponse) GetProof() string {
 }
 
 type ListRecordsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
-	From          uint64                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
-	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // at most 1,000, which is the default
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Vault string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	From  uint64                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
+	Limit uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // at most 1,000, which is the default
+	// Answer with a proof that these are the log's records, if there are any.
+	Prove bool `protobuf:"varint,4,opt,name=prove,proto3" json:"prove,omitempty"`
+	// In place of from and prove: only records of this kind, the newest first. Any but tx and commit.
+	Kind          string `protobuf:"bytes,5,opt,name=kind,proto3" json:"kind,omitempty"`
+	Before        uint64 `protobuf:"varint,6,opt,name=before,proto3" json:"before,omitempty"` // with a kind: only records before this one; 0: from the newest on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2025,10 +2031,33 @@ func (x *ListRecordsRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *ListRecordsRequest) GetProve() bool {
+	if x != nil {
+		return x.Prove
+	}
+	return false
+}
+
+func (x *ListRecordsRequest) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ListRecordsRequest) GetBefore() uint64 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
 type ListRecordsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Records       []string               `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"` // JSON, each the leaf of its seq
 	Size          uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`      // of the log
+	Proof         string                 `protobuf:"bytes,3,opt,name=proof,proto3" json:"proof,omitempty"`     // this and edge: as of FollowResponse
+	Edge          []string               `protobuf:"bytes,4,rep,name=edge,proto3" json:"edge,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2075,6 +2104,20 @@ func (x *ListRecordsResponse) GetSize() uint64 {
 		return x.Size
 	}
 	return 0
+}
+
+func (x *ListRecordsResponse) GetProof() string {
+	if x != nil {
+		return x.Proof
+	}
+	return ""
+}
+
+func (x *ListRecordsResponse) GetEdge() []string {
+	if x != nil {
+		return x.Edge
+	}
+	return nil
 }
 
 // Change is a key that differs between two moments.
@@ -4097,14 +4140,19 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x14ListVersionsResponse\x12,\n" +
 	"\bversions\x18\x01 \x03(\v2\x10.graven.v1.EntryR\bversions\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x14\n" +
-	"\x05proof\x18\x03 \x01(\tR\x05proof\"T\n" +
+	"\x05proof\x18\x03 \x01(\tR\x05proof\"\x96\x01\n" +
 	"\x12ListRecordsRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"C\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x14\n" +
+	"\x05prove\x18\x04 \x01(\bR\x05prove\x12\x12\n" +
+	"\x04kind\x18\x05 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06before\x18\x06 \x01(\x04R\x06before\"m\n" +
 	"\x13ListRecordsResponse\x12\x18\n" +
 	"\arecords\x18\x01 \x03(\tR\arecords\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x04R\x04size\"Z\n" +
+	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x14\n" +
+	"\x05proof\x18\x03 \x01(\tR\x05proof\x12\x12\n" +
+	"\x04edge\x18\x04 \x03(\tR\x04edge\"Z\n" +
 	"\x06Change\x12(\n" +
 	"\x06before\x18\x01 \x01(\v2\x10.graven.v1.EntryR\x06before\x12&\n" +
 	"\x05after\x18\x02 \x01(\v2\x10.graven.v1.EntryR\x05after\"\xc9\x01\n" +

@@ -1,0 +1,47 @@
+import { statePath } from './lib/draw.js';
+import { action, button, growing, ifAllowed, proofFile, query, start } from './lib/page.js';
+import { $, code, facts, fill, foreign, h, number, parseKey, recordLink, recordTime, size, time } from './lib/show.js';
+import { slider } from './lib/slider.js';
+import { differenceView, valueView } from './lib/value.js';
+import { openVault } from './lib/vault.js';
+
+async function* historyRows(vault, key, newest, move) {
+  for await (const version of vault.versions(key, newest)) {
+    const { record } = await vault.record(version.seq);
+    const compare = async () => {
+      const before = await vault.key(key, version.seq - 1);
+      fill($('difference'), h('h2', {}, `What version ${version.n} has changed`), await differenceView(vault, before.version, version)).focus();
+    };
+    yield [number(version.n), recordLink(version.seq), time(record.time), foreign(record.actor ?? ''), version.live ? size(version.size) : 'deleted',
+      [button('Show', () => move(version.seq)), button('Differences', compare)]];
+  }
+}
+
+start(async () => {
+  const key = parseKey(query.key ?? '');
+  if (key.length === 0) throw new Error('No key is named. Choose one under Keys.');
+  fill($('subject'), foreign(key));
+  const vault = await openVault();
+  const now = await vault.key(key);
+  fill($('tree'), statePath(now));
+
+  let shown; // the record of the version whose value is on the page
+  const move = await slider(vault, 'input', async (at) => {
+    const proven = at ? await vault.key(key, at) : now;
+    const { version } = proven;
+    const absent = h('p', {}, version ? `None: it is proven that record ${number(version.seq)} has deleted it.` : `None: it is proven that this key ${at ? 'had none yet' : 'never had one'}.`);
+    const view = !version?.live ? absent : version.seq !== shown && ((await ifAllowed(valueView(vault, { ...version, key }))) ?? h('p', {}, 'This token may not read values.'));
+    return () => {
+      shown = version?.seq;
+      if (view) fill($('value'), view);
+      fill($('version'), version && facts({
+        Number: `${number(version.n)} of ${number(now.version?.n)}`,
+        Record: recordLink(version.seq),
+        ...(version.live && { Size: size(version.size), Type: version.type && foreign(version.type), Hash: code(version.value) }),
+      }));
+      fill($('proof'), proofFile(proven));
+    };
+  });
+  $('form').onsubmit = action(async () => move(await vault.seqAt(recordTime($('time').value))));
+  await growing($('history'), 'History', ['Version', 'Record', 'Time', 'Actor', 'Size', 'Value'], historyRows(vault, key, now.version, move));
+});

@@ -1,0 +1,70 @@
+// The one way to the server. Nothing that comes through here is verified yet: see vault.js.
+import { $, fill, h, hex, pre, utf8 } from './show.js';
+
+const server = new URL('..', location.href).href.slice(0, -1);
+
+/** The server has said no, or nothing. `code` is one of the typed API. */
+export class ApiError extends Error {
+  constructor(code, message) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** Who the viewer is, for as long as this tab lives. */
+export const session = {
+  open: () => JSON.parse(sessionStorage.getItem(`graven ${server}`)),
+  begin: (token, purpose) => sessionStorage.setItem(`graven ${server}`, JSON.stringify({ token, purpose })),
+  end: () => sessionStorage.removeItem(`graven ${server}`),
+};
+
+/** A word as a shell takes it, in printable ASCII. */
+function quote(word) {
+  if (/^[\w+,./:=@-]+$/.test(word)) return word;
+  if (/^[ -~]*$/.test(word)) return `'${word.replaceAll("'", "'\\''")}'`;
+  return `"$(printf '${Array.from(utf8(word), (byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('')}')"`;
+}
+
+const command = (words) => words.flat().filter((w) => w != null).map((w) => quote(String(w))).join(' ');
+const calls = new Map(); // the newest of each purpose
+
+function note(what, path, body, cli) {
+  const purpose = session.open()?.purpose;
+  const curl = [purpose ? ['-H', `Graven-Purpose: ${purpose}`] : [], body ? ['-H', 'Content-Type: application/json', '-d', body] : [], server + path];
+  calls.set(what, () => [
+    h('h2', {}, what),
+    pre(`curl -sf -H "Authorization: Bearer $GRAVEN_TOKEN" ${command(curl)}`),
+    cli && pre(command(['graven', '--server', server, purpose ? ['--read-for', purpose] : [], ...cli])),
+  ]);
+  $('asked').hidden = false;
+}
+
+$('asked').ontoggle = () => fill($('calls'), [...calls.values()].map((show) => show()));
+
+/** Sends a request. `what` says what it is for, `cli` which words of the command ask the same. */
+export async function ask(what, cli, path, body) {
+  note(what, path, body, cli);
+  const { token, purpose } = session.open() ?? {};
+  const headers = {
+    ...(token && { Authorization: `Bearer ${token}` }),
+    ...(purpose && { 'Graven-Purpose': String.fromCharCode(...utf8(purpose)) }),
+    ...(body && { 'Content-Type': 'application/json' }),
+  };
+  for (let tries = 1; ; tries++) {
+    const answer = await fetch(server + path, { method: body ? 'POST' : 'GET', headers, body, cache: 'no-store', redirect: 'error' }).catch(() => {
+      throw new ApiError('unavailable', 'The server does not answer. What is shown was verified before.');
+    });
+    if (answer.ok) return answer;
+    const said = await answer.json().catch(() => null);
+    if (answer.status !== 503 || tries === 5) throw new ApiError(said?.code, `The server says: ${said?.message ?? answer.status}`);
+    await new Promise((go) => setTimeout(go, tries * 1000 * (0.5 + Math.random()))); // it is busy, or bounds the rate
+  }
+}
+
+/** Calls a method of the typed API. */
+export async function call(what, cli, method, message) {
+  const body = JSON.stringify(message).replace(/[^ -~]/g, (c) => `\\u${hex(c.charCodeAt(0)).padStart(4, '0')}`);
+  return (await ask(what, cli, `/graven.v1.LedgerService/${method}`, body)).json();
+}
+
+export const listVaults = async () => (await call('The vaults', ['vault', 'list'], 'ListVaults', {})).vaults ?? [];

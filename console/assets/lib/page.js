@@ -1,0 +1,139 @@
+// What all pages do: begin, react, and say what went wrong.
+import { ProofError } from '../../verifier/index.js';
+import { ApiError, session } from './api.js';
+import { $, fill, foreign, h, link, pre, table } from './show.js';
+
+export const query = Object.fromEntries(new URLSearchParams(location.search));
+
+/** A whole number of the address, or undefined. */
+export function queryNumber(name) {
+  if (query[name] && !/^\d{1,15}$/.test(query[name])) throw new Error(`"${name}" in the address is ${query[name]}; wanted the number of a record.`);
+  return query[name] ? Number(query[name]) : undefined;
+}
+
+/** Changes a part of the address, so that a link leads to what is shown. */
+export function remember(name, value) {
+  const url = new URL(location);
+  if (value === undefined) url.searchParams.delete(name);
+  else url.searchParams.set(name, value);
+  history.replaceState(null, '', url);
+}
+
+/** Whether an error says that something is false, and not only that it could not be had. */
+export const isLie = (error) => error instanceof ProofError && error.code !== 'version';
+
+const headlines = {
+  rollback: 'The server has less of this log than it has signed before',
+  fork: 'This log has signed two histories',
+  damaged: 'This log contradicts itself',
+};
+
+/** Turns the page red. `error.evidence` has files by their names. */
+export function alarm(error) {
+  document.body.classList.add('alarmed');
+  const files = Object.entries(error.evidence ?? {}).filter(([, content]) => content);
+  fill($('alarm'),
+    h('h2', {}, '✗ ', headlines[error.code] ?? 'Verification failed'),
+    h('p', {}, foreign(error.message)),
+    files.length > 0 && [
+      h('p', {}, 'Keep these files, and show them to those who rely on the log. What this browser remembers is under ', link('trust', {}, 'Trust'), '.'),
+      h('p', {}, files.map(([name, content]) => saveButton(`Save ${name}`, name, content))),
+    ]);
+}
+
+const stopped = () => document.body.classList.contains('stopped');
+
+function fail(error) {
+  if (isLie(error)) {
+    document.body.classList.add('stopped');
+    alarm(error);
+  } else if (error instanceof ApiError && error.code === 'unauthenticated') {
+    location.replace(`login?${new URLSearchParams({ next: location.pathname.split('/').pop() + location.search })}`);
+  } else {
+    fill($('problem'), foreign(error.message));
+  }
+}
+
+let busy = 0;
+
+/** Makes a listener of a function, whose errors reach the viewer. */
+export const action = (work) => async (event) => {
+  event?.preventDefault();
+  fill($('problem'));
+  $('main').ariaBusy = String(++busy > 0);
+  try {
+    await work(event);
+  } catch (error) {
+    fail(error);
+  }
+  $('main').ariaBusy = String(--busy > 0);
+};
+
+/** Begins a page. */
+export function start(work) {
+  for (const field of document.querySelectorAll('form [name]:not([type=hidden])')) field.value = query[field.name] ?? '';
+  $('logout').hidden = !session.open();
+  $('logout').onclick = () => {
+    session.end();
+    location.replace('login');
+  };
+  addEventListener('pageshow', (event) => event.persisted && location.reload()); // it may be behind a logout, or an alarm
+  action(work)();
+}
+
+/** Does something again and again while the page can be seen, and is not red. */
+export async function every(milliseconds, work) {
+  for (let failed = false; !stopped(); ) {
+    await new Promise((go) => setTimeout(go, failed ? 2000 : milliseconds));
+    if (document.hidden) continue;
+    try {
+      await work();
+      if (failed) fill($('problem'));
+      failed = false;
+    } catch (error) {
+      failed = true;
+      fail(error);
+    }
+  }
+}
+
+/** What a promise gives, or undefined if the viewer may not have it. */
+export const ifAllowed = (promise) => promise.catch((error) => (error.code === 'permission_denied' ? undefined : Promise.reject(error)));
+
+/** Makes a function run once at a time. Of calls that come meanwhile the last one counts. */
+export function latest(work) {
+  let turn = Promise.resolve();
+  let newest;
+  return (...args) => {
+    newest = args;
+    turn = turn.catch(() => {}).then(() => newest === args && work(...args));
+    return turn;
+  };
+}
+
+export const button = (text, work) => Object.assign(h('button', { type: 'button' }, text), { onclick: action(work) });
+
+export const saveButton = (text, name, content) => button(text, () => {
+  const href = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }));
+  h('a', { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+});
+
+/** A proof's file, to be read and taken along. */
+export const proofFile = ({ file }) => h('details', {},
+  h('summary', {}, 'The proof'), h('p', {}, saveButton('Save it', 'graven.proof', file)), pre(file.length > 30_000 ? `${file.slice(0, 30_000)}…` : file));
+
+/** A table of what an iterator yields, `step` rows at a time. */
+export async function growing(element, label, heads, iterator, step = 10) {
+  const rows = [];
+  let next = await iterator.next();
+  const more = async () => {
+    for (let n = 0; n < step && !next.done; n++, next = await iterator.next()) rows.push(next.value);
+    fill(element, table(label, heads, rows), !next.done && h('p', {}, button('More', async ({ target }) => {
+      target.remove();
+      await more();
+      (element.querySelector(':scope > p > button') ?? element.firstChild).focus();
+    })));
+  };
+  await more();
+}

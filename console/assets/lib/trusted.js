@@ -1,0 +1,42 @@
+// What this browser remembers. The verifier keeps keys and checkpoints by origin. Here is which log
+// each vault is, and which keys the viewer has brought himself.
+import { Memory } from '../../verifier/index.js';
+import { fromBase64 } from './show.js';
+
+export const memory = new Memory(localStorage);
+
+const base = new URL('..', location.href).pathname;
+
+/** A map in the storage, with an item for each entry, so that tabs do not write over each other. */
+function stored(name) {
+  const prefix = `graven console ${name} `;
+  return {
+    get: (key) => localStorage.getItem(prefix + key),
+    set: (key, value) => localStorage.setItem(prefix + key, value),
+    delete: (key) => localStorage.removeItem(prefix + key),
+    keys: () => Object.keys(localStorage).filter((key) => key.startsWith(prefix)).map((key) => key.slice(prefix.length)).sort(),
+  };
+}
+
+export const origins = stored(`${base} vault`); // by the name of a vault
+export const given = stored('given'); // the viewer's key, by origin
+export const witnesses = stored('witness'); // its keys are their verifier keys
+
+/** Takes a key from the viewer. */
+export function trust(text) {
+  const vkey = text.trim().split(/\s/)[0];
+  const [, name, encoded] = /^([^+]+)\+[0-9a-f]{8}\+([A-Za-z0-9+/]{44})$/.exec(vkey) ?? [];
+  if (!name) throw new Error('That is no Ed25519 verifier key: wanted NAME+8 hex digits+44 characters, as the first line of graven key.');
+  if (fromBase64(encoded)[0] === 4) {
+    witnesses.set(vkey, '');
+    return;
+  }
+  if (given.get(name) !== vkey) memory.trust(vkey); // else the log may have handed over since
+  given.set(name, vkey);
+}
+
+export function forget(origin) {
+  memory.forget(origin);
+  given.delete(origin);
+  origins.keys().filter((name) => origins.get(name) === origin).forEach(origins.delete);
+}

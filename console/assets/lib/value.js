@@ -1,0 +1,118 @@
+// Values, and what differs between two. A value is text until the viewer asks for more.
+import { button, saveButton } from './page.js';
+import { fill, h, hex, pre, size, textOf, visible } from './show.js';
+
+const shownBytes = 32_000; // fetched unasked, and shown as text
+const mostBytes = 256e6; // held in a tab
+const comparedBytes = 1e6;
+
+// By its first bytes, not by what its writer has said. SVG and HTML can hold script, and are never among these.
+const previews = [
+  [/^%PDF-/, 'application/pdf'], [/^\x89PNG/, 'image/png'], [/^\xff\xd8\xff/, 'image/jpeg'], [/^GIF8/, 'image/gif'], [/^RIFF.{4}WEBP/s, 'image/webp'],
+];
+
+/** JSON with a line for each member; null if it is none. Numbers and strings stay as they are written. */
+function indented(text) {
+  try {
+    if (typeof JSON.parse(text) !== 'object') return null;
+  } catch {
+    return null;
+  }
+  let depth = 0;
+  const line = () => `\n${'  '.repeat(Math.min(depth, 20))}`;
+  return text.replace(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[\s{}[\],:]/g, (token) => {
+    if (token.length > 1) return token;
+    if ('{['.includes(token)) depth++;
+    if ('}]'.includes(token)) depth--;
+    return '{[,'.includes(token) ? token + line() : '}]'.includes(token) ? line() + token : token === ':' ? ': ' : '';
+  });
+}
+
+function asText(bytes) {
+  const text = textOf(bytes.subarray(0, shownBytes), bytes.length > shownBytes);
+  const binary = text === null || text.includes('\0');
+  const most = binary ? 256 : shownBytes;
+  return [
+    pre(binary ? Array.from(bytes.subarray(0, most), (b, i) => hex(b) + (i % 16 === 15 ? '\n' : ' ')).join('') : text),
+    bytes.length > most && h('p', { class: 'quiet' }, `These are the first ${size(most)}. All ${size(bytes.length)} were verified.`),
+  ];
+}
+
+let previewed; // the address of the one preview that is held in memory
+
+function preview(bytes, type) {
+  URL.revokeObjectURL(previewed);
+  previewed = URL.createObjectURL(new Blob([bytes], { type }));
+  return type === 'application/pdf' ? h('iframe', { src: previewed, title: 'The value as a PDF' }) : h('img', { src: previewed, alt: 'The value as an image' });
+}
+
+/** An element with the value of a version. */
+export async function valueView(vault, version) {
+  const view = h('div', {});
+  const load = async () => {
+    const bytes = await vault.value(version);
+    const body = h('div', {}, asText(bytes));
+    const type = previews.find(([magic]) => magic.test(String.fromCharCode(...bytes.subarray(0, 12))))?.[1];
+    const json = bytes.length <= shownBytes && indented(textOf(bytes) ?? '');
+    fill(view, h('p', {},
+      Boolean(type || json) && button('As it is', () => fill(body, asText(bytes))),
+      Boolean(json) && button('As JSON', () => fill(body, pre(json))),
+      type && button(type === 'application/pdf' ? 'As PDF' : 'As image', () => fill(body, preview(bytes, type))),
+      saveButton('Save', `record-${version.seq}.${type?.split('/')[1] ?? 'bin'}`, bytes)), body);
+  };
+  if (version.size <= shownBytes) await load();
+  else if (version.size <= mostBytes) fill(view, h('p', {}, button(`Fetch and verify ${size(version.size)}`, load)));
+  else fill(view, h('p', {}, `${size(version.size)} are too many for a browser. graven get fetches and verifies them.`));
+  return view;
+}
+
+/** The lines of both, each with '-', '+' or ' ': by a longest common subsequence, if that is cheap enough. */
+function difference(a, b) {
+  let start = 0;
+  let end = 0;
+  while (start < Math.min(a.length, b.length) && a[start] === b[start]) start++;
+  while (start + end < Math.min(a.length, b.length) && a.at(-1 - end) === b.at(-1 - end)) end++;
+  const [x, y] = [a, b].map((lines) => lines.slice(start, lines.length - end));
+  const width = y.length + 1;
+  const common = (x.length + 1) * width <= 4e6 && new Uint16Array((x.length + 1) * width); // of x from i and y from j on
+  for (let i = x.length - 1; common && i >= 0; i--) {
+    for (let j = y.length - 1, at = i * width + j; j >= 0; j--, at--) common[at] = x[i] === y[j] ? common[at + width + 1] + 1 : Math.max(common[at + width], common[at + 1]);
+  }
+  const same = (line) => [' ', line];
+  const out = a.slice(0, start).map(same);
+  for (let i = 0, j = 0; i < x.length || j < y.length; ) {
+    if (x[i] === y[j]) {
+      out.push(same(x[i++]));
+      j++;
+    } else if (i < x.length && (j === y.length || !common || common[(i + 1) * width + j] >= common[i * width + j + 1])) out.push(['-', x[i++]]);
+    else out.push(['+', y[j++]]);
+  }
+  return out.concat(a.slice(a.length - end).map(same));
+}
+
+/** An element with what differs between two versions; the first may be null. */
+export async function differenceView(vault, before, after) {
+  const versions = [before, after].map((v) => (v?.live ? v : null));
+  const sizes = versions.map((v) => size(v?.size)).join(' before, ');
+  if (versions[0]?.value === versions[1]?.value) return h('p', {}, 'The bytes are the same.');
+  if (versions.some((v) => v?.size > comparedBytes)) return h('p', {}, `They differ, and are too long to be compared here: ${sizes} after.`);
+  const values = await Promise.all(versions.map((v) => (v ? vault.value(v) : new Uint8Array())));
+  const texts = values.map((bytes) => textOf(bytes));
+  if (texts.includes(null)) {
+    const first = values[0].findIndex((byte, i) => byte !== values[1][i]);
+    return h('p', {}, `They are no text, and differ from byte ${first < 0 ? values[0].length : first} on: ${sizes} after.`);
+  }
+  const json = texts.map((text) => indented(text) ?? text);
+  const lines = difference(...(json[0] === json[1] ? texts : json).map((text) => (text ? text.split('\n') : [])));
+  const near = (i) => lines.slice(Math.max(0, i - 3), i + 4).some(([sign]) => sign !== ' ');
+  const view = h('pre', { tabindex: 0 });
+  let room = shownBytes;
+  for (let i = 0; i < lines.length && room > 0; i++) {
+    const [sign, line] = lines[i];
+    if (near(i)) {
+      view.append(h({ '-': 'del', '+': 'ins', ' ': 'div' }[sign], {}, `${sign} `, visible(line.slice(0, room), '\t')));
+      room -= line.length + 10;
+    } else if (near(i - 1)) view.append(h('div', {}, '…'));
+  }
+  return [view, room <= 0 && h('p', { class: 'problem' }, 'More differs than is shown here. Save both versions to compare them.')];
+}

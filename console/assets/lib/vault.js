@@ -1,0 +1,195 @@
+// A vault of the server, which is not believed. All that its methods return is proven, under a
+// checkpoint of the history that this browser knows; those whose names begin with "said" excepted.
+import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
+import { ask, call, listVaults } from './api.js';
+import { $, fill, foreign, formatKey, fromBase64, hex, link, number, toBase64 } from './show.js';
+import { given, memory, origins, witnesses } from './trusted.js';
+
+const lie = (message) => new ProofError('proof', message);
+const bytesOf = async (answer) => new Uint8Array(await answer.arrayBuffer());
+const atFlag = (at) => (at ? ['--at', at] : []);
+
+/** Opens a vault, this page's unless another is named, and comes to its newest checkpoint. */
+export async function openVault(name = document.body.dataset.vault, listed = undefined) {
+  if (!memory.known(origins.get(name) ?? '')) {
+    const said = listed ?? (await listVaults()).find((v) => v.name === name);
+    if (!said?.vkeys) throw new Error(said?.notWritable ?? `The server shows you no vault "${name}".`);
+    const origin = said.vkeys[0].split('+')[0];
+    if (!memory.known(origin)) memory.trust(said.vkeys[0]);
+    origins.set(name, origin);
+  }
+  const vault = new Vault(name, origins.get(name), listed ? null : $('verdict'));
+  await vault.update();
+  return vault;
+}
+
+class Vault {
+  #verdict;
+
+  constructor(name, origin, verdict) {
+    Object.assign(this, { name, origin, head: null });
+    this.#verdict = verdict;
+  }
+
+  get size() { return this.head.size; }
+
+  get #known() {
+    const known = memory.known(this.origin);
+    if (!known) throw new Error('This log was forgotten in another tab. Load the page again.');
+    return known;
+  }
+
+  #cli(words) { return words && ['--vault', this.name, '--log-key', this.#known.vkey, ...words]; }
+  #call(what, words, method, message) { return call(what, this.#cli(words), method, { vault: this.name, ...message }); }
+  #get(what, words, route, path = '') { return ask(what, this.#cli(words), `/${route}/${encodeURIComponent(this.name)}${path}`); }
+
+  #grown = async (sizes) => (await this.#call('That the log has only grown', ['prove', '--consistency', sizes[0]], 'ProveConsistency', { oldSizes: sizes })).proofs ?? [];
+
+  /** Fetches a file, opens it with the log's key, and holds its checkpoint against the memory. */
+  async #proven(fetchFile, open, since = this.#known.checkpoint?.size ?? 0) {
+    let file;
+    try {
+      const { alarm } = this.#known;
+      if (alarm) throw new ProofError(alarm.code, alarm.message);
+      file = String(await fetchFile());
+      const result = await this.#withKey((vkey) => open(file, [vkey, ...witnesses.keys()]));
+      await memory.accept(result.checkpoint, { since, prove: this.#grown });
+      if (!this.head || result.checkpoint.size > this.size) {
+        this.head = result.checkpoint;
+        if (this.#verdict) this.showVerdict(this.#verdict);
+      }
+      return { ...result, file };
+    } catch (error) {
+      const { alarm, vkey, checkpoint } = this.#known;
+      error.evidence = { 'log.vkey': `${vkey}\n`, 'known.checkpoint': alarm?.known ?? checkpoint?.note, 'shown.checkpoint': alarm?.shown, 'shown.proof': alarm ? alarm.proof : file };
+      throw error;
+    }
+  }
+
+  /** If another key has signed, the server has to show that it has taken the place of the known one. */
+  async #withKey(open) {
+    try {
+      return open(this.#known.vkey);
+    } catch (error) {
+      if (error.code !== 'signature') throw error;
+      const handover = await this.#get('Who signs for the log now', null, 'log', '/handover').then(bytesOf, () => Promise.reject(error));
+      await memory.follow(handover, this.#grown);
+      return open(this.#known.vkey);
+    }
+  }
+
+  #prove(what, words, subject) {
+    return this.#proven(async () => (await this.#call(what, ['prove', ...words], 'Prove', { subject })).proof, (file, vkeys) => verify(file, vkeys, { subject }));
+  }
+
+  showVerdict(element) {
+    const own = given.get(this.origin);
+    element.className = own ? 'good' : 'doubt';
+    return fill(element, '✓ Verified in this browser: ', foreign(this.origin), ` at ${number(this.size)} records, `,
+      own ? 'by the key that you gave.' : ['by the key that the server named first. ', link('trust', {}, 'Compare it with yours'), '.']);
+  }
+
+  /** Comes to the newest checkpoint. */
+  update() { return this.#prove('The newest checkpoint', ['--consistency', 1], 'size:1'); }
+
+  rootAt(size) { return this.#prove('An earlier root', ['--consistency', size], `size:${size}`); }
+  record(seq) { return this.#prove('A record', ['--record', seq], `record:${seq}`); }
+  count(prefix, at) { return this.#prove('How many keys there are', ['--count', formatKey(prefix), ...atFlag(at)], subjects.count({ prefix, at })); }
+
+  /** The checkpoint that readers of the log get, with its cosignatures. It may be a little behind. */
+  async published() {
+    const fetchFile = async () => (await this.#get('The published checkpoint', ['checkpoint', '--cosigned'], 'log', '/checkpoint')).text();
+    return (await this.#proven(fetchFile, (note, vkeys) => ({ checkpoint: openCheckpoint(note, vkeys) }), 0)).checkpoint;
+  }
+
+  /** A key now, or right after a record. */
+  key(key, at) {
+    if (!at) return this.#prove('A key', [formatKey(key)], subjects.key(key));
+    return this.#prove('A key as it was', [formatKey(key), ...atFlag(at)], subjects.past(key, { at }));
+  }
+
+  list({ prefix, from, limit, at }) {
+    const words = ['--list', formatKey(prefix), '--limit', limit, ...(from ? ['--from', formatKey(from)] : []), ...atFlag(at)];
+    return this.#prove('A list of keys', words, subjects.list({ prefix, from, limit, at }));
+  }
+
+  /** The versions of a key from one on down, each when it is wanted: a whole history may be too long for a page. */
+  async *versions(key, version) {
+    for (; version; version = version.n > 1 && (await this.key(key, version.seq - 1)).version) yield version;
+  }
+
+  /** All records from one up to before another, at most 1,000. */
+  async records(from, to) {
+    let said;
+    const fetchFile = async () => {
+      said = await this.#call('Records', ['log', '--from', from, '-n', to - from], 'ListRecords', { from, limit: to - from, prove: true });
+      return said.proof;
+    };
+    const { records } = await this.#proven(fetchFile, (file, vkeys) => {
+      const { records: lines, edge = [] } = said;
+      if (!Array.isArray(lines) || lines.length === 0 || lines.length > to - from) throw lie(`The server does not show records ${from} to ${to - 1}, which it has signed.`);
+      const tree = new Tree(from, edge);
+      for (const line of lines) tree.append(String(line));
+      const { root, checkpoint } = verify(file, vkeys, { subject: `size:${tree.size}` });
+      if (root !== tree.root()) throw lie(`Records ${from} to ${tree.size - 1} are not those that the log has signed.`);
+      const parsed = lines.map((line) => parseRecord(String(line)));
+      if (parsed.some((record, i) => record.seq !== from + i)) throw new ProofError('damaged', `One of records ${from} to ${tree.size - 1} says that it is another.`);
+      return { checkpoint, records: parsed };
+    });
+    return from + records.length < to ? [...records, ...(await this.records(from + records.length, to))] : records;
+  }
+
+  /** Records of a rare kind, the newest first. Which they are the server says. */
+  async *ofKind(kind) {
+    for (let before = this.size, full = true; full; ) {
+      const { records = [] } = await this.#call(`Where records of kind ${kind} are`, null, 'ListRecords', { kind, before, limit: 20 });
+      for (const line of records) {
+        const { record } = await this.record(parseRecord(String(line)).seq);
+        if (record.kind !== kind || record.seq >= before) throw lie(`Record ${record.seq} is not the next of kind ${kind}.`);
+        before = record.seq;
+        yield record;
+      }
+      full = records.length === 20;
+    }
+  }
+
+  /** The last record that is not of a later time, by halves: times never go back. */
+  async seqAt(time) {
+    let [low, high] = [-1, this.size];
+    while (high - low > 1) {
+      const middle = Math.floor((low + high) / 2);
+      if ((await this.record(middle)).record.time <= time) low = middle;
+      else high = middle;
+    }
+    if (low < 0) throw new Error(`The log begins after ${time}. Choose a later time.`);
+    return low;
+  }
+
+  /** So many records, evenly spread from the first to the newest. */
+  spread(count) {
+    const seqs = new Set(Array.from({ length: count }, (_, i) => Math.round((i * (this.size - 1)) / (count - 1))));
+    return Promise.all([...seqs].map(async (seq) => (await this.record(seq)).record));
+  }
+
+  /** The ops of a transaction, also of a wide one. */
+  async ops(record) {
+    return record.ops ?? wideOps(record, await bytesOf(await this.#get('The ops of a wide transaction', ['show', record.seq], 'records', `/${record.seq}`)));
+  }
+
+  /** The bytes of a version, or with `op` of that op of record `seq`. */
+  async value({ key, seq, op, value, size }) {
+    let bytes;
+    if (op !== undefined) {
+      bytes = await bytesOf(await this.#get('A value', ['get', '--record', seq, '--op', op], 'records', `/${seq}/${op}`));
+    } else if (size <= 1 << 20) { // by a way on which a key may also be ".."
+      bytes = fromBase64((await this.#call('A value', ['get', formatKey(key), '--at', seq], 'Get', { key64: toBase64(key), at: { seq } })).value ?? '');
+    } else {
+      bytes = await bytesOf(await this.#get('A value', ['get', formatKey(key), '--at', seq], 'values', `/${Array.from(key, (b) => `%${hex(b)}`).join('')}?seq=${seq}`));
+    }
+    if (bytes.length !== size || idOf(bytes) !== value) throw lie(`The server has sent ${bytes.length} bytes that are not the value of record ${seq}: ${size} bytes, ${value}.`);
+    return bytes;
+  }
+
+  saidStatus() { return this.#call('How the vault is', ['status'], 'GetStatus', {}); }
+  async saidWitnesses() { return (await this.#get('How its witnesses are', ['witnesses'], 'witnesses')).json(); }
+}

@@ -1,0 +1,56 @@
+import { every, query, queryNumber, start } from './lib/page.js';
+import { $, fill, foreign, link, number, opKey, parseKey, quiet, recordLink, recordTime, row, short, table, time } from './lib/show.js';
+import { openVault } from './lib/vault.js';
+
+const shownRows = 50;
+const searched = 10_000; // records that a filter looks through for one page
+const stride = 250; // of them at a time: more would hold up a frame
+const filtered = Boolean(query.kind || query.actor || query.prefix);
+
+function keys(record) {
+  if (record.kind === 'commit' && record.state) return quiet('state ', short(record.state));
+  if (record.wide) return quiet(`${number(record.wide.count)} ops`);
+  const ops = record.ops?.filter((op) => op.op !== 'if') ?? [];
+  return [ops.slice(0, 3).map((op) => [op.op !== 'put' && quiet(`${op.op} `), op.key && opKey(op), ' ']), ops.length > 3 && quiet(`and ${ops.length - 3} more`)];
+}
+
+start(async () => {
+  const vault = await openVault();
+  const prefix = parseKey(query.prefix ?? '');
+  const begins = (op) => op.op !== 'if' && op.key && !op.space && prefix.every((byte, i) => op.key[i] === byte);
+  // The filter runs here, on all records of a stretch, so that the server can leave none out.
+  const matches = async (record) => (!query.kind || record.kind === query.kind) && (!query.actor || record.actor === query.actor)
+    && (prefix.length === 0 || (Boolean(record.ops ?? record.wide) && (await vault.ops(record)).some(begins)));
+
+  let shown = []; // the newest first: all that match from low to before high
+  let [low, high] = [0, 0];
+  const reach = async (end) => {
+    const found = [];
+    let from = end;
+    while (from > Math.max(high, end - searched) && found.length < shownRows) {
+      const records = await vault.records(Math.max(high, from - (filtered ? stride : shownRows)), from);
+      for (let r; found.length < shownRows && (r = records.pop()); from = r.seq) {
+        if (await matches(r)) found.push({ seq: r.seq, row: row([recordLink(r.seq), foreign(r.kind), time(r.time), foreign(r.actor ?? ''), keys(r)]) });
+      }
+    }
+    if (from > high) [shown, low] = [[], from];
+    [shown, high] = [[...found, ...shown].slice(0, shownRows), end];
+    if (shown.length === shownRows) low = shown.at(-1).seq;
+    const page = (text, to) => link('log', { kind: query.kind, actor: query.actor, prefix: query.prefix, to }, text);
+    fill($('records'), table('Records', ['Record', 'Kind', 'Time', 'Actor', 'Keys'], shown.map((s) => s.row)));
+    fill($('range'), `${filtered ? 'All that match among records' : 'Records'} ${number(low)} to ${number(high - 1)}`);
+    fill($('pager'), (query.to || query.time) && [page('Live'), !filtered && high < vault.size && page('Newer', high - 1 + shownRows)], low > 0 && page('Older', low - 1));
+  };
+
+  const to = Math.min(queryNumber('to') ?? Infinity, query.time ? await vault.seqAt(recordTime(query.time)) : Infinity);
+  await reach(Math.min(to + 1, vault.size));
+  if (to < Infinity) return;
+  const pause = (on) => ($('pause').ariaPressed = String(on));
+  const paused = () => $('pause').ariaPressed === 'true';
+  Object.assign($('pause'), { hidden: false, onclick: () => pause(!paused()) });
+  for (const id of ['records', 'pager']) $(id).addEventListener('focusin', () => pause(true)); // nothing moves away under the viewer
+  every(250, async () => {
+    if (!paused()) await vault.update();
+    if (!paused() && vault.size > high) await reach(vault.size);
+  });
+});

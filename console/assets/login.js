@@ -1,0 +1,18 @@
+import { listVaults, session } from './lib/api.js';
+import { action, query, start } from './lib/page.js';
+import { $ } from './lib/show.js';
+import { trust } from './lib/trusted.js';
+
+start(() => {
+  $('form').onsubmit = action(async () => {
+    const token = $('token').value.trim();
+    if (/[^!-~]/.test(token)) throw new Error('A token is one word of ASCII.');
+    if ($('vkey').value.trim()) trust($('vkey').value);
+    session.begin(token, $('purpose').value.trim());
+    await listVaults().catch((error) => {
+      session.end();
+      throw error.code === 'unauthenticated' ? new Error('The server does not know this token.') : error;
+    });
+    location.replace(/^[a-z]+(\?|$)/.test(query.next ?? '') ? query.next : 'overview'); // a page of the console, and no other
+  });
+});

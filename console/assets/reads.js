@@ -1,0 +1,65 @@
+// Reports from a read ledger, whose keys and events docs/format.md has in section 20.
+import { idOf } from '../verifier/index.js';
+import { growing, query, start } from './lib/page.js';
+import { $, fill, foreign, formatKey, fromBase64, h, keyLink, link, number, parseKey, recordLink, textOf, time, utf8 } from './lib/show.js';
+import { openVault } from './lib/vault.js';
+
+const under = (folder, bytes) => new Uint8Array([...utf8(folder), ...bytes]);
+
+/** The keys of the read ledger whose histories are a report. */
+function keysOf(report, of) {
+  if (report === 'refused' || report === 'gap') return [utf8(report)];
+  if (of.length === 0) throw new Error('This report wants a key or a reader.');
+  if (report === 'actor') return [under('actor/', of)];
+  const ranges = Array.from({ length: Math.min(of.length, 1018) + 1 }, (_, n) => under('range/', of.subarray(0, n)));
+  return [of.length > 1020 ? utf8(`long/${idOf(of).slice(7)}`) : under('key/', of), ...ranges, utf8('log')];
+}
+
+function what(event) {
+  const named = (name) => (event[`${name}64`] ? fromBase64(event[`${name}64`]) : event[name] !== undefined && utf8(event[name]));
+  if (event.answers) return [`up to ${number(event.answers)} answers may lack their records, from `, time(event.from)];
+  if (event.self) return 'the read ledger';
+  if (named('key')) return keyLink(named('key'));
+  if (named('prefix')) return named('prefix').length > 0 ? ['keys that begin with ', foreign(named('prefix'))] : 'all keys';
+  return foreign(event.query ?? 'the log');
+}
+
+/** The events under some keys, the newest first. */
+async function* events(ledger, keys) {
+  const newest = await Promise.all(keys.map(async (key) => ({ key, version: (await ledger.key(key)).version })));
+  for (let next; ([next] = newest.filter((k) => k.version).sort((a, b) => b.version.seq - a.version.seq)).length > 0; ) {
+    const { key, version } = next;
+    const [{ record }, bytes] = await Promise.all([ledger.record(version.seq), ledger.value({ ...version, key })]);
+    const event = JSON.parse(textOf(bytes));
+    yield [recordLink(version.seq, ledger.name), time(record.time), foreign(record.actor), foreign(event.how ?? ''), what(event), foreign(event.purpose ?? ''), foreign(event.outcome ?? 'answered')];
+    next.version = version.n > 1 && (await ledger.key(key, version.seq - 1)).version;
+  }
+}
+
+/** Each key below a folder has as many versions as there were reads. */
+async function* counts(ledger, report) {
+  const prefix = utf8(`${report}/`);
+  let from;
+  do {
+    const { entries } = await ledger.list({ prefix, from, limit: 26 });
+    for (const { key, n, seq } of entries.slice(0, 25)) {
+      const of = key.subarray(prefix.length);
+      yield [link('reads', { report, of: formatKey(of) }, foreign(of)), number(n), recordLink(seq, ledger.name)];
+    }
+    from = entries[25]?.key;
+  } while (from);
+}
+
+start(async () => {
+  const ledger = await openVault(`${document.body.dataset.vault}.reads`).catch((error) => {
+    throw error.code ? error : new Error(`${error.message} Reads are recorded after graven policy set --reads strict, and shown to the role audit.`);
+  });
+  if (query.report) {
+    await growing($('report'), 'Reads', ['Record', 'Time', 'Reader', 'How', 'What', 'Purpose', 'Outcome'], events(ledger, keysOf(query.report, parseKey(query.of ?? ''))));
+    return;
+  }
+  const [readers, keys] = [h('div', {}), h('div', {})];
+  fill($('report'), h('div', { class: 'halves' }, h('section', {}, h('h2', {}, 'Readers'), readers), h('section', {}, h('h2', {}, 'Keys that were asked for by name'), keys)));
+  await growing(readers, 'Readers', ['Reader', 'Reads', 'The last one'], counts(ledger, 'actor'), 20);
+  await growing(keys, 'Keys', ['Key', 'Reads', 'The last one'], counts(ledger, 'key'), 20);
+});

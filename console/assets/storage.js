@@ -1,0 +1,26 @@
+import { growing, start } from './lib/page.js';
+import { $, facts, fill, foreign, number, recordLink, short, size, time } from './lib/show.js';
+import { openVault } from './lib/vault.js';
+
+const columns = {
+  snapshot: { Number: (r) => r.number, 'Stands behind record': (r) => recordLink(r.position), Manifest: (r) => short(r.manifest) },
+  segment: { Level: (r) => r.level, Number: (r) => r.number, Root: (r) => short(r.root) },
+  block: { Class: (r) => r.class, Number: (r) => r.number ?? 'of chunks', Artifacts: (r) => number(r.count), Size: (r) => size(r.size), File: (r) => short(r.id) },
+};
+
+async function* rows(vault, kind) {
+  for await (const r of vault.ofKind(kind)) yield [recordLink(r.seq), time(r.time), ...Object.values(columns[kind]).map((cell) => cell(r))];
+}
+
+start(async () => {
+  const vault = await openVault();
+  const said = await vault.saidStatus();
+  fill($('disk'), facts({
+    Log: `${size(said.logBytes)}, ${number(said.size)} records`,
+    Blocks: `${size(said.blockBytes)}, ${number(said.artifacts)} artifacts`,
+    Keys: `${number(said.keys)} with a value, ${number(said.versions)} versions`,
+    'Last read as a whole': said.scrubFinished ? time(said.scrubFinished) : 'not yet',
+    Damage: said.findings?.map(foreign) ?? 'none known',
+  }));
+  await Promise.all(Object.keys(columns).map((kind) => growing($(kind), `Records of kind ${kind}`, ['Record', 'Time', ...Object.keys(columns[kind])], rows(vault, kind), 5)));
+});

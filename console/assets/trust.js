@@ -1,0 +1,33 @@
+import { action, button, saveButton, start } from './lib/page.js';
+import { $, code, facts, fill, foreign, h, number, table } from './lib/show.js';
+import { forget, given, memory, trust, witnesses } from './lib/trusted.js';
+
+function card(origin) {
+  const { vkey, checkpoint, alarm } = memory.known(origin);
+  const remove = () => {
+    if (confirm('This browser will take whatever key and history the server shows next. Save the checkpoint first. Forget this log?')) forget(origin);
+    show();
+  };
+  return h('div', { class: 'card' },
+    h('h2', {}, foreign(origin)),
+    alarm && h('p', { class: 'problem' }, '✗ ', foreign(alarm.message)),
+    facts({ Key: code(vkey), From: given.get(origin) ? 'you' : 'the server, at first sight', Checkpoint: checkpoint && [`${number(checkpoint.size)} records, `, code(checkpoint.root)] }),
+    h('p', {}, checkpoint && saveButton('Save the checkpoint', 'known.checkpoint', checkpoint.note), button('Forget', remove)));
+}
+
+function show() {
+  fill($('logs'), memory.origins().map(card));
+  fill($('witnesses'), table('Witnesses', ['Key', 'Remove'], witnesses.keys().map((vkey) => [code(vkey), button('Forget', () => {
+    witnesses.delete(vkey);
+    show();
+  })])));
+}
+
+start(() => {
+  $('form').onsubmit = action(() => {
+    trust($('vkey').value);
+    $('form').reset();
+    show();
+  });
+  show();
+});

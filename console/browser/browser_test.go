@@ -1,0 +1,73 @@
+//go:build browser
+
+// Package browser has Chromium use the console of a real server: make browser. This file makes the
+// program and a large store; the stories are in console.test.js.
+package browser
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+
+	"graven"
+	"graven/internal/tally"
+	"graven/local"
+)
+
+func TestBrowser(t *testing.T) {
+	stories, err := os.ReadFile("console.test.js")
+	count := bytes.Count(stories, []byte("\nstory("))
+	if err != nil || count == 0 {
+		t.Fatalf("%d stories: %v", count, err)
+	}
+	chromium, err := exec.LookPath(cmp.Or(os.Getenv("GRAVEN_CHROMIUM"), "chromium"))
+	if _, noNode := exec.LookPath("npm"); err != nil || noNode != nil {
+		tally.Skip(t, tally.Visits, count, "it needs Node.js with npm, and chromium, or GRAVEN_CHROMIUM to name one")
+	}
+	dir := t.TempDir()
+	run := func(name string, args ...string) {
+		cmd := exec.CommandContext(t.Context(), name, args...)
+		cmd.Env = append(os.Environ(), "CHROMIUM="+chromium, "WORK="+dir)
+		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+		if err := cmd.Run(); err != nil {
+			t.Fatalf("%s %v: %v", name, args, err)
+		}
+	}
+	run("npm", "ci", "--silent", "--no-audit", "--ignore-scripts")
+	run("go", "build", "-o", dir, "graven/cmd/graven")
+	if err := fill(t.Context(), filepath.Join(dir, "graven-data"), tally.Cases(100_000, 100_000, 1_000_000)); err != nil {
+		t.Fatal(err)
+	}
+	run("node", "--test-reporter=spec", "console.test.js")
+	tally.Add(t, tally.Visits, count)
+}
+
+// fill makes a store with so many transactions.
+func fill(ctx context.Context, dir string, count int) error {
+	const writers = 200
+	store, err := local.Create(ctx, dir, graven.CreateOptions{Origin: "ledger.example/main"}, graven.Options{})
+	if err != nil {
+		return err
+	}
+	var all errgroup.Group
+	for writer := range writers {
+		all.Go(func() error {
+			v, err := store.Vault(ctx, "main")
+			for i := writer; i < count && err == nil; i += writers {
+				tx := &graven.Tx{Actor: fmt.Sprint("desk-", i%7)}
+				tx.Put(fmt.Appendf(nil, "orders/%07d", i), graven.Bytes(fmt.Appendf(nil, `{"order":%d}`, i)), graven.PutOptions{Type: "application/json"})
+				_, err = v.Commit(ctx, tx)
+			}
+			return err
+		})
+	}
+	return errors.Join(all.Wait(), store.Close())
+}

@@ -1,0 +1,365 @@
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import axe from 'axe-core';
+import { pdf, serve, sh, start, story, token } from './kit.js';
+
+const vkey = sh('graven key | head -n 1');
+writeFileSync('logs', `log ${vkey}\nquorum none\n`);
+const witness = await start('witness', '--dir', 'w', '--logs', 'logs', '--name', 'witness.example/w1', '--listen', '127.0.0.1:0');
+writeFileSync('policy', `log ${vkey}\nwitness w1 ${witness.vkeys[0]} ${witness.url}\nquorum w1\n`);
+sh(`graven witnesses set policy; graven snapshot make; graven vault create trial --origin ledger.example/trial
+  echo 'arm B' | graven --vault trial put patients/17 -; graven --vault trial policy set --reads strict
+  graven sql 'CREATE TABLE t (id int PRIMARY KEY, note text)'; graven sql "INSERT INTO t VALUES (1, 'a proven row')"`);
+const [auditor, doctor] = ['grant regulator --role audit', '--vault trial grant doctor --role read'].map((words) => sh(`graven ${words}`));
+const server = await serve('graven-data');
+const remote = `graven --server ${server.url} --log-key ${vkey}`;
+sh(`curl -sf -H 'Authorization: Bearer ${doctor}' -H 'Graven-Purpose: unblinding' ${server.url}/values/trial/patients/17`);
+const written = {};
+for (const [i, limit] of [100, 250, 900].entries()) {
+  (written.limits ??= []).push(await server.put('limits/desk-1', `{"desk":1,"id":12345678901234567890,"limit":${limit}}`, 'application/json'));
+  await server.put('contracts/7.pdf', pdf(`Contract 7, draft ${i + 1}`), 'application/pdf');
+  await sleep(1100); // a form knows seconds
+}
+
+const pages = {
+  login: 'login', overview: 'overview', log: 'log?vault=main', record: 'record?vault=main&seq=' + written.limits[1].seq, keys: 'keys?vault=main&prefix=orders/',
+  key: 'key?vault=main&key=limits/desk-1', checkpoints: 'checkpoints?vault=main', reads: 'reads?vault=trial&report=key&of=patients/17',
+  storage: 'storage?vault=main', charts: 'charts?vault=main', verify: 'verify', trust: 'trust',
+};
+const column = async (page, table, n = 1) => (await page.locator(`${table} tbody td:nth-child(${n})`).allTextContents()).map((text) => text.replaceAll(',', ''));
+const quantile = (list, q) => list.toSorted((a, b) => a - b)[Math.floor(q * (list.length - 1))];
+
+/** Lets the server's answers to a method be changed on their way. */
+const tamper = (page, method, change) => page.route(`**/graven.v1.LedgerService/${method}`, async (route) => {
+  const asked = route.request().postDataJSON();
+  const ask = async (message) => (await fetch(`${server.url}/graven.v1.LedgerService/${method}`, {
+    method: 'POST', body: JSON.stringify({ ...asked, ...message }), headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' },
+  })).json();
+  await route.fulfill({ json: await change(await ask({}), asked, ask) }).catch(() => {}); // the page may have gone
+});
+
+/** A proof with another text in it, and the sum that fits to that. */
+const edited = (file, from, to) => file.replace(from, to).replace(/^(.*\n)sum \w+/s, (_, head) => `${head}sum ${createHash('sha256').update(head).digest('hex').slice(0, 16)}`);
+
+story('logging in and out, by the keyboard', async ({ page, context, sees, calm, idle, press }) => {
+  await page.goto(`${server.site}/console/keys?vault=main`);
+  await page.waitForURL(/login/);
+  await idle();
+  assert.equal(await page.evaluate(() => crypto.subtle), undefined);
+  await page.locator('#token:focus').waitFor();
+  await page.keyboard.type('a-token-that-is-none\n');
+  await sees('#problem', 'does not know this token');
+  await page.keyboard.press('Control+A');
+  await page.keyboard.type(`${auditor}\n`);
+  await page.waitForURL(/keys/);
+  await calm();
+  await sees('#verdict.doubt', 'the key that the server named first');
+  for (const key of ['Tab', 'Enter', 'Tab', 'Tab']) await page.keyboard.press(key); // past the menu and the link in the verdict
+  await page.keyboard.type('limits/\n');
+  await sees('#range', '1 of 1 keys');
+  assert.deepEqual(await context.cookies(), []);
+  assert.ok(!(await page.evaluate(() => JSON.stringify(localStorage))).includes(auditor));
+  await press('Log out');
+  await page.waitForURL(/login/);
+  assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+});
+
+story('every page: weight, first paint, accessibility, narrow screens', async ({ t, page, context, login, visit, press, picture }) => {
+  await login(server, vkey);
+  await visit('trust');
+  await page.fill('#vkey', witness.vkeys[0]);
+  await press('Trust it');
+  const devtools = await context.newCDPSession(page);
+  await devtools.send('Network.enable');
+  await devtools.send('Network.setCacheDisabled', { cacheDisabled: true });
+  let bytes;
+  devtools.on('Network.loadingFinished', (e) => (bytes += e.encodedDataLength));
+  await page.addInitScript(() => new MutationObserver(() => document.querySelector('main[aria-busy=false]') && (window.filled ??= performance.now())).observe(document, { subtree: true, attributeFilter: ['aria-busy'] }));
+  for (const [name, path] of Object.entries(pages)) {
+    const [paints, fills] = [[], []];
+    while (paints.length < 3) {
+      bytes = 0;
+      await visit(path);
+      assert.ok(bytes < 200_000, `${name}: ${bytes} bytes`);
+      paints.push(await page.evaluate(() => new Promise((seen) => new PerformanceObserver((list) => list.getEntriesByName('first-contentful-paint').forEach((e) => seen(e.startTime))).observe({ type: 'paint', buffered: true }))));
+      fills.push(await page.evaluate(() => window.filled));
+    }
+    t.diagnostic(`${name}: ${Math.round(bytes / 1000)} kB, painted after ${Math.round(quantile(paints, 0.5))} ms, all verified after ${Math.round(quantile(fills, 0.5))}`);
+    assert.ok(Math.min(...paints) < 300, `${name}: ${paints}`); // the least: others use this machine too
+    await picture(name, ['record', 'checkpoints'].includes(name));
+    await page.evaluate(axe.source);
+    for (const [colorScheme, width] of [['dark', 340], ['light', 1200]]) {
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize({ width, height: 800 });
+      const { violations, passes } = await page.evaluate(() => window.axe.run({ preload: false }));
+      assert.deepEqual(violations.map((v) => `${name}, ${colorScheme}: ${v.id}: ${v.nodes[0].html}`), []);
+      assert.ok(passes.some((rule) => rule.id === 'color-contrast'));
+      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is wider than ${width}`);
+      if (name === 'key' && width < 500) await picture('narrow');
+    }
+  }
+});
+
+story('what pages show as curl and as CLI runs', async ({ page, login, visit }) => {
+  const odd = `it's $(touch pwned) "größer"`;
+  await server.put(odd, 'v');
+  await login(server, vkey);
+  const lines = new Set();
+  for (const path of [...Object.values(pages).filter((p) => p.includes('?')), `key?vault=main&key=${encodeURIComponent(odd)}`]) {
+    await visit(path);
+    await page.click('#asked summary');
+    await page.locator('#calls pre').first().waitFor();
+    (await page.locator('#calls pre').allTextContents()).forEach((line) => lines.add(line));
+  }
+  assert.ok(lines.size > 30);
+  for (const line of lines) assert.notEqual(sh(`${line.replace(server.site, server.url)}; test ! -e pwned`), '', line);
+});
+
+story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
+  await login(server, vkey, auditor);
+  await visit('log?vault=main');
+  assert.ok((await column(page, '#records'))[0] > 100_000);
+  await visit('log?vault=main&to=50000');
+  await page.click('text=Older');
+  await sees('#range', '49,901 to 49,950');
+  const theirs = sh(`${remote} log --from 49000 -n 1001 -o json`).split('\n').map(JSON.parse).reverse();
+  await visit('log?vault=main&to=50000&kind=tx&actor=desk-3&prefix=orders/');
+  assert.deepEqual(await column(page, '#records'), theirs.filter((r) => r.actor === 'desk-3').slice(0, 50).map((r) => String(r.seq)));
+  await page.click('#records td a');
+  await sees('#line', '"actor":"desk-3"');
+  await calm();
+  for (const tile of new Set((await page.locator('#tree text').allTextContents()).flatMap((text) => text.match(/tile\/.*/) ?? []))) {
+    sh(`curl -sf -H "Authorization: Bearer $GRAVEN_TOKEN" ${server.url}/log/main/${tile}`);
+  }
+  await visit('log?vault=main&to=3');
+  assert.equal((await column(page, '#records', 2)).at(-1), 'genesis');
+  await visit('keys?vault=main&prefix=orders/00123');
+  await page.click('text=Next');
+  await sees('#entries', 'orders/0012399');
+  await sees('#range', '50 of 100 keys');
+  await visit('storage?vault=main');
+  for (const kind of ['snapshot', 'segment', 'block']) assert.notDeepEqual(await column(page, `#${kind}`), []);
+  await visit('checkpoints?vault=main');
+  await sees('#published tr', /ML-DSA-44\s*not checked/);
+  await sees('#changes', 'witness 1');
+});
+
+story('who has read what', async ({ page, login, visit, sees }) => {
+  await login(server);
+  await visit('reads?vault=trial');
+  await page.click('text=doctor');
+  await sees('#report tr', /doctor.*patients\/17.*unblinding/);
+});
+
+story('travelling in time', async ({ page, login, visit, sees, press, picture }) => {
+  const [first, second] = written.limits;
+  await login(server, vkey);
+  await visit(pages.key);
+  await sees('#value', '"limit":900');
+  await page.fill('#slider', String(first.seq));
+  await sees('#value', '"limit":100');
+  await page.press('#slider', 'ArrowLeft');
+  await sees('#value', 'had none yet');
+  await page.fill('#time', new Date(Date.parse(second.time) + 1000).toISOString().slice(0, 19).replace(/:00$/, ''));
+  await press('Go');
+  await press('As JSON');
+  await sees('#value', '"id": 12345678901234567890, "limit": 250');
+  await press('Differences');
+  assert.deepEqual(await page.locator('#difference :is(del, ins)').allTextContents(), ['-   "limit": 250', '+   "limit": 900']);
+  await picture('key', true);
+  await visit(`keys?vault=main&prefix=limits/&at=${first.seq - 1}`);
+  await sees('#range', '0 of 0 keys');
+  await page.press('#slider', 'End');
+  await sees('#range', '1 of 1 keys');
+});
+
+story("a PDF's history, and an image", async ({ page, login, visit, sees, press, picture }) => {
+  await login(server, vkey);
+  await visit('key?vault=main&key=contracts/7.pdf');
+  assert.deepEqual(await column(page, '#history'), ['3', '2', '1']);
+  assert.equal(await page.locator('iframe').count(), 0);
+  await press('Show', 2);
+  await sees('#value', 'draft 1');
+  await press('As PDF');
+  const frame = await (await page.locator('iframe').elementHandle()).contentFrame();
+  await frame.waitForURL(/^blob:/);
+  assert.equal(await frame.evaluate(() => document.contentType), 'application/pdf');
+  await sleep(2000); // for the picture alone
+  await server.put('picture', await picture('pdf'), 'text/html');
+  await visit('key?vault=main&key=picture');
+  await press(/^Fetch and verify/);
+  await press('As image');
+  assert.equal(await page.locator('#value img').evaluate((img) => img.decode().then(() => img.naturalWidth)), 1200);
+});
+
+story('proof files are verified offline', async ({ page, context, idle, sees, red, picture }) => {
+  const drop = async (text) => {
+    const dataTransfer = await page.evaluateHandle((content) => {
+      const transfer = new DataTransfer();
+      transfer.items.add(new File([content], 'order.proof'));
+      return transfer;
+    }, text);
+    await page.dispatchEvent('body', 'drop', { dataTransfer });
+    await idle();
+  };
+  const prove = (words) => `${sh(`${remote} prove ${words}`)}\n`;
+  await page.goto(`${server.site}/console/verify`);
+  await idle();
+  await context.setOffline(true);
+  const file = prove('orders/0000007 --cosigned');
+  await drop(file);
+  await sees('#problem', 'whose key this browser does not know');
+  await page.fill('#vkey', vkey);
+  for (const words of ['nothing', '--record 9', '--list limits/', '--count orders/', '--history limits/desk-1', '--consistency 5', '--record 2 --op 0', '--transition 2', `limits/desk-1 --at ${written.limits[0].seq}`]) {
+    await drop(prove(words));
+    await sees('#result .good', 'Verified');
+  }
+  await drop(`${sh(`curl -sfG -H "Authorization: Bearer $GRAVEN_TOKEN" --data-urlencode 'query=SELECT * FROM t' ${server.url}/sql/main/proof; echo .`).slice(0, -1)}`);
+  await sees('#result td', 'a proven row');
+  await drop(edited(file, '"size":11', '"size":12'));
+  await red('Verification failed');
+  await drop(file);
+  await page.setInputFiles('#document', { name: 'order.json', mimeType: 'text/plain', buffer: Buffer.from('{"order":7}') });
+  await sees('#result .good', 'The document is its value');
+  await picture('verify');
+  await page.setInputFiles('#document', { name: 'other.json', mimeType: 'text/plain', buffer: Buffer.from('{"order":8}') });
+  await red('the document is not its value');
+});
+
+story('a tampered answer turns the page red', async ({ page, login, visit, red, idle }) => {
+  await login(server, vkey);
+  for (const [path, method, change] of [
+    [pages.key, 'Prove', (said) => ({ proof: edited(said.proof, '"type":"application/json"', '"type":"text/plain"') })],
+    [pages.key, 'Prove', (said, asked, ask) => (asked.subject === 'limits/desk-1' ? ask({ subject: 'orders/0000001' }) : said)],
+    [pages.key, 'Get', (said, asked, ask) => ask({ at: { seq: written.limits[0].seq } })],
+    [pages.keys, 'Prove', (said, asked, ask) => ask({ subject: asked.subject.replace('"limit":51', '"limit":5') })],
+    [pages.record, 'Prove', () => ({})],
+    [pages.log, 'ListRecords', (said) => ({ ...said, records: said.records.map((line) => line.replace('"actor":"admin"', '"actor":"other"')) })],
+    [pages.log, 'ListRecords', (said) => ({ ...said, records: said.records.toSpliced(3, 1) })],
+    [pages.log, 'ListRecords', (said, asked, ask) => ask({ from: 7 })],
+  ]) {
+    await tamper(page, method, change);
+    await visit(path, idle);
+    await red('Verification failed');
+    assert.equal(await page.locator('#content').isVisible(), false);
+    await page.unrouteAll();
+  }
+  await visit(pages.key); // what nobody has signed is not held against the log
+});
+
+story('a server that is rolled back, forked or exchanged turns it red; a new key does not', async ({ page, login, visit, red, idle, sees, press, picture }) => {
+  const key = sh('graven init --store small --origin ledger.example/small');
+  sh('cp -a small yesterday; cp -a small forked; graven init --store exchanged; for i in 1 2 3; do echo other | graven --store forked put k -; done');
+  let small = await serve('small');
+  const become = async (store) => {
+    await small.stop();
+    small = await serve(store, small.port);
+  };
+  await small.put('k', 'pay 100');
+  await login(small, key);
+  for (const [store, why] of [['yesterday', 'has less of this log'], ['forked', 'two histories']]) {
+    await visit('log?vault=main');
+    await become(store);
+    await red(why); // while one looks on
+    await become('small');
+    await visit('overview', () => red(why)); // and it stays so
+    await visit('keys?vault=main', () => red(why));
+    if (store === 'forked') {
+      await picture('red');
+      for (const name of ['log.vkey', 'known.checkpoint', 'shown.proof']) await (await Promise.all([page.waitForEvent('download'), press(`Save ${name}`)]))[0].saveAs(name);
+      assert.match(sh('graven verify shown.proof --vkey @log.vkey --old known.checkpoint 2>&1 || true'), /two histories/);
+    }
+    await visit('trust');
+    await press('Forget');
+    await login(small, key);
+  }
+  sh(`graven --server ${small.url} --log-key ${key} key rotate`);
+  await visit('key?vault=main&key=k');
+  await sees('#verdict.good', 'by the key that you gave');
+  await login(small, key); // with the old one, as he always does
+  await become('exchanged');
+  await visit('log?vault=main', idle);
+  await red('Verification failed');
+  await small.stop();
+});
+
+story('hostile keys, values and names are shown harmlessly', async ({ page, login, visit, idle, sees, press, text, picture }) => {
+  const script = '<script>alert(1)</script><img src=x onerror=alert(2)>';
+  const key = `invoice\u202efdp.exe\u0000\u001b[2J\nשלום${script}`;
+  const harmless = async () => {
+    assert.equal(await page.locator('main :is(script, img, iframe)').count(), 0);
+    assert.doesNotMatch(await text('main'), /[\u202e\u0000\u001b]/);
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+  };
+  await login(server, vkey);
+  const { seq } = await server.put(key, `<svg xmlns="http://www.w3.org/2000/svg">${script}\u202e</svg>`, 'image/svg+xml');
+  for (const path of ['log?vault=main', `record?vault=main&seq=${seq}`, 'keys?vault=main&prefix=invoice']) {
+    await visit(path);
+    await sees('#content a', 'invoiceU+202Efdp.exeU+0000U+001B');
+    await harmless();
+  }
+  await page.click('#entries a');
+  await sees('#value pre', script);
+  await idle();
+  assert.deepEqual(await page.locator('#value button').allTextContents(), ['Save']);
+  await harmless();
+  await picture('hostile');
+  sh(`${remote} put b64:/wA= -; echo dots | ${remote} put .. -`);
+  await visit('key?vault=main&key=b64:/wA=');
+  await visit('key?vault=main&key=..');
+  await sees('#value', 'dots');
+
+  await server.put('large', script.padEnd(100, '\u001b').repeat(100_000));
+  await visit('key?vault=main&key=large');
+  await press('Fetch and verify 10 MB');
+  await sees('#value', 'All 10 MB were verified');
+  await harmless();
+
+  await tamper(page, 'ListVaults', ({ vaults }) => ({ vaults: [{ ...vaults[0], name: key }, { name: `"'>${script}`, notWritable: key }, ...vaults] }));
+  await visit('overview', idle);
+  await sees('h2', script);
+  await harmless();
+  await page.click('h2 a');
+  await sees('body', 'no vault is called');
+  assert.equal(await page.evaluate(() => document.contentType), 'text/plain');
+});
+
+story('the log stays smooth while 1,000 records a second arrive', async ({ t, page, login, visit, sees, calm, picture }) => {
+  await login(server, vkey);
+  await visit('log?vault=main');
+  const [began, first] = [performance.now(), Number((await server.put('live/first', 'v')).size)];
+  await sees('#records', 'live/first');
+  let [size, writing] = [first, true];
+  const writers = Promise.all(Array.from({ length: 4 }, async () => {
+    while (writing) {
+      if (size - first > 1.05 * (performance.now() - began)) await sleep(5);
+      else size = Math.max(size, Number((await server.put(`live/${size}`, 'v')).size));
+    }
+  }));
+  try {
+    const { frames, tops } = await page.evaluate(async () => {
+      const seen = { frames: [], tops: [] };
+      for (let last = performance.now(), end = last + 8000, now; last < end; last = now) {
+        seen.frames.push((now = await new Promise(requestAnimationFrame)) - last);
+        seen.tops.push(document.querySelector('#records td').textContent.replaceAll(',', ''));
+      }
+      return seen;
+    });
+    const [rate, behind] = [(1000 * (size - first)) / (performance.now() - began), size - tops.at(-1)];
+    t.diagnostic(`${Math.round(rate)} records/s; ${Math.round(frames.length / 8)} frames/s, 99 % within ${Math.round(quantile(frames, 0.99))} ms; ${new Set(tops).size} tables in 8 s, the last ${behind} records behind`);
+    assert.ok(rate > (process.env.GRAVEN_DEEP ? 1000 : 300) && quantile(frames, 0.9) < 51 && new Set(tops).size > 7 && behind < 2000);
+    await calm();
+    await visit('charts?vault=main');
+    await sees('#latency svg', ' ms');
+    await sleep(4000); // for the picture alone
+    await picture('charts', true);
+    await visit('overview');
+    await sees('#vaults', /\d{3}(\.\d)? records\/s/);
+    await picture('overview');
+  } finally {
+    writing = false;
+    await writers;
+  }
+});

@@ -1,0 +1,114 @@
+// A server, a witness and a browser for the stories. All lives in $WORK, which browser_test.go has filled.
+import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { after, test } from 'node:test';
+import { chromium } from 'playwright-core';
+
+process.chdir(process.env.WORK);
+export const token = 'the-token-of-this-test';
+writeFileSync('token', token, { mode: 0o600 });
+const env = { ...process.env, PATH: `${process.cwd()}:${process.env.PATH}`, GRAVEN_TOKEN: token, XDG_STATE_HOME: `${process.cwd()}/state` };
+
+export const sh = (line, input = '') => execFileSync('sh', ['-ec', line], { env, input, stdio: 'pipe', maxBuffer: 1 << 26 }).toString().trim();
+
+const running = new Set();
+process.on('exit', () => running.forEach((child) => child.kill('SIGKILL')));
+
+/** Starts a command that serves, and returns what it says of itself. */
+export async function start(...args) {
+  const child = spawn('graven', [...args, '-o', 'json'], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  const ended = once(child, 'exit');
+  running.add(child);
+  const [line] = await Promise.race([once(createInterface(child.stdout), 'line'), ended]);
+  return { ...JSON.parse(line), stop: () => child.kill() && ended };
+}
+
+/** Serves a store. The browser knows it by a name over plain HTTP, where it has no crypto.subtle. */
+export async function serve(store, port = 0) {
+  const server = await start('serve', '--store', store, '--listen', `127.0.0.1:${port}`, '--token-file', 'token', '--drain', '0s', '--public-url', 'http://ledger.example');
+  const put = async (key, body, type = 'text/plain', vault = 'main') => {
+    const answer = await fetch(`${server.url}/values/${vault}/${encodeURIComponent(key)}`, { method: 'PUT', body, headers: { Authorization: `Bearer ${token}`, 'Content-Type': type } });
+    assert.equal(answer.status, 200);
+    return answer.json();
+  };
+  return { ...server, put, port: new URL(server.url).port, site: server.url.replace('127.0.0.1', 'ledger.example') };
+}
+
+const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ['--host-resolver-rules=MAP ledger.example 127.0.0.1, MAP * ~NOTFOUND', '--no-proxy-server', '--disable-gpu'] });
+
+after(async () => {
+  await browser.close();
+  running.forEach((child) => child.kill('SIGKILL'));
+});
+
+/** A test with a browser that knows nothing yet. It fails if a script throws, a dialog opens, or the policy is broken. */
+export function story(name, tell) {
+  test(name, { timeout: 240_000, skip: !name.match(process.env.GRAVEN_STORY ?? '') }, async (t) => {
+    const context = await browser.newContext({ viewport: { width: 1200, height: 800 }, locale: 'en-GB', timezoneId: 'Europe/Berlin' });
+    const page = await context.newPage();
+    const wrong = [];
+    page.on('pageerror', (error) => wrong.push(error.message));
+    page.on('console', (message) => /Content Security Policy|Trusted/.test(message.text()) && wrong.push(message.text()));
+    page.on('dialog', (dialog) => (dialog.type() === 'confirm' ? dialog.accept() : wrong.push('a dialog') && dialog.dismiss()));
+    let site;
+    const text = (selector) => page.locator(selector).first().textContent();
+    const idle = () => page.locator('main[aria-busy=false]').waitFor();
+    const calm = async () => {
+      await idle();
+      assert.equal((await text('#alarm')) + (await text('#problem')), '');
+    };
+    const visit = async (path, then = calm) => {
+      await page.goto(`${site}/console/${path}`);
+      await then();
+    };
+    const kit = {
+      t, page, context, text, idle, calm, visit,
+      sees: (selector, hasText) => page.locator(selector, { hasText }).first().waitFor(),
+      press: async (name, nth = 0) => {
+        await page.getByRole('button', { name, exact: true }).nth(nth).click();
+        await idle();
+      },
+      login: async (server, vkey = '', as = token) => {
+        site = server.site;
+        await visit('login');
+        await page.fill('#token', as);
+        await page.fill('#vkey', vkey);
+        await page.keyboard.press('Enter');
+        await page.waitForURL(/overview/);
+        await idle();
+      },
+      red: async (why) => {
+        await page.locator('#alarm', { hasText: why }).waitFor();
+        assert.equal(await page.locator('#alarm').evaluate((e) => getComputedStyle(e).backgroundColor), 'rgb(163, 18, 27)');
+        assert.equal(await page.locator('#verdict').isVisible(), false);
+      },
+      picture: (file, fullPage = false) => page.screenshot({ path: `${process.env.GRAVEN_SCREENSHOTS ?? 'pictures'}/${file}.png`, fullPage, caret: 'initial' }),
+    };
+    try {
+      await tell(kit);
+      assert.deepEqual(wrong, []);
+    } catch (error) {
+      t.diagnostic(`${page.url()} ${wrong} ${(await page.locator('body').innerText()).replace(/\s+/g, ' ').slice(0, 600)}`);
+      throw error;
+    } finally {
+      await context.close();
+    }
+  });
+}
+
+/** A PDF of one line. */
+export function pdf(line) {
+  const content = `BT /F 22 Tf 30 110 Td (${line}) Tj ET`;
+  const objects = ['<</Type/Catalog/Pages 2 0 R>>', '<</Type/Pages/Kids[3 0 R]/Count 1>>',
+    '<</Type/Page/Parent 2 0 R/MediaBox[0 0 400 200]/Contents 4 0 R/Resources<</Font<</F<</Type/Font/Subtype/Type1/BaseFont/Helvetica>>>>>>>>',
+    `<</Length ${content.length}>>\nstream\n${content}\nendstream`];
+  let [file, table] = ['%PDF-1.4\n', 'xref\n0 5\n0000000000 65535 f \n'];
+  objects.forEach((object, i) => {
+    table += `${String(file.length).padStart(10, '0')} 00000 n \n`;
+    file += `${i + 1} 0 obj\n${object}\nendobj\n`;
+  });
+  return `${file}${table}trailer\n<</Size 5/Root 1 0 R>>\nstartxref\n${file.length}\n%%EOF\n`;
+}

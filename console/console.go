@@ -1,0 +1,173 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"crypto/sha256"
+	"embed"
+	"fmt"
+	"html/template"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"graven"
+	"graven/console/verifier"
+	"graven/tlog"
+)
+
+// Path is where the console is. Its pages find the API one folder above, also behind a proxy.
+const Path = "/console/"
+
+var (
+	//go:embed pages
+	templates embed.FS
+	//go:embed assets
+	assets embed.FS
+)
+
+// policy lets a page load its own files and ask its own server. Images and PDF come from bytes that it
+// has verified. No string can become markup.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' blob:; frame-src blob:; " +
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+
+// page is what a template is told.
+type page struct {
+	Name, Title string
+	OfVault     bool   // it is about one
+	Listed      bool   // in the menu
+	Vault       string // that one, which has a name that vaults may have
+}
+
+// pages are in the order of the menu.
+var pages = []page{
+	{Name: "overview", Title: "Overview", Listed: true},
+	{Name: "log", Title: "Log", OfVault: true, Listed: true},
+	{Name: "record", Title: "Record", OfVault: true},
+	{Name: "keys", Title: "Keys", OfVault: true, Listed: true},
+	{Name: "key", Title: "Key", OfVault: true},
+	{Name: "checkpoints", Title: "Checkpoints", OfVault: true, Listed: true},
+	{Name: "reads", Title: "Reads", OfVault: true, Listed: true},
+	{Name: "storage", Title: "Storage", OfVault: true, Listed: true},
+	{Name: "charts", Title: "Charts", OfVault: true, Listed: true},
+	{Name: "verify", Title: "Verify a file", Listed: true},
+	{Name: "trust", Title: "Trust", Listed: true},
+	{Name: "login", Title: "Log in"},
+}
+
+// Menu is where one can go from a page.
+func (p page) Menu() []page {
+	return slices.DeleteFunc(slices.Clone(pages), func(to page) bool { return !to.Listed || to.OfVault && p.Vault == "" })
+}
+
+type console struct {
+	hosts []string
+	pages map[string]*template.Template
+	files map[string]file
+}
+
+// file is an asset as it is sent.
+type file struct {
+	plain, packed []byte
+	etag          string
+}
+
+// New returns the handler of all paths that begin with [Path]. It is safe for concurrent use.
+//
+// Without TLS it answers only to an IP address, to localhost and to the names in hosts, so that nobody
+// can lend it a name of his own by DNS. With TLS the certificate sees to that.
+func New(hosts ...string) http.Handler {
+	c := &console{hosts: append([]string{"localhost"}, hosts...), pages: map[string]*template.Template{}, files: map[string]file{}}
+	for _, p := range pages {
+		c.pages[p.Name] = template.Must(template.ParseFS(templates, "pages/frame.html", "pages/"+p.Name+".html"))
+	}
+	c.load(assets, "")
+	c.load(verifier.Files, "verifier/")
+	return c
+}
+
+// load takes files that are a part of the program: nothing here can fail.
+func (c *console) load(from embed.FS, below string) {
+	z := gzip.NewWriter(nil)
+	_ = fs.WalkDir(from, ".", func(name string, e fs.DirEntry, _ error) error {
+		if !e.IsDir() {
+			plain, _ := from.ReadFile(name)
+			var packed bytes.Buffer
+			z.Reset(&packed)
+			_, _ = z.Write(plain)
+			_ = z.Close()
+			c.files[below+name] = file{plain, packed.Bytes(), fmt.Sprintf(`W/"%.12x"`, sha256.Sum256(plain))}
+		}
+		return nil
+	})
+}
+
+func (c *console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", policy)
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-cache")
+	if status, why := c.refusal(r); status != 0 {
+		http.Error(w, why, status)
+		return
+	}
+	name := cmp.Or(strings.TrimPrefix(r.URL.Path, Path), "overview")
+	if f, is := c.files[name]; is {
+		f.serve(w, r, name)
+		return
+	}
+	i := slices.IndexFunc(pages, func(p page) bool { return p.Name == name })
+	if i < 0 {
+		http.Error(w, "there is no such page; the first one is "+Path, http.StatusNotFound)
+		return
+	}
+	p := pages[i]
+	if p.Vault = r.URL.Query().Get("vault"); (p.OfVault || p.Vault != "") && graven.CheckName(p.Vault) != nil {
+		http.Error(w, fmt.Sprintf("no vault is called %+.70q; choose one at %s", p.Vault, Path), http.StatusBadRequest)
+		return
+	}
+	h.Set("Content-Type", "text/html; charset=utf-8")
+	_ = c.pages[name].Execute(w, p) // who has gone reads nothing
+}
+
+// refusal is why a request gets nothing; status 0: it does.
+func (c *console) refusal(r *http.Request) (status int, why string) {
+	host, origin := (&url.URL{Host: r.Host}).Hostname(), r.Header.Get("Origin")
+	named := func(host string) bool {
+		return slices.ContainsFunc(c.hosts, func(h string) bool { return h != "" && strings.EqualFold(h, host) })
+	}
+	from, err := url.Parse(origin)
+	switch {
+	case r.TLS == nil && net.ParseIP(host) == nil && !named(host):
+		return http.StatusMisdirectedRequest, fmt.Sprintf("the console does not answer to the name %+.255q; say that it is this server's with graven serve --public-url", host)
+	case origin != "" && r.Header.Get("Sec-Fetch-Site") != "same-origin" && (err != nil || from.Host != r.Host):
+		return http.StatusForbidden, fmt.Sprintf("pages of %+.255q get nothing of the console; open it by itself", origin)
+	case r.Method != http.MethodGet && r.Method != http.MethodHead:
+		return http.StatusMethodNotAllowed, "the console is only read: wanted GET"
+	}
+	return 0, ""
+}
+
+// types do not depend on what the machine's own list says.
+var types = map[string]string{".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
+
+func (f file) serve(w http.ResponseWriter, r *http.Request, name string) {
+	h, body := w.Header(), f.plain
+	h.Set("Content-Type", cmp.Or(types[path.Ext(name)], "text/plain")+"; charset=utf-8")
+	h.Set("ETag", f.etag)
+	h.Set("Vary", "Accept-Encoding")
+	if tlog.TakesGzip(r.Header) {
+		h.Set("Content-Encoding", "gzip")
+		body = f.packed
+	}
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
+}
