@@ -271,3 +271,22 @@ func FuzzParseProposal(f *testing.F) {
 		}
 	})
 }
+
+// TestInventedGenesis: somebody who has no key of the log invents a first authority in which the log's
+// public key stands beside his own.
+func TestInventedGenesis(t *testing.T) {
+	honest := newReigning(t)
+	known := honest.log[0].Log.VKey
+	for i := range 16 { // keys are sorted, and his may be the first or the second
+		r, forger := &reigning{t: t, origin: honest.origin}, testKeys(t, honest.origin, fmt.Sprint("forger ", i))
+		doc := r.document(1, record.AuthorityKey{Roles: []string{"authority", "log"}, VKey: forger.Log.VKey}, record.AuthorityKey{Roles: []string{"log"}, VKey: known})
+		g := record.DefaultGenesis()
+		g.Name, g.Origin, g.Authority = "main", r.origin, record.IDOf(doc)
+		r.add(forger, doc, &g)
+		if next, err := verifierFor(t, known).Follow(r.file(forger.Log.SKey)); err == nil {
+			t.Fatalf("who knows the log by %s is led to %s", known, next.LogKeys())
+		} else if errors.Is(err, ErrDamaged) {
+			t.Fatalf("the log is blamed: %v", err)
+		}
+	}
+}

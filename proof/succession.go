@@ -238,7 +238,8 @@ func (s *Succeeded) Newest() *Reign { return &s.Reigns[len(s.Reigns)-1] }
 func (s *Succeeded) LogKey(known string) (string, error) {
 	last := -1
 	for i := range s.Reigns {
-		if slices.Contains(KeysOf(&s.Reigns[i].Authority, record.RoleLog), known) {
+		// Of several in genesis only the first is the log's. Anybody can write a key behind his own.
+		if slices.Index(KeysOf(&s.Reigns[i].Authority, record.RoleLog), known) == 0 {
 			last = i
 		}
 	}
