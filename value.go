@@ -61,11 +61,18 @@ func (v *Vault) value(id record.ID, size uint64, chunks *record.ID) (*Value, err
 // Size is the length of the value in bytes.
 func (v *Value) Size() uint64 { return v.size }
 
+// maxWhole bounds a value in memory. Its size is the word of whoever signs the log, who for a mirror
+// is a stranger, and one chunk may stand in it any number of times.
+const maxWhole = 256 << 20
+
 // Bytes returns the whole value, which must not be changed. One of many megabytes is better
-// written somewhere, with WriteTo.
+// written somewhere, with WriteTo; above 256 MiB the error is a [*LimitError].
 func (v *Value) Bytes() ([]byte, error) {
 	if v.chunks == nil {
 		return v.whole, nil
+	}
+	if v.size > maxWhole {
+		return nil, &LimitError{Field: "value in memory (read larger ones in parts)", Value: v.size, Limit: maxWhole}
 	}
 	b := bytes.NewBuffer(make([]byte, 0, v.size))
 	_, err := v.WriteTo(b)

@@ -1,0 +1,26 @@
+package graven
+
+import (
+	"errors"
+	"testing"
+
+	"graven/internal/block"
+	"graven/internal/fsx"
+	"graven/record"
+)
+
+// TestValueOfAnInventedSize: whoever signs a log can say in two lines that a value has a terabyte. A server
+// that keeps a mirror of it reads rows and anchors whole.
+func TestValueOfAnInventedSize(t *testing.T) {
+	s := newScript(t, fsx.NewMem(), func(*record.Genesis) {})
+	list := block.AppendList(nil, block.List{Size: 1 << 40, Chunk: 1 << 40, Chunks: make([]record.ID, 1)})
+	s.group(put("list", string(list)))
+	id := record.IDOf(list)
+	value, err := s.vault.View().ValueOf(&record.Op{Kind: record.OpPut, Size: 1 << 40, Chunks: &id})
+	if err == nil {
+		_, err = value.Bytes()
+	}
+	if !errors.Is(err, ErrLimit) {
+		t.Errorf("%v, wanted a limit", err)
+	}
+}
