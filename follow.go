@@ -291,6 +291,9 @@ func (f *follower) records(g *group, e *arrivals, in *received) error {
 			return err
 		}
 	}
+	if v.following && e.lacks != nil {
+		return e.lacks
+	}
 	if g.records == 0 {
 		g.lines, g.leaves = in.lines, in.leaves
 	} else { // its lines stand right behind those, see scanner.groups
@@ -320,7 +323,8 @@ func (f *follower) records(g *group, e *arrivals, in *received) error {
 type arrivals struct {
 	f     *follower
 	g     *group
-	bytes int // of those that have entered
+	bytes int   // of those that have entered
+	lacks error // why one has not; a replay passes over that where a block is lost
 }
 
 // Mention implements [entering].
@@ -335,7 +339,8 @@ func (e *arrivals) Mention(class string, id record.ID) error {
 	}
 	b, err := e.f.from.artifact(id)
 	if err != nil {
-		return fmt.Errorf("the source: %w", err)
+		e.lacks = fmt.Errorf("the source: %w", err)
+		return e.lacks
 	}
 	if class == classLog { // a replay reads no others
 		v.arriving.Store(id, b)
