@@ -176,9 +176,18 @@ func (v *Vault) viewUnder(note []byte) (*View, error) {
 	return &view, err
 }
 
-// open verifies a checkpoint that was signed while the authority was in force.
+// open verifies a checkpoint that was signed while the authority was in force. A false line in
+// the name of an earlier key spoils it, as it does for whoever opens the folder.
 func (a *authority) open(note []byte) (proof.Checkpoint, error) {
-	return openNote(note, a.vkeys[:min(len(a.vkeys), 2)]...)
+	head, err := openNote(note, a.vkeys[:min(len(a.vkeys), 2)]...)
+	if err != nil || a.before == nil {
+		return head, err
+	}
+	var all []string
+	for ; a != nil; a = a.before {
+		all = append(all, a.vkeys...)
+	}
+	return openNote(note, all...)
 }
 
 // showAgain publishes the checkpoint that the last sync went to, if the mirror got so far
