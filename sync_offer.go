@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strings"
 
 	"graven/merkle"
 	"graven/proof"
@@ -149,9 +150,24 @@ func (r *receiver) compare(v *Vault, o *offer) error {
 	return nil
 }
 
+// ReadsSuffix ends the names of read ledgers (package reads).
+const ReadsSuffix = ".reads"
+
+// checkNewName refuses that of the read ledger of a vault that is written here.
+func (m *Mirror) checkNewName() error {
+	of, is := strings.CutSuffix(m.name, ReadsSuffix)
+	if there, err := m.s.dir.Exists(vaultsName + "/" + of); !is || !there {
+		return err
+	}
+	if about, err := readMirror(m.s.dir.Sub(vaultsName + "/" + of)); err != nil || about != "" {
+		return err
+	}
+	return fmt.Errorf("%w: the name %q is kept for the read ledger of vault %q, which is no mirror", ErrVaultExists, m.name, of)
+}
+
 // create makes the mirror, once its first group is known to be the source's.
 func (r *receiver) create(o *offer) error {
-	if err := r.verify(o); err != nil {
+	if err := errors.Join(r.checkNewName(), r.verify(o)); err != nil {
 		return err
 	}
 	t, err := r.readStretch()

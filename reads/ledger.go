@@ -16,7 +16,7 @@ import (
 )
 
 // Suffix ends the names of read ledgers, and of nothing else.
-const Suffix = ".reads"
+const Suffix = graven.ReadsSuffix
 
 // Of finds the vault that a name is the read ledger of; false: it is none.
 func Of(name string) (vault string, is bool) { return strings.CutSuffix(name, Suffix) }
