@@ -204,7 +204,9 @@ func (v *Vault) showAgain() error {
 		return err
 	}
 	head, err := openNote(note, v.View().authority.vkeys...)
-	if err != nil || head.Size > v.tip.next {
+	ctx, stop := context.WithTimeout(context.Background(), openPatience)
+	defer stop()
+	if err != nil || head.Size > v.tip.next || v.View().holdsLarge(ctx, 0, head.Size) != nil {
 		return nil // the next sync brings a good one
 	}
 	v.made("checkpoint", "it was missing")

@@ -263,6 +263,14 @@ func (r *receiver) reach(ctx context.Context) error {
 			return err
 		}
 	}
+	var view *View
+	var shown uint64
+	if err := r.on(func(v *Vault) error { view, shown = v.View(), v.shown; return nil }); err != nil {
+		return err
+	}
+	if err := view.holdsLarge(ctx, shown, r.goal.Size); err != nil { // it may take long, and keeps no reader waiting
+		return err
+	}
 	return r.on(r.show)
 }
 
