@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 	"math/rand/v2"
-	"slices"
 
 	"connectrpc.com/connect"
 
@@ -117,7 +116,6 @@ func (r *round) values(ctx context.Context, seq uint64, rec *record.Record, pick
 	if pick > 0 && len(numbers) > 0 {
 		numbers = numbers[pick%uint32(len(numbers)):][:1]
 	}
-	grants := slices.ContainsFunc(ops, func(op record.Op) bool { return op.Kind.WritesKey() && op.Space == record.SpaceSystem })
 	for _, i := range numbers {
 		var value io.ReadCloser
 		if op := &ops[i]; tx.Wide != nil && op.Kind == record.OpPut && op.Space == record.SpaceUser {
@@ -130,7 +128,7 @@ func (r *round) values(ctx context.Context, seq uint64, rec *record.Record, pick
 		switch err = errors.Join(err, value.Close()); {
 		case err == nil:
 			r.Values++
-		case grants && connect.CodeOf(err) == connect.CodePermissionDenied:
+		case ops[i].Kind.WritesKey() && ops[i].Space == record.SpaceSystem && connect.CodeOf(err) == connect.CodePermissionDenied:
 			r.Withheld++
 		default:
 			return fmt.Errorf("the value of op %d of record %d, key %q: %w", i, seq, ops[i].Key, err)

@@ -115,8 +115,9 @@ func serveValue(w http.ResponseWriter, r *http.Request, value io.ReaderAt, media
 	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(value, 0, int64(size)))
 }
 
-// opsOf finds the ops of the transaction that a request to /records/ is about.
-func (s *Server) opsOf(r *http.Request) (view *graven.View, seq uint64, ops []record.Op, err error) {
+// opsOf finds the ops of the transaction that a request to /records/ is about. The caller may
+// see those with the numbers [from, to).
+func (s *Server) opsOf(r *http.Request, from, to uint64) (view *graven.View, seq uint64, ops []record.Op, err error) {
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, 0, nil, err
@@ -133,7 +134,7 @@ func (s *Server) opsOf(r *http.Request) (view *graven.View, seq uint64, ops []re
 	grants := func(op record.Op) bool {
 		return op.Kind.WritesKey() && op.Space != record.SpaceUser && op.Space != record.SpaceSQL
 	}
-	if err == nil && slices.ContainsFunc(ops, grants) {
+	if n := uint64(len(ops)); err == nil && slices.ContainsFunc(ops[min(from, n):min(to, n)], grants) {
 		_, err = d.vault(manage, nil)
 	}
 	return view, seq, ops, err
@@ -142,7 +143,7 @@ func (s *Server) opsOf(r *http.Request) (view *graven.View, seq uint64, ops []re
 // getOps answers with the op lines of a transaction, as they are hashed: each with a line
 // feed. Of a wide one the record has no more than their hash.
 func (s *Server) getOps(w http.ResponseWriter, r *http.Request) {
-	_, _, ops, err := s.opsOf(r)
+	_, _, ops, err := s.opsOf(r, 0, record.MaxOps)
 	var lines []byte
 	for i := 0; err == nil && i < len(ops); i++ {
 		lines, err = ops[i].Append(lines)
@@ -169,7 +170,7 @@ func (s *Server) getOp(w http.ResponseWriter, r *http.Request) {
 		fail(w, invalid("path %q: wanted /records/VAULT/SEQ/OP, two numbers", r.URL.Path))
 		return
 	}
-	view, seq, ops, err := s.opsOf(r)
+	view, seq, ops, err := s.opsOf(r, number, number+1)
 	if err == nil && number >= uint64(len(ops)) {
 		err = fmt.Errorf("op %d of record %d: %w: it has %d", number, seq, graven.ErrNotFound, len(ops))
 	}
