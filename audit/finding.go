@@ -140,12 +140,13 @@ func (f *Finding) report() []byte {
 	}
 	const evidence = "This is evidence. Anybody can verify it without the server, and without trust in this auditor.\n" +
 		"Compare log.vkey with the key that you know the log by, then run in this folder:\n\n%s\n\n" +
-		"It must fail with the words %q. Any other failure shows nothing.\n"
+		"It must fail, and its last line must begin with the words %q.\n" +
+		"Any other failure shows nothing: the line that begins with graven: can quote whatever a file says.\n"
 	switch f.Kind {
 	case Fork:
-		return fmt.Appendf(out, evidence, verify+" --old known", "two histories")
+		return fmt.Appendf(out, evidence, verify+" --old known", "The proof is sound, and the log has signed two histories")
 	case Broken:
-		return fmt.Appendf(out, evidence, verify, "the log contradicts itself")
+		return fmt.Appendf(out, evidence, verify, "The proof is sound, and the log contradicts itself")
 	case Unsound:
 		return append(out, "This is an alarm. The log has signed it, by the checkpoint in the file known, but others cannot verify that\n"+
 			"from this folder. They can replay the log themselves, from the server or from a copy.\n"...)

@@ -133,4 +133,15 @@ func TestAuditEvidence(t *testing.T) {
 	if out, _ = cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exitDamage || !bytes.Contains(out, m[2]) || !bytes.Contains(out, []byte("state root")) {
 		t.Errorf("%v: %s", cmd.ProcessState, out)
 	}
+
+	// Errors quote the file, so anybody can put those words into one.
+	if err := os.WriteFile(filepath.Join(said.Finding, "forged"), fmt.Appendf(nil, "%s\n", m[2]), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd = command(t, "", "verify", "forged", "--vkey", key.VKey)
+	cmd.Dir, cmd.Stderr = said.Finding, nil
+	forged, _ := cmd.CombinedOutput()
+	if verdict := append([]byte{'\n'}, m[2]...); !bytes.Contains(out, verdict) || bytes.Contains(forged, verdict) {
+		t.Errorf("no line of its own tells evidence:\n%s\nfrom a forgery:\n%s", out, forged)
+	}
 }

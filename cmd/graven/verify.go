@@ -150,7 +150,10 @@ func (a *app) checkOld(ctx context.Context, r *proof.Result, v *proof.Verifier, 
 	if err != nil {
 		return err
 	}
-	return r.CheckOld(old)
+	if err = r.CheckOld(old); errors.Is(err, proof.ErrProof) {
+		return &advisedError{err, "The proof is sound, and the log has signed two histories. Keep both files, which show it to anybody who has its key."}
+	}
+	return err
 }
 
 // verdict says what was proven.
