@@ -40,7 +40,7 @@ func (a *app) auditCommand() *cobra.Command {
 			"rules is evidence, which graven verify judges anywhere. A rollback, and bytes that are wrong or lost, are alarms. A\n" +
 			"server that is away, busy or behind is asked again in the next round; with --once the exit code is then 5.",
 		Example: "  graven audit https://ledger.example/log/main --dir audit --vkey @ledger.vkey --token-file token --once --values all\n" +
-			"  graven audit --dir audit --policy logs.policy --depth probe --every 10s --debug-listen 127.0.0.1:7431",
+			"  graven audit --dir audit --policy logs.policy --depth probe --every 10s --debug-listen 127.0.0.1:7441",
 		Args: args(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, urls []string) error {
 			switch f := cmd.Flags(); {

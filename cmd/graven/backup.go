@@ -362,9 +362,11 @@ func (a *app) repairCommand() *cobra.Command {
 func repairAdvice(err error) error {
 	switch {
 	case errors.Is(err, graven.ErrDenied):
-		return &advisedError{err, "Show a token with the role audit, with --token-file FILE or GRAVEN_TOKEN. A mirror has the grants of its vault."}
+		return &advisedError{err, "Show a token with the role audit, with --token-file FILE or GRAVEN_TOKEN. A mirror has the grants of its vault. If it has another name there: --from https://HOST/log/NAME"}
+	case errors.Is(err, graven.ErrInterrupted):
+		return &advisedError{err, "Look whether the server runs there, and repair again. What was not replaced is as it was."}
 	case errors.Is(err, graven.ErrNotFound):
-		return &advisedError{err, "Name the directory of a backup, another copy of the vault's folder, or a store that has one: --from DIR"}
+		return &advisedError{err, "Name the directory of a backup, another copy of the vault's folder, or a store that has one: --from DIR   If it has another name there: --from DIR/vaults/NAME"}
 	case errors.Is(err, graven.ErrConflict):
 		return &advisedError{err, "Nothing was changed. Name another copy of this vault."}
 	case errors.Is(err, graven.ErrFull):
@@ -372,7 +374,7 @@ func repairAdvice(err error) error {
 	case errors.Is(err, graven.ErrDamaged):
 		return &advisedError{err, "What was not replaced is as it was. Try another copy; sh rescue.sh OUT in the vault's folder saves what is whole."}
 	}
-	return err
+	return answered(err)
 }
 
 // copyIn is the folder of the vault's copy in a directory: of a store, such as one of
@@ -381,7 +383,7 @@ func (a *app) copyIn(from string) (string, error) {
 	if isURL(from) {
 		return from, nil
 	}
-	if err := wantDirectory("--from", from); err != nil {
+	if err := cmp.Or(noAddress("--from", from), wantDirectory("--from", from)); err != nil {
 		return "", err
 	}
 	if vault := filepath.Join(from, "vaults", a.conf.Vault); !isBackup(from) && isDirectory(vault) {

@@ -33,7 +33,7 @@ const (
 
 // onFiles are commands that work on the files of a store, and so on its machine alone.
 var onFiles = []string{
-	"init", "check", "rebuild", "repair", "backup", "restore", "adopt", "sync", "serve", "policy", "snapshot verify",
+	"init", "check", "rebuild", "repair", "backup", "restore", "adopt", "serve", "policy", "snapshot verify",
 }
 
 // checkServer refuses what cannot be done over a network.
@@ -42,6 +42,9 @@ func (c *config) checkServer(cmd *cobra.Command) error {
 		return nil
 	}
 	name := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+	if name == "sync" {
+		return usage("sync takes a server as FROM or TO, and not by --server or GRAVEN_SERVER: name %s there, or leave it out", c.Server)
+	}
 	for _, local := range onFiles {
 		if name == local || strings.HasPrefix(name, local+" ") {
 			return usage("%s works on the files of a store: run it on the machine of %s, with --store DIR", name, c.Server)
@@ -293,6 +296,8 @@ func answered(err error) error {
 		return err
 	case errors.Is(err, client.ErrNotFound):
 		return &answeredError{err.Error(), graven.ErrNotFound}
+	case errors.As(err, &stranger) && errors.As(err, new(x509.HostnameError)):
+		return &advisedError{stranger, "Call the server by a name that its certificate has."}
 	case errors.As(err, &stranger):
 		return &advisedError{stranger, "Say who signs the server's certificate with --server-ca FILE."}
 	case errors.As(err, &unreachable):

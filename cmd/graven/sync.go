@@ -58,6 +58,14 @@ func (a *app) syncCommand() *cobra.Command {
 				o.only = a.conf.Vault
 			}
 			from, to := parseSyncEnd(argv[0]), parseSyncEnd(argv[1])
+			if err := cmp.Or(noAddress("FROM", from.dir), noAddress("TO", to.dir), from.agrees("--vault", o.only), to.agrees("--as", o.as)); err != nil {
+				return err
+			}
+			for _, flag := range []string{"token-file", "client-cert"} {
+				if cmd.Flags().Changed(flag) && from.server+to.server == "" {
+					return usage("--%s is for a server, and neither %q nor %q is one: an address begins with https://", flag, argv[0], argv[1])
+				}
+			}
 			o.only, o.as = cmp.Or(from.vault, o.only), cmp.Or(to.vault, o.as)
 			if o.as != "" && o.only == "" {
 				return usage("%q is the name of one mirror: name its vault with --vault", o.as)
@@ -104,6 +112,23 @@ func parseSyncEnd(text string) *syncEnd {
 
 func (e *syncEnd) String() string { return e.server + e.folder + e.dir }
 
+// agrees refuses a flag that names another vault than the address does.
+func (e *syncEnd) agrees(flag, name string) error {
+	if e.vault != "" && name != "" && e.vault != name {
+		return usage("the address names the vault %q, and %s names %q: leave one out", e.vault, flag, name)
+	}
+	return nil
+}
+
+// noAddress refuses a directory that looks like a mistyped address. A sync would make it and report
+// success, with the only copy on the same disk.
+func noAddress(what, dir string) error {
+	if first, _, _ := strings.Cut(dir, "/"); strings.Contains(first, ":") {
+		return usage("%s %q is no address that is known here: that of a server begins with https://; if it is a directory, write ./%s", what, dir, dir)
+	}
+	return nil
+}
+
 func isURL(text string) bool {
 	return strings.HasPrefix(text, "https://") || strings.HasPrefix(text, "http://")
 }
@@ -137,7 +162,7 @@ func checkEnds(from, to *syncEnd, o syncOptions) error {
 	case to.folder != "" && o.vkey != "":
 		return usage("--vkey is for the mirror: give it where the folder is delivered")
 	case to.folder != "":
-		return errors.Join(wantDirectory("TO", to.folder), outside("TO", to.folder))
+		return cmp.Or(wantDirectory("TO", to.folder), outside("TO", to.folder), to.mounted())
 	case same(from.dir, to.dir):
 		return usage("FROM and TO are the same directory")
 	case to.dir != "":
@@ -146,12 +171,43 @@ func checkEnds(from, to *syncEnd, o syncOptions) error {
 	return nil
 }
 
+// mounted refuses a carried folder that is not there.
+func (e *syncEnd) mounted() error {
+	if _, err := os.Stat(e.folder); e.folder != "" && errors.Is(err, os.ErrNotExist) {
+		return &advisedError{err, "Mount the stick, or make the folder: files:DIR is never made for you."}
+	}
+	return nil
+}
+
+// awaitVaults lists the vaults of the server, and asks again for so long if it is away.
+func (a *app) awaitVaults(ctx context.Context, patience time.Duration) ([]string, error) {
+	for end := time.Now().Add(patience); ; {
+		names, err := a.remoteVaults(ctx)
+		if err == nil {
+			return names, nil
+		}
+		err = fmt.Errorf("asking %s for its vaults: %w", a.conf.Server, err)
+		if !errors.Is(err, graven.ErrBusy) {
+			return nil, err
+		}
+		if time.Until(end) <= 0 {
+			return nil, &advisedError{err, "Look whether graven serve runs there, and run the sync again."}
+		}
+		a.talk("%s; trying again", oneLine(err.Error()))
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(min(2*time.Second, time.Until(end))):
+		}
+	}
+}
+
 // namesAt lists what FROM has.
-func (a *app) namesAt(ctx context.Context, from *syncEnd) (names []string, err error) {
+func (a *app) namesAt(ctx context.Context, from *syncEnd, o syncOptions) (names []string, err error) {
 	switch {
 	case from.server != "":
 		a.conf.Server = from.server
-		return a.remoteVaults(ctx)
+		return a.awaitVaults(ctx, o.patience)
 	case from.folder != "":
 		return transport.Names(from.folder)
 	}
@@ -164,12 +220,12 @@ func (a *app) namesAt(ctx context.Context, from *syncEnd) (names []string, err e
 }
 
 func (a *app) sync(ctx context.Context, from, to *syncEnd, o syncOptions) (err error) {
-	if err := cmp.Or(wantDirectory("FROM", from.dir+from.folder), checkEnds(from, to, o)); err != nil {
+	if err := cmp.Or(wantDirectory("FROM", from.dir+from.folder), checkEnds(from, to, o), from.mounted()); err != nil {
 		return err
 	}
 	names := []string{o.only}
 	if o.only == "" {
-		if names, err = a.namesAt(ctx, from); err != nil {
+		if names, err = a.namesAt(ctx, from, o); err != nil {
 			return err
 		}
 	}
@@ -179,7 +235,9 @@ func (a *app) sync(ctx context.Context, from, to *syncEnd, o syncOptions) (err e
 	if to.dir != "" {
 		undo := undoing(to.dir)
 		defer func() { undo(err) }()
-		if to.store, err = local.OpenForSync(ctx, to.dir, graven.Options{LockWait: a.conf.LockWait}); err != nil {
+		if to.store, err = local.OpenForSync(ctx, to.dir, graven.Options{LockWait: a.conf.LockWait}); errors.Is(err, graven.ErrLocked) {
+			return adviseSync(err)
+		} else if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, to.store.Close()) }()
@@ -188,7 +246,7 @@ func (a *app) sync(ctx context.Context, from, to *syncEnd, o syncOptions) (err e
 	for _, name := range names {
 		r, err := a.syncVault(ctx, from, to, name, o)
 		if err = adviseSync(fullAt(to.String(), err)); err == nil {
-			err = a.saySynced(r, to, o)
+			err = a.saySynced(r, from, to, o)
 		}
 		if ctx.Err() != nil {
 			return err
@@ -216,6 +274,8 @@ func adviseSync(err error) error {
 		return err
 	case errors.Is(err, graven.ErrDenied):
 		return &advisedError{err, "Show a token with --token-file FILE or GRAVEN_TOKEN. To pull it wants the role audit (graven grant), to push a line in the file of serve --edges."}
+	case errors.Is(err, graven.ErrLocked):
+		return &advisedError{err, "Wait for that process to end; --lock-wait waits longer. If it is graven serve, name its address in place of the directory."}
 	case errors.Is(err, graven.ErrInterrupted):
 		return &advisedError{err, "What has come is kept. Run the sync again, a folder's at its source; it goes on where it ended."}
 	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
@@ -318,7 +378,7 @@ func (e *syncEnd) where() string {
 }
 
 // saySynced says what has moved.
-func (a *app) saySynced(r transport.Report, to *syncEnd, o syncOptions) error {
+func (a *app) saySynced(r transport.Report, from, to *syncEnd, o syncOptions) error {
 	if r.Created && o.vkey == "" && to.store != nil {
 		a.talk("vault %q is new in the mirror; its key was taken from the source on trust: %s", r.Vault, r.VKey)
 	}
@@ -326,6 +386,8 @@ func (a *app) saySynced(r transport.Report, to *syncEnd, o syncOptions) error {
 		switch {
 		case to.folder != "":
 			fmt.Fprintf(w, "%s: %s written, for a mirror that has %d records\n", r.Vault, formatBytes(r.Carried), r.From)
+		case from.folder != "" && r.Carried == 0:
+			fmt.Fprintf(w, "%s: the folder has no delta; it now has the position of the mirror, which has %d records\n", r.Vault, r.Size)
 		case r.Records == 0:
 			fmt.Fprintf(w, "%s: nothing to move: the mirror has all %d records\n", r.Vault, r.Size)
 		case r.Breaks > 0:

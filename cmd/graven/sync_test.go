@@ -2,6 +2,11 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +15,7 @@ import (
 
 	"graven"
 	"graven/internal/tally"
+	"graven/local"
 )
 
 // TestKillSync: kill -9 at several moments of syncs. The next sync goes on, nothing
@@ -98,5 +104,64 @@ func TestAdviceWithoutRoom(t *testing.T) {
 		if hint := a.hint(err); code(err) != exitUnavailable || strings.Contains(hint, "transaction") || strings.Contains(hint, "still good") {
 			t.Errorf("%s: code %d, %q", what, code(err), hint)
 		}
+	}
+}
+
+// TestMistakesWithCopies: a slip is named with advice that can be followed, and makes no store.
+func TestMistakesWithCopies(t *testing.T) {
+	dir := t.TempDir()
+	edge := filepath.Join(dir, "edge")
+	vkey, _, _ := strings.Cut(mustRun(t, edge, "init"), "\n")
+	logs := filepath.Join(dir, "logs")
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, "stick"), 0o700), os.WriteFile(logs, fmt.Appendf(nil, "log %s\nquorum none\n", vkey), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	witness, _, _ := startWitness(t, "--dir", filepath.Join(dir, "w"), "--logs", logs, "--name", "w.example/w")
+	_, _ = witness.Process.Kill(), witness.Wait()
+	if err := os.RemoveAll(filepath.Join(dir, "w", "logs")); err != nil {
+		t.Fatal(err)
+	}
+	held, err := local.OpenForSync(t.Context(), filepath.Join(dir, "held"), graven.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer held.Close()
+	stranger := httptest.NewUnstartedServer(http.NotFoundHandler())
+	stranger.Config.ErrorLog = log.New(io.Discard, "", 0)
+	stranger.StartTLS()
+	defer stranger.Close()
+	const away = "http://127.0.0.1:1"
+	for _, c := range []struct {
+		args string
+		code int
+		want string
+	}{
+		{"sync edge centre.example:7410", exitUsage, "begins with https://"},
+		{"sync edge file:centre", exitUsage, "write ./file:centre"},
+		{"sync edge centre.example --token-file token", exitUsage, "is for a server"},
+		{"sync edge ./a:b", exitOK, "2 records"},
+		{"sync edge " + away + "/log/a --vault main --as b --patience 1ms", exitUsage, "leave one out"},
+		{"sync " + away + "/log/a centre --vault b --patience 1ms", exitUsage, "leave one out"},
+		{"sync " + away + " centre --patience 1s", exitUnavailable, "trying again"},
+		{"sync edge centre --server " + away, exitUsage, "as FROM or TO"},
+		{"sync edge held --lock-wait 1ms", exitUnavailable, "name its address"},
+		{"sync edge files:centre", exitNotFound, "Mount the stick"},
+		{"sync files:gone centre", exitNotFound, "Mount the stick"},
+		{"sync files:stick second --vault main", exitOK, "has no delta"},
+		{"sync edge " + strings.Replace(stranger.URL, "127.0.0.1", "localhost", 1), exitOther, "a name that its certificate has"},
+		{"repair --from centre.example:7410", exitUsage, "begins with https://"},
+		{"repair --from held", exitNotFound, "DIR/vaults/NAME"},
+		{"repair --from " + stranger.URL, exitOther, "--server-ca"},
+		{"repair --from " + away, exitUnavailable, "repair again"},
+		{"witness --dir w --logs logs", exitDamage, "Never put back"},
+	} {
+		cmd := command(t, edge, strings.Fields(c.args)...)
+		cmd.Dir = dir
+		if said, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != c.code || !strings.Contains(string(said), c.want) {
+			t.Errorf("%s: %v, %q; wanted code %d and %q", c.args, err, said, c.code, c.want)
+		}
+	}
+	if made, _ := filepath.Glob(filepath.Join(dir, "*centre*")); len(made) > 0 {
+		t.Errorf("it has made %v", made)
 	}
 }

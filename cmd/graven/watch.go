@@ -33,7 +33,7 @@ type watchOptions struct {
 func (o *watchOptions) add(f *pflag.FlagSet, listen string) {
 	f.StringVar(&o.dir, "dir", "", "folder with the keys and all that is remembered; it is made if it is missing")
 	f.StringVar(&o.logs, "logs", "", "C2SP tlog-policy file; its log lines name the logs")
-	f.StringVar(&o.name, "name", "", "name of the keys, such as witness.example/w1; they are made at the first start")
+	f.StringVar(&o.name, "name", "", "name of the keys, below a domain of yours, such as example.com/w1; they are made at the first start")
 	f.StringVar(&o.listen, "listen", listen, "address and port; port 0: any that is free")
 	f.StringVar(&o.debug, "debug-listen", "", "address of this machine itself for metrics (Prometheus) and profiles (pprof), to everybody here")
 	f.StringVar(&o.tls.Cert, "tls-cert", "", "PEM file with the certificate; it is read again when it changes")
@@ -86,6 +86,9 @@ func (a *app) watch(ctx context.Context, o *watchOptions, open func(graven.Host,
 	}
 	defer func() { err = errors.Join(err, host.Close()) }()
 	w, err := open(host, logs, keys, slog.New(slog.NewTextHandler(a.err, nil)))
+	if errors.Is(err, graven.ErrDamaged) { // a vault's advice is to bring files back
+		err = &advisedError{err, "Never put back an older copy of this folder: a second history could be cosigned. See docs/witness.md, What to keep."}
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", o.dir, err)
 	}
