@@ -319,7 +319,7 @@ func (w *rewriter) put(g wal.Group) error {
 	if err := w.putKept(g.First); err != nil {
 		return err
 	}
-	for len(w.kept) > 0 && w.kept[0].First == g.First {
+	for len(w.kept) > 0 && w.kept[0].First < g.First+uint64(g.Records) { // a mirror's frame may hold several
 		w.kept = w.kept[1:]
 	}
 	return w.write(g)
