@@ -1,6 +1,7 @@
 package graven
 
 import (
+	"errors"
 	"regexp"
 	"testing"
 
@@ -30,5 +31,28 @@ func TestRottenFrameOfJoinedGroups(t *testing.T) {
 		if err := syncGoesOn(from.Clone(), ledgerOf(t, from), disk, 0, 0); err != nil {
 			t.Errorf("frame %d: %v", i, err)
 		}
+	}
+}
+
+// TestOpenMirrorWithRottenPages: a mirror that stays open is not held up for good by what is derived.
+func TestOpenMirrorWithRottenPages(t *testing.T) {
+	from, to := fsx.NewMem(), fsx.NewMem()
+	s := newScript(t, from, small)
+	s.group(wide("w", 900))
+	s.group(put("a", "b"))
+	s.settle()
+	mustSync(t, from, to)
+	for _, name := range filesBelow(t, to, "vaults/main/state") {
+		rotten := readAll(to, name)
+		rotten[len(rotten)/3] ^= 1
+		setFile(t, to, name, rotten)
+	}
+	s.group(wide("w", 900))
+	m := mirrorOn(t, to)
+	if _, err := Sync(t.Context(), s.vault, m); !errors.Is(err, ErrDerived) {
+		t.Fatalf("the first sync: %v", err)
+	}
+	if _, err := Sync(t.Context(), s.vault, m); err != nil {
+		t.Fatalf("the second: %v", err)
 	}
 }

@@ -64,8 +64,8 @@ func (m *Mirror) with(do func(v *Vault) error) error {
 	if err = v.writable(); err == nil {
 		err = do(v)
 	}
-	if v.writable() != nil {
-		m.s.letGo(m.name) // the next open recovers
+	if v.writable() != nil || v.stateCondemned() {
+		m.s.letGo(m.name) // the next open recovers, and builds the state again
 	}
 	return err
 }
