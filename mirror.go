@@ -127,22 +127,31 @@ func (s *Store) following(name string) (v *Vault, err error) {
 	return v, nil
 }
 
-// newFront is what readers of this process get of a mirror that is followed: a vault that refuses
-// writes, over the same rooms, whose view is that of the published checkpoint. It is nil unless
-// the log ends with that one; readers then open the folder for themselves.
-func (v *Vault) newFront() *Vault {
+// shownView is the view of a mirror that is followed, under its published checkpoint. It is nil unless
+// the log ends with that one.
+func (v *Vault) shownView() *View {
 	note, err := v.readNote()
-	if err != nil || v.readOnly != "" {
+	if err != nil {
 		return nil
 	}
 	view, err := v.viewUnder(note)
 	if err != nil {
 		return nil
 	}
+	return view
+}
+
+// newFront is what readers of this process get of a mirror that is followed: a vault that refuses
+// writes, over the same rooms, whose view is that of the published checkpoint. In the middle of a
+// sync the first one is that of a reader of the folder, which is closed with the front.
+func (v *Vault) newFront(view *View) *Vault {
 	f := &Vault{
 		name: v.name, host: v.host, opts: v.opts, dir: v.dir, genesis: v.genesis, mirror: v.mirror, readOnly: onlySynced(v.mirror), front: true,
 		recovered: v.recovered, found: v.found, remade: v.remade, first: v.first, founder: v.founder, recent: v.recent,
 		journal: v.journal, blocks: v.blocks, tiles: v.tiles, index: v.index, pages: v.pages, read: v.read, opPlaces: v.opPlaces,
+	}
+	if view.vault != v {
+		f.early, f.found = view.vault, view.vault.found
 	}
 	f.opts.ReadOnly, f.scrub = true, newScrubber(f)
 	f.mending.ctx, f.stopKeeping = context.WithCancel(context.Background())

@@ -41,13 +41,14 @@ func (s *Store) open(ctx context.Context, name string) (*Vault, error) {
 			return nil, err
 		}
 	}
-	o := s.opts
+	o, grows := s.opts, false
 	if mirror != "" && !o.ReadOnly {
 		if first, err = s.following(name); err != nil {
 			return nil, err
 		}
-		if front := first.newFront(); front != nil {
-			return front, nil
+		grows = first.readOnly == ""
+		if view := first.shownView(); grows && view != nil {
+			return first.newFront(view), nil
 		}
 		o.ReadOnly = true
 	}
@@ -66,7 +67,9 @@ func (s *Store) open(ctx context.Context, name string) (*Vault, error) {
 		}
 		err := v.open(s.lock != nil)
 		if err == nil {
-			v.start()
+			if v.start(); grows {
+				v = first.newFront(v.View())
+			}
 			return v, nil
 		}
 		err = errors.Join(v.damaged(err), v.closeRooms())
@@ -491,6 +494,9 @@ func (v *Vault) loadBlocks(sealed []record.Block, mend bool) error {
 
 // closeRooms closes what an open that failed had opened.
 func (v *Vault) closeRooms() error {
+	if v.early != nil {
+		return v.early.close()
+	}
 	if v.front {
 		return nil
 	}

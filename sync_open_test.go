@@ -1,6 +1,7 @@
 package graven
 
 import (
+	"bytes"
 	"errors"
 	"regexp"
 	"testing"
@@ -54,5 +55,42 @@ func TestOpenMirrorWithRottenPages(t *testing.T) {
 	}
 	if _, err := Sync(t.Context(), s.vault, m); err != nil {
 		t.Fatalf("the second: %v", err)
+	}
+}
+
+// TestReaderWhoCameDuringASync goes on reading when that ends, and sees the mirror grow.
+func TestReaderWhoCameDuringASync(t *testing.T) {
+	from, to, old := syncStory(t, false)
+	_, source := openMain(t, from, readingOptions())
+	m := mirrorOn(t, to)
+	m.takeHalf(t, deltaFor(t, source, m))
+	v := m.reader(t)
+	before := v.View()
+	m.take(t, deltaFor(t, source, m))
+	readsAll(t, before, old)
+	readsAll(t, v.View(), source.View().Size())
+	third := fsx.NewMem()
+	second := mirrorOn(t, third)
+	second.take(t, deltaFor(t, v, second))
+	second.end(t)
+	m.end(t)
+	sameLedger(t, from, third)
+}
+
+// reader is what those get who read the mirror.
+func (m *Mirror) reader(t testing.TB) *Vault {
+	t.Helper()
+	v, err := m.s.Vault(t.Context(), m.name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+// takeHalf applies a delta that breaks off, when more than half of it has come.
+func (m *Mirror) takeHalf(t testing.TB, delta []byte) {
+	t.Helper()
+	if r, err := m.ReadDelta(t.Context(), bytes.NewReader(delta[:len(delta)*3/4])); !errors.Is(err, ErrInterrupted) || r.Records == 0 {
+		t.Fatalf("%+v, %v", r, err)
 	}
 }

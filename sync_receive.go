@@ -362,19 +362,10 @@ func (r *receiver) show(v *Vault) error {
 	} else if err = v.put(mirrorFile, []byte(r.about()+"\n")); err == nil {
 		err = v.show(r.goal.Checkpoint, r.goal.note)
 	}
-	reader := r.s.opened(r.name)
-	if err != nil || reader == nil {
-		return err
+	if front := r.s.opened(r.name); err == nil && front != nil {
+		front.present(view)
 	}
-	if reader.front {
-		reader.present(view)
-		return nil
-	}
-	// It was opened in the middle of a sync, and cannot grow. Who asks next gets a front.
-	r.s.mu.Lock()
-	delete(r.s.vaults, r.name)
-	r.s.mu.Unlock()
-	return reader.close()
+	return err
 }
 
 // about says for people of what the mirror is one.

@@ -45,6 +45,7 @@ type Vault struct {
 	mirror    string          // fixed: what it is a mirror of, for people; empty: it is none
 	following bool            // fixed: a mirror, open for a sync, which alone adds to it
 	front     bool            // fixed: it is what readers have of such a one, whose rooms it shares; see newFront
+	early     *Vault          // fixed: of a front, the reader that its first view is of; nil: it needed none
 	longer    bool            // fixed: it is read while a writer or a sync is at work behind the checkpoint, or was cut off there
 	recovered []string        // fixed: what the open put right, in plain words
 	found     []string        // fixed: what it met and left as it is
