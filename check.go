@@ -208,7 +208,7 @@ func (c *checker) openFirst(s *Store, name string) bool {
 		if v.readOnly == "" {
 			c.live = v
 		} else if v.mirror != "" {
-			c.mirror = v
+			c.mirror, c.store = v, s
 		}
 		if c.limit = v.published.Load(); v.readOnly != "" {
 			c.limit = v.View().Size() // nobody writes: all that the open found whole
@@ -252,6 +252,7 @@ type checker struct {
 	suspects  []Finding              // segments that are not what the replay gives
 	live      *Vault                 // opened for writing by this process, which may go on meanwhile; nil: nothing is mended
 	mirror    *Vault                 // a mirror that this process has alone: copies of documents are made again; nil: it is none
+	store     *Store                 // that has the mirror, and may fill it meanwhile
 	lines     uint64                 // of the log that were read
 	grid      []journal.Pos          // of every 256th line
 	lastFile  uint64                 // the log file that the last line stands in

@@ -114,7 +114,7 @@ func (c *checker) derived(name string, want []byte, always bool) {
 // the log has grown since.
 func (c *checker) derivedNow(name string, want []byte, always bool) {
 	if c.live == nil {
-		if c.limit == noLimit || c.mirror != nil && !c.mirror.longer {
+		if c.limit == noLimit || c.mirror != nil && !c.mirror.longer && c.mirror.journal.Next() == c.limit {
 			c.compare(name, want, always)
 		}
 		return

@@ -252,6 +252,14 @@ func (c *checker) checkUnnamed(id record.ID) {
 // checkDocuments compares the keys and the copies of documents in meta with the
 // documents themselves. whole says that those in force are known.
 func (c *checker) checkDocuments(v *Vault, whole bool) {
+	if c.mirror != nil { // no sync may change them between the look and the mending
+		end, err := c.store.claim(c.mirror.name)
+		if err != nil {
+			return // the store is closed, and Check says so
+		}
+		defer end()
+		whole = whole && !c.mirror.ended.Load()
+	}
 	if whole {
 		c.derivedNow(policyFile, append(slices.Clone(v.tip.policy.text), '\n'), true)
 	}

@@ -77,6 +77,21 @@ func TestReaderWhoCameDuringASync(t *testing.T) {
 	sameLedger(t, from, third)
 }
 
+// TestCheckBehindHalfASync leaves alone what belongs to the records behind the checkpoint.
+func TestCheckBehindHalfASync(t *testing.T) {
+	from, to, _ := syncStory(t, false)
+	_, source := openMain(t, from, readingOptions())
+	m := mirrorOn(t, to)
+	m.reader(t)
+	m.takeHalf(t, deltaFor(t, source, m))
+	if r, err := m.s.Check(t.Context(), m.name, CheckOptions{}); err != nil || len(r.Findings) > 0 {
+		t.Errorf("%+v, %v", r, err)
+	}
+	m.take(t, deltaFor(t, source, m))
+	m.end(t)
+	sameLedger(t, from, to)
+}
+
 // reader is what those get who read the mirror.
 func (m *Mirror) reader(t testing.TB) *Vault {
 	t.Helper()
