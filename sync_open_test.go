@@ -92,6 +92,17 @@ func TestCheckBehindHalfASync(t *testing.T) {
 	sameLedger(t, from, to)
 }
 
+// TestSyncGoesOnUnderANewerKey: the goal of a sync that broke off may be older than the key that is wanted.
+func TestSyncGoesOnUnderANewerKey(t *testing.T) {
+	from, to, _ := syncStory(t, false)
+	s, m := &script{t: t, host: scriptHost(from, 2)}, mirrorOn(t, to)
+	s.reopen()
+	m.takeHalf(t, deltaFor(t, s.vault, m))
+	s.rotate()
+	m.opts.VKey = s.vault.VKeys()[0]
+	m.take(t, deltaFor(t, s.vault, m))
+}
+
 // reader is what those get who read the mirror.
 func (m *Mirror) reader(t testing.TB) *Vault {
 	t.Helper()

@@ -354,6 +354,9 @@ func (r *receiver) show(v *Vault) error {
 		return err
 	}
 	if err := view.authority.isKnownBy(r.opts.VKey); err != nil {
+		if r.goal.Size < r.envelope.to {
+			return nil // the key may be a later one, which the offer behind this goal has to show
+		}
 		return fmt.Errorf("the source: %w", err)
 	}
 	r.report.VKey = view.authority.vkeys[0]
