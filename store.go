@@ -120,12 +120,25 @@ func newStore(host Host, o Options) *Store {
 // claim lets the caller alone open, close or change the vault of a name, until it ends the claim. Others
 // who want that wait; who uses other vaults does not.
 func (s *Store) claim(name string) (end func(), err error) {
+	return s.claimWithin(context.Background(), name)
+}
+
+// claimWithin is claim for who waits no longer than ctx lasts.
+func (s *Store) claimWithin(ctx context.Context, name string) (end func(), err error) {
+	defer context.AfterFunc(ctx, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.freed.Broadcast()
+	})()
 	if s.opts.ReadOnly {
 		name = "" // one at a time: they share the store's lock, and may have to change it
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.claims[name] {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		s.freed.Wait()
 	}
 	if s.closed {

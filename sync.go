@@ -65,7 +65,8 @@ type Source interface {
 type Target interface {
 	// Position says what it has.
 	Position(ctx context.Context) (Position, error)
-	// ReadDelta takes a delta. It ends when r fails or ctx ends. There is a report also with an error.
+	// ReadDelta takes a delta. It ends when r fails, or behind a read when ctx has ended.
+	// There is a report also with an error.
 	ReadDelta(ctx context.Context, r io.Reader) (SyncReport, error)
 }
 

@@ -2,9 +2,13 @@ package graven
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"io"
 	"regexp"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"graven/internal/fsx"
 )
@@ -101,6 +105,24 @@ func TestSyncGoesOnUnderANewerKey(t *testing.T) {
 	s.rotate()
 	m.opts.VKey = s.vault.VKeys()[0]
 	m.take(t, deltaFor(t, s.vault, m))
+}
+
+// TestBehindADeltaThatStalls: who waits for his turn can give up.
+func TestBehindADeltaThatStalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := mirrorOn(t, fsx.NewMem())
+		r, w := io.Pipe()
+		defer w.Close()
+		go func() { _, _ = m.ReadDelta(t.Context(), r) }()
+		synctest.Wait()
+		defer time.AfterFunc(time.Hour, func() { w.Close() }).Stop()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		if _, err := m.Position(ctx); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) > time.Second {
+			t.Errorf("%v after %v", err, time.Since(began))
+		}
+	})
 }
 
 // reader is what those get who read the mirror.

@@ -34,14 +34,14 @@ func (s *Store) Mirror(name string, o SyncOptions) *Mirror { return &Mirror{s, n
 func (m *Mirror) spoolName() string { return spoolsName + "/" + m.name }
 
 // turn keeps other syncs of this name waiting, and no reader.
-func (m *Mirror) turn() (end func(), err error) {
+func (m *Mirror) turn(ctx context.Context) (end func(), err error) {
 	if m.s.opts.ReadOnly {
 		return nil, fmt.Errorf("store: %w", ErrReadOnly)
 	}
 	if err := CheckName(m.name); err != nil {
 		return nil, err
 	}
-	return m.s.claim(m.spoolName())
+	return m.s.claimWithin(ctx, m.spoolName())
 }
 
 // with has something done to the mirror, which is nil if it is not there yet. It is never called
@@ -72,7 +72,7 @@ func (m *Mirror) with(do func(v *Vault) error) error {
 
 // Position says what the mirror has. [ErrVaultExists]: the vault of that name is no mirror.
 func (m *Mirror) Position(ctx context.Context) (p Position, err error) {
-	end, err := m.turn()
+	end, err := m.turn(ctx)
 	if err != nil {
 		return p, err
 	}
@@ -133,7 +133,8 @@ func (v *Vault) goalIn(name string) (g goal) {
 // ReadDelta applies a delta that was made for the mirror's position, or for an earlier one: lines
 // and artifacts are packed to the bytes that the source has. The mirror is made if it is missing.
 // Nothing enters it that a checkpoint does not cover which the log's key has signed, and readers
-// see the old checkpoint until the new one is covered whole. ctx is looked at between groups.
+// see the old checkpoint until the new one is covered whole. ctx is looked at between groups. It
+// does not end a read of delta that blocks, for which [Store.Close] waits too.
 //
 // [ErrInterrupted]: see there. [*ForkError]: none of the two histories extends the other.
 // [ErrLost]: the source has less than the mirror; it was put back to an older state, or is a mirror
@@ -141,7 +142,7 @@ func (v *Vault) goalIn(name string) (g goal) {
 // the options or the mirror say. [ErrInvalid]: it is no delta. [ErrDamaged]: the delta, or the mirror.
 func (m *Mirror) ReadDelta(ctx context.Context, delta io.Reader) (SyncReport, error) {
 	r := &receiver{Mirror: m, report: SyncReport{Vault: m.name}}
-	end, err := m.turn()
+	end, err := m.turn(ctx)
 	if err != nil {
 		return r.report, err
 	}
