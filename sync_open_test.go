@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"regexp"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"graven/internal/fsx"
+	"graven/internal/tally"
 )
 
 // TestRottenFrameOfJoinedGroups: what one frame of the WAL has lost, a recovery takes from the log.
@@ -35,6 +38,38 @@ func TestRottenFrameOfJoinedGroups(t *testing.T) {
 		setFile(t, disk, name, rotten)
 		if err := syncGoesOn(from.Clone(), ledgerOf(t, from), disk, 0, 0); err != nil {
 			t.Errorf("frame %d: %v", i, err)
+		}
+	}
+}
+
+// TestOpenMirrorOutlastsAFullDisk: when there is room again it goes on, without being opened anew, and
+// its readers see that.
+func TestOpenMirrorOutlastsAFullDisk(t *testing.T) {
+	from, to, _ := syncStory(t, false)
+	_, source := openMain(t, from.Clone(), readingOptions())
+	for full := 1; !t.Failed(); full += tally.Cases(41, 9, 1) {
+		mem, calls := to.Clone(), math.MinInt
+		m := mirrorOn(t, fsx.Fault(mem, func(c fsx.Call) error {
+			if slices.Contains([]string{"reserve", "write", "create", "mkdir", "link"}, c.Op) {
+				if calls++; calls >= full {
+					return fsx.ErrNoSpace
+				}
+			}
+			return nil
+		}))
+		m.reader(t)
+		calls = 0
+		if _, _ = Sync(t.Context(), source, m); calls < full {
+			break
+		}
+		calls = math.MinInt
+		if _, err := Sync(t.Context(), source, m); err != nil {
+			t.Fatalf("full at call %d: %v", full, err)
+		}
+		readsAll(t, m.reader(t).View(), source.View().Size())
+		m.end(t)
+		if err := syncGoesOn(from.Clone(), ledgerOf(t, from), mem, 0, 0); err != nil {
+			t.Fatalf("full at call %d: %v", full, err)
 		}
 	}
 }
