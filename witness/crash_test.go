@@ -156,7 +156,7 @@ func TestKilledThenCut(t *testing.T) {
 // behind a restart the log goes on.
 func TestFailedCalls(t *testing.T) {
 	a, calls := newHistory(t, "a.example/log", 9, 9, ""), 0
-	for _, cause := range []error{fsx.ErrIO, fsx.ErrNoSpace} {
+	for _, cause := range []error{fsx.ErrIO, fsx.ErrNoSpace, fsx.ErrTooManyFiles} {
 		for fail := 0; ; fail++ {
 			mem, at, broken := fsx.NewMem(), -1, false
 			w := open(t, fsx.Fault(mem, func(c fsx.Call) error {

@@ -27,7 +27,7 @@ func (r *Refusal) Unwrap() error { return r.Err }
 
 // Submit takes the body of add-checkpoint and returns the lines of the cosignatures, which are
 // for a checkpoint that is durable. Its errors are a [*Refusal], or wrap [graven.ErrFull],
-// [graven.ErrPoisoned] or [graven.ErrDamaged].
+// [graven.ErrBusy], [graven.ErrPoisoned] or [graven.ErrDamaged].
 func (w *Witness) Submit(body []byte) (lines []byte, err error) {
 	s, err := tlog.ParseSubmission(body)
 	if err != nil {
@@ -140,6 +140,9 @@ func (w *Witness) keep(l *watched, next *taken, first bool) (err error) {
 	case errors.Is(err, fsx.ErrNoSpace): // no signature left for what may be there or not
 		w.log.Error("a checkpoint was not cosigned: the disk is full", "log", l.origin, "why", err)
 		return fmt.Errorf("%w: keeping the checkpoint of %q: %w", graven.ErrFull, l.origin, err)
+	case errors.Is(err, fsx.ErrTooManyFiles): // likewise; strangers can bring it about, with connections
+		w.log.Error("a checkpoint was not cosigned: too many files are open", "log", l.origin, "why", err)
+		return fmt.Errorf("%w: keeping the checkpoint of %q: %w", graven.ErrBusy, l.origin, err)
 	case err != nil:
 		return w.refuse(l, fmt.Errorf("%w: keeping the checkpoint of %q: %w; this log is refused until the witness was started again", graven.ErrPoisoned, l.origin, err))
 	}
