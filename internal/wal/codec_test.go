@@ -280,3 +280,17 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+// TestJoinedHeader pins the header of version 2.
+func TestJoinedHeader(t *testing.T) {
+	const line = "graven-wal 2 00000000000000000000000000000000 00000000000000000001 0000000000000002 3 40 5 6 70 800 9 1000 11 000000000000000c\n"
+	want := header{generation: 1, salt: 2, height: 3, first: 40, logFile: 5, logOffset: 6, records: 70, lines: 800, sections: 9, body: 1000, groups: 11, sum: 12}
+	if h, _, err := parseHeader([]byte(line)); err != nil || h != want || h.newest() != 13 || string(want.append(nil)) != line {
+		t.Errorf("%+v, %v", h, err)
+	}
+	for _, groups := range []string{" ", " 0 ", " 71 "} {
+		if h, _, err := parseHeader([]byte(strings.Replace(line, " 11 ", groups, 1))); err == nil {
+			t.Errorf("%q groups: %+v", groups, h)
+		}
+	}
+}

@@ -303,7 +303,7 @@ func TestForeign(t *testing.T) {
 	check("another version", func(d *fsx.Mem) {
 		data := content(t, d, "wal-00000000")
 		rewrite(t, d, "wal-00000000", bytes.Replace(data, []byte("graven-wal 1 "), []byte("graven-wal 3 "), 1))
-	}, ErrUnknownVersion, "wal/wal-00000000", "2")
+	}, ErrUnknownVersion, "wal/wal-00000000", ": 3,")
 	check("extended", func(d *fsx.Mem) {
 		rewrite(t, d, "wal-00000000", append(content(t, d, "wal-00000000"), make([]byte, 100)...))
 	}, ErrLength, "wal/wal-00000000")
