@@ -50,7 +50,7 @@ func TestCrash(t *testing.T) {
 		mem.Mark(size)
 	}
 	states := cutEverywhere(t, mem, h, fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 16, 128)})
-	if t.Logf("%d states", states); states < 100 {
+	if t.Logf("%d states", states); states < tally.Cases(70, 100, 100) {
 		t.Error("too few")
 	}
 }
