@@ -225,8 +225,9 @@ func readTable(text []byte) (*document, error) {
 	}
 	primary, _ := o["primary"].([]any)
 	for _, n := range primary {
-		i, there := places[n]
-		if !there {
+		number, is := n.(uint64) // an array or an object cannot be looked up
+		i, there := places[number]
+		if !is || !there {
 			return nil, fmt.Errorf("%w: there is no column %v for the primary key", errDocument, n)
 		}
 		d.primary = append(d.primary, i)

@@ -80,6 +80,7 @@ func TestOneReading(t *testing.T) {
 		"a name that is spelled longer": {strings.Replace(whole, `"name":"owed"`, `"name":"\u006fwed"`, 1), good},
 		"two columns of one number":     {strings.Replace(whole, `"column":2`, `"column":1`, 1), good},
 		"two columns of one name":       {strings.Replace(whole, `"name":"owed"`, `"name":"id"`, 1), good},
+		"an array in the primary key":   {strings.Replace(whole, `"primary":[`, `"primary":[[],`, 1), good},
 		"white space":                   {strings.Replace(whole, `,"primary"`, `, "primary"`, 1), good},
 		"a row with two values":         {whole, `{"id":"1","owed":"5","owed":"0"}`},
 		"a value that is no text":       {whole, `{"id":"1","owed":5}`},
