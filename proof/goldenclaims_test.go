@@ -83,6 +83,8 @@ func (g *goldenClaim) fill(t *testing.T) {
 		g.OldRoot = c.Root.String()
 	case OpProven:
 		g.Line = string(c.Line)
+	case Transition:
+		g.Line = string(c.Line)
 	case Signed:
 		signed := res.CheckActor(g.Signer) == nil
 		g.Line, g.Signed = string(c.Record), &signed
