@@ -1,6 +1,6 @@
 // Inside this package bytes are "raw" strings, one character for each byte. They compare as bytes
 // do, and nothing is decoded, replaced or normalised on the way to a hash.
-import { sha256 } from "./third_party/noble.js";
+import { SHA256 } from "./third_party/noble.js";
 
 export class ProofError extends Error {
   constructor(code, message) {
@@ -16,6 +16,8 @@ export function need(ok, code, message) {
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const sha256 = (bytes) => new SHA256().update(bytes).digest();
+const scratch = new Uint8Array(8192);
 const beyondASCII = /[^\0-\x7f]/;
 export const byte = String.fromCharCode;
 
@@ -34,8 +36,7 @@ export function rawOf(data) {
   return raw;
 }
 
-export function bytesOf(raw) {
-  const bytes = new Uint8Array(raw.length);
+export function bytesOf(raw, bytes = new Uint8Array(raw.length)) {
   for (let i = 0; i < raw.length; i++) bytes[i] = raw.charCodeAt(i);
   return bytes;
 }
@@ -51,7 +52,7 @@ export function orNull(attempt) {
 // The text that bytes spell; null if they are not UTF-8.
 export const textOf = (raw) => (beyondASCII.test(raw) ? orNull(() => decoder.decode(bytesOf(raw))) : raw);
 export const hex = (raw) => Array.from(raw, (c) => c.charCodeAt(0).toString(16).padStart(2, "0")).join("");
-export const hash = (raw) => rawOf(sha256(bytesOf(raw)));
+export const hash = (raw) => rawOf(sha256(raw.length > scratch.length ? bytesOf(raw) : bytesOf(raw, scratch.subarray(0, raw.length))));
 export const rawID = (raw) => "sha256:" + hex(hash(raw));
 export const idOf = (data) => "sha256:" + hex(rawOf(sha256(typeof data === "string" ? bytesOf(rawOf(data)) : data)));
 

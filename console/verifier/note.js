@@ -1,6 +1,6 @@
 // Keys, signatures and checkpoints (§7).
 import { base64, bytesOf, decimal, hash, hash64, hex, need, numberOf, orNull, rawOf, show, textOf } from "./bytes.js";
-import { Point, sha512 } from "./third_party/noble.js";
+import { Point, SHA512 } from "./third_party/noble.js";
 
 export const LOG = 1;
 export const WITNESS = 4;
@@ -41,7 +41,7 @@ export const parseKey = cached((vkey) => {
 const ed25519 = cached((raw) => {
   const [r, s, key] = [raw.slice(0, 32), littleEndian(raw.slice(32, 64)), raw.slice(64, 96)];
   if (s >= ORDER) return false;
-  const k = littleEndian(rawOf(sha512(bytesOf(r + raw.slice(64))))) % ORDER;
+  const k = littleEndian(rawOf(new SHA512().update(bytesOf(r + raw.slice(64))).digest())) % ORDER;
   // Negated, the base point goes without the library's table, which takes longer than a page's checks.
   const sum = Point.BASE.negate().multiplyUnsafe(s).add(Point.fromBytes(bytesOf(key)).multiplyUnsafe(k));
   return rawOf(sum.negate().toBytes()) === r;

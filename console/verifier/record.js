@@ -76,7 +76,7 @@ const genesis = record({
   store: vaultID,
   "region?": sized(1, 63),
   hashes: object({ leaf: sha256, node: sha256, artifact: sha256, state: sha256 }),
-  features: sorted(matching(/^[a-z][a-z0-9-]{0,31}\/(0|[1-9]\d*)$/)),
+  features: sorted(where(matching(/^[a-z][a-z0-9-]{0,31}\/\d+$/), (name) => parse(integer, name.split("/")[1]) >= 0, "a feature")),
   index: positive,
   shards: between(0, 12),
   block: positive,
@@ -97,7 +97,7 @@ const tx = record({
   req: id,
   "sig?": sig,
   "ops?": array(op),
-  "wide?": object({ lines: id, size: integer, count: between(1, MAX_OPS), root }),
+  "wide?": object({ lines: id, size: positive, count: between(1, MAX_OPS), root }),
 });
 const commit = record({ epoch: integer, height: integer, "prev?": root, lines: id, root, state: root });
 const kinds = {
@@ -157,7 +157,7 @@ export function opsOf({ seq, ops = [], wide }, lines) {
   const tree = new Tree();
   for (const line of lines) tree.append(bytesOf(line));
   need(artifact.length === wide.size && tree.size === wide.count && tree.root() === wide.root, "damaged", `record ${seq} contradicts its op lines`);
-  inLog(() => checkOps((ops = lines.map(readOp)), seq));
+  inLog(() => checkOps((ops = lines.map(readOp)), Infinity));
   return ops;
 }
 

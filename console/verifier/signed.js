@@ -1,5 +1,5 @@
 // Claims about signatures in records: of an actor (§10.9), and of the log's authorities (§10.10).
-import { Reader, base64, need, rawID, show, textOf } from "./bytes.js";
+import { Reader, base64, need, orNull, rawID, show, textOf } from "./bytes.js";
 import { integer, matching, members, object, parse, positive, sorted, string, where } from "./json.js";
 import { include, leafOf } from "./merkle.js";
 import { LOG, MLDSA, WITNESS, openNote, parseKey, signs, splitKey } from "./note.js";
@@ -29,7 +29,7 @@ export function signedClaim({ r, json, log, actor }) {
   return { subject: `signed:${seq}`, seq, line: textOf(tx.line), record: exported(tx), ops: ops.map(exported), checked };
 }
 
-const holder = object({ roles: sorted(matching(/^(authority|cosigner|log)$/)), vkey: where(string, splitKey, "a key") });
+const holder = object({ roles: sorted(matching(/^(authority|cosigner|log)$/)), vkey: where(string, (vkey) => splitKey(vkey).raw.length > 1, "a key") });
 const head = { v: integer, kind: matching(/^authority$/) };
 const authority = object({ ...head, epoch: integer, threshold: positive, keys: sorted(holder, (key) => key.vkey) });
 const holders = (doc, role) => doc.keys.filter((key) => key.roles.includes(role)).map((key) => key.vkey);
@@ -45,13 +45,13 @@ export function readAuthority(line) {
 function checkSuccessor(doc, origin) {
   const keys = doc.keys.map((key) => parseKey(key.vkey));
   const atMostOne = (role, type) => holders(doc, role).map(parseKey).every((key, i) => i === 0 && key.type === type && key.name === origin);
-  need(holders(doc, "log").length > 0 && atMostOne("log", LOG) && atMostOne("cosigner", MLDSA), "damaged", "an authority has wrong keys for the log");
-  need(keys.every((key) => key.type !== WITNESS), "damaged", "an authority has the key of a witness");
-  need(new Set(keys.map((key) => key.raw)).size === keys.length, "damaged", "an authority repeats a key");
+  need(holders(doc, "log").length > 0 && atMostOne("log", LOG) && atMostOne("cosigner", MLDSA), "format", "an authority has wrong keys for the log");
+  need(keys.every((key) => key.type !== WITNESS), "format", "an authority has the key of a witness");
+  need(new Set(keys.map((key) => key.raw)).size === keys.length, "format", "an authority repeats a key");
 }
 
 function checkThreshold(doc, { record: { seq, sigs }, message }) {
-  const keys = holders(doc, "authority").map(parseKey);
+  const keys = holders(doc, "authority").flatMap((vkey) => orNull(() => parseKey(vkey)) ?? []);
   const good = new Set(keys.filter((key) => signedBy(key, message, sigs)).map((key) => key.raw)).size;
   const unchecked = keys.filter((key) => key.type === MLDSA && sigs.some((sig) => sig.key === key.label)).length;
   need(good + unchecked >= doc.threshold, "signature", `record ${seq} has ${good} good signatures, wanted ${doc.threshold}`);
@@ -92,7 +92,7 @@ export function handoverClaim({ r, json, hashes, note, keys }) {
   };
   need(known.some(leads), "signature", "the known key has not handed the log over");
   const [logKey] = holders(reigns[number].doc, "log");
-  const log = { ...openNote(note, [parseKey(logKey)]), hashes };
+  const log = { ...openNote(note, [parseKey(logKey), ...keys.filter((key) => !known.includes(key))]), hashes };
   checkOrigin(genesis, log);
   include(log, reigns.map((reign) => reign.record));
   return { subject: `handover:${number}`, checkpoint: log.checkpoint, number, seq: reigns[number].record.seq, logKey };

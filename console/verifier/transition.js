@@ -91,6 +91,8 @@ export function transitionClaim({ r, json, log }) {
   });
   const before = size > 0 ? group.shift() : null;
   const commit = group.at(-1);
+  checkChain(before, group, new Tree(first, edge));
+
   const writes = group.flatMap(({ seq, ops }) => ops.filter((op) => op.n).map((op) => ({ op, seq })));
   const trees = new Reader(writes.length > 0 ? base64(r.line("tree")) : "");
   const spaces = state.readSpaces(r);
@@ -99,7 +101,6 @@ export function transitionClaim({ r, json, log }) {
   const from = before?.state ?? state.stateRoot([]);
   state.checkState(spaces, [], { state: from });
 
-  checkChain(before, group, new Tree(first, edge));
   const code = group.every(isKnown) ? "damaged" : "version";
   for (const { op, seq } of writes) spaces.set(op.stored[0], put(spaces.get(op.stored[0]), op, seq, code));
   need(state.stateRoot(spaces) === commit.state, code, `the group does not lead to the state of commit ${commit.seq}`);

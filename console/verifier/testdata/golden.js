@@ -8,6 +8,7 @@ import { key, object, parse, space } from "../json.js";
 import { parseKey } from "../note.js";
 import { checkRequest, isKnown, jump, readOp } from "../record.js";
 import { readAuthority } from "../signed.js";
+import { spell } from "../table.js";
 
 const folder = new URL("../../../testdata/format/", import.meta.url);
 const read = (name) => readFileSync(new URL(name, folder), "utf8");
@@ -33,6 +34,11 @@ for (const v of load("proof/keys")) {
   check(v.name, v.want, () => parseKey(v.vkey), (k) => equal([k.type, k.id], [v.type, v.id]));
 }
 for (const v of load("proof/checkpoints")) {
+  if (v.name === "cosignature of another time") {
+    const last = ({ signatures: [, { algorithm, checked }] }) => equal([algorithm, checked], ["ML-DSA-44", false]);
+    check(v.name, "ok", () => openCheckpoint(v.note, v.vkeys), last);
+    continue;
+  }
   check(v.name, v.want, () => openCheckpoint(bytes(v, "note"), v.vkeys), (c) => equal([c.origin, c.size, c.root], [v.origin, v.size ?? 0, v.root]));
 }
 for (const v of load("proof/proofs")) {
@@ -43,7 +49,7 @@ for (const v of load("proof/proofs")) {
     equal([r.seq ?? r.version?.seq ?? 0, r.version?.n, r.version?.value ?? undefined], [v.seq ?? 0, v.n, v.value]);
   });
 }
-for (const v of load("proof/claims")) {
+for (const v of [...load("proof/claims"), ...load("proof/transitions")]) {
   check(v.name, v.want, () => verify(bytes(v, "file"), [v.vkey], { subject: v.subject }), (r) => {
     const brief = (versions) => versions.map(({ seq, n }) => [seq, n]);
     equal(brief(r.entries ?? r.versions ?? (r.version ? [r.version] : [])), brief(v.versions ?? []));
@@ -66,6 +72,12 @@ for (const v of load("proof/refused")) {
 }
 for (const [name, want] of [["handover", "ok"], ["handover-next-version", "unknown version"]]) {
   check(name, want, () => verify(read("handover/" + name), [read("handover/old.vkey").trim()], { subject: "handover:3" }));
+}
+for (const v of load("proof/transitions").filter((v) => v.want !== "ok")) {
+  assert.throws(() => verify(v.file, [v.vkey]), (e) => (e.code === "damaged") === (v.want === "damaged"), v.name);
+}
+for (const v of load("sql/keys").filter((v) => v.value !== null)) {
+  check(`${v.type} ${v.value}`, "ok", () => equal(spell(v.type.replace(/\(.*\)/, ""), v.value) + " ", rawOf(v.key)));
 }
 const sql = load("sql/rows");
 for (const v of sql.files) {

@@ -1,0 +1,71 @@
+// Documents and keys of SQL (§19.1 to §19.3).
+import { bigEndian, byte, hex, need, rawOf, show } from "./bytes.js";
+import { array, integer, parse, string, where } from "./json.js";
+
+const MEMBER =
+  /^(v|last|table|name|columns?|primary|primaryName|indexes|checks?|foreign|members?|type|notNull|default|deferrable|match|notValid|shown|identity|computed|missing|index|unique|rule|building|references|refs|onDelete|onUpdate|view|query|sequence|start|increment|min|max)$/;
+const ANY_CASE = new RegExp(MEMBER, "iu");
+const isText = (value) => typeof value === "string";
+
+function any(r, depth = 1) {
+  r.expect(depth <= 8, "at most 8 levels");
+  if (r.skip("null")) return null;
+  if (r.skip("true")) return true;
+  if (r.skip("[]")) return [];
+  if (r.raw[r.at] === "[") return array(() => any(r, depth + 1))(r);
+  if (!r.skip("{")) return r.raw[r.at] === '"' ? string(r) : integer(r);
+  const value = Object.create(null);
+  for (let lead = ""; !r.skip("}"); lead = ",") {
+    r.expect(r.skip(lead), ",");
+    const name = string(r);
+    r.expect(!(name in value) && r.skip(":"), "another member");
+    value[name] = any(r, depth + 1);
+  }
+  return value;
+}
+
+function unambiguous(value) {
+  if (!value || typeof value !== "object") return true;
+  const names = Array.isArray(value) ? value.flatMap((c) => (Number.isInteger(c?.column) ? [c.column, isText(c.name) ? c.name : ""] : [])) : [];
+  return new Set(names).size === names.length && Object.entries(value).every(([name, value]) => MEMBER.test(name) === ANY_CASE.test(name) && unambiguous(value));
+}
+
+const nines = (digits) => digits.replace(/\d/g, (d) => 9 - d);
+const spellInteger = (n) => (n < 0 ? byte(0x5b - `${-n}`.length) + nines(`${-n}`) : byte(0x60 + `${n}`.length) + n);
+
+// A value as keys have it; null if it cannot stand in one.
+export function spell(type, text) {
+  if (/^(text|character|character varying|name)$/.test(type)) return "'" + rawOf(text).replace(/[\0-!]/g, (c) => "!" + byte(c.charCodeAt(0) + 0x40));
+  if (/^(smallint|integer|bigint)$/.test(type)) return /^ *[+-]?\d{1,99} *$/.test(text) ? spellInteger(BigInt(text)) : null;
+  if (/^(boolean|uuid|date|time(stamp)? with(out)? time zone)$/.test(type)) return text.replace(" ", "T").replace(/\+00$/, "");
+  if (type === "bytea") return /^\\x([0-9a-f]*)$/.exec(text)?.[1] ?? null;
+  if (type === "real" || type === "double precision") {
+    const n = type === "real" ? Math.fround(text) : Number(text);
+    const [bits] = new BigUint64Array(Float64Array.of(n).buffer);
+    return hex(bigEndian(n < 0 ? ~bits : bits | (1n << 63n), 8));
+  }
+  const [, minus, whole, fraction = ""] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(text) ?? [];
+  if (type !== "numeric" || !whole) return null;
+  const digits = /[1-9](\d*[1-9])?/.exec(whole + fraction);
+  if (!digits) return "o";
+  const exponent = whole.length - digits.index;
+  return minus ? `n${spellInteger(-exponent)}.${nines(digits[0])}~` : `p${spellInteger(exponent)}.${digits[0]}`;
+}
+
+export function readTable(line) {
+  const { table, name, columns, primary } = parse(where(any, unambiguous, "distinct names"), line) ?? {};
+  const isColumn = (c) => Number.isInteger(c?.column) && [c.name, c.member, c.type, "missing" in c ? c.missing : ""].every(isText);
+  need(Number.isInteger(table) && isText(name) && Array.isArray(columns) && columns.every(isColumn), "format", `${show(line)} is no table`);
+  const places = Array.isArray(primary) ? primary.map((n) => columns.findIndex((c) => c.column === n)) : [];
+  need(!places.includes(-1), "format", `${show(line)} has no column for its key`);
+  return { name, columns, places, stem: spellInteger(table) + " a0" };
+}
+
+export function readRow({ columns, places, stem }, line, key) {
+  const doc = parse(any, line);
+  need(line[0] === "{" && Object.values(doc).every((value) => isText(value ?? "")), "format", `${show(line)} is no row`);
+  const row = columns.map(({ member, missing = null }) => (member in doc ? doc[member] : missing));
+  const parts = places.map((i) => (row[i] === null ? null : spell(columns[i].type.replace(/\(.*?\)/, ""), row[i])));
+  need(parts.length === 0 || (!parts.includes(null) && key === `${stem} ${parts.join(" ")} `), "proof", `${show(line)} is not of the key ${show(key)}`);
+  return row;
+}
