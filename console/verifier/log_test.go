@@ -20,8 +20,8 @@ const (
 )
 
 // logLies are told before anything is hashed and signed: no hash and no signature shows them.
-var logLies = strings.Fields(`genesis origin tx op links leaf future leaf links op wide req commit chain root state seq time unknown repeat
-	route order count balance authority holders holders holders signers number note` + strings.Repeat(" document", 8))
+var logLies = strings.Fields(`genesis origin tx op links leaf future leaf links op wide size late req commit chain root state seq time unknown repeat
+	route order count balance authority holders holders holders signers number note member` + strings.Repeat(" document", 8))
 
 var (
 	logKeys    = []proof.KeyPair{keyPair(origin, 1, 1), keyPair(origin, 1, 2), keyPair(origin, 1, 3)}
@@ -194,6 +194,9 @@ func (l *ledger) table() {
 		`{"column":2,"name":"b","member":"constructor","type":"text"},{"column":3,"name":"c","member":"c","type":"text","missing":"old"}],"primary":[1],"last":3}`)
 	l.values["sa5 a0 a1 "] = l.tell("document", `{"id":"1","constructor":"\u0022é","c":null}`)
 	l.values["sa5 a0 a2 "] = l.tell("document", `{"id":"2","gone":"x"}`)
+	if l.lies("member") {
+		l.values[tableKey] = strings.TrimSuffix(l.values[tableKey], "}") + pick(l.dice, `,"last":3}`, `,"laſt":3}`, `"a":1}`, `,"a":[[[[[[1]]]]]]}`, `,"a":[[[[[[[1]]]]]]]}`)
+	}
 	l.tx(slices.Sorted(maps.Keys(l.values))...)
 }
 
@@ -236,6 +239,9 @@ func (l *ledger) tx(keys ...string) {
 	if l.lies("repeat") {
 		add(t.ops[0], t.keys[0])
 	}
+	if l.lies("late") {
+		add(`{"op":"if","since":1}`, "")
+	}
 	head := pick(l.dice, `"actor":"","id":""`, `"actor":"é\u0022","id":"7","class":"cold"`)
 	request := fmt.Sprintf("graven/req/v1\n{%s,\"count\":%d}\n", head, len(t.ops)+l.off("req"))
 	for _, op := range t.ops {
@@ -250,7 +256,7 @@ func (l *ledger) tx(keys ...string) {
 	}
 	body := `,"ops":[` + strings.Join(t.ops, ",") + "]"
 	if all := tagged("", t.ops...); t.wide {
-		body = l.tell("wide", fmt.Sprintf(`,"wide":{"lines":"%s","size":%d,"count":%d,"root":"%s"}`, idOf(l.tell("wide", all)), len(all), len(t.ops), merkle.RootOf(leavesOf(t.ops))))
+		body = l.tell("wide", fmt.Sprintf(`,"wide":{"lines":"%s","size":%d,"count":%d,"root":"%s"}`, idOf(l.tell("wide", all)), len(all)+l.off("size"), len(t.ops), merkle.RootOf(leavesOf(t.ops))))
 	}
 	l.txs[len(l.lines)] = t
 	l.add("tx", head+body)

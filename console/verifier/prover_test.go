@@ -13,7 +13,7 @@ import (
 )
 
 // proverLies are told of an honest log, with hashes that are right.
-var proverLies = strings.Fields("stale claim hidden closed spelling tag moment older spaces limit group rows rows rows")
+var proverLies = strings.Fields("stale claim hidden closed spelling varint surplus twice twice twice tag both moment older spaces limit group rows rows rows")
 
 // proofs has a maker for each kind of file.
 var proofs = []func(*ledger) string{
@@ -25,6 +25,7 @@ var proofs = []func(*ledger) string{
 // shownBy has the proofs for those lies of a log that few kinds of file show.
 var shownBy = map[string][]func(*ledger) string{
 	"document": {(*ledger).proveRows},
+	"member":   {(*ledger).proveRows},
 	"holders":  {(*ledger).proveHandover},
 	"signers":  {(*ledger).proveHandover, (*ledger).proveHandover},
 	"number":   {(*ledger).proveHandover},
@@ -35,6 +36,12 @@ var shownBy = map[string][]func(*ledger) string{
 func (l *ledger) file(claim, subject, body string, seqs ...int) string {
 	if l.lies("claim") {
 		claim = pick(l.dice, "present", "absent", "past", "history", "list", "count")
+	}
+	if strings.Contains(body, "\nthen ") && l.lies("twice") { // the true commit may stand there as well
+		body = strings.Replace(body, `"epoch":0`, `"epoch":1`, 1)
+	}
+	if strings.Contains(subject, `"time"`) && l.lies("both") {
+		subject = strings.Replace(subject, `"time"`, `"at":1,"time"`, 1)
 	}
 	head := "graven-proof 1\nclaim " + claim + "\nsubject " + subject + "\n" + body
 	return fmt.Sprintf("%ssum %.8x\n%s\n%s", head, sum(head), merkle.TileText(l.tree.path(seqs...)), l.note)
@@ -47,7 +54,7 @@ func (l *ledger) proveRecord() string {
 
 func (l *ledger) proveConsistency(old, size int, note string) string {
 	path := must(merkle.ConsistencyProof(uint64(old), uint64(size), l.tree))
-	return string(proof.ConsistencyProof{Size: uint64(old), Root: merkle.RootOf(l.tree[:old]), Path: path, Checkpoint: []byte(note)}.Encode())
+	return string(proof.ConsistencyProof{Size: uint64(old), Root: merkle.RootOf(l.tree[:old+min(0, l.off("older"))]), Path: path, Checkpoint: []byte(note)}.Encode())
 }
 
 func (l *ledger) newest() int {
@@ -75,7 +82,7 @@ func (l *ledger) search(key string, commit int) (lines, claim string) {
 			}
 			path, n = path+sibling.closed()+l.word(n.key, key), next
 		}
-		lines = tagged("leaf ", b64(n.leafBytes()))
+		lines = tagged("leaf ", b64(fixed(0x10+l.off("tag"), 1)+n.leafBytes()[1:]))
 		if (n.key == key) != l.lies("hidden") {
 			lines, path = tagged("op ", n.op), varint(n.seq)+varint(n.created)+path
 			if n.live > 0 {
@@ -197,6 +204,9 @@ func (l *ledger) list(claim string, s record.RangeSubject, m moment) (file strin
 	lines := l.spaceLines(commit)
 	if top != nil {
 		if p := c.part(top, space+"\x00", behind(space)); p.closed == 0 {
+			if l.lies("surplus") {
+				c.lines += tagged("leaf ", b64(top.leaves()[0].leafBytes()))
+			}
 			lines = c.lines + tagged("tree ", b64(p.bytes)) + l.spaceLines(commit, s.Space)
 		}
 	}

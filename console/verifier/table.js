@@ -36,7 +36,10 @@ const spellInteger = (n) => (n < 0 ? byte(0x5b - `${-n}`.length) + nines(`${-n}`
 // A value as keys have it; null if it cannot stand in one.
 export function spell(type, text) {
   if (/^(text|character|character varying|name)$/.test(type)) return "'" + rawOf(text).replace(/[\0-!]/g, (c) => "!" + byte(c.charCodeAt(0) + 0x40));
-  if (/^(smallint|integer|bigint)$/.test(type)) return /^ *[+-]?\d{1,99} *$/.test(text) ? spellInteger(BigInt(text)) : null;
+  if (/^(smallint|integer|bigint)$/.test(type)) {
+    const number = /^\p{White_Space}*([+-]?\d{1,99})\p{White_Space}*$/u.exec(text);
+    return number && spellInteger(BigInt(number[1]));
+  }
   if (/^(boolean|uuid|date|time(stamp)? with(out)? time zone)$/.test(type)) return text.replace(" ", "T").replace(/\+00$/, "");
   if (type === "bytea") return /^\\x([0-9a-f]*)$/.exec(text)?.[1] ?? null;
   if (type === "real" || type === "double precision") {

@@ -38,6 +38,9 @@ func (d *dice) word(key, base string) string {
 	if c > 0 && d.lies("spelling") {
 		c--
 	}
+	if c < 128 && d.lies("varint") {
+		return fixed(c|0x80, 1) + "\x00" + varint(len(key)-c) + key[c:]
+	}
 	return varint(c) + varint(len(key)-c) + key[c:]
 }
 
