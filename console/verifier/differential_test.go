@@ -121,7 +121,9 @@ func judge(v *proof.Verifier, file []byte) (object, error) {
 func (l *ledger) ask(name, file string, honest bool) vector {
 	key := l.key()
 	if strings.Contains(file, "claim handover") {
-		key = logKeys[l.IntN(len(l.reigns))]
+		if key = logKeys[l.IntN(len(l.reigns))]; l.lie == "usurper" {
+			key = victim
+		}
 	}
 	v := vector{Name: name, File: []byte(file), VKeys: []string{key.VKey, witnessKey.VKey}}
 	var err error

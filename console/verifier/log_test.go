@@ -21,10 +21,11 @@ const (
 
 // logLies are told before anything is hashed and signed: no hash and no signature shows them.
 var logLies = strings.Fields(`genesis origin tx op links leaf future leaf links op wide size late req commit chain root state seq time unknown repeat
-	route order count balance authority holders holders holders signers number note member` + strings.Repeat(" document", 8))
+	route order count balance authority holders holders holders usurper signers number note member` + strings.Repeat(" document", 8))
 
 var (
 	logKeys    = []proof.KeyPair{keyPair(origin, 1, 1), keyPair(origin, 1, 2), keyPair(origin, 1, 3)}
+	victim     = keyPair(origin, 1, 6) // signs nothing: a usurper names it in genesis, behind his own key
 	officer    = keyPair("officer", proof.TypeEd25519, 4)
 	witnessKey = keyPair("witness", proof.TypeCosignEd25519, 5)
 	storedKeys = []string{
@@ -109,7 +110,7 @@ func newLedger(seed uint64, lie string) *ledger {
 			}
 			l.tx(keys...)
 		}
-		if len(l.reigns) < len(logKeys) && l.IntN(2) == 0 {
+		if len(l.reigns) < len(logKeys) && l.IntN(2) == 0 && lie != "usurper" {
 			l.handOver()
 		}
 		if l.lies("unknown") {
@@ -148,6 +149,9 @@ func (l *ledger) authority() string {
 	if l.lies("holders") {
 		twin, unknown, weak := keyPair("twin", 1, 4).VKey, vkeyOf("new", "\x09key"), vkeyOf("weak", "\x01"+strings.Repeat("\x00", 32))
 		roles[pick(l.dice, twin, unknown, weak, witnessKey.VKey, pick(l.dice, logKeys...).VKey)] = pick(l.dice, `"authority"`, `"authority"`, `"log"`, `"cosigner"`)
+	}
+	if l.lie == "usurper" && len(l.reigns) == 0 {
+		roles[victim.VKey] = `"log"`
 	}
 	var keys []string
 	for _, vkey := range slices.Sorted(maps.Keys(roles)) {

@@ -27,6 +27,7 @@ var shownBy = map[string][]func(*ledger) string{
 	"document": {(*ledger).proveRows},
 	"member":   {(*ledger).proveRows},
 	"holders":  {(*ledger).proveHandover},
+	"usurper":  {(*ledger).proveHandover},
 	"signers":  {(*ledger).proveHandover, (*ledger).proveHandover},
 	"number":   {(*ledger).proveHandover},
 	"origin":   {(*ledger).proveHandover, (*ledger).proveSigned},

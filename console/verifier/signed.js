@@ -87,7 +87,7 @@ export function handoverClaim({ r, json, hashes, note, keys }) {
   const known = keys.filter((key) => key.type === LOG && key.name === genesis.origin);
   need(known.length > 0, "origin", `no key was given for the log ${show(genesis.origin)}`);
   const leads = (key) => {
-    const i = reigns.findLastIndex(({ doc }) => holders(doc, "log").includes(key.vkey));
+    const i = reigns.findLastIndex(({ doc }) => holders(doc, "log")[0] === key.vkey); // anybody can write a key behind his own
     return i === number || (i >= 0 && signedBy(key, reigns[i + 1].message, reigns[i + 1].record.sigs));
   };
   need(known.some(leads), "signature", "the known key has not handed the log over");
