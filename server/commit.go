@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -104,6 +105,7 @@ func (l *ledger) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledger
 	}
 	defer l.s.charge(d.who, -ops)
 	b := &builder{uploads: &l.s.uploads, desk: d, tx: &graven.Tx{Actor: d.actor(), ID: r.Id, Class: r.Class}}
+	defer l.s.metrics.wrote(time.Now())
 	receipt, err := b.commit(ctx, r.Ops)
 	if errors.Is(err, errEnded) {
 		err = b.happened(err)

@@ -43,7 +43,7 @@ let previewed; // the address of the one preview that is held in memory
 function preview(bytes, type) {
   URL.revokeObjectURL(previewed);
   previewed = URL.createObjectURL(new Blob([bytes], { type }));
-  return type === 'application/pdf' ? h('iframe', { src: previewed, title: 'The value as a PDF' }) : h('img', { src: previewed, alt: 'The value as an image' });
+  return type === 'application/pdf' ? h('iframe', { src: `${previewed}#navpanes=0`, title: 'The value as a PDF' }) : h('img', { src: previewed, alt: 'The value as an image' });
 }
 
 /** An element with the value of a version. */
