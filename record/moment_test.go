@@ -95,3 +95,14 @@ func TestCompactSubjects(t *testing.T) {
 		}
 	}
 }
+
+func TestLongestBound(t *testing.T) {
+	for _, n := range []int{MaxKey, MaxKey + 1} {
+		bound := make([]byte, n)
+		for _, s := range []RangeSubject{{Prefix: bound}, {From: bound}, {To: bound}} {
+			if _, err := ParseRangeSubject(s.Format()); errors.Is(err, ErrSyntax) != (n > MaxKey) {
+				t.Errorf("a bound of %d bytes: %v", n, err)
+			}
+		}
+	}
+}

@@ -75,6 +75,9 @@ func ParseRangeSubject(text string) (RangeSubject, error) {
 	s.Prefix = p.bound(keyNames{prefixText, prefixBase64})
 	s.From = p.bound(keyNames{fromText, fromBase64})
 	s.To = p.bound(keyNames{toText, toBase64})
+	if max(len(s.Prefix), len(s.From), len(s.To)) > MaxKey {
+		p.fail(p.i, "bounds of at most 1,024 bytes")
+	}
 	s.Limit = p.positive(limitField)
 	s.Reverse = p.has(reverseField)
 	s.Compact = p.has(compactField)
