@@ -150,7 +150,7 @@ func (l *ledger) authority() string {
 		twin, unknown, weak := keyPair("twin", 1, 4).VKey, vkeyOf("new", "\x09key"), vkeyOf("weak", "\x01"+strings.Repeat("\x00", 32))
 		roles[pick(l.dice, twin, unknown, weak, witnessKey.VKey, pick(l.dice, logKeys...).VKey)] = pick(l.dice, `"authority"`, `"authority"`, `"log"`, `"cosigner"`)
 	}
-	if l.lie == "usurper" && len(l.reigns) == 0 {
+	if l.lies("usurper") {
 		roles[victim.VKey] = `"log"`
 	}
 	var keys []string
