@@ -381,7 +381,7 @@ func (v *Vault) keepBehind(what, file string, offset int64) error {
 	if err := behind(sum); err != nil {
 		return err
 	}
-	name := "meta/host/cut/" + what + "-" + sum.sum().Hex()[:16]
+	name := cutFolder + "/" + what + "-" + sum.sum().Hex()[:16]
 	v.did("%s, offset %d: %d bytes of groups that the lost write-ahead log held; they are in %s", file, offset, size-offset, name)
 	if exists, err := v.dir.Exists(name); err != nil || exists {
 		return err

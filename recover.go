@@ -395,13 +395,16 @@ func (v *Vault) finishOrder(order *block.Order) error {
 	return v.blocks.Sync()
 }
 
+// cutFolder has what was taken out of a vault, and may be the last copy.
+const cutFolder = "meta/host/cut"
+
 // setAside keeps bytes that a recovery removed, for a person to look at. The
 // name is their hash: cutting the same twice keeps them once.
 func (v *Vault) setAside(what string, b []byte) error {
 	if len(bytes.Trim(b, "\x00")) == 0 {
 		return nil
 	}
-	name := "meta/host/cut/" + what + "-" + record.IDOf(b).Hex()[:16]
+	name := cutFolder + "/" + what + "-" + record.IDOf(b).Hex()[:16]
 	if exists, err := v.dir.Exists(name); err != nil || exists {
 		return err
 	}

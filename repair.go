@@ -170,7 +170,7 @@ func (r *repairer) run() error {
 		return err
 	}
 	// What a repair that was cut off left half written.
-	if err := sweepAll(r.dir, []string{"log", "blocks/open", "meta/host/cut"}); err != nil {
+	if err := sweepAll(r.dir, []string{"log", "blocks/open", cutFolder}); err != nil {
 		return err
 	}
 	if err := r.readHeld(); err != nil {
@@ -342,7 +342,7 @@ func (r *repairer) keep(name string) (kept string, err error) {
 	case err == nil:
 		suffix = id.Hex()[:16]
 	}
-	kept = "meta/host/cut/" + name[strings.LastIndexByte(name, '/')+1:] + "-" + suffix
+	kept = cutFolder + "/" + name[strings.LastIndexByte(name, '/')+1:] + "-" + suffix
 	if exists, err := r.dir.Exists(kept); err != nil || exists {
 		return kept, err
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"math/rand/v2"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -168,6 +169,54 @@ func TestOldDelta(t *testing.T) {
 	m.take(t, deltas[2])
 	m.end(t)
 	sameLedger(t, from, to)
+}
+
+// TestGoldenDeltas: sticks carry them from one version of the program to another. Each leads from
+// the position before it to the one behind it.
+func TestGoldenDeltas(t *testing.T) {
+	from, m := fsx.NewMem(), mirrorOn(t, fsx.NewMem())
+	golden := func(name string, now []byte) []byte {
+		name = "testdata/format/sync/" + name
+		b, err := os.ReadFile(name)
+		if err != nil && *update {
+			b, err = now, os.WriteFile(name, now, 0o644)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	for i, part := range sourceStory(t, from) {
+		part()
+		_, v := openMain(t, from.Clone(), readingOptions())
+		m.take(t, golden(fmt.Sprint(i, ".delta"), deltaFor(t, v, m)))
+		at, err := m.Position(t.Context())
+		if want := golden(fmt.Sprint(i, ".position"), fmt.Appendln(nil, at)); err != nil || fmt.Sprintln(at) != string(want) {
+			t.Errorf("behind delta %d: %v, %v; wanted %s", i, at, err, want)
+		}
+	}
+}
+
+// TestForkBeyondTheMirror: the two histories part behind all that a broken line has brought.
+func TestForkBeyondTheMirror(t *testing.T) {
+	for _, steps := range [][]int{{1}, {3}, {0, 2}} { // groups of the second history, for each sync
+		from, to, _ := syncStory(t, false)
+		m, one, other := mirrorOn(t, to), &script{t: t, host: scriptHost(from.Clone(), 2)}, &script{t: t, host: scriptHost(from, 3)}
+		one.reopen()
+		one.group(put("one", "history"))
+		m.takeHalf(t, deltaFor(t, one.vault, m))
+		other.reopen()
+		for _, groups := range append(steps, 0) {
+			for range groups {
+				other.group(put("another", "history"))
+			}
+			_, err := m.ReadDelta(t.Context(), bytes.NewReader(deltaFor(t, other.vault, m)))
+			signed := one.vault.View().Size()
+			if _, is := errors.AsType[*ForkError](err); is != (other.vault.View().Size() >= signed) || m.reader(t).View().Size() >= signed {
+				t.Errorf("%v: %v; the mirror shows %d records, and has taken another checkpoint of %d", steps, err, m.reader(t).View().Size(), signed)
+			}
+		}
+	}
 }
 
 // TestDeltaOfAStolenKey: who has a key that the log has given up adds nothing to a mirror that knows it.

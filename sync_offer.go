@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"graven/merkle"
@@ -148,6 +149,43 @@ func (r *receiver) compare(v *Vault, o *offer) error {
 		return fmt.Errorf("%w: the source signs with %s, which did not follow the key that the log has since record %d, %s", ErrOtherKey, o.by.vkeys[0], now.seq, now.vkeys[0])
 	}
 	return nil
+}
+
+// formerGoal begins the names of checkpoints that a mirror took, and left for another before it was there.
+const formerGoal = "incoming"
+
+// extendsFormerGoals holds the log against those that the goal, which is reached, has passed.
+func (r *receiver) extendsFormerGoals(v *Vault) error {
+	kept, err := v.dir.ReadDir(cutFolder)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range kept {
+		if !strings.HasPrefix(e.Name, formerGoal) {
+			continue
+		}
+		former := v.goalIn(cutFolder + "/" + e.Name)
+		if former.Size <= v.shown || former.Size > r.goal.Size {
+			continue
+		}
+		shown, err := v.View().grownFrom(former.Size, r.goal)
+		if err != nil {
+			return err
+		}
+		if shown.Root != former.Root {
+			return v.fork(former.note, shown)
+		}
+	}
+	return err
+}
+
+// grownFrom proves what the tree of a checkpoint was at a size.
+func (w *View) grownFrom(size uint64, to goal) (p proof.ConsistencyProof, err error) {
+	p = proof.ConsistencyProof{Size: size, Checkpoint: to.note}
+	if p.Root, err = w.vault.rootAt(size); err == nil {
+		p.Path, err = merkle.ConsistencyProof(size, to.Size, treeHashes{w})
+	}
+	return p, w.vault.damaged(err)
 }
 
 // ReadsSuffix ends the names of read ledgers (package reads).

@@ -342,7 +342,7 @@ func (r *receiver) noteGoal(v *Vault) (err error) {
 		return nil
 	}
 	if old := v.goalIn(incomingFile); old.Size > v.tip.next && old.Checkpoint != r.goal.Checkpoint {
-		err = v.setAside("incoming", old.note) // the log has signed it, and it may be the last copy
+		err = v.setAside(formerGoal, old.note)
 	}
 	if err == nil {
 		err = v.dir.Replace(incomingFile, r.goal.note)
@@ -367,6 +367,9 @@ func (r *receiver) show(v *Vault) error {
 			return nil // the key may be a later one, which the offer behind this goal has to show
 		}
 		return fmt.Errorf("the source: %w", err)
+	}
+	if err := r.extendsFormerGoals(v); err != nil {
+		return err
 	}
 	r.report.VKey = view.authority.vkeys[0]
 	if v.shown == r.goal.Size && bytes.Equal(v.goalIn("checkpoint").note, r.goal.note) {

@@ -136,20 +136,16 @@ func (d *sender) contradiction(at Position) error {
 
 // offer writes the checkpoint, and what the tree under it was at a size.
 func (d *sender) offer(size uint64, withSuccession bool) error {
-	root, err := d.v.rootAt(size)
+	p, err := d.view.grownFrom(size, goal{d.head, d.note})
 	if err != nil {
 		return err
-	}
-	path, err := merkle.ConsistencyProof(size, d.head.Size, treeHashes{d.view})
-	if err != nil {
-		return d.v.damaged(err)
 	}
 	var succession []byte
 	if withSuccession {
 		succession = d.view.authority.succession().Append(nil)
 	}
 	frames := checkpointFrame.append(successionFrame.append(nil, succession), d.note)
-	_, err = d.out.Write(pathFrame.append(frames, append(root[:], merkle.TileBytes(path)...)))
+	_, err = d.out.Write(pathFrame.append(frames, append(p.Root[:], merkle.TileBytes(p.Path)...)))
 	return err
 }
 

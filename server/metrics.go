@@ -22,6 +22,8 @@ type metrics struct {
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
 
+	contradicted *prometheus.CounterVec
+
 	writes, writing atomic.Int64 // transactions that have ended, and their microseconds in all
 }
 
@@ -41,8 +43,11 @@ func newMetrics(s *Server) *metrics {
 			Name: "graven_request_seconds", Help: "How long requests took.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 3, 12), // to 18 seconds
 		}, []string{"method"}),
+		contradicted: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "graven_mirror_contradictions_total", Help: "Pushes of another history than a mirror has, or of an older one.",
+		}, []string{"vault"}),
 	}
-	m.registry.MustRegister(m.requests, m.seconds, &vaultMetrics{s}, witnessMetrics{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	m.registry.MustRegister(m.requests, m.seconds, m.contradicted, &vaultMetrics{s}, witnessMetrics{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_request_bytes", Help: "Memory that the bodies of requests take."}, func() float64 { return float64(s.held.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_streams", Help: "Streams that are open."}, func() float64 { return float64(s.open.Load()) }))
 	if s.opts.Cluster != nil {

@@ -76,8 +76,8 @@ func (s *Server) mirror(r *http.Request) (*graven.Mirror, error) {
 		return nil, fmt.Errorf("%w: this server's list of edges has no line with the mirror %q and the credential %s", graven.ErrDenied, name, who.credential)
 	}
 	store, ok := s.store.(*graven.Store)
-	if !ok {
-		return nil, invalid("a node of a cluster keeps no mirrors: sync to a server of one machine")
+	if !ok || s.opts.Gateway != "" {
+		return nil, invalid("neither a node of a cluster nor a tenant keeps mirrors: sync to a server without --cluster and --tenants")
 	}
 	return store.Mirror(name, graven.SyncOptions{VKey: e.VKey}), nil
 }
@@ -104,6 +104,9 @@ func (s *Server) postDelta(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		// What came before the line broke is applied all the same.
 		report, err = m.ReadDelta(s.drained, r.Body)
+	}
+	if errors.Is(err, graven.ErrFork) || errors.Is(err, graven.ErrLost) { // the edge hears it, and may keep quiet
+		s.metrics.contradicted.WithLabelValues(report.Vault).Inc()
 	}
 	if errors.Is(err, context.Canceled) {
 		err = errEnding

@@ -22,7 +22,7 @@ const noCosigning = "this server asks no witnesses, as none does in a cluster or
 // CanWait refuses, before anything is written, a vault whose receipts are to wait for witnesses
 // whom this server does not ask. The error is [graven.ErrReadOnly].
 func (s *Server) CanWait(v *graven.Vault) error {
-	if s.opts.Cosigning == nil && v.View().Witnesses().Wait() > 0 {
+	if s.opts.Cosigning == nil && v.View().Witnesses().Wait() > 0 && v.Status().Mirror == "" { // a mirror has a better reason
 		return fmt.Errorf("vault %q: %w: its receipts are to wait for witnesses, and %s; serve it alone, or: graven witnesses clear", v.Name(), graven.ErrReadOnly, noCosigning)
 	}
 	return nil
@@ -125,7 +125,7 @@ func (s *Server) witnessStatus(v *graven.Vault) cosign.Status {
 		return c.Status(v)
 	}
 	st := cosign.StatusOf(v)
-	if len(st.Witnesses) > 0 {
+	if len(st.Witnesses) > 0 && v.Status().Mirror == "" {
 		st.Problems = append(st.Problems, noCosigning)
 	}
 	return st

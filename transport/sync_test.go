@@ -9,10 +9,12 @@ import (
 	"math"
 	"math/rand/v2"
 	"net"
+	"net/http/httptest"
 	"os"
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -125,6 +127,30 @@ func TestWhoMay(t *testing.T) {
 		if _, err := base.ask(t.Context(), request{path: "files/" + name, answer: io.Discard}); !errors.Is(err, graven.ErrNotFound) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// TestCentreCountsContradictions: its operator learns of them without the edge's help.
+func TestCentreCountsContradictions(t *testing.T) {
+	disk := fsx.NewMem()
+	edge, centre := newEdge(t, disk), must(server.New(siteOn(t, fsx.NewMem()).Store, server.Options{Token: rootToken}))
+	twin, h := siteOn(t, disk.Clone()), httptest.NewServer(centre)
+	defer h.Close()
+	to := &Remote{URL: h.URL, Vault: "main", Token: rootToken}
+	edge.write(1, 10)
+	must(Sync(t.Context(), edge.main(), to, Options{}))
+	for i, want := range []error{graven.ErrLost, graven.ErrFork} {
+		_, err := Sync(t.Context(), twin.main(), to, Options{})
+		said := httptest.NewRecorder()
+		centre.Metrics().ServeHTTP(said, httptest.NewRequest("GET", "/", nil))
+		if counted := strings.Contains(said.Body.String(), fmt.Sprintln(`graven_mirror_contradictions_total{vault="main"}`, i+1)); !counted || !errors.Is(err, want) {
+			t.Errorf("%v, wanted %v; counted: %v", err, want, counted)
+		}
+		twin.write(2, 10)
+	}
+	tenant := siteOn(t, fsx.NewMem()).serve(nil, server.Options{Gateway: "Shown"})
+	if _, err := Sync(t.Context(), edge.main(), tenant, Options{}); !errors.Is(err, graven.ErrInvalid) {
+		t.Errorf("to a tenant: %v", err)
 	}
 }
 
