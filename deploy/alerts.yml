@@ -71,12 +71,12 @@ groups:
           description: It lacks {{ $value }} entries, or nothing is heard of it (-1). Until it is back, one more loss may stop writes.
 
       - alert: GravenEdgeContradicts
-        expr: graven_mirror_contradictions_total > 0
+        expr: increase(graven_mirror_contradictions_total[1d]) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: The edge of mirror {{ $labels.vault }} has pushed another history, or an older one
-          description: The mirror shows what it did before. Evidence of a fork is in its folder meta/host/fork. This ends with a restart.
+          description: The mirror shows what it did before. Evidence of a fork is in its folder meta/host/fork.
 
       - alert: GravenWitnessDisputes
         expr: graven_cosign_disputed == 1

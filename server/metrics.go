@@ -47,7 +47,7 @@ func newMetrics(s *Server) *metrics {
 			Name: "graven_mirror_contradictions_total", Help: "Pushes of another history than a mirror has, or of an older one.",
 		}, []string{"vault"}),
 	}
-	m.registry.MustRegister(m.requests, m.seconds, m.contradicted, &vaultMetrics{s}, witnessMetrics{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	m.registry.MustRegister(m.requests, m.seconds, &vaultMetrics{s, m.contradicted}, witnessMetrics{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_request_bytes", Help: "Memory that the bodies of requests take."}, func() float64 { return float64(s.held.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_streams", Help: "Streams that are open."}, func() float64 { return float64(s.open.Load()) }))
 	if s.opts.Cluster != nil {
@@ -107,7 +107,10 @@ func (a *answered) WriteHeader(status int) {
 func (a *answered) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
 // vaultMetrics tell how each vault is when they are asked for.
-type vaultMetrics struct{ s *Server }
+type vaultMetrics struct {
+	s            *Server
+	contradicted *prometheus.CounterVec
+}
 
 var vaultGauges = []struct {
 	desc  *prometheus.Desc
@@ -141,6 +144,7 @@ func gauge(name, help string, value func(graven.Status) float64) struct {
 
 // Describe implements [prometheus.Collector].
 func (m *vaultMetrics) Describe(to chan<- *prometheus.Desc) {
+	m.contradicted.Describe(to)
 	for _, g := range vaultGauges {
 		to <- g.desc
 	}
@@ -155,6 +159,7 @@ func (m *vaultMetrics) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	for _, name := range names {
+		to <- m.contradicted.WithLabelValues(name) // also at 0, so that the first one is an increase
 		v, err := m.s.vault(ctx, name, false)
 		if err != nil {
 			to <- prometheus.MustNewConstMetric(vaultGauges[len(vaultGauges)-1].desc, prometheus.GaugeValue, 0, name)
