@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"graven/internal/index"
@@ -329,6 +330,10 @@ func (w *View) OfKind(kind string) iter.Seq2[uint64, error] {
 	return func(yield func(uint64, error) bool) {
 		if kind == record.KindTx || kind == record.KindCommit {
 			yield(0, fmt.Errorf("%w: kind %q: nearly all records are such; read the log instead", ErrInvalid, kind))
+			return
+		}
+		if strings.ContainsRune(kind, 0) { // it ends a kind in the index, whose sound rows would then look damaged
+			yield(0, fmt.Errorf("%w: kind %.64q: wanted one without a zero byte", ErrInvalid, kind))
 			return
 		}
 		v, before := w.vault, w.head.Size

@@ -1,0 +1,58 @@
+package graven
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"graven/internal/fsx"
+	"graven/record"
+)
+
+// TestOfKind holds what memory and segments say against the log, also in views that have become old.
+func TestOfKind(t *testing.T) {
+	s := newScript(t, fsx.NewMem(), small)
+	defer s.close()
+	var views []*View
+	for round := range 4 {
+		s.grow(round)
+		s.snap()
+		s.rotate()
+		views = append(views, s.vault.View())
+	}
+	for _, kind := range []string{record.KindGenesis, record.KindBlock, record.KindSegment, record.KindSnapshot, record.KindAuthority} {
+		var got, want []uint64
+		for _, w := range views {
+			got, want = nil, nil
+			for seq := range w.Size() {
+				line, err := w.Record(seq)
+				f, bad := record.ParseFrame(line)
+				if err != nil || bad != nil {
+					t.Fatal(err, bad)
+				}
+				if f.Kind == kind {
+					want = slices.Insert(want, 0, seq)
+				}
+			}
+			for seq, err := range w.OfKind(kind) {
+				if got = append(got, seq); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%s at size %d: %v, wanted %v", kind, w.Size(), got, want)
+			}
+		}
+		if len(s.vault.recent.ofKind(kind)) >= len(want) {
+			t.Errorf("%s: none of %v has left memory, so segments were not tried", kind, want)
+		}
+	}
+
+	var err error
+	for _, err = range s.vault.View().OfKind(record.KindSnapshot + "\x00") {
+		break
+	}
+	if !errors.Is(err, ErrInvalid) || len(s.vault.condemned.files) > 0 {
+		t.Errorf("a kind with a zero byte: %v; condemned: %v", err, s.vault.condemned.files)
+	}
+}
