@@ -26,8 +26,9 @@ start(async () => {
   fill($('tree'), statePath(now));
 
   let shown; // the record of the version whose value is on the page
+  let moves = 0; // after the first, `now` may be long ago
   const move = await slider(vault, 'input', async (at) => {
-    const proven = at ? await vault.key(key, at) : now;
+    const proven = moves++ > 0 || at ? await vault.key(key, at) : now;
     const { version } = proven;
     const absent = h('p', {}, version ? `None: it is proven that record ${number(version.seq)} has deleted it.` : `None: it is proven that this key ${at ? 'had none yet' : 'never had one'}.`);
     const view = !version?.live ? absent : version.seq !== shown && ((await ifAllowed(valueView(vault, { ...version, key }))) ?? h('p', {}, 'This token may not read values.'));
@@ -35,13 +36,16 @@ start(async () => {
       shown = version?.seq;
       if (view) fill($('value'), view);
       fill($('version'), version && facts({
-        Number: `${number(version.n)} of ${number(now.version?.n)}`,
+        Number: version.n <= now.version?.n ? `${number(version.n)} of ${number(now.version.n)}` : `${number(version.n)}, newer than the history below`,
         Record: recordLink(version.seq),
         ...(version.live && { Size: size(version.size), Type: version.type && foreign(version.type), Hash: code(version.value) }),
       }));
       fill($('proof'), proofFile(proven));
     };
   });
-  $('form').onsubmit = action(async () => move(await vault.seqAt(recordTime($('time').value))));
+  $('form').onsubmit = action(async () => {
+    await vault.update();
+    await move(await vault.seqAt(recordTime($('time').value)));
+  });
   await growing($('history'), 'History', ['Version', 'Record', 'Time', 'Actor', 'Size', 'Value'], historyRows(vault, key, now.version, move));
 });

@@ -49,6 +49,7 @@ start(async () => {
   const paused = () => $('pause').ariaPressed === 'true';
   Object.assign($('pause'), { hidden: false, onclick: () => pause(!paused()) });
   for (const id of ['records', 'pager']) $(id).addEventListener('focusin', () => pause(true)); // nothing moves away under the viewer
+  pause(vault.name.endsWith('.reads')); // each look at a read ledger adds a record to it, which would want the next look
   every(250, async () => {
     if (!paused()) await vault.update();
     if (!paused() && vault.size > high) await reach(vault.size);

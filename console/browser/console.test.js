@@ -285,6 +285,66 @@ story('a server that is rolled back, forked or exchanged turns it red; a new key
   await small.stop();
 });
 
+story('an honest server: its key changes between two answers', async ({ page, login, visit, idle, text, sees }) => {
+  const key = sh('graven init --store turning --origin ledger.example/turning');
+  const turning = await serve('turning');
+  const rotate = () => sh(`graven --server ${turning.url} --log-key ${key} key rotate`);
+  await login(turning, key);
+  await visit('trust');
+  await turning.put('k', 'pay 100');
+  let rotations = 0;
+  await page.route('**/ProveConsistency', (route) => {
+    if (rotations++ === 0) rotate();
+    return route.continue();
+  });
+  await visit('key?vault=main&key=k');
+  assert.ok(rotations > 0);
+  rotate();
+  for (const [fail, why] of [[(route) => route.abort(), 'does not answer'], [(route) => route.fulfill({ status: 502 }), '502']]) {
+    await page.route('**/handover', fail);
+    await visit('key?vault=main&key=k', idle);
+    assert.equal(await text('#alarm') + await text('#value'), '');
+    await sees('#problem', why);
+    await page.unrouteAll();
+  }
+  await visit('key?vault=main&key=k');
+  await turning.stop();
+});
+
+story('an honest server: it is written to while a key is shown', async ({ page, login, visit, idle, text, press }) => {
+  const first = await server.put('moving', 'first');
+  await login(server, vkey);
+  await visit(`key?vault=main&key=moving&at=${first.seq - 1}`);
+  await server.put('moving', 'second');
+  await page.press('#slider', 'End');
+  await idle();
+  assert.deepEqual([await text('#moment'), await text('#value pre')], ['now', 'second']);
+  const then = Math.floor(Date.parse((await server.put('moving', 'third')).time) / 1000 + 1) * 1000;
+  while (Date.now() <= then) await sleep(50); // a form knows seconds
+  await server.put('moving', 'fourth');
+  await page.fill('#time', new Date(then).toISOString().slice(0, 19).replace(/:00$/, ''));
+  await press('Go');
+  assert.equal(await text('#value pre'), 'third');
+});
+
+story('an honest server: it is away for a moment', async ({ page, context, login, visit, idle, text, press }) => {
+  for (let i = 0; i < 13; i++) await server.put('often', String(i));
+  await login(server, vkey);
+  await visit('key?vault=main&key=often');
+  const position = await page.inputValue('#slider');
+  await context.setOffline(true);
+  await press('More');
+  await page.fill('#slider', '5');
+  await idle();
+  assert.deepEqual([await page.inputValue('#slider'), /not complete/.test(await text('#history')), await text('#alarm')], [position, true, '']);
+});
+
+story('an honest server: looking at a read ledger does not fill it', async ({ page, login, visit }) => {
+  await login(server);
+  await visit('log?vault=trial.reads');
+  assert.equal(await page.getAttribute('#pause', 'aria-pressed'), 'true');
+});
+
 story('hostile keys, values and names are shown harmlessly', async ({ page, login, visit, idle, sees, press, text, picture }) => {
   const script = '<script>alert(1)</script><img src=x onerror=alert(2)>';
   const key = `invoice\u202efdp.exe\u0000\u001b[2J\nשלום${script}`;

@@ -56,7 +56,7 @@ export async function ask(what, cli, path, body) {
     });
     if (answer.ok) return answer;
     const said = await answer.json().catch(() => null);
-    if (answer.status !== 503 || tries === 5) throw new ApiError(said?.code, `The server says: ${said?.message ?? answer.status}`);
+    if (answer.status !== 503 || tries === 5) throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server says: ${said?.message ?? answer.status}`);
     await new Promise((go) => setTimeout(go, tries * 1000 * (0.5 + Math.random()))); // it is busy, or bounds the rate
   }
 }

@@ -128,7 +128,12 @@ export async function growing(element, label, heads, iterator, step = 10) {
   const rows = [];
   let next = await iterator.next();
   const more = async () => {
-    for (let n = 0; n < step && !next.done; n++, next = await iterator.next()) rows.push(next.value);
+    try {
+      for (let n = 0; n < step && !next.done; n++, next = await iterator.next()) rows.push(next.value);
+    } catch (error) { // which has ended the iterator
+      fill(element, table(label, heads, rows), h('p', { class: 'problem' }, 'This table is not complete. Load the page again.'));
+      throw error;
+    }
     fill(element, table(label, heads, rows), !next.done && h('p', {}, button('More', async ({ target }) => {
       target.remove();
       await more();

@@ -5,21 +5,27 @@ import { $, fill, number, time } from './show.js';
  * Lets the slider choose a record of the vault as it is now; at its end it means "now". `show` gets that
  * record's number or undefined, and returns a function that draws, so that the page never mixes two
  * moments. `event` says whether that happens on the way, or when the slider is let go. It returns a
- * function that moves it.
+ * function that moves it, also to a record that has come since.
  */
 export async function slider(vault, event, show) {
-  const newest = vault.size - 1;
-  const go = latest(async (seq) => {
-    const at = seq < newest ? Math.max(1, seq) : undefined;
-    const [draw, then] = await Promise.all([show(at), at && vault.record(at)]);
+  const input = $('slider');
+  let [shown, wanted] = [];
+  const go = latest(async (at) => {
+    const [draw, then] = await Promise.all([show(at), at && vault.record(at)]).catch((error) => {
+      if (wanted === at) input.value = shown ?? input.max; // back to what is still on the page
+      throw error;
+    });
     draw();
     fill($('moment'), at ? [`record ${number(at)}, `, time(then.record.time)] : 'now');
-    $('slider').ariaValueText = $('moment').textContent;
-    remember('at', at);
+    input.ariaValueText = $('moment').textContent;
+    remember('at', (shown = at));
   });
-  const move = (seq) => go(($('slider').value = seq));
-  Object.assign($('slider'), { max: newest, disabled: false });
-  $('slider').addEventListener(event, action(() => go($('slider').valueAsNumber)));
-  await move(queryNumber('at') ?? newest);
+  const follow = () => go((wanted = input.value === input.max ? undefined : Math.max(1, input.valueAsNumber)));
+  const move = (seq) => {
+    Object.assign(input, { max: vault.size - 1, value: seq, disabled: false });
+    return follow();
+  };
+  input.addEventListener(event, action(follow));
+  await move(queryNumber('at') ?? vault.size - 1);
   return move;
 }

@@ -46,7 +46,7 @@ class Vault {
   #grown = async (sizes) => (await this.#call('That the log has only grown', ['prove', '--consistency', sizes[0]], 'ProveConsistency', { oldSizes: sizes })).proofs ?? [];
 
   /** Fetches a file, opens it with the log's key, and holds its checkpoint against the memory. */
-  async #proven(fetchFile, open, since = this.#known.checkpoint?.size ?? 0) {
+  async #proven(fetchFile, open, since = this.#known.checkpoint?.size ?? 0, again = true) {
     let file;
     try {
       const { alarm } = this.#known;
@@ -60,6 +60,8 @@ class Vault {
       }
       return { ...result, file };
     } catch (error) {
+      // The log's key may have changed between two answers.
+      if (again && error.code === 'signature') return this.#proven(fetchFile, open, since, false);
       const { alarm, vkey, checkpoint } = this.#known;
       error.evidence = { 'log.vkey': `${vkey}\n`, 'known.checkpoint': alarm?.known ?? checkpoint?.note, 'shown.checkpoint': alarm?.shown, 'shown.proof': alarm ? alarm.proof : file };
       throw error;
@@ -72,7 +74,7 @@ class Vault {
       return open(this.#known.vkey);
     } catch (error) {
       if (error.code !== 'signature') throw error;
-      const handover = await this.#get('Who signs for the log now', null, 'log', '/handover').then(bytesOf, () => Promise.reject(error));
+      const handover = await this.#get('Who signs for the log now', null, 'log', '/handover').then(bytesOf, (failed) => Promise.reject(failed.code === 'unavailable' ? failed : error));
       await memory.follow(handover, this.#grown);
       return open(this.#known.vkey);
     }
