@@ -1,7 +1,7 @@
 import { listVaults } from './lib/api.js';
 import { alarm, button, every, ifAllowed, isLie, start } from './lib/page.js';
 import { $, facts, fill, foreign, h, link, number, quiet, short, size, time, word } from './lib/show.js';
-import { origins } from './lib/trusted.js';
+import { memory, origins } from './lib/trusted.js';
 import { openVault } from './lib/vault.js';
 
 const atOnce = 8; // vaults
@@ -49,6 +49,8 @@ async function card(listed) {
 }
 
 start(async () => {
+  const caught = origins.keys().find((name) => memory.known(origins.get(name))?.alarm); // whether the server lists it or not
+  if (caught) await openVault(caught).catch((error) => alarm(Object.assign(error, { message: `${caught}: ${error.message}` })));
   const vaults = await listVaults();
   const gone = origins.keys().filter((name) => !vaults.some((v) => v.name === name));
   if (gone.length > 0) fill($('problem'), 'This browser has seen vaults here that the server does not show to this token: ', foreign(gone.join(', ')));

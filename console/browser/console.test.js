@@ -285,6 +285,74 @@ story('a server that is rolled back, forked or exchanged turns it red; a new key
   await small.stop();
 });
 
+story('misleading: true proofs of another vault, of too little, of another question', async ({ page, login, visit, idle, sees, press, text }) => {
+  await tamper(page, 'ListVaults', ({ vaults }) => ({ vaults: [{ ...vaults[0], name: 'x'.repeat(50_000) }, vaults.find((v) => v.name === 'trial')] }));
+  await login(server, vkey);
+  await sees('.doubt', 'not the log whose key you gave');
+  assert.ok(await page.evaluate(() => JSON.stringify(localStorage).length < 50_000));
+  await tamper(page, 'ListVaults', ({ vaults }) => ({ vaults: [{ ...vaults[0], name: 'main.reads' }] }));
+  await tamper(page, 'Prove', (said, asked, ask) => ask({ vault: 'main' }));
+  await visit('reads?vault=main');
+  await sees('#verdict.doubt', 'the log of the vault main, not of main.reads');
+  await page.unrouteAll();
+
+  await visit('keys?vault=main&prefix=orders/%0A');
+  await sees('.problem', 'orders/U+000A');
+  await visit('keys?vault=main&prefix=orders/&from=p');
+  await sees('#range', 'left out from p on');
+  await visit('key?vault=main&key=limits/desk-1%20');
+  await sees('#subject', 'desk-1U+0020');
+  await visit(`key?vault=main&key=${'a%01'.repeat(500)}`);
+  assert.equal(await page.locator('#subject mark').count(), 9);
+  await visit(`key?vault=main&key=${encodeURIComponent("\\';id;#")}`);
+  await page.click('#asked summary');
+  await sees('#calls', String.raw`prove ''\\''\'';id;#'`);
+  assert.match(sh((await text('#calls pre:has-text("curl"):has-text(";id;")')).replace(server.site, server.url)), /absent/);
+  await visit('trust');
+  await page.fill('#vkey', `x${witness.vkeys[0]}`);
+  await press('Trust it');
+  await sees('#problem', 'Copy the key again');
+
+  await visit('verify');
+  for (const words of ['--list limits/', '--count limits/', '--history limits/desk-1']) {
+    writeFileSync(`${words[2]}.proof`, `${sh(`${remote} prove ${words} --at 5`)}\n`);
+    await page.setInputFiles('#file', `${words[2]}.proof`);
+    await idle();
+    assert.match(await text('#result .good'), /record 5/);
+  }
+  const dataTransfer = await page.evaluateHandle(() => new DataTransfer());
+  await dataTransfer.evaluate((transfer) => ['a', 'b'].forEach((name) => transfer.items.add(new File([], name))));
+  await page.dispatchEvent('body', 'drop', { dataTransfer });
+  await sees('#problem', 'one at a time');
+});
+
+story('misleading: an alarm holds in every tab and on every page', async ({ page, context, login, visit, idle, sees, red }) => {
+  sh('graven init --store one --origin ledger.example/twin; graven --store one key rotate; graven --store one key rotate; cp -a one two');
+  sh('for s in one two; do echo $s | graven --store $s put k -; graven --store $s prove k > $s.proof; done');
+  const key = sh('graven --store one key');
+  const one = await serve('one');
+  await login(one, key.split('\n')[0]);
+  await visit('checkpoints?vault=main');
+  await page.route('**/ListRecords', (route) => route.continue({ postData: { ...route.request().postDataJSON(), limit: 1 } }));
+  await visit('checkpoints?vault=main', () => red('leaves out authority document 1'));
+  await page.unrouteAll();
+
+  await visit('key?vault=main&key=k');
+  await sees('#verdict.good', 'Verified');
+  const tab = await context.newPage();
+  await tab.goto(`${one.site}/console/verify`);
+  await tab.setInputFiles('#file', 'two.proof');
+  await red('two histories');
+  await tab.close();
+  await visit('verify');
+  await page.setInputFiles('#file', 'one.proof');
+  await red('Save shown.checkpoint');
+  await page.route('**/ListVaults', (route) => route.fulfill({ status: 401, json: { code: 'unauthenticated' } }));
+  await visit('overview', idle);
+  await red('two histories');
+  await one.stop();
+});
+
 story('hostile keys, values and names are shown harmlessly', async ({ page, login, visit, idle, sees, press, text, picture }) => {
   const script = '<script>alert(1)</script><img src=x onerror=alert(2)>';
   const key = `invoice\u202efdp.exe\u0000\u001b[2J\nשלום${script}`;

@@ -21,7 +21,7 @@ export const session = {
 /** A word as a shell takes it, in printable ASCII. */
 function quote(word) {
   if (/^[\w+,./:=@-]+$/.test(word)) return word;
-  if (/^[ -~]*$/.test(word)) return `'${word.replaceAll("'", "'\\''")}'`;
+  if (/^[ -~]*$/.test(word)) return `'${word.replace(/['\\]/g, "'\\$&'")}'`; // in fish a backslash escapes inside quotes too
   return `"$(printf '${Array.from(utf8(word), (byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('')}')"`;
 }
 

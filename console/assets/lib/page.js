@@ -1,7 +1,7 @@
 // What all pages do: begin, react, and say what went wrong.
 import { ProofError } from '../../verifier/index.js';
 import { ApiError, session } from './api.js';
-import { $, fill, foreign, h, link, pre, table } from './show.js';
+import { $, fill, foreign, h, hides, link, pre, table } from './show.js';
 
 export const query = Object.fromEntries(new URLSearchParams(location.search));
 
@@ -47,7 +47,7 @@ function fail(error) {
   if (isLie(error)) {
     document.body.classList.add('stopped');
     alarm(error);
-  } else if (error instanceof ApiError && error.code === 'unauthenticated') {
+  } else if (error instanceof ApiError && error.code === 'unauthenticated' && !(session.open() && $('alarm').hasChildNodes())) { // no server leads away from an alarm
     location.replace(`login?${new URLSearchParams({ next: location.pathname.split('/').pop() + location.search })}`);
   } else {
     fill($('problem'), foreign(error.message));
@@ -79,6 +79,8 @@ export function start(work) {
   };
   addEventListener('pageshow', (event) => event.persisted && location.reload()); // it may be behind a logout, or an alarm
   action(work)();
+  const odd = Object.values(query).find(hides); // a form would show a harmless question, and the page the answer to another
+  if (odd) $('verdict').after(h('p', { class: 'problem' }, 'The address asks for ', foreign(odd), ', with characters that a form does not show.'));
 }
 
 /** Does something again and again while the page can be seen, and is not red. */

@@ -31,12 +31,16 @@ export function textOf(bytes, cut = false) {
 }
 
 // Characters that one cannot see, or that move others: controls, marks of direction, odd spaces.
-const unseen = /((?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}])/u;
+const unseen = /((?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800])/u;
+const unseenOrAtEnd = new RegExp(`(^ | $|${unseen.source.slice(1)}`, 'u');
+
+/** Whether a text has more in it than a form or a heading shows. */
+export const hides = (text) => unseen.test(text) || text !== text.trim();
 
 /** A key as an address, a form and the command take it: its text, or b64:… */
 export function formatKey(key) {
   const text = textOf(key);
-  return text === null || unseen.test(text) || /^(b64:|-)/.test(text) ? `b64:${toBase64(key)}` : text;
+  return text === null || hides(text) || /^(b64:|-)/.test(text) ? `b64:${toBase64(key)}` : text;
 }
 
 export function parseKey(text) {
@@ -47,18 +51,25 @@ export function parseKey(text) {
   }
 }
 
+const numbered = (c) => `U+${c.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
+
 /** Nodes for a text in which each unseen character, but those in `kept`, stands by its number. */
 export function visible(text, kept = '') {
-  const number = (c) => `U+${c.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
   const nodes = document.createDocumentFragment();
-  text.split(unseen).forEach((part, i) => nodes.append(i % 2 && !kept.includes(part) ? h('mark', {}, number(part)) : part));
+  text.split(unseen).forEach((part, i) => nodes.append(i % 2 && !kept.includes(part) ? h('mark', {}, numbered(part)) : part));
   return nodes;
+}
+
+/** The same for one of many short texts: spaces at its ends count too, and behind 8 marks all the rest is one. */
+function brief(text) {
+  const parts = text.split(unseenOrAtEnd).map((part, i) => (i % 2 ? numbered(part) : part));
+  return [parts.slice(0, 17).map((part, i) => (i % 2 ? h('mark', {}, part) : part)), parts.length > 17 && h('mark', {}, parts.slice(17).join(''))];
 }
 
 /** A text or a key that somebody else has chosen. */
 export function foreign(it) {
   const text = it instanceof Uint8Array ? textOf(it) : String(it);
-  const shown = text === null ? h('mark', {}, formatKey(it)) : visible(text.length > 2000 ? `${text.slice(0, 2000)}…` : text);
+  const shown = text === null ? h('mark', {}, formatKey(it)) : brief(text.length > 2000 ? `${text.slice(0, 2000)}…` : text);
   return h('bdi', { class: 'foreign', dir: 'ltr' }, shown);
 }
 

@@ -1,6 +1,7 @@
 // What this browser remembers. The verifier keeps keys and checkpoints by origin. Here is which log
 // each vault is, and which keys the viewer has brought himself.
 import { Memory } from '../../verifier/index.js';
+import { parseKey } from '../../verifier/note.js';
 import { fromBase64 } from './show.js';
 
 export const memory = new Memory(localStorage);
@@ -19,14 +20,25 @@ function stored(name) {
 }
 
 export const origins = stored(`${base} vault`); // by the name of a vault
+export const names = stored('name'); // what a log's first record calls its vault, by origin
 export const given = stored('given'); // the viewer's key, by origin
 export const witnesses = stored('witness'); // its keys are their verifier keys
+
+/** Files by their names: what is known of a log, and its alarm, or else the file that has failed. */
+export const evidence = ({ alarm, vkey, checkpoint }, file) => ({
+  'log.vkey': `${vkey}\n`, 'known.checkpoint': alarm?.known ?? checkpoint?.note, 'shown.checkpoint': alarm?.shown, 'shown.proof': alarm ? alarm.proof : file,
+});
 
 /** Takes a key from the viewer. */
 export function trust(text) {
   const vkey = text.trim().split(/\s/)[0];
   const [, name, encoded] = /^([^+]+)\+[0-9a-f]{8}\+([A-Za-z0-9+/]{44})$/.exec(vkey) ?? [];
   if (!name) throw new Error('That is no Ed25519 verifier key: wanted NAME+8 hex digits+44 characters, as the first line of graven key.');
+  try {
+    parseKey(vkey); // a wrong one of a witness would make every proof fail
+  } catch (error) {
+    throw new Error(`Copy the key again: ${error.message}.`);
+  }
   if (fromBase64(encoded)[0] === 4) {
     witnesses.set(vkey, '');
     return;
@@ -38,5 +50,6 @@ export function trust(text) {
 export function forget(origin) {
   memory.forget(origin);
   given.delete(origin);
+  names.delete(origin);
   origins.keys().filter((name) => origins.get(name) === origin).forEach(origins.delete);
 }

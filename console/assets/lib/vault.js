@@ -1,9 +1,9 @@
 // A vault of the server, which is not believed. All that its methods return is proven, under a
 // checkpoint of the history that this browser knows; those whose names begin with "said" excepted.
 import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
-import { ask, call, listVaults } from './api.js';
+import { ApiError, ask, call, listVaults } from './api.js';
 import { $, fill, foreign, formatKey, fromBase64, hex, link, number, toBase64 } from './show.js';
-import { given, memory, origins, witnesses } from './trusted.js';
+import { evidence, given, memory, names, origins, witnesses } from './trusted.js';
 
 const lie = (message) => new ProofError('proof', message);
 const bytesOf = async (answer) => new Uint8Array(await answer.arrayBuffer());
@@ -11,6 +11,7 @@ const atFlag = (at) => (at ? ['--at', at] : []);
 
 /** Opens a vault, this page's unless another is named, and comes to its newest checkpoint. */
 export async function openVault(name = document.body.dataset.vault, listed = undefined) {
+  if (!/^[a-z0-9][a-z0-9._-]{0,62}$/.test(name)) throw new Error('No vault can have this name.'); // a long one would fill the storage
   if (!memory.known(origins.get(name) ?? '')) {
     const said = listed ?? (await listVaults()).find((v) => v.name === name);
     if (!said?.vkeys) throw new Error(said?.notWritable ?? `The server shows you no vault "${name}".`);
@@ -18,17 +19,27 @@ export async function openVault(name = document.body.dataset.vault, listed = und
     if (!memory.known(origin)) memory.trust(said.vkeys[0]);
     origins.set(name, origin);
   }
-  const vault = new Vault(name, origins.get(name), listed ? null : $('verdict'));
+  const vault = new Vault(name, origins.get(name));
   await vault.update();
+  if (given.get(vault.origin) && !names.get(vault.origin)) {
+    const genesis = await vault.record(0).catch((error) => (error instanceof ApiError ? null : Promise.reject(error)));
+    if (genesis) names.set(vault.origin, genesis.record.name);
+  }
+  vault.watch(listed ? null : $('verdict'));
   return vault;
 }
 
 class Vault {
   #verdict;
 
-  constructor(name, origin, verdict) {
+  constructor(name, origin) {
     Object.assign(this, { name, origin, head: null });
-    this.#verdict = verdict;
+  }
+
+  /** Keeps the verdict up to date in an element, if any, and takes the page back when another tab catches the log lying. */
+  watch(verdict) {
+    this.#verdict = verdict && this.showVerdict(verdict);
+    addEventListener('storage', () => !document.body.classList.contains('alarmed') && memory.known(this.origin)?.alarm && location.reload());
   }
 
   get size() { return this.head.size; }
@@ -60,8 +71,7 @@ class Vault {
       }
       return { ...result, file };
     } catch (error) {
-      const { alarm, vkey, checkpoint } = this.#known;
-      error.evidence = { 'log.vkey': `${vkey}\n`, 'known.checkpoint': alarm?.known ?? checkpoint?.note, 'shown.checkpoint': alarm?.shown, 'shown.proof': alarm ? alarm.proof : file };
+      error.evidence = evidence(this.#known, file);
       throw error;
     }
   }
@@ -84,9 +94,13 @@ class Vault {
 
   showVerdict(element) {
     const own = given.get(this.origin);
-    element.className = own ? 'good' : 'doubt';
+    const name = names.get(this.origin);
+    const which = name !== this.name && (name ? [' But it is the log of the vault ', foreign(name), `, not of ${this.name}.`] : ` That it is the vault ${this.name} is the server's word.`);
+    const unused = given.keys().filter((origin) => !memory.known(origin)?.checkpoint);
+    element.className = own && !which ? 'good' : 'doubt';
     return fill(element, '✓ Verified in this browser: ', foreign(this.origin), ` at ${number(this.size)} records, `,
-      own ? 'by the key that you gave.' : ['by the key that the server named first. ', link('trust', {}, 'Compare it with yours'), '.']);
+      own ? ['by the key that you gave.', which] : ['by the key that the server named first. ', link('trust', {}, 'Compare it with yours'), '.'],
+      !own && unused.length > 0 && [' This is not the log whose key you gave: ', foreign(unused.join(', '))]);
   }
 
   /** Comes to the newest checkpoint. */
@@ -139,18 +153,23 @@ class Vault {
     return from + records.length < to ? [...records, ...(await this.records(from + records.length, to))] : records;
   }
 
-  /** Records of a rare kind, the newest first. Which they are the server says. */
+  /** Records of a rare kind, the newest first. Which they are the server says; of documents only which is the newest. */
   async *ofKind(kind) {
+    let due; // the number of the next document
+    const missing = () => lie(`The server leaves out ${kind} document ${due}.`);
     for (let before = this.size, full = true; full; ) {
       const { records = [] } = await this.#call(`Where records of kind ${kind} are`, null, 'ListRecords', { kind, before, limit: 20 });
       for (const line of records) {
         const { record } = await this.record(parseRecord(String(line)).seq);
         if (record.kind !== kind || record.seq >= before) throw lie(`Record ${record.seq} is not the next of kind ${kind}.`);
+        if (due && record.number !== due) throw missing();
+        if (record.doc) due = record.number - 1;
         before = record.seq;
         yield record;
       }
       full = records.length === 20;
     }
+    if (due) throw missing();
   }
 
   /** The last record that is not of a later time, by halves: times never go back. */
