@@ -5,7 +5,6 @@
 package browser
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
@@ -24,7 +24,12 @@ import (
 
 func TestBrowser(t *testing.T) {
 	stories, err := os.ReadFile("console.test.js")
-	count := bytes.Count(stories, []byte("\nstory("))
+	count, chosen := 0, regexp.MustCompile(os.Getenv("GRAVEN_STORY"))
+	for _, name := range regexp.MustCompile(`(?m)^story\(.(.*)., async`).FindAllSubmatch(stories, -1) {
+		if chosen.Match(name[1]) {
+			count++
+		}
+	}
 	if err != nil || count == 0 {
 		t.Fatalf("%d stories: %v", count, err)
 	}

@@ -300,6 +300,10 @@ story('an honest server: its key changes between two answers', async ({ page, lo
   await visit('key?vault=main&key=k');
   assert.ok(rotations > 0);
   rotate();
+  await visit('trust');
+  await page.fill('#vkey', sh('graven --store turning key').split('\n')[0]);
+  await page.keyboard.press('Enter');
+  await sees('#problem', 'If it was rotated');
   for (const [fail, why] of [[(route) => route.abort(), 'does not answer'], [(route) => route.fulfill({ status: 502 }), '502']]) {
     await page.route('**/handover', fail);
     await visit('key?vault=main&key=k', idle);
@@ -460,7 +464,7 @@ story('the log stays smooth while 1,000 records a second arrive', async ({ t, pa
   const [began, first] = [performance.now(), Number((await server.put('live/first', 'v')).size)];
   await sees('#records', 'live/first');
   let [size, writing] = [first, true];
-  const writers = Promise.all(Array.from({ length: 4 }, async () => {
+  const writers = Promise.all(Array.from({ length: 12 }, async () => {
     while (writing) {
       if (size - first > 1.05 * (performance.now() - began)) await sleep(5);
       else size = Math.max(size, Number((await server.put(`live/${size}`, 'v')).size));

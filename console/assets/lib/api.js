@@ -51,7 +51,7 @@ export async function ask(what, cli, path, body) {
     ...(body && { 'Content-Type': 'application/json' }),
   };
   for (let tries = 1; ; tries++) {
-    const answer = await fetch(server + path, { method: body ? 'POST' : 'GET', headers, body, cache: 'no-store', redirect: 'error' }).catch(() => {
+    const answer = await fetch(server + path, { method: body ? 'POST' : 'GET', headers, body, cache: 'no-store', redirect: 'error', signal: body && AbortSignal.timeout(60_000) }).catch(() => {
       throw new ApiError('unavailable', 'The server does not answer. What is shown was verified before.');
     });
     if (answer.ok) return answer;
