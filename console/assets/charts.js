@@ -29,7 +29,9 @@ start(async () => {
     fill($('rate'), chart(between(live, rate), perSecond));
     fill($('trip'), chart(live.map((s) => [s.at, s.trip]), milliseconds));
     fill($('bytes'), status ? chart(live.map((s) => [s.at, s.bytes]), size) : withheld());
-    fill($('latency'), writes ? chart(between(live, (a, b) => (1000 * (b.seconds - a.seconds)) / (b.count - a.count)), milliseconds) : withheld());
+    const latencies = between(live, (a, b) => (1000 * (b.seconds - a.seconds)) / (b.count - a.count));
+    const latency = latencies.length > 1 ? chart(latencies, milliseconds) : h('p', { class: 'quiet' }, 'Waiting for writes.');
+    fill($('latency'), writes ? latency : withheld());
   };
   await look();
   every(1000, look);

@@ -23,5 +23,6 @@ start(async () => {
   fill($('witnesses'), witnesses(await ifAllowed(vault.saidWitnesses())));
   const rows = (await vault.spread(8)).reverse().map(async (r) => [number(r.seq + 1), time(r.time), code((await vault.rootAt(r.seq + 1)).root)]);
   fill($('earlier'), table('Earlier roots', ['Records', 'Time', 'Root'], await Promise.all(rows)));
-  await growing($('changes'), 'Changes', ['Record', 'Time', 'Document', 'Its hash'], changes(vault));
+  const shown = await ifAllowed(growing($('changes'), 'Changes', ['Record', 'Time', 'Document', 'Its hash'], changes(vault)).then(() => true));
+  if (!shown) fill($('changes'), h('p', { class: 'quiet' }, 'These are shown to the role audit.'));
 });

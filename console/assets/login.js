@@ -1,13 +1,13 @@
 import { listVaults, session } from './lib/api.js';
+import { enterKey } from './enter.js';
 import { action, query, start } from './lib/page.js';
 import { $ } from './lib/show.js';
-import { trust } from './lib/trusted.js';
 
 start(() => {
   $('form').onsubmit = action(async () => {
     const token = $('token').value.trim();
     if (/[^!-~]/.test(token)) throw new Error('A token is one word of ASCII.');
-    if ($('vkey').value.trim()) trust($('vkey').value);
+    if ($('vkey').value.trim() && !enterKey($('vkey').value)) return;
     session.begin(token, $('purpose').value.trim());
     await listVaults().catch((error) => {
       session.end();

@@ -6,18 +6,18 @@ import { openVault } from './lib/vault.js';
 
 const atOnce = 8; // vaults
 
-function health(status) {
+function health(status, well) {
   const problems = [status.notWritable, ...(status.findings ?? [])].filter(Boolean);
-  return [problems.length > 0 ? problems.map(foreign) : 'writable, no damage known', ' ', word()];
+  return [problems.length > 0 ? problems.map(foreign) : well, ' ', word()];
 }
 
-const cosigners = ({ signatures }) => signatures.slice(1).map((s) => h('div', {}, foreign(s.name), quiet(` ${s.algorithm}, ${s.checked ? 'verified' : 'not checked'}`)));
+const cosigners = ({ origin, signatures }) => signatures.slice(1).map((s) => h('div', {}, s.name === origin ? 'the log itself' : foreign(s.name), quiet(` ${s.algorithm}, ${s.checked ? 'verified' : 'not checked'}`)));
 
 /** Adds the card of a vault, and keeps it up to date. One that fails leaves the others alone. */
 async function card(listed) {
   const body = h('div', {});
   const to = (page, text) => link(page, { vault: listed.name }, text);
-  $('vaults').append(h('section', { class: 'card' }, h('h2', {}, to('log', foreign(listed.name))), body, h('p', {}, to('keys', 'Keys'), ' · ', to('checkpoints', 'Checkpoints'), ' · ', to('charts', 'Charts'))));
+  $('vaults').append(h('section', { class: 'card' }, h('h2', {}, to('log', foreign(listed.name))), body, h('p', {}, to('log', 'Log'), ' · ', to('keys', 'Keys'), ' · ', to('checkpoints', 'Checkpoints'), ' · ', to('charts', 'Charts'))));
   let vault;
   let last;
   const look = async () => {
@@ -32,8 +32,8 @@ async function card(listed) {
           'Last checkpoint': [`${number(published.size)} records, `, short(published.root)],
           Cosignatures: published.signatures.length > 1 ? cosigners(published) : 'none',
           'Newest record': status && [time(status.time), ' ', word()],
-          Size: status && [`${number(status.keys)} keys, ${size(Number(status.logBytes) + Number(status.blockBytes))} `, word()],
-          Health: health(status ?? listed),
+          Size: status && [`${number(status.keys)} keys with Graven's own, ${size(Number(status.logBytes) + Number(status.blockBytes))} `, word()],
+          Health: status ? health(status, 'writable, no damage known') : health(listed, 'writable; this token is not told of damage'),
         }));
       }
       last = { ...now, published };

@@ -18,7 +18,7 @@ start(async () => {
   fill($('disk'), facts({
     Log: `${size(said.logBytes)}, ${number(said.size)} records`,
     Blocks: `${size(said.blockBytes)}, ${number(said.artifacts)} artifacts`,
-    Keys: `${number(said.keys)} with a value, ${number(said.versions)} versions`,
+    Keys: `${number(said.keys)} with a value, ${number(said.versions)} versions; Graven's own, such as grants, count too`,
     'Last read as a whole': said.scrubFinished ? time(said.scrubFinished) : 'not yet',
     Damage: said.findings?.map(foreign) ?? 'none known',
   }));

@@ -1,6 +1,7 @@
+import { enterKey } from './enter.js';
 import { action, button, saveButton, start } from './lib/page.js';
 import { $, code, facts, fill, foreign, h, number, table } from './lib/show.js';
-import { forget, given, memory, trust, witnesses } from './lib/trusted.js';
+import { forget, given, memory, witnesses } from './lib/trusted.js';
 
 function card(origin) {
   const { vkey, checkpoint, alarm } = memory.known(origin);
@@ -16,7 +17,7 @@ function card(origin) {
 }
 
 function show() {
-  fill($('logs'), memory.origins().map(card));
+  fill($('logs'), memory.origins().length > 0 ? memory.origins().map(card) : h('p', { class: 'quiet' }, 'None.'));
   fill($('witnesses'), table('Witnesses', ['Key', 'Remove'], witnesses.keys().map((vkey) => [code(vkey), button('Forget', () => {
     witnesses.delete(vkey);
     show();
@@ -25,8 +26,7 @@ function show() {
 
 start(() => {
   $('form').onsubmit = action(() => {
-    trust($('vkey').value);
-    $('form').reset();
+    if (enterKey($('vkey').value)) $('form').reset();
     show();
   });
   show();

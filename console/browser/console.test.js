@@ -43,7 +43,7 @@ const tamper = (page, method, change) => page.route(`**/graven.v1.LedgerService/
 /** A proof with another text in it, and the sum that fits to that. */
 const edited = (file, from, to) => file.replace(from, to).replace(/^(.*\n)sum \w+/s, (_, head) => `${head}sum ${createHash('sha256').update(head).digest('hex').slice(0, 16)}`);
 
-story('logging in and out, by the keyboard', async ({ page, context, sees, calm, idle, press }) => {
+story('logging in and out, by the keyboard', async ({ page, context, sees, calm, idle, press, red }) => {
   await page.goto(`${server.site}/console/keys?vault=main`);
   await page.waitForURL(/login/);
   await idle();
@@ -64,6 +64,20 @@ story('logging in and out, by the keyboard', async ({ page, context, sees, calm,
   await press('Log out');
   await page.waitForURL(/login/);
   assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+
+  const other = sh('graven init --store namesake --origin ledger.example/main');
+  for (const [path, submit] of [['login', 'Log in'], ['trust', 'Trust it']]) {
+    await page.goto(`${server.site}/console/${path}`);
+    await idle();
+    await page.fill('#vkey', other);
+    await press(submit);
+    await red('enter the key again');
+  }
+  await press('Forget');
+  await sees('#logs', 'None.');
+  await press('Trust it');
+  await calm();
+  await sees('#logs', other);
 });
 
 story('every page: weight, first paint, accessibility, narrow screens', async ({ t, page, context, login, visit, press, picture }) => {
@@ -146,11 +160,21 @@ story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
   await sees('#changes', 'witness 1');
 });
 
-story('who has read what', async ({ page, login, visit, sees }) => {
+story('who has read what, and what a reader is told', async ({ page, login, visit, sees }) => {
+  await login(server, '', doctor);
+  await sees('#vaults', 'not told of damage');
+  await sees('#vaults', 'the log itself ML-DSA-44');
+  await sees('#vaults a', /^Log$/);
+  await visit('checkpoints?vault=trial');
+  await sees('#changes', 'the role audit');
+  await page.setViewportSize({ width: 380, height: 800 });
+  assert.ok(await page.locator('#published mark').evaluate((e) => e.getBoundingClientRect().right < innerWidth), '"not checked" is out of sight');
   await login(server);
   await visit('reads?vault=trial');
   await page.click('text=doctor');
   await sees('#report tr', /doctor.*patients\/17.*unblinding/);
+  await visit('charts?vault=main');
+  await sees('#latency', 'Waiting for writes');
 });
 
 story('travelling in time', async ({ page, login, visit, sees, press, picture }) => {
