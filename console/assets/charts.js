@@ -15,7 +15,8 @@ start(async () => {
   const vault = await openVault();
   const past = (await vault.spread(24)).map((r) => ({ at: Date.parse(r.time), size: r.seq + 1 }));
   fill($('size'), chart(past.map((s) => [s.at, s.size]), (n) => number(Math.round(n))));
-  fill($('pace'), chart(past.slice(1).flatMap((s, i) => (s.at > past[i].at ? [past[i].at, s.at].map((at) => [at, rate(past[i], s)]) : [])), perSecond));
+  const apart = past.reduce((kept, s) => (s.at - kept.at(-1).at < 1000 ? kept : [...kept, s]), [past[0]]); // two records in a millisecond are no rate
+  fill($('pace'), chart(apart.slice(1).flatMap((s, i) => [apart[i].at, s.at].map((at) => [at, rate(apart[i], s)])), perSecond));
 
   let live = [];
   const look = async () => {

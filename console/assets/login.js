@@ -1,5 +1,5 @@
 import { listVaults, session } from './lib/api.js';
-import { enterKey } from './enter.js';
+import { enterKey } from './lib/enter.js';
 import { action, query, start } from './lib/page.js';
 import { $ } from './lib/show.js';
 

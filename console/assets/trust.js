@@ -1,4 +1,4 @@
-import { enterKey } from './enter.js';
+import { enterKey } from './lib/enter.js';
 import { action, button, saveButton, start } from './lib/page.js';
 import { $, code, facts, fill, foreign, h, number, table } from './lib/show.js';
 import { forget, given, memory, witnesses } from './lib/trusted.js';

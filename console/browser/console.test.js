@@ -327,7 +327,7 @@ story('an honest server: its key changes between two answers', async ({ page, lo
   await visit('trust');
   await page.fill('#vkey', sh('graven --store turning key').split('\n')[0]);
   await page.keyboard.press('Enter');
-  await sees('#problem', 'If it was rotated');
+  await sees('#alarm', 'If it was rotated');
   for (const [fail, why] of [[(route) => route.abort(), 'does not answer'], [(route) => route.fulfill({ status: 502 }), '502']]) {
     await page.route('**/handover', fail);
     await visit('key?vault=main&key=k', idle);
@@ -376,7 +376,7 @@ story('an honest server: looking at a read ledger does not fill it', async ({ pa
 story('misleading: true proofs of another vault, of too little, of another question', async ({ page, login, visit, idle, sees, press, text }) => {
   await tamper(page, 'ListVaults', ({ vaults }) => ({ vaults: [{ ...vaults[0], name: 'x'.repeat(50_000) }, vaults.find((v) => v.name === 'trial')] }));
   await login(server, vkey);
-  await sees('.doubt', 'not the log whose key you gave');
+  await sees('.doubt', 'You gave no key for this log');
   assert.ok(await page.evaluate(() => JSON.stringify(localStorage).length < 50_000));
   await tamper(page, 'ListVaults', ({ vaults }) => ({ vaults: [{ ...vaults[0], name: 'main.reads' }] }));
   await tamper(page, 'Prove', (said, asked, ask) => ask({ vault: 'main' }));

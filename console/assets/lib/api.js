@@ -33,7 +33,7 @@ function note(what, path, body, cli) {
   const curl = [purpose ? ['-H', `Graven-Purpose: ${purpose}`] : [], body ? ['-H', 'Content-Type: application/json', '-d', body] : [], server + path];
   calls.set(what, () => [
     h('h2', {}, what),
-    pre(`curl -sf -H "Authorization: Bearer $GRAVEN_TOKEN" ${command(curl)}`),
+    pre(`curl -sSf -H "Authorization: Bearer $GRAVEN_TOKEN" ${command(curl)}`),
     cli && pre(command(['graven', '--server', server, purpose ? ['--read-for', purpose] : [], ...cli])),
   ]);
   $('asked').hidden = false;
@@ -55,6 +55,7 @@ export async function ask(what, cli, path, body) {
       throw new ApiError('unavailable', 'The server does not answer. What is shown was verified before.');
     });
     if (answer.ok) return answer;
+    if (answer.status === 403) calls.delete(what); // it would fail for who copies it
     const said = await answer.json().catch(() => null);
     if (answer.status !== 503 || tries === 5) throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server says: ${said?.message ?? answer.status}`);
     await new Promise((go) => setTimeout(go, tries * 1000 * (0.5 + Math.random()))); // it is busy, or bounds the rate

@@ -43,9 +43,6 @@ export function trust(text) {
     witnesses.set(vkey, '');
     return;
   }
-  if (given.get(name) && ![given.get(name), memory.known(name)?.vkey].includes(vkey)) {
-    throw new Error('You gave another key for this log before. If it was rotated since, give none: this browser follows the handover. Otherwise forget the log under Trust.');
-  }
   if (given.get(name) !== vkey) memory.trust(vkey); // else the log may have handed over since
   given.set(name, vkey);
 }

@@ -102,7 +102,7 @@ class Vault {
     element.className = own && !which ? 'good' : 'doubt';
     return fill(element, '✓ Verified in this browser: ', foreign(this.origin), ` at ${number(this.size)} records, `,
       own ? ['by the key that you gave.', which] : ['by the key that the server named first. ', link('trust', {}, 'Compare it with yours'), '.'],
-      !own && unused.length > 0 && [' This is not the log whose key you gave: ', foreign(unused.join(', '))]);
+      !own && unused.length > 0 && [' You gave no key for this log, only for: ', foreign(unused.join(', '))]);
   }
 
   /** Comes to the newest checkpoint. */
