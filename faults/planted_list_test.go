@@ -238,9 +238,9 @@ var planted = []row{
 		`if BUG || !ok || c.Height >= w.commits ||`,
 	},
 	{
-		"a mirror follows another history", ". TestFork", "sync.go",
-		`if a == b {`,
-		`if BUG || a == b {`,
+		"a mirror follows another history", ". TestFork", "sync_offer.go",
+		`case root != o.shown.Root:`,
+		`case !BUG && root != o.shown.Root:`,
 	},
 
 	// What is read is not looked at.

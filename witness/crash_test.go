@@ -92,7 +92,7 @@ func TestCrash(t *testing.T) {
 	mem, states := fsx.NewMem(), 0
 	mem.Record()
 	lives(t, mem, func(s said) { mem.Mark(s) })
-	for c := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(4, 16, 128)}) {
+	for c := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(16, 16, 128)}) {
 		states++
 		holds(t, c.Disk, c.Events, c.Desc)
 	}
