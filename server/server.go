@@ -134,6 +134,10 @@ func New(store Store, o Options) (*Server, error) {
 	s.mux.HandleFunc("GET /openapi.json", getOpenAPI)
 	if o.Console != nil {
 		s.mux.Handle("/console/", o.Console)
+		s.mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Location", "console/") // relative: a proxy may have put a folder before it
+			w.WriteHeader(http.StatusFound)
+		})
 	}
 	for route, h := range s.routes() {
 		s.mux.Handle(route, s.counted(route, s.admit(h)))
