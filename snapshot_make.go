@@ -49,6 +49,9 @@ func (v *Vault) snapshot(ctx context.Context, demand bool) (info SnapshotInfo, e
 		if err := errors.Join(step(ctx), context.Cause(ctx)); err != nil {
 			return info, fmt.Errorf("snapshot: %w", err)
 		}
+		if v.mending.ctx.Err() != nil { // a caller's ctx learns of it from another goroutine, which may be late
+			return info, fmt.Errorf("snapshot: %w", ErrClosed)
+		}
 	}
 	seq, err := m.record()
 	if err != nil {
