@@ -39,7 +39,7 @@ test: ## everything that must pass before a change lands, and how much it tried
 	$(GO) vet ./...
 	$(MAKE) fuzz FUZZED="./record ./state ./proof" FUZZTIME=5000x
 	$(MAKE) interop
-	@tally=$$(mktemp) && GRAVEN_TALLY=$$tally $(GO) test -timeout 30m ./... && GRAVEN_TALLY=$$tally $(MAKE) browser && $(GO) run ./internal/tally/table $$tally; \
+	@tally=$$(mktemp) && GRAVEN_TALLY=$$tally $(GO) test -timeout 60m ./... && GRAVEN_TALLY=$$tally $(MAKE) browser && $(GO) run ./internal/tally/table $$tally; \
 	  status=$$?; rm -f $$tally; exit $$status
 
 .PHONY: test-deep

@@ -45,6 +45,7 @@ var (
 )
 
 var routes = []route{
+	{pattern: "GET /", does: "Leads to the console, if there is one.", status: "302", open: true},
 	{pattern: "GET /livez", does: "Answers as long as the process does.", status: "200", gives: plainText, open: true},
 	{pattern: "GET /readyz", does: "503 when no new requests should come.", status: "200", gives: plainText, open: true},
 	{pattern: "GET /openapi.json", does: "This document.", status: "200", gives: object{"application/json": object{}}, open: true},

@@ -165,7 +165,7 @@ func TestOpenAPIIsWhole(t *testing.T) {
 			if l, ok := n.(*ast.BasicLit); ok && l.Kind == gotoken.STRING {
 				text, _ := strconv.Unquote(l.Value)
 				if found := pattern.FindStringSubmatch(text); found != nil {
-					wanted[strings.ToLower(found[1])+" "+strings.ReplaceAll(found[2], "...", "")] = true
+					wanted[strings.ToLower(found[1])+" "+strings.NewReplacer("...", "", "{$}", "").Replace(found[2])] = true
 				}
 			}
 			return true
