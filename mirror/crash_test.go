@@ -49,8 +49,8 @@ func TestCrash(t *testing.T) {
 		check(t, m.bring(h, size))
 		mem.Mark(size)
 	}
-	states := cutEverywhere(t, mem, h, fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 16, 128)})
-	if t.Logf("%d states", states); states < tally.Cases(70, 100, 100) {
+	states := cutEverywhere(t, mem, h, fsx.CrashOptions{MaxPerPrefix: tally.Cases(16, 16, 128)})
+	if t.Logf("%d states", states); states < 100 {
 		t.Error("too few")
 	}
 }

@@ -505,8 +505,8 @@ story('the log stays smooth while 1,000 records a second arrive', async ({ t, pa
     });
     const [rate, behind] = [(1000 * (size - first)) / (performance.now() - began), size - tops.at(-1)];
     t.diagnostic(`${Math.round(rate)} records/s; ${Math.round(frames.length / 8)} frames/s, 99 % within ${Math.round(quantile(frames, 0.99))} ms; ${new Set(tops).size} tables in 8 s, the last ${behind} records behind`);
-    const [least, share] = process.env.GRAVEN_DEEP ? [1000, 0.9] : [300, 0.5]; // the first wants a machine that is not shared
-    assert.ok(rate > least && quantile(frames, share) < 51 && new Set(tops).size > 7 && behind < 2000);
+    const least = process.env.GRAVEN_DEEP ? 1000 : 300; // the first wants a machine that is not shared
+    assert.ok(rate > least && quantile(frames, 0.9) < 51 && new Set(tops).size > 7 && behind < 2000);
     await calm();
     await visit('charts?vault=main');
     await sees('#latency svg', ' ms');
