@@ -81,7 +81,7 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 
 // step commits a change of the catalogue, or of what belongs to it, by itself. Who was in the way is waited for.
 func (s *Session) step(ctx context.Context, do func(d *definer) error) error {
-	for {
+	return s.Retry(func() error {
 		r, err := s.reader(true)
 		if err != nil {
 			return err
@@ -90,13 +90,11 @@ func (s *Session) step(ctx context.Context, do func(d *definer) error) error {
 		if err == nil {
 			err = do(d)
 		}
-		if end(); err == nil {
-			err = s.commit(ctx, r)
-		}
-		if sqlstate.Of(err) != sqlstate.SerializationFailure || ctx.Err() != nil {
+		if end(); err != nil {
 			return err
 		}
-	}
+		return s.commit(ctx, r)
+	})
 }
 
 // fillSome makes the entries of some rows, from a key on. next is where to go on. Only a change of these rows is in its

@@ -201,7 +201,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 	if err == nil && s.txn == nil {
 		err = s.confirm(ctx, written, s.commit(ctx, r))
 	}
-	if x, is := p.parsed.Statement.(*syntax.CreateIndex); is && s.txn == nil && (errors.Is(err, errMany) || sqlstate.Of(err) == sqlstate.SerializationFailure) {
+	if x, is := p.parsed.Statement.(*syntax.CreateIndex); is && s.txn == nil && (errors.Is(err, errMany) || lost(err)) {
 		s.statement = nil // it has many positions
 		return tag, s.confirm(ctx, written, s.buildIndex(ctx, x))
 	}

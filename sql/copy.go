@@ -83,7 +83,7 @@ func (c *CopyIn) Run(ctx context.Context, rows []CopyRow) (tag string, err error
 		some = 5000
 	}
 	for part := range slices.Chunk(rows, some) {
-		if err := c.some(ctx, part); err != nil {
+		if err := c.session.atomically(ctx, func() error { return c.some(ctx, part) }); err != nil {
 			return "", err
 		}
 		c.rows += len(part)
@@ -110,13 +110,9 @@ func (c *CopyIn) Told(err error) error {
 	return &with
 }
 
-// some inserts rows in one transaction. What they refer to may come behind them.
+// some inserts rows, in a transaction. What they refer to may come behind them.
 func (c *CopyIn) some(ctx context.Context, rows []CopyRow) (err error) {
 	s := c.session
-	alone := s.txn == nil
-	if err := s.Begin(); err != nil {
-		return err
-	}
 	s.later = &writer{ctx: ctx, session: s, reader: s.txn.reader}
 	for _, row := range rows {
 		if err = c.one(ctx, row); err != nil {
@@ -126,14 +122,6 @@ func (c *CopyIn) some(ctx context.Context, rows []CopyRow) (err error) {
 	later := s.later
 	if s.later = nil; err == nil && later.catalog != nil {
 		err = later.references()
-	}
-	if err != nil {
-		s.Fail()
-	}
-	if alone {
-		if endErr := s.End(ctx); err == nil {
-			err = endErr
-		}
 	}
 	return err
 }

@@ -15,25 +15,13 @@ func (p *Prepared) createAs(ctx context.Context, st *syntax.CreateTableAs) (tag 
 	if p.parsed.Params > 0 {
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "CREATE TABLE AS with parameters is not supported")
 	}
-	if s.txn != nil {
-		return p.createAndFill(ctx, st)
-	}
-	const tries = 50
-	for try := 1; ; try++ {
-		if err := s.Begin(); err != nil {
-			return "", err
-		}
-		tag, err := p.createAndFill(ctx, st)
-		if err != nil {
-			s.Fail()
-		}
-		if ended := s.End(ctx); err == nil {
-			err = ended
-		}
-		if sqlstate.Of(err) != sqlstate.SerializationFailure || try == tries {
-			return tag, err
-		}
-	}
+	err = s.Retry(func() error {
+		return s.atomically(ctx, func() (err error) {
+			tag, err = p.createAndFill(ctx, st)
+			return err
+		})
+	})
+	return tag, err
 }
 
 func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) (tag string, err error) {

@@ -57,6 +57,8 @@ func TestIndexBesideWriters(t *testing.T) {
 	k.must("CREATE TABLE a (id int PRIMARY KEY, n int)")
 	var stop atomic.Bool
 	var all sync.WaitGroup
+	defer all.Wait()
+	defer stop.Store(true)
 	for w := range 3 {
 		s := k.session(fmt.Sprint("w", w))
 		all.Go(func() {
@@ -76,8 +78,6 @@ func TestIndexBesideWriters(t *testing.T) {
 			k.must("DELETE FROM a")
 		}
 	}
-	stop.Store(true)
-	all.Wait()
 }
 
 // many fills table a with 120,000 rows, more than a transaction can take. The last one has the n of the first.
@@ -153,6 +153,8 @@ func TestIndexOfBusyTable(t *testing.T) {
 	s := k.session("bob")
 	var stop atomic.Bool
 	var all sync.WaitGroup
+	defer all.Wait()
+	defer stop.Store(true)
 	all.Go(func() {
 		for i := 100000; !stop.Load(); i++ {
 			if _, _, err := run(s, fmt.Sprintf("INSERT INTO a VALUES (%d, 1)", i)); err != nil {
@@ -174,8 +176,6 @@ func TestIndexOfBusyTable(t *testing.T) {
 	if _, err = p.Run(ctx, nil, func([]any) error { return nil }); err != nil {
 		t.Error("alone it takes a second: ", err)
 	}
-	stop.Store(true)
-	all.Wait()
 }
 
 // TestSessionForgets looks at what a session keeps of old definitions, of what it has read, and of savepoints.

@@ -40,13 +40,18 @@ const (
 	forTransaction
 )
 
+// patience bounds a wait for another session by lock_timeout.
+func (s *Session) patience(ctx context.Context) (context.Context, context.CancelFunc) {
+	if d := s.span("lock_timeout"); d > 0 {
+		return context.WithTimeoutCause(ctx, d, sqlstate.New("55P03", "canceling statement due to lock timeout"))
+	}
+	return ctx, func() {}
+}
+
 // take takes a lock; false: another session has it, and wait is not set.
 func (l *locks) take(ctx context.Context, s *Session, name lockName, until int, wait bool) (bool, error) {
-	if d := s.span("lock_timeout"); d > 0 && wait {
-		var end context.CancelFunc
-		ctx, end = context.WithTimeoutCause(ctx, d, sqlstate.New("55P03", "canceling statement due to lock timeout"))
-		defer end()
-	}
+	ctx, end := s.patience(ctx)
+	defer end()
 	if s.db.opts.ReadOnly {
 		return false, sqlstate.New(sqlstate.FeatureNotSupported, "advisory locks are taken where the database is written: nobody would hear of this one")
 	}
@@ -89,6 +94,7 @@ func (l *locks) take(ctx context.Context, s *Session, name lockName, until int, 
 			}
 		}
 		l.mu.Unlock()
+		s.unclaim() // the owner may be waiting for that
 		select {
 		case <-h.freed:
 		case <-ctx.Done():

@@ -42,15 +42,7 @@ func TestAdvisoryLocks(t *testing.T) {
 		_, _, err := run(other, "SELECT pg_advisory_lock(1)")
 		waits <- err
 	}()
-	for { // until the other one waits
-		k.db.locks.mu.Lock()
-		n := len(k.db.locks.waiting)
-		k.db.locks.mu.Unlock()
-		if n > 0 {
-			break
-		}
-		time.Sleep(time.Millisecond)
-	}
+	k.untilLockIsAwaited()
 	k.fails(sqlstate.Deadlock, "SELECT pg_advisory_lock(2)")
 	if err := errors.Join(k.Close(), <-waits); err != nil { // an end of the session gives all back
 		t.Error(err)
@@ -113,4 +105,18 @@ func TestLocksGoBack(t *testing.T) {
 	k.must("CREATE VIEW v AS SELECT pg_advisory_lock(1); BEGIN")
 	k.fails(sqlstate.FeatureNotSupported, "DECLARE c CURSOR FOR SELECT * FROM v") // it would wait for itself
 	k.must("ROLLBACK")
+}
+
+func (k *kit) untilLockIsAwaited() {
+	k.t.Helper()
+	for range 60_000 {
+		k.db.locks.mu.Lock()
+		n := len(k.db.locks.waiting)
+		k.db.locks.mu.Unlock()
+		if n > 0 {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+	k.t.Fatal("nobody waits for a lock")
 }

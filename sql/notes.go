@@ -45,16 +45,11 @@ func (n *notes) read(from, to []byte) {
 // more changes of others are in the way then, and the record stays small.
 const maxPoints = 512
 
-// require makes conditions of what was read at a position and not written.
-func (n *notes) require(tx *graven.Tx, since uint64, writes map[string]*write) {
-	tx.In(record.SpaceSQL)
-	ranges := merged(n.ranges)
-	var keys []string
+// condensed is what was read and not written: ranges as merged gives them, and at most maxPoints keys, in order.
+func (n *notes) condensed(writes map[string]*write) (ranges []span, keys []string) {
+	ranges = merged(n.ranges)
 	for key := range n.points {
-		w := writes[key]
-		i := sort.Search(len(ranges), func(i int) bool { return string(ranges[i].from) > key }) // the one before it may have the key
-		covered := i > 0 && ranges[i-1].has([]byte(key))
-		if (w == nil || w.deleted && w.fresh) && !covered {
+		if w := writes[key]; (w == nil || w.deleted && w.fresh) && !covered(ranges, key) {
 			keys = append(keys, key)
 		}
 	}
@@ -68,7 +63,35 @@ func (n *notes) require(tx *graven.Tx, since uint64, writes map[string]*write) {
 		ranges = append(ranges, span{[]byte(some[0]), end})
 		keys = keys[len(some):]
 	}
-	for _, s := range merged(ranges) {
+	return merged(ranges), keys
+}
+
+// covered reports whether a key is in one of the ranges that merged gave.
+func covered(ranges []span, key string) bool {
+	i := sort.Search(len(ranges), func(i int) bool { return string(ranges[i].from) > key }) // the one before it may have the key
+	return i > 0 && ranges[i-1].has([]byte(key))
+}
+
+// readSet is the keys whose change makes a transaction fail. It does not change.
+type readSet struct {
+	ranges []span
+	points map[string]uint64
+}
+
+func (r readSet) meets(writes map[string]*write) bool {
+	for key := range writes {
+		if _, read := r.points[key]; read || covered(r.ranges, key) {
+			return true
+		}
+	}
+	return false
+}
+
+// require makes conditions of what was read at a position and not written.
+func (n *notes) require(tx *graven.Tx, since uint64, writes map[string]*write) {
+	tx.In(record.SpaceSQL)
+	ranges, keys := n.condensed(writes)
+	for _, s := range ranges {
 		tx.RequireUnchanged(s.from, s.to, since)
 	}
 	for _, key := range keys {

@@ -145,7 +145,7 @@ func (s *Session) count(ctx context.Context, q *sequence, change func(r *reader,
 		if err != nil {
 			return err
 		}
-		if err = s.commit(ctx, r); sqlstate.Of(err) != sqlstate.SerializationFailure || tries == 100 {
+		if err = s.submit(ctx, r); !lost(err) || tries == 100 { // who has a claim may be waiting for this counter
 			return err
 		}
 	}

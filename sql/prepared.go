@@ -321,49 +321,56 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 	if st, ok := p.parsed.Statement.(*syntax.CreateTableAs); ok {
 		return p.createAs(ctx, st)
 	}
-	_, reads := p.parsed.Statement.(*syntax.Query)
-	described := p.columns
-	defer func() { s.statement = nil }()
-	const tries = 1000 // whenever it fails another one has not
 	if err := s.tidy(); err != nil {
 		return "", err
 	}
-	for try := 1; ; try++ {
-		s.statement = nil
-		if s.statement, err = s.reader(!reads); err != nil { // one position for what tables are, and for their rows
-			return "", err
-		}
-		if err := p.prepare(); err != nil {
-			return "", err
-		}
-		if s.statement.watched {
-			for key := range p.defined {
-				if _, _, err := s.statement.get([]byte(key)); err != nil {
-					return "", err
-				}
-			}
-		}
-		if !slices.EqualFunc(described, p.columns, func(a, b Column) bool { return a.Name == b.Name && a.Type == b.Type }) {
-			p.columns, p.catalog = described, nil
-			return "", sqlstate.New(sqlstate.FeatureNotSupported, "cached plan must not change result type")
-		}
-		if p.explain != nil {
-			if err := p.explain.show(ctx, s, p.params, args, give); err != nil {
+	switch p.parsed.Statement.(type) {
+	case *syntax.Query, *syntax.Explain: // rows that were given cannot be taken back
+		return p.try(ctx, args, give)
+	}
+	err = s.Retry(func() (err error) {
+		tag, err = p.try(ctx, args, give)
+		return err
+	})
+	return tag, err
+}
+
+// try runs a statement that reads or writes tables, once.
+func (p *Prepared) try(ctx context.Context, args []any, give func(row []any) error) (tag string, err error) {
+	s, described := p.session, p.columns
+	_, reads := p.parsed.Statement.(*syntax.Query)
+	defer func() { s.statement = nil }()
+	s.statement = nil
+	if s.statement, err = s.reader(!reads); err != nil { // one position for what tables are, and for their rows
+		return "", err
+	}
+	if err := p.prepare(); err != nil {
+		return "", err
+	}
+	if s.statement.watched {
+		for key := range p.defined {
+			if _, _, err := s.statement.get([]byte(key)); err != nil {
 				return "", err
 			}
-			return "EXPLAIN", p.analyze(ctx, args, give)
-		}
-		if p.plan != nil && p.plan.moves() {
-			return p.then(ctx, args, give)
-		}
-		if p.plan != nil {
-			return p.query(ctx, args, give)
-		}
-		tag, err := p.writeBy(ctx, args, give)
-		if s.txn != nil || sqlstate.Of(err) != sqlstate.SerializationFailure || try == tries {
-			return tag, err
 		}
 	}
+	if !slices.EqualFunc(described, p.columns, func(a, b Column) bool { return a.Name == b.Name && a.Type == b.Type }) {
+		p.columns, p.catalog = described, nil
+		return "", sqlstate.New(sqlstate.FeatureNotSupported, "cached plan must not change result type")
+	}
+	if p.explain != nil {
+		if err := p.explain.show(ctx, s, p.params, args, give); err != nil {
+			return "", err
+		}
+		return "EXPLAIN", p.analyze(ctx, args, give)
+	}
+	if p.plan != nil && p.plan.moves() {
+		return p.then(ctx, args, give)
+	}
+	if p.plan != nil {
+		return p.query(ctx, args, give)
+	}
+	return p.writeBy(ctx, args, give)
 }
 
 // moves reports whether the plan reads a position that only its parameters say.

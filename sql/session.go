@@ -54,6 +54,7 @@ type DB struct {
 
 	seen     atomic.Pointer[seen]
 	locks    locks
+	claims   claims
 	mu       sync.Mutex
 	catalogs map[uint64]*catalog // guarded by mu: by the record that changed them last
 	counters map[int64]*counter  // guarded by mu: numbers of sequences that were taken, by theirs
@@ -131,6 +132,8 @@ type Session struct {
 	rows       int64              // that the statement has looked at
 	start      time.Time          // of the statement, outside of a transaction
 	locked     []lockName         // that end with the transaction, in the order in which it took them
+	insists    bool               // if its commit loses, it claims what it has read
+	claimed    chan struct{}      // the end of its claim; nil: it has none
 	ctx        context.Context    // of the statement that runs
 	indirect   bool               // tests: the engine runs all queries
 	may        func(ctx context.Context, what Need) error
@@ -521,6 +524,24 @@ func (s *Session) End(ctx context.Context) error {
 	return s.end(ctx)
 }
 
+// atomically calls do in the transaction that there is, or in one of its own. An error makes that fail.
+func (s *Session) atomically(ctx context.Context, do func() error) error {
+	alone := s.txn == nil
+	if err := s.Begin(); err != nil {
+		return err
+	}
+	err := do()
+	if err != nil {
+		s.Fail()
+	}
+	if alone {
+		if ended := s.End(ctx); err == nil {
+			err = ended
+		}
+	}
+	return err
+}
+
 // Fail notes that something of the transaction has failed: nothing of it is to be committed.
 func (s *Session) Fail() {
 	if t := s.txn; t != nil && !t.failed {
@@ -557,24 +578,4 @@ func (s *Session) refresh() (err error) {
 		}
 	}
 	return nil
-}
-
-// commit makes what a reader holds a record of the ledger.
-func (s *Session) commit(ctx context.Context, r *reader) error {
-	tx, err := r.transaction(func(text []byte) (graven.Content, error) { return s.db.ledger.StageBytes(ctx, text, "") })
-	if err != nil || tx.Len() == 0 {
-		return err
-	}
-	tx.Actor = s.actor
-	receipt, err := s.db.ledger.Commit(ctx, tx)
-	if err == nil {
-		s.written = receipt.Seq
-	}
-	if errors.Is(err, graven.ErrConflict) { // what is in the way may not be seen yet: who tries again is to see it
-		soon, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		_ = s.db.ledger.Await(soon, r.view.Seq())
-		return s.overtaken(r, err)
-	}
-	return ledgerError(err)
 }

@@ -88,12 +88,12 @@ func AnswerJSON(ctx context.Context, db *sql.DB, actor string, may func(ctx cont
 	a := answerer{session: s, may: may, keep: keep}
 	ctx = withRights(ctx, may)
 	var answers []Answer
-	const tries = 1000 // as a statement has them that is a transaction by itself
-	for try := 1; ; try++ {
+	try := func() (err error) {
 		answers, err = a.all(ctx, steps, len(requests))
-		if !a.again || sqlstate.Of(err) != sqlstate.SerializationFailure || try == tries {
-			break
-		}
+		return err
+	}
+	if err = try(); a.again && sqlstate.Of(err) == sqlstate.SerializationFailure {
+		err = s.Retry(try)
 	}
 	if err != nil {
 		return nil, err

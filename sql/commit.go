@@ -1,14 +1,51 @@
 package sql
 
 import (
+	"context"
 	"errors"
 	"strconv"
 	"strings"
+	"time"
 
 	"graven"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
+
+// commit makes what a reader holds a record of the ledger, behind those who have claimed any of it.
+func (s *Session) commit(ctx context.Context, r *reader) error {
+	err := s.giveWay(ctx, r.writes)
+	if err == nil {
+		err = s.submit(ctx, r)
+	}
+	if s.insists && lost(err) {
+		ranges, _ := r.condensed(r.writes)
+		s.claim(readSet{ranges, r.points})
+	} else {
+		s.unclaim()
+	}
+	return err
+}
+
+// submit is commit without regard to claims.
+func (s *Session) submit(ctx context.Context, r *reader) error {
+	tx, err := r.transaction(func(text []byte) (graven.Content, error) { return s.db.ledger.StageBytes(ctx, text, "") })
+	if err != nil || tx.Len() == 0 {
+		return err
+	}
+	tx.Actor = s.actor
+	receipt, err := s.db.ledger.Commit(ctx, tx)
+	if err == nil {
+		s.written = receipt.Seq
+	}
+	if errors.Is(err, graven.ErrConflict) { // what is in the way may not be seen yet: who tries again is to see it
+		soon, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		_ = s.db.ledger.Await(soon, r.view.Seq())
+		return s.overtaken(r, err)
+	}
+	return ledgerError(err)
+}
 
 // overtaken is the error for a transaction that others were in the way of. The ledger names one of its keys, and people
 // know tables and rows.
