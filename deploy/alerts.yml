@@ -53,7 +53,7 @@ groups:
           summary: "{{ $value | humanizePercentage }} of requests fail"
           description: graven_requests_total says by its labels which, and how.
 
-      # The rest is for clusters; one machine alone has none of these metrics.
+      # Groups and replicas are of clusters; one machine alone has none of these metrics.
       - alert: GravenNoLeader
         expr: graven_group_led == 0
         for: 1m
@@ -101,3 +101,45 @@ groups:
         annotations:
           summary: The replica of vault {{ $labels.vault }} on {{ $labels.instance }} is not there
           description: It is being made from another node's, since it was damaged or the node is new. The log of this node says why if that fails.
+
+  # For who runs graven audit, witness or mirror. An auditor ends at its first finding, and GravenDown
+  # fires; with --keep-going it stays to tell of it.
+  - name: graven-watchers
+    rules:
+      - alert: GravenAuditFinding
+        expr: graven_audit_log_finding == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The auditor has a finding against {{ $labels.url }}
+          description: Its folder has report.txt, which says what others can verify. See docs/audit.md.
+
+      # A server that has something to hide can stay busy for ever.
+      - alert: GravenAuditStalls
+        expr: changes(graven_audit_passed_timestamp_seconds[15m]) == 0
+        for: 45m
+        labels: { severity: warning }
+        annotations:
+          summary: No audit of {{ $labels.url }} passes
+          description: The auditor's output says why. A first replay of a large vault may take this long.
+
+      - alert: GravenLogForked
+        expr: graven_witness_log_forked == 1
+        labels: { severity: critical }
+        annotations:
+          summary: Log {{ $labels.log }} has signed two histories
+          description: Tell those who rely on it. The evidence is in its folder fork; see docs/witness.md.
+
+      - alert: GravenCannotCosign
+        expr: graven_witness_log_refused == 1 or graven_mirror_log_refused == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cosigns nothing of log {{ $labels.log }}"
+          description: A write has failed, or a file is damaged. The service's log says what to do; never put its folder back from a backup.
+
+      - alert: GravenMirrorLacksValues
+        expr: graven_mirror_values_missing == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The mirror does not get the values of {{ $labels.log }}
+          description: The source cannot be reached, refuses the token, or has a damaged value.

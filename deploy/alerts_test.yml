@@ -30,3 +30,31 @@ tests:
           - { labels: '{alertname="GravenNoLeader"}', value: 1 }
           - { labels: '{alertname="GravenNodeBehind"}', value: 1 }
           - { labels: '{alertname="GravenReplicaMissing"}', value: 1 }
+  - interval: 1m
+    input_series:
+      - { series: 'graven_mirror_contradictions_total{vault="edge"}', values: "0x10 1x80" }
+      - { series: 'graven_cosign_disputed{vault="main", witness="w"}', values: "0x10 1x80" }
+      - { series: 'graven_cosign_up{vault="main", witness="w"}', values: "1x10 0x80" }
+      - { series: 'up{job="graven"}', values: "1x90" }
+      - { series: 'graven_audit_log_finding{url="a"}', values: "0x10 1x80" }
+      - { series: 'graven_audit_passed_timestamp_seconds{url="a"}', values: "0+60x10 600x80" }
+      - { series: 'graven_audit_passed_timestamp_seconds{url="never"}', values: "0x90" }
+      - { series: 'graven_audit_passed_timestamp_seconds{url="sound"}', values: "0+60x90" }
+      - { series: 'graven_witness_log_forked{log="a"}', values: "0x10 1x80" }
+      - { series: 'graven_witness_log_refused{log="a"}', values: "0x10 1x80" }
+      - { series: 'graven_mirror_log_refused{log="a"}', values: "0x10 1x80" }
+      - { series: 'graven_mirror_log_refused{log="b"}', values: "0x10 1x80" }
+      - { series: 'graven_mirror_values_missing{log="a"}', values: "0x10 1x80" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 10m, exp_samples: [] }
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 80m
+        exp_samples:
+          - { labels: '{alertname="GravenEdgeContradicts"}', value: 1 }
+          - { labels: '{alertname="GravenWitnessDisputes"}', value: 1 }
+          - { labels: '{alertname="GravenWitnessAway"}', value: 1 }
+          - { labels: '{alertname="GravenAuditFinding"}', value: 1 }
+          - { labels: '{alertname="GravenAuditStalls"}', value: 2 }
+          - { labels: '{alertname="GravenLogForked"}', value: 1 }
+          - { labels: '{alertname="GravenCannotCosign"}', value: 2 }
+          - { labels: '{alertname="GravenMirrorLacksValues"}', value: 1 }

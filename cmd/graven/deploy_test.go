@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -19,10 +20,14 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/prometheus/client_golang/prometheus"
 	"go.yaml.in/yaml/v3"
 
 	"graven"
+	"graven/audit"
 	"graven/local"
+	"graven/mirror"
+	"graven/proof"
 	"graven/record"
 	"graven/server"
 )
@@ -262,6 +267,9 @@ func exported(t *testing.T) map[string]bool {
 	for _, found := range regexp.MustCompile(`(?m)^([a-z]\w*)[{ ]`).FindAllStringSubmatch(w.Body.String(), -1) {
 		names[found[1]] = true
 	}
+	for _, name := range exportedByWatchers(t, v.VKeys()[0]) {
+		names[name] = true
+	}
 	if len(names) < 20 {
 		t.Fatalf("there are only the metrics %v", names)
 	}
@@ -313,7 +321,9 @@ func TestWatching(t *testing.T) {
 	asked := map[string]string{}
 	for _, g := range alerts.Groups {
 		for _, r := range g.Rules {
-			asked[r.Alert] = r.Expr
+			if asked[r.Alert] = r.Expr; !strings.Contains(deployed(t, "alerts_test.yml"), `"`+r.Alert+`"`) {
+				t.Errorf("alerts_test.yml never lets %s fire", r.Alert)
+			}
 			if _, err := time.ParseDuration(r.For + "0s"); err != nil || r.Labels["severity"] == "" || r.Annotations["summary"] == "" || r.Annotations["description"] == "" {
 				t.Errorf("%s lacks something: %+v, %v", r.Alert, r, err)
 			}
@@ -349,7 +359,7 @@ func TestWatching(t *testing.T) {
 		}
 		for _, name := range metrics {
 			if !names[name] {
-				t.Errorf("%s asks for %s, which the server does not have", title, name)
+				t.Errorf("%s asks for %s, which nobody has", title, name)
 			}
 		}
 	}
@@ -359,4 +369,30 @@ func TestWatching(t *testing.T) {
 	if out, err := exec.Command("promtool", "test", "rules", filepath.Join("..", "..", "deploy", "alerts_test.yml")).CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
+}
+
+// exportedByWatchers are the metrics of an auditor and a mirror of a log; a mirror has those of a witness too.
+func exportedByWatchers(t *testing.T, vkey string) (names []string) {
+	t.Helper()
+	key, err1 := proof.ParseVKey(vkey)
+	host, err2 := local.Host(t.TempDir())
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	logs := []proof.PolicyLog{{Key: key, URL: "https://ledger.example/log/main"}}
+	m, err1 := mirror.Open(host, mirror.Options{Name: "mirror.example", Logs: logs})
+	a, err2 := audit.Open(audit.Options{Dir: t.TempDir(), Logs: logs})
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	all := prometheus.NewRegistry()
+	all.MustRegister(m, a)
+	families, err := all.Gather()
+	if err := errors.Join(err, m.Close(), a.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range families {
+		names = append(names, f.GetName())
+	}
+	return names
 }
