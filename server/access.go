@@ -57,8 +57,8 @@ type caller struct {
 	root       bool   // the server's own token
 }
 
-// errNobody: nobody, or somebody unknown, asks.
-var errNobody = errors.New(`wanted a header "Authorization: Bearer <token>" with a token of this server`)
+// errNobody: nobody, or somebody unknown, asks. It does not say which: see [Refuse].
+var errNobody = errors.New(`the credential is unknown, revoked, expired or missing; wanted a header "Authorization: Bearer <token>" with a token of this server`)
 
 // identify finds out who sends a request. It does not say yet what he may do; where
 // he may do nothing at all the error is errNobody.

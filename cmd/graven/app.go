@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -33,6 +34,7 @@ type app struct {
 	now      time.Time            // when it began: an age that is given twice means one moment
 	bar      *progress            // what shows on the terminal now, if anything
 	signer   *proof.MessageSigner // that was read for --sign; nil: none yet
+	exposed  sync.Once            // says that a token is sent without TLS
 }
 
 // run executes a command line and returns the exit code.

@@ -84,26 +84,8 @@ func (a *app) options() (o client.Options, err error) {
 	}
 	way := http.DefaultTransport.(*http.Transport).Clone()
 	way.TLSClientConfig = secure
-	o.HTTP = &http.Client{Transport: saying{way, map[string]string{
-		"Graven-Consistency": a.conf.Consistency, "Graven-Purpose": a.conf.ReadFor, "Graven-Case": a.conf.ReadCase,
-	}}}
+	o.HTTP = &http.Client{Transport: roundTripper{way, a}}
 	return o, nil
-}
-
-// saying says with each request how new the answer must be, and what it is for.
-type saying struct {
-	http.RoundTripper
-	headers map[string]string
-}
-
-func (s saying) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
-	for name, value := range s.headers {
-		if value != "" {
-			r.Header.Set(name, value)
-		}
-	}
-	return s.RoundTripper.RoundTrip(r)
 }
 
 // stateDir is where it is kept what is known of a vault of a server.

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+)
+
+// roundTripper sends all requests of a command. It says with each how new the answer must be, and what it is for, and
+// explains what comes of the wrong one of http and https.
+type roundTripper struct {
+	http.RoundTripper
+	a *app
+}
+
+func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	c := &t.a.conf
+	for name, value := range map[string]string{"Graven-Consistency": c.Consistency, "Graven-Purpose": c.ReadFor, "Graven-Case": c.ReadCase} {
+		if value != "" {
+			r.Header.Set(name, value)
+		}
+	}
+	if here, _ := onThisMachine(net.JoinHostPort(r.URL.Hostname(), r.URL.Port())); !here && r.URL.Scheme == "http" && r.Header.Get("Authorization") != "" {
+		t.a.exposed.Do(func() { // not by talk: this may be any goroutine
+			fmt.Fprintf(t.a.err, "note: the token goes to http://%s unencrypted; use https://, and a new token if others could listen\n", r.URL.Host)
+		})
+	}
+	answer, err := t.RoundTripper.RoundTrip(r)
+	if e, is := errors.AsType[tls.RecordHeaderError](err); is && string(e.RecordHeader[:]) == "HTTP/" {
+		return nil, fmt.Errorf("%s does not speak TLS: give it a certificate, or call it with http://", r.URL.Host)
+	}
+	// So a server in Go refuses what is no handshake. None of our own answers is of HTTP/1.0.
+	if err == nil && answer.StatusCode == http.StatusBadRequest && !answer.ProtoAtLeast(1, 1) {
+		defer answer.Body.Close()
+		said, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10))
+		if bytes.Contains(said, []byte("HTTPS server")) {
+			return nil, fmt.Errorf("%s speaks TLS: call it with https://", r.URL.Host)
+		}
+		answer.Body = io.NopCloser(bytes.NewReader(said))
+	}
+	return answer, err
+}

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestWrongScheme(t *testing.T) {
+	plain, secure := httptest.NewServer(http.NotFoundHandler()), httptest.NewUnstartedServer(http.NotFoundHandler())
+	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
+	secure.StartTLS()
+	t.Cleanup(plain.Close)
+	t.Cleanup(secure.Close)
+	for url, want := range map[string]string{
+		"https://" + plain.Listener.Addr().String(): "call it with http://",
+		"http://" + secure.Listener.Addr().String(): "call it with https://",
+	} {
+		for _, args := range [][]string{
+			{"vault", "list", "--server", url},
+			{"sync", url, filepath.Join(t.TempDir(), "mirror"), "--vault", "main", "--patience", "1s"},
+			{"audit", url, "--dir", t.TempDir(), "--trust-first-key", "--once"},
+		} {
+			t.Run(args[0], func(t *testing.T) {
+				t.Parallel()
+				var said bytes.Buffer
+				if code := run(t.Context(), args, nil, io.Discard, &said); code == 0 || !strings.Contains(said.String(), want) {
+					t.Errorf("%v ends with %d and says %q, wanted %q", args, code, &said, want)
+				}
+			})
+		}
+	}
+}
+
+func TestTokenInTheClear(t *testing.T) {
+	for _, c := range []struct {
+		url, token string
+		notes      int
+	}{
+		{"http://ledger.example", "Bearer secret", 1},
+		{"http://192.0.2.1:7410", "Bearer secret", 1},
+		{"http://ledger.example", "", 0},
+		{"https://ledger.example", "Bearer secret", 0},
+		{"http://localhost", "Bearer secret", 0},
+		{"http://[::1]:7410", "Bearer secret", 0},
+	} {
+		var said bytes.Buffer
+		way := roundTripper{http.NewFileTransport(http.Dir(t.TempDir())), &app{err: &said}}
+		r := httptest.NewRequest("GET", c.url+"/", nil)
+		r.Header.Set("Authorization", c.token)
+		for range 2 {
+			answer, err := way.RoundTrip(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			answer.Body.Close()
+		}
+		if strings.Count(said.String(), "unencrypted") != c.notes || strings.Contains(said.String(), "secret") {
+			t.Errorf("%+v: it says %q", c, &said)
+		}
+	}
+}
