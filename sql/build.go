@@ -25,7 +25,8 @@ func tooMany() error {
 func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error {
 	var number int64
 	var made index
-	err := s.step(ctx, func(d *definer) error {
+	commit := s.commit
+	err := s.step(ctx, commit, func(d *definer) error {
 		before := d.catalog.tables[st.Table.Name]
 		if err := d.createIndex(st, true); err != nil {
 			return err
@@ -40,7 +41,7 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 	}
 	// change does something with the index, if it is still there.
 	change := func(ctx context.Context, do func(d *definer, t *table, x *index) error) error {
-		return s.step(ctx, func(d *definer) error {
+		return s.step(ctx, commit, func(d *definer) error {
 			t := d.catalog.tableNumbered(number)
 			i := -1
 			if t != nil {
@@ -71,6 +72,7 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 		})
 	}
 	if err != nil {
+		commit = s.submit // a wait for claims may be what has failed
 		_ = change(context.WithoutCancel(ctx), func(d *definer, t *table, x *index) error {
 			t.Indexes = slices.DeleteFunc(t.Indexes, func(o index) bool { return o.Number == x.Number })
 			return d.save(tablePrefix, t.Name, t)
@@ -80,7 +82,7 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 }
 
 // step commits a change of the catalogue, or of what belongs to it, by itself. Who was in the way is waited for.
-func (s *Session) step(ctx context.Context, do func(d *definer) error) error {
+func (s *Session) step(ctx context.Context, commit func(context.Context, *reader) error, do func(d *definer) error) error {
 	return s.Retry(func() error {
 		r, err := s.reader(true)
 		if err != nil {
@@ -93,7 +95,7 @@ func (s *Session) step(ctx context.Context, do func(d *definer) error) error {
 		if end(); err != nil {
 			return err
 		}
-		return s.commit(ctx, r)
+		return commit(ctx, r)
 	})
 }
 

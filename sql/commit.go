@@ -3,6 +3,7 @@ package sql
 import (
 	"context"
 	"errors"
+	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -14,15 +15,14 @@ import (
 
 // commit makes what a reader holds a record of the ledger, behind those who have claimed any of it.
 func (s *Session) commit(ctx context.Context, r *reader) error {
-	err := s.giveWay(ctx, r.writes)
+	err := s.giveWay(ctx, func(o claim) bool { return o.reads.meets(maps.Keys(r.writes)) })
 	if err == nil {
 		err = s.submit(ctx, r)
 	}
-	if s.insists && lost(err) {
-		ranges, _ := r.condensed(r.writes)
-		s.claim(readSet{ranges, r.points})
-	} else {
+	if !s.insists || !lost(err) {
 		s.unclaim()
+	} else if err := s.claim(ctx, r); err != nil {
+		return err
 	}
 	return err
 }

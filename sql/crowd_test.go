@@ -137,7 +137,7 @@ func TestIndexBrokenOff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := k.step(t.Context(), func(d *definer) error { return d.createIndex(list[0].Statement.(*syntax.CreateIndex), true) }); err != nil {
+	if err := k.step(t.Context(), k.commit, func(d *definer) error { return d.createIndex(list[0].Statement.(*syntax.CreateIndex), true) }); err != nil {
 		t.Fatal(err)
 	}
 	k.wants("f", "SELECT indisvalid FROM pg_index JOIN pg_class ON oid = indexrelid WHERE relname = 'an'")

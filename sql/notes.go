@@ -2,6 +2,7 @@ package sql
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 	"sort"
 
@@ -72,13 +73,13 @@ func covered(ranges []span, key string) bool {
 	return i > 0 && ranges[i-1].has([]byte(key))
 }
 
-// readSet is the keys whose change makes a transaction fail. It does not change.
+// readSet is the keys of SQL that a transaction has read, as its conditions name them. It does not change.
 type readSet struct {
 	ranges []span
 	points map[string]uint64
 }
 
-func (r readSet) meets(writes map[string]*write) bool {
+func (r readSet) meets(writes iter.Seq[string]) bool {
 	for key := range writes {
 		if _, read := r.points[key]; read || covered(r.ranges, key) {
 			return true

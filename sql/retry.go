@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"graven/sql/sqlstate"
 )
@@ -36,41 +37,52 @@ func (s *Session) Retry(try func() error) error {
 
 func lost(err error) bool { return sqlstate.Of(err) == sqlstate.SerializationFailure }
 
-// claim is what a session wants others to leave alone until it has committed.
+// claimLife is how long a claim holds others up at most, whatever its owner does.
+const claimLife = 10 * time.Second
+
+// claim is what a session wants others to leave alone until it has committed, as its last try has shown.
 type claim struct {
-	readSet
-	ended chan struct{} // closed when it has
+	owner  *Session
+	reads  readSet
+	writes []string
+	ended  <-chan struct{}
 }
 
 // claims are those of a database's sessions.
 type claims struct {
+	life time.Duration // claimLife, except in tests
 	mu   sync.Mutex
 	list []claim // guarded by mu: the oldest first
 }
 
 // place is where the claim of a session stands; behind all if it has none. The caller holds mu.
 func (c *claims) place(s *Session) int {
-	if s.claimed == nil {
+	if s.endClaim == nil {
 		return len(c.list)
 	}
-	return slices.IndexFunc(c.list, func(o claim) bool { return o.ended == s.claimed })
+	return slices.IndexFunc(c.list, func(o claim) bool { return o.owner == s })
 }
 
-// claim makes a claim, or changes the one that the session has, which keeps its place.
-func (s *Session) claim(read readSet) {
+// claim claims what a try has read; a claim that the session has keeps its place and its end. Then it waits for those
+// who were first and will change any of that: until they have, another try is in vain.
+func (s *Session) claim(ctx context.Context, r *reader) error {
+	ranges, _ := r.condensed(r.writes)
+	reads, writes := readSet{ranges, r.points}, r.own(nil, nil, false)
 	c := &s.db.claims
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if s.claimed == nil {
-		s.claimed = make(chan struct{})
-		c.list = append(c.list, claim{ended: s.claimed})
+	i := c.place(s)
+	if s.endClaim == nil {
+		life, end := context.WithTimeout(ctx, c.life)
+		s.endClaim, c.list = end, append(c.list, claim{owner: s, ended: life.Done()})
 	}
-	c.list[c.place(s)].readSet = read
+	c.list[i].reads, c.list[i].writes = reads, writes
+	c.mu.Unlock()
+	return s.giveWay(ctx, func(o claim) bool { return reads.meets(slices.Values(o.writes)) })
 }
 
 // unclaim lets those go on who wait for the session.
 func (s *Session) unclaim() {
-	if s.claimed == nil {
+	if s.endClaim == nil {
 		return
 	}
 	c := &s.db.claims
@@ -78,27 +90,30 @@ func (s *Session) unclaim() {
 	defer c.mu.Unlock()
 	i := c.place(s)
 	c.list = slices.Delete(c.list, i, i+1)
-	close(s.claimed)
-	s.claimed = nil
+	s.endClaim()
+	s.endClaim = nil
 }
 
-// giveWay waits for the claims that writes would break. Those that are younger than the session's own do not count, nor
-// do those that are made meanwhile.
-func (s *Session) giveWay(ctx context.Context, writes map[string]*write) error {
+// giveWay waits for the end of some claims. Those that are younger than the session's own do not count, nor do those
+// that are made meanwhile.
+func (s *Session) giveWay(ctx context.Context, to func(claim) bool) error {
 	c := &s.db.claims
 	c.mu.Lock()
 	before := slices.Clone(c.list[:c.place(s)])
 	c.mu.Unlock()
-	if before = slices.DeleteFunc(before, func(o claim) bool { return !o.meets(writes) }); len(before) == 0 {
+	if before = slices.DeleteFunc(before, func(o claim) bool { return !to(o) }); len(before) == 0 {
 		return nil
 	}
-	ctx, end := s.patience(ctx)
+	wait, end := s.patience(ctx)
 	defer end()
 	for _, o := range slices.Backward(before) { // the youngest ends last, as a rule
 		select {
 		case <-o.ended:
-		case <-ctx.Done():
-			return ledgerError(context.Cause(ctx))
+		case <-wait.Done():
+			if ctx.Err() != nil {
+				return canceled(ctx)
+			}
+			return context.Cause(wait)
 		}
 	}
 	return nil

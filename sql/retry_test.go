@@ -155,3 +155,52 @@ func TestClaimsOfMany(t *testing.T) {
 	all.Wait()
 	k.wants("960", "SELECT sum(n) FROM a")
 }
+
+// claimFor gives a new session the claim of a statement that has lost, and leaves it at that.
+func (k *kit) claimFor(text string) *Session {
+	k.t.Helper()
+	s := k.session("mallory")
+	_, _, err := run(s, "BEGIN;"+text)
+	if err == nil {
+		err = s.claim(k.t.Context(), s.txn.reader)
+	}
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	return s
+}
+
+func TestClaimOfASleeper(t *testing.T) {
+	alice, _ := rivals(t)
+	alice.db.claims.life = 50 * time.Millisecond
+	alice.claimFor("DELETE FROM a")
+	alice.must("SET lock_timeout = '20s';" + oneMore)
+}
+
+// TestClaimBehindWriters reads what an older claim is about to write. Her writes are not in its way, and still she waits:
+// a queue of such writers would use up her tries.
+func TestClaimBehindWriters(t *testing.T) {
+	alice, bob := rivals(t)
+	alice.claimFor("UPDATE a SET n = 1 WHERE id = 0")
+	alice.beforeCommits(func(try int) {
+		if try <= plainTries {
+			bob.must(oneMore)
+		}
+	})
+	alice.fails("55P03", "SET lock_timeout = 1; INSERT INTO other SELECT sum(n) FROM a")
+	bob.must(oneMore)
+}
+
+func TestClaimLeavesNoHalfIndex(t *testing.T) {
+	alice, bob := rivals(t)
+	alice.beforeCommits(func(try int) {
+		switch try {
+		case 1: // so it is made in steps
+			bob.must(oneMore)
+		case 3:
+			alice.claimFor("DELETE FROM a")
+		}
+	})
+	alice.fails("55P03", "SET lock_timeout = 1; CREATE INDEX ON a (n)")
+	bob.wants("0", "SELECT count(*) FROM pg_index WHERE NOT indisvalid")
+}

@@ -83,7 +83,8 @@ func Open(l Ledger, o Options) (*DB, error) {
 	}
 	return &DB{
 		ledger: l, engine: e, opts: o, prove: (*Session).proveRows, catalogs: map[uint64]*catalog{}, counters: map[int64]*counter{},
-		locks: locks{held: map[lockName]*lock{}, counts: map[string]int{}, waiting: map[*Session]lockName{}},
+		claims: claims{life: claimLife},
+		locks:  locks{held: map[lockName]*lock{}, counts: map[string]int{}, waiting: map[*Session]lockName{}},
 	}, err
 }
 
@@ -133,7 +134,7 @@ type Session struct {
 	start      time.Time          // of the statement, outside of a transaction
 	locked     []lockName         // that end with the transaction, in the order in which it took them
 	insists    bool               // if its commit loses, it claims what it has read
-	claimed    chan struct{}      // the end of its claim; nil: it has none
+	endClaim   context.CancelFunc // nil: it has no claim
 	ctx        context.Context    // of the statement that runs
 	indirect   bool               // tests: the engine runs all queries
 	may        func(ctx context.Context, what Need) error

@@ -180,13 +180,18 @@ func sleep(ctx context.Context, seconds float64) (any, error) {
 	soon, cancel := context.WithTimeout(ctx, time.Duration(max(min(seconds, 1e9), 0)*float64(time.Second)))
 	defer cancel()
 	<-soon.Done()
-	switch {
-	case ctx.Err() == nil:
-		return "", nil
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return nil, sqlstate.New(sqlstate.Canceled, "canceling statement due to statement timeout")
+	if ctx.Err() != nil {
+		return nil, canceled(ctx)
 	}
-	return nil, sqlstate.New(sqlstate.Canceled, "canceling statement due to user request")
+	return "", nil
+}
+
+// canceled is the error of a statement whose context has ended.
+func canceled(ctx context.Context) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return sqlstate.New(sqlstate.Canceled, "canceling statement due to statement timeout")
+	}
+	return sqlstate.New(sqlstate.Canceled, "canceling statement due to user request")
 }
 
 // similar reports whether all of a text fits a pattern of SIMILAR TO: one of regular expressions, but with % and _.

@@ -84,16 +84,22 @@ func (c *conn) interrupt() {
 	}
 }
 
-// running makes the context of a statement.
+// running makes the context of a statement, when its user's rate allows one.
 func (c *conn) running() (context.Context, func()) {
+	ctx, stop, end := c.interruptible()
+	c.turn(ctx, stop)
+	return ctx, end
+}
+
+// interruptible makes a context that ends when the time is up, or the client cancels or hangs up.
+func (c *conn) interruptible() (ctx context.Context, stop, end func()) {
 	limit := cmp.Or(c.session.Timeout(), c.server.opts.Timeout, 1<<63-1) // nearly for ever
-	ctx, stop := context.WithTimeout(c.ctx, limit)
+	ctx, stop = context.WithTimeout(c.ctx, limit)
 	c.mu.Lock()
 	c.stop = stop
 	c.mu.Unlock()
 	unwatch := c.watched(stop)
-	c.turn(ctx, stop)
-	return ctx, func() {
+	return ctx, stop, func() {
 		unwatch()
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -252,13 +258,16 @@ func (c *conn) handle(msg pgproto3.FrontendMessage) bool {
 
 // finish ends what several statements without BEGIN were, if the client may still write.
 func (c *conn) finish() error {
-	var err error
-	if c.session.Implicit() && c.session.Writing() {
-		if err = c.may(&syntax.Commit{}); err != nil {
-			c.session.Fail()
-		}
+	if !c.session.Implicit() || !c.session.Writing() {
+		return c.session.End(c.ctx)
 	}
-	return errors.Join(err, c.session.End(c.ctx))
+	err := c.may(&syntax.Commit{})
+	if err != nil {
+		c.session.Fail()
+	}
+	ctx, _, end := c.interruptible()
+	defer end()
+	return errors.Join(err, c.session.End(ctx))
 }
 
 // guard makes an error of a panic, so that it ends a statement and not the connection.
