@@ -30,9 +30,9 @@ lint: ## look for what a reviewer should not have to find
 	@out=$$($(TOOL) gofumpt -l .); [ -z "$$out" ] || { echo "not formatted:"; echo "$$out"; exit 1; }
 
 .PHONY: quick
-quick: ## before every commit: vet and the short tests (under 3 minutes)
+quick: ## before every commit: vet and the short tests, but for .ci/slow-tests (under 3 minutes)
 	$(GO) vet ./...
-	$(GO) test -short ./...
+	GOGC=400 $(GO) test -short -skip "^($$(grep ^Test .ci/slow-tests | paste -sd '|' -))\$$" ./...
 
 .PHONY: test
 test: ## everything that must pass before a change lands, and how much it tried
