@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,6 +31,7 @@ type vector struct {
 	Want    object   `json:"want"`    // members of the result; nil: refused
 	Why     string   `json:"why"`     // Go's error
 	Damaged *bool    `json:"damaged"` // whether the refusal accuses the log; nil: it may
+	Options object   `json:"options"` // of verify
 }
 
 func versionOf(key []byte, v proof.Version) any {
@@ -232,5 +234,5 @@ func TestDeletedChecks(t *testing.T) {
 		t.Skip("only with GRAVEN_DEEP=1")
 	}
 	needNode(t, 0)
-	runNode(t, "deleted.js", append(proofVectors(t, usualRounds), recordVectors(t, 300*usualRounds)...)...)
+	runNode(t, "deleted.js", slices.Concat(attacks(t), proofVectors(t, usualRounds), recordVectors(t, 300*usualRounds))...)
 }

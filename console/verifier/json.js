@@ -1,5 +1,5 @@
 // Canonical JSON (§2). A shape is a function that takes one value from a Reader, in its one spelling.
-import { Reader, base64, byte, decimal, hash64, hex, orNull, rawOf, textOf } from "./bytes.js";
+import { Reader, base64, decimal, hash64, hex, orNull, rawOf, textOf } from "./bytes.js";
 
 export const quote = (text) => `"${text.replace(/["\\\p{Cc}]/gu, (c) => "\\u00" + hex(c))}"`;
 
@@ -19,9 +19,8 @@ export const where = (shape, test, what) => (r) => {
 export function string(r) {
   r.expect(r.skip('"'), "a string");
   const spelled = textOf(r.until('"'));
-  const text = spelled?.replace(/\\u00([0-9a-f]{2})/g, (_, code) => byte(parseInt(code, 16)));
-  r.expect(spelled !== null && quote(text) === `"${spelled}"`, "a canonical string");
-  return text;
+  r.expect(spelled !== null && !/\p{Cc}|\\(?!u00([0189][0-9a-f]|22|5c|7f))/u.test(spelled), "a canonical string");
+  return JSON.parse(`"${spelled}"`);
 }
 
 export function yes(r) {

@@ -96,10 +96,14 @@ type ledger struct {
 	note       string
 }
 
-func newLedger(seed uint64, lie string) *ledger {
+func emptyLedger(seed uint64, lie string) *ledger {
 	d := &dice{Rand: rand.New(rand.NewPCG(seed, 0)), lie: lie}
-	l := &ledger{dice: d, state: spaces{}, states: map[int]spaces{}, versions: map[string][]int{}, values: map[string]string{}, txs: map[int]transaction{}}
-	l.genesis()
+	return &ledger{dice: d, state: spaces{}, states: map[int]spaces{}, versions: map[string][]int{}, values: map[string]string{}, txs: map[int]transaction{}}
+}
+
+func newLedger(seed uint64, lie string) *ledger {
+	l := emptyLedger(seed, lie)
+	l.genesis(l.authority())
 	l.commit()
 	l.table()
 	for range 2 + l.IntN(3) {
@@ -111,10 +115,10 @@ func newLedger(seed uint64, lie string) *ledger {
 			l.tx(keys...)
 		}
 		if len(l.reigns) < len(logKeys) && l.IntN(2) == 0 && lie != "usurper" {
-			l.handOver()
+			l.handOver(l.authority())
 		}
 		if l.lies("unknown") {
-			l.add(pick(d, "anchor", "constructor"), "anything")
+			l.add(pick(l.dice, "anchor", "constructor"), "anything")
 		}
 		l.commit()
 	}
@@ -153,11 +157,15 @@ func (l *ledger) authority() string {
 	if l.lies("usurper") {
 		roles[victim.VKey] = `"log"`
 	}
+	return l.tell("authority", authorityOf(1+l.IntN(2), roles))
+}
+
+func authorityOf(threshold int, roles map[string]string) string {
 	var keys []string
 	for _, vkey := range slices.Sorted(maps.Keys(roles)) {
 		keys = append(keys, fmt.Sprintf(`{"roles":[%s],"vkey":"%s"}`, roles[vkey], vkey))
 	}
-	return l.tell("authority", fmt.Sprintf(`{"v":1,"kind":"authority","epoch":0,"threshold":%d,"keys":[%s]}`, 1+l.IntN(2), strings.Join(keys, ",")))
+	return fmt.Sprintf(`{"v":1,"kind":"authority","epoch":0,"threshold":%d,"keys":[%s]}`, threshold, strings.Join(keys, ","))
 }
 
 func (l *ledger) reign(kind, fields, doc string) {
@@ -166,8 +174,8 @@ func (l *ledger) reign(kind, fields, doc string) {
 	l.succession += tagged("record ", l.lines[len(l.lines)-1]) + tagged("document ", doc)
 }
 
-func (l *ledger) genesis() {
-	doc, g := l.authority(), record.DefaultGenesis()
+func (l *ledger) genesis(doc string) {
+	g := record.DefaultGenesis()
 	g.Vault, g.Name, g.Origin, g.Authority = must(record.ParseVaultID(vaultID)), "main", origin, record.IDOf([]byte(doc))
 	if l.lies("origin") {
 		g.Origin = "another"
@@ -176,11 +184,12 @@ func (l *ledger) genesis() {
 	l.reign("genesis", strings.TrimSuffix(fields, "}"), doc)
 }
 
-func (l *ledger) handOver() {
-	doc, n := l.authority(), len(l.reigns)
+// handOver writes the next authority, with more signatures than the usual three if any are given.
+func (l *ledger) handOver(doc string, more ...string) {
+	n := len(l.reigns)
 	fields := fmt.Sprintf(`"number":%d,"doc":"%s"`, n+l.off("number"), idOf(doc))
 	message := fmt.Sprintf("graven/authority/v1\n%s\n%d %s\n{%s}\n", vaultID, l.reigns[n-1], l.tree[l.reigns[n-1]], fields)
-	var sigs []string
+	sigs := slices.Clone(more)
 	for _, key := range []proof.KeyPair{logKeys[n-1], logKeys[n], officer} {
 		sigs = append(sigs, signature(key, l.tell("signers", message)))
 	}

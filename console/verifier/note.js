@@ -5,10 +5,11 @@ import { Point, SHA512 } from "./third_party/noble.js";
 export const LOG = 1;
 export const WITNESS = 4;
 export const MLDSA = 6;
-const ORDER = Point.CURVE().n;
+const { p: PRIME, n: ORDER } = Point.CURVE();
 const littleEndian = (raw) => numberOf([...raw].reverse());
+const pointOf = (raw) => orNull(() => Point.fromBytes(bytesOf(raw), true));
 
-export const isOrigin = (text) => /^[^\p{White_Space}\p{Cc}+]+$/u.test(text) && rawOf(text).length <= 255;
+export const isOrigin = (text) => rawOf(text).length <= 255 && /^[^\p{White_Space}\p{Cc}+]+$/u.test(text);
 
 // Remembers the newest results: many proofs come under one key and one checkpoint.
 function cached(compute) {
@@ -31,19 +32,19 @@ export function splitKey(vkey) {
 export const parseKey = cached((vkey) => {
   const key = splitKey(vkey);
   need([LOG, WITNESS, MLDSA].includes(key.type), "version", `key ${key.id} is of the unknown type ${key.type}`);
-  const bytes = bytesOf(key.raw.slice(1));
-  const good = key.type === MLDSA ? bytes.length === 1312 : orNull(() => !Point.fromBytes(bytes).isSmallOrder());
+  const raw = key.raw.slice(1); // if it is no point, it is a key that signs nothing
+  const good = key.type === MLDSA ? raw.length === 1312 : raw.length === 32 && littleEndian(raw) % (1n << 255n) < PRIME && !pointOf(raw)?.isSmallOrder();
   need(good, "format", `key ${key.id} is no public key, or a weak one`);
   return key;
 });
 
 // The equation without the cofactor, which the library's own verify multiplies by.
 const ed25519 = cached((raw) => {
-  const [r, s, key] = [raw.slice(0, 32), littleEndian(raw.slice(32, 64)), raw.slice(64, 96)];
-  if (s >= ORDER) return false;
+  const [r, s, key] = [raw.slice(0, 32), littleEndian(raw.slice(32, 64)), pointOf(raw.slice(64, 96))];
+  if (!key || s >= ORDER) return false;
   const k = littleEndian(rawOf(new SHA512().update(bytesOf(r + raw.slice(64))).digest())) % ORDER;
   // Negated, the base point goes without the library's table, which takes longer than a page's checks.
-  const sum = Point.BASE.negate().multiplyUnsafe(s).add(Point.fromBytes(bytesOf(key)).multiplyUnsafe(k));
+  const sum = Point.BASE.negate().multiplyUnsafe(s).add(key.multiplyUnsafe(k));
   return rawOf(sum.negate().toBytes()) === r;
 });
 
@@ -85,7 +86,8 @@ export function openNote(raw, keys) {
   need(logs.length > 0, "origin", `no key was given for the log ${show(origin)}`);
   const seen = new Set();
   const signatures = parsed.map((line) => {
-    const key = keys.find(({ name, id }) => name === line.name && id === line.id);
+    const [key, ...others] = keys.filter(({ name, id }) => name === line.name && id === line.id);
+    need(others.every((other) => other.raw === key.raw), "signature", `two keys have the id ${line.id}`);
     need(!key || !seen.has(key), "signature", `key ${line.id} has signed twice`);
     seen.add(key);
     return checkSignature(line, key, rawOf(`${origin}\n${digits}\n${root}\n`));

@@ -86,7 +86,7 @@ function survey(top, [from, to], counting, compact) {
     const [low, high] = interval;
     const inside = from <= low && high <= to;
     const closes = max(low, from) >= min(high, to) || (inside && (counting || (compact && node.live === 0n)));
-    const closed = !node.key && !node.left;
+    const closed = !node.n && !node.left;
     need(closed === closes, "proof", `the tree from ${show(low)} on must be ${closes ? "closed" : "open"}`);
     if (closed) return inside ? node.live : 0n;
     if (node.left) {

@@ -20,13 +20,13 @@ function possible(node) {
   return node;
 }
 
-export const readClosed = (r, bits) => possible({ hash: r.take(32), live: r.varint(bits), height: r.byte() });
+export const readClosed = (r) => possible({ hash: r.take(32), live: r.varint(), height: r.byte() });
 
 export function readWord(r, base) {
   const shared = r.number();
-  const word = base.slice(0, shared) + r.take(r.number());
-  r.expect(commonPrefix(word, base) === shared, "the longest common prefix");
-  return word;
+  const rest = r.take(r.number());
+  r.expect(shared <= base.length && commonPrefix(rest, base.slice(shared)) === 0, "the longest common prefix");
+  return base.slice(0, shared) + rest;
 }
 
 export function checkInside(key, [low, high]) {

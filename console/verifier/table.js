@@ -68,7 +68,7 @@ export function readRow({ columns, places, stem }, line, key) {
   const doc = parse(any, line);
   need(line[0] === "{" && Object.values(doc).every((value) => isText(value ?? "")), "format", `${show(line)} is no row`);
   const row = columns.map(({ member, missing = null }) => (member in doc ? doc[member] : missing));
-  const parts = places.map((i) => (row[i] === null ? null : spell(columns[i].type.replace(/\(.*?\)/, ""), row[i])));
+  const parts = places.map((i) => (row[i] === null ? null : spell(columns[i].type.replace(/\([^()]*\)/, ""), row[i])));
   need(parts.length === 0 || (!parts.includes(null) && key === `${stem} ${parts.join(" ")} `), "proof", `${show(line)} is not of the key ${show(key)}`);
   return row;
 }

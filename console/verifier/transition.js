@@ -11,7 +11,7 @@ const { branch } = state;
 // Adds to the spaces what the sorted keys lead to.
 function readTrees(r, written, spaces) {
   const below = (keys, interval, depth) => {
-    if (keys.length === 0) return state.readClosed(r, 50n);
+    if (keys.length === 0) return state.readClosed(r);
     state.checkDepth(depth);
     const tag = r.byte();
     r.expect(tag === 1 || tag === 2, "a part of a tree");
@@ -29,6 +29,7 @@ function readTrees(r, written, spaces) {
     state.addSpace(spaces, space, r.skip("\0") ? null : below(written.filter((key) => key[0] === space), state.wholeSpace(space), 0));
   }
   r.end();
+  for (const { live } of spaces.values()) need(live < 1n << 50n, "proof", `${live} keys are more than the limit`);
 }
 
 const turnRight = ({ left, route, right }) => branch(left.left, left.route, branch(left.right, route, right));

@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { Reader, rawOf } from "../bytes.js";
 import * as verifier from "../index.js";
+import { parse, quote, string } from "../json.js";
+import { unfolder } from "../range.js";
+import { readWord } from "../state.js";
+import { readRow } from "../table.js";
 import { inputs } from "./compare.js";
 
 const { Memory, Tree, idOf, leafHash, openCheckpoint, originOf, subjects, verify } = verifier;
@@ -136,6 +141,40 @@ test("a signature has one spelling", () => {
   const s = BigInt("0x" + sig.subarray(36).reverse().toString("hex")) + order;
   sig.set(Buffer.from(s.toString(16), "hex").reverse(), 36);
   assert.throws(open, { code: "signature" });
+});
+
+test("what is no file, time or artifact is refused", () => {
+  const empty = `${origin}\n0\n${at(a, 1).root}\n\n— a MTIzNDU=\n`;
+  assert.throws(() => openCheckpoint(empty, a.vkeys), { code: "format" });
+  assert.throws(() => verify(a.handover + "— \ud800 MTIzNDU=\n", a.vkeys), { code: "format" });
+  assert.throws(() => originOf("graven-proof 1\n"), { code: "format" });
+  assert.throws(() => subjects.count({ time: "yesterday" }), { code: "format" });
+  assert.throws(() => verifier.wideOps({ seq: 1, ops: [] }, ""), { code: "format" });
+  assert.throws(() => verify("a".repeat((64 << 20) + 1), a.vkeys), /more than 64 MiB/);
+  assert.throws(() => verify(new Uint8Array((256 << 20) + 1), a.vkeys), /more than 256 MiB/);
+  const unfold = unfolder();
+  assert.throws(() => unfold("0 0 a") + unfold("0 0 " + "b".repeat(64 << 20)), /more than 64 MiB/);
+});
+
+test("long texts exhaust neither the stack nor the processor", () => {
+  const table = { columns: [{ member: "a", type: "(".repeat(200_000) }], places: [0] };
+  const [words, base] = [new Reader("\x80\x80\x01\0".repeat(100_000)), "a".repeat(1 << 14)];
+  const start = process.cpuUsage();
+  assert.throws(() => verify("", ["a".repeat(9 << 20) + "€+00000000+AAAA"]), { code: "format" });
+  assert.throws(() => parse(string, `"${"\x01".repeat(30 << 20)}"`), { code: "format" });
+  assert.throws(() => readRow(table, '{"a":"1"}', ""), { code: "proof" });
+  while (words.more) readWord(words, base);
+  assert(process.cpuUsage(start).user < 4e6);
+});
+
+test("a string has one spelling", () => {
+  for (let code = 0; code < 0x200; code++) {
+    const [text, digits] = [String.fromCharCode(code), code.toString(16).padStart(4, "0")];
+    for (const spelled of [`"${text}"`, `"\\${text}"`, `"\\u${digits}"`, `"\\u${digits.toUpperCase()}"`]) {
+      if (spelled === quote(text)) assert.equal(parse(string, rawOf(spelled)), text);
+      else assert.throws(() => parse(string, rawOf(spelled)), { code: "format" });
+    }
+  }
 });
 
 test("an id is that of sha256sum", () => {

@@ -13,11 +13,11 @@ function lack(got, want, path) {
 }
 
 // How a verifier differs from Go on a vector; nothing if it does not.
-export function difference({ verify, parseRecord, originOf, ProofError }, { file, vkeys, want, why, damaged }) {
+export function difference({ verify, parseRecord, originOf, ProofError }, { file, vkeys, options, want, why, damaged }) {
   const bytes = Buffer.from(file ?? "", "base64");
   let got;
   try {
-    got = vkeys ? verify(bytes, vkeys) : parseRecord(bytes);
+    got = vkeys ? verify(bytes, vkeys, options ?? {}) : parseRecord(bytes);
   } catch (error) {
     if (!(error instanceof ProofError)) return `crashed: ${error.stack}`;
     if (want) return `refused: ${error.message}`;
