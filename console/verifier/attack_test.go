@@ -79,6 +79,7 @@ func (a *attacker) files() {
 	a.try("a signature of one byte", "", good+"— a "+b64("12345")+"\n")
 	a.try("an empty signature", "4 bytes", good+"— a "+b64("1234")+"\n")
 	a.try("a member without a value", "subject", l.file("list", `{"reverse":}`, tagged("commit ", l.lines[1]), 1))
+	a.try("a line without its word", "wanted `commit", l.file("list", "{}", tagged("", l.lines[1]), 1))
 	a.try("consistent with size 0", "above 0", l.file("consistency", `{"size":0}`, tagged("root ", b64(sum(""))), 1))
 
 	// No hash depends on a record behind the last one.
@@ -180,6 +181,7 @@ func oneRow(typ, primary, key, row string) string {
 func (a *attacker) rows() {
 	const row = `{"__proto__":"1"}`
 	a.try("a member __proto__", "", oneRow("numeric(8,0)", "1", "pa1.1", row))
+	a.try(`a key of type "char"`, "", oneRow(`\u0022char\u0022`, "1", "'1", row))
 	a.try("a member without a colon", "not written as", oneRow("integer", "1", "a1", `{"__proto__""1"}`))
 	a.try("a member twice", "two members", oneRow("integer", "1", "a1", `{"__proto__":"2","__proto__":"1"}`))
 	a.try("a primary key of no column", "no column 2", oneRow("integer", "2", "a1", row))

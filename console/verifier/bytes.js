@@ -17,7 +17,6 @@ export function need(ok, code, message) {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const sha256 = (bytes) => new SHA256().update(bytes).digest();
-const scratch = new Uint8Array(8192);
 const beyondASCII = /[^\0-\x7f]/;
 export const byte = String.fromCharCode;
 
@@ -36,7 +35,8 @@ export function rawOf(data) {
   return raw;
 }
 
-export function bytesOf(raw, bytes = new Uint8Array(raw.length)) {
+export function bytesOf(raw) {
+  const bytes = new Uint8Array(raw.length);
   for (let i = 0; i < raw.length; i++) bytes[i] = raw.charCodeAt(i);
   return bytes;
 }
@@ -52,7 +52,7 @@ export function orNull(attempt) {
 // The text that bytes spell; null if they are not UTF-8.
 export const textOf = (raw) => (beyondASCII.test(raw) ? orNull(() => decoder.decode(bytesOf(raw))) : raw);
 export const hex = (raw) => Array.from(raw, (c) => c.charCodeAt(0).toString(16).padStart(2, "0")).join("");
-export const hash = (raw) => rawOf(sha256(raw.length > scratch.length ? bytesOf(raw) : bytesOf(raw, scratch.subarray(0, raw.length))));
+export const hash = (raw) => rawOf(sha256(bytesOf(raw)));
 export const rawID = (raw) => "sha256:" + hex(hash(raw));
 export const idOf = (data) => "sha256:" + hex(rawOf(sha256(typeof data === "string" ? bytesOf(rawOf(data)) : data)));
 
@@ -119,8 +119,12 @@ export class Reader {
     return this.take(1).charCodeAt(0);
   }
 
+  sees(text) {
+    return this.raw.startsWith(text, this.at);
+  }
+
   skip(text) {
-    const there = this.raw.startsWith(text, this.at);
+    const there = this.sees(text);
     if (there) this.at += text.length;
     return there;
   }
@@ -146,20 +150,15 @@ export class Reader {
     return Number(this.varint(53n));
   }
 
-  // The rest of the next line if it begins with the word, else null.
-  optional(word) {
-    return this.skip(word + " ") ? this.until("\n") : null;
-  }
-
+  // The rest of the next line, which must begin with the word.
   line(word) {
-    const line = this.optional(word);
-    this.expect(line !== null, `a line "${word}"`);
-    return line;
+    this.expect(this.skip(word + " "), `a line "${word}"`);
+    return this.until("\n");
   }
 
   lines(word) {
     const lines = [];
-    for (let line; (line = this.optional(word)) !== null; ) lines.push(line);
+    while (this.skip(word + " ")) lines.push(this.until("\n"));
     return lines;
   }
 }

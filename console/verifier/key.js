@@ -9,14 +9,14 @@ import { moment, subjects } from "./subject.js";
 // Reads the lines from `op` to `commit`. `own` is the key's leaf, if it has one.
 function search(r, subject) {
   const stored = spaceOf(subject) + subject.key;
-  const op = r.optional("op");
-  const other = op === null ? r.optional("leaf") : null;
+  const own = r.skip("op ");
   const steps = [];
   let leaf, top;
-  if (op !== null || other !== null) {
+  if (own || r.skip("leaf ")) {
+    const line = r.until("\n");
     const path = new Reader(base64(r.line("path")));
-    leaf = op === null ? state.readLeaf(other) : state.leafOfOp(readOp(op), path.number(), path.number());
-    need((leaf.key === stored) === (op !== null), "proof", "an op must be of the subject's key, a leaf of another");
+    leaf = own ? state.leafOfOp(readOp(line), path.number(), path.number()) : state.readLeaf(line);
+    need((leaf.key === stored) === own, "proof", "an op must be of the subject's key, a leaf of another");
     const descend = (interval) => {
       state.checkDepth(steps.length);
       state.checkInside(leaf.key, interval);
@@ -35,7 +35,7 @@ function search(r, subject) {
   const commit = readRecord(r.line("commit"), "commit");
   state.checkState(spaces, leaf ? [leaf] : [], commit);
   const about = { space: subject.space ?? "6b", key: bytesOf(subject.key), commit: state.commitOf(commit) };
-  return { own: op === null ? null : leaf, steps, commit, about };
+  return { own: own ? leaf : null, steps, commit, about };
 }
 
 export function keyClaim({ r, kind, json, log }) {

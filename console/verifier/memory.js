@@ -1,7 +1,7 @@
 // What was verified before, by origin. Tabs share the storage and have no lock on it, so no
 // checkpoint is written over: each is an item of its own, a "head", which goes only when a longer
 // one is stored and proven to extend it. Whoever stores a head then looks again for others.
-import { ProofError, need, show } from "./bytes.js";
+import { ProofError, need, rawOf, show, textOf } from "./bytes.js";
 import { LOG, openCheckpoint, parseKey } from "./note.js";
 import { originOf, verify } from "./verify.js";
 
@@ -79,7 +79,7 @@ export class Memory {
     need(files?.length === all.length, "proof", `wanted ${all.length} proofs of consistency`);
     const [newest, ...rest] = all.map((known, i) => {
       const { root, checkpoint } = verify(files[i], [vkey], { subject: `size:${known.size}` });
-      if (root !== known.root) fork(known, checkpoint, typeof files[i] === "string" ? files[i] : new TextDecoder().decode(files[i]));
+      if (root !== known.root) fork(known, checkpoint, textOf(rawOf(files[i])));
       return checkpoint;
     });
     need(rest.every((other) => same(other, newest)), "proof", "the proofs of consistency are under different checkpoints");

@@ -30,17 +30,13 @@ export class Tree {
 // Runs a walk that must use up the hashes and end at the root.
 function reach({ hashes, root }, walk) {
   let used = 0;
-  const [got, other] = walk(() => {
-    need(used < hashes.length, "proof", `${used} hashes are too few`);
-    return hashes[used++];
-  });
-  need(used === hashes.length, "proof", `${hashes.length} hashes are too many`);
-  need(btoa(got) === root, "proof", `the hashes lead to ${btoa(got)}, wanted ${root}`);
-  return other;
+  const got = btoa(walk(() => hashes[used++] ?? ""));
+  need(used === hashes.length, "proof", `the proof has ${hashes.length} hashes, wanted ${used}`);
+  need(got === root, "proof", `the hashes lead to ${got}, wanted ${root}`);
 }
 
-// Proves that records {seq, line} are in a tree {size, root, hashes}. Returns the edge on their
-// left and, if the tree's last record is among them, the root before that one.
+// Proves that records {seq, line} are in a tree {size, root, hashes}. Returns the edge of the tree
+// before the first of the list.
 export function include(tree, records) {
   const lines = new Map();
   for (const { seq, line } of records) {
@@ -50,28 +46,32 @@ export function include(tree, records) {
   }
   const edge = [];
   const walk = (next, from, to, seqs) => {
-    if (seqs.length === 0) return [];
-    if (to - from === 1n) return [leafOf(lines.get(from))];
+    if (seqs.length === 0) return null;
+    if (to - from === 1n) return leafOf(lines.get(from));
     const middle = from + split(to - from);
-    let [left] = walk(next, from, middle, seqs.filter((seq) => seq < middle));
-    const [right = next(), rest] = walk(next, middle, to, seqs.filter((seq) => seq >= middle));
-    if (!left) edge.unshift(btoa((left = next())));
-    return [nodeOf(left, right), rest && to === tree.size ? nodeOf(left, rest) : left];
+    let left = walk(next, from, middle, seqs.filter((seq) => seq < middle));
+    const right = walk(next, middle, to, seqs.filter((seq) => seq >= middle)) ?? next();
+    left ??= next();
+    if (middle <= records[0].seq && records[0].seq < to) edge.unshift(btoa(left));
+    return nodeOf(left, right);
   };
-  const before = reach(tree, (next) => walk(next, 0n, tree.size, [...lines.keys()]));
-  return { edge, before: btoa(before ?? hash("")) };
+  reach(tree, (next) => walk(next, 0n, tree.size, [...lines.keys()]));
+  return edge;
 }
 
 // Proves that the tree had this root at that size.
 export function extend(tree, size, root) {
   need(size >= 1n && size <= tree.size, "proof", `size ${size} is not 1 to ${tree.size}`);
-  const walk = (next, m, n, whole) => {
-    if (m === n) return Array(2).fill(whole ? root : next());
-    const k = split(n);
-    const [now, old] = m <= k ? walk(next, m, k, whole) : walk(next, m - k, n - k, false);
-    const sibling = next();
-    return m <= k ? [nodeOf(now, sibling), old] : [nodeOf(sibling, now), nodeOf(sibling, old)];
+  let old;
+  const walk = (next, from, to) => {
+    if (to === size) return (old = from === 0n ? root : next());
+    const middle = from + split(to - from);
+    if (size <= middle) return nodeOf(walk(next, from, middle), next());
+    const right = walk(next, middle, to);
+    const left = next();
+    old = nodeOf(left, old);
+    return nodeOf(left, right);
   };
-  const old = reach(tree, (next) => walk(next, size, tree.size, true));
+  reach(tree, (next) => walk(next, 0n, tree.size));
   need(old === root, "proof", `the hashes lead to another root at size ${size}`);
 }

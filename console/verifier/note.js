@@ -58,17 +58,22 @@ function parseSignature(line) {
   return { name, id: hex(raw.slice(0, 4)), sig: raw.slice(4) };
 }
 
-function checkSignature({ name, id, sig }, key, text) {
+function isSigned(key, text, sig) {
+  if (key.type === LOG) return signs(key, text, sig);
+  const seconds = numberOf(sig.slice(0, 8));
+  return seconds < 1n << 63n && (key.type === MLDSA ? sig.length === 2428 : signs(key, `cosignature/v1\ntime ${seconds}\n${text}`, sig.slice(8)));
+}
+
+function signatureOf({ name, id, sig, key }) {
   const type = key?.type ?? { 64: LOG, 72: WITNESS, 2428: MLDSA }[sig.length];
-  const seconds = type > LOG ? numberOf(sig.slice(0, 8)) : 0n;
-  if (key) {
-    let good = sig.length === 2428;
-    if (type === LOG) good = signs(key, text, sig);
-    if (type === WITNESS) good = signs(key, `cosignature/v1\ntime ${seconds}\n${text}`, sig.slice(8));
-    need(good && seconds < 1n << 63n, "signature", `the signature of ${show(key.label)} is wrong`);
-  }
   const algorithm = type === MLDSA ? "ML-DSA-44" : type ? "Ed25519" : "unknown";
-  return { name, id, checked: Boolean(key) && type !== MLDSA, algorithm, ...(type > LOG && { seconds: Number(seconds) }) };
+  return { name, id, checked: Boolean(key) && type !== MLDSA, algorithm, ...(type > LOG && { seconds: Number(numberOf(sig.slice(0, 8))) }) };
+}
+
+export function logKeys(keys, origin) {
+  const logs = keys.filter((key) => key.type === LOG && key.name === origin);
+  need(logs.length > 0, "origin", `no key was given for the log ${show(origin)}`);
+  return logs;
 }
 
 // Returns the checkpoint, and its exact size.
@@ -82,18 +87,16 @@ export function openNote(raw, keys) {
   const size = decimal(digits);
   need(hash64(root) === hash("") || size > 0n, "format", "size 0 has another root than the empty tree");
   const parsed = lines.map(parseSignature);
-  const logs = keys.filter((key) => key.type === LOG && key.name === origin);
-  need(logs.length > 0, "origin", `no key was given for the log ${show(origin)}`);
-  const seen = new Set();
-  const signatures = parsed.map((line) => {
-    const [key, ...others] = keys.filter(({ name, id }) => name === line.name && id === line.id);
-    need(others.every((other) => other.raw === key.raw), "signature", `two keys have the id ${line.id}`);
-    need(!key || !seen.has(key), "signature", `key ${line.id} has signed twice`);
-    seen.add(key);
-    return checkSignature(line, key, rawOf(`${origin}\n${digits}\n${root}\n`));
-  });
-  need(logs.some((key) => seen.has(key)), "signature", `the key of ${show(origin)} has not signed; if it has changed, ask for a handover`);
-  return { size, root, checkpoint: { origin, size: Number(size), root, note, signatures } };
+  const logs = logKeys(keys, origin);
+  for (const key of keys) {
+    const [line, second] = parsed.filter(({ name, id }) => name === key.name && id === key.id);
+    if (!line) continue;
+    need(!second, "signature", `key ${key.id} has signed twice`);
+    need(isSigned(key, rawOf(`${origin}\n${digits}\n${root}\n`), line.sig), "signature", `the signature of ${show(key.label)} is wrong`);
+    line.key = key;
+  }
+  need(parsed.some((line) => logs.includes(line.key)), "signature", `the key of ${show(origin)} has not signed; if it has changed, ask for a handover`);
+  return { size, root, checkpoint: { origin, size: Number(size), root, note, signatures: parsed.map(signatureOf) } };
 }
 
 export const openCheckpoint = (note, vkeys) => openNote(rawOf(note), vkeys.map(parseKey)).checkpoint;

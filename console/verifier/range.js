@@ -1,6 +1,6 @@
 // Lists and counts (§10.3).
-import { Reader, base64, byte, commonPrefix, decimal, need, show } from "./bytes.js";
-import { key, object, parse, positive, space, yes } from "./json.js";
+import { Reader, base64, byte, commonPrefix, need, show } from "./bytes.js";
+import { integer, key, object, parse, positive, space, yes } from "./json.js";
 import { leafOf } from "./merkle.js";
 import { readOp, readRecord, spaceOf } from "./record.js";
 import * as state from "./state.js";
@@ -19,7 +19,8 @@ export function unfolder() {
   let total = 0;
   return (short) => {
     const r = new Reader(short);
-    const [head, tail] = [r.until(" "), r.until(" ")].map((digits) => Number(decimal(digits, 8n)));
+    const head = parse(integer, r.until(" "));
+    const tail = parse(integer, r.until(" "));
     const line = last.slice(0, head) + short.slice(r.at) + last.slice(last.length - tail);
     const inCharacter = (i) => (line.charCodeAt(i) & 0xc0) === 0x80;
     let c = min(commonPrefix(last, line), 255);
@@ -107,9 +108,9 @@ export function rangeClaim({ r, kind, json, log }) {
   const subject = parse(counting ? countSubject : listSubject, json);
   const items = readItems(r);
   const range = covered(subject, items.filter((item) => item.op));
-  const tree = items.length > 0 ? r.line("tree") : r.optional("tree");
+  const tree = items.length > 0 || r.sees("tree ") ? readTree(r.line("tree"), items, range[0]) : null;
   const spaces = state.readSpaces(r);
-  if (tree !== null) state.addSpace(spaces, spaceOf(subject), readTree(tree, items, range[0]));
+  if (tree) state.addSpace(spaces, spaceOf(subject), tree);
   const { leaves, count } = survey(spaces.get(spaceOf(subject)), range, counting, "compact" in subject);
 
   const commit = readRecord(r.line("commit"), "commit");

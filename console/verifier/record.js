@@ -39,7 +39,7 @@ const opShapes = Object.entries({
 
 function op(r) {
   const start = r.at;
-  const found = opShapes.find(([name]) => r.raw.startsWith(`{"op":"${name}"`, start));
+  const found = opShapes.find(([name]) => r.sees(`{"op":"${name}"`));
   r.expect(found, "an op");
   const op = found[1](r);
   op.line = r.raw.slice(start, r.at);
@@ -148,15 +148,16 @@ export function inLog(read) {
 
 export const joinLines = (lines) => lines.map((line) => line + "\n").join("");
 
-// The ops of a record: its own, or of a wide transaction those of the lines.
-export function opsOf({ seq, ops = [], wide }, lines) {
-  need(wide || lines.length === 0, "format", `record ${seq} is not wide, and has op lines`);
+// The ops of a record: its own, or of a wide transaction those of the artifact.
+export function opsOf({ seq, ops = [], wide }, artifact) {
+  need(wide || !artifact, "format", `record ${seq} is not wide, and has op lines`);
   if (!wide) return ops;
-  const artifact = joinLines(lines);
   need(rawID(artifact) === wide.lines, "proof", `these are not the op lines of record ${seq}`);
+  const lines = artifact.split("\n");
+  const end = lines.pop();
   const tree = new Tree();
   for (const line of lines) tree.append(bytesOf(line));
-  need(artifact.length === wide.size && tree.size === wide.count && tree.root() === wide.root, "damaged", `record ${seq} contradicts its op lines`);
+  need(end === "" && artifact.length === wide.size && tree.size === wide.count && tree.root() === wide.root, "damaged", `record ${seq} contradicts its op lines`);
   inLog(() => checkOps((ops = lines.map(readOp)), Infinity));
   return ops;
 }
@@ -178,7 +179,5 @@ export const parseRecord = (line) => exported(readRecord(rawOf(line)));
 
 export function wideOps(record, bytes) {
   need(record.wide, "format", `record ${record.seq} is not wide`);
-  const lines = rawOf(bytes).split("\n");
-  need(lines.pop() === "", "proof", `these are not the op lines of record ${record.seq}`);
-  return opsOf(record, lines).map(exported);
+  return opsOf(record, rawOf(bytes)).map(exported);
 }

@@ -1,11 +1,11 @@
 // Rows of SQL (§19.4).
-import { decimal, need, rawID, rawOf, show } from "./bytes.js";
-import { parse } from "./json.js";
+import { need, rawID, rawOf, show } from "./bytes.js";
+import { integer, parse } from "./json.js";
 import { listSubject } from "./range.js";
 import { readRow, readTable, spell } from "./table.js";
 
 function readList(r, word, open) {
-  const list = open(r.take(Number(decimal(r.line(word)))));
+  const list = open(r.take(parse(integer, r.line(word))));
   need(list.kind === "list", "proof", `the proof of the ${word} is no list`);
   const { space, from, to, at, time, ...rest } = parse(listSubject, rawOf(list.subject.slice("list:".length)));
   need(space === "73" && Object.keys(rest).length === 0, "proof", `the proof of the ${word} is not of a whole range of SQL`);

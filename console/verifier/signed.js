@@ -2,8 +2,8 @@
 import { Reader, base64, need, orNull, rawID, show, textOf } from "./bytes.js";
 import { integer, matching, members, object, parse, positive, sorted, string, where } from "./json.js";
 import { include, leafOf } from "./merkle.js";
-import { LOG, MLDSA, WITNESS, openNote, parseKey, signs, splitKey } from "./note.js";
-import { checkRequest, exported, opsOf, readRecord } from "./record.js";
+import { LOG, MLDSA, WITNESS, logKeys, parseKey, signs, splitKey } from "./note.js";
+import { checkRequest, exported, joinLines, opsOf, readRecord } from "./record.js";
 
 const signedBy = (key, message, sigs) => key.type === LOG && sigs.some((sig) => sig.key === key.label && signs(key, message, base64(sig.sig)));
 
@@ -18,7 +18,7 @@ export function signedClaim({ r, json, log, actor }) {
   need(tx.seq === seq && tx.sig, "proof", `the file does not show a signed record ${seq}`);
   include(log, [genesis, tx]);
   checkOrigin(genesis, log);
-  const ops = opsOf(tx, r.lines("op"));
+  const ops = opsOf(tx, joinLines(r.lines("op")));
   checkRequest(tx, ops);
   const checked = actor !== undefined;
   if (checked) {
@@ -79,20 +79,19 @@ function readSuccession(r) {
   return reigns;
 }
 
-export function handoverClaim({ r, json, hashes, note, keys }) {
+export function handoverClaim({ r, json, open, keys }) {
   const { number } = parse(object({ number: integer }), json);
   const reigns = readSuccession(r);
   need(number === reigns.length - 1, "proof", `the file does not end with authority ${number}`);
   const genesis = reigns[0].record;
-  const known = keys.filter((key) => key.type === LOG && key.name === genesis.origin);
-  need(known.length > 0, "origin", `no key was given for the log ${show(genesis.origin)}`);
+  const known = logKeys(keys, genesis.origin);
   const leads = (key) => {
     const i = reigns.findLastIndex(({ doc }) => holders(doc, "log")[0] === key.vkey); // anybody can write a key behind his own
     return i === number || (i >= 0 && signedBy(key, reigns[i + 1].message, reigns[i + 1].record.sigs));
   };
   need(known.some(leads), "signature", "the known key has not handed the log over");
   const [logKey] = holders(reigns[number].doc, "log");
-  const log = { ...openNote(note, [parseKey(logKey), ...keys.filter((key) => !known.includes(key))]), hashes };
+  const log = open([parseKey(logKey), ...keys.filter((key) => !known.includes(key))]);
   checkOrigin(genesis, log);
   include(log, reigns.map((reign) => reign.record));
   return { subject: `handover:${number}`, checkpoint: log.checkpoint, number, seq: reigns[number].record.seq, logKey };

@@ -1,7 +1,7 @@
 // The state (§9), and what all claims about it share. A node has hash, live (a BigInt) and height;
 // `first` and `last` are the keys of its outermost leaves, where a proof shows them.
 import { Reader, base64, bigEndian, byte, bytesOf, commonPrefix, decimal, hash, hash64, hex, need, numberOf, show } from "./bytes.js";
-import { include, leafOf } from "./merkle.js";
+import { Tree, include, leafOf } from "./merkle.js";
 import { joinLines, jump, readFrame, spaceOf } from "./record.js";
 
 const withLength = (key) => bigEndian(key.length, 2) + key;
@@ -24,9 +24,9 @@ export const readClosed = (r) => possible({ hash: r.take(32), live: r.varint(), 
 
 export function readWord(r, base) {
   const shared = r.number();
-  const rest = r.take(r.number());
-  r.expect(shared <= base.length && commonPrefix(rest, base.slice(shared)) === 0, "the longest common prefix");
-  return base.slice(0, shared) + rest;
+  const word = base.slice(0, shared) + r.take(r.number());
+  r.expect(commonPrefix(word, base) === shared, "the longest common prefix");
+  return word;
 }
 
 export function checkInside(key, [low, high]) {
@@ -59,7 +59,7 @@ export function readLeaf(text) {
 export function checkLinks({ n, prev, skip }, seq, created, code = "proof") {
   const j = jump(n);
   const room = (m, r) => m === 0 || ((r === created) === (m === 1) && r - created >= m - 1 && seq - r >= n - m);
-  need(room(n, seq) && room(n - 1, prev) && room(j, skip) && prev - skip >= n - 1 - j, code, `version ${n} in record ${seq} contradicts those before it`);
+  need(room(n - 1, prev) && room(j, skip) && prev - skip >= n - 1 - j, code, `version ${n} in record ${seq} contradicts those before it`);
 }
 
 export function leafOfOp(op, seq, created, code) {
@@ -87,7 +87,7 @@ export function readSpaces(r) {
   for (const line of r.lines("space")) {
     const [, space, root, live, height] = /^([0-9a-f]{2}) (\S+) (\d+) (\d+)$/.exec(line) ?? [];
     r.expect(space > last, "spaces in ascending order");
-    spaces.set(spaceOf({ space }), possible({ hash: hash64(root), live: decimal(live, 64n), height: Number(decimal(height, 8n)) }));
+    spaces.set(spaceOf({ space }), possible({ hash: hash64(root), live: decimal(live, 64n), height: Number(decimal(height)) }));
     last = space;
   }
   return spaces;
@@ -122,8 +122,8 @@ export function readMoment(r, { at = 0, time }) {
 export function includeCommit(log, commit, others, newest) {
   const last = BigInt(commit.seq) === log.size - 1n;
   need(last || !newest, "proof", `commit ${commit.seq} is not the last of ${log.size} records`);
-  const { before } = include(log, [commit, ...others]);
-  need(!last || before === commit.root, "damaged", `commit ${commit.seq} has another root than the records before it`);
+  const edge = include(log, [commit, ...others]);
+  need(!last || commit.root === new Tree(commit.seq, edge).root(), "damaged", `commit ${commit.seq} has another root than the records before it`);
 }
 
 export const commitOf = ({ seq, time, height, epoch, state }) => ({ seq, time, height, epoch, state });

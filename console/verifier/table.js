@@ -12,8 +12,8 @@ function any(r, depth = 1) {
   if (r.skip("null")) return null;
   if (r.skip("true")) return true;
   if (r.skip("[]")) return [];
-  if (r.raw[r.at] === "[") return array(() => any(r, depth + 1))(r);
-  if (!r.skip("{")) return r.raw[r.at] === '"' ? string(r) : integer(r);
+  if (r.sees("[")) return array(() => any(r, depth + 1))(r);
+  if (!r.skip("{")) return r.sees('"') ? string(r) : integer(r);
   const value = Object.create(null);
   for (let lead = ""; !r.skip("}"); lead = ",") {
     r.expect(r.skip(lead), ",");
@@ -35,7 +35,7 @@ const spellInteger = (n) => (n < 0 ? byte(0x5b - `${-n}`.length) + nines(`${-n}`
 
 // A value as keys have it; null if it cannot stand in one.
 export function spell(type, text) {
-  if (/^(text|character|character varying|name)$/.test(type)) return "'" + rawOf(text).replace(/[\0-!]/g, (c) => "!" + byte(c.charCodeAt(0) + 0x40));
+  if (/^(text|character|character varying|name|"char")$/.test(type)) return "'" + rawOf(text).replace(/[\0-!]/g, (c) => "!" + byte(c.charCodeAt(0) + 0x40));
   if (/^(smallint|integer|bigint)$/.test(type)) {
     const number = /^\p{White_Space}*([+-]?\d{1,99})\p{White_Space}*$/u.exec(text);
     return number && spellInteger(BigInt(number[1]));

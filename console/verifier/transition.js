@@ -79,16 +79,15 @@ export function transitionClaim({ r, json, log }) {
   const shown = size > 0 ? [{ seq: size - 1, line: r.line("before"), ops: [] }] : [];
   const first = size - shown.length;
   const unfold = unfolder();
-  for (let line = r.line("record"); line !== null; line = r.optional("record")) {
-    shown.push({ seq: first + shown.length, line, ops: r.lines("op").map(unfold) });
-  }
-  const { edge } = include(log, shown);
+  do shown.push({ seq: first + shown.length, line: r.line("record"), ops: r.lines("op").map(unfold) });
+  while (r.sees("record "));
+  const edge = include(log, shown);
   const group = shown.map(({ seq, line, ops }, i) => {
     const record = inLog(() => readRecord(line));
     const ends = seq < size || i === shown.length - 1;
     need((record.kind === "commit") === ends, "proof", `at record ${seq} the file does not show one whole group`);
     need(!ends || record.v === 1, "version", `record ${seq} is of the unknown version ${record.v}`);
-    return { ...record, ops: opsOf(record, ops) };
+    return { ...record, ops: opsOf(record, joinLines(ops)) };
   });
   const before = size > 0 ? group.shift() : null;
   const commit = group.at(-1);

@@ -108,8 +108,8 @@ func TestSize(t *testing.T) {
 	for _, name := range append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "*/*.js"))...) {
 		must(w.Write(must(Files.ReadFile(name))))
 	}
-	if err := w.Close(); err != nil || packed.Len() > 30<<10 {
-		t.Errorf("wanted at most %d bytes: %v", 30<<10, err)
+	if err := w.Close(); err != nil || packed.Len() > 30_000 {
+		t.Errorf("wanted at most %d bytes: %v", 30_000, err)
 	}
 	t.Log(packed.Len(), "bytes")
 }

@@ -40,20 +40,19 @@ function begins(r, magic) {
   return true;
 }
 
-function readTail(r) {
+function readTail(r, keys) {
   const hashes = [];
   while (!r.skip("\n")) hashes.push(hash64(r.until("\n")));
-  return { hashes, note: r.raw.slice(r.at) };
+  return { ...openNote(r.raw.slice(r.at), keys), hashes };
 }
 
 function recordProof(r, keys) {
   const [line, seq] = [base64(r.line("extra")), decimal(r.line("index"))];
-  const { hashes, note } = readTail(r);
-  const log = { ...openNote(note, keys), hashes };
+  const log = readTail(r, keys);
   include(log, [{ seq, line }]);
   const record = exported(inLog(() => readRecord(line)));
   need(BigInt(record.seq) === seq, "damaged", `record ${seq} is out of its place`);
-  const tree = { leaf: btoa(leafOf(line)), path: hashes.map((hash) => btoa(hash)) };
+  const tree = { leaf: btoa(leafOf(line)), path: log.hashes.map((hash) => btoa(hash)) };
   return { kind: "record", subject: `record:${seq}`, checkpoint: log.checkpoint, seq: record.seq, line: textOf(line), record, ...tree };
 }
 
@@ -70,10 +69,10 @@ function openProof(raw, keys, actor) {
   const r = new Reader(file.take(end - file.at));
   const sum = file.line("sum");
   need(sum === hex(hash(raw.slice(0, end)).slice(0, 8)), "format", "the sum is wrong: the file was changed");
-  const { hashes, note } = readTail(file);
+  const open = (keys) => readTail(file, keys);
   // A handover itself says which key signs its checkpoint.
-  const log = kind === "handover" ? null : { ...openNote(note, keys), hashes };
-  const claim = claims[kind]({ r, kind, json, log, hashes, note, keys, actor });
+  const log = kind === "handover" ? null : open(keys);
+  const claim = claims[kind]({ r, kind, json, log, open, keys, actor });
   r.end();
   return { kind, subject: `${kind}:${textOf(json)}`, checkpoint: log?.checkpoint, ...claim };
 }

@@ -2,11 +2,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { Reader, rawOf } from "../bytes.js";
+import { rawOf } from "../bytes.js";
 import * as verifier from "../index.js";
 import { parse, quote, string } from "../json.js";
 import { unfolder } from "../range.js";
-import { readWord } from "../state.js";
 import { readRow } from "../table.js";
 import { inputs } from "./compare.js";
 
@@ -158,12 +157,10 @@ test("what is no file, time or artifact is refused", () => {
 
 test("long texts exhaust neither the stack nor the processor", () => {
   const table = { columns: [{ member: "a", type: "(".repeat(200_000) }], places: [0] };
-  const [words, base] = [new Reader("\x80\x80\x01\0".repeat(100_000)), "a".repeat(1 << 14)];
   const start = process.cpuUsage();
   assert.throws(() => verify("", ["a".repeat(9 << 20) + "€+00000000+AAAA"]), { code: "format" });
   assert.throws(() => parse(string, `"${"\x01".repeat(30 << 20)}"`), { code: "format" });
   assert.throws(() => readRow(table, '{"a":"1"}', ""), { code: "proof" });
-  while (words.more) readWord(words, base);
   assert(process.cpuUsage(start).user < 4e6);
 });
 

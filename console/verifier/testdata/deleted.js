@@ -44,4 +44,4 @@ for (const [id, { place, vectors }] of checks.entries()) {
   if (outcome !== "noticed") console.log(`${outcome}: ${place}`);
 }
 console.log(counts);
-assert(counts.noticed >= 100, "the vectors have become weaker");
+assert(counts.noticed >= 124, "the vectors have become weaker");
