@@ -2,11 +2,13 @@ package proof
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"graven/merkle"
 	"graven/record"
@@ -288,5 +290,45 @@ func TestInventedGenesis(t *testing.T) {
 		} else if errors.Is(err, ErrDamaged) {
 			t.Fatalf("the log is blamed: %v", err)
 		}
+	}
+}
+
+// TestAuthorityOfManyKeys is a document that anybody can send. To refuse it takes about ten times as long as to read its
+// keys; to compare each with each would take hundreds.
+func TestAuthorityOfManyKeys(t *testing.T) {
+	a := &record.Authority{Threshold: 1}
+	var sigs []record.Sig
+	for i := range 30_000 {
+		public := sha256.Sum256(fmt.Append(nil, i))
+		key, err := newVKey("k", TypeEd25519, public[:])
+		if err != nil {
+			t.Fatal(err)
+		}
+		a.Keys = append(a.Keys, record.AuthorityKey{VKey: key.String(), Roles: []string{record.RoleAuthority}})
+		if i < 400 {
+			sigs = append(sigs, record.Sig{Key: key.KeyName()})
+		}
+	}
+	least := func(do func()) time.Duration {
+		took := time.Hour
+		for range 3 {
+			began := time.Now()
+			do()
+			took = min(took, time.Since(began))
+		}
+		return took
+	}
+	reading := least(func() {
+		for _, k := range a.Keys {
+			_, _ = ParseVKey(k.VKey)
+		}
+	})
+	refusing := least(func() {
+		if CheckAuthority("k", a) == nil || VerifyDocument(a, nil, sigs) == nil {
+			t.Error("it has no key of the log and no good signature, and is accepted")
+		}
+	})
+	if t.Logf("reading %v, refusing %v", reading, refusing); refusing > 100*reading {
+		t.Error("wanted at most 100 times as long")
 	}
 }

@@ -1,7 +1,6 @@
 package proof
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -152,7 +151,7 @@ func Succeeds(origin string, next, before *record.Authority, message []byte, sig
 // public key stands there twice, whatever it is called; and all keys of authority can
 // sign, so that the threshold can be reached. Errors wrap ErrInvalid.
 func CheckAuthority(origin string, a *record.Authority) error {
-	var seen []VKey
+	seen := map[string]string{} // names, by identity: a stranger's document may have very many
 	logs, cosigners := 0, 0
 	for i := range a.Keys {
 		k := &a.Keys[i]
@@ -163,10 +162,10 @@ func CheckAuthority(origin string, a *record.Authority) error {
 		if key.typ == TypeCosignEd25519 {
 			return fmt.Errorf("%w authority: %s is a witness's key, of type %d; wanted %d or %d", ErrInvalid, key.KeyName(), key.typ, TypeEd25519, TypeMLDSA44)
 		}
-		if at := slices.IndexFunc(seen, key.samePublic); at >= 0 {
-			return fmt.Errorf("%w authority: %s and %s are one key under two names, which would count twice", ErrInvalid, seen[at].KeyName(), key.KeyName())
+		if other, twice := seen[key.identity()]; twice {
+			return fmt.Errorf("%w authority: %s and %s are one key under two names, which would count twice", ErrInvalid, other, key.KeyName())
 		}
-		seen = append(seen, key)
+		seen[key.identity()] = key.KeyName()
 		for role, typ := range map[string]byte{record.RoleLog: TypeEd25519, record.RoleCosigner: TypeMLDSA44} {
 			if k.Has(role) && (key.typ != typ || key.name != origin) {
 				return fmt.Errorf("%w authority: the %s key %s has the name %q and type %d, wanted %q and %d", ErrInvalid, role, key.KeyName(), key.name, key.typ, origin, typ)
@@ -192,17 +191,17 @@ func CheckAuthority(origin string, a *record.Authority) error {
 // message. A key counts once, also if it stands there under two names. The error wraps
 // ErrSignature.
 func VerifyDocument(a *record.Authority, message []byte, sigs []record.Sig) error {
-	var signed []VKey
+	signed := map[string]bool{}
 	for i := range a.Keys {
 		if !a.Keys[i].Has(record.RoleAuthority) {
 			continue
 		}
 		key, err := ParseVKey(a.Keys[i].VKey)
-		if err != nil || slices.ContainsFunc(signed, key.samePublic) {
+		if err != nil || signed[key.identity()] {
 			continue // a type that this program does not know, or one that has signed
 		}
 		if key.signed(message, sigs) {
-			signed = append(signed, key)
+			signed[key.identity()] = true
 		}
 	}
 	if n := uint64(len(signed)); n < a.Threshold {
@@ -213,11 +212,12 @@ func VerifyDocument(a *record.Authority, message []byte, sigs []record.Sig) erro
 
 // signed reports whether one of the signatures is the key's.
 func (k VKey) signed(message []byte, sigs []record.Sig) bool {
-	return slices.ContainsFunc(sigs, func(s record.Sig) bool { return k.VerifyMessage(message, s) == nil })
+	name := k.KeyName()
+	return slices.ContainsFunc(sigs, func(s record.Sig) bool { return s.Key == name && k.VerifyMessage(message, s) == nil })
 }
 
-// samePublic reports whether two keys are one, whatever their names.
-func (k VKey) samePublic(o VKey) bool { return k.typ == o.typ && bytes.Equal(k.public, o.public) }
+// identity is the same for two keys that are one, whatever their names.
+func (k VKey) identity() string { return string(k.typ) + string(k.public) }
 
 // KeysOf are the verifier keys of an authority with a role, in its order.
 func KeysOf(a *record.Authority, role string) (vkeys []string) {
