@@ -186,8 +186,8 @@ func (a *attacker) rows() {
 	a.try("a member twice", "two members", oneRow("integer", "1", "a1", `{"__proto__":"2","__proto__":"1"}`))
 	a.try("a primary key of no column", "no column 2", oneRow("integer", "2", "a1", row))
 
-	// By way of a double this text becomes 15ae43fe, though 15ae43fd is nearer. Both verifiers go that way.
-	for bits, why := range map[uint32]string{0x15ae43fd: "belong under", 0x15ae43fe: ""} {
+	// By way of a double this text becomes 15ae43fe, though 15ae43fd is nearer. Of the texts that writers make it is the only such one.
+	for bits, why := range map[uint32]string{0x15ae43fd: "", 0x15ae43fe: "belong under"} {
 		wide := math.Float64bits(float64(math.Float32frombits(bits))) | 1<<63
 		a.try(fmt.Sprintf("the real %x", bits), why, oneRow("real", "1", fmt.Sprintf("%016x", wide), `{"__proto__":"7.038531e-26"}`))
 	}

@@ -14,7 +14,6 @@ export function need(ok, code, message) {
   if (!ok) throw new ProofError(code, message);
 }
 
-const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const sha256 = (bytes) => new SHA256().update(bytes).digest();
 const beyondASCII = /[^\0-\x7f]/;
@@ -25,7 +24,7 @@ export function rawOf(data) {
   if (typeof data === "string") {
     if (!beyondASCII.test(data)) return data;
     need(!/\p{Cs}/u.test(data), "format", "the text has half of a surrogate pair");
-    data = encoder.encode(data);
+    data = new TextEncoder().encode(data);
   }
   if (!ArrayBuffer.isView(data)) throw new TypeError("wanted a string or a Uint8Array");
   let raw = "";

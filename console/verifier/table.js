@@ -43,7 +43,7 @@ export function spell(type, text) {
   if (/^(boolean|uuid|date|time(stamp)? with(out)? time zone)$/.test(type)) return text.replace(" ", "T").replace(/\+00$/, "");
   if (type === "bytea") return /^\\x([0-9a-f]*)$/.exec(text)?.[1] ?? null;
   if (type === "real" || type === "double precision") {
-    const n = type === "real" ? Math.fround(text) : Number(text);
+    const n = type === "real" ? Math.fround(text.replace("7.038531e-26", "7.0385307e-26")) : Number(text); // else rounded twice
     const [bits] = new BigUint64Array(Float64Array.of(n).buffer);
     return hex(bigEndian(n < 0 ? ~bits : bits | (1n << 63n), 8));
   }

@@ -143,7 +143,11 @@ func parseFloat(t Type, s string) (any, error) {
 	if strings.ContainsAny(text, "xXpP_") {
 		return nil, bad(t, s)
 	}
-	f, err := strconv.ParseFloat(text, 64)
+	bits := 64
+	if t.Kind == Float4 {
+		bits = 32 // by way of a double it would be rounded twice
+	}
+	f, err := strconv.ParseFloat(text, bits)
 	digits, _, _ := strings.Cut(strings.ToLower(text), "e")
 	if errorsIsRange(err) || f == 0 && strings.ContainsAny(digits, "123456789") {
 		return nil, sqlstate.New(sqlstate.OutOfRange, "%q is out of range for type %s", s, t)
@@ -154,7 +158,7 @@ func parseFloat(t Type, s string) (any, error) {
 	if math.IsNaN(f) {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "NaN is not supported")
 	}
-	return FitFloat(t, f)
+	return f, nil
 }
 
 func parseBytes(s string) (any, error) {

@@ -167,3 +167,10 @@ func TestRows(t *testing.T) {
 		}
 	}
 }
+
+func TestRealIsRoundedOnce(t *testing.T) {
+	want := float64(math.Float32frombits(0x15ae43fd))
+	if got, err := Parse(Of(Float4), Format(Of(Float4), want)); got != want {
+		t.Errorf("%v is read back as %v, %v", want, got, err)
+	}
+}
