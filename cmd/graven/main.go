@@ -24,6 +24,7 @@ import (
 	"os/signal"
 	"sync"
 	"syscall"
+	"time"
 )
 
 func main() {
@@ -41,6 +42,10 @@ func (e signalError) Error() string { return fmt.Sprintf("interrupted by %v", e.
 // code is what a shell makes of a process that a signal ended.
 func (e signalError) code() int { return 128 + int(e.signal) }
 
+// echoWithin is for how long another signal counts as the first once more:
+// timeout(1) sends one to its child, and then to the child's group.
+const echoWithin = time.Second
+
 // untilSignal is a context that the first interrupt or request to terminate
 // ends: a transaction under way is then finished and nothing new begun. The
 // second ends the process at once, for the first may have to wait for a disk.
@@ -52,14 +57,16 @@ func untilSignal(parent context.Context) context.Context {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		var first syscall.Signal
+		var since time.Time
 		for s := range signals {
 			switch {
 			case in.diverted(s):
-			case first != 0:
-				os.Exit(signalError{first}.code())
-			default:
+			case first == 0:
 				first, _ = s.(syscall.Signal)
+				since = time.Now()
 				cancel(signalError{first})
+			case time.Since(since) > echoWithin:
+				os.Exit(signalError{first}.code())
 			}
 		}
 	}()
