@@ -35,6 +35,7 @@ func (k *kit) beforeCommits(do func(try int)) *overtaking {
 // rivals are alice and bob at a table with one row. Where he would have to wait, he fails with 55P03.
 func rivals(t *testing.T) (alice, bob *kit) {
 	alice = newKit(t)
+	alice.db.claims.life = time.Hour // or its end would hide a wait in a circle
 	alice.must("CREATE TABLE a (id int PRIMARY KEY, n int); INSERT INTO a VALUES (0, 0); CREATE TABLE other (n int)")
 	bob = &kit{t: t, Session: alice.session("bob")}
 	bob.must("SET lock_timeout = 1")
@@ -136,6 +137,7 @@ func TestClaimAndAdvisoryLock(t *testing.T) {
 // no change is lost.
 func TestClaimsOfMany(t *testing.T) {
 	k := newKit(t)
+	k.db.claims.life = time.Hour
 	k.must("CREATE SEQUENCE q; CREATE TABLE a (id int PRIMARY KEY, n int, m bigint); INSERT INTO a VALUES (0, 0), (1, 0), (2, 0)")
 	ctx, end := context.WithTimeout(t.Context(), time.Minute)
 	defer end()
@@ -157,7 +159,7 @@ func TestClaimsOfMany(t *testing.T) {
 }
 
 // claimFor gives a new session the claim of a statement that has lost, and leaves it at that.
-func (k *kit) claimFor(text string) *Session {
+func (k *kit) claimFor(text string) {
 	k.t.Helper()
 	s := k.session("mallory")
 	_, _, err := run(s, "BEGIN;"+text)
@@ -167,7 +169,6 @@ func (k *kit) claimFor(text string) *Session {
 	if err != nil {
 		k.t.Fatal(err)
 	}
-	return s
 }
 
 func TestClaimOfASleeper(t *testing.T) {
