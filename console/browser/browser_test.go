@@ -14,12 +14,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"graven"
 	"graven/internal/tally"
 	"graven/local"
+	"graven/record"
 )
 
 func TestBrowser(t *testing.T) {
@@ -55,17 +57,20 @@ func TestBrowser(t *testing.T) {
 	tally.Add(t, tally.Visits, count)
 }
 
-// fill makes a store with so many transactions.
+// fill makes a store with so many orders, and the record of an index segment.
 func fill(ctx context.Context, dir string, count int) error {
 	const writers = 200
 	store, err := local.Create(ctx, dir, graven.CreateOptions{Origin: "ledger.example/main"}, graven.Options{})
 	if err != nil {
 		return err
 	}
+	v, err := store.Vault(ctx, "main")
+	if err != nil {
+		return errors.Join(err, store.Close())
+	}
 	var all errgroup.Group
 	for writer := range writers {
-		all.Go(func() error {
-			v, err := store.Vault(ctx, "main")
+		all.Go(func() (err error) {
 			for i := writer; i < count && err == nil; i += writers {
 				tx := &graven.Tx{Actor: fmt.Sprint("desk-", i%7)}
 				tx.Put(fmt.Appendf(nil, "orders/%07d", i), graven.Bytes(fmt.Appendf(nil, `{"order":%d}`, i)), graven.PutOptions{Type: "application/json"})
@@ -74,5 +79,22 @@ func fill(ctx context.Context, dir string, count int) error {
 			return err
 		})
 	}
-	return errors.Join(all.Wait(), store.Close())
+	return errors.Join(all.Wait(), awaitSegment(ctx, v), store.Close())
+}
+
+// awaitSegment writes until the log tells of a segment. Segments are made behind the writes, and only
+// a later group records them (docs/format.md §12.6): a fast writer is done before there is one.
+func awaitSegment(ctx context.Context, v *graven.Vault) error {
+	for range 600 {
+		for _, err := range v.View().OfKind(record.KindSegment) {
+			return err
+		}
+		time.Sleep(100 * time.Millisecond)
+		tx := &graven.Tx{}
+		tx.Put([]byte("waiting"), graven.Bytes(nil), graven.PutOptions{})
+		if _, err := v.Commit(ctx, tx); err != nil {
+			return err
+		}
+	}
+	return errors.New("no segment was recorded within a minute")
 }

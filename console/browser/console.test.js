@@ -154,7 +154,7 @@ story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
   await sees('#entries', 'orders/0012399');
   await sees('#range', '50 of 100 keys');
   await visit('storage?vault=main');
-  for (const kind of ['snapshot', 'segment', 'block']) assert.notDeepEqual(await column(page, `#${kind}`), []);
+  for (const kind of ['snapshot', 'segment', 'block']) assert.notDeepEqual(await column(page, `#${kind}`), [], `no ${kind} is shown`);
   await visit('checkpoints?vault=main');
   await sees('#published tr', /ML-DSA-44\s*not checked/);
   await sees('#changes', 'witness 1');
