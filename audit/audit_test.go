@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -114,6 +115,31 @@ func TestFollow(t *testing.T) {
 			finds(t, o, audit.Rollback, "late")
 		})
 	}
+}
+
+// TestKeyAfterKey: a handover is out of date as soon as it is sent, many times in a row. That accuses
+// nobody; one that stays out of date does.
+func TestKeyAfterKey(t *testing.T) {
+	t.Parallel()
+	l := newLedger(t)
+	s := newSite(t, l)
+	o := s.options(t, l.vkey, audit.Probe)
+	passes(t, o)
+	must(l.vault.Rotate(t.Context()))
+	var sent atomic.Int64
+	s.show(editing(l, "/handover", func([]byte) {
+		if sent.Add(1) <= 7 {
+			must(l.vault.Rotate(t.Context()))
+		}
+	}))
+	stops(t, o, audit.ErrAway)
+	passes(t, o)
+
+	must(l.vault.Rotate(t.Context()))
+	stale := must(l.vault.View().ProveHandover())
+	must(l.vault.Rotate(t.Context()))
+	s.show(except(l, "/handover", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(stale) }))
+	finds(t, o, audit.Altered, "bad signature")
 }
 
 // behind is a node of a cluster that cannot catch up.

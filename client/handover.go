@@ -50,31 +50,47 @@ func (c *Client) verify(ctx context.Context, size uint64, file string) (*proof.R
 	return r, err
 }
 
-// handover asks for the proof of one, and holds its history against what the client knows.
+// handover asks for the proof of one, and holds its history against what the client knows. The key
+// may change between the two, so it asks again as long as each handover leads further than the last,
+// which takes the keys of the log's authority.
 func (c *Client) handover(ctx context.Context, v *proof.Verifier) ([]byte, error) {
-	file, err := c.LogFile(ctx, "handover")
-	if err != nil {
-		return nil, err
+	for last := uint64(0); ; {
+		file, err := c.LogFile(ctx, "handover")
+		if err != nil {
+			return nil, err
+		}
+		next, err := v.Follow(file)
+		if err != nil {
+			return nil, err
+		}
+		r, err := next.Verify(file)
+		if err != nil {
+			return nil, err
+		}
+		if err = c.oneHistory(ctx, next, known{r.Checkpoint(), r.Note()}, file); err == nil {
+			return file, nil
+		}
+		number := r.Claim().(proof.Handover).Number // Follow has seen that it is one
+		if !errors.Is(err, proof.ErrSignature) || number <= last {
+			return nil, err
+		}
+		last = number
 	}
-	next, err := v.Follow(file)
-	if err != nil {
-		return nil, err
-	}
-	r, err := next.Verify(file)
-	if err != nil {
-		return nil, err
-	}
-	old, shown := c.memory.newest(), known{r.Checkpoint(), r.Note()}
+}
+
+// oneHistory wants the checkpoint in the file of a handover to be of the history that the client
+// knows: whoever stole the old key can make another one.
+func (c *Client) oneHistory(ctx context.Context, next *proof.Verifier, shown known, file []byte) error {
+	old := c.memory.newest()
 	if old.Size == 0 {
-		return file, nil
+		return nil
 	}
-	// Both must be of one history: whoever stole the old key can make another one.
 	p, err := c.api.ProveConsistency(ctx, connect.NewRequest(&ledgerpb.ProveConsistencyRequest{Vault: c.vault, OldSizes: []uint64{old.Size, shown.Size}}))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if n := len(p.Msg.Proofs); n != 2 {
-		return nil, fmt.Errorf("%d proofs of consistency, asked was for 2", n)
+		return fmt.Errorf("%d proofs of consistency, asked was for 2", n)
 	}
 	for i, k := range []known{old, shown} {
 		r, err := next.AtLeast(max(old.Size, shown.Size)).Verify([]byte(p.Msg.Proofs[i]))
@@ -85,10 +101,10 @@ func (c *Client) handover(ctx context.Context, v *proof.Verifier) ([]byte, error
 			fork.Handover = file
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return file, nil
+	return nil
 }
 
 // follow goes over to the verifier that a handover leads to, unless somebody has meanwhile. It is
