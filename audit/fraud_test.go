@@ -190,16 +190,16 @@ func TestOneBit(t *testing.T) {
 		kind  audit.Kind
 		words string
 	}{
-		"record as sent":    {sent("/", "old"), audit.Altered, "record 2"},
+		"record as sent":    {sent("/", "old.key"), audit.Altered, "record 2"},
 		"op lines as sent":  {sent("/records/", `wide7"`), audit.Altered, "op lines of record 4"},
-		"value as sent":     {sent("/records/", "value of old"), audit.Altered, `key "old"`},
-		"value on the disk": {stored("value of old"), audit.Lost, `key "old"`},
+		"value as sent":     {sent("/records/", "value of old.key"), audit.Altered, `key "old.key"`},
+		"value on the disk": {stored("value of old.key"), audit.Lost, `key "old.key"`},
 		"chunk on the disk": {stored("the end of it"), audit.Lost, `key "big"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := newLedger(t)
-			l.put("old")
+			l.put("old.key") // with a dot, which no hash or signature in base64 has
 			l.put(numbered("wide", 40)...)
 			if strings.HasPrefix(name, "chunk") {
 				l.putBig(8 << 20)
