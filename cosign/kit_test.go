@@ -1,6 +1,7 @@
 package cosign_test
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cosign"
+	"graven/internal/fsx"
 	"graven/local"
 	"graven/proof"
 	"graven/server"
@@ -147,15 +149,14 @@ func (s *served) logs() []proof.PolicyLog {
 	return []proof.PolicyLog{{Key: must(proof.ParseVKey(s.vault.VKeys()[0]))}}
 }
 
-func (s *served) host() graven.Host {
-	host := must(local.Host(s.t.TempDir()))
-	s.t.Cleanup(func() { _ = host.Close() })
-	return host
+// inMemory is where cosigners run, so that no disk decides whether they answer in time.
+func inMemory() graven.Host {
+	return graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader}
 }
 
 // witness starts one that knows the log by its present key.
 func (s *served) witness(name string) *other {
-	w := must(witness.Open(s.host(), witness.Options{Logs: s.logs(), Name: "witness.example/" + name}))
+	w := must(witness.Open(inMemory(), witness.Options{Logs: s.logs(), Name: "witness.example/" + name}))
 	s.t.Cleanup(func() { _ = w.Close() })
 	return s.listen(name, w.VKeys(), w.Handler())
 }

@@ -29,7 +29,7 @@ func TestMirror(t *testing.T) {
 	for s.vault.View().Size() < 300 {
 		grow()
 	}
-	m := must(mirror.Open(s.host(), mirror.Options{Logs: s.logs(), Name: "mirror.example/m"}))
+	m := must(mirror.Open(inMemory(), mirror.Options{Logs: s.logs(), Name: "mirror.example/m"}))
 	t.Cleanup(func() { _ = m.Close() })
 	o := s.listen("m", m.VKeys(), m.Handler())
 	var named atomic.Bool
