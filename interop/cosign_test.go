@@ -75,8 +75,8 @@ func TestCosignedByLitewitness(t *testing.T) {
 	dir := t.TempDir()
 	s := sure(serve(filepath.Join(dir, "store"), func(context.Context, *graven.Vault) error { return nil }))
 	defer func() { sure(0, s.stop()) }()
+	ours := startWitness(t, s.vkeys[0]) // first, or it could get the port that is meant for the other
 	lite, url := startLitewitness(t, s.origin, s.vkeys[0])
-	ours := startWitness(t, s.vkeys[0])
 	text := fmt.Appendf(nil, "log %s\nwitness lite %s %s\nwitness ours %s %s\ngroup both all lite ours\nquorum both\n", s.vkeys[0], lite, url, ours.vkeys[0], ours.url)
 	file := filepath.Join(dir, "policy")
 	sure(0, os.WriteFile(file, text, 0o644))
