@@ -51,7 +51,7 @@ test-deep: ## hours: more states, more fuzzing, and the short tests with the rac
 
 .PHONY: interop
 interop: ## clients that others wrote against the server; fetches their modules, needs curl
-	cd interop && $(GO) vet ./... && $(GO) test -count=1 -timeout 5m ./...
+	cd interop && $(GO) vet ./... && $(GO) test -count=1 -timeout 20m ./...
 
 .PHONY: browser screenshots
 browser: ## the console in Chromium, alone, since it measures; needs node, npm and chromium
