@@ -125,15 +125,20 @@ func TestKeyAfterKey(t *testing.T) {
 	s := newSite(t, l)
 	o := s.options(t, l.vkey, audit.Probe)
 	passes(t, o)
-	must(l.vault.Rotate(t.Context()))
-	var sent atomic.Int64
-	s.show(editing(l, "/handover", func([]byte) {
-		if sent.Add(1) <= 7 {
-			must(l.vault.Rotate(t.Context()))
+	for _, changes := range []int64{7, 50} {
+		must(l.vault.Rotate(t.Context()))
+		var sent atomic.Int64
+		s.show(editing(l, "/handover", func([]byte) {
+			if sent.Add(1) <= changes {
+				must(l.vault.Rotate(t.Context()))
+			}
+		}))
+		if stops(t, o, audit.ErrAway); sent.Load() > 16 {
+			t.Errorf("the log held one round for %d handovers", sent.Load())
 		}
-	}))
-	stops(t, o, audit.ErrAway)
-	passes(t, o)
+		s.show(l)
+		passes(t, o)
+	}
 
 	must(l.vault.Rotate(t.Context()))
 	stale := must(l.vault.View().ProveHandover())

@@ -67,14 +67,15 @@ func TestProbeCost(t *testing.T) {
 // live is the heap that is in use, in KiB. Tests that ask do not run beside others.
 func live() int64 {
 	var m runtime.MemStats
-	for { // twice at least, for what pools and cleanups held
+	for range 100 { // twice at least, for what pools and cleanups held
 		before := m.TotalAlloc
 		runtime.GC()
 		// What workers allocate during a collection outlasts it, in use or not.
 		if runtime.ReadMemStats(&m); before > 0 && m.TotalAlloc-before < 1<<20 {
-			return int64(m.HeapAlloc >> 10)
+			break
 		}
 	}
+	return int64(m.HeapAlloc >> 10)
 }
 
 // scale chooses a size by how long the tests may take.

@@ -20,6 +20,9 @@ import (
 
 const handoverSuffix = ".handover"
 
+// maxHandovers is how many are fetched in a row, so that a log cannot hold its auditor for ever.
+const maxHandovers = 16
+
 // VKey is the log's verifier key by which the client judges now: the one that it was given, or
 // what has taken its place.
 func (c *Client) VKey() string { return c.memory.verifier.Load().LogKeys()[0] }
@@ -54,7 +57,8 @@ func (c *Client) verify(ctx context.Context, size uint64, file string) (*proof.R
 // may change between the two, so it asks again as long as each handover leads further than the last,
 // which takes the keys of the log's authority.
 func (c *Client) handover(ctx context.Context, v *proof.Verifier) ([]byte, error) {
-	for last := uint64(0); ; {
+	var last uint64
+	for range maxHandovers {
 		file, err := c.LogFile(ctx, "handover")
 		if err != nil {
 			return nil, err
@@ -76,6 +80,7 @@ func (c *Client) handover(ctx context.Context, v *proof.Verifier) ([]byte, error
 		}
 		last = number
 	}
+	return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("the log's key changed %d times while its handover was fetched; try again", maxHandovers))
 }
 
 // oneHistory wants the checkpoint in the file of a handover to be of the history that the client
