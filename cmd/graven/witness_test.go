@@ -142,8 +142,9 @@ func startWatcher(t *testing.T, verb string, args ...string) (cmd *exec.Cmd, url
 
 // watched is what a log got cosigned, by all processes of the witness.
 type watched struct {
-	log   *twoFaced
-	grown chan struct{} // has a place, which is taken when something was cosigned
+	log    *twoFaced
+	grown  chan struct{} // has a place, which is taken when a greater size was cosigned
+	caught chan struct{} // closed when the other history is first refused
 
 	mu      sync.Mutex
 	newest  uint64
@@ -167,13 +168,17 @@ func (l *watched) submitAll(t *testing.T, p *tlog.Peer, way int) {
 			if root, there := l.roots[head.Size]; there && root != head.Root {
 				t.Errorf("%s at size %d has two roots", head.Origin, head.Size)
 			}
-			l.roots[head.Size], l.newest = head.Root, max(l.newest, head.Size)
-			select {
-			case l.grown <- struct{}{}:
-			default:
+			if l.roots[head.Size] = head.Root; head.Size > l.newest {
+				l.newest = head.Size
+				select {
+				case l.grown <- struct{}{}:
+				default:
+				}
 			}
 		case errors.As(err, &no) && no.Status == http.StatusUnprocessableEntity:
-			l.refused++
+			if l.refused++; l.refused == 1 {
+				close(l.caught)
+			}
 		}
 		l.mu.Unlock()
 		if gone := (*url.Error)(nil); errors.As(err, &gone) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) {
@@ -217,7 +222,7 @@ func watcherKilled(t *testing.T, verb string) {
 	policy := ""
 	for _, origin := range []string{"a.example/log", "b.example/log"} {
 		l, vkey := newTwoFaced(t, origin, rounds*10_000, parts)
-		logs = append(logs, &watched{log: l, grown: make(chan struct{}, 1), roots: map[uint64]merkle.Hash{}})
+		logs = append(logs, &watched{log: l, grown: make(chan struct{}, 1), caught: make(chan struct{}), roots: map[uint64]merkle.Hash{}})
 		policy += "log " + vkey + "\n"
 	}
 	if err := os.WriteFile(filepath.Join(dir, "logs"), []byte(policy+"quorum none\n"), 0o644); err != nil {
@@ -240,11 +245,17 @@ func watcherKilled(t *testing.T, verb string) {
 				all.Go(func() { l.submitAll(t, &tlog.Peer{URL: url, Keys: keys, HTTP: http.DefaultClient}, i%2) })
 			}
 		}
-		for _, l := range logs {
+		await := func(event <-chan struct{}, what string) {
 			select {
-			case <-l.grown:
+			case <-event:
 			case <-time.After(time.Minute):
-				t.Fatalf("round %d: nothing was cosigned", round)
+				t.Fatalf("round %d: nothing was %s", round, what)
+			}
+		}
+		for _, l := range logs {
+			await(l.grown, "cosigned")
+			if round == rounds-1 { // so far the other history may always have come too late to be looked at
+				await(l.caught, "refused")
 			}
 		}
 		time.Sleep(time.Duration(mathrand.IntN(100)) * time.Millisecond) // so much longer it lives
