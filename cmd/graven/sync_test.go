@@ -29,7 +29,7 @@ func TestKillSync(t *testing.T) {
 	mustRun(t, from, "init")
 	mustRun(t, from, "import", dir, "--prefix", "r/")
 	kills, begun := 0, 0
-	for wait := 20 * time.Millisecond; ; wait += 8 * time.Millisecond {
+	for wait := 4 * time.Millisecond; ; wait += min(wait/4, 8*time.Millisecond) { // a fast machine wants small steps
 		cmd := command(t, to, "sync", from, to)
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
