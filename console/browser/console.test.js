@@ -487,13 +487,17 @@ story('the log stays smooth while 1,000 records a second arrive', async ({ t, pa
   await visit('log?vault=main');
   const [began, first] = [performance.now(), Number((await server.put('live/first', 'v')).size)];
   await sees('#records', 'live/first');
-  let [size, writing] = [first, true];
-  const writers = Promise.all(Array.from({ length: 12 }, async () => {
-    while (writing) {
-      if (size - first > 1.05 * (performance.now() - began)) await sleep(5);
-      else size = Math.max(size, Number((await server.put(`live/${size}`, 'v')).size));
-    }
-  }));
+  let [size, underWay] = [first, 0];
+  const writes = [];
+  const write = async () => {
+    underWay++;
+    const receipt = await server.put(`live/${writes.length}`, 'v');
+    size = Math.max(size, Number(receipt.size));
+    underWay--;
+  };
+  const pace = setInterval(() => { // by the clock: a few writers who wait for their answers would measure the disk
+    while (underWay < 600 && size + underWay - first < 1.05 * (performance.now() - began)) writes.push(write());
+  }, 10);
   try {
     const { frames, tops } = await page.evaluate(async () => {
       const seen = { frames: [], tops: [] };
@@ -516,7 +520,7 @@ story('the log stays smooth while 1,000 records a second arrive', async ({ t, pa
     await sees('#vaults', /\d{3}(\.\d)? records\/s/);
     await picture('overview');
   } finally {
-    writing = false;
-    await writers;
+    clearInterval(pace);
+    await Promise.all(writes);
   }
 });

@@ -3,7 +3,9 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { Agent, request } from 'node:http';
 import { createInterface } from 'node:readline';
+import { json } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import { chromium } from 'playwright-core';
 
@@ -29,10 +31,13 @@ export async function start(...args) {
 /** Serves a store. The browser knows it by a name over plain HTTP, where it has no crypto.subtle. */
 export async function serve(store, port = 0) {
   const server = await start('serve', '--store', store, '--listen', `127.0.0.1:${port}`, '--token-file', 'token', '--drain', '0s', '--public-url', 'http://ledger.example');
+  // Not by fetch, which takes much of the processor from a browser that is being measured.
+  const agent = new Agent({ keepAlive: true, maxFreeSockets: Infinity, timeout: 30_000 }); // it drops idle connections before the server does
   const put = async (key, body, type = 'text/plain', vault = 'main') => {
-    const answer = await fetch(`${server.url}/values/${vault}/${encodeURIComponent(key)}`, { method: 'PUT', body, headers: { Authorization: `Bearer ${token}`, 'Content-Type': type } });
-    assert.equal(answer.status, 200);
-    return answer.json();
+    const options = { agent, method: 'PUT', headers: { Authorization: `Bearer ${token}`, 'Content-Type': type } };
+    const [answer] = await once(request(`${server.url}/values/${vault}/${encodeURIComponent(key)}`, options).end(body), 'response');
+    assert.equal(answer.statusCode, 200);
+    return json(answer);
   };
   return { ...server, put, port: new URL(server.url).port, site: server.url.replace('127.0.0.1', 'ledger.example') };
 }
