@@ -123,7 +123,7 @@ story('what pages show as curl and as CLI runs', async ({ page, login, visit }) 
   const lines = new Set();
   for (const path of [...Object.values(pages).filter((p) => p.includes('?')), `key?vault=main&key=${encodeURIComponent(odd)}`]) {
     await visit(path);
-    await page.click('#asked summary');
+    await page.press('#asked summary', 'Enter'); // charts that appear would move it away under a click
     await page.locator('#calls pre').first().waitFor();
     (await page.locator('#calls pre').allTextContents()).forEach((line) => lines.add(line));
   }
