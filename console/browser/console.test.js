@@ -53,7 +53,7 @@ story('logging in and out, by the keyboard', async ({ page, context, sees, calm,
   await sees('#problem', 'does not know this token');
   await page.keyboard.press('Control+A');
   await page.keyboard.type(`${auditor}\n`);
-  await page.waitForURL(/keys/);
+  await page.waitForURL(/\/keys/); // the address of the login has next=keys
   await calm();
   await sees('#verdict.doubt', 'the key that the server named first');
   for (const key of ['Tab', 'Enter', 'Tab', 'Tab']) await page.keyboard.press(key); // past the menu and the link in the verdict
