@@ -55,7 +55,7 @@ interop: ## clients that others wrote against the server; fetches their modules,
 
 .PHONY: browser screenshots
 browser: ## the console in Chromium, alone, since it measures; needs node, npm and chromium
-	$(GO) test -tags browser -count=1 -v ./console/browser
+	$(GO) test -tags browser -count=1 -timeout 40m -v ./console/browser
 
 screenshots: ## the same, and its pictures go into docs/console
 	GRAVEN_SCREENSHOTS=$(CURDIR)/docs/console $(MAKE) browser
