@@ -34,8 +34,9 @@ import (
 // refuses it, and nobody begins without his word. If nobody has begun, nothing was promised, and a
 // disk may still be exchanged.
 //
-// If the file is there and the log is not, the log was lost alone, or the node was killed within
-// milliseconds of its beginning. Nobody can tell, so it does not begin.
+// The file is written when the log is durable, and before the node takes part. So if the file is
+// there and the log is not, the log was lost alone, and the node does not begin. A crash between
+// the two leaves a log that has promised nothing, and the node asks again.
 
 // beganPath is asked with ?log=, the id of the log of who asks. The answer is the id of the log of
 // who answers, or that the node had another one.
@@ -49,10 +50,16 @@ const maxBegan = 64 << 10
 // ErrBegan says that a node without a log had one before.
 var ErrBegan = fmt.Errorf("this node has taken part already, and its log is gone, so it must not come back as the same: remove it from the cluster, and add it as a new one, with an empty store (graven cluster remove, graven cluster add): %w", graven.ErrConflict)
 
-// firstLife returns when it is certain that this node never took part in the cluster.
-func (n *Node) firstLife(ctx context.Context, log record.VaultID) error {
-	if _, err := n.dir.ReadFile(beganFile, maxBegan); !errors.Is(err, fs.ErrNotExist) {
-		return errors.Join(err, ErrBegan)
+// firstLife begins the log, when it is certain that this node never took part with another one.
+func (n *Node) firstLife(ctx context.Context, h *groups.Host, log record.VaultID) error {
+	if n.opts.Bind == nil {
+		return n.foundDirectory(h)
+	}
+	switch _, err := n.dir.ReadFile(beganFile, maxBegan); {
+	case err == nil && !h.Status(directoryGroup).Known:
+		return ErrBegan
+	case !errors.Is(err, fs.ErrNotExist):
+		return err // none, if it has begun with this log
 	}
 	logs := map[groups.NodeID]record.VaultID{}
 	ask, enough := n.opts.Known, 1
@@ -71,7 +78,31 @@ func (n *Node) firstLife(ctx context.Context, log record.VaultID) error {
 	if err != nil {
 		return err
 	}
+	if err := n.foundDirectory(h); err != nil {
+		return err
+	}
 	return n.dir.PublishBytes(beganFile, append(text, '\n'))
+}
+
+// foundDirectory writes the beginning of the directory into the log, unless it is there.
+func (n *Node) foundDirectory(h *groups.Host) (err error) {
+	if h.Status(directoryGroup).Known {
+		return nil
+	}
+	var ids []groups.NodeID
+	for _, m := range n.opts.Founders {
+		ids = append(ids, m.ID)
+	}
+	var first []byte
+	if len(ids) > 0 {
+		if first, err = json.Marshal(firstPlan(n.opts.Founders, n.opts.Shards)); err != nil {
+			return err
+		}
+	}
+	if err := h.Found(directoryGroup, ids, first); err != nil {
+		return err
+	}
+	return h.Flush()
 }
 
 // answerWithin outlasts the end of a leader. One that was removed itself may never answer.

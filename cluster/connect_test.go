@@ -14,6 +14,7 @@ import (
 	"graven/cluster/groups"
 	"graven/cluster/mesh"
 	"graven/internal/fsx"
+	"graven/internal/tally"
 )
 
 // street is a cluster over package mesh: disks in memory, and connections of this machine.
@@ -157,6 +158,55 @@ func TestFirstLife(t *testing.T) {
 	for _, end := range ends {
 		end()
 	}
+}
+
+// TestCrashOfAFirstLife: whatever a crash leaves of the first start of a founder or of a node that
+// joins, it starts again, and from then on notices the loss of its log.
+func TestCrashOfAFirstLife(t *testing.T) {
+	s := newStreet(t, 1)
+	live := func(m Member, known []Member, disk *fsx.Mem) error {
+		s.disks[m.ID] = disk
+		m.Address = "127.0.0.1:0" // nobody calls it
+		_, end, err := s.open(t.Context(), m, known)
+		if err == nil {
+			end()
+		}
+		return err
+	}
+	crash := func(m Member, known []Member) {
+		disk, states := fsx.NewMem(), 0
+		disk.Record()
+		if err := live(m, known, disk); err != nil {
+			t.Fatal(err)
+		}
+		for left := range disk.CrashStates(fsx.CrashOptions{MaxPerPrefix: 4}) {
+			if _, err := left.Disk.Stat("cluster/node.json"); err != nil {
+				continue // it would draw another id than the one that the others have heard by now
+			}
+			if err := live(m, known, left.Disk); err != nil {
+				t.Fatalf("%s after %d calls, %s: %v", m.Name, left.Prefix, left.Desc, err)
+			}
+			if err := live(m, known, withoutLog(t, left.Disk)); !errors.Is(err, ErrBegan) {
+				t.Fatalf("%s after %d calls, %s, and then without its log: %v", m.Name, left.Prefix, left.Desc, err)
+			}
+			states++
+		}
+		if states < 10 {
+			t.Errorf("%s: only %d states", m.Name, states)
+		}
+		tally.Add(t, tally.CrashStates, states)
+	}
+	n, end, err := s.open(t.Context(), s.members[0], nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer end()
+	joins, all, err := n.Add(t.Context(), Member{Name: "n2", Address: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	crash(joins, all[:1])
+	crash(s.members[0], nil) // of a cluster of its own
 }
 
 // withoutLog copies a disk, but for the log of the groups.

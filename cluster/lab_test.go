@@ -33,9 +33,7 @@ type lab struct {
 	machines []*machine
 	history  []string // what happened, for people
 	failed   error    // the first thing that must not be
-	// stillborn are nodes that were added and could never begin.
-	stillborn []string
-	began     time.Time
+	began    time.Time
 }
 
 // machine is a disk, on which one process after the other lives.
@@ -189,15 +187,6 @@ func (m *machine) boot() *life {
 	l.work.Go(func() {
 		defer cancel()
 		n, err := Open(ctx, host, vaults, o)
-		if errors.Is(err, ErrBegan) && m.founders == nil && !p.ended.Load() {
-			// It was killed within milliseconds of its beginning. Somebody has to remove it.
-			l.note("--- node %d has to leave: %v", id, err)
-			l.mu.Lock()
-			m.removed, l.stillborn = true, append(l.stillborn, m.member.Name)
-			l.mu.Unlock()
-			m.crash(false)
-			return
-		}
 		if err != nil {
 			if !p.ended.Load() {
 				l.fail("node %d does not start: %w", id, err)

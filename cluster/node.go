@@ -169,23 +169,8 @@ func (n *Node) start(ctx context.Context) error {
 	if n.opts.Bind != nil {
 		n.opts.Bind(n)
 	}
-	if !h.Status(directoryGroup).Known {
-		if n.opts.Bind != nil {
-			if err := n.firstLife(ctx, id.Log); err != nil {
-				return err
-			}
-		}
-		var ids []groups.NodeID
-		for _, m := range n.opts.Founders {
-			ids = append(ids, m.ID)
-		}
-		var first []byte
-		if len(ids) > 0 {
-			if first, err = json.Marshal(firstPlan(n.opts.Founders, n.opts.Shards)); err != nil {
-				return err
-			}
-		}
-		if err := h.Found(directoryGroup, ids, first); err != nil {
+	if h.Status(directoryGroup).Last <= 1 { // no log, or one with nothing but its beginning
+		if err := n.firstLife(ctx, h, id.Log); err != nil {
 			return err
 		}
 	}

@@ -408,9 +408,6 @@ func (t *trouble) cure() error {
 		p.disk.slow.Store(0)
 	}
 	t.restartDead()
-	t.mu.Lock()
-	t.ghosts = append(t.ghosts, t.stillborn...)
-	t.mu.Unlock()
 	for _, name := range t.ghosts {
 		if err := t.insist(time.Minute, func(ctx context.Context) error {
 			p := t.all()[t.draw(len(t.all()))].now()

@@ -56,6 +56,18 @@ func (h *Host) Turn(send func(to NodeID, frame []byte)) (Output, error) {
 	return out, nil
 }
 
+// Flush makes durable which groups were founded and removed, without a turn: nothing is sent. After
+// an error this node is dead.
+func (h *Host) Flush() error {
+	if h.dead != nil {
+		return h.dead
+	}
+	if err := h.persist(nil); err != nil {
+		h.dead = fmt.Errorf("%w: %w", ErrDead, err)
+	}
+	return h.dead
+}
+
 // collect takes what Raft has ready for all groups that are due.
 func (h *Host) collect() []*work {
 	due := h.due
