@@ -54,8 +54,8 @@ func (c *Client) verify(ctx context.Context, size uint64, file string) (*proof.R
 }
 
 // handover asks for the proof of one, and holds its history against what the client knows. The key
-// may change between the two, so it asks again as long as each handover leads further than the last,
-// which takes the keys of the log's authority.
+// may change between the two, so it asks again as long as each handover leads further than the last.
+// A server that only pretends so gains no more than one that does not answer.
 func (c *Client) handover(ctx context.Context, v *proof.Verifier) ([]byte, error) {
 	var last uint64
 	for range maxHandovers {
