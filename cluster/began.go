@@ -50,6 +50,11 @@ const maxBegan = 64 << 10
 // ErrBegan says that a node without a log had one before.
 var ErrBegan = fmt.Errorf("this node has taken part already, and its log is gone, so it must not come back as the same: remove it from the cluster, and add it as a new one, with an empty store (graven cluster remove, graven cluster add): %w", graven.ErrConflict)
 
+// blank reports whether a log holds nothing, or only the beginning of the directory.
+func blank(h *groups.Host) bool {
+	return !slices.ContainsFunc(h.Groups(), func(g groups.GroupID) bool { return g != directoryGroup || h.Status(g).Last > 1 })
+}
+
 // firstLife begins the log, when it is certain that this node never took part with another one.
 func (n *Node) firstLife(ctx context.Context, h *groups.Host, log record.VaultID) error {
 	if n.opts.Bind == nil {
@@ -58,8 +63,10 @@ func (n *Node) firstLife(ctx context.Context, h *groups.Host, log record.VaultID
 	switch _, err := n.dir.ReadFile(beganFile, maxBegan); {
 	case err == nil && !h.Status(directoryGroup).Known:
 		return ErrBegan
+	case err == nil: // it has begun with this log, and may have been killed right then
+		return n.dir.Sync(beganFile)
 	case !errors.Is(err, fs.ErrNotExist):
-		return err // none, if it has begun with this log
+		return err
 	}
 	logs := map[groups.NodeID]record.VaultID{}
 	ask, enough := n.opts.Known, 1

@@ -167,7 +167,9 @@ func TestCrashOfAFirstLife(t *testing.T) {
 	live := func(m Member, known []Member, disk *fsx.Mem) error {
 		s.disks[m.ID] = disk
 		m.Address = "127.0.0.1:0" // nobody calls it
-		_, end, err := s.open(t.Context(), m, known)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, end, err := s.open(ctx, m, known)
 		if err == nil {
 			end()
 		}

@@ -169,7 +169,7 @@ func (n *Node) start(ctx context.Context) error {
 	if n.opts.Bind != nil {
 		n.opts.Bind(n)
 	}
-	if h.Status(directoryGroup).Last <= 1 { // no log, or one with nothing but its beginning
+	if blank(h) || !h.Status(directoryGroup).Known {
 		if err := n.firstLife(ctx, h, id.Log); err != nil {
 			return err
 		}

@@ -68,7 +68,7 @@ func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Re
 	defer func() { err = errors.Join(err, h.Close()) }()
 	n.loop = newLoop(h, n)
 	_, err = n.dir.ReadFile(beganFile, maxBegan)
-	alone := errors.Is(err, fs.ErrNotExist) && len(h.Groups()) == 0
+	alone := errors.Is(err, fs.ErrNotExist) && blank(h)
 	doubtful := map[record.VaultID]int{}
 	for _, g := range h.Groups() {
 		if g == directoryGroup {

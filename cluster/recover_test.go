@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"graven/internal/fsx"
 
 	"graven"
 )
@@ -73,6 +76,27 @@ func TestRecover(t *testing.T) {
 		again.put(again.node(1), "main", "new", "v")
 		again.stop()
 	})
+}
+
+// TestRecoverWithABlankLog: a node that has written its log and could not begin has been alone too.
+func TestRecoverWithABlankLog(t *testing.T) {
+	disk := fsx.NewMem()
+	fill(t, disk, "ledger", 10)
+	host := graven.Host{Now: time.Now, After: time.After, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
+	host.Disk = fsx.Fault(disk, func(c fsx.Call) error {
+		if c.Mutates() && strings.HasSuffix(c.Name, beganFile) {
+			return fsx.ErrIO
+		}
+		return nil
+	})
+	self := Member{ID: 1, Name: "n1"}
+	if _, err := Open(t.Context(), host, graven.Options{}, Options{Self: self, Founders: []Member{self}, Bind: func(*Node) {}, LogBytes: 1 << 15}); !errors.Is(err, fsx.ErrIO) {
+		t.Fatal(err)
+	}
+	host.Disk = disk
+	if remains, err := Recover(t.Context(), host, graven.Options{}); err != nil || len(remains) != 1 || !remains[0].Alone {
+		t.Errorf("%+v, %v", remains, err)
+	}
 }
 
 // TestRecoverBeforeTheBeginning starts a store's node once, which meets nobody: the store can be one
