@@ -51,11 +51,11 @@ test-deep: ## hours: more states, more fuzzing, and the short tests with the rac
 
 .PHONY: interop
 interop: ## clients that others wrote against the server; fetches their modules, needs curl
-	cd interop && $(GO) vet ./... && $(GO) test -count=1 -timeout 20m ./...
+	cd interop && $(GO) vet ./... && $(GO) test -count=1 -timeout 5m ./...
 
 .PHONY: browser screenshots
 browser: ## the console in Chromium, alone, since it measures; needs node, npm and chromium
-	$(GO) test -tags browser -count=1 -timeout 40m -v ./console/browser
+	$(GO) test -tags browser -count=1 -v ./console/browser
 
 screenshots: ## the same, and its pictures go into docs/console
 	GRAVEN_SCREENSHOTS=$(CURDIR)/docs/console $(MAKE) browser

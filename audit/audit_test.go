@@ -88,7 +88,7 @@ func TestFollow(t *testing.T) {
 			l := newLedger(t)
 			s := newSite(t, l)
 			o := s.options(t, l.vkey, depth)
-			ctx, stop := context.WithTimeout(t.Context(), 10*time.Minute)
+			ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 			defer stop()
 			o.URLs, o.TrustFirstKey, o.Samples = []string{s.url}, true, 2
 			o.Report = func(r audit.Report) {

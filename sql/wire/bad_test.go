@@ -9,8 +9,6 @@ import (
 	"io"
 	"net"
 	"runtime"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -294,10 +292,6 @@ func TestBadMessages(t *testing.T) {
 
 // TestBadStatements asks for what is wrong, or too much.
 func TestBadStatements(t *testing.T) {
-	within := 5 * time.Second
-	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		within *= 10 // as the detector slows the program down
-	}
 	g := newGround(t)
 	for _, x := range append(badStatements(), badLimits()...) {
 		c := enter(t, g.address)
@@ -308,7 +302,7 @@ func TestBadStatements(t *testing.T) {
 		}
 		began := time.Now()
 		g.check(x.name, c.answerTo(message('Q', x.text), false), x.want)
-		if took := time.Since(began); took > within {
+		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("%s takes %v", x.name, took)
 		}
 		_ = c.Close()
