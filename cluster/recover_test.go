@@ -11,9 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven/internal/fsx"
-
 	"graven"
+	"graven/internal/fsx"
 )
 
 // TestRecover loses two of three nodes for ever, and goes on with what the third one has: alone,
