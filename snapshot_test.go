@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -149,10 +150,16 @@ func TestSnapshotDrop(t *testing.T) {
 		t.Errorf("dropped: %+v", r)
 	}
 	s.vault.pages.Guard(noLimit) // as when the write-ahead log has let go of all before
-	if err := s.vault.pages.Collect(); err != nil {
-		t.Fatal(err)
+	after := before
+	for try := 0; after >= before && try < 1000; try++ {
+		runtime.GC() // a map holds its files until its cleanup has run
+		time.Sleep(time.Millisecond)
+		if err := s.vault.pages.Collect(); err != nil {
+			t.Fatal(err)
+		}
+		after = len(filesBelow(t, mem, "vaults/main/state"))
 	}
-	if after := len(filesBelow(t, mem, "vaults/main/state")); after >= before {
+	if after >= before {
 		t.Errorf("%d files of pages, %d before", after, before)
 	}
 	for n := range uint64(14) { // that knew of their pages
