@@ -20,7 +20,7 @@ func Read(...string) error {
 
 // Probe tries nothing here: all is possible that the user may do.
 func Probe(_, _, _ string) ([]string, error) {
-	return nil, fmt.Errorf("nothing is tried on %s: %w", runtime.GOOS, errors.ErrUnsupported)
+	return nil, fmt.Errorf("the isolation self-test is not available on %s: %w", runtime.GOOS, errors.ErrUnsupported)
 }
 
 // Inherited finds nothing out here.

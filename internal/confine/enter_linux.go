@@ -36,18 +36,20 @@ func Enter(l Limits) (Done, error) {
 	if err != nil {
 		return d, err
 	}
-	if err := landlock.V11.BestEffort().Restrict(rules...); err != nil {
-		return d, fmt.Errorf("limiting paths by Landlock: %w", err)
-	}
+	// This must come before Landlock: in a cgo build, psx finds the threads of the
+	// process in /proc, and aborts the process if it cannot read there.
 	if err := dropCapabilities(); err != nil {
-		return d, fmt.Errorf("giving capabilities back: %w", err)
+		return d, fmt.Errorf("dropping capabilities: %w", err)
+	}
+	if err := landlock.V11.BestEffort().Restrict(rules...); err != nil {
+		return d, fmt.Errorf("restricting paths with Landlock: %w", err)
 	}
 	unix.Umask(0o077)
 	if err := errors.Join(
 		unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}),
 		unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0), // nor can others of the same user look into its memory
 	); err != nil {
-		return d, fmt.Errorf("forbidding core dumps: %w", err)
+		return d, fmt.Errorf("disabling core dumps: %w", err)
 	}
 	// Last, since it forbids most of the calls above.
 	unfiltered := filter()
@@ -66,7 +68,7 @@ func (l Limits) rules(version int) ([]landlock.Rule, error) {
 	for _, name := range l.Read {
 		info, err := os.Stat(name)
 		if err != nil {
-			return nil, fmt.Errorf("what stays readable must be there: %w", err)
+			return nil, fmt.Errorf("a path that is to stay readable must exist: %w", err)
 		}
 		access := landlock.AccessFSSet(readFile)
 		if info.IsDir() {
@@ -76,9 +78,9 @@ func (l Limits) rules(version int) ([]landlock.Rule, error) {
 	}
 	for _, name := range l.Write {
 		if info, err := os.Stat(name); err != nil {
-			return nil, fmt.Errorf("a folder to write in must be there: %w", err)
+			return nil, fmt.Errorf("a folder that is to stay writable must exist: %w", err)
 		} else if !info.IsDir() {
-			return nil, fmt.Errorf("%s is to be written in, but it is no folder", name)
+			return nil, fmt.Errorf("%s is to stay writable, but is not a folder", name)
 		}
 		rule := landlock.PathAccess(write, name)
 		if version >= 2 { // the first version never lets a file go from folder to folder
@@ -93,7 +95,7 @@ func (l Limits) rules(version int) ([]landlock.Rule, error) {
 // that has to make connections. What is not there is passed over.
 func Read(names ...string) error {
 	if _, err := ll.LandlockGetABIVersion(); err != nil {
-		return fmt.Errorf("limiting paths by Landlock: %w", err)
+		return fmt.Errorf("restricting paths with Landlock: %w", err)
 	}
 	rules, err := Limits{Read: slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, err := os.Stat(name)

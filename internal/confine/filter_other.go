@@ -7,4 +7,4 @@ import (
 	"runtime"
 )
 
-func filter() error { return errors.New("there is no list of calls for " + runtime.GOARCH) }
+func filter() error { return errors.New("there is no system call filter for " + runtime.GOARCH) }

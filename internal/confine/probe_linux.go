@@ -19,13 +19,13 @@ import (
 func Probe(own, foreign, scratch string) ([]string, error) {
 	var is unix.Stat_t
 	if err := unix.Lstat(own, &is); err != nil {
-		return nil, fmt.Errorf("%s is to be attacked, but cannot be looked at: %w", own, err)
+		return nil, fmt.Errorf("isolation self-test: cannot examine %s: %w", own, err)
 	}
 	if is.Mode&unix.S_IFMT != unix.S_IFREG { // an empty folder would be removed
-		return nil, fmt.Errorf("%s is to be attacked, but it is no regular file", own)
+		return nil, fmt.Errorf("isolation self-test: %s is not a regular file", own)
 	}
 	if err := unix.Lstat(foreign, &is); err != nil && !errors.Is(err, unix.EACCES) { // that is a refusal already
-		return nil, fmt.Errorf("%s is to be read, but cannot be looked at: %w", foreign, err)
+		return nil, fmt.Errorf("isolation self-test: cannot examine %s: %w", foreign, err)
 	}
 	possible, err := names(own, scratch)
 	try := func(what string, err error) {
@@ -72,7 +72,7 @@ func names(own, scratch string) (possible []string, err error) {
 	folder := filepath.Join(scratch, fmt.Sprintf("probe-%d", unix.Getpid()))
 	link := folder + "-link"
 	if err := unix.Mkdir(folder, 0o700); err != nil {
-		return possible, fmt.Errorf("a folder to attack %s with cannot be made in %s: %w", own, scratch, err)
+		return possible, fmt.Errorf("isolation self-test of %s: cannot create a folder in %s: %w", own, scratch, err)
 	}
 	if err := unix.Rename(folder, own); errors.Is(err, unix.ENOTDIR) {
 		possible = append(possible, "rename over "+own)
