@@ -108,7 +108,7 @@ func attackConfined(t *testing.T, s *stage) {
 		t.Errorf("the gateway can read %d files, for example %s", len(seen), seen[0])
 	}
 	s.end(t)
-	if log, err := os.ReadFile(s.log); err != nil || strings.Contains(string(log), "a process has ended") {
+	if log, err := os.ReadFile(s.log); err != nil || strings.Contains(string(log), "a process exited") {
 		t.Errorf("a process has ended: %v", err)
 	}
 	for name, was := range s.before {

@@ -56,7 +56,7 @@ func (c *child) launch() {
 				return
 			default:
 			}
-			c.logger.Error("a process has ended, and is started again", "process", c.name, "after", pause, "err", err)
+			c.logger.Error("a process exited and will be restarted", "process", c.name, "after", pause, "err", err)
 			select {
 			case <-c.ended:
 				return
@@ -139,7 +139,7 @@ func (c *child) begin(cmd *exec.Cmd) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.over {
-		return errors.New("it is not wanted any more")
+		return errors.New("the process is being shut down")
 	}
 	if err := start(cmd); err != nil {
 		return err

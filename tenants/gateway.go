@@ -32,7 +32,7 @@ const forSQL = ":sql"
 func (g *Gateway) Database(ctx context.Context, database string) (to net.Conn, vault string, err error) {
 	tenant, vault, ok := strings.Cut(database, "/")
 	if !ok || !Name.MatchString(tenant) {
-		return nil, "", fmt.Errorf("database %q: wanted TENANT/VAULT", database)
+		return nil, "", fmt.Errorf("database %q: expected TENANT/VAULT", database)
 	}
 	to, err = new(net.Dialer).DialContext(ctx, "unix", filepath.Join(g.Sockets, tenant+forSQL))
 	return to, vault, err
@@ -68,6 +68,7 @@ type Gateway struct {
 	Logger   *slog.Logger
 
 	routes sync.Map // tenant → *route
+	ready  readiness
 }
 
 // route leads to one worker.
@@ -85,11 +86,14 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		name, ok, more = named, true, true
 	}
 	switch {
-	case r.URL.Path == "/livez", r.URL.Path == "/readyz": // of this process; a tenant has its own
+	case r.URL.Path == "/livez": // of this process; a tenant has its own
 		fmt.Fprintln(w, "ok")
 		return
+	case r.URL.Path == "/readyz":
+		g.serveReady(w)
+		return
 	case !ok || !more || !Name.MatchString(name):
-		http.Error(w, "wanted a path that begins with "+Prefix+"TENANT/, or a header "+TenantHeader, http.StatusNotFound)
+		http.Error(w, "expected a path that begins with "+Prefix+"TENANT/, or a header "+TenantHeader, http.StatusNotFound)
 		return
 	}
 	credential, err := g.Credential(r)
@@ -106,7 +110,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	to := g.route(name)
 	switch {
 	case to == nil && isOwn:
-		http.Error(w, "there is no tenant "+name+": its folder is missing, holds no store, or is not two seconds old", http.StatusNotFound)
+		http.Error(w, "there is no tenant "+name+": its folder is missing, contains no store, or was created less than two seconds ago", http.StatusNotFound)
 		return
 	case to == nil:
 		g.Refuse(w, r)
@@ -115,13 +119,13 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer to.open.Add(-1)
 	if n := to.open.Add(1); n > g.Share {
 		w.Header().Set("Retry-After", "1")
-		http.Error(w, fmt.Sprintf("this tenant has %d requests under way, and may have no more", n-1), http.StatusServiceUnavailable)
+		http.Error(w, fmt.Sprintf("this tenant already has %d requests in progress, which is the limit; retry later", n-1), http.StatusServiceUnavailable)
 		return
 	}
 	answer := client{w, http.NewResponseController(w), cmp.Or(g.Patience, 30*time.Second)}
 	if isShort(r) {
 		if err := answer.hear(r); err != nil {
-			http.Error(w, fmt.Sprintf("the request has %d bytes, and they did not come within %v", r.ContentLength, answer.patience), http.StatusRequestTimeout)
+			http.Error(w, fmt.Sprintf("the request body of %d bytes did not arrive within %v", r.ContentLength, answer.patience), http.StatusRequestTimeout)
 			return
 		}
 	}
@@ -210,13 +214,13 @@ func (g *Gateway) route(name string) *route {
 				g.Refuse(w, r)
 				return
 			case errors.Is(err, syscall.ECONNREFUSED):
-				http.Error(w, "this tenant cannot be served now; the server's log says why", http.StatusServiceUnavailable)
+				http.Error(w, "this tenant is unavailable; see the server's log for the reason", http.StatusServiceUnavailable)
 				return
 			}
 			if r.Context().Err() == nil {
-				g.Logger.Warn("no answer of a tenant's worker", "tenant", name, "err", err)
+				g.Logger.Warn("a tenant's worker did not answer", "tenant", name, "err", err)
 			}
-			http.Error(w, "the tenant's worker did not answer; whether a write has happened is not known: send it again with the same Idempotency-Key", http.StatusBadGateway)
+			http.Error(w, "the tenant's worker did not answer; a write may or may not have been committed, so retry it with the same Idempotency-Key", http.StatusBadGateway)
 		},
 	}
 	r, _ := g.routes.LoadOrStore(name, &route{proxy: proxy})

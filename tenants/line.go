@@ -42,7 +42,7 @@ func connection(f *os.File) (*net.UnixConn, error) {
 	}
 	u, ok := c.(*net.UnixConn)
 	if !ok {
-		return nil, errors.Join(fmt.Errorf("%s is no unix socket", f.Name()), c.Close())
+		return nil, errors.Join(fmt.Errorf("%s is not a Unix socket", f.Name()), c.Close())
 	}
 	return u, nil
 }

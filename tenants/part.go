@@ -52,7 +52,7 @@ type Part struct {
 func Begun() (*Part, error) {
 	conn, err := connection(os.NewFile(lineFile, "line"))
 	if err != nil {
-		return nil, fmt.Errorf("this is for processes that graven serve --tenants starts: %w", err)
+		return nil, fmt.Errorf("this mode is only for processes started by graven serve --tenants: %w", err)
 	}
 	p := &Part{up: line{conn}}
 	files, err := p.up.receive(p)
@@ -96,7 +96,7 @@ func (p *Part) Read(names ...string) error { return confine.Read(append(names, p
 // temporary files it must be able to pass through.
 func (p *Part) Reach() error {
 	if _, err := os.ReadDir(p.Sockets); err != nil {
-		return fmt.Errorf("the gateway, as user %d, does not get to the sockets of the tenants; set TMPDIR to a folder that everybody can pass through: %w", os.Geteuid(), err)
+		return fmt.Errorf("the gateway, as user %d, cannot reach the workers' sockets; set TMPDIR to a folder that every user can enter: %w", os.Geteuid(), err)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (p *Part) Confine(vaults []string) (Level, error) {
 	}
 	l := Level{Lacks: done.Missing}
 	for _, file := range strangers {
-		l.Lacks = append(l.Lacks, "that nobody has left it the open file "+file)
+		l.Lacks = append(l.Lacks, "isolation from the inherited open file "+file)
 	}
 	if p.Shared {
 		l.Lacks = append(l.Lacks, "a user of its own")
@@ -132,7 +132,7 @@ func (p *Part) Confine(vaults []string) (Level, error) {
 		return Level{}, err
 	}
 	for _, what := range possible {
-		l.Lacks = append(l.Lacks, "it could "+what)
+		l.Lacks = append(l.Lacks, "protection from an attempt to "+what)
 	}
 	switch {
 	case len(possible) > 0:
@@ -164,7 +164,7 @@ func (p *Part) Keep(ctx context.Context, report func(error)) error {
 		go func() {
 			runtime.LockOSThread() // for good: the thread is the tenant's
 			if err := keeper.Serve(conn, of.Folder); err != nil {
-				report(fmt.Errorf("keeping %s: %w", of.Folder, err))
+				report(fmt.Errorf("keeper of %s: %w", of.Folder, err))
 			}
 		}()
 	}

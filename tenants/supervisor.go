@@ -93,7 +93,7 @@ func (s *Supervisor) Serve(ctx context.Context) (err error) {
 		return err
 	}
 	if len(s.workers) == 0 { // which only this goroutine changes
-		s.Logger.Warn("there are no tenants yet: each is a folder with a store, made with graven --store FOLDER/NAME init", "folder", s.Folder)
+		s.Logger.Warn("there are no tenants yet: create one with graven --store FOLDER/NAME init", "folder", s.Folder)
 	}
 	digest := sha256.Sum256([]byte(s.Token))
 	gateway := s.child("gateway", s.gate, func(l line) error {
@@ -186,7 +186,7 @@ func (s *Supervisor) find() error {
 			there[name] = true
 		case !s.misnamed[name]:
 			s.misnamed[name] = true
-			s.Logger.Warn("a store is not served: a tenant's name has 1 to 40 of a-z, 0-9, '.', '_' and '-', and begins with a letter or digit", "folder", name)
+			s.Logger.Warn("a store is not served: a tenant's name must be 1 to 40 characters from a-z, 0-9, '.', '_' and '-', and begin with a letter or digit", "folder", name)
 		}
 	}
 	s.mu.Lock()
@@ -194,7 +194,7 @@ func (s *Supervisor) find() error {
 	for name, w := range s.workers {
 		if !there[name] {
 			delete(s.workers, name)
-			s.Logger.Info("a tenant has gone", "tenant", name)
+			s.Logger.Info("a tenant's folder was removed; stopping its worker", "tenant", name)
 			_ = errors.Join(os.Remove(s.in("sockets", name)), os.Remove(s.in("sockets", name+forSQL))) // the second may not be there
 			go w.end()
 		}
@@ -205,7 +205,7 @@ func (s *Supervisor) find() error {
 		}
 		w, err := s.work(name)
 		if err != nil {
-			s.Logger.Error("a tenant has no worker", "tenant", name, "err", err)
+			s.Logger.Error("cannot start a tenant's worker", "tenant", name, "err", err)
 			continue
 		}
 		s.workers[name] = w
@@ -246,7 +246,7 @@ func (s *Supervisor) work(name string) (*child, error) {
 		if err != nil { // whoever waits hears that nobody answers, until somebody does
 			closeAll(sockets)
 			sockets = nil
-			return fmt.Errorf("it has ended before it could answer: %w", err)
+			return fmt.Errorf("the worker exited before it was ready: %w", err)
 		}
 		if sockets == nil {
 			if sockets, err = s.listen(name); err != nil {

@@ -85,7 +85,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err == nil {
 		c.left.N = maxHeader
 		if answer, err = http.ReadResponse(c.in, r); err != nil && c.left.N <= 0 {
-			err = fmt.Errorf("the header of its answer has more than %d bytes", maxHeader)
+			err = fmt.Errorf("the worker's response header exceeds %d bytes", maxHeader)
 		}
 		c.left.N = math.MaxInt64
 	}

@@ -101,6 +101,8 @@ func (a *app) gate(ctx context.Context, o *serveOptions, p *tenants.Part) error 
 		return err
 	}
 	o.tokenFile = "" // the supervisor has it
+	// In a cgo build the C resolver would load libraries that a confined gateway cannot open.
+	net.DefaultResolver.PreferGo = true
 	if os.Getenv("GOMAXPROCS") == "" {
 		// It hardly does anything but wait, and a request that goes from thread to thread waits longer.
 		runtime.GOMAXPROCS(max(1, runtime.NumCPU()/2))
@@ -140,7 +142,7 @@ func (a *app) gate(ctx context.Context, o *serveOptions, p *tenants.Part) error 
 			Enter:  func(_ context.Context, _, user, _ string) (*wire.Guest, error) { return nil, wrongPassword(user) },
 		})()
 	}
-	return serveUntil(ctx, netutil.LimitListener(p.Listen, maxConnections()), g, secure, o.drain, func(context.Context) {})
+	return serveUntil(ctx, netutil.LimitListener(p.Listen, maxConnections()), g, secure, o.drain, func(context.Context) { g.Drain() })
 }
 
 // work answers the requests to one tenant.
