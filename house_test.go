@@ -103,6 +103,7 @@ var floors = map[string][]string{
 	// For tests alone.
 	"graven/faults":               {},
 	"graven/internal/simnet":      {},
+	"graven/internal/speed":       {},
 	"graven/internal/tally":       {},
 	"graven/internal/tally/table": {"graven/internal/tally"},
 }

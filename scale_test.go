@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/speed"
 	"graven/internal/tally"
 	"graven/local"
 )
@@ -53,6 +54,13 @@ func TestScale(t *testing.T) {
 		scaleChild(t, strings.Fields(job))
 		return
 	}
+	liveAtScale(t)
+}
+
+// BenchmarkScale is TestScale with its bounds on the time of an open and on the rate of commits.
+func BenchmarkScale(b *testing.B) { speed.Run(b, liveAtScale) }
+
+func liveAtScale(t testing.TB) {
 	keys := cmp.Or(*scaleFlag, tally.Cases(50_000, 1_000_000, 10_000_000))
 	dir := filepath.Join(t.TempDir(), "store")
 	load := scaleLife(t, dir, "load", 0, keys)
@@ -62,7 +70,7 @@ func TestScale(t *testing.T) {
 		t.Logf("disk: %.2f times the payload", disk)
 	}
 	clean := scaleLife(t, dir, "read", keys, 0)
-	if !testing.Short() {
+	if speed.Measured(t) {
 		keys += scaleRates(t, dir, keys)
 	}
 	killed := scaleLife(t, dir, "kill", keys, keys+keys/10)
@@ -74,18 +82,18 @@ func TestScale(t *testing.T) {
 			t.Errorf("%s: the process took %d MiB, wanted less than 1024", what, mib)
 		}
 	}
-	if ms, _ := strconv.Atoi(clean["open"]); ms >= 1000 {
-		t.Errorf("open after a clean end: %d ms, wanted less than 1000", ms)
+	opening := func(life map[string]string) time.Duration {
+		ms, _ := strconv.Atoi(life["open"])
+		return time.Duration(ms) * time.Millisecond
 	}
-	if ms, _ := strconv.Atoi(after["open"]); ms >= 3000 {
-		t.Errorf("open after a kill: %d ms, wanted less than 3000", ms)
-	}
+	speed.AtMost(t, "an open after a clean end", opening(clean), 999*time.Millisecond)
+	speed.AtMost(t, "an open after a kill", opening(after), 2999*time.Millisecond)
 }
 
 // scaleRates holds the commits of 256 goroutines, one entry each, in the store against
 // those in one of 100,000 keys, in turns. It returns how many keys that added. Two thirds
 // are wanted and not reached (docs/performance.md); far less would be news.
-func scaleRates(t *testing.T, dir string, keys int) (added int) {
+func scaleRates(t testing.TB, dir string, keys int) (added int) {
 	t.Helper()
 	const small, each = 100_000, 50_000
 	other := filepath.Join(t.TempDir(), "small")
@@ -126,7 +134,7 @@ func TestScaleSingles(t *testing.T) {
 }
 
 // scaleLife lets a child process do a job and returns what it tells, and its memory.
-func scaleLife(t *testing.T, dir, job string, from, to int) map[string]string {
+func scaleLife(t testing.TB, dir, job string, from, to int) map[string]string {
 	t.Helper()
 	child := exec.Command(os.Args[0], "-test.run=^TestScale$", "-test.timeout=2h")
 	child.Env = append(os.Environ(), fmt.Sprintf("%s=%s %s %d %d", scaleEnv, job, dir, from, to))
@@ -291,7 +299,7 @@ func scaleRead(t *testing.T, v *graven.Vault, keys int) {
 
 // diskUsed is what the files below a folder come to. One that has two names, as a block
 // that was just sealed, counts once.
-func diskUsed(t *testing.T, dir string) (n int64) {
+func diskUsed(t testing.TB, dir string) (n int64) {
 	t.Helper()
 	seen := map[int64][]fs.FileInfo{} // by size
 	err := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {

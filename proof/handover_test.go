@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/speed"
 	"graven/merkle"
 	"graven/record"
 )
@@ -295,7 +296,11 @@ func TestInventedGenesis(t *testing.T) {
 
 // TestAuthorityOfManyKeys is a document that anybody can send. To refuse it takes about ten times as long as to read its
 // keys; to compare each with each would take hundreds.
-func TestAuthorityOfManyKeys(t *testing.T) {
+func TestAuthorityOfManyKeys(t *testing.T) { refuseManyKeys(t) }
+
+func BenchmarkAuthorityOfManyKeys(b *testing.B) { speed.Run(b, refuseManyKeys) }
+
+func refuseManyKeys(t testing.TB) {
 	a := &record.Authority{Threshold: 1}
 	var sigs []record.Sig
 	for i := range 30_000 {
@@ -328,7 +333,6 @@ func TestAuthorityOfManyKeys(t *testing.T) {
 			t.Error("it has no key of the log and no good signature, and is accepted")
 		}
 	})
-	if t.Logf("reading %v, refusing %v", reading, refusing); refusing > 100*reading {
-		t.Error("wanted at most 100 times as long")
-	}
+	t.Logf("reading %v, refusing %v", reading, refusing)
+	speed.AtMost(t, "refusing", refusing, 100*reading)
 }

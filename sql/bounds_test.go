@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/speed"
 	"graven/sql/sqlstate"
 )
 
@@ -43,7 +44,11 @@ func TestMemoryOfStatement(t *testing.T) {
 }
 
 // TestEndOfLongSteps: what compares everything with everything else ends when its statement is to.
-func TestEndOfLongSteps(t *testing.T) {
+func TestEndOfLongSteps(t *testing.T) { cancelLongSteps(t) }
+
+func BenchmarkEndOfLongSteps(b *testing.B) { speed.Run(b, cancelLongSteps) }
+
+func cancelLongSteps(t testing.TB) {
 	k := newKit(t)
 	k.must("CREATE TABLE a (n int[]); INSERT INTO a SELECT ('{' || repeat('1,', 300000) || '1}')::int[]")
 	for _, text := range []string{
@@ -54,9 +59,10 @@ func TestEndOfLongSteps(t *testing.T) {
 		ctx, end := context.WithTimeout(t.Context(), time.Second)
 		k.ctx = ctx
 		began := time.Now()
-		if _, _, err := run(k.Session, text); sqlstate.Of(err) != sqlstate.Canceled || time.Since(began) > 20*time.Second {
+		if _, _, err := run(k.Session, text); sqlstate.Of(err) != sqlstate.Canceled {
 			t.Errorf("%s ends with %v after %v", text, err, time.Since(began))
 		}
+		speed.AtMost(t, text, time.Since(began), 20*time.Second)
 		end()
 	}
 	k.ctx = t.Context()

@@ -60,7 +60,7 @@ func TestCursorReads(t *testing.T) {
 func TestFetchEnds(t *testing.T) {
 	k := newKit(t)
 	k.must("BEGIN; DECLARE c CURSOR FOR SELECT count(*) FROM generate_series(1, 1000000000000) AS g(i)")
-	for _, text := range []string{"FETCH c", "SELECT pg_sleep(60)"} {
+	for _, text := range []string{"FETCH c", "SELECT pg_sleep(1000000)"} { // neither ends unless it is canceled
 		list, err := Parse(text)
 		if err != nil {
 			t.Fatal(err)
@@ -70,8 +70,7 @@ func TestFetchEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, end := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		began := time.Now()
-		if _, err = p.Run(ctx, nil, func([]any) error { return nil }); sqlstate.Of(err) != sqlstate.Canceled || time.Since(began) > 20*time.Second {
+		if _, err = p.Run(ctx, nil, func([]any) error { return nil }); sqlstate.Of(err) != sqlstate.Canceled {
 			t.Errorf("%s ends with %v", text, err)
 		}
 		end()

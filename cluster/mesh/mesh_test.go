@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"graven/cluster/mesh"
+	"graven/internal/speed"
 )
 
 // TestThree has every node hear every other one, under its own name.
@@ -35,7 +36,11 @@ func TestThree(t *testing.T) {
 }
 
 // TestManyFrames sends 100,000 frames through a mesh, and as many through a bare connection.
-func TestManyFrames(t *testing.T) {
+func TestManyFrames(t *testing.T) { sendManyFrames(t) }
+
+func BenchmarkManyFrames(b *testing.B) { speed.Run(b, sendManyFrames) }
+
+func sendManyFrames(t testing.TB) {
 	const many = 100_000
 	ca := newAuthority(t)
 	var next uint64
@@ -71,13 +76,11 @@ func TestManyFrames(t *testing.T) {
 	bare := bareFrames(t, many)
 	ratio := float64(took) / float64(bare)
 	t.Logf("%d frames of 8 bytes took %.2f times as long as the same writes over a bare TLS connection", many, ratio)
-	if ratio > 5 {
-		t.Errorf("that is too long: frames that wait should leave together")
-	}
+	speed.AtMost(t, "sending frames, which should be batched,", took, 5*bare)
 }
 
 // bareFrames measures a TLS connection with one write for each frame and its header.
-func bareFrames(t *testing.T, many int) time.Duration {
+func bareFrames(t testing.TB, many int) time.Duration {
 	ca := newAuthority(t)
 	cert, key := ca.issue(t, "bare", time.Now())
 	pair, err := tls.X509KeyPair(cert, key)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"graven/client"
+	"graven/internal/speed"
 	"graven/internal/tally"
 	"graven/record"
 )
@@ -28,7 +29,7 @@ const clusterToken = "0123456789abcdef"
 
 // machines are nodes of a cluster, each a process with a store of its own.
 type machines struct {
-	t     *testing.T
+	t     testing.TB
 	dir   string // tickets, stores, the token
 	vkey  string
 	nodes map[string]*machine
@@ -41,7 +42,7 @@ type machine struct {
 }
 
 // freeAddress is one of this machine that nobody listens to.
-func freeAddress(t *testing.T) string {
+func freeAddress(t testing.TB) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -53,7 +54,7 @@ func freeAddress(t *testing.T) string {
 
 // newMachines founds a cluster with a vault at the first node. A name may have more behind it, as in
 // a,region=eu.
-func newMachines(t *testing.T, names ...string) *machines {
+func newMachines(t testing.TB, names ...string) *machines {
 	t.Helper()
 	m := &machines{t: t, dir: t.TempDir(), nodes: map[string]*machine{}}
 	if err := os.WriteFile(m.path("token"), []byte(clusterToken), 0o600); err != nil {
@@ -261,12 +262,14 @@ func (m *machines) leader(ask string) *machine {
 	return nil
 }
 
-// TestCluster: three processes hold a vault. One of them is killed while clients write, all are
-// started again one by one, one moves to another address, the vault gets another group, one node loses
-// its disk, and another takes its place.
-func TestCluster(t *testing.T) {
-	m := newMachines(t, "a", "b", "c")
-	kills := tally.Cases(1, 10, 100)
+// BenchmarkFailover bounds the time without a write after a leader is killed.
+func BenchmarkFailover(b *testing.B) {
+	speed.Run(b, func(t testing.TB) { newMachines(t, "a", "b", "c").killLeaders() })
+}
+
+// killLeaders kills the leader several times while clients write.
+func (m *machines) killLeaders() {
+	t, kills := m.t, tally.Cases(1, 10, 100)
 	for round := range kills {
 		prefix := fmt.Sprintf("killed%d", round)
 		l := m.load(prefix)
@@ -277,17 +280,20 @@ func TestCluster(t *testing.T) {
 		m.start(lead)
 		l.end()
 		t.Logf("%s was killed; the longest time without a write was %v", lead.name, l.longest)
-		if l.longest > 3*time.Second {
-			t.Errorf("writes went on after %v, wanted 3 s", l.longest)
-		}
+		speed.AtMost(t, "the failover", l.longest, 3*time.Second)
 		for name := range m.nodes {
 			m.holds(name, prefix, l)
 		}
 	}
 	tally.Add(t, tally.Kills, kills)
-	if testing.Short() {
-		return
-	}
+}
+
+// TestCluster: three processes hold a vault. One of them is killed while clients write, all are
+// started again one by one, one moves to another address, the vault gets another group, one node loses
+// its disk, and another takes its place.
+func TestCluster(t *testing.T) {
+	m := newMachines(t, "a", "b", "c")
+	m.killLeaders()
 
 	l := m.load("rolling")
 	for _, name := range []string{"a", "b", "c"} {
@@ -380,7 +386,7 @@ func TestFarVault(t *testing.T) {
 }
 
 // wait returns when so many more writes were acknowledged.
-func (l *load) wait(t *testing.T, n int64) {
+func (l *load) wait(t testing.TB, n int64) {
 	t.Helper()
 	want := l.sum.Load() + n
 	for end := time.Now().Add(30 * time.Second); l.sum.Load() < want; time.Sleep(5 * time.Millisecond) {

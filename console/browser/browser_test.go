@@ -19,12 +19,17 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"graven"
+	"graven/internal/speed"
 	"graven/internal/tally"
 	"graven/local"
 	"graven/record"
 )
 
-func TestBrowser(t *testing.T) {
+func TestBrowser(t *testing.T) { tellStories(t) }
+
+func BenchmarkBrowser(b *testing.B) { speed.Run(b, tellStories) }
+
+func tellStories(t testing.TB) {
 	stories, err := os.ReadFile("console.test.js")
 	count, chosen := 0, regexp.MustCompile(os.Getenv("GRAVEN_STORY"))
 	for _, name := range regexp.MustCompile(`(?m)^story\(.(.*)., async`).FindAllSubmatch(stories, -1) {
@@ -42,7 +47,7 @@ func TestBrowser(t *testing.T) {
 	dir := t.TempDir()
 	run := func(name string, args ...string) {
 		cmd := exec.CommandContext(t.Context(), name, args...)
-		cmd.Env = append(os.Environ(), "CHROMIUM="+chromium, "WORK="+dir)
+		cmd.Env = append(os.Environ(), "CHROMIUM="+chromium, "WORK="+dir, fmt.Sprint("MEASURED=", speed.Measured(t)))
 		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 		if err := cmd.Run(); err != nil {
 			t.Fatalf("%s %v: %v", name, args, err)

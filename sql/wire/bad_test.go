@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/speed"
 	"graven/sql"
 	"graven/sql/sqlstate"
 )
@@ -159,7 +160,7 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-func newGround(t *testing.T) *ground {
+func newGround(t testing.TB) *ground {
 	g := &ground{TB: t, address: listen(t), names: map[string]bool{}}
 	c := enter(t, g.address)
 	if code := c.answerTo(message('Q', "CREATE TABLE a (id int PRIMARY KEY, name text, n numeric); INSERT INTO a SELECT i, 'row ' || i, i / 3.0 FROM generate_series(1, 50) AS g(i)"), false); code != "" {
@@ -291,7 +292,11 @@ func TestBadMessages(t *testing.T) {
 }
 
 // TestBadStatements asks for what is wrong, or too much.
-func TestBadStatements(t *testing.T) {
+func TestBadStatements(t *testing.T) { sendBadStatements(t) }
+
+func BenchmarkBadStatements(b *testing.B) { speed.Run(b, sendBadStatements) }
+
+func sendBadStatements(t testing.TB) {
 	g := newGround(t)
 	for _, x := range append(badStatements(), badLimits()...) {
 		c := enter(t, g.address)
@@ -302,9 +307,7 @@ func TestBadStatements(t *testing.T) {
 		}
 		began := time.Now()
 		g.check(x.name, c.answerTo(message('Q', x.text), false), x.want)
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("%s takes %v", x.name, took)
-		}
+		speed.AtMost(t, x.name, time.Since(began), 5*time.Second)
 		_ = c.Close()
 	}
 	g.end(135)
@@ -344,7 +347,11 @@ func TestBadJSON(t *testing.T) {
 }
 
 // TestSlowClients has clients who say nothing, and others who ask for much and do not read it: nobody waits for them.
-func TestSlowClients(t *testing.T) {
+func TestSlowClients(t *testing.T) { workBesideSlowClients(t) }
+
+func BenchmarkSlowClients(b *testing.B) { speed.Run(b, workBesideSlowClients) }
+
+func workBesideSlowClients(t testing.TB) {
 	g := newGround(t)
 	var slow []*rawClient
 	for i := range 60 {
@@ -373,9 +380,7 @@ func TestSlowClients(t *testing.T) {
 		}
 		_ = c.Close()
 	}
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("20 changes beside slow clients take %v", took)
-	}
+	speed.AtMost(t, "20 changes while clients are slow", time.Since(began), 5*time.Second)
 	for _, c := range slow {
 		_ = c.Close()
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"graven"
+	"graven/internal/speed"
 	"graven/sql"
 	"graven/sql/sqlstate"
 )
@@ -137,7 +138,11 @@ func TestSentWhileRunning(t *testing.T) {
 }
 
 // TestPace: who sends more statements than he may waits, and others do not.
-func TestPace(t *testing.T) {
+func TestPace(t *testing.T) { paceStatements(t) }
+
+func BenchmarkPace(b *testing.B) { speed.Run(b, paceStatements) }
+
+func paceStatements(t testing.TB) {
 	address, _ := listenWith(t, newDB(t), Options{Rate: 20})
 	a, b := connect(t, address, "admin", secret), connect(t, address, "guest", "guest")
 	run := func(c *pgx.Conn, n int) time.Duration {
@@ -152,8 +157,15 @@ func TestPace(t *testing.T) {
 	if took := run(a, 40); took < 900*time.Millisecond {
 		t.Errorf("40 statements take %v, and 20 a second may be run", took)
 	}
-	if took := run(b, 1); took > 500*time.Millisecond {
-		t.Errorf("another user waits %v", took)
+	speed.AtMost(t, "a statement of another user", run(b, 1), 500*time.Millisecond)
+
+	// At this rate a user's second statement would wait for days, so an answer shows that users are paced separately.
+	address, _ = listenWith(t, newDB(t), Options{Rate: 1e-6})
+	run(connect(t, address, "admin", secret), 1)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if _, err := connect(t, address, "guest", "guest").Exec(ctx, "SELECT 1"); err != nil {
+		t.Errorf("another user waits: %v", err)
 	}
 }
 
