@@ -18,13 +18,16 @@ import (
 // The commands of the documentation are run as they stand there, so that a
 // page that has gone stale fails like any other code.
 //
-// In docs/proofs.md, docs/cookbook.md, docs/operations.md, docs/server.md, docs/cluster.md, docs/sql.md, docs/reads.md, docs/tenants.md, docs/witness.md and docs/compliance.md these are the blocks that are fenced with
+// In docs/proofs.md, docs/operations.md, docs/server.md, docs/cluster.md, docs/sql.md, docs/reads.md, docs/tenants.md, docs/witness.md and docs/compliance.md these are the blocks that are fenced with
 //
 //	```sh test             every command of it succeeds
 //	```sh test exits=1     the block ends with this code
 //
 // They run in order in one directory, each in a shell of its own that stops at
 // the first failure.
+//
+// README.md, docs/cookbook.md and docs/commands.md use transcripts instead: see
+// docs_transcript_test.go.
 
 // docsBlock is a fenced block of a page.
 type docsBlock struct {
@@ -210,8 +213,6 @@ func docsRun(t *testing.T, dir string, blocks []docsBlock, env []string) {
 
 func TestDocsProofs(t *testing.T) { docsTest(t, "docs/proofs.md") }
 
-func TestDocsCookbook(t *testing.T) { docsTest(t, "docs/cookbook.md") }
-
 func TestDocsOperations(t *testing.T) { docsTest(t, "docs/operations.md") }
 
 func TestDocsServer(t *testing.T) { docsTest(t, "docs/server.md") }
@@ -260,47 +261,6 @@ func docsTest(t *testing.T, page string, replaced ...string) {
 		t.Fatal(err)
 	}
 	docsRun(t, t.TempDir(), blocks, env)
-}
-
-// TestDocsReadme runs the commands under "Use it", line by line, beside a copy
-// of what they name. Adapted are where the command is built to, and the place
-// of what is rescued.
-func TestDocsReadme(t *testing.T) {
-	_, rest, found := strings.Cut(docsPage(t, "README.md"), "\n## Use it\n")
-	_, rest, opened := strings.Cut(rest, "\n```\n")
-	text, _, closed := strings.Cut(rest, "\n```\n")
-	if !found || !opened || !closed {
-		t.Fatal("README.md has no block of commands under `## Use it`")
-	}
-	dir := t.TempDir()
-	env := docsEnv(dir)
-	root := docsRoot(t)
-	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(
-		os.WriteFile(filepath.Join(dir, "README.md"), readme, 0o644),
-		os.Mkdir(filepath.Join(dir, "bin"), 0o755),
-		os.CopyFS(filepath.Join(dir, "docs"), os.DirFS(filepath.Join(root, "docs"))),
-	); err != nil {
-		t.Fatal(err)
-	}
-	var blocks []docsBlock
-	for i, line := range strings.Split(text, "\n") {
-		if strings.TrimSpace(line) == "" {
-			continue
-		}
-		line = strings.ReplaceAll(line, "/tmp/rescued", "'"+filepath.Join(dir, "rescued")+"'")
-		if strings.HasPrefix(line, "go build -o bin/graven ") {
-			line = "cd '" + root + "'\n" + strings.Replace(line, "-o bin/graven ", "-o '"+filepath.Join(dir, "bin", "graven")+"' ", 1)
-		}
-		blocks = append(blocks, docsBlock{line: i + 1, text: line})
-	}
-	if len(blocks) < 5 {
-		t.Fatalf("README.md has %d commands under `## Use it`:\n%s", len(blocks), text)
-	}
-	docsRun(t, dir, blocks, env)
 }
 
 // TestDocsRunner shows that a block can fail.

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestDocsReadme runs the README's examples, and then its demo on the files
+// that they leave. The lines that install and test Graven have their own tests.
+func TestDocsReadme(t *testing.T) {
+	s := docsPlay(t, "README.md", 10)
+	demo := regexp.MustCompile(`(?m)^graven demo\b.*$`).FindString(docsPage(t, "README.md"))
+	if demo == "" {
+		t.Fatal("README.md does not show graven demo")
+	}
+	if err := s.run(t.Context(), docsCommand{text: demo, output: "…\n"}); err != nil {
+		t.Fatalf("%s: %v", demo, err)
+	}
+}
+
+func TestDocsCookbook(t *testing.T) { docsPlay(t, "docs/cookbook.md", 60) }
+
+func TestDocsCommands(t *testing.T) {
+	docsPlay(t, "docs/commands.md", 30)
+	page := docsPage(t, "docs/commands.md")
+	for _, name := range settings {
+		if !strings.Contains(page, "`"+name+"`") {
+			t.Errorf("docs/commands.md does not describe the setting %s", name)
+		}
+	}
+}

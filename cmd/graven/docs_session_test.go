@@ -1,0 +1,136 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// docsSession runs the commands of a transcript in one temporary directory.
+// Their graven is this test binary, which TestMain puts on the PATH.
+type docsSession struct {
+	dir     string
+	env     []string
+	actuals *strings.Replacer // of the server's address and token, as the page shows them
+}
+
+func newDocsSession(t *testing.T) *docsSession {
+	// The client keeps the checkpoints that it has seen in XDG_STATE_HOME.
+	env := append(docsEnv(t.TempDir()), "XDG_STATE_HOME="+t.TempDir())
+	return &docsSession{dir: t.TempDir(), env: env, actuals: strings.NewReplacer()}
+}
+
+// docsPlay runs all transcripts of a page, which must have at least so many commands.
+func docsPlay(t *testing.T, page string, least int) *docsSession {
+	t.Helper()
+	commands, err := docsTranscript(docsPage(t, page))
+	if err != nil {
+		t.Fatalf("%s: %v", page, err)
+	}
+	if len(commands) < least {
+		t.Fatalf("%s has %d commands, expected at least %d", page, len(commands), least)
+	}
+	s := newDocsSession(t)
+	for _, c := range commands {
+		var err error
+		if missing := docsMissing(c.text); missing != "" {
+			t.Run(fmt.Sprintf("line %d", c.line), func(t *testing.T) { t.Skipf("%s is not installed", missing) })
+		} else if c.text == "graven serve" {
+			err = s.serve(t, c)
+		} else {
+			err = s.run(t.Context(), c)
+		}
+		if err != nil {
+			t.Fatalf("%s:%d: $ %s\n%v", page, c.line, c.text, err)
+		}
+	}
+	return s
+}
+
+// run runs one command in a new shell, and compares its exit code and output.
+// "export NAME=VALUE" sets a variable for later commands; VALUE is taken literally.
+func (s *docsSession) run(ctx context.Context, c docsCommand) error {
+	text := s.actuals.Replace(c.text)
+	if variable, ok := strings.CutPrefix(text, "export "); ok {
+		s.env = append(s.env, variable)
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", text)
+	cmd.Dir, cmd.Env, cmd.Stderr, cmd.WaitDelay = s.dir, s.env, &stderr, time.Minute
+	out, err := cmd.Output()
+	if code := cmd.ProcessState.ExitCode(); code != c.exits {
+		return fmt.Errorf("exit code %d (%v), expected %d\n%s%s", code, err, c.exits, out, &stderr)
+	}
+	return s.compare(c, string(out))
+}
+
+func (s *docsSession) compare(c docsCommand, got string) error {
+	if !docsMatches(s.actuals.Replace(c.output), got) {
+		return fmt.Errorf("the output is:\n%s\nbut the page shows:\n%s", got, c.output)
+	}
+	return nil
+}
+
+// serve runs "graven serve" until the test ends, as in a terminal of its own.
+// The server listens on a free port. In the rest of the page, its address
+// replaces the default address, and its token replaces the word TOKEN.
+func (s *docsSession) serve(t *testing.T, c docsCommand) error {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, "graven", "serve", "--listen", "127.0.0.1:0")
+	cmd.Dir, cmd.Env, cmd.Stderr, cmd.WaitDelay = s.dir, s.env, t.Output(), time.Minute
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	t.Cleanup(func() {
+		if err := cmd.Wait(); !cmd.ProcessState.Success() {
+			t.Errorf("graven serve: %v", err)
+		}
+	})
+	var got strings.Builder
+	values := map[string]string{}
+	for lines := bufio.NewScanner(stdout); values["web"] == "" && lines.Scan(); {
+		fmt.Fprintln(&got, lines.Text())
+		name, value, _ := strings.Cut(lines.Text(), " ")
+		values[name] = strings.TrimSpace(value)
+	}
+	s.actuals = strings.NewReplacer("http://127.0.0.1:7410", values["url"], "=TOKEN", "="+values["token"], " TOKEN", " "+values["token"])
+	return s.compare(c, got.String())
+}
+
+// TestDocsSession shows that a wrong exit code or wrong output fails a transcript.
+func TestDocsSession(t *testing.T) {
+	if _, err := exec.LookPath("sh"); err != nil {
+		t.Skip("sh is not installed")
+	}
+	s := newDocsSession(t)
+	for _, tc := range []struct {
+		command docsCommand
+		passes  bool
+	}{
+		{docsCommand{text: "export WORD=a"}, true},
+		{docsCommand{text: "echo $WORD; echo note >&2", output: "a\n"}, true},
+		{docsCommand{text: "echo $WORD", output: "b\n"}, false},
+		{docsCommand{text: "echo $WORD"}, false},
+		{docsCommand{text: "exit 6", exits: 6}, true},
+		{docsCommand{text: "exit 6"}, false},
+		{docsCommand{text: "true", exits: 6}, false},
+	} {
+		if err := s.run(t.Context(), tc.command); (err == nil) != tc.passes {
+			t.Errorf("%+v: %v", tc.command, err)
+		}
+	}
+}
