@@ -135,9 +135,6 @@ func (noSync) Sync() error { return nil }
 // TestCheckMemory checks a vault of many keys: what lives in memory while the log is
 // replayed does not grow with them, as it does where nothing may be written.
 func TestCheckMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("60,000 keys")
-	}
 	if !ownProcess(t) { // in this one, earlier tests have memory that goes in between
 		return
 	}

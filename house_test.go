@@ -246,8 +246,11 @@ func TestBuildsElsewhere(t *testing.T) {
 		{"windows", "amd64", []string{"./client"}, true},
 	} {
 		t.Run(b.os+"/"+b.arch, func(t *testing.T) {
-			if testing.Short() || b.deep && os.Getenv("GRAVEN_DEEP") == "" {
-				t.Skip("skipped: each cross build compiles the standard library; see make test and make test-deep")
+			if b.deep && os.Getenv("GRAVEN_DEEP") == "" {
+				t.Skip("a cross build takes minutes; make test-deep runs this one")
+			}
+			if testing.Short() {
+				t.Skip("a cross build takes minutes; make test-faults runs this one")
 			}
 			args := []string{"build"}
 			if len(b.what) == 1 {

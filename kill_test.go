@@ -32,9 +32,6 @@ func TestKillWhileKeeping(t *testing.T) {
 		writeUntilKilled(t, dir)
 		return
 	}
-	if testing.Short() {
-		t.Skip("it waits for six moments")
-	}
 	dir := t.TempDir()
 	vault := filepath.Join(dir, "vaults", "main")
 	patterns := map[string]string{

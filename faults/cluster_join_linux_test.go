@@ -23,10 +23,7 @@ import (
 // killed at any moment, and started again, until it is there. It never loses what it has got,
 // nor gets it again; what it serves in the end is proven, and its files are those of the others.
 func TestClusterJoin(t *testing.T) {
-	mebibytes := tally.Cases(0, 200, 5<<10)
-	if mebibytes == 0 {
-		t.Skip("it moves hundreds of megabytes")
-	}
+	mebibytes := tally.Cases(200, 200, 5<<10)
 	newWires(t, 1, tally.Kills, 3)
 	c := newNodes(t, buildGraven(t), 3, tally.Kills, 3)
 	began := time.Now()

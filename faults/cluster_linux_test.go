@@ -14,10 +14,7 @@ import (
 // processes, while nodes are killed, stand still, and lose each other. Nothing that a client
 // begins may fail, and what all of them saw must have an order.
 func TestClusterHistories(t *testing.T) {
-	histories := tally.Cases(0, 8, 200)
-	if histories == 0 {
-		t.Skip("it takes minutes")
-	}
+	histories := tally.Cases(1, 8, 200)
 	newWires(t, 1, tally.Histories, histories) // or skip all of them
 	program := buildGraven(t)
 	t.Run("seed", func(t *testing.T) {
@@ -39,7 +36,7 @@ func TestClusterHistories(t *testing.T) {
 // have, and do not ask the leader what is new.
 func TestStaleReads(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it takes half a minute")
+		t.Skip("make test plants a sample of the bugs; make test-faults plants this one too")
 	}
 	newWires(t, 1, tally.PlantedBugs, 1)
 	program := buildGraven(t, edit{"cluster/reads.go", "read, err := n.readIndex(ctx, s.id)", "read, err := uint64(0), error(nil)"})

@@ -13,9 +13,6 @@ import (
 // clients read and write. The new one speaks one protocol more. One node goes back, and forth
 // again. No client may notice more than that it has to ask again.
 func TestClusterUpgrade(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds two releases")
-	}
 	newWires(t, 1, tally.Histories, 1)
 	tells := edit{"cmd/graven/node.go", "Level: slog.LevelWarn", "Level: slog.LevelInfo"} // which protocol it speaks
 	older := buildGraven(t, tells)

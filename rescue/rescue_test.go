@@ -324,10 +324,10 @@ func TestDamage(t *testing.T) {
 		{"chunk block", "chunk", flip(700), sealed + `: offset \d+: 300 bytes`, []string{"chunk"}},
 		{"chunk block lost", "chunk", remove, sealed + `: it is missing; record 9`, []string{"chunks"}},
 	} {
+		if testing.Short() && i%12 != 0 {
+			continue // a sample of the sweep
+		}
 		t.Run(c.name, func(t *testing.T) {
-			if testing.Short() && i%12 != 0 {
-				t.Skip("one case in twelve")
-			}
 			t.Parallel()
 			v := sample(t)
 			v.write(len(v.lines), true)
@@ -416,9 +416,6 @@ func TestEveryByte(t *testing.T) {
 
 // TestMany holds the number of processes down: thousands of artifacts and records are a matter of seconds.
 func TestMany(t *testing.T) {
-	if testing.Short() {
-		t.Skip("2,000 artifacts")
-	}
 	v := newVault(t, 80)
 	for i := range 100 {
 		var ops []string
@@ -439,9 +436,6 @@ func TestMany(t *testing.T) {
 
 // TestOtherShells: bash reads the script as well as the system's sh does.
 func TestOtherShells(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a few seconds for each shell")
-	}
 	t.Parallel()
 	v := sample(t)
 	v.write(len(v.lines), true)

@@ -324,9 +324,6 @@ func allocated() int64 {
 
 // TestEndlessBody: what never ends is refused when it is longer than any request.
 func TestEndlessBody(t *testing.T) {
-	if testing.Short() {
-		t.Skip("100 MB over a line")
-	}
 	leavesNothing(t)
 	r := start(t, server.Options{})
 	for _, c := range []*http.Client{http.DefaultClient, h2} {

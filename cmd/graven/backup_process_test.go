@@ -62,9 +62,6 @@ func files(t *testing.T, dir string, but ...string) (names []string) {
 // TestKillBackup: kill -9 while a backup, a restore and a repair are under way.
 // The next one goes well, and nothing is left over.
 func TestKillBackup(t *testing.T) {
-	if testing.Short() {
-		t.Skip("in a short run TestKill stands for it")
-	}
 	dir := t.TempDir()
 	store, target, twin := filepath.Join(dir, "store"), filepath.Join(dir, "copy"), filepath.Join(dir, "twin")
 	mustRun(t, store, "init")

@@ -19,14 +19,13 @@ import (
 // tree. It takes the Go distribution, with GRAVEN_DEEP all of /usr, or the tree that
 // GRAVEN_BIG names.
 func TestBigRoundTrip(t *testing.T) {
-	if testing.Short() {
-		t.Skip("skipped: it copies some hundred MiB six times")
-	}
 	source := os.Getenv("GRAVEN_BIG")
 	switch {
 	case source != "":
 	case os.Getenv("GRAVEN_DEEP") != "":
 		source = "/usr"
+	case testing.Short():
+		source = filepath.Join(goroot(t), "src", "crypto")
 	default:
 		source = goroot(t)
 	}

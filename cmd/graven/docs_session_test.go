@@ -21,7 +21,7 @@ type docsSession struct {
 
 func newDocsSession(t *testing.T) *docsSession {
 	// The client keeps the checkpoints that it has seen in XDG_STATE_HOME.
-	env := append(docsEnv(t.TempDir()), "XDG_STATE_HOME="+t.TempDir())
+	env := append(docsEnv(), "XDG_STATE_HOME="+t.TempDir())
 	return &docsSession{dir: t.TempDir(), env: env, actuals: strings.NewReplacer()}
 }
 

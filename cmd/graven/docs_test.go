@@ -146,11 +146,9 @@ func docsShell(t testing.TB, dir string, b docsBlock, env []string) error {
 	return nil
 }
 
-// docsEnv is this process's environment without settings of the command, with
-// a folder in front of PATH.
-func docsEnv(bin string) []string {
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GRAVEN_") })
-	return append(env, "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"), "CGO_ENABLED=0")
+// docsEnv is this process's environment without settings of the command.
+func docsEnv() []string {
+	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GRAVEN_") })
 }
 
 // docsRoot is the folder of the whole source.
@@ -244,9 +242,6 @@ func TestDocsReads(t *testing.T) { docsTest(t, "docs/reads.md") }
 
 // docsTest runs the blocks of a page, with some texts replaced by others: old, new, and so on.
 func docsTest(t *testing.T, page string, replaced ...string) {
-	if testing.Short() {
-		t.Skip("in a short run TestDocsReadme stands for it")
-	}
 	blocks, err := docsBlocks(strings.NewReplacer(replaced...).Replace(docsPage(t, page)))
 	if err != nil {
 		t.Fatalf("%s: %v", page, err)
@@ -254,12 +249,8 @@ func docsTest(t *testing.T, page string, replaced ...string) {
 	if len(blocks) == 0 {
 		t.Fatalf("%s has no block that is marked as tested", page)
 	}
-	bin := t.TempDir()
-	env := append(docsEnv(bin), "DOCS="+filepath.Join(docsRoot(t), "docs"))
-	build := docsBlock{text: "go build -o '" + filepath.Join(bin, "graven") + "' ./cmd/graven"}
-	if err := docsShell(t, docsRoot(t), build, env); err != nil {
-		t.Fatal(err)
-	}
+	// Their graven is this test binary, which TestMain puts on the PATH.
+	env := append(docsEnv(), "DOCS="+filepath.Join(docsRoot(t), "docs"))
 	docsRun(t, t.TempDir(), blocks, env)
 }
 

@@ -125,9 +125,6 @@ func mustCheck(t *testing.T, store string, args ...string) {
 // TestDiskFullOfCopies: backup, restore and sync meet a disk that becomes full half-way,
 // where there is nothing yet, and where something older or other is.
 func TestDiskFullOfCopies(t *testing.T) {
-	if testing.Short() {
-		t.Skip("six kinds of copies, each on several disks")
-	}
 	disk := smallDisk(t)
 	dir := t.TempDir()
 	source, newest := filepath.Join(dir, "source"), filepath.Join(dir, "newest")

@@ -21,9 +21,6 @@ import (
 // TestKillSync: kill -9 at several moments of syncs. The next sync goes on, nothing
 // is lost or left over, and in the end the mirror has its source's bytes.
 func TestKillSync(t *testing.T) {
-	if testing.Short() {
-		t.Skip("in a short run TestKill stands for it")
-	}
 	dir := sourceTree(t, 1500)
 	from, to := filepath.Join(t.TempDir(), "from"), filepath.Join(t.TempDir(), "to")
 	mustRun(t, from, "init")

@@ -11,9 +11,6 @@ import (
 // again: identical, now and as it was before a change; a second import writes
 // nothing.
 func TestGoTree(t *testing.T) {
-	if testing.Short() {
-		t.Skip("10,000 files")
-	}
 	src := filepath.Join(goroot(t), "src")
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")

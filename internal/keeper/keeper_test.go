@@ -115,9 +115,6 @@ func open(t *testing.T, folder string, names *keeper.Names) (s *graven.Store, v 
 // TestStore does through a keeper all that a store does, until it has a sealed block, a full log file, tiles and a
 // snapshot, and another vault. Then nothing of that can be changed.
 func TestStore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a log file and a block take some seconds to fill")
-	}
 	dir := folder(t)
 	create(t, dir)
 	names := keep(t, dir)
@@ -280,9 +277,6 @@ func TestSecondName(t *testing.T) {
 // TestRecovery lets the keeper go while log files are begun, over and over: what the store leaves is like what a killed
 // process does. The write-ahead log must find its place again, though full log files are immutable.
 func TestRecovery(t *testing.T) {
-	if testing.Short() {
-		t.Skip("log files take some seconds to fill")
-	}
 	dir := folder(t)
 	create(t, dir)
 	size := uint64(0)

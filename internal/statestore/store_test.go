@@ -281,9 +281,6 @@ func TestKeepAndReset(t *testing.T) {
 // memory as its writes let it.
 func TestWeightIsBounded(t *testing.T) {
 	const keys, limit = 300_000, 4 << 20
-	if testing.Short() {
-		t.Skip("skipped: it takes seconds to fill the map")
-	}
 	disk := fsx.NewMem()
 	s := mustOpen(t, disk)
 	var m state.Map
