@@ -17,7 +17,7 @@
 // recording disk (fsx.NewMem, Record) and hands what CrashStates gives to eachCut, which
 // opens each of these disks. The other lets each call fail with eachCall. Both are in
 // each_test.go of the hall; crash_test.go and fault_test.go are the models. tally.Add puts
-// what was tried into the table of `make test`.
+// what was tried into the tables of `make test` and `make test-faults`.
 //
 // # To add a planted bug
 //

@@ -1,5 +1,5 @@
 // Package tally counts what the tests tried to break, over all packages and processes of
-// one run of `make test`. A test that was skipped, or that had too few cases to mean
+// one run of `make test` or `make test-faults`. A test that was skipped, or that had too few cases to mean
 // anything, looks like one that passed; here it is seen.
 //
 // Each note is one line of JSON, appended to the file that GRAVEN_TALLY names. The command
@@ -42,7 +42,7 @@ type Note struct {
 	Skip string `json:"skip,omitempty"` // why it tried none: what is missing on this machine
 }
 
-// Cases is how many cases a test should try: in a short run, in `make test`, and in
+// Cases is how many cases a test should try: in `make test`, which sets -short, in `make test-faults`, and in
 // `make test-deep`, which sets GRAVEN_DEEP.
 func Cases(short, usual, deep int) int {
 	switch {

@@ -1,7 +1,7 @@
 // Command table adds up what the tests of a run tried to break, and fails if that was too
 // little to mean anything:
 //
-//	go run ./internal/tally/table [-deep] FILE
+//	go run ./internal/tally/table [-sample | -deep] FILE
 package main
 
 import (
@@ -17,7 +17,7 @@ import (
 	"graven/internal/tally"
 )
 
-// least is how many cases of a kind a run must have, in `make test` and in `make test-deep`.
+// least is how many cases of a kind a run must have, in `make test-faults` and in `make test-deep`.
 // What tests skipped, with a reason, may be missing.
 var least = []struct {
 	kind       tally.Kind
@@ -36,17 +36,33 @@ var least = []struct {
 	{tally.Visits, 18, 18},
 }
 
+// depth is how much a run must have tried.
+type depth int
+
+const (
+	sampled depth = iota // make test
+	full                 // make test-faults
+	deepest              // make test-deep
+)
+
 func main() {
 	deep := flag.Bool("deep", false, "hold the run against what a deep one must have")
+	sample := flag.Bool("sample", false, "require one case of each kind but browser visits, as make test does")
 	flag.Parse()
-	if flag.NArg() != 1 {
-		fmt.Fprintln(os.Stderr, "usage: table [-deep] FILE")
+	if flag.NArg() != 1 || *deep && *sample {
+		fmt.Fprintln(os.Stderr, "usage: table [-sample | -deep] FILE")
 		os.Exit(2)
 	}
 	f, err := os.Open(flag.Arg(0))
 	if err == nil {
 		defer f.Close()
-		err = table(os.Stdout, f, *deep)
+		depth := full
+		if *deep {
+			depth = deepest
+		} else if *sample {
+			depth = sampled
+		}
+		err = table(os.Stdout, f, depth)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "tally:", err)
@@ -55,7 +71,7 @@ func main() {
 }
 
 // table writes a row for each kind, and returns what is missing.
-func table(w io.Writer, notes io.Reader, deep bool) error {
+func table(w io.Writer, notes io.Reader, d depth) error {
 	sums, skipped := map[tally.Kind]int{}, map[tally.Kind]int{}
 	tests, skips := map[tally.Kind][]string{}, []string{}
 	for dec := json.NewDecoder(notes); ; {
@@ -80,18 +96,23 @@ func table(w io.Writer, notes io.Reader, deep bool) error {
 	fmt.Fprintf(w, "| %-15s | %9s | %9s | tests |\n| --- | ---: | ---: | --- |\n", "faults", "tried", "at least")
 	for _, l := range least {
 		want := l.test
-		if deep {
+		switch {
+		case d == deepest:
 			want = l.deep
+		case d == sampled && l.kind == tally.Visits:
+			continue // make test needs no browser
+		case d == sampled:
+			want = 1
 		}
 		slices.Sort(tests[l.kind])
 		fmt.Fprintf(w, "| %-15s | %9d | %9d | %s |\n", l.kind, sums[l.kind], want, strings.Join(tests[l.kind], ", "))
 		if sums[l.kind]+skipped[l.kind] < want {
-			missing = append(missing, fmt.Errorf("%d %s are too few, wanted %d", sums[l.kind], l.kind, want-skipped[l.kind]))
+			missing = append(missing, fmt.Errorf("%d %s are too few, expected %d", sums[l.kind], l.kind, want-skipped[l.kind]))
 		}
 	}
 	for _, s := range skips {
 		fmt.Fprintf(w, "skipped: %s\n", s)
 	}
-	fmt.Fprintf(w, "%d skipped\n", len(skips))
+	fmt.Fprintf(w, "%d fault tests skipped\n", len(skips))
 	return errors.Join(missing...)
 }

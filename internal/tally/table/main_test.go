@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,7 +27,7 @@ func TestTable(t *testing.T) {
 		}
 		defer f.Close()
 		var out strings.Builder
-		err = table(&out, f, false)
+		err = table(&out, f, full)
 		return out.String(), err
 	}
 	_, err := sum()
@@ -36,7 +38,24 @@ func TestTable(t *testing.T) {
 		tally.Add(t, l.kind, 2)
 	}
 	out, err := sum()
-	if err != nil || !strings.Contains(out, "skipped: TestTable, 2 power cuts: no root\nskipped: TestTable, 1 kills: no root\n2 skipped\n") {
+	if err != nil || !strings.Contains(out, "skipped: TestTable, 2 power cuts: no root\nskipped: TestTable, 1 kills: no root\n2 fault tests skipped\n") {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// TestSampledTable: a sample needs one case of each kind, and no browser.
+func TestSampledTable(t *testing.T) {
+	var notes strings.Builder
+	for _, l := range least {
+		if l.kind != tally.Visits && l.kind != tally.Flips {
+			fmt.Fprintf(&notes, `{"kind":%q,"test":"T","n":1}`, l.kind)
+		}
+	}
+	if err := table(io.Discard, strings.NewReader(notes.String()), sampled); err == nil || err.Error() != "0 flipped bits are too few, expected 1" {
+		t.Errorf("a sample without flipped bits: %v", err)
+	}
+	fmt.Fprintf(&notes, `{"kind":%q,"test":"T","n":1}`, tally.Flips)
+	if err := table(io.Discard, strings.NewReader(notes.String()), sampled); err != nil {
+		t.Error(err)
 	}
 }
