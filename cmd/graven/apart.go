@@ -24,11 +24,11 @@ func apart(what, target, source string) error {
 		return nil // whoever opens it says what is wrong
 	}
 	if source != "" && same(dir, source) {
-		return usage("%s %s is the source itself; name a directory outside of it", what, target)
+		return usage("%s %s is the source itself; choose a directory outside the source", what, target)
 	}
 	up := filepath.Dir(dir) // not dir: a store may be added to, a backup gone on from
 	if keeper := keeperOf(up, source); keeper != "" && up != dir {
-		return usage("%s %s lies in %s; name a directory outside of it", what, target, keeper)
+		return usage("%s %s is inside %s; choose a directory outside it", what, target, keeper)
 	}
 	return nil
 }
@@ -41,7 +41,7 @@ func outside(what, dir string) error {
 		return nil // whoever opens it says what is wrong
 	}
 	if keeper := keeperOf(path, ""); keeper != "" {
-		return usage("%s %s is in %s; name a place outside of it", what, dir, keeper)
+		return usage("%s %s is in %s; choose a location outside it", what, dir, keeper)
 	}
 	return nil
 }

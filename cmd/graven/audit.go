@@ -29,25 +29,32 @@ func (a *app) auditCommand() *cobra.Command {
 	var o auditOptions
 	cmd := &cobra.Command{
 		Use:   "audit [URL...] --dir DIR [--vkey VKEY|@FILE | --policy FILE | --trust-first-key] [--once | --every TIME] [--depth DEPTH] [--values WHICH]",
-		Short: "Follow vaults that others run, and check all that they sign",
-		Long: "Follow logs and check them. A URL is that of a vault, SERVER/log/NAME; of a server, for all vaults that the token may\n" +
-			"see; or of any log that follows C2SP tlog-tiles. Without one, lines `log VKEY URL` of the policy name them. The token\n" +
-			"needs the role audit. DIR remembers what was seen: the next run goes on from there. See docs/audit.md. DEPTH is one of:\n\n" +
-			"  probe         the log has only grown, and sampled records are in it; the only one for logs of other programs\n" +
-			"  transitions   besides, the server proves that each group leads from one state to the next; no state is kept\n" +
-			"  replay        instead, every record is hashed and the state is computed here\n\n" +
-			"The first finding ends it with exit code 1, and leaves a folder with a report. What the log has signed against its\n" +
-			"rules is evidence, which graven verify judges anywhere. A rollback, and bytes that are wrong or lost, are alarms. A\n" +
-			"server that is away, busy or behind is asked again in the next round; with --once the exit code is then 5.",
+		Short: "Verify remote logs independently, once or continuously",
+		Long: "Follow one or more logs over the network and verify them. A URL can name a vault (SERVER/log/NAME),\n" +
+			"a server (every vault that the access token can see), or any log that implements C2SP tlog-tiles. If\n" +
+			"you give no URL, the `log VKEY URL` lines of the --policy file name the logs. The token needs the\n" +
+			"audit role. The auditor stores its progress in DIR, and the next run resumes from there. See\n" +
+			"docs/audit.md.\n\n" +
+			"DEPTH is one of:\n\n" +
+			"  probe         Check that the log was only appended to and that it contains sampled records.\n" +
+			"                This is the only depth available for logs that are not Graven vaults.\n" +
+			"  transitions   Like probe, and verify the server's proof that each group of transactions leads\n" +
+			"                from one state to the next. The auditor stores no state.\n" +
+			"  replay        Like probe, and hash every record and compute the state locally.\n\n" +
+			"The first finding stops the audit with exit code 1 and leaves a directory with a report. A finding\n" +
+			"is either evidence or an alarm. Evidence is something that the log signed in violation of its rules;\n" +
+			"anyone can check it with graven verify. Alarms are rollbacks, and data that is wrong or missing. If\n" +
+			"a server is unreachable, busy or lagging, the auditor tries again in the next round; with --once, it\n" +
+			"exits with code 5.",
 		Example: "  graven audit https://ledger.example/log/main --dir audit --vkey @ledger.vkey --token-file token --once --values all\n" +
 			"  graven audit --dir audit --policy logs.policy --depth probe --every 10s --debug-listen 127.0.0.1:7441",
 		Args: args(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, urls []string) error {
 			switch f := cmd.Flags(); {
 			case o.Dir == "":
-				return usage("--dir DIR is missing: the folder with all that is remembered")
+				return usage("--dir DIR is missing: the auditor needs a directory to store its progress")
 			case o.once && f.Changed("every"):
-				return usage("--once and --every: wanted one of them")
+				return usage("--once and --every cannot be used together")
 			case f.Changed("policy") && o.policy == "":
 				return usage("--policy is empty")
 			}
@@ -56,19 +63,19 @@ func (a *app) auditCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Dir, "dir", "", "folder with all that is remembered; it is made if it is missing")
-	f.StringArrayVar(&o.vkeys, "vkey", nil, "verifier key of a log, or @FILE that holds it; once for each log")
-	f.StringVar(&o.policy, "policy", "", "C2SP tlog-policy file: the logs, and the witnesses that must have cosigned")
-	f.StringVar((*string)(&o.Depth), "depth", string(audit.Replay), "probe, transitions or replay")
-	f.StringVar((*string)(&o.Values), "values", string(audit.SampledValues), "which values are read in a round: none, sampled, new (and sampled) or all")
-	f.IntVar(&o.Samples, "samples", 8, "records of each log, old and new, that are picked at random in a round")
-	f.BoolVar(&o.once, "once", false, "make one round and end")
-	f.DurationVar(&o.every, "every", time.Minute, "time from one round to the next")
-	f.BoolVar(&o.KeepGoing, "keep-going", false, "after a finding go on with the other logs")
-	f.BoolVar(&o.Tiles, "tiles", false, "read all URLs by tlog-tiles alone, without a token, whatever they look like")
-	f.IntVar(&o.Workers, "workers", 4, "logs that are audited at a time")
-	f.Uint32Var(&o.memory, "state-memory", 64, "MiB for the replayed states of all logs together")
-	f.StringVar(&o.debug, "debug-listen", "", "address of this machine itself for metrics (Prometheus) and profiles (pprof), to everybody here")
+	f.StringVar(&o.Dir, "dir", "", "directory that stores the auditor's progress; created if missing")
+	f.StringArrayVar(&o.vkeys, "vkey", nil, "verifier key of a log, or @FILE to read it from a file; repeat for each log")
+	f.StringVar(&o.policy, "policy", "", "witness policy (C2SP tlog-policy file) that lists the logs and the required witnesses")
+	f.StringVar((*string)(&o.Depth), "depth", string(audit.Replay), "how much to verify: probe, transitions or replay")
+	f.StringVar((*string)(&o.Values), "values", string(audit.SampledValues), "values to verify in each round: none, sampled, new (includes sampled) or all")
+	f.IntVar(&o.Samples, "samples", 8, "number of random records, old or new, to check per log in each round")
+	f.BoolVar(&o.once, "once", false, "run one round and exit")
+	f.DurationVar(&o.every, "every", time.Minute, "interval between rounds")
+	f.BoolVar(&o.KeepGoing, "keep-going", false, "after a finding, continue to audit the other logs")
+	f.BoolVar(&o.Tiles, "tiles", false, "treat every URL as a plain tlog-tiles log, and send no token")
+	f.IntVar(&o.Workers, "workers", 4, "number of logs to audit concurrently")
+	f.Uint32Var(&o.memory, "state-memory", 64, "total memory for the replayed state of all logs, in MiB")
+	f.StringVar(&o.debug, "debug-listen", "", "loopback address for Prometheus metrics and pprof profiles; open to all local users")
 	return cmd
 }
 
@@ -132,7 +139,7 @@ func (a *app) auditKeys(ctx context.Context, o *auditOptions) (err error) {
 		}
 		key, err := proof.ParseVKey(text)
 		if err != nil || key.Type() != proof.TypeEd25519 {
-			return usage("--vkey %.120q: wanted the Ed25519 key of a log, the first line that graven key prints", given)
+			return usage("--vkey %.120q: expected the Ed25519 verifier key of a log (the first line that graven key prints)", given)
 		}
 		o.Logs = append(o.Logs, proof.PolicyLog{Key: key})
 	}
@@ -165,17 +172,17 @@ func auditError(err error) error {
 	var f *audit.Finding
 	switch {
 	case errors.As(err, &f) && f.Dir == "":
-		return as(errDamage, "Look after the disk of --dir, and run it again.")
+		return as(errDamage, "The finding could not be saved. Check the disk that holds --dir, then run the audit again.")
 	case f != nil:
-		return as(errDamage, fmt.Sprintf("%s says what others can verify. This log is audited again when that folder was moved away.", filepath.Join(f.Dir, "report.txt")))
+		return as(errDamage, fmt.Sprintf("%s explains what others can verify. To audit this log again, move that directory elsewhere.", filepath.Join(f.Dir, "report.txt")))
 	case errors.Is(err, audit.ErrOptions):
 		return usage("%w", err)
 	case errors.Is(err, audit.ErrKey):
-		return as(graven.ErrOtherKey, "On the server's machine graven key prints the log's key: give it with --vkey or in --policy.")
+		return as(graven.ErrOtherKey, "Run graven key on the server's machine to print the log's verifier key, then pass it with --vkey or in --policy.")
 	case errors.Is(err, audit.ErrDenied):
-		return as(graven.ErrDenied, "Show a token with the role audit, with --token-file FILE or GRAVEN_TOKEN. Whoever manages the vault makes one with: graven grant")
+		return as(graven.ErrDenied, "Pass an access token with the audit role in --token-file FILE or GRAVEN_TOKEN. The vault's administrator can create one with: graven grant ACTOR --role audit")
 	case errors.Is(err, audit.ErrAway):
-		return as(graven.ErrBusy, "Nothing was found, and not everything was checked. Run it again: it goes on where it was.")
+		return as(graven.ErrBusy, "There are no findings so far, but the audit is incomplete. Run it again to resume.")
 	}
 	return err
 }

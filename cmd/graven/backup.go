@@ -24,21 +24,25 @@ func (a *app) backupCommand() *cobra.Command {
 	var keys bool
 	cmd := &cobra.Command{
 		Use:   "backup TARGET [--with-keys]",
-		Short: "Back a vault up, verified while it is written",
-		Long: "Back a vault up into the directory TARGET, as it is at its published checkpoint; the vault may be used meanwhile.\n" +
-			"A backup that is there already is gone on from: only what is new is written, and until it is all there the\n" +
-			"earlier one is what counts. TARGET is a vault's folder, with backup.txt, which says what it holds and which\n" +
-			"sha256sum -c checks. With TARGET - a whole backup goes to standard output, as .tar.zst.\n\n" +
-			"Every line, root, block and value is verified on the way; damage ends the backup and is named, and the earlier\n" +
-			"backup stays good. The signing keys go along only with --with-keys: who has them can write in the log's name.",
+		Short: "Back up a vault, verifying the data as it is copied",
+		Long: "Back up a vault, as of its published checkpoint, to the directory TARGET. The vault can stay in use\n" +
+			"during the backup.\n\n" +
+			"If TARGET already holds a backup, only new data is written, and the earlier backup stays valid until\n" +
+			"the new one is complete. TARGET has the layout of a vault directory, plus a manifest, backup.txt,\n" +
+			"that you can check with sha256sum -c. If TARGET is -, a full backup is written to standard output as\n" +
+			"a .tar.zst archive.\n\n" +
+			"Every log line, root hash, block and value is verified as it is copied. If any is damaged, the\n" +
+			"backup stops and reports the damage, and the earlier backup stays valid.\n\n" +
+			"The signing keys are included only with --with-keys, because anyone who has them can sign as this\n" +
+			"log.",
 		Example: "  graven backup /mnt/backup/ledger\n  (cd /mnt/backup/ledger && sha256sum -c backup.txt)\n  graven backup - | ssh elsewhere 'cat >ledger.tar.zst'",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if argv[0] == "" {
-				return usage("a directory is wanted, or - for standard output")
+				return usage("TARGET is empty: expected a directory, or - for standard output")
 			}
 			if argv[0] == "-" && isTerminal(a.out) {
-				return usage("a backup is not for a terminal; send it to a file: graven backup - >ledger.tar.zst")
+				return usage("refusing to write a backup to a terminal; redirect it to a file: graven backup - >ledger.tar.zst")
 			}
 			if argv[0] != "-" {
 				if err := apart("TARGET", argv[0], a.conf.Store); err != nil {
@@ -50,7 +54,7 @@ func (a *app) backupCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&keys, "with-keys", false, "the signing keys too, for their owner only (mode 0600)")
+	cmd.Flags().BoolVar(&keys, "with-keys", false, "include the signing keys, readable only by their owner (mode 0600)")
 	return cmd
 }
 
@@ -69,7 +73,7 @@ func (a *app) backup(ctx context.Context, s *graven.Store, target string, keys b
 	}
 	p.end()
 	if err != nil && toStream && (errors.Is(err, graven.ErrFull) || errors.Is(err, syscall.ENOSPC)) {
-		return &advisedError{err, "Make room and do it again. What came out is no whole backup, and cannot be restored."}
+		return &advisedError{err, "Free some disk space and run the backup again. The output so far is incomplete and cannot be restored."}
 	}
 	if err != nil {
 		return backupAdvice(err, r)
@@ -78,11 +82,11 @@ func (a *app) backup(ctx context.Context, s *graven.Store, target string, keys b
 		a.talk("note: %s", oneLine(n))
 	}
 	if r.Keys {
-		a.talk("The signing keys are in this backup: whoever can read it can write in the log's name. Keep it as safe as them.")
+		a.talk("The signing keys are in this backup: anyone who can read it can sign as this log. Protect it as you protect the keys.")
 	}
 	text := fmt.Sprintf("ok: vault %s, size %d, root %v; %d files of %s, %s written", r.Vault, r.Size, r.Root, r.Files, formatBytes(r.Bytes), formatBytes(r.Written))
 	if r.Before > 0 {
-		text += fmt.Sprintf(" behind the backup of size %d", r.Before)
+		text += fmt.Sprintf(" on top of the backup of size %d", r.Before)
 	}
 	if toStream { // what goes to standard output is the backup
 		a.talk("%s", text)
@@ -105,15 +109,15 @@ func backupAdvice(err error, r *graven.BackupReport) error {
 	}
 	switch {
 	case errors.Is(err, graven.ErrNotEmpty):
-		return &advisedError{err, "Name an empty directory, one that is yet to be made, or that of an earlier backup of this vault."}
+		return &advisedError{err, "Choose a new or empty directory, or one that holds an earlier backup of this vault."}
 	case errors.Is(err, graven.ErrConflict):
-		return &advisedError{err, "Nothing was changed. Back up to a directory of its own, and look why the two differ."}
+		return &advisedError{err, "Nothing was changed. Back up to a different directory, and find out why the vault and this backup differ."}
 	case errors.Is(err, graven.ErrFull):
-		return &advisedError{err, "Make room there and do it again: it goes on from what was written." + still}
+		return &advisedError{err, "Free some disk space on the target and run the backup again; it resumes where it stopped." + still}
 	case errors.Is(err, graven.ErrDamaged) && r == nil:
-		return &advisedError{err, "The backup there cannot be gone on from or restored as it is; sh rescue.sh OUT in its directory saves what is whole."}
+		return &advisedError{err, "The existing backup is damaged and cannot be extended or restored. To salvage its intact data, run sh rescue.sh OUT in its directory."}
 	case errors.Is(err, graven.ErrDamaged):
-		return &advisedError{err, "List all damage with: graven check   Bring it back with: graven repair --from BACKUP" + still}
+		return &advisedError{err, "List all damage with: graven check   Repair it with: graven repair --from BACKUP" + still}
 	}
 	return err
 }
@@ -123,12 +127,16 @@ func (a *app) restoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore SOURCE [--vkey KEY|@FILE]",
 		Short: "Restore a vault from a backup",
-		Long: "Restore a vault from SOURCE, the directory of a backup, a .tar.zst file, or - for one on standard input, into the\n" +
-			"store, which is made if there is none. All of it is verified before the vault is there: hashes, lines, roots,\n" +
-			"blocks, values, states, and the checkpoint's signature; with --vkey also that it is of the log with that key.\n" +
-			"A backup that is not whole leaves nothing. The vault has the name that it had; the store may not have one of it.\n\n" +
-			"The restored vault can be read and proven from, but not be written until graven adopt: what was written behind\n" +
-			"the backup is lost here and may be known elsewhere.",
+		Long: "Restore a vault from a backup. SOURCE is a backup directory, a .tar.zst file, or - to read such a\n" +
+			"file from standard input. The store is created if it does not exist. The vault keeps its name, so\n" +
+			"the store must not already have a vault of that name.\n\n" +
+			"The entire backup is verified before the vault appears in the store: file hashes, log lines, root\n" +
+			"hashes, blocks, values, states and the checkpoint's signature. With --vkey, the backup must also\n" +
+			"belong to the log with that verifier key. If the backup is damaged or incomplete, nothing is\n" +
+			"restored.\n\n" +
+			"You can read a restored vault and create proofs from it, but it is read-only until you run\n" +
+			"graven adopt. This is because records written after the backup are missing from the vault, and\n" +
+			"others may have seen them.",
 		Example: "  graven restore /mnt/backup/ledger --store /srv/ledger\n  graven adopt --nothing-newer --store /srv/ledger",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -139,7 +147,7 @@ func (a *app) restoreCommand() *cobra.Command {
 			return a.restore(cmd.Context(), argv[0], vkey, o)
 		},
 	}
-	cmd.Flags().StringVar(&vkey, "vkey", "", "the log's verifier key, or @FILE with it: a backup of another log is refused")
+	cmd.Flags().StringVar(&vkey, "vkey", "", "refuse the backup unless its log has this verifier key (or @FILE to read the key from a file)")
 	return cmd
 }
 
@@ -184,9 +192,9 @@ func (a *app) restore(ctx context.Context, source, vkey string, o graven.Restore
 	for _, n := range r.Notes {
 		a.talk("note: %s", oneLine(n))
 	}
-	a.talk("The vault can be read. Before it can be written: graven adopt --nothing-newer, or --newest FILE (see graven adopt --help)")
+	a.talk("The vault is read-only. To make it writable, run: graven adopt --nothing-newer, or --newest FILE (see graven adopt --help)")
 	if !r.Keys {
-		a.talk("The signing keys were not in the backup: give them to adopt with --key FILE.")
+		a.talk("The signing keys were not in the backup: pass them to graven adopt with --key FILE.")
 	}
 	out := map[string]any{
 		"vault": r.Vault, "id": r.ID, "origin": r.Origin, "size": r.Size, "root": r.Root.String(), "files": r.Files, "bytes": r.Bytes,
@@ -202,13 +210,13 @@ func restoreAdvice(err error) error {
 	case errors.Is(err, graven.ErrVaultExists):
 		return &advisedError{err, "Nothing was changed. Restore into another store: --store DIR"}
 	case errors.Is(err, graven.ErrDamaged):
-		return &advisedError{err, "Nothing was restored. Use another backup; of a damaged one, sh rescue.sh OUT in its directory saves what is whole."}
+		return &advisedError{err, "Nothing was restored. Use another backup. To salvage the intact data of a damaged backup, run sh rescue.sh OUT in its directory."}
 	case errors.Is(err, graven.ErrOtherKey):
-		return &advisedError{err, "Nothing was restored. It is the backup of another log, or the key of one: graven key prints that of a vault."}
+		return &advisedError{err, "Nothing was restored. The backup and the verifier key belong to different logs. graven key prints a vault's verifier key."}
 	case errors.Is(err, graven.ErrFull):
-		return &advisedError{err, "Nothing was restored. Make room there and do it again."}
+		return &advisedError{err, "Nothing was restored. Free some disk space for the store and run the restore again."}
 	case errors.Is(err, graven.ErrNotFound):
-		return &advisedError{err, "Name the directory that holds backup.txt, a .tar.zst file, or - for standard input."}
+		return &advisedError{err, "SOURCE must be a directory that contains backup.txt, a .tar.zst file, or - for standard input."}
 	}
 	return err
 }
@@ -220,31 +228,35 @@ func (a *app) adoptCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "adopt (--newest FILE | --nothing-newer) [--key FILE]… [--authority PROPOSAL]",
 		Short: "Make a restored vault writable",
-		Long: "Make a vault writable that was restored from a backup, or that was not closed cleanly and lost its write-ahead\n" +
-			"log. A commit of the next epoch is written: everybody can see from it where the ledger was taken up again.\n\n" +
-			"Behind the backup more may have been written, and its checkpoints, receipts or proofs may be in somebody's\n" +
-			"hands. To write something else at those sizes would be a second history under one key, which those who hold the\n" +
-			"first take for a fraud. So look for the newest checkpoint that anybody holds (a witness, a mirror, a client,\n" +
-			"the last line of a mail) and give it with --newest; if it is beyond the vault, the adoption is refused. Say\n" +
-			"--nothing-newer only if you know that nothing beyond the vault's size was ever given out.\n\n" +
-			"Writing takes the signing keys. Those that were not in the backup are put in place with --key. Nothing is put in\n" +
-			"place if there is nothing to adopt, but in a vault that only lost its keys: it gets them back, and no new epoch.\n" +
-			"A mirror is never adopted.\n\n" +
-			"If the log's signing key is lost for good, and other keys are the vault's authority, they can give it another one:\n" +
-			"--authority puts the proposal that they have signed into force, and --key the new keys in place.",
+		Long: "Make a vault writable after it was restored from a backup, or after it lost its write-ahead log in\n" +
+			"an unclean shutdown. Adopting writes a commit that starts a new epoch, so anyone can see where the\n" +
+			"log was resumed. A mirror cannot be adopted.\n\n" +
+			"More records may have been written after the backup, and others may hold checkpoints, receipts or\n" +
+			"proofs for them. Writing different records at those positions would create a second history under\n" +
+			"the same signing key, which looks like fraud to anyone who holds the first. So find the newest\n" +
+			"checkpoint that anyone holds (a witness, a mirror, a client, an email that quotes one) and pass it\n" +
+			"with --newest. If that checkpoint is ahead of the vault, the adoption is refused. Use\n" +
+			"--nothing-newer only if you are sure that nothing beyond the vault's current size was ever given\n" +
+			"out.\n\n" +
+			"Writing requires the signing keys. Use --key to install any that were not in the backup. If the\n" +
+			"vault needs no adoption, no keys are installed, with one exception: a vault that has lost only its\n" +
+			"keys gets them back and stays in the same epoch.\n\n" +
+			"If the log's signing key is permanently lost and other keys form the vault's authority, they can\n" +
+			"give the log a new key. Pass the proposal that they signed with --authority, and the new signing\n" +
+			"keys with --key.",
 		Example: "  graven adopt --newest witness/checkpoint --key log.skey --key cosigner.skey",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if (newest == "") == !nothingNewer {
-				return usage("either --newest FILE or --nothing-newer is wanted; see: graven adopt --help")
+				return usage("exactly one of --newest FILE and --nothing-newer is required; see: graven adopt --help")
 			}
 			return a.adopt(cmd.Context(), newest, nothingNewer, keys, authority)
 		},
 	}
-	cmd.Flags().StringVar(&newest, "newest", "", "file with the newest checkpoint of this log that anybody holds")
-	cmd.Flags().BoolVar(&nothingNewer, "nothing-newer", false, "you know that no checkpoint beyond this vault's size was ever given out")
-	cmd.Flags().StringArrayVar(&keys, "key", nil, "file with a signing key of the vault, to put in place; may be given twice")
-	cmd.Flags().StringVar(&authority, "authority", "", "file with a signed proposal that gives the log another key")
+	cmd.Flags().StringVar(&newest, "newest", "", "file with the newest checkpoint of this log that anyone holds")
+	cmd.Flags().BoolVar(&nothingNewer, "nothing-newer", false, "confirm that no checkpoint beyond this vault's size was ever given out")
+	cmd.Flags().StringArrayVar(&keys, "key", nil, "file with a signing key to install in the vault; can be given twice")
+	cmd.Flags().StringVar(&authority, "authority", "", "file with a signed proposal that gives the log a new signing key")
 	return cmd
 }
 
@@ -262,10 +274,10 @@ func (a *app) adopt(ctx context.Context, newest string, nothingNewer bool, keys 
 		}
 		text, _, ok := bytes.Cut(o.Newest, []byte("\n\n"))
 		if !ok {
-			return usage("--newest %s: it holds no checkpoint, which is text as graven checkpoint prints it", newest)
+			return usage("--newest %s: the file holds no checkpoint; expected the text that graven checkpoint prints", newest)
 		}
 		if _, err := proof.ParseCheckpointText(append(text[:len(text):len(text)], '\n')); err != nil {
-			return usage("--newest %s: it holds no checkpoint: %w", newest, err)
+			return usage("--newest %s: the file holds no checkpoint: %w", newest, err)
 		}
 	}
 	for _, name := range keys {
@@ -278,7 +290,7 @@ func (a *app) adopt(ctx context.Context, newest string, nothingNewer bool, keys 
 	return a.withStore(ctx, false, func(s *graven.Store) error {
 		r, err := s.Adopt(ctx, a.conf.Vault, o)
 		if errors.Is(err, graven.ErrLost) {
-			return &advisedError{err, "Nothing was changed. Go on reading here; look for a newer backup, or the disk that the vault was on."}
+			return &advisedError{err, "Nothing was changed. The vault can still be read. Look for a newer backup, or for the disk that held the vault."}
 		}
 		if err != nil && o.Successor != nil {
 			return signedBy(err)
@@ -296,10 +308,10 @@ func (a *app) adopt(ctx context.Context, newest string, nothingNewer bool, keys 
 				return
 			}
 			if r.From == r.Size {
-				fmt.Fprintf(w, "ok: vault %s needed no adoption; put back: %s; it can be written, in epoch %d as before\n", r.Vault, strings.Join(r.Keys, ", "), r.Epoch)
+				fmt.Fprintf(w, "ok: vault %s needed no adoption; restored keys: %s; it can be written, in epoch %d as before\n", r.Vault, strings.Join(r.Keys, ", "), r.Epoch)
 				return
 			}
-			fmt.Fprintf(w, "ok: vault %s goes on from size %d in epoch %d; size %d, root %v\n", r.Vault, r.From, r.Epoch, r.Size, r.Root)
+			fmt.Fprintf(w, "ok: vault %s resumes from size %d in epoch %d; size %d, root %v\n", r.Vault, r.From, r.Epoch, r.Size, r.Root)
 		})
 	})
 }
@@ -314,7 +326,7 @@ func readSmall(ctx context.Context, name string) ([]byte, error) {
 	const most = 1 << 20
 	b, err := io.ReadAll(io.LimitReader(f, most+1))
 	if err == nil && len(b) > most {
-		err = usage("%s has more than %d bytes: it is neither a checkpoint nor a key", name, most)
+		err = usage("%s has more than %d bytes, which is too large for a checkpoint or a key", name, most)
 	}
 	return b, err
 }
@@ -323,27 +335,32 @@ func (a *app) repairCommand() *cobra.Command {
 	var from, vkey string
 	cmd := &cobra.Command{
 		Use:   "repair --from BACKUP|URL [--vkey KEY|@FILE]",
-		Short: "Replace damaged files of a vault with those of a backup",
-		Long: "Replace damaged log files, sealed blocks and open blocks of a vault with the bytes of BACKUP, the directory of a\n" +
-			"backup, any other copy of the vault's folder, or a store that has one, such as one of mirrors. They are taken\n" +
-			"only if they are what the vault itself says: lines that lead to its signed checkpoint, blocks with the hashes that\n" +
-			"its records name, values that its log mentions in open blocks. What is sound stays as it is, whatever the copy\n" +
-			"holds; what is damaged or missing, and not in the copy, is named.\n\n" +
-			"URL is a server or a graven mirror with a mirror of the vault: https://HOST, or https://HOST/log/NAME if it has\n" +
-			"another name there. Only what is damaged is fetched. That wants the role audit: --token-file FILE or GRAVEN_TOKEN.\n\n" +
-			"If the vault lost its checkpoint and its log is damaged, the checkpoint of the copy says what the log must come\n" +
-			"to, if it is signed by the vault's key. The vault's first record says which that is; if it cannot, give the key\n" +
-			"with --vkey.\n\n" +
-			"A lost checkpoint of a restored vault is brought back, and the mark of a clean end put right where log and\n" +
-			"checkpoint agree. If the mark told of more records, some may be lost: then graven adopt makes the vault writable.\n\n" +
-			"The damaged file is kept, under meta/host/cut in the vault's folder. Then see what is left with: graven check\n\n" +
-			"Exits with 0 if nothing was damaged or all of it was replaced; with 1 if damage is left; otherwise as\n" +
-			"graven --help says.",
+		Short: "Replace damaged files of a vault from a backup or mirror",
+		Long: "Replace a vault's damaged log files, sealed blocks and open blocks with data from another copy.\n" +
+			"BACKUP is a backup directory, any other copy of the vault's directory, or a store that contains a\n" +
+			"copy, such as a store of mirrors.\n\n" +
+			"Data is used only if it matches the vault's own hashes: log lines must lead to its signed\n" +
+			"checkpoint, sealed blocks must have the hashes in its records, and values in open blocks must be\n" +
+			"named in its log. Intact data is never changed, whatever the copy contains. Anything that is damaged\n" +
+			"or missing and not in the copy is reported.\n\n" +
+			"URL is a graven serve or graven mirror that holds a mirror of the vault: https://HOST, or\n" +
+			"https://HOST/log/NAME if the vault has a different name there. Only the damaged parts are\n" +
+			"downloaded. This requires an access token with the audit role, in --token-file FILE or GRAVEN_TOKEN.\n\n" +
+			"If the vault has lost its checkpoint and its log is also damaged, the log is checked against the\n" +
+			"copy's checkpoint, which must be signed by the vault's key. That key is read from the vault's first\n" +
+			"record. If the record is unreadable, pass the verifier key with --vkey.\n\n" +
+			"Repair also brings back the lost checkpoint of a restored vault, and corrects the clean-shutdown\n" +
+			"marker if the log and the checkpoint agree. If the marker counted more records than the log has,\n" +
+			"some may be lost; run graven adopt to make the vault writable again.\n\n" +
+			"Each damaged file is saved under meta/host/cut in the vault's directory. After a repair, run\n" +
+			"graven check to see whether any damage remains.\n\n" +
+			"The exit code is 0 if nothing was damaged or everything was repaired, and 1 if damage remains. For\n" +
+			"other exit codes, see graven --help.",
 		Example: "  graven check\n  graven repair --from /mnt/backup/ledger\n  graven check",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if from == "" {
-				return usage("--from BACKUP is wanted")
+				return usage("--from BACKUP is required")
 			}
 			dir, err := a.copyIn(from)
 			if err != nil {
@@ -352,8 +369,8 @@ func (a *app) repairCommand() *cobra.Command {
 			return a.withStore(cmd.Context(), false, func(s *graven.Store) error { return a.repair(cmd.Context(), s, dir, vkey) })
 		},
 	}
-	cmd.Flags().StringVar(&vkey, "vkey", "", "the log's verifier key, or @FILE with it, if the vault cannot say it any more")
-	cmd.Flags().StringVar(&from, "from", "", "directory of a backup, of another copy of the vault's folder, or of a store with one; or the address of a server with one")
+	cmd.Flags().StringVar(&vkey, "vkey", "", "the log's verifier key, or @FILE; needed if the vault's first record is unreadable")
+	cmd.Flags().StringVar(&from, "from", "", "copy to repair from: a backup, a vault directory, a store, or a server URL")
 	return cmd
 }
 
@@ -362,17 +379,17 @@ func (a *app) repairCommand() *cobra.Command {
 func repairAdvice(err error) error {
 	switch {
 	case errors.Is(err, graven.ErrDenied):
-		return &advisedError{err, "Show a token with the role audit, with --token-file FILE or GRAVEN_TOKEN. A mirror has the grants of its vault. If it has another name there: --from https://HOST/log/NAME"}
+		return &advisedError{err, "Pass an access token with the audit role in --token-file FILE or GRAVEN_TOKEN. A mirror accepts the grants of its source vault. If the mirror has a different name, use: --from https://HOST/log/NAME"}
 	case errors.Is(err, graven.ErrInterrupted):
-		return &advisedError{err, "Look whether the server runs there, and repair again. What was not replaced is as it was."}
+		return &advisedError{err, "Check that the server is running, then run the repair again. Files that were not replaced are unchanged."}
 	case errors.Is(err, graven.ErrNotFound):
-		return &advisedError{err, "Name the directory of a backup, another copy of the vault's folder, or a store that has one: --from DIR   If it has another name there: --from DIR/vaults/NAME"}
+		return &advisedError{err, "--from must be a backup directory, another copy of the vault's directory, or a store that contains a copy. If the vault has a different name in that store, use: --from DIR/vaults/NAME"}
 	case errors.Is(err, graven.ErrConflict):
-		return &advisedError{err, "Nothing was changed. Name another copy of this vault."}
+		return &advisedError{err, "Nothing was changed. Use a different copy of this vault."}
 	case errors.Is(err, graven.ErrFull):
-		return &advisedError{err, "Make room there and repair again. What was not replaced is as it was."}
+		return &advisedError{err, "Free some disk space for the store and run the repair again. Files that were not replaced are unchanged."}
 	case errors.Is(err, graven.ErrDamaged):
-		return &advisedError{err, "What was not replaced is as it was. Try another copy; sh rescue.sh OUT in the vault's folder saves what is whole."}
+		return &advisedError{err, "Files that were not replaced are unchanged. Try another copy. To salvage the intact data, run sh rescue.sh OUT in the vault's directory."}
 	}
 	return answered(err)
 }
@@ -390,7 +407,7 @@ func (a *app) copyIn(from string) (string, error) {
 		from = vault
 	}
 	if same(from, filepath.Join(a.conf.Store, "vaults", a.conf.Vault)) {
-		return "", usage("--from %s is the vault itself; name a backup or another copy of it", from)
+		return "", usage("--from %s is the vault itself; use a backup or another copy of the vault", from)
 	}
 	return from, nil
 }
@@ -425,13 +442,13 @@ func (a *app) repair(ctx context.Context, s *graven.Store, from, vkey string) (e
 			text := fmt.Sprintf("%s: %s: replaced", f.File, f.What)
 			if f.Kept != "" {
 				item["kept"] = f.Kept
-				text += "; the damaged one is " + f.Kept
+				text += "; the damaged file was saved as " + f.Kept
 			}
 			if f.Err != nil {
 				item["why"] = f.Err.Error()
 				text = fmt.Sprintf("%s: %s: NOT REPLACED: %v", f.File, f.What, f.Err)
 				if errors.Is(f.Err, fs.ErrPermission) {
-					text += "; a server with tenants makes such files immutable, which ends with: chattr -R -i " + quote(a.conf.Store)
+					text += "; graven serve --tenants makes such files immutable; undo that with: chattr -R -i " + quote(a.conf.Store)
 				}
 			}
 			if err := a.print(item, func(w io.Writer) { fmt.Fprintln(w, oneLine(text)) }); err != nil {
@@ -453,10 +470,10 @@ func (a *app) repair(ctx context.Context, s *graven.Store, from, vkey string) (e
 		return err
 	}
 	if r.Failed() {
-		return &advisedError{errDamage, "Try another backup: graven repair takes from each what it has. sh rescue.sh OUT in the vault's folder saves what is whole."}
+		return &advisedError{errDamage, "Try another backup: each run of graven repair fixes what its source can supply. To salvage the intact data, run sh rescue.sh OUT in the vault's directory."}
 	}
 	if len(r.Files) > 0 {
-		a.talk("See that all is whole with: graven check")
+		a.talk("Confirm that the vault is intact with: graven check")
 	}
 	return nil
 }

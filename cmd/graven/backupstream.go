@@ -93,11 +93,11 @@ func (t *tarSource) Next() (string, io.Reader, error) {
 		return "", nil, streamError(err)
 	}
 	if h.Typeflag != tar.TypeReg {
-		return "", nil, fmt.Errorf("%w: the stream holds %q, which is no file", graven.ErrDamaged, h.Name)
+		return "", nil, fmt.Errorf("%w: archive entry %q is not a regular file", graven.ErrDamaged, h.Name)
 	}
 	for name := range h.PAXRecords {
 		if strings.HasPrefix(name, "GNU.sparse.") { // a few bytes would stand for as many zeros as they say
-			return "", nil, fmt.Errorf("%w: the stream holds %q, a file with holes", graven.ErrDamaged, h.Name)
+			return "", nil, fmt.Errorf("%w: archive entry %q is a sparse file", graven.ErrDamaged, h.Name)
 		}
 	}
 	return h.Name, &streamReader{t.r, h.Size}, nil
@@ -112,7 +112,7 @@ func (t *tarSource) end() error {
 		n, err := t.raw.Read(b)
 		total += n
 		if total > block || slices.ContainsFunc(b[:n], func(c byte) bool { return c != 0 }) {
-			return fmt.Errorf("%w: the stream goes on behind the end of the backup", graven.ErrDamaged)
+			return fmt.Errorf("%w: the stream continues after the end of the backup", graven.ErrDamaged)
 		}
 		switch {
 		case errors.Is(err, io.EOF):
@@ -120,7 +120,7 @@ func (t *tarSource) end() error {
 		case errors.Is(err, context.Canceled):
 			return err
 		case err != nil:
-			return fmt.Errorf("%w: the stream has bytes behind the end of the backup: %w", graven.ErrDamaged, err)
+			return fmt.Errorf("%w: the stream has unreadable data after the end of the backup: %w", graven.ErrDamaged, err)
 		}
 	}
 }
@@ -146,5 +146,5 @@ func streamError(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
 	}
-	return fmt.Errorf("%w: the stream is no whole backup in .tar.zst: %w", graven.ErrDamaged, err)
+	return fmt.Errorf("%w: the stream is not a complete .tar.zst backup: %w", graven.ErrDamaged, err)
 }

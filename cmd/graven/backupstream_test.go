@@ -12,7 +12,7 @@ import (
 	"graven"
 )
 
-// TestSparseFilesInAStream: a file with holes may be as long as it says without
+// TestSparseFilesInAStream: is a sparse file may be as long as it says without
 // taking room in the stream; a backup has none.
 func TestSparseFilesInAStream(t *testing.T) {
 	var records strings.Builder
@@ -43,7 +43,7 @@ func TestSparseFilesInAStream(t *testing.T) {
 		t.Fatalf("the archive is not what it should be: %+v %v", h, err)
 	}
 	name, _, err := (&tarSource{r: tar.NewReader(&b)}).Next()
-	if !errors.Is(err, graven.ErrDamaged) || !strings.Contains(err.Error(), "a file with holes") {
+	if !errors.Is(err, graven.ErrDamaged) || !strings.Contains(err.Error(), "is a sparse file") {
 		t.Errorf("%q %v", name, err)
 	}
 }

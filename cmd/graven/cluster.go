@@ -26,10 +26,12 @@ import (
 func (a *app) clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster [status | members | new | add | address | remove | transfer | move-vault | residency | policy | recover]",
-		Short: "Let several machines hold the vaults together",
-		Long: "Let several machines hold the vaults together, so that any of them may die: see docs/cluster.md. new makes the\n" +
-			"tickets of the first nodes, and graven serve --cluster TICKET runs one. recover works on the store of a node that\n" +
-			"does not run. All else asks a running node, named by --server, and wants that server's own token.",
+		Short: "Replicate vaults across several machines",
+		Long: "Replicate vaults across several machines, so that any one of them can fail. See docs/cluster.md.\n\n" +
+			"graven cluster new creates a ticket for each initial node: a directory with the node's identity and\n" +
+			"the addresses of the other nodes. graven serve --cluster TICKET runs a node. graven cluster recover\n" +
+			"works on the store of a stopped node. The other subcommands talk to the running node given in\n" +
+			"--server, and require that server's own token.",
 		Example: "  graven cluster new c --node a=10.0.0.1:7412 --node b=10.0.0.2:7412 --node c=10.0.0.3:7412\n" +
 			"  graven --store /srv/ledger serve --cluster c/a --token-file token\n" +
 			"  graven --server http://localhost:7410 cluster status",
@@ -38,7 +40,7 @@ func (a *app) clusterCommand() *cobra.Command {
 	}
 	cmd.AddCommand(
 		&cobra.Command{
-			Use: "status", Short: "Show how the cluster is, as the node of --server sees it", Args: args(cobra.NoArgs),
+			Use: "status", Short: "Show the cluster's status, as seen by the --server node", Args: args(cobra.NoArgs),
 			RunE: func(cmd *cobra.Command, _ []string) error { return a.clusterStatus(cmd.Context()) },
 		},
 		&cobra.Command{
@@ -48,38 +50,41 @@ func (a *app) clusterCommand() *cobra.Command {
 		a.clusterNewCommand(), a.clusterAddCommand(), a.clusterAddressCommand(), a.clusterRecoverCommand(), a.clusterPolicyCommand(),
 
 		&cobra.Command{
-			Use: "remove NAME", Short: "Take a node out for good",
-			Long: "Take a node out for good. What is on its disk stays there. Stop it first, if it still runs: it keeps asking the\n" +
-				"others, who refuse it. It can only come back as a new node, with an empty store.",
+			Use: "remove NAME", Short: "Remove a node permanently",
+			Long: "Remove a node from the cluster permanently. The data on its disk is not deleted. If the node is\n" +
+				"still running, stop it first; otherwise it keeps contacting the other nodes, which refuse it. The\n" +
+				"machine can rejoin only as a new node with an empty store.",
 			Args: args(cobra.ExactArgs(1)),
 			RunE: func(cmd *cobra.Command, argv []string) error {
 				if err := a.askNode(cmd.Context(), http.MethodDelete, "/cluster/nodes/"+url.PathEscape(argv[0]), nil, nil); err != nil {
 					return err
 				}
-				a.talk("Node %s is out for good. The others decide without it: see graven cluster status.", argv[0])
+				a.talk("Node %s was removed permanently. The cluster continues without it; see graven cluster status.", argv[0])
 				return nil
 			},
 		},
 		&cobra.Command{
-			Use: "transfer", Short: "Let the node of --server give away all that it leads",
-			Long: "Let the node of --server give away all that it leads, for work on its machine. graven serve does it at its end\n" +
-				"by itself. Later the node may lead again.",
+			Use: "transfer", Short: "Transfer leadership from the --server node to other nodes",
+			Long: "Transfer leadership of every group that the --server node leads to other nodes, for example before\n" +
+				"maintenance on its machine. graven serve does this automatically when it shuts down. The node can\n" +
+				"become a leader again later.",
 			Args: args(cobra.NoArgs),
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				return a.askNode(cmd.Context(), http.MethodPost, "/cluster/transfer", nil, nil)
 			},
 		},
 		&cobra.Command{
-			Use: "move-vault VAULT GROUP", Short: "Let another group of its region carry a vault",
-			Long: "Let another group of its region carry a vault, so that another node may lead it. Writers wait a second or two.\n" +
-				"cluster status shows the groups, and which vault is in which.",
+			Use: "move-vault VAULT GROUP", Short: "Move a vault to another replication group in its region",
+			Long: "Move a vault to another replication group in its region, so that a different node can lead it.\n" +
+				"Writes pause for a second or two. graven cluster status shows the group numbers and the group of\n" +
+				"each vault.",
 			Args: args(cobra.ExactArgs(2)),
 			RunE: func(cmd *cobra.Command, argv []string) error {
 				return a.askNode(cmd.Context(), http.MethodPost, "/cluster/vaults/"+url.PathEscape(argv[0])+"/move?group="+url.QueryEscape(argv[1]), nil, nil)
 			},
 		},
 		&cobra.Command{
-			Use: "residency VAULT", Short: "Show on which nodes the copies of a vault are", Args: args(cobra.ExactArgs(1)),
+			Use: "residency VAULT", Short: "Show which nodes hold a replica of a vault", Args: args(cobra.ExactArgs(1)),
 			RunE: func(cmd *cobra.Command, argv []string) error { return a.residency(cmd.Context(), argv[0]) },
 		},
 	)
@@ -94,11 +99,15 @@ func (a *app) clusterNewCommand() *cobra.Command {
 	var shards int
 	cmd := &cobra.Command{
 		Use:   "new DIR --node NAME=HOST:PORT[,region=REGION][,api=URL] …",
-		Short: "Make the tickets of a new cluster",
-		Long: "Make DIR with a folder for each of the first nodes: its ticket, to be carried there and to be kept secret. HOST:PORT\n" +
-			"is where the other nodes reach it, and no client. DIR/authority can make more nodes: keep it apart.\n\n" +
-			"Three nodes outlive the loss of one, five of two. Vaults stay on nodes of their region, so each region wants three.",
-		Args: args(cobra.ExactArgs(1)),
+		Short: "Create the tickets for a new cluster",
+		Long: "Create DIR with one ticket for each initial node. A ticket is a directory that contains the node's\n" +
+			"private key: copy it to the node's machine and keep it secret. HOST:PORT is the address at which the\n" +
+			"other nodes reach the node; clients do not use it. Anyone who has DIR/authority can create tickets\n" +
+			"for more nodes, so store it separately.\n\n" +
+			"Three nodes survive the loss of one node, and five survive the loss of two. A vault is stored only\n" +
+			"on the nodes of its region, so each region needs three nodes to survive a failure.",
+		Example: "  graven cluster new c --node a=10.0.0.1:7412 --node b=10.0.0.2:7412 --node c=10.0.0.3:7412",
+		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(_ *cobra.Command, argv []string) error {
 			var founders []cluster.Member
 			for _, text := range nodes {
@@ -110,18 +119,18 @@ func (a *app) clusterNewCommand() *cobra.Command {
 					return err
 				}
 				if m.Name == authorityDir || slices.ContainsFunc(founders, func(o cluster.Member) bool { return o.Name == m.Name || o.Address == m.Address }) {
-					return usage("--node %q: each node wants a name and an address of its own, and none is called %s", text, authorityDir)
+					return usage("--node %q: each node needs a unique name and address, and the name %s is reserved", text, authorityDir)
 				}
 				founders = append(founders, m)
 			}
 			if len(founders) == 0 || shards < 1 {
-				return usage("wanted a --node for each of the first nodes, and at least one shard")
+				return usage("expected one --node for each initial node, and --shards of at least 1")
 			}
 			return a.foundCluster(argv[0], founders, shards)
 		},
 	}
-	cmd.Flags().StringArrayVar(&nodes, "node", nil, "one of the first nodes; give it once for each")
-	cmd.Flags().IntVar(&shards, "shards", 8, "groups of vaults in each region that can have leaders of their own; fixed for ever")
+	cmd.Flags().StringArrayVar(&nodes, "node", nil, "an initial node, as NAME=HOST:PORT[,region=REGION][,api=URL]; repeat for each node")
+	cmd.Flags().IntVar(&shards, "shards", 8, "replication groups per region, each with its own leader; cannot be changed later")
 	return cmd
 }
 
@@ -147,8 +156,8 @@ func (a *app) foundCluster(dir string, founders []cluster.Member, shards int) er
 			return err
 		}
 	}
-	a.talk("Carry each folder to its machine, and start there: graven --store DIR serve --cluster TICKET")
-	a.talk("They begin when all of them have met. Keep %s apart: whoever has it can make nodes.", filepath.Join(dir, authorityDir))
+	a.talk("Copy each ticket directory to its machine, and run there: graven --store DIR serve --cluster TICKET")
+	a.talk("The cluster starts once all nodes have connected. Store %s separately: anyone who has it can create tickets for new nodes.", filepath.Join(dir, authorityDir))
 	return a.print(map[string]any{"cluster": name, "nodes": founders}, func(w io.Writer) {
 		for _, m := range founders {
 			fmt.Fprintf(w, "%s\n", filepath.Join(dir, m.Name))
@@ -162,10 +171,12 @@ func (a *app) clusterAddCommand() *cobra.Command {
 	var newRegion bool
 	cmd := &cobra.Command{
 		Use:   "add NAME --address HOST:PORT --authority DIR [--region REGION] [--api URL] [--out DIR]",
-		Short: "Let a new node in, and make its ticket",
-		Long: "Let a new node in, and make its ticket, in --out or a folder beside the authority's. Start it with an empty store:\n" +
-			"it gets the vaults of its region from the others, and has a say when it has caught up.",
-		Args: args(cobra.ExactArgs(1)),
+		Short: "Add a node and create its ticket",
+		Long: "Add a node to the cluster and create its ticket, in --out or next to the authority directory. Start\n" +
+			"the node with an empty store. It copies the vaults of its region from the other nodes, and starts to\n" +
+			"vote once it has caught up.",
+		Example: "  graven --server http://localhost:7410 cluster add d --address 10.0.0.4:7412 --authority c/authority",
+		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			m.Name = argv[0]
 			if err := checkNode(m); err != nil {
@@ -191,7 +202,7 @@ func (a *app) clusterAddCommand() *cobra.Command {
 				return err
 			}
 			if known := regions(st.Nodes); !newRegion && !slices.Contains(known, m.Region) {
-				return usage("--region %q: the cluster has %q, and a node keeps its region for ever; --new-region begins another one", m.Region, known)
+				return usage("--region %q: the cluster's regions are %q, and a node cannot change its region later; use --new-region to create a region", m.Region, known)
 			}
 			text, err := json.Marshal(m)
 			if err != nil {
@@ -203,19 +214,19 @@ func (a *app) clusterAddCommand() *cobra.Command {
 			}
 			t.Self, t.Known = &answer.Self, slices.DeleteFunc(answer.Nodes, func(o cluster.Member) bool { return o.ID == answer.Self.ID })
 			if err := ca.write(out, t); err != nil {
-				return &advisedError{err, "The cluster waits for the node already: graven cluster remove " + m.Name + " lets you try again."}
+				return &advisedError{err, "The node was already added to the cluster. Before you try again, run: graven cluster remove " + m.Name}
 			}
-			a.talk("Carry the folder to its machine, and start there: graven --store DIR serve --cluster TICKET")
+			a.talk("Copy the ticket directory to the node's machine, and run there: graven --store DIR serve --cluster TICKET")
 			return a.print(answer.Self, func(w io.Writer) { fmt.Fprintln(w, out) })
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&m.Address, "address", "", "host and port where the other nodes reach it")
-	f.StringVar(&m.Region, "region", "", "whose vaults it holds")
-	f.BoolVar(&newRegion, "new-region", false, "it is the first node of its region")
-	f.StringVar(&m.API, "api", "", "URL where clients reach it")
-	f.StringVar(&from, "authority", authorityDir, "the authority's folder, which graven cluster new made")
-	f.StringVar(&out, "out", "", "folder for the ticket; it must not be there")
+	f.StringVar(&m.Address, "address", "", "host and port at which the other nodes reach the new node")
+	f.StringVar(&m.Region, "region", "", "region whose vaults the node stores")
+	f.BoolVar(&newRegion, "new-region", false, "create the region, with this node as its first member")
+	f.StringVar(&m.API, "api", "", "URL at which clients reach the node")
+	f.StringVar(&from, "authority", authorityDir, "authority directory that graven cluster new created")
+	f.StringVar(&out, "out", "", "directory to create for the ticket; must not exist")
 	return cmd
 }
 
@@ -232,9 +243,10 @@ func (a *app) clusterAddressCommand() *cobra.Command {
 	var m cluster.Member
 	cmd := &cobra.Command{
 		Use:   "address NAME HOST:PORT [--api URL]",
-		Short: "Say where a node is reached from now on",
-		Long: "Say where the other nodes reach a node from now on, and with --api where clients do. Stop it first, and start it at\n" +
-			"its new place with graven serve --cluster TICKET --cluster-listen HOST:PORT. Move one at a time, while all others run.",
+		Short: "Change the address of a node",
+		Long: "Change the address at which the other nodes reach a node. --api sets the URL at which clients reach\n" +
+			"it. Stop the node first, then start it at its new address with graven serve --cluster TICKET\n" +
+			"--cluster-listen HOST:PORT. Move one node at a time, while all the others are running.",
 		Args: args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			m.Name, m.Address = argv[0], argv[1]
@@ -248,14 +260,14 @@ func (a *app) clusterAddressCommand() *cobra.Command {
 			return a.askNode(cmd.Context(), http.MethodPut, "/cluster/nodes/"+url.PathEscape(m.Name), text, nil)
 		},
 	}
-	cmd.Flags().StringVar(&m.API, "api", "", "URL where clients reach it")
+	cmd.Flags().StringVar(&m.API, "api", "", "URL at which clients reach the node")
 	return cmd
 }
 
 // askNode asks the node of --server about its cluster.
 func (a *app) askNode(ctx context.Context, method, path string, body []byte, answer any) error {
 	if a.conf.Server == "" {
-		return usage("wanted a running node of the cluster, in --server, such as http://localhost:7410")
+		return usage("--server is required: give the URL of a running cluster node, such as http://localhost:7410")
 	}
 	o, err := a.options()
 	if err != nil {
@@ -283,7 +295,7 @@ func (a *app) askNode(ctx context.Context, method, path string, body []byte, ans
 			Message string
 		}
 		if json.Unmarshal(text, &said) != nil {
-			return fmt.Errorf("%s says %s: %.200q", a.conf.Server, resp.Status, text)
+			return fmt.Errorf("%s responded with %s: %.200q", a.conf.Server, resp.Status, text)
 		}
 		if said.Code == connect.CodeFailedPrecondition {
 			return &answeredError{said.Message, graven.ErrConflict}

@@ -12,25 +12,28 @@ func (a *app) clusterPolicyCommand() *cobra.Command {
 	quorum := 0
 	cmd := &cobra.Command{
 		Use:   "policy VAULT [--quorum N]",
-		Short: "Print a policy that believes a vault only if enough nodes have signed",
-		Long: "Print a policy, as C2SP tlog-policy has it, for graven verify --policy and for others who read the log: it accepts a\n" +
-			"checkpoint that the log's key has signed and a majority of the nodes that hold the vault. So no machine alone can make\n" +
-			"anything up. The log's key is the one that is known here, see --log-key. The nodes' keys are what the node of --server\n" +
-			"says: ask another one too, or compare them on the machines. Print it again when nodes were added or removed.\n\n" +
-			"With a majority, a stolen machine that leads could still show two halves of the others two histories. If that must\n" +
-			"be impossible too, let --quorum be all of three nodes, or four of five: then checkpoints wait for nodes that are off.",
+		Short: "Print a witness policy that requires signatures from a quorum of nodes",
+		Long: "Print a witness policy (a C2SP tlog-policy file) for graven verify --policy and for other readers of\n" +
+			"the log. The policy accepts a checkpoint only if it is signed by the log's key and by a majority of\n" +
+			"the nodes that hold the vault, so no single machine can forge one.\n\n" +
+			"The log's verifier key is the one that this client already trusts; see --log-key. The nodes' keys\n" +
+			"come from the --server node and are unverified: ask a second node too, or compare the keys on the\n" +
+			"machines. Print the policy again after adding or removing nodes.\n\n" +
+			"With a majority quorum, a compromised leader could still show two different histories to two halves\n" +
+			"of the other nodes. To rule that out, set --quorum to 3 of three nodes, or 4 of five. The cost is\n" +
+			"that checkpoints may have to wait for nodes that are down.",
 		Example: "  graven --server http://localhost:7410 cluster policy main > main.policy\n" +
 			"  graven --server http://localhost:7410 prove order/1 --cosigned --out order.proof\n" +
 			"  graven verify order.proof --policy main.policy --subject order/1",
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if cmd.Flags().Changed("quorum") && quorum < 1 {
-				return usage("--quorum %d: wanted at least one node", quorum)
+				return usage("--quorum %d: expected at least one node", quorum)
 			}
 			return a.clusterPolicy(cmd.Context(), argv[0], quorum)
 		},
 	}
-	cmd.Flags().IntVar(&quorum, "quorum", 0, "how many nodes must have signed (default: a majority)")
+	cmd.Flags().IntVar(&quorum, "quorum", 0, "number of nodes that must sign a checkpoint (default: a majority)")
 	return cmd
 }
 

@@ -14,21 +14,24 @@ import (
 
 func (a *app) clusterRecoverCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "recover", Short: "Go on with the store of one node, after a majority was lost for ever",
-		Long: "Go on with the store of one node, after a majority of the nodes was lost for ever. It becomes the store of one\n" +
-			"machine again, with everything that the node's log holds. Others may have had more, also what was acknowledged:\n" +
-			"nothing here can tell. So each vault is read-only until graven adopt has made a new epoch of it, which wants the\n" +
-			"newest checkpoint that anybody holds.\n\n" +
-			"If several nodes are left, take the one with the most entries (graven cluster status, at each), and never two.\n" +
-			"The store can then begin a new cluster: see graven cluster new.",
-		Args: args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.clusterRecover(cmd.Context()) },
+		Use: "recover", Short: "Recover one node's store after permanently losing a majority of nodes",
+		Long: "Turn the store of a stopped node back into a standalone store, after a majority of the nodes has\n" +
+			"been permanently lost. The store keeps everything in the node's replication log. The lost nodes may\n" +
+			"have had more, including acknowledged writes, and this node cannot detect that. Each vault is\n" +
+			"therefore read-only until you start a new epoch with graven adopt, which needs the newest checkpoint\n" +
+			"that anyone holds.\n\n" +
+			"If several nodes survive, recover the one with the most entries (run graven cluster status against\n" +
+			"each). Never recover more than one. The recovered store can then start a new cluster; see\n" +
+			"graven cluster new.",
+		Example: "  graven --store /srv/ledger cluster recover\n  graven --store /srv/ledger --vault main adopt --newest newest-checkpoint",
+		Args:    args(cobra.NoArgs),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.clusterRecover(cmd.Context()) },
 	}
 }
 
 func (a *app) clusterRecover(ctx context.Context) error {
 	if a.conf.Server != "" {
-		return usage("cluster recover works on the store of a node that does not run, in --store, and not over --server")
+		return usage("cluster recover works on the store of a stopped node: use --store, not --server")
 	}
 	if err := wantDirectory("--store", a.conf.Store); err != nil {
 		return err
@@ -62,16 +65,16 @@ func (a *app) clusterRecover(ctx context.Context) error {
 	return a.print(lines, func(w io.Writer) {
 		for _, l := range lines {
 			if l.Problem != "" {
-				fmt.Fprintf(w, "%s: it is as it was: %s\n", l.Vault, l.Problem)
+				fmt.Fprintf(w, "%s: not recovered, left unchanged: %s\n", l.Vault, l.Problem)
 				continue
 			}
 			then := "read-only until it is adopted"
 			if l.Alone {
-				then = "the node had not begun, so all is as it was"
+				then = "unchanged, because the node had not yet joined a cluster"
 			}
 			fmt.Fprintf(w, "%s: %d records; %s\n", l.Vault, l.Size, then)
 			if l.Doubtful > 0 {
-				fmt.Fprintf(w, "  its last %d groups may never have been acknowledged; they are a part of it now\n", l.Doubtful)
+				fmt.Fprintf(w, "  its last %d groups may never have been acknowledged, but are now part of the vault\n", l.Doubtful)
 			}
 		}
 	})

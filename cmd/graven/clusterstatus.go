@@ -34,7 +34,7 @@ func (a *app) clusterStatus(ctx context.Context) error {
 			fmt.Fprintf(w, "        %s does not answer\n", m.Name)
 		}
 		for _, m := range st.Leaving {
-			fmt.Fprintf(w, "        %s was removed, and groups still count on it: leave it on\n", m.Name)
+			fmt.Fprintf(w, "        %s was removed, but some groups still depend on it: keep it running\n", m.Name)
 		}
 		for _, g := range st.Groups {
 			what, leader := "directory", "nobody"
@@ -50,13 +50,13 @@ func (a *app) clusterStatus(ctx context.Context) error {
 			for _, m := range st.Nodes {
 				switch behind := g.Behind[m.ID]; {
 				case behind < 0:
-					fmt.Fprintf(w, "        nothing is heard of %s\n", m.Name)
+					fmt.Fprintf(w, "        no contact with %s\n", m.Name)
 				case behind > 0:
-					fmt.Fprintf(w, "        %s lacks %d entries\n", m.Name, behind)
+					fmt.Fprintf(w, "        %s lags by %d entries\n", m.Name, behind)
 				}
 			}
 			if g.Broken != "" {
-				fmt.Fprintf(w, "        stands still here: %s\n", oneLine(g.Broken))
+				fmt.Fprintf(w, "        stopped on this node: %s\n", oneLine(g.Broken))
 			}
 		}
 		for _, v := range st.Vaults {

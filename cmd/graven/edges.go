@@ -43,7 +43,7 @@ func (l *edgeList) now() []server.Edge {
 	defer l.mu.Unlock()
 	wasThere := l.seen != nil
 	if err := l.load(); err != nil && (wasThere || l.seen != nil) {
-		l.talk("%v; no edge is let in until that is mended", err)
+		l.talk("%v; all edges are refused until the file is fixed", err)
 	}
 	return l.edges
 }

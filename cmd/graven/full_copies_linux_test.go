@@ -89,7 +89,7 @@ func (c *copying) meetsFullDisks(t *testing.T, disk, source string) {
 			t.Fatalf("with plenty of room: %v: %s", err, out)
 		}
 		text, code := string(out), cmd.ProcessState.ExitCode()
-		if code != exitUnavailable || !strings.HasPrefix(text, "graven: "+c.target+": ") || !strings.Contains(text, "disk full: ") || !strings.Contains(text, "Make room there") {
+		if code != exitUnavailable || !strings.HasPrefix(text, "graven: "+c.target+": ") || !strings.Contains(text, "disk full: ") || !strings.Contains(text, "Free some disk space") {
 			t.Errorf("try %d: exit code %d, wanted %d and that %s is full: %s", try, code, exitUnavailable, c.target, text)
 		}
 		full++

@@ -18,17 +18,19 @@ func (a *app) grantCommand() *cobra.Command {
 	var prefix, expires, cert, oidc string
 	cmd := &cobra.Command{
 		Use:   "grant ACTOR --role ROLE[,ROLE…] [--prefix PREFIX] [--expires AGE|TIME] | grant list | grant revoke CREDENTIAL",
-		Short: "Say who may do what through graven serve",
-		Long: "Let somebody do something in the vault through graven serve, and print the token that he shows, this once. With\n" +
-			"--cert or --oidc he shows a certificate or an ID token instead. Grants are records of the vault, in a space of its\n" +
-			"own: the log tells who could do what, and since when. Only the hash of a token is kept.\n\n" +
-			"  append  write; nothing is answered but that it was written\n" +
-			"  read    keys, values and proofs\n" +
-			"  prove   proofs: hashes, keys and sizes, and no values\n" +
-			"  audit   see everything, and change nothing\n" +
-			"  admin   everything in this vault\n\n" +
-			"With --prefix it is so for keys that begin with it, and for nothing else. A proof names some other keys too, so\n" +
-			"then it wants the role prove beside read.",
+		Short: "Grant, list and revoke access through graven serve",
+		Long: "Grant ACTOR access to the vault through graven serve, and print the access token. The token is shown\n" +
+			"only once; the vault stores only its hash. With --cert or --oidc, the actor authenticates with a\n" +
+			"client certificate or an ID token instead.\n\n" +
+			"Grants are records in the vault, in a separate key space, so the log shows who had which access and\n" +
+			"since when. The roles are:\n\n" +
+			"  append  write, and receive only a confirmation of the write\n" +
+			"  read    read keys, values and proofs\n" +
+			"  prove   get proofs, which show hashes, keys and sizes but no values\n" +
+			"  audit   read everything, change nothing\n" +
+			"  admin   do anything in this vault\n\n" +
+			"With --prefix, the roles apply only to keys with that prefix. A proof also reveals some other keys,\n" +
+			"so a grant with a prefix needs the prove role in addition to read to get proofs.",
 		Example: "  graven grant ci --role append,read --prefix build/ --expires 90d\n" +
 			"  graven grant auditor --role audit --cert auditor.example.com\n" +
 			"  graven grant list\n  graven grant revoke token:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08",
@@ -38,7 +40,7 @@ func (a *app) grantCommand() *cobra.Command {
 			token := ""
 			switch {
 			case cert != "" && oidc != "":
-				return usage("--cert and --oidc: wanted one of them")
+				return usage("--cert and --oidc cannot be used together")
 			case cert != "":
 				if !strings.Contains(cert, ":") {
 					cert = "dns:" + cert
@@ -61,7 +63,7 @@ func (a *app) grantCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				a.talk("Record %d grants it to %s.", seq, g.Credential)
+				a.talk("Record %d grants access to %s.", seq, g.Credential)
 				if token == "" {
 					return a.print(map[string]any{"seq": seq, "credential": g.Credential}, func(io.Writer) {})
 				}
@@ -70,20 +72,21 @@ func (a *app) grantCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&roles, "role", nil, "what he may do: "+strings.Join(server.Roles, ", "))
-	f.StringVar(&prefix, "prefix", "", "only with keys that begin with this")
-	f.StringVar(&expires, "expires", "", "when it ends: a time, a date (its end in UTC), or from now on (30m, 2h, 90d)")
-	f.StringVar(&cert, "cert", "", "he shows a client certificate with this name: a host, or uri:…, dns:…, email:… or cn:…")
-	f.StringVar(&oidc, "oidc", "", `he shows an ID token: "ISSUER SUBJECT"`)
+	f.StringSliceVar(&roles, "role", nil, "roles to grant: "+strings.Join(server.Roles, ", "))
+	f.StringVar(&prefix, "prefix", "", "limit the grant to keys with this prefix")
+	f.StringVar(&expires, "expires", "", "when the grant expires: a time, a date (end of that day, UTC) or a duration (30m, 2h, 90d)")
+	f.StringVar(&cert, "cert", "", "grant to the client certificate with this name: a host name, uri:…, dns:…, email:… or cn:…")
+	f.StringVar(&oidc, "oidc", "", `grant to the OpenID Connect identity "ISSUER SUBJECT"`)
 	list := &cobra.Command{
 		Use:   "list",
-		Short: "List what is granted now",
+		Short: "List the current grants",
 		Args:  args(cobra.NoArgs),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return a.listGrants(cmd.Context()) },
 	}
 	revoke := &cobra.Command{
 		Use:   "revoke CREDENTIAL",
-		Short: "Take a grant back",
+		Short: "Revoke a grant",
+		Long:  "Revoke a grant. CREDENTIAL is the last column that graven grant list prints.",
 		Args:  args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			return a.withLedger(cmd.Context(), false, func(v ledger) error {
@@ -92,7 +95,7 @@ func (a *app) grantCommand() *cobra.Command {
 					return err
 				}
 				return a.print(map[string]any{"seq": seq, "credential": argv[0]}, func(w io.Writer) {
-					fmt.Fprintf(w, "ok: record %d took it back from %s\n", seq, oneLine(argv[0]))
+					fmt.Fprintf(w, "ok: record %d revoked the grant for %s\n", seq, oneLine(argv[0]))
 				})
 			})
 		},
@@ -111,7 +114,7 @@ func parseExpiry(s string, now time.Time) (time.Time, error) {
 	}
 	t, err := parseInstant(s)
 	if err != nil || !t.After(now) {
-		return t, usage("--expires %q: wanted a time to come, such as 90d or 2030-01-01", s)
+		return t, usage("--expires %q: expected a time in the future, such as 90d or 2030-01-01", s)
 	}
 	return t, nil
 }

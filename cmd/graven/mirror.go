@@ -25,14 +25,20 @@ func (a *app) mirrorCommand() *cobra.Command {
 	var list string
 	cmd := &cobra.Command{
 		Use:   "mirror --dir DIR --logs FILE [--vaults FILE] [--name NAME] [--listen ADDRESS] [--tls-cert FILE --tls-key FILE]",
-		Short: "Keep copies of logs that others run, and cosign what is kept",
-		Long: "Keep copies of logs, of this program and of others, as a mirror does by C2SP tlog-mirror. Each log brings its checkpoints\n" +
-			"and entries itself. A checkpoint is cosigned when all that is under it is durable here. EVERYBODY who can reach the address\n" +
-			"can read the entries, as C2SP tlog-tiles: those of a vault hold its keys and actors, and no values. See docs/mirror.md.\n\n" +
-			"--logs and DIR are as for graven witness. --vaults names the logs of which the values are fetched too, before they are\n" +
-			"cosigned, in lines NAME ORIGIN https://HOST/log/VAULT TOKEN-FILE, with a token that has the role audit. These vaults lie in\n" +
-			"DIR/store and are offered at the same address as by graven serve, to those whom they grant it and to who shows the token\n" +
-			"of --token-file: they can be read with --server, and heal their sources by graven repair --from URL.",
+		Short: "Run a tlog mirror, which stores and cosigns copies of other logs",
+		Long: "Run a tlog mirror (C2SP tlog-mirror), which stores copies of Graven vaults and other transparency\n" +
+			"logs. Each log pushes its checkpoints and entries to the mirror. The mirror cosigns a checkpoint\n" +
+			"once every entry that it covers is durably stored. See docs/mirror.md. To create a read-only copy of\n" +
+			"a vault instead, use graven sync.\n\n" +
+			"ANYONE who can reach the address can read the entries, as C2SP tlog-tiles. A vault's entries contain\n" +
+			"its keys and actor names, but no values.\n\n" +
+			"--logs and DIR work as for graven witness. --vaults lists the logs whose values the mirror also\n" +
+			"downloads before it cosigns. Each line of that file has the following form, where TOKEN-FILE holds\n" +
+			"an access token with the audit role:\n\n" +
+			"  NAME ORIGIN https://HOST/log/VAULT TOKEN-FILE\n\n" +
+			"These vaults are stored in DIR/store and served at the same address, as graven serve would serve\n" +
+			"them. They accept the token in --token-file and their own grants. You can read them with --server,\n" +
+			"and repair their sources with graven repair --from URL.",
 		Example: "  graven mirror --dir m1 --logs logs.policy --name mirror.example/m1 &\n" +
 			"  graven mirror --dir m1 --logs logs.policy --vaults vaults --listen :443 --tls-cert tls.crt --tls-key tls.key",
 		Args: args(cobra.NoArgs),
@@ -51,7 +57,7 @@ func (a *app) mirrorCommand() *cobra.Command {
 		},
 	}
 	o.add(cmd.Flags(), "127.0.0.1:7430")
-	cmd.Flags().StringVar(&list, "vaults", "", "file with a line NAME ORIGIN URL TOKEN-FILE for each log of which the values are kept too")
+	cmd.Flags().StringVar(&list, "vaults", "", "file that lists the vaults whose values are also mirrored, as lines of NAME ORIGIN URL TOKEN-FILE")
 	return cmd
 }
 
@@ -72,7 +78,7 @@ func (a *app) readVaults(file string) (map[string]mirror.Vault, error) {
 		}
 		v, err := a.vaultOfLine(words, filepath.Dir(file))
 		if err == nil && (names[v.Name] || vaults[words[1]].Name != "") {
-			err = fmt.Errorf("an earlier line has the name %q or the origin %q", v.Name, words[1])
+			err = fmt.Errorf("an earlier line already uses the name %q or the origin %q", v.Name, words[1])
 		}
 		if err != nil {
 			return nil, usage("--vaults %s, line %d: %w", file, i+1, err)
@@ -84,11 +90,11 @@ func (a *app) readVaults(file string) (map[string]mirror.Vault, error) {
 
 func (a *app) vaultOfLine(words []string, beside string) (v mirror.Vault, err error) {
 	if len(words) != 4 {
-		return v, fmt.Errorf("%d words, wanted NAME ORIGIN URL TOKEN-FILE", len(words))
+		return v, fmt.Errorf("found %d fields, expected NAME ORIGIN URL TOKEN-FILE", len(words))
 	}
 	from, err := a.reach(cutVault(words[2]))
 	if err != nil || !isURL(from.URL) || from.Vault == "" {
-		return v, cmp.Or(err, fmt.Errorf("the address %q, wanted https://HOST/log/VAULT", words[2]))
+		return v, cmp.Or(err, fmt.Errorf("invalid address %q, expected https://HOST/log/VAULT", words[2]))
 	}
 	token := words[3]
 	if !filepath.IsAbs(token) {

@@ -41,7 +41,7 @@ func ofNoCluster(store string) error {
 		return nil // what else is wrong, whoever opens it says
 	}
 	return &advisedError{
-		fmt.Errorf("store %s: %w: it belongs to a node of a cluster", store, graven.ErrReadOnly),
+		fmt.Errorf("store %s: %w: it belongs to a cluster node", store, graven.ErrReadOnly),
 		"Run it with graven serve --cluster TICKET, and write through a node with --server URL.",
 	}
 }
@@ -53,7 +53,7 @@ func (a *app) openNode(ctx context.Context, o *serveOptions) (*node, error) {
 		return nil, err
 	}
 	if t.Self == nil {
-		return nil, usage("--cluster %s: there is no node in it; the authority's folder is for graven cluster add", o.cluster)
+		return nil, usage("--cluster %s: this is not a node's ticket; the authority directory is only for graven cluster add", o.cluster)
 	}
 	file := func(name string) string { return filepath.Join(o.cluster, name) }
 	who, err := mesh.LoadIdentity(file(nodeCert), file(nodeKey), file(authorityCert))
@@ -70,7 +70,7 @@ func (a *app) openNode(ctx context.Context, o *serveOptions) (*node, error) {
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, &advisedError{err, "--cluster-listen names another address of this machine, if the others reach it by " + t.Self.Address + " all the same."}
+		return nil, &advisedError{err, "Use --cluster-listen to listen on a different local address. The other nodes must still be able to reach this one at " + t.Self.Address + "."}
 	}
 	log := slog.New(slog.NewTextHandler(a.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	way, err := cluster.Connect(mesh.Options{Cluster: id, Node: mesh.NodeID(t.Self.ID), Identity: who, Listener: netutil.LimitListener(l, maxPeers), Logger: log}, append(t.Founders, t.Known...))
@@ -106,7 +106,7 @@ func (n *node) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handOverWithin)
 	defer cancel()
 	if err := n.HandOver(ctx); err != nil {
-		n.log.Warn("nobody takes over what this node leads; the others choose leaders when it has ended", "err", err)
+		n.log.Warn("could not transfer leadership; the other nodes will elect leaders after this node exits", "err", err)
 	}
 }
 
@@ -123,7 +123,7 @@ func (n *node) endsWith(ctx context.Context, end func()) (failed func() error) {
 	return func() error {
 		select {
 		case <-n.Dead():
-			return errors.New("the log of this node could not be written, see above; start it again when its disk has room and is well")
+			return errors.New("this node could not write its replication log (see above); restart it once its disk is healthy and has free space")
 		default:
 			return nil
 		}
@@ -156,7 +156,7 @@ func (n *node) Health() (h server.Health, err error) {
 		h.Groups = append(h.Groups, one)
 		switch {
 		case g.Broken != "":
-			h.Problems = append(h.Problems, fmt.Sprintf("group %d stands still on this node until it is started again", g.Group))
+			h.Problems = append(h.Problems, fmt.Sprintf("group %d is stopped on this node until the node is restarted", g.Group))
 		case g.Leader == 0:
 			h.Problems = append(h.Problems, fmt.Sprintf("group %d has no leader that this node knows of", g.Group))
 		case !g.Met:
@@ -175,16 +175,16 @@ func (n *node) Health() (h server.Health, err error) {
 		}
 	}
 	if coming > 0 {
-		h.Problems = append(h.Problems, fmt.Sprintf("%d of %d replicas are still on their way to this node", coming, len(h.Vaults)))
+		h.Problems = append(h.Problems, fmt.Sprintf("%d of %d replicas are still being copied to this node", coming, len(h.Vaults)))
 	}
 	if len(st.Loose) > 0 {
-		h.Problems = append(h.Problems, fmt.Sprintf("%d vaults of this node's store are being taken into the cluster", len(st.Loose)))
+		h.Problems = append(h.Problems, fmt.Sprintf("%d vaults in this node's store are being imported into the cluster", len(st.Loose)))
 	}
 	if st.Removed {
 		h.Problems = append(h.Problems, "this node was removed from the cluster")
 	}
 	if len(h.Problems) == 0 && !st.Ready {
-		h.Problems = append(h.Problems, "this node has just joined, and begins to take part")
+		h.Problems = append(h.Problems, "this node has just joined and is still starting up")
 	}
 	return h, nil
 }
@@ -232,7 +232,7 @@ func (n *node) Manage(r *http.Request) (any, error) {
 	case "POST /cluster/vaults/{vault}/move":
 		to, err := strconv.ParseUint(r.URL.Query().Get("group"), 10, 64)
 		if err != nil || to == 0 {
-			return nil, fmt.Errorf("group=%q: %w: wanted the number of a group that carries vaults", r.URL.Query().Get("group"), graven.ErrInvalid)
+			return nil, fmt.Errorf("group=%q: %w: expected the number of a group that holds vaults", r.URL.Query().Get("group"), graven.ErrInvalid)
 		}
 		return struct{}{}, n.MoveVault(ctx, r.PathValue("vault"), to)
 	}
@@ -242,7 +242,7 @@ func (n *node) Manage(r *http.Request) (any, error) {
 // readNode reads what a request says of a node. The name in its path counts, if there is one.
 func readNode(r *http.Request) (m cluster.Member, err error) {
 	if err := json.NewDecoder(io.LimitReader(r.Body, 64<<10)).Decode(&m); err != nil {
-		return m, fmt.Errorf("a node: %w: %w", graven.ErrInvalid, err)
+		return m, fmt.Errorf("node description: %w: %w", graven.ErrInvalid, err)
 	}
 	m.Name = cmp.Or(r.PathValue("name"), m.Name)
 	if err := checkNode(m); err != nil {

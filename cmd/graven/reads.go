@@ -35,16 +35,20 @@ func (a *app) readsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "reads [KEY | --by ACTOR | --refused] [--proofs DIR] [--summary] [--prefix PREFIX] [--purpose TEXT] [--case TEXT] [--since TIME] [--until TIME] [--limit N]\n" +
 			"  graven reads --never [--prefix PREFIX]\n  graven reads --receipt FILE",
-		Short: "Tell who has read what through a server",
-		Long: "Tell who has read what of the vault through a server, the newest first: all that had KEY in it, all that ACTOR has\n" +
-			"read, what was refused or not there, or everything. Where answers may have left without a record, a gap says so.\n\n" +
-			"--summary counts for each actor, and names what is unusual: a day with five times as much as on his usual one, and five\n" +
-			"times as much as others have. --never tells which keys nobody has asked for. --proofs writes the events and their proofs\n" +
-			"into a new folder, for who has only the key of the read ledger. --receipt takes the headers of an answer, as curl -D\n" +
-			"saves them, and finds its record, or shows that the ledger has been changed since. The policy says whether reads are\n" +
-			"recorded: graven policy set --reads strict.\n\n" +
-			"They stand in a vault of their own, whose name is that of this one with .reads behind it. Proofs of what it has are\n" +
-			"like any others: graven --vault main.reads prove key/KEY shows the newest read of KEY, or that there is none.",
+		Short: "Show who has read what through a server",
+		Long: "List the reads of the vault that a server recorded, newest first. You can list the reads that\n" +
+			"included KEY, the reads by ACTOR, the reads that were refused or found nothing, or all reads. A\n" +
+			"\"gap\" line marks a period in which responses may have been sent without being recorded.\n\n" +
+			"Reads are recorded only if the vault policy says so; turn that on with graven policy set --reads\n" +
+			"strict.\n\n" +
+			"--summary prints totals for each actor and flags unusual volume: over five times the actor's median\n" +
+			"day, or over five times the median of the other actors. --never lists the keys that nobody has\n" +
+			"requested. --proofs writes the read events and their proofs to a new directory, for someone who has\n" +
+			"only the read ledger's verifier key. --receipt takes the headers of a response, as saved by curl -D,\n" +
+			"and either finds the record of that read or shows that the read ledger has been changed since.\n\n" +
+			"Reads are stored in the read ledger, a separate vault named VAULT.reads. Its proofs work like those\n" +
+			"of any vault. For example, graven --vault main.reads prove key/KEY proves the newest read of KEY, or\n" +
+			"that there is none.",
 		Example: "  graven reads people/ada\n  graven reads --by alice --since 2026-12-01\n  graven reads --summary\n  graven reads people/ada --proofs ada",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -55,10 +59,10 @@ func (a *app) readsCommand() *cobra.Command {
 				}
 			}
 			if n > 1 {
-				return usage("wanted one of KEY, --by, --refused, --never and --receipt")
+				return usage("use only one of KEY, --by, --refused, --never and --receipt")
 			}
 			if o.proofs != "" && (n == 0 || o.never || o.receipt != "") {
-				return usage("--proofs goes with KEY, --by and --refused")
+				return usage("--proofs requires KEY, --by or --refused")
 			}
 			var key []byte
 			if len(argv) > 0 {
@@ -79,18 +83,18 @@ func (a *app) readsCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.actor, "by", "", "what this actor has read")
-	f.BoolVar(&o.refused, "refused", false, "what was refused, or was not there")
-	f.BoolVar(&o.summary, "summary", false, "count for each actor")
-	f.BoolVar(&o.never, "never", false, "keys that nobody has asked for")
-	f.StringVar(&o.proofs, "proofs", "", "new folder for the events and their proofs")
-	f.StringVar(&o.prefix, "prefix", "", "only reads that may have shown keys which begin with this")
-	f.StringVar(&o.receipt, "receipt", "", "file with the headers of an answer")
-	f.StringVar(&o.purpose, "purpose", "", "only reads for this purpose")
-	f.StringVar(&o.matter, "case", "", "only reads for this case")
+	f.StringVar(&o.actor, "by", "", "list the reads by this actor")
+	f.BoolVar(&o.refused, "refused", false, "list the reads that were refused or found nothing")
+	f.BoolVar(&o.summary, "summary", false, "print totals for each actor")
+	f.BoolVar(&o.never, "never", false, "list the keys that nobody has requested")
+	f.StringVar(&o.proofs, "proofs", "", "write the read events and their proofs to this new directory")
+	f.StringVar(&o.prefix, "prefix", "", "only reads that may have revealed keys with this prefix")
+	f.StringVar(&o.receipt, "receipt", "", "file with the HTTP response headers of a read to look up")
+	f.StringVar(&o.purpose, "purpose", "", "only reads with this stated purpose")
+	f.StringVar(&o.matter, "case", "", "only reads with this case reference")
 	f.StringVar(&o.since, "since", "", "only reads from this time on: a time, a date, or how long ago (2h, 3d)")
 	f.StringVar(&o.until, "until", "", "only reads up to this time")
-	f.IntVar(&o.limit, "limit", 0, "at most so many (0: all)")
+	f.IntVar(&o.limit, "limit", 0, "maximum number of reads to list (0: no limit)")
 	return cmd
 }
 
@@ -130,7 +134,7 @@ func (a *app) withReads(ctx context.Context, fn func(readView) error) error {
 	a.conf.Vault = strings.TrimSuffix(vault, reads.Suffix) + reads.Suffix
 	err := a.withView(ctx, "", func(w view) error { return fn(readView{w}) })
 	if errors.Is(err, graven.ErrNoVault) {
-		return &advisedError{fmt.Errorf("vault %q has no read ledger: %w", vault, err), "Reads are recorded from when the policy says so: graven policy set --reads strict"}
+		return &advisedError{fmt.Errorf("vault %q has no read ledger: %w", vault, err), "Reads are recorded only after the vault policy enables it: graven policy set --reads strict"}
 	}
 	return err
 }
@@ -186,7 +190,7 @@ func (a *app) reads(ctx context.Context, key []byte, o readsOptions) error {
 			return err
 		}
 		if n == 0 {
-			a.talk("nobody, as of record %d of %s", w.Seq(), a.conf.Vault)
+			a.talk("no matching reads, as of record %d of %s", w.Seq(), a.conf.Vault)
 		}
 		return a.printGaps(w, within)
 	})
@@ -208,7 +212,7 @@ func (a *app) printGaps(w readView, within func(time.Time) bool) error {
 // keptRead finds the record of an answer whose headers somebody has kept.
 func (a *app) keptRead(ctx context.Context, file string) error {
 	if a.conf.Server != "" {
-		return usage("--receipt wants the store: it is held against the whole ledger. From outside ask whoever has it, or compare checkpoints")
+		return usage("--receipt requires --store, because the receipt is checked against the entire read ledger; ask someone who has access to the store, or compare checkpoints")
 	}
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -223,7 +227,7 @@ func (a *app) keptRead(ctx context.Context, file string) error {
 	seq, err1 := strconv.ParseUint(headers.Get("Graven-Read"), 10, 64)
 	note, err2 := base64.StdEncoding.DecodeString(headers.Get("Graven-Read-Checkpoint"))
 	if err1 != nil || err2 != nil || len(note) == 0 {
-		return usage("%s: wanted the headers Graven-Read and Graven-Read-Checkpoint of an answer", file)
+		return usage("%s: expected the response headers Graven-Read and Graven-Read-Checkpoint", file)
 	}
 	a.conf.Vault = strings.TrimSuffix(a.conf.Vault, reads.Suffix) + reads.Suffix
 	return a.withVault(ctx, true, func(v *graven.Vault) error {
@@ -268,7 +272,7 @@ func (a *app) checkReads(ctx context.Context, s *graven.Store, r *graven.Report)
 	}
 	of, err := s.Vault(ctx, r.Vault)
 	if errors.Is(err, graven.ErrReadOnly) {
-		a.talk("note: whether it fits its read ledger was not looked at: %v", err)
+		a.talk("note: the vault was not checked against its read ledger: %v", err)
 		return nil
 	}
 	if err != nil {
@@ -277,7 +281,7 @@ func (a *app) checkReads(ctx context.Context, s *graven.Store, r *graven.Report)
 	own, err := s.Vault(ctx, r.Vault+reads.Suffix)
 	if errors.Is(err, graven.ErrNoVault) {
 		st := of.Status()
-		switch gone := "the read ledger " + r.Vault + reads.Suffix + " is not here"; {
+		switch gone := "the read ledger " + r.Vault + reads.Suffix + " is missing from this store"; {
 		case !reads.Known(of.View()):
 		case st.Mirror != "" || st.Epoch > 0: // a copy of one of the two
 			a.talk("note: %s", gone)

@@ -61,7 +61,7 @@ func (s readSums) unusual(actor string) []string {
 	usual := median(slices.Collect(maps.Values(x.days)))
 	for _, day := range slices.Sorted(maps.Keys(x.asked)) {
 		if n := x.days[day]; much(n, usual) {
-			list = append(list, fmt.Sprintf("%s: %d items, on his usual day %d", day, n, usual))
+			list = append(list, fmt.Sprintf("%s: %d items, against %d on this actor's median day", day, n, usual))
 		}
 	}
 	var others []uint64
@@ -72,7 +72,7 @@ func (s readSums) unusual(actor string) []string {
 	}
 	if len(others) > 0 {
 		if usual := median(others); much(x.items, usual) {
-			list = append(list, fmt.Sprintf("%d items, others usually %d", x.items, usual))
+			list = append(list, fmt.Sprintf("%d items, against a median of %d for other actors", x.items, usual))
 		}
 	}
 	return list
@@ -104,7 +104,7 @@ func (a *app) printSums(sums readSums) error {
 // neverRead tells which keys of the vault nobody has asked for.
 func (a *app) neverRead(ctx context.Context, prefix string) error {
 	if a.conf.Server != "" {
-		return usage("--never wants the store: it holds two vaults against each other. Of a server ask for the proofs of both lists, as docs/reads.md has them")
+		return usage("--never requires --store, because it compares two vaults; with a server, request proofs of both key lists as described in docs/reads.md")
 	}
 	q, err := rangeQuery(prefix, "", "")
 	if err != nil {
@@ -138,7 +138,7 @@ func (a *app) neverRead(ctx context.Context, prefix string) error {
 				return err
 			}
 		}
-		a.talk("%d of %d keys, as of record %d of %s; whoever has asked for lists, records or in SQL may have seen them: graven reads KEY", never, len(keys), w.Seq(), a.conf.Vault)
+		a.talk("%d of %d keys were never requested, as of record %d of %s; lists, records or SQL queries may still have revealed them, see: graven reads KEY", never, len(keys), w.Seq(), a.conf.Vault)
 		return a.printGaps(w, func(time.Time) bool { return true })
 	})
 }
@@ -147,7 +147,7 @@ func (a *app) neverRead(ctx context.Context, prefix string) error {
 // are all.
 func (a *app) proveReads(ctx context.Context, key []byte, o readsOptions) error {
 	if o.purpose+o.matter+o.since+o.until+o.prefix != "" || o.summary || o.limit != 0 {
-		return usage("--proofs shows that nothing was left out: it takes no other flags than --by and --refused")
+		return usage("--proofs proves that no read was left out, so it accepts no other flags than --by and --refused")
 	}
 	keys := [][]byte{[]byte("refused")}
 	switch {
@@ -187,7 +187,7 @@ func (a *app) proveReads(ctx context.Context, key []byte, o readsOptions) error 
 				events[e.Value] = true
 			}
 		}
-		a.talk("%s: %d events, and %d proofs of size %d; verify each with: graven verify FILE --vkey VKEY", oneLine(o.proofs), len(events), len(keys), w.Size())
+		a.talk("%s: %d events, and %d proofs at log size %d; verify each with: graven verify FILE --vkey VKEY", oneLine(o.proofs), len(events), len(keys), w.Size())
 		return nil
 	})
 }

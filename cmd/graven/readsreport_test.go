@@ -24,7 +24,7 @@ func TestUnusual(t *testing.T) {
 	read("ada", 9, 500)
 	read("alan", 9, 99)
 	read("grace", 9, 30)
-	want := []string{"2026-12-10: 500 items, on his usual day 20", "500 items, others usually 30"}
+	want := []string{"2026-12-10: 500 items, against 20 on this actor's median day", "500 items, against a median of 30 for other actors"}
 	if got := sums.unusual("ada"); !slices.Equal(got, want) {
 		t.Errorf("ada: %q, wanted %q", got, want)
 	}

@@ -43,7 +43,7 @@ func (c *config) checkServer(cmd *cobra.Command) error {
 	}
 	name := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 	if name == "sync" {
-		return usage("sync takes a server as FROM or TO, and not by --server or GRAVEN_SERVER: name %s there, or leave it out", c.Server)
+		return usage("sync takes a server as FROM or TO, not from --server or GRAVEN_SERVER: pass %s as an argument instead, or unset the setting", c.Server)
 	}
 	for _, local := range onFiles {
 		if name == local || strings.HasPrefix(name, local+" ") {
@@ -72,7 +72,7 @@ func (a *app) options() (o client.Options, err error) {
 			return o, err
 		}
 		if secure.RootCAs = x509.NewCertPool(); !secure.RootCAs.AppendCertsFromPEM(pem) {
-			return o, usage("--server-ca %s: there is no certificate in it", a.conf.ServerCA)
+			return o, usage("--server-ca %s: the file contains no certificate", a.conf.ServerCA)
 		}
 	}
 	if a.conf.ClientCert != "" || a.conf.ClientKey != "" {
@@ -94,7 +94,7 @@ func (a *app) stateDir() (string, error) {
 	if !filepath.IsAbs(base) { // the specification wants others ignored
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", usage("%w; XDG_STATE_HOME can name a directory instead, for what is known of the log", err)
+			return "", usage("%w; set XDG_STATE_HOME to a directory in which to save the log's verifier key and newest checkpoint", err)
 		}
 		base = filepath.Join(home, ".local", "state")
 	}
@@ -139,8 +139,8 @@ func (a *app) dial(ctx context.Context) (*remote, error) {
 	// The log may have changed its key since: then the settings have the old one, or the new.
 	if wanted != "" && !r.c.KnownBy(wanted) && (err == nil || errors.Is(err, client.ErrLie)) {
 		return nil, &advisedError{
-			fmt.Errorf("vault %q of %s: %w than the one that was kept, %s", a.conf.Vault, a.conf.Server, graven.ErrOtherKey, o.VKey),
-			fmt.Sprintf("Ask whoever runs it why. If it is another log now, and you trust this key, remove %s and %s.", filepath.Join(dir, keptKey), keptCheckpoint),
+			fmt.Errorf("vault %q of %s: %w: --log-key differs from the saved verifier key, %s", a.conf.Vault, a.conf.Server, graven.ErrOtherKey, o.VKey),
+			fmt.Sprintf("Ask the server's operator why the key changed. If the log was replaced and you trust the new key, remove %s and the file %s next to it.", filepath.Join(dir, keptKey), keptCheckpoint),
 		}
 	}
 	if err != nil {
@@ -175,9 +175,9 @@ func (a *app) firstKey(ctx context.Context, o client.Options, settled string) (s
 		return settled, nil
 	case !a.conf.TrustFirstKey:
 		return "", &advisedError{
-			usage("vault %q of %s: the log's key is not known here", a.conf.Vault, a.conf.Server),
-			"On the server's machine graven key prints it: give it once with --log-key VKEY or @FILE.\n" +
-				"--trust-first-key takes what the server says, this once.",
+			usage("vault %q of %s: the log's verifier key is not known yet", a.conf.Vault, a.conf.Server),
+			"Run graven key on the server's machine to print it, then pass it once with --log-key VKEY or @FILE.\n" +
+				"Or use --trust-first-key to accept, without verification, the key that the server reports now.",
 		}
 	}
 	api, _, err := client.Raw(o)
@@ -190,7 +190,7 @@ func (a *app) firstKey(ctx context.Context, o client.Options, settled string) (s
 	}
 	for _, v := range list.Msg.Vaults {
 		if v.Name == a.conf.Vault && len(v.Vkeys) > 0 {
-			a.talk("The server says that this is the log's key. From now on it must be: %s", oneLine(v.Vkeys[0]))
+			a.talk("Trusting the verifier key that the server reports. From now on the log must have this key: %s", oneLine(v.Vkeys[0]))
 			return v.Vkeys[0], nil
 		}
 	}
@@ -279,11 +279,11 @@ func answered(err error) error {
 	case errors.Is(err, client.ErrNotFound):
 		return &answeredError{err.Error(), graven.ErrNotFound}
 	case errors.As(err, &stranger) && errors.As(err, new(x509.HostnameError)):
-		return &advisedError{stranger, "Call the server by a name that its certificate has."}
+		return &advisedError{stranger, "Use a host name that is listed in the server's certificate."}
 	case errors.As(err, &stranger):
-		return &advisedError{stranger, "Say who signs the server's certificate with --server-ca FILE."}
+		return &advisedError{stranger, "Pass the CA that signed the server's certificate with --server-ca FILE."}
 	case errors.As(err, &unreachable):
-		return &advisedError{&answeredError{unreachable.Error(), graven.ErrBusy}, "Look whether graven serve runs there. What was on its way may have happened; with an --id it happens once."}
+		return &advisedError{&answeredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; a write with an --id is safe to repeat."}
 	case errors.As(err, &said):
 	case errors.As(err, &broken):
 		return &answeredError{err.Error(), graven.ErrBusy}
@@ -292,9 +292,9 @@ func answered(err error) error {
 	}
 	switch said.Code() {
 	case connect.CodeUnauthenticated:
-		return &advisedError{&answeredError{said.Message(), graven.ErrDenied}, "Show a token that the server knows, with --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert."}
+		return &advisedError{&answeredError{said.Message(), graven.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert."}
 	case connect.CodePermissionDenied:
-		return &advisedError{&answeredError{said.Message(), graven.ErrDenied}, "Whoever manages the vault can let you, with: graven grant"}
+		return &advisedError{&answeredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant"}
 	}
 	for _, d := range said.Details() {
 		if m, err := d.Value(); err == nil {

@@ -77,7 +77,7 @@ func (t *remoteTx) RequireUnchanged(from, to []byte, since uint64) {
 // Begin implements [ledger].
 func (r *remote) Begin(id string) (transaction, error) {
 	if r.a.conf.Actor != "" || r.a.conf.Sign != "" {
-		return nil, usage("--actor and --sign go with a store: a server records who the token or the certificate was granted to")
+		return nil, usage("--actor and --sign work only with --store: a server records the actor that the token or certificate was granted to")
 	}
 	return &remoteTx{Tx: client.Tx{ID: id}}, nil
 }
@@ -144,7 +144,7 @@ func (r *remote) Admits(tx transaction) (seq uint64, used bool, err error) {
 	var conflict *graven.ConflictError
 	switch {
 	case err == nil:
-		return 0, false, fmt.Errorf("%w: it took a transaction whose condition cannot hold", client.ErrLie)
+		return 0, false, fmt.Errorf("%w: it accepted a transaction whose condition can never be true", client.ErrLie)
 	case !errors.As(err, &conflict):
 		return 0, false, err
 	case conflict.ID == "":

@@ -55,7 +55,7 @@ func (w *remoteView) At(seq uint64) (view, error) {
 func (w *remoteView) AtTime(t time.Time) (view, error) {
 	seq, err := w.c.SeqAt(w.ctx, t)
 	if err = answered(err); errors.Is(err, graven.ErrDenied) {
-		return nil, &advisedError{err, "Which record was the newest at a time is not for who may see some keys only. Give its seq with --at."}
+		return nil, &advisedError{err, "A grant that is limited to a key prefix cannot look up a position by time. Pass a seq to --at instead."}
 	}
 	if err != nil {
 		return nil, err

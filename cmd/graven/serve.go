@@ -58,46 +58,48 @@ func (a *app) serveCommand() *cobra.Command {
 	var o serveOptions
 	cmd := &cobra.Command{
 		Use:   "serve [--listen ADDRESS] [--token-file FILE] [--tls-cert FILE --tls-key FILE]",
-		Short: "Offer the store to programs over HTTP",
-		Long: "Offer all vaults of the store over HTTP until an interrupt or a request to terminate: a typed API (gRPC, gRPC-Web\n" +
-			"and JSON), values of any size, and each log as C2SP tlog-tiles. See docs/server.md. No other process can write\n" +
-			"to the store meanwhile; others can read it.\n\n" +
-			"Whoever shows the server's own token may do everything. Without --token-file one is made and printed, once. What\n" +
-			"others may do stands in the vaults: see graven grant. Beyond this machine only TLS is spoken.",
+		Short: "Serve the store over HTTP",
+		Long: "Serve every vault in the store over HTTP until the process receives SIGINT or SIGTERM. The server\n" +
+			"provides a typed API (gRPC, gRPC-Web and JSON), uploads and downloads of values of any size, and\n" +
+			"each log as C2SP tlog-tiles. While it runs, other processes can read the store but cannot write to\n" +
+			"it. See docs/server.md.\n\n" +
+			"The server's own token allows everything. Without --token-file, a token is generated and printed\n" +
+			"once at startup. Access for everyone else is stored in the vaults; see graven grant. Listening on a\n" +
+			"non-loopback address requires TLS.",
 		Example: "  graven serve &\n  curl -H \"Authorization: Bearer $TOKEN\" -T report.pdf http://localhost:7410/values/main/report\n" +
 			"  graven serve --listen :7410 --tls-cert tls.crt --tls-key tls.key --token-file token",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.serve(cmd.Context(), o) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.listen, "listen", "127.0.0.1:7410", "address and port; port 0: any that is free")
-	f.StringVar(&o.debug, "debug-listen", "", "address of this machine itself for metrics (Prometheus) and profiles (pprof), to everybody here")
-	f.StringVar(&o.tokenFile, "token-file", "", "file with the server's own token, 16 bytes or more; only its owner may read it, or a group if it is root's")
-	f.StringVar(&o.tls.Cert, "tls-cert", "", "PEM file with the server's certificate; it is read again when it changes")
-	f.StringVar(&o.tls.Key, "tls-key", "", "PEM file with its key")
-	f.StringVar(&o.tls.ClientCAs, "tls-client-ca", "", "PEM file with authorities whose certificates clients may show instead of a token")
-	f.StringVar(&o.issuer, "oidc-issuer", "", "URL of an OpenID Connect provider whose ID tokens clients may show")
-	f.StringVar(&o.audience, "oidc-audience", "", "for whom those tokens must be made")
-	f.StringVar(&o.edges, "edges", "", "file with a line MIRROR VKEY CREDENTIAL for each vault that graven sync may bring here; it is read again when it changes")
-	f.BoolVar(&o.console, "console", true, "offer web pages under /console/, in which the browser verifies what it shows; not with --tenants")
-	f.BoolVar(&o.publicLogs, "public-logs", false, "let everybody who can reach the address read the logs, without a token")
-	f.StringSliceVar(&o.origins, "allow-origin", nil, "web site whose pages may talk to the server, such as https://app.example.com")
-	f.DurationVar(&o.drain, "drain", time.Second, "how long requests are still taken at the end, after /readyz has begun to say so")
-	f.IntVar(&o.store.BatchOps, "batch-ops", 0, "ops with which a group is full (default 4096)")
-	f.IntVar(&o.store.BatchBytes, "batch-bytes", 0, "bytes with which a group is full (default 8 MiB)")
-	f.IntVar(&o.store.Queue, "queue", 0, "transactions that may wait (default 65536)")
-	f.Int64Var(&o.store.CacheBytes, "cache-bytes", 0, "memory for what was read, of each vault (default 128 MiB)")
-	f.StringVar(&o.sqlListen, "sql-listen", "", "address and port for clients of PostgreSQL, such as psql; each vault is a database")
-	f.DurationVar(&o.sqlTimeout, "sql-timeout", 0, "how long a statement of SQL may run whose session sets no statement_timeout; 0: for ever")
+	f.StringVar(&o.listen, "listen", "127.0.0.1:7410", "address and port to listen on; port 0 picks a free port")
+	f.StringVar(&o.debug, "debug-listen", "", "loopback address for Prometheus metrics and pprof profiles; open to all local users")
+	f.StringVar(&o.tokenFile, "token-file", "", "file with the server's own token (at least 16 bytes); must be readable only by its owner, or also by its group if root owns it")
+	f.StringVar(&o.tls.Cert, "tls-cert", "", "PEM file with the server's certificate; reloaded when it changes")
+	f.StringVar(&o.tls.Key, "tls-key", "", "PEM file with the certificate's private key")
+	f.StringVar(&o.tls.ClientCAs, "tls-client-ca", "", "PEM file with the CAs whose client certificates are accepted instead of a token")
+	f.StringVar(&o.issuer, "oidc-issuer", "", "URL of an OpenID Connect provider whose ID tokens are accepted")
+	f.StringVar(&o.audience, "oidc-audience", "", "audience (aud claim) that ID tokens must have")
+	f.StringVar(&o.edges, "edges", "", "file that lists the vaults that graven sync may push here, as lines of MIRROR VKEY CREDENTIAL; reloaded when it changes")
+	f.BoolVar(&o.console, "console", true, "serve the web console, which verifies data in the browser, at /console/; not available with --tenants")
+	f.BoolVar(&o.publicLogs, "public-logs", false, "let anyone who can reach the address read the logs without a token")
+	f.StringSliceVar(&o.origins, "allow-origin", nil, "web origin that may call the server (CORS), such as https://app.example.com")
+	f.DurationVar(&o.drain, "drain", time.Second, "at shutdown, how long to keep accepting requests after /readyz starts to fail")
+	f.IntVar(&o.store.BatchOps, "batch-ops", 0, "close a commit group when it reaches this many operations (default 4096)")
+	f.IntVar(&o.store.BatchBytes, "batch-bytes", 0, "close a commit group when it reaches this many bytes (default 8 MiB)")
+	f.IntVar(&o.store.Queue, "queue", 0, "maximum number of queued transactions (default 65536)")
+	f.Int64Var(&o.store.CacheBytes, "cache-bytes", 0, "read cache size per vault, in bytes (default 128 MiB)")
+	f.StringVar(&o.sqlListen, "sql-listen", "", "address and port for PostgreSQL clients such as psql; each vault is a database")
+	f.DurationVar(&o.sqlTimeout, "sql-timeout", 0, "time limit for a SQL statement if its session sets no statement_timeout (0: no limit)")
 	f.DurationVar(&o.cosign.Timeout, "witness-timeout", 0, "how long a witness has to cosign a checkpoint; see graven witnesses (default 5s)")
-	f.StringVar(&o.url, "public-url", "", "address that others reach this server by, for links to proofs and for the console (default: what it listens on)")
-	f.StringVar(&o.cluster, "cluster", "", "folder with the ticket of a node: the store is made if it is missing, and is a part of that cluster; see graven cluster")
-	f.StringVar(&o.clusterListen, "cluster-listen", "", "address and port where the other nodes come in, if it is not the one in the ticket")
-	f.StringVar(&o.tenants, "tenants", "", "folder with a store of each tenant, which get processes of their own; their requests begin with /t/NAME. See docs/tenants.md")
-	f.StringVar(&o.apart, "apart", "W0", "serve a tenant only if it is kept apart at this level or a higher one: W0, W1 or W2")
+	f.StringVar(&o.url, "public-url", "", "external URL of this server, used for proof links and the console (default: the listen address)")
+	f.StringVar(&o.cluster, "cluster", "", "run as a cluster node with this ticket directory, creating the store if missing; see graven cluster")
+	f.StringVar(&o.clusterListen, "cluster-listen", "", "address and port to listen on for other nodes (default: the address in the ticket)")
+	f.StringVar(&o.tenants, "tenants", "", "directory with one store per tenant, each served by its own process under /t/NAME; see docs/tenants.md")
+	f.StringVar(&o.apart, "apart", "W0", "minimum isolation level for serving a tenant: W0 (own process), W1 (also sandboxed) or W2 (also immutable files)")
 	f.StringVar(&o.part, "part", "", "")
 	_ = f.MarkHidden("part") // for processes that --tenants starts
-	f.Float64Var(&o.rate, "rate", 0, "requests a second that each caller may send, and statements over PostgreSQL's protocol; 0: as many as he can")
+	f.Float64Var(&o.rate, "rate", 0, "maximum requests, and PostgreSQL statements, per second for each caller (0: no limit)")
 	return cmd
 }
 
@@ -108,7 +110,7 @@ const endWithin = 30 * time.Second
 func onThisMachine(address string) (bool, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
-		return false, usage("address %q: wanted an address and a port, such as 127.0.0.1:7410", address)
+		return false, usage("address %q: expected an address and a port, such as 127.0.0.1:7410", address)
 	}
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback(), nil
@@ -123,21 +125,21 @@ func (o *serveOptions) check() error {
 	encrypted := o.tls.Cert != "" && o.tls.Key != ""
 	switch {
 	case !slices.Contains([]string{"W0", "W1", "W2"}, o.apart):
-		return usage("--apart %q: wanted W0, W1 or W2", o.apart)
+		return usage("--apart %q: expected W0, W1 or W2", o.apart)
 	case o.apart != "W0" && o.tenants == "":
-		return usage("--apart is about processes of tenants: it wants --tenants")
+		return usage("--apart sets the isolation level of tenants, so it requires --tenants")
 	case o.edges != "" && o.tenants+o.cluster != "":
-		return usage("--edges is for one store on one machine: not with --tenants or --cluster")
+		return usage("--edges works only for a standalone store, not with --tenants or --cluster")
 	case (o.tls.Cert == "") != (o.tls.Key == ""):
-		return usage("--tls-cert and --tls-key belong together")
+		return usage("--tls-cert and --tls-key must be used together")
 	case o.tls.ClientCAs != "" && !encrypted:
-		return usage("--tls-client-ca wants --tls-cert and --tls-key")
+		return usage("--tls-client-ca requires --tls-cert and --tls-key")
 	case (o.issuer == "") != (o.audience == ""):
-		return usage("--oidc-issuer and --oidc-audience belong together")
+		return usage("--oidc-issuer and --oidc-audience must be used together")
 	case !here && !(encrypted && (o.tokenFile != "" || o.tls.ClientCAs != "" || o.issuer != "")):
 		return &advisedError{
-			usage("--listen %q can be reached by others: that wants TLS, and a way to know them (--token-file, --tls-client-ca or --oidc-issuer)", o.listen),
-			"These lines make a certificate for a first try, and a token:\n" +
+			usage("--listen %q is reachable from other machines, so it requires TLS and a way to authenticate clients (--token-file, --tls-client-ca or --oidc-issuer)", o.listen),
+			"To try it out, create a self-signed certificate and a token:\n" +
 				"  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -keyout tls.key -out tls.crt -subj \"/CN=$(hostname)\" -addext \"subjectAltName=DNS:$(hostname),DNS:localhost,IP:127.0.0.1\"\n" +
 				"  (umask 077; head -c 20 /dev/urandom | base64 > token)\n" +
 				"  graven serve --listen " + o.listen + " --tls-cert tls.crt --tls-key tls.key --token-file token",
@@ -146,10 +148,10 @@ func (o *serveOptions) check() error {
 	if o.sqlListen != "" {
 		here, err := onThisMachine(o.sqlListen)
 		if err != nil {
-			return usage("--sql-listen %q: wanted an address and a port, such as 127.0.0.1:5432", o.sqlListen)
+			return usage("--sql-listen %q: expected an address and a port, such as 127.0.0.1:5432", o.sqlListen)
 		}
 		if !here && (!encrypted || o.tokenFile == "") {
-			return usage("--sql-listen %q can be reached by others: that wants --tls-cert, --tls-key and --token-file", o.sqlListen)
+			return usage("--sql-listen %q is reachable from other machines, so it requires --tls-cert, --tls-key and --token-file", o.sqlListen)
 		}
 	}
 	return checkDebug(o.debug)
@@ -161,7 +163,7 @@ func checkDebug(address string) error {
 		return nil
 	}
 	if here, err := onThisMachine(address); err != nil || !here {
-		return errors.Join(err, usage("--debug-listen %q: wanted 127.0.0.1, [::1] or localhost; profiles show what is in memory", address))
+		return errors.Join(err, usage("--debug-listen %q: expected 127.0.0.1, [::1] or localhost, because profiles expose the contents of memory", address))
 	}
 	return nil
 }
@@ -185,7 +187,7 @@ func (a *app) serve(ctx context.Context, o serveOptions) (err error) {
 	}
 	o.store.LockWait = a.conf.LockWait
 	if o.cluster != "" && a.conf.SignerSocket != "" {
-		return usage("--signer-socket is for a store of one machine: each node of a cluster signs what it has decided with the others")
+		return usage("--signer-socket works only for a standalone store: each cluster node does its own signing")
 	}
 	if o.store, err = a.withKeys(ctx, o.store); err != nil {
 		return err

@@ -98,7 +98,7 @@ func TestServeRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for says, args := range map[string][]string{
-		"wants TLS":             {"--listen", "0.0.0.0:0"},
+		"requires TLS":          {"--listen", "0.0.0.0:0"},
 		"openssl req":           {"--listen", ":0"},
 		"an address and a port": {"--listen", "localhost"},
 		"chmod 600":             {"--token-file", open},

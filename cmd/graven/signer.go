@@ -25,19 +25,21 @@ func (a *app) signerCommand() *cobra.Command {
 	var dir, socket, group string
 	cmd := &cobra.Command{
 		Use:   "signer --dir DIR --socket FILE [--group GROUP]",
-		Short: "Keep the keys of vaults in a process of its own, which signs for a server",
-		Long: "Hold the signing keys in DIR and sign for whoever reaches the socket: its owner, or with --group the members of a\n" +
-			"group. The server then has no private key (--signer-socket FILE). Run it as another user than the server.\n\n" +
-			"The keys are those of a vault's folder meta/keys/priv, moved to DIR under any names that end with .skey. What was\n" +
-			"signed last of each log stands in DIR/heads. Nothing is signed that is not shown to be of one history with it, so\n" +
-			"neither a vault that was rolled back nor a second copy of one gets a signature. Where a log begins, and where a\n" +
-			"restored one goes on, you say with: graven signer accept.",
+		Short: "Keep signing keys in a separate process that signs for a server",
+		Long: "Hold the signing keys in DIR and sign for any process that can connect to the socket: the socket's\n" +
+			"owner and, with --group, the members of that group. A server started with --signer-socket FILE then\n" +
+			"needs no signing key of its own. Run the signer and the server as different users.\n\n" +
+			"To set it up, move the keys from meta/keys/priv in the vault's directory to DIR, under any names\n" +
+			"that end in .skey.\n\n" +
+			"DIR/heads records the last checkpoint signed for each log. The signer signs only what is proven to\n" +
+			"be consistent with that checkpoint, so it refuses a vault that was rolled back and a second copy of\n" +
+			"a vault. Use graven signer accept to set the starting point for a new log or a restored vault.",
 		Example: "  graven signer --dir /var/lib/graven-signer --socket /run/graven-signer/socket --group graven &\n" +
 			"  graven serve --signer-socket /run/graven-signer/socket",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if socket == "" {
-				return usage("--socket FILE is missing: where the signer is to listen")
+				return usage("--socket FILE is missing: the signer needs a Unix socket to listen on")
 			}
 			return a.withSigner(cmd.Context(), dir, func(s *signer.Signer) error {
 				l, err := listenSocket(socket, group)
@@ -53,16 +55,17 @@ func (a *app) signerCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.PersistentFlags().StringVar(&dir, "dir", "", "folder with the keys and the memory of the signer")
+	cmd.PersistentFlags().StringVar(&dir, "dir", "", "directory with the signing keys and the last signed checkpoints")
 	cmd.Flags().StringVar(&socket, "socket", "", "unix socket to listen on")
-	cmd.Flags().StringVar(&group, "group", "", "group whose members may connect too")
+	cmd.Flags().StringVar(&group, "group", "", "Unix group whose members can also connect")
 	accept := &cobra.Command{
 		Use:   "accept --dir DIR FILE",
-		Short: "Let the signer begin with a checkpoint of a vault, or go back to one",
-		Long: "Let the signer sign for a log what follows the signed checkpoint in FILE, whatever it signed before. That is how it\n" +
-			"gets to know a vault, and how one goes on that was restored from a backup. It is your word that nothing beyond this\n" +
-			"checkpoint was ever given out: otherwise whoever has that will find two histories under one key. The signer must\n" +
-			"not run meanwhile.",
+		Short: "Set the checkpoint from which the signer continues a log",
+		Long: "Make the signer continue a log from the signed checkpoint in FILE, regardless of what it signed\n" +
+			"before. Use this to introduce a vault to the signer, or to resume a vault that was restored from a\n" +
+			"backup. Stop the signer first.\n\n" +
+			"You must be sure that nothing newer than this checkpoint was ever given out. Otherwise, anyone who\n" +
+			"holds a newer one will see two histories signed by the same key.",
 		Example: "  graven checkpoint >now\n  graven signer accept --dir /var/lib/graven-signer now",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -76,7 +79,7 @@ func (a *app) signerCommand() *cobra.Command {
 					return fmt.Errorf("%s: %w", argv[0], err)
 				}
 				return a.print(map[string]any{"origin": now.Origin, "size": now.Size, "root": now.Root.String(), "before": before.Size}, func(w io.Writer) {
-					fmt.Fprintf(w, "ok: %s goes on from size %d; signed before: size %d\n", now.Origin, now.Size, before.Size)
+					fmt.Fprintf(w, "ok: %s resumes from size %d; signed before: size %d\n", now.Origin, now.Size, before.Size)
 				})
 			})
 		},
@@ -89,7 +92,7 @@ func (a *app) signerCommand() *cobra.Command {
 // withSigner runs fn with the signer of a folder.
 func (a *app) withSigner(ctx context.Context, dir string, fn func(*signer.Signer) error) (err error) {
 	if dir == "" {
-		return usage("--dir DIR is missing: the folder with the signer's keys")
+		return usage("--dir DIR is missing: the signer needs the directory that holds its signing keys")
 	}
 	if err := wantDirectory("--dir", dir); err != nil {
 		return err
@@ -130,10 +133,10 @@ func listenSocket(name, group string) (net.Listener, error) {
 	case err != nil:
 		return nil, err
 	case info.Mode().Type() != fs.ModeSocket:
-		return nil, usage("--socket %s: there is something else than a socket", name)
+		return nil, usage("--socket %s: the path exists and is not a socket", name)
 	default:
 		if c, err := net.Dial("unix", name); err == nil {
-			return nil, cmp.Or(c.Close(), fmt.Errorf("%s: %w: another process listens there", name, graven.ErrLocked))
+			return nil, cmp.Or(c.Close(), fmt.Errorf("%s: %w: another process is listening on this socket", name, graven.ErrLocked))
 		}
 		if err := os.Remove(name); err != nil {
 			return nil, err

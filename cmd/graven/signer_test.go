@@ -98,8 +98,8 @@ func TestSignerSocket(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	fails("another process listens there", "signer", "--dir", other, "--socket", socket)
-	fails("something else than a socket", "signer", "--dir", other, "--socket", filepath.Join(other, "heads"))
+	fails("another process is listening on this socket", "signer", "--dir", other, "--socket", socket)
+	fails("exists and is not a socket", "signer", "--dir", other, "--socket", filepath.Join(other, "heads"))
 	if err := first.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}

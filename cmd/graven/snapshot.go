@@ -15,12 +15,14 @@ import (
 func (a *app) snapshotCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "snapshot [list | make | verify [N] | drop N]",
-		Short: "List, make and verify snapshots",
-		Long: "A snapshot is a position of the log with everything pinned that is needed there: artifacts in sealed blocks, the\n" +
-			"state in pages, the index. Its manifest stands in the vault's folder under snapshots/, and a record of the log\n" +
-			"names it. A process that keeps a vault open makes one by itself after 10,000 commits, or after 5 minutes in which\n" +
-			"something was written; of these the pages of the newest two are kept.\n\n" +
-			"With plain tools, in the vault's folder, where N is the number in 8 digits:\n\n" +
+		Short: "List, create, verify and drop snapshots",
+		Long: "A snapshot is a position in the log together with the pinned data needed to read the vault at that\n" +
+			"position: the artifacts in sealed blocks, the state pages and the index. Its manifest is stored\n" +
+			"under snapshots/ in the vault's directory, and a log record holds the manifest's hash.\n\n" +
+			"A process that keeps a vault open creates a snapshot automatically after 10,000 commits, or after 5\n" +
+			"minutes if anything was written. The state pages of the two newest automatic snapshots are kept.\n\n" +
+			"To check a snapshot with standard tools, run these commands in the vault's directory. N is the\n" +
+			"snapshot number, padded to 8 digits:\n\n" +
 			"  sha256sum -c snapshots/snapshot-N/pinned-blocks.txt\n" +
 			"  sha256sum -c --ignore-missing snapshots/snapshot-N/pinned-segments.txt",
 		Example: "  graven snapshot make\n  graven snapshot verify --replay",
@@ -29,16 +31,17 @@ func (a *app) snapshotCommand() *cobra.Command {
 	}
 	list := &cobra.Command{
 		Use:   "list",
-		Short: "List the snapshots that the log records",
-		Long: "List the snapshots that the log records, a line for each: its number, the record that it stands behind, its own\n" +
-			"record and the time of that, whether its pages and lists are kept here, and the SHA-256 of its manifest. One that\n" +
-			"is not kept can be verified all the same: from the log.",
+		Short: "List the snapshots recorded in the log",
+		Long: "List the snapshots recorded in the log, one per line. The columns are the snapshot's number, the\n" +
+			"last record that it covers (position), the seq and time of its own record, whether its state pages\n" +
+			"and lists of pinned files are kept in this store, and the SHA-256 of its manifest. A snapshot that\n" +
+			"is not kept can still be verified from the log.",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.listSnapshots(cmd.Context()) },
 	}
 	makeOne := &cobra.Command{
 		Use:   "make",
-		Short: "Make a snapshot of the newest position",
+		Short: "Create a snapshot at the newest position",
 		Args:  args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withLedger(cmd.Context(), false, func(v ledger) error {
@@ -52,9 +55,9 @@ func (a *app) snapshotCommand() *cobra.Command {
 	}
 	drop := &cobra.Command{
 		Use:   "drop N",
-		Short: "Let go of the pages and lists of a snapshot",
-		Long: "Let go of the state pages and the lists of pinned files of a snapshot, so that their room can be used again. Its\n" +
-			"record and its manifest stay, and it can still be verified: from the log.",
+		Short: "Release the disk space that a snapshot uses",
+		Long: "Release a snapshot's state pages and its lists of pinned files, so that their disk space can be\n" +
+			"reused. The snapshot's record and manifest remain, and it can still be verified from the log.",
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			n, err := snapshotNumber(argv[0])
@@ -66,7 +69,7 @@ func (a *app) snapshotCommand() *cobra.Command {
 					return adviseSnapshot(err)
 				}
 				return a.print(map[string]any{"vault": v.Name(), "dropped": n}, func(w io.Writer) {
-					fmt.Fprintf(w, "ok: snapshot %d of vault %s keeps no pages and lists any more; its record and its manifest stay\n", n, v.Name())
+					fmt.Fprintf(w, "ok: snapshot %d of vault %s released its state pages and file lists; its record and manifest remain\n", n, v.Name())
 				})
 			})
 		},
@@ -82,12 +85,14 @@ func (a *app) snapshotVerifyCommand() *cobra.Command {
 	var replay bool
 	cmd := &cobra.Command{
 		Use:   "verify [N] [--replay]",
-		Short: "Verify a snapshot, the newest if no number is given",
-		Long: "Hold a snapshot against the log: its manifest against its record, root and state against what the log has at its\n" +
-			"position, every pinned file against its SHA-256, the pages of its state against the state root. Files of the index\n" +
-			"that were merged since, and pages that were let go, are no damage: they follow from the log. --replay builds the\n" +
-			"state from the first record on, too.\n\n" +
-			"Exits with 0 if all is good, with 1 if not; otherwise as graven --help says.",
+		Short: "Verify a snapshot (by default, the newest)",
+		Long: "Verify a snapshot against the log. The manifest must match its record, the root hash and state root\n" +
+			"must match the log at the snapshot's position, every pinned file must match its SHA-256, and the\n" +
+			"state pages must match the state root.\n\n" +
+			"Index files that have since been merged and pages that were released do not count as damage, because\n" +
+			"they can be rebuilt from the log. --replay also rebuilds the state from the first record.\n\n" +
+			"The exit code is 0 if the snapshot is intact and 1 if it is damaged. For other exit codes, see\n" +
+			"graven --help.",
 		Args: args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) (err error) {
 			n := uint64(0)
@@ -101,14 +106,14 @@ func (a *app) snapshotVerifyCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&replay, "replay", false, "build the state from the first record on, too")
+	cmd.Flags().BoolVar(&replay, "replay", false, "also rebuild the state from the first record")
 	return cmd
 }
 
 // adviseSnapshot says where to look for a snapshot that is not there.
 func adviseSnapshot(err error) error {
 	if errors.Is(err, graven.ErrNotFound) {
-		return &advisedError{err, "See which there are with: graven snapshot list"}
+		return &advisedError{err, "List the snapshots with: graven snapshot list"}
 	}
 	return err
 }
@@ -117,7 +122,7 @@ func adviseSnapshot(err error) error {
 func snapshotNumber(s string) (uint64, error) {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil || n == 0 || !allDigits(s) {
-		return 0, usage("snapshot %q: wanted a number from 1", s)
+		return 0, usage("snapshot %q: expected a snapshot number, 1 or higher", s)
 	}
 	return n, nil
 }
@@ -208,7 +213,7 @@ func (a *app) verifySnapshot(ctx context.Context, v *graven.Vault, number uint64
 		if r.Damaged() {
 			verdict = "DAMAGED"
 		}
-		fmt.Fprintf(w, "%s: snapshot %d at position %d: %d blocks, %d files of index and state, %s read; %s; root %v, state %v\n",
+		fmt.Fprintf(w, "%s: snapshot %d at position %d: %d blocks, %d index and state files, %s read; %s; root %v, state %v\n",
 			verdict, r.Number, r.Position, r.Blocks, r.Segments, formatBytes(r.Bytes), stateFrom(r), r.Root, r.State)
 	}); err != nil {
 		return err
@@ -223,11 +228,11 @@ func (a *app) verifySnapshot(ctx context.Context, v *graven.Vault, number uint64
 func stateFrom(r *graven.SnapshotReport) string {
 	switch {
 	case r.Paged && r.Replayed:
-		return "the state is that of its pages and of the log"
+		return "state verified from its pages and from the log"
 	case r.Paged:
-		return "the state is that of its pages"
+		return "state verified from its pages"
 	case r.Replayed:
-		return "the state is that of the log"
+		return "state verified from the log"
 	}
-	return "the state was not looked at"
+	return "state not checked"
 }

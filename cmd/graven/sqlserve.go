@@ -92,7 +92,7 @@ func (ds *databases) enter(ctx context.Context, name, user, password string) (*w
 }
 
 func wrongPassword(user string) error {
-	return sqlstate.New(sqlstate.BadPassword, "password authentication failed for user %q: it wants a token of this server", user)
+	return sqlstate.New(sqlstate.BadPassword, "password authentication failed for user %q: the password must be an access token for this server", user)
 }
 
 // answer runs SQL that comes over HTTP.

@@ -32,20 +32,23 @@ func (a *app) syncCommand() *cobra.Command {
 	var o syncOptions
 	cmd := &cobra.Command{
 		Use:   "sync FROM TO [--vault NAME [--as NAME] [--vkey VKEY|@FILE]]",
-		Short: "Make mirrors of a store's vaults in another store, or bring them up to date",
-		Long: "Make mirrors of the vaults of FROM at TO, or bring those that are there up to FROM's published checkpoints: only log\n" +
-			"lines and artifacts that TO lacks are moved. A mirror has the same log, blocks, tiles and index, byte by byte, and its\n" +
-			"source's checkpoint; everything can be read and proven there, and nothing written. FROM may be in use, and may hold\n" +
-			"mirrors itself. See docs/sync.md. Each of the two is one of:\n\n" +
-			"  DIR           a store; as TO it is made if it is missing\n" +
-			"  https://HOST  a server, with --token-file or --client-cert: FROM wants the role audit, TO a line in serve --edges\n" +
-			"  files:DIR     a folder that is carried back and forth, such as a USB stick\n\n" +
-			"Nothing is accepted that FROM's signed checkpoint does not cover, and the key must be the one that the mirror\n" +
-			"knows; a new mirror takes the key of its source, or wants the one that --vkey gives. If the histories of FROM and\n" +
-			"TO contradict each other, nothing is moved, and both signed checkpoints are kept in TO's vault, under\n" +
-			"meta/host/fork. If FROM has fewer records than TO, it was put back to an older state: that is an error, and neither\n" +
-			"is changed. When a line breaks, or the command is run again, it goes on at the byte where it ended.\n\n" +
-			"Without --vault all vaults are synced; one that fails keeps none of the others back.",
+		Short: "Create or update read-only mirrors of a store's vaults",
+		Long: "Create mirrors of the vaults in FROM at TO, or update existing mirrors to FROM's published\n" +
+			"checkpoints. Only the log lines and artifacts that TO lacks are transferred. A mirror has its\n" +
+			"source's checkpoint and byte-identical copies of its log, blocks, tiles and index. It supports all\n" +
+			"reads and proofs, but no writes. FROM can be in use, and can itself hold mirrors. See docs/sync.md.\n\n" +
+			"FROM and TO are each one of:\n\n" +
+			"  DIR           A store. As TO, it is created if it does not exist.\n" +
+			"  https://HOST  A server; authenticate with --token-file or --client-cert. FROM requires the\n" +
+			"                audit role. TO requires a line in the server's --edges file.\n" +
+			"  files:DIR     A directory that you carry between machines, such as on a USB drive.\n\n" +
+			"A mirror accepts only data that FROM's signed checkpoint covers, and only from the log key that it\n" +
+			"already knows. A new mirror trusts its source's key, unless you give the expected key with --vkey.\n\n" +
+			"If the histories of FROM and TO conflict, nothing is transferred, and both signed checkpoints are\n" +
+			"saved under meta/host/fork in TO's vault. If FROM has fewer records than TO, FROM was rolled back:\n" +
+			"the sync fails and neither side is changed. After a broken connection, or when you run the command\n" +
+			"again, the transfer resumes at the byte where it stopped.\n\n" +
+			"Without --vault, every vault is synced, and a failure in one does not stop the others.",
 		Example: "  graven sync /srv/ledger /mnt/mirror --vault main --vkey @ledger.vkey\n" +
 			"  graven sync graven-data https://centre.example --vault main --as sensor-17 --token-file token\n" +
 			"  graven sync graven-data files:/media/stick\n  graven sync files:/media/stick /srv/centre",
@@ -63,15 +66,15 @@ func (a *app) syncCommand() *cobra.Command {
 			}
 			for _, flag := range []string{"token-file", "client-cert"} {
 				if cmd.Flags().Changed(flag) && from.server+to.server == "" {
-					return usage("--%s is for a server, and neither %q nor %q is one: an address begins with https://", flag, argv[0], argv[1])
+					return usage("--%s is for a server, and neither %q nor %q is one: a server URL begins with https://", flag, argv[0], argv[1])
 				}
 			}
 			o.only, o.as = cmp.Or(from.vault, o.only), cmp.Or(to.vault, o.as)
 			if o.as != "" && o.only == "" {
-				return usage("%q is the name of one mirror: name its vault with --vault", o.as)
+				return usage("the mirror name %q applies to a single vault: choose that vault with --vault", o.as)
 			}
 			if o.vkey != "" && o.only == "" {
-				return usage("--vkey is the key of one vault: name it with --vault")
+				return usage("--vkey applies to a single vault: choose that vault with --vault")
 			}
 			if o.vkey != "" {
 				var err error
@@ -85,9 +88,9 @@ func (a *app) syncCommand() *cobra.Command {
 			return a.sync(cmd.Context(), from, to, o)
 		},
 	}
-	cmd.Flags().StringVar(&o.vkey, "vkey", "", "verifier key that the log must have, or @FILE that holds it")
-	cmd.Flags().StringVar(&o.as, "as", "", "name of the mirror at TO (default: that of the vault)")
-	cmd.Flags().DurationVar(&o.patience, "patience", 30*time.Second, "how long a server is tried again while nothing gets through")
+	cmd.Flags().StringVar(&o.vkey, "vkey", "", "verifier key that the log must have, or @FILE to read it from a file")
+	cmd.Flags().StringVar(&o.as, "as", "", "name of the mirror at TO (default: the vault's name)")
+	cmd.Flags().DurationVar(&o.patience, "patience", 30*time.Second, "how long to keep retrying a server while no data gets through")
 	return cmd
 }
 
@@ -115,7 +118,7 @@ func (e *syncEnd) String() string { return e.server + e.folder + e.dir }
 // agrees refuses a flag that names another vault than the address does.
 func (e *syncEnd) agrees(flag, name string) error {
 	if e.vault != "" && name != "" && e.vault != name {
-		return usage("the address names the vault %q, and %s names %q: leave one out", e.vault, flag, name)
+		return usage("the URL names the vault %q, but %s names %q: remove one of them", e.vault, flag, name)
 	}
 	return nil
 }
@@ -124,7 +127,7 @@ func (e *syncEnd) agrees(flag, name string) error {
 // success, with the only copy on the same disk.
 func noAddress(what, dir string) error {
 	if first, _, _ := strings.Cut(dir, "/"); strings.Contains(first, ":") {
-		return usage("%s %q is no address that is known here: that of a server begins with https://; if it is a directory, write ./%s", what, dir, dir)
+		return usage("%s %q is not a supported address: a server URL begins with https://; if it is a directory, write ./%s", what, dir, dir)
 	}
 	return nil
 }
@@ -156,11 +159,11 @@ func (a *app) reach(server, vault string) (*transport.Remote, error) {
 func checkEnds(from, to *syncEnd, o syncOptions) error {
 	switch {
 	case from.server != "" && to.server != "":
-		return usage("FROM and TO are both servers, and each would be shown the other's token: sync into a store, and from there on")
+		return usage("FROM and TO are both servers, and each would receive the other's token: sync into a local store first, then from that store to TO")
 	case from.folder != "" && to.folder != "":
-		return usage("FROM and TO are both folders: copy the files")
+		return usage("FROM and TO are both files: directories; copy the files instead")
 	case to.folder != "" && o.vkey != "":
-		return usage("--vkey is for the mirror: give it where the folder is delivered")
+		return usage("--vkey is checked by the mirror: pass it when you sync from the files: directory into a store")
 	case to.folder != "":
 		return cmp.Or(wantDirectory("TO", to.folder), outside("TO", to.folder), to.mounted())
 	case same(from.dir, to.dir):
@@ -174,7 +177,7 @@ func checkEnds(from, to *syncEnd, o syncOptions) error {
 // mounted refuses a carried folder that is not there.
 func (e *syncEnd) mounted() error {
 	if _, err := os.Stat(e.folder); e.folder != "" && errors.Is(err, os.ErrNotExist) {
-		return &advisedError{err, "Mount the stick, or make the folder: files:DIR is never made for you."}
+		return &advisedError{err, "Mount the drive, or create the directory: files:DIR is never created automatically."}
 	}
 	return nil
 }
@@ -191,7 +194,7 @@ func (a *app) awaitVaults(ctx context.Context, patience time.Duration) ([]string
 			return nil, err
 		}
 		if time.Until(end) <= 0 {
-			return nil, &advisedError{err, "Look whether graven serve runs there, and run the sync again."}
+			return nil, &advisedError{err, "Check that graven serve is running at that address, then run the sync again."}
 		}
 		a.talk("%s; trying again", oneLine(err.Error()))
 		select {
@@ -230,7 +233,7 @@ func (a *app) sync(ctx context.Context, from, to *syncEnd, o syncOptions) (err e
 		}
 	}
 	if len(names) == 0 {
-		return &advisedError{fmt.Errorf("%v: %w: it has no vault to sync", from, graven.ErrNotFound), "Look whether FROM is what you mean, and whether a token may see its vaults."}
+		return &advisedError{fmt.Errorf("%v: %w: it has no vault to sync", from, graven.ErrNotFound), "Check that FROM is correct and, for a server, that your token has access to its vaults."}
 	}
 	if to.dir != "" {
 		undo := undoing(to.dir)
@@ -273,21 +276,21 @@ func adviseSync(err error) error {
 	case errors.Is(err, graven.ErrFork):
 		return err
 	case errors.Is(err, graven.ErrDenied):
-		return &advisedError{err, "Show a token with --token-file FILE or GRAVEN_TOKEN. To pull it wants the role audit (graven grant), to push a line in the file of serve --edges."}
+		return &advisedError{err, "Pass an access token in --token-file FILE or GRAVEN_TOKEN. Pulling requires the audit role (see graven grant). Pushing requires a line in the server's --edges file."}
 	case errors.Is(err, graven.ErrLocked):
-		return &advisedError{err, "Wait for that process to end; --lock-wait waits longer. If it is graven serve, name its address in place of the directory."}
+		return &advisedError{err, "Wait for that process to exit, or wait longer with --lock-wait. If the process is graven serve, use its URL instead of the directory."}
 	case errors.Is(err, graven.ErrInterrupted):
-		return &advisedError{err, "What has come is kept. Run the sync again, a folder's at its source; it goes on where it ended."}
+		return &advisedError{err, "The data received so far is kept. Run the sync again to resume; for files:DIR, run it at the source."}
 	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
-		return &advisedError{err, "Sync under another name (--as), or into another directory: what is there belongs to something else, and was left as it was."}
+		return &advisedError{err, "The target holds something other than a mirror of this vault, and was left unchanged. Sync under another name (--as), or into another directory."}
 	case errors.Is(err, graven.ErrLost):
-		return &advisedError{err, "If FROM was put back to an older state, write nothing there: make it again from a backup of TO. If FROM is a mirror, sync that first."}
+		return &advisedError{err, "If FROM was rolled back, do not write to it: restore it from a backup of TO. If FROM is a mirror, sync that mirror first."}
 	case errors.Is(err, graven.ErrOtherKey):
-		return &advisedError{err, "Nothing was moved. FROM holds another log, or the key is that of another one: graven key --store DIR prints a vault's."}
+		return &advisedError{err, "Nothing was transferred. FROM holds a different log, or the verifier key belongs to a different log. Print a vault's key with: graven key --store DIR"}
 	case errors.Is(err, graven.ErrFull):
-		return &advisedError{err, "Make room there and run the sync again; it goes on where it ended. Readers of the mirror see what it had."}
+		return &advisedError{err, "Free some disk space at TO and run the sync again to resume. Readers of the mirror still see its previous contents."}
 	case errors.Is(err, graven.ErrDamaged), errors.Is(err, proof.ErrSignature):
-		return &advisedError{err, "Look at both with: graven check --store DIR   Readers of the mirror see what it had."}
+		return &advisedError{err, "Readers of the mirror still see its previous contents. Check both stores with: graven check --store DIR"}
 	}
 	return answered(err)
 }
@@ -296,7 +299,7 @@ func adviseSync(err error) error {
 // for that.
 func adviseStore(err error) error {
 	if errors.Is(err, graven.ErrNoStore) {
-		return &advisedError{err, "FROM must be a store: a directory that graven init or graven sync has made."}
+		return &advisedError{err, "FROM must be a store: a directory created by graven init or graven sync."}
 	}
 	return err
 }
@@ -309,7 +312,7 @@ type firstOf struct {
 }
 
 func (e *firstOf) Error() string {
-	return fmt.Sprintf("%d of %d vaults were not synced, the first since: %v", e.failed, e.of, e.first)
+	return fmt.Sprintf("%d of %d vaults were not synced; the first error: %v", e.failed, e.of, e.first)
 }
 func (e *firstOf) Unwrap() error { return e.first }
 
@@ -380,14 +383,14 @@ func (e *syncEnd) where() string {
 // saySynced says what has moved.
 func (a *app) saySynced(r transport.Report, from, to *syncEnd, o syncOptions) error {
 	if r.Created && o.vkey == "" && to.store != nil {
-		a.talk("vault %q is new in the mirror; its key was taken from the source on trust: %s", r.Vault, r.VKey)
+		a.talk("vault %q is new in the mirror; its verifier key was taken from the source on trust: %s", r.Vault, r.VKey)
 	}
 	return a.print(r, func(w io.Writer) {
 		switch {
 		case to.folder != "":
 			fmt.Fprintf(w, "%s: %s written, for a mirror that has %d records\n", r.Vault, formatBytes(r.Carried), r.From)
 		case from.folder != "" && r.Carried == 0:
-			fmt.Fprintf(w, "%s: the folder has no delta; it now has the position of the mirror, which has %d records\n", r.Vault, r.Size)
+			fmt.Fprintf(w, "%s: the directory has no delta to apply; it now records the position of the mirror, which has %d records\n", r.Vault, r.Size)
 		case r.Records == 0:
 			fmt.Fprintf(w, "%s: nothing to move: the mirror has all %d records\n", r.Vault, r.Size)
 		case r.Breaks > 0:

@@ -25,10 +25,10 @@ import (
 // serveTenants gives each store in a folder a process of its own.
 func (a *app) serveTenants(ctx context.Context, o *serveOptions) error {
 	if o.cluster != "" {
-		return usage("--tenants and --cluster do not go together yet: run a node for each tenant, or all tenants as vaults of one cluster")
+		return usage("--tenants and --cluster cannot be used together yet: run a node for each tenant, or make each tenant a vault in one cluster")
 	}
 	if a.conf.SignerSocket != "" || a.conf.PassphraseFile != "" {
-		return usage("--tenants takes neither --signer-socket nor --passphrase-file yet: the signing keys of tenants lie in their stores as they are")
+		return usage("--tenants does not support --signer-socket or --passphrase-file yet: each tenant's signing keys are stored unencrypted in its store")
 	}
 	if err := wantDirectory("--tenants", o.tenants); err != nil {
 		return err
@@ -119,7 +119,7 @@ func (a *app) gate(ctx context.Context, o *serveOptions, p *tenants.Part) error 
 		}
 	}
 	if err := p.Read(read...); err != nil {
-		a.talk("the gateway can open every file that its user can: %v", err)
+		a.talk("the gateway is not sandboxed and can open any file that its user can: %v", err)
 	}
 	g := &tenants.Gateway{Sockets: p.Sockets, Digest: p.Digest, Share: int64(maxConnections() / 4), Logger: a.logger(), Refuse: server.Refuse, Credential: func(r *http.Request) (string, error) {
 		return server.Credential(r, options.OIDC)
@@ -170,12 +170,12 @@ func (a *app) work(ctx context.Context, o *serveOptions, p *tenants.Part) (err e
 		return err
 	}
 	if least, _ := strconv.Atoi(strings.TrimPrefix(o.apart, "W")); level.Number < least {
-		return fmt.Errorf("tenant %s is kept apart at level %v, and --apart wants %s: it is not served", p.Tenant, level, o.apart)
+		return fmt.Errorf("tenant %s is not served: it is isolated at level %v, but --apart requires %s", p.Tenant, level, o.apart)
 	}
 	for _, name := range names {
 		if v, err := store.Vault(ctx, name); err == nil { // else that was said
 			if err := level.Record(ctx, v); err != nil {
-				a.talk("vault %s of %s does not have how it is kept apart: %s", name, p.Tenant, oneLine(err.Error()))
+				a.talk("could not record the isolation level in vault %s of tenant %s: %s", name, p.Tenant, oneLine(err.Error()))
 			}
 		}
 	}

@@ -367,7 +367,7 @@ func TestTenantsApart(t *testing.T) {
 			t.Errorf("it is served: %s", text)
 		}
 	}
-	if said := m.end(t); !strings.Contains(said, "--apart wants W2") {
+	if said := m.end(t); !strings.Contains(said, "--apart requires W2") {
 		t.Errorf("it said: %s", said)
 	}
 }

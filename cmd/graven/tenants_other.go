@@ -5,9 +5,9 @@ package main
 import "context"
 
 func (a *app) serveTenants(context.Context, *serveOptions) error {
-	return usage("--tenants is for Linux alone: run a server for each tenant")
+	return usage("--tenants is supported only on Linux: run a separate server for each tenant")
 }
 
 func (a *app) takePart(context.Context, *serveOptions) error {
-	return usage("--part is for Linux alone")
+	return usage("--part is supported only on Linux")
 }

@@ -51,7 +51,7 @@ type ticket struct {
 func (t *ticket) id() (id [16]byte, err error) {
 	b, err := hex.DecodeString(t.Cluster)
 	if err != nil || len(b) != len(id) {
-		return id, fmt.Errorf("cluster %q: wanted 32 hexadecimal digits", t.Cluster)
+		return id, fmt.Errorf("cluster %q: expected 32 hexadecimal digits", t.Cluster)
 	}
 	return [16]byte(b), nil
 }
@@ -122,7 +122,7 @@ func parseNode(text string) (m cluster.Member, err error) {
 	name, rest, ok := strings.Cut(text, "=")
 	address, more, _ := strings.Cut(rest, ",")
 	if !ok || name == "" {
-		return m, usage("--node %q: wanted NAME=HOST:PORT, such as a=10.0.0.1:7412", text)
+		return m, usage("--node %q: expected NAME=HOST:PORT, such as a=10.0.0.1:7412", text)
 	}
 	m = cluster.Member{Name: name, Address: address}
 	for field := range strings.SplitSeq(more, ",") {
@@ -134,7 +134,7 @@ func parseNode(text string) (m cluster.Member, err error) {
 		case key == "api" && value != "":
 			m.API = value
 		default:
-			return m, usage("--node %q: %q is not known; wanted region=REGION or api=URL", text, field)
+			return m, usage("--node %q: unknown option %q; expected region=REGION or api=URL", text, field)
 		}
 	}
 	return m, checkNode(m)
@@ -143,10 +143,10 @@ func parseNode(text string) (m cluster.Member, err error) {
 // checkNode refuses what no node can be reached by.
 func checkNode(m cluster.Member) error {
 	if host, port, err := net.SplitHostPort(m.Address); err != nil || host == "" || port == "" || port == "0" {
-		return usage("node %q: address %q: wanted a host and a port that the other nodes reach, such as 10.0.0.1:7412", m.Name, m.Address)
+		return usage("node %q: address %q: expected a host and a port that the other nodes can reach, such as 10.0.0.1:7412", m.Name, m.Address)
 	}
 	if u, err := url.Parse(m.API); m.API != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
-		return usage("node %q: api %q: wanted a URL such as https://a.example.com:7410", m.Name, m.API)
+		return usage("node %q: api %q: expected a URL such as https://a.example.com:7410", m.Name, m.API)
 	}
 	return nil
 }

@@ -31,13 +31,13 @@ type watchOptions struct {
 }
 
 func (o *watchOptions) add(f *pflag.FlagSet, listen string) {
-	f.StringVar(&o.dir, "dir", "", "folder with the keys and all that is remembered; it is made if it is missing")
-	f.StringVar(&o.logs, "logs", "", "C2SP tlog-policy file; its log lines name the logs")
-	f.StringVar(&o.name, "name", "", "name of the keys, below a domain of yours, such as example.com/w1; they are made at the first start")
-	f.StringVar(&o.listen, "listen", listen, "address and port; port 0: any that is free")
-	f.StringVar(&o.debug, "debug-listen", "", "address of this machine itself for metrics (Prometheus) and profiles (pprof), to everybody here")
-	f.StringVar(&o.tls.Cert, "tls-cert", "", "PEM file with the certificate; it is read again when it changes")
-	f.StringVar(&o.tls.Key, "tls-key", "", "PEM file with its key")
+	f.StringVar(&o.dir, "dir", "", "directory for the signing keys and the state of each log; created if missing")
+	f.StringVar(&o.logs, "logs", "", "C2SP tlog-policy file whose log lines list the logs to accept")
+	f.StringVar(&o.name, "name", "", "name for the signing keys created on the first start, under a domain that you own, such as example.com/w1")
+	f.StringVar(&o.listen, "listen", listen, "address and port to listen on; port 0 picks a free port")
+	f.StringVar(&o.debug, "debug-listen", "", "loopback address for Prometheus metrics and pprof profiles; open to all local users")
+	f.StringVar(&o.tls.Cert, "tls-cert", "", "PEM file with the TLS certificate; reloaded when it changes")
+	f.StringVar(&o.tls.Key, "tls-key", "", "PEM file with the certificate's private key")
 }
 
 // check refuses what cannot be served, before anything is made.
@@ -47,13 +47,13 @@ func (o *watchOptions) check() error {
 	case err != nil:
 		return err
 	case o.dir == "":
-		return usage("--dir DIR is missing: the folder with the keys and all that is remembered")
+		return usage("--dir DIR is missing: give a directory for the signing keys and the state of each log")
 	case o.logs == "":
-		return usage("--logs FILE is missing: a file with a line `log VKEY` for each log, and a line `quorum none`")
+		return usage("--logs FILE is missing: give a file with a line `log VKEY` for each log, and a line `quorum none`")
 	case (o.tls.Cert == "") != (o.tls.Key == ""):
-		return usage("--tls-cert and --tls-key belong together")
+		return usage("--tls-cert and --tls-key must be used together")
 	case !here && o.tls.Cert == "":
-		return usage("--listen %q can be reached by others: that wants --tls-cert and --tls-key, or a proxy on this machine that speaks TLS", o.listen)
+		return usage("--listen %q is reachable from other machines, so it requires --tls-cert and --tls-key; or listen on loopback and use a local TLS proxy", o.listen)
 	}
 	return errors.Join(wantDirectory("--dir", o.dir), checkDebug(o.debug))
 }
@@ -87,7 +87,7 @@ func (a *app) watch(ctx context.Context, o *watchOptions, open func(graven.Host,
 	defer func() { err = errors.Join(err, host.Close()) }()
 	w, err := open(host, logs, keys, slog.New(slog.NewTextHandler(a.err, nil)))
 	if errors.Is(err, graven.ErrDamaged) { // a vault's advice is to bring files back
-		err = &advisedError{err, "Never put back an older copy of this folder: a second history could be cosigned. See docs/witness.md, What to keep."}
+		err = &advisedError{err, "Never restore an older copy of this directory: a second history could then be cosigned. See \"What to keep\" in docs/witness.md."}
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", o.dir, err)

@@ -14,14 +14,17 @@ func (a *app) witnessCommand() *cobra.Command {
 	var o watchOptions
 	cmd := &cobra.Command{
 		Use:   "witness --dir DIR --logs FILE [--name NAME] [--listen ADDRESS] [--tls-cert FILE --tls-key FILE]",
-		Short: "Cosign checkpoints of logs that others run, if they only grow",
-		Long: "Cosign the checkpoints of logs, of this program and of others, as a witness does by C2SP tlog-witness. Each log brings\n" +
-			"its checkpoints itself, with a proof that it has only grown since the last one. So who wants to see the signature of a\n" +
-			"witness under a checkpoint can be shown no other history than everybody else. See docs/witness.md.\n\n" +
-			"FILE is a C2SP tlog-policy file: lines `log VKEY` name the logs, and `quorum none` ends it. DIR has the keys, which\n" +
-			"are made at the first start, and what was cosigned last of each log. Never put back an older copy of DIR: the witness\n" +
-			"could sign a second history. A log that shows two histories gets no signature for the second one; what shows them is\n" +
-			"kept, and the exit code is then 1. Beyond this machine only TLS is spoken.",
+		Short: "Run a witness, which cosigns checkpoints of append-only logs",
+		Long: "Run a witness (C2SP tlog-witness), which cosigns the checkpoints of Graven vaults and other\n" +
+			"transparency logs. Each log sends its checkpoints to the witness, with a proof that it has only been\n" +
+			"appended to since the previous one. Clients that require the witness's cosignature therefore all see\n" +
+			"the same history. See docs/witness.md.\n\n" +
+			"FILE is a C2SP tlog-policy file with one `log VKEY` line for each log, followed by `quorum none`.\n" +
+			"DIR holds the witness's signing keys, which are created on the first start, and the last checkpoint\n" +
+			"cosigned for each log. Never restore an older copy of DIR: the witness could then cosign a second\n" +
+			"history.\n\n" +
+			"If a log presents two histories, the witness refuses to cosign the second and saves the evidence.\n" +
+			"Its exit code is then 1. Listening on a non-loopback address requires TLS.",
 		Example: "  graven witness --dir w1 --logs logs.policy --name witness.example/w1 &\n" +
 			"  graven witness --dir w1 --logs logs.policy --listen :443 --tls-cert tls.crt --tls-key tls.key",
 		Args: args(cobra.NoArgs),

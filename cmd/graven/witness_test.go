@@ -325,9 +325,9 @@ func TestWitnessRefuses(t *testing.T) {
 	for want, args := range map[string][]string{
 		"--dir DIR is missing":      {"--logs", logs},
 		"--logs FILE is missing":    {"--dir", folder},
-		"can be reached by others":  {"--dir", folder, "--logs", logs, "--listen", ":0"},
-		"belong together":           {"--dir", folder, "--logs", logs, "--tls-cert", logs},
-		"what is in memory":         {"--dir", folder, "--logs", logs, "--debug-listen", ":0"},
+		"from other machines":       {"--dir", folder, "--logs", logs, "--listen", ":0"},
+		"must be used together":     {"--dir", folder, "--logs", logs, "--tls-cert", logs},
+		"the contents of memory":    {"--dir", folder, "--logs", logs, "--debug-listen", ":0"},
 		"no `log` in":               {"--dir", folder, "--logs", os.DevNull},
 		"there are no signing keys": {"--dir", filepath.Join(dir, "new"), "--logs", logs},
 	} {

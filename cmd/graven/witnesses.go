@@ -21,10 +21,11 @@ import (
 func (a *app) witnessesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "witnesses [set FILE | clear]",
-		Short: "Show or change who is asked to cosign the vault's checkpoints",
-		Long: "Show the vault's witnesses, and who of them has cosigned its checkpoint. With --server: which quorum each of the\n" +
-			"last checkpoints has reached, and what is wrong with a witness. It is graven serve that asks them; to be a witness\n" +
-			"of others, see graven witness. See docs/cosigning.md.",
+		Short: "Show or change the witnesses that cosign the vault's checkpoints",
+		Long: "Show the vault's witnesses and which of them have cosigned its checkpoint. With --server, also show\n" +
+			"the quorum that each recent checkpoint reached, and any problem with a witness.\n\n" +
+			"Only graven serve requests cosignatures. To act as a witness for other logs, see graven witness. See\n" +
+			"docs/cosigning.md.",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.conf.Server != "" {
@@ -38,15 +39,16 @@ func (a *app) witnessesCommand() *cobra.Command {
 	var propose string
 	set := &cobra.Command{
 		Use:   "set FILE [--wait[=DURATION]] [--mirror NAME]… [--propose FILE]",
-		Short: "Put the witnesses of a tlog-policy file into force",
-		Long: "Write a record that names the witnesses and the quorum of a C2SP tlog-policy file, in the place of all earlier ones.\n" +
-			"Its lines `log` are passed over. A server then sends checkpoints to the addresses in it, and to mirrors all records.\n" +
-			"With --server this wants the server's own token.",
+		Short: "Set the vault's witnesses from a witness policy file",
+		Long: "Write a record that replaces the vault's witnesses and quorum with those in a witness policy (a C2SP\n" +
+			"tlog-policy file). The file's `log` lines are ignored. A server then sends checkpoints to the\n" +
+			"witness URLs in the file, and sends all records to the tlog mirrors named with --mirror. With\n" +
+			"--server, this command requires the server's own token.",
 		Example: "  graven witnesses set trust.policy\n  graven witnesses set trust.policy --wait=3s --mirror archive",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if most := record.MaxWait * time.Millisecond; wait != 0 && (wait < time.Millisecond || wait > most) {
-				return usage("--wait=%v: wanted 1ms to %v", wait, most)
+				return usage("--wait=%v: expected 1ms to %v", wait, most)
 			}
 			text, err := readPolicyText(cmd.Context(), argv[0])
 			if err != nil {
@@ -56,12 +58,12 @@ func (a *app) witnessesCommand() *cobra.Command {
 			return a.setWitnesses(cmd.Context(), change, propose)
 		},
 	}
-	set.Flags().DurationVar(&wait, "wait", 0, "a server's receipts wait for the quorum, so long at most")
+	set.Flags().DurationVar(&wait, "wait", 0, "make a server wait up to this long for the witness quorum before it acknowledges a write")
 	set.Flags().Lookup("wait").NoOptDefVal = "10s"
-	set.Flags().StringArrayVar(&change.Mirrors, "mirror", nil, "name of a witness in the file that is a mirror, and gets all records")
+	set.Flags().StringArrayVar(&change.Mirrors, "mirror", nil, "name of a witness in FILE that is a tlog mirror and receives all records")
 	cmd.AddCommand(set, &cobra.Command{
 		Use:   "clear [--propose FILE]",
-		Short: "Ask no witnesses any more",
+		Short: "Remove all witnesses from the vault",
 		Args:  args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.setWitnesses(cmd.Context(), cosign.Change{Policy: "quorum none\n"}, propose)
@@ -69,7 +71,7 @@ func (a *app) witnessesCommand() *cobra.Command {
 	})
 	for _, c := range cmd.Commands() {
 		c.DisableFlagsInUseLine = true
-		c.Flags().StringVar(&propose, "propose", "", "change nothing, and write a proposal for graven authority sign and apply to this file")
+		c.Flags().StringVar(&propose, "propose", "", "change nothing; write a proposal to this file for graven authority sign and apply")
 	}
 	return cmd
 }
@@ -94,7 +96,7 @@ func (a *app) setWitnesses(ctx context.Context, change cosign.Change, propose st
 			return signedBy(err)
 		}
 		if v.View().Witnesses().Any() {
-			a.talk("They are asked while graven serve runs. Commands that write without a server ask nobody, and do not wait.")
+			a.talk("Witnesses are contacted only while graven serve runs. Commands that write directly to the store neither contact them nor wait for them.")
 		}
 		return a.showWitnesses(cosign.StatusOf(v))
 	})
@@ -132,7 +134,7 @@ func (a *app) showWitnesses(st cosign.Status) error {
 			if one.Size > 0 {
 				last = fmt.Sprintf("  size %d at %s", one.Size, one.Time.Format(time.RFC3339))
 			}
-			line(kind, "%s  %s%s", one.Name, cmp.Or(one.URL, "is not asked"), last)
+			line(kind, "%s  %s%s", one.Name, cmp.Or(one.URL, "no URL, not contacted"), last)
 		}
 		for _, text := range st.Policy {
 			if word, rest, _ := strings.Cut(text, " "); word == "group" || word == "quorum" {
@@ -156,6 +158,6 @@ func (a *app) showWitnesses(st cosign.Status) error {
 // remindOfWitnesses is for who has given the log another key.
 func (a *app) remindOfWitnesses(st cosign.Status) {
 	if len(st.Witnesses) > 0 {
-		a.talk("The vault has witnesses. They cosign nothing until their operators have added the log's new key: see graven witnesses.")
+		a.talk("The vault has witnesses. They cannot cosign until their operators add the log's new verifier key; see graven witnesses.")
 	}
 }
