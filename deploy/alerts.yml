@@ -13,15 +13,15 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: Graven does not answer
-          description: Nothing was scraped for two minutes. The reason is in the service's log.
+          summary: Graven is down
+          description: Prometheus has been unable to scrape Graven for two minutes. Check the service's log for the cause.
 
       - alert: GravenDamage
         expr: graven_vault_findings > 0
         labels: { severity: critical }
         annotations:
           summary: Vault {{ $labels.vault }} is damaged
-          description: The scrub found {{ $value }} places. `graven status` names them; bring them back with `graven repair --from` a backup.
+          description: The background scrub has {{ $value }} findings. List them with `graven status`, and fix them with `graven repair --from BACKUP`.
 
       # The server opens what it can; a vault that fails later, on a write or a sync, ends here too.
       - alert: GravenNotWritable
@@ -29,8 +29,8 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Vault {{ $labels.vault }} cannot be written
-          description: "`graven status` says why. Mirrors and restored vaults are so on purpose: silence them."
+          summary: Vault {{ $labels.vault }} is not writable
+          description: Run `graven status` to see why. Mirrors and restored vaults are read-only by design; silence this alert for them.
 
       # A checkpoint is published each second if there is something new. Records are counted, not
       # time: a vault that nobody writes to has nothing to publish.
@@ -39,8 +39,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The published checkpoint of vault {{ $labels.vault }} falls behind
-          description: It has not moved for minutes, and there are newer records. Syncs fail, or the disk cannot follow.
+          summary: The published checkpoint of vault {{ $labels.vault }} is stale
+          description: The vault has newer records, but its published checkpoint has not advanced for minutes. Either fsync is failing or the disk is too slow.
 
       # Only what is the server's fault. The typed API has codes, the other routes the words of HTTP.
       - alert: GravenErrors
@@ -50,8 +50,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of requests fail"
-          description: graven_requests_total says by its labels which, and how.
+          summary: "{{ $value | humanizePercentage }} of requests are failing"
+          description: The method and code labels of graven_requests_total show which requests fail, and with which error.
 
       # Groups and replicas are of clusters; one machine alone has none of these metrics.
       - alert: GravenNoLeader
@@ -59,48 +59,48 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Group {{ $labels.group }} has no leader that {{ $labels.instance }} knows of
-          description: Too few nodes of the group are there, or this one is cut off. What belongs to the group cannot be written there.
+          summary: Node {{ $labels.instance }} sees no leader for group {{ $labels.group }}
+          description: Too few of the group's nodes are running, or this node is cut off from them. The group's vaults cannot be written through this node.
 
       - alert: GravenNodeBehind
         expr: graven_group_behind < 0 or graven_group_behind > 10000
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.node }} does not keep up with group {{ $labels.group }}
-          description: It lacks {{ $value }} entries, or nothing is heard of it (-1). Until it is back, one more loss may stop writes.
+          summary: Node {{ $labels.node }} is lagging in group {{ $labels.group }}
+          description: The node lags by {{ $value }} entries (-1 means that it is unreachable). Until it catches up, losing one more node may stop writes.
 
       - alert: GravenEdgeContradicts
         expr: increase(graven_mirror_contradictions_total[1d]) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The edge of mirror {{ $labels.vault }} has pushed another history, or an older one
-          description: The mirror shows what it did before. Evidence of a fork is in its folder meta/host/fork.
+          summary: The source of mirror {{ $labels.vault }} pushed a conflicting or older history
+          description: The mirror still serves its previous contents. If the history forked, the evidence is in meta/host/fork in the mirror's directory.
 
       - alert: GravenWitnessDisputes
         expr: graven_cosign_disputed == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Witness {{ $labels.witness }} knows another history of vault {{ $labels.vault }}
-          description: The vault was rolled back, a copy of it is written too, or the witness lies. See docs/cosigning.md.
+          summary: Witness {{ $labels.witness }} reports a different history for vault {{ $labels.vault }}
+          description: The vault was rolled back, a second copy of it is being written, or the witness is lying. See docs/cosigning.md.
 
       - alert: GravenWitnessAway
         expr: graven_cosign_up == 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Witness {{ $labels.witness }} does not cosign vault {{ $labels.vault }}
-          description: The command graven witnesses, with --server, says why.
+          summary: Witness {{ $labels.witness }} is not cosigning vault {{ $labels.vault }}
+          description: Run `graven --server URL --vault {{ $labels.vault }} witnesses` to see why.
 
       - alert: GravenReplicaMissing
         expr: graven_replica_here == 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: The replica of vault {{ $labels.vault }} on {{ $labels.instance }} is not there
-          description: It is being made from another node's, since it was damaged or the node is new. The log of this node says why if that fails.
+          summary: The replica of vault {{ $labels.vault }} is missing on {{ $labels.instance }}
+          description: The replica is being copied from another node, because it was damaged or this node is new. If the copy fails, this node's log says why.
 
   # For who runs graven audit, witness or mirror. An auditor ends at its first finding, and GravenDown
   # fires; with --keep-going it stays to tell of it.
@@ -110,8 +110,8 @@ groups:
         expr: graven_audit_log_finding == 1
         labels: { severity: critical }
         annotations:
-          summary: The auditor has a finding against {{ $labels.url }}
-          description: Its folder has report.txt, which says what others can verify. See docs/audit.md.
+          summary: The auditor found a problem with {{ $labels.url }}
+          description: The file report.txt in the finding's directory explains what others can verify. See docs/audit.md.
 
       # A server that has something to hide can stay busy for ever.
       - alert: GravenAuditStalls
@@ -119,27 +119,27 @@ groups:
         for: 45m
         labels: { severity: warning }
         annotations:
-          summary: No audit of {{ $labels.url }} passes
-          description: The auditor's output says why. A first replay of a large vault may take this long.
+          summary: No audit of {{ $labels.url }} has passed recently
+          description: Check the auditor's output for the cause. The first replay of a large vault can take this long.
 
       - alert: GravenLogForked
         expr: graven_witness_log_forked == 1
         labels: { severity: critical }
         annotations:
           summary: Log {{ $labels.log }} has signed two histories
-          description: Tell those who rely on it. The evidence is in its folder fork; see docs/witness.md.
+          description: Notify everyone who relies on this log. The witness saved the evidence in the log's fork directory; see docs/witness.md.
 
       - alert: GravenCannotCosign
         expr: graven_witness_log_refused == 1 or graven_mirror_log_refused == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} cosigns nothing of log {{ $labels.log }}"
-          description: A write has failed, or a file is damaged. The service's log says what to do; never put its folder back from a backup.
+          summary: "{{ $labels.instance }} has stopped cosigning log {{ $labels.log }}"
+          description: A write failed or a file is damaged. The service's log says what to do. Never restore the service's directory from a backup.
 
       - alert: GravenMirrorLacksValues
         expr: graven_mirror_values_missing == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: The mirror does not get the values of {{ $labels.log }}
-          description: The source cannot be reached, refuses the token, or has a damaged value.
+          summary: The tlog mirror cannot download the values of {{ $labels.log }}
+          description: The source is unreachable, rejects the access token, or has a damaged value.
