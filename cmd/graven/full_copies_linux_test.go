@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -89,7 +90,7 @@ func (c *copying) meetsFullDisks(t *testing.T, disk, source string) {
 			t.Fatalf("with plenty of room: %v: %s", err, out)
 		}
 		text, code := string(out), cmd.ProcessState.ExitCode()
-		if code != exitUnavailable || !strings.HasPrefix(text, "graven: "+c.target+": ") || !strings.Contains(text, "disk full: ") || !strings.Contains(text, "Free some disk space") {
+		if code != exitUnavailable || !strings.HasPrefix(text, "graven: "+c.target+": ") || !strings.Contains(text, "disk full: ") || !regexp.MustCompile(`Free some disk space (on the target|for the store|at TO)`).MatchString(text) {
 			t.Errorf("try %d: exit code %d, wanted %d and that %s is full: %s", try, code, exitUnavailable, c.target, text)
 		}
 		full++
