@@ -32,7 +32,7 @@ type served struct {
 // scriptServe: serve STORE; offers it until the script ends, and sets URL, TLSURL and
 // GRAVEN_TOKEN. ca.pem is who signs the certificate.
 func scriptServe(ts *testscript.TestScript, _ bool, args []string) {
-	s, err := local.Open(context.Background(), ts.MkAbs(args[0]), graven.Options{SnapshotCommits: -1, SnapshotEvery: -1})
+	s, err := local.Open(context.Background(), ts.MkAbs(args[0]), graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	ts.Check(err)
 	v, err := s.Vault(context.Background(), "main")
 	ts.Check(err)
