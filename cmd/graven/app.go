@@ -49,24 +49,39 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 	return a.finish(ctx, cmd, err)
 }
 
-const about = `Graven keeps files in a tamper-evident ledger: a text file in which every transaction is a line, and whose
-signed root lets anybody check an answer who does not trust whoever gave it.
+const about = `Graven is a tamper-evident database. It records every transaction as one line of a signed,
+append-only text file, the log. Anyone who has the log's verifier key can check an answer without
+trusting whoever gave it. To get started:
 
-KEY        1 to 1,024 bytes; written b64:… where it is not UTF-8, or would not stand on one line
-AT         as it was: a seq (that record included), a time (2026-11-21T12:00:00Z), a date (its end in UTC),
-           or how long ago (30m, 2h, 3d)
--o json    one JSON value a line; records are their own JSON
+  graven init >ledger.vkey                       # create ./graven-data, save the verifier key
+  echo hello | graven put greeting               # store a value
+  graven prove greeting --out greeting.proof     # write a proof of it
+  graven verify greeting.proof --vkey @ledger.vkey --subject greeting
 
-Exit codes: 0 done; 1 verification failed, or damage found; 2 wrong use; 3 not found; 4 denied; 5 locked, full
-or otherwise unavailable; 6 it exists already, or a conflict; 7 any other error; 130 interrupted, 143 asked to
-terminate: what was acknowledged is durable.
+Run "graven demo" for a guided tour. The terms used here are explained in docs/glossary.md.
 
-Settings are flags, variables GRAVEN_STORE, GRAVEN_VAULT, GRAVEN_OUTPUT, GRAVEN_ACTOR, GRAVEN_SIGN, GRAVEN_LOCK_WAIT,
-GRAVEN_PASSPHRASE_FILE, GRAVEN_SIGNER_SOCKET, GRAVEN_NO_COLOR, GRAVEN_CONFIG, or lines of a TOML file, the first that is given.
+  KEY        the name of a value, 1 to 1,024 bytes; written as b64:BASE64 if it is not UTF-8
+             or cannot be shown on one line
+  AT         a point in the past: a record number (seq, that record included), a time
+             (2026-11-21T12:00:00Z), a date (the end of that day in UTC) or an age (30m, 2h, 3d)
+  -o json    prints one JSON value per line; records are printed as they are stored
 
-With --server URL (GRAVEN_SERVER) the vault is one of a graven serve, and commands do the same. Its answers are
-verified; --log-key says with which key, once. The token is GRAVEN_TOKEN, or stands in --token-file. What works on
-the files of a store refuses.`
+Exit codes:
+
+  0  success                                4  permission denied
+  1  verification failed, or damage found   5  locked, disk full or otherwise unavailable
+  2  usage error                            6  already exists, or a conflict
+  3  not found                              7  any other error
+  130 (interrupted) and 143 (terminated): every acknowledged write is durable
+
+A setting is taken from its flag, else from its environment variable, else from a TOML file (see
+--config). The variables include GRAVEN_STORE, GRAVEN_VAULT, GRAVEN_OUTPUT, GRAVEN_ACTOR,
+GRAVEN_SIGN, GRAVEN_LOCK_WAIT, GRAVEN_PASSPHRASE_FILE, GRAVEN_SIGNER_SOCKET, GRAVEN_NO_COLOR and
+GRAVEN_CONFIG.
+
+With --server URL (or GRAVEN_SERVER), commands work on a vault of a running "graven serve" and
+verify its answers. Give the log's verifier key once with --log-key, and the access token with
+GRAVEN_TOKEN or --token-file. Commands that need the store's files do not work with --server.`
 
 // root is the tree of commands.
 func (a *app) root() *cobra.Command {
@@ -101,11 +116,11 @@ func (a *app) root() *cobra.Command {
 	}
 	group("store", "Stores and vaults:", a.initCommand(), a.vaultCommand(), a.statusCommand(), a.keyCommand(), a.checkpointCommand(), a.policyCommand(), a.authorityCommand(), a.witnessesCommand(), a.keygenCommand())
 	group("values", "Values:", a.putCommand(), a.getCommand(), a.deleteCommand(), a.appendCommand(), a.applyCommand(), a.captureCommand(), a.listCommand(), a.historyCommand(), a.diffCommand(), a.findCommand(), a.sqlCommand())
-	group("trees", "Trees of files:", a.importCommand(), a.exportCommand())
+	group("trees", "Directories of files:", a.importCommand(), a.exportCommand())
 	group("log", "The log:", a.logCommand(), a.showCommand())
-	group("trust", "Proof and care:", a.proveCommand(), a.verifyCommand(), a.checkCommand(), a.auditCommand(), a.rebuildCommand(), a.snapshotCommand(), a.readsCommand(), a.demoCommand())
-	group("copies", "Copies:", a.backupCommand(), a.restoreCommand(), a.adoptCommand(), a.repairCommand(), a.syncCommand())
-	group("network", "Over a network:", a.serveCommand(), a.grantCommand(), a.clusterCommand(), a.signerCommand(), a.witnessCommand(), a.mirrorCommand())
+	group("trust", "Proofs and maintenance:", a.proveCommand(), a.verifyCommand(), a.checkCommand(), a.auditCommand(), a.rebuildCommand(), a.snapshotCommand(), a.readsCommand(), a.demoCommand())
+	group("copies", "Backups and copies:", a.backupCommand(), a.restoreCommand(), a.adoptCommand(), a.repairCommand(), a.syncCommand())
+	group("network", "Network services:", a.serveCommand(), a.grantCommand(), a.clusterCommand(), a.signerCommand(), a.witnessCommand(), a.mirrorCommand())
 	root.AddCommand(a.manCommand())
 	a.addCompletions(root)
 	return root
@@ -128,12 +143,12 @@ func flagError(err error) error {
 	}
 	f := invalid.GetFlag()
 	wanted, ok := map[string]string{
-		"int": "a whole number", "uint64": "a number from 0", "duration": "a time such as 500ms or 2s", "bool": "true or false",
+		"int": "an integer", "uint64": "a non-negative integer", "duration": "a duration such as 500ms or 2s", "bool": "true or false",
 	}[f.Value.Type()]
 	if !ok {
 		wanted = invalid.Unwrap().Error()
 	}
-	return fmt.Errorf("--%s %q: wanted %s", f.Name, invalid.GetValue(), wanted)
+	return fmt.Errorf("--%s %q: expected %s", f.Name, invalid.GetValue(), wanted)
 }
 
 // args is cobra's check of arguments as an error of use.
@@ -173,7 +188,7 @@ func (a *app) openWith(ctx context.Context, o graven.Options) (*graven.Store, er
 // withStore runs fn with the store and closes it.
 func (a *app) withStore(ctx context.Context, readOnly bool, fn func(*graven.Store) error) (err error) {
 	if a.conf.Server != "" {
-		return usage("this works on the files of a store: run it on the machine of %s, with --store DIR", a.conf.Server)
+		return usage("this command needs the store's files: run it on the machine that serves %s, with --store DIR", a.conf.Server)
 	}
 	s, err := a.open(ctx, readOnly)
 	if err != nil {
@@ -186,7 +201,7 @@ func (a *app) withStore(ctx context.Context, readOnly bool, fn func(*graven.Stor
 // withVault runs fn with the chosen vault and closes the store.
 func (a *app) withVault(ctx context.Context, readOnly bool, fn func(*graven.Vault) error) error {
 	if _, is := reads.Of(a.conf.Vault); is && !readOnly {
-		return usage("vault %q has who has read another one, and only a server writes there", a.conf.Vault)
+		return usage("vault %q is a read ledger: it records who read another vault, and only a server can write to it", a.conf.Vault)
 	}
 	return a.withStore(ctx, readOnly, func(s *graven.Store) error {
 		v, err := s.Vault(ctx, a.conf.Vault)

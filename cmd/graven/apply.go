@@ -20,17 +20,18 @@ func (a *app) applyCommand() *cobra.Command {
 	var id string
 	cmd := &cobra.Command{
 		Use:   "apply [FILE|-] [--id ID]",
-		Short: "Commit several ops, one JSON object a line, as one transaction",
-		Long: "Commit the ops of FILE, or of standard input, one JSON object a line, all together or not at all:\n\n" +
-			`  {"op":"put","key":"a","text":"hello","type":"text/plain"}` + "\n" +
-			`  {"op":"put","key":"b","file":"b.pdf","if":{"absent":true}}` + "\n" +
-			`  {"op":"put","key":"c","bytes":"AAEC"}              bytes are base64` + "\n" +
-			`  {"op":"delete","key":"d","if":{"seq":17}}` + "\n" +
-			`  {"op":"append","text":"without a key"}` + "\n" +
-			`  {"op":"if","key":"e","present":true}               or absent, seq, value: e is only read` + "\n" +
-			`  {"op":"if","from":"f/","to":"f0","since":17}       no key of the range may have changed` + "\n\n" +
-			"A key that is not UTF-8 is written b64:…, as everywhere. A condition that does not hold refuses the whole, with exit\n" +
-			"code 6, and says what was found.",
+		Short: "Commit several operations as one transaction",
+		Long: "Read operations (ops) from FILE or standard input, one JSON object per line, and commit them as one\n" +
+			"transaction: all of them or none.\n\n" +
+			"  {\"op\":\"put\",\"key\":\"a\",\"text\":\"hello\",\"type\":\"text/plain\"}\n" +
+			"  {\"op\":\"put\",\"key\":\"b\",\"file\":\"b.pdf\",\"if\":{\"absent\":true}}\n" +
+			"  {\"op\":\"put\",\"key\":\"c\",\"bytes\":\"AAEC\"}           \"bytes\" is base64\n" +
+			"  {\"op\":\"delete\",\"key\":\"d\",\"if\":{\"seq\":17}}\n" +
+			"  {\"op\":\"append\",\"text\":\"without a key\"}\n" +
+			"  {\"op\":\"if\",\"key\":\"e\",\"present\":true}            checks e only; also absent, seq or value\n" +
+			"  {\"op\":\"if\",\"from\":\"f/\",\"to\":\"f0\",\"since\":17}    no key in the range changed after record 17\n\n" +
+			"Write a key that is not UTF-8 as b64:BASE64. If a condition fails, nothing is written, the error\n" +
+			"says what was found instead, and the exit code is 6.",
 		Example: "  graven apply order.jsonl --id order-4711",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -98,7 +99,7 @@ func (a *app) apply(ctx context.Context, v ledger, in io.Reader, id string) (err
 		return err
 	}
 	if b.tx.Len() == 0 {
-		return usage("there is no op in the input: wanted one JSON object a line")
+		return usage("the input has no operations: expected one JSON object per line")
 	}
 	return b.atLine(a.commit(ctx, v, b.tx))
 }
@@ -194,7 +195,7 @@ func (c *appliedCond) cond() (*record.Cond, error) {
 	case 1:
 		return found[0], nil
 	}
-	return nil, usage("wanted one of absent, present, seq and value")
+	return nil, usage("expected exactly one of absent, present, seq and value")
 }
 
 // applied adds an op to the transaction.
@@ -207,12 +208,12 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 		return b.require(op, own)
 	}
 	if own != nil || op.from != nil || op.to != nil || op.since != nil {
-		return usage("a condition of an op %q stands in its member \"if\"", op.op)
+		return usage("the condition of a %q op belongs in its \"if\" field", op.op)
 	}
 	var cond *record.Cond
 	if op.cond != nil {
 		if cond, err = op.cond.cond(); err == nil && cond == nil {
-			err = usage("\"if\": wanted one of absent, present, seq and value")
+			err = usage("\"if\": expected exactly one of absent, present, seq and value")
 		}
 		if err != nil {
 			return err
@@ -221,7 +222,7 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 	switch op.op {
 	case "append":
 		if op.key != nil || cond != nil {
-			return usage("an append has no key and no condition")
+			return usage("an append cannot have a key or a condition")
 		}
 		c, err := b.value(ctx, op)
 		if err != nil {
@@ -244,7 +245,7 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 		return nil
 	case "delete":
 		if op.mediaType != nil || op.text != nil || op.bytes != nil || op.file != nil {
-			return usage("a delete has no value and no type")
+			return usage("a delete cannot have a value or a type")
 		}
 		key, err := b.newKey(op)
 		if err != nil {
@@ -254,9 +255,9 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 		b.ops = append(b.ops, b.line)
 		return nil
 	case "":
-		return usage("op is missing: wanted put, append, delete or if")
+		return usage("op is missing: expected put, append, delete or if")
 	}
-	return usage("op %q: wanted put, append, delete or if", op.op)
+	return usage("op %q: expected put, append, delete or if", op.op)
 }
 
 func (op *appliedOp) media() string {
@@ -279,7 +280,7 @@ func (b *batch) newKey(op *appliedOp) ([]byte, error) {
 		return nil, &graven.LimitError{Field: "key", Value: uint64(len(key)), Limit: record.MaxKey}
 	}
 	if first, twice := b.keys[string(key)]; twice {
-		return nil, usage("key %s: line %d is about it already; a transaction has a key once", formatKey(key), first)
+		return nil, usage("key %s: already used on line %d; a key can appear only once in a transaction", formatKey(key), first)
 	}
 	b.keys[string(key)] = b.line
 	return key, nil
@@ -289,14 +290,14 @@ func (b *batch) newKey(op *appliedOp) ([]byte, error) {
 func (b *batch) require(op *appliedOp, own *record.Cond) error {
 	switch {
 	case op.text != nil || op.bytes != nil || op.file != nil || op.mediaType != nil || op.cond != nil:
-		return usage("an if has no value, type and member \"if\"")
+		return usage("an \"if\" op cannot have a value, a type or an \"if\" field")
 	case op.since != nil:
 		if own != nil || op.key != nil {
-			return usage("since is about a range: wanted from, to and since")
+			return usage("since applies to a range of keys: expected only from, to and since")
 		}
 		return b.requireRange(op)
 	case own == nil || op.from != nil || op.to != nil:
-		return usage("wanted key and one of absent, present, seq and value; or from, to and since")
+		return usage("expected key and one of absent, present, seq and value; or from, to and since")
 	}
 	key, err := b.newKey(op)
 	if err != nil {
@@ -321,7 +322,7 @@ func (b *batch) requireRange(op *appliedOp) error {
 	}
 	from, to := bounds[0], bounds[1]
 	if len(to) > 0 && bytes.Compare(from, to) >= 0 {
-		return usage("from %q is not below to %q: there is no key between them", from, to)
+		return usage("from %q does not sort before to %q: the range is empty", from, to)
 	}
 	if newest := b.v.View().Seq(); *op.since > newest {
 		return usage("since %d: the newest record is %d", *op.since, newest)
@@ -340,7 +341,7 @@ func (b *batch) value(ctx context.Context, op *appliedOp) (c content, err error)
 		}
 	}
 	if given != 1 {
-		return c, usage("wanted one of text, bytes and file")
+		return c, usage("expected exactly one of text, bytes and file")
 	}
 	switch {
 	case op.text != nil:

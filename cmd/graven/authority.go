@@ -21,11 +21,13 @@ import (
 func (a *app) keyRotateCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rotate",
-		Short: "Give the log and its cosigner new keys",
-		Long: "Make new keys for the log and its cosigner, and put them into force with a record that the old ones sign. From the\n" +
-			"checkpoint over that record on the new log key signs; the old signing keys are removed. With --server a running\n" +
-			"server does so, and goes on answering meanwhile. Hand the new verifier key over, or let graven key handover prove it\n" +
-			"to those who have the old one.",
+		Short: "Replace the signing keys of the log and its cosigner",
+		Long: "Create new signing keys for the log and its cosigner, and print their verifier keys. The change is a\n" +
+			"record signed by the old keys. The new log key signs every checkpoint from that record on, and the\n" +
+			"old signing keys are removed. With --server, a running server rotates its keys and keeps answering\n" +
+			"requests.\n\n" +
+			"Give the new verifier key to everyone who verifies proofs, or use \"graven key handover\" to prove the\n" +
+			"change to anyone who has the old one.",
 		Example: "  graven key rotate >ledger.vkey\n  graven key handover --out handover.proof",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -55,7 +57,7 @@ func (a *app) keyRotateCommand() *cobra.Command {
 
 // newKeys prints keys as graven key does.
 func (a *app) newKeys(vkeys []string) error {
-	a.talk("These keys are in force from now on. What the old log key signs counts for nobody who knows that.")
+	a.talk("These keys are in force from now on. Anyone who knows of the change will reject new signatures by the old log key.")
 	return a.print(map[string]any{"log": vkeys[0], "cosigners": vkeys[1:]}, func(w io.Writer) { fmt.Fprintln(w, strings.Join(vkeys, "\n")) })
 }
 
@@ -63,9 +65,10 @@ func (a *app) keyHandoverCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "handover [--out FILE]",
-		Short: "Prove to those who have an older key which one the log has now",
-		Long: "Make a proof that leads from any key that the log has had to the one that it has now. graven verify takes it with\n" +
-			"the old key and says the new one, or with --handover beside another proof. A server has it at /log/VAULT/handover.",
+		Short: "Prove the log's current key to anyone who has an older one",
+		Long: "Write a proof that leads from any earlier key of the log to its current key. Given this proof and an\n" +
+			"old key, \"graven verify\" prints the current key. You can also pass the proof with --handover when\n" +
+			"you verify another proof. A server publishes it at /log/VAULT/handover.",
 		Example: "  graven key handover --out handover.proof\n  graven verify today.proof --vkey @old.vkey --handover handover.proof",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -90,29 +93,32 @@ func (a *app) authorityCommand() *cobra.Command {
 	show := func(cmd *cobra.Command, argv []string) error { return a.showAuthority(cmd.Context(), argv) }
 	cmd := &cobra.Command{
 		Use:   "authority [show | propose … | sign … | apply …]",
-		Short: "Show or change whose signatures the vault's documents need",
-		Long: "Show the authority in force: the log's keys, and the keys of which so many as the threshold says must sign the next\n" +
-			"authority or policy. At first that is the log's key alone. A change is proposed, signed by old and new authority\n" +
-			"keys, also on machines that have no store, and applied: see the commands below. Policies go the same way, with\n" +
-			"graven policy set --propose. New keys for the log alone: graven key rotate.",
+		Short: "Show or change who must sign changes to the vault's keys and policy",
+		Long: "Show the current authority: the log's keys, the authority keys, and the threshold. The threshold is\n" +
+			"the number of authority keys that must sign the next change of the authority or the vault policy. In\n" +
+			"a new vault, the log's key is the only authority key.\n\n" +
+			"A change takes three steps: propose it, have the old and new authority keys sign it, and apply it.\n" +
+			"Signing also works on machines without a store. To change the vault policy in the same way, start\n" +
+			"with \"graven policy set --propose\". To replace only the log's keys, use \"graven key rotate\".",
 		Args: args(cobra.NoArgs),
 		RunE: show,
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "show [PROPOSAL]",
-		Short: "Show the authority in force, or what a proposal says and who has signed it",
+		Short: "Show the current authority, or a proposal and who has signed it",
 		Args:  args(cobra.MaximumNArgs(1)),
 		RunE:  show,
 	}, a.authorityProposeCommand(), &cobra.Command{
 		Use:   "sign PROPOSAL --sign KEYFILE",
 		Short: "Sign a proposal, without a store",
-		Long: "Add the signature of the key in KEYFILE to a proposal. It needs no store and no network. Look first at what it says,\n" +
-			"and whether the vault's id is that of graven status; its name is not signed: graven authority show PROPOSAL.",
+		Long: "Sign a proposal with the signing key in KEYFILE. No store or network is needed.\n\n" +
+			"First review the proposal with \"graven authority show PROPOSAL\". Check that its vault id matches the\n" +
+			"one from \"graven status\", because the vault's name is not covered by the signature.",
 		Example: "  graven authority sign next.proposal --sign safe.skey",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if a.conf.Sign == "" {
-				return usage("--sign KEYFILE is missing: the signing key that graven keygen --out made")
+				return usage("--sign KEYFILE is missing: give the signing key that graven keygen --out created")
 			}
 			p, err := a.readProposal(cmd.Context(), argv[0])
 			if err == nil {
@@ -131,9 +137,9 @@ func (a *app) authorityCommand() *cobra.Command {
 		},
 	}, &cobra.Command{
 		Use:   "apply PROPOSAL…",
-		Short: "Put a proposed document into force",
-		Long: "Put the document of a proposal into force, if enough keys have signed it. Several files are copies of one proposal,\n" +
-			"each signed by somebody else. The vault's own keys sign here by themselves.",
+		Short: "Apply a proposal that has enough signatures",
+		Long: "Apply a proposal, if enough keys have signed it. You can give several copies of one proposal, each\n" +
+			"signed by a different key. Signatures by the vault's own keys are added automatically.",
 		Example: "  graven authority apply next.proposal",
 		Args:    args(cobra.MinimumNArgs(1)),
 		RunE:    func(cmd *cobra.Command, argv []string) error { return a.applyProposal(cmd.Context(), argv) },
@@ -147,18 +153,21 @@ func (a *app) authorityProposeCommand() *cobra.Command {
 	var keys []string
 	cmd := &cobra.Command{
 		Use:   "propose --out FILE [--new-keys | --key VKEY|@FILE…] [--add VKEY|@FILE]… [--remove KEY|log]… [--threshold N]",
-		Short: "Write down a change of the authority, to be signed and applied",
-		Long: "Write a proposal to FILE. --add lets a key sign the next documents, --remove takes that from one (NAME+HHHHHHHH, or\n" +
-			"log for the log's own, which goes on signing checkpoints), --threshold says how many of them must. --new-keys makes\n" +
-			"new keys for the log and its cosigner, which wait beside the old ones on this machine until it is applied; another\n" +
-			"proposal with new keys takes their place. --key names keys that were made elsewhere, with graven keygen ORIGIN, for a\n" +
-			"vault that has lost its own: see graven adopt --authority.",
+		Short: "Propose a change of the authority, to be signed and applied",
+		Long: "Write a proposed change of the authority to FILE. Nothing changes until the proposal is applied.\n\n" +
+			"--add makes a key an authority key, and --threshold sets how many authority keys must sign future\n" +
+			"changes. --remove takes that role from a key, given as NAME+HHHHHHHH, or as \"log\" for the log's own\n" +
+			"key, which still signs checkpoints.\n\n" +
+			"--new-keys creates new signing keys for the log and its cosigner. They are stored next to the old\n" +
+			"keys on this machine until the proposal is applied; a later proposal with --new-keys replaces them.\n\n" +
+			"--key is for a vault that has lost its signing keys. It names keys that were created elsewhere with\n" +
+			"\"graven keygen ORIGIN\". See \"graven adopt --authority\".",
 		Example: "  graven keygen safe --out safe.skey >safe.vkey\n" +
 			"  graven authority propose --add @safe.vkey --remove log --out next.proposal",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if out == "" {
-				return usage("--out FILE is missing: the file for the proposal")
+				return usage("--out FILE is missing: name the file to write the proposal to")
 			}
 			for _, key := range keys {
 				key, err := a.readVKey(cmd.Context(), key, proof.TypeEd25519, proof.TypeMLDSA44)
@@ -194,12 +203,12 @@ func (a *app) authorityProposeCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&out, "out", "", "file for the proposal")
-	f.BoolVar(&c.NewKeys, "new-keys", false, "new keys for the log and its cosigner")
-	f.StringArrayVar(&keys, "key", nil, "verifier key, or @FILE, that the log (Ed25519) or its cosigner (ML-DSA-44) gets")
-	f.StringArrayVar(&c.Add, "add", nil, "verifier key, or @FILE, that signs the next documents, too")
-	f.StringArrayVar(&c.Remove, "remove", nil, "key that does not any more; log: the log's own")
-	f.Uint64Var(&c.Threshold, "threshold", 0, "how many of them must sign (0: as many as now)")
+	f.StringVar(&out, "out", "", "write the proposal to this file")
+	f.BoolVar(&c.NewKeys, "new-keys", false, "create new signing keys for the log and its cosigner")
+	f.StringArrayVar(&keys, "key", nil, "verifier key, or @FILE, of a new key for the log (Ed25519) or its cosigner (ML-DSA-44)")
+	f.StringArrayVar(&c.Add, "add", nil, "verifier key, or @FILE, to add as an authority key")
+	f.StringArrayVar(&c.Remove, "remove", nil, "authority key to remove: NAME+HHHHHHHH, or log for the log's own key")
+	f.Uint64Var(&c.Threshold, "threshold", 0, "number of authority keys that must sign (0 keeps the current number)")
 	return cmd
 }
 
@@ -208,7 +217,7 @@ func (a *app) proposed(ctx context.Context, p *proof.Proposal, out string) error
 	if err := writeFile(ctx, out, bytesTo(p.Encode())); err != nil {
 		return err
 	}
-	a.talk("%s: let those sign it whose keys are not here (graven authority sign), then: graven authority apply %s", oneLine(out), quote(oneLine(out)))
+	a.talk("%s: have the holders of any keys that are not on this machine sign it (graven authority sign), then run: graven authority apply %s", oneLine(out), quote(oneLine(out)))
 	return a.showProposal(p)
 }
 
@@ -242,7 +251,7 @@ func (a *app) applyProposal(ctx context.Context, names []string) error {
 // signedBy advises whose document was refused because too few keys have signed it.
 func signedBy(err error) error {
 	if errors.Is(err, graven.ErrDenied) {
-		return &advisedError{err, "See whose signatures it needs with: graven authority. To collect them: graven authority propose, or graven policy set --propose, or graven witnesses set --propose."}
+		return &advisedError{err, "See whose signatures are required with: graven authority. To collect them, start with graven authority propose, graven policy set --propose or graven witnesses set --propose."}
 	}
 	return err
 }
@@ -279,7 +288,7 @@ func (a *app) showAuthority(ctx context.Context, argv []string) error {
 		doc, number := v.Authority()
 		text, err := doc.Append(nil)
 		if err != nil {
-			return fmt.Errorf("authority %d: %w: a newer program wrote it", number, graven.ErrUnsupported)
+			return fmt.Errorf("authority %d: %w: a newer version of Graven wrote it", number, graven.ErrUnsupported)
 		}
 		return a.print(map[string]any{"number": number, "authority": json.RawMessage(text)}, func(w io.Writer) {
 			fmt.Fprintf(w, "authority  %d\n", number)
@@ -293,7 +302,7 @@ func printAuthority(w io.Writer, doc *record.Authority) {
 		k := &doc.Keys[i]
 		fmt.Fprintf(w, "%-10s %s\n", strings.Join(k.Roles, "+"), oneLine(formatVKey(k.VKey)))
 	}
-	fmt.Fprintf(w, "threshold  %d: so many keys of authority sign the next document\n", doc.Threshold)
+	fmt.Fprintf(w, "threshold  %d: the number of authority keys that must sign the next change\n", doc.Threshold)
 }
 
 // showProposal says what a proposal is to put into force. Its signatures are verified where

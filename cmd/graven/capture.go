@@ -29,23 +29,29 @@ func (a *app) captureCommand() *cobra.Command {
 	var pty bool
 	cmd := &cobra.Command{
 		Use:   "capture KEY [--env NAME]… [--pty] -- CMD ARG…",
-		Short: "Run a command and record what it wrote and how it ended",
-		Long: "Run CMD and commit, as one transaction, what it wrote to standard output and standard error, under KEY/stdout and\n" +
-			"KEY/stderr, and under KEY/run.json the command, its exit code or signal, when it began and ended, and the\n" +
-			"variables that --env names. Both outputs are shown meanwhile. Whether the actor may write is found out before;\n" +
-			"the store is not held while the command runs. The receipt goes to standard error, with -o json as JSON.\n\n" +
-			"Exits with the command's code, or 128 and its signal's number; with 127 if there is no such command, 126 if it\n" +
-			"cannot be executed: then nothing is recorded. If the outcome cannot be recorded, the files that hold it are\n" +
-			"named and the code is that of the error, as graven --help says. With --id, a capture of the same command under\n" +
-			"the same KEY that is recorded already is not run again: its code is the answer; of something else it is a conflict.\n\n" +
-			"With --pty CMD runs on a terminal of its own, of our terminal's size or of 24 rows and 80 columns. What that\n" +
-			"terminal got, with its CR LF, its colours and the echo of what was typed, is KEY/stdout; a KEY/stderr of an\n" +
-			"older run is deleted; run.json says \"pty\":true and the size at the beginning. Our own terminal passes on every\n" +
-			"key, Ctrl-C too. Input that is no terminal is passed on as if it were typed: its control characters act, Linux\n" +
-			"cuts lines of more than 4,095 bytes, and more of it may be read than CMD wants. At its end Ctrl-D follows, twice\n" +
-			"behind a line without an end; a CMD that has put its terminal into raw mode gets that as bytes, and while the\n" +
-			"terminal echoes, a Ctrl-D may be echoed too, as ^D. Once CMD has ended, processes that it left behind are waited\n" +
-			"for half a second; what they write later is not recorded.",
+		Short: "Run a command and record its output and exit status",
+		Long: "Run CMD, show its output as it runs, and commit these keys as one transaction:\n\n" +
+			"  KEY/stdout      its standard output\n" +
+			"  KEY/stderr      its standard error\n" +
+			"  KEY/run.json    the command, its exit code or signal, its start and end times, and the\n" +
+			"                  environment variables named with --env\n\n" +
+			"The actor's permission to write is checked before CMD starts. The store is not locked while CMD\n" +
+			"runs. The receipt is printed to standard error, as JSON with -o json.\n\n" +
+			"The exit code is that of CMD, or 128 plus the signal number if a signal ended it. It is 127 if CMD\n" +
+			"was not found and 126 if it cannot be executed; nothing is recorded in those two cases. If the\n" +
+			"result cannot be recorded, the error says where the output was saved, and the exit code is the one\n" +
+			"that \"graven --help\" lists for that error.\n\n" +
+			"With --id, a capture that is already recorded with the same command and KEY is not run again, and\n" +
+			"exits with the recorded code. Using the id for anything else is a conflict.\n\n" +
+			"With --pty, CMD runs on its own pseudo-terminal, which has the size of your terminal, or else 24\n" +
+			"rows and 80 columns. KEY/stdout holds everything written to that terminal, including CR LF, colours\n" +
+			"and the echo of typed input. A KEY/stderr from an earlier run is deleted, and run.json includes\n" +
+			"\"pty\":true and the initial size. Every keystroke is passed to CMD, including Ctrl-C. After CMD ends,\n" +
+			"output from processes that it left running is recorded for another half second.\n\n" +
+			"With --pty, input that does not come from a terminal is passed on as if it were typed. Control\n" +
+			"characters take effect, Linux truncates lines longer than 4,095 bytes, and more input may be read\n" +
+			"than CMD uses. Ctrl-D is sent at the end of the input, twice if the last line has no newline. A CMD\n" +
+			"in raw mode receives it as an ordinary byte, and the terminal may echo it as ^D.",
 		Example: "  graven capture builds/8813 --env CI --actor builder -- make test\n" +
 			"  graven capture sessions/17 --pty -- bash",
 		Args: args(cobra.MinimumNArgs(2)),
@@ -55,23 +61,23 @@ func (a *app) captureCommand() *cobra.Command {
 				return err
 			}
 			if cmd.ArgsLenAtDash() != 1 {
-				return usage("wanted KEY, then --, then the command")
+				return usage("expected KEY, then --, then the command")
 			}
 			if n := len(key) + len("/run.json"); n > record.MaxKey {
-				return usage("KEY/run.json has %d bytes; a key has at most %d, so KEY at most %d", n, record.MaxKey, record.MaxKey-len("/run.json"))
+				return usage("KEY/run.json has %d bytes; the limit for a key is %d, so KEY can have at most %d", n, record.MaxKey, record.MaxKey-len("/run.json"))
 			}
 			for _, name := range env {
 				if name == "" || strings.Contains(name, "=") {
-					return usage("--env %q: wanted the NAME of a variable; its value is taken from the environment", name)
+					return usage("--env %q: expected the NAME of a variable; its value is taken from the environment", name)
 				}
 			}
 			c := &capture{a: a, key: string(key), argv: argv[1:], env: env, pty: pty, id: id}
 			return c.run(cmd.Context())
 		},
 	}
-	cmd.Flags().StringArrayVar(&env, "env", nil, "record this variable of the environment")
-	cmd.Flags().BoolVar(&pty, "pty", false, "run the command on a terminal of its own")
-	cmd.Flags().Var((*idValue)(&id), "id", "idempotency id: a capture that is recorded already is not run again")
+	cmd.Flags().StringArrayVar(&env, "env", nil, "record this environment variable (repeatable)")
+	cmd.Flags().BoolVar(&pty, "pty", false, "run the command on its own pseudo-terminal")
+	cmd.Flags().Var((*idValue)(&id), "id", "idempotency id: a capture already recorded with this id is not run again")
 	return cmd
 }
 
@@ -101,7 +107,7 @@ type runRecord struct {
 // exitError ends the program with a code, as another program ended, in silence.
 type exitError int
 
-func (e exitError) Error() string { return fmt.Sprintf("the command ended with %d", int(e)) }
+func (e exitError) Error() string { return fmt.Sprintf("the command exited with code %d", int(e)) }
 
 // startError says that the command did not start.
 type startError struct {
@@ -149,7 +155,7 @@ func (c *capture) run(ctx context.Context) (err error) {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
 	if err := c.commit(context.WithoutCancel(ctx), dir, run); err != nil {
-		return fmt.Errorf("the command ended with %d, and that is not recorded; its output is in %s: %w", code, dir, err)
+		return fmt.Errorf("the command exited with code %d, but the result was not recorded; its output is in %s: %w", code, dir, err)
 	}
 	if err := os.RemoveAll(dir); err != nil {
 		return err
@@ -314,7 +320,7 @@ func (c *capture) onPipes(ctx context.Context, dir string, cmd *exec.Cmd) (err e
 	defer stop()
 	err = cmd.Wait()
 	if fileErr := errors.Join(out.fileErr, errOut.fileErr); fileErr != nil {
-		return fmt.Errorf("the command ended, and its output could not be kept: %w", fileErr)
+		return fmt.Errorf("the command ended, but its output could not be saved: %w", fileErr)
 	}
 	c.sayHidden(errors.Join(out.showErr, errOut.showErr))
 	return err
@@ -344,7 +350,7 @@ func (k *keeper) Write(b []byte) (int, error) {
 // sayHidden says that our own output failed meanwhile.
 func (c *capture) sayHidden(err error) {
 	if err != nil {
-		c.a.talk("graven: from some point on the output was recorded and not shown: %v", err)
+		c.a.talk("graven: part of the output was recorded but could not be shown: %v", err)
 	}
 }
 

@@ -93,24 +93,24 @@ func isStoreless(cmd *cobra.Command) bool {
 
 func addConfigFlags(f *pflag.FlagSet) {
 	f.String("store", "./"+defaultStore, "directory of the store")
-	f.String("vault", "main", "name of the vault")
-	f.StringP("output", "o", "text", "text or json")
-	f.String("actor", "", "who writes, as it is recorded; up to 256 bytes")
-	f.String("sign", "", "file with the signing key of --actor, where the vault's policy wants signatures")
-	f.Duration("lock-wait", 2*time.Second, "how long to wait for a store that another process holds")
-	f.String("passphrase-file", "", "file with the passphrase of the vault's signing keys, if they are encrypted or new ones are to be")
-	f.String("signer-socket", "", "socket of the graven signer that has the vault's signing keys")
-	f.String("server", "", "URL of a graven serve, instead of a store")
-	f.String("token-file", "", "file with the token for --server (also GRAVEN_TOKEN: the token itself)")
-	f.String("server-ca", "", "PEM file with the authorities that sign the certificate of --server")
-	f.String("client-cert", "", "PEM file with a certificate to show to --server instead of a token")
-	f.String("client-key", "", "PEM file with its key")
-	f.String("log-key", "", "verifier key that the log of --server must have, or @FILE; it is kept")
-	f.String("consistency", "linearizable", "how new the answers of a cluster's node must be: linearizable, bounded=5s or eventual")
-	f.String("read-for", "", "what you read for, where --server wants to know; see graven reads")
-	f.String("read-case", "", "the case that it belongs to")
-	f.Bool("trust-first-key", false, "take the log's key from --server itself, if none is known yet")
-	f.Bool("no-color", false, "no colour (also NO_COLOR)")
+	f.String("vault", "main", "name of the vault in the store")
+	f.StringP("output", "o", "text", "output format: text or json")
+	f.String("actor", "", "name to record as the author of a write, up to 256 bytes")
+	f.String("sign", "", "file with the signing key of --actor, if the vault policy requires signatures")
+	f.Duration("lock-wait", 2*time.Second, "how long to wait for a store that another process has locked")
+	f.String("passphrase-file", "", "file with the passphrase that decrypts the vault's signing keys and encrypts new ones")
+	f.String("signer-socket", "", "socket of the graven signer process that holds the vault's signing keys")
+	f.String("server", "", "URL of a Graven server to use instead of a local store")
+	f.String("token-file", "", "file with the access token (or put the token itself in GRAVEN_TOKEN)")
+	f.String("server-ca", "", "PEM file with the certificate authorities to trust for the server")
+	f.String("client-cert", "", "PEM file with a client certificate to use instead of an access token")
+	f.String("client-key", "", "PEM file with the private key of --client-cert")
+	f.String("log-key", "", "verifier key, or @FILE, that the server's log must have; remembered for later commands")
+	f.String("consistency", "linearizable", "how fresh the answers of a cluster node must be: linearizable, bounded=5s or eventual")
+	f.String("read-for", "", "purpose of your reads, if the server records them; see graven reads")
+	f.String("read-case", "", "case reference to record with your reads")
+	f.Bool("trust-first-key", false, "if no verifier key is known yet, trust the one that the server presents")
+	f.Bool("no-color", false, "disable coloured output (or set NO_COLOR)")
 	f.String("config", "", "settings file (default "+configFile+" in the store)")
 }
 
@@ -138,22 +138,22 @@ func (c *config) load(cmd *cobra.Command) error {
 		return usage("flags: %w", err)
 	}
 	if f := cmd.Flags(); f.Changed("store") && f.Changed("server") {
-		return usage("--store and --server: wanted one of them")
+		return usage("--store and --server cannot be used together")
 	} else if f.Changed("store") {
 		must(k.Set("server", ""))
 	}
 	if err := k.Unmarshal("", c); err != nil {
 		lines := strings.Split(strings.TrimSpace(err.Error()), "\n") // the last says which setting it is
-		return usage("settings: %s; wanted a time such as 2s for lock-wait, true or false for no-color", lines[len(lines)-1])
+		return usage("settings: %s; expected a duration such as 2s for lock-wait, true or false for no-color", lines[len(lines)-1])
 	}
 	if cmd.LocalNonPersistentFlags().Lookup("consistency") != nil {
 		c.Consistency = "" // prove means something else by it
 	}
 	if c.Output != "text" && c.Output != "json" {
-		return usage("output %q: wanted text or json", c.Output)
+		return usage("output %q: expected text or json", c.Output)
 	}
 	if c.LockWait < 0 {
-		return usage("lock-wait %v: wanted at least 0", c.LockWait)
+		return usage("lock-wait %v: expected at least 0", c.LockWait)
 	}
 	return nil
 }
@@ -189,7 +189,7 @@ func loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Provider) error 
 		return usage("settings file %s is not a regular file", name)
 	}
 	if err == nil && info.Size() > most {
-		return usage("settings file %s has %d bytes; wanted at most %d", name, info.Size(), most)
+		return usage("settings file %s has %d bytes; the limit is %d", name, info.Size(), most)
 	}
 	f := koanf.New(".")
 	if err := f.Load(file.Provider(name), toml.Parser()); err != nil {
@@ -200,12 +200,12 @@ func loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Provider) error 
 	}
 	for _, key := range f.Keys() {
 		if !slices.Contains(settings, key) {
-			return usage("settings file %s: unknown setting %q; known are %s", name, key, strings.Join(settings, ", "))
+			return usage("settings file %s: unknown setting %q; the settings are %s", name, key, strings.Join(settings, ", "))
 		}
 	}
 	if store := f.String("store"); store != "" {
 		if !named {
-			return usage("settings file %s: it lies in the store, so it cannot name one", name)
+			return usage("settings file %s: a settings file inside a store cannot set \"store\"", name)
 		}
 	}
 	for _, key := range []string{"store", "sign", "passphrase-file", "signer-socket", "token-file", "server-ca", "client-cert", "client-key"} {

@@ -18,10 +18,13 @@ func (a *app) demoCommand() *cobra.Command {
 	var keep bool
 	cmd := &cobra.Command{
 		Use:   "demo [DIR]",
-		Short: "Show the main job on the files of a directory",
-		Long: "Show the main job on real files: those of DIR (default: the directory it runs in; at most 1,000 files and\n" +
-			"64 MiB, without .git), copied to a temporary directory that is removed at the end. Every command is printed\n" +
-			"as one would type it, with what it says.",
+		Short: "Take a guided tour, using a copy of your own files",
+		Long: "Import some files, change one, prove and verify it, then damage the store and see the damage\n" +
+			"detected. Each command is printed as you would type it, followed by its output.\n\n" +
+			"The tour uses the files in DIR (default: the current directory), up to 1,000 files and 64 MiB,\n" +
+			"without .git. It works on a copy in a temporary directory, which is removed at the end.",
+		Example: "  graven demo\n" +
+			"  graven demo ~/documents --keep",
 		Args: args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) (err error) {
 			dir := "."
@@ -44,7 +47,7 @@ func (a *app) demoCommand() *cobra.Command {
 				defer a.talk("Everything is still in %s.", temp)
 			} else {
 				defer func() {
-					fmt.Fprintln(a.out, "(The temporary directory is removed; --keep leaves it for a look.)")
+					fmt.Fprintln(a.out, "(The temporary directory is now removed. Use --keep to keep it.)")
 					err = errors.Join(err, os.RemoveAll(temp))
 				}()
 			}
@@ -89,7 +92,7 @@ func (a *app) demo(ctx context.Context, dir, temp string) (err error) {
 			return ctx.Err()
 		}
 	}
-	d.say("That was all. Nothing of yours was changed.")
+	d.say("That is the end of the tour. None of your files were changed.")
 	return nil
 }
 
@@ -108,12 +111,12 @@ type demo struct {
 }
 
 func (d *demo) fill() {
-	d.say("A store, with a key for whoever is to verify what it says.")
+	d.say("Create a store. The command prints the verifier key that others need to check its proofs.")
 	d.run(0, "init")
-	d.say("Import the files. Each receipt is a transaction: durable, signed, and one line of the ledger.")
+	d.say("Import the files. Each receipt confirms a transaction that is durable, signed, and one line of the log.")
 	d.run(0, "import", "files", "--prefix", "files/")
 	d.run(0, "status")
-	d.say("The ledger is a text file. Its newest lines, in short:")
+	d.say("The log is a text file. Here is a summary of its newest lines:")
 	d.run(0, "log", "-n", "5")
 }
 
@@ -121,11 +124,11 @@ func (d *demo) change() {
 	if d.key, d.err = d.pick(); d.err != nil {
 		return
 	}
-	d.say("Change a value. What it was is still there.")
+	d.say("Change a value. The old version stays readable.")
 	d.quiet("checkpoint")
 	lines := strings.Split(d.last, "\n")
 	if len(lines) < 2 {
-		d.err = fmt.Errorf("a checkpoint of %d lines", len(lines))
+		d.err = fmt.Errorf("the checkpoint has only %d lines", len(lines))
 		return
 	}
 	var size uint64
@@ -167,19 +170,19 @@ func (d *demo) pick() (string, error) {
 }
 
 func (d *demo) prove() {
-	d.say("Prove the value, and that another key is absent. Two small files, and the key of the log:")
+	d.say("Prove the value, and prove that another key is absent. Then save the verifier key and the value.")
 	d.run(0, "prove", d.key, "--out", "value.proof")
 	d.run(0, "prove", "files/no/such/file", "--out", "absence.proof")
 	d.to("key.txt", "key")
 	d.to("value.txt", "get", d.key)
-	d.say("Anybody can verify them anywhere, without the store.")
+	d.say("Anyone who has the verifier key can check both proofs anywhere, without the store.")
 	d.shell("mkdir elsewhere; cd elsewhere")
 	if d.err == nil {
 		d.err = errors.Join(os.Mkdir("elsewhere", 0o777), os.Chdir("elsewhere"))
 	}
 	d.run(0, "verify", "../value.proof", "--vkey", "@../key.txt", "--subject", d.key, "--value", "../value.txt")
 	d.run(0, "verify", "../absence.proof", "--vkey", "@../key.txt")
-	d.say("A proof of something else is refused, however true it is.")
+	d.say("A valid proof is rejected if it is about the wrong subject.")
 	d.run(exitDamage, "verify", "../absence.proof", "--vkey", "@../key.txt", "--subject", d.key)
 	d.shell("cd ..")
 	if d.err == nil {
@@ -188,12 +191,12 @@ func (d *demo) prove() {
 }
 
 func (d *demo) rescue() {
-	d.say("And if this program were gone? Every vault has a script that needs a shell and coreutils, nothing else.")
+	d.say("You can get your data out without Graven. Every vault has a rescue script that needs only a shell and coreutils.")
 	d.script(0, "rescued")
 }
 
 func (d *demo) damage() {
-	d.say("Now somebody changes one byte on the disk, in the value that was written last.")
+	d.say("Now tamper with the store: change one byte on disk, in the value that was written last.")
 	file, at, err := findBytes(demoVault+"/blocks/open/*.blk", []byte(demoChange))
 	if err != nil {
 		d.err = err
@@ -203,7 +206,7 @@ func (d *demo) damage() {
 	d.run(exitDamage, "get", d.key)
 	d.run(exitDamage, "check")
 	d.script(exitDamage, "rescued-again")
-	d.say("The byte is put back.")
+	d.say("Put the byte back, and the check passes again.")
 	d.poke(file, at, demoChange[0])
 	d.run(0, "check")
 }
@@ -215,7 +218,7 @@ func (d *demo) script(want int, out string) {
 	}
 	for _, tool := range []string{"sh", "sha256sum", "basenc"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			d.print("(left out: this machine has no %s, which GNU coreutils bring)", tool)
+			d.print("(skipped: %s is not installed; the script needs a shell and GNU coreutils)", tool)
 			return
 		}
 	}
@@ -262,7 +265,7 @@ func findBytes(pattern string, text []byte) (file string, at int64, err error) {
 			return name, int64(i), nil
 		}
 	}
-	return "", 0, fmt.Errorf("%q is in none of %s", text, pattern)
+	return "", 0, fmt.Errorf("%q was not found in %s", text, pattern)
 }
 
 func (d *demo) print(format string, args ...any) {
@@ -323,7 +326,7 @@ func (d *demo) ended(what string, got, want int) {
 		d.print("(exit code %d)", got)
 	}
 	if got != want && d.err == nil {
-		d.err = fmt.Errorf("%s: exit code %d, wanted %d", what, got, want)
+		d.err = fmt.Errorf("%s: exit code %d, expected %d", what, got, want)
 	}
 }
 

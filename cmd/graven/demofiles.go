@@ -27,9 +27,9 @@ type copied struct {
 
 func (c copied) String() string {
 	if c.own {
-		return fmt.Sprintf("%s has no regular files, so one was made up", c.dir)
+		return fmt.Sprintf("%s has no regular files, so a sample file is used", c.dir)
 	}
-	text := fmt.Sprintf("%d files (%s) of %s, without .git, copied to a temporary directory", c.files, formatBytes(c.bytes), c.dir)
+	text := fmt.Sprintf("%d files (%s) from %s, without .git, copied to a temporary directory", c.files, formatBytes(c.bytes), c.dir)
 	if c.more {
 		text += fmt.Sprintf(" (at most %d files and %s; the rest was left out)", demoFiles, formatBytes(demoBytes))
 	}

@@ -104,7 +104,7 @@ func (a *app) finish(ctx context.Context, cmd *cobra.Command, err error) int {
 		a.talk("graven: %s\n%s", oneLine(err.Error()), hint)
 		return exitUsage
 	case (errors.Is(err, context.Canceled) || errors.As(err, &s)) && errors.As(context.Cause(ctx), &s):
-		a.talk("graven: %v; what was acknowledged is durable", s)
+		a.talk("graven: %v; every acknowledged write is durable", s)
 		return s.code()
 	}
 	a.talk("graven: %s", oneLine(strings.ReplaceAll(err.Error(), "\n", "; ")))
@@ -117,7 +117,7 @@ func (a *app) finish(ctx context.Context, cmd *cobra.Command, err error) int {
 	return code(err)
 }
 
-const repairHint = "Bring the files back with: graven repair --from BACKUP   Without one, sh rescue.sh OUT in the vault's folder saves what is whole."
+const repairHint = "Restore the damaged files with: graven repair --from BACKUP\nIf you have no backup, run sh rescue.sh OUT in the vault's folder to save what is intact."
 
 // hint says what to do.
 func (a *app) hint(err error) string {
@@ -130,71 +130,71 @@ func (a *app) hint(err error) string {
 	case errors.As(err, &conflict) && conflict.ID != "":
 		return fmt.Sprintf("Use a new id, or see: graven show %d", conflict.Seq)
 	case errors.As(err, &conflict) && conflict.Signed:
-		return fmt.Sprintf("Sign it with an id that it did not have, or see: graven show %d", conflict.Seq)
+		return fmt.Sprintf("To write the same request again, sign it with a new --id, or see: graven show %d", conflict.Seq)
 	case errors.As(err, &conflict) && conflict.Key != "":
-		return "Nothing was written. See what is there now with: graven history KEY or graven log, then decide and do it again."
+		return "Nothing was written. Check the current state with graven history KEY or graven log before you try again."
 	case errors.As(err, &conflict) && conflict.Wanted == "": // a server says no more to who may only write
-		return "Nothing was written. Who may read can see what is there now."
+		return "Nothing was written. You need read access to see the current state."
 	case errors.As(err, &conflict): // of a policy
-		return "Nothing was written. See what is in force now with: graven policy, then decide and do it again."
+		return "Nothing was written. Check the current vault policy with graven policy before you try again."
 	case errors.As(err, &fork):
-		return "Whoever holds that key has signed two histories. Both checkpoints are kept beside the newest one that was seen."
+		return "The log's signing key has signed two conflicting histories. Both checkpoints were saved as evidence, next to the last checkpoint seen from this server."
 	case errors.Is(err, client.ErrLie):
-		return "The server does not show what it has to, or --log-key is of another log. Nothing of its answer was used."
+		return "The server's answer failed verification and was not used. Either the server is faulty or dishonest, or --log-key belongs to another log."
 	case errors.Is(err, graven.ErrFork):
-		return "Whoever holds that key has signed two histories, or the vault was copied and written in both places. Keep both."
+		return "The log's signing key has signed two conflicting histories. This also happens if a vault is copied and both copies are written to. Keep both as evidence."
 	case errors.Is(err, graven.ErrUnfinished):
-		return "Run the sync again; it goes on where it was cut off."
+		return "Run the sync again; it resumes where it stopped."
 	case errors.Is(err, graven.ErrVaultExists):
-		return "Use it as it is with --vault NAME, or choose another name."
+		return "Use the existing vault with --vault NAME, or choose another name."
 	case errors.Is(err, graven.ErrNoStore):
 		return noStoreHint(a.conf.Store)
 	case errors.Is(err, graven.ErrNotEmpty):
-		return "Name an empty directory, or one that is yet to be made, with --store DIR."
+		return "Choose a new or empty directory with --store DIR."
 	case errors.Is(err, graven.ErrStoreExists):
-		return "Use it as it is, or name another directory with --store DIR."
+		return "Use the existing store, or choose another directory with --store DIR."
 	case errors.Is(err, graven.ErrNoVault):
-		return "Choose one with --vault NAME, or make it with: graven vault create NAME"
+		return "Choose a vault with --vault NAME, or create one with: graven vault create NAME"
 	case errors.Is(err, graven.ErrLocked):
-		return "Wait for that process to end, or stop it; commands that only read work meanwhile. --lock-wait waits longer. If it is graven serve, write through it: --server URL."
+		return "Wait for that process to end (--lock-wait sets how long), or stop it. Read-only commands still work. If the process is graven serve, write through it with --server URL."
 	case errors.Is(err, graven.ErrFull):
-		return "Make room on the disk and do it again. Nothing of the refused transaction was written."
+		return "Free some disk space and try again. No part of the refused transaction was written."
 	case errors.Is(err, syscall.ENOSPC):
-		return "There is no room for the output. A transaction that was acknowledged before is durable; see graven log -n 2."
+		return "There is no disk space for the output. Any transaction that was already committed is durable; see graven log -n 2."
 	case errors.Is(err, graven.ErrRefused):
-		return "The signer does not know the vault yet, or it is not what was signed last: it was rolled back, or another copy was written. If it is new to the signer, or was restored and nothing newer was ever given out, say so where the signer is: graven signer accept"
+		return "The signer does not know this vault yet, or the vault differs from what the signer last signed: it was rolled back, or another copy was written to. If the vault is new to the signer, or was restored and no newer checkpoint was ever given out, run this on the signer's machine: graven signer accept"
 	case errors.Is(err, graven.ErrNoSigner):
-		return "Start it with graven signer, or name its socket with --signer-socket. Reading works meanwhile."
+		return "Start the signer with graven signer, or give its socket with --signer-socket. Read-only commands still work."
 	case errors.Is(err, graven.ErrPoisoned):
-		return "The disk failed a write, and the vault took no more. Look after the disk, then run graven status: opening recovers."
+		return "A disk write failed, so the vault stopped accepting writes. Fix the disk, then run graven status: the vault recovers when it is opened."
 	case errors.Is(err, graven.ErrPassphrase):
-		return "Give the passphrase with --passphrase-file FILE. If it is lost, put plain copies of the keys back; without any, reading, verifying and backups still work, and nothing can be written."
+		return "Give the passphrase with --passphrase-file FILE. If it is lost, restore unencrypted copies of the signing keys. Without them you can still read, verify and back up, but not write."
 	case errors.Is(err, graven.ErrDenied):
-		return "See who may write with: graven policy. A known actor signs: --actor NAME --sign FILE."
+		return "See who may write with: graven policy. Actors listed there must sign their writes: --actor NAME --sign FILE."
 	case errors.Is(err, graven.ErrFuture):
-		return "See the newest with: graven log -n 1"
+		return "See the newest record with: graven log -n 1"
 	case errors.Is(err, graven.ErrNotFound):
-		return "See what is there with: graven list [PREFIX]; what was, with --at AT and graven log."
+		return "See the current keys with: graven list [PREFIX]. For earlier ones, add --at AT or use graven log."
 	case errors.Is(err, proof.ErrDamaged):
-		return "The proof is sound, and the log contradicts itself: its key has signed what cannot be. Keep the file, which shows it to anybody who has that key."
+		return "The proof is authentic, but it shows that the log contradicts itself. Keep the file: it is evidence for anyone who has the log's verifier key."
 	case errors.Is(err, proof.ErrSubject):
-		return "The proof is true, but of something else. Ask for a proof of what you mean."
+		return "The proof is valid, but it is about something else. Ask for a proof of the subject that you need."
 	case errors.Is(err, proof.ErrQuorum):
-		return "The log has signed this, but too few of your witnesses have. Ask for a proof under a checkpoint that they have cosigned."
+		return "The log has signed this checkpoint, but too few of your witnesses have. Ask for a proof under a checkpoint that they have cosigned."
 	case errors.Is(err, proof.ErrSignature):
-		return "If the log has had another key before or since, graven key handover proves it: verify takes that with --handover FILE."
+		return "If the log's key has changed, ask its operator for the proof from graven key handover, and pass it to verify with --handover FILE."
 	case errors.Is(err, proof.ErrTooOld):
-		return "Ask for a newer proof: this one was true when the log was smaller than you know it to be."
+		return "Ask for a newer proof: this one dates from when the log had fewer records than you require."
 	case errors.Is(err, graven.ErrUnsupported), errors.Is(err, proof.ErrUnknownVersion):
-		return "This was made by a newer program; nothing need be wrong with it. Use that one."
+		return "This was probably written by a newer version of Graven and may be intact. Use a newer version to read it."
 	case errors.Is(err, graven.ErrDerived):
 		return "" // it says what makes it again
 	case errors.Is(err, graven.ErrDamaged):
-		return "List all damage with: graven check   " + repairHint
+		return "List all damage with: graven check\n" + repairHint
 	case errors.Is(err, fs.ErrExist):
-		return "Nothing was changed. Name a file that is not there yet."
+		return "Nothing was changed. Choose a file name that does not exist yet."
 	case errors.Is(err, fs.ErrPermission):
-		return "Look at the owner and the mode of the file or directory, or work as another user."
+		return "Check the owner and permissions of the file or directory, or run the command as another user."
 	}
 	return ""
 }
@@ -207,11 +207,11 @@ func noStoreHint(dir string) string {
 	}
 	switch {
 	case has(dir, "log") && has(dir, "blocks"):
-		return fmt.Sprintf("%s is a vault's folder. Name the store above it: --store %s", dir, filepath.Join(dir, "..", ".."))
+		return fmt.Sprintf("%s is a vault's folder. Use the store that contains it: --store %s", dir, filepath.Join(dir, "..", ".."))
 	case filepath.Base(dir) == "vaults":
-		return fmt.Sprintf("Name the store above it: --store %s", filepath.Dir(dir))
+		return fmt.Sprintf("Use the store that contains it: --store %s", filepath.Dir(dir))
 	case has(dir, defaultStore, "vaults"):
-		return fmt.Sprintf("There is one below: --store %s", filepath.Join(dir, defaultStore))
+		return fmt.Sprintf("There is a store inside that directory: --store %s", filepath.Join(dir, defaultStore))
 	}
-	return "Make one with: graven init   or name an existing one with --store DIR or GRAVEN_STORE."
+	return "Create a store with graven init, or choose an existing one with --store DIR or GRAVEN_STORE."
 }

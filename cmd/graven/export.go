@@ -21,23 +21,25 @@ func (a *app) exportCommand() *cobra.Command {
 	var tlog bool
 	cmd := &cobra.Command{
 		Use:   "export DIR [--prefix P] [--at AT] | export DIR --tlog",
-		Short: "Write every value under a prefix to a file, now or as it was; or the log, for any web server",
-		Long: "Write the value of every key that begins with P to a file below DIR, under the key without P. Each file appears\n" +
-			"whole or not at all; files that are there already are replaced, others left alone. Keys that cannot be the\n" +
-			"name of a file below DIR, of which one is both a file and a folder, or that lead through a link or into a\n" +
-			"store or backup, are listed as skipped, and the exit code is then 7. Damaged values are listed and not\n" +
-			"written; the exit code is then 1.\n\n" +
-			"With --tlog, write the log itself instead: checkpoint, tiles and entries as C2SP tlog-tiles has them. Put behind\n" +
-			"any web server, DIR is a log that every tlog client can read and hold against its signature. Another export goes\n" +
-			"on from the checkpoint that is there; without that file it writes everything again.",
+		Short: "Write values to files, or write the log for a web server to publish",
+		Long: "Write the value of every key that begins with P to a file in DIR. The file's path is the key without\n" +
+			"P. Each file is written completely or not at all. Existing files of the same name are replaced, and\n" +
+			"other files are left alone.\n\n" +
+			"A key is listed as skipped, and the exit code is 7, if it is not a valid path inside DIR, if the\n" +
+			"same name would be both a file and a folder, or if its path leads through a symbolic link or into a\n" +
+			"store or backup. Damaged values are listed and not written, and the exit code is 1.\n\n" +
+			"With --tlog, write the log itself instead: its checkpoint, tiles and entries in the C2SP tlog-tiles\n" +
+			"layout. Publish DIR with any web server, and any tlog client can read the log and verify its\n" +
+			"signature. A later export resumes from the checkpoint file in DIR, or writes everything again if\n" +
+			"that file is missing.",
 		Example: "  graven export /tmp/then --prefix documents/ --at 2026-11-21\n  graven export /var/www/log --tlog",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if tlog && (prefix != "" || at != "") {
-				return usage("--tlog writes the whole log as it is now; it takes neither --prefix nor --at")
+				return usage("--tlog writes the entire current log and cannot be used with --prefix or --at")
 			}
 			if tlog && a.conf.Server != "" {
-				return usage("--tlog writes what the server has already, at %s/log/%s/", a.conf.Server, a.conf.Vault)
+				return usage("--tlog cannot be used with --server; the server already publishes these files at %s/log/%s/", a.conf.Server, a.conf.Vault)
 			}
 			if tlog {
 				return a.withVault(cmd.Context(), true, func(v *graven.Vault) error {
@@ -145,7 +147,7 @@ func (ex *exporter) file(e graven.Entry) error {
 	if err := ex.root.MkdirAll(filepath.Dir(name), 0o777); errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EROFS) {
 		return err
 	} else if err != nil {
-		ex.skip(e, fmt.Sprintf("its folder cannot be made: %v", err))
+		ex.skip(e, fmt.Sprintf("its folder cannot be created: %v", err))
 		return nil
 	}
 	if info, err := ex.root.Lstat(name); err == nil && !info.Mode().IsRegular() {
@@ -183,7 +185,7 @@ func (ex *exporter) enter(name string) string {
 	for ; known < len(parts); known++ {
 		at := filepath.Join(parts[:known+1]...)
 		if info, err := ex.root.Lstat(at); err == nil && info.Mode()&os.ModeSymlink != 0 {
-			return at + " is a link"
+			return at + " is a symbolic link"
 		}
 		if kind := kept(filepath.Join(ex.dir, at)); kind != "" {
 			return at + " is a " + kind
@@ -221,20 +223,20 @@ func (ex *exporter) skip(e graven.Entry, why string) {
 func badName(name string) string {
 	switch {
 	case name == "":
-		return "nothing is left of it without the prefix"
+		return "the key equals the prefix, which leaves no file name"
 	case strings.ContainsRune(name, 0):
-		return "a NUL byte cannot stand in a file's name"
+		return "a file name cannot contain a NUL byte"
 	case strings.HasPrefix(name, "/"):
-		return "it begins with /"
+		return "the path begins with /"
 	}
 	for _, part := range strings.Split(name, "/") {
 		switch {
 		case part == "":
-			return "it has an empty part"
+			return "the path has an empty component"
 		case part == ".", part == "..":
-			return "it has a part " + part
+			return "the path has the component " + part
 		case len(part) > 255:
-			return "a part of it is longer than 255 bytes"
+			return "a path component is longer than 255 bytes"
 		}
 	}
 	return ""

@@ -76,10 +76,10 @@ func (ex *logExporter) before() (uint64, error) {
 	}
 	old, err := ex.v.OpenCheckpoint(note)
 	if err != nil {
-		return 0, fmt.Errorf("%w: it is not of this log: %v", graven.ErrConflict, err)
+		return 0, fmt.Errorf("%w: the checkpoint does not belong to this log: %v", graven.ErrConflict, err)
 	}
 	if head := ex.w.Head(); old.Size > head.Size {
-		return 0, fmt.Errorf("%w: it is over %d records, the vault has %d", graven.ErrConflict, old.Size, head.Size)
+		return 0, fmt.Errorf("%w: the checkpoint covers %d records, but the vault has only %d", graven.ErrConflict, old.Size, head.Size)
 	}
 	file, err := ex.w.ProveConsistency(old.Size)
 	if err != nil {
@@ -94,7 +94,7 @@ func (ex *logExporter) before() (uint64, error) {
 		err = result.CheckOld(old)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%w: it is of another history: %v", graven.ErrConflict, err)
+		return 0, fmt.Errorf("%w: the checkpoint belongs to a different history: %v", graven.ErrConflict, err)
 	}
 	return old.Size, nil
 }

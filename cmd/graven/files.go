@@ -18,7 +18,7 @@ import (
 // Nothing is written into a store or a backup.
 func writeFile(ctx context.Context, name string, from io.WriterTo) error {
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
-		return usage("%s is a directory; a file's name is wanted", name)
+		return usage("%s is a directory; expected a file name", name)
 	} else if err == nil && !info.Mode().IsRegular() {
 		return writePipe(ctx, name, from)
 	}
@@ -73,9 +73,9 @@ func wantDirectory(what, name string) error {
 	info, err := os.Stat(name)
 	switch {
 	case err == nil && !info.IsDir():
-		return usage("%s %s is no directory; wanted one", what, name)
+		return usage("%s %s is not a directory", what, name)
 	case errors.Is(err, syscall.ENOTDIR):
-		return usage("%s %s: a part of this path is no directory; wanted one", what, name)
+		return usage("%s %s: a component of this path is not a directory", what, name)
 	}
 	return nil
 }

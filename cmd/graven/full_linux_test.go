@@ -45,7 +45,7 @@ func TestDiskFull(t *testing.T) {
 		if code == 0 && n < 200 {
 			continue
 		}
-		if code != exitUnavailable || !strings.Contains(out, "graven: ") || !strings.Contains(out, "Make room") {
+		if code != exitUnavailable || !strings.Contains(out, "graven: ") || !strings.Contains(out, "Free some disk space") {
 			t.Fatalf("put %d: exit code %d, want %d: %s", n, code, exitUnavailable, out)
 		}
 		break

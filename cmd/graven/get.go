@@ -19,16 +19,19 @@ func (a *app) getCommand() *cobra.Command {
 	var at, out, seq, number, part string
 	cmd := &cobra.Command{
 		Use:   "get KEY [--at AT] | --record SEQ [--op N]  [--range FIRST-LAST] [--out FILE]",
-		Short: "Write a key's value, now or as it was, to standard output or a file",
-		Long: "Write a key's value, or with --record one that a transaction carries, as that of an append, which has no key;\n" +
-			"--op says which, counted from 0, if there are several. Every byte is hashed again before it is written: damaged\n" +
-			"bytes never come out, and the command then exits with 1. --out leaves a whole file or none; standard output may\n" +
-			"hold the part before the damage. --range writes a part, and reads no more than the chunks that it touches.",
+		Short: "Print or save a key's current or past value",
+		Long: "Write a key's value to standard output, or to a file with --out. With --record, write the value\n" +
+			"stored by that record's transaction; this is how to read an append, which has no key. If the\n" +
+			"transaction has several values, choose one with --op, counting from 0.\n\n" +
+			"Every byte is checked against its hash before it is written. Damaged bytes are never output, and the\n" +
+			"exit code is then 1. --out writes the complete file or nothing, but standard output may already have\n" +
+			"received the part before the damage.\n\n" +
+			"--range writes part of the value, and reads only the chunks that the range touches.",
 		Example: "  graven get notes/today\n  graven get notes/today --at 2d --out notes.txt\n  graven get --record 17\n  graven get film --range 0-1023",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if (len(argv) == 1) == (seq != "") || seq == "" && number != "" || seq != "" && at != "" {
-				return usage("wanted KEY, or --record SEQ [--op N] without --at")
+				return usage("expected KEY, or --record SEQ [--op N] without --at")
 			}
 			if seq != "" {
 				return a.getOp(cmd.Context(), seq, number, part, out)
@@ -51,10 +54,10 @@ func (a *app) getCommand() *cobra.Command {
 		},
 	}
 	atFlag(cmd, &at)
-	cmd.Flags().StringVar(&out, "out", "", "write to this file instead")
-	cmd.Flags().StringVar(&part, "range", "", "only these bytes, counted from 0; the last may be left out")
-	cmd.Flags().StringVar(&seq, "record", "", "write the value that the transaction in this record carries")
-	cmd.Flags().StringVar(&number, "op", "", "of this op of the record, counted from 0")
+	cmd.Flags().StringVar(&out, "out", "", "write to this file instead of standard output")
+	cmd.Flags().StringVar(&part, "range", "", "write only bytes FIRST-LAST, counting from 0; FIRST- reads to the end")
+	cmd.Flags().StringVar(&seq, "record", "", "write the value stored by the transaction in this record")
+	cmd.Flags().StringVar(&number, "op", "", "with --record: which operation to read, counting from 0")
 	return cmd
 }
 
@@ -67,7 +70,7 @@ func (a *app) getOp(ctx context.Context, record, number, part, out string) error
 	wanted := -1
 	if number != "" {
 		if wanted, err = strconv.Atoi(number); err != nil || wanted < 0 {
-			return usage("op %q: wanted a number from 0", number)
+			return usage("op %q: expected a non-negative integer", number)
 		}
 	}
 	return a.withView(ctx, "", func(w view) error {
@@ -79,7 +82,7 @@ func (a *app) getOp(ctx context.Context, record, number, part, out string) error
 			return err
 		}
 		if wanted >= len(ops) {
-			return fmt.Errorf("op %d of record %d: %w: it has %d", wanted, seq, graven.ErrNotFound, len(ops))
+			return fmt.Errorf("op %d of record %d: %w: the record has %d ops", wanted, seq, graven.ErrNotFound, len(ops))
 		}
 		values := 0
 		for i := range ops {
@@ -91,7 +94,7 @@ func (a *app) getOp(ctx context.Context, record, number, part, out string) error
 			}
 		}
 		if number == "" && values != 1 {
-			return usage("record %d carries %d values; say which with --op N, see graven show %d", seq, values, seq)
+			return usage("record %d has %d values; choose one with --op N, see graven show %d", seq, values, seq)
 		}
 		op := &ops[wanted]
 		val, err := w.ValueOf(seq, wanted, op)
@@ -128,7 +131,7 @@ func partOf(val value, text string) (valueSource, error) {
 		last, err = strconv.ParseUint(to, 10, 63)
 	}
 	if !ok || err != nil || to != "" && first > last {
-		return nil, usage("range %q: wanted FIRST-LAST, or FIRST- to the end, counted from 0", text)
+		return nil, usage("range %q: expected FIRST-LAST, or FIRST- to read to the end, counting from 0", text)
 	}
 	if first >= val.Size() {
 		return nil, usage("range %q: the value has %d bytes", text, val.Size())

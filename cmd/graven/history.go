@@ -21,9 +21,10 @@ func (a *app) historyCommand() *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "history KEY [--at AT] [--limit N]",
-		Short: "List the versions of a key, the newest first",
-		Long: "List the versions of a key, the newest first, deletions too. Each line is the seq of the record that wrote the\n" +
-			"version, its number, its size, that record's time, and the id of the value, or the word deleted.",
+		Short: "List the versions of a key, newest first",
+		Long: "List the versions of a key, newest first, including deletions. The columns are the seq of the record\n" +
+			"that wrote the version, the version number, the size, the record's time, and the value's id (its\n" +
+			"SHA-256 hash) or the word \"deleted\".",
 		Example: "  graven history notes/today\n  graven get notes/today --at 17   # the value that record 17 wrote",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -32,7 +33,7 @@ func (a *app) historyCommand() *cobra.Command {
 				return err
 			}
 			if limit < 0 {
-				return usage("limit %d: wanted at least 0", limit)
+				return usage("limit %d: expected at least 0", limit)
 			}
 			return a.withView(cmd.Context(), at, func(w view) error {
 				n := 0
@@ -55,7 +56,7 @@ func (a *app) historyCommand() *cobra.Command {
 		},
 	}
 	atFlag(cmd, &at)
-	cmd.Flags().IntVar(&limit, "limit", 0, "at most so many (0: all)")
+	cmd.Flags().IntVar(&limit, "limit", 0, "show at most this many versions (0 for all)")
 	return cmd
 }
 
@@ -81,10 +82,13 @@ func (a *app) diffCommand() *cobra.Command {
 	var values bool
 	cmd := &cobra.Command{
 		Use:   "diff [PREFIX] --from AT [--to AT] [--values]",
-		Short: "List what changed between two moments",
-		Long: "List the keys that begin with PREFIX and differ between two moments, one a line: + for a key that was added, - for\n" +
-			"one that was deleted, ~ for one whose value changed. --to is now unless it is given. With --values each line is\n" +
-			"followed by the ids of the values before and after. A key that was written again with the same bytes is no change.",
+		Short: "List the keys that changed between two points in time",
+		Long: "List the keys that begin with PREFIX and differ between two points in time, one per line:\n\n" +
+			"  +  the key was added\n" +
+			"  -  the key was deleted\n" +
+			"  ~  its value changed\n\n" +
+			"--to defaults to now. --values also prints the ids of the old and new values. A key that was\n" +
+			"rewritten with the same bytes does not count as changed.",
 		Example: "  graven diff rules/ --from 2026-01-01 --to 2026-07-01\n  graven diff --from 2h",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -96,12 +100,12 @@ func (a *app) diffCommand() *cobra.Command {
 				}
 			}
 			if from == "" {
-				return usage("--from AT is missing: diff compares that moment with --to, or with now")
+				return usage("--from AT is missing: give the earlier point in time to compare")
 			}
 			return a.withView(cmd.Context(), to, func(after view) error {
 				before, err := viewAt(after, from, a.now)
 				if errors.Is(err, graven.ErrFuture) && to != "" {
-					return usage("--from %s lies behind --to", from)
+					return usage("--from %s is later than --to", from)
 				}
 				if err != nil {
 					return err
@@ -110,9 +114,9 @@ func (a *app) diffCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "", "the earlier moment, like --at of other verbs")
-	cmd.Flags().StringVar(&to, "to", "", "the later moment (default: now)")
-	cmd.Flags().BoolVar(&values, "values", false, "show the ids of the values too")
+	cmd.Flags().StringVar(&from, "from", "", "the earlier point: a seq, a time, a date (its end in UTC) or an age (2h)")
+	cmd.Flags().StringVar(&to, "to", "", "the later point (default: now)")
+	cmd.Flags().BoolVar(&values, "values", false, "also show the ids of the old and new values")
 	return cmd
 }
 
@@ -161,9 +165,10 @@ func (a *app) change(old, now *graven.Entry, values bool) error {
 func (a *app) findCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "find sha256:HEX|FILE",
-		Short: "Find every record and key that holds these bytes",
-		Long: "Find every put and append of a value, by its id or by the bytes of FILE (- for standard input): one a line, the seq\n" +
-			"of the record, its time, and the key, or the word append. A line whose key has these bytes still begins with *.",
+		Short: "Find every record and key that stored a given value",
+		Long: "Find every put and append of a value. Give the value's id, or a FILE with the same bytes (- for\n" +
+			"standard input). The columns are the record's seq, its time, and the key or the word \"append\". A\n" +
+			"line begins with * if the key still has this value.",
 		Example: "  graven find build/output.tar\n  graven find sha256:2c26b46b68ffc68ff99b453c1d30413413422d706483bfa0f98a5e886266e7ae",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -185,7 +190,7 @@ func (a *app) valueID(ctx context.Context, s string) (id record.ID, err error) {
 		return id, nil
 	}
 	if info, err := os.Stat(s); err == nil && info.IsDir() {
-		return id, usage("%s is a directory; wanted a file, or the id of a value: sha256:HEX", s)
+		return id, usage("%s is a directory; expected a file, or the id of a value: sha256:HEX", s)
 	}
 	in, err := a.input(ctx, []string{s}, 0)
 	if _, bare := record.ParseID("sha256:" + s); bare == nil && errors.Is(err, fs.ErrNotExist) {

@@ -27,19 +27,20 @@ func (a *app) importCommand() *cobra.Command {
 	var prefix string
 	cmd := &cobra.Command{
 		Use:   "import DIR [--prefix P]",
-		Short: "Put every regular file of a tree under its path",
-		Long: "Put every regular file below DIR under the key P and its path, with / between the parts. A file whose bytes\n" +
-			"its key has already is passed over. What is not a regular file is listed as skipped, and so is the store itself.\n" +
-			"A transaction holds up to 256 files or 8 MiB and prints its receipt once it is durable, so that an import that\n" +
-			"was interrupted is simply run again. Nothing is deleted. Files that could not be read are listed, and the exit\n" +
-			"code is then 7.",
+		Short: "Store every file of a directory, with its path as the key",
+		Long: "Store every regular file under DIR. The key is P followed by the file's path relative to DIR, with /\n" +
+			"as the separator. A file is not written again if its key already has the same bytes, and no key is\n" +
+			"deleted. Other file types and the store's own directory are listed as skipped. Files that cannot be\n" +
+			"read are listed too, and the exit code is then 7.\n\n" +
+			"Files are committed in transactions of up to 256 files or 8 MiB, and each receipt is printed once\n" +
+			"its transaction is durable. If an import is interrupted, run it again to resume.",
 		Example: "  graven import ~/documents --prefix documents/",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if info, err := os.Stat(argv[0]); err != nil {
 				return err
 			} else if !info.IsDir() {
-				return usage("%s is not a directory; put takes single files", argv[0])
+				return usage("%s is not a directory; use graven put for a single file", argv[0])
 			}
 			start, err := parsePrefix(prefix)
 			if err != nil {
@@ -59,7 +60,7 @@ func (a *app) importCommand() *cobra.Command {
 }
 
 func prefixFlag(cmd *cobra.Command, prefix *string) {
-	cmd.Flags().StringVar(prefix, "prefix", "", "what the keys begin with; written like a key")
+	cmd.Flags().StringVar(prefix, "prefix", "", "key prefix, written like a key")
 }
 
 // importer is one import under way.
@@ -156,7 +157,7 @@ func (im *importer) skip(path, why string) {
 
 func (im *importer) fail(path string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
-		im.skip(path, "it is gone")
+		im.skip(path, "it no longer exists")
 		return
 	}
 	im.failed++
@@ -228,7 +229,7 @@ func (im *importer) file(f sourceFile) error {
 		return nil
 	}
 	if !before.Mode().IsRegular() || !os.SameFile(seen, before) {
-		im.skip(f.path, "it is not a regular file any more")
+		im.skip(f.path, "it is no longer a regular file")
 		return nil
 	}
 	same, err := im.unchanged(f.key, in, before.Size())

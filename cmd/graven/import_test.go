@@ -73,8 +73,8 @@ func TestImportRaces(t *testing.T) {
 		t.Errorf("stored %d, skipped %d, failed %d; want 3, 5, 1\n%s", im.stored, im.skipped, im.failed, &talk)
 	}
 	for _, want := range []string{
-		"gone: it is gone", "link: it is not a regular file any more", "pipe: it is not a regular file any more",
-		"folder: it is not a regular file any more", "store: it is the store itself",
+		"gone: it no longer exists", "link: it is no longer a regular file", "pipe: it is no longer a regular file",
+		"folder: it is no longer a regular file", "store: it is the store itself",
 	} {
 		if !strings.Contains(talk.String(), want+"\n") {
 			t.Errorf("nothing says %q:\n%s", want, &talk)

@@ -29,7 +29,7 @@ func parseObject(text []byte) (*object, error) {
 	o := &object{members: map[string]json.RawMessage{}}
 	d := json.NewDecoder(bytes.NewReader(text))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return nil, usage("wanted one JSON object {…}, got %s", shortened(text))
+		return nil, usage("expected one JSON object {…}, got %s", shortened(text))
 	}
 	for d.More() {
 		t, err := d.Token()
@@ -42,7 +42,7 @@ func parseObject(text []byte) (*object, error) {
 			return nil, broken(err)
 		}
 		if _, twice := o.members[name]; twice {
-			return nil, usage("member %q stands there twice", name)
+			return nil, usage("field %q appears twice", name)
 		}
 		o.members[name] = value
 	}
@@ -50,16 +50,16 @@ func parseObject(text []byte) (*object, error) {
 		return nil, broken(err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, usage("wanted one JSON object, and nothing behind it")
+		return nil, usage("expected one JSON object with nothing after it")
 	}
 	return o, nil
 }
 
 func broken(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return usage("broken JSON: the object has no end")
+		return usage("invalid JSON: the object is not closed")
 	}
-	return usage("broken JSON: %w", err)
+	return usage("invalid JSON: %w", err)
 }
 
 // take removes a member; ok is false if it is not there.
@@ -72,7 +72,7 @@ func (o *object) take(name string) (value json.RawMessage, ok bool) {
 
 func (o *object) fail(name, wanted string, got []byte) {
 	if o.err == nil {
-		o.err = usage("%s: wanted %s, got %s", name, wanted, shortened(got))
+		o.err = usage("%s: expected %s, got %s", name, wanted, shortened(got))
 	}
 }
 
@@ -86,7 +86,7 @@ func (o *object) text(name string) *string {
 	if value[0] != '"' || json.Unmarshal(value, &s) != nil {
 		o.fail(name, "a string", value)
 	} else if !utf8.Valid(value) || halfSurrogate(value) {
-		o.fail(name, "text of whole characters", value)
+		o.fail(name, "valid Unicode text", value)
 	}
 	return &s
 }
@@ -123,7 +123,7 @@ func (o *object) number(name string) *uint64 {
 	}
 	n, err := strconv.ParseUint(string(value), 10, 53)
 	if err != nil {
-		o.fail(name, "a whole number from 0", value)
+		o.fail(name, "a non-negative integer", value)
 	}
 	return &n
 }
@@ -132,7 +132,7 @@ func (o *object) number(name string) *uint64 {
 func (o *object) flag(name string) bool {
 	value, ok := o.take(name)
 	if ok && string(value) != "true" {
-		o.fail(name, "true, or no such member", value)
+		o.fail(name, "true (or omit the field)", value)
 	}
 	return ok
 }
@@ -159,7 +159,7 @@ func (o *object) end() error {
 		return o.err
 	}
 	if left := slices.Sorted(maps.Keys(o.members)); len(left) > 0 {
-		return usage("unknown member %q; known are %s", left[0], strings.Join(o.known, ", "))
+		return usage("unknown field %q; the fields are %s", left[0], strings.Join(o.known, ", "))
 	}
 	return nil
 }

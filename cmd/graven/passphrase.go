@@ -41,7 +41,7 @@ func (a *app) withKeys(ctx context.Context, o graven.Options) (graven.Options, e
 func readPassphrase(flag, name string) (local.Passphrase, error) {
 	text, err := readSecret(flag, name)
 	if err == nil && text == "" {
-		err = usage("%s %s is empty: wanted a passphrase", flag, name)
+		err = usage("%s %s is empty: expected a passphrase", flag, name)
 	}
 	return local.Passphrase(text), err
 }
@@ -57,7 +57,7 @@ func readSecret(flag, name string) (string, error) {
 		others &^= 0o040 // so systemd and Kubernetes hand a secret of root's to one service
 	}
 	if others != 0 {
-		return "", usage("%s %s can be read or written by others (%v); chmod 600 mends it", flag, name, info.Mode().Perm())
+		return "", usage("%s %s can be read or written by others (%v); fix this with chmod 600", flag, name, info.Mode().Perm())
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -105,7 +105,7 @@ func (p *typedPassphrase) sealKey(text []byte) ([]byte, error) {
 func (a *app) ask(ctx context.Context, what string) (local.Passphrase, error) {
 	in, ok := a.in.(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
-		return "", errors.New("there is no terminal to ask for the passphrase; name a file that holds it with --passphrase-file")
+		return "", errors.New("there is no terminal to ask for the passphrase; put it in a file and use --passphrase-file")
 	}
 	before, err := term.GetState(int(in.Fd()))
 	if err != nil {
@@ -137,13 +137,15 @@ func (a *app) keyEncryptCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "encrypt [--new-passphrase-file FILE]",
-		Short: "Encrypt the vault's signing keys with a passphrase, or with another one",
-		Long: "Encrypt the files of the vault's signing keys, each as age -a -p would. The passphrase is that in\n" +
-			"--new-passphrase-file, or else in --passphrase-file, or it is asked for. Keys that are encrypted already are opened\n" +
-			"with --passphrase-file first. From then on whatever writes wants the passphrase; reading, verifying and backups\n" +
-			"do not. Keep it, or a plain copy of the keys, in a safe place: without either nothing can be written any more.\n\n" +
-			"The plain files are replaced, which does not wipe the disk. A key that was never plain on it: graven init\n" +
-			"--passphrase-file FILE.",
+		Short: "Encrypt the vault's signing keys, or change their passphrase",
+		Long: "Encrypt the vault's signing key files, in the same format as \"age -a -p\". The passphrase comes from\n" +
+			"--new-passphrase-file, else from --passphrase-file, else from a prompt. Keys that are already\n" +
+			"encrypted are first decrypted with --passphrase-file.\n\n" +
+			"After this, every command that writes needs the passphrase. Reading, verifying and backups do not.\n" +
+			"Keep the passphrase, or an unencrypted copy of the keys, in a safe place: if you lose both, you can\n" +
+			"no longer write to the vault.\n\n" +
+			"The unencrypted files are replaced, but not securely erased from the disk. To create keys that are\n" +
+			"never on disk unencrypted, use \"graven init --passphrase-file FILE\".",
 		Example: "  (umask 077; head -c 20 /dev/urandom | base64 >passphrase)\n  graven key encrypt --new-passphrase-file passphrase",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -173,7 +175,7 @@ func (a *app) keyEncryptCommand() *cobra.Command {
 			return a.rewriteKeys(cmd.Context(), o, "encrypted")
 		},
 	}
-	cmd.Flags().StringVar(&file, "new-passphrase-file", "", "file with the passphrase that the keys are to have")
+	cmd.Flags().StringVar(&file, "new-passphrase-file", "", "file with the new passphrase")
 	return cmd
 }
 
@@ -182,7 +184,7 @@ func (a *app) askTwice(ctx context.Context) (local.Passphrase, error) {
 	if err != nil {
 		return "", err
 	}
-	again, err := a.ask(ctx, "Once more: ")
+	again, err := a.ask(ctx, "Repeat the passphrase: ")
 	if err == nil && !bytes.Equal([]byte(pass), []byte(again)) {
 		err = usage("the two passphrases differ; nothing was changed")
 	}
@@ -191,9 +193,10 @@ func (a *app) askTwice(ctx context.Context) (local.Passphrase, error) {
 
 func (a *app) keyDecryptCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "decrypt",
-		Short: "Make the vault's signing keys plain files again",
-		Args:  args(cobra.NoArgs),
+		Use:     "decrypt",
+		Short:   "Remove the passphrase from the vault's signing keys",
+		Example: "  graven key decrypt --passphrase-file passphrase",
+		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, err := a.withKeys(cmd.Context(), graven.Options{})
 			if err != nil {
@@ -207,7 +210,7 @@ func (a *app) keyDecryptCommand() *cobra.Command {
 
 func (a *app) rewriteKeys(ctx context.Context, o graven.Options, become string) error {
 	if a.conf.Server != "" {
-		return usage("the signing keys of a server's vaults lie in its store: run this there, with --store DIR")
+		return usage("a server's signing keys are in its store: run this command on the server's machine, with --store DIR")
 	}
 	o.LockWait = a.conf.LockWait
 	s, err := a.openWith(ctx, o)

@@ -23,15 +23,17 @@ func (a *app) policyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "policy [show | set …]",
 		Short: "Show or change who may write, and whose writes must be signed",
-		Long: "Show the policy in force: the actors that it knows and their keys, what others may do, the retention classes.\n" +
-			"The transactions of a known actor must be signed by one of the actor's keys. The policy is a document that the log holds;\n" +
-			"a change is a record, signed by the log's key, and counts for the records behind it.",
+		Long: "Show the current vault policy: the actors that it lists and their verifier keys, whether other\n" +
+			"actors may write, and the retention classes. A listed actor must sign every transaction with one of\n" +
+			"their keys.\n\n" +
+			"The vault policy is stored in the log. Each change is a signed record, and applies to the records\n" +
+			"after it.",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.showPolicy(cmd.Context()) },
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "show",
-		Short: "Show the policy in force",
+		Short: "Show the current vault policy",
 		Args:  args(cobra.NoArgs),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return a.showPolicy(cmd.Context()) },
 	}, a.policySetCommand())
@@ -50,16 +52,20 @@ func (a *app) policySetCommand() *cobra.Command {
 	var c policyChange
 	cmd := &cobra.Command{
 		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--propose FILE]",
-		Short: "Change the policy",
-		Long: "Change the policy in force. --key gives an actor a key (an Ed25519 or ML-DSA-44 verifier key, as graven keygen\n" +
-			"prints it); from then on writes under that name must be signed. --retire takes all keys of a known actor: nobody\n" +
-			"can write under that name. --forget takes a known actor out, who is then one of the others again. --others says\n" +
-			"whether actors that the policy does not know may write. --class adds a retention class. A key is exchanged with\n" +
-			"--retire NAME --key NAME=VKEY. --reads has a server record what it answers in a ledger beside this one: with\n" +
-			"strict before it answers, with bounded a moment later, so that a crash may take some: see graven reads. --purpose wanted\n" +
-			"refuses reads that do not say what for. --once lets keys that begin with PREFIX be written once: no second put, no\n" +
-			"delete; --not-once ends that. --propose writes the change to a file, to be signed by authority keys that are\n" +
-			"elsewhere: see graven authority.",
+		Short: "Change the vault policy",
+		Long: "Change the vault policy. One command can make several changes.\n\n" +
+			"--key gives an actor a verifier key (Ed25519 or ML-DSA-44, as printed by \"graven keygen\"). From then\n" +
+			"on, writes under that name must be signed. --retire removes all keys of a listed actor, so nobody\n" +
+			"can write under that name. To replace a key, use --retire NAME --key NAME=VKEY. --forget removes an\n" +
+			"actor from the policy altogether. --others says whether actors that are not listed may write.\n\n" +
+			"--reads makes a server record every read in a separate read ledger; see \"graven reads\". With\n" +
+			"\"strict\", a read is recorded before it is answered. With \"bounded\", it is recorded shortly\n" +
+			"afterwards, so a crash can lose some entries. \"--purpose wanted\" refuses reads that do not state a\n" +
+			"purpose.\n\n" +
+			"--once makes keys that begin with PREFIX write-once: they cannot be overwritten or deleted.\n" +
+			"--not-once removes that rule. --class adds a retention class.\n\n" +
+			"--propose writes the change to a file instead of applying it, so that authority keys held elsewhere\n" +
+			"can sign it; see \"graven authority\".",
 		Example: "  graven keygen alice --out alice.skey >alice.vkey\n  graven policy set --key alice=@alice.vkey --others refuse\n" +
 			"  graven put notes/today notes.txt --actor alice --sign alice.skey",
 		Args: args(cobra.NoArgs),
@@ -71,16 +77,16 @@ func (a *app) policySetCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&c.keys, "key", nil, "NAME=VKEY or NAME=@FILE: a key of an actor")
-	f.StringArrayVar(&c.retired, "retire", nil, "take all keys of this actor")
-	f.StringArrayVar(&c.forgotten, "forget", nil, "take this actor out of the policy")
+	f.StringArrayVar(&c.keys, "key", nil, "give an actor a verifier key: NAME=VKEY or NAME=@FILE")
+	f.StringArrayVar(&c.retired, "retire", nil, "remove all keys of this actor, so nobody can write under that name")
+	f.StringArrayVar(&c.forgotten, "forget", nil, "remove this actor from the policy")
 	f.StringArrayVar(&c.classes, "class", nil, "add a retention class")
-	f.StringVar(&c.others, "others", "", "allow or refuse")
+	f.StringVar(&c.others, "others", "", "whether actors that are not listed may write: allow or refuse")
 	f.StringVar(&c.reads, "reads", "", "how reads are recorded: "+strings.Join(record.ReadModes, ", ")+", or off")
-	f.StringArrayVar(&c.once, "once", nil, "beginning of keys that are written once")
-	f.StringArrayVar(&c.again, "not-once", nil, "beginning of keys that were")
-	f.StringVar(&c.propose, "propose", "", "write the change to this file, and do not make it")
-	f.StringVar(&c.purpose, "purpose", "", "wanted: who reads says what for; or free")
+	f.StringArrayVar(&c.once, "once", nil, "make keys with this prefix write-once")
+	f.StringArrayVar(&c.again, "not-once", nil, "remove the write-once rule for this key prefix")
+	f.StringVar(&c.propose, "propose", "", "write the change to this file instead of applying it")
+	f.StringVar(&c.purpose, "purpose", "", "whether reads must state a purpose: wanted (they must) or free")
 	return cmd
 }
 
@@ -89,7 +95,7 @@ func (a *app) showPolicy(ctx context.Context) error {
 		doc, number := v.Policy()
 		text, err := doc.Append(nil)
 		if err != nil { // it says nothing that this program knows
-			return fmt.Errorf("policy %d: %w: a newer program wrote it", number, graven.ErrUnsupported)
+			return fmt.Errorf("policy %d: %w: a newer version of Graven wrote it", number, graven.ErrUnsupported)
 		}
 		out := struct {
 			Number uint64          `json:"number"`
@@ -106,10 +112,10 @@ func (a *app) showPolicy(ctx context.Context) error {
 					fmt.Fprintf(w, "actor      %s  signs with %s\n", oneLine(formatActor(who.Actor)), oneLine(formatVKey(key)))
 				}
 			}
-			fmt.Fprintf(w, "others     %s\n", map[bool]string{false: "may write, and do not sign", true: "may not write"}[doc.Refuse])
+			fmt.Fprintf(w, "others     %s\n", map[bool]string{false: "may write without signing", true: "may not write"}[doc.Refuse])
 			fmt.Fprintf(w, "classes    %s\n", strings.Join(doc.Classes, " "))
 			for _, prefix := range doc.Once {
-				fmt.Fprintf(w, "once       %q: a key that begins so is written once\n", prefix)
+				fmt.Fprintf(w, "once       %q: keys with this prefix are write-once\n", prefix)
 			}
 			fmt.Fprintf(w, "reads      %s\n", cmp.Or(doc.Reads, "not recorded")+map[bool]string{true: ", with their purpose"}[doc.Purpose])
 		})
@@ -127,17 +133,17 @@ func formatActor(name string) string {
 // formatVKey writes a verifier key, or of a long one what names it.
 func formatVKey(key string) string {
 	if k, err := proof.ParseVKey(key); err == nil && k.Type() == proof.TypeMLDSA44 {
-		return record.KeyIDOf(key) + " (ML-DSA-44; whole with -o json)"
+		return record.KeyIDOf(key) + " (ML-DSA-44; shown in full with -o json)"
 	}
 	return key
 }
 
 func (a *app) setPolicy(ctx context.Context, c policyChange) error {
 	if c.others != "" && c.others != "allow" && c.others != "refuse" {
-		return usage("--others %q: wanted allow or refuse", c.others)
+		return usage("--others %q: expected allow or refuse", c.others)
 	}
 	if c.purpose != "" && c.purpose != "wanted" && c.purpose != "free" {
-		return usage("--purpose %q: wanted wanted or free", c.purpose)
+		return usage("--purpose %q: expected \"wanted\" or \"free\"", c.purpose)
 	}
 	return a.withVault(ctx, false, func(v *graven.Vault) error {
 		doc, number := v.Policy()
@@ -153,7 +159,7 @@ func (a *app) setPolicy(ctx context.Context, c policyChange) error {
 			return usage("policy: %w", err)
 		}
 		if string(before) == string(after) {
-			return usage("that is policy %d already; nothing was written", number)
+			return usage("policy %d already has these settings; nothing was written", number)
 		}
 		if c.propose != "" {
 			p, err := v.ProposePolicy(doc, number)
@@ -176,7 +182,7 @@ func (a *app) amend(ctx context.Context, doc *record.Policy, c policyChange) err
 		return slices.BinarySearchFunc(doc.Actors, name, func(x record.PolicyActor, name string) int { return strings.Compare(x.Actor, name) })
 	}
 	unknown := func(flag, name string) error {
-		return usage("--%s %q: the policy does not know that actor; known are: %s", flag, name, actorNames(doc.Actors))
+		return usage("--%s %q: the policy does not list that actor; it lists: %s", flag, name, actorNames(doc.Actors))
 	}
 	for _, name := range c.forgotten {
 		i, known := place(name)
@@ -211,7 +217,7 @@ func (a *app) amend(ctx context.Context, doc *record.Policy, c policyChange) err
 			at += 1 + next
 		}
 		if at < 0 {
-			return usage("--key %q: wanted NAME=VKEY or NAME=@FILE", pair)
+			return usage("--key %q: expected NAME=VKEY or NAME=@FILE", pair)
 		}
 		key, err := a.readVKey(ctx, pair[at+1:], proof.TypeEd25519, proof.TypeMLDSA44)
 		if err != nil {
@@ -220,7 +226,7 @@ func (a *app) amend(ctx context.Context, doc *record.Policy, c policyChange) err
 		if k, err := proof.ParseVKey(key); err != nil {
 			return usage("--key %q: %w", pair[:at], err)
 		} else if k.Type() != proof.TypeEd25519 && k.Type() != proof.TypeMLDSA44 {
-			return usage("--key %q: a key of type %d; wanted 1 (Ed25519) or 6 (ML-DSA-44)", pair[:at], k.Type())
+			return usage("--key %q: the key has type %d; expected 1 (Ed25519) or 6 (ML-DSA-44)", pair[:at], k.Type())
 		}
 		who := enter(pair[:at])
 		if i, there := slices.BinarySearch(who.Keys, key); !there {
@@ -235,7 +241,7 @@ func (a *app) amend(ctx context.Context, doc *record.Policy, c policyChange) err
 	for _, prefix := range c.again {
 		i, there := slices.BinarySearch(doc.Once, prefix)
 		if !there {
-			return usage("--not-once %q: the policy has %q", prefix, doc.Once)
+			return usage("--not-once %q: not a write-once prefix; the policy has %q", prefix, doc.Once)
 		}
 		doc.Once = slices.Delete(doc.Once, i, i+1)
 	}
@@ -278,21 +284,22 @@ func (a *app) keygenCommand() *cobra.Command {
 	var out, kind string
 	cmd := &cobra.Command{
 		Use:   "keygen NAME --out FILE [--type ed25519|ml-dsa-44]",
-		Short: "Make a key pair for an actor",
-		Long: "Make a key pair with which an actor signs. The signing key goes to FILE, which must be new and only its owner can\n" +
-			"read; the verifier key is printed. NAME names the key and need not be the actor's.",
+		Short: "Create a signing key and a verifier key for an actor",
+		Long: "Create a key pair with which an actor signs transactions. The signing key is written to FILE, which\n" +
+			"must not exist yet and will be readable only by its owner. The verifier key is printed. NAME labels\n" +
+			"the key and need not be the actor's name.",
 		Example: "  graven keygen alice --out alice.skey >alice.vkey",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(_ *cobra.Command, argv []string) error {
 			typ, ok := map[string]byte{"ed25519": proof.TypeEd25519, "ml-dsa-44": proof.TypeMLDSA44}[kind]
 			if !ok {
-				return usage("--type %q: wanted ed25519 or ml-dsa-44", kind)
+				return usage("--type %q: expected ed25519 or ml-dsa-44", kind)
 			}
 			if out == "" {
-				return usage("--out FILE is missing: the file for the signing key")
+				return usage("--out FILE is missing: name the file to write the signing key to")
 			}
 			if proof.ValidOrigin(argv[0]) != nil {
-				return usage("name %q: wanted 1 to %d bytes of UTF-8 without white space, control characters or +", argv[0], proof.MaxOrigin)
+				return usage("name %q: expected 1 to %d bytes of UTF-8 without white space, control characters or +", argv[0], proof.MaxOrigin)
 			}
 			pair, err := proof.GenerateKey(argv[0], typ, rand.Reader)
 			if err != nil {
@@ -309,8 +316,8 @@ func (a *app) keygenCommand() *cobra.Command {
 			return a.print(map[string]string{"vkey": pair.VKey, "file": out}, func(w io.Writer) { fmt.Fprintln(w, pair.VKey) })
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "file for the signing key")
-	cmd.Flags().StringVar(&kind, "type", "ed25519", "ed25519 or ml-dsa-44")
+	cmd.Flags().StringVar(&out, "out", "", "write the signing key to this new file")
+	cmd.Flags().StringVar(&kind, "type", "ed25519", "signature algorithm: ed25519 or ml-dsa-44")
 	return cmd
 }
 
@@ -353,10 +360,10 @@ func (a *app) readSigner() error {
 		return err
 	}
 	if _, err := proof.ParseVKey(strings.TrimSpace(string(text))); err == nil {
-		return usage("%s holds a verifier key; --sign wants the file with the signing key, which graven keygen --out made", a.conf.Sign)
+		return usage("%s contains a verifier key; --sign requires the signing key that graven keygen --out created", a.conf.Sign)
 	}
 	if info.Mode().Perm()&0o077 != 0 {
-		return usage("signing key %s can be read by others; take their rights away (chmod 600) and consider it exposed", a.conf.Sign)
+		return usage("signing key %s can be read by others; restrict it with chmod 600, and treat the key as exposed", a.conf.Sign)
 	}
 	if a.signer, err = proof.NewMessageSigner(strings.TrimSpace(string(text))); err != nil {
 		return usage("signing key %s: %w", a.conf.Sign, err)

@@ -28,16 +28,16 @@ func (a *app) trusted(ctx context.Context, o verifyOptions) (t trust, err error)
 		if k, err := proof.ParseVKey(t.signer); err != nil {
 			return t, usage("--signer: %w", err)
 		} else if k.Type() != proof.TypeEd25519 && k.Type() != proof.TypeMLDSA44 {
-			return t, usage("--signer %s: a key of type %d; wanted 1 (Ed25519) or 6 (ML-DSA-44)", k.KeyName(), k.Type())
+			return t, usage("--signer %s: the key has type %d; expected 1 (Ed25519) or 6 (ML-DSA-44)", k.KeyName(), k.Type())
 		}
 	}
 	switch {
 	case o.vkey == "" && o.policy == "":
-		return t, usage("--vkey VKEY or --vkey @FILE is missing: the key that graven key prints, from whom you trust; or --policy FILE")
+		return t, usage("--vkey VKEY or --vkey @FILE is missing: give the log's verifier key (from graven key, through a source that you trust), or use --policy FILE")
 	case o.vkey != "" && o.policy != "":
-		return t, usage("--vkey and --policy: wanted one of them")
+		return t, usage("--vkey and --policy cannot be used together")
 	case o.policy != "" && o.cosigner != "":
-		return t, usage("--cosigner goes with --vkey; a policy names its witnesses itself")
+		return t, usage("--cosigner requires --vkey; with --policy, list the witnesses in the witness policy")
 	case o.policy != "":
 		if t.policy, err = a.readPolicy(ctx, o.policy); err != nil {
 			return t, err
@@ -57,7 +57,7 @@ func (a *app) trusted(ctx context.Context, o verifyOptions) (t trust, err error)
 		if k, err := proof.ParseVKey(cosigner); err != nil {
 			return t, usage("--cosigner: %w", err)
 		} else if k.Type() == proof.TypeEd25519 {
-			return t, usage("--cosigner %s: it is a log's key; wanted a cosigner's, the second that graven key prints", k.KeyName())
+			return t, usage("--cosigner %s: this is a log's key; expected a cosigner's key, which is the second line that graven key prints", k.KeyName())
 		}
 		t.cosigner = append(t.cosigner, cosigner)
 	}
@@ -107,22 +107,22 @@ func (t trust) cosignedItems(r *proof.Result) []map[string]any {
 func (t trust) sayCosigned(w io.Writer, r *proof.Result) {
 	if t.policy == nil {
 		for _, c := range r.Cosigners() {
-			fmt.Fprintf(w, "The cosigner has signed the checkpoint too, at %s by its own clock.\n", cosignTime(c.Seconds))
+			fmt.Fprintf(w, "Also checked: the cosigner signed the same checkpoint, at %s by its own clock.\n", cosignTime(c.Seconds))
 		}
 		return
 	}
 	if quorum, ok := t.policy.Quorum(); ok {
-		fmt.Fprintf(w, "The quorum of the policy, %q, is met.\n", quorum)
+		fmt.Fprintf(w, "Also checked: enough witnesses cosigned the checkpoint to meet the quorum %q of your witness policy.\n", quorum)
 	} else {
-		fmt.Fprintln(w, "The policy asks for no witness.")
+		fmt.Fprintln(w, "Your witness policy does not require any witness.")
 	}
 	for _, c := range r.Cosigners() {
 		witness, _ := t.witness(c.Key)
 		beside := ""
 		if !witness.Counts {
-			beside = "; it is not in the quorum"
+			beside = "; it does not count towards the quorum"
 		}
-		fmt.Fprintf(w, "Witness %q, key %s, has cosigned at %s by its own clock%s.\n", witness.Name, oneLine(c.Key.KeyName()), cosignTime(c.Seconds), beside)
+		fmt.Fprintf(w, "Witness %q, key %s, cosigned the checkpoint at %s by its own clock%s.\n", witness.Name, oneLine(c.Key.KeyName()), cosignTime(c.Seconds), beside)
 	}
 }
 

@@ -285,7 +285,7 @@ func TestDenied(t *testing.T) {
 		if got := cmd.ProcessState.ExitCode(); got != c.code {
 			t.Errorf("graven %s: exit code %d, want %d: %s", strings.Join(c.args, " "), got, c.code, out)
 		}
-		if c.code == exitDenied && !strings.Contains(string(out), "owner and the mode") {
+		if c.code == exitDenied && !strings.Contains(string(out), "owner and permissions") {
 			t.Errorf("graven %s does not say what to do: %s", strings.Join(c.args, " "), out)
 		}
 	}

@@ -30,23 +30,27 @@ func (a *app) proveCommand() *cobra.Command {
 	var o proveOptions
 	cmd := &cobra.Command{
 		Use:   "prove KEY | --record SEQ [--op N | --signed] | --list PREFIX | --count PREFIX | --history KEY | --consistency OLDSIZE | --transition SEQ  [--at AT] [--cosigned] [--out FILE]",
-		Short: "Make a proof: of a key, a record, a complete list, a count, a history",
-		Long: "Make a file that proves one thing to anybody who has the log's verifier key:\n\n" +
-			"  KEY                    that KEY has this value, or is absent\n" +
-			"  --record SEQ           that the log holds this record at this place (a C2SP tlog-proof)\n" +
-			"  --record SEQ --op N    that the transaction in it has this op, counted from 0; the others of a wide one are not shown\n" +
-			"  --record SEQ --signed  that the transaction in it, with all of its ops, bears its actor's signature\n" +
-			"  --list PREFIX          that these are all keys which begin with PREFIX and have a value; --from and --to are bounds;\n" +
-			"                         with --limit N the first N of them, with --reverse from the last one down; --compact leaves\n" +
-			"                         runs of deleted keys out of the file, by the log's own counts\n" +
-			"  --count PREFIX         how many keys these are\n" +
-			"  --history KEY          that these are all versions of KEY\n" +
-			"  --consistency OLDSIZE  that the first OLDSIZE records are those that a checkpoint of that size was over\n" +
-			"  --transition SEQ       that the group of records in which this one became durable leads from the state before it to\n" +
-			"                         the next, for who cannot replay the log\n\n" +
-			"It is so in the newest state, or with --at as it was then: a list or a count as of the last commit at or before AT.\n" +
-			"Where AT is a seq the proof is about that record; where it is a time, a date (its end in UTC) or an age, about that\n" +
-			"instant by the log's own clock.",
+		Short: "Create a proof of a key, record, complete list, count or history",
+		Long: "Create a proof file that anyone can check with \"graven verify\" and the log's verifier key. Each\n" +
+			"proof shows one of these things:\n\n" +
+			"  KEY                    KEY has this value, or is absent\n" +
+			"  --record SEQ           the log has this record at this position (a C2SP tlog-proof)\n" +
+			"  --record SEQ --op N    the record's transaction has this operation, counting from 0; if the\n" +
+			"                         operations are stored outside the record, the others are not revealed\n" +
+			"  --record SEQ --signed  the record's transaction, with all its operations, is signed by its actor\n" +
+			"  --list PREFIX          these are all the keys that begin with PREFIX and have a value\n" +
+			"  --count PREFIX         this many keys begin with PREFIX and have a value\n" +
+			"  --history KEY          these are all the versions of KEY\n" +
+			"  --consistency OLDSIZE  the first OLDSIZE records are unchanged since a checkpoint of that size\n" +
+			"  --transition SEQ       the group of records committed with SEQ turns the previous state into\n" +
+			"                         the next one; for verifiers that cannot replay the log\n\n" +
+			"--from and --to limit a list or a count to a range of keys. For a list, --limit N proves only the\n" +
+			"first N keys, and --reverse starts from the last key. --compact omits runs of deleted keys from the\n" +
+			"file, so the proof relies on the log's own counts for them.\n\n" +
+			"A proof is about the newest state, or about an earlier one with --at. If AT is a seq, the proof is\n" +
+			"about the state after that record. If AT is a time, a date (its end in UTC) or an age, it is about\n" +
+			"that instant by the log's own clock. A list or a count is proven as of the last commit at or before\n" +
+			"AT.",
 		Example: "  graven prove notes/today --out today.proof\n" +
 			"  graven prove --record 2 --out record.proof\n" +
 			"  graven prove --record 2 --op 0 --out op.proof\n" +
@@ -66,31 +70,31 @@ func (a *app) proveCommand() *cobra.Command {
 				}
 			}
 			if wanted != 1 {
-				return usage("wanted one of KEY, --record SEQ, --list PREFIX, --count PREFIX, --history KEY, --consistency OLDSIZE and --transition SEQ")
+				return usage("expected exactly one of KEY, --record SEQ, --list PREFIX, --count PREFIX, --history KEY, --consistency OLDSIZE and --transition SEQ")
 			}
 			if (o.limit != 0 || o.reverse) && !f.Changed("list") {
-				return usage("--limit and --reverse go with --list")
+				return usage("--limit and --reverse require --list")
 			}
 			if (o.from != "" || o.to != "") && !f.Changed("list") && !f.Changed("count") {
-				return usage("--from and --to go with --list and --count")
+				return usage("--from and --to require --list or --count")
 			}
 			if o.compact && !f.Changed("list") {
-				return usage("--compact goes with --list")
+				return usage("--compact requires --list")
 			}
 			if (o.op != "" || o.signed) && !f.Changed("record") {
-				return usage("--op and --signed go with --record")
+				return usage("--op and --signed require --record")
 			}
 			if o.op != "" && o.signed {
-				return usage("--op and --signed: wanted one of them")
+				return usage("--op and --signed cannot be used together")
 			}
 			if o.limit < 0 {
-				return usage("--limit %d: wanted at least 0", o.limit)
+				return usage("--limit %d: expected at least 0", o.limit)
 			}
 			if o.at != "" && (f.Changed("record") || f.Changed("transition")) {
-				return usage("--at goes with KEY, --list, --count and --history; a record and a group are what they are at any time")
+				return usage("--at applies only to KEY, --list, --count and --history; records and groups never change")
 			}
 			if o.at != "" && f.Changed("consistency") {
-				return usage("--at goes with KEY, --list, --count and --history; to hold two older checkpoints against each other, prove the size of each against now")
+				return usage("--at applies only to KEY, --list, --count and --history; to compare two older checkpoints, create a consistency proof for the size of each")
 			}
 			return a.withLedgerAt(cmd.Context(), o.at, func(v ledger, w view) error { return a.prove(cmd, v, w, argv, o) })
 		},
@@ -98,17 +102,17 @@ func (a *app) proveCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&o.out, "out", "", "write to this file instead of standard output")
 	f.StringVar(&o.record, "record", "", "prove this record")
-	f.StringVar(&o.op, "op", "", "prove this op of the record, counted from 0")
-	f.BoolVar(&o.signed, "signed", false, "prove that the record's transaction bears its actor's signature")
-	f.StringVar(&o.list, "list", "", "prove all keys that begin with this")
-	f.StringVar(&o.count, "count", "", "prove how many keys begin with this")
+	f.StringVar(&o.op, "op", "", "with --record: prove this operation, counting from 0")
+	f.BoolVar(&o.signed, "signed", false, "with --record: prove that the transaction is signed by its actor")
+	f.StringVar(&o.list, "list", "", "prove the complete list of keys with this prefix")
+	f.StringVar(&o.count, "count", "", "prove how many keys have this prefix")
 	f.StringVar(&o.history, "history", "", "prove all versions of this key")
-	f.StringVar(&o.consistency, "consistency", "", "prove that so many records are still what they were")
-	f.StringVar(&o.transition, "transition", "", "prove the group that this record is in")
-	f.IntVar(&o.limit, "limit", 0, "list at most so many (0: all)")
-	f.BoolVar(&o.reverse, "reverse", false, "list from the last key down")
-	f.BoolVar(&o.compact, "compact", false, "leave runs of deleted keys out of the list's file")
-	f.BoolVar(&o.cosigned, "cosigned", false, "with the ML-DSA-44 cosignature of the vault's second key (3.3 KB more), and those of its witnesses")
+	f.StringVar(&o.consistency, "consistency", "", "prove that the first OLDSIZE records are unchanged")
+	f.StringVar(&o.transition, "transition", "", "prove the state change made by the group that contains this record")
+	f.IntVar(&o.limit, "limit", 0, "list at most this many keys (0 for all)")
+	f.BoolVar(&o.reverse, "reverse", false, "list in descending order, from the last key")
+	f.BoolVar(&o.compact, "compact", false, "omit runs of deleted keys from a list proof")
+	f.BoolVar(&o.cosigned, "cosigned", false, "include the cosignatures of the vault's ML-DSA-44 key (3.3 KB more) and of its witnesses")
 	atFlag(cmd, &o.at)
 	rangeFlags(cmd, &o.from, &o.to)
 	return cmd
@@ -143,9 +147,9 @@ func (a *app) prove(cmd *cobra.Command, v ledger, w view, argv []string, o prove
 	}
 	size := r.Checkpoint().Size
 	if atEnd := o.at != "" && w.Seq() == w.Size()-1; atEnd && allDigits(o.at) {
-		a.talk("Record %d is the newest: the proof is about now, size %d.", w.Seq(), size)
+		a.talk("Record %d is the newest: the proof is about the current state, at size %d.", w.Seq(), size)
 	} else if atEnd {
-		a.talk("No record is of a time after %s: the proof is about now, size %d, and not about that time.", oneLine(o.at), size)
+		a.talk("No record is later than %s: the proof is about the current state, at size %d, and not about that time.", oneLine(o.at), size)
 	}
 	if o.out != "" {
 		if err := writeFile(cmd.Context(), o.out, bytesTo(file)); err != nil {
@@ -186,7 +190,7 @@ func (a *app) subject(cmd *cobra.Command, w view, argv []string, o proveOptions)
 	case w.Seq() == w.Size()-1:
 		at = record.Moment{} // now
 	case w.Seq() == 0:
-		return "", fmt.Errorf("position %s: %w: before record 1 there is no key", o.at, graven.ErrNotFound)
+		return "", fmt.Errorf("position %s: %w: no key exists before record 1", o.at, graven.ErrNotFound)
 	case !allDigits(o.at):
 		t, err := parseTime(o.at, a.now)
 		if err != nil {
@@ -210,7 +214,7 @@ func (a *app) subject(cmd *cobra.Command, w view, argv []string, o proveOptions)
 		}
 		number, err := strconv.ParseUint(o.op, 10, 64)
 		if err != nil {
-			return "", usage("op %q: wanted a number from 0", o.op)
+			return "", usage("op %q: expected a non-negative integer", o.op)
 		}
 		return fmt.Sprintf(`op:{"seq":%d,"op":%d}`, n, number), nil
 	case f.Changed("transition"):
@@ -237,7 +241,7 @@ func (a *app) subject(cmd *cobra.Command, w view, argv []string, o proveOptions)
 	case f.Changed("consistency"):
 		size, err := parseSeq(o.consistency)
 		if err != nil {
-			return "", usage("size %q: wanted a number of records", o.consistency)
+			return "", usage("size %q: expected a number of records", o.consistency)
 		}
 		return fmt.Sprint("size:", size), nil
 	}
@@ -262,7 +266,7 @@ func groupOf(w view, seq uint64) (uint64, error) {
 // noTransaction says what to do about a record without what was to be proven of it.
 func noTransaction(err error, seq string) error {
 	if errors.Is(err, graven.ErrNotFound) {
-		return &advisedError{err, fmt.Sprintf("See what it is with: graven show %s; the transactions with: graven log. Without --op and --signed the record itself is proven.", seq)}
+		return &advisedError{err, fmt.Sprintf("Inspect the record with: graven show %s; find transactions with: graven log. To prove the record itself, omit --op and --signed.", seq)}
 	}
 	return err
 }

@@ -47,7 +47,7 @@ func (c *capture) onTerminal(ctx context.Context, dir string, cmd *exec.Cmd, run
 	defer func() { err = errors.Join(err, stdout.Close()) }()
 	master, tty, err := openPty()
 	if err != nil {
-		return fmt.Errorf("a terminal for the command: %w", err)
+		return fmt.Errorf("open a pseudo-terminal for the command: %w", err)
 	}
 	defer master.Close()
 	defer tty.Close() // again, if the command was started
@@ -58,7 +58,7 @@ func (c *capture) onTerminal(ctx context.Context, dir string, cmd *exec.Cmd, run
 	defer woken.Close()
 	defer wake.Close()
 	if in, ok := c.a.in.(*os.File); ok && max(in.Fd(), woken.Fd()) >= unix.FD_SETSIZE {
-		return fmt.Errorf("%d files are open already; wanted fewer than %d to run a command on a terminal", woken.Fd(), unix.FD_SETSIZE)
+		return fmt.Errorf("%d files are already open; --pty requires fewer than %d", woken.Fd(), unix.FD_SETSIZE)
 	}
 	own := terminalOf(c.a.in, c.a.out)
 	size := sizeOf(own)
@@ -83,7 +83,7 @@ func (c *capture) onTerminal(ctx context.Context, dir string, cmd *exec.Cmd, run
 	if in := terminalOf(c.a.in); in != nil {
 		mode, err := term.MakeRaw(int(in.Fd()))
 		if err != nil {
-			return fmt.Errorf("raw mode of the terminal: %w", err)
+			return fmt.Errorf("put the terminal into raw mode: %w", err)
 		}
 		defer func() { _ = term.Restore(int(in.Fd()), mode) }() // if it is gone there is nothing to restore
 	}
@@ -108,7 +108,7 @@ func (c *capture) onTerminal(ctx context.Context, dir string, cmd *exec.Cmd, run
 	helpers.Wait()
 	c.sayHidden(out.showErr)
 	if out.fileErr != nil {
-		return fmt.Errorf("the command ended, and its output could not be kept: %w", out.fileErr)
+		return fmt.Errorf("the command ended, but its output could not be saved: %w", out.fileErr)
 	}
 	return waited
 }

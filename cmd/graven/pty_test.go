@@ -211,7 +211,7 @@ func TestCaptureUnseen(t *testing.T) {
 	cmd.Stdout = w
 	var talk strings.Builder
 	cmd.Stderr = &talk
-	if err := cmd.Run(); err != nil || !strings.Contains(talk.String(), "recorded and not shown") {
+	if err := cmd.Run(); err != nil || !strings.Contains(talk.String(), "recorded but could not be shown") {
 		t.Errorf("%v: %s", err, &talk)
 	}
 	if got := mustRun(t, store, "get", "k/stdout"); !strings.HasSuffix(got, "\r\n30000\r\n") {

@@ -16,7 +16,7 @@ import (
 func parseSeq(s string) (uint64, error) {
 	seq, err := strconv.ParseUint(s, 10, 53)
 	if err != nil {
-		return 0, usage("seq %q: wanted a number", s)
+		return 0, usage("seq %q: expected a record number", s)
 	}
 	return seq, nil
 }
@@ -34,14 +34,14 @@ func (a *app) logCommand() *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
 		Use:   "log [-n N] [--from SEQ]",
-		Short: "Show records: the newest first, or upwards from a seq",
-		Long: "Show records, one a line: the newest first, or with --from that record and what follows it. As JSON each line\n" +
-			"is the record itself, byte for byte.",
+		Short: "List the records of the log, newest first",
+		Long: "List records, one per line, newest first. With --from, start at that record and list in ascending\n" +
+			"order. With -o json, each line is the stored record, byte for byte.",
 		Example: "  graven log -n 20\n  graven log --from 1000 -o json",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if n < 0 {
-				return usage("n %d: wanted at least 0", n)
+				return usage("n %d: expected at least 0", n)
 			}
 			return a.withView(cmd.Context(), "", func(w view) error {
 				seq, step := w.Seq(), -1
@@ -75,8 +75,8 @@ func (a *app) logCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().IntVarP(&n, "number", "n", 0, "at most so many (0: all)")
-	cmd.Flags().StringVar(&from, "from", "", "begin with this seq and go upwards")
+	cmd.Flags().IntVarP(&n, "number", "n", 0, "show at most this many records (0 for all)")
+	cmd.Flags().StringVar(&from, "from", "", "start at this seq and list in ascending order")
 	return cmd
 }
 
@@ -98,7 +98,7 @@ func summary(rec *record.Record) string {
 	case *record.Genesis:
 		return fmt.Sprintf("vault %s, origin %s", b.Name, b.Origin)
 	case *record.Commit:
-		return fmt.Sprintf("height %d, root of what is before %v", b.Height, b.Root)
+		return fmt.Sprintf("height %d, root of earlier records %v", b.Height, b.Root)
 	case *record.Tx:
 		who := ""
 		if b.Actor != "" {
@@ -175,9 +175,11 @@ func (a *app) showCommand() *cobra.Command {
 	var raw bool
 	cmd := &cobra.Command{
 		Use:   "show SEQ [--raw]",
-		Short: "Show one record, or exactly the leaf's bytes",
-		Long: "Show one record with its ops, also of a transaction whose ops stand in an artifact. --raw prints the leaf's\n" +
-			"bytes and nothing else, no line end either; their hash with a zero byte before them is the leaf's hash.",
+		Short: "Show one record and its operations",
+		Long: "Show one record and its operations, including those that a large transaction stores outside the\n" +
+			"record.\n\n" +
+			"--raw prints exactly the bytes of the record, without a newline. The SHA-256 of a zero byte followed\n" +
+			"by these bytes is the record's leaf hash in the Merkle tree.",
 		Example: "  graven show 2\n  { printf '\\000'; graven show 2 --raw; } | sha256sum",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -204,7 +206,7 @@ func (a *app) showCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&raw, "raw", false, "the leaf's bytes, nothing else")
+	cmd.Flags().BoolVar(&raw, "raw", false, "print only the exact bytes of the record")
 	return cmd
 }
 

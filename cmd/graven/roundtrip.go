@@ -27,19 +27,19 @@ func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if here, _ := onThisMachine(net.JoinHostPort(r.URL.Hostname(), r.URL.Port())); !here && r.URL.Scheme == "http" && r.Header.Get("Authorization") != "" {
 		t.a.exposed.Do(func() { // not by talk: this may be any goroutine
-			fmt.Fprintf(t.a.err, "note: the token goes to http://%s unencrypted; use https://, and a new token if others could listen\n", r.URL.Host)
+			fmt.Fprintf(t.a.err, "note: the access token is sent to http://%s unencrypted; use https://, and replace the token if it could have been intercepted\n", r.URL.Host)
 		})
 	}
 	answer, err := t.RoundTripper.RoundTrip(r)
 	if e, is := errors.AsType[tls.RecordHeaderError](err); is && string(e.RecordHeader[:]) == "HTTP/" {
-		return nil, fmt.Errorf("%s does not speak TLS: give it a certificate, or call it with http://", r.URL.Host)
+		return nil, fmt.Errorf("%s does not speak TLS: give the server a certificate, or use http://", r.URL.Host)
 	}
 	// So a server in Go refuses what is no handshake. None of our own answers is of HTTP/1.0.
 	if err == nil && answer.StatusCode == http.StatusBadRequest && !answer.ProtoAtLeast(1, 1) {
 		defer answer.Body.Close()
 		said, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10))
 		if bytes.Contains(said, []byte("HTTPS server")) {
-			return nil, fmt.Errorf("%s speaks TLS: call it with https://", r.URL.Host)
+			return nil, fmt.Errorf("%s requires TLS: use https://", r.URL.Host)
 		}
 		answer.Body = io.NopCloser(bytes.NewReader(said))
 	}

@@ -18,8 +18,8 @@ func TestWrongScheme(t *testing.T) {
 	t.Cleanup(plain.Close)
 	t.Cleanup(secure.Close)
 	for url, want := range map[string]string{
-		"https://" + plain.Listener.Addr().String(): "call it with http://",
-		"http://" + secure.Listener.Addr().String(): "call it with https://",
+		"https://" + plain.Listener.Addr().String(): "or use http://",
+		"http://" + secure.Listener.Addr().String(): "requires TLS: use https://",
 	} {
 		for _, args := range [][]string{
 			{"vault", "list", "--server", url},

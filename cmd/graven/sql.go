@@ -23,11 +23,12 @@ import (
 func (a *app) sqlCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "sql [STATEMENT]",
-		Short: "Ask or change the vault's tables in SQL",
-		Long: "Run statements of PostgreSQL's dialect on the vault's tables; without any they are read from standard input, and on a\n" +
-			"terminal run one by one. Each is a transaction of its own, unless BEGIN says otherwise. docs/sql.md says what there is.\n\n" +
-			"With --server a query runs here, over rows that the server has proven. What changes tables there goes over\n" +
-			"PostgreSQL's protocol, by psql or any other client: see --sql-listen of graven serve.",
+		Short: "Query or change the vault's tables with SQL",
+		Long: "Run SQL statements, in the PostgreSQL dialect, on the vault's tables. Without STATEMENT, they are\n" +
+			"read from standard input; on a terminal you get an interactive prompt. Each statement is its own\n" +
+			"transaction unless you use BEGIN. docs/sql.md lists the supported SQL.\n\n" +
+			"With --server, queries run on this machine, over rows that the server has proven. To change tables\n" +
+			"on a server, use psql or another PostgreSQL client; see \"graven serve --sql-listen\".",
 		Example: "  graven sql 'CREATE TABLE orders (id int PRIMARY KEY, name text)'\n" +
 			"  graven sql \"SELECT * FROM orders AS OF SYSTEM TIME '2026-11-21'\"\n" +
 			"  graven sql \"SELECT graven_prove('SELECT * FROM orders WHERE id < 10')\" > rows.proof",
@@ -56,7 +57,7 @@ func (a *app) sql(ctx context.Context, text string) error {
 	}
 	writes := slices.ContainsFunc(list, sql.Writes)
 	if a.conf.Server != "" && writes {
-		return usage("--server: what changes tables goes over PostgreSQL's protocol; use psql with the address that graven serve --sql-listen has")
+		return usage("with --server, graven sql can only read; to change tables, use psql with the address given to graven serve --sql-listen")
 	}
 	return a.withSQL(ctx, writes, func(ctx context.Context, s sqlSession) error {
 		for _, st := range list {
@@ -91,7 +92,7 @@ func (a *app) withSQL(ctx context.Context, writes bool, do func(ctx context.Cont
 	if a.conf.Server == "" {
 		err := a.withVault(ctx, !writes, func(v *graven.Vault) error { return on(sql.Vault{Vault: v}, nil) })
 		if errors.Is(err, graven.ErrLocked) {
-			err = &advisedError{err, "If it is graven serve, change its tables with psql, or any client of PostgreSQL, at the address that --sql-listen gave it."}
+			err = &advisedError{err, "If that process is graven serve, change tables with psql or another PostgreSQL client, at the server's --sql-listen address."}
 		}
 		return err
 	}
@@ -111,7 +112,7 @@ func (a *app) converse(ctx context.Context, s sqlSession) error {
 			lines <- in.Text()
 		}
 	}()
-	a.talk("Each statement ends with a semicolon. \\q or ctrl-D ends all.")
+	a.talk("End each statement with a semicolon. Type \\q or press Ctrl-D to quit.")
 	for text := ""; ; {
 		fmt.Fprint(a.err, a.conf.Vault+map[bool]string{true: "=> ", false: "-> "}[text == ""])
 		var line string

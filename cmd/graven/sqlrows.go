@@ -13,7 +13,7 @@ import (
 func (a *app) verifyRows(name string, file []byte, t trust, o verifyOptions) error {
 	for what, text := range map[string]string{"--subject": o.subject, "--value": o.value, "--signer": o.signer, "--old": o.old, "--cosigner": o.cosigner} {
 		if text != "" {
-			return usage("%s holds rows of SQL, which %s is not about", name, what)
+			return usage("%s is a proof of SQL rows; %s does not apply to it", name, what)
 		}
 	}
 	r, err := proven.Verify(t.verifier.AtLeast(o.minSize), file)
@@ -48,7 +48,7 @@ func (a *app) verifyRows(name string, file []byte, t trust, o verifyOptions) err
 		if r.At > 0 {
 			position = fmt.Sprintf("record %d", r.At)
 		}
-		fmt.Fprintf(w, "\nThese are all %d rows of %s, as they were after %s of log %s.\nBy the log's clock that was committed at %s.\nThe log has signed this. Whether the rows are true it cannot know.\n",
+		fmt.Fprintf(w, "\nThese are all %d rows of %s, as they were after %s of log %s.\nThat state was committed at %s, according to the log's own clock.\nThe log has signed the checkpoint that covers these rows.\nNot proven: that the data in the rows is true, that no newer checkpoint exists, or that others were shown the same log.\n",
 			len(r.Rows), of, position, oneLine(r.Checkpoint.Origin), formatTime(r.Time))
 	})
 }

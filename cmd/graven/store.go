@@ -19,11 +19,13 @@ func (a *app) initCommand() *cobra.Command {
 	var origin string
 	cmd := &cobra.Command{
 		Use:   "init [--origin ORIGIN]",
-		Short: "Make a store with its first vault",
-		Long: "Make a store with its first vault (--vault, default main) in --store, which must be missing or empty, and in no\n" +
-			"other store or backup; print the log's verifier key. Who is to verify needs it, by a way that both sides trust.\n" +
-			"The vault's keys lie in its folder under meta/keys; the private ones never leave it. With --passphrase-file they are\n" +
-			"encrypted from the first byte.",
+		Short: "Create a store with its first vault",
+		Long: "Create a store in --store with its first vault (--vault, default main), and print the log's verifier\n" +
+			"key. The directory must be new or empty, and not inside another store or backup.\n\n" +
+			"Anyone who verifies your proofs needs the verifier key. Send it through a channel that you both\n" +
+			"trust.\n\n" +
+			"The vault's keys are stored under meta/keys in its folder, and the signing keys stay there. With\n" +
+			"--passphrase-file, they are encrypted before they are first written to disk.",
 		Example: "  graven init --store /srv/ledger --origin ledger.example.com/main",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -46,7 +48,7 @@ func (a *app) initCommand() *cobra.Command {
 			return a.welcome(a.conf.Store, made{v.Name(), v.ID().String(), v.Origin(), v.VKeys()})
 		},
 	}
-	cmd.Flags().StringVar(&origin, "origin", "", "C2SP origin of the log (default graven.local/<vault id>)")
+	cmd.Flags().StringVar(&origin, "origin", "", "public name of the log, its C2SP origin (default graven.local/<vault id>)")
 	return cmd
 }
 
@@ -60,17 +62,21 @@ type made struct {
 
 // welcome says what was made, and what to keep.
 func (a *app) welcome(where string, v made) error {
-	a.talk("Made vault %q in %s.", v.Vault, where)
-	a.talk("Whoever is to verify needs this key, by a way that you both trust:")
+	a.talk("Created vault %q in %s.", v.Vault, where)
+	a.talk("Anyone who verifies your proofs needs this verifier key. Send it through a channel that you both trust:")
 	return a.print(v, func(w io.Writer) { fmt.Fprintln(w, v.Keys[0]) })
 }
 
 func (a *app) vaultCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "vault [list | create NAME]",
-		Short: "List vaults, or make one",
-		Args:  args(cobra.NoArgs),
-		RunE:  func(cmd *cobra.Command, _ []string) error { return a.listVaults(cmd.Context()) },
+		Short: "List vaults, or create one",
+		Long: "A store holds one or more vaults. Each vault has its own log, values and signing keys. Other\n" +
+			"commands choose a vault with --vault.",
+		Example: "  graven vault create finance\n" +
+			"  graven put invoices/17 invoice.pdf --vault finance",
+		Args: args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.listVaults(cmd.Context()) },
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "list",
@@ -81,7 +87,7 @@ func (a *app) vaultCommand() *cobra.Command {
 	var origin string
 	create := &cobra.Command{
 		Use:   "create NAME [--origin ORIGIN]",
-		Short: "Make another vault in the store",
+		Short: "Create another vault in the store",
 		Args:  args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if argv[0] == "" {
@@ -96,7 +102,7 @@ func (a *app) vaultCommand() *cobra.Command {
 			}
 			return a.withStore(cmd.Context(), false, func(s *graven.Store) error {
 				if _, is := reads.Of(argv[0]); is {
-					return usage("vault %q: a name that ends with %s is one of a read ledger, which a server founds itself", argv[0], reads.Suffix)
+					return usage("vault %q: names that end with %s are reserved for read ledgers, which the server creates", argv[0], reads.Suffix)
 				}
 				v, err := s.CreateVault(cmd.Context(), graven.CreateOptions{Vault: argv[0], Origin: origin})
 				if err != nil {
@@ -106,7 +112,7 @@ func (a *app) vaultCommand() *cobra.Command {
 			})
 		},
 	}
-	create.Flags().StringVar(&origin, "origin", "", "C2SP origin of the log (default graven.local/<vault id>)")
+	create.Flags().StringVar(&origin, "origin", "", "public name of the log, its C2SP origin (default graven.local/<vault id>)")
 	cmd.AddCommand(create)
 	for _, c := range cmd.Commands() {
 		c.DisableFlagsInUseLine = true
@@ -145,9 +151,10 @@ func (a *app) vaults(ctx context.Context) (names []string, err error) {
 func (a *app) statusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show how a vault is",
-		Long: "Show how a vault is: how large, its newest record, the roots of log and state, and what a scrub has found. Where\n" +
-			"derived files are missing, or something is lost without which it cannot be written, that is said with what to do.",
+		Short: "Show a vault's size, roots and health",
+		Long: "Show a vault's size, the time of its newest record, the roots of its log and state, and the findings\n" +
+			"of the scrub (the background integrity check). If derived files are missing or the vault cannot be\n" +
+			"written to, the output says why and what to do.",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withLedger(cmd.Context(), true, func(v ledger) error {
@@ -181,18 +188,18 @@ func (a *app) statusCommand() *cobra.Command {
 						fmt.Fprintf(w, "mirror     of %s\n", oneLine(st.Mirror))
 					}
 					if len(st.Missing) > 0 {
-						how := "; the next command that writes makes them again, as graven rebuild does"
+						how := "; the next command that writes rebuilds them, or run graven rebuild"
 						if notWritable(st) != "" && st.Mirror == "" {
-							how = " until it can be written again"
+							how = " until the vault is writable again"
 						}
-						fmt.Fprintf(w, "missing    files in %s/: opens take longer%s\n", strings.Join(st.Missing, "/, "), how)
+						fmt.Fprintf(w, "missing    files in %s/: startup is slower%s\n", strings.Join(st.Missing, "/, "), how)
 					}
 					fmt.Fprintf(w, "scrub      %s\n", scrubText(st.Scrub))
 					for _, f := range st.Scrub.Findings {
 						fmt.Fprintf(w, "found      %s\n", oneLine(f.String()))
 					}
 					if st.Scrub.More > 0 {
-						fmt.Fprintf(w, "found      %d more; run check\n", st.Scrub.More)
+						fmt.Fprintf(w, "found      %d more; run graven check\n", st.Scrub.More)
 					}
 					if why := notWritable(st); why != "" {
 						fmt.Fprintf(w, "writing    not possible: %s\n", oneLine(why))
@@ -208,9 +215,9 @@ func scrubText(s graven.ScrubStatus) string {
 	if s.Started.IsZero() {
 		return "has not begun; it runs while a process has the vault open for writing"
 	}
-	text := "no pass was whole yet"
+	text := "no pass has finished yet"
 	if !s.Finished.IsZero() {
-		text = "last whole pass ended " + formatTime(s.Finished)
+		text = "last full pass ended " + formatTime(s.Finished)
 	}
 	if s.Done < 1 {
 		text += fmt.Sprintf("; under way since %s, about %d %%", formatTime(s.Started), int(100*s.Done))
@@ -253,9 +260,10 @@ func notWritable(st graven.Status) string {
 func (a *app) keyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "key [rotate | handover | encrypt | decrypt]",
-		Short: "Print the vault's verifier keys: the log's first, then the cosigner's",
-		Long: "Print the vault's verifier keys, one a line: the log's Ed25519 key, then the ML-DSA-44 key of its cosigner.\n" +
-			"verify wants the first. Hand it over by a way that both sides trust: everything else follows from it.",
+		Short: "Print the vault's verifier keys, or manage its signing keys",
+		Long: "Print the vault's verifier keys, one per line: the log's Ed25519 key, then the ML-DSA-44 key of its\n" +
+			"cosigner. \"graven verify\" needs the first. Send it through a channel that both sides trust, because\n" +
+			"every proof is checked against it.",
 		Example: "  graven key >ledger.vkey\n  graven verify proof --vkey @ledger.vkey",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -277,8 +285,12 @@ func (a *app) checkpointCommand() *cobra.Command {
 	var cosigned bool
 	cmd := &cobra.Command{
 		Use:   "checkpoint [--cosigned]",
-		Short: "Print the newest checkpoint: a signed note over size and root",
-		Args:  args(cobra.NoArgs),
+		Short: "Print the newest checkpoint: the log's signed size and root hash",
+		Long: "Print the newest checkpoint: a signed note with the log's origin, its number of records and its root\n" +
+			"hash. Keep a checkpoint to check later that those records have not changed; see \"graven prove\n" +
+			"--consistency\".",
+		Example: "  graven checkpoint >my.checkpoint",
+		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withView(cmd.Context(), "", func(w view) error {
 				if cosigned {
@@ -297,19 +309,22 @@ func (a *app) checkpointCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&cosigned, "cosigned", false, "with the ML-DSA-44 cosignature of the vault's second key, and those of its witnesses")
+	cmd.Flags().BoolVar(&cosigned, "cosigned", false, "include the cosignatures of the vault's ML-DSA-44 key and of its witnesses")
 	return cmd
 }
 
 func (a *app) rebuildCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rebuild",
-		Short: "Make every derived file again from log and blocks",
-		Long: "Check everything, as check does, and make again what follows from log and blocks and is missing or differs: tiles,\n" +
-			"index and state, the copies of documents, the verifier keys, log/current, the checkpoint; README.txt and rescue.sh\n" +
-			"too. Each is listed. What stood there is kept in meta/host/cut; tiles, index and state apart, which follow from the\n" +
-			"log. Nothing is made again from a log or blocks that are damaged: then graven repair comes first.\n\n" +
-			"Exits with 0 if all is whole, or was mended; with 1 if damage is left; otherwise as graven --help says.",
+		Short: "Rebuild derived files from the log and blocks",
+		Long: "Check everything, as \"graven check\" does, then rebuild each derived file that is missing or differs\n" +
+			"from what the log and blocks imply. Derived files are the tiles, the index and state, the copies of\n" +
+			"documents, the verifier keys, log/current, the checkpoint, README.txt and rescue.sh.\n\n" +
+			"Each rebuilt file is listed. The replaced files are kept in meta/host/cut, except for tiles, index\n" +
+			"and state, which can always be computed from the log. Nothing is rebuilt from a damaged log or\n" +
+			"damaged blocks: run \"graven repair\" first.\n\n" +
+			"The exit code is 0 if everything is intact or was rebuilt, and 1 if damage remains. See\n" +
+			"\"graven --help\" for the other codes.",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			s, err := a.open(cmd.Context(), false)
@@ -326,21 +341,25 @@ func (a *app) checkCommand() *cobra.Command {
 	var quick, resume bool
 	cmd := &cobra.Command{
 		Use:   "check [--quick] [--resume]",
-		Short: "Read everything again and list all damage",
-		Long: "Read everything again and hold it against everything else: lines, tiles, commits, artifacts, blocks,\n" +
-			"the state behind every commit, the checkpoint, index and state on disk. All damage is listed, with file and\n" +
-			"offset. Tiles, the checkpoint, the verifier keys, the copies of documents, index and state are derived data: what of\n" +
-			"them is damaged is made again if no other process holds the store, and listed as mended. graven rebuild does\n" +
-			"that for the rest, and for index and state also if they are not damaged.\n\n" +
-			"While it runs, commands that read work; those that write wait for --lock-wait, and then exit with 5. Where a timer\n" +
-			"calls it, give them a longer one. Beside a process that writes it keeps nobody waiting, and mends nothing.\n\n" +
-			"Exits with 0 if all is whole, or was mended; with 1 if damage is left; otherwise as graven --help says.",
+		Short: "Read the entire vault and list any damage",
+		Long: "Read the entire vault and check its parts against each other: log lines, tiles, commits, artifacts,\n" +
+			"blocks, the state after every commit, the checkpoint, and the index and state on disk. All damage is\n" +
+			"listed with its file and offset.\n\n" +
+			"Tiles, the checkpoint, the verifier keys, the copies of documents, the index and the state are\n" +
+			"derived from the log and blocks. If they are damaged and no other process has locked the store, they\n" +
+			"are rebuilt and listed as such. \"graven rebuild\" also rebuilds the other derived files, and an\n" +
+			"undamaged index and state.\n\n" +
+			"Read-only commands work while a check runs. Commands that write wait for --lock-wait and then exit\n" +
+			"with 5, so give them a longer --lock-wait if you run checks on a schedule. If another process is\n" +
+			"already writing, the check blocks nobody and rebuilds nothing.\n\n" +
+			"The exit code is 0 if everything is intact or was rebuilt, and 1 if damage remains. See\n" +
+			"\"graven --help\" for the other codes.",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			// With the lock a check can recover and mend; without it, it only looks.
 			s, err := a.open(cmd.Context(), false)
 			if errors.Is(err, graven.ErrLocked) || err != nil && code(err) == exitDenied {
-				a.talk("the store cannot be had for writing (%v): checking what is published, mending nothing", err)
+				a.talk("the store cannot be opened for writing (%v): checking the published data only, and rebuilding nothing", err)
 				s, err = a.open(cmd.Context(), true)
 			}
 			if err != nil {
@@ -350,8 +369,8 @@ func (a *app) checkCommand() *cobra.Command {
 			return a.check(cmd.Context(), s, graven.CheckOptions{Quick: quick, Resume: resume})
 		},
 	}
-	cmd.Flags().BoolVar(&quick, "quick", false, "leave out the bytes of values")
-	cmd.Flags().BoolVar(&resume, "resume", false, "go on with a check that was interrupted: sealed blocks that it verified are not read again")
+	cmd.Flags().BoolVar(&quick, "quick", false, "skip the contents of values")
+	cmd.Flags().BoolVar(&resume, "resume", false, "resume an interrupted check, skipping the sealed blocks that it already verified")
 	return cmd
 }
 
@@ -384,7 +403,7 @@ func (a *app) check(ctx context.Context, s *graven.Store, o graven.CheckOptions)
 		"vault": r.Vault, "size": r.Size, "records": r.Records, "blocks": r.Blocks,
 		"artifacts": r.Artifacts, "tiles": r.Tiles, "bytes": r.Bytes, "findings": found, "ok": !r.Damaged(),
 	}
-	root := "no root, since nothing of the log can be read"
+	root := "no root, because the log cannot be read"
 	if r.Root != (merkle.Hash{}) {
 		out["root"] = r.Root.String()
 		root = "root " + r.Root.String()
@@ -423,7 +442,7 @@ func checkAdvice(findings []graven.Finding, rebuilt bool) string {
 		}
 	}
 	if derived && !rebuilt {
-		return "Log and blocks are whole. What is damaged is made again by: graven rebuild"
+		return "The log and blocks are intact. Rebuild the damaged files with: graven rebuild"
 	}
 	return ""
 }

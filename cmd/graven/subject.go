@@ -32,7 +32,7 @@ func wantedSubject(s string) (string, error) {
 	case "record", "signed", "size", "handover", "transition":
 		var n uint64
 		if n, err = parseSeq(rest); err != nil {
-			err = usage("wanted a number behind %s:", word)
+			err = usage("expected a number after %s:", word)
 		}
 		subject = strconv.FormatUint(n, 10)
 	case "op":
@@ -55,7 +55,7 @@ func wantedSubject(s string) (string, error) {
 		return plainSubject(s)
 	}
 	if err != nil {
-		return "", fmt.Errorf("subject %s: %w; a key that begins with %s: is written %s…", s, err, word, keyPrefix)
+		return "", fmt.Errorf("subject %s: %w; write a key that begins with %s: as %s…", s, err, word, keyPrefix)
 	}
 	return word + ":" + subject, nil
 }
@@ -88,7 +88,7 @@ func chainSubject(word, rest string) (string, error) {
 	}
 	m, text, ok := parseMoment(rest)
 	if !ok {
-		return "", usage("wanted past:SEQ:KEY, or past:TIME:KEY with a time in UTC (2026-11-21T12:00:00Z) or a date (2026-11-21)")
+		return "", usage("expected past:SEQ:KEY, or past:TIME:KEY with a time in UTC (2026-11-21T12:00:00Z) or a date (2026-11-21)")
 	}
 	key, err := parseKey(text)
 	return record.FormatSubjectAt(record.SpaceUser, key, m), err
@@ -102,7 +102,7 @@ func keySubject(text string, past bool) (string, error) {
 	}
 	space, key, m := o.space(), o.key("key"), o.moment()
 	if past && m == (record.Moment{}) && o.err == nil {
-		o.err = usage("at or time is missing")
+		o.err = usage("the field at or time is missing")
 	}
 	return record.FormatSubjectAt(space, key, m), o.endKey(key)
 }
@@ -143,7 +143,7 @@ func opSubject(text string) (string, error) {
 		return "", err
 	}
 	if seq == nil || op == nil {
-		return "", usage(`wanted op:{"seq":SEQ,"op":N}`)
+		return "", usage(`expected op:{"seq":SEQ,"op":N}`)
 	}
 	return fmt.Sprintf(`{"seq":%d,"op":%d}`, *seq, *op), nil
 }
@@ -190,7 +190,7 @@ func (o *object) moment() (m record.Moment) {
 	case at != nil && text != nil:
 		o.fail("at", "one of at and time", []byte("both"))
 	case at != nil && *at == 0:
-		o.fail("at", "a number from 1", []byte("0"))
+		o.fail("at", "a positive integer", []byte("0"))
 	case at != nil:
 		m.At = *at
 	case text != nil:
@@ -209,7 +209,7 @@ func checkSubject(r *proof.Result, want string) error {
 	if r.CheckSubject(want) == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: the proof is about %s, wanted %s", proof.ErrSubject, quoted(subjectText(r.Subject())), quoted(subjectText(want)))
+	return fmt.Errorf("%w: the proof is about %s, expected %s", proof.ErrSubject, quoted(subjectText(r.Subject())), quoted(subjectText(want)))
 }
 
 // subjectText is a subject on one line, which --subject takes again: what would not

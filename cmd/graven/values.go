@@ -52,7 +52,7 @@ func openInput(ctx context.Context, name string) (io.ReadCloser, error) {
 	case err != nil:
 		return nil, errors.Join(err, in.f.Close())
 	case info.IsDir():
-		return nil, errors.Join(usage("%s is a directory; import takes trees", name), in.f.Close())
+		return nil, errors.Join(usage("%s is a directory; use graven import to store a directory", name), in.f.Close())
 	case info.Mode().IsRegular():
 		return in.f, nil
 	}
@@ -102,7 +102,7 @@ func (a *app) commit(ctx context.Context, v ledger, tx transaction) error {
 
 // idFlag is the idempotency id of the verbs that write one transaction.
 func idFlag(cmd *cobra.Command, id *string) {
-	cmd.Flags().Var((*idValue)(id), "id", "idempotency id: the same command again gives the first receipt again, another one a conflict")
+	cmd.Flags().Var((*idValue)(id), "id", "idempotency id: repeating the command returns the first receipt; a different command with this id is a conflict")
 }
 
 // idValue is an idempotency id. An empty one is a variable that was not set, and
@@ -124,7 +124,7 @@ func (v *idValue) Set(s string) error {
 func (a *app) stage(ctx context.Context, argv []string, i int, id string, add func(transaction, content)) error {
 	in, err := a.input(ctx, argv, i)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w; a value is given as a file, or on standard input (echo TEXT | graven …)", err)
+		return fmt.Errorf("%w; give the value as a file or on standard input (echo TEXT | graven …)", err)
 	}
 	if err != nil {
 		return err
@@ -156,15 +156,15 @@ type condFlags struct {
 }
 
 func (c *condFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&c.absent, "if-absent", false, "only if the key has no value; otherwise exit with 6")
-	cmd.Flags().StringVar(&c.seq, "if-seq", "", "only if record N wrote the key's newest version (0: it never had one); otherwise exit with 6")
+	cmd.Flags().BoolVar(&c.absent, "if-absent", false, "write only if the key has no value; otherwise exit with 6")
+	cmd.Flags().StringVar(&c.seq, "if-seq", "", "write only if record N wrote the key's newest version (0 if it was never written); otherwise exit with 6")
 }
 
 // cond is the condition that the flags ask for, nil if none.
 func (c *condFlags) cond() (*record.Cond, error) {
 	switch {
 	case c.absent && c.seq != "":
-		return nil, usage("--if-absent and --if-seq: wanted one of them")
+		return nil, usage("--if-absent and --if-seq cannot be used together")
 	case c.absent:
 		return &record.Cond{Kind: record.Absent}, nil
 	case c.seq != "":
@@ -182,9 +182,12 @@ func (a *app) putCommand() *cobra.Command {
 	var only condFlags
 	cmd := &cobra.Command{
 		Use:   "put KEY [FILE|-] [--if-absent | --if-seq N] [--id ID]",
-		Short: "Set a key to the bytes of a file or of standard input",
-		Long: "Set a key to the bytes of FILE, or of standard input, of any length. The value is durable and signed when the\n" +
-			"receipt seq=N size=N root=BASE64 appears: record N, the number of records and the root of the tree over them.",
+		Short: "Store a file or standard input under a key",
+		Long: "Set KEY to the contents of FILE, or of standard input. The value can have any length. It is durable\n" +
+			"and signed once the receipt is printed:\n\n" +
+			"  seq=N size=N root=BASE64\n\n" +
+			"seq is the number of the record that was written, size is the number of records in the log, and root\n" +
+			"is the Merkle root hash over those records.",
 		Example: "  graven put notes/today notes.txt --type text/plain --actor alice\n  date | graven put now",
 		Args:    args(cobra.RangeArgs(1, 2)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -211,8 +214,11 @@ func (a *app) appendCommand() *cobra.Command {
 	var media, id string
 	cmd := &cobra.Command{
 		Use:   "append [FILE|-]",
-		Short: "Record bytes without a key",
-		Args:  args(cobra.MaximumNArgs(1)),
+		Short: "Store a value without a key",
+		Long: "Store the contents of FILE, or of standard input, without a key. To read the value back, pass the\n" +
+			"seq from the receipt to \"graven get --record\".",
+		Example: "  echo \"door opened\" | graven append --type text/plain",
+		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			return a.stage(cmd.Context(), argv, 0, id, func(tx transaction, c content) { tx.Append(c, media) })
 		},
@@ -228,8 +234,11 @@ func (a *app) deleteCommand() *cobra.Command {
 	var only condFlags
 	cmd := &cobra.Command{
 		Use:   "delete KEY [--if-exists] [--if-seq N] [--id ID]",
-		Short: "End the life of a key; its history stays",
-		Args:  args(cobra.ExactArgs(1)),
+		Short: "Delete a key; its history is kept",
+		Long: "Delete a key. Its earlier values are not erased: \"graven history\" lists them, and \"graven get --at\"\n" +
+			"reads them.",
+		Example: "  graven delete notes/today",
+		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			key, err := parseKey(argv[0])
 			if err != nil {
@@ -256,13 +265,13 @@ func (a *app) deleteCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "do nothing if the key is absent")
-	cmd.Flags().StringVar(&only.seq, "if-seq", "", "only if record N wrote the key's newest version; otherwise exit with 6")
+	cmd.Flags().StringVar(&only.seq, "if-seq", "", "delete only if record N wrote the key's newest version; otherwise exit with 6")
 	idFlag(cmd, &id)
 	return cmd
 }
 
 func atFlag(cmd *cobra.Command, at *string) {
-	cmd.Flags().StringVar(at, "at", "", "as it was: a seq, a time, a date (its end in UTC), or how long ago (2h)")
+	cmd.Flags().StringVar(at, "at", "", "use the state at this point: a seq, a time, a date (its end in UTC) or an age (2h)")
 }
 
 // listed is an entry as JSON.
@@ -299,8 +308,8 @@ func (i *listed) when() string { return cmp.Or(i.Time, "-") }
 
 // rangeFlags are the bounds of a list or a count.
 func rangeFlags(cmd *cobra.Command, from, to *string) {
-	cmd.Flags().StringVar(from, "from", "", "only keys from this one on")
-	cmd.Flags().StringVar(to, "to", "", "only keys before this one")
+	cmd.Flags().StringVar(from, "from", "", "start at this key (inclusive)")
+	cmd.Flags().StringVar(to, "to", "", "stop before this key")
 }
 
 // rangeQuery is the query for keys between bounds that begin with a prefix; each
@@ -320,9 +329,9 @@ func (a *app) listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [PREFIX] [--from KEY] [--to KEY] [--at AT] [--limit N] [--reverse] [--long]",
 		Short: "List keys in byte order",
-		Long: "List the keys that begin with PREFIX, in byte order, one a line; of them those from --from up to, and not\n" +
-			"including, --to. With --long each line is the seq of the key's\n" +
-			"newest record, its version, its size, that record's time, and the key.",
+		Long: "List the keys that begin with PREFIX, in byte order, one per line. --from (inclusive) and --to\n" +
+			"(exclusive) limit the range. With --long, the columns are the seq of the key's newest record, the\n" +
+			"version number, the size, the record's time, and the key.",
 		Example: "  graven list notes/ --long\n  graven list --at 2026-11-21 --reverse --limit 10",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -332,7 +341,7 @@ func (a *app) listCommand() *cobra.Command {
 			}
 			q.Limit, q.Reverse = limit, reverse
 			if limit < 0 {
-				return usage("limit %d: wanted at least 0", limit)
+				return usage("limit %d: expected at least 0", limit)
 			}
 			if len(argv) > 0 {
 				if q.Prefix, err = parsePrefix(argv[0]); err != nil {
@@ -369,8 +378,8 @@ func (a *app) listCommand() *cobra.Command {
 	}
 	atFlag(cmd, &at)
 	rangeFlags(cmd, &from, &to)
-	cmd.Flags().IntVar(&limit, "limit", 0, "at most so many (0: all)")
-	cmd.Flags().BoolVar(&reverse, "reverse", false, "from the last key down")
-	cmd.Flags().BoolVarP(&long, "long", "l", false, "with seq, version, size and time")
+	cmd.Flags().IntVar(&limit, "limit", 0, "list at most this many keys (0 for all)")
+	cmd.Flags().BoolVar(&reverse, "reverse", false, "list in descending order")
+	cmd.Flags().BoolVarP(&long, "long", "l", false, "also show seq, version, size and time")
 	return cmd
 }

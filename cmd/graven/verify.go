@@ -31,31 +31,42 @@ func (a *app) verifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "verify FILE (--vkey VKEY|@FILE [--cosigner VKEY|@FILE] | --policy FILE) [--subject SUBJECT] [--value FILE] " +
 			"[--signer VKEY|@FILE] [--old FILE] [--handover FILE] [--min-size N]",
-		Short: "Verify a proof, without a store",
-		Long: "Verify a proof (FILE, or - for standard input) against the log's verifier key, which must have come to you by\n" +
-			"a way that you trust. It needs no store and no network. What was proven is said, and about what: without\n" +
-			"--subject a true proof of some other key passes too, so look at the subject. SUBJECT is one of:\n\n" +
-			"  KEY                    a key, which has a value or is absent\n" +
-			"  record:SEQ             a record\n" +
-			"  list:PREFIX            all keys that begin with PREFIX; count:PREFIX, how many they are\n" +
-			"  list:{…} count:{…}     with bounds, limit or position: the JSON that verify and prove show, in any spelling\n" +
+		Short: "Verify a proof, without a store or a network",
+		Long: "Verify the proof in FILE (- for standard input) with the log's verifier key. Get that key from a\n" +
+			"source that you trust, because the result depends on it. No store or network is needed.\n\n" +
+			"The output starts with \"verified\" and then states what was proven and what was not. If the proof is\n" +
+			"invalid, the exit code is 1. Without --subject, a valid proof of anything in the log passes, so\n" +
+			"check the subject that is printed. SUBJECT is one of:\n\n" +
+			"  KEY                    the value of a key, or that the key is absent\n" +
+			"  record:SEQ             a record of the log\n" +
+			"  list:PREFIX            all keys that begin with PREFIX\n" +
+			"  count:PREFIX           the number of keys that begin with PREFIX\n" +
+			"  list:{…} count:{…}     the same with bounds, a limit or a position, as the JSON that prove and\n" +
+			"                         verify print; field order and white space do not matter\n" +
 			"  history:KEY            all versions of a key\n" +
-			"  past:SEQ:KEY           a key as it was after a record\n" +
-			"  past:TIME:KEY          a key at a time in UTC (2026-11-21T12:00:00Z), or at the end of a date (2026-11-21)\n" +
-			"  op:{\"seq\":SEQ,\"op\":N}  op N of the transaction in record SEQ\n" +
-			"  signed:SEQ             the transaction in record SEQ, with its actor's signature; --signer is his verifier key\n" +
-			"  size:N                 that the first N records are those of an older checkpoint, which --old names\n" +
-			"  transition:N           that the group behind the first N records leads from the state before it to the next\n" +
-			"  handover:N             the log's key by authority N, for who has an older one\n\n" +
-			"--handover takes such a proof beside another one, if the log has another key by now than you know: then that of\n" +
-			"--vkey counts for nothing but the checkpoint of --old. --min-size refuses a proof that is older than the log is known to be. --cosigner wants the cosignature of this key\n" +
-			"too. --policy takes a C2SP tlog-policy file in place of the key: it names logs and witnesses, and how many of the\n" +
-			"witnesses must have cosigned the checkpoint of the proof:\n\n" +
+			"  past:SEQ:KEY           a key as it was after record SEQ\n" +
+			"  past:TIME:KEY          a key at a time in UTC (2026-11-21T12:00:00Z), or at the end of a\n" +
+			"                         date (2026-11-21)\n" +
+			"  op:{\"seq\":SEQ,\"op\":N}  operation N of the transaction in record SEQ\n" +
+			"  signed:SEQ             the transaction in record SEQ, with its actor's signature; give the\n" +
+			"                         actor's verifier key with --signer\n" +
+			"  size:N                 that the first N records are unchanged since the older checkpoint in\n" +
+			"                         --old, which needs only the log's signature\n" +
+			"  transition:N           that the group after the first N records turns the previous state into\n" +
+			"                         the next one\n" +
+			"  handover:N             the log's key under authority N, for anyone who has an older key\n\n" +
+			"If the log's key has changed since you received it, give the proof from \"graven key handover\" with\n" +
+			"--handover. The old key in --vkey is then accepted only for the checkpoint in --old. Use --min-size\n" +
+			"to reject a proof from when the log had fewer records than you know it has. Use --cosigner to\n" +
+			"require a second signature on the checkpoint.\n\n" +
+			"--policy replaces --vkey with a witness policy (a C2SP tlog-policy file). The file lists logs and\n" +
+			"witnesses, and says how many witnesses must have cosigned the proof's checkpoint:\n\n" +
 			"  log VKEY\n" +
 			"  witness one VKEY\n" +
 			"  witness two VKEY\n" +
-			"  quorum one                             (or a line before it: group both all one two)\n\n" +
-			"The checkpoint of --old needs the log's signature only.",
+			"  quorum one\n\n" +
+			"To require both witnesses, end the file with the lines \"group both all one two\" and \"quorum both\"\n" +
+			"instead.",
 		Example: "  graven verify today.proof --vkey @ledger.vkey --subject notes/today --value notes.txt\n" +
 			"  graven verify list.proof --policy ledger.policy --subject list:notes/ --min-size 17\n" +
 			"  graven verify signed.proof --vkey @ledger.vkey --subject signed:4 --signer @alice.vkey\n" +
@@ -72,15 +83,15 @@ func (a *app) verifyCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.vkey, "vkey", "", "verifier key of the log, or @FILE that holds it")
-	f.StringVar(&o.subject, "subject", "", "what the proof must be about: a key, record:SEQ, list:PREFIX and so on, see above")
-	f.StringVar(&o.value, "value", "", "file that must be the proven value; - for standard input")
-	f.StringVar(&o.cosigner, "cosigner", "", "verifier key of a cosigner, or @FILE, which must have signed too")
-	f.StringVar(&o.signer, "signer", "", "verifier key of the actor, or @FILE, who must have signed the transaction (signed:SEQ)")
-	f.StringVar(&o.policy, "policy", "", "file with a policy: the logs, and the witnesses that must have signed too")
-	f.StringVar(&o.old, "old", "", "file with an older checkpoint, for a proof of consistency with it")
-	f.StringVar(&o.handover, "handover", "", "file with a proof of the key that the log has now")
-	f.Uint64Var(&o.minSize, "min-size", 0, "refuse checkpoints of fewer records")
+	f.StringVar(&o.vkey, "vkey", "", "verifier key of the log, or @FILE to read it from a file")
+	f.StringVar(&o.subject, "subject", "", "what the proof must be about: a key, record:SEQ, list:PREFIX and so on (see above)")
+	f.StringVar(&o.value, "value", "", "check that this file is exactly the proven value (- for standard input)")
+	f.StringVar(&o.cosigner, "cosigner", "", "verifier key, or @FILE, of a cosigner that must also have signed the checkpoint")
+	f.StringVar(&o.signer, "signer", "", "verifier key, or @FILE, of the actor who must have signed the transaction (signed:SEQ)")
+	f.StringVar(&o.policy, "policy", "", "witness policy file: the trusted logs, and the witnesses that must have cosigned")
+	f.StringVar(&o.old, "old", "", "file with an older checkpoint to compare with a consistency proof (size:N)")
+	f.StringVar(&o.handover, "handover", "", "file with a handover proof that leads to the log's current key")
+	f.Uint64Var(&o.minSize, "min-size", 0, "reject a proof whose checkpoint covers fewer records than this")
 	return cmd
 }
 
@@ -114,7 +125,7 @@ func (a *app) verify(ctx context.Context, name string, o verifyOptions) error {
 	}
 	if err == nil {
 		if err = r.CheckCosigners(t.cosigner...); err != nil {
-			err = fmt.Errorf("%w; make the proof with --cosigned", err)
+			err = fmt.Errorf("%w; create the proof with graven prove --cosigned", err)
 		}
 	}
 	if err == nil && t.signer != "" {
@@ -151,7 +162,7 @@ func (a *app) checkOld(ctx context.Context, r *proof.Result, v *proof.Verifier, 
 		return err
 	}
 	if err = r.CheckOld(old); errors.Is(err, proof.ErrProof) {
-		return &advisedError{err, "The proof is sound, and the log has signed two histories. Keep both files, which show it to anybody who has its key."}
+		return &advisedError{err, "The proof is authentic, but the log has signed two conflicting histories. Keep both files: they are evidence for anyone who has the log's verifier key."}
 	}
 	return err
 }
@@ -190,20 +201,20 @@ func (a *app) verdict(r *proof.Result, t trust, o verifyOptions) error {
 				beside = "  (every key)"
 			}
 			fmt.Fprintf(w, "\n%s\n\n    %s%s\n    %s\n\n%s\n\n", bar, a.bold(subject), beside, claim, bar)
-			a.talk("No --subject was given. A true proof of another key proves nothing: make sure that this is what you asked about.")
+			a.talk("No --subject was given. The proof covers only the subject shown: check that it is the one you asked about.")
 		}
 		for _, line := range says {
 			fmt.Fprintln(w, oneLine(line))
 		}
 		if o.value != "" {
-			fmt.Fprintf(w, "The bytes of %s are that value.\n", oneLine(o.value))
+			fmt.Fprintf(w, "Also checked: the file %s is byte for byte the proven value.\n", oneLine(o.value))
 		}
 		if o.signer != "" {
-			fmt.Fprintln(w, "The actor's key that was given has signed it.")
+			fmt.Fprintln(w, "Also checked: the transaction was signed with the actor's key that you gave in --signer.")
 		}
 		t.sayCosigned(w, r)
 		if o.old != "" {
-			fmt.Fprintf(w, "The checkpoint in %s is of the same history.\n", oneLine(o.old))
+			fmt.Fprintf(w, "Also checked: the records covered by the older checkpoint in %s are unchanged.\n", oneLine(o.old))
 		}
 	})
 }
@@ -223,11 +234,11 @@ func claimWords(claim proof.Claim, o verifyOptions, out map[string]any) string {
 		words = "is absent"
 		out["claim"], out["deleted"] = "absent", c.Deleted
 	case proof.Listed:
-		words = fmt.Sprintf("are %d keys, %s", len(c.Entries), allThereAre(c.At))
+		words = fmt.Sprintf("has %s, %s", countOf(len(c.Entries), "key"), allThereAre(c.At))
 		if c.More && c.Subject.Reverse {
-			words = fmt.Sprintf("are the last %d keys; smaller ones may follow", len(c.Entries))
+			words = fmt.Sprintf("shows only the last %s; earlier keys may exist", countOf(len(c.Entries), "key"))
 		} else if c.More {
-			words = fmt.Sprintf("are the first %d keys; greater ones may follow", len(c.Entries))
+			words = fmt.Sprintf("shows only the first %s; later keys may exist", countOf(len(c.Entries), "key"))
 		}
 		entries := []map[string]any{}
 		for _, e := range c.Entries {
@@ -236,7 +247,7 @@ func claimWords(claim proof.Claim, o verifyOptions, out map[string]any) string {
 		out["claim"], out["entries"], out["more"] = "list", entries, c.More
 		saysWhen(out, c.At, c.Subject.Time)
 	case proof.History:
-		words = fmt.Sprintf("are %d versions, %s", len(c.Versions), allThereAre(c.At))
+		words = fmt.Sprintf("has %s, %s", countOf(len(c.Versions), "version"), allThereAre(c.At))
 		if len(c.Versions) == 0 {
 			words = noVersion(c.Never)
 		}
@@ -249,7 +260,7 @@ func claimWords(claim proof.Claim, o verifyOptions, out map[string]any) string {
 	case proof.Past:
 		words = noVersion(c.Never)
 		if c.Version.N > 0 {
-			words = "was so then"
+			words = "had the version shown below at that point"
 			out["version"] = versionItem(&c.Version)
 		}
 		out["claim"] = "past"
@@ -264,35 +275,45 @@ func claimWords(claim proof.Claim, o verifyOptions, out map[string]any) string {
 		}
 		out["claim"], out["seq"], out["actor"], out["key"], out["checked"] = "signed", c.Seq, c.Actor, c.Key, o.signer != ""
 	case proof.Consistent:
-		words = fmt.Sprintf("have root %s: compare it with the checkpoint of that size that you have, or give that with --old", c.Root)
+		words = fmt.Sprintf("has root %s: compare it with your own checkpoint of that size, or give that checkpoint with --old", c.Root)
 		out["claim"], out["old_size"], out["old_root"] = "consistency", c.Size, c.Root.String()
 		if o.old != "" {
 			out["old_file"] = o.old
 		}
 	case proof.Transition:
-		words = fmt.Sprintf("leads from state root %s to the one that its commit names", c.From)
+		words = fmt.Sprintf("turns the state with root %s into the state that its commit record names", c.From)
 		out["claim"], out["records"], out["versions"], out["from"] = "transition", c.Records, c.Versions, c.From.String()
+	case proof.Handover:
+		words = "names the verifier key that the log has under this authority"
 	case proof.Counted:
-		words = fmt.Sprintf("are %d keys", c.Live)
+		words = "has " + countOf(c.Live, "key")
 		out["claim"], out["live"] = "count", c.Live
 		saysWhen(out, c.At, c.Subject.Time)
 	}
 	return words
 }
 
+// countOf writes a number with its noun: "1 key", "2 keys".
+func countOf[N int | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
 // allThereAre says that nothing was left out, at record at or, with 0, now.
 func allThereAre(at uint64) string {
 	if at > 0 {
-		return "all that there were then"
+		return "and the list is complete as of that point"
 	}
-	return "all that there are"
+	return "and the list is complete"
 }
 
 func noVersion(never bool) string {
 	if never {
-		return "never had a version"
+		return "has never been written"
 	}
-	return "had no version yet"
+	return "had not been written yet at that point"
 }
 
 // saysWhen names the position of a claim about the past, and the time that gave it.
@@ -341,7 +362,7 @@ func (a *app) readVKey(ctx context.Context, s string, types ...byte) (string, er
 		}
 	}
 	if first == "" {
-		return "", usage("%s holds no key", name)
+		return "", usage("%s contains no verifier key", name)
 	}
 	return first, nil
 }

@@ -17,7 +17,7 @@ const keyPrefix = "b64:"
 // parseKey reads a key from the command line.
 func parseKey(s string) ([]byte, error) {
 	if s == "" {
-		return nil, usage("a key has at least one byte")
+		return nil, usage("a key must have at least one byte")
 	}
 	text, ok := strings.CutPrefix(s, keyPrefix)
 	if !ok {
@@ -25,7 +25,7 @@ func parseKey(s string) ([]byte, error) {
 	}
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(key) == 0 || base64.StdEncoding.EncodeToString(key) != text {
-		return nil, usage("key %q: behind %s stands base64 of at least one byte", s, keyPrefix)
+		return nil, usage("key %q: %s must be followed by the base64 encoding of at least one byte", s, keyPrefix)
 	}
 	return key, nil
 }
@@ -60,7 +60,7 @@ func viewAt(w view, at string, now time.Time) (view, error) {
 	if allDigits(at) {
 		seq, err := strconv.ParseUint(at, 10, 64)
 		if err != nil {
-			return nil, usage("position %q: wanted a seq up to %d", at, uint64(record.MaxInt))
+			return nil, usage("position %q: expected a seq up to %d", at, uint64(record.MaxInt))
 		}
 		return w.At(seq)
 	}
@@ -78,7 +78,7 @@ func parseTime(at string, now time.Time) (time.Time, error) {
 	if d, err := parseAgo(at); err == nil {
 		return now.Add(-d), nil
 	}
-	return time.Time{}, usage("position %q: wanted a seq (1234), a time (2026-11-21T12:00:00Z), a date (2026-11-21), or how long ago (90m, 2h, 3d)", at)
+	return time.Time{}, usage("position %q: expected a seq (1234), a time (2026-11-21T12:00:00Z), a date (2026-11-21), or an age (90m, 2h, 3d)", at)
 }
 
 // parseInstant reads an RFC 3339 time, or a date, which means its end in UTC.
