@@ -1,0 +1,249 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// executeWithSuggestions runs the command line that was set on root. A mistyped command or flag, at
+// any level, is a usage error whose hint names the closest match. Set root's output before the
+// call, because cobra's completion command keeps the writer that it finds when it is created.
+func executeWithSuggestions(ctx context.Context, root *cobra.Command) (*cobra.Command, error) {
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+	checkSubcommands(root)
+
+	help, _, err := root.Find([]string{"help"})
+	must(err)
+	help.Args = func(_ *cobra.Command, words []string) error {
+		topic, rest, err := root.Find(words)
+		if err != nil {
+			return usage("%w", err)
+		}
+		return unknownCommand(topic, rest)
+	}
+
+	// Cobra parses flags before it looks at arguments. In "graven veriy FILE --vkey KEY" it stops
+	// at --vkey, although the mistake is the command.
+	badFlag := root.FlagErrorFunc()
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if err := unknownCommand(cmd, cmd.Flags().Args()); err != nil {
+			return err
+		}
+		return withSuggestions(badFlag(cmd, err), cmd, similarFlags(cmd, err))
+	})
+
+	// Cobra also skips the argument check for --help, and for a group that cannot be run itself.
+	// A help function cannot return an error, so the error is kept here.
+	var helpErr error
+	showHelp := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, argv []string) {
+		if helpErr = unknownCommand(cmd, cmd.Flags().Args()); helpErr == nil {
+			showHelp(cmd, argv)
+		}
+	})
+
+	cmd, err := root.ExecuteContextC(ctx)
+	if err == nil {
+		err = helpErr
+	}
+	return cmd, err
+}
+
+// checkSubcommands makes cmd and every group below it check for an unknown subcommand first.
+func checkSubcommands(cmd *cobra.Command) {
+	if !cmd.HasSubCommands() {
+		return
+	}
+	if check := cmd.Args; check != nil {
+		cmd.Args = func(cmd *cobra.Command, words []string) error {
+			err := check(cmd, words)
+			if len(words) == 0 {
+				return err
+			}
+			// A group such as "graven grant ACTOR" takes an operand too. Its first word counts as a
+			// mistyped subcommand only if it resembles one and none of the group's own flags is set.
+			similar := similarCommands(cmd, words[0])
+			takesOperand := check(cmd, words[:1]) == nil
+			if takesOperand && (len(similar) == 0 || ownFlagIsSet(cmd)) {
+				return err
+			}
+			return withSuggestions(&unknownCommandError{cmd, words[0]}, cmd, similar)
+		}
+	}
+	for _, sub := range cmd.Commands() {
+		sub.SuggestFor = append(sub.SuggestFor, synonyms(sub.Name())...)
+		checkSubcommands(sub)
+	}
+}
+
+// unknownCommandError says that a group has no subcommand of this name.
+type unknownCommandError struct {
+	group *cobra.Command
+	name  string
+}
+
+func (e *unknownCommandError) Error() string {
+	return fmt.Sprintf("unknown command %q for %q", e.name, e.group.CommandPath())
+}
+
+// unknownCommand returns an error if words begin with an unknown subcommand of cmd. It ignores
+// every other problem with the arguments.
+func unknownCommand(cmd *cobra.Command, words []string) error {
+	if !cmd.HasSubCommands() {
+		return nil
+	}
+	err := cmd.ValidateArgs(words)
+	if unknown := (*unknownCommandError)(nil); errors.As(err, &unknown) {
+		return err
+	}
+	return nil
+}
+
+// ownFlagIsSet reports whether a flag of cmd itself, other than --help, was given.
+func ownFlagIsSet(cmd *cobra.Command) bool {
+	set := false
+	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		set = set || f.Changed && f.Name != "help"
+	})
+	return set
+}
+
+// withSuggestions turns err into a usage error whose hint lists the suggestions and cmd's help.
+func withSuggestions(err error, cmd *cobra.Command, suggestions []string) error {
+	hint := "See: " + cmd.CommandPath() + " --help"
+	if len(suggestions) > 0 {
+		hint = `Did you mean "` + strings.Join(suggestions, `" or "`) + "\"?\n" + hint
+	}
+	return &advisedError{&usageError{err}, hint}
+}
+
+// synonyms returns the words that other tools use for a command of this name.
+func synonyms(name string) []string {
+	return map[string][]string{
+		"check":   {"fsck", "scrub"},
+		"create":  {"add", "make", "new"},
+		"delete":  {"del", "remove", "rm", "unset"},
+		"drop":    {"delete", "remove", "rm"},
+		"find":    {"search"},
+		"get":     {"cat", "read"},
+		"history": {"versions"},
+		"init":    {"create", "new"},
+		"list":    {"dir", "ls"},
+		"make":    {"create", "new", "take"},
+		"members": {"list", "ls", "nodes"},
+		"prove":   {"proof"},
+		"put":     {"add", "set", "write"},
+		"remove":  {"delete", "rm"},
+		"revoke":  {"delete", "remove", "rm"},
+		"serve":   {"server", "start"},
+		"show":    {"view"},
+		"sql":     {"query"},
+		"status":  {"info", "stats"},
+	}[name]
+}
+
+// similarCommands returns the full names of the commands that word may have meant. It prefers a
+// synonym, then a command of exactly that name one level down, then the closest spelling.
+func similarCommands(group *cobra.Command, word string) []string {
+	var bySynonym, nested, names []string
+	for _, sub := range group.Commands() {
+		if !sub.IsAvailableCommand() && sub.Name() != "help" {
+			continue
+		}
+		names = append(names, sub.Name())
+		if slices.Contains(sub.SuggestFor, strings.ToLower(word)) {
+			bySynonym = append(bySynonym, sub.CommandPath())
+		}
+		for _, below := range sub.Commands() {
+			if below.IsAvailableCommand() && below.Name() == word {
+				nested = append(nested, below.CommandPath())
+			}
+		}
+	}
+	switch {
+	case len(bySynonym) > 0:
+		return bySynonym
+	case len(nested) > 0:
+		return nested
+	}
+	return closest(word, names, group.CommandPath()+" ")
+}
+
+// similarFlags returns the flags of cmd that resemble the unknown flag in err, if it is about one.
+func similarFlags(cmd *cobra.Command, err error) []string {
+	var unknown *pflag.NotExistError
+	if !errors.As(err, &unknown) {
+		return nil
+	}
+	word := unknown.GetSpecifiedName()
+	if letters := unknown.GetSpecifiedShortnames(); letters != "" { // a long flag with one dash
+		word, _, _ = strings.Cut(letters, "=")
+	}
+	var names []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			names = append(names, f.Name)
+		}
+	})
+	return closest(word, names, "--")
+}
+
+// closest returns the names that are nearest to word, each with lead in front. A name qualifies if
+// it begins with word, or differs by one edit (two edits for a word of five or more letters).
+func closest(word string, names []string, lead string) []string {
+	const longestWord = 64 // no name is near this long, and editDistance is quadratic
+	if len(word) < 2 || len(word) > longestWord {
+		return nil
+	}
+	word = strings.ToLower(word)
+	best := 1
+	if len(word) >= 5 {
+		best = 2
+	}
+	var found []string
+	for _, name := range names {
+		distance := editDistance(word, name)
+		if strings.HasPrefix(name, word) {
+			distance = min(distance, 1)
+		}
+		if distance < best {
+			best, found = distance, nil
+		}
+		if distance == best {
+			found = append(found, lead+name)
+		}
+	}
+	return found
+}
+
+// editDistance counts the insertions, deletions, substitutions and swaps of adjacent bytes that turn
+// a into b (the optimal string alignment distance). Cobra's own measure counts a swap as two edits,
+// and a limit of two would make most three-letter commands suggestions for each other.
+func editDistance(a, b string) int {
+	d := make([][]int, len(a)+1)
+	for i := range d {
+		d[i] = make([]int, len(b)+1)
+		for j := range d[i] {
+			if i == 0 || j == 0 {
+				d[i][j] = i + j
+				continue
+			}
+			substitution := d[i-1][j-1]
+			if a[i-1] != b[j-1] {
+				substitution++
+			}
+			d[i][j] = min(substitution, d[i-1][j]+1, d[i][j-1]+1)
+			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+				d[i][j] = min(d[i][j], d[i-2][j-2]+1)
+			}
+		}
+	}
+	return d[len(a)][len(b)]
+}

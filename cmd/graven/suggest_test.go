@@ -1,0 +1,129 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+// runWords runs a command line in this process.
+func runWords(t *testing.T, words ...string) (code int, stdout, stderr string) {
+	t.Helper()
+	var out, errOut strings.Builder
+	code = run(t.Context(), words, strings.NewReader(""), &out, &errOut)
+	return code, out.String(), errOut.String()
+}
+
+// everyCommand returns cmd and all visible commands below it.
+func everyCommand(cmd *cobra.Command) []*cobra.Command {
+	all := []*cobra.Command{cmd}
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() {
+			all = append(all, everyCommand(sub)...)
+		}
+	}
+	return all
+}
+
+// commandWords returns the words that select cmd, followed by more.
+func commandWords(cmd *cobra.Command, more ...string) []string {
+	return append(strings.Fields(cmd.CommandPath())[1:], more...)
+}
+
+func TestSuggestions(t *testing.T) {
+	for line, want := range map[string]string{
+		"veriy":                    `"graven verify"`,
+		"VERIFY":                   `"graven verify"`,
+		"veriy p --vkey k":         `"graven verify"`,
+		"veriy --help":             `"graven verify"`,
+		"--vault v veriy":          `"graven verify"`,
+		"help veriy":               `"graven verify"`,
+		"help key rotat":           `"graven key rotate"`,
+		"hlep":                     `"graven help"`,
+		"snapshot lsit":            `"graven snapshot list"`,
+		"snapshot rm 1":            `"graven snapshot drop"`,
+		"key rotat":                `"graven key rotate"`,
+		"rotate":                   `"graven key rotate"`,
+		"grant lsit":               `"graven grant list"`,
+		"grant revok token:00":     `"graven grant revoke"`,
+		"completion bsah":          `"graven completion bash"`,
+		"ls":                       `"graven list"`,
+		"vault ls":                 `"graven vault list"`,
+		"rm k":                     `"graven delete"`,
+		"cat k":                    `"graven get"`,
+		"set k":                    `"graven put"`,
+		"gte k":                    `"graven get"`,
+		"chec":                     `"graven check" or "graven checkpoint"`,
+		"--stoer s list":           `"--store"`,
+		"list --stoer=s":           `"--store"`,
+		"list -store s":            `"--store"`,
+		"list --revers":            `"--reverse"`,
+		"vault create v --orign o": `"--origin"`,
+		"frobnicate":               "",
+		"mann":                     "", // man is hidden
+		"list --frobnicate":        "",
+		"list -x":                  "",
+		"list --limit many":        "",
+	} {
+		code, stdout, stderr := runWords(t, strings.Fields(line)...)
+		_, got, _ := strings.Cut(stderr, "\nDid you mean ")
+		got, _, _ = strings.Cut(got, "?\n")
+		if code != exitUsage || stdout != "" || got != want || !strings.HasPrefix(stderr, "graven: ") || !strings.HasSuffix(stderr, " --help\n") {
+			t.Errorf("graven %s: exit code %d, expected 2 and the suggestion %s\n%s%s", line, code, want, stdout, stderr)
+		}
+	}
+}
+
+func TestNoGroupAcceptsAnUnknownSubcommand(t *testing.T) {
+	store := filepath.Join(t.TempDir(), "store")
+	if code, _, stderr := runWords(t, "init", "--store", store); code != exitOK {
+		t.Fatal(stderr)
+	}
+	root := (&app{}).root()
+	root.InitDefaultCompletionCmd()
+	groups := 0
+	for _, cmd := range everyCommand(root) {
+		if !cmd.HasSubCommands() {
+			continue
+		}
+		groups++
+		lines := [][]string{commandWords(cmd, "frobnicate", "--store", store)}
+		if cmd.Name() != "grant" { // there the word is an actor, which fails for lack of --role
+			lines = append(lines, commandWords(cmd, "frobnicate", "--help"), append([]string{"help"}, commandWords(cmd, "frobnicate")...))
+		}
+		for _, words := range lines {
+			if code, stdout, stderr := runWords(t, words...); code != exitUsage || stdout != "" {
+				t.Errorf("graven %v: exit code %d, expected 2\n%s%s", words, code, stdout, stderr)
+			}
+		}
+	}
+	if groups < 10 {
+		t.Errorf("found only %d command groups", groups)
+	}
+
+	// An actor's name may resemble a subcommand of grant.
+	if code, _, stderr := runWords(t, "grant", "lisa", "--role", "read", "--store", store); code != exitOK {
+		t.Errorf("grant lisa: exit code %d\n%s", code, stderr)
+	}
+}
+
+func TestEditDistance(t *testing.T) {
+	for _, c := range []struct {
+		a, b string
+		want int
+	}{
+		{"", "", 0},
+		{"", "get", 3},
+		{"list", "list", 0},
+		{"lsit", "list", 1},
+		{"veriy", "verify", 1},
+		{"get", "put", 2},
+		{"sotre", "stoer", 2},
+	} {
+		if got, back := editDistance(c.a, c.b), editDistance(c.b, c.a); got != c.want || back != c.want {
+			t.Errorf("%q and %q: distances %d and %d, expected %d", c.a, c.b, got, back, c.want)
+		}
+	}
+}
