@@ -104,6 +104,7 @@ func (a *app) root() *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return usage("%w; usage: %s", flagError(err), cmd.UseLine())
 	})
+	root.SetUsageFunc(printUsage)
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveDefault)
 	addConfigFlags(root.PersistentFlags())
 	group := func(id, title string, commands ...*cobra.Command) {
