@@ -64,7 +64,7 @@ func (a *app) verifyCommand() *cobra.Command {
 			"  log VKEY\n" +
 			"  witness one VKEY\n" +
 			"  witness two VKEY\n" +
-			"  quorum one\n\n" +
+			"  quorum one             (witness \"one\" must have cosigned)\n\n" +
 			"To require both witnesses, end the file with the lines \"group both all one two\" and \"quorum both\"\n" +
 			"instead.",
 		Example: "  graven verify today.proof --vkey @ledger.vkey --subject notes/today --value notes.txt\n" +
