@@ -195,7 +195,7 @@ func (s *Store) describe(id record.ID) (record.Block, error) {
 }
 
 func (s *Store) foreign(name string, report func(*Damage)) {
-	report(&Damage{File: s.files.path(name), What: "file", Wanted: "no such name", Got: ErrForeign.Error()})
+	report(&Damage{File: s.files.path(name), What: "file", Wanted: "no file with this name", Got: ErrForeign.Error()})
 }
 
 // folder visits the files two levels below a folder, in order.
@@ -203,7 +203,7 @@ func (s *Store) folder(top string, report func(*Damage), visit func(name string)
 	list := func(name string) []fsx.Entry {
 		entries, err := s.dir.ReadDir(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			report(&Damage{File: s.files.path(name), What: "file", Wanted: "a folder that can be read", Got: err.Error()})
+			report(&Damage{File: s.files.path(name), What: "file", Wanted: "a directory that can be read", Got: err.Error()})
 		}
 		return entries
 	}

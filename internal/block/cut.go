@@ -62,7 +62,7 @@ func (s *Store) cut(b *openBlock, keep func(Behind) error) error {
 	name := openName(b.class, b.number)
 	if t := s.twinOf(b); t != nil {
 		if t.count != uint64(b.count) {
-			return fmt.Errorf("%s: %w: it is sealed with %d artifacts, the log mentions %d", s.files.path(name), ErrConflict, t.count, b.count)
+			return fmt.Errorf("%s: %w: the block is sealed with %d artifacts, but the log refers to %d", s.files.path(name), ErrConflict, t.count, b.count)
 		}
 		s.tidy(b)
 		return nil

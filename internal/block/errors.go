@@ -17,18 +17,18 @@ var (
 	// ErrDamaged says that a file differs from what the ledger names. The error is a *Damage, but for what ErrWrongPlace says.
 	ErrDamaged = errors.New("damaged")
 	// ErrWrongVault says that a file belongs to another vault.
-	ErrWrongVault = errors.New("file of another vault")
+	ErrWrongVault = errors.New("file belongs to another vault")
 	// ErrWrongPlace says that the Finder named a place that is in no block: the index is wrong, the
 	// blocks may be whole. Such an error matches ErrDamaged too, and is no *Damage.
-	ErrWrongPlace = errors.New("the index names a place that does not exist")
+	ErrWrongPlace = errors.New("the index refers to a location that does not exist")
 	// ErrMissing says that a file that must be there is not.
 	ErrMissing = errors.New("file is missing")
 	// ErrForeign says that a folder holds a name that nothing of ours has.
-	ErrForeign = errors.New("foreign name")
+	ErrForeign = errors.New("unexpected file name")
 	// ErrConflict says that a recovery met other valid content where it was to write.
-	ErrConflict = errors.New("other valid content stands there")
+	ErrConflict = errors.New("different valid content is already stored there")
 	// ErrMismatch says that a chunk list is sound, but not of the value that was asked for.
-	ErrMismatch = errors.New("list of another value")
+	ErrMismatch = errors.New("chunk list does not match the value")
 )
 
 // Errors of use and of state.
@@ -64,7 +64,7 @@ func (d *Damage) Error() string {
 	if d.ID != (record.ID{}) {
 		what += " " + d.ID.String()
 	}
-	return fmt.Sprintf("%s at offset %d: %v %s: wanted %s, got %s", d.File, d.Offset, ErrDamaged, what, d.Wanted, d.Got)
+	return fmt.Sprintf("%s at offset %d: %v %s: expected %s, got %s", d.File, d.Offset, ErrDamaged, what, d.Wanted, d.Got)
 }
 
 // Is reports whether target is ErrDamaged.
@@ -79,14 +79,14 @@ type syntaxError struct {
 }
 
 func (e *syntaxError) Error() string {
-	return fmt.Sprintf("%s %v at byte %d: wanted %s, got %s", e.what, ErrSyntax, e.offset, e.wanted, e.got)
+	return fmt.Sprintf("%s %v at byte %d: expected %s, got %s", e.what, ErrSyntax, e.offset, e.wanted, e.got)
 }
 
 func (e *syntaxError) Is(target error) bool { return target == ErrSyntax }
 
 // versionError is what every codec says of a format that is not version 1.
 func versionError(magic string, version uint64) error {
-	return fmt.Errorf("%w: %s %d, known is %s 1", ErrUnknownVersion, magic, version, magic)
+	return fmt.Errorf("%w: %s %d, this program supports only %s 1", ErrUnknownVersion, magic, version, magic)
 }
 
 // invalid is an ErrInvalid with its reason.

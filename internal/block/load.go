@@ -149,7 +149,7 @@ func (s *Store) checkHeader(r io.ReaderAt, name string, want Header) error {
 	case err != nil:
 		return damageOf(s.files.path(name), 0, "header", err)
 	case h.Vault != want.Vault:
-		return fmt.Errorf("%s: %w: it belongs to vault %v, this is vault %v", s.files.path(name), ErrWrongVault, h.Vault, want.Vault)
+		return fmt.Errorf("%s: %w: the file has vault %v, expected %v", s.files.path(name), ErrWrongVault, h.Vault, want.Vault)
 	case h != want:
 		return &Damage{File: s.files.path(name), What: "header", Wanted: quoteLine(text), Got: quoteLine(b[:used])}
 	}

@@ -164,14 +164,14 @@ func (s *Store) appendable(sec section) (*openBlock, error) {
 	waits := sec.number > tail && c.open[tail] != nil && c.open[tail].rest()
 	s.mu.RUnlock()
 	if waits {
-		return nil, invalid("append to block %d of class %s: block %d was sealed in part, and what stands behind the seal comes first", sec.number, sec.class, tail)
+		return nil, invalid("append to block %d of class %s: block %d was partly sealed, and its remaining artifacts must be moved first", sec.number, sec.class, tail)
 	}
 	b, err := s.target(sec)
 	if err != nil {
 		return nil, err
 	}
 	if b.size != sec.offset || b.loose || sec.number < tail {
-		return nil, invalid("append at block %d offset %d of class %s; block %d ends at %d, other bytes behind it: %t, the class is at block %d",
+		return nil, invalid("append at block %d offset %d of class %s; block %d ends at %d, trailing bytes: %t, the class is at block %d",
 			sec.number, sec.offset, sec.class, b.number, b.size, b.loose, tail)
 	}
 	return b, s.checkNew(sec)

@@ -74,11 +74,11 @@ func (o *Order) Mention(class string, id record.ID) error {
 		if why == nil {
 			why = o.store.placeBehind(o.progressOf(class).ClassMark)
 		}
-		err = errors.Join(fmt.Errorf("%w: artifact %v is in no block of class %s", ErrMissing, id, class), why)
+		err = errors.Join(fmt.Errorf("%w: artifact %v is not in any block of class %s", ErrMissing, id, class), why)
 		o.spoil(err)
 		return err
 	case astray: // in a store that is not settled, and so takes nothing
-		o.spoil(invalid("the rest of a sealed block of class %s was not moved: Settle", class))
+		o.spoil(invalid("the rest of a sealed block of class %s was not moved; call Settle first", class))
 		return nil
 	}
 	return o.reach(o.progressOf(class), at, id)
@@ -88,12 +88,12 @@ func (o *Order) Mention(class string, id record.ID) error {
 func (o *Order) reach(p *progress, at ClassMark, id record.ID) error {
 	if at.before(p.ClassMark) {
 		if p.gap != nil && !at.before(p.from) && at.before(p.to) {
-			return fmt.Errorf("%w: artifact %v of class %s does not stand in block %d where its first mention puts it", ErrDamaged, id, p.Class, at.Number)
+			return fmt.Errorf("%w: artifact %v of class %s is not at the position in block %d that the log implies", ErrDamaged, id, p.Class, at.Number)
 		}
 		return nil // again
 	}
 	if p.gap == nil && o.store.unmentioned(p.ClassMark, at) {
-		p.gap = fmt.Errorf("%w: artifact %v of class %s stands behind artifacts that the log does not mention", ErrDamaged, id, p.Class)
+		p.gap = fmt.Errorf("%w: artifact %v of class %s is stored after artifacts that the log does not refer to", ErrDamaged, id, p.Class)
 		p.from, p.to = p.ClassMark, at
 		o.spoil(p.gap)
 	}
@@ -235,7 +235,7 @@ func (s *Store) agrees(p ClassMark) error {
 	if skip || here >= p.Count && before+p.Count == p.Total {
 		return nil
 	}
-	return errors.Join(fmt.Errorf("%w: the log mentions %d artifacts of class %s, the last %d of them in block %d; the blocks before hold %d, and that one %d",
+	return errors.Join(fmt.Errorf("%w: the log refers to %d artifacts of class %s, the last %d of them in block %d; the earlier blocks hold %d, and that block holds %d",
 		ErrMissing, p.Total, p.Class, p.Count, p.Number, before, here), s.brokenOf(p.Class))
 }
 
@@ -251,11 +251,11 @@ func (s *Store) placeBehind(p ClassMark) error {
 	here, behind := s.files.path(openName(p.Class, number)), s.files.path(openName(p.Class, number+1))
 	switch {
 	case c.open[number] == nil:
-		return fmt.Errorf("it belongs into %s, which is not there", here)
+		return fmt.Errorf("the artifact belongs in %s, which is missing", here)
 	case c.open[number+1] == nil:
-		return fmt.Errorf("it belongs behind what %s holds, or into %s, which is not there", here, behind)
+		return fmt.Errorf("the artifact belongs at the end of %s, or in %s, which is missing", here, behind)
 	}
-	return fmt.Errorf("it belongs behind what %s holds", here)
+	return fmt.Errorf("the artifact belongs at the end of %s", here)
 }
 
 // brokenOf joins what LoadOpen found wrong with the open blocks of a class.

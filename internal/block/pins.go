@@ -37,7 +37,7 @@ func (s *Store) Pins(m Mark) ([]Pin, error) {
 		}
 	}
 	if m.Chunks > uint64(len(s.chunks)) {
-		return nil, fmt.Errorf("%w: %d chunk blocks, wanted %d", ErrMissing, len(s.chunks), m.Chunks)
+		return nil, fmt.Errorf("%w: %d chunk blocks, expected %d", ErrMissing, len(s.chunks), m.Chunks)
 	}
 	for _, b := range s.chunks[:m.Chunks] {
 		add(b.id, b.size)

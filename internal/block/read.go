@@ -33,7 +33,7 @@ func (s *Store) Read(ref Ref, id record.ID) ([]byte, error) {
 		healErr = s.WriteHealed(id, healed)
 	}
 	if healErr != nil {
-		return nil, fmt.Errorf("%w; it cannot be healed: %w", err, healErr)
+		return nil, fmt.Errorf("%w; it cannot be repaired: %w", err, healErr)
 	}
 	return healed, nil
 }
@@ -180,7 +180,7 @@ func (s *Store) readHealed(id record.ID, limit int64) ([]byte, error) {
 // fine; a bad one is a *Damage: it has to be removed by hand.
 func (s *Store) WriteHealed(id record.ID, bytes []byte) error {
 	if got := record.IDOf(bytes); got != id {
-		return invalid("heal %v with bytes of %v", id, got)
+		return invalid("repair artifact %v with bytes that hash to %v", id, got)
 	}
 	if err := s.usable(); err != nil {
 		return err

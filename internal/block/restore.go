@@ -138,7 +138,7 @@ func (s *Store) compareFrame(name string, w *window, want Entry) error {
 	}
 	_, _, err = hashFrames(w, e.start(), 1, nil, func(e Entry, got record.ID) error {
 		if got == e.ID {
-			return fmt.Errorf("%s at offset %d: %w: artifact %v of %d bytes, to be restored is %v of %d bytes",
+			return fmt.Errorf("%s at offset %d: %w: found artifact %v of %d bytes, but the artifact to restore is %v of %d bytes",
 				s.files.path(name), e.Offset, ErrConflict, e.ID, e.Size, want.ID, want.Size)
 		}
 		return nil
@@ -160,7 +160,7 @@ func (s *Store) replaceable(b *openBlock, sec section, movedFrom uint32) error {
 		case ok && ref == place, ok && ref.file == movedFrom, !ok && e.start() >= b.size:
 		case !ok && e.end() <= b.size && rename(c, b, place, e.ID):
 		default:
-			return fmt.Errorf("%s at offset %d: %w: artifact %v to be restored there does not fit what was loaded",
+			return fmt.Errorf("%s at offset %d: %w: the artifact to restore, %v, does not match what was loaded",
 				s.files.path(openName(b.class, b.number)), e.Offset, ErrConflict, e.ID)
 		}
 	}

@@ -100,17 +100,17 @@ func (s *Store) sealable(class string, number uint64, count int) (b *openBlock, 
 	c := s.lookupClass(class)
 	b = c.open[number]
 	if b == nil || count < 1 || count > b.count || uint64(count) > maxCount {
-		return nil, false, invalid("seal %d artifacts of block %d of class %q: it is not open or has fewer", count, number, class)
+		return nil, false, invalid("seal %d artifacts of block %d of class %q: the block is not open or has fewer artifacts", count, number, class)
 	}
 	if b.loose {
-		return nil, false, invalid("seal block %d of class %s before CutOpen: other bytes may stand behind its artifacts", number, class)
+		return nil, false, invalid("seal block %d of class %s before CutOpen: other bytes may follow its artifacts", number, class)
 	}
 	if number == c.tail {
 		b.promise = count
 		return b, false, nil // the writer may append to it at any time
 	}
 	if count != b.count {
-		return nil, false, invalid("seal %d of %d artifacts of block %d of class %s: the class is at block %d already, so the rest has no place", count, b.count, number, class, c.tail)
+		return nil, false, invalid("seal %d of %d artifacts of block %d of class %s: the class is already at block %d, so the remaining artifacts cannot be moved", count, b.count, number, class, c.tail)
 	}
 	return b, true, nil
 }
@@ -171,11 +171,11 @@ func (s *Store) checkSealed(b *openBlock, file string, w *window, e Entry, got r
 		return &Damage{File: file, Offset: e.Offset, What: "artifact", ID: e.ID, Wanted: e.ID.String(), Got: got.String()}
 	}
 	if ref, ok := s.inMemory(b.class, e.ID); !ok || ref.file != b.source || ref.off != e.Offset || ref.Size() != e.Size {
-		return &Damage{File: file, Offset: e.start(), What: "frame", ID: e.ID, Wanted: "the artifact that was appended there", Got: "another"}
+		return &Damage{File: file, Offset: e.start(), What: "frame", ID: e.ID, Wanted: "a different artifact", Got: "another"}
 	}
 	last, err := w.peek(e.end()-1, 1)
 	if err == nil && string(last) != "\n" {
-		err = &Damage{File: file, Offset: e.end() - 1, What: "frame", ID: e.ID, Wanted: "a newline behind the artifact", Got: strconv.Quote(string(last))}
+		err = &Damage{File: file, Offset: e.end() - 1, What: "frame", ID: e.ID, Wanted: "a newline after the artifact", Got: strconv.Quote(string(last))}
 	}
 	return err
 }

@@ -31,7 +31,7 @@ func (s *Store) parse(class string, number uint64, offset int64, text []byte) (s
 		return section{}, fmt.Errorf("%w: section for block %d offset %d of class %s: %w", ErrInvalid, number, offset, class, err)
 	}
 	if want := s.header(class, number); h != nil && *h != want {
-		return section{}, invalid("section for block %d of class %s begins with the header %q, wanted %q", number, class, AppendHeader(nil, *h), AppendHeader(nil, want))
+		return section{}, invalid("section for block %d of class %s begins with the header %q, expected %q", number, class, AppendHeader(nil, *h), AppendHeader(nil, want))
 	}
 	sec := section{class: class, number: number, offset: offset, bytes: text, entries: entries}
 	for {

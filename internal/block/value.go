@@ -53,7 +53,7 @@ func (s *Store) OpenValue(list, whole record.ID, size uint64) (*Value, error) {
 		return nil, err
 	}
 	if l.Whole != whole || l.Size != size {
-		return nil, fmt.Errorf("%w: list %v is of %v with %d bytes, wanted %v with %d", ErrMismatch, list, l.Whole, l.Size, whole, size)
+		return nil, fmt.Errorf("%w: list %v describes value %v with %d bytes, expected %v with %d", ErrMismatch, list, l.Whole, l.Size, whole, size)
 	}
 	return &Value{s: s, list: l}, nil
 }
@@ -106,7 +106,7 @@ func (v *Value) WriteTo(w io.Writer) (int64, error) {
 		}
 	}
 	if got := record.ID(whole.Sum(nil)); got != v.list.Whole {
-		return total, fmt.Errorf("%w: the chunks make %v, the list says %v", ErrMismatch, got, v.list.Whole)
+		return total, fmt.Errorf("%w: the chunks hash to %v, but the list says %v", ErrMismatch, got, v.list.Whole)
 	}
 	return total, nil
 }

@@ -147,7 +147,7 @@ func (s *Store) healFrom(u *Upload, rec record.Block) error {
 			return err
 		}
 		if err := s.WriteHealed(e.ID, b); err != nil {
-			return fmt.Errorf("heal a chunk of block %v: %w", rec.ID, err)
+			return fmt.Errorf("repair a chunk of block %v: %w", rec.ID, err)
 		}
 	}
 	return nil

@@ -65,7 +65,7 @@ func (f *frames) read() (e Entry, ok bool, err error) {
 	}
 	e = Entry{ID: id, Offset: f.next + int64(n), Size: size}
 	if e.end() > f.w.limit {
-		return Entry{}, false, &syntaxError{what: "frame", offset: f.next, wanted: "a frame within the file", got: "one that ends behind it"}
+		return Entry{}, false, &syntaxError{what: "frame", offset: f.next, wanted: "a frame within the file", got: "a frame that ends after the end of the file"}
 	}
 	// The next header is most likely wanted as well.
 	b, err = f.w.peek(e.end()-1, 1+maxFrameHeader)

@@ -162,7 +162,7 @@ type LockedError struct {
 func (e *LockedError) Error() string {
 	owner := e.Owner
 	if owner == "" {
-		owner = "one that did not leave its name, as commands that read"
+		owner = "an unnamed process, such as a command that only reads"
 	}
 	return e.Name + ": " + ErrLocked.Error() + ": " + owner
 }
@@ -189,7 +189,9 @@ func CheckEntry(op, name string) error {
 
 type folderError struct{}
 
-func (folderError) Error() string { return "a directory stands where a file is wanted; move it away" }
+func (folderError) Error() string {
+	return "found a directory where a file is expected; move the directory away"
+}
 
 // Is makes errors.Is(err, ErrNotRegular) hold.
 func (folderError) Is(target error) bool { return target == ErrNotRegular }

@@ -30,7 +30,7 @@ const (
 
 func appendVersion(dst []byte, v *Version) ([]byte, error) {
 	if v.Prev >= v.Seq || v.Skip >= v.Seq {
-		return nil, fmt.Errorf("index: version at seq %d with prev %d and skip %d, which are not before it", v.Seq, v.Prev, v.Skip)
+		return nil, fmt.Errorf("index: version at seq %d has prev %d and skip %d, but both must be earlier", v.Seq, v.Prev, v.Skip)
 	}
 	flags := byte(0)
 	if v.Live {
@@ -203,7 +203,7 @@ func parsePlace(r segment.Row) (Place, error) {
 	}
 	p.Offset, p.Size = int64(d.uvarint()), int64(d.uvarint())
 	if d.bad || len(d.rest) > 0 || p.Offset < 0 || p.Size < 0 {
-		return p, errors.New("the place of an artifact")
+		return p, errors.New("the location of an artifact")
 	}
 	return p, nil
 }

@@ -134,11 +134,11 @@ func TestUnusableFiles(t *testing.T) {
 		"cut":             {good[:len(good)-1], "damaged"},
 		"empty":           {nil, "damaged"},
 		"longer":          {append(bytes.Clone(good), 0), "damaged"},
-		"other vault":     {otherVault, "another place"},
-		"other number":    {[]byte(all["index/keys/0-00000002.seg"]), "another place"},
-		"other table":     {[]byte(all["index/log/0-00000001.seg"]), "another place"},
+		"other vault":     {otherVault, "belongs elsewhere"},
+		"other number":    {[]byte(all["index/keys/0-00000002.seg"]), "belongs elsewhere"},
+		"other table":     {[]byte(all["index/log/0-00000001.seg"]), "belongs elsewhere"},
 		"next version":    {bytes.Replace(good, []byte("index 3"), []byte("index 4"), 1), "unknown version"},
-		"another history": {[]byte(contents(t, another(t))[name]), "wanted records"},
+		"another history": {[]byte(contents(t, another(t))[name]), "expected records"},
 	} {
 		d := disk.Clone()
 		put(t, d, name, tt.data)

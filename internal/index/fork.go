@@ -78,7 +78,7 @@ func (x *Index) Fork(dir fsx.Dir, runs uint64) (*Index, error) {
 	before := newSet(list)
 	defer before.release()
 	if before.runs() != runs {
-		return nil, fmt.Errorf("index: no segment in play ends with run %d", runs)
+		return nil, fmt.Errorf("index: no active segment ends with run %d", runs)
 	}
 	f := New()
 	f.dir, f.vault, f.opts, f.name = dir, x.vault, x.opts, x.path("")
@@ -138,7 +138,7 @@ func (x *Index) Take(from *Index, level, number uint64) error {
 	}
 	s, problems, err := x.openSegment(a)
 	if err == nil && len(problems) > 0 {
-		err = fmt.Errorf("index: segment %v was made again and cannot be read back: %q", a, problems)
+		err = fmt.Errorf("index: segment %v was rebuilt but cannot be read back: %q", a, problems)
 	}
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 // key that memory does not know any version may come.
 func (x *Index) Add(key []byte, v Version) error {
 	if to := x.set.Load().last().to; v.Seq < to {
-		return fmt.Errorf("index: key %q has a version at seq %d, segments have all before %d", key, v.Seq, to)
+		return fmt.Errorf("index: key %q has a version at seq %d, but the segments already cover all records before %d", key, v.Seq, to)
 	}
 	if err := x.memory.add(key, v); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (s *set) at(key []byte, pos uint64) (Version, bool, error) {
 func (f *file) version(row segment.Row) (Version, error) {
 	v, err := parseVersion(row.Seq, row.Value)
 	if err == nil && v.Place != nil && f.Header().Version < 2 {
-		err = errors.New("no place of a value, which version 1 does not have")
+		err = errors.New("a row without a value location, which format version 1 does not support")
 	}
 	if err != nil {
 		return v, f.oddRow(row, err)
@@ -134,7 +134,7 @@ func (x *Index) Number(key []byte, n, pos uint64) (Version, bool, error) {
 			return Version{}, false, err
 		}
 		if !ok || older.Seq != seq || older.N != want {
-			return Version{}, false, fmt.Errorf("index: key %q: version %d at seq %d says version %d is at seq %d, where it is not", key, v.N, v.Seq, want, seq)
+			return Version{}, false, fmt.Errorf("index: key %q: version %d at seq %d says version %d is at seq %d, but it is not there", key, v.N, v.Seq, want, seq)
 		}
 		v = older
 	}

@@ -86,7 +86,7 @@ func (run *Run) logRows() ([]segment.Row, error) {
 	}
 	for _, g := range run.Grid {
 		if g.Seq%GridStep != 0 || g.Offset < 0 || g.File > g.Seq {
-			return nil, fmt.Errorf("index: run %d: %+v is not of the grid", run.Number, g)
+			return nil, fmt.Errorf("index: run %d: %+v is not a valid grid position", run.Number, g)
 		}
 		value := binary.AppendUvarint(binary.AppendUvarint(nil, g.File), uint64(g.Offset))
 		add(g.Seq, seqKey(rowGrid, "", g.Seq), value)
@@ -114,7 +114,7 @@ func parseEntered(r segment.Row) (Entered, error) {
 	d := decoder{rest: r.Value}
 	e := Entered{Number: d.uvarint(), Count: d.uvarint(), Total: d.uvarint()}
 	if len(r.Key) < 9 || d.bad || len(d.rest) > 0 {
-		return Entered{}, errors.New("how far the blocks of a class had come")
+		return Entered{}, errors.New("the block progress of a class")
 	}
 	e.Class = string(r.Key[9:])
 	return e, nil
@@ -133,7 +133,7 @@ func parseGrid(r segment.Row) (Grid, error) {
 	d := decoder{rest: r.Value}
 	g := Grid{Seq: seq, File: d.uvarint(), Offset: int64(d.uvarint())}
 	if err != nil || d.bad || len(d.rest) > 0 || g.Offset < 0 {
-		return Grid{}, errors.New("the place of a record")
+		return Grid{}, errors.New("the position of a record")
 	}
 	return g, nil
 }

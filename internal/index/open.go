@@ -85,7 +85,7 @@ func New() *Index {
 // Nothing is in play yet: see Borders and Begin.
 func Open(dir fsx.Dir, vault record.VaultID, opts Options) (x *Index, notes []string, err error) {
 	if opts.ShardBits < 0 || opts.ShardBits > maxShardBits {
-		return nil, nil, fmt.Errorf("index: %d bits of a shard, wanted 0 to %d", opts.ShardBits, maxShardBits)
+		return nil, nil, fmt.Errorf("index: %d shard bits, expected 0 to %d", opts.ShardBits, maxShardBits)
 	}
 	if opts.Version == 0 || opts.Version > segment.Newest {
 		opts.Version = segment.Newest
@@ -125,12 +125,12 @@ func (x *Index) notes(problems map[address][]string) (notes []string) {
 	widest := cover(reached, slices.Max(slices.Collect(maps.Keys(reached))))
 	for i, s := range widest {
 		if s.ids == nil && idsNeeded(widest, i) {
-			notes = append(notes, x.path(fileName(tableIDs, s.address))+": it is missing")
+			notes = append(notes, x.path(fileName(tableIDs, s.address))+": the file is missing")
 		}
 	}
 	for _, a := range sorted(x.found) {
 		if _, ok := reached[a.end()]; !ok {
-			notes = append(notes, fmt.Sprintf("segment %v of the index is of no use: those before it are missing or do not fit", a))
+			notes = append(notes, fmt.Sprintf("index segment %v cannot be used: earlier segments are missing or do not match it", a))
 		}
 	}
 	return notes

@@ -107,7 +107,7 @@ func (x *Index) tablesOf(run *Run, now *set) (map[string]rows, error) {
 	}
 	keys, versions := x.memory.count(run.From, run.To)
 	if run.Txs < before.sum.Txs || before.sum.Versions+versions != run.Versions {
-		return nil, fmt.Errorf("index: run %d has %d versions of keys, %d before it, wanted %d in all", run.Number, versions, before.sum.Versions, run.Versions)
+		return nil, fmt.Errorf("index: run %d has %d versions of keys, %d before it, expected %d in all", run.Number, versions, before.sum.Versions, run.Versions)
 	}
 	logRows, err := run.logRows()
 	if err != nil {

@@ -54,7 +54,7 @@ func (x *Index) Sweep() error {
 	}
 	for _, table := range x.tables() {
 		if err := x.dir.Sweep(table); err != nil {
-			return fmt.Errorf("sweeping %s: %w", x.path(table), err)
+			return fmt.Errorf("cleaning up %s: %w", x.path(table), err)
 		}
 	}
 	return nil
@@ -165,7 +165,7 @@ func (f *file) checkAnew(x *Index, table string, through func(segment.File) segm
 	case errors.Is(err, ErrDamaged):
 		return fn(err)
 	case unusable(err):
-		return fn(&DamageError{File: f.Name(), Want: "the header that it had", Got: err.Error()})
+		return fn(&DamageError{File: f.Name(), Want: "the header that the file had when it was opened", Got: err.Error()})
 	case err != nil:
 		return err
 	}
@@ -216,7 +216,7 @@ func (x *Index) Contradicted(seq uint64, want, got string) error {
 			return &DamageError{File: g.keys.Name(), Want: want, Got: got}
 		}
 	}
-	return fmt.Errorf("%w: memory: wanted %s, got %s", ErrDamaged, want, got)
+	return fmt.Errorf("%w: memory: expected %s, got %s", ErrDamaged, want, got)
 }
 
 // Discard removes a file in which damage was found, by the name in the

@@ -108,7 +108,7 @@ func (t *table) add(key []byte, v Version) error {
 		return fmt.Errorf("index: key %q has a version at seq %d; another at seq %d cannot follow", key, last.Seq, v.Seq)
 	}
 	if want := last.N + 1; v.N != want {
-		return fmt.Errorf("index: key %q at seq %d: version number %d, wanted %d", key, v.Seq, v.N, want)
+		return fmt.Errorf("index: key %q at seq %d: version number %d, expected %d", key, v.Seq, v.N, want)
 	}
 	e.versions = append(e.versions, v)
 	return nil

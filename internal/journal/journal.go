@@ -61,14 +61,14 @@ import (
 // Errors of the journal, wrapped with file and offset or with the seqs.
 var (
 	// ErrForeignFile says that a name in the folder is none of the journal's.
-	ErrForeignFile = errors.New("foreign name in the folder of log files")
+	ErrForeignFile = errors.New("unexpected file name in the log directory")
 	// ErrGap says that a log file does not begin where the one before it ends.
 	ErrGap = errors.New("gap between log files")
 	// ErrDamaged says that bytes are not what they must be; the error is a *DamageError.
 	ErrDamaged = errors.New("log file is damaged")
 	// ErrConflict says that other whole lines stand where lines were to be
 	// restored: the log has another history. Nothing was changed.
-	ErrConflict = errors.New("the log holds other lines")
+	ErrConflict = errors.New("the log holds different lines")
 	// ErrPosition says that a position is none that the call can start from.
 	ErrPosition = errors.New("wrong position in the log")
 	// ErrOutOfRange says that there is no such record yet.
@@ -77,7 +77,7 @@ var (
 	ErrInvalid = errors.New("invalid lines")
 	// ErrPoisoned says that a write or sync failed before, and wraps its error.
 	// Reading goes on.
-	ErrPoisoned = errors.New("log files are poisoned")
+	ErrPoisoned = errors.New("log files are unusable after a failed write")
 	// ErrNotReady says that the log was not scanned yet, or is scanned after it was written.
 	ErrNotReady = errors.New("log files are not ready")
 )
@@ -91,7 +91,7 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("%s: offset %d: %v: wanted %s, got %s", e.File, e.Offset, ErrDamaged, e.Want, e.Got)
+	return fmt.Sprintf("%s: offset %d: %v: expected %s, got %s", e.File, e.Offset, ErrDamaged, e.Want, e.Got)
 }
 
 // Is reports whether target is ErrDamaged.
@@ -167,7 +167,7 @@ func (f *logFile) place(seq uint64) int64 {
 // ErrForeignFile, a first file that does not begin at seq 0 is ErrGap.
 func Open(dir fsx.Dir, opts Options) (*Log, error) {
 	if opts.FileRecords < 1 || opts.FileBytes < 1 || opts.FileBytes > maxFileBytes {
-		return nil, fmt.Errorf("log files of %d records and %d bytes: each must be at least 1, the bytes at most %d", opts.FileRecords, opts.FileBytes, uint64(maxFileBytes))
+		return nil, fmt.Errorf("log file limits of %d records and %d bytes: each must be at least 1, and the bytes at most %d", opts.FileRecords, opts.FileBytes, uint64(maxFileBytes))
 	}
 	l := &Log{dir: dir, opts: opts, readers: handles{dir: dir, open: map[uint64]*handle{}}, cursor: NewCursor(opts)}
 	entries, err := dir.ReadDir(".")
@@ -266,7 +266,7 @@ func (l *Log) writable() error {
 	case l.closed:
 		return fmt.Errorf("log files: %w", fs.ErrClosed)
 	case !l.scanned:
-		return fmt.Errorf("%w: Scan comes first", ErrNotReady)
+		return fmt.Errorf("%w: call Scan first", ErrNotReady)
 	}
 	return nil
 }

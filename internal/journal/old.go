@@ -134,7 +134,7 @@ func (l *Log) known(s stretch) (at uint64, off int64, err error) {
 	}
 	at, pos, err := s.grid(s.first)
 	if err != nil {
-		return 0, 0, fmt.Errorf("the place of record %d: %w", s.first, err)
+		return 0, 0, fmt.Errorf("the position of record %d: %w", s.first, err)
 	}
 	if at <= s.file {
 		return s.file, 0, nil // the file begins between
@@ -148,7 +148,7 @@ func (l *Log) known(s stretch) (at uint64, off int64, err error) {
 		wrong = !ends
 	}
 	if wrong {
-		return 0, 0, fmt.Errorf("%s: offset %d: %w: the grid says that record %d begins there, the nearest at or before record %d", l.path(Name(pos.File)), pos.Offset, ErrPosition, at, s.first)
+		return 0, 0, fmt.Errorf("%s: offset %d: %w: the index says that record %d begins there, as the nearest indexed record at or before record %d", l.path(Name(pos.File)), pos.Offset, ErrPosition, at, s.first)
 	}
 	return at, pos.Offset, nil
 }

@@ -102,7 +102,7 @@ func (l *Log) damage(file uint64, off int64, want, got string) error {
 // file ends before, which is none of the disk's.
 func (l *Log) readError(file uint64, off int64, err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return l.damage(file, off, "whole lines", "the end of the file within them")
+		return l.damage(file, off, "complete lines", "the end of the file")
 	}
 	return fmt.Errorf("%s: offset %d: %w", l.path(Name(file)), off, err)
 }

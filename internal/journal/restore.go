@@ -57,7 +57,7 @@ func (l *Log) seqAt(at Pos) (uint64, error) {
 	}
 	if len(l.files) > 0 {
 		if f := l.files[0]; at.before(Pos{File: f.first, Offset: f.place(f.base)}) {
-			return 0, fmt.Errorf("%s: offset %d: %w: it is before the start of the scan, or forgotten; seq %d is the first that is not", l.path(Name(at.File)), at.Offset, ErrPosition, f.base)
+			return 0, fmt.Errorf("%s: offset %d: %w: the position is before the start of the scan or no longer in memory; the first available seq is %d", l.path(Name(at.File)), at.Offset, ErrPosition, f.base)
 		}
 	}
 	i := l.fileOf(at.File)
@@ -164,7 +164,7 @@ func (l *Log) conflict(w *writer, at Pos, seq uint64, lines []byte, lengths []in
 		// What begins with our line and goes on has lost only the newline.
 		ours := bytes.HasPrefix(old, lines[off:off+length-1])
 		if len(old) > 0 && !ours && isRecord(old[:len(old)-1], seq+uint64(i)) {
-			return fmt.Errorf("%s: offset %d: %w: seq %d was to be %.80q, there is %.80q", l.path(Name(at.File)), at.Offset+int64(off), ErrConflict, seq+uint64(i), lines[off:off+length], old)
+			return fmt.Errorf("%s: offset %d: %w: seq %d: expected %.80q, found %.80q", l.path(Name(at.File)), at.Offset+int64(off), ErrConflict, seq+uint64(i), lines[off:off+length], old)
 		}
 		off += length
 	}
@@ -232,7 +232,7 @@ func (l *Log) laterFile(i int, seq uint64) (bool, error) {
 		return false, nil
 	}
 	if last := later[len(later)-1]; last != seq {
-		return false, fmt.Errorf("%s: %w: the log is to end before seq %d, and this file would have to go", l.path(Name(last)), ErrPosition, seq)
+		return false, fmt.Errorf("%s: %w: the log must end before seq %d, which would require removing this file", l.path(Name(last)), ErrPosition, seq)
 	}
 	if i >= 0 {
 		c := Cursor{opts: l.opts, records: seq - l.files[i].first, offset: l.files[i].size}

@@ -60,7 +60,7 @@ func (l *Log) ScanFromUntil(start Start, limit Pos, fn LineFunc) (Tail, error) {
 	case l.poison != nil:
 		return Tail{}, fmt.Errorf("%w: %w", ErrPoisoned, l.poison)
 	case l.started:
-		return Tail{}, fmt.Errorf("scan: %w: lines were written", ErrNotReady)
+		return Tail{}, fmt.Errorf("scan: %w: lines were already written", ErrNotReady)
 	}
 	if fn == nil {
 		fn = func(uint64, []byte, Pos) error { return nil }
@@ -72,7 +72,7 @@ func (l *Log) ScanFromUntil(start Start, limit Pos, fn LineFunc) (Tail, error) {
 		return Tail{}, err
 	}
 	if limit.before(at) {
-		return Tail{}, fmt.Errorf("%s: offset %d: %w: the scan begins behind it, at %s, offset %d", l.path(Name(limit.File)), limit.Offset, ErrPosition, l.path(Name(at.File)), at.Offset)
+		return Tail{}, fmt.Errorf("%s: offset %d: %w: the scan begins later, at %s, offset %d", l.path(Name(limit.File)), limit.Offset, ErrPosition, l.path(Name(at.File)), at.Offset)
 	}
 	s := &scanner{log: l, limit: limit, fn: fn}
 	err = s.run(at)
@@ -123,7 +123,7 @@ func (s *scanner) run(at Pos) error {
 	for len(l.listed) > 0 {
 		first := l.listed[0]
 		if next := l.cursor.next; first != next {
-			return fmt.Errorf("%s and %s: %w: wanted seq %d, got seq %d", l.path(Name(l.cursor.file)), l.path(Name(first)), ErrGap, next, first)
+			return fmt.Errorf("%s and %s: %w: expected seq %d, got seq %d", l.path(Name(l.cursor.file)), l.path(Name(first)), ErrGap, next, first)
 		}
 		if first > s.limit.File || first == s.limit.File && s.limit.Offset == 0 {
 			return nil
@@ -198,7 +198,7 @@ func (s *scanner) rest(f fsx.File, first uint64, off, size int64, last bool) err
 		return fmt.Errorf("%s: %w: offset %d is within the line that begins at %d", name, ErrPosition, size, off)
 	}
 	if size-off > maxRest {
-		return &DamageError{File: name, Offset: off, Want: fmt.Sprintf("at most %d bytes behind the last line", int64(maxRest)), Got: fmt.Sprint(size - off)}
+		return &DamageError{File: name, Offset: off, Want: fmt.Sprintf("at most %d bytes after the last line", int64(maxRest)), Got: fmt.Sprint(size - off)}
 	}
 	// A line that is too long is junk only if it has no end at all: a power cut
 	// may leave more zeros than a line has room for.

@@ -25,7 +25,7 @@ func (l *Log) startAt(start Start) (Pos, error) {
 		return Pos{}, fmt.Errorf("%s: offset %d, seq %d: %w: %s", l.path(Name(start.Pos.File)), start.Pos.Offset, start.Seq, ErrPosition, fmt.Sprintf(format, args...))
 	}
 	if at.Offset < 0 || start.Seq < at.File || (at.Offset == 0) != (start.Seq == at.File) {
-		return wrong("a file begins with the record that it is named after")
+		return wrong("a file must begin with the record that it is named after")
 	}
 	i, there := slices.BinarySearch(l.listed, at.File)
 	if at.Offset == 0 {

@@ -43,7 +43,7 @@ func (l *Log) Places(from, to, every uint64, fn func(seq uint64, at Pos)) error 
 		base, next := l.base(), l.cursor.next
 		if from < base || to > next {
 			l.mu.RUnlock()
-			return fmt.Errorf("places of the records [%d, %d), in memory are [%d, %d): %w", from, to, base, next, ErrOutOfRange)
+			return fmt.Errorf("positions of records [%d, %d), but only [%d, %d) are in memory: %w", from, to, base, next, ErrOutOfRange)
 		}
 		p := l.tablePart(from, to)
 		l.mu.RUnlock()

@@ -86,7 +86,7 @@ func (l *Log) Append(lines []byte, records int) error {
 // write puts lines at a position and into the table, as far as they are not in it.
 func (l *Log) write(w *writer, at Pos, lines []byte, lengths []int) error {
 	if at.Offset+int64(len(lines)) > math.MaxUint32 {
-		return fmt.Errorf("%s: %w: %d bytes behind offset %d", l.path(Name(at.File)), ErrInvalid, len(lines), at.Offset)
+		return fmt.Errorf("%s: %w: %d bytes after offset %d", l.path(Name(at.File)), ErrInvalid, len(lines), at.Offset)
 	}
 	w.writes++
 	if _, err := w.f.WriteAt(lines, at.Offset); err != nil {
@@ -365,7 +365,7 @@ func lineLengths(lines []byte, records int) ([]int, error) {
 		rest = rest[n:]
 	}
 	if len(lengths) != records {
-		return nil, fmt.Errorf("%w: wanted %d records, got %d lines", ErrInvalid, records, len(lengths))
+		return nil, fmt.Errorf("%w: expected %d records, got %d lines", ErrInvalid, records, len(lengths))
 	}
 	return lengths, nil
 }

@@ -74,7 +74,7 @@ func (c *checker) page(at place, height int, key []byte, seq uint64) error {
 	for range p.rows {
 		w.step()
 		if w.i == 0 && compare(w.key, w.seq, key, seq) < 0 && key != nil {
-			if err := c.report(c.r.damage(at.off, "rows behind what the page above says", "others")); err != nil {
+			if err := c.report(c.r.damage(at.off, "rows within the range that the parent page gives", "others")); err != nil {
 				return err
 			}
 		}
@@ -97,7 +97,7 @@ func (c *checker) page(at place, height int, key []byte, seq uint64) error {
 // child checks the page that a row of the tree names.
 func (c *checker) child(at place, height int, w *cursor) error {
 	if c.rows > 0 && compare(c.last, c.seq, w.key, w.seq) >= 0 {
-		if err := c.report(c.r.damage(at.off, "pages below in order", "others")); err != nil {
+		if err := c.report(c.r.damage(at.off, "child pages in order", "others")); err != nil {
 			return err
 		}
 	}
@@ -137,7 +137,7 @@ func (c *checker) row(at place, w *cursor) error {
 	case marked(p.data[block%pageBlocks*blockSize:], h):
 		return nil
 	}
-	return c.report(c.r.damage(where.off, fmt.Sprintf("a filter that lets key %x pass", part), "one that does not"))
+	return c.report(c.r.damage(where.off, fmt.Sprintf("a filter that accepts key %x", part), "one that does not"))
 }
 
 // reportFilter reports that a page of the filter cannot be read, once.

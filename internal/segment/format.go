@@ -23,7 +23,7 @@ var (
 	// not know. Nothing else is known of it, so it is not damage.
 	ErrVersion = errors.New("unknown version of the index format")
 	// ErrForeign says that a file belongs to another vault or to another place.
-	ErrForeign = errors.New("index file of another place")
+	ErrForeign = errors.New("index file belongs elsewhere")
 )
 
 // DamageError says where a file is damaged and how. It matches [ErrDamaged].
@@ -35,7 +35,7 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("%v %s: at byte %d: wanted %s, got %s", ErrDamaged, e.File, e.Offset, e.Want, e.Got)
+	return fmt.Sprintf("%v %s: at byte %d: expected %s, got %s", ErrDamaged, e.File, e.Offset, e.Want, e.Got)
 }
 
 // Is reports whether target is ErrDamaged.
@@ -93,7 +93,7 @@ func parseHeader(start []byte, file string, want Header) (Header, int, error) {
 		return Header{}, 0, &DamageError{file, 0, "a line that begins with " + strings.TrimSpace(prefix), "none"}
 	}
 	if v, err := strconv.ParseUint(fields[0], 10, 64); err == nil && v != want.Version && fields[0] == strconv.FormatUint(v, 10) {
-		return Header{}, 0, fmt.Errorf("%s: %w: %d, wanted is %d", file, ErrVersion, v, want.Version)
+		return Header{}, 0, fmt.Errorf("%s: %w: %d, expected %d", file, ErrVersion, v, want.Version)
 	}
 	words := 7
 	if want.Version > 2 {
@@ -112,7 +112,7 @@ func parseHeader(start []byte, file string, want Header) (Header, int, error) {
 	}
 	if line := got.append(nil); errors.Join(errs[:]...) != nil || !bytes.Equal(line, start[:end+1]) {
 		// It may be whole, but it is not what its name says.
-		return Header{}, 0, fmt.Errorf("%s: %w: wanted %q, got %q", file, ErrForeign, line[:len(line)-1], start[:end])
+		return Header{}, 0, fmt.Errorf("%s: %w: expected %q, got %q", file, ErrForeign, line[:len(line)-1], start[:end])
 	}
 	if got.From >= got.To {
 		return Header{}, 0, &DamageError{file, 0, "records [from, to)", fmt.Sprintf("[%d, %d)", got.From, got.To)}
@@ -197,7 +197,7 @@ func parseFooter(data []byte, first, size int64, s seed) (footer, error) {
 	}
 	// Nothing of this is expected to fail: the checksum is good.
 	if max(n[0], n[3], n[4]) > uint64(size) || n[1] > maxPage || n[2] > maxHeight {
-		return footer{}, fmt.Errorf("places within the file, a root of height at most %d and %d bytes at most, got %d", maxHeight, maxPage, n[:5])
+		return footer{}, fmt.Errorf("offsets within the file, a root of height at most %d and %d bytes at most, got %d", maxHeight, maxPage, n[:5])
 	}
 	f := footer{
 		root: place{int64(n[0]), int(n[1])}, height: int(n[2]), filter: int64(n[3]), blocks: n[4],

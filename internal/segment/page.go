@@ -125,7 +125,7 @@ func (p *page) cost() int64 { return int64(len(p.data) + 2*len(p.marks) + pageCo
 // pageCost is about what a page takes besides its bytes, with its place in the cache.
 const pageCost = 200
 
-var errShort = errors.New("a whole row, got the end of the page")
+var errShort = errors.New("a complete row, got the end of the page")
 
 // parsePage holds a payload against the whole form of a page of this height.
 // The error says what was wanted and what is there.
@@ -158,9 +158,9 @@ func parsePage(data []byte, height int, from, to uint64) (*page, error) {
 		case shared > len(key) || i%markEvery == 0 && shared != 0 || shared+len(rest) == 0 || shared+len(rest) > MaxKey:
 			return nil, fmt.Errorf("row %d with a key, got %d shared bytes and %d others", i, shared, len(rest))
 		case height > 0 && !isPlace(value):
-			return nil, fmt.Errorf("row %d with the place of a page", i)
+			return nil, fmt.Errorf("row %d with the location of a page", i)
 		case i > 0 && !follows(key, last, shared, rest, code, i%markEvery == 0):
-			return nil, fmt.Errorf("row %d behind the one before it", i)
+			return nil, fmt.Errorf("row %d to sort after the previous row", i)
 		}
 		key = append(key[:shared], rest...)
 		last, off = code, next

@@ -63,7 +63,7 @@ func Open(file File, name string, want Header, prefix int, pages *cache.Pages) (
 		return nil, fmt.Errorf("reading %s: %w", name, err)
 	}
 	if r.foot, err = parseFooter(end, r.first, size, r.seed); err != nil {
-		return nil, &DamageError{name, size - footerSize, err.Error(), "another end of the file"}
+		return nil, &DamageError{name, size - footerSize, err.Error(), "an invalid footer"}
 	}
 	r.filter = make([]atomic.Pointer[page], (r.foot.blocks+pageBlocks-1)/pageBlocks)
 	return r, nil
@@ -132,7 +132,7 @@ func (r *Reader) load(at place, height int) (*page, error) {
 	}
 	p, err := parsePage(data, height, r.header.From, r.header.To)
 	if err != nil {
-		return nil, r.damage(at.off, err.Error(), "another page")
+		return nil, r.damage(at.off, err.Error(), "an invalid page")
 	}
 	return p, nil
 }
@@ -141,7 +141,7 @@ func (r *Reader) load(at place, height int) (*page, error) {
 func (r *Reader) below(parent place, value []byte) (place, error) {
 	at := placeOf(value)
 	if at.off < r.first || at.end() > parent.off {
-		return place{}, r.damage(parent.off, "places of pages before this one", fmt.Sprintf("%d bytes at byte %d", at.size, at.off))
+		return place{}, r.damage(parent.off, "locations of pages before this one", fmt.Sprintf("%d bytes at byte %d", at.size, at.off))
 	}
 	return at, nil
 }

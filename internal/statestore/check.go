@@ -45,7 +45,7 @@ func (s *Store) CheckThrough(ctx context.Context, read func(n int)) []error {
 		got, _, err := s.read(f.number)
 		switch {
 		case err != nil:
-			found = append(found, s.damage(f.number, 0, "a file of pages", err.Error()))
+			found = append(found, s.damage(f.number, 0, "a state page file", err.Error()))
 		case got.fileID != f.fileID:
 			found = append(found, s.damage(f.number, 0, fmt.Sprintf("checksum %016x", f.sum), fmt.Sprintf("%016x", got.sum)))
 		}

@@ -120,9 +120,9 @@ func TestForeignFiles(t *testing.T) {
 		note string
 	}{
 		"exchanged":          {map[uint32]string{2: text(3), 3: text(2)}, 0, "header"},
-		"of another vault":   {map[uint32]string{4: string(data(t, other, 1))}, 2, "is of vault"},
-		"of another version": {map[uint32]string{3: strings.Replace(text(3), "state 2", "state 1", 1)}, 1, `version "1", which is unknown`},
-		"no file of pages":   {map[uint32]string{3: strings.Repeat("graven is a word. ", 20)}, 1, "no file of pages"},
+		"of another vault":   {map[uint32]string{4: string(data(t, other, 1))}, 2, "belongs to vault"},
+		"of another version": {map[uint32]string{3: strings.Replace(text(3), "state 2", "state 1", 1)}, 1, `unknown version "1"`},
+		"no file of pages":   {map[uint32]string{3: strings.Repeat("graven is a word. ", 20)}, 1, "not a state page file"},
 		"empty":              {map[uint32]string{4: ""}, 2, "0 bytes"},
 	} {
 		d := disk.Clone()
@@ -163,7 +163,7 @@ func TestOlderFileOfAnotherHistory(t *testing.T) {
 	mustWrite(t, s, m, 1)
 	replace(t, disk, 2, data(t, twin, 2))
 	s, notes, err := Open(stateDir(disk), vault, Options{})
-	if err != nil || len(notes) != 1 || !strings.Contains(notes[0], "00000003.pages: it needs state/00000002.pages") {
+	if err != nil || len(notes) != 1 || !strings.Contains(notes[0], "00000003.pages: the file requires state/00000002.pages") {
 		t.Errorf("notes %q, %v", notes, err)
 	}
 	for _, set := range s.Sets() {

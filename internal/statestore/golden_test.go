@@ -59,7 +59,7 @@ func TestGolden(t *testing.T) {
 	rest = strings.TrimSuffix(rest, end) + end[:17] + fmt.Sprintf("%016x\n", textSum(head, []byte(text)))
 	replace(t, read, 2, golden(t, "next-version.txt", []byte(head+rest)))
 	s, notes, err := Open(stateDir(read), vault, Options{})
-	if err != nil || len(notes) != 1 || !strings.Contains(notes[0], `version "3", which is unknown`) || len(s.Sets()) != 1 {
+	if err != nil || len(notes) != 1 || !strings.Contains(notes[0], `unknown version "3"`) || len(s.Sets()) != 1 {
 		t.Errorf("a file of the next version: %q, %v", notes, err)
 	}
 }

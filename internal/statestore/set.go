@@ -53,13 +53,13 @@ func checkHeader(got []byte, vault record.VaultID, number uint32) error {
 	words := strings.Split(strings.TrimPrefix(string(line), headerWord), " ")
 	switch {
 	case !strings.HasPrefix(string(line), headerWord):
-		return errors.New("it is no file of pages")
+		return errors.New("the file is not a state page file")
 	case words[0] != strconv.Itoa(version):
-		return fmt.Errorf("it has version %q, which is unknown", words[0])
+		return fmt.Errorf("the file has the unknown version %q", words[0])
 	case len(words) > 1 && words[1] != vault.String():
-		return fmt.Errorf("it is of vault %q, wanted %v", words[1], vault)
+		return fmt.Errorf("the file belongs to vault %q, expected %v", words[1], vault)
 	}
-	return fmt.Errorf("its header is %q, wanted %q", line, header(vault, number))
+	return fmt.Errorf("the file has the header %q, expected %q", line, header(vault, number))
 }
 
 // pageSum is the checksum of a page. It covers the place, so that a page that
@@ -118,7 +118,7 @@ func parseText(b []byte) (*contents, error) {
 		}
 	}
 	if !bytes.Equal(c.text(), b) {
-		return nil, errors.New("its text is not as it would be written")
+		return nil, errors.New("the text is not in canonical form")
 	}
 	return c, nil
 }
@@ -170,5 +170,5 @@ func parseTrailer(b []byte) (offset, sum uint64, err error) {
 			return offset, sum, nil
 		}
 	}
-	return 0, 0, fmt.Errorf("it ends with %q, wanted a trailer of %d bytes", b, trailerSize)
+	return 0, 0, fmt.Errorf("the file ends with %q, expected a trailer of %d bytes", b, trailerSize)
 }

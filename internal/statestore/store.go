@@ -74,7 +74,7 @@ func Open(dir fsx.Dir, vault record.VaultID, opts Options) (s *Store, notes []st
 	for _, e := range entries {
 		number, ok := parseName(e.Name)
 		if !ok {
-			notes = append(notes, fmt.Sprintf("%s/%s: not a file of pages", dir.Path(), e.Name))
+			notes = append(notes, fmt.Sprintf("%s/%s: not a state page file", dir.Path(), e.Name))
 			continue
 		}
 		s.next = number + 1 // entries are sorted
@@ -120,7 +120,7 @@ func (s *Store) read(number uint32) (*file, *contents, error) {
 	}
 	want := header(s.vault, number)
 	if size < int64(len(want))+trailerSize {
-		return nil, nil, &badFile{fmt.Errorf("%d bytes, wanted at least %d", size, len(want)+trailerSize)}
+		return nil, nil, &badFile{fmt.Errorf("%d bytes, expected at least %d", size, len(want)+trailerSize)}
 	}
 	head, tail := make([]byte, len(want)), make([]byte, trailerSize)
 	if err := readAll(handle, head, 0); err != nil {
@@ -138,14 +138,14 @@ func (s *Store) read(number uint32) (*file, *contents, error) {
 	case err != nil:
 		return nil, nil, &badFile{err}
 	case offset < uint64(len(want)) || offset > end || end-offset > maxText:
-		return nil, nil, &badFile{fmt.Errorf("the text of a file of %d bytes is said to begin at %d", size, offset)}
+		return nil, nil, &badFile{fmt.Errorf("the file has %d bytes, but its trailer says that the text begins at %d", size, offset)}
 	}
 	text := make([]byte, end-offset)
 	if err := readAll(handle, text, offset); err != nil {
 		return nil, nil, err
 	}
 	if got := textSum(want, text); got != sum {
-		return nil, nil, &badFile{fmt.Errorf("text at byte %d: checksum %016x, wanted %016x", offset, got, sum)}
+		return nil, nil, &badFile{fmt.Errorf("text at byte %d: checksum %016x, expected %016x", offset, got, sum)}
 	}
 	c, err := parseText(text)
 	if err != nil {
@@ -169,7 +169,7 @@ func (s *Store) addSet(f *file, c *contents) error {
 	for _, want := range c.older {
 		i := slices.IndexFunc(s.files, func(f *file) bool { return f.fileID == want })
 		if i < 0 || want.number >= f.number {
-			return fmt.Errorf("it needs %s, %d bytes with checksum %016x, which is not there", s.path(want.number), want.length, want.sum)
+			return fmt.Errorf("the file requires %s, %d bytes with checksum %016x, which is missing", s.path(want.number), want.length, want.sum)
 		}
 		made.files = append(made.files, s.files[i])
 	}

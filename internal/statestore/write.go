@@ -23,7 +23,7 @@ func (s *Store) Write(m state.Map, position uint64) (state.Map, *state.Moves, er
 	if src := m.Source(); src != nil {
 		var ok bool
 		if base, ok = src.(*source); !ok || base.store != s {
-			return state.Map{}, nil, errors.New("state pages: the map stands on another store")
+			return state.Map{}, nil, errors.New("state pages: the map belongs to another store")
 		}
 	}
 	number, err := s.takeNumber()
@@ -53,7 +53,7 @@ func (s *Store) takeNumber() (uint32, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.next > maxNumber {
-		return 0, fmt.Errorf("state pages: file %d, wanted at most %d", s.next, maxNumber)
+		return 0, fmt.Errorf("state pages: file %d, expected at most %d", s.next, maxNumber)
 	}
 	s.next++
 	return s.next - 1, nil

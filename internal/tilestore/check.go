@@ -123,7 +123,7 @@ func (c *checker) compareAll(leaves Leaves) error {
 		}
 	}
 	if got := tree.Root(); got != c.r.root {
-		return fmt.Errorf("%w: size %d: got %v, wanted %v", ErrLeaves, c.r.size, got, c.r.root)
+		return fmt.Errorf("%w: size %d: got %v, expected %v", ErrLeaves, c.r.size, got, c.r.root)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("%v %s: at byte %d: wanted %s, got %s", ErrDamaged, e.File, e.Offset, e.Wanted, e.Got)
+	return fmt.Sprintf("%v %s: at byte %d: expected %s, got %s", ErrDamaged, e.File, e.Offset, e.Wanted, e.Got)
 }
 
 // Is reports whether target is ErrDamaged.

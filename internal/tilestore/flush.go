@@ -62,7 +62,7 @@ func (s *Store) Sweep() error {
 		for _, n := range []uint64{batch, newest} {
 			id := merkle.TileID{Level: uint8(level), Index: n}
 			if err := s.dir.Sweep(path.Dir(tileName(id))); err != nil {
-				return fmt.Errorf("sweeping beside %s: %w", s.file(id), err)
+				return fmt.Errorf("cleaning up the directory of %s: %w", s.file(id), err)
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func (s *Store) writeBatch(batch []fullTile) error {
 	}
 	taken, err := s.dir.PublishAll(items)
 	if err != nil {
-		return fmt.Errorf("writing %d tiles from %s on: %w", len(batch), s.file(batch[0].id), err)
+		return fmt.Errorf("writing %d tiles starting at %s: %w", len(batch), s.file(batch[0].id), err)
 	}
 	var damaged error
 	for i, t := range batch {

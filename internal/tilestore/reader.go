@@ -93,7 +93,7 @@ func (r *Reader) onDisk(id merkle.TileID) (*tile, error) {
 		return nil, err
 	}
 	if got != want {
-		return nil, r.store.damage(id, 0, fmt.Sprintf("hashes that fold to %v", want), got.String())
+		return nil, r.store.damage(id, 0, fmt.Sprintf("hashes with root %v", want), got.String())
 	}
 	r.store.cache.Put(id, t, 1)
 	return t, nil

@@ -25,7 +25,7 @@ func (l Leaves) read(from, to uint64) ([]merkle.Hash, error) {
 		return nil, fmt.Errorf("leaf hashes %d to %d: %w", from, to, err)
 	}
 	if uint64(len(hashes)) != to-from {
-		return nil, fmt.Errorf("leaf hashes %d to %d: got %d, wanted %d", from, to, len(hashes), to-from)
+		return nil, fmt.Errorf("leaf hashes %d to %d: got %d, expected %d", from, to, len(hashes), to-from)
 	}
 	return hashes, nil
 }
@@ -107,7 +107,7 @@ func (s *Store) remake(id merkle.TileID, want merkle.Hash, leaves Leaves) (*tile
 			return t, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: %s folds to %v, wanted %v", ErrLeaves, s.file(id), got, want)
+	return nil, fmt.Errorf("%w: %s has root %v, expected %v", ErrLeaves, s.file(id), got, want)
 }
 
 // compute makes a full tile from the tiles or leaves below it, unverified, and

@@ -108,13 +108,13 @@ func parseBody(h *header, body []byte) (Group, error) {
 	for n := uint64(0); n < h.sections; n++ {
 		s, after, ok := cutSection(rest)
 		if !ok {
-			return Group{}, fmt.Errorf("section %d of %d, %d bytes before the frame's end: wanted `block <class> <number> <offset> <count> <length>` and as many bytes", n+1, h.sections, len(rest))
+			return Group{}, fmt.Errorf("section %d of %d, %d bytes before the frame's end: expected `block <class> <number> <offset> <count> <length>` followed by <length> bytes", n+1, h.sections, len(rest))
 		}
 		g.Sections = append(g.Sections, s)
 		rest = after
 	}
 	if len(rest) > 0 {
-		return Group{}, fmt.Errorf("%d bytes behind the last of %d sections", len(rest), h.sections)
+		return Group{}, fmt.Errorf("%d bytes after the last of %d sections", len(rest), h.sections)
 	}
 	return g, g.validate()
 }
@@ -157,7 +157,7 @@ func (g *Group) validate() error {
 	case g.Joined < 0 || g.Joined > g.Records:
 		return fmt.Errorf("%w: %d groups in %d records", ErrInvalid, g.Joined, g.Records)
 	case g.Records < 1 || g.Records != lines || g.Lines[len(g.Lines)-1] != '\n':
-		return fmt.Errorf("%w: %d records, but %d whole lines in %d bytes", ErrInvalid, g.Records, lines, len(g.Lines))
+		return fmt.Errorf("%w: %d records, but %d complete lines in %d bytes", ErrInvalid, g.Records, lines, len(g.Lines))
 	}
 	for i := range g.Sections {
 		s := &g.Sections[i]
@@ -165,7 +165,7 @@ func (g *Group) validate() error {
 		case !validClass(s.Class):
 			return fmt.Errorf("%w: class %q of section %d", ErrInvalid, s.Class, i+1)
 		case i > 0 && s.Class <= g.Sections[i-1].Class:
-			return fmt.Errorf("%w: class %q stands behind %q", ErrInvalid, s.Class, g.Sections[i-1].Class)
+			return fmt.Errorf("%w: class %q is out of order after %q", ErrInvalid, s.Class, g.Sections[i-1].Class)
 		case s.Number > maxNumber || s.Offset < 0 || s.Offset > maxNumber || s.Count < 1 || len(s.Bytes) == 0:
 			return fmt.Errorf("%w: class %q: %d artifacts in %d bytes at offset %d of block %d", ErrInvalid, s.Class, s.Count, len(s.Bytes), s.Offset, s.Number)
 		}

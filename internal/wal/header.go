@@ -135,7 +135,7 @@ func parseHeader(b []byte) (header, int, error) {
 		return h, 0, errNotHeader
 	}
 	if v > version {
-		return h, 0, fmt.Errorf("%w: %d, this program knows up to %d", ErrUnknownVersion, v, version)
+		return h, 0, fmt.Errorf("%w: %d, this program supports versions up to %d", ErrUnknownVersion, v, version)
 	}
 	h.groups = v - 1 // until it is read
 	end := bytes.IndexByte(b[:min(len(b), maxHeader)], '\n') + 1

@@ -26,12 +26,12 @@ func Unpack(frame []byte) (vault record.VaultID, term uint64, g Group, err error
 	body := frame[n:]
 	switch {
 	case h.salt != 0:
-		err = fmt.Errorf("packed group: %w: salt %016x, wanted 0", ErrInvalid, h.salt)
+		err = fmt.Errorf("packed group: %w: salt %016x, expected 0", ErrInvalid, h.salt)
 	case h.body != uint64(len(body)):
-		err = fmt.Errorf("packed group: %w: %d bytes behind the header, wanted %d", ErrInvalid, len(body), h.body)
+		err = fmt.Errorf("packed group: %w: %d bytes after the header, expected %d", ErrInvalid, len(body), h.body)
 	default:
 		if sum := checksum(frame[:n-sumLength-1], body); sum != h.sum {
-			err = fmt.Errorf("packed group: %w: checksum %016x, wanted %016x", ErrInvalid, sum, h.sum)
+			err = fmt.Errorf("packed group: %w: checksum %016x, expected %016x", ErrInvalid, sum, h.sum)
 		}
 	}
 	if err == nil {

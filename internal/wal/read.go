@@ -179,7 +179,7 @@ func (r *reader) choose(sources []*source) (counted []*source, err error) {
 // a value may hold, so without a header there is nothing to look for.
 func (r *reader) behindFirst(s *source) (bool, error) {
 	if s.first.status == end {
-		s.first.reason = "wanted a frame, got zeros"
+		s.first.reason = "expected a frame, got zeros"
 	}
 	h := &s.first.header
 	if !s.first.parsed || h.vault != r.w.opts.Vault {
@@ -208,7 +208,7 @@ func (r *reader) file(s *source, limit uint64, newest bool) error {
 		h := &fr.header
 		if fr.status == whole && (h.vault != like.vault || h.generation != like.generation || h.salt != like.salt) {
 			fr.status = end
-			fr.reason = fmt.Sprintf("wanted a frame of generation %d, got one of generation %d", like.generation, h.generation)
+			fr.reason = fmt.Sprintf("expected a frame of generation %d, got one of generation %d", like.generation, h.generation)
 		}
 		if fr.status == whole {
 			if h.height >= limit {
@@ -221,7 +221,7 @@ func (r *reader) file(s *source, limit uint64, newest bool) error {
 			continue
 		}
 		if fr.reason == "" {
-			fr.reason = "wanted a frame, got zeros or the file's end"
+			fr.reason = "expected a frame, got zeros or the file's end"
 		}
 		r.at = place{s.name, off, fr.reason}
 		later, _, err := r.w.search(s, off+1, &like, r.height)
@@ -246,7 +246,7 @@ func (r *reader) group(s *source, off int64, fr *frame) error {
 		r.damage(r.height, h.height)
 	case r.any && (h.height < r.height || h.first != r.first):
 		// Nobody but a broken writer leaves this behind a good checksum.
-		return fmt.Errorf("%s: offset %d: %w: wanted height %d from seq %d, got height %d from seq %d", s.name, off, ErrOrder, r.height, r.first, h.height, h.first)
+		return fmt.Errorf("%s: offset %d: %w: expected height %d from seq %d, got height %d from seq %d", s.name, off, ErrOrder, r.height, r.first, h.height, h.first)
 	}
 	if r.report.Groups == 0 {
 		r.report.First = h.height

@@ -43,7 +43,7 @@ func (w *WAL) Resume() error {
 	case !w.read:
 		return fmt.Errorf("resume: %w: not read yet", ErrNotReady)
 	case w.ready:
-		return fmt.Errorf("resume: %w: it is in use already", ErrNotReady)
+		return fmt.Errorf("resume: %w: already in use", ErrNotReady)
 	case w.found.damaged:
 		return fmt.Errorf("resume: %w: %s", ErrDamaged, w.dir.Path())
 	}
@@ -108,7 +108,7 @@ func (w *WAL) TakeBack() error {
 		return err
 	}
 	if !w.unsynced {
-		return fmt.Errorf("take back: %w: the last group is synced", ErrNotReady)
+		return fmt.Errorf("undo append: %w: the last group is already synced", ErrNotReady)
 	}
 	height := w.last.newest()
 	w.last, w.cur.end, w.cur.last, w.unsynced = w.before.last, w.before.end, w.before.height, false

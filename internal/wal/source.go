@@ -113,10 +113,10 @@ func (w *WAL) openSource(base string) (*source, error) {
 	s.free = length == 0 || length%pageBytes == markBytes
 	s.size = length - length%pageBytes
 	if length != 0 && (length%pageBytes > markBytes || s.size < w.opts.FileBytes) {
-		return s, fmt.Errorf("%w: %d bytes; wanted at least %d, and a multiple of %d or one more", ErrLength, length, w.opts.FileBytes, pageBytes)
+		return s, fmt.Errorf("%w: %d bytes; expected at least %d, and a multiple of %d or one more", ErrLength, length, w.opts.FileBytes, pageBytes)
 	}
 	if most := max(w.opts.FileBytes, roundUp(int64(maxHeader+maxBody))); s.size > most {
-		return s, fmt.Errorf("%w: %d bytes; wanted at most %d", ErrLength, length, most)
+		return s, fmt.Errorf("%w: %d bytes; expected at most %d", ErrLength, length, most)
 	}
 	if s.first, err = w.frameAt(s, 0); err != nil {
 		return s, err
@@ -127,7 +127,7 @@ func (w *WAL) openSource(base string) (*source, error) {
 	}
 	s.height = s.first.header.height
 	if h := &s.first.header; s.first.status == whole && h.vault != w.opts.Vault {
-		return s, fmt.Errorf("%w %s; this one is %s", ErrForeignVault, h.vault, w.opts.Vault)
+		return s, fmt.Errorf("%w: the file has vault %s, expected %s", ErrForeignVault, h.vault, w.opts.Vault)
 	}
 	return s, nil
 }
@@ -164,16 +164,16 @@ func (w *WAL) frameAt(s *source, off int64) (frame, error) {
 	case errors.Is(err, ErrUnknownVersion):
 		return frame{status: bad, reason: err.Error(), err: err}, nil
 	case err != nil:
-		return frame{status: bad, reason: fmt.Sprintf("wanted a frame's header or zeros, got %q", head[:min(24, len(head))])}, nil
+		return frame{status: bad, reason: fmt.Sprintf("expected a frame's header or zeros, got %q", head[:min(24, len(head))])}, nil
 	}
 	fr := frame{status: bad, header: h, parsed: true, length: int64(n) + int64(h.body)}
 	room := s.size - off - int64(n)
 	if h.body > maxBody {
-		fr.reason = fmt.Sprintf("wanted a body of at most %d bytes, got %d", maxBody, h.body)
+		fr.reason = fmt.Sprintf("expected a body of at most %d bytes, got %d", maxBody, h.body)
 		return fr, nil
 	}
 	if int64(h.body) > room {
-		fr.reason = fmt.Sprintf("wanted %d bytes behind the header, got %d to the file's end", h.body, room)
+		fr.reason = fmt.Sprintf("expected %d bytes after the header, got %d before the end of the file", h.body, room)
 		return fr, nil
 	}
 	w.buf = slices.Grow(w.buf[:0], int(h.body))[:h.body]
@@ -181,7 +181,7 @@ func (w *WAL) frameAt(s *source, off int64) (frame, error) {
 		return frame{}, err
 	}
 	if sum := checksum(head[:n-sumLength-1], w.buf); sum != h.sum {
-		fr.reason = fmt.Sprintf("wanted checksum %016x, got %016x", h.sum, sum)
+		fr.reason = fmt.Sprintf("expected checksum %016x, got %016x", h.sum, sum)
 		return fr, nil
 	}
 	if fr.group, err = parseBody(&h, w.buf); err != nil {

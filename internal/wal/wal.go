@@ -78,7 +78,7 @@ const (
 var (
 	// ErrPoisoned says that a write or sync failed before, and wraps its error.
 	// What is on the disk is known only after opening again.
-	ErrPoisoned = errors.New("write-ahead log is poisoned")
+	ErrPoisoned = errors.New("write-ahead log is unusable after a failed write")
 	// ErrUnsynced says that the last group was appended but not synced.
 	ErrUnsynced = errors.New("the last group is not synced")
 	// ErrNotReady says that calls came in the wrong order: Open, Read, Reset or Resume, then the rest.
@@ -86,15 +86,15 @@ var (
 	// ErrOrder says that a group does not follow the last one.
 	ErrOrder = errors.New("group out of order")
 	// ErrForeignVault says that a file belongs to another vault.
-	ErrForeignVault = errors.New("file of another vault")
+	ErrForeignVault = errors.New("file belongs to another vault")
 	// ErrForeignFile says that a name in the folder is none of the log's.
-	ErrForeignFile = errors.New("foreign name in the folder of the write-ahead log")
+	ErrForeignFile = errors.New("unexpected file name in the write-ahead log directory")
 	// ErrMissing says that a file of the log is not there.
 	ErrMissing = errors.New("file is missing")
 	// ErrLength says that a file has a length that no file of this log has: it was cut or extended.
 	ErrLength = errors.New("wrong length")
 	// ErrTwins says that two files claim the same generation: one is a copy.
-	ErrTwins = errors.New("two files of one generation")
+	ErrTwins = errors.New("two files have the same generation")
 )
 
 // Options of a log.
@@ -156,7 +156,7 @@ func Open(dir fsx.Dir, opts Options) (*WAL, error) {
 		opts.FileBytes = DefaultFileBytes
 	}
 	if opts.FileBytes < 0 || opts.FileBytes > math.MaxInt64/2 {
-		return nil, fmt.Errorf("write-ahead log: file length of %d bytes", opts.FileBytes)
+		return nil, fmt.Errorf("write-ahead log: invalid file length of %d bytes", opts.FileBytes)
 	}
 	opts.FileBytes = roundUp(opts.FileBytes)
 	w := &WAL{dir: dir, opts: opts, oldest: math.MaxUint64}

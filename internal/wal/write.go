@@ -118,7 +118,7 @@ func (w *WAL) Append(g *Group) error {
 	}
 	h := g.header()
 	if l := w.last; l != nil && (h.height != l.newest()+1 || h.first != l.first+l.records) {
-		return fmt.Errorf("%w: height %d from seq %d; wanted height %d from seq %d", ErrOrder, h.height, h.first, l.newest()+1, l.first+l.records)
+		return fmt.Errorf("%w: height %d from seq %d; expected height %d from seq %d", ErrOrder, h.height, h.first, l.newest()+1, l.first+l.records)
 	}
 	h.vault = w.opts.Vault
 	frame := int64(len(h.append(nil))) + int64(h.body)
@@ -226,7 +226,7 @@ func (w *WAL) writable() error {
 	}
 	switch {
 	case !w.ready:
-		return fmt.Errorf("%w: Reset or Resume comes first", ErrNotReady)
+		return fmt.Errorf("%w: call Reset or Resume first", ErrNotReady)
 	case w.unsynced:
 		return ErrUnsynced
 	}

@@ -130,7 +130,7 @@ func (d *Disk) openSeen(name string, flag int, right func(fs.FileMode) bool, wro
 			return nil, err
 		}
 	}
-	return nil, fmt.Errorf("%w: replaced while it was opened, %d times", wrong, attempts)
+	return nil, fmt.Errorf("%w: the file was replaced %d times while it was being opened", wrong, attempts)
 }
 
 // Link implements fsx.Disk.
@@ -270,7 +270,7 @@ func (d *Disk) lockBoth(name string, flag, how int) (*held, error) {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		folder.Close()
 		f.Close()
-		return nil, &fsx.LockedError{Name: name, Owner: "somebody who locks the folder itself (flock, as wrappers of backups do), or whose lock file was removed"}
+		return nil, &fsx.LockedError{Name: name, Owner: "a process that locked the directory itself (with flock, as backup scripts do), or whose lock file was removed"}
 	default:
 		folder.Close()
 	}
