@@ -18,7 +18,7 @@ import (
 )
 
 // ErrLost: others hold a checkpoint over records that this vault does not have.
-var ErrLost = errors.New("records were lost that others hold")
+var ErrLost = errors.New("records that exist elsewhere are missing here")
 
 // AdoptOptions say on what ground a vault is made writable.
 type AdoptOptions struct {
@@ -102,7 +102,7 @@ func (s *Store) Adopt(ctx context.Context, name string, o AdoptOptions) (*AdoptR
 	return r, nil
 }
 
-var errNoAdoption = fmt.Errorf("%w: it can be written as it is, and needs no adoption", ErrInvalid)
+var errNoAdoption = fmt.Errorf("%w: the vault is already writable and does not need to be adopted", ErrInvalid)
 
 func (s *Store) adopt(name string, o AdoptOptions) (*AdoptReport, error) {
 	dir := s.vaultDir(name)
@@ -111,11 +111,11 @@ func (s *Store) adopt(name string, o AdoptOptions) (*AdoptReport, error) {
 		return nil, err
 	}
 	if mirror != "" {
-		return nil, fmt.Errorf("%w: it is a mirror of %s, which is never adopted; graven sync brings it up to date; to write on make the vault again with graven restore, from a backup of it or of this mirror", ErrReadOnly, mirror)
+		return nil, fmt.Errorf("%w: the vault is a mirror of %s, and a mirror cannot be adopted; to update it, run graven sync; to get a writable vault, run graven restore on a backup of the source or of this mirror", ErrReadOnly, mirror)
 	}
 	o.Keys = slices.Clone(o.Keys)
 	for i, text := range o.Keys {
-		if o.Keys[i], err = s.opts.ReadKey("the key to be put in place", []byte(text+"\n")); err != nil {
+		if o.Keys[i], err = s.opts.ReadKey("the signing key to install", []byte(text+"\n")); err != nil {
 			return nil, err
 		}
 	}
@@ -171,7 +171,7 @@ func newAdoption(dir fsx.Dir, o AdoptOptions) (*adoption, error) {
 		return nil, err
 	}
 	if (o.Newest == nil) == !o.NothingNewer {
-		return nil, fmt.Errorf("%w: an adoption needs the newest checkpoint that anybody holds, or else a person's word that there is none beyond this vault's size", ErrInvalid)
+		return nil, fmt.Errorf("%w: adopting a vault requires the newest checkpoint that anyone holds, or your confirmation that no checkpoint is newer than this vault", ErrInvalid)
 	}
 	if a.keys, err = ownSigningKeys(dir, o); err != nil || o.Newest == nil {
 		return a, err
@@ -192,10 +192,10 @@ func newAdoption(dir fsx.Dir, o AdoptOptions) (*adoption, error) {
 	}
 	head, err := proof.OpenCheckpoint(o.Newest, keys...)
 	if errors.Is(err, proof.ErrOrigin) {
-		err = fmt.Errorf("%w; it is another log's, give the newest one of this log", err)
+		err = fmt.Errorf("%w; the checkpoint belongs to another log; pass the newest checkpoint of this log", err)
 	}
 	if errors.Is(err, proof.ErrSignature) {
-		err = fmt.Errorf("%w; if the log got another key since, it is signed by that, and this vault lacks the records from there on: bring a newer backup", err)
+		err = fmt.Errorf("%w; if the log's key was rotated after the backup, the new key signed this checkpoint and this vault lacks the later records; restore a newer backup", err)
 	}
 	if err != nil { // which says nothing of the vault: it is not damaged
 		return nil, fmt.Errorf("the newest checkpoint%s: %w", from(o.NewestFrom), err)
@@ -228,14 +228,14 @@ func ownSigningKeys(dir fsx.Dir, o AdoptOptions, others ...string) (map[string]s
 		} else if cosigner, err := newCosigner(text); err == nil {
 			name, pub, vkey = cosignerKey, cosignerPub, cosigner.VKey()
 		} else {
-			return nil, fmt.Errorf("%w: the key to be put in place%s is no signing key of a vault: %v", ErrInvalid, where, err)
+			return nil, fmt.Errorf("%w: the key to install%s is not a vault signing key: %v", ErrInvalid, where, err)
 		}
 		want, err := wantedKey(dir, pub, o.Successor)
 		if err != nil {
 			return nil, err
 		}
 		if vkey != want && !slices.Contains(others, vkey) {
-			return nil, fmt.Errorf("%w: the signing key%s of %s is not this vault's, which is %s", ErrInvalid, where, vkey, want)
+			return nil, fmt.Errorf("%w: the signing key%s belongs to the verifier key %s, but this vault's verifier key is %s", ErrInvalid, where, vkey, want)
 		}
 		keys[name] = text
 	}
@@ -308,7 +308,7 @@ func (v *Vault) judgeAdoption(s *scanner) error {
 		a.from = s.size
 	}
 	if a.marked && a.from > s.size {
-		return fmt.Errorf("%w: it was restored at size %d, its log holds %d records", ErrDamaged, a.from, s.size)
+		return fmt.Errorf("%w: the vault was restored at size %d, but its log holds only %d records", ErrDamaged, a.from, s.size)
 	}
 	if err := v.judgeNewest(s); err != nil {
 		return err
@@ -330,14 +330,14 @@ func (v *Vault) judgeNewest(s *scanner) error {
 		return nil
 	}
 	if newest.Size > s.size {
-		return fmt.Errorf("%w: the newest checkpoint is of size %d, the vault holds %d records; to write here would be a second history under one key. Bring a newer backup or the lost files back; to go on without them the log would need a new origin, which this version cannot give it", ErrLost, newest.Size, s.size)
+		return fmt.Errorf("%w: the newest checkpoint has size %d, but the vault holds only %d records; writing here would fork the log. Restore a newer backup or the lost files. Continuing without them requires a new log origin, which this version does not support", ErrLost, newest.Size, s.size)
 	}
 	root, err := merkle.RootFrom(newest.Size, treeHashes{&View{vault: v, tree: v.tiles.Snapshot()}})
 	if err != nil {
 		return v.damaged(err)
 	}
 	if root != newest.Root {
-		return fmt.Errorf("%w: at size %d the vault has root %v, the newest checkpoint says %v: they are two histories, and both are signed; keep both", ErrDamaged, newest.Size, root, newest.Root)
+		return fmt.Errorf("%w: at size %d the vault has root %v, but the newest checkpoint says %v; the log has forked into two signed histories; keep both", ErrDamaged, newest.Size, root, newest.Root)
 	}
 	return nil
 }
@@ -382,7 +382,7 @@ func (v *Vault) keepBehind(what, file string, offset int64) error {
 		return err
 	}
 	name := cutFolder + "/" + what + "-" + sum.sum().Hex()[:16]
-	v.did("%s, offset %d: %d bytes of groups that the lost write-ahead log held; they are in %s", file, offset, size-offset, name)
+	v.did("%s, offset %d: %d bytes belong to groups that were in the lost write-ahead log; they were saved in %s", file, offset, size-offset, name)
 	if exists, err := v.dir.Exists(name); err != nil || exists {
 		return err
 	}
@@ -421,7 +421,7 @@ func (v *Vault) newEpoch() error {
 	}
 	if !done {
 		if a := v.adopting; a.from != v.tip.next {
-			v.note("%s said size %d, which is not where the vault was restored: it ends at %d", restoredFile, a.from, v.tip.next)
+			v.note("%s recorded size %d, but the restored log ends at size %d", restoredFile, a.from, v.tip.next)
 			a.from = v.tip.next
 		}
 		g := v.newGroup()

@@ -180,7 +180,7 @@ func TestAdoptionNeedsGround(t *testing.T) {
 	if err := fsx.NewDir(fsx.Under(fork, "vaults/main"), fsx.RestoreRules()).PublishBytes(restoredFile, []byte("garbled")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := adoptIn(fork, AdoptOptions{Newest: beyond}); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "two histories") {
+	if _, err := adoptIn(fork, AdoptOptions{Newest: beyond}); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "two signed histories") {
 		t.Errorf("another history: %v", err)
 	}
 	if r, err := adoptIn(fork, AdoptOptions{NothingNewer: true}); err != nil || r.Epoch != 2 {

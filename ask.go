@@ -123,7 +123,7 @@ func (w *View) Prove(subject string) ([]byte, error) {
 	number := func(prove func(uint64) ([]byte, error)) ([]byte, error) {
 		n, err := strconv.ParseUint(rest, 10, 64)
 		if err != nil || strconv.FormatUint(n, 10) != rest {
-			return nil, badSubject(subject, "a number behind "+word+":")
+			return nil, badSubject(subject, "a number after "+word+":")
 		}
 		return prove(n)
 	}
@@ -174,7 +174,7 @@ func (w *View) Prove(subject string) ([]byte, error) {
 		code, key, _ := strings.Cut(rest, ":")
 		space, err := hex.DecodeString(code)
 		if err != nil || len(space) != 1 {
-			return nil, badSubject(subject, "two hex digits behind space:")
+			return nil, badSubject(subject, "two hex digits after space:")
 		}
 		return w.In(space[0]).proveNamed(subject, key)
 	}
@@ -189,13 +189,13 @@ func (w *View) proveNamed(subject, key string) ([]byte, error) {
 	}
 	b, err := base64.StdEncoding.Strict().DecodeString(code)
 	if err != nil {
-		return nil, badSubject(subject, "base64 behind b64:")
+		return nil, badSubject(subject, "base64 after b64:")
 	}
 	return w.ProveKey(b)
 }
 
 func badSubject(subject, wanted string) error {
-	return fmt.Errorf("%w: subject %q: wanted %s", ErrInvalid, subject, wanted)
+	return fmt.Errorf("%w: subject %q: expected %s", ErrInvalid, subject, wanted)
 }
 
 // AsOf returns the view at a moment; the zero one is now.

@@ -72,10 +72,10 @@ func (a *authority) isKnownBy(vkey string) error {
 	}
 	_, err := a.logKey(vkey)
 	if err != nil && a.number > 0 {
-		return fmt.Errorf("%w: its log has the key %s, wanted %s, or one that followed it: %w", ErrOtherKey, a.vkeys[0], vkey, err)
+		return fmt.Errorf("%w: the log has the verifier key %s, expected %s or a successor of that key: %w", ErrOtherKey, a.vkeys[0], vkey, err)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: its log has the key %s, wanted %s", ErrOtherKey, a.vkeys[0], vkey)
+		return fmt.Errorf("%w: the log has the verifier key %s, expected %s", ErrOtherKey, a.vkeys[0], vkey)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (v *Vault) readAuthority(id record.ID, a *authority) (*authority, error) {
 	a.text = text
 	doc, err := record.ParseAuthority(text)
 	if errors.Is(err, record.ErrUnknownVersion) {
-		a.lacks = "its authority is of a version that this program does not know"
+		a.lacks = "the vault's authority has a version that this program does not support"
 		v.lack(a.lacks)
 		if a.before != nil {
 			a.vkeys = a.before.vkeys
@@ -129,7 +129,7 @@ func (v *Vault) readAuthority(id record.ID, a *authority) (*authority, error) {
 		return nil, fmt.Errorf("%w: authority %v: %w", ErrDamaged, id, err)
 	}
 	if len(proof.KeysOf(doc, record.RoleLog)) == 0 {
-		return nil, fmt.Errorf("%w: authority %v names no key of the log", ErrDamaged, id)
+		return nil, fmt.Errorf("%w: authority %v lists no key for the log", ErrDamaged, id)
 	}
 	a.Authority = *doc
 	a.vkeys = append(proof.KeysOf(doc, record.RoleLog), proof.KeysOf(doc, record.RoleCosigner)...)
@@ -253,10 +253,10 @@ func idsOf(vkeys []string) string {
 // fit says whether the keys are those of an authority.
 func (h *hands) fit(a *authority) error {
 	if len(a.vkeys) == 0 || h.signer.VKey() != a.vkeys[0] {
-		return fmt.Errorf("%w: %s is the key %s, the authority names %s; put the right key file back", ErrInvalid, logKey, record.KeyIDOf(h.signer.VKey()), idsOf(a.vkeys))
+		return fmt.Errorf("%w: %s holds the key %s, but the authority lists %s; restore the correct key file", ErrInvalid, logKey, record.KeyIDOf(h.signer.VKey()), idsOf(a.vkeys))
 	}
 	if h.cosigner != nil && !slices.Contains(a.vkeys[1:], h.cosigner.VKey()) {
-		return fmt.Errorf("%w: %s is a key that the authority does not name; put the right key file back", ErrInvalid, cosignerKey)
+		return fmt.Errorf("%w: %s holds a key that the authority does not list; restore the correct key file", ErrInvalid, cosignerKey)
 	}
 	return nil
 }

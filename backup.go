@@ -221,13 +221,13 @@ func goesOn(earlier, now *manifest, roots map[uint64]merkle.Hash) error {
 	size := earlier.head.Size
 	switch {
 	case earlier.vault != now.vault:
-		return fmt.Errorf("%w: a backup of vault %v (%s) is there, this is %v (%s); choose another directory", ErrConflict, earlier.vault, earlier.name, now.vault, now.name)
+		return fmt.Errorf("%w: the target holds a backup of vault %v (%s), but this is vault %v (%s); choose another directory", ErrConflict, earlier.vault, earlier.name, now.vault, now.name)
 	case size > now.head.Size:
-		return fmt.Errorf("%w: the backup there is of size %d, the vault has published %d; records that the backup has are lost here, or the vault is an older copy; nothing was changed", ErrConflict, size, now.head.Size)
+		return fmt.Errorf("%w: the existing backup has size %d, but the vault has published only size %d; the vault has lost records or is an older copy; nothing was changed", ErrConflict, size, now.head.Size)
 	case roots[size] == merkle.Hash{}: // no commit of this log ends there, so nobody has reckoned it
-		return fmt.Errorf("%w: the backup there ends with a commit at size %d, the vault has none there: they are two histories; nothing was changed, keep both", ErrConflict, size)
+		return fmt.Errorf("%w: the existing backup ends with a commit at size %d, but the vault has no commit there; they are two different histories; nothing was changed; keep both", ErrConflict, size)
 	case roots[size] != earlier.head.Root:
-		return fmt.Errorf("%w: the backup there has root %v at size %d, the vault has %v: they are two histories; nothing was changed, keep both", ErrConflict, earlier.head.Root, size, roots[size])
+		return fmt.Errorf("%w: the existing backup has root %v at size %d, but the vault has %v; they are two different histories; nothing was changed; keep both", ErrConflict, earlier.head.Root, size, roots[size])
 	}
 	return nil
 }

@@ -279,7 +279,7 @@ func TestOtherVersionsOfManifests(t *testing.T) {
 	for version, c := range map[string]struct {
 		says string
 		is   error
-	}{"1": {"before the first release", ErrInvalid}, "3": {"this program knows 2", ErrUnsupported}} {
+	}{"1": {"only pre-release builds wrote", ErrInvalid}, "3": {"supports only version 2", ErrUnsupported}} {
 		target := fsx.NewMem()
 		s.backup(target, BackupOptions{})
 		text := "# graven-backup " + version + "\n" + strings.TrimPrefix(string(readAll(target, manifestFile)), manifestHead)

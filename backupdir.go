@@ -62,7 +62,7 @@ func (t *backupDir) look() (err error) {
 	case err == nil, errors.Is(err, errBegun):
 		return nil
 	case errors.Is(err, ErrDamaged):
-		return fmt.Errorf("%w; nothing was written, since this may be a longer backup, or one of another history; keep it, and back up to another directory", err)
+		return fmt.Errorf("%w; nothing was written, because the existing backup may be longer or hold a different history; keep it and back up to another directory", err)
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
@@ -71,7 +71,7 @@ func (t *backupDir) look() (err error) {
 		return err
 	}
 	for _, e := range entries {
-		return fmt.Errorf("%w: it holds %q and no %s, so it is no backup to go on from", ErrNotEmpty, e.Name, manifestFile)
+		return fmt.Errorf("%w: it holds %q but no %s, so it is not a backup that can be updated", ErrNotEmpty, e.Name, manifestFile)
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (t *backupDir) begin(p *backupPlan, _ *manifest) error {
 	} else if exists {
 		g, err := readGenesis(t.dir)
 		if err == nil && g.Vault != p.v.genesis.Vault {
-			return fmt.Errorf("%w: files of vault %v (%s) are there, this is %v (%s); choose another directory", ErrConflict, g.Vault, g.Name, p.v.genesis.Vault, p.v.name)
+			return fmt.Errorf("%w: the target holds files of vault %v (%s), but this is vault %v (%s); choose another directory", ErrConflict, g.Vault, g.Name, p.v.genesis.Vault, p.v.name)
 		}
 	}
 	if exists, err := t.dir.Exists(manifestFile); err != nil || exists {
@@ -197,7 +197,7 @@ func (t *backupDir) grow(ctx context.Context, f *planned, had backedUp, size int
 	w := &tailWriter{out: out, keep: keep, want: had.hash, head: sha256.New()}
 	err = f.copyTo(ctx, w)
 	if err == nil && w.other {
-		err = fmt.Errorf("%w: %s in the backup has other bytes than the vault before offset %d", ErrConflict, f.name, keep)
+		err = fmt.Errorf("%w: %s in the backup differs from the vault's file before offset %d", ErrConflict, f.name, keep)
 	}
 	if err == nil {
 		err = out.Truncate(f.size)
@@ -321,13 +321,13 @@ func (t *backupDir) keepKeys(m *manifest) (notes []string, err error) {
 		got, _, err := hashFile(context.Background(), t.dir, name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			notes = append(notes, name+" is gone from the backup, and is not listed any more; to have it there back up --with-keys")
+			notes = append(notes, name+" is missing from the backup and is no longer listed; to include it, back up with --with-keys")
 		case err != nil:
 			return notes, err
 		case got != had.hash:
-			notes = append(notes, fmt.Sprintf("%s in the backup has SHA-256 %s, an earlier backup put one with %s there; it is not listed any more, and left as it is; to have the vault's there back up --with-keys", name, got.Hex(), had.hash.Hex()))
+			notes = append(notes, fmt.Sprintf("%s in the backup has SHA-256 %s, but an earlier backup wrote it with %s; the file was left in place and is no longer listed; to include the vault's key, back up with --with-keys", name, got.Hex(), had.hash.Hex()))
 		case !t.fits(name, m):
-			notes = append(notes, name+" in the backup is a key that the vault does not have any more; it is not listed any more, and left as it is; to have the new one there back up --with-keys")
+			notes = append(notes, name+" in the backup is a key that the vault no longer uses; the file was left in place and is no longer listed; to include the new key, back up with --with-keys")
 		default:
 			m.files = slices.Insert(m.files, i, had)
 		}

@@ -94,7 +94,7 @@ func planBackup(ctx context.Context, v *Vault, o BackupOptions, roots map[uint64
 		p.add(p.logFile(part))
 	}
 	if len(p.files) > maxBackupFiles {
-		return p, fmt.Errorf("%w: the vault has %d files, a backup at most %d", ErrUnsupported, len(p.files), maxBackupFiles)
+		return p, fmt.Errorf("%w: the vault has %d files, but a backup can hold at most %d", ErrUnsupported, len(p.files), maxBackupFiles)
 	}
 	return p, nil
 }
@@ -120,7 +120,7 @@ func (p *backupPlan) logFile(part logPart) planned {
 	f := p.part(part.name(), part.size)
 	f.hash = part.hash
 	f.explain = func(got record.ID) error {
-		return fmt.Errorf("%w: %s: its first %d bytes had SHA-256 %s a moment ago and have %s now", ErrDamaged, part.name(), part.size, part.hash.Hex(), got.Hex())
+		return fmt.Errorf("%w: %s: the first %d bytes changed during the backup, from SHA-256 %s to %s", ErrDamaged, part.name(), part.size, part.hash.Hex(), got.Hex())
 	}
 	return f
 }
@@ -135,7 +135,7 @@ func (p *backupPlan) part(name string, size int64) planned {
 		}
 		n, err := io.Copy(w, io.NewSectionReader(in, 0, size))
 		if err == nil && n < size {
-			err = fmt.Errorf("%w: %s ends at offset %d, wanted %d bytes", ErrDamaged, name, n, size)
+			err = fmt.Errorf("%w: %s ends at offset %d, expected %d bytes", ErrDamaged, name, n, size)
 		}
 		return errors.Join(err, in.Close())
 	}
@@ -153,7 +153,7 @@ func (p *backupPlan) sealed(rec record.Block) planned {
 		return wrapDamage(err)
 	}
 	f.explain = func(got record.ID) error {
-		err := fmt.Errorf("%w: %s: its first %d bytes have SHA-256 %s, which is not its name; graven repair --from another backup brings it back", ErrDamaged, f.name, rec.Size, got.Hex())
+		err := fmt.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run graven repair --from with another backup to restore the file", ErrDamaged, f.name, rec.Size, got.Hex())
 		p.v.blocks.CheckSealed(rec, func(d *block.Damage) {
 			if d.What != "file" {
 				err = errors.Join(err, d) // where in it
@@ -234,7 +234,7 @@ func (p *backupPlan) healed(id record.ID) []byte {
 
 // mended notes that second copies took the place of artifacts that rotted.
 func (p *backupPlan) mended(name string, n int) {
-	p.notes = append(p.notes, fmt.Sprintf("%s: %d damaged artifacts have a second copy, and stand sound in the backup", name, n))
+	p.notes = append(p.notes, fmt.Sprintf("%s: %d damaged artifacts have an intact second copy, which the backup uses instead", name, n))
 }
 
 // openBlock is the part of an open block that the log mentions, every artifact
@@ -254,7 +254,7 @@ func (p *backupPlan) openBlock(ctx context.Context, w *openWalk) (planned, error
 		_, err := w.copy(to)
 		return err
 	}
-	f.explain = func(record.ID) error { return fmt.Errorf("%w: %s changes while it is read", ErrDamaged, name) }
+	f.explain = func(record.ID) error { return fmt.Errorf("%w: %s changed while it was read", ErrDamaged, name) }
 	return f, nil
 }
 
@@ -288,17 +288,17 @@ func (p *backupPlan) around(o BackupOptions) error {
 	for _, name := range []string{logKey, cosignerKey} {
 		b, err := v.dir.ReadFile(name, 8192)
 		if errors.Is(err, fs.ErrNotExist) && name == cosignerKey {
-			p.notes = append(p.notes, name+" is not here, and so not in the backup")
+			p.notes = append(p.notes, name+" is missing from the vault, so it is not in the backup")
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("a signing key is to go into the backup: %w", err)
+			return fmt.Errorf("reading a signing key for the backup: %w", err)
 		}
 		p.bytes(name, b)
 		p.files[len(p.files)-1].private = true
 	}
 	if s := succeeded(v.dir, v.genesis); !inStep || s != nil && uint64(len(s.Reigns)) > a.number+1 {
-		return fmt.Errorf("%w: the log's keys are being changed; try again in a moment, or if a crash came between, after a command that writes", ErrBusy)
+		return fmt.Errorf("%w: a key rotation is in progress; try again in a moment; if a crash interrupted the rotation, first run a command that writes", ErrBusy)
 	}
 	return nil
 }

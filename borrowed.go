@@ -68,9 +68,9 @@ func (v *Vault) borrowKeys() error {
 		}
 		if err != nil || !slices.Contains(have, text) {
 			if name == logPub {
-				return fmt.Errorf("%w: neither is %s here, nor has the signer the key %s", ErrReadOnly, logKey, text)
+				return fmt.Errorf("%w: %s is missing, and the signer does not have the key %s", ErrReadOnly, logKey, text)
 			}
-			v.note("neither is %s here, nor has the signer that key: checkpoints are published without a cosignature", cosignerKey)
+			v.note("%s is missing, and the signer does not have that key; checkpoints are published without a cosignature", cosignerKey)
 			return nil
 		}
 		key, err := parseVKey(text)
@@ -107,7 +107,7 @@ func (b *borrowed) SignCheckpoint(head proof.Checkpoint) ([]byte, error) {
 	}
 	note := proof.Note{Text: head.Text(), Sigs: []proof.NoteSignature{sig}}.Bytes()
 	if _, err := proof.OpenCheckpoint(note, b.key); err != nil {
-		return nil, fmt.Errorf("%w: what it signed is not good: %w", ErrRefused, err)
+		return nil, fmt.Errorf("%w: its signature does not verify: %w", ErrRefused, err)
 	}
 	return note, nil
 }
@@ -127,7 +127,7 @@ func (b *borrowed) Cosign(note []byte, seconds uint64) ([]byte, error) {
 		return nil, err
 	}
 	if err := b.key.CheckCosignature(head, sig); err != nil {
-		return nil, fmt.Errorf("%w: what it signed is not good: %w", ErrRefused, err)
+		return nil, fmt.Errorf("%w: its signature does not verify: %w", ErrRefused, err)
 	}
 	n.Sigs = append(n.Sigs, sig)
 	return n.Bytes(), nil
@@ -184,8 +184,8 @@ func (v *Vault) signed(g *group) (*View, error) {
 			return nil, err
 		default:
 		}
-		v.opts.Logger.Error("what was written last is not signed, and nothing more is taken", "vault", v.name, "err", err)
-		g.refuse(fmt.Errorf("vault %q: %w: what was written last is durable and not signed yet: %w", v.name, ErrUnknown, err))
+		v.opts.Logger.Error("the last write could not be signed; the vault accepts no more writes", "vault", v.name, "err", err)
+		g.refuse(fmt.Errorf("vault %q: %w: the last write is durable but not signed yet: %w", v.name, ErrUnknown, err))
 		g.waiting = nil
 		poke(v.unsigned)
 	}

@@ -41,7 +41,7 @@ type Elder interface {
 // [ErrDiverged]: the two hold different histories, or the other one's is damaged.
 func (v *Vault) CatchUp(ctx context.Context, from Elder) (err error) {
 	if v.shared == nil || v.leads() {
-		return fmt.Errorf("vault %q: %w: only a replica that does not lead catches up", v.name, ErrInvalid)
+		return fmt.Errorf("vault %q: %w: only a follower can catch up, and this replica is the leader", v.name, ErrInvalid)
 	}
 	if err := v.asCommitter(v.beginCatchUp); err != nil {
 		return err
@@ -69,14 +69,14 @@ func (v *Vault) CatchUp(ctx context.Context, from Elder) (err error) {
 func (v *Vault) agrees(note []byte) error {
 	head, err := openNote(note, v.ownKeys()[0])
 	if err != nil {
-		return fmt.Errorf("vault %q: %w: the head of the other replica: %w", v.name, ErrDiverged, err)
+		return fmt.Errorf("vault %q: %w: the other replica's checkpoint: %w", v.name, ErrDiverged, err)
 	}
 	if size := v.View().Size(); head.Size > size {
-		return fmt.Errorf("vault %q: %w: the other replica has signed size %d, and has given the records up to %d", v.name, ErrDiverged, head.Size, size)
+		return fmt.Errorf("vault %q: %w: the other replica has signed size %d, but sent the records up to %d", v.name, ErrDiverged, head.Size, size)
 	}
 	root, err := v.rootAt(head.Size)
 	if err == nil && root != head.Root {
-		err = fmt.Errorf("vault %q: %w: at size %d it has root %v, the other replica has signed %v", v.name, ErrDiverged, head.Size, root, head.Root)
+		err = fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but the other replica has signed %v", v.name, ErrDiverged, head.Size, root, head.Root)
 	}
 	return err
 }
@@ -241,11 +241,11 @@ func (o *elderOrigin) ask(ids *[]record.ID) error {
 		return err
 	}
 	if len(got) != len(*ids) {
-		return fmt.Errorf("%w: %d artifacts came for %d that were asked for", ErrDamaged, len(got), len(*ids))
+		return fmt.Errorf("%w: received %d artifacts, but requested %d", ErrDamaged, len(got), len(*ids))
 	}
 	for i, id := range *ids {
 		if sum := record.IDOf(got[i]); sum != id {
-			return fmt.Errorf("%w: for artifact %v came one with hash %v", ErrDamaged, id, sum)
+			return fmt.Errorf("%w: requested artifact %v, but received one with hash %v", ErrDamaged, id, sum)
 		}
 		o.artifacts[id] = got[i]
 	}
@@ -343,7 +343,7 @@ func (v *Vault) Ended(class string, number uint64) (count uint64, ended bool) {
 // Founding returns what this vault was made of, with its keys, for a new replica.
 func (v *Vault) Founding() (*Founding, error) {
 	if n := v.View().authority.number; n > 0 {
-		return nil, fmt.Errorf("vault %q: %w: its keys were changed, authority %d is in force; such a vault cannot be given to other machines: the first records of a replica would not fit to its keys", v.name, ErrInvalid, n)
+		return nil, fmt.Errorf("vault %q: %w: its signing keys were rotated (authority %d is in force), so it cannot be replicated to other machines: a new replica's first records would not match the current keys", v.name, ErrInvalid, n)
 	}
 	lines, err := v.journal.Lines(0, 2)
 	if err != nil {

@@ -56,7 +56,7 @@ func (f Finding) String() string {
 		}
 	}
 	if f.Mended {
-		s += " (mended)"
+		s += " (repaired)"
 	}
 	return s
 }
@@ -88,7 +88,7 @@ func (s *Store) Check(ctx context.Context, name string, o CheckOptions) (*Report
 	c := &checker{ctx: ctx, opts: o, dir: s.vaultDir(name), report: &Report{Vault: name}, limit: noLimit}
 	for _, folder := range []string{"log", "blocks", "wal", "tile", "index", "state", "checkpoint", "meta/authority", "meta/policy", "meta/keys/pub"} {
 		if err := mayRead(c.dir, folder); err != nil {
-			return nil, ofVault(name, fmt.Errorf("it cannot be checked: %w; check it as a user who may read all of its folder", err))
+			return nil, ofVault(name, fmt.Errorf("the vault cannot be checked: %w; run the check as a user who can read the vault's entire directory", err))
 		}
 	}
 	err = func() error {
@@ -148,17 +148,17 @@ func (c *checker) lookOnly(alone bool) {
 		return
 	}
 	if unpublished && alone {
-		c.note("the vault was not closed cleanly: what a crash cut off at the end of log and blocks is named as damage")
+		c.note("the vault was not closed cleanly, so writes that a crash left incomplete at the end of the log and blocks are reported as damage")
 		return
 	}
 	if clean && !unpublished && c.head.Size < mark {
-		c.find("checkpoint", -1, "it is of size %d, the vault was closed at size %d", c.head.Size, mark)
+		c.find("checkpoint", -1, "the checkpoint has size %d, but the vault was closed at size %d", c.head.Size, mark)
 	}
 	// What is published cannot change; behind it another process may be writing,
 	// or a crash may have left what a command that writes will bring in order.
 	c.limit = c.head.Size
-	c.note("checked up to the published checkpoint, size %d; what stands behind it was not looked at, since %s",
-		c.head.Size, map[bool]string{true: "the vault was not closed cleanly", false: "another process may be writing it"}[alone])
+	c.note("checked up to the published checkpoint, size %d; later records were not checked, because %s",
+		c.head.Size, map[bool]string{true: "the vault was not closed cleanly", false: "another process may be writing to the vault"}[alone])
 }
 
 // sayUnpublished says what follows from there being no checkpoint. It is derived, but
@@ -168,13 +168,13 @@ func (c *checker) sayUnpublished(alone bool) {
 	_, err := c.dir.Stat(logKey)
 	switch {
 	case mirror != "":
-		c.find("checkpoint", -1, "it is missing, as if the first sync of this mirror had not come to its end; run graven sync again")
+		c.find("checkpoint", -1, "the file is missing, probably because the first sync of this mirror did not finish; run graven sync again")
 	case errors.Is(err, fs.ErrNotExist):
-		c.find("checkpoint", -1, "it is missing, so nothing can be read, and without the log's signing key, %s, no other can be published; bring one of the two back: the checkpoint from a copy, or the key with graven adopt --key FILE", logKey)
+		c.find("checkpoint", -1, "the file is missing, so the vault cannot be read, and a new checkpoint cannot be published without the log's signing key, %s; restore the checkpoint from a copy, or install the key with graven adopt --key FILE", logKey)
 	case !alone:
-		c.find("checkpoint", -1, "it is missing, and nothing else says how much another process that may be writing has finished: nothing was checked; the next write publishes it again")
+		c.find("checkpoint", -1, "the file is missing, and another process may be writing, so the end of the log is unknown and nothing was checked; the next write publishes a new checkpoint")
 	default:
-		c.note("there is no checkpoint; a command that writes publishes one")
+		c.note("there is no checkpoint; the next command that writes publishes one")
 	}
 }
 
@@ -219,7 +219,7 @@ func (c *checker) openFirst(s *Store, name string) bool {
 		return false
 	}
 	if err != nil {
-		c.find("", -1, "the vault does not open: %v", err)
+		c.find("", -1, "the vault cannot be opened: %v", err)
 	} else if v.walLost {
 		c.find("wal", -1, "%s", v.readOnly)
 	}
@@ -315,10 +315,10 @@ func (c *checker) checkMark() error {
 		return nil
 	}
 	if *c.mark != c.report.Size {
-		c.find(cleanFile, 0, "it says that the vault was closed at size %d, the log holds %d records up to its last commit", *c.mark, c.report.Size)
+		c.find(cleanFile, 0, "the file says that the vault was closed at size %d, but the log holds %d records up to its last commit", *c.mark, c.report.Size)
 	}
 	if !errors.Is(c.headErr, fs.ErrNotExist) && c.head.Size != *c.mark {
-		c.find("checkpoint", -1, "it is of size %d, the vault was closed at size %d", c.head.Size, *c.mark)
+		c.find("checkpoint", -1, "the checkpoint has size %d, but the vault was closed at size %d", c.head.Size, *c.mark)
 	}
 	return nil
 }
@@ -351,7 +351,7 @@ func (c *checker) run() error {
 	}
 	c.genesis = g
 	if mirror, _ := readMirror(c.dir); g.Name != c.report.Vault && mirror == "" {
-		c.find(logName(0), 0, "it is the ledger of vault %q, not of %q", g.Name, c.report.Vault)
+		c.find(logName(0), 0, "the log belongs to vault %q, not to %q", g.Name, c.report.Vault)
 	}
 	if c.limit == 0 {
 		return c.checkCheckpoint() // which would say how much there is to look at

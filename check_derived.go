@@ -54,12 +54,12 @@ func (c *checker) sayLost(folder string) {
 	names := c.namesBelow(folder)
 	was := func(name string) bool { return slices.Contains(c.formerIndex, name) }
 	if lost := len(names); lost > 0 && !slices.ContainsFunc(c.formerIndex, func(f string) bool { return strings.HasPrefix(f, folder+"/") }) {
-		c.mended(folder, fmt.Sprintf("it had no files; %d were made again", lost))
+		c.mended(folder, fmt.Sprintf("the directory had no files; %d were rebuilt", lost))
 		return
 	}
 	for _, name := range names {
 		if folder == "index" && !was(name) { // sets of pages have other names when they come again
-			c.mended(name, "it was missing")
+			c.mended(name, "the file was missing")
 		}
 	}
 }
@@ -84,11 +84,11 @@ func (c *checker) checkLostTiles() {
 	switch {
 	case len(lost) == 0:
 	case c.live == nil:
-		c.note("%d tiles are missing, the first is %s; a command that writes makes them again", len(lost), lost[0])
+		c.note("%d tiles are missing, the first is %s; the next command that writes rebuilds them", len(lost), lost[0])
 	case len(lost) == 1:
-		c.mended(lost[0], "it was missing; it was made again")
+		c.mended(lost[0], "the file was missing; it was rebuilt")
 	default:
-		c.mended("tile", fmt.Sprintf("%d tiles were missing, the first was %s; they were made again", len(lost), lost[0]))
+		c.mended("tile", fmt.Sprintf("%d tiles were missing, the first was %s; they were rebuilt", len(lost), lost[0]))
 	}
 }
 
@@ -134,15 +134,15 @@ func (c *checker) compare(name string, want []byte, always bool) {
 	if err == nil && bytes.Equal(got, want) {
 		return
 	}
-	f := Finding{File: name, Offset: -1, What: "it is not what follows from log and blocks"}
+	f := Finding{File: name, Offset: -1, What: "the file does not match the log and blocks"}
 	if errors.Is(err, fs.ErrNotExist) {
-		f.What = "it is missing"
+		f.What = "the file is missing"
 	} else if err != nil {
 		f.What = err.Error()
 	}
 	if v := cmp.Or(c.live, c.mirror); v != nil && c.broken == noLimit && (always || c.opts.Rebuild) {
 		if err := v.replaceDerived(name, got, want); err != nil {
-			f.What += "; it could not be made again: " + err.Error()
+			f.What += "; it could not be rebuilt: " + err.Error()
 		} else {
 			f.Mended = true
 		}
@@ -172,7 +172,7 @@ func (c *checker) checkRescue() error {
 func (c *checker) checkText(name string, want []byte) {
 	got, err := c.dir.ReadFile(name, maxSetAside)
 	if !c.opts.Rebuild && err == nil && !bytes.Equal(got, want) {
-		c.note("%s is not what this version of the program writes; do not run a script that nobody knows; graven rebuild writes it again", name)
+		c.note("%s differs from the script that this version of the program writes; do not run it unless you know where it came from; graven rebuild replaces it", name)
 		return
 	}
 	c.derived(name, want, false)

@@ -20,7 +20,7 @@ func (c *checker) checkPages(x *index.Index, pages *statestore.Store) {
 	found := func(err error) error {
 		var d *index.DamageError
 		if errors.As(err, &d) {
-			c.findDerived(d.File, d.Offset, "wanted %s, got %s", d.Want, d.Got)
+			c.findDerived(d.File, d.Offset, "expected %s, got %s", d.Want, d.Got)
 		} else {
 			c.findDerived("index", -1, "%v", err)
 		}
@@ -37,7 +37,7 @@ func (c *checker) checkPages(x *index.Index, pages *statestore.Store) {
 	for _, err := range c.readPages(pages) {
 		var d *statestore.DamageError
 		if errors.As(err, &d) {
-			c.findDerived(d.File, int64(d.Offset), "wanted %s, got %s", d.Wanted, d.Got)
+			c.findDerived(d.File, int64(d.Offset), "expected %s, got %s", d.Wanted, d.Got)
 		} else if c.ctx.Err() == nil {
 			c.findDerived("state", -1, "%v", err)
 		}
@@ -168,11 +168,11 @@ func (s *Store) remake(ctx context.Context, v *Vault) (changed []Finding, err er
 		switch {
 		case was == is:
 		case was == (record.ID{}):
-			changed = append(changed, Finding{File: f, Offset: -1, What: "it was missing", Mended: true})
+			changed = append(changed, Finding{File: f, Offset: -1, What: "the file was missing", Mended: true})
 		case is == (record.ID{}):
-			changed = append(changed, Finding{File: f, Offset: -1, What: "it was there, and does not follow from the log", Mended: true})
+			changed = append(changed, Finding{File: f, Offset: -1, What: "the file does not belong to this log", Mended: true})
 		default:
-			changed = append(changed, Finding{File: f, Offset: -1, What: fmt.Sprintf("its SHA-256 was %v, the log gives %v", was, is), Mended: true})
+			changed = append(changed, Finding{File: f, Offset: -1, What: fmt.Sprintf("the file had SHA-256 %v, but the log gives %v", was, is), Mended: true})
 		}
 	}
 	return changed, err

@@ -62,14 +62,14 @@ func (c *checker) checkLog() error {
 		}
 		first, ok := journal.ParseName(e.Name)
 		if !ok || !e.Regular {
-			c.find("log/"+e.Name, -1, "it is no log file")
+			c.find("log/"+e.Name, -1, "this is not a log file")
 			continue
 		}
 		if c.reached() {
 			continue
 		}
 		if seq := c.lines; first != seq {
-			c.find("log/"+e.Name, -1, "it begins with record %d, wanted %d: records are missing, or the file is not from here", first, seq)
+			c.find("log/"+e.Name, -1, "the file begins with record %d, expected %d; records are missing, or the file belongs to another log", first, seq)
 			l.lost = true
 			break
 		}
@@ -108,7 +108,7 @@ func (l *logChecker) file(name string, first uint64) error {
 			}
 			return nil
 		case errors.Is(err, bufio.ErrBufferFull):
-			l.find(name, off, "a line of more than %d bytes; the rest of the file is not read", record.MaxLine)
+			l.find(name, off, "a line is longer than %d bytes; the rest of the file was not read", record.MaxLine)
 			l.lost = true
 			return nil
 		case err != nil:
@@ -136,7 +136,7 @@ func (l *logChecker) line(text []byte, at journal.Pos) {
 	it.tile, it.hasTile = l.tileLeaf(seq)
 	if want := l.cursor.Pos(); want != at && !l.astray && l.broken == noLimit {
 		l.astray = true
-		l.find(logName(at.File), at.Offset, "record %d: it belongs at offset %d of %s; files end with the group that fills them", seq, want.Offset, logName(want.File))
+		l.find(logName(at.File), at.Offset, "record %d: expected at offset %d of %s, because a log file ends with the group that fills it", seq, want.Offset, logName(want.File))
 	}
 	l.cursor.Add(int64(len(text)), 1)
 	if seq%merkle.TileWidth == 0 {
@@ -147,7 +147,7 @@ func (l *logChecker) line(text []byte, at journal.Pos) {
 	l.group = append(l.group, it)
 	rec, err := record.Parse(line)
 	if err == nil && rec.Seq != seq {
-		err = fmt.Errorf("it says seq %d, wanted %d", rec.Seq, seq)
+		err = fmt.Errorf("the line has seq %d, expected %d", rec.Seq, seq)
 	}
 	if err != nil {
 		l.find(logName(at.File), at.Offset, "record %d: %v", seq, err)
@@ -191,15 +191,15 @@ func (l *logChecker) commit(c *record.Commit, seq uint64, at journal.Pos) {
 		l.bad(seq)
 	}
 	if c.Height != l.height {
-		suspect("commit of height %d, wanted %d", c.Height, l.height)
+		suspect("the commit has height %d, expected %d", c.Height, l.height)
 		l.height = c.Height
 	}
 	if c.Prev != nil && *c.Prev != l.prev && !l.lost && (l.doubt == nil || l.doubt.it.tile != *c.Prev) {
-		suspect("it follows the commit with leaf hash %v, the log holds %v (%s, offset %d); one of the two is not what was written", *c.Prev, l.prev, logName(l.prevAt.File), l.prevAt.Offset)
+		suspect("the commit says that the previous commit has leaf hash %v, but the log holds %v (%s, offset %d); one of the two commits has changed", *c.Prev, l.prev, logName(l.prevAt.File), l.prevAt.Offset)
 	}
 	rootWrong := !l.lost && l.tree.Root() != c.Root && !l.resolve(c)
 	if rootWrong {
-		suspect("the tree of the %d records before it has root %v, it says %v; later roots are not checked", seq, l.tree.Root(), c.Root)
+		suspect("the tree of the %d earlier records has root %v, but the commit says %v; later roots were not checked", seq, l.tree.Root(), c.Root)
 		l.lost = true
 	}
 	// A commit line is not covered by its own sums: where it disagrees with its
@@ -280,7 +280,7 @@ func (l *logChecker) grow(it lineAt, bad bool, seq uint64) merkle.Hash {
 // themselves are named where tiles know them.
 func (l *logChecker) badGroup(c *record.Commit, seq uint64) {
 	first := l.group[0]
-	l.find(logName(first.at.File), first.at.Offset, "records %d to %d: their lines do not have the SHA-256 %v that their commit says", l.size, seq-1, c.Lines)
+	l.find(logName(first.at.File), first.at.Offset, "records %d to %d: their lines do not have the SHA-256 %v that their commit records", l.size, seq-1, c.Lines)
 	l.bad(l.size)
 	for _, it := range l.group[:len(l.group)-1] {
 		if !it.hasTile {
@@ -296,7 +296,7 @@ func (l *logChecker) bad(seq uint64) { l.broken = min(l.broken, seq) }
 func (l *logChecker) finish() {
 	// A published size ends with a commit line.
 	if n := len(l.group); n > 0 && (l.limit == noLimit || l.lines == l.limit) {
-		l.find(logName(l.group[0].at.File), l.group[0].at.Offset, "%d lines behind the last commit line; they are part of no commit", n)
+		l.find(logName(l.group[0].at.File), l.group[0].at.Offset, "%d lines follow the last commit line and belong to no commit", n)
 	}
 	l.report.Records = l.lines
 	l.report.Size = l.size

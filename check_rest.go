@@ -43,7 +43,7 @@ func (c *checker) checkTiles() error {
 		}
 		what := f.Err.Error()
 		if f.Failed != nil {
-			what += "; it could not be mended: " + f.Failed.Error()
+			what += "; it could not be repaired: " + f.Failed.Error()
 		}
 		c.add(Finding{File: f.File, Offset: -1, What: what, Mended: f.Mended})
 	})
@@ -65,10 +65,10 @@ func (c *checker) checkCheckpoint() error {
 		return nil
 	}
 	if head.Origin != c.genesis.Origin {
-		c.find("checkpoint", -1, "it is of origin %q, this is %q", head.Origin, c.genesis.Origin)
+		c.find("checkpoint", -1, "the checkpoint has origin %q, but the vault has origin %q", head.Origin, c.genesis.Origin)
 	}
 	if head.Size > c.report.Size && !c.treeLost {
-		c.find("checkpoint", -1, "it is of size %d, the log holds %d records", head.Size, c.report.Size)
+		c.find("checkpoint", -1, "the checkpoint has size %d, but the log holds %d records", head.Size, c.report.Size)
 		return nil
 	}
 	if head.Size > c.grown {
@@ -82,12 +82,12 @@ func (c *checker) checkCheckpoint() error {
 	// commit line contradicts that line and was found; else it is the line itself.
 	for _, last := range slices.Backward(c.atHead) {
 		if last.seq < head.Size {
-			c.find(logName(last.at.File), last.at.Offset, "record %d: with it the first %d records have root %v, the signed checkpoint says %v", last.seq, head.Size, root, head.Root)
+			c.find(logName(last.at.File), last.at.Offset, "record %d: including this record, the first %d records have root %v, but the signed checkpoint says %v", last.seq, head.Size, root, head.Root)
 			c.broken = min(c.broken, last.seq)
 			return nil
 		}
 	}
-	c.find("checkpoint", -1, "at size %d it has root %v, the log gives %v", head.Size, head.Root, root)
+	c.find("checkpoint", -1, "at size %d the checkpoint has root %v, but the log gives %v", head.Size, head.Root, root)
 	return nil
 }
 
@@ -192,7 +192,7 @@ func (c *checker) sayMissed(all []missed) {
 	}
 	for _, d := range order {
 		b := frames[d]
-		c.find(d.File, d.Offset, "%s; %d values of %d records (%d to %d) are not found, which stood behind it; bring the file back from a copy", damageText(&d), b.artifacts, b.records, b.first, b.last)
+		c.find(d.File, d.Offset, "%s; %d values of %d records (%d to %d) that were stored after this point cannot be found; restore the file from a copy", damageText(&d), b.artifacts, b.records, b.first, b.last)
 	}
 }
 
@@ -245,7 +245,7 @@ func (c *checker) checkUnnamed(id record.ID) {
 	if err != nil {
 		c.find(name, -1, "%v", err)
 	} else if got := record.ID(h.Sum(nil)); got != id {
-		c.find(name, -1, "its SHA-256 is %v, which is not its name", got)
+		c.find(name, -1, "the file has SHA-256 %v, which does not match its name", got)
 	}
 }
 
@@ -323,7 +323,7 @@ func (c *checker) checkSigner(name string, vkeys []string, open func(string) (st
 		return
 	}
 	if info, err := c.dir.Stat(name); err == nil && !info.Private {
-		c.find(name, -1, "others can read it; take their rights away (chmod 600) and consider the key exposed")
+		c.find(name, -1, "other users can read this signing key; restrict it with chmod 600 and consider the key exposed")
 	}
 	if isSealed(b) {
 		return // the next open for writing shows what is in it
@@ -334,9 +334,9 @@ func (c *checker) checkSigner(name string, vkeys []string, open func(string) (st
 	}
 	vkey, err := open(text)
 	if err != nil || !line {
-		c.find(name, -1, "it is no signing key: %v", err)
+		c.find(name, -1, "the file is not a signing key: %v", err)
 	} else if !slices.Contains(vkeys, vkey) {
-		c.find(name, -1, "its verifier key %s is not in the authority", record.KeyIDOf(vkey))
+		c.find(name, -1, "the authority does not list this key's verifier key, %s", record.KeyIDOf(vkey))
 	}
 }
 
@@ -346,5 +346,5 @@ func damageText(d *block.Damage) string {
 	if d.ID != (record.ID{}) {
 		what += " " + d.ID.String()
 	}
-	return fmt.Sprintf("%s: wanted %s, got %s", what, d.Wanted, d.Got)
+	return fmt.Sprintf("%s: expected %s, got %s", what, d.Wanted, d.Got)
 }

@@ -45,7 +45,7 @@ func (c *checker) beginRun() error {
 	}
 	if c.live == nil {
 		if c.opts.Resume {
-			c.note("an interrupted check goes on only where this process may write; this one begins anew")
+			c.note("an interrupted check can only be resumed with write access to the store; starting from the beginning")
 		}
 		return nil
 	}
@@ -54,11 +54,11 @@ func (c *checker) beginRun() error {
 		if err == nil {
 			if run, err := parseCheckRun(text); err == nil {
 				c.progress = run
-				c.note("going on with the check that began at %s: %d sealed blocks were verified", run.began.Format(time.RFC3339), len(run.verified))
+				c.note("resuming the check that began at %s: %d sealed blocks were already verified", run.began.Format(time.RFC3339), len(run.verified))
 				return nil
 			}
 		}
-		c.note("no interrupted check was found; this one begins anew")
+		c.note("no interrupted check was found; starting from the beginning")
 	}
 	c.progress.began = c.live.host.Now()
 	return c.dropRun()
@@ -123,7 +123,7 @@ func parseCheckRun(text []byte) (checkRun, error) {
 	run := checkRun{verified: map[record.ID]bool{}}
 	rest, ok := bytes.CutPrefix(text, []byte(checkHead))
 	if !ok || !bytes.HasSuffix(text, []byte{'\n'}) {
-		return run, fmt.Errorf("%s: wanted a file that begins with %q", checkFile, checkHead)
+		return run, fmt.Errorf("%s: expected a file that begins with %q", checkFile, checkHead)
 	}
 	lines := bufio.NewScanner(bytes.NewReader(rest))
 	for n := 2; lines.Scan(); n++ {
@@ -137,14 +137,14 @@ func parseCheckRun(text []byte) (checkRun, error) {
 			id, err = record.ParseID(value)
 			run.verified[id] = true
 		default:
-			err = fmt.Errorf("got field %q", field)
+			err = fmt.Errorf("unexpected field %q", field)
 		}
 		if err != nil {
 			return run, fmt.Errorf("%s, line %d: %w", checkFile, n, err)
 		}
 	}
 	if run.began.IsZero() {
-		return run, fmt.Errorf("%s: it does not say when the check began", checkFile)
+		return run, fmt.Errorf("%s: the file does not say when the check began", checkFile)
 	}
 	return run, lines.Err()
 }

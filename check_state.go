@@ -64,7 +64,7 @@ func (c *checker) checkState(v *Vault) (err error) {
 		c.find("blocks", -1, "%v", err)
 	}
 	if size < c.report.Size {
-		c.find("", -1, "the state from record %d on is not checked, since record %d is damaged", size, c.broken)
+		c.find("", -1, "the state was not checked from record %d onward, because record %d is damaged", size, c.broken)
 		if size == 0 {
 			return nil // not even the documents that genesis names can be found
 		}
@@ -94,7 +94,7 @@ func (c *checker) scratchRooms(v *Vault) (err error) {
 		return nil
 	}
 	if !c.live.checking.TryLock() {
-		c.note("another check of this vault is under way; this one replays in memory")
+		c.note("another check of this vault is running, so this check replays the log in memory")
 		return nil
 	}
 	c.scratched = true
@@ -197,7 +197,7 @@ type outside struct{ error }
 // documents reads authority and first policy, which genesis names.
 func (s *stateChecker) documents() {
 	if s.docErr = s.v.loadDocuments(); s.docErr != nil {
-		s.v.founder, s.v.first = &authority{lacks: "it cannot be read"}, &policy{lacks: "it cannot be read"}
+		s.v.founder, s.v.first = &authority{lacks: "the authority cannot be read"}, &policy{lacks: "the policy cannot be read"}
 	}
 	s.v.tip.policy, s.v.tip.authority, s.v.tip.witnesses = s.v.first, s.v.founder, nil
 }
@@ -211,7 +211,7 @@ func (s *stateChecker) line(seq uint64) error {
 		if cannotWrite(err) {
 			return &outside{fmt.Errorf("replaying the log in %s: %w", checkFolder, err)}
 		}
-		return fmt.Errorf("%w; the state behind record %d is not checked", err, seq)
+		return fmt.Errorf("%w; the state after record %d was not checked", err, seq)
 	}
 	f, err := record.ParseFrame(s.held)
 	if err != nil || f.Kind != record.KindCommit {
@@ -238,7 +238,7 @@ func (s *stateChecker) line(seq uint64) error {
 	}
 	for _, set := range s.sets {
 		if set.Position == seq+1 && set.Root != c.State {
-			s.findDerived(fmt.Sprintf("state/%08d.pages", set.Number), -1, "it holds state root %v for the first %d records, their last commit says %v", set.Root, set.Position, c.State)
+			s.findDerived(fmt.Sprintf("state/%08d.pages", set.Number), -1, "the file holds state root %v for the first %d records, but their last commit says %v", set.Root, set.Position, c.State)
 		}
 	}
 	return s.compareMade()
@@ -287,9 +287,9 @@ func (s *stateChecker) compareEnds() {
 		case e.To > s.limit || e.To > s.size && s.size < s.report.Size:
 			continue // made meanwhile, or nobody knows
 		case e.Runs > uint64(len(s.ends)):
-			s.suspects = append(s.suspects, Finding{File: e.File, Offset: -1, What: fmt.Sprintf("it says that run %d ends at record %d; the log up to record %d has %d runs", e.Runs-1, e.To, s.size, len(s.ends))})
+			s.suspects = append(s.suspects, Finding{File: e.File, Offset: -1, What: fmt.Sprintf("the file says that run %d ends at record %d, but the log up to record %d has %d runs", e.Runs-1, e.To, s.size, len(s.ends))})
 		case e.Border != s.ends[e.Runs-1]:
-			s.suspects = append(s.suspects, Finding{File: e.File, Offset: -1, What: fmt.Sprintf("it ends with %+v, the log gives %+v", e.Border, s.ends[e.Runs-1])})
+			s.suspects = append(s.suspects, Finding{File: e.File, Offset: -1, What: fmt.Sprintf("the file ends with %+v, but the log gives %+v", e.Border, s.ends[e.Runs-1])})
 		}
 	}
 }
@@ -317,7 +317,7 @@ func (s *stateChecker) compareSegment(level, number uint64) error {
 			return &outside{ownErr}
 		}
 		if err != nil || got != want {
-			s.suspects = append(s.suspects, Finding{File: file, Offset: -1, What: fmt.Sprintf("its SHA-256 is %v, the log gives %v", got, want)})
+			s.suspects = append(s.suspects, Finding{File: file, Offset: -1, What: fmt.Sprintf("the file has SHA-256 %v, but the log gives %v", got, want)})
 		}
 	}
 	return nil

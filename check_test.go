@@ -422,7 +422,7 @@ func TestCheckSaysOnlyWhatWasMade(t *testing.T) {
 		if len(r.Findings) != 2 || r.Findings[0].File != "wal" || r.Findings[1].File != "checkpoint" || slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Mended }) {
 			t.Error(r.Findings)
 		}
-		if notes := strings.Join(r.Notes, "\n"); !strings.Contains(notes, cleanFile+": ") || strings.Contains(notes, "made again") {
+		if notes := strings.Join(r.Notes, "\n"); !strings.Contains(notes, cleanFile+": ") || strings.Contains(notes, "rebuilt") {
 			t.Errorf("it notes %q", notes)
 		}
 	}

@@ -31,7 +31,7 @@ func (c *checker) closeTiles() { c.tiles = nil }
 // growTiles makes the tree of all leaves in a tilestore of its own.
 func (c *checker) growTiles() error {
 	if c.tiles == nil {
-		return errors.New("the folder cannot be read")
+		return errors.New("the directory cannot be read")
 	}
 	for from := uint64(0); from < c.report.Size; from += tilestore.MaxLeaves {
 		leaves, err := c.leaves(from, min(from+tilestore.MaxLeaves, c.report.Size))
@@ -76,7 +76,7 @@ func (c *checker) linesFrom(seq, count uint64, fn func(i uint64, line []byte)) (
 			return n, err
 		}
 		if n == before && at.Offset == 0 {
-			return n, fmt.Errorf("%w: %s: it has fewer lines than it had", ErrDamaged, logName(at.File))
+			return n, fmt.Errorf("%w: %s: the file has fewer lines than when it was first read", ErrDamaged, logName(at.File))
 		}
 		at = journal.Pos{File: seq + n}
 	}

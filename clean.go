@@ -28,9 +28,9 @@ func (v *Vault) lookAtMark() {
 	if _, clean := readClean(v.dir); clean || err == nil && string(b) == openMark {
 		return
 	}
-	why := fmt.Sprintf("it said %q", b)
+	why := fmt.Sprintf("the file contained %q", b)
 	if err != nil {
-		why = "it could not be read: " + err.Error()
+		why = "the file could not be read: " + err.Error()
 	}
 	v.made(cleanFile, why)
 }

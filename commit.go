@@ -58,7 +58,7 @@ func (v *Vault) submit(ctx context.Context, r *request) (*Receipt, error) {
 		return nil, fmt.Errorf("vault %q: %w", v.name, ErrClosed)
 	case <-ctx.Done():
 		r.contents.release(false)
-		return nil, fmt.Errorf("%w: %d transactions wait already: %w", ErrBusy, cap(v.queue), ctx.Err())
+		return nil, fmt.Errorf("%w: %d transactions are already waiting: %w", ErrBusy, cap(v.queue), ctx.Err())
 	}
 	select {
 	case d := <-r.done:
@@ -349,7 +349,7 @@ func (v *Vault) writable() error {
 func (v *Vault) poisoned(doing string, err error) error {
 	wrapped := fmt.Errorf("vault %q: %w: %s: %w; open the store again to recover to the last durable commit", v.name, ErrPoisoned, doing, err)
 	if v.poison.CompareAndSwap(nil, &wrapped) {
-		v.opts.Logger.Error("vault poisoned", "vault", v.name, "doing", doing, "err", err)
+		v.opts.Logger.Error("a write failed; the vault accepts no more writes until it is reopened", "vault", v.name, "doing", doing, "err", err)
 		v.tellDamage(wrapped)
 	}
 	return *v.poison.Load()

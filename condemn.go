@@ -33,12 +33,12 @@ func (v *Vault) made(name, why string) {
 // vault may be written, and one that may not is left as it is.
 func (v *Vault) madeNothing() {
 	for _, f := range v.remade {
-		v.found = append(v.found, fmt.Sprintf("%s: %s; it is left so, since the vault cannot be written", f.File, strings.TrimSuffix(f.What, nowMadeAgain)))
+		v.found = append(v.found, fmt.Sprintf("%s: %s; it was left unchanged, because the vault is read-only", f.File, strings.TrimSuffix(f.What, nowMadeAgain)))
 	}
 	v.remade = nil
 }
 
-const nowMadeAgain = "; it was made again"
+const nowMadeAgain = "; it was rebuilt"
 
 // remadeFile says that a derived file was made again, and why.
 func remadeFile(name, why string) Finding {

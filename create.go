@@ -55,7 +55,7 @@ type Founding struct {
 func (s *Store) Draft(c CreateOptions) (*Founding, error) {
 	c.Vault = cmp.Or(c.Vault, defaultVault)
 	if !vaultName.MatchString(c.Vault) {
-		return nil, fmt.Errorf("vault name %q: %w: a name is 1-63 of a-z, 0-9, '.', '_', '-', starting with a letter or digit", c.Vault, ErrInvalid)
+		return nil, fmt.Errorf("vault name %q: %w: a name must have 1-63 characters from a-z, 0-9, '.', '_', '-', and start with a letter or digit", c.Vault, ErrInvalid)
 	}
 	g, err := s.newGenesis(c)
 	if err != nil {
@@ -78,7 +78,7 @@ func (s *Store) Draft(c CreateOptions) (*Founding, error) {
 func (s *Store) Plant(f *Founding) error {
 	g, at, head, err := f.read()
 	if err != nil {
-		return fmt.Errorf("founding of a vault: %w", err)
+		return fmt.Errorf("initial records of the vault: %w", err)
 	}
 	err = s.dir.PublishFolder(vaultsName+"/"+g.Name, func(d fsx.Disk) error {
 		return f.fill(fsx.NewDir(d, fsx.VaultRules()), g, at, head, &s.opts)
@@ -124,11 +124,11 @@ func (f *Founding) read() (g *record.Genesis, at time.Time, head proof.Checkpoin
 	g = s.genesis
 	switch {
 	case n != 2 || s.size != 2:
-		return nil, at, head, fmt.Errorf("%w: it has %d records, wanted genesis and a commit line", ErrInvalid, n)
+		return nil, at, head, fmt.Errorf("%w: found %d records, expected the genesis record and a commit line", ErrInvalid, n)
 	case g.Authority != record.IDOf(f.Authority) || g.Policy != record.IDOf(f.Policy):
-		return nil, at, head, fmt.Errorf("%w: its documents are not those that genesis names", ErrInvalid)
+		return nil, at, head, fmt.Errorf("%w: the documents do not match those named in the genesis record", ErrInvalid)
 	case !vaultName.MatchString(g.Name):
-		return nil, at, head, fmt.Errorf("%w: genesis has the name %q", ErrInvalid, g.Name)
+		return nil, at, head, fmt.Errorf("%w: the genesis record has the vault name %q", ErrInvalid, g.Name)
 	}
 	return g, s.time, proof.Checkpoint{Origin: g.Origin, Size: 2, Root: s.tree.Root()}, nil
 }

@@ -393,7 +393,7 @@ func TestFoldersInTheWayOfFiles(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		} else if _, err := commitGroup(v, put("x", "y")); err != nil {
 			t.Errorf("%s: %v", name, err)
-		} else if notes := fmt.Sprint(v.Status().Notes); strings.HasPrefix(name, "state/") && !strings.Contains(notes, name+": a directory stands") {
+		} else if notes := fmt.Sprint(v.Status().Notes); strings.HasPrefix(name, "state/") && !strings.Contains(notes, name+": found a directory") {
 			t.Errorf("%s: the notes are %s", name, notes)
 		}
 		if err := store.Close(); err != nil {

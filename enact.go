@@ -93,7 +93,7 @@ func (v *Vault) ProposePolicy(doc record.Policy, after uint64) (*proof.Proposal,
 }
 
 func conflicting(kind string, number, now, seq uint64) error {
-	return &ConflictError{Wanted: fmt.Sprintf("%s %d in force", kind, number-1), Found: fmt.Sprintf("%s %d, of record %d", kind, now, seq)}
+	return &ConflictError{Wanted: fmt.Sprintf("%s %d in force", kind, number-1), Found: fmt.Sprintf("%s %d, set by record %d", kind, now, seq)}
 }
 
 func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
@@ -101,7 +101,7 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 		return nil, errReplicated(v.name)
 	}
 	if _, is := v.View().authority.hands.signer.(*borrowed); is && (c.NewKeys || c.LogKey != "") {
-		return nil, fmt.Errorf("vault %q: %w: a signer has its keys, which it cannot change: put them back into the store, change them there, and give the signer the new ones", v.name, ErrInvalid)
+		return nil, fmt.Errorf("vault %q: %w: a signer holds the signing keys and cannot rotate them; move the keys back into the store, rotate them there, and give the new keys to the signer", v.name, ErrInvalid)
 	}
 	if c.NewKeys {
 		// Keys that came into force just now leave the files of new ones.
@@ -123,10 +123,10 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 		for name, text := range map[string]string{nextLogKey: keys.Log.SKey, nextCosignerKey: keys.Cosigner.SKey} {
 			err := v.writeSigner(name, text)
 			if errors.Is(err, fs.ErrPermission) {
-				err = fmt.Errorf("%w: this process may not do that; change the keys where nobody serves the store: graven --store … key rotate", err)
+				err = fmt.Errorf("%w: this process is not allowed to write key files; stop the server and run: graven --store … key rotate", err)
 			}
 			if err != nil {
-				return nil, markFull(fmt.Errorf("vault %q: keeping new signing keys: %w", v.name, err))
+				return nil, markFull(fmt.Errorf("vault %q: saving new signing keys: %w", v.name, err))
 			}
 		}
 	}
@@ -140,7 +140,7 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 		return nil, fmt.Errorf("%w: authority: %w", ErrInvalid, err)
 	}
 	if bytes.Equal(text, now.text) {
-		return nil, fmt.Errorf("%w: that is authority %d already", ErrInvalid, now.number)
+		return nil, fmt.Errorf("%w: the change is identical to the current authority %d", ErrInvalid, now.number)
 	}
 	return &proof.Proposal{Vault: v.genesis.Vault, Origin: v.genesis.Origin, Kind: record.KindAuthority, Number: now.number + 1, After: now.seq, Leaf: now.leaf, Text: text}, nil
 }
@@ -149,7 +149,7 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 // encrypted if the log's key is.
 func (v *Vault) writeSigner(name, text string) error {
 	if old, err := v.dir.ReadFile(logKey, 8192); v.opts.SealKey == nil && (err != nil || isSealed(old)) {
-		return errors.Join(err, fmt.Errorf("%w: %s is encrypted, and there is no passphrase for new ones", ErrPassphrase, logKey))
+		return errors.Join(err, fmt.Errorf("%w: %s is encrypted, and no passphrase was given to encrypt the new keys", ErrPassphrase, logKey))
 	}
 	file, err := v.opts.KeyFile(text)
 	if err != nil {
@@ -161,7 +161,7 @@ func (v *Vault) writeSigner(name, text string) error {
 // errReplicated is the error of a change of keys in a cluster: the new signing keys would
 // have to reach all replicas before the record that names them.
 func errReplicated(name string) error {
-	return fmt.Errorf("vault %q: %w: the keys of a vault that several machines hold cannot be changed: new signing keys do not reach the other replicas", name, ErrInvalid)
+	return fmt.Errorf("vault %q: %w: the keys of a replicated vault cannot be rotated, because the new signing keys would not reach the other replicas", name, ErrInvalid)
 }
 
 // amend adds and removes keys of authority.
@@ -181,7 +181,7 @@ func amend(doc *record.Authority, now *authority, c AuthorityChange) error {
 			return k.Has(record.RoleAuthority) && (k.VKey == key || record.KeyIDOf(k.VKey) == key)
 		})
 		if i < 0 {
-			return fmt.Errorf("key %q is not among the authority keys of authority %d; wanted its name and hash, NAME+HHHHHHHH, as graven authority lists them", key, now.number)
+			return fmt.Errorf("key %q is not among the authority keys of authority %d; expected a name and hash, NAME+HHHHHHHH, as listed by graven authority", key, now.number)
 		}
 		k := &doc.Keys[i]
 		if k.Roles = slices.DeleteFunc(k.Roles, func(r string) bool { return r == record.RoleAuthority }); len(k.Roles) == 0 {
@@ -236,7 +236,7 @@ func (v *Vault) enact(ctx context.Context, p *proof.Proposal) (*Receipt, error) 
 		return nil, err
 	}
 	if err := v.settle(); err != nil {
-		v.opts.Logger.Error("new keys are in force, and not in their files yet; the next settle tries again", "vault", v.name, "err", err)
+		v.opts.Logger.Error("new keys are in force but not yet moved to their key files; will retry", "vault", v.name, "err", err)
 	}
 	return receipt, nil
 }
@@ -275,7 +275,7 @@ func (v *Vault) encodeProposal(p *proof.Proposal) (*request, error) {
 		return nil, err
 	}
 	if err := next.hands.fit(next); err != nil {
-		return nil, fmt.Errorf("%w: nobody here could sign checkpoints under authority %d: its signing keys %q are not in %s and %s; propose it anew on this machine, which makes them", ErrInvalid, next.number, keyNames(next.vkeys), nextLogKey, nextCosignerKey)
+		return nil, fmt.Errorf("%w: this machine could not sign checkpoints under authority %d, because its signing keys %q are not in %s and %s; create the proposal again on this machine, which generates the keys", ErrInvalid, next.number, keyNames(next.vkeys), nextLogKey, nextCosignerKey)
 	}
 	return &request{authority: next, sigs: p.Sigs, bytes: len(next.text), done: make(chan requestDone, 1)}, nil
 }
@@ -324,7 +324,7 @@ func (v *Vault) succeed(p *proof.Proposal) error {
 		return err
 	}
 	if r.authority == nil {
-		return fmt.Errorf("%w: the proposal is of a %s, wanted one of an authority", ErrInvalid, p.Kind)
+		return fmt.Errorf("%w: the proposal changes the %s, expected one that changes the authority", ErrInvalid, p.Kind)
 	}
 	g := v.newGroup()
 	if err := v.sequenceAuthority(g, r); err != nil {
@@ -349,7 +349,7 @@ func signatures(message []byte, brought []record.Sig, by []*authority) ([]record
 			})
 		})
 		if !good {
-			return nil, fmt.Errorf("%w: the signature of %s is of no key that counts here, or of another document, another vault or another place in its history", ErrDenied, sig.Key)
+			return nil, fmt.Errorf("%w: the signature by %s is not from an authorized key, or was made for another document, another vault or another point in the vault's history", ErrDenied, sig.Key)
 		}
 		p.Add(sig)
 	}
@@ -371,5 +371,5 @@ func tooFew(err error) error {
 	if !errors.Is(err, proof.ErrSignature) {
 		return fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
-	return fmt.Errorf("%w: the vault's own keys are not enough: %v; write a proposal, let the others sign it, and apply it", ErrDenied, err)
+	return fmt.Errorf("%w: the vault's own keys are not enough: %v; write a proposal, have the other key holders sign it, and apply it", ErrDenied, err)
 }

@@ -39,7 +39,7 @@ func (w *View) HeadAt(size uint64) (proof.Checkpoint, error) {
 		return proof.Checkpoint{}, err
 	}
 	if f, err := record.ParseFrame(line); err != nil || f.Kind != record.KindCommit {
-		return proof.Checkpoint{}, fmt.Errorf("size %d: %w: record %d is no commit", size, ErrNotFound, size-1)
+		return proof.Checkpoint{}, fmt.Errorf("size %d: %w: record %d is not a commit", size, ErrNotFound, size-1)
 	}
 	root, err := merkle.RootFrom(size, treeHashes{w})
 	return proof.Checkpoint{Origin: w.head.Origin, Size: size, Root: root}, w.vault.damaged(err)
@@ -55,7 +55,7 @@ func (v *Vault) Endorse(head proof.Checkpoint, sigs []proof.NoteSignature) error
 	case err != nil:
 		return err
 	case has != head:
-		return fmt.Errorf("vault %q: %w: at size %d it has root %v, others have cosigned %v", v.name, ErrDiverged, head.Size, has.Root, head.Root)
+		return fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but others have cosigned %v", v.name, ErrDiverged, head.Size, has.Root, head.Root)
 	}
 	if old := v.endorsed.Load(); old != nil && (old.head.Size > head.Size || old.head.Size == head.Size && len(old.sigs) > len(sigs)) {
 		return nil
@@ -65,7 +65,7 @@ func (v *Vault) Endorse(head proof.Checkpoint, sigs []proof.NoteSignature) error
 		return nil // another checkpoint takes the place of the published one within a second
 	}
 	if !v.settling.TryLock() {
-		return fmt.Errorf("vault %q: %w: it is publishing", v.name, ErrBusy)
+		return fmt.Errorf("vault %q: %w: a checkpoint is being published", v.name, ErrBusy)
 	}
 	defer v.settling.Unlock()
 	if v.ended.Load() || v.published.Load() != head.Size {

@@ -15,13 +15,13 @@ var (
 	// ErrNoStore: the directory holds no store.
 	ErrNoStore = errors.New("no store here")
 	// ErrStoreExists: the directory holds a store already.
-	ErrStoreExists = errors.New("a store exists here already")
+	ErrStoreExists = errors.New("a store already exists here")
 	// ErrNotEmpty: a store cannot be made in a directory that holds something else.
 	ErrNotEmpty = errors.New("the directory is not empty")
 	// ErrNoVault: the store has no vault of that name.
 	ErrNoVault = errors.New("no such vault")
 	// ErrVaultExists: the store has a vault of that name already.
-	ErrVaultExists = errors.New("vault exists already")
+	ErrVaultExists = errors.New("vault already exists")
 	// ErrUnfinished: a mirror whose first sync did not come to its end; there is nothing to read yet.
 	ErrUnfinished = errors.New("not finished yet")
 	// ErrFork: two checkpoints that one log cannot both have signed honestly; see [ForkError].
@@ -30,7 +30,7 @@ var (
 	// made. What came is kept: ask for its position again, and go on from there.
 	ErrInterrupted = errors.New("interrupted")
 	// ErrOtherKey: the log has another key than the one that the caller, or a mirror, knows.
-	ErrOtherKey = errors.New("another key")
+	ErrOtherKey = errors.New("key mismatch")
 	// ErrUnsupported: a version, format or feature that this program does not know.
 	ErrUnsupported = errors.New("not supported by this program")
 	// ErrClosed: the store or vault was closed.
@@ -129,11 +129,11 @@ func (e *ConflictError) Error() string {
 	case e.ID != "":
 		return fmt.Sprintf("id %q was used in record %d for another request", e.ID, e.Seq)
 	case e.Signed:
-		return fmt.Sprintf("this signed request is record %d already, and a signature is for one effect", e.Seq)
+		return fmt.Sprintf("this signed request was already committed as record %d, and a signature can be used only once", e.Seq)
 	case e.Key == "":
-		return fmt.Sprintf("wanted %s, found %s", e.Wanted, e.Found)
+		return fmt.Sprintf("expected %s, found %s", e.Wanted, e.Found)
 	}
-	return fmt.Sprintf("key %s: wanted %s, found %s", e.Key, e.Wanted, e.Found)
+	return fmt.Sprintf("key %s: expected %s, found %s", e.Key, e.Wanted, e.Found)
 }
 
 // Is makes errors.Is(err, ErrConflict) hold.

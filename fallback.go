@@ -60,11 +60,11 @@ func (v *Vault) wayOut(err error) error {
 	if !isDerivedDamage(err) {
 		return err
 	}
-	way := "the next open for writing makes it again"
+	way := "the damaged file is rebuilt when the vault is next opened for writing"
 	if v.readOnly != "" {
-		way = "graven rebuild makes it again"
+		way = "run graven rebuild to rebuild the damaged file"
 	} else if isPageDamage(err) {
-		way = "end this process, and the next that opens the vault for writing builds the state again"
+		way = "stop this process; the state is rebuilt when the vault is next opened for writing"
 	}
 	return &derivedError{err, way}
 }
@@ -76,7 +76,7 @@ type derivedError struct {
 }
 
 func (e *derivedError) Error() string {
-	return fmt.Sprintf("%v; log and blocks are not concerned: %s", e.error, e.way)
+	return fmt.Sprintf("%v; the log and blocks are not affected: %s", e.error, e.way)
 }
 func (e *derivedError) Unwrap() error { return e.error }
 

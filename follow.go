@@ -55,7 +55,7 @@ func (s *scanner) groups(lines []byte) (groups []*received, err error) {
 		for end == 0 || s.size != s.next {
 			line, _, whole := bytes.Cut(lines[end:], []byte{'\n'})
 			if !whole {
-				return nil, fmt.Errorf("%w: the group from record %d on does not end", ErrDamaged, g.first)
+				return nil, fmt.Errorf("%w: the group that starts at record %d is incomplete", ErrDamaged, g.first)
 			}
 			if err := s.line(s.next, line, journal.Pos{}); err != nil {
 				return nil, err
@@ -243,7 +243,7 @@ func (f *follower) sealed(g *group, rec record.Block) error {
 	return nil
 }
 
-const orAnew = "; check the mirror, and if it is sound move its folder away and sync into a new one"
+const orAnew = "; check the mirror, and if it is intact, move its directory away and sync into a new one"
 
 // sealPart seals as many artifacts of the mirror's block as the record says: the source
 // has ended it where the mirror could not know, as an earlier mirror beside an earlier
@@ -257,7 +257,7 @@ func (f *follower) sealPart(rec record.Block) (record.Block, error) {
 		return record.Block{}, fmt.Errorf("the mirror: %w", err)
 	}
 	if err := v.dropSealed(noLimit); err != nil {
-		return record.Block{}, v.behind("ending a sealed block", err)
+		return record.Block{}, v.behind("finishing a sealed block", err)
 	}
 	number, _, count := v.blocks.Tail(rec.Class)
 	if number != *rec.Number || uint64(count) < rec.Count {
@@ -302,7 +302,7 @@ func (f *follower) records(g *group, e *arrivals, in *received) error {
 	g.records, g.commit = g.records+len(in.ends), in.line(last)
 	v.tip.state = g.edit.Map()
 	if got := v.tip.state.Root(); got != in.state {
-		return fmt.Errorf("%w: they give state root %v, the commit line says %v", ErrDamaged, got, in.state)
+		return fmt.Errorf("%w: the records give state root %v, but the commit line says %v", ErrDamaged, got, in.state)
 	}
 	t := &in.after
 	v.tip.next, v.tip.time, v.tip.tree, v.tip.epoch, v.tip.height, v.tip.prev = t.next, t.time, t.tree, t.epoch, t.height, t.prev

@@ -69,7 +69,7 @@ func (v *Vault) forward(ctx context.Context, r *request) (*Receipt, error) {
 			return nil, err
 		}
 		if _, err := v.Await(ctx, seq); err != nil {
-			return nil, fmt.Errorf("record %d is written, this replica does not have it yet: %w: %w", seq, ErrUnknown, err)
+			return nil, fmt.Errorf("record %d was committed, but this replica does not have it yet: %w: %w", seq, ErrUnknown, err)
 		}
 		receipt, err := v.View().firstReceipt(seq)
 		if err != nil {
@@ -121,7 +121,7 @@ func (v *Vault) unforward(text []byte) (*Tx, error) {
 	for i := range head.Ops {
 		line, after, ok := bytes.Cut(rest, []byte{'\n'})
 		if !ok {
-			return nil, fmt.Errorf("%d ops, wanted %d", i, head.Ops)
+			return nil, fmt.Errorf("%d ops, expected %d", i, head.Ops)
 		}
 		op, err := record.ParseRequest(line)
 		if err != nil {
@@ -144,7 +144,7 @@ func (v *Vault) unforward(text []byte) (*Tx, error) {
 		if up, ok := head.Staged[i]; ok {
 			// That the block is here, and is what it says, its admission shows.
 			if op.Chunks == nil || *op.Chunks != up.List || op.Value != up.Whole || op.Size != up.Size {
-				return nil, fmt.Errorf("op %d speaks of another value than the one that went ahead", i)
+				return nil, fmt.Errorf("op %d refers to a different value than the one that was staged", i)
 			}
 			tx.contents[i] = Content{id: up.Whole, size: up.Size, upload: &up, vault: v}
 			continue
@@ -154,11 +154,11 @@ func (v *Vault) unforward(text []byte) (*Tx, error) {
 			return nil, fmt.Errorf("value of op %d: %w", i, err)
 		}
 		if size >= int64(len(rest)-n) || id != op.Value {
-			return nil, fmt.Errorf("value of op %d: %d bytes of %v, wanted all of %v", i, len(rest)-n, id, op.Value)
+			return nil, fmt.Errorf("value of op %d: %d bytes of %v, expected all of %v", i, len(rest)-n, id, op.Value)
 		}
 		value := rest[n : n+int(size) : n+int(size)]
 		if record.IDOf(value) != id {
-			return nil, fmt.Errorf("value of op %d is not what it says", i)
+			return nil, fmt.Errorf("value of op %d does not match its hash", i)
 		}
 		tx.contents[i] = Content{id: id, size: uint64(size), bytes: value}
 		rest = rest[n+int(size)+1:]

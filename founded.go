@@ -22,14 +22,14 @@ func (s *Store) Founded(ctx context.Context, name string) (f *Founding, size uin
 		return nil, 0, err
 	}
 	if s.opened(name) != nil {
-		return nil, 0, fmt.Errorf("vault %q: %w: it is open", name, ErrBusy)
+		return nil, 0, fmt.Errorf("vault %q: %w: the vault is open", name, ErrBusy)
 	}
 	mirror, err := readMirror(s.vaultDir(name))
 	if err != nil {
 		return nil, 0, err
 	}
 	if mirror != "" {
-		return nil, 0, fmt.Errorf("vault %q: %w: it is a mirror of %s", name, ErrReadOnly, mirror)
+		return nil, 0, fmt.Errorf("vault %q: %w: the vault is a mirror of %s", name, ErrReadOnly, mirror)
 	}
 	v, err := s.openAlone(name)
 	if err != nil {
@@ -78,7 +78,7 @@ func (s *Store) Leave(ctx context.Context, alone bool) error {
 		return ErrClosed
 	}
 	if len(s.vaults)+len(s.claims) > 0 {
-		return fmt.Errorf("%w: vaults are open", ErrInvalid)
+		return fmt.Errorf("%w: the store still has open vaults", ErrInvalid)
 	}
 	names, err := s.Vaults(ctx)
 	if err != nil {

@@ -47,7 +47,7 @@ func (v *Vault) mendTile(err error) error {
 	if err := v.tiles.Rebuild(d.Tile, v.leaves); err != nil {
 		return err
 	}
-	v.opts.Logger.Warn("a damaged tile was made again from the log", "vault", v.name, "tile", d.Tile.Path(), "damage", d)
+	v.opts.Logger.Warn("a damaged tile was rebuilt from the log", "vault", v.name, "tile", d.Tile.Path(), "damage", d)
 	v.scrub.find(remadeFile(d.Tile.Path(), d.Error()))
 	return nil
 }
@@ -63,7 +63,7 @@ func (v *Vault) mendTiles(w *View) error {
 		if err := v.tiles.Rebuild(id, v.leaves); err != nil {
 			return err
 		}
-		v.made(id.Path(), "it was missing")
+		v.made(id.Path(), "the file was missing")
 	}
 	if v.stumbled == 0 {
 		return nil

@@ -129,7 +129,7 @@ func TestHealedSealedBlocksAreBackedUp(t *testing.T) {
 	}
 	s.group(put("k1", value))
 	target := fsx.NewMem()
-	if r := s.backup(target, BackupOptions{WithKeys: true}); !strings.Contains(strings.Join(r.Notes, "\n"), sealed[len("vaults/main/"):]+": 1 damaged artifacts have a second copy") {
+	if r := s.backup(target, BackupOptions{WithKeys: true}); !strings.Contains(strings.Join(r.Notes, "\n"), sealed[len("vaults/main/"):]+": 1 damaged artifacts have an intact second copy") {
 		t.Errorf("it says %q", r.Notes)
 	}
 	if got := string(readAll(target, strings.TrimPrefix(sealed, "vaults/main/"))); got != whole {

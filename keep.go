@@ -199,7 +199,7 @@ func (v *Vault) keepOnce(ctx context.Context) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	v.opts.Logger.Error("index and state on disk fall behind; it is tried again", "vault", v.name, "err", err)
+	v.opts.Logger.Error("index and state could not be written to disk; will retry", "vault", v.name, "err", err)
 	if v.host.After == nil {
 		return
 	}
@@ -227,7 +227,7 @@ func (v *Vault) mergeLoop(ctx context.Context) {
 		}
 		v.mergeOnce(ctx)
 		if err := v.tendSnapshots(ctx); err != nil && ctx.Err() == nil {
-			v.opts.Logger.Error("no snapshot could be made; it is tried again when the next is due", "vault", v.name, "err", err)
+			v.opts.Logger.Error("a snapshot could not be created; will retry when the next one is due", "vault", v.name, "err", err)
 		}
 	}
 }
@@ -235,7 +235,7 @@ func (v *Vault) mergeLoop(ctx context.Context) {
 // mergeOnce merges what is due, and says if that failed.
 func (v *Vault) mergeOnce(ctx context.Context) {
 	if err := v.merge(ctx); err != nil && ctx.Err() == nil {
-		v.opts.Logger.Error("index segments are not merged; it is tried again", "vault", v.name, "err", err)
+		v.opts.Logger.Error("index segments could not be merged; will retry", "vault", v.name, "err", err)
 	}
 }
 

@@ -36,9 +36,9 @@ func (v *Vault) writePublicKeys() error {
 		case err == nil:
 			continue
 		case errors.Is(err, fs.ErrNotExist):
-			v.made(name, "it was missing")
+			v.made(name, "the file was missing")
 		case errors.Is(err, proof.ErrFormat), errors.Is(err, proof.ErrUnknownVersion):
-			v.made(name, err.Error()+"; the damaged one is in meta/host/cut")
+			v.made(name, err.Error()+"; the damaged file was saved in meta/host/cut")
 		default:
 			return err
 		}
@@ -135,7 +135,7 @@ func (v *Vault) loadPublicKeys() (vkeys []string, err error) {
 }
 
 // noSigner says why a vault without its signing key cannot be written.
-const noSigner = "the log's signing key, " + logKey + ", is not here, as in a copy for readers, which is never written; if a graven signer has it, --signer-socket says where; if the vault has lost its keys, graven adopt --key FILE puts them back"
+const noSigner = "the log's signing key, " + logKey + ", is missing, which is normal for a read-only copy; if a graven signer holds the key, pass --signer-socket; if the vault has lost its keys, install them with graven adopt --key FILE"
 
 // loadSigner reads the log's signing key, which nobody else may be able to read.
 func (v *Vault) loadSigner() error {
@@ -152,7 +152,7 @@ func (v *Vault) loadSigner() error {
 	if info, err := v.dir.Stat(logKey); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if err == nil && !info.Private {
-		return fmt.Errorf("%w: %s can be read by others; take their rights away (chmod 600) and consider the key exposed", ErrInvalid, logKey)
+		return fmt.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", ErrInvalid, logKey)
 	}
 	s, err := proof.NewSigner(skey)
 	if err != nil {
@@ -163,7 +163,7 @@ func (v *Vault) loadSigner() error {
 	}
 	v.signer = s
 	if skey, err = v.readSigner(cosignerKey); errors.Is(err, fs.ErrNotExist) {
-		v.note("%s is not here: checkpoints are published without a cosignature", cosignerKey)
+		v.note("%s is missing, so checkpoints are published without a cosignature", cosignerKey)
 		return nil
 	} else if err != nil {
 		return err
@@ -181,7 +181,7 @@ func (v *Vault) loadSigner() error {
 func newCosigner(skey string) (*proof.Cosigner, error) {
 	s, err := proof.NewCosigner(skey)
 	if err == nil && s.Type() != proof.TypeMLDSA44 {
-		return nil, fmt.Errorf("%w signing key: type %d, wanted %d", proof.ErrFormat, s.Type(), proof.TypeMLDSA44)
+		return nil, fmt.Errorf("%w signing key: type %d, expected %d", proof.ErrFormat, s.Type(), proof.TypeMLDSA44)
 	}
 	return s, err
 }
@@ -191,7 +191,7 @@ func newCosigner(skey string) (*proof.Cosigner, error) {
 func parseVKey(text string) (proof.VKey, error) {
 	k, err := proof.ParseVKey(text)
 	if err == nil && k.Type() == proof.TypeCosignEd25519 {
-		return proof.VKey{}, fmt.Errorf("%w: verifier key %s has type %d, a vault's are %d and %d", proof.ErrUnknownVersion, k.KeyName(), k.Type(), proof.TypeEd25519, proof.TypeMLDSA44)
+		return proof.VKey{}, fmt.Errorf("%w: verifier key %s has type %d, but a vault's keys have type %d or %d", proof.ErrUnknownVersion, k.KeyName(), k.Type(), proof.TypeEd25519, proof.TypeMLDSA44)
 	}
 	return k, err
 }

@@ -197,11 +197,11 @@ func readManifest(from io.Reader) (*manifest, error) {
 	if first+"\n" != manifestHead {
 		switch version, ok := strings.CutPrefix(first, manifestNewest); {
 		case ok && version == "1":
-			return nil, fmt.Errorf("%w: %s is of version 1, which only programs before the first release wrote; restore it with the one that did, or make a new backup in another directory", ErrInvalid, manifestFile)
+			return nil, fmt.Errorf("%w: %s has version 1, which only pre-release builds wrote; restore it with the build that wrote it, or create a new backup in another directory", ErrInvalid, manifestFile)
 		case ok:
-			return nil, fmt.Errorf("%w: %s is of version %q, this program knows 2", ErrUnsupported, manifestFile, version)
+			return nil, fmt.Errorf("%w: %s has version %q, but this program supports only version 2", ErrUnsupported, manifestFile, version)
 		}
-		return nil, manifestError("it does not begin with %q", strings.TrimSpace(manifestHead))
+		return nil, manifestError("the file does not begin with %q", strings.TrimSpace(manifestHead))
 	}
 	m := &manifest{}
 	if err := r.head(m); err != nil {
@@ -235,9 +235,9 @@ func (r *manifestReader) line() (string, error) {
 	b, err := r.in.ReadSlice('\n')
 	switch {
 	case errors.Is(err, bufio.ErrBufferFull):
-		return "", r.wrong("it is longer than %d bytes", maxManifestLine)
+		return "", r.wrong("the line is longer than %d bytes", maxManifestLine)
 	case errors.Is(err, io.EOF):
-		return "", manifestError("it was cut short: its last line is not # end")
+		return "", manifestError("the file is truncated: its last line is not # end")
 	case err != nil:
 		return "", err
 	}
@@ -261,20 +261,20 @@ func (r *manifestReader) head(m *manifest) error {
 	id, name, _ := strings.Cut(strings.TrimPrefix(line, "# vault "), " ")
 	m.vault, err = record.ParseVaultID(id)
 	if m.name = name; err != nil || !vaultName.MatchString(name) || line != fmt.Sprintf("# vault %v %s", m.vault, name) {
-		return r.wrong("wanted # vault, an id and a name, got %q", line)
+		return r.wrong("expected # vault, an id and a name, got %q", line)
 	}
 	if line, err = r.line(); err != nil {
 		return err
 	}
 	m.time, err = time.Parse("# time "+manifestTime, line)
 	if err != nil || line != m.time.Format("# time "+manifestTime) {
-		return r.wrong("wanted # time and a time, got %q", line)
+		return r.wrong("expected # time and a time, got %q", line)
 	}
 	if line, err = r.line(); err != nil {
 		return err
 	}
 	if line != "# checkpoint" {
-		return r.wrong("wanted # checkpoint, got %q", line)
+		return r.wrong("expected # checkpoint, got %q", line)
 	}
 	for {
 		if line, err = r.line(); err != nil {
@@ -290,7 +290,7 @@ func (r *manifestReader) head(m *manifest) error {
 	}
 	text, _, _ := bytes.Cut(m.note, []byte("\n\n"))
 	if m.head, err = proof.ParseCheckpointText(append(slices.Clone(text), '\n')); err != nil {
-		return manifestError("its checkpoint: %v", err)
+		return manifestError("checkpoint: %v", err)
 	}
 	return nil
 }
@@ -302,7 +302,7 @@ func (r *manifestReader) file(m *manifest) error {
 	}
 	n, err := strconv.ParseUint(strings.TrimPrefix(r.text, "# length "), 10, 63)
 	if err != nil || r.text != fmt.Sprintf("# length %d", n) {
-		return r.wrong("wanted # length and a number, or # end, got %q", r.text)
+		return r.wrong("expected # length and a number, or # end, got %q", r.text)
 	}
 	line, err := r.line()
 	if err != nil {
@@ -311,16 +311,16 @@ func (r *manifestReader) file(m *manifest) error {
 	f := backedUp{size: int64(n)}
 	sum, name, ok := strings.Cut(line, "  ")
 	if f.hash, err = record.ParseID("sha256:" + sum); err != nil || !ok {
-		return r.wrong("wanted a hash, two blanks and a name, got %q", line)
+		return r.wrong("expected a hash, two spaces and a name, got %q", line)
 	}
 	if err := checkBackupName(name, f.hash); err != nil {
 		return r.wrong("%v", err)
 	}
 	switch n := len(m.files); {
 	case n > 0 && m.files[n-1].path() >= name:
-		return r.wrong("%q does not stand in order", name)
+		return r.wrong("%q is out of order", name)
 	case n == maxBackupFiles:
-		return r.wrong("a backup has at most %d files", maxBackupFiles)
+		return r.wrong("a backup can hold at most %d files", maxBackupFiles)
 	}
 	if name != sealedBlock(f.hash) {
 		f.name = name
@@ -334,13 +334,13 @@ func (r *manifestReader) file(m *manifest) error {
 func (r *manifestReader) end(m *manifest, text string) error {
 	number, sum, _ := strings.Cut(text, " ")
 	if got := record.ID(r.sum.Sum(nil)).Hex(); got != sum {
-		return manifestError("it was edited or is damaged: its lines have SHA-256 %s, the last one says %s", got, sum)
+		return manifestError("the file was edited or is damaged: its lines have SHA-256 %s, but the last line says %s", got, sum)
 	}
 	if number != strconv.Itoa(len(m.files)) {
-		return r.wrong("%d files are listed, it says %q", len(m.files), number)
+		return r.wrong("%d files are listed, but the last line says %q", len(m.files), number)
 	}
 	if _, err := r.in.ReadByte(); !errors.Is(err, io.EOF) {
-		return errors.Join(r.wrong("something stands behind it"), err)
+		return errors.Join(r.wrong("unexpected data after the # end line"), err)
 	}
 	r.ended = true
 	return nil
@@ -368,7 +368,7 @@ func checkBackupName(name string, hash record.ID) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%q with SHA-256 %s is no file of a backup", name, hash.Hex())
+	return fmt.Errorf("%q with SHA-256 %s is not a valid file for a backup", name, hash.Hex())
 }
 
 // manifestIn reads the manifest of a backup's folder.
@@ -382,6 +382,6 @@ func manifestIn(dir fsx.Dir) (*manifest, error) {
 }
 
 // errBegun is a backup that has begun and not ended for the first time.
-var errBegun = fmt.Errorf("%w: %s: this backup has not been finished yet; a further graven backup to the same directory does that", ErrDamaged, manifestFile)
+var errBegun = fmt.Errorf("%w: %s: this backup is unfinished; run graven backup to the same directory again to finish it", ErrDamaged, manifestFile)
 
 var errNoBackup = fmt.Errorf("%w: there is no backup here: %s is missing: %w", ErrNotFound, manifestFile, fs.ErrNotExist)

@@ -98,7 +98,7 @@ func mendStory(t testing.TB, mem *fsx.Mem) (from int, early []any) {
 			rot(t, mem, f)
 		}
 		meet()
-		if got := strings.Count(told.String(), "was made again from the log"); got != want {
+		if got := strings.Count(told.String(), "was rebuilt from the log"); got != want {
 			t.Fatalf("%s mended %d times, wanted %d: %s", who, got, want, &told)
 		}
 		for f, content := range whole {

@@ -297,7 +297,7 @@ func TestDamagedStateRefuses(t *testing.T) {
 		}
 	}
 	for range 2 {
-		if _, err := commitGroup(v, put("k01", "new")); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "builds the state again") {
+		if _, err := commitGroup(v, put("k01", "new")); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "the state is rebuilt") {
 			t.Fatalf("got %v", err)
 		}
 	}
@@ -468,7 +468,7 @@ func TestStartOverOnce(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if strings.Contains(notes[0], "are made again from the log") {
+			if strings.Contains(notes[0], "rebuilding the index and state from the log") {
 				overs++
 				if notes[1] != "" {
 					t.Errorf("%s, byte %d: %s\nand the next open: %s", file, off, notes[0], notes[1])

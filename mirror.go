@@ -38,7 +38,7 @@ type ForkError struct {
 }
 
 func (e *ForkError) Error() string {
-	return fmt.Sprintf("vault %q: fork: the histories of mirror and source contradict each other; nothing was moved, both signed checkpoints are kept in %s: show them to whoever relies on this log", e.Vault, e.File)
+	return fmt.Sprintf("vault %q: fork: the histories of the mirror and the source contradict each other; nothing was copied; both signed checkpoints were saved in %s; show them to anyone who relies on this log", e.Vault, e.File)
 }
 
 // Is makes errors.Is(err, ErrFork) hold.
@@ -88,7 +88,7 @@ func readMirror(dir fsx.Dir) (string, error) {
 	if text := strings.TrimSpace(string(b)); text != "" {
 		return text, nil
 	}
-	return "a vault of which " + mirrorFile + " does not tell", nil
+	return "an unknown vault (" + mirrorFile + " is empty)", nil
 }
 
 // following returns a mirror for whoever adds to it, who has its claim. It is opened once, and like
@@ -112,7 +112,7 @@ func (s *Store) following(name string) (v *Vault, err error) {
 		return nil, err
 	}
 	if v.mirror == "" {
-		return nil, fmt.Errorf("%w: the vault of that name in the store that is to be synced is no mirror, and stays as it is", ErrVaultExists)
+		return nil, fmt.Errorf("%w: the target store has a vault of that name that is not a mirror; it was not changed", ErrVaultExists)
 	}
 	if err := v.open(true); err != nil {
 		return nil, errors.Join(v.damaged(err), v.closeRooms())
@@ -161,7 +161,9 @@ func (v *Vault) newFront(view *View) *Vault {
 }
 
 // onlySynced says why a mirror cannot be written.
-func onlySynced(of string) string { return "it is a mirror of " + of + "; only graven sync adds to it" }
+func onlySynced(of string) string {
+	return "the vault is a mirror of " + of + "; only graven sync can add to it"
+}
 
 // present moves a front to a view that was published.
 func (v *Vault) present(view *View) {
@@ -218,7 +220,7 @@ func (v *Vault) showAgain() error {
 	if err != nil || head.Size > v.tip.next || v.View().holdsLarge(ctx, 0, head.Size) != nil {
 		return nil // the next sync brings a good one
 	}
-	v.made("checkpoint", "it was missing")
+	v.made("checkpoint", "the file was missing")
 	return v.show(head, note)
 }
 
@@ -274,7 +276,7 @@ func (s *Store) makeMirror(name, text string, g *record.Genesis, first *received
 		err = ErrVaultExists
 	}
 	if errors.Is(err, fsx.ErrNoSpace) {
-		err = fmt.Errorf("%w: making the mirror: %w", ErrFull, err)
+		err = fmt.Errorf("%w: creating the mirror: %w", ErrFull, err)
 	}
 	return err
 }
@@ -297,7 +299,7 @@ func (v *Vault) show(head proof.Checkpoint, note []byte) error {
 	}
 	v.shown = head.Size
 	if err := v.dropSealed(v.shown); err != nil {
-		return v.behind("ending a sealed block", err)
+		return v.behind("finishing a sealed block", err)
 	}
 	return nil
 }

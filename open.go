@@ -120,7 +120,7 @@ func (v *Vault) open(alone bool) error {
 	}
 	v.genesis = genesis
 	if genesis.Name != v.name && v.mirror == "" { // a mirror writes nothing, and is called what its keeper likes
-		return fmt.Errorf("%w: this folder holds the vault %q, not %q; folders were exchanged, or one was copied, and two vaults that write under one key would be two histories", ErrDamaged, genesis.Name, v.name)
+		return fmt.Errorf("%w: this directory holds the vault %q, not %q; vault directories were swapped or copied, and two vaults that write with one signing key would fork the log", ErrDamaged, genesis.Name, v.name)
 	}
 	if err := v.openJournal(); err != nil {
 		return err
@@ -144,7 +144,7 @@ func (v *Vault) open(alone bool) error {
 // writes the one after the other, for the same size.
 func agree(mark uint64, head proof.Checkpoint) error {
 	if mark != head.Size {
-		return fmt.Errorf("%w: the vault was closed at size %d, its checkpoint is of size %d; one of meta/host/clean and checkpoint is not the newest, bring it back from a copy", ErrDamaged, mark, head.Size)
+		return fmt.Errorf("%w: the vault was closed at size %d, but its checkpoint has size %d; either meta/host/clean or checkpoint is out of date; restore it from a copy", ErrDamaged, mark, head.Size)
 	}
 	return nil
 }
@@ -152,7 +152,7 @@ func agree(mark uint64, head proof.Checkpoint) error {
 // endsAt holds the log of a vault that was closed cleanly against the mark.
 func endsAt(mark uint64, s *scanner, tail journal.Tail) error {
 	if s.size != mark || s.next != mark || tail.Junk != 0 {
-		return fmt.Errorf("%w: %s says that the vault was closed at size %d, its log holds %d records up to the last commit, %d behind it and %d bytes more; the next one belongs into %s, offset %d; bring the right files back from a copy",
+		return fmt.Errorf("%w: %s says that the vault was closed at size %d, but the log holds %d records up to the last commit, followed by %d records and %d more bytes; the next record belongs in %s at offset %d; restore the correct files from a copy",
 			ErrDamaged, cleanFile, mark, s.size, s.next-s.size, tail.Junk, logName(tail.Pos.File), tail.Pos.Offset)
 	}
 	return nil
@@ -161,7 +161,7 @@ func endsAt(mark uint64, s *scanner, tail journal.Tail) error {
 // wasNoLonger refuses a log whose tiles know of records behind its end.
 func (v *Vault) wasNoLonger(s *scanner) error {
 	if name := v.tiles.Beyond(); name != "" {
-		return fmt.Errorf("%w: %s holds hashes of records behind the log's end at size %d, so the log was longer; bring its files back from a copy, or if there is none move the tile away", ErrDamaged, name, s.size)
+		return fmt.Errorf("%w: %s holds hashes of records after the log's end at size %d, so the log has lost records; restore the log files from a copy, or if there is no copy, move the tile away", ErrDamaged, name, s.size)
 	}
 	return nil
 }
@@ -248,7 +248,7 @@ func readGenesis(dir fsx.Dir) (*record.Genesis, error) {
 		return nil, err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s, where the ledger begins: %w", ErrDamaged, name, err)
+		return nil, fmt.Errorf("%w: %s, the first log file: %w", ErrDamaged, name, err)
 	}
 	defer f.Close()
 	head := make([]byte, record.MaxLine+1)
@@ -258,7 +258,7 @@ func readGenesis(dir fsx.Dir) (*record.Genesis, error) {
 	}
 	line, _, ok := bytes.Cut(head[:n], []byte{'\n'})
 	if !ok {
-		return nil, fmt.Errorf("%w: %s: its first line does not end", ErrDamaged, name)
+		return nil, fmt.Errorf("%w: %s: the first line is incomplete", ErrDamaged, name)
 	}
 	rec, err := record.Parse(line)
 	if err != nil {
@@ -269,7 +269,7 @@ func readGenesis(dir fsx.Dir) (*record.Genesis, error) {
 	}
 	g, ok := rec.Body.(*record.Genesis)
 	if !ok {
-		return nil, fmt.Errorf("%w: %s begins with a record of kind %s, wanted genesis", ErrDamaged, name, rec.Kind)
+		return nil, fmt.Errorf("%w: %s begins with a record of kind %s, expected genesis", ErrDamaged, name, rec.Kind)
 	}
 	return g, nil
 }
@@ -304,12 +304,12 @@ func (v *Vault) scan(limit uint64) (*scanner, journal.Tail, error) {
 func (v *Vault) scanAll(limit uint64, why error) (*scanner, journal.Tail, error) {
 	var tile *tilestore.DamageError
 	if errors.As(why, &tile) {
-		v.note("%v; the log is read from its beginning", tile)
+		v.note("%v; reading the log from the beginning", tile)
 	} else if errors.Is(why, errStart) || errors.Is(why, journal.ErrPosition) {
 		// Which of them it is nobody knows: if it were the log, this scan ends there.
-		v.note("what tile/ and index/ say does not fit the log, which is read from its beginning instead; the next command that writes makes them again, as graven rebuild does")
+		v.note("tile/ and index/ do not match the log, so the log is read from the beginning; graven rebuild or the next command that writes rebuilds them")
 	} else {
-		v.note("%v; the log is read from its beginning", why)
+		v.note("%v; reading the log from the beginning", why)
 	}
 	v.stumbled, v.entry = v.entry.size-1, start{}
 	return v.scan(limit)
@@ -374,7 +374,7 @@ func (v *Vault) loadOrStartOver(s *scanner, mend bool) (*scanner, error) {
 	if !errors.Is(v.damaged(err), ErrDamaged) || v.indexed == 0 && v.base == nil {
 		return s, err
 	}
-	v.note("%v; index and state are made again from the log", err)
+	v.note("%v; rebuilding the index and state from the log", err)
 	if err := errors.Join(v.openJournal(), v.blocks.Close()); err != nil {
 		return nil, err
 	}
@@ -407,7 +407,7 @@ func (v *Vault) loadOrStartOver(s *scanner, mend bool) (*scanner, error) {
 // load fills blocks, index and state from a scanned log.
 func (v *Vault) load(s *scanner, mend bool) error {
 	if len(s.lacks) > 0 {
-		v.readOnly = "its ledger uses " + strings.Join(s.lacks, ", ") + ", which this program does not know; open it with a newer one"
+		v.readOnly = "the vault's ledger uses " + strings.Join(s.lacks, ", ") + ", which this program does not support; open the vault with a newer version"
 	}
 	if s.size < v.indexed || v.base != nil && s.size < v.base.Position {
 		// The log is shorter than index or pages: they are of what was lost.

@@ -39,7 +39,7 @@ func (s *Store) recoverFirst(ctx context.Context, name string, dir fsx.Dir) (fir
 	}
 	// What keeps this process from writing does not keep it from reading what is published.
 	if cannotWrite(err) {
-		lapse, err = "it was not closed cleanly and could not be recovered: "+strings.TrimPrefix(err.Error(), fmt.Sprintf("vault %q: ", name)), nil
+		lapse, err = "the vault was not closed cleanly and could not be recovered: "+strings.TrimPrefix(err.Error(), fmt.Sprintf("vault %q: ", name)), nil
 	}
 	// Also where it failed: a check that follows must know that nobody else writes.
 	return first, lapse, errors.Join(err, s.shareLock())
@@ -76,10 +76,10 @@ func (v *Vault) openReading(alone bool) error {
 	}
 	head, note, err := v.readCheckpoint()
 	if v.mirror != "" && errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: its checkpoint is missing; run graven sync again, or, if it had been synced whole, graven rebuild", ErrUnfinished)
+		return fmt.Errorf("%w: the mirror's checkpoint is missing; run graven sync again, or run graven rebuild if an earlier sync had finished", ErrUnfinished)
 	}
 	if why := cmp.Or(v.lapse, v.readOnly); errors.Is(err, fs.ErrNotExist) && why != onlyReading {
-		return fmt.Errorf("%w; here none can write now: %s", err, why)
+		return fmt.Errorf("%w; no command can write to this vault now: %s", err, why)
 	}
 	if err != nil {
 		return err
@@ -92,13 +92,13 @@ func (v *Vault) openReading(alone bool) error {
 		}
 		until = noLimit
 	} else if alone && v.mirror != "" {
-		v.note("a sync of this mirror did not come to its end; it is read up to the published checkpoint, newer records are left out")
+		v.note("a sync of this mirror did not finish; only records up to the published checkpoint are read")
 	} else if alone {
-		why := "it was not closed cleanly"
+		why := "the vault was not closed cleanly"
 		if v.lapse != "" {
 			why, v.readOnly = v.lapse, v.lapse
 		}
-		v.note("%s; it is read up to the published checkpoint, newer records are left out", why)
+		v.note("%s; only records up to the published checkpoint are read", why)
 	}
 	v.longer = until != noLimit
 	if err := v.openDerived(limit); err != nil {
@@ -112,7 +112,7 @@ func (v *Vault) openReading(alone bool) error {
 		return err
 	}
 	if s.size != limit || s.next != limit {
-		return fmt.Errorf("%w: the log holds %d records up to its last commit; the published checkpoint is of size %d", ErrDamaged, s.size, head.Size)
+		return fmt.Errorf("%w: the log holds %d records up to its last commit, but the published checkpoint has size %d", ErrDamaged, s.size, head.Size)
 	}
 	if root := s.tree.Root(); root != head.Root {
 		return fmt.Errorf("%w: the first %d records of the log have root %v, the published checkpoint says %v", ErrDamaged, limit, root, head.Root)
@@ -161,7 +161,7 @@ func (v *Vault) walWithin(mark uint64) error {
 	held, err := v.survey()
 	err = errors.Join(err, v.wal.Close())
 	if v.wal = nil; err == nil && held.next > mark {
-		return fmt.Errorf("%w: meta/host/clean says size %d, but the write-ahead log holds records up to %d; a command that writes brings them back", ErrDamaged, mark, held.next)
+		return fmt.Errorf("%w: meta/host/clean says size %d, but the write-ahead log holds records up to %d; the next command that writes recovers them", ErrDamaged, mark, held.next)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func (w *openWalk) copy(to io.Writer) (size int64, err error) {
 	if n, err := w.in.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
 		return 0, err
 	} else if !bytes.Equal(head[:n], w.header) {
-		return 0, damage(0, "header %q, wanted %q", head[:n], w.header)
+		return 0, damage(0, "header %q, expected %q", head[:n], w.header)
 	}
 	if _, err := to.Write(w.header); err != nil {
 		return 0, err
@@ -71,7 +71,7 @@ func (w *openWalk) frame(at, length int64, damage func(int64, string, ...any) er
 	}
 	end := at + int64(headLen) + size + 1
 	if size < 0 || end < at || end > length {
-		return nil, damage(at, "an artifact of %d bytes, the file has %d", size, length)
+		return nil, damage(at, "an artifact has %d bytes, but the file has only %d", size, length)
 	}
 	frame := make([]byte, end-at)
 	if _, err := w.in.ReadAt(frame, at); err != nil && !errors.Is(err, io.EOF) {

@@ -35,7 +35,7 @@ func (w *View) opLine(stored []byte, seq uint64, digest merkle.Hash) ([]byte, er
 		return nil, w.vault.damaged(err)
 	}
 	if !ok || ver.Seq != seq {
-		return nil, fmt.Errorf("%w: state names record %d for a key that the index does not know there", ErrDamaged, seq)
+		return nil, fmt.Errorf("%w: the state refers to record %d for a key, but the index has no version of that key there", ErrDamaged, seq)
 	}
 	if line := w.vault.lineAt(seq, int(ver.Op)); line != nil && record.OpDigest(line) == digest {
 		return line, nil

@@ -67,7 +67,7 @@ func (w *View) commitAt() (commit, next uint64, err error) {
 		}
 		if !ok {
 			if commit == 0 {
-				return 0, 0, fmt.Errorf("seq %d: %w: the first commit comes after it", w.pos, ErrNotFound)
+				return 0, 0, fmt.Errorf("seq %d: %w: the position is before the first commit", w.pos, ErrNotFound)
 			}
 			commit--
 		}
@@ -222,7 +222,7 @@ func putVersion(edit *state.Edit, op *record.Op, seq uint64, at link, digest mer
 			return err
 		}
 		if !ok {
-			return fmt.Errorf("version %d of key %q has no first version", at.n, l.Key)
+			return fmt.Errorf("version %d of key %q has no earlier version", at.n, l.Key)
 		}
 		l.Created = old.Created
 	}

@@ -151,9 +151,9 @@ func (v *Vault) reserve(w *wal.Group, admits []record.Block, size int) error {
 	defer v.filing.Unlock()
 	refuse := func(where string, err error) error {
 		if errors.Is(err, fsx.ErrNoSpace) {
-			return fmt.Errorf("vault %q: %w: no room for %d bytes in %s; nothing was written, free some space and try again: %w", v.name, ErrFull, size, where, err)
+			return fmt.Errorf("vault %q: %w: no disk space for %d bytes in %s; nothing was written; free some space and try again: %w", v.name, ErrFull, size, where, err)
 		}
-		return v.poisoned("reserving room in "+where, err)
+		return v.poisoned("reserving disk space in "+where, err)
 	}
 	if !v.markedOpen {
 		// All of it is published by now. It would lead a crash back to before its

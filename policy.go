@@ -79,7 +79,7 @@ func (v *Vault) encodePolicy(doc record.Policy, after uint64) (*request, error) 
 	}
 	for _, f := range own.Features {
 		if !slices.Contains(knownFeatures, f) {
-			return nil, fmt.Errorf("%w: policy: feature %q is not one of this program, and it could never be taken away", ErrInvalid, f)
+			return nil, fmt.Errorf("%w: policy: this program does not support feature %q, and a feature cannot be removed once it is enabled", ErrInvalid, f)
 		}
 	}
 	next := &policy{Policy: *own, text: text, number: after + 1}
@@ -112,7 +112,7 @@ func (p *policy) parseKeys() (err error) {
 func (v *Vault) sequencePolicy(g *group, r *request) error {
 	now, next := v.tip.policy, *r.policy
 	if next.number != now.number+1 {
-		return &ConflictError{Wanted: fmt.Sprintf("policy %d in force", next.number-1), Found: fmt.Sprintf("policy %d, of record %d", now.number, now.seq)}
+		return &ConflictError{Wanted: fmt.Sprintf("policy %d in force", next.number-1), Found: fmt.Sprintf("policy %d, set by record %d", now.number, now.seq)}
 	}
 	if err := v.succeeds(&next, now); err != nil {
 		return fmt.Errorf("%w: policy: %w", ErrInvalid, err)
@@ -153,11 +153,11 @@ func (v *Vault) sequenceDocument(g *group, r *request, doc *record.Document, tex
 func (v *Vault) succeeds(next, now *policy) error {
 	for _, f := range now.Features {
 		if !slices.Contains(next.Features, f) {
-			return fmt.Errorf("feature %q is in force and cannot be taken away", f)
+			return fmt.Errorf("feature %q is in force and cannot be removed", f)
 		}
 	}
 	if !slices.Contains(next.Classes, v.genesis.Class) {
-		return fmt.Errorf("classes are %q; the default, %q, must be among them", next.Classes, v.genesis.Class)
+		return fmt.Errorf("the classes %q must include the default class %q", next.Classes, v.genesis.Class)
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (v *Vault) readPolicy(id record.ID, p *policy) (*policy, error) {
 	p.text = text
 	doc, err := record.ParsePolicy(text)
 	if errors.Is(err, record.ErrUnknownVersion) {
-		p.lacks = "its policy is of a version that this program does not know"
+		p.lacks = "the vault policy has a version that this program does not support"
 		v.lack(p.lacks)
 		return p, nil
 	}
@@ -192,7 +192,7 @@ func (v *Vault) readPolicy(id record.ID, p *policy) (*policy, error) {
 	_ = p.parseKeys() // who has a key that is none cannot sign with it
 	for _, f := range doc.Features {
 		if !slices.Contains(knownFeatures, f) {
-			v.lack(fmt.Sprintf("its ledger uses %s, which this program does not know", f))
+			v.lack(fmt.Sprintf("the vault's ledger uses %s, which this program does not support", f))
 		}
 	}
 	return p, nil
@@ -201,7 +201,7 @@ func (v *Vault) readPolicy(id record.ID, p *policy) (*policy, error) {
 // lack makes the vault read-only, unless it is so for another reason already.
 func (v *Vault) lack(why string) {
 	if v.readOnly == "" {
-		v.readOnly = why + "; open it with a newer one"
+		v.readOnly = why + "; open the vault with a newer version"
 	}
 }
 
@@ -245,22 +245,22 @@ func (v *Vault) authorized(seq uint64, d *record.Document, after uint64, message
 // of Commit, by the committer if the policy changed meanwhile, and by every check.
 func (p *policy) allows(vault record.VaultID, actor, class string, req record.ID, sig *record.Sig, ops []record.Op) error {
 	if class != "" && !slices.Contains(p.Classes, class) {
-		return fmt.Errorf("%w: class %q: the vault's policy has %q", ErrInvalid, class, p.Classes)
+		return fmt.Errorf("%w: class %q: the vault policy allows only %q", ErrInvalid, class, p.Classes)
 	}
 	keys, known := p.Keys(actor)
 	switch {
 	case p.Reads != "" && actor == "" && sig == nil && isNotice(ops):
 		return nil
 	case !known && p.Refuse:
-		return fmt.Errorf("%w: actor %q is not among those that the policy lets write: %s", ErrDenied, actor, p.names())
+		return fmt.Errorf("%w: the vault policy does not allow actor %q to write; allowed actors: %s", ErrDenied, actor, p.names())
 	case !known && sig != nil:
-		return fmt.Errorf("%w: the policy has no key of actor %q, so nobody can check the signature of %s", ErrDenied, actor, sig.Key)
+		return fmt.Errorf("%w: the vault policy has no key for actor %q, so the signature by %s cannot be verified", ErrDenied, actor, sig.Key)
 	case !known:
 		return nil
 	case len(keys) == 0:
-		return fmt.Errorf("%w: actor %q is retired: nobody can write under that name", ErrDenied, actor)
+		return fmt.Errorf("%w: actor %q is retired and can no longer write", ErrDenied, actor)
 	case sig == nil:
-		return fmt.Errorf("%w: the policy wants a signature of actor %q by %s", ErrDenied, actor, keyNames(keys))
+		return fmt.Errorf("%w: the vault policy requires actor %q to sign with %s", ErrDenied, actor, keyNames(keys))
 	}
 	for _, text := range keys {
 		if record.KeyIDOf(text) != sig.Key {
@@ -268,14 +268,14 @@ func (p *policy) allows(vault record.VaultID, actor, class string, req record.ID
 		}
 		key, usable := p.keys[text]
 		if !usable {
-			return fmt.Errorf("%w: actor %q: nobody can verify with the key %s of the policy", ErrDenied, actor, sig.Key)
+			return fmt.Errorf("%w: actor %q: the key %s in the vault policy is not a usable verifier key", ErrDenied, actor, sig.Key)
 		}
 		if err := key.VerifyMessage(record.SigMessage(vault, req), *sig); err != nil {
 			return fmt.Errorf("%w: actor %q: %w", ErrDenied, actor, err)
 		}
 		return nil
 	}
-	return fmt.Errorf("%w: actor %q has no key %s in the policy, but %s", ErrDenied, actor, sig.Key, keyNames(keys))
+	return fmt.Errorf("%w: actor %q has no key %s in the vault policy, which lists %s", ErrDenied, actor, sig.Key, keyNames(keys))
 }
 
 // notices are the keys of space 00 under which a server says of itself how it keeps a vault:
@@ -300,10 +300,10 @@ func (p *policy) allowsOnce(ops []record.Op, chain []link) error {
 		}
 		prefix, once := p.WritesOnce(op.StoredKey())
 		if once && op.Kind == record.OpDelete {
-			return &OpError{i, fmt.Errorf("%w: key %s cannot be deleted: by the policy, what begins with %q is written once", ErrDenied, keyText(op.Key), prefix)}
+			return &OpError{i, fmt.Errorf("%w: key %s cannot be deleted: the vault policy makes keys with the prefix %q write-once", ErrDenied, keyText(op.Key), prefix)}
 		}
 		if once && chain != nil && chain[i].n > 1 {
-			return &OpError{i, fmt.Errorf("%w: key %s was written by record %d: by the policy, what begins with %q is written once", ErrDenied, keyText(op.Key), chain[i].prev, prefix)}
+			return &OpError{i, fmt.Errorf("%w: key %s was already written by record %d: the vault policy makes keys with the prefix %q write-once", ErrDenied, keyText(op.Key), chain[i].prev, prefix)}
 		}
 	}
 	return nil
@@ -349,7 +349,7 @@ func (v *Vault) lookAtPolicy(p *policy) {
 			return
 		}
 	}
-	v.made(policyFile, "it was not the policy in force")
+	v.made(policyFile, "the file did not match the policy in force")
 }
 
 // cachePolicy writes the copy of the document in force, which settle owns.

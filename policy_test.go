@@ -250,7 +250,7 @@ func TestForgedPolicyRecords(t *testing.T) {
 	}{
 		{"not signed by the authority", 1, `{"v":1,"kind":"policy","features":FEATURES,"classes":["main"]}`, false, "0 good signatures"},
 		{"number 2 after 0", 2, `{"v":1,"kind":"policy","features":FEATURES,"classes":["main"]}`, true, "policy 2 follows policy 0"},
-		{"a feature less", 1, `{"v":1,"kind":"policy","features":["tx/1"],"classes":["main"]}`, true, "cannot be taken away"},
+		{"a feature less", 1, `{"v":1,"kind":"policy","features":["tx/1"],"classes":["main"]}`, true, "cannot be removed"},
 		{"no document", 1, `{"v":1,"kind":"policy"}`, true, "policy sha256:"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -30,7 +30,7 @@ func (w *View) ProveKey(key []byte) ([]byte, error) {
 // keyProof is a proof of a key under the newest commit, without the path of that.
 func (w *View) keyProof(key []byte) (p proof.KeyProof, err error) {
 	if len(key) == 0 {
-		return p, fmt.Errorf("%w: a key has at least one byte", ErrInvalid)
+		return p, fmt.Errorf("%w: a key must not be empty", ErrInvalid)
 	}
 	if len(key) > record.MaxKey {
 		return p, &LimitError{Field: "key", Value: uint64(len(key)), Limit: record.MaxKey}
@@ -74,7 +74,7 @@ func (w *View) ProveOp(seq, number uint64) ([]byte, error) {
 		count = tx.Wide.Count
 	}
 	if number >= count {
-		return nil, fmt.Errorf("op %d of record %d: %w: it has %d", number, seq, ErrNotFound, count)
+		return nil, fmt.Errorf("op %d of record %d: %w: the record has %d ops", number, seq, ErrNotFound, count)
 	}
 	p := proof.OpProof{Number: number, Checkpoint: w.note}
 	if p.Evidence, err = w.evidence(seq, number); err != nil {
@@ -95,7 +95,7 @@ func (w *View) ProveSigned(seq uint64) ([]byte, error) {
 		return nil, err
 	}
 	if tx.Sig == nil {
-		return nil, fmt.Errorf("%w: a signature: the transaction in record %d is not signed", ErrNotFound, seq)
+		return nil, fmt.Errorf("%w: the transaction in record %d is not signed, so there is no signature to prove", ErrNotFound, seq)
 	}
 	p := proof.SignedProof{Record: line, Checkpoint: w.note}
 	if tx.Wide != nil {
@@ -120,7 +120,7 @@ func (w *View) ProveSigned(seq uint64) ([]byte, error) {
 // grew.
 func (w *View) ProveConsistency(oldSize uint64) ([]byte, error) {
 	if oldSize == 0 || oldSize > w.head.Size {
-		return nil, fmt.Errorf("size %d: %w: wanted 1 to %d", oldSize, ErrNotFound, w.head.Size)
+		return nil, fmt.Errorf("size %d: %w: expected 1 to %d", oldSize, ErrNotFound, w.head.Size)
 	}
 	p := proof.ConsistencyProof{Size: oldSize, Checkpoint: w.note}
 	var err error
@@ -204,7 +204,7 @@ func (w *View) Resource(path string) (body []byte, contentType string, err error
 		have = 0
 	}
 	if width > have {
-		return nil, "", fmt.Errorf("%s: %w: size %d has %d of its hashes", path, ErrNotFound, w.head.Size, have)
+		return nil, "", fmt.Errorf("%s: %w: at size %d the tile has only %d hashes", path, ErrNotFound, w.head.Size, have)
 	}
 	if entries {
 		body, err = w.bundle(tile.Index*merkle.TileWidth, width)

@@ -20,7 +20,7 @@ func (w *View) ProveHistory(key []byte) ([]byte, error) {
 // provePast makes a proof of a key as it was in an older view.
 func (w *View) provePast(key []byte, whole bool) ([]byte, error) {
 	if w.pos == 0 {
-		return nil, fmt.Errorf("key %s at seq 0: %w: before record 1 there is no key", keyText(key), ErrNotFound)
+		return nil, fmt.Errorf("key %s at seq 0: %w: no key exists before record 1", keyText(key), ErrNotFound)
 	}
 	return w.proveChain(key, w.pos, whole)
 }
@@ -80,7 +80,7 @@ func (w *View) wayBack(stored []byte, at uint64, whole bool) (older []index.Vers
 			return nil, err
 		}
 		if !ok || next.Seq != seq {
-			return nil, fmt.Errorf("%w: key %q has no version at seq %d, to which the one at seq %d leads", ErrDamaged, stored, seq, v.Seq)
+			return nil, fmt.Errorf("%w: key %q has no version at seq %d, although the version at seq %d refers to one", ErrDamaged, stored, seq, v.Seq)
 		}
 		v = next
 		older = append(older, v)

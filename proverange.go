@@ -20,14 +20,14 @@ func (w *View) ProveList(q Query) ([]byte, error) { return w.proveRange(q, false
 // query's limit and direction must be zero, and it is not compact.
 func (w *View) ProveCount(q Query) ([]byte, error) {
 	if q.Limit != 0 || q.Reverse || q.Compact {
-		return nil, fmt.Errorf("%w: a count has no limit and no direction, and is never compact", ErrInvalid)
+		return nil, fmt.Errorf("%w: a count proof cannot have a limit or a direction, and cannot be compact", ErrInvalid)
 	}
 	return w.proveRange(q, true)
 }
 
 func (w *View) proveRange(q Query, counting bool) ([]byte, error) {
 	if q.Limit < 0 || q.Deleted {
-		return nil, fmt.Errorf("%w: limit %d, deleted %v: a proof lists keys that have a value, a limit is at least 0", ErrInvalid, q.Limit, q.Deleted)
+		return nil, fmt.Errorf("%w: limit %d, deleted %v: a proof cannot list deleted keys, and the limit must not be negative", ErrInvalid, q.Limit, q.Deleted)
 	}
 	if uint64(q.Limit) > record.MaxInt {
 		return nil, &LimitError{Field: "limit", Value: uint64(q.Limit), Limit: record.MaxInt}

@@ -16,7 +16,7 @@ import (
 // was proven last. For any other the state before it is built again, as for a list of the past.
 func (w *View) ProveTransition(size uint64) ([]byte, error) {
 	if size >= w.head.Size {
-		return nil, fmt.Errorf("the group behind %d records: %w: the newest record is %d", size, ErrNotFound, w.head.Size-1)
+		return nil, fmt.Errorf("the group after %d records: %w: the newest record is %d", size, ErrNotFound, w.head.Size-1)
 	}
 	p := proof.TransitionProof{Size: size, Checkpoint: w.note}
 	var before state.Map
@@ -27,7 +27,7 @@ func (w *View) ProveTransition(size uint64) ([]byte, error) {
 			return nil, err
 		}
 		if !ends {
-			return nil, fmt.Errorf("the group behind %d records: %w: record %d is no commit", size, ErrNotFound, size-1)
+			return nil, fmt.Errorf("the group after %d records: %w: record %d is not a commit", size, ErrNotFound, size-1)
 		}
 		if p.Before, err = w.Record(size - 1); err != nil {
 			return nil, err

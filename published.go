@@ -34,9 +34,9 @@ func (v *Vault) readCheckpoint() (proof.Checkpoint, []byte, error) {
 	key, err := publicKey(v.dir, logPub)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return proof.Checkpoint{}, nil, fmt.Errorf("%w: %s is missing, and %s does not name the key; bring one of them back from a copy", ErrDamaged, logPub, authorityFile)
+		return proof.Checkpoint{}, nil, fmt.Errorf("%w: %s is missing, and %s does not name the key; restore one of them from a copy", ErrDamaged, logPub, authorityFile)
 	case errors.Is(err, proof.ErrFormat), errors.Is(err, proof.ErrUnknownVersion):
-		return proof.Checkpoint{}, nil, fmt.Errorf("%w: %w, and %s does not name the key; bring one of them back from a copy", ErrDamaged, err, authorityFile)
+		return proof.Checkpoint{}, nil, fmt.Errorf("%w: %w, and %s does not name the key; restore one of them from a copy", ErrDamaged, err, authorityFile)
 	case err != nil:
 		return proof.Checkpoint{}, nil, err
 	}
@@ -67,11 +67,11 @@ func (v *Vault) readCheckpointBy(vkeys ...string) (proof.Checkpoint, []byte, err
 func (v *Vault) readNote() ([]byte, error) {
 	note, err := v.dir.ReadFile("checkpoint", maxCheckpoint)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("the published checkpoint is missing; bring it back, or let a command that writes publish it again: %w", err)
+		return nil, fmt.Errorf("the published checkpoint is missing; restore it from a copy, or run a command that writes to publish a new one: %w", err)
 	}
 	if errors.Is(err, fsx.ErrTooLarge) {
 		if note, err = v.dir.ReadFile("checkpoint", maxSetAside); err == nil {
-			err = fmt.Errorf("%w: checkpoint: it has %d bytes, at most %d are read", ErrDamaged, len(note), maxCheckpoint)
+			err = fmt.Errorf("%w: checkpoint: the file has %d bytes, over the limit of %d", ErrDamaged, len(note), maxCheckpoint)
 		}
 	}
 	return note, err
@@ -115,17 +115,17 @@ func (v *Vault) coverPublished(s *scanner) error {
 	head, note, err := v.readCheckpointBy(v.ownKeys()...)
 	if errors.Is(err, fs.ErrNotExist) {
 		if v.readOnly == "" && !v.following {
-			v.made("checkpoint", "it was missing")
+			v.made("checkpoint", "the file was missing")
 		}
 		return nil
 	}
 	if errors.Is(err, ErrDamaged) {
 		if claimed := checkpointSize(v.dir); claimed > s.size {
-			return fmt.Errorf("%w; it speaks of size %d, log and blocks hold %d records; bring the lost ones back from a copy, or if there are none remove the checkpoint", err, claimed, s.size)
+			return fmt.Errorf("%w; the checkpoint claims size %d, but the log and blocks hold %d records; restore the lost records from a copy, or remove the checkpoint if no records were lost", err, claimed, s.size)
 		}
 		// It is a copy of what was signed; log and blocks are the truth. Those
 		// who hold the true one will notice if it does not extend.
-		v.made("checkpoint", err.Error()+"; the damaged one is in meta/host/cut")
+		v.made("checkpoint", err.Error()+"; the damaged file was saved in meta/host/cut")
 		return v.setAside("checkpoint", note)
 	}
 	if err != nil {
@@ -137,7 +137,7 @@ func (v *Vault) coverPublished(s *scanner) error {
 		}
 	}
 	if head.Size > s.size {
-		return fmt.Errorf("%w: the published checkpoint is of size %d, log and blocks hold %d records; bring the lost ones back from a copy", ErrDamaged, head.Size, s.size)
+		return fmt.Errorf("%w: the published checkpoint has size %d, but the log and blocks hold %d records; restore the lost records from a copy", ErrDamaged, head.Size, s.size)
 	}
 	root, err := merkle.RootFrom(head.Size, treeHashes{&View{vault: v, tree: v.tiles.Snapshot()}})
 	if err != nil {
@@ -158,7 +158,7 @@ func (v *Vault) coverPublished(s *scanner) error {
 // notCosigned is said of a checkpoint that the log's key alone has signed. A vault
 // without the second key publishes such ones; otherwise the line has rotted, and is of a
 // key that nobody knows, or is lost.
-const notCosigned = "it had no cosignature of the vault's second key"
+const notCosigned = "the checkpoint had no cosignature by the vault's second key"
 
 // signedBy reports whether a note, which was verified, has a signature of a key.
 func signedBy(note []byte, vkey string) bool {

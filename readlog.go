@@ -94,7 +94,7 @@ func (l *logReader) file(first uint64) error {
 			if _, err := in.Peek(1); err == nil && l.over {
 				break
 			} else if err == nil {
-				return fmt.Errorf("%w: %s, offset %d: bytes behind the group that fills the file", ErrDamaged, part.name(), part.size)
+				return fmt.Errorf("%w: %s, offset %d: unexpected bytes after the group that fills the file", ErrDamaged, part.name(), part.size)
 			} else if !errors.Is(err, io.EOF) {
 				return fmt.Errorf("%s, offset %d: %w", part.name(), part.size, err)
 			}
@@ -115,9 +115,9 @@ func (l *logReader) line(in *bufio.Reader, part *logPart, sum hash.Hash) error {
 	text, err := in.ReadSlice('\n')
 	switch {
 	case errors.Is(err, io.EOF):
-		return lineError(l.scan.next, at, "the file ends, wanted a line")
+		return lineError(l.scan.next, at, "unexpected end of file, expected a line")
 	case errors.Is(err, bufio.ErrBufferFull):
-		return lineError(l.scan.next, at, "a line of more than %d bytes", record.MaxLine)
+		return lineError(l.scan.next, at, "the line is longer than %d bytes", record.MaxLine)
 	case err != nil:
 		return fmt.Errorf("%s, offset %d: %w", part.name(), part.size, err)
 	}

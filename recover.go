@@ -62,7 +62,7 @@ func (v *Vault) recover() (*scanner, error) {
 		return v.adoptLost(held, s, err)
 	case held.Files == 0:
 		v.walLost = true
-		v.readOnly = "it was not closed cleanly and its write-ahead log is missing, so its newest records may be lost; bring wal/ back, or if it is gone for good see graven adopt"
+		v.readOnly = "the vault was not closed cleanly and its write-ahead log is missing, so the newest records may be lost; restore wal/, or if it is permanently lost, see graven adopt"
 		return s, err
 	}
 	return v.restore(held, s, err)
@@ -135,13 +135,13 @@ func (v *Vault) restore(h held, front *scanner, frontErr error) (*scanner, error
 		if err := v.setAside("wal", h.Torn.Bytes); err != nil {
 			return nil, err
 		}
-		v.did("the write-ahead log ends in a torn group (%s, offset %d), as a crash before its sync leaves it; its bytes are in meta/host/cut", h.Torn.File, h.Torn.Offset)
+		v.did("the write-ahead log ends in a partly written group (%s, offset %d), which is normal after a crash; the group's bytes were saved in meta/host/cut", h.Torn.File, h.Torn.Offset)
 	}
 	if h.Groups == 0 && frontErr != nil {
 		return nil, frontErr // nothing was written to the log since it was synced whole
 	}
 	if h.Groups > 0 && front.size < h.from {
-		return nil, errors.Join(fmt.Errorf("%w: the log is whole up to record %d, the write-ahead log begins with record %d; bring the lost records back from a copy", ErrDamaged, front.size, h.from), frontErr)
+		return nil, errors.Join(fmt.Errorf("%w: the log is intact up to record %d, but the write-ahead log begins with record %d; restore the lost records from a copy", ErrDamaged, front.size, h.from), frontErr)
 	}
 	for _, d := range h.Damaged {
 		if d.Next == 0 && front.chain.Height <= d.Height || front.chain.Height < d.Next {
@@ -183,7 +183,7 @@ func (v *Vault) cutLog(s *scanner) error {
 	if at != nil && v.adopting != nil {
 		err = v.keepBehindLog(*at)
 	} else if at != nil {
-		err = fmt.Errorf("%w: %s, offset %d: bytes behind the last commit, of a group that the write-ahead log does not hold; a file of wal/ or log/ is missing or not the newest, bring it back from a copy", ErrDamaged, logName(at.File), at.Offset)
+		err = fmt.Errorf("%w: %s, offset %d: the bytes after the last commit belong to a group that is not in the write-ahead log; a file in wal/ or log/ is missing or out of date; restore it from a copy", ErrDamaged, logName(at.File), at.Offset)
 	}
 	if err != nil {
 		return err
@@ -304,7 +304,7 @@ func (v *Vault) rewrite(h held, kept []wal.Group) (*scanner, error) {
 		if _, err := v.wal.Read(w.put); err != nil {
 			return nil, err
 		}
-		v.did("%d groups of the write-ahead log, heights %d to %d, were written into log and blocks again", h.Groups, h.First, h.Last)
+		v.did("%d groups of the write-ahead log, heights %d to %d, were replayed into the log and blocks", h.Groups, h.First, h.Last)
 	}
 	if err := w.putKept(noLimit); err != nil {
 		return nil, err
@@ -329,7 +329,7 @@ func (w *rewriter) putKept(before uint64) error {
 	for len(w.kept) > 0 && w.kept[0].First < before {
 		g := w.kept[0]
 		w.kept = w.kept[1:]
-		w.v.did("records %d to %d, which the write-ahead log does not hold whole, were found whole in the log", g.First, g.First+uint64(g.Records)-1)
+		w.v.did("records %d to %d are not intact in the write-ahead log, but were found intact in the log", g.First, g.First+uint64(g.Records)-1)
 		if err := w.write(g); err != nil {
 			return err
 		}
@@ -382,7 +382,7 @@ func (v *Vault) finishOrder(order *block.Order) error {
 		if v.adopting != nil {
 			return v.keepBehind("block", b.File, b.Offset)
 		}
-		return fmt.Errorf("%w: %s, offset %d: %d bytes that neither log nor write-ahead log explain; bring the missing files of log/ or wal/ back from a copy", ErrDamaged, b.File, b.Offset, b.Bytes)
+		return fmt.Errorf("%w: %s, offset %d: %d bytes are not accounted for by the log or the write-ahead log; restore the missing files of log/ or wal/ from a copy", ErrDamaged, b.File, b.Offset, b.Bytes)
 	})
 	if err != nil {
 		return v.damaged(err)

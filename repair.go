@@ -85,7 +85,7 @@ func (s *Store) Repair(ctx context.Context, name string, from fsx.Disk, o Repair
 	}
 	defer end()
 	if s.opened(name) != nil {
-		return nil, fmt.Errorf("vault %q: %w: it is open here; close it to repair it", name, ErrInvalid)
+		return nil, fmt.Errorf("vault %q: %w: the vault is open in this process; close it before repairing it", name, ErrInvalid)
 	}
 	if err := errors.Join(s.checkVault(ctx, name), s.closeVault(name)); err != nil { // a sync may have left it open
 		return nil, err
@@ -225,10 +225,10 @@ func (r *repairer) identify() error {
 		r.genesis = theirs
 	}
 	if r.genesis.Vault != theirs.Vault {
-		return fmt.Errorf("%w: the copy is of vault %v (%s), this is %v (%s)", ErrConflict, theirs.Vault, theirs.Name, r.genesis.Vault, r.genesis.Name)
+		return fmt.Errorf("%w: the copy holds vault %v (%s), but this is vault %v (%s)", ErrConflict, theirs.Vault, theirs.Name, r.genesis.Vault, r.genesis.Name)
 	}
 	if mirror, _ := readMirror(r.dir); theirs.Name != r.report.Vault && mirror == "" {
-		return fmt.Errorf("%w: the copy is of a vault %q, this is %q", ErrConflict, theirs.Name, r.report.Vault)
+		return fmt.Errorf("%w: the copy holds vault %q, but this is vault %q", ErrConflict, theirs.Name, r.report.Vault)
 	}
 	return nil
 }

@@ -192,14 +192,14 @@ func TestRepairWithoutACheckpoint(t *testing.T) {
 		"the checkpoint":       {func(d fsx.Disk) { remove(t, d, "checkpoint") }, copied, "", ""},
 		"a newer copy":         {func(d fsx.Disk) { remove(t, d, "checkpoint") }, sound, "", ""},
 		"all that says it":     {func(d fsx.Disk) { remove(t, d, "checkpoint", logPub, authorityFile) }, copied, "", ""},
-		"the first record too": {func(d fsx.Disk) { remove(t, d, "checkpoint"); hurtAt(t, d, mainVault+"/"+logName(0), 3) }, copied, "", "give it with --vkey"},
+		"the first record too": {func(d fsx.Disk) { remove(t, d, "checkpoint"); hurtAt(t, d, mainVault+"/"+logName(0), 3) }, copied, "", "pass it with --vkey"},
 		"and a person":         {func(d fsx.Disk) { remove(t, d, "checkpoint"); hurtAt(t, d, mainVault+"/"+logName(0), 3) }, copied, vkey, ""},
 		"and a wrong one": {
-			func(d fsx.Disk) { remove(t, d, "checkpoint"); hurtAt(t, d, mainVault+"/"+logName(0), 3) }, copied, otherVault(t).vault.VKeys()[0], "the checkpoint of the copy is not taken",
+			func(d fsx.Disk) { remove(t, d, "checkpoint"); hurtAt(t, d, mainVault+"/"+logName(0), 3) }, copied, otherVault(t).vault.VKeys()[0], "the copy's checkpoint cannot be used",
 		},
 		"of neither": {
 			func(d fsx.Disk) { remove(t, d, "checkpoint", authorityFile) },
-			func() fsx.Disk { d := copied.Clone(); remove(t, d, authorityFile); return d }(), "", "give the key with --vkey",
+			func() fsx.Disk { d := copied.Clone(); remove(t, d, authorityFile); return d }(), "", "pass the key with --vkey",
 		},
 	} {
 		disk := sound.Clone()

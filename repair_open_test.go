@@ -256,7 +256,7 @@ func TestRepairOfOpLines(t *testing.T) {
 	if err != nil || !r.Failed() || r.Damaged() != 2 {
 		t.Errorf("%+v %v", r, err)
 	}
-	if text := fmt.Sprint(r.Files); !strings.Contains(text, "class main was not looked at to its end") || !strings.Contains(text, lines) {
+	if text := fmt.Sprint(r.Files); !strings.Contains(text, "class main was only partly checked") || !strings.Contains(text, lines) {
 		t.Errorf("it says %s", text)
 	}
 	unchanged(t, "lost", disk, damaged)

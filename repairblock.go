@@ -41,17 +41,17 @@ func (r *repairer) sealedFrom(rec record.Block, other func(io.Writer) error) err
 	info, err := r.dir.Stat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		what = "it is missing"
+		what = "the file is missing"
 	case err != nil:
 		return err
 	case uint64(info.Size) != rec.Size:
-		what = fmt.Sprintf("it has %d bytes, its record says %d", info.Size, rec.Size)
+		what = fmt.Sprintf("the file has %d bytes, but its record says %d", info.Size, rec.Size)
 	default:
 		got, err := hashOf(r.dir, name, info.Size)
 		if err == nil && got == rec.ID {
 			return nil
 		}
-		if what = fmt.Sprintf("its SHA-256 is %s", got.Hex()); err != nil {
+		if what = fmt.Sprintf("the file has SHA-256 %s", got.Hex()); err != nil {
 			what = err.Error()
 		}
 	}
@@ -61,7 +61,7 @@ func (r *repairer) sealedFrom(rec record.Block, other func(io.Writer) error) err
 			return err
 		}
 		if sum.sum() != rec.ID {
-			return fmt.Errorf("%w: what there is of it elsewhere has SHA-256 %s", ErrDamaged, sum.sum().Hex())
+			return fmt.Errorf("%w: the replacement is damaged too: it has SHA-256 %s", ErrDamaged, sum.sum().Hex())
 		}
 		return nil
 	})

@@ -148,7 +148,7 @@ func (d *demander) transaction(line []byte, tx *record.Tx) error {
 		}
 		b, err := d.r.fetch(wanted{id: tx.Wide.Lines, size: int64(tx.Wide.Size)})
 		if err != nil {
-			d.class(class).blind = fmt.Errorf("the op lines of record %d, %v, cannot be read, so what stands behind them is not known: %w", d.next, tx.Wide.Lines, err)
+			d.class(class).blind = fmt.Errorf("the op lines of record %d, %v, cannot be read, so the artifacts after them are unknown: %w", d.next, tx.Wide.Lines, err)
 			return nil
 		}
 		if ops, _, err = tx.Wide.Open(b); err != nil {
@@ -273,7 +273,7 @@ func (r *repairer) endsEarly(d *openDemand) (int, error) {
 			}
 		}
 	}
-	d.unsure = fmt.Errorf("%w: %s does not begin with an artifact, so nothing tells where this block ends", ErrDamaged, next.name)
+	d.unsure = fmt.Errorf("%w: %s does not begin with an artifact, so the end of this block cannot be determined", ErrDamaged, next.name)
 	return len(d.list), nil
 }
 

@@ -79,7 +79,7 @@ func (r *repairer) openHead(note []byte, keys []string, none error) (signedHead,
 	for _, key := range keys {
 		head, err := openNote(note, key)
 		if err == nil && head.Origin != r.genesis.Origin {
-			err = fmt.Errorf("%w: the checkpoint is of origin %q, the vault of %q", ErrDamaged, head.Origin, r.genesis.Origin)
+			err = fmt.Errorf("%w: the checkpoint has origin %q, but the vault has origin %q", ErrDamaged, head.Origin, r.genesis.Origin)
 		}
 		if err == nil {
 			return signedHead{head.Size, head.Root}, nil
@@ -98,7 +98,7 @@ func (r *repairer) trusted() (keys []string, why error) {
 		return []string{r.newer(r.vkey)}, nil
 	}
 	if !r.ownGenesis {
-		return nil, errors.New("the vault's first record cannot be read, so nothing says which key is the log's; give it with --vkey")
+		return nil, errors.New("the vault's first record cannot be read, so the log's verifier key is unknown; pass it with --vkey")
 	}
 	var newest *proof.Succeeded // an older one knows keys that count for nothing any more
 	for _, dir := range []fsx.Dir{r.dir, r.copy} {
@@ -114,7 +114,7 @@ func (r *repairer) trusted() (keys []string, why error) {
 			return proof.KeysOf(a, record.RoleLog), nil
 		}
 	}
-	return nil, fmt.Errorf("the authority %v, which names the log's key, is in %s of neither; give the key with --vkey", r.genesis.Authority, authorityFile)
+	return nil, fmt.Errorf("the authority %v, which names the log's verifier key, is not in %s of the vault or of the copy; pass the key with --vkey", r.genesis.Authority, authorityFile)
 }
 
 // newer is the log's key that took the place of one that a person gives, if what is here leads
@@ -158,21 +158,21 @@ func (r *repairer) checkpoint(l *wholeLog) error {
 		return err
 	}
 	if why == nil {
-		why = fmt.Errorf("it is of size %d, the vault was closed at size %d", head.size, size)
+		why = fmt.Errorf("the checkpoint has size %d, but the vault was closed at size %d", head.size, size)
 	}
 	theirs, notTheirs, err := r.copiedHead()
 	if err != nil {
 		return err
 	}
 	if notTheirs == nil && theirs != (signedHead{size, l.scan.tree.Root()}) {
-		notTheirs = fmt.Errorf("%w: the copy has one of size %d and root %v, the log is of size %d and root %v; give a copy of that size", ErrDamaged, theirs.size, theirs.root, size, l.scan.tree.Root())
+		notTheirs = fmt.Errorf("%w: the copy's checkpoint has size %d and root %v, but the log has size %d and root %v; use a copy of the same size as the log", ErrDamaged, theirs.size, theirs.root, size, l.scan.tree.Root())
 	}
 	if notTheirs == nil {
 		notTheirs = r.refused(r.copiedNote())
 	}
 	if notTheirs != nil {
 		if !restored {
-			notTheirs = fmt.Errorf("%w; or move it away, and the next command that writes publishes it again", notTheirs)
+			notTheirs = fmt.Errorf("%w; or move the vault's checkpoint away, and the next command that writes publishes a new one", notTheirs)
 		}
 		r.fail("checkpoint", why.Error(), notTheirs)
 		return nil

@@ -52,7 +52,7 @@ func (r *repairer) bringBlock(b *heldBlock) error {
 		if b.left == 0 {
 			return r.sealedForm(b)
 		}
-		what = fmt.Sprintf("damaged or missing still: %d of %d artifacts that the log mentions, the first %v", b.left, len(b.list), b.lacks)
+		what = fmt.Sprintf("still damaged or missing: %d of %d artifacts that the log refers to; the first is %v", b.left, len(b.list), b.lacks)
 	}
 	r.fail(d.name, what, why)
 	return nil
@@ -173,9 +173,9 @@ func (b *heldBlock) judge() {
 func (b *heldBlock) what() string {
 	switch {
 	case b.in == nil:
-		return "it is missing"
+		return "the file is missing"
 	case b.bad == 0:
-		return fmt.Sprintf("it does not begin with %q", b.header)
+		return fmt.Sprintf("the file does not begin with %q", b.header)
 	}
 	id, at := b.list[len(b.list)-1].id, b.size
 	for i, w := range b.list {
@@ -187,7 +187,7 @@ func (b *heldBlock) what() string {
 			break
 		}
 	}
-	return fmt.Sprintf("offset %d: artifact %v does not stand there, which the log mentions; that is so for %d of %d", at, id, b.bad, len(b.list))
+	return fmt.Sprintf("offset %d: artifact %v is not where the log expects it; this affects %d of %d artifacts", at, id, b.bad, len(b.list))
 }
 
 // find looks for the artifacts that do not stand in their place, and says why the first
@@ -215,7 +215,7 @@ func (b *heldBlock) find(fetch func(wanted) ([]byte, error)) (why error) {
 	b.left = b.bad - b.found
 	if why == nil && b.left > 0 {
 		b.lacks = b.list[len(b.places)].id
-		why = fmt.Errorf("%w: neither the vault nor the copy has the document %v, and nothing else tells where it ends", ErrDamaged, b.lacks)
+		why = fmt.Errorf("%w: neither the vault nor the copy has the document %v, so its length cannot be determined", ErrDamaged, b.lacks)
 	}
 	return why
 }

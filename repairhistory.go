@@ -128,7 +128,7 @@ func (w *witness) line(line []byte) error {
 	if !ok || c.Height >= w.commits || w.has(merkle.Hash(c.Lines)) || w.has(c.Root) {
 		return nil
 	}
-	return fmt.Errorf("%w: record %d of the vault's log is another than the copy's, and so is the commit in record %d: they are two histories of one key; nothing was changed, keep both", ErrConflict, w.first, rec.Seq)
+	return fmt.Errorf("%w: record %d differs between the vault and the copy, and so does the commit in record %d; they are two different histories under one signing key; nothing was changed; keep both", ErrConflict, w.first, rec.Seq)
 }
 
 func (w *witness) has(hash merkle.Hash) bool {

@@ -93,7 +93,7 @@ func (r *repairer) goOn(head *logReader, open func(uint64) (io.ReadCloser, error
 
 // notWhole says that the log stays damaged, and with it what only the log could tell of.
 func (r *repairer) notWhole(head signedHead, ownErr, mixedErr error) error {
-	r.fail("log", ownErr.Error(), fmt.Errorf("with the bytes of the copy it is not whole either: %w", mixedErr))
+	r.fail("log", ownErr.Error(), fmt.Errorf("the log is still damaged when combined with the copy: %w", mixedErr))
 	r.report.Size = head.size
 	return r.ctx.Err()
 }
@@ -138,12 +138,12 @@ func (r *repairer) logWithout(why error) (*wholeLog, error) {
 	}
 	switch {
 	case notTheirs != nil && lost != nil:
-		return nil, fmt.Errorf("%w: nothing says what the log must come to: %w; its own lines do not (%w), and the checkpoint of the copy is not taken: %w", ErrDamaged, why, errors.Join(ownErr, lost), notTheirs)
+		return nil, fmt.Errorf("%w: the correct end of the log cannot be determined: %w; the log's own lines are not enough (%w), and the copy's checkpoint cannot be used: %w", ErrDamaged, why, errors.Join(ownErr, lost), notTheirs)
 	case notTheirs != nil:
 		return r.bringTo(size, r.settled(size), r.ownLines)
 	case theirs.size <= size && own.roots[theirs.size] == theirs.root:
 		if lost != nil {
-			r.fail("log", ownErr.Error(), fmt.Errorf("%w; the copy ends before it, at size %d", lost, theirs.size))
+			r.fail("log", ownErr.Error(), fmt.Errorf("%w; the copy ends earlier, at size %d", lost, theirs.size))
 		}
 		return r.bringTo(size, max(theirs.size, r.settled(size)), r.ownLines)
 	case theirs.size <= size:
@@ -203,10 +203,10 @@ func (r *repairer) logTo(head signedHead) (*wholeLog, error) {
 		return nil, err
 	}
 	if lost != nil && there && all.scan.size == head.size {
-		return nil, fmt.Errorf("%w: what the vault's log holds behind size %d, where the copy ends, does not go on from there: %w; nothing was changed, since it may be another history. Give a newer copy", ErrConflict, head.size, endErr)
+		return nil, fmt.Errorf("%w: the vault's records after size %d, where the copy ends, do not continue the copy's log: %w; nothing was changed, because they may be a different history; use a newer copy", ErrConflict, head.size, endErr)
 	}
 	if lost != nil {
-		r.fail("log", endErr.Error(), fmt.Errorf("%w; the copy ends before it, at size %d", lost, head.size))
+		r.fail("log", endErr.Error(), fmt.Errorf("%w; the copy ends earlier, at size %d", lost, head.size))
 	}
 	return r.bringTo(all.scan.size, max(head.size, r.settled(all.scan.size)), r.mixed)
 }
@@ -246,7 +246,7 @@ func (r *repairer) bringTo(size, sure uint64, open func(uint64) (io.ReadCloser, 
 // that it is bytes of the log itself.
 func (r *repairer) lostBehind(s *scanner) (lost error, there bool, err error) {
 	if s.size == 0 {
-		return errors.New("not one group of it is whole"), true, nil
+		return errors.New("the log has no intact group"), true, nil
 	}
 	at, err := (&Vault{dir: r.dir}).behindEnd(s.end)
 	if err != nil {
@@ -264,7 +264,7 @@ func (r *repairer) lostBehind(s *scanner) (lost error, there bool, err error) {
 	mark, clean := readClean(r.dir)
 	switch {
 	case at != nil:
-		return fmt.Errorf("%s, offset %d: bytes behind the last commit that is whole, of size %d", logName(at.File), at.Offset, s.size), true, nil
+		return fmt.Errorf("%s, offset %d: unexpected bytes after the last intact commit, at size %d", logName(at.File), at.Offset, s.size), true, nil
 	case len(r.held) > 0 && r.held[0].First > s.size:
 		return fmt.Errorf("the write-ahead log begins with record %d", r.held[0].First), false, nil
 	case clean && mark != s.size:
@@ -373,7 +373,7 @@ func (r *repairer) replacePart(part logPart, open func(uint64) (io.ReadCloser, e
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return r.replace(name, "it is not what the commits and the signed checkpoint say", func(w io.Writer) error {
+	return r.replace(name, "the file does not match the commits and the signed checkpoint", func(w io.Writer) error {
 		in, err := open(part.first)
 		if err != nil {
 			return err

@@ -23,13 +23,13 @@ func (r *repairer) rightMark(s *scanner) error {
 	if v.walWithin(s.size) != nil {
 		return nil // the next open brings these records back
 	}
-	what := fmt.Sprintf("it said that the vault was closed at size %d, its log and its signed checkpoint end at %d", mark, s.size)
+	what := fmt.Sprintf("the file said that the vault was closed at size %d, but the log and the signed checkpoint end at %d", mark, s.size)
 	mirror, err := readMirror(r.dir)
 	if err != nil {
 		return err
 	}
 	if mark > s.size && mirror == "" {
-		what += "; if that was no slip, records are lost, so the vault is only read until graven adopt"
+		what += "; if the file was correct, records are lost, so the vault is read-only until you run graven adopt"
 		if err := r.dir.Replace(restoredFile, restoredMark(s.size)); err != nil {
 			return err
 		}

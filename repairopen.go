@@ -16,7 +16,7 @@ import (
 // stand there, and say what the other classes hold.
 func (r *repairer) openBlocks(l *wholeLog) error {
 	if len(l.scan.lacks) > 0 {
-		r.fail("blocks/open", "it was not looked at", fmt.Errorf("%w: the ledger uses %s, which this program does not know; repair it with a newer one", ErrUnsupported, strings.Join(l.scan.lacks, ", ")))
+		r.fail("blocks/open", "the directory was not checked", fmt.Errorf("%w: the ledger uses %s, which this program does not support; repair the vault with a newer version", ErrUnsupported, strings.Join(l.scan.lacks, ", ")))
 		return nil
 	}
 	defer r.closeBlocks()
@@ -96,7 +96,7 @@ func (r *repairer) class(c *classDemand) error {
 		}
 	}
 	if c.blind != nil {
-		r.fail("blocks/open", fmt.Sprintf("class %s was not looked at to its end", c.class), c.blind)
+		r.fail("blocks/open", fmt.Sprintf("class %s was only partly checked", c.class), c.blind)
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func (r *repairer) closeBlocks() {
 }
 
 // errNotInCopy is why damage is left though the copy is sound.
-var errNotInCopy = errors.New("the copy does not have it; another one may")
+var errNotInCopy = errors.New("not found in the copy; try another copy")
 
 // fetch finds an artifact by its id: in the vault, second copies too, or else in the
 // copy of it. It was hashed.
@@ -171,7 +171,7 @@ func (r *repairer) fetch(w wanted) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("the copy: %w", err)
 	}
-	return nil, fmt.Errorf("%w: artifact %v is not of %d bytes, as the log says", ErrDamaged, w.id, w.size)
+	return nil, fmt.Errorf("%w: artifact %v does not have the %d bytes that the log records", ErrDamaged, w.id, w.size)
 }
 
 func readAny(s *block.Store, id record.ID) ([]byte, error) {

@@ -73,7 +73,7 @@ func (r *repairer) cutFile(first uint64, end int64) error {
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("offset %d: bytes behind the last commit of the file", at)
+	what := fmt.Sprintf("offset %d: unexpected bytes after the last commit in the file", at)
 	err = r.replace(logName(first), what, func(w io.Writer) error {
 		_, err := io.Copy(w, io.NewSectionReader(f, 0, end))
 		return err

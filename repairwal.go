@@ -49,7 +49,7 @@ func (r *repairer) walLost() error {
 	if mirror, err := readMirror(r.dir); err != nil || mirror != "" {
 		return err
 	}
-	r.fail("wal", "it is missing, and the vault was not closed cleanly", fmt.Errorf("%w: its newest records may have been there alone, so the vault stays read-only; bring wal/ back, or if it is gone for good see graven adopt", ErrDamaged))
+	r.fail("wal", "the directory is missing, and the vault was not closed cleanly", fmt.Errorf("%w: the newest records may have existed only in the write-ahead log, so the vault stays read-only; restore wal/, or if it is permanently lost, see graven adopt", ErrDamaged))
 	return nil
 }
 
@@ -141,7 +141,7 @@ func (r *repairer) heldLog() error {
 		}
 		name := logName(g.LogFile)
 		first, n, err := l.others()
-		what := fmt.Sprintf("record %d is another than the write-ahead log holds", first)
+		what := fmt.Sprintf("record %d differs from the one in the write-ahead log", first)
 		switch {
 		case err != nil || n == 0:
 		case n == 1:
@@ -154,7 +154,7 @@ func (r *repairer) heldLog() error {
 				return err
 			})
 		default: // rot does not do that twice, but each group of another history has two such lines
-			r.fail(name, what, fmt.Errorf("%w: so are %d in all: log/ and wal/ seem to be of two histories; bring back the one that was there", ErrConflict, n))
+			r.fail(name, what, fmt.Errorf("%w: %d records differ in total, so log/ and wal/ seem to hold two different histories; restore the directory that was replaced", ErrConflict, n))
 		}
 		if err := errors.Join(err, l.Close()); err != nil {
 			return err

@@ -240,7 +240,7 @@ func (r *replayer) commit(seq uint64, line []byte, c *record.Commit) error {
 	}
 	m := r.edit.Map()
 	if got := m.Root(); got != c.State {
-		return fmt.Errorf("%w: record %d: the records before it give state root %v, it says %v", ErrDamaged, seq, got, c.State)
+		return fmt.Errorf("%w: record %d: the earlier records give state root %v, but this commit says %v", ErrDamaged, seq, got, c.State)
 	}
 	m, _, err := v.pages.Write(m, seq+1)
 	if err != nil {
@@ -262,7 +262,7 @@ func (v *Vault) usedOnce(key idemKey, tx *record.Tx) error {
 		return err
 	}
 	if ok && key.id != "" {
-		return fmt.Errorf("id %q of actor %q is that of record %d", key.id, key.actor, first.seq)
+		return fmt.Errorf("id %q of actor %q was already used in record %d", key.id, key.actor, first.seq)
 	}
 	if tx.Sig == nil {
 		return nil
@@ -272,7 +272,7 @@ func (v *Vault) usedOnce(key idemKey, tx *record.Tx) error {
 		return err
 	}
 	if ok {
-		return fmt.Errorf("the signed request %v is that of record %d", tx.Req, seq)
+		return fmt.Errorf("the signed request %v was already committed as record %d", tx.Req, seq)
 	}
 	return nil
 }
@@ -333,7 +333,7 @@ func (r *replayer) tx(line []byte, seq uint64, tx *record.Tx) error {
 	}
 	if v.audit != nil {
 		if err := v.conditions(ops, seq, nil); err != nil {
-			return fmt.Errorf("%w: record %d was committed although a condition of it did not hold: %v", ErrDamaged, seq, err)
+			return fmt.Errorf("%w: record %d was committed although one of its conditions did not hold: %v", ErrDamaged, seq, err)
 		}
 	}
 	if !covered {
@@ -407,7 +407,7 @@ func (v *Vault) checkForm(seq uint64, tx *record.Tx, ops []record.Op, lines [][]
 		}
 	}
 	if wide := size > v.genesis.OpLines; wide != (tx.Wide != nil) {
-		return size, fmt.Errorf("%w: record %d has %d bytes of op lines and wide is %v; above %d it must be, below it may not", ErrDamaged, seq, size, tx.Wide != nil, v.genesis.OpLines)
+		return size, fmt.Errorf("%w: record %d has %d bytes of op lines and wide is %v; wide must be true exactly when the op lines exceed %d bytes", ErrDamaged, seq, size, tx.Wide != nil, v.genesis.OpLines)
 	}
 	if v.audit == nil {
 		return size, nil

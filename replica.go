@@ -111,7 +111,7 @@ func (v *Vault) spread(blocks []record.Block) error {
 	}
 	for _, b := range blocks {
 		if err := v.shared.Spread(b, func() (fsx.File, error) { return v.blocks.OpenFile(b) }); err != nil {
-			return fmt.Errorf("vault %q: bringing chunk block %v to the other replicas: %w", v.name, b.ID, err)
+			return fmt.Errorf("vault %q: sending chunk block %v to the other replicas: %w", v.name, b.ID, err)
 		}
 	}
 	return nil
@@ -223,7 +223,7 @@ func (v *Vault) apply(g *wal.Group) error {
 		return v.has(g) // from before a restart
 	}
 	if g.Height > t.height || g.First != t.next {
-		return fmt.Errorf("vault %q: %w: it stands at height %d, record %d; the next group is of height %d, from record %d", v.name, ErrDiverged, t.height, t.next, g.Height, g.First)
+		return fmt.Errorf("vault %q: %w: this replica is at height %d, record %d, but the next group has height %d and starts at record %d", v.name, ErrDiverged, t.height, t.next, g.Height, g.First)
 	}
 	in, err := v.unpack(g)
 	if err != nil {
@@ -247,7 +247,7 @@ func (v *Vault) has(g *wal.Group) error {
 		return v.damaged(err)
 	}
 	if rest, ends := bytes.CutSuffix(g.Lines, []byte{'\n'}); !ends || !bytes.HasSuffix(rest, line) {
-		return fmt.Errorf("vault %q: %w: it has another record %d than the group of height %d", v.name, ErrDiverged, seq, g.Height)
+		return fmt.Errorf("vault %q: %w: record %d on this replica differs from the one in the group of height %d", v.name, ErrDiverged, seq, g.Height)
 	}
 	return nil
 }
@@ -285,14 +285,14 @@ func (v *Vault) unpack(g *wal.Group) (*received, error) {
 // sameAs demands that a group became here what it is where it was decided.
 func sameAs(decided, here *wal.Group) error {
 	if decided.LogFile != here.LogFile || decided.LogOffset != here.LogOffset {
-		return fmt.Errorf("%w: the group of height %d lies at offset %d of %s there, and would at offset %d of %s here",
+		return fmt.Errorf("%w: the group of height %d is at offset %d of %s on the leader, but would be at offset %d of %s on this replica",
 			ErrDiverged, here.Height, decided.LogOffset, logName(decided.LogFile), here.LogOffset, logName(here.LogFile))
 	}
 	same := func(a, b wal.Section) bool {
 		return a.Class == b.Class && a.Number == b.Number && a.Offset == b.Offset && a.Count == b.Count && bytes.Equal(a.Bytes, b.Bytes)
 	}
 	if !slices.EqualFunc(decided.Sections, here.Sections, same) {
-		return fmt.Errorf("%w: the group of height %d brings other artifacts into the blocks here than there", ErrDiverged, here.Height)
+		return fmt.Errorf("%w: the group of height %d adds different artifacts to the blocks on this replica than on the leader", ErrDiverged, here.Height)
 	}
 	return nil
 }
@@ -314,7 +314,7 @@ func originOf(v *Vault, g *wal.Group) (*decidedOrigin, error) {
 		}
 		for _, a := range arts {
 			if got := record.IDOf(a.Bytes); got != a.ID {
-				return nil, fmt.Errorf("%w: an artifact of class %s is named %v, its bytes are %v", ErrDamaged, s.Class, a.ID, got)
+				return nil, fmt.Errorf("%w: an artifact of class %s is named %v, but its bytes hash to %v", ErrDamaged, s.Class, a.ID, got)
 			}
 			o.artifacts[a.ID] = a.Bytes
 		}
@@ -326,7 +326,7 @@ func (o *decidedOrigin) artifact(id record.ID) ([]byte, error) {
 	if b, ok := o.artifacts[id]; ok {
 		return b, nil
 	}
-	return nil, fmt.Errorf("%w: the group of height %d mentions artifact %v first and does not bring it", ErrDamaged, o.group.Height, id)
+	return nil, fmt.Errorf("%w: the group of height %d is the first to refer to artifact %v, but does not contain it", ErrDamaged, o.group.Height, id)
 }
 
 func (o *decidedOrigin) chunkBlock(rec record.Block) (fsx.File, error) {

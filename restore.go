@@ -77,7 +77,7 @@ func (s *Store) Restore(ctx context.Context, src BackupReader, o RestoreOptions)
 		return nil, err
 	}
 	if o.Vault != "" && o.Vault != m.name {
-		return nil, fmt.Errorf("%w: this is a backup of vault %q, not of %q; a vault keeps the name that its first record says", ErrInvalid, m.name, o.Vault)
+		return nil, fmt.Errorf("%w: this is a backup of vault %q, not of %q; a vault cannot be renamed, because its name is in its first record", ErrInvalid, m.name, o.Vault)
 	}
 	if _, changed := m.file(successionFile); o.VKey != "" && !changed { // else it may be known by an older key: see isWhat
 		if _, err := openNote(m.note, strings.TrimSpace(o.VKey)); err != nil {
@@ -107,7 +107,7 @@ func firstManifest(src BackupReader) (*manifest, error) {
 		return nil, err
 	}
 	if name != manifestFile {
-		return nil, fmt.Errorf("%w: it begins with %q, a backup begins with %s", ErrDamaged, name, manifestFile)
+		return nil, fmt.Errorf("%w: the backup begins with %q, expected %s", ErrDamaged, name, manifestFile)
 	}
 	if folder, ok := src.(*backupFolder); ok {
 		return folder.m, nil
@@ -164,7 +164,7 @@ func (r *restorer) copy(dir fsx.Dir) error {
 		}
 		i, listed := r.m.find(name)
 		if !listed || seen[i] {
-			return fmt.Errorf("%w: the backup holds %q, which %s does not list, or lists once", ErrDamaged, name, manifestFile)
+			return fmt.Errorf("%w: the backup holds %q twice, or %s does not list it", ErrDamaged, name, manifestFile)
 		}
 		f := r.m.files[i]
 		seen[i] = true
@@ -183,7 +183,7 @@ func (r *restorer) copy(dir fsx.Dir) error {
 	}
 	for i, f := range r.m.files {
 		if !seen[i] && !madeAgain(f.path()) {
-			return fmt.Errorf("%w: %s is missing in the backup, which %s lists", ErrDamaged, f.path(), manifestFile)
+			return fmt.Errorf("%w: %s is missing from the backup, although %s lists it", ErrDamaged, f.path(), manifestFile)
 		}
 	}
 	_, r.report.Keys = r.m.file(logKey)
@@ -231,7 +231,7 @@ func (r *restorer) compare(f backedUp, in io.Reader) error {
 		err = r.take(f, in, io.Discard)
 	}
 	if errors.Is(err, ErrDamaged) {
-		r.report.Notes = append(r.report.Notes, fmt.Sprintf("%v; it was made again", err))
+		r.report.Notes = append(r.report.Notes, fmt.Sprintf("%v; it was rebuilt", err))
 		return nil
 	}
 	return err
@@ -282,7 +282,7 @@ func (r *restorer) verify(d fsx.Disk) error {
 		if f.File == policyFile {
 			continue // made below
 		}
-		return fmt.Errorf("%w: the backup is not whole, %d findings; the first: %v", ErrDamaged, len(c.report.Findings), f)
+		return fmt.Errorf("%w: the backup failed its check with %d findings; the first: %v", ErrDamaged, len(c.report.Findings), f)
 	}
 	o := r.s.opts
 	o.ReadOnly, o.scripted = true, true
@@ -303,9 +303,9 @@ func (r *restorer) verify(d fsx.Disk) error {
 func (r *restorer) isWhat(v *Vault, w *View) error {
 	switch {
 	case v.genesis.Vault != r.m.vault:
-		return manifestError("it is of vault %v, the log of %v", r.m.vault, v.genesis.Vault)
+		return manifestError("the file names vault %v, but the log belongs to vault %v", r.m.vault, v.genesis.Vault)
 	case w.head != r.m.head:
-		return manifestError("its checkpoint is of size %d and root %v, the log of %d and %v", r.m.head.Size, r.m.head.Root, w.head.Size, w.head.Root)
+		return manifestError("the checkpoint has size %d and root %v, but the log has size %d and root %v", r.m.head.Size, r.m.head.Root, w.head.Size, w.head.Root)
 	}
 	return w.authority.isKnownBy(r.o.VKey)
 }
@@ -319,7 +319,7 @@ func (r *restorer) nothingElse(v *Vault) (err error) {
 			err = fmt.Errorf("%w: the backup holds %s, %s", ErrDamaged, name, what)
 		}
 	}
-	v.blocks.CheckNames(func(d *block.Damage) { more(d.File, d.Error()) }, func(id record.ID) { more(sealedBlock(id), "which no record names") })
+	v.blocks.CheckNames(func(d *block.Damage) { more(d.File, d.Error()) }, func(id record.ID) { more(sealedBlock(id), "which no record refers to") })
 	for _, f := range r.m.files {
 		base, open := strings.CutPrefix(f.name, "blocks/open/")
 		if !open {
@@ -328,9 +328,9 @@ func (r *restorer) nothingElse(v *Vault) (err error) {
 		switch size := v.blocks.OpenSize(base); size {
 		case f.size:
 		case 0:
-			more(f.name, "of which the log mentions nothing")
+			more(f.name, "which the log does not refer to")
 		default:
-			more(f.name, fmt.Sprintf("of which the log mentions %d bytes and not all %d", size, f.size))
+			more(f.name, fmt.Sprintf("but the log accounts for only %d of its %d bytes", size, f.size))
 		}
 	}
 	return err

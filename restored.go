@@ -39,7 +39,7 @@ func readRestored(dir fsx.Dir) (size uint64, marked bool, err error) {
 // restoredWhy says why a vault with a mark cannot be written.
 func restoredWhy(size uint64) string {
 	if size == noLimit {
-		return "it was restored from a backup, and may have been longer; graven adopt makes it writable"
+		return "the vault was restored from a backup and may lack newer records; run graven adopt to make it writable"
 	}
-	return fmt.Sprintf("it was restored from a backup at size %d, and may have been longer; graven adopt makes it writable", size)
+	return fmt.Sprintf("the vault was restored from a backup at size %d and may lack newer records; run graven adopt to make it writable", size)
 }

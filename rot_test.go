@@ -134,7 +134,7 @@ func (want *written) lies(v *Vault) (said []string, lie error) {
 		}
 	}
 	short := w.Size() < uint64(len(want.lines))
-	if short && !strings.Contains(strings.Join(v.Status().Notes, "\n"), "newer records are left out") {
+	if short && !strings.Contains(strings.Join(v.Status().Notes, "\n"), "only records up to the published checkpoint are read") {
 		return nil, fmt.Errorf("%d of %d records are there, and nobody says so", w.Size(), len(want.lines))
 	}
 	for seq, line := range want.lines[:min(w.Size(), uint64(len(want.lines)))] {
@@ -256,7 +256,7 @@ func judge(said []string, lie error, mended bool, harm string, files ...string) 
 	named := slices.ContainsFunc(files, func(f string) bool { return names(text, f) })
 	file := strings.TrimPrefix(files[0], "vaults/main/")
 	// A recovery says which groups it has written again, not into which files, nor what followed from them.
-	again := strings.Contains(text, "were written into log and blocks again") && slices.Contains([]string{"log", "blocks", "index", "tile"}, strings.Split(file, "/")[0])
+	again := strings.Contains(text, "were replayed into the log and blocks") && slices.Contains([]string{"log", "blocks", "index", "tile"}, strings.Split(file, "/")[0])
 	switch {
 	case mended && (named || again):
 		return "mended", nil

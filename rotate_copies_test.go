@@ -179,7 +179,7 @@ func TestReplicasKeepTheirKeys(t *testing.T) {
 	if s.store, err = Open(context.Background(), s.host, scriptOptions()); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := s.store.Founded(context.Background(), "main"); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "keys were changed") {
+	if _, _, err := s.store.Founded(context.Background(), "main"); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "keys were rotated") {
 		t.Errorf("a vault with new keys goes to a cluster: %v", err)
 	}
 	s.close()

@@ -159,7 +159,7 @@ func TestNewestOfALaterKey(t *testing.T) {
 	if _, err := store.Restore(ctx, BackupIn(target), RestoreOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := store.Adopt(ctx, "main", AdoptOptions{Newest: newest}); err == nil || !strings.Contains(err.Error(), "bring a newer backup") {
+	if _, err := store.Adopt(ctx, "main", AdoptOptions{Newest: newest}); err == nil || !strings.Contains(err.Error(), "restore a newer backup") {
 		t.Errorf("adopted: %v", err)
 	}
 	if err := store.Close(); err != nil {

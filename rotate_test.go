@@ -290,8 +290,8 @@ func TestRefusedAuthorities(t *testing.T) {
 		says string
 	}{
 		"a log key with another name":   {edited(logTo(renamed("", "another.example/log"))), ErrInvalid, "another.example/log"},
-		"a log key that is not here":    {edited(logTo(elsewhere.VKey)), ErrInvalid, "nobody here could sign"},
-		"signed for another place":      {&replayed, ErrDenied, "another place"},
+		"a log key that is not here":    {edited(logTo(elsewhere.VKey)), ErrInvalid, "this machine could not sign"},
+		"signed for another place":      {&replayed, ErrDenied, "another point in the vault's history"},
 		"of another vault":              {&strange, ErrInvalid, "01000000"},
 		"a number that is not the next": {&late, ErrConflict, "authority 1 in force"},
 	} {

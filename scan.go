@@ -44,13 +44,13 @@ func (s *scanner) line(seq uint64, line []byte, at journal.Pos) error {
 		return lineError(seq, at, "%v", err)
 	}
 	if f.Seq != s.next {
-		return lineError(seq, at, "it says seq %d, wanted %d", f.Seq, s.next)
+		return lineError(seq, at, "the line has seq %d, expected %d", f.Seq, s.next)
 	}
 	if f.Time.Before(s.time) {
-		return lineError(seq, at, "its time %s goes back behind %s", f.Time.Format(time.RFC3339Nano), s.time.Format(time.RFC3339Nano))
+		return lineError(seq, at, "the time %s is earlier than the previous record's time %s", f.Time.Format(time.RFC3339Nano), s.time.Format(time.RFC3339Nano))
 	}
 	if (seq == 0) != (f.Kind == record.KindGenesis) {
-		return lineError(seq, at, "kind %q; genesis is record 0 and no other", f.Kind)
+		return lineError(seq, at, "kind %q; record 0, and no other record, must be the genesis record", f.Kind)
 	}
 	leaf := merkle.LeafHash(line)
 	if err := s.meaning(f, line, leaf, at); err != nil {

@@ -235,7 +235,7 @@ func (s *scrubber) find(f Finding) {
 	}
 	if len(s.state.findings) >= maxFindings {
 		if s.state.more++; s.state.more == 1 {
-			log("scrub: there are more findings than are kept", "vault", s.v.name)
+			log("scrub: too many findings; further ones are only counted", "vault", s.v.name)
 		}
 		return
 	}
@@ -306,6 +306,6 @@ func (s *scrubber) save() {
 	s.dirty = false
 	s.mu.Unlock()
 	if err := s.v.dir.Replace(scrubFile, text); err != nil {
-		s.v.opts.Logger.Error("scrub: it may begin again after a restart", "vault", s.v.name, "err", err)
+		s.v.opts.Logger.Error("scrub: progress could not be saved; the scrub may start over after a restart", "vault", s.v.name, "err", err)
 	}
 }

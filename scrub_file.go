@@ -67,11 +67,11 @@ func readScrub(dir fsx.Dir) scrubState {
 func parseScrub(text string) (s scrubState, err error) {
 	rest, ok := strings.CutPrefix(text, scrubHead)
 	if !ok || !strings.HasSuffix(text, "\n") {
-		return scrubState{}, fmt.Errorf("%s: wanted a file that begins with %q", scrubFile, scrubHead)
+		return scrubState{}, fmt.Errorf("%s: expected a file that begins with %q", scrubFile, scrubHead)
 	}
 	lines := strings.Split(strings.TrimSuffix(rest, "\n"), "\n")
 	if len(lines) < 5 || len(lines) > 5+maxFindings {
-		return scrubState{}, fmt.Errorf("%s: %d lines, wanted 6 to %d", scrubFile, len(lines)+1, 6+maxFindings)
+		return scrubState{}, fmt.Errorf("%s: %d lines, expected 6 to %d", scrubFile, len(lines)+1, 6+maxFindings)
 	}
 	var started, finished string
 	for i, field := range []struct {
@@ -85,7 +85,7 @@ func parseScrub(text string) (s scrubState, err error) {
 		{"more %d", []any{&s.more}},
 	} {
 		if _, err := fmt.Sscanf(lines[i], field.form, field.into...); err != nil {
-			return scrubState{}, fmt.Errorf("%s, line %d: wanted %q, got %s", scrubFile, i+2, field.form, strconv.Quote(lines[i]))
+			return scrubState{}, fmt.Errorf("%s, line %d: expected %q, got %s", scrubFile, i+2, field.form, strconv.Quote(lines[i]))
 		}
 	}
 	if s.started, err = parseTimeOrDash(started); err == nil {
@@ -97,7 +97,7 @@ func parseScrub(text string) (s scrubState, err error) {
 	for i, line := range lines[5:] {
 		var f scrubFinding
 		if _, err := fmt.Sscanf(line, "finding %q %d %t %q", &f.File, &f.Offset, &f.Mended, &f.What); err != nil {
-			return scrubState{}, fmt.Errorf("%s, line %d: wanted a finding, got %s", scrubFile, i+7, strconv.Quote(line))
+			return scrubState{}, fmt.Errorf("%s, line %d: expected a finding, got %s", scrubFile, i+7, strconv.Quote(line))
 		}
 		s.findings = append(s.findings, f)
 	}

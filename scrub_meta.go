@@ -79,7 +79,7 @@ func (s *scrubber) checkpoint() {
 	}
 	head, note, err := v.readCheckpointBy(by.vkeys...)
 	if err == nil && head.Size != size {
-		err = fmt.Errorf("it is of size %d, published was %d", head.Size, size)
+		err = fmt.Errorf("the checkpoint has size %d, but size %d was published", head.Size, size)
 	}
 	if err == nil && by.hands.cosigner != nil && !signedBy(note, by.hands.cosigner.VKey()) {
 		err = errors.New(notCosigned)
@@ -93,7 +93,7 @@ func (s *scrubber) checkpoint() {
 		// All that is published must be synced; of what the view has, the last settle
 		// may not have synced all.
 		if view.Size() != size {
-			f.What += "; the next settle publishes another"
+			f.What += "; a new checkpoint will be published automatically"
 			s.find(f)
 			return
 		}

@@ -107,14 +107,14 @@ func (s *scrubber) compareLeaves(tree treeHashes, from uint64, leaves []merkle.H
 	if err != nil {
 		first, _ := s.v.journal.Position(from)
 		s.find(Finding{File: logName(first.File), Offset: first.Offset, What: fmt.Sprintf(
-			"records %d to %d: one or more of them, and the tile that would say which, are not what the tree says: %v", from, from+uint64(len(leaves))-1, err)})
+			"records %d to %d: at least one of these records does not match the tree, and the tile that would identify it is damaged too: %v", from, from+uint64(len(leaves))-1, err)})
 		return
 	}
 	for i, leaf := range leaves {
 		if leaf != want[i] {
 			at, _ := s.v.journal.Position(from + uint64(i))
 			s.find(Finding{File: logName(at.File), Offset: at.Offset, What: fmt.Sprintf(
-				"record %d: its line has leaf hash %v, the tree says %v; bring the file back from a copy", from+uint64(i), leaf, want[i])})
+				"record %d: its line has leaf hash %v, the tree says %v; restore the file from a copy", from+uint64(i), leaf, want[i])})
 		}
 	}
 }
@@ -127,14 +127,14 @@ func (s *scrubber) compareTile(id merkle.TileID, hashes []merkle.Hash) {
 	if err == nil && bytes.Equal(text, merkle.TileText(hashes)) {
 		return
 	}
-	f := Finding{File: id.Path(), Offset: -1, What: "it is not what the log gives"}
+	f := Finding{File: id.Path(), Offset: -1, What: "the file does not match the log"}
 	if errors.Is(err, fs.ErrNotExist) {
-		f.What = "it is missing"
+		f.What = "the file is missing"
 	} else if err != nil {
 		f.What = err.Error()
 	}
 	if err := v.tiles.Rebuild(id, v.leaves); err != nil {
-		f.What += "; it could not be made again: " + err.Error()
+		f.What += "; it could not be rebuilt: " + err.Error()
 	} else {
 		f.Mended = true
 	}
@@ -176,7 +176,7 @@ func (s *scrubber) sealed(ctx context.Context, after string) error {
 		want, isID := record.ParseID("sha256:" + strings.TrimSuffix(path.Base(name), ".blk"))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return []Finding{{File: name, Offset: -1, What: "it is missing; bring it back from a copy"}}
+			return []Finding{{File: name, Offset: -1, What: "the file is missing; restore it from a copy"}}
 		case err != nil:
 			return []Finding{{File: name, Offset: -1, What: err.Error()}}
 		case got == want && isID == nil:
@@ -186,7 +186,7 @@ func (s *scrubber) sealed(ctx context.Context, after string) error {
 			found = append(found, Finding{File: d.File, Offset: d.Offset, What: damageText(d)})
 		})
 		if err != nil || len(found) == 0 {
-			found = append(found, Finding{File: name, Offset: -1, What: fmt.Sprintf("its SHA-256 is %v, which is not its name; bring it back from a copy", got)})
+			found = append(found, Finding{File: name, Offset: -1, What: fmt.Sprintf("the file has SHA-256 %v, which does not match its name; restore it from a copy", got)})
 		}
 		return found
 	})
@@ -297,16 +297,16 @@ func (s *scrubber) mend(damage error) Finding {
 	var p *statestore.DamageError
 	switch {
 	case errors.As(damage, &x):
-		f.File, f.Offset, f.What = x.File, x.Offset, fmt.Sprintf("wanted %s, got %s", x.Want, x.Got)
+		f.File, f.Offset, f.What = x.File, x.Offset, fmt.Sprintf("expected %s, got %s", x.Want, x.Got)
 	case errors.As(damage, &p):
-		f.File, f.Offset, f.What = p.File, int64(p.Offset), fmt.Sprintf("wanted %s, got %s", p.Wanted, p.Got)
+		f.File, f.Offset, f.What = p.File, int64(p.Offset), fmt.Sprintf("expected %s, got %s", p.Wanted, p.Got)
 	}
 	if x != nil && s.v.mendIndex(x) {
 		f.Mended = true
 		return f
 	}
 	s.v.condemn(damage)
-	f.What += "; it is derived, and the next open for writing makes it again"
+	f.What += "; the file is derived from the log and is rebuilt when the vault is next opened for writing"
 	return f
 }
 
@@ -350,9 +350,9 @@ func (s *scrubber) readError(err error) {
 	case errors.As(err, &x):
 		f = s.mend(err)
 	case errors.As(err, &j):
-		f.File, f.Offset, f.What = j.File, j.Offset, fmt.Sprintf("wanted %s, got %s; bring the file back from a copy", j.Want, j.Got)
+		f.File, f.Offset, f.What = j.File, j.Offset, fmt.Sprintf("expected %s, got %s; restore the file from a copy", j.Want, j.Got)
 	case errors.As(err, &t):
-		f.File, f.Offset, f.What = t.File, t.Offset, fmt.Sprintf("wanted %s, got %s", t.Wanted, t.Got)
+		f.File, f.Offset, f.What = t.File, t.Offset, fmt.Sprintf("expected %s, got %s", t.Wanted, t.Got)
 	}
 	s.find(f)
 }

@@ -26,7 +26,7 @@ func isSealed(file []byte) bool { return bytes.HasPrefix(file, []byte(sealedKey)
 func (o *Options) ReadKey(name string, file []byte) (skey string, err error) {
 	if isSealed(file) {
 		if o.OpenKey == nil {
-			return "", fmt.Errorf("%w: %s is encrypted, and there is no passphrase for it", ErrPassphrase, name)
+			return "", fmt.Errorf("%w: %s is encrypted, and no passphrase was given", ErrPassphrase, name)
 		}
 		if file, err = o.OpenKey(name, file); err != nil {
 			return "", fmt.Errorf("%w: %s: %w", ErrPassphrase, name, err)
@@ -50,7 +50,7 @@ func (o *Options) ReadKeys(dir fsx.Dir) (map[string]string, error) {
 		if info, err := dir.Stat(e.Name); err != nil {
 			return nil, err
 		} else if !info.Private {
-			return nil, fmt.Errorf("%w: %s can be read by others; take their rights away (chmod 600) and consider the key exposed", ErrInvalid, e.Name)
+			return nil, fmt.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", ErrInvalid, e.Name)
 		}
 		file, err := dir.ReadFile(e.Name, 8192)
 		if err != nil {

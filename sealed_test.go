@@ -83,7 +83,7 @@ func TestSealedFromTheFirstByte(t *testing.T) {
 		o    Options
 		want string
 	}{
-		{scriptOptions(), "log.skey is encrypted, and there is no passphrase"},
+		{scriptOptions(), "log.skey is encrypted, and no passphrase was given"},
 		{toyLock("other").options(), "log.skey: the passphrase is wrong"},
 	} {
 		if err := putOnce(mem, tc.o); !errors.Is(err, ErrPassphrase) || !strings.Contains(err.Error(), tc.want) {

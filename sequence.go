@@ -258,7 +258,7 @@ func (v *Vault) newest(edit *state.Edit, key []byte, pos uint64) (index.Version,
 		return last, leaf, ok, err
 	}
 	if !ok || leaf.Seq != last.Seq || leaf.N != last.N || leaf.Live != last.Live {
-		err = v.index.Contradicted(max(last.Seq, leaf.Seq), fmt.Sprintf("version %d of key %q at seq %d, live %v, as the state has it", leaf.N, key, leaf.Seq, leaf.Live),
+		err = v.index.Contradicted(max(last.Seq, leaf.Seq), fmt.Sprintf("version %d of key %q at seq %d, live %v, as in the state", leaf.N, key, leaf.Seq, leaf.Live),
 			fmt.Sprintf("version %d at seq %d, live %v", last.N, last.Seq, last.Live))
 	}
 	return last, leaf, ok, err
@@ -306,7 +306,7 @@ func (v *Vault) linkOf(key []byte, seq uint64, edit *state.Edit) (link, error) {
 			return link{}, err
 		}
 		if !ok || older.Seq != last.Skip {
-			return link{}, fmt.Errorf("%w: key %q has no version at seq %d, to which the one at seq %d skips", ErrDamaged, key, last.Skip, last.Seq)
+			return link{}, fmt.Errorf("%w: key %q has no version at seq %d, although the version at seq %d skips to one", ErrDamaged, key, last.Skip, last.Seq)
 		}
 		l.skip = older.Skip
 	}
@@ -420,7 +420,7 @@ func (v *Vault) deletesExist(r *request, edit *state.Edit) error {
 				return v.damaged(err)
 			}
 			if !ok || !last.Live {
-				return fmt.Errorf("%w: key %s cannot be deleted, it is absent", ErrNotFound, keyText(op.Key))
+				return fmt.Errorf("%w: key %s cannot be deleted, because it does not exist", ErrNotFound, keyText(op.Key))
 			}
 		}
 	}

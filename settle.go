@@ -50,14 +50,14 @@ func (v *Vault) settle() error {
 		readable = v.shown
 	}
 	if err := v.dropSealed(readable); err != nil {
-		return v.behind("ending a sealed block", err)
+		return v.behind("finishing a sealed block", err)
 	}
 	v.wal.Forget(view.height - 1)
 	v.settled.Store(view)
 	if v.opts.scripted || v.following { // nobody else keeps
 		err := errors.Join(v.onlyDerived(v.keep()), v.onlyDerived(v.merge(context.Background())))
 		if errors.Is(err, fsx.ErrNoSpace) {
-			err = v.behind("keeping index and state", err)
+			err = v.behind("writing the index and state", err)
 		}
 		return err
 	}
@@ -71,7 +71,7 @@ func (v *Vault) onlyDerived(err error) error {
 	if !isDerivedDamage(err) {
 		return err
 	}
-	v.opts.Logger.Error("index and state on disk fall behind until the vault is opened again", "vault", v.name, "err", err)
+	v.opts.Logger.Error("index and state are not written to disk until the vault is reopened", "vault", v.name, "err", err)
 	return nil
 }
 
@@ -130,7 +130,7 @@ func (v *Vault) syncLog() error {
 func (v *Vault) behind(doing string, err error) error {
 	for of, kind := range map[error]error{fsx.ErrNoSpace: ErrFull, fsx.ErrTooManyFiles: ErrBusy, ErrNoSigner: ErrBusy} {
 		if errors.Is(err, of) {
-			return fmt.Errorf("vault %q: %w: %s: %w; it is tried again", v.name, kind, doing, err)
+			return fmt.Errorf("vault %q: %w: %s: %w; this will be retried", v.name, kind, doing, err)
 		}
 	}
 	return v.poisoned(doing, err)
@@ -195,7 +195,7 @@ func (v *Vault) sealFull() error {
 		if isRot(err) {
 			// Rot is not a failed write: the block stays open as it is, its
 			// damaged artifact is refused when it is read, check names it.
-			v.opts.Logger.Error("a full block is damaged and is not sealed", "vault", v.name, "class", open.Class, "number", open.Number, "err", err)
+			v.opts.Logger.Error("a full block is damaged and cannot be sealed", "vault", v.name, "class", open.Class, "number", open.Number, "err", err)
 			v.sealsMu.Lock()
 			v.unsealed[open.Class] = unsealed{open, heals, err}
 			v.sealsMu.Unlock()
@@ -238,7 +238,7 @@ func (v *Vault) sealable() error {
 	var errs []error
 	for _, class := range slices.Sorted(maps.Keys(v.unsealed)) {
 		u := v.unsealed[class]
-		errs = append(errs, fmt.Errorf("%w: block %d of class %s cannot be sealed: %w; put the same value again, which heals it, or see graven repair", ErrDamaged, u.Number, class, u.err))
+		errs = append(errs, fmt.Errorf("%w: block %d of class %s cannot be sealed: %w; write the same value again to repair it, or see graven repair", ErrDamaged, u.Number, class, u.err))
 	}
 	return errors.Join(errs...)
 }
@@ -299,7 +299,7 @@ func (v *Vault) relieve() error {
 	}
 	if err != nil {
 		// Derived data: it costs memory, and nothing else.
-		v.opts.Logger.Error("index and state on disk fall behind", "vault", v.name, "err", err)
+		v.opts.Logger.Error("index and state could not be written to disk", "vault", v.name, "err", err)
 	}
 	return nil
 }

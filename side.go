@@ -46,10 +46,10 @@ func (v *Vault) mendIndex(d *index.DamageError) bool {
 		if m.ctx.Err() == nil {
 			m.tries[d.File]++
 		}
-		v.opts.Logger.Error("a damaged index segment could not be made again", "vault", v.name, "damage", d, "err", err)
+		v.opts.Logger.Error("a damaged index segment could not be rebuilt", "vault", v.name, "damage", d, "err", err)
 		return false
 	}
-	v.opts.Logger.Warn("a damaged index segment was made again from the log", "vault", v.name, "damage", d)
+	v.opts.Logger.Warn("a damaged index segment was rebuilt from the log", "vault", v.name, "damage", d)
 	v.scrub.find(remadeFile(d.File, d.Error()))
 	return true
 }
@@ -132,7 +132,7 @@ func (v *Vault) enteredAt(to uint64) *block.Mark {
 // index knows of the records before a border.
 func (v *Vault) side(x *index.Index, from index.Border) *Vault {
 	side := &Vault{
-		name: v.name, host: v.host, opts: v.opts, dir: v.dir, genesis: v.genesis, readOnly: "it is on the side",
+		name: v.name, host: v.host, opts: v.opts, dir: v.dir, genesis: v.genesis, readOnly: "this is a temporary copy used to rebuild the index",
 		index: x, indexed: from.To, indexedBy: from.Commit, runs: from.Runs, recent: newRecent(from.Txs),
 		segmentsTo: map[uint64]uint64{}, pending: map[artifactKey]struct{}{},
 	}
@@ -209,7 +209,7 @@ func (v *Vault) replaySide(ctx context.Context, span index.Span) error {
 		}
 	}
 	if to, _ := v.index.Border(); to != span.To {
-		return fmt.Errorf("the runs up to record %d end at record %d", span.To, to)
+		return fmt.Errorf("the index runs should end at record %d, but end at record %d", span.To, to)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (v *Vault) Snapshot(ctx context.Context) (SnapshotInfo, error) {
 	defer end(nil)
 	defer context.AfterFunc(v.mending.ctx, func() { end(ErrClosed) })()
 	if err := v.snapping.lockWithin(ctx); err != nil {
-		return SnapshotInfo{}, fmt.Errorf("snapshot: another one is under way: %w", err)
+		return SnapshotInfo{}, fmt.Errorf("snapshot: another snapshot is in progress: %w", err)
 	}
 	defer v.snapping.Unlock()
 	return v.snapshot(ctx, true)
@@ -127,7 +127,7 @@ func (v *Vault) findSnapshot(w *View, number uint64) (SnapshotInfo, error) {
 		case err != nil || info.Number == number:
 			return info, err
 		case !first:
-			return info, fmt.Errorf("%w: record %d is snapshot %d, wanted %d", ErrDamaged, seq, info.Number, number)
+			return info, fmt.Errorf("%w: record %d is snapshot %d, expected %d", ErrDamaged, seq, info.Number, number)
 		case number == 0 || number > info.Number:
 			return SnapshotInfo{}, unknown
 		}
@@ -200,10 +200,10 @@ func (w *View) commitLine(seq uint64) (*record.Commit, record.Frame, error) {
 	}
 	c, ok := rec.Body.(*record.Commit)
 	if !ok {
-		return nil, record.Frame{}, fmt.Errorf("%w: record %d is a %s, wanted a commit line", ErrDamaged, seq, rec.Kind)
+		return nil, record.Frame{}, fmt.Errorf("%w: record %d is a %s, expected a commit line", ErrDamaged, seq, rec.Kind)
 	}
 	return c, rec.Frame(), nil
 }
 
 // errNoPages says that a snapshot's state is not in pages.
-var errNoPages = errors.New("its state is in no pages")
+var errNoPages = errors.New("the snapshot has no stored state pages")

@@ -58,7 +58,7 @@ func (v *Vault) snapshot(ctx context.Context, demand bool) (info SnapshotInfo, e
 		return info, fmt.Errorf("snapshot: %w", err)
 	}
 	if err := v.retainPins(); err != nil { // it is there; what it replaces goes another time
-		v.opts.Logger.Error("old snapshots still hold pages", "vault", v.name, "err", err)
+		v.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.name, "err", err)
 	}
 	return v.snapshotAt(v.View(), seq)
 }

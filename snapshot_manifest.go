@@ -85,7 +85,7 @@ func (m *snapshotManifest) text() []byte {
 // parseSnapshotManifest reads what text wrote.
 func parseSnapshotManifest(b []byte) (*snapshotManifest, error) {
 	if line, _, _ := strings.Cut(string(b), "\n"); line != fmt.Sprintf("graven-snapshot: %d", manifestVersion) {
-		return nil, fmt.Errorf("%w: a manifest that begins with %q, wanted version %d", ErrUnsupported, line, manifestVersion)
+		return nil, fmt.Errorf("%w: the manifest begins with %q, expected version %d", ErrUnsupported, line, manifestVersion)
 	}
 	m := &snapshotManifest{}
 	for line := range strings.Lines(string(b)) {
@@ -96,10 +96,10 @@ func parseSnapshotManifest(b []byte) (*snapshotManifest, error) {
 	}
 	const most = 100_000_000 // runs: their numbers have eight digits
 	if m.runs > most {
-		return nil, fmt.Errorf("%d runs of the index, at most %d", m.runs, most)
+		return nil, fmt.Errorf("the manifest lists %d index runs, but at most %d are possible", m.runs, most)
 	}
 	if string(m.text()) != string(b) {
-		return nil, errors.New("its text is not as it would be written")
+		return nil, errors.New("the text is not in canonical form")
 	}
 	return m, nil
 }

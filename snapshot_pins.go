@@ -39,16 +39,16 @@ func (v *Vault) readPins() {
 		var p pin
 		var why string
 		if _, scan := fmt.Sscanf(line, "%d %d %s\n", &p.number, &p.size, &why); scan != nil && err == nil {
-			err = fmt.Errorf("line %q", line)
+			err = fmt.Errorf("invalid line %q", line)
 		}
 		p.demand = why == "demand"
 		pins = append(pins, p)
 	}
 	if err == nil && string(pinsText(pins)) != string(text) {
-		err = errors.New("its text is not as it would be written")
+		err = errors.New("the text is not in canonical form")
 	}
 	if err != nil {
-		v.note("%s: %v; pages of older snapshots are not kept", pinsFile, err)
+		v.note("%s: %v; the state pages of older snapshots will not be kept", pinsFile, err)
 		return
 	}
 	// Now, before a replay writes sets of its own, which may come to the same positions.

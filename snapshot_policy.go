@@ -24,7 +24,7 @@ func (v *Vault) tendSnapshots(ctx context.Context) error {
 		err := v.retainPins()
 		v.snapping.Unlock()
 		if err != nil {
-			v.opts.Logger.Error("old snapshots still hold pages", "vault", v.name, "err", err)
+			v.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.name, "err", err)
 		}
 	}
 	return v.snapshotIfDue(ctx)
@@ -62,7 +62,7 @@ func (v *Vault) snapshotDue(w *View) (bool, error) {
 		}
 		commit, ok := rec.Body.(*record.Commit)
 		if !ok {
-			return false, fmt.Errorf("%w: record %d is a %s, wanted a commit line", ErrDamaged, at, rec.Kind)
+			return false, fmt.Errorf("%w: record %d is a %s, expected a commit line", ErrDamaged, at, rec.Kind)
 		}
 		*last = snapMark{size: at + 1, height: commit.Height, time: rec.Time, scanned: at + 1}
 	}

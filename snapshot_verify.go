@@ -92,7 +92,7 @@ func (c *snapshotVerifier) readManifest() error {
 		return nil
 	}
 	if got := record.IDOf(text); got != c.report.Manifest {
-		c.find(name, "its SHA-256 is %v, record %d says %v", got, c.report.Seq, c.report.Manifest)
+		c.find(name, "the file has SHA-256 %v, but record %d says %v", got, c.report.Seq, c.report.Manifest)
 		return nil
 	}
 	m, err := parseSnapshotManifest(text)
@@ -112,7 +112,7 @@ func (c *snapshotVerifier) readManifest() error {
 func (c *snapshotVerifier) holdAgainstLog() error {
 	r := c.report
 	if r.Size > c.w.head.Size {
-		c.find("", "record %d says position %d, which is behind the log's end", r.Seq, r.Position)
+		c.find("", "record %d says position %d, which is after the end of the log", r.Seq, r.Position)
 		c.manifest = nil
 		return nil
 	}
@@ -143,7 +143,7 @@ func (c *snapshotVerifier) holdAgainstLog() error {
 		{"state", m.state, r.State},
 	} {
 		if fact.says != fact.has {
-			c.find(c.path(manifestName), "%s %v, the log has %v", fact.what, fact.says, fact.has)
+			c.find(c.path(manifestName), "the manifest has %s %v, but the log has %v", fact.what, fact.says, fact.has)
 		}
 	}
 	return nil
@@ -166,16 +166,16 @@ func (c *snapshotVerifier) readBlocks() error {
 	}
 	want := sumLines(ids)
 	if got := record.IDOf(want); got != c.manifest.list {
-		c.find(c.path(manifestName), "it lists blocks with SHA-256 %v, the log gives %v", c.manifest.list, got)
+		c.find(c.path(manifestName), "the manifest's block list has SHA-256 %v, but the log gives %v", c.manifest.list, got)
 	}
 	text, err := c.v.dir.ReadFile(name, maxPinList)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		c.note("%s is not kept any more; the list was made again from the log", name)
+		c.note("%s is no longer kept; the list was rebuilt from the log", name)
 	case err != nil:
 		c.find(name, "%v", err)
 	case !bytes.Equal(text, want):
-		c.find(name, "it is not the list that the manifest means")
+		c.find(name, "this is not the list that the manifest refers to")
 	}
 	for _, p := range pins {
 		if good, _ := c.sum(p.Name, p.ID, false); good {
@@ -199,7 +199,7 @@ func (c *snapshotVerifier) sum(name string, want record.ID, mayGo bool) (good, t
 	case err != nil && c.ctx.Err() == nil:
 		c.find(name, "%v", err)
 	case err == nil && got != want:
-		c.find(name, "its SHA-256 is %v, wanted %v", got, want)
+		c.find(name, "the file has SHA-256 %v, expected %v", got, want)
 	}
 	return err == nil && got == want, true
 }
@@ -209,13 +209,13 @@ func (c *snapshotVerifier) sum(name string, want record.ID, mayGo bool) (good, t
 func (c *snapshotVerifier) readSegments() error {
 	for _, b := range c.v.index.Borders() {
 		if m := c.manifest; m != nil && b.Runs == m.runs && b.To != m.records {
-			c.find(c.path(manifestName), "%d runs of the index with %d records, the index has %d", m.runs, m.records, b.To)
+			c.find(c.path(manifestName), "the manifest lists %d index runs with %d records, but the index has %d records in them", m.runs, m.records, b.To)
 		}
 	}
 	name := c.path(pinnedSegments)
 	f, err := c.v.dir.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		c.note("%s is not kept any more; index and state are made again on need", name)
+		c.note("%s is no longer kept; the index and state are rebuilt when needed", name)
 		return nil
 	}
 	if err != nil {
@@ -231,7 +231,7 @@ func (c *snapshotVerifier) readSegments() error {
 	for lines.Scan() && c.ctx.Err() == nil {
 		id, file, ok := parseSum(lines.Text())
 		if !ok || !strings.HasPrefix(file, "index/") && !strings.HasPrefix(file, "state/") {
-			c.find(name, "line %q is no SHA-256 of a file of index or state", lines.Text())
+			c.find(name, "line %q is not the SHA-256 of an index or state file", lines.Text())
 			continue
 		}
 		switch good, there := c.sum(file, id, true); {
@@ -242,7 +242,7 @@ func (c *snapshotVerifier) readSegments() error {
 		}
 	}
 	if c.report.Gone > 0 {
-		c.note("%d files of %s were merged or let go since; they can be made again", c.report.Gone, name)
+		c.note("%d files listed in %s have since been merged or removed; they can be rebuilt", c.report.Gone, name)
 	}
 	return lines.Err()
 }
@@ -254,7 +254,7 @@ func (c *snapshotVerifier) readState() error {
 	}
 	set, ok := c.v.pages.At(c.report.Size)
 	if !ok {
-		c.note("its state is in no pages; it is built again from the log on need, as --replay does")
+		c.note("the snapshot has no stored state pages; its state is rebuilt from the log when needed, for example by --replay")
 		return nil
 	}
 	m, err := c.v.pages.Map(set)
@@ -262,7 +262,7 @@ func (c *snapshotVerifier) readState() error {
 		return err
 	}
 	if got := m.Root(); got != c.report.State {
-		c.find(fmt.Sprintf("state/%08d.pages", set.Number), "it holds state root %v, the log has %v at the position", got, c.report.State)
+		c.find(fmt.Sprintf("state/%08d.pages", set.Number), "the file holds state root %v, but the log has %v at the snapshot's position", got, c.report.State)
 		return nil
 	}
 	var found []error
@@ -276,7 +276,7 @@ func (c *snapshotVerifier) readState() error {
 		}
 		defer now.Close()
 		if _, there := now.At(c.report.Size); !there {
-			c.note("the pages of its state were let go by another process while they were read")
+			c.note("another process removed the snapshot's state pages while they were being read")
 			return nil
 		}
 	}

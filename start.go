@@ -119,7 +119,7 @@ func (v *Vault) choose(limit uint64) error {
 func (v *Vault) startAt(size uint64) error {
 	at, pos, err := v.gridPlace(size - 1)
 	if errors.Is(err, index.ErrDamaged) {
-		v.note("%v; the log is read from its beginning", err)
+		v.note("%v; reading the log from the beginning", err)
 		return nil
 	}
 	if err == nil {
@@ -132,7 +132,7 @@ func (v *Vault) startAt(size uint64) error {
 func (v *Vault) gridPlace(seq uint64) (at uint64, pos journal.Pos, err error) {
 	row, ok, err := v.index.Grid(seq)
 	if err == nil && !ok {
-		err = fmt.Errorf("%w: no place of a record at or before %d", index.ErrDamaged, seq)
+		err = fmt.Errorf("%w: no position is indexed for any record at or before %d", index.ErrDamaged, seq)
 	}
 	return row.Seq, journal.Pos{File: row.File, Offset: row.Offset}, err
 }
@@ -167,7 +167,7 @@ func (v *Vault) baseState() (m state.Map, size uint64, err error) {
 }
 
 // errStart says that the records before a start do not fit to what the tiles say.
-var errStart = errors.New("the log cannot be read from here on")
+var errStart = errors.New("the log cannot be read from this position")
 
 // approach reads the lines before a start, from where the last tile begins, and with
 // the commit line at their end sets up scanner and tree.
@@ -186,7 +186,7 @@ func (a *approach) line(seq uint64, line []byte, at journal.Pos) error {
 	leaf := merkle.LeafHash(line)
 	if seq+1 < a.start.size {
 		if f, err := record.ParseFrame(line); err != nil || f.Seq != seq {
-			return refuse("it is not record %d", seq)
+			return refuse("the line is not record %d", seq)
 		}
 		a.leaves = append(a.leaves, leaf)
 		return nil
@@ -197,14 +197,14 @@ func (a *approach) line(seq uint64, line []byte, at journal.Pos) error {
 	}
 	commit, ok := rec.Body.(*record.Commit)
 	if !ok || rec.Seq != seq {
-		return refuse("wanted the commit line that is record %d", seq)
+		return refuse("expected record %d to be a commit line", seq)
 	}
 	if err := a.tiles.Resume(seq, a.leaves); err != nil {
 		return fmt.Errorf("%w: %w", errStart, err)
 	}
 	tree := a.tiles.Tree()
 	if got := tree.Root(); got != commit.Root {
-		return refuse("the tiles give root %v for the records before it, it says %v", got, commit.Root)
+		return refuse("the tiles give root %v for the earlier records, but the commit says %v", got, commit.Root)
 	}
 	a.tiles.Append([]merkle.Hash{leaf})
 	a.scan.goOn(rec.Frame(), commit, line, leaf, at, a.tiles.Tree())
@@ -285,7 +285,7 @@ func (v *Vault) ownIndex() error {
 		return err
 	}
 	if got := merkle.LeafHash(line); rec.Kind != record.KindCommit || v.indexedBy != (merkle.Hash{}) && v.indexedBy != got {
-		return v.index.Contradicted(v.indexed-1, fmt.Sprintf("that record %d is a commit with leaf hash %v", v.indexed-1, got), v.indexedBy.String())
+		return v.index.Contradicted(v.indexed-1, fmt.Sprintf("record %d to be a commit with leaf hash %v", v.indexed-1, got), v.indexedBy.String())
 	}
 	return nil
 }

@@ -217,7 +217,7 @@ var vaultName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 // CheckName refuses what cannot be the name of a vault, with [ErrInvalid].
 func CheckName(name string) error {
 	if !vaultName.MatchString(name) {
-		return fmt.Errorf("%w: the name %q: wanted 1 to 63 of a-z, 0-9, '.', '_' and '-', a letter or digit first", ErrInvalid, name)
+		return fmt.Errorf("%w: the name %q must have 1 to 63 characters from a-z, 0-9, '.', '_' and '-', and start with a letter or digit", ErrInvalid, name)
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func wordsOf(line, name string) ([]string, error) {
 	words := strings.Split(line, " ")
 	switch {
 	case len(words) < 2 || words[0] != name || decimal(words[1]) == 0:
-		return nil, fmt.Errorf("%w: %.40q, wanted a line that begins with `%s 1`", ErrInvalid, line, name)
+		return nil, fmt.Errorf("%w: %.40q, expected a line that begins with `%s 1`", ErrInvalid, line, name)
 	case words[1] != "1":
 		return nil, fmt.Errorf("%w: %s of version %.20s", ErrUnsupported, name, words[1])
 	}
@@ -134,7 +134,7 @@ func parseEnvelope(line string) (e envelope, err error) {
 		e = envelope{decimal(words[0]), decimal(words[1]), decimal(words[2]), decimal(words[3])}
 	}
 	if e.String() != line || e.goal > e.to || e.goal > 0 && e.goal < e.from {
-		return e, fmt.Errorf("%w: a delta begins with %.80q, wanted three sizes and a length", ErrInvalid, line)
+		return e, fmt.Errorf("%w: a delta begins with %.80q, expected three sizes and a length", ErrInvalid, line)
 	}
 	return e, nil
 }
@@ -179,7 +179,7 @@ func parseEnded(text []byte) (map[blockNumber]uint64, error) {
 		words := append(strings.SplitN(line, " ", 4), "", "")
 		b, count := blockNumber{words[0], decimal(words[1])}, decimal(words[2])
 		if endedLine(b, count) != line {
-			return nil, fmt.Errorf("%w: the delta says %.80q, wanted a class, two numbers and their checksum", ErrDamaged, line)
+			return nil, fmt.Errorf("%w: the delta says %.80q, expected a class, two numbers and their checksum", ErrDamaged, line)
 		}
 		ended[b] = count
 	}

@@ -56,7 +56,7 @@ func (r *receiver) readOffer() (*offer, error) {
 		return nil, err
 	}
 	if len(path) == 0 || len(text) == 0 && r.scan.next == 0 {
-		return nil, fmt.Errorf("%w: the checkpoint in the delta comes without a root, or without its keys", ErrDamaged)
+		return nil, fmt.Errorf("%w: the checkpoint in the delta lacks its root or its keys", ErrDamaged)
 	}
 	o := &offer{shown: proof.ConsistencyProof{Size: min(r.scan.next, r.envelope.to), Root: path[0], Path: path[1:], Checkpoint: note}}
 	if len(text) == 0 {
@@ -84,7 +84,7 @@ func (o *offer) readSuccession(text []byte) error {
 		doc := &known.Reigns[i].Authority
 		keys := proof.KeysOf(doc, record.RoleLog)
 		if len(keys) == 0 {
-			return fmt.Errorf("authority %d names no key of the log", i)
+			return fmt.Errorf("authority %d lists no key for the log", i)
 		}
 		o.by = &authority{number: uint64(i), line: s.Records[i], text: s.Documents[i], before: o.by, vkeys: append(keys, proof.KeysOf(doc, record.RoleCosigner)...)}
 	}
@@ -109,10 +109,10 @@ func (r *receiver) verify(o *offer) error {
 		return fmt.Errorf("the source: %w", err)
 	}
 	if head.Size != r.envelope.to || head.Size == 0 || head.Origin != o.genesis.Origin {
-		return fmt.Errorf("%w: the delta leads to size %d of %q, its checkpoint is of size %d of %q", ErrDamaged, r.envelope.to, o.genesis.Origin, head.Size, head.Origin)
+		return fmt.Errorf("%w: the delta leads to size %d of %q, but its checkpoint has size %d of %q", ErrDamaged, r.envelope.to, o.genesis.Origin, head.Size, head.Origin)
 	}
 	if err := merkle.VerifyConsistency(o.shown.Size, head.Size, o.shown.Root, head.Root, o.shown.Path); err != nil {
-		return fmt.Errorf("%w: the delta does not show what the tree of its checkpoint was at size %d: %w", ErrDamaged, o.shown.Size, err)
+		return fmt.Errorf("%w: the delta does not prove the root of its checkpoint's tree at size %d: %w", ErrDamaged, o.shown.Size, err)
 	}
 	r.goal = goal{head, o.shown.Checkpoint}
 	return nil
@@ -125,10 +125,10 @@ func (r *receiver) compare(v *Vault, o *offer) error {
 		o.by, o.genesis = now, v.genesis
 	}
 	if o.genesis.Vault != v.genesis.Vault {
-		return fmt.Errorf("%w: the mirror is of vault %v, %s; the source is vault %v, %s", ErrConflict, v.genesis.Vault, v.mirror, o.genesis.Vault, o.genesis.Origin)
+		return fmt.Errorf("%w: the mirror is a copy of vault %v, %s; the source is vault %v, %s", ErrConflict, v.genesis.Vault, v.mirror, o.genesis.Vault, o.genesis.Origin)
 	}
 	if first := o.by.earlier(0); !bytes.Equal(first.line, v.founder.line) {
-		return fmt.Errorf("%w: the source's log has another genesis and began with the key %s, the mirror's with %s", ErrOtherKey, first.vkeys[0], v.founder.vkeys[0])
+		return fmt.Errorf("%w: the source's log has a different genesis record and began with the key %s, but the mirror's log began with %s", ErrOtherKey, first.vkeys[0], v.founder.vkeys[0])
 	}
 	if err := r.verify(o); err != nil {
 		return err
@@ -144,9 +144,9 @@ func (r *receiver) compare(v *Vault, o *offer) error {
 		}
 		return v.fork(mine.note, o.shown)
 	case r.goal.Size < v.tip.next:
-		return fmt.Errorf("%w: the mirror has %d records, the source's checkpoint is of size %d; neither was changed", ErrLost, v.tip.next, r.goal.Size)
+		return fmt.Errorf("%w: the mirror has %d records, but the source's checkpoint has size %d; neither was changed", ErrLost, v.tip.next, r.goal.Size)
 	case !bytes.Equal(o.by.earlier(now.number).line, now.line): // whoever stole an old key may sign what he likes
-		return fmt.Errorf("%w: the source signs with %s, which did not follow the key that the log has since record %d, %s", ErrOtherKey, o.by.vkeys[0], now.seq, now.vkeys[0])
+		return fmt.Errorf("%w: the source signs with %s, which is not a successor of the key that the log has used since record %d, %s", ErrOtherKey, o.by.vkeys[0], now.seq, now.vkeys[0])
 	}
 	return nil
 }
@@ -200,7 +200,7 @@ func (m *Mirror) checkNewName() error {
 	if about, err := readMirror(m.s.dir.Sub(vaultsName + "/" + of)); err != nil || about != "" {
 		return err
 	}
-	return fmt.Errorf("%w: the name %q is kept for the read ledger of vault %q, which is no mirror", ErrVaultExists, m.name, of)
+	return fmt.Errorf("%w: the name %q is reserved for the read ledger of vault %q, which is not a mirror", ErrVaultExists, m.name, of)
 }
 
 // create makes the mirror, once its first group is known to be the source's.
@@ -214,7 +214,7 @@ func (r *receiver) create(o *offer) error {
 	}
 	first, founder := t.groups[0], o.by.earlier(0)
 	if r.scan.next != 2 || !bytes.Equal(first.line(0), founder.line) {
-		return fmt.Errorf("%w: the delta begins with %d records, wanted the genesis that its keys follow from, and a commit line", ErrDamaged, r.scan.next)
+		return fmt.Errorf("%w: the delta begins with %d records, expected the genesis record that matches its keys, and a commit line", ErrDamaged, r.scan.next)
 	}
 	policy, err := t.artifact(o.genesis.Policy)
 	if err != nil {

@@ -178,7 +178,7 @@ type receiver struct {
 
 // movedOn is the error of a delta that was made for another position.
 func (r *receiver) movedOn() error {
-	return fmt.Errorf("%w: the delta was made for a mirror with %d records, and does not fit this one as it is now, with %d", ErrInterrupted, r.envelope.from, r.report.Size)
+	return fmt.Errorf("%w: the delta was created for a mirror with %d records and does not match this mirror, which now has %d", ErrInterrupted, r.envelope.from, r.report.Size)
 }
 
 // on is with, for a mirror that must be there by now.
@@ -243,7 +243,7 @@ func (v *Vault) scannerBehind(size uint64) (*scanner, error) {
 	}
 	c, ok := rec.Body.(*record.Commit)
 	if !ok {
-		return nil, fmt.Errorf("%w: the delta begins behind record %d, which ends no group of the mirror", ErrInvalid, size-1)
+		return nil, fmt.Errorf("%w: the delta begins after record %d, which is not the end of a group in the mirror", ErrInvalid, size-1)
 	}
 	s := &scanner{genesis: v.genesis, next: size, size: size, time: rec.Time, chain: record.Chain{Height: c.Height + 1, Epoch: c.Epoch, Prev: merkle.LeafHash(line)}}
 	s.tree, err = merkle.ReadTree(size, treeHashes{v.View()})
@@ -289,7 +289,7 @@ func (r *receiver) readStretch() (*stretch, error) {
 	first := r.scan.next
 	groups, err := r.scan.groups(lines)
 	if err != nil || len(groups) == 0 {
-		return nil, fmt.Errorf("the delta: %w", cmp.Or(err, fmt.Errorf("%w: a stretch has no records", ErrDamaged)))
+		return nil, fmt.Errorf("the delta: %w", cmp.Or(err, fmt.Errorf("%w: a section of the delta has no records", ErrDamaged)))
 	}
 	if err := merkle.VerifyConsistency(r.scan.next, r.goal.Size, r.scan.tree.Root(), r.goal.Root, path); err != nil {
 		return nil, fmt.Errorf("%w: records %d to %d of the delta are not in the tree of the checkpoint of size %d: %w", ErrDamaged, first, r.scan.next-1, r.goal.Size, err)
@@ -305,7 +305,7 @@ func (r *receiver) apply(ctx context.Context, v *Vault, t *stretch) error {
 	groups := t.groups
 	for ; len(groups) > 0 && groups[0].first < v.tip.next; groups = groups[1:] {
 		if after := &groups[0].after; after.next >= v.tip.next && after.prev != v.tip.prev {
-			return fmt.Errorf("%w: the source has signed other records than the mirror's first %d; a delta for the mirror as it is now will bring the evidence", ErrFork, v.tip.next)
+			return fmt.Errorf("%w: the source has signed records that differ from the mirror's first %d; sync again from the mirror's current position to get the evidence", ErrFork, v.tip.next)
 		}
 	}
 	for len(groups) > 0 {
@@ -348,7 +348,7 @@ func (r *receiver) noteGoal(v *Vault) (err error) {
 		err = v.dir.Replace(incomingFile, r.goal.note)
 	}
 	if r.noted = err == nil; !r.noted {
-		return v.behind("keeping the source's checkpoint", err)
+		return v.behind("saving the source's checkpoint", err)
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (d *sender) readHead() (err error) {
 	}
 	has, err := d.has(d.head.Size, d.head.Root)
 	if err == nil && !has {
-		err = fmt.Errorf("%w: its checkpoint says root %v at size %d, its log has another", ErrDamaged, d.head.Root, d.head.Size)
+		err = fmt.Errorf("%w: the checkpoint says root %v at size %d, but the log has a different root", ErrDamaged, d.head.Root, d.head.Size)
 	}
 	return err
 }
@@ -127,11 +127,11 @@ func (d *sender) send(ctx context.Context, w io.Writer, at Position) error {
 func (d *sender) contradiction(at Position) error {
 	switch {
 	case at.vault != d.v.genesis.Vault:
-		return fmt.Errorf("%w: the mirror is of vault %v, this is vault %v", ErrConflict, at.vault, d.v.genesis.Vault)
+		return fmt.Errorf("%w: the mirror is a copy of vault %v, but the source is vault %v", ErrConflict, at.vault, d.v.genesis.Vault)
 	case at.Size > d.head.Size:
-		return fmt.Errorf("%w: the mirror says that it has %d records, the checkpoint here is of size %d", ErrLost, at.Size, d.head.Size)
+		return fmt.Errorf("%w: the mirror reports %d records, but the source's checkpoint has size %d", ErrLost, at.Size, d.head.Size)
 	}
-	return fmt.Errorf("%w: the mirror says that its %d records have root %v, here they have another", ErrFork, at.Size, at.Root)
+	return fmt.Errorf("%w: the mirror reports that its %d records have root %v, but the source has a different root at that size", ErrFork, at.Size, at.Root)
 }
 
 // offer writes the checkpoint, and what the tree under it was at a size.
@@ -170,7 +170,7 @@ func (d *sender) stretches(ctx context.Context, size uint64, root merkle.Hash) e
 			return d.v.damaged(err)
 		}
 		if err := merkle.VerifyConsistency(d.tree.Size(), size, d.tree.Root(), root, path); err != nil {
-			return fmt.Errorf("%w: records %d to %d are not those of the checkpoint: %w", ErrDamaged, first, d.tree.Size()-1, err)
+			return fmt.Errorf("%w: records %d to %d do not match the checkpoint: %w", ErrDamaged, first, d.tree.Size()-1, err)
 		}
 		frames = pathFrame.append(recordsFrame.append(frames[:0], s.lines), merkle.TileBytes(path))
 		frames = artifactsFrame.append(endedFrame.append(frames, s.ended), s.artifacts)
@@ -249,7 +249,7 @@ func (d *sender) artifact(s *outgoing, class string, id record.ID) error {
 	blocks := d.v.blocks
 	ref, ok, err := blocks.Lookup(class, id)
 	if err != nil || !ok {
-		return cmp.Or(d.v.damaged(err), fmt.Errorf("%w: artifact %v is in no block of class %s", ErrDamaged, id, class))
+		return cmp.Or(d.v.damaged(err), fmt.Errorf("%w: artifact %v is not in any block of class %s", ErrDamaged, id, class))
 	}
 	number, offset := blocks.Start(class, ref)
 	if (blockPlace{number, uint64(offset)}).before(d.tails[class]) {
@@ -267,7 +267,7 @@ func (d *sender) artifact(s *outgoing, class string, id record.ID) error {
 }
 
 // errNotKept: the frames do not begin with what the mirror has kept. Nothing was written.
-var errNotKept = errors.New("the mirror has kept something else")
+var errNotKept = errors.New("the partial delta that the mirror saved does not match this one")
 
 // resumer writes the envelope, and the frames without those bytes that the mirror has kept. It
 // writes nothing before it must, so an early error can still be the whole answer.

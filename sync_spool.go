@@ -29,7 +29,7 @@ type spool struct {
 
 // brokeOff is the error of a delta that cannot be read to its end.
 func brokeOff(err error) error {
-	return fmt.Errorf("%w: the delta broke off: %v", ErrInterrupted, err)
+	return fmt.Errorf("%w: the delta ended early: %v", ErrInterrupted, err)
 }
 
 // maxHeaderLine bounds the lines that stand between the bytes of a delta.
@@ -76,7 +76,7 @@ func (s *spool) frame(k frameKind) (*io.SectionReader, error) {
 	}
 	length := int64(decimal(strings.TrimSpace(strings.TrimPrefix(line, k.name))))
 	if line != k.header(length) || length > k.most {
-		return nil, fmt.Errorf("%w: the delta has %.40q, wanted `%s` and a length of at most %d", ErrDamaged, line, k.name, k.most)
+		return nil, fmt.Errorf("%w: the delta has %.40q, expected `%s` and a length of at most %d", ErrDamaged, line, k.name, k.most)
 	}
 	for end := s.at + length; s.size < end; {
 		if _, err := s.in.Peek(1); err != nil {

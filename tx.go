@@ -73,7 +73,7 @@ func (r *request) takeContents() error {
 	for i := range r.contents {
 		if u := r.contents[i].use; u != nil && !u.take() {
 			r.contents[:i].release(false)
-			return &OpError{i, fmt.Errorf("%w: its value was discarded", ErrInvalid)}
+			return &OpError{i, fmt.Errorf("%w: the value was discarded", ErrInvalid)}
 		}
 	}
 	return nil
@@ -347,14 +347,14 @@ func (v *Vault) checkLimits(r *request) error {
 		return err
 	}
 	if !utf8.ValidString(r.actor) || !utf8.ValidString(r.id) {
-		return fmt.Errorf("%w: actor %q, id %q: both are UTF-8", ErrInvalid, r.actor, r.id)
+		return fmt.Errorf("%w: actor %q, id %q: both must be valid UTF-8", ErrInvalid, r.actor, r.id)
 	}
 	inline := 0
 	for i := range r.ops {
 		op, c := &r.ops[i], &r.contents[i]
 		if op.Kind.WritesKey() {
 			if len(op.Key) == 0 {
-				return &OpError{i, fmt.Errorf("%w: a key has at least one byte", ErrInvalid)}
+				return &OpError{i, fmt.Errorf("%w: a key must not be empty", ErrInvalid)}
 			}
 			if err := over("key", len(op.Key), record.MaxKey); err != nil {
 				return err
@@ -364,16 +364,16 @@ func (v *Vault) checkLimits(r *request) error {
 			continue
 		}
 		if c.vault != nil && c.vault != v {
-			return &OpError{i, fmt.Errorf("%w: its value was staged in vault %q, not in %q", ErrInvalid, c.vault.name, v.name)}
+			return &OpError{i, fmt.Errorf("%w: the value was staged in vault %q, not in %q", ErrInvalid, c.vault.name, v.name)}
 		}
 		if c.upload == nil && c.bytes == nil {
-			return &OpError{i, fmt.Errorf("%w: it has no value", ErrInvalid)}
+			return &OpError{i, fmt.Errorf("%w: the op has no value", ErrInvalid)}
 		}
 		if c.upload == nil && c.size > v.genesis.ValueLimit {
 			return &OpError{i, &LimitError{Field: "value inside a transaction (stage larger ones)", Value: c.size, Limit: v.genesis.ValueLimit}}
 		}
 		if c.upload != nil && c.upload.Class != v.className(r.class) {
-			return &OpError{i, fmt.Errorf("%w: its value was staged for class %q, the transaction is of class %q", ErrInvalid, c.upload.Class, v.className(r.class))}
+			return &OpError{i, fmt.Errorf("%w: the value was staged for class %q, but the transaction has class %q", ErrInvalid, c.upload.Class, v.className(r.class))}
 		}
 		inline += len(c.bytes)
 	}

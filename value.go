@@ -35,7 +35,7 @@ func (w *View) Value(e Entry) (*Value, error) {
 // ValueOf opens the value that an op carries, of a put or an append.
 func (w *View) ValueOf(op *record.Op) (*Value, error) {
 	if !op.HasValue() {
-		return nil, fmt.Errorf("op %s: %w: it carries no value", op.Kind, ErrNotFound)
+		return nil, fmt.Errorf("op %s: %w: this kind of op has no value", op.Kind, ErrNotFound)
 	}
 	return w.vault.value(op.Value, op.Size, op.Chunks)
 }
@@ -112,7 +112,7 @@ func (v *Vault) artifactBy(id record.ID, read func(block.Ref, record.ID) ([]byte
 		return nil, v.damaged(err)
 	}
 	if !ok {
-		return nil, fmt.Errorf("%w: artifact %v is in no block of vault %q", ErrDamaged, id, v.name)
+		return nil, fmt.Errorf("%w: artifact %v is not in any block of vault %q", ErrDamaged, id, v.name)
 	}
 	b, err := read(ref, id)
 	if err != nil {

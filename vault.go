@@ -262,10 +262,10 @@ func (v *Vault) closeClean() error {
 		return err
 	}
 	if err := v.keepAtEnd(); err != nil {
-		v.opts.Logger.Error("index and state on disk are behind; the next open takes longer", "vault", v.name, "err", err)
+		v.opts.Logger.Error("index and state on disk are out of date; the next startup will take longer", "vault", v.name, "err", err)
 	}
 	if err := v.retainPins(); err != nil {
-		v.opts.Logger.Error("old snapshots still hold pages", "vault", v.name, "err", err)
+		v.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.name, "err", err)
 	}
 	if n, clean := readClean(v.dir); clean && n == v.View().Size() {
 		return nil
@@ -277,10 +277,10 @@ func (v *Vault) closeClean() error {
 		return err
 	}
 	if err := errors.Join(v.wal.Shrink(), v.pages.Finish(v.View().Size())); err != nil {
-		v.opts.Logger.Error("not all room was given back", "vault", v.name, "err", err)
+		v.opts.Logger.Error("some reserved disk space could not be released", "vault", v.name, "err", err)
 	}
 	if err := v.mergeAtEnd(); err != nil { // last: who loses patience now finds a clean vault
-		v.opts.Logger.Error("index segments are not merged; the next open tries again", "vault", v.name, "err", err)
+		v.opts.Logger.Error("index segments could not be merged; will retry at the next startup", "vault", v.name, "err", err)
 	}
 	return nil
 }
@@ -392,7 +392,7 @@ func (v *Vault) heal(r *request) error {
 		if err := v.blocks.WriteHealed(c.id, c.bytes); err != nil {
 			return err
 		}
-		v.opts.Logger.Warn("a damaged artifact was healed from a new write of the same bytes", "vault", v.name, "id", c.id)
+		v.opts.Logger.Warn("a damaged artifact was repaired by a new write of the same bytes", "vault", v.name, "id", c.id)
 	}
 	return nil
 }

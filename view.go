@@ -72,7 +72,7 @@ func (w *View) In(space byte) *View {
 func (w *View) Cosigned() (*View, error) {
 	c := *w
 	if c.both == nil && w.authority.hands.cosigner == nil {
-		return nil, fmt.Errorf("a cosignature: %w: %s is not here, and the published checkpoint has none of it", ErrReadOnly, cosignerKey)
+		return nil, fmt.Errorf("cosignature: %w: %s is missing, and the published checkpoint is not cosigned by that key", ErrReadOnly, cosignerKey)
 	}
 	if c.both == nil {
 		var err error
@@ -329,11 +329,11 @@ func (w *View) transaction(seq uint64) (line []byte, tx *record.Tx, err error) {
 func (w *View) OfKind(kind string) iter.Seq2[uint64, error] {
 	return func(yield func(uint64, error) bool) {
 		if kind == record.KindTx || kind == record.KindCommit {
-			yield(0, fmt.Errorf("%w: kind %q: nearly all records are such; read the log instead", ErrInvalid, kind))
+			yield(0, fmt.Errorf("%w: kind %q is not indexed, because most records are transactions or commits; read the log instead", ErrInvalid, kind))
 			return
 		}
 		if strings.ContainsRune(kind, 0) { // it ends a kind in the index, whose sound rows would then look damaged
-			yield(0, fmt.Errorf("%w: kind %.64q: wanted one without a zero byte", ErrInvalid, kind))
+			yield(0, fmt.Errorf("%w: kind %.64q must not contain a zero byte", ErrInvalid, kind))
 			return
 		}
 		v, before := w.vault, w.head.Size

@@ -96,7 +96,7 @@ func (v *Vault) encodeWitnesses(p *proof.Proposal) (*request, error) {
 		return nil, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 	if v.shared != nil && next.Any() {
-		return nil, fmt.Errorf("vault %q: %w: a cluster asks no witnesses; its nodes cosign, see graven cluster policy", v.name, ErrInvalid)
+		return nil, fmt.Errorf("vault %q: %w: a cluster does not use witnesses, because its nodes cosign checkpoints; see graven cluster policy", v.name, ErrInvalid)
 	}
 	return &request{witnesses: next, sigs: p.Sigs, bytes: len(next.text), done: make(chan requestDone, 1)}, nil
 }
@@ -125,7 +125,7 @@ func (v *Vault) readWitnesses(seq uint64, line []byte, d *record.Document) error
 		return fmt.Errorf("witnesses: %w", err)
 	}
 	if err := s.parse(text); errors.Is(err, record.ErrUnknownVersion) || errors.Is(err, proof.ErrUnknownVersion) {
-		v.lack("its witnesses are of a version that this program does not know")
+		v.lack("the vault's list of witnesses has a version that this program does not support")
 	} else if err != nil {
 		return fmt.Errorf("%w: record %d: witnesses %v: %w", ErrDamaged, seq, d.Doc, err)
 	}

@@ -58,13 +58,13 @@ func (p Passphrase) OpenKey(_ string, file []byte) ([]byte, error) {
 		if len(none.StanzaTypes) == 1 && none.StanzaTypes[0] == "scrypt" {
 			return nil, errors.New("the passphrase is wrong")
 		}
-		return nil, errors.New("it is encrypted to a key and not with a passphrase; decrypt it with age, and then with graven key encrypt")
+		return nil, errors.New("the file is encrypted to a public key, not with a passphrase; decrypt it with age, then encrypt it with graven key encrypt")
 	}
 	if err == nil {
 		file, err = io.ReadAll(io.LimitReader(r, 8192))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the encrypted file is damaged, bring it back from a copy: %w", err)
+		return nil, fmt.Errorf("the encrypted file is damaged; restore it from a copy: %w", err)
 	}
 	return file, nil
 }
