@@ -140,7 +140,7 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 		return nil, fmt.Errorf("%w: authority: %w", ErrInvalid, err)
 	}
 	if bytes.Equal(text, now.text) {
-		return nil, fmt.Errorf("%w: the change is identical to the current authority %d", ErrInvalid, now.number)
+		return nil, fmt.Errorf("%w: the change is identical to authority %d, which is already in force", ErrInvalid, now.number)
 	}
 	return &proof.Proposal{Vault: v.genesis.Vault, Origin: v.genesis.Origin, Kind: record.KindAuthority, Number: now.number + 1, After: now.seq, Leaf: now.leaf, Text: text}, nil
 }

@@ -30,7 +30,7 @@ var (
 	// made. What came is kept: ask for its position again, and go on from there.
 	ErrInterrupted = errors.New("interrupted")
 	// ErrOtherKey: the log has another key than the one that the caller, or a mirror, knows.
-	ErrOtherKey = errors.New("key mismatch")
+	ErrOtherKey = errors.New("another key")
 	// ErrUnsupported: a version, format or feature that this program does not know.
 	ErrUnsupported = errors.New("not supported by this program")
 	// ErrClosed: the store or vault was closed.

@@ -420,7 +420,7 @@ func (v *Vault) deletesExist(r *request, edit *state.Edit) error {
 				return v.damaged(err)
 			}
 			if !ok || !last.Live {
-				return fmt.Errorf("%w: key %s cannot be deleted, because it does not exist", ErrNotFound, keyText(op.Key))
+				return fmt.Errorf("%w: key %s cannot be deleted, because it is absent", ErrNotFound, keyText(op.Key))
 			}
 		}
 	}
