@@ -1,0 +1,113 @@
+// Package consumer_test builds and runs the programs of docs/go.md as a user would: in a module
+// outside the checkout that depends on this one through a replace directive.
+package consumer_test
+
+import (
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/local"
+	"graven/server"
+
+	// Only the programs use the client. The import makes a change to it invalidate cached results.
+	_ "graven/client"
+)
+
+const repository = "../.."
+
+func TestEmbeddingProgram(t *testing.T) {
+	t.Parallel()
+	const section = "Embed a store"
+	dir := build(t, block(t, section, "go"))
+	expected := block(t, section, "text")
+	checkOutput(t, dir, nil, expected)
+	checkOutput(t, dir, nil, strings.Replace(expected, "record 2", "record 4", 1))
+}
+
+func TestClientProgram(t *testing.T) {
+	t.Parallel()
+	const section, token = "Use a server", "a-token-for-this-test"
+	dir := build(t, block(t, section, "go"))
+
+	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	must(t, err)
+	defer func() { must(t, store.Close()) }()
+	vault, err := store.Vault(t.Context(), "main")
+	must(t, err)
+	handler, err := server.New(store, server.Options{Token: token})
+	must(t, err)
+	defer handler.Close()
+	listener := httptest.NewServer(handler)
+	defer listener.Close()
+
+	env := []string{"LEDGER_URL=" + listener.URL, "LEDGER_VKEY=" + vault.VKeys()[0], "LEDGER_TOKEN=" + token}
+	expected := block(t, section, "text")
+	checkOutput(t, dir, env, expected)
+	checkOutput(t, dir, env, strings.Replace(expected, "version 1", "version 2", 1))
+}
+
+// block returns the only code block of a language in a section of the page.
+func block(t *testing.T, section, language string) string {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join(repository, "docs", "go.md"))
+	must(t, err)
+	_, text, _ := strings.Cut(string(page), "\n## "+section+"\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	blocks := regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```$").FindAllStringSubmatch(text, -1)
+	if len(blocks) != 1 {
+		t.Fatalf("section %q of docs/go.md has %d %s blocks, expected 1", section, len(blocks), language)
+	}
+	return blocks[0][1]
+}
+
+// build compiles a program in a new module and returns the module's folder.
+//
+// The page runs "go mod tidy", which also downloads what the tests of dependencies import. To stay
+// offline, the module starts with this module's checksums and lets "go build" add the requirements.
+func build(t *testing.T, program string) string {
+	t.Helper()
+	checkout, err := filepath.Abs(repository)
+	must(t, err)
+	sums, err := os.ReadFile(filepath.Join(checkout, "go.sum"))
+	must(t, err)
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o600))
+	offline := []string{"GOPROXY=off", "GONOPROXY=none", "GOSUMDB=off", "GOWORK=off"}
+	run(t, dir, offline, "go", "mod", "init", "example.com/ledger")
+	run(t, dir, offline, "go", "mod", "edit", "-replace", "graven="+checkout)
+	run(t, dir, offline, "go", "build", "-mod=mod")
+	return dir
+}
+
+func checkOutput(t *testing.T, dir string, env []string, expected string) {
+	t.Helper()
+	if actual := run(t, dir, env, filepath.Join(dir, "ledger")); actual != expected {
+		t.Errorf("the program printed\n%s\nexpected\n%s", actual, expected)
+	}
+}
+
+func run(t *testing.T, dir string, env []string, name string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), env...)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+	return string(out)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
