@@ -1,0 +1,17 @@
+// The ESLint rules for new files. .ci/lint selects the files.
+import js from "@eslint/js";
+import { defineConfig } from "eslint/config";
+import globals from "globals";
+import typescript from "typescript-eslint";
+
+export default defineConfig(
+  {
+    files: ["**/*.{js,mjs,cjs,jsx,ts,mts,cts,tsx}"],
+    extends: [js.configs.recommended],
+    languageOptions: { globals: { ...globals.browser, ...globals.node } },
+  },
+  {
+    files: ["**/*.{ts,mts,cts,tsx}"],
+    extends: [typescript.configs.recommended],
+  },
+);
