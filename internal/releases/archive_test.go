@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,7 +35,8 @@ func unpack(t *testing.T, archive, dir string) {
 		if name == "" {
 			continue
 		}
-		if !filepath.IsLocal(name) || header.Typeflag != tar.TypeDir && header.Typeflag != tar.TypeReg {
+		supported := []byte{tar.TypeDir, tar.TypeReg, tar.TypeGNUSparse}
+		if !filepath.IsLocal(name) || !slices.Contains(supported, header.Typeflag) {
 			t.Fatalf("%s: %s is not a file or folder inside the top-level folder", archive, header.Name)
 		}
 		data, err := io.ReadAll(entries)
