@@ -127,12 +127,12 @@ func (c *console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	i := slices.IndexFunc(pages, func(p page) bool { return p.Name == name })
 	if i < 0 {
-		http.Error(w, "there is no such page; the first one is "+Path, http.StatusNotFound)
+		http.Error(w, "page not found; the console starts at "+Path, http.StatusNotFound)
 		return
 	}
 	p := pages[i]
 	if p.Vault = r.URL.Query().Get("vault"); (p.OfVault || p.Vault != "") && graven.CheckName(p.Vault) != nil {
-		http.Error(w, fmt.Sprintf("no vault is called %+.70q; choose one at %s", p.Vault, Path), http.StatusBadRequest)
+		http.Error(w, fmt.Sprintf("invalid vault name %+.70q; choose a vault at %s", p.Vault, Path), http.StatusBadRequest)
 		return
 	}
 	h.Set("Content-Type", "text/html; charset=utf-8")
@@ -148,11 +148,11 @@ func (c *console) refusal(r *http.Request) (status int, why string) {
 	from, err := url.Parse(origin)
 	switch {
 	case r.TLS == nil && net.ParseIP(host) == nil && !named(host):
-		return http.StatusMisdirectedRequest, fmt.Sprintf("the console does not answer to the name %+.255q; say that it is this server's with graven serve --public-url", host)
+		return http.StatusMisdirectedRequest, fmt.Sprintf("the console is not served under the host name %+.255q; to allow that name, start graven serve with a --public-url that contains it", host)
 	case origin != "" && r.Header.Get("Sec-Fetch-Site") != "same-origin" && (err != nil || from.Host != r.Host):
-		return http.StatusForbidden, fmt.Sprintf("pages of %+.255q get nothing of the console; open it by itself", origin)
+		return http.StatusForbidden, fmt.Sprintf("the console refuses requests from pages of another site, %+.255q; open the console directly", origin)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
-		return http.StatusMethodNotAllowed, "the console is only read: wanted GET"
+		return http.StatusMethodNotAllowed, "the console is read-only: use GET or HEAD"
 	}
 	return 0, ""
 }

@@ -24,9 +24,9 @@ start(async () => {
     await vault.update();
     const sample = { at: Date.now(), trip: performance.now() - began, size: vault.size };
     const status = await ifAllowed(vault.saidStatus());
-    const { writes } = (await (await ifAllowed(ask('How the server is', null, '/status')))?.json()) ?? {};
+    const { writes } = (await (await ifAllowed(ask('Server status', null, '/status')))?.json()) ?? {};
     live = [...live.slice(-299), { ...sample, ...writes && { count: writes.count, seconds: writes.seconds }, bytes: Number(status?.logBytes) + Number(status?.blockBytes) }];
-    const withheld = () => h('p', { class: 'quiet' }, 'This token is not told.');
+    const withheld = () => h('p', { class: 'quiet' }, 'Your access token does not allow viewing this figure.');
     fill($('rate'), chart(between(live, rate), perSecond));
     fill($('trip'), chart(live.map((s) => [s.at, s.trip]), milliseconds));
     fill($('bytes'), status ? chart(live.map((s) => [s.at, s.bytes]), size) : withheld());

@@ -10,16 +10,16 @@ async function* historyRows(vault, key, newest, move) {
     const { record } = await vault.record(version.seq);
     const compare = async () => {
       const before = await vault.key(key, version.seq - 1);
-      fill($('difference'), h('h2', {}, `What version ${version.n} has changed`), await differenceView(vault, before.version, version)).focus();
+      fill($('difference'), h('h2', {}, `Changes in version ${version.n}`), await differenceView(vault, before.version, version)).focus();
     };
     yield [number(version.n), recordLink(version.seq), time(record.time), foreign(record.actor ?? ''), version.live ? size(version.size) : 'deleted',
-      [button('Show', () => move(version.seq)), button('Differences', compare)]];
+      [button('Show', () => move(version.seq)), button('Show changes', compare)]];
   }
 }
 
 start(async () => {
   const key = parseKey(query.key ?? '');
-  if (key.length === 0) throw new Error('No key is named. Choose one under Keys.');
+  if (key.length === 0) throw new Error('No key is selected. Choose one on the Keys page.');
   fill($('subject'), foreign(key));
   const vault = await openVault();
   const now = await vault.key(key);
@@ -30,8 +30,8 @@ start(async () => {
   const move = await slider(vault, 'input', async (at) => {
     const proven = moves++ > 0 || at ? await vault.key(key, at) : now;
     const { version } = proven;
-    const absent = h('p', {}, version ? `None: it is proven that record ${number(version.seq)} has deleted it.` : `None: it is proven that this key ${at ? 'had none yet' : 'never had one'}.`);
-    const view = !version?.live ? absent : version.seq !== shown && ((await ifAllowed(valueView(vault, { ...version, key }))) ?? h('p', {}, 'This token may not read values.'));
+    const absent = h('p', {}, version ? `No value. The proof shows that record ${number(version.seq)} deleted this key.` : `No value. The proof shows that this key ${at ? 'had not been written yet' : 'has never been written'}.`);
+    const view = !version?.live ? absent : version.seq !== shown && ((await ifAllowed(valueView(vault, { ...version, key }))) ?? h('p', {}, 'Your access token does not allow reading values.'));
     return () => {
       shown = version?.seq;
       if (view) fill($('value'), view);

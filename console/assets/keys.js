@@ -15,9 +15,9 @@ start(async () => {
     const { count } = await vault.count(prefix, at);
     const [entries, next] = [list.entries.slice(0, shownRows), list.entries[shownRows]];
     return () => {
-      fill($('range'), `${number(entries.length)} of ${number(count)} keys, by the commit in record ${number(list.commit.seq)}. It is proven that none is left out`, from && [' from ', foreign(from), ' on'], '.');
+      fill($('range'), `${number(entries.length)} of ${number(count)} keys, as of the commit in record ${number(list.commit.seq)}. The proof shows that no key is omitted`, from && [', starting at ', foreign(from)], '.');
       fill($('pager'), from && link('keys', { prefix: query.prefix, at }, 'First'), next && link('keys', { prefix: query.prefix, from: formatKey(next.key), at }, 'Next'));
-      fill($('entries'), table('Keys', ['Key', 'Version', 'Record', 'Size', 'Type', 'Value'],
+      fill($('entries'), table('Keys', ['Key', 'Version', 'Record', 'Size', 'Type', 'Value hash'],
         entries.map((e) => [keyLink(e.key, at && list.commit.seq), number(e.n), recordLink(e.seq), size(e.size), foreign(e.type ?? ''), short(e.value)])));
       fill($('proof'), proofFile(list));
     };

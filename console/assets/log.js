@@ -9,7 +9,7 @@ const filtered = Boolean(query.kind || query.actor || query.prefix);
 
 function keys(record) {
   if (record.kind === 'commit' && record.state) return quiet('state ', short(record.state));
-  if (record.wide) return quiet(`${number(record.wide.count)} ops`);
+  if (record.wide) return quiet(`${number(record.wide.count)} operations`);
   const ops = record.ops?.filter((op) => op.op !== 'if') ?? [];
   return [ops.slice(0, 3).map((op) => [op.op !== 'put' && quiet(`${op.op} `), op.key && opKey(op), ' ']), ops.length > 3 && quiet(`and ${ops.length - 3} more`)];
 }
@@ -38,7 +38,7 @@ start(async () => {
     if (shown.length === shownRows) low = shown.at(-1).seq;
     const page = (text, to) => link('log', { kind: query.kind, actor: query.actor, prefix: query.prefix, to }, text);
     fill($('records'), table('Records', ['Record', 'Kind', 'Time', 'Actor', 'Keys'], shown.map((s) => s.row)));
-    fill($('range'), `${filtered ? 'All that match among records' : 'Records'} ${number(low)} to ${number(high - 1)}`);
+    fill($('range'), `${filtered ? 'All matches in records' : 'Records'} ${number(low)} to ${number(high - 1)}`);
     fill($('pager'), (query.to || query.time) && [page('Live'), !filtered && high < vault.size && page('Newer', high - 1 + shownRows)], low > 0 && page('Older', low - 1));
   };
 

@@ -28,12 +28,12 @@ async function card(listed) {
       const [published, status] = await Promise.all([now.size === last?.published.size ? last.published : vault.published(), ifAllowed(vault.saidStatus())]);
       if (!body.contains(document.activeElement)) {
         fill(body, vault.showVerdict(h('p', {})), facts({
-          Rate: last ? `${number((1000 * (now.size - last.size)) / (now.at - last.at))} records/s` : 'being measured',
-          'Last checkpoint': [`${number(published.size)} records, `, short(published.root)],
+          'Write rate': last ? `${number((1000 * (now.size - last.size)) / (now.at - last.at))} records/s` : 'measuring…',
+          'Latest checkpoint': [`${number(published.size)} records, root hash `, short(published.root)],
           Cosignatures: published.signatures.length > 1 ? cosigners(published) : 'none',
           'Newest record': status && [time(status.time), ' ', word()],
-          Size: status && [`${number(status.keys)} keys with Graven's own, ${size(Number(status.logBytes) + Number(status.blockBytes))} `, word()],
-          Health: status ? health(status, 'writable, no damage known') : health(listed, 'writable; this token is not told of damage'),
+          Size: status && [`${number(status.keys)} keys (including internal keys), ${size(Number(status.logBytes) + Number(status.blockBytes))} `, word()],
+          Health: status ? health(status, 'writable, no known damage') : health(listed, 'writable; your access token does not allow viewing damage reports'),
         }));
       }
       last = { ...now, published };
@@ -53,8 +53,8 @@ start(async () => {
   if (caught) await openVault(caught).catch((error) => alarm(Object.assign(error, { message: `${caught}: ${error.message}` })));
   const vaults = await listVaults();
   const gone = origins.keys().filter((name) => !vaults.some((v) => v.name === name));
-  if (gone.length > 0) fill($('problem'), 'This browser has seen vaults here that the server does not show to this token: ', foreign(gone.join(', ')));
-  if (vaults.length === 0) fill($('vaults'), 'There is no vault that this token may see.');
+  if (gone.length > 0) fill($('problem'), 'This browser has seen these vaults before, but the server does not list them for your access token: ', foreign(gone.join(', ')));
+  if (vaults.length === 0) fill($('vaults'), 'Your access token does not give access to any vault.');
   const more = async () => {
     const cards = vaults.splice(0, atOnce).map(card);
     fill($('more'), vaults.length > 0 && [button('More', more), vaults.map((v) => [link('log', { vault: v.name }, foreign(v.name)), ' '])]);

@@ -9,7 +9,7 @@ const under = (folder, bytes) => new Uint8Array([...utf8(folder), ...bytes]);
 /** The keys of the read ledger whose histories are a report. */
 function keysOf(report, of) {
   if (report === 'refused' || report === 'gap') return [utf8(report)];
-  if (of.length === 0) throw new Error('This report wants a key or a reader.');
+  if (of.length === 0) throw new Error('Enter a key or a reader for this report.');
   if (report === 'actor') return [under('actor/', of)];
   const ranges = Array.from({ length: Math.min(of.length, 1018) + 1 }, (_, n) => under('range/', of.subarray(0, n)));
   return [of.length > 1020 ? utf8(`long/${idOf(of).slice(7)}`) : under('key/', of), ...ranges, utf8('log')];
@@ -17,10 +17,10 @@ function keysOf(report, of) {
 
 function what(event) {
   const named = (name) => (event[`${name}64`] ? fromBase64(event[`${name}64`]) : event[name] !== undefined && utf8(event[name]));
-  if (event.answers) return [`up to ${number(event.answers)} answers may lack their records, from `, time(event.from)];
+  if (event.answers) return [`up to ${number(event.answers)} reads may be unrecorded, starting at `, time(event.from)];
   if (event.self) return 'the read ledger';
   if (named('key')) return keyLink(named('key'));
-  if (named('prefix')) return named('prefix').length > 0 ? ['keys that begin with ', foreign(named('prefix'))] : 'all keys';
+  if (named('prefix')) return named('prefix').length > 0 ? ['keys with the prefix ', foreign(named('prefix'))] : 'all keys';
   return foreign(event.query ?? 'the log');
 }
 
@@ -52,14 +52,14 @@ async function* counts(ledger, report) {
 
 start(async () => {
   const ledger = await openVault(`${document.body.dataset.vault}.reads`).catch((error) => {
-    throw error.code ? error : new Error(`${error.message} Reads are recorded after graven policy set --reads strict, and shown to the role audit.`);
+    throw error.code ? error : new Error(`${error.message} Reads are recorded only after an operator turns recording on (graven policy set --reads strict). Viewing them requires the audit role.`);
   });
   if (query.report) {
-    await growing($('report'), 'Reads', ['Record', 'Time', 'Reader', 'How', 'What', 'Purpose', 'Outcome'], events(ledger, keysOf(query.report, parseKey(query.of ?? ''))));
+    await growing($('report'), 'Reads', ['Record', 'Time', 'Reader', 'Method', 'Data requested', 'Purpose', 'Outcome'], events(ledger, keysOf(query.report, parseKey(query.of ?? ''))));
     return;
   }
   const [readers, keys] = [h('div', {}), h('div', {})];
-  fill($('report'), h('div', { class: 'halves' }, h('section', {}, h('h2', {}, 'Readers'), readers), h('section', {}, h('h2', {}, 'Keys that were asked for by name'), keys)));
-  await growing(readers, 'Readers', ['Reader', 'Reads', 'The last one'], counts(ledger, 'actor'), 20);
-  await growing(keys, 'Keys', ['Key', 'Reads', 'The last one'], counts(ledger, 'key'), 20);
+  fill($('report'), h('div', { class: 'halves' }, h('section', {}, h('h2', {}, 'Readers'), readers), h('section', {}, h('h2', {}, 'Keys requested by name'), keys)));
+  await growing(readers, 'Readers', ['Reader', 'Reads', 'Record of latest read'], counts(ledger, 'actor'), 20);
+  await growing(keys, 'Keys', ['Key', 'Reads', 'Record of latest read'], counts(ledger, 'key'), 20);
 });

@@ -3,9 +3,9 @@ import { $, facts, fill, foreign, number, recordLink, short, size, time } from '
 import { openVault } from './lib/vault.js';
 
 const columns = {
-  snapshot: { Number: (r) => r.number, 'Stands behind record': (r) => recordLink(r.position), Manifest: (r) => short(r.manifest) },
-  segment: { Level: (r) => r.level, Number: (r) => r.number, Root: (r) => short(r.root) },
-  block: { Class: (r) => r.class, Number: (r) => r.number ?? 'of chunks', Artifacts: (r) => number(r.count), Size: (r) => size(r.size), File: (r) => short(r.id) },
+  snapshot: { Number: (r) => r.number, 'Taken after record': (r) => recordLink(r.position), 'Manifest hash': (r) => short(r.manifest) },
+  segment: { Level: (r) => r.level, Number: (r) => r.number, 'Root hash': (r) => short(r.root) },
+  block: { Class: (r) => r.class, Number: (r) => r.number ?? 'none (chunk block)', Artifacts: (r) => number(r.count), Size: (r) => size(r.size), 'File hash': (r) => short(r.id) },
 };
 
 async function* rows(vault, kind) {
@@ -18,8 +18,8 @@ start(async () => {
   fill($('disk'), facts({
     Log: `${size(said.logBytes)}, ${number(said.size)} records`,
     Blocks: `${size(said.blockBytes)}, ${number(said.artifacts)} artifacts`,
-    Keys: `${number(said.keys)} with a value, ${number(said.versions)} versions; Graven's own, such as grants, count too`,
-    'Last read as a whole': said.scrubFinished ? time(said.scrubFinished) : 'not yet',
+    Keys: `${number(said.keys)} with a value, ${number(said.versions)} versions (including internal keys, such as grants)`,
+    'Last full integrity check': said.scrubFinished ? time(said.scrubFinished) : 'not yet',
     Damage: said.findings?.map(foreign) ?? 'none known',
   }));
   await Promise.all(Object.keys(columns).map((kind) => growing($(kind), `Records of kind ${kind}`, ['Record', 'Time', ...Object.keys(columns[kind])], rows(vault, kind), 5)));

@@ -6,9 +6,9 @@ import { $, code, facts, fill, foreign, h, number, pre, quiet, signatures, size 
 import { evidence, given, memory, witnesses } from './lib/trusted.js';
 
 async function bytesOf(input, most) {
-  if (input.files.length > 1) throw new Error(`These are ${input.files.length} files. Drop one at a time.`);
+  if (input.files.length > 1) throw new Error(`You dropped ${input.files.length} files. Drop one at a time.`);
   const [file] = input.files;
-  if (file?.size > most) throw new Error(`${file.name} has ${size(file.size)}; this page takes ${size(most)}. Use graven verify.`);
+  if (file?.size > most) throw new Error(`${file.name} is ${size(file.size)}, and this page accepts at most ${size(most)}. Use the command graven verify instead.`);
   return file && new Uint8Array(await file.arrayBuffer());
 }
 
@@ -18,22 +18,22 @@ const claims = {
   record: (r) => `This is record ${number(r.seq)} of the log.`,
   present: () => 'This is the newest version of the key.',
   absent: () => 'The key has no value.',
-  past: (r) => (r.version ? `This was the newest version of the key after record ${number(r.at)}.` : `The key had no version after record ${number(r.at)}.`),
-  history: (r) => `These are all versions of the key${r.at ? ` up to record ${number(r.at)}` : ''}, as the log links them.`,
-  list: (r) => (r.more ? `These are keys at one end of the range that ${then(r)}; there may be more.` : `These are all keys of the range that ${then(r)}.`),
-  count: (r) => `${number(r.count)} keys of the range ${then(r)}, as the log counts them.`,
-  consistency: (r) => `The first ${number(r.size)} records have the root ${r.root}.`,
-  op: () => 'The transaction has this op.',
-  signed: () => "The transaction is in the log and bears a signature. That it is the actor's is not checked here: see graven verify --signer.",
-  handover: (r) => `The log's key is now ${r.logKey}.`,
-  transition: () => 'The group leads from the state before it to the one that its commit names.',
+  past: (r) => (r.version ? `This was the newest version of the key after record ${number(r.at)}.` : `The key had not been written as of record ${number(r.at)}.`),
+  history: (r) => `These are all versions of the key${r.at ? ` up to record ${number(r.at)}` : ''}. Their order is the log's own claim.`,
+  list: (r) => (r.more ? `These are the first or last keys in the range that ${then(r)}. There may be more.` : `These are all keys in the range that ${then(r)}.`),
+  count: (r) => `${number(r.count)} keys in the range ${then(r)}. The count is the log's own claim.`,
+  consistency: (r) => `The first ${number(r.size)} records have the root hash ${r.root}.`,
+  op: () => 'The transaction contains this operation.',
+  signed: () => 'The transaction is in the log and carries a signature. This page does not check who signed it. To check that, run graven verify with --signer.',
+  handover: (r) => `The log's verifier key is now ${r.logKey}.`,
+  transition: () => 'Applying this group of records to the previous state gives the state that its commit declares.',
   rows: (r) => `These are ${r.whole ? 'all rows' : 'only the rows in one range of keys'} of the table ${r.table}${r.at ? `, as it was after record ${number(r.at)}` : ''}.`,
 };
 
 /** What can be said of a checkpoint beside the one that this browser keeps, without asking anybody. */
 function beside(checkpoint, known) {
-  if (!known) return 'This browser has seen no other checkpoint under this key.';
-  return known.size === checkpoint.size ? 'It is the newest that this browser has seen.' : `This browser has seen the log at ${number(known.size)} records. That both are of one history is not checked offline.`;
+  if (!known) return 'This browser has seen no other checkpoint for this verifier key.';
+  return known.size === checkpoint.size ? 'This is the newest checkpoint that this browser has seen.' : `This browser has seen the log at ${number(known.size)} records. This page works offline and cannot check that both checkpoints belong to the same history.`;
 }
 
 /** Fails if the log was caught before, or this checkpoint shows a second history, which is then remembered. */
@@ -51,22 +51,22 @@ async function check(file, value) {
   const origin = originOf(file);
   const known = memory.known(origin);
   const vkey = typed || known?.vkey;
-  if (!vkey) throw new Error(`The file says that it is of the log ${origin}, whose key this browser does not know. Enter it above.`);
+  if (!vkey) throw new Error(`The file names the log ${origin}, but this browser does not know its verifier key. Enter the verifier key above.`);
   const r = verify(file, [vkey, ...witnesses.keys()]);
   if (known?.vkey === vkey) await oneHistory(r.checkpoint, known);
-  if (value && !('version' in r)) throw new Error('A document can be held against a proof of one key alone. Load the page again to go on without it.');
-  if (value && (!r.version?.live || idOf(value) !== r.version.value)) throw new ProofError('proof', `The proof is sound, and the document is not its value: it has ${idOf(value)}.`);
+  if (value && !('version' in r)) throw new Error('A document can only be compared with a proof about a single key. Reload the page to verify this file without a document.');
+  if (value && (!r.version?.live || idOf(value) !== r.version.value)) throw new ProofError('proof', `The proof is valid, but the document does not match the proven value. The document's hash is ${idOf(value)}.`);
   const own = typed || given.get(origin);
   const rows = h('div', {});
   const versions = r.entries ?? r.versions ?? (r.version && [r.version]);
   if (r.rows) await growing(rows, 'Rows', r.columns.map(foreign), r.rows.map((cells) => cells.map((cell) => (cell === null ? quiet('NULL') : foreign(cell)))).values(), 100);
-  else if (versions) await growing(rows, 'Versions', ['Key', 'Version', 'Record', 'Size', 'Value'], versions.map((v) => [foreign(v.key), number(v.n), number(v.seq), v.live && size(v.size), v.live ? h('code', {}, v.value) : 'deleted']).values(), 100);
+  else if (versions) await growing(rows, 'Versions', ['Key', 'Version', 'Record', 'Size', 'Value hash'], versions.map((v) => [foreign(v.key), number(v.n), number(v.seq), v.live && size(v.size), v.live ? h('code', {}, v.value) : 'deleted']).values(), 100);
   return [
-    h('p', { class: own ? 'good' : 'doubt' }, `✓ Verified in this browser, by the key that ${own ? 'you gave' : 'the server named first'}. `, foreign(claims[r.kind](r)), value && ' The document is its value.'),
-    known && known.vkey !== vkey && h('p', { class: 'problem' }, 'This browser knows that log by another key: ', code(known.vkey)),
-    facts({ About: code(r.subject), Log: foreign(origin), Checkpoint: `${number(r.checkpoint.size)} records. ${beside(r.checkpoint, known?.vkey === vkey && known.checkpoint)}` }),
+    h('p', { class: own ? 'good' : 'doubt' }, `✓ Verified in this browser, using the verifier key that ${own ? 'you entered' : 'the server supplied on your first visit'}. `, foreign(claims[r.kind](r)), value && ' The document matches the proven value.'),
+    known && known.vkey !== vkey && h('p', { class: 'problem' }, 'This browser has a different verifier key for this log: ', code(known.vkey)),
+    facts({ Subject: code(r.subject), Log: foreign(origin), Checkpoint: `${number(r.checkpoint.size)} records. ${beside(r.checkpoint, known?.vkey === vkey && known.checkpoint)}` }),
     rows, r.line && pre(r.line), h('h2', {}, 'Signatures'), signatures(r.checkpoint),
-    h('p', { class: 'quiet' }, 'Not proven: that nothing newer exists, that others were shown the same log, and that its state follows from all its records.'),
+    h('p', { class: 'quiet' }, 'This proof does not show that its checkpoint is the newest, that others were shown the same log, or that the log computed its state correctly from all its records.'),
     r.kind === 'record' ? merklePath(r) : r.steps && statePath(r),
   ];
 }

@@ -51,12 +51,12 @@ story('logging in and out, by the keyboard', async ({ page, context, sees, calm,
   assert.equal(await page.evaluate(() => crypto.subtle), undefined);
   await page.locator('#token:focus').waitFor();
   await page.keyboard.type('a-token-that-is-none\n');
-  await sees('#problem', 'does not know this token');
+  await sees('#problem', 'does not recognise this access token');
   await page.keyboard.press('Control+A');
   await page.keyboard.type(`${auditor}\n`);
   await page.waitForURL(/\/keys/); // the address of the login has next=keys
   await calm();
-  await sees('#verdict.doubt', 'the key that the server named first');
+  await sees('#verdict.doubt', 'the verifier key that the server supplied on your first visit');
   for (const key of ['Tab', 'Enter', 'Tab', 'Tab']) await page.keyboard.press(key); // past the menu and the link in the verdict
   await page.keyboard.type('limits/\n');
   await sees('#range', '1 of 1 keys');
@@ -67,7 +67,7 @@ story('logging in and out, by the keyboard', async ({ page, context, sees, calm,
   assert.equal(await page.evaluate(() => sessionStorage.length), 0);
 
   const other = sh('graven init --store namesake --origin ledger.example/main');
-  for (const [path, submit] of [['login', 'Log in'], ['trust', 'Trust it']]) {
+  for (const [path, submit] of [['login', 'Log in'], ['trust', 'Trust this key']]) {
     await page.goto(`${server.site}/console/${path}`);
     await idle();
     await page.fill('#vkey', other);
@@ -76,7 +76,7 @@ story('logging in and out, by the keyboard', async ({ page, context, sees, calm,
   }
   await press('Forget');
   await sees('#logs', 'None.');
-  await press('Trust it');
+  await press('Trust this key');
   await calm();
   await sees('#logs', other);
 });
@@ -85,7 +85,7 @@ story('every page: weight, first paint, accessibility, narrow screens', async ({
   await login(server, vkey);
   await visit('trust');
   await page.fill('#vkey', witness.vkeys[0]);
-  await press('Trust it');
+  await press('Trust this key');
   const devtools = await context.newCDPSession(page);
   await devtools.send('Network.enable');
   await devtools.send('Network.setCacheDisabled', { cacheDisabled: true });
@@ -163,11 +163,11 @@ story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
 
 story('who has read what, and what a reader is told', async ({ page, login, visit, sees }) => {
   await login(server, '', doctor);
-  await sees('#vaults', 'not told of damage');
+  await sees('#vaults', 'does not allow viewing damage reports');
   await sees('#vaults', 'the log itself ML-DSA-44');
   await sees('#vaults a', /^Log$/);
   await visit('checkpoints?vault=trial');
-  await sees('#changes', 'the role audit');
+  await sees('#changes', 'requires the audit role');
   await page.setViewportSize({ width: 380, height: 800 });
   assert.ok(await page.locator('#published mark').evaluate((e) => e.getBoundingClientRect().right < innerWidth), '"not checked" is out of sight');
   await login(server);
@@ -186,12 +186,12 @@ story('travelling in time', async ({ page, login, visit, sees, press, picture })
   await page.fill('#slider', String(first.seq));
   await sees('#value', '"limit":100');
   await page.press('#slider', 'ArrowLeft');
-  await sees('#value', 'had none yet');
+  await sees('#value', 'had not been written yet');
   await page.fill('#time', new Date(Date.parse(second.time) + 1000).toISOString().slice(0, 19).replace(/:00$/, ''));
   await press('Go');
   await press('As JSON');
   await sees('#value', '"id": 12345678901234567890, "limit": 250');
-  await press('Differences');
+  await press('Show changes');
   assert.deepEqual(await page.locator('#difference :is(del, ins)').allTextContents(), ['-   "limit": 250', '+   "limit": 900']);
   await picture('key', true);
   await visit(`keys?vault=main&prefix=limits/&at=${first.seq - 1}`);
@@ -235,7 +235,7 @@ story('proof files are verified offline', async ({ page, context, idle, sees, re
   await context.setOffline(true);
   const file = prove('orders/0000007 --cosigned');
   await drop(file);
-  await sees('#problem', 'whose key this browser does not know');
+  await sees('#problem', 'this browser does not know its verifier key');
   await page.fill('#vkey', vkey);
   for (const words of ['nothing', '--record 9', '--list limits/', '--count orders/', '--history limits/desk-1', '--consistency 5', '--record 2 --op 0', '--transition 2', `limits/desk-1 --at ${written.limits[0].seq}`]) {
     await drop(prove(words));
@@ -247,10 +247,10 @@ story('proof files are verified offline', async ({ page, context, idle, sees, re
   await red('Verification failed');
   await drop(file);
   await page.setInputFiles('#document', { name: 'order.json', mimeType: 'text/plain', buffer: Buffer.from('{"order":7}') });
-  await sees('#result .good', 'The document is its value');
+  await sees('#result .good', 'The document matches the proven value');
   await picture('verify');
   await page.setInputFiles('#document', { name: 'other.json', mimeType: 'text/plain', buffer: Buffer.from('{"order":8}') });
-  await red('the document is not its value');
+  await red('the document does not match the proven value');
 });
 
 story('a tampered answer turns the page red', async ({ page, login, visit, red, idle }) => {
@@ -284,7 +284,7 @@ story('a server that is rolled back, forked or exchanged turns it red; a new key
   };
   await small.put('k', 'pay 100');
   await login(small, key);
-  for (const [store, why] of [['yesterday', 'has less of this log'], ['forked', 'two histories']]) {
+  for (const [store, why] of [['yesterday', 'shows fewer records than this log signed'], ['forked', 'two histories']]) {
     await visit('log?vault=main');
     await become(store);
     await red(why); // while one looks on
@@ -302,7 +302,7 @@ story('a server that is rolled back, forked or exchanged turns it red; a new key
   }
   sh(`graven --server ${small.url} --log-key ${key} key rotate`);
   await visit('key?vault=main&key=k');
-  await sees('#verdict.good', 'by the key that you gave');
+  await sees('#verdict.good', 'using the verifier key that you entered');
   await login(small, key); // with the old one, as he always does
   await become('exchanged');
   await visit('log?vault=main', idle);
@@ -328,8 +328,8 @@ story('an honest server: its key changes between two answers', async ({ page, lo
   await visit('trust');
   await page.fill('#vkey', sh('graven --store turning key').split('\n')[0]);
   await page.keyboard.press('Enter');
-  await sees('#alarm', 'If it was rotated');
-  for (const [fail, why] of [[(route) => route.abort(), 'does not answer'], [(route) => route.fulfill({ status: 502 }), '502']]) {
+  await sees('#alarm', 'If the key was rotated');
+  for (const [fail, why] of [[(route) => route.abort(), 'is not responding'], [(route) => route.fulfill({ status: 502 }), '502']]) {
     await page.route('**/handover', fail);
     await visit('key?vault=main&key=k', idle);
     assert.equal(await text('#alarm') + await text('#value'), '');
@@ -365,7 +365,7 @@ story('an honest server: it is away for a moment', async ({ page, context, login
   await press('More');
   await page.fill('#slider', '5');
   await idle();
-  assert.deepEqual([await page.inputValue('#slider'), /not complete/.test(await text('#history')), await text('#alarm')], [position, true, '']);
+  assert.deepEqual([await page.inputValue('#slider'), /is incomplete/.test(await text('#history')), await text('#alarm')], [position, true, '']);
 });
 
 story('an honest server: looking at a read ledger does not fill it', async ({ page, login, visit }) => {
@@ -377,18 +377,18 @@ story('an honest server: looking at a read ledger does not fill it', async ({ pa
 story('misleading: true proofs of another vault, of too little, of another question', async ({ page, login, visit, idle, sees, press, text }) => {
   await tamper(page, 'ListVaults', ({ vaults }) => ({ vaults: [{ ...vaults[0], name: 'x'.repeat(50_000) }, vaults.find((v) => v.name === 'trial')] }));
   await login(server, vkey);
-  await sees('.doubt', 'You gave no key for this log');
+  await sees('.doubt', 'You entered no verifier key for this log');
   assert.ok(await page.evaluate(() => JSON.stringify(localStorage).length < 50_000));
   await tamper(page, 'ListVaults', ({ vaults }) => ({ vaults: [{ ...vaults[0], name: 'main.reads' }] }));
   await tamper(page, 'Prove', (said, asked, ask) => ask({ vault: 'main' }));
   await visit('reads?vault=main');
-  await sees('#verdict.doubt', 'the log of the vault main, not of main.reads');
+  await sees('#verdict.doubt', 'belongs to the vault main, not to main.reads');
   await page.unrouteAll();
 
   await visit('keys?vault=main&prefix=orders/%0A');
   await sees('.problem', 'orders/U+000A');
   await visit('keys?vault=main&prefix=orders/&from=p');
-  await sees('#range', 'left out from p on');
+  await sees('#range', 'omitted, starting at p.');
   await visit('key?vault=main&key=limits/desk-1%20');
   await sees('#subject', 'desk-1U+0020');
   await visit(`key?vault=main&key=${'a%01'.repeat(500)}`);
@@ -399,7 +399,7 @@ story('misleading: true proofs of another vault, of too little, of another quest
   assert.match(sh((await text('#calls pre:has-text("curl"):has-text(";id;")')).replace(server.site, server.url)), /absent/);
   await visit('trust');
   await page.fill('#vkey', `x${witness.vkeys[0]}`);
-  await press('Trust it');
+  await press('Trust this key');
   await sees('#problem', 'Copy the key again');
 
   await visit('verify');
@@ -423,7 +423,7 @@ story('misleading: an alarm holds in every tab and on every page', async ({ page
   await login(one, key.split('\n')[0]);
   await visit('checkpoints?vault=main');
   await page.route('**/ListRecords', (route) => route.continue({ postData: { ...route.request().postDataJSON(), limit: 1 } }));
-  await visit('checkpoints?vault=main', () => red('leaves out authority document 1'));
+  await visit('checkpoints?vault=main', () => red('omitted authority document 1'));
   await page.unrouteAll();
 
   await visit('key?vault=main&key=k');
@@ -479,7 +479,7 @@ story('hostile keys, values and names are shown harmlessly', async ({ page, logi
   await sees('h2', script);
   await harmless();
   await page.click('h2 a');
-  await sees('body', 'no vault is called');
+  await sees('body', 'invalid vault name');
   assert.equal(await page.evaluate(() => document.contentType), 'text/plain');
 });
 

@@ -52,12 +52,12 @@ export async function ask(what, cli, path, body) {
   };
   for (let tries = 1; ; tries++) {
     const answer = await fetch(server + path, { method: body ? 'POST' : 'GET', headers, body, cache: 'no-store', redirect: 'error', signal: body && AbortSignal.timeout(60_000) }).catch(() => {
-      throw new ApiError('unavailable', 'The server does not answer. What is shown was verified before.');
+      throw new ApiError('unavailable', 'The server is not responding. This page shows only what was loaded earlier.');
     });
     if (answer.ok) return answer;
     if (answer.status === 403) calls.delete(what); // it would fail for who copies it
     const said = await answer.json().catch(() => null);
-    if (answer.status !== 503 || tries === 5) throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server says: ${said?.message ?? answer.status}`);
+    if (answer.status !== 503 || tries === 5) throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? answer.status}`);
     await new Promise((go) => setTimeout(go, tries * 1000 * (0.5 + Math.random()))); // it is busy, or bounds the rate
   }
 }
@@ -68,4 +68,4 @@ export async function call(what, cli, method, message) {
   return (await ask(what, cli, `/graven.v1.LedgerService/${method}`, body)).json();
 }
 
-export const listVaults = async () => (await call('The vaults', ['vault', 'list'], 'ListVaults', {})).vaults ?? [];
+export const listVaults = async () => (await call('List of vaults', ['vault', 'list'], 'ListVaults', {})).vaults ?? [];

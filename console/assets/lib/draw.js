@@ -25,7 +25,7 @@ function path(label, root, steps, leaf) {
 /** The tile of C2SP tlog-tiles that holds the subtree of these records, in a log of a size. */
 function tileOf(from, to, size) {
   const height = Math.log2(to - from);
-  if (!Number.isInteger(height)) return 'the right edge';
+  if (!Number.isInteger(height)) return 'right edge, in no single tile';
   const span = 256 ** Math.floor(height / 8);
   const index = Math.floor(from / span / 256);
   const width = Math.floor(size / span) - index * 256;
@@ -43,7 +43,7 @@ export function merklePath({ seq, leaf, path: hashes, checkpoint: { size, root }
     [from, to] = seq < split ? [from, split] : [split, to];
     return step;
   });
-  return path('Merkle tree', [`the signed root of ${number(size)} records`, root], steps, subtree(seq, seq + 1, leaf));
+  return path('Merkle tree', [`signed root hash of ${number(size)} records`, root], steps, subtree(seq, seq + 1, leaf));
 }
 
 /** Of a key that is proven present or absent. */
@@ -51,22 +51,22 @@ export function statePath({ key, version, steps, commit }) {
   const name = (bytes) => `\u2066${formatKey(bytes).replace(/^(.{24}).+/su, '$1…')}\u2069`;
   const turns = steps.map(({ key: border, side, sibling }) => ({
     side,
-    beside: [`${side === 'left' ? 'from' : 'before'} ${name(border)}`, `${sibling.hash.slice(0, 8)}… ${number(sibling.live)} with a value`],
+    beside: [`${side === 'left' ? 'keys from' : 'keys before'} ${name(border)}`, `${sibling.hash.slice(0, 8)}… keys with a value: ${number(sibling.live)}`],
   }));
-  return path('State tree', [`the state root in record ${number(commit.seq)}`, commit.state], turns, [name(key), version ? `version ${version.n}` : 'would be here, and is not']);
+  return path('State tree', [`state root hash in record ${number(commit.seq)}`, commit.state], turns, [name(key), version ? `version ${version.n}` : 'absent: this would be its position']);
 }
 
 /** A line through points of [milliseconds, value]; `unit` writes a value. */
 export function chart(points, unit) {
-  if (points.length < 2) return h('p', { class: 'quiet' }, 'Waiting for a second point.');
+  if (points.length < 2) return h('p', { class: 'quiet' }, 'Waiting for more data.');
   const [left, right, top, bottom] = [110, 585, 34, 170];
   const [first, last] = [points[0][0], points.at(-1)[0]];
   const most = Math.max(...points.map(([, value]) => value)) || 1;
   const x = (when) => left + ((right - left) * (when - first)) / (last - first || 1);
   const y = (value) => bottom - ((bottom - top) * value) / most;
   const text = (at, up, anchor, words) => svg('text', { x: at, y: up, 'text-anchor': anchor, class: 'quiet' }, words);
-  const newest = `last: ${unit(points.at(-1)[1])}`;
-  return svg('svg', { class: 'chart', viewBox: '0 0 600 200', role: 'img', 'aria-label': `From ${utc(first)} to ${utc(last)}; at most ${unit(most)}; ${newest}` },
+  const newest = `latest: ${unit(points.at(-1)[1])}`;
+  return svg('svg', { class: 'chart', viewBox: '0 0 600 200', role: 'img', 'aria-label': `From ${utc(first)} to ${utc(last)}; maximum ${unit(most)}; ${newest}` },
     [0, most / 2, most].map((value) => [svg('path', { d: `M${left} ${y(value)}H${right}` }), text(left - 8, y(value) + 4, 'end', unit(value))]),
     text(right, 20, 'end', newest), text(left, 190, 'start', utc(first)), text(right, 190, 'end', utc(last)),
     svg('path', { class: 'way', d: `M${points.map(([when, value]) => `${x(when)} ${y(value)}`).join('L')}` }));

@@ -11,8 +11,8 @@ export function enterKey(text) {
     return true;
   } catch (error) {
     if (error.code !== 'signature') throw error;
-    alarm(new Error('This browser knows that log by another key. One of the two is wrong, or the log has changed its key.'));
-    $('alarm').append(h('p', {}, 'If it was rotated, enter none: this browser follows the handover. Otherwise, if you are sure of this one: under ', link('trust', {}, 'Trust'), ' save the checkpoint, forget the log, and enter the key again.'));
+    alarm(new Error('This browser has a different verifier key for this log. Either one of the two keys is wrong, or the signing key was rotated.'));
+    $('alarm').append(h('p', {}, 'If the key was rotated, you do not need to enter the new one: this browser verifies the handover automatically. Otherwise, if you are sure that your key is correct, open the ', link('trust', {}, 'Trust'), ' page, save the checkpoint, forget the log, and enter the key again.'));
     return false;
   }
 }

@@ -7,7 +7,7 @@ export const query = Object.fromEntries(new URLSearchParams(location.search));
 
 /** A whole number of the address, or undefined. */
 export function queryNumber(name) {
-  if (query[name] && !/^\d{1,15}$/.test(query[name])) throw new Error(`"${name}" in the address is ${query[name]}; wanted the number of a record.`);
+  if (query[name] && !/^\d{1,15}$/.test(query[name])) throw new Error(`The URL parameter "${name}" must be a record number, but it is ${query[name]}.`);
   return query[name] ? Number(query[name]) : undefined;
 }
 
@@ -23,8 +23,8 @@ export function remember(name, value) {
 export const isLie = (error) => error instanceof ProofError && error.code !== 'version';
 
 const headlines = {
-  rollback: 'The server has less of this log than it has signed before',
-  fork: 'This log has signed two histories',
+  rollback: 'Possible rollback: the server shows fewer records than this log signed before',
+  fork: 'This log has signed two histories that contradict each other',
   damaged: 'This log contradicts itself',
 };
 
@@ -36,7 +36,7 @@ export function alarm(error) {
     h('h2', {}, '✗ ', headlines[error.code] ?? 'Verification failed'),
     h('p', {}, foreign(error.message)),
     files.length > 0 && [
-      h('p', {}, 'Keep these files, and show them to those who rely on the log. What this browser remembers is under ', link('trust', {}, 'Trust'), '.'),
+      h('p', {}, 'Save these files as evidence, and share them with everyone who relies on this log. The ', link('trust', {}, 'Trust'), ' page shows what this browser remembers about the log.'),
       h('p', {}, files.map(([name, content]) => saveButton(`Save ${name}`, name, content))),
     ]);
 }
@@ -80,7 +80,7 @@ export function start(work) {
   addEventListener('pageshow', (event) => event.persisted && location.reload()); // it may be behind a logout, or an alarm
   action(work)();
   const odd = Object.values(query).find(hides); // a form would show a harmless question, and the page the answer to another
-  if (odd) $('verdict').after(h('p', { class: 'problem' }, 'The address asks for ', foreign(odd), ', with characters that a form does not show.'));
+  if (odd) $('verdict').after(h('p', { class: 'problem' }, 'The URL asks for ', foreign(odd), ', which contains characters that are invisible in the form.'));
 }
 
 /** Does something again and again while the page can be seen, and is not red. */
@@ -123,7 +123,7 @@ export const saveButton = (text, name, content) => button(text, () => {
 
 /** A proof's file, to be read and taken along. */
 export const proofFile = ({ file }) => h('details', {},
-  h('summary', {}, 'The proof'), h('p', {}, saveButton('Save it', 'graven.proof', file)), pre(file.length > 30_000 ? `${file.slice(0, 30_000)}…` : file));
+  h('summary', {}, 'Proof file'), h('p', {}, saveButton('Save the proof', 'graven.proof', file)), pre(file.length > 30_000 ? `${file.slice(0, 30_000)}…` : file));
 
 /** A table of what an iterator yields, `step` rows at a time. */
 export async function growing(element, label, heads, iterator, step = 10) {
@@ -133,7 +133,7 @@ export async function growing(element, label, heads, iterator, step = 10) {
     try {
       for (let n = 0; n < step && !next.done; n++, next = await iterator.next()) rows.push(next.value);
     } catch (error) { // which has ended the iterator
-      fill(element, table(label, heads, rows), h('p', { class: 'problem' }, 'This table is not complete. Load the page again.'));
+      fill(element, table(label, heads, rows), h('p', { class: 'problem' }, 'This table is incomplete. Reload the page.'));
       throw error;
     }
     fill(element, table(label, heads, rows), !next.done && h('p', {}, button('More', async ({ target }) => {

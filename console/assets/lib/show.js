@@ -47,7 +47,7 @@ export function parseKey(text) {
   try {
     return text.startsWith('b64:') ? fromBase64(text.slice(4)) : utf8(text);
   } catch {
-    throw new Error('Behind b64: a key wants base64.');
+    throw new Error('A key that starts with b64: must continue with valid base64.');
   }
 }
 
@@ -76,7 +76,7 @@ export function foreign(it) {
 export const pre = (text) => h('pre', { tabindex: 0 }, visible(text, '\n\t'));
 export const code = (text) => h('code', {}, foreign(text));
 export const quiet = (...text) => h('span', { class: 'quiet' }, text);
-export const word = () => h('span', { class: 'word' }, "the server's word");
+export const word = () => h('span', { class: 'word', title: 'Reported by the server, without a proof' }, 'unverified');
 export const short = (hash) => h('code', { title: hash }, `${hash.slice(0, hash.startsWith('sha256:') ? 19 : 12)}…`);
 
 const numbers = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
@@ -125,10 +125,10 @@ export const keyLink = (key, at) => link('key', { key: formatKey(key), at }, for
 export const opKey = (op) => (op.space ? [quiet(`space ${op.space}: `), foreign(op.key)] : keyLink(op.key));
 
 export function signatures(checkpoint) {
-  return table('Signatures', ['Signed by', 'Algorithm', 'In this browser', 'At'], checkpoint.signatures.map((s) => [
+  return table('Signatures', ['Signed by', 'Algorithm', 'Verification', 'Time'], checkpoint.signatures.map((s) => [
     foreign(s.name),
     s.algorithm,
-    s.checked ? '✓ verified' : h('mark', {}, s.algorithm === 'ML-DSA-44' ? 'not checked' : 'not checked: its key is not known here'),
+    s.checked ? '✓ verified' : h('mark', {}, s.algorithm === 'ML-DSA-44' ? 'not checked' : 'not checked: unknown verifier key'),
     s.checked && s.seconds ? time(s.seconds * 1000) : '',
   ]));
 }

@@ -33,11 +33,11 @@ export const evidence = ({ alarm, vkey, checkpoint }, file) => ({
 export function trust(text) {
   const vkey = text.trim().split(/\s/)[0];
   const [, name, encoded] = /^([^+]+)\+[0-9a-f]{8}\+([A-Za-z0-9+/]{44})$/.exec(vkey) ?? [];
-  if (!name) throw new Error('That is no Ed25519 verifier key: wanted NAME+8 hex digits+44 characters, as the first line of graven key.');
+  if (!name) throw new Error('This is not an Ed25519 verifier key. Expected NAME+8 hex digits+44 characters, as in the first line that graven key prints.');
   try {
     parseKey(vkey); // a wrong one of a witness would make every proof fail
   } catch (error) {
-    throw new Error(`Copy the key again: ${error.message}.`);
+    throw new Error(`The verifier key is invalid: ${error.message}. Copy the key again.`);
   }
   if (fromBase64(encoded)[0] === 4) {
     witnesses.set(vkey, '');

@@ -34,7 +34,7 @@ function asText(bytes) {
   const most = binary ? 256 : shownBytes;
   return [
     pre(binary ? Array.from(bytes.subarray(0, most), (b, i) => hex(b) + (i % 16 === 15 ? '\n' : ' ')).join('') : text),
-    bytes.length > most && h('p', { class: 'quiet' }, `These are the first ${size(most)}. All ${size(bytes.length)} were verified.`),
+    bytes.length > most && h('p', { class: 'quiet' }, `Only the first ${size(most)} are shown. All ${size(bytes.length)} were verified.`),
   ];
 }
 
@@ -55,14 +55,14 @@ export async function valueView(vault, version) {
     const type = previews.find(([magic]) => magic.test(String.fromCharCode(...bytes.subarray(0, 12))))?.[1];
     const json = bytes.length <= shownBytes && indented(textOf(bytes) ?? '');
     fill(view, h('p', {},
-      Boolean(type || json) && button('As it is', () => fill(body, asText(bytes))),
+      Boolean(type || json) && button('Raw', () => fill(body, asText(bytes))),
       Boolean(json) && button('As JSON', () => fill(body, pre(json))),
       type && button(type === 'application/pdf' ? 'As PDF' : 'As image', () => fill(body, preview(bytes, type))),
       saveButton('Save', `record-${version.seq}.${type?.split('/')[1] ?? 'bin'}`, bytes)), body);
   };
   if (version.size <= shownBytes) await load();
   else if (version.size <= mostBytes) fill(view, h('p', {}, button(`Fetch and verify ${size(version.size)}`, load)));
-  else fill(view, h('p', {}, `${size(version.size)} are too many for a browser. graven get fetches and verifies them.`));
+  else fill(view, h('p', {}, `This value is too large for a browser (${size(version.size)}). Use the command graven get to fetch and verify it.`));
   return view;
 }
 
@@ -94,13 +94,13 @@ function difference(a, b) {
 export async function differenceView(vault, before, after) {
   const versions = [before, after].map((v) => (v?.live ? v : null));
   const sizes = versions.map((v) => size(v?.size)).join(' before, ');
-  if (versions[0]?.value === versions[1]?.value) return h('p', {}, 'The bytes are the same.');
-  if (versions.some((v) => v?.size > comparedBytes)) return h('p', {}, `They differ, and are too long to be compared here: ${sizes} after.`);
+  if (versions[0]?.value === versions[1]?.value) return h('p', {}, 'The two versions have identical content.');
+  if (versions.some((v) => v?.size > comparedBytes)) return h('p', {}, `The versions differ, but are too large to compare here: ${sizes} after.`);
   const values = await Promise.all(versions.map((v) => (v ? vault.value(v) : new Uint8Array())));
   const texts = values.map((bytes) => textOf(bytes));
   if (texts.includes(null)) {
     const first = values[0].findIndex((byte, i) => byte !== values[1][i]);
-    return h('p', {}, `They are no text, and differ from byte ${first < 0 ? values[0].length : first} on: ${sizes} after.`);
+    return h('p', {}, `The versions cannot be compared as text. They first differ at byte ${first < 0 ? values[0].length : first}. Size: ${sizes} after.`);
   }
   const json = texts.map((text) => indented(text) ?? text);
   const lines = difference(...(json[0] === json[1] ? texts : json).map((text) => (text ? text.split('\n') : [])));
@@ -114,5 +114,5 @@ export async function differenceView(vault, before, after) {
       room -= line.length + 10;
     } else if (near(i - 1)) view.append(h('div', {}, '…'));
   }
-  return [view, room <= 0 && h('p', { class: 'problem' }, 'More differs than is shown here. Save both versions to compare them.')];
+  return [view, room <= 0 && h('p', { class: 'problem' }, 'There are more changes than can be shown here. Save both versions to compare them.')];
 }

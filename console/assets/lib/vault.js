@@ -11,10 +11,10 @@ const atFlag = (at) => (at ? ['--at', at] : []);
 
 /** Opens a vault, this page's unless another is named, and comes to its newest checkpoint. */
 export async function openVault(name = document.body.dataset.vault, listed = undefined) {
-  if (!/^[a-z0-9][a-z0-9._-]{0,62}$/.test(name)) throw new Error('No vault can have this name.'); // a long one would fill the storage
+  if (!/^[a-z0-9][a-z0-9._-]{0,62}$/.test(name)) throw new Error('This is not a valid vault name.'); // a long one would fill the storage
   if (!memory.known(origins.get(name) ?? '')) {
     const said = listed ?? (await listVaults()).find((v) => v.name === name);
-    if (!said?.vkeys) throw new Error(said?.notWritable ?? `The server shows you no vault "${name}".`);
+    if (!said?.vkeys) throw new Error(said?.notWritable ?? `The vault "${name}" does not exist, or your access token does not give access to it.`);
     const origin = said.vkeys[0].split('+')[0];
     if (!memory.known(origin)) memory.trust(said.vkeys[0]);
     origins.set(name, origin);
@@ -46,7 +46,7 @@ class Vault {
 
   get #known() {
     const known = memory.known(this.origin);
-    if (!known) throw new Error('This log was forgotten in another tab. Load the page again.');
+    if (!known) throw new Error('This log was removed from the Trust page in another tab. Reload the page.');
     return known;
   }
 
@@ -54,7 +54,7 @@ class Vault {
   #call(what, words, method, message) { return call(what, this.#cli(words), method, { vault: this.name, ...message }); }
   #get(what, words, route, path = '') { return ask(what, this.#cli(words), `/${route}/${encodeURIComponent(this.name)}${path}`); }
 
-  #grown = async (sizes) => (await this.#call('That the log has only grown', ['prove', '--consistency', sizes[0]], 'ProveConsistency', { oldSizes: sizes })).proofs ?? [];
+  #grown = async (sizes) => (await this.#call('Proof that the log has only grown', ['prove', '--consistency', sizes[0]], 'ProveConsistency', { oldSizes: sizes })).proofs ?? [];
 
   /** Fetches a file, opens it with the log's key, and holds its checkpoint against the memory. */
   async #proven(fetchFile, open, since = this.#known.checkpoint?.size ?? 0, again = true) {
@@ -84,7 +84,7 @@ class Vault {
       return open(this.#known.vkey);
     } catch (error) {
       if (error.code !== 'signature') throw error;
-      const handover = await this.#get('Who signs for the log now', null, 'log', '/handover').then(bytesOf, (failed) => Promise.reject(failed.code === 'unavailable' ? failed : error));
+      const handover = await this.#get('Handover to the current signing key', null, 'log', '/handover').then(bytesOf, (failed) => Promise.reject(failed.code === 'unavailable' ? failed : error));
       await memory.follow(handover, this.#grown);
       return open(this.#known.vkey);
     }
@@ -97,36 +97,36 @@ class Vault {
   showVerdict(element) {
     const own = given.get(this.origin);
     const name = names.get(this.origin);
-    const which = name !== this.name && (name ? [' But it is the log of the vault ', foreign(name), `, not of ${this.name}.`] : ` That it is the vault ${this.name} is the server's word.`);
+    const which = name !== this.name && (name ? [' However, this log belongs to the vault ', foreign(name), `, not to ${this.name}.`] : ` The server's claim that this log belongs to the vault ${this.name} is unverified.`);
     const unused = given.keys().filter((origin) => !memory.known(origin)?.checkpoint);
     element.className = own && !which ? 'good' : 'doubt';
-    return fill(element, '✓ Verified in this browser: ', foreign(this.origin), ` at ${number(this.size)} records, `,
-      own ? ['by the key that you gave.', which] : ['by the key that the server named first. ', link('trust', {}, 'Compare it with yours'), '.'],
-      !own && unused.length > 0 && [' You gave no key for this log, only for: ', foreign(unused.join(', '))]);
+    return fill(element, '✓ Verified in this browser: ', foreign(this.origin), ` with ${number(this.size)} records, `,
+      own ? ['using the verifier key that you entered.', which] : ['using the verifier key that the server supplied on your first visit. ', link('trust', {}, 'Compare it with your own copy'), '.'],
+      !own && unused.length > 0 && [' You entered no verifier key for this log, only for: ', foreign(unused.join(', '))]);
   }
 
   /** Comes to the newest checkpoint. */
-  update() { return this.#prove('The newest checkpoint', ['--consistency', 1], 'size:1'); }
+  update() { return this.#prove('Newest checkpoint', ['--consistency', 1], 'size:1'); }
 
-  rootAt(size) { return this.#prove('An earlier root', ['--consistency', size], `size:${size}`); }
-  record(seq) { return this.#prove('A record', ['--record', seq], `record:${seq}`); }
-  count(prefix, at) { return this.#prove('How many keys there are', ['--count', formatKey(prefix), ...atFlag(at)], subjects.count({ prefix, at })); }
+  rootAt(size) { return this.#prove('Earlier root hash', ['--consistency', size], `size:${size}`); }
+  record(seq) { return this.#prove('Record', ['--record', seq], `record:${seq}`); }
+  count(prefix, at) { return this.#prove('Number of keys', ['--count', formatKey(prefix), ...atFlag(at)], subjects.count({ prefix, at })); }
 
   /** The checkpoint that readers of the log get, with its cosignatures. It may be a little behind. */
   async published() {
-    const fetchFile = async () => (await this.#get('The published checkpoint', ['checkpoint', '--cosigned'], 'log', '/checkpoint')).text();
+    const fetchFile = async () => (await this.#get('Published checkpoint', ['checkpoint', '--cosigned'], 'log', '/checkpoint')).text();
     return (await this.#proven(fetchFile, (note, vkeys) => ({ checkpoint: openCheckpoint(note, vkeys) }), 0)).checkpoint;
   }
 
   /** A key now, or right after a record. */
   key(key, at) {
-    if (!at) return this.#prove('A key', [formatKey(key)], subjects.key(key));
-    return this.#prove('A key as it was', [formatKey(key), ...atFlag(at)], subjects.past(key, { at }));
+    if (!at) return this.#prove('Current version of a key', [formatKey(key)], subjects.key(key));
+    return this.#prove('Earlier version of a key', [formatKey(key), ...atFlag(at)], subjects.past(key, { at }));
   }
 
   list({ prefix, from, limit, at }) {
     const words = ['--list', formatKey(prefix), '--limit', limit, ...(from ? ['--from', formatKey(from)] : []), ...atFlag(at)];
-    return this.#prove('A list of keys', words, subjects.list({ prefix, from, limit, at }));
+    return this.#prove('List of keys', words, subjects.list({ prefix, from, limit, at }));
   }
 
   /** The versions of a key from one on down, each when it is wanted: a whole history may be too long for a page. */
@@ -143,13 +143,13 @@ class Vault {
     };
     const { records } = await this.#proven(fetchFile, (file, vkeys) => {
       const { records: lines, edge = [] } = said;
-      if (!Array.isArray(lines) || lines.length === 0 || lines.length > to - from) throw lie(`The server does not show records ${from} to ${to - 1}, which it has signed.`);
+      if (!Array.isArray(lines) || lines.length === 0 || lines.length > to - from) throw lie(`The server did not return records ${from} to ${to - 1}, although the log has signed them.`);
       const tree = new Tree(from, edge);
       for (const line of lines) tree.append(String(line));
       const { root, checkpoint } = verify(file, vkeys, { subject: `size:${tree.size}` });
-      if (root !== tree.root()) throw lie(`Records ${from} to ${tree.size - 1} are not those that the log has signed.`);
+      if (root !== tree.root()) throw lie(`Records ${from} to ${tree.size - 1} do not match what the log has signed.`);
       const parsed = lines.map((line) => parseRecord(String(line)));
-      if (parsed.some((record, i) => record.seq !== from + i)) throw new ProofError('damaged', `One of records ${from} to ${tree.size - 1} says that it is another.`);
+      if (parsed.some((record, i) => record.seq !== from + i)) throw new ProofError('damaged', `One of records ${from} to ${tree.size - 1} has the wrong record number.`);
       return { checkpoint, records: parsed };
     });
     return from + records.length < to ? [...records, ...(await this.records(from + records.length, to))] : records;
@@ -158,12 +158,12 @@ class Vault {
   /** Records of a rare kind, the newest first. Which they are the server says; of documents only which is the newest. */
   async *ofKind(kind) {
     let due; // the number of the next document
-    const missing = () => lie(`The server leaves out ${kind} document ${due}.`);
+    const missing = () => lie(`The server omitted ${kind} document ${due}.`);
     for (let before = this.size, full = true; full; ) {
-      const { records = [] } = await this.#call(`Where records of kind ${kind} are`, null, 'ListRecords', { kind, before, limit: 20 });
+      const { records = [] } = await this.#call(`Records of kind ${kind}`, null, 'ListRecords', { kind, before, limit: 20 });
       for (const line of records) {
         const { record } = await this.record(parseRecord(String(line)).seq);
-        if (record.kind !== kind || record.seq >= before) throw lie(`Record ${record.seq} is not the next of kind ${kind}.`);
+        if (record.kind !== kind || record.seq >= before) throw lie(`The server listed record ${record.seq} as the next record of kind ${kind}, but it is not.`);
         if (due && record.number !== due) throw missing();
         if (record.doc) due = record.number - 1;
         before = record.seq;
@@ -182,7 +182,7 @@ class Vault {
       if ((await this.record(middle)).record.time <= time) low = middle;
       else high = middle;
     }
-    if (low < 0) throw new Error(`The log begins after ${time}. Choose a later time.`);
+    if (low < 0) throw new Error(`The log has no records at or before ${time}. Choose a later time.`);
     return low;
   }
 
@@ -194,23 +194,23 @@ class Vault {
 
   /** The ops of a transaction, also of a wide one. */
   async ops(record) {
-    return record.ops ?? wideOps(record, await bytesOf(await this.#get('The ops of a wide transaction', ['show', record.seq], 'records', `/${record.seq}`)));
+    return record.ops ?? wideOps(record, await bytesOf(await this.#get('Operations of a large transaction', ['show', record.seq], 'records', `/${record.seq}`)));
   }
 
   /** The bytes of a version, or with `op` of that op of record `seq`. */
   async value({ key, seq, op, value, size }) {
     let bytes;
     if (op !== undefined) {
-      bytes = await bytesOf(await this.#get('A value', ['get', '--record', seq, '--op', op], 'records', `/${seq}/${op}`));
+      bytes = await bytesOf(await this.#get('Value', ['get', '--record', seq, '--op', op], 'records', `/${seq}/${op}`));
     } else if (size <= 1 << 20) { // by a way on which a key may also be ".."
-      bytes = fromBase64((await this.#call('A value', ['get', formatKey(key), '--at', seq], 'Get', { key64: toBase64(key), at: { seq } })).value ?? '');
+      bytes = fromBase64((await this.#call('Value', ['get', formatKey(key), '--at', seq], 'Get', { key64: toBase64(key), at: { seq } })).value ?? '');
     } else {
-      bytes = await bytesOf(await this.#get('A value', ['get', formatKey(key), '--at', seq], 'values', `/${Array.from(key, (b) => `%${hex(b)}`).join('')}?seq=${seq}`));
+      bytes = await bytesOf(await this.#get('Value', ['get', formatKey(key), '--at', seq], 'values', `/${Array.from(key, (b) => `%${hex(b)}`).join('')}?seq=${seq}`));
     }
-    if (bytes.length !== size || idOf(bytes) !== value) throw lie(`The server has sent ${bytes.length} bytes that are not the value of record ${seq}: ${size} bytes, ${value}.`);
+    if (bytes.length !== size || idOf(bytes) !== value) throw lie(`The server sent ${bytes.length} bytes that do not match the value in record ${seq}. Expected ${size} bytes with the hash ${value}.`);
     return bytes;
   }
 
-  saidStatus() { return this.#call('How the vault is', ['status'], 'GetStatus', {}); }
-  async saidWitnesses() { return (await this.#get('How its witnesses are', ['witnesses'], 'witnesses')).json(); }
+  saidStatus() { return this.#call('Vault status', ['status'], 'GetStatus', {}); }
+  async saidWitnesses() { return (await this.#get('Witness status', ['witnesses'], 'witnesses')).json(); }
 }
