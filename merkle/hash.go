@@ -33,7 +33,7 @@ func (h Hash) Append(dst []byte) []byte { return base64.StdEncoding.AppendEncode
 // [ErrSyntax].
 func ParseHash(s string) (Hash, error) {
 	if len(s) != textSize {
-		return Hash{}, fmt.Errorf("%w: a hash of %d characters, wanted %d", ErrSyntax, len(s), textSize)
+		return Hash{}, fmt.Errorf("%w: a hash of %d characters, expected %d", ErrSyntax, len(s), textSize)
 	}
 	var text [textSize]byte
 	copy(text[:], s)

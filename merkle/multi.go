@@ -71,14 +71,14 @@ func divide(indices []uint64, mid uint64) (left, right []uint64) {
 // checkIndices refuses indices that do not ascend within a tree.
 func checkIndices(indices []uint64, size uint64) error {
 	if len(indices) == 0 {
-		return fmt.Errorf("%w: no leaf of a tree of size %d", ErrRange, size)
+		return fmt.Errorf("%w: no leaf was selected in a tree of size %d", ErrRange, size)
 	}
 	for i, index := range indices {
 		if index >= size {
 			return fmt.Errorf("%w: index %d in a tree of size %d", ErrRange, index, size)
 		}
 		if i > 0 && index <= indices[i-1] {
-			return fmt.Errorf("%w: index %d behind index %d", ErrRange, index, indices[i-1])
+			return fmt.Errorf("%w: index %d follows index %d, expected ascending order", ErrRange, index, indices[i-1])
 		}
 	}
 	return nil
@@ -99,7 +99,7 @@ func MultiRoot(indices []uint64, size uint64, leaves, path []Hash) (root, before
 	f := multiFold{leaves: leaves, path: path}
 	root, before, some := f.fold(indices, 0, size)
 	if f.short || len(f.path) > 0 {
-		return Hash{}, Hash{}, fmt.Errorf("%w: %d leaves in size %d: got %d hashes, %d are left over, too few: %v", ErrPathLength, len(indices), size, len(path), len(f.path), f.short)
+		return Hash{}, Hash{}, fmt.Errorf("%w: %d leaves in a tree of size %d: got %d hashes, %d are left over, too few: %v", ErrPathLength, len(indices), size, len(path), len(f.path), f.short)
 	}
 	if !some {
 		before = EmptyRoot()
@@ -166,7 +166,7 @@ func TreeBefore(indices []uint64, size uint64, path []Hash) (Tree, error) {
 	var spans []span
 	multiSpans(indices, 0, size, &spans)
 	if len(spans) != len(path) {
-		return Tree{}, fmt.Errorf("%w: %d leaves in size %d: got %d hashes, wanted %d", ErrPathLength, len(indices), size, len(path), len(spans))
+		return Tree{}, fmt.Errorf("%w: %d leaves in a tree of size %d: got %d hashes, expected %d", ErrPathLength, len(indices), size, len(path), len(spans))
 	}
 	t := Tree{size: indices[0]}
 	for i, s := range spans {

@@ -44,7 +44,7 @@ func InclusionProof(index, size uint64, r HashReader) ([]Hash, error) {
 // r's.
 func ConsistencyProof(oldSize, newSize uint64, r HashReader) ([]Hash, error) {
 	if oldSize > newSize {
-		return nil, fmt.Errorf("%w: no proof from size %d to the smaller %d", ErrRange, oldSize, newSize)
+		return nil, fmt.Errorf("%w: no proof from size %d to the smaller size %d", ErrRange, oldSize, newSize)
 	}
 	if oldSize == 0 || oldSize == newSize {
 		return nil, nil

@@ -13,7 +13,7 @@ import (
 // checkSubtree refuses leaves that are no subtree of a tree of the given size.
 func checkSubtree(start, end, size uint64) error {
 	if start >= end || end > size || bits.Len64(end-start-1) > bits.TrailingZeros64(start) {
-		return fmt.Errorf("%w: [%d, %d) is no subtree of size %d", ErrRange, start, end, size)
+		return fmt.Errorf("%w: [%d, %d) is not a subtree of a tree of size %d", ErrRange, start, end, size)
 	}
 	return nil
 }
@@ -55,11 +55,11 @@ func VerifySubtree(start, end, size uint64, sub, root Hash, path []Hash) error {
 		return err
 	}
 	if want := subtreeLen(start, end, size); len(path) != want {
-		return fmt.Errorf("%w: subtree [%d, %d) of size %d has %d, wanted %d", ErrPathLength, start, end, size, len(path), want)
+		return fmt.Errorf("%w: subtree [%d, %d) of size %d has %d hashes, expected %d", ErrPathLength, start, end, size, len(path), want)
 	}
 	gotSub, gotRoot := subtreeRoots(start, end, size, sub, path)
 	if gotSub != sub || gotRoot != root {
-		return fmt.Errorf("%w: subtree [%d, %d) of size %d: got %v in %v, wanted %v in %v", ErrRoot, start, end, size, gotSub, gotRoot, sub, root)
+		return fmt.Errorf("%w: subtree [%d, %d) of size %d: got %v in %v, expected %v in %v", ErrRoot, start, end, size, gotSub, gotRoot, sub, root)
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (r *tileHashReader) ReadHashes(ids []NodeID) ([]Hash, error) {
 				return nil, err
 			}
 			if len(tile) != width {
-				return nil, fmt.Errorf("merkle: %s has %d hashes, wanted %d", t.Path(), len(tile), width)
+				return nil, fmt.Errorf("merkle: %s has %d hashes, expected %d", t.Path(), len(tile), width)
 			}
 			tiles[t] = tile
 		}

@@ -31,13 +31,13 @@ func TileText(hashes []Hash) []byte {
 // error wraps [ErrSyntax] and says which line is wrong.
 func ParseTileText(text []byte) ([]Hash, error) {
 	if len(text) != TileTextSize {
-		return nil, fmt.Errorf("%w: a tile's text of %d bytes, wanted %d", ErrSyntax, len(text), TileTextSize)
+		return nil, fmt.Errorf("%w: a tile's text has %d bytes, expected %d", ErrSyntax, len(text), TileTextSize)
 	}
 	hashes := make([]Hash, TileWidth)
 	for i := range hashes {
 		line := text[i*tileLine : (i+1)*tileLine]
 		if line[textSize] != '\n' {
-			return nil, fmt.Errorf("%w: line %d of a tile's text does not end at its byte %d", ErrSyntax, i+1, textSize)
+			return nil, fmt.Errorf("%w: line %d of a tile's text does not end at byte %d", ErrSyntax, i+1, textSize)
 		}
 		h, err := parseHash(line[:textSize])
 		if err != nil {
@@ -62,7 +62,7 @@ func TileBytes(hashes []Hash) []byte {
 // 256. The error wraps [ErrSyntax].
 func ParseTileBytes(data []byte, width int) ([]Hash, error) {
 	if width < 1 || width > TileWidth || len(data) != width*HashSize {
-		return nil, fmt.Errorf("%w: a tile of %d bytes, wanted %d hashes of %d", ErrSyntax, len(data), width, HashSize)
+		return nil, fmt.Errorf("%w: a tile of %d bytes, expected %d hashes of %d bytes", ErrSyntax, len(data), width, HashSize)
 	}
 	hashes := make([]Hash, width)
 	for i := range hashes {

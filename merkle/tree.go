@@ -147,10 +147,10 @@ func readHashes(r HashReader, ids []NodeID) ([]Hash, error) {
 	}
 	hashes, err := r.ReadHashes(ids)
 	if err != nil {
-		return nil, fmt.Errorf("merkle: reading %d hashes from node %v on: %w", len(ids), ids[0], err)
+		return nil, fmt.Errorf("merkle: reading %d hashes starting at node %v: %w", len(ids), ids[0], err)
 	}
 	if len(hashes) != len(ids) {
-		return nil, fmt.Errorf("merkle: a reader gave %d hashes, wanted %d", len(hashes), len(ids))
+		return nil, fmt.Errorf("merkle: the hash reader returned %d hashes, expected %d", len(hashes), len(ids))
 	}
 	return hashes, nil
 }

@@ -47,7 +47,7 @@ func InclusionRoot(index, size uint64, leaf Hash, path []Hash) (Hash, error) {
 		return Hash{}, fmt.Errorf("%w: index %d in a tree of size %d", ErrRange, index, size)
 	}
 	if want := InclusionLen(index, size); len(path) != want {
-		return Hash{}, fmt.Errorf("%w: inclusion of index %d in size %d has %d, wanted %d",
+		return Hash{}, fmt.Errorf("%w: inclusion of index %d in size %d has %d hashes, expected %d",
 			ErrPathLength, index, size, len(path), want)
 	}
 	h := leaf
@@ -76,7 +76,7 @@ func VerifyInclusion(index, size uint64, leaf, root Hash, path []Hash) error {
 		return err
 	}
 	if got != root {
-		return fmt.Errorf("%w: inclusion of index %d in size %d: got %v, wanted %v", ErrRoot, index, size, got, root)
+		return fmt.Errorf("%w: inclusion of index %d in size %d: got %v, expected %v", ErrRoot, index, size, got, root)
 	}
 	return nil
 }
@@ -91,10 +91,10 @@ func VerifyInclusion(index, size uint64, leaf, root Hash, path []Hash) error {
 // [ErrPathLength] and [ErrRoot].
 func VerifyConsistency(oldSize, newSize uint64, oldRoot, newRoot Hash, path []Hash) error {
 	if oldSize > newSize {
-		return fmt.Errorf("%w: consistency from size %d to the smaller %d", ErrRange, oldSize, newSize)
+		return fmt.Errorf("%w: consistency from size %d to the smaller size %d", ErrRange, oldSize, newSize)
 	}
 	if want := ConsistencyLen(oldSize, newSize); len(path) != want {
-		return fmt.Errorf("%w: consistency of size %d with %d has %d, wanted %d",
+		return fmt.Errorf("%w: consistency of size %d with %d has %d hashes, expected %d",
 			ErrPathLength, oldSize, newSize, len(path), want)
 	}
 	gotOld, gotNew := oldRoot, newRoot
@@ -110,11 +110,11 @@ func VerifyConsistency(oldSize, newSize uint64, oldRoot, newRoot Hash, path []Ha
 		gotOld, gotNew = subtreeRoots(0, oldSize, newSize, oldRoot, path)
 	}
 	if gotOld != oldRoot {
-		return fmt.Errorf("%w: consistency of size %d with %d: got old root %v, wanted %v",
+		return fmt.Errorf("%w: consistency of size %d with %d: got old root %v, expected %v",
 			ErrRoot, oldSize, newSize, gotOld, oldRoot)
 	}
 	if gotNew != newRoot {
-		return fmt.Errorf("%w: consistency of size %d with %d: got new root %v, wanted %v",
+		return fmt.Errorf("%w: consistency of size %d with %d: got new root %v, expected %v",
 			ErrRoot, oldSize, newSize, gotNew, newRoot)
 	}
 	return nil
@@ -129,7 +129,7 @@ func ConsistencyRoot(oldSize, newSize uint64, newRoot Hash, path []Hash) (Hash, 
 	switch {
 	case oldSize >= newSize, len(path) != ConsistencyLen(oldSize, newSize): // as below
 	case oldSize&(oldSize-1) == 0:
-		return Hash{}, fmt.Errorf("%w: consistency of size %d with %d does not hold the old root", ErrRange, oldSize, newSize)
+		return Hash{}, fmt.Errorf("%w: consistency of size %d with %d does not contain the old root", ErrRange, oldSize, newSize)
 	default:
 		oldRoot, _ = subtreeRoots(0, oldSize, newSize, Hash{}, path)
 	}

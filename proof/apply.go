@@ -25,7 +25,7 @@ func Apply(edit *state.Edit, seq uint64, ops []record.Op, lines [][]byte) error 
 			return err
 		}
 		if op.Prev != old.Seq || op.N != old.N+1 { // of a new key both are 0
-			return fmt.Errorf("%w %d: op %d for %s has prev %d and n %d, the version before it is number %d of record %d",
+			return fmt.Errorf("%w %d: op %d for %s has prev %d and n %d, but the previous version is version %d in record %d",
 				ErrDamaged, seq, i, record.FormatSubject(op.Space, op.Key), op.Prev, op.N, old.N, old.Seq)
 		}
 		if there {

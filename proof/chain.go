@@ -83,9 +83,9 @@ func (p ChainProof) Encode() ([]byte, error) {
 	}
 	switch {
 	case p.At > 0 && !p.Time.IsZero():
-		return nil, fmt.Errorf("%w key proof: it is about seq %d and a time", ErrInvalid, p.At)
+		return nil, fmt.Errorf("%w key proof: both seq %d and a time are given, expected only one", ErrInvalid, p.At)
 	case !p.Around.fits(p.Time):
-		return nil, fmt.Errorf("%w key proof: the records around a time, wanted with one and only with one", ErrInvalid)
+		return nil, fmt.Errorf("%w key proof: the records around a time must be given if and only if the subject has a time", ErrInvalid)
 	}
 	out, _, err := p.key().appendState(fmt.Appendf(nil, "%s\nclaim %s\nsubject %s", keyHeader, claim, subject))
 	if err != nil {
@@ -136,7 +136,7 @@ func parseChainProof(file []byte) (p ChainProof, err error) {
 	}
 	text, ok := r.field("subject ")
 	if !ok {
-		return p, r.fail("behind it: wanted `subject {…}`")
+		return p, r.fail("expected the next line to be `subject {…}`")
 	}
 	var m record.Moment
 	if p.Space, p.Key, m, err = record.ParseSubjectAt(string(text)); err != nil {
@@ -144,7 +144,7 @@ func parseChainProof(file []byte) (p ChainProof, err error) {
 	}
 	p.At, p.Time, p.Whole = m.At, m.Time, claim == claimHistory
 	if m == (record.Moment{}) && claim == claimPast {
-		return p, r.fail("subject %s, wanted `at` or `time` in it", clip(text))
+		return p, r.fail("subject %s, expected `at` or `time` in it", clip(text))
 	}
 	key := p.key()
 	if err := key.parseState(&r); err != nil {
@@ -152,7 +152,7 @@ func parseChainProof(file []byte) (p ChainProof, err error) {
 	}
 	p.Op, p.State = key.Op, key.State
 	if p.Commit, ok = r.field("commit "); !ok {
-		return p, r.fail("behind it: wanted `commit {…}`")
+		return p, r.fail("expected the next line to be `commit {…}`")
 	}
 	if p.Around, err = r.around(p.Time); err != nil {
 		return p, err
@@ -174,7 +174,7 @@ func parseChainProof(file []byte) (p ChainProof, err error) {
 		return p, err
 	}
 	if again, err := p.Encode(); err != nil || !bytes.Equal(again, file) {
-		return p, fmt.Errorf("%w proof file: it is not spelled as its content is", ErrFormat)
+		return p, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	return p, nil
 }
@@ -190,13 +190,13 @@ func (r *lineReader) evidence() (e Evidence, ok bool, err error) {
 	}
 	number, op, cut := bytes.Cut(text, []byte{' '})
 	if e.Number, ok = parseDecimal(number, record.MaxOps); !ok || !cut {
-		return e, false, r.fail("wanted `wide`, the number of the op, and its line")
+		return e, false, r.fail("expected `wide`, the number of the op, and its line")
 	}
 	e.Op = op
 	if text, ok := r.field("siblings "); ok {
 		raw, ok := decodeB64(text)
 		if !ok || len(raw) == 0 || len(raw)%merkle.HashSize != 0 {
-			return e, false, r.fail("`siblings` is not canonical base64 of whole hashes")
+			return e, false, r.fail("`siblings` is not canonical base64 of complete hashes")
 		}
 		for part := range slices.Chunk(raw, merkle.HashSize) {
 			e.Siblings = append(e.Siblings, merkle.Hash(part))
@@ -246,7 +246,7 @@ func (p *ChainProof) versions() ([]Version, error) {
 	for i := range p.Older {
 		seq, line, err := p.Older[i].op(stored)
 		if err != nil {
-			return nil, fmt.Errorf("version %d from the newest: %w", i+1, err)
+			return nil, fmt.Errorf("version %d, counting from the newest: %w", i+1, err)
 		}
 		op, _, err := opLeaf(line, stored)
 		if err != nil {
@@ -269,7 +269,7 @@ func (e *Evidence) transaction() (*record.Record, *record.Tx, error) {
 		return nil, nil, err
 	}
 	if (tx.Wide != nil) != (e.Op != nil) {
-		return nil, nil, fmt.Errorf("%w: record %d is wide: %v, and its op line is given: %v", ErrProof, rec.Seq, tx.Wide != nil, e.Op != nil)
+		return nil, nil, fmt.Errorf("%w: record %d requires an op line if and only if it is a wide transaction (wide: %v, op line given: %v)", ErrProof, rec.Seq, tx.Wide != nil, e.Op != nil)
 	}
 	if tx.Wide != nil {
 		err := merkle.VerifyInclusion(e.Number, tx.Wide.Count, record.OpDigest(e.Op), tx.Wide.Root, e.Siblings)
@@ -289,7 +289,7 @@ func transactionOf(rec *record.Record) (*record.Tx, error) {
 	if rec.Kind == record.KindTx {
 		return nil, fmt.Errorf("%w: %w", ErrUnknownVersion, record.Unsupported(rec))
 	}
-	return nil, fmt.Errorf("%w: record %d is of kind %q, wanted a transaction", ErrProof, rec.Seq, rec.Kind)
+	return nil, fmt.Errorf("%w: record %d is of kind %q, expected a transaction", ErrProof, rec.Seq, rec.Kind)
 }
 
 // op finds the op line of a stored key in the evidence.
@@ -324,10 +324,10 @@ func (p *ChainProof) proveRecords(versions []Version, records recordSet, c Check
 		return Commit{}, err
 	}
 	if commit.Seq != c.Size-1 {
-		return Commit{}, fmt.Errorf("%w: the commit is record %d of %d: only the state of the last record is that of now", ErrProof, commit.Seq, c.Size)
+		return Commit{}, fmt.Errorf("%w: the commit is record %d of %d, but only the last record gives the current state", ErrProof, commit.Seq, c.Size)
 	}
 	if p.At >= commit.Seq {
-		return Commit{}, fmt.Errorf("%w: the claim is about seq %d, the past ends before commit %d", ErrProof, p.At, commit.Seq)
+		return Commit{}, fmt.Errorf("%w: the claim is about seq %d, expected a seq before commit %d", ErrProof, p.At, commit.Seq)
 	}
 	if err := records.add(commit.Seq, p.Commit); err != nil {
 		return Commit{}, err
@@ -342,7 +342,7 @@ func (p *ChainProof) proveRecords(versions []Version, records recordSet, c Check
 		return Commit{}, err
 	}
 	if body.Root != before {
-		return Commit{}, fmt.Errorf("%w %d of %q: it says that the root before it is %s, but that is %s", ErrDamaged, commit.Seq, c.Origin, body.Root, before)
+		return Commit{}, fmt.Errorf("%w %d of %q: it declares the preceding root as %s, but that root is %s", ErrDamaged, commit.Seq, c.Origin, body.Root, before)
 	}
 	return commit, nil
 }
@@ -358,7 +358,7 @@ func (p *ChainProof) prove(newest Claim, versions []Version) (Claim, error) {
 	}
 	if now.N == 0 || p.At > 0 && p.State.Leaf.Created > p.At { // never, or not yet
 		if len(versions) > 0 {
-			return nil, fmt.Errorf("%w: %d older versions, wanted none", ErrProof, len(versions))
+			return nil, fmt.Errorf("%w: %d older versions, expected none", ErrProof, len(versions))
 		}
 		return p.claim(Version{}, nil), nil
 	}
@@ -370,13 +370,13 @@ func (p *ChainProof) prove(newest Claim, versions []Version) (Claim, error) {
 			return nil, err
 		}
 		if !ok {
-			return nil, fmt.Errorf("%w: a version more than the way has", ErrProof)
+			return nil, fmt.Errorf("%w: the proof has more versions than the claim requires", ErrProof)
 		}
 		if v.Seq != seq || v.N != n {
-			return nil, fmt.Errorf("%w: version %d of record %d follows version %d of record %d, wanted version %d of record %d", ErrProof, v.N, v.Seq, last.N, last.Seq, n, seq)
+			return nil, fmt.Errorf("%w: version %d in record %d follows version %d in record %d, expected version %d in record %d", ErrProof, v.N, v.Seq, last.N, last.Seq, n, seq)
 		}
 		if v.N == 1 && v.Seq != p.State.Leaf.Created { // the link that led here has said so
-			return nil, fmt.Errorf("%w %d: it wrote version 1, the state says record %d did", ErrDamaged, v.Seq, p.State.Leaf.Created)
+			return nil, fmt.Errorf("%w %d: it wrote version 1, but the state says that record %d did", ErrDamaged, v.Seq, p.State.Leaf.Created)
 		}
 		if err := checkOlder(v, p.State.Leaf.Created); err != nil {
 			return nil, err
@@ -384,7 +384,7 @@ func (p *ChainProof) prove(newest Claim, versions []Version) (Claim, error) {
 		all = append(all, v)
 	}
 	if _, n, ok, err := p.step(&all[len(all)-1]); ok || err != nil {
-		return nil, fmt.Errorf("%w: the way ends before version %d: %w", ErrProof, n, err)
+		return nil, fmt.Errorf("%w: the chain of versions ends before version %d: %w", ErrProof, n, err)
 	}
 	return p.claim(all[len(all)-1], all), nil
 }
@@ -412,7 +412,7 @@ func (p *ChainProof) step(v *Version) (seq, n uint64, ok bool, err error) {
 		return 0, 0, false, fmt.Errorf("%w proof file: op line: %w", ErrFormat, err)
 	}
 	if op.Prev == 0 || op.Prev >= v.Seq { // checkLinks has seen it: no way leads back or around
-		return 0, 0, false, fmt.Errorf("%w %d: version %d, after record %d was asked for, has no older one", ErrDamaged, v.Seq, v.N, p.At)
+		return 0, 0, false, fmt.Errorf("%w %d: version %d links to no older version, but the claim about record %d requires one", ErrDamaged, v.Seq, v.N, p.At)
 	}
 	if behind && op.Skip > p.At {
 		return op.Skip, record.J(v.N), true, nil

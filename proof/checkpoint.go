@@ -48,7 +48,7 @@ func (c Checkpoint) check() string {
 		return err.Error()
 	}
 	if c.Size > MaxSize {
-		return fmt.Sprintf("size %d, wanted at most %d", c.Size, uint64(MaxSize))
+		return fmt.Sprintf("size %d, expected at most %d", c.Size, uint64(MaxSize))
 	}
 	return c.checkEmpty()
 }
@@ -56,7 +56,7 @@ func (c Checkpoint) check() string {
 // checkEmpty is the one rule that is about the tree and not about how it is spelled.
 func (c Checkpoint) checkEmpty() string {
 	if empty := merkle.EmptyRoot(); c.Size == 0 && c.Root != empty {
-		return fmt.Sprintf("size 0 with root %s, wanted %s", c.Root, empty)
+		return fmt.Sprintf("size 0 with root %s, expected %s", c.Root, empty)
 	}
 	return ""
 }
@@ -69,7 +69,7 @@ func ParseCheckpointText(text []byte) (Checkpoint, error) {
 		return Checkpoint{}, err
 	}
 	if len(extension) > 0 {
-		return Checkpoint{}, fmt.Errorf("%w checkpoint: %s behind the third line, wanted nothing", ErrFormat, clip(extension))
+		return Checkpoint{}, fmt.Errorf("%w checkpoint: unexpected text %s after the third line", ErrFormat, clip(extension))
 	}
 	if wrong := c.checkEmpty(); wrong != "" {
 		return Checkpoint{}, fmt.Errorf("%w checkpoint: %s", ErrFormat, wrong)
@@ -86,12 +86,12 @@ func CutCheckpointText(text []byte) (c Checkpoint, extension []byte, err error) 
 	rest, ok := text, false
 	for i := range lines {
 		if lines[i], rest, ok = cutLine(rest); !ok {
-			return Checkpoint{}, nil, fmt.Errorf("%w checkpoint: %d lines, wanted 3: origin, size, root", ErrFormat, i)
+			return Checkpoint{}, nil, fmt.Errorf("%w checkpoint: %d lines, expected 3: origin, size, root", ErrFormat, i)
 		}
 	}
 	size, ok := parseDecimal(lines[1], MaxSize)
 	if !ok {
-		return Checkpoint{}, nil, fmt.Errorf("%w checkpoint: size %s, wanted a decimal number up to %d", ErrFormat, clip(lines[1]), uint64(MaxSize))
+		return Checkpoint{}, nil, fmt.Errorf("%w checkpoint: size %s, expected a decimal number up to %d", ErrFormat, clip(lines[1]), uint64(MaxSize))
 	}
 	root, err := merkle.ParseHash(string(lines[2]))
 	if err != nil {
@@ -102,7 +102,7 @@ func CutCheckpointText(text []byte) (c Checkpoint, extension []byte, err error) 
 		return Checkpoint{}, nil, fmt.Errorf("%w checkpoint: %w", ErrFormat, err)
 	}
 	if len(rest) > 0 && (rest[0] == '\n' || rest[len(rest)-1] != '\n' || bytes.Contains(rest, []byte("\n\n"))) {
-		return Checkpoint{}, nil, fmt.Errorf("%w checkpoint: %s behind the third line: wanted lines that are not empty", ErrFormat, clip(rest))
+		return Checkpoint{}, nil, fmt.Errorf("%w checkpoint: %s after the third line, expected non-empty lines", ErrFormat, clip(rest))
 	}
 	return c, rest, nil
 }
@@ -140,7 +140,7 @@ func (s *Signer) SignCheckpoint(c Checkpoint) ([]byte, error) {
 		return nil, fmt.Errorf("%w checkpoint: %s", ErrInvalid, wrong)
 	}
 	if c.Origin != s.Origin() {
-		return nil, fmt.Errorf("%w: the key signs for %q, the checkpoint is of %q", ErrOrigin, s.Origin(), c.Origin)
+		return nil, fmt.Errorf("%w: the signing key is for %q, but the checkpoint is for %q", ErrOrigin, s.Origin(), c.Origin)
 	}
 	text := c.Text()
 	sig := NoteSignature{Name: s.Origin(), ID: s.key.vkey.id, Sig: ed25519.Sign(s.key.ed, text)}
@@ -208,7 +208,7 @@ func OpenCosigned(note []byte, vkeys ...VKey) (c Checkpoint, seconds uint64, err
 		}
 	}
 	if !signed {
-		return Checkpoint{}, 0, fmt.Errorf("%w: none of the %d cosigners that are known has signed the checkpoint of %q at size %d", ErrSignature, len(vkeys), c.Origin, c.Size)
+		return Checkpoint{}, 0, fmt.Errorf("%w: none of the %d known cosigners has signed the checkpoint of %q at size %d", ErrSignature, len(vkeys), c.Origin, c.Size)
 	}
 	return c, seconds, nil
 }
@@ -249,10 +249,10 @@ func (n Note) checkLog(c Checkpoint, vkeys []VKey) error {
 		}
 	}
 	if len(wanted) == 0 {
-		return fmt.Errorf("%w: the checkpoint is of %q, wanted %s", ErrOrigin, c.Origin, logNames(vkeys))
+		return fmt.Errorf("%w: the checkpoint is for %q, expected %s", ErrOrigin, c.Origin, logNames(vkeys))
 	}
 	if !signed {
-		return fmt.Errorf("%w: none of the log's key %s", ErrSignature, someOf(wanted, " or "))
+		return fmt.Errorf("%w: no signature by the log's key %s", ErrSignature, someOf(wanted, " or "))
 	}
 	return nil
 }
@@ -266,7 +266,7 @@ func logNames(vkeys []VKey) string {
 		}
 	}
 	if len(names) == 0 {
-		return "one that an Ed25519 key is known for, and none is"
+		return "a log with a known Ed25519 verifier key, but no such key was given"
 	}
 	return someOf(names, " or ")
 }
@@ -280,10 +280,10 @@ func (n Note) signedBy(c Checkpoint, k VKey) (bool, error) {
 			continue
 		}
 		if signed {
-			return false, fmt.Errorf("%w note: two signatures of %s", ErrFormat, k.KeyName())
+			return false, fmt.Errorf("%w note: two signatures by %s", ErrFormat, k.KeyName())
 		}
 		if !k.verify(n.Text, c, s.Sig) {
-			return false, fmt.Errorf("%w: that of %s does not match the checkpoint of %q at size %d", ErrSignature, k.KeyName(), c.Origin, c.Size)
+			return false, fmt.Errorf("%w: the signature by %s does not match the checkpoint of %q at size %d", ErrSignature, k.KeyName(), c.Origin, c.Size)
 		}
 		signed = true
 	}

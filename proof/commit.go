@@ -29,17 +29,17 @@ func proveCommits(commit, next []byte, at uint64, records recordSet, path []merk
 	case next == nil && at != 0:
 		return Commit{}, fmt.Errorf("%w: the claim is about seq %d, but the commit after it is missing", ErrProof, at)
 	case next == nil && first.Seq != c.Size-1:
-		return Commit{}, fmt.Errorf("%w: the commit is record %d of %d: only the state of the last record is that of now", ErrProof, first.Seq, c.Size)
+		return Commit{}, fmt.Errorf("%w: the commit is record %d of %d, but only the last record gives the current state", ErrProof, first.Seq, c.Size)
 	case next != nil:
 		second, after, err := parseCommit(next, c)
 		if err != nil {
 			return Commit{}, err
 		}
 		if at < first.Seq || at >= second.Seq {
-			return Commit{}, fmt.Errorf("%w: the claim is about seq %d, the commits are records %d and %d", ErrProof, at, first.Seq, second.Seq)
+			return Commit{}, fmt.Errorf("%w: the claim is about seq %d, but the commits are records %d and %d", ErrProof, at, first.Seq, second.Seq)
 		}
 		if second.Height != first.Height+1 || after.Prev == nil || *after.Prev != merkle.LeafHash(commit) {
-			return Commit{}, fmt.Errorf("%w: commit %d does not follow commit %d at once", ErrProof, second.Seq, first.Seq)
+			return Commit{}, fmt.Errorf("%w: commit %d does not directly follow commit %d", ErrProof, second.Seq, first.Seq)
 		}
 		if err := records.add(second.Seq, next); err != nil {
 			return Commit{}, err
@@ -51,7 +51,7 @@ func proveCommits(commit, next []byte, at uint64, records recordSet, path []merk
 		return Commit{}, err
 	}
 	if end == c.Size-1 && last.Root != before {
-		return Commit{}, fmt.Errorf("%w %d of %q: it says that the root before it is %s, but that is %s", ErrDamaged, end, c.Origin, last.Root, before)
+		return Commit{}, fmt.Errorf("%w %d of %q: it declares the preceding root as %s, but that root is %s", ErrDamaged, end, c.Origin, last.Root, before)
 	}
 	return first, nil
 }
@@ -67,7 +67,7 @@ func parseCommit(line []byte, c Checkpoint) (Commit, *record.Commit, error) {
 		if err := record.Unsupported(rec); errors.Is(err, record.ErrUnknownVersion) && rec.Kind == record.KindCommit {
 			return Commit{}, nil, fmt.Errorf("%w: %w", ErrUnknownVersion, err)
 		}
-		return Commit{}, nil, fmt.Errorf("%w: record %d is of kind %q, wanted a commit: only at a commit is a state signed", ErrProof, rec.Seq, rec.Kind)
+		return Commit{}, nil, fmt.Errorf("%w: record %d is of kind %q, expected a commit: only commits carry a state root", ErrProof, rec.Seq, rec.Kind)
 	}
 	if rec.Seq >= c.Size {
 		return Commit{}, nil, fmt.Errorf("%w: commit %d, but the checkpoint covers %d records", ErrProof, rec.Seq, c.Size)

@@ -59,11 +59,11 @@ func parseConsistency(file []byte) (p ConsistencyProof, err error) {
 	number, isObject := strings.CutSuffix(number, "}")
 	var ok bool
 	if p.Size, ok = parseDecimal([]byte(number), MaxSize); !ok || !isSize || !isObject || p.Size == 0 {
-		return p, r.fail("subject %s, wanted {\"size\":N} with N above 0", clip(text))
+		return p, r.fail("subject %s, expected {\"size\":N} with N above 0", clip(text))
 	}
 	root, ok := r.field("root ")
 	if !ok {
-		return p, r.fail("behind it: wanted `root <base64>`")
+		return p, r.fail("expected the next line to be `root <base64>`")
 	}
 	if p.Root, err = merkle.ParseHash(string(root)); err != nil {
 		return p, r.fail("root: %s", err)
@@ -75,7 +75,7 @@ func parseConsistency(file []byte) (p ConsistencyProof, err error) {
 		return p, err
 	}
 	if !bytes.Equal(p.Encode(), file) {
-		return p, fmt.Errorf("%w proof file: it is not spelled as its content is", ErrFormat)
+		return p, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	return p, nil
 }
@@ -111,13 +111,13 @@ func (r *Result) CheckOld(old Checkpoint) error {
 	c, ok := r.claim.(Consistent)
 	switch {
 	case !ok:
-		return fmt.Errorf("%w: the proof about %q is not of consistency", ErrSubject, r.Subject())
+		return fmt.Errorf("%w: the proof about %q is not a consistency proof", ErrSubject, r.Subject())
 	case old.Origin != r.checkpoint.Origin:
-		return fmt.Errorf("%w: the older checkpoint is of %q, the proof of %q", ErrOrigin, old.Origin, r.checkpoint.Origin)
+		return fmt.Errorf("%w: the older checkpoint is for %q, but the proof is for %q", ErrOrigin, old.Origin, r.checkpoint.Origin)
 	case old.Size != c.Size:
-		return fmt.Errorf("%w: the older checkpoint is of size %d, the proof is about size %d", ErrSubject, old.Size, c.Size)
+		return fmt.Errorf("%w: the older checkpoint has size %d, but the proof is about size %d", ErrSubject, old.Size, c.Size)
 	case old.Root != c.Root:
-		return fmt.Errorf("%w: at size %d the older checkpoint has root %s, the log now has %s: it has shown two histories; keep both checkpoints as evidence", ErrProof, old.Size, old.Root, c.Root)
+		return fmt.Errorf("%w: at size %d the older checkpoint has root %s, but the log now has %s: the log has shown two histories; keep both checkpoints as evidence", ErrProof, old.Size, old.Root, c.Root)
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func verifyCosignature(k VKey, text []byte, c Checkpoint, sig []byte) bool {
 // 1 make none.
 func (k VKey) CheckCosignature(c Checkpoint, sig NoteSignature) error {
 	if !k.cosigns() || sig.Name != k.name || sig.ID != k.id || !verifyCosignature(k, c.Text(), c, sig.Sig) {
-		return fmt.Errorf("%w: that of %s under the checkpoint of %q at size %d is not the cosignature of %s", ErrSignature, clip([]byte(sig.Name)), c.Origin, c.Size, k.KeyName())
+		return fmt.Errorf("%w: the signature by %s on the checkpoint of %q at size %d is not a valid cosignature by %s", ErrSignature, clip([]byte(sig.Name)), c.Origin, c.Size, k.KeyName())
 	}
 	return nil
 }
@@ -136,7 +136,7 @@ func (s *Cosigner) Cosign(note []byte, seconds uint64) ([]byte, error) {
 	k := s.key.vkey
 	for _, have := range n.Sigs {
 		if have.Name == k.name && have.ID == k.id {
-			return nil, fmt.Errorf("%w cosignature: %s has signed this note already", ErrInvalid, k.KeyName())
+			return nil, fmt.Errorf("%w cosignature: %s has already signed this note", ErrInvalid, k.KeyName())
 		}
 	}
 	sig, err := s.Sign(c, seconds)
@@ -146,7 +146,7 @@ func (s *Cosigner) Cosign(note []byte, seconds uint64) ([]byte, error) {
 	n.Sigs = append(n.Sigs, sig)
 	out := n.Bytes()
 	if len(out) > MaxNote || len(n.Sigs) > MaxSignatures {
-		return nil, fmt.Errorf("%w cosignature: the note would have %d bytes and %d signatures, wanted at most %d and %d", ErrInvalid, len(out), len(n.Sigs), MaxNote, MaxSignatures)
+		return nil, fmt.Errorf("%w cosignature: the note would have %d bytes and %d signatures, expected at most %d and %d", ErrInvalid, len(out), len(n.Sigs), MaxNote, MaxSignatures)
 	}
 	return out, nil
 }
@@ -177,7 +177,7 @@ func (s *Cosigner) SignForeign(text []byte, seconds uint64) (NoteSignature, erro
 func (s *Cosigner) SignSubtree(start uint64, c Checkpoint) (NoteSignature, error) {
 	k := s.key.vkey
 	if k.typ != TypeMLDSA44 {
-		return NoteSignature{}, fmt.Errorf("%w cosignature: the key %s has type %d, and subtrees want %d", ErrInvalid, k.KeyName(), k.typ, TypeMLDSA44)
+		return NoteSignature{}, fmt.Errorf("%w cosignature: the key %s has type %d, but cosigning a subtree requires type %d", ErrInvalid, k.KeyName(), k.typ, TypeMLDSA44)
 	}
 	raw, err := s.key.lattice.SignDeterministic(subtreeMessage(k.name, 0, start, c), nil)
 	if err != nil {
@@ -188,7 +188,7 @@ func (s *Cosigner) SignSubtree(start uint64, c Checkpoint) (NoteSignature, error
 
 func (s *Cosigner) signText(text []byte, c Checkpoint, seconds uint64) (NoteSignature, error) {
 	if seconds > math.MaxInt64 {
-		return NoteSignature{}, fmt.Errorf("%w cosignature: time %d, wanted at most %d", ErrInvalid, seconds, uint64(math.MaxInt64))
+		return NoteSignature{}, fmt.Errorf("%w cosignature: time %d, expected at most %d", ErrInvalid, seconds, uint64(math.MaxInt64))
 	}
 	k := s.key.vkey
 	raw, err := s.key.cosign(seconds, text, c)

@@ -21,7 +21,7 @@ const smallOrder = "" +
 	"c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac037a"
 
 var (
-	errSmallOrder   = errors.New("a point of small order, under which anybody can sign")
+	errSmallOrder   = errors.New("the key is a point of small order, so anyone can forge its signatures")
 	errNotCanonical = errors.New("y is not below 2^255-19")
 )
 

@@ -21,7 +21,7 @@ var (
 
 	// ErrOrigin: the checkpoint is of another log than the verifier key, or than those
 	// of the policy.
-	ErrOrigin = errors.New("proof: other origin")
+	ErrOrigin = errors.New("proof: wrong origin")
 
 	// ErrProof: the hashes do not lead to the signed root, or the claim does not
 	// follow from what they prove.
@@ -35,10 +35,10 @@ var (
 	ErrTooOld = errors.New("proof: checkpoint too old")
 
 	// ErrSubject: the proof is valid, but about something else.
-	ErrSubject = errors.New("proof: other subject")
+	ErrSubject = errors.New("proof: wrong subject")
 
 	// ErrValue: the bytes are not the proven value, or the proof is not of a value.
-	ErrValue = errors.New("proof: other value")
+	ErrValue = errors.New("proof: wrong value")
 
 	// ErrInvalid: what the caller wants to sign or encode breaks a rule of the
 	// format.

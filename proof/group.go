@@ -74,7 +74,7 @@ func (g *groupReader) record(r GroupRecord) error {
 		}
 	}
 	if len(r.Ops) > 0 {
-		return fmt.Errorf("%w proof file: op lines beside record %d, which is no wide transaction", ErrFormat, rec.Seq)
+		return fmt.Errorf("%w proof file: op lines are given for record %d, which is not a wide transaction", ErrFormat, rec.Seq)
 	}
 	return nil
 }
@@ -147,11 +147,11 @@ func (p *TransitionProof) chained(tree merkle.Tree) (g groupReader, from merkle.
 		leaf := merkle.LeafHash(p.Before)
 		switch {
 		case g.commit == nil:
-			return g, from, fmt.Errorf("%w: record %d is a %s: no group begins behind it", ErrProof, p.Size-1, g.last.Kind)
+			return g, from, fmt.Errorf("%w: record %d is a %s, but a group can only begin after a commit", ErrProof, p.Size-1, g.last.Kind)
 		case g.last.Seq != p.Size-1:
-			return g, from, fmt.Errorf("%w %d: it says that it is record %d", ErrDamaged, p.Size-1, g.last.Seq)
+			return g, from, fmt.Errorf("%w %d: it claims to be record %d", ErrDamaged, p.Size-1, g.last.Seq)
 		case g.commit.Root != tree.Root():
-			return g, from, fmt.Errorf("%w %d: the tree of the records before it has root %v, it says %v", ErrDamaged, p.Size-1, tree.Root(), g.commit.Root)
+			return g, from, fmt.Errorf("%w %d: the preceding records have root %v, but it declares %v", ErrDamaged, p.Size-1, tree.Root(), g.commit.Root)
 		}
 		chain = record.Chain{Height: g.commit.Height + 1, Epoch: g.commit.Epoch, Prev: leaf}
 		from = g.commit.State
@@ -163,7 +163,7 @@ func (p *TransitionProof) chained(tree merkle.Tree) (g groupReader, from merkle.
 			return g, from, err
 		}
 		if g.last.Seq != seq || (seq == 0) != (g.last.Kind == record.KindGenesis) {
-			return g, from, fmt.Errorf("%w %d: it says that it is record %d, a %s; genesis is record 0 and no other", ErrDamaged, seq, g.last.Seq, g.last.Kind)
+			return g, from, fmt.Errorf("%w %d: it claims to be record %d, a %s; expected its own seq, and genesis only at record 0", ErrDamaged, seq, g.last.Seq, g.last.Kind)
 		}
 		if seq > 0 {
 			if err := g.last.Follows(before); err != nil {
@@ -171,7 +171,7 @@ func (p *TransitionProof) chained(tree merkle.Tree) (g groupReader, from merkle.
 			}
 		}
 		if ends := i == len(p.Group)-1; ends != (g.commit != nil) {
-			return g, from, fmt.Errorf("%w: record %d, a %s, is number %d of %d in its group: a group ends with its commit", ErrProof, seq, g.last.Kind, i+1, len(p.Group))
+			return g, from, fmt.Errorf("%w: record %d, a %s, is number %d of %d in its group: a group must end with its only commit", ErrProof, seq, g.last.Kind, i+1, len(p.Group))
 		}
 		leaf := merkle.LeafHash(r.Line)
 		if g.commit == nil {
@@ -203,14 +203,14 @@ func (p *TransitionProof) follow(g *groupReader, from merkle.Hash) error {
 // of Verify, or of the pages of m.
 func (p *TransitionProof) Replay(tree merkle.Tree, m state.Map) (state.Map, error) {
 	if len(p.Group) == 0 {
-		return m, fmt.Errorf("%w: a group without records, wanted at least its commit", ErrInvalid)
+		return m, fmt.Errorf("%w: a group without records, expected at least its commit", ErrInvalid)
 	}
 	g, from, err := p.chained(tree)
 	if err != nil {
 		return m, err
 	}
 	if m.Root() != from {
-		return m, fmt.Errorf("%w: the state has root %v, behind %d records the log has %v", ErrProof, m.Root(), p.Size, from)
+		return m, fmt.Errorf("%w: the state has root %v, but after %d records the log has %v", ErrProof, m.Root(), p.Size, from)
 	}
 	return g.apply(m)
 }
@@ -224,10 +224,10 @@ func (g *groupReader) apply(m state.Map) (next state.Map, err error) {
 		}
 	}
 	if next = edit.Map(); err == nil && next.Root() != g.commit.State {
-		err = fmt.Errorf("%w %d: its group leads from state root %v to %v, it says %v", ErrDamaged, g.last.Seq, m.Root(), next.Root(), g.commit.State)
+		err = fmt.Errorf("%w %d: its group changes the state root from %v to %v, but it declares %v", ErrDamaged, g.last.Seq, m.Root(), next.Root(), g.commit.State)
 	}
 	if errors.Is(err, ErrDamaged) && g.strange != nil {
-		err = fmt.Errorf("%w: %w; what it does to the state this program cannot say", ErrUnknownVersion, g.strange)
+		err = fmt.Errorf("%w: %w; this version of Graven cannot determine its effect on the state", ErrUnknownVersion, g.strange)
 	}
 	return next, err
 }
@@ -240,21 +240,21 @@ func (g *groupReader) apply(m state.Map) (next state.Map, err error) {
 func (r *Result) NextCommit(last []byte) ([]byte, error) {
 	t, ok := r.claim.(Transition)
 	if !ok {
-		return nil, fmt.Errorf("%w: the proof about %q is not of a group", ErrSubject, r.Subject())
+		return nil, fmt.Errorf("%w: the proof about %q is not a transition proof", ErrSubject, r.Subject())
 	}
 	var size uint64
 	if last != nil {
 		f, err := record.ParseFrame(last)
 		if err != nil {
-			return nil, fmt.Errorf("%w: the commit line that is kept: %w", ErrInvalid, err)
+			return nil, fmt.Errorf("%w: the saved commit line: %w", ErrInvalid, err)
 		}
 		size = f.Seq + 1
 	}
 	if size != t.Size {
-		return nil, fmt.Errorf("%w: the proof is of the group behind %d records, wanted the one behind %d", ErrSubject, t.Size, size)
+		return nil, fmt.Errorf("%w: the proof is about the group after %d records, expected the group after %d", ErrSubject, t.Size, size)
 	}
 	if !bytes.Equal(last, t.Before) {
-		return nil, fmt.Errorf("%w: the log has two commits at record %d, one is %s, the other %s: it has shown two histories", ErrProof, size-1, last, t.Before)
+		return nil, fmt.Errorf("%w: the log has two commits at record %d, %s and %s: the log has shown two histories", ErrProof, size-1, last, t.Before)
 	}
 	return bytes.Clone(t.Line), nil
 }

@@ -65,7 +65,7 @@ func parseHandover(file []byte) (p HandoverProof, err error) {
 	text, _ := r.field("subject ")
 	number, isObject := strings.CutSuffix(strings.TrimPrefix(string(text), `{"number":`), "}")
 	if _, ok := parseDecimal([]byte(number), MaxSize); !ok || !isObject {
-		return p, r.fail("subject %s, wanted {\"number\":N}", clip(text))
+		return p, r.fail("subject %s, expected {\"number\":N}", clip(text))
 	}
 	if p.Succession, err = r.succession(); err != nil {
 		return p, err
@@ -77,7 +77,7 @@ func parseHandover(file []byte) (p HandoverProof, err error) {
 		return p, err
 	}
 	if !bytes.Equal(p.Encode(), file) {
-		return p, fmt.Errorf("%w proof file: it is not spelled as its content is", ErrFormat)
+		return p, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	return p, nil
 }
@@ -103,7 +103,7 @@ func (v *Verifier) handover(file []byte) (*Result, *Verifier, error) {
 		return nil, nil, headerError(first)
 	}
 	if !bytes.HasPrefix(file, []byte(keyHeader+"\nclaim "+claimHandover+"\n")) {
-		return nil, nil, fmt.Errorf("%w: the file is no proof of a handover", ErrSubject)
+		return nil, nil, fmt.Errorf("%w: the file is not a handover proof", ErrSubject)
 	}
 	p, err := parseHandover(bytes.Clone(file))
 	if err != nil {
@@ -125,7 +125,7 @@ func (v *Verifier) handover(file []byte) (*Result, *Verifier, error) {
 		return nil, nil, err
 	}
 	if r.checkpoint.Origin != s.Genesis.Origin {
-		return nil, nil, fmt.Errorf("%w: genesis is of %q, the checkpoint of %q", ErrOrigin, s.Genesis.Origin, r.checkpoint.Origin)
+		return nil, nil, fmt.Errorf("%w: the genesis record is for %q, but the checkpoint is for %q", ErrOrigin, s.Genesis.Origin, r.checkpoint.Origin)
 	}
 	records := recordSet{}
 	for i := range s.Reigns {
@@ -143,7 +143,7 @@ func (v *Verifier) handover(file []byte) (*Result, *Verifier, error) {
 func (v *Verifier) follow(s *Succeeded) (*Verifier, error) {
 	next := *v
 	next.keys, next.kept = nil, slices.Clone(v.kept)
-	why := fmt.Errorf("%w: the handover is of %q, wanted %s", ErrOrigin, s.Genesis.Origin, logNames(v.keys))
+	why := fmt.Errorf("%w: the handover is for %q, expected %s", ErrOrigin, s.Genesis.Origin, logNames(v.keys))
 	followed := false
 	for _, k := range v.keys {
 		if k.typ != TypeEd25519 || k.name != s.Genesis.Origin {

@@ -60,7 +60,7 @@ func (p KeyProof) storedKey() []byte { return append([]byte{p.Space}, p.Key...) 
 // not fit together; whether the hashes lead to the root is the Verifier's to say.
 func (p KeyProof) Encode() ([]byte, error) {
 	if n := len(p.Key); n < 1 || n > record.MaxKey {
-		return nil, fmt.Errorf("%w key proof: key of %d bytes, wanted 1 to %d", ErrInvalid, n, record.MaxKey)
+		return nil, fmt.Errorf("%w key proof: key of %d bytes, expected 1 to %d", ErrInvalid, n, record.MaxKey)
 	}
 	body, live, err := p.appendState(nil)
 	if err != nil {
@@ -128,7 +128,7 @@ func opLeaf(line, stored []byte) (record.Op, state.Leaf, error) {
 	}
 	have := op.StoredKey()
 	if stored != nil && !bytes.Equal(have, stored) {
-		return op, state.Leaf{}, fmt.Errorf("op line: it is of %s, the subject is %s",
+		return op, state.Leaf{}, fmt.Errorf("op line: it is for %s, but the subject is %s",
 			record.FormatSubject(op.Space, op.Key), record.FormatSubject(stored[0], stored[1:]))
 	}
 	return op, state.Leaf{Key: have, Digest: record.OpDigest(line), N: op.N, Live: op.Kind == record.OpPut}, nil
@@ -147,7 +147,7 @@ func parseKeyProof(file []byte) (KeyProof, error) {
 	}
 	subject, ok := r.field("subject ")
 	if !ok {
-		return p, r.fail("behind it: wanted `subject {…}`")
+		return p, r.fail("expected the next line to be `subject {…}`")
 	}
 	if p.Space, p.Key, err = record.ParseSubject(string(subject)); err != nil {
 		return p, r.fail("subject: %s", err)
@@ -156,10 +156,10 @@ func parseKeyProof(file []byte) (KeyProof, error) {
 		return p, err
 	}
 	if found := p.claim(); claim != found {
-		return p, r.fail("claim %s, but what follows says %s", claim, found)
+		return p, r.fail("claim %s, but the rest of the file proves %s", claim, found)
 	}
 	if p.Commit, ok = r.field("commit "); !ok {
-		return p, r.fail("behind it: wanted `commit {…}`")
+		return p, r.fail("expected the next line to be `commit {…}`")
 	}
 	if err := r.sum(file); err != nil {
 		return p, err
@@ -169,7 +169,7 @@ func parseKeyProof(file []byte) (KeyProof, error) {
 	}
 	// No part above may be lenient: whatever it is, there is one spelling.
 	if again, err := p.Encode(); err != nil || !bytes.Equal(again, file) {
-		return p, fmt.Errorf("%w proof file: it is not spelled as its content is", ErrFormat)
+		return p, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	return p, nil
 }
@@ -177,7 +177,7 @@ func parseKeyProof(file []byte) (KeyProof, error) {
 func (r *lineReader) claim() (string, error) {
 	word, ok := r.field("claim ")
 	if !ok {
-		return "", r.fail("behind it: wanted `claim` and what is claimed")
+		return "", r.fail("expected the next line to be `claim` and the kind of claim")
 	}
 	switch string(word) {
 	case claimPresent, claimAbsent, claimList, claimCount, claimHistory, claimPast, claimConsistency, claimOp, claimSigned, claimHandover, claimTransition:
@@ -185,9 +185,9 @@ func (r *lineReader) claim() (string, error) {
 	}
 	notWord := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' }
 	if len(word) == 0 || bytes.IndexFunc(word, notWord) >= 0 {
-		return "", r.fail("claim %s, wanted one word", clip(word))
+		return "", r.fail("claim %s, expected one word", clip(word))
 	}
-	return "", fmt.Errorf("%w: claim %s, known are present, absent, list, count, history, past, consistency, op, signed, handover and transition", ErrUnknownVersion, clip(word))
+	return "", fmt.Errorf("%w: claim %s; the supported claims are present, absent, list, count, history, past, consistency, op, signed, handover and transition", ErrUnknownVersion, clip(word))
 }
 
 // claim says what the parts claim.
@@ -214,14 +214,14 @@ func (p *KeyProof) parseState(r *lineReader) error {
 			return err
 		}
 		if bytes.Equal(l.Key, stored) {
-			return r.fail("`leaf` has the subject's key, for which `op` stands")
+			return r.fail("`leaf` has the subject's key, which requires an `op` line instead")
 		}
 		leaf = &l
 	}
 	if leaf != nil {
 		text, ok := r.field("path ")
 		if !ok {
-			return r.fail("behind it: wanted `path <base64>`")
+			return r.fail("expected the next line to be `path <base64>`")
 		}
 		raw, ok := decodeB64(text)
 		if !ok {
@@ -262,7 +262,7 @@ func (r *lineReader) spaces() (spaces []state.SpaceLine, err error) {
 			return nil, r.fail("%s", err)
 		}
 		if n := len(spaces); n > 0 && spaces[n-1].Space >= s.Space {
-			return nil, r.fail("space %02x behind space %02x", s.Space, spaces[n-1].Space)
+			return nil, r.fail("space %02x follows space %02x, expected ascending order", s.Space, spaces[n-1].Space)
 		}
 		spaces = append(spaces, s)
 	}

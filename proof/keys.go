@@ -121,10 +121,10 @@ type VKey struct {
 // ErrFormat, or ErrUnknownVersion for a key type other than 1, 4 and 6.
 func ParseVKey(s string) (VKey, error) {
 	if len(s) > maxKeyText {
-		return VKey{}, fmt.Errorf("%w verifier key: %d bytes, wanted at most %d", ErrFormat, len(s), maxKeyText)
+		return VKey{}, fmt.Errorf("%w verifier key: %d bytes, expected at most %d", ErrFormat, len(s), maxKeyText)
 	}
 	if strings.HasPrefix(s, skeyPrefix) {
-		return VKey{}, fmt.Errorf("%w verifier key: it is a signing key, which belongs to the log alone; wanted the verifier key beside it", ErrFormat)
+		return VKey{}, fmt.Errorf("%w verifier key: this is a signing key, which must stay private; use the matching verifier key", ErrFormat)
 	}
 	name, id, material, err := splitKey(s)
 	if err != nil {
@@ -145,14 +145,14 @@ func ParseVKey(s string) (VKey, error) {
 func splitKey(s string) (name string, id uint32, material []byte, err error) {
 	name, rest, ok := strings.Cut(s, "+")
 	if !ok {
-		return "", 0, nil, errors.New("no `+` behind the name, wanted NAME+HHHHHHHH+base64")
+		return "", 0, nil, errors.New("no `+` after the name, expected NAME+HHHHHHHH+base64")
 	}
 	if err := record.CheckOrigin(name); err != nil {
 		return "", 0, nil, err
 	}
 	id16, key64, ok := strings.Cut(rest, "+")
 	if !ok {
-		return "", 0, nil, errors.New("no `+` behind the id, wanted NAME+HHHHHHHH+base64")
+		return "", 0, nil, errors.New("no `+` after the id, expected NAME+HHHHHHHH+base64")
 	}
 	raw, err := hex.DecodeString(id16)
 	if err != nil || len(raw) != keyIDSize || strings.ToLower(id16) != id16 {
@@ -160,7 +160,7 @@ func splitKey(s string) (name string, id uint32, material []byte, err error) {
 	}
 	material, ok = decodeB64([]byte(key64))
 	if !ok || len(material) == 0 {
-		return "", 0, nil, errors.New("what follows the id is not base64 of a key")
+		return "", 0, nil, errors.New("the text after the id is not a base64-encoded key")
 	}
 	return name, binary.BigEndian.Uint32(raw), material, nil
 }
@@ -170,7 +170,7 @@ func newVKey(name string, typ byte, public []byte) (VKey, error) {
 	switch typ {
 	case TypeEd25519, TypeCosignEd25519:
 		if len(public) != ed25519.PublicKeySize {
-			return VKey{}, fmt.Errorf("%w Ed25519 verifier key of %q: %d bytes, wanted %d", ErrFormat, name, len(public), ed25519.PublicKeySize)
+			return VKey{}, fmt.Errorf("%w Ed25519 verifier key of %q: %d bytes, expected %d", ErrFormat, name, len(public), ed25519.PublicKeySize)
 		}
 		if err := checkEd25519(public); err != nil {
 			return VKey{}, fmt.Errorf("%w Ed25519 verifier key of %q: %s", ErrFormat, name, err)
@@ -182,7 +182,7 @@ func newVKey(name string, typ byte, public []byte) (VKey, error) {
 		}
 		k.lattice = lattice
 	default:
-		return VKey{}, fmt.Errorf("%w: verifier key of %q has type %d, known are %s", ErrUnknownVersion, name, typ, knownTypes)
+		return VKey{}, fmt.Errorf("%w: verifier key of %q has type %d; the supported types are %s", ErrUnknownVersion, name, typ, knownTypes)
 	}
 	k.id = keyID(name, typ, public)
 	return k, nil
@@ -252,7 +252,7 @@ type secret struct {
 
 func newSecret(name string, typ byte, material []byte) (*secret, error) {
 	if len(material) != secretSize {
-		return nil, fmt.Errorf("%w signing key of %q: %d secret bytes, wanted %d", ErrFormat, name, len(material), secretSize)
+		return nil, fmt.Errorf("%w signing key of %q: %d secret bytes, expected %d", ErrFormat, name, len(material), secretSize)
 	}
 	k := &secret{material: bytes.Clone(material)}
 	var public []byte
@@ -267,7 +267,7 @@ func newSecret(name string, typ byte, material []byte) (*secret, error) {
 		}
 		k.lattice, public = lattice, lattice.PublicKey().Bytes()
 	default:
-		return nil, fmt.Errorf("%w: signing key of %q has type %d, known are %s", ErrUnknownVersion, name, typ, knownTypes)
+		return nil, fmt.Errorf("%w: signing key of %q has type %d; the supported types are %s", ErrUnknownVersion, name, typ, knownTypes)
 	}
 	vkey, err := newVKey(name, typ, public)
 	if err != nil {
@@ -282,7 +282,7 @@ func newSecret(name string, typ byte, material []byte) (*secret, error) {
 func parseSecret(skey string, types ...byte) (*secret, error) {
 	rest, ok := strings.CutPrefix(skey, skeyPrefix)
 	if !ok || len(rest) > maxKeyText {
-		return nil, fmt.Errorf("%w signing key: wanted %sNAME+HHHHHHHH+base64", ErrFormat, skeyPrefix)
+		return nil, fmt.Errorf("%w signing key: expected %sNAME+HHHHHHHH+base64", ErrFormat, skeyPrefix)
 	}
 	name, id, material, err := splitKey(rest)
 	if err != nil {
@@ -296,7 +296,7 @@ func parseSecret(skey string, types ...byte) (*secret, error) {
 		return nil, fmt.Errorf("%w signing key of %q: its id is %08x, but the key gives %08x", ErrFormat, name, id, k.vkey.id)
 	}
 	if !slices.Contains(types, k.vkey.typ) {
-		return nil, fmt.Errorf("%w signing key of %q: type %d, wanted %s", ErrFormat, name, k.vkey.typ, typeList(types))
+		return nil, fmt.Errorf("%w signing key of %q: type %d, expected %s", ErrFormat, name, k.vkey.typ, typeList(types))
 	}
 	return k, nil
 }

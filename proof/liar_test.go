@@ -93,7 +93,7 @@ func TestLyingLogs(t *testing.T) {
 		v.endGroup()
 		v.commit()
 		file := mustEncodeRange(t, v.rangeProof(record.RangeSubject{Space: 'k', At: at}, false))
-		if _, err := v.verifier().Verify(file); !errors.Is(err, ErrProof) || !strings.Contains(err.Error(), "does not follow") {
+		if _, err := v.verifier().Verify(file); !errors.Is(err, ErrProof) || !strings.Contains(err.Error(), "does not directly follow") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -173,7 +173,7 @@ func TestLongFiles(t *testing.T) {
 	v, files := samples(t)
 	for _, name := range []string{"record", "present"} {
 		long := append(bytes.Clone(files[name]), make([]byte, maxKeyFile)...)
-		if _, err := v.verifier().Verify(long); !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "wanted at most") {
+		if _, err := v.verifier().Verify(long); !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "expected at most") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

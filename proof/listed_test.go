@@ -39,7 +39,7 @@ func TestListDoesNotSwell(t *testing.T) {
 	runtime.ReadMemStats(&start)
 	_, err := v.verifier().Verify(out)
 	runtime.ReadMemStats(&end)
-	if !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "unfold") {
+	if !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "op lines expand") {
 		t.Errorf("got %v", err)
 	}
 	if spent := end.TotalAlloc - start.TotalAlloc; spent > 8*MaxListed {

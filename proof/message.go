@@ -59,7 +59,7 @@ func (s *MessageSigner) SignRequest(vault record.VaultID, req record.ID) (record
 // signature of a message. Keys of type 4 sign no messages.
 func (k VKey) VerifyMessage(message []byte, sig record.Sig) error {
 	if sig.Key != k.KeyName() {
-		return fmt.Errorf("%w: it is of %s, wanted one of %s", ErrSignature, clip([]byte(sig.Key)), k.KeyName())
+		return fmt.Errorf("%w: the signature is by %s, expected one by %s", ErrSignature, clip([]byte(sig.Key)), k.KeyName())
 	}
 	good := false
 	switch k.typ {
@@ -69,7 +69,7 @@ func (k VKey) VerifyMessage(message []byte, sig record.Sig) error {
 		good = mldsa.Verify(k.lattice, message, sig.Sig, nil) == nil
 	}
 	if !good {
-		return fmt.Errorf("%w: that of %s does not match the message", ErrSignature, k.KeyName())
+		return fmt.Errorf("%w: the signature by %s does not match the message", ErrSignature, k.KeyName())
 	}
 	return nil
 }

@@ -47,10 +47,10 @@ func (r *lineReader) around(t time.Time) (a Around, err error) {
 	}
 	var ok bool
 	if a.Then, ok = r.field("then "); !ok {
-		return a, r.fail("behind it: wanted `then {…}`")
+		return a, r.fail("expected the next line to be `then {…}`")
 	}
 	if a.After, ok = r.field("after "); !ok {
-		return a, r.fail("behind it: wanted `after {…}`")
+		return a, r.fail("expected the next line to be `after {…}`")
 	}
 	return a, nil
 }
@@ -68,13 +68,13 @@ func (a Around) position(t time.Time, records recordSet) (uint64, error) {
 	}
 	switch at := t.UTC().Format(time.RFC3339Nano); {
 	case after.Seq != then.Seq+1:
-		return 0, fmt.Errorf("%w: record %d does not stand right behind record %d", ErrProof, after.Seq, then.Seq)
+		return 0, fmt.Errorf("%w: record %d does not directly follow record %d", ErrProof, after.Seq, then.Seq)
 	case then.Time.After(t):
-		return 0, fmt.Errorf("%w: the claim is about %s, record %d came later", ErrProof, at, then.Seq)
+		return 0, fmt.Errorf("%w: the claim is about %s, but record %d has a later time", ErrProof, at, then.Seq)
 	case !after.Time.After(t):
-		return 0, fmt.Errorf("%w: the claim is about %s, record %d came no later", ErrProof, at, after.Seq)
+		return 0, fmt.Errorf("%w: the claim is about %s, but record %d does not have a later time", ErrProof, at, after.Seq)
 	case then.Seq == 0:
-		return 0, fmt.Errorf("%w: the claim is about %s, when the log held its first record alone", ErrProof, at)
+		return 0, fmt.Errorf("%w: the claim is about %s, when the log contained only its first record", ErrProof, at)
 	}
 	if err := records.add(then.Seq, a.Then); err != nil {
 		return 0, err
@@ -88,7 +88,7 @@ type recordSet map[uint64][]byte
 
 func (s recordSet) add(seq uint64, line []byte) error {
 	if have, ok := s[seq]; ok && !bytes.Equal(have, line) {
-		return fmt.Errorf("%w: two lines are both record %d", ErrProof, seq)
+		return fmt.Errorf("%w: two different lines claim to be record %d", ErrProof, seq)
 	}
 	s[seq] = line
 	return nil

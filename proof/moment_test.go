@@ -326,7 +326,7 @@ func TestDescribeMoments(t *testing.T) {
 		"list":         {mustEncodeRange(t, v.rangeProof(record.RangeSubject{Space: 'k', Time: now}, false)), `list:{"time":"2026-01-02T03:04:14.500000006Z"}`, []string{when}},
 		"count":        {mustEncodeRange(t, v.rangeProof(record.RangeSubject{Space: 'k', Time: now}, true)), `count:{"time":"2026-01-02T03:04:14.500000006Z"}`, []string{when}},
 		"past":         {mustEncode(t, v.chainProofAt('k', "colours/03", 0, now)), `past:{"key":"colours/03","time":"2026-01-02T03:04:14.500000006Z"}`, []string{when, "after record 9 was: version 1"}},
-		"compact list": {mustEncodeRange(t, v.rangeProof(record.RangeSubject{Space: 'k', Compact: true}, false)), `list:{"compact":true}`, []string{"left out by the log's own counts"}},
+		"compact list": {mustEncodeRange(t, v.rangeProof(record.RangeSubject{Space: 'k', Compact: true}, false)), `list:{"compact":true}`, []string{"omits deleted keys. It relies on the log's own claim"}},
 	} {
 		res, err := v.verifier().Verify(c.file)
 		if err != nil {
@@ -370,7 +370,7 @@ func TestLeavesBeforeTheirCommit(t *testing.T) {
 		"beside a list": v.rangeProof(record.RangeSubject{Space: 'k', From: []byte("colours/05\x00"), To: []byte("colours/06")}, false),
 		"in a count":    v.rangeProof(record.RangeSubject{Space: 'k', From: []byte("colours/05"), To: []byte("colours/05\x00")}, true),
 	} {
-		if _, err := v.verifier().Verify(mustEncodeRange(t, p)); !errors.Is(err, ErrProof) || !strings.Contains(err.Error(), "the commit is record") {
+		if _, err := v.verifier().Verify(mustEncodeRange(t, p)); !errors.Is(err, ErrProof) || !strings.Contains(err.Error(), "expected a record before commit") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

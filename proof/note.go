@@ -45,7 +45,7 @@ const sigPrefix = "— "
 // slices are the caller's own. Errors wrap ErrFormat and name the line.
 func ParseNote(b []byte) (Note, error) {
 	if len(b) > MaxNote {
-		return Note{}, fmt.Errorf("%w note: %d bytes, wanted at most %d", ErrFormat, len(b), MaxNote)
+		return Note{}, fmt.Errorf("%w note: %d bytes, expected at most %d", ErrFormat, len(b), MaxNote)
 	}
 	for i := 0; i < len(b); {
 		r, size := utf8.DecodeRune(b[i:])
@@ -78,7 +78,7 @@ func ParseNote(b []byte) (Note, error) {
 // at most MaxSignatures, or none. Errors wrap ErrFormat and name the line.
 func ParseSignatures(lines []byte) ([]NoteSignature, error) {
 	if len(lines) > MaxNote {
-		return nil, fmt.Errorf("%w signatures: %d bytes, wanted at most %d", ErrFormat, len(lines), MaxNote)
+		return nil, fmt.Errorf("%w signatures: %d bytes, expected at most %d", ErrFormat, len(lines), MaxNote)
 	}
 	return parseSignatures(lines, 1)
 }
@@ -107,18 +107,18 @@ func parseSignatures(rest []byte, first int) (sigs []NoteSignature, err error) {
 func parseSignature(line []byte) (NoteSignature, error) {
 	rest, ok := bytes.CutPrefix(line, []byte(sigPrefix))
 	if !ok {
-		return NoteSignature{}, errors.New("a signature begins with U+2014 and a space")
+		return NoteSignature{}, errors.New("a signature line must begin with U+2014 and a space")
 	}
 	name, sig64, ok := bytes.Cut(rest, []byte{' '})
 	if !ok || !validNoteName(name) {
-		return NoteSignature{}, errors.New("wanted a key's name, a space and base64")
+		return NoteSignature{}, errors.New("expected a key's name, a space and base64")
 	}
 	raw, ok := decodeB64(sig64)
 	if !ok {
-		return NoteSignature{}, errors.New("what follows the name is not canonical base64")
+		return NoteSignature{}, errors.New("the text after the name is not canonical base64")
 	}
 	if len(raw) <= keyIDSize {
-		return NoteSignature{}, fmt.Errorf("%d bytes of key id and signature, wanted more than %d", len(raw), keyIDSize)
+		return NoteSignature{}, fmt.Errorf("%d bytes of key id and signature, expected more than %d", len(raw), keyIDSize)
 	}
 	return NoteSignature{
 		Name: string(name),
@@ -168,7 +168,7 @@ func SignedBy(note []byte, key VKey) ([]byte, error) {
 		}
 	}
 	if len(only.Sigs) == 0 {
-		return nil, fmt.Errorf("%w: none of %s", ErrSignature, key.KeyName())
+		return nil, fmt.Errorf("%w: no signature by %s", ErrSignature, key.KeyName())
 	}
 	return only.Bytes(), nil
 }

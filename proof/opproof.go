@@ -65,13 +65,13 @@ func parseOpProof(file []byte) (p OpProof, seq uint64, err error) {
 	seq, ok1 := parseDecimal([]byte(first), MaxSize)
 	number, ok2 := parseDecimal([]byte(second), record.MaxOps)
 	if !isObject || !isPair || !ok1 || !ok2 {
-		return p, 0, r.fail("subject %s, wanted {\"seq\":S,\"op\":I}", clip(text))
+		return p, 0, r.fail("subject %s, expected {\"seq\":S,\"op\":I}", clip(text))
 	}
 	p.Number = number
 	var ok bool
 	if p.Evidence, ok, err = r.evidence(); err != nil || !ok {
 		if err == nil {
-			err = r.fail("behind it: wanted `record {…}`")
+			err = r.fail("expected the next line to be `record {…}`")
 		}
 		return p, 0, err
 	}
@@ -82,7 +82,7 @@ func parseOpProof(file []byte) (p OpProof, seq uint64, err error) {
 		return p, 0, err
 	}
 	if !bytes.Equal(p.Encode(seq), file) {
-		return p, 0, fmt.Errorf("%w proof file: it is not spelled as its content is", ErrFormat)
+		return p, 0, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	return p, seq, nil
 }
@@ -104,7 +104,7 @@ func (v *Verifier) verifyOp(file []byte) (*Result, error) {
 		return nil, err
 	}
 	if rec.Seq != seq {
-		return nil, fmt.Errorf("%w %d of %q: it says that it is record %d", ErrDamaged, seq, r.checkpoint.Origin, rec.Seq)
+		return nil, fmt.Errorf("%w %d of %q: it claims to be record %d", ErrDamaged, seq, r.checkpoint.Origin, rec.Seq)
 	}
 	line := p.Evidence.Op
 	if tx.Wide == nil {
@@ -113,11 +113,11 @@ func (v *Verifier) verifyOp(file []byte) (*Result, error) {
 			return nil, fmt.Errorf("%w proof file: record %d: %w", ErrFormat, seq, err)
 		}
 		if p.Number >= uint64(len(lines)) {
-			return nil, fmt.Errorf("%w: op %d, but record %d has %d", ErrProof, p.Number, seq, len(lines))
+			return nil, fmt.Errorf("%w: the claim is about op %d, but record %d has %d ops", ErrProof, p.Number, seq, len(lines))
 		}
 		line = lines[p.Number]
 	} else if p.Evidence.Number != p.Number {
-		return nil, fmt.Errorf("%w: op %d is shown, the claim is about op %d", ErrProof, p.Evidence.Number, p.Number)
+		return nil, fmt.Errorf("%w: op %d is shown, but the claim is about op %d", ErrProof, p.Evidence.Number, p.Number)
 	}
 	op, err := record.ParseOp(line)
 	if err != nil {

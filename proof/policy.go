@@ -108,7 +108,7 @@ func ParsePolicy(text []byte) (*Policy, error) { return parsePolicy(text, true) 
 
 func parsePolicy(text []byte, wantLog bool) (*Policy, error) {
 	if len(text) > MaxPolicy {
-		return nil, fmt.Errorf("%w policy: %d bytes, wanted at most %d", ErrFormat, len(text), MaxPolicy)
+		return nil, fmt.Errorf("%w policy: %d bytes, expected at most %d", ErrFormat, len(text), MaxPolicy)
 	}
 	r := policyReader{
 		policy: &Policy{quorum: noQuorum}, names: map[string]int{}, parents: map[int]int{},
@@ -118,7 +118,7 @@ func parsePolicy(text []byte, wantLog bool) (*Policy, error) {
 		line, behind, ok := cutLine(rest)
 		r.line++
 		if !ok {
-			return nil, fmt.Errorf("%w policy: line %d, %s, does not end with a line feed: is the file whole?", ErrFormat, r.line, quoteLine(line))
+			return nil, fmt.Errorf("%w policy: line %d, %s, does not end with a line feed: is the file truncated?", ErrFormat, r.line, quoteLine(line))
 		}
 		if err := r.read(line); err != nil {
 			return nil, err
@@ -127,9 +127,9 @@ func parsePolicy(text []byte, wantLog bool) (*Policy, error) {
 	}
 	switch {
 	case wantLog && len(r.policy.logs) == 0:
-		return nil, fmt.Errorf("%w policy: no `log` in %d lines, wanted at least one", ErrFormat, r.line)
+		return nil, fmt.Errorf("%w policy: no `log` in %d lines, expected at least one", ErrFormat, r.line)
 	case r.quorumLine == 0:
-		return nil, fmt.Errorf("%w policy: no `quorum` in %d lines, wanted one; `quorum none` asks for no witness", ErrFormat, r.line)
+		return nil, fmt.Errorf("%w policy: no `quorum` in %d lines, expected one; use `quorum none` to require no witness", ErrFormat, r.line)
 	}
 	r.policy.markQuorum()
 	return r.policy, nil
@@ -152,7 +152,7 @@ type policyReader struct {
 func (r *policyReader) read(line []byte) error {
 	for _, c := range line {
 		if c != '\t' && (c < 0x20 || c == 0x7f) {
-			return r.fail(line, "byte 0x%02x, wanted tabs, 0x20-0x7e and 0x80-0xff; a line ends with a line feed alone", c)
+			return r.fail(line, "byte 0x%02x, expected tabs, 0x20-0x7e and 0x80-0xff; lines must end with a line feed only", c)
 		}
 	}
 	words := bytes.FieldsFunc(line, func(c rune) bool { return c == ' ' || c == '\t' })
@@ -160,7 +160,7 @@ func (r *policyReader) read(line []byte) error {
 		return nil
 	}
 	if bytes.Contains(line, []byte(skeyPrefix)) {
-		return r.fail(line, "a signing key, which belongs to its holder alone; wanted the verifier key beside it")
+		return r.fail(line, "this is a signing key, which must stay private; use the matching verifier key")
 	}
 	if len(r.policy.logs)+len(r.policy.nodes) == maxPolicyEntries && string(words[0]) != "quorum" {
 		return r.fail(line, "more than %d logs, witnesses and groups", maxPolicyEntries)
@@ -175,7 +175,7 @@ func (r *policyReader) read(line []byte) error {
 	case "quorum":
 		return r.quorum(line, words)
 	}
-	return r.fail(line, "wanted `log`, `witness`, `group`, `quorum` or a comment")
+	return r.fail(line, "expected `log`, `witness`, `group`, `quorum` or a comment")
 }
 
 // fail returns an error that names the last line read and quotes it.
@@ -186,14 +186,14 @@ func (r *policyReader) fail(line []byte, format string, args ...any) error {
 // quoteLine quotes a line for an error message unless it holds a signing key.
 func quoteLine(line []byte) string {
 	if bytes.Contains(line, []byte(skeyPrefix)) {
-		return "which is not quoted"
+		return "not shown because it contains a signing key"
 	}
 	return clip(line)
 }
 
 func (r *policyReader) log(line []byte, words [][]byte) error {
 	if len(words) < 2 || len(words) > 3 {
-		return r.fail(line, "%d words, wanted `log VKEY [URL]`; a comment has a line of its own", len(words))
+		return r.fail(line, "%d words, expected `log VKEY [URL]`; a comment must be on its own line", len(words))
 	}
 	key, err := r.key(line, words[1], r.logs, TypeEd25519)
 	if err != nil {
@@ -209,7 +209,7 @@ func (r *policyReader) log(line []byte, words [][]byte) error {
 
 func (r *policyReader) witness(line []byte, words [][]byte) error {
 	if len(words) < 3 || len(words) > 4 {
-		return r.fail(line, "%d words, wanted `witness NAME VKEY [URL]`; a comment has a line of its own", len(words))
+		return r.fail(line, "%d words, expected `witness NAME VKEY [URL]`; a comment must be on its own line", len(words))
 	}
 	key, err := r.key(line, words[2], r.witnesses, TypeCosignEd25519, TypeMLDSA44)
 	if err != nil {
@@ -231,13 +231,13 @@ func (r *policyReader) key(line, word []byte, seen map[string]int, types ...byte
 		return VKey{}, fmt.Errorf("proof: policy: line %d, %s: %w", r.line, quoteLine(line), err)
 	}
 	if !slices.Contains(types, k.typ) {
-		return VKey{}, r.fail(line, "the key %s has type %d, wanted %s", k.KeyName(), k.typ, typeList(types))
+		return VKey{}, r.fail(line, "the key %s has type %d, expected %s", k.KeyName(), k.typ, typeList(types))
 	}
 	if at, twice := seen[string(k.public)]; twice {
-		return VKey{}, r.fail(line, "the public key of line %d again, wanted another", at)
+		return VKey{}, r.fail(line, "the same public key is already on line %d", at)
 	}
 	if at, twice := r.keys[k.KeyName()]; twice {
-		return VKey{}, r.fail(line, "the key's name and id, %s, are those of line %d, wanted others", k.KeyName(), at)
+		return VKey{}, r.fail(line, "the key name and id %s are already used on line %d", k.KeyName(), at)
 	}
 	seen[string(k.public)], r.keys[k.KeyName()] = r.line, r.line
 	return k, nil
@@ -246,10 +246,10 @@ func (r *policyReader) key(line, word []byte, seen map[string]int, types ...byte
 // add appends a witness or a group under its name.
 func (r *policyReader) add(line []byte, n policyNode) error {
 	if n.name == quorumNone {
-		return r.fail(line, "`none` means no quorum, wanted another name")
+		return r.fail(line, "the name `none` is reserved for `quorum none`; choose another name")
 	}
 	if at, twice := r.names[n.name]; twice {
-		return r.fail(line, "a second %s, wanted another name", clip([]byte(r.policy.nodes[at].name)))
+		return r.fail(line, "the name %s is already used; choose another name", clip([]byte(r.policy.nodes[at].name)))
 	}
 	r.names[n.name] = len(r.policy.nodes)
 	r.policy.nodes = append(r.policy.nodes, n)
@@ -258,7 +258,7 @@ func (r *policyReader) add(line []byte, n policyNode) error {
 
 func (r *policyReader) group(line []byte, words [][]byte) error {
 	if len(words) < 4 {
-		return r.fail(line, "%d words, wanted `group NAME all|any|K MEMBER …`", len(words))
+		return r.fail(line, "%d words, expected `group NAME all|any|K MEMBER …`", len(words))
 	}
 	n := policyNode{name: string(words[1])}
 	names := words[3:]
@@ -270,21 +270,21 @@ func (r *policyReader) group(line []byte, words [][]byte) error {
 	default:
 		k, ok := parseDecimal(words[2], uint64(len(names)))
 		if !ok || k == 0 {
-			return r.fail(line, "%s of %d members, wanted `all`, `any` or 1 to %d", clip(words[2]), len(names), len(names))
+			return r.fail(line, "%s of %d members, expected `all`, `any` or 1 to %d", clip(words[2]), len(names), len(names))
 		}
 		n.need = int(k)
 	}
 	for _, name := range names {
 		m, known := r.names[string(name)]
 		if !known {
-			return r.fail(line, "member %s, wanted a witness or a group of a line above", clip(name))
+			return r.fail(line, "member %s, expected a witness or group defined on an earlier line", clip(name))
 		}
 		if parent, taken := r.parents[m]; taken {
 			in := "this group"
 			if parent < len(r.policy.nodes) {
 				in = "group " + clip([]byte(r.policy.nodes[parent].name))
 			}
-			return r.fail(line, "member %s is in %s already, wanted each in one group", clip(name), in)
+			return r.fail(line, "member %s is already in %s; a member can be in only one group", clip(name), in)
 		}
 		r.parents[m] = len(r.policy.nodes) // where this group will be
 		n.members = append(n.members, m)
@@ -294,10 +294,10 @@ func (r *policyReader) group(line []byte, words [][]byte) error {
 
 func (r *policyReader) quorum(line []byte, words [][]byte) error {
 	if len(words) != 2 {
-		return r.fail(line, "%d words, wanted `quorum NAME` or `quorum none`; a comment has a line of its own", len(words))
+		return r.fail(line, "%d words, expected `quorum NAME` or `quorum none`; a comment must be on its own line", len(words))
 	}
 	if r.quorumLine > 0 {
-		return r.fail(line, "a second quorum, the first is on line %d", r.quorumLine)
+		return r.fail(line, "a second `quorum` line; the first is on line %d", r.quorumLine)
 	}
 	r.quorumLine = r.line
 	if string(words[1]) == quorumNone {
@@ -305,7 +305,7 @@ func (r *policyReader) quorum(line []byte, words [][]byte) error {
 	}
 	at, known := r.names[string(words[1])]
 	if !known {
-		return r.fail(line, "wanted a witness or a group of a line above, or `none`")
+		return r.fail(line, "expected a witness or group defined on an earlier line, or `none`")
 	}
 	r.policy.quorum = at
 	return nil

@@ -50,16 +50,16 @@ func ParseProposal(file []byte) (*Proposal, error) {
 	r := lineReader{rest: file}
 	if line, _, _ := cutLine(file); string(line) != proposalHeader {
 		if bytes.HasPrefix(line, []byte(strings.TrimSuffix(proposalHeader, "1"))) {
-			return nil, fmt.Errorf("%w: the file is %s, known is %q", ErrUnknownVersion, clip(line), proposalHeader)
+			return nil, fmt.Errorf("%w: the file begins with %s, but only %q is supported", ErrUnknownVersion, clip(line), proposalHeader)
 		}
-		return nil, fmt.Errorf("%w proposal: line 1: %s, wanted %q", ErrFormat, clip(line), proposalHeader)
+		return nil, fmt.Errorf("%w proposal: line 1: %s, expected %q", ErrFormat, clip(line), proposalHeader)
 	}
 	_ = r.header(proposalHeader)
 	vault, _ := r.field("vault ")
 	id, origin, _ := strings.Cut(string(vault), " ")
 	var err error
 	if p.Vault, err = record.ParseVaultID(id); err != nil || ValidOrigin(origin) != nil {
-		return nil, r.fail("wanted `vault <32 hex digits> <origin>`")
+		return nil, r.fail("expected `vault <32 hex digits> <origin>`")
 	}
 	p.Origin = origin
 	for _, kind := range []string{record.KindAuthority, record.KindPolicy, record.KindWitness} {
@@ -69,7 +69,7 @@ func ParseProposal(file []byte) (*Proposal, error) {
 		}
 		var leaf string
 		if _, err := fmt.Sscanf(string(text), "%d after %d %s", &p.Number, &p.After, &leaf); err != nil {
-			return nil, r.fail("wanted `%s N after P H`", kind)
+			return nil, r.fail("expected `%s N after P H`", kind)
 		}
 		if p.Leaf, err = merkle.ParseHash(leaf); err != nil {
 			return nil, r.fail("%s", err)
@@ -78,7 +78,7 @@ func ParseProposal(file []byte) (*Proposal, error) {
 	}
 	var ok bool
 	if p.Text, ok = r.field("document "); !ok || p.Kind == "" {
-		return nil, r.fail("behind it: wanted `authority N after P H`, `policy …` or `witness …`, and `document {…}`")
+		return nil, r.fail("expected the next line to be `authority N after P H`, `policy …` or `witness …`, and `document {…}`")
 	}
 	for {
 		text, ok := r.field("sig ")
@@ -88,12 +88,12 @@ func ParseProposal(file []byte) (*Proposal, error) {
 		key, sig, _ := bytes.Cut(text, []byte{' '})
 		raw, ok := decodeB64(sig)
 		if !ok {
-			return nil, r.fail("wanted `sig NAME+HHHHHHHH <base64>`")
+			return nil, r.fail("expected `sig NAME+HHHHHHHH <base64>`")
 		}
 		p.Sigs = append(p.Sigs, record.Sig{Key: string(key), Sig: raw})
 	}
 	if !bytes.Equal(p.Encode(), file) {
-		return nil, fmt.Errorf("%w proposal: it is not spelled as its content is; was it edited?", ErrFormat)
+		return nil, fmt.Errorf("%w proposal: it is not in canonical form; was it edited?", ErrFormat)
 	}
 	return p, nil
 }
@@ -130,7 +130,7 @@ func (p *Proposal) Add(sig record.Sig) {
 // is another proposal.
 func (p *Proposal) Join(o *Proposal) error {
 	if !bytes.Equal(p.Message(), o.Message()) {
-		return fmt.Errorf("%w: %s %d of vault %v after record %d, wanted %s %d of vault %v after record %d, with the same document", ErrSubject, o.Kind, o.Number, o.Vault, o.After, p.Kind, p.Number, p.Vault, p.After)
+		return fmt.Errorf("%w: %s %d of vault %v after record %d, expected %s %d of vault %v after record %d, with the same document", ErrSubject, o.Kind, o.Number, o.Vault, o.After, p.Kind, p.Number, p.Vault, p.After)
 	}
 	for _, s := range o.Sigs {
 		p.Add(s)

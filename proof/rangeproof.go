@@ -123,11 +123,11 @@ func (p RangeProof) Encode() ([]byte, error) {
 	s := p.Subject
 	switch {
 	case p.Counting && (len(p.Ops) > 0 || s.Limit > 0 || s.Reverse || s.Compact):
-		return nil, fmt.Errorf("%w range proof: a count has no op lines, limit and direction, and is not compact", ErrInvalid)
+		return nil, fmt.Errorf("%w range proof: a count cannot have op lines, a limit or a direction, and cannot be compact", ErrInvalid)
 	case s.At > 0 && !s.Time.IsZero():
-		return nil, fmt.Errorf("%w range proof: it is about seq %d and a time", ErrInvalid, s.At)
+		return nil, fmt.Errorf("%w range proof: both seq %d and a time are given, expected only one", ErrInvalid, s.At)
 	case !p.Around.fits(s.Time):
-		return nil, fmt.Errorf("%w range proof: the records around a time, wanted with one and only with one", ErrInvalid)
+		return nil, fmt.Errorf("%w range proof: the records around a time must be given if and only if the subject has a time", ErrInvalid)
 	}
 	out = append(out, "\nsubject "...)
 	out = append(out, s.Format()...)
@@ -180,7 +180,7 @@ func (p *RangeProof) appendLeaves(out []byte) ([]byte, error) {
 			return nil, fmt.Errorf("no op line for the leaf of key %x", l.Key)
 		}
 		if o := &leaves[next]; !bytes.Equal(o.Key, l.Key) || o.Digest != l.Digest || o.N != l.N || !o.Live {
-			return nil, fmt.Errorf("op line %d is not that of the leaf of key %x", next, l.Key)
+			return nil, fmt.Errorf("op line %d does not match the leaf of key %x", next, l.Key)
 		}
 		out = append(out, "\nop "...)
 		out = appendShared(out, before, p.Ops[next])
@@ -246,7 +246,7 @@ func parseRangeProof(file []byte) (p RangeProof, err error) {
 	p.Counting = claim == claimCount
 	text, ok := r.field("subject ")
 	if !ok {
-		return p, r.fail("behind it: wanted `subject {…}`")
+		return p, r.fail("expected the next line to be `subject {…}`")
 	}
 	if p.Subject, err = record.ParseRangeSubject(string(text)); err != nil {
 		return p, r.fail("subject: %s", err)
@@ -255,7 +255,7 @@ func parseRangeProof(file []byte) (p RangeProof, err error) {
 		return p, err
 	}
 	if p.Commit, ok = r.field("commit "); !ok {
-		return p, r.fail("behind it: wanted `commit {…}`")
+		return p, r.fail("expected the next line to be `commit {…}`")
 	}
 	p.Next, _ = r.field("next ")
 	if p.Around, err = r.around(p.Subject.Time); err != nil {
@@ -268,7 +268,7 @@ func parseRangeProof(file []byte) (p RangeProof, err error) {
 		return p, err
 	}
 	if again, err := p.Encode(); err != nil || !bytes.Equal(again, file) {
-		return p, fmt.Errorf("%w proof file: it is not spelled as its content is", ErrFormat)
+		return p, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	return p, nil
 }
@@ -278,10 +278,10 @@ func (r *lineReader) sum(file []byte) error {
 	covered := file[:len(file)-len(r.rest)]
 	sum, ok := r.field("sum ")
 	if !ok {
-		return r.fail("behind it: wanted `sum <16 hex digits>`")
+		return r.fail("expected the next line to be `sum <16 hex digits>`")
 	}
 	if want := sumOf(covered); string(sum) != want {
-		return r.fail("sum %s, but that of the lines above is %s: the file was changed on the way", clip(sum), want)
+		return r.fail("the checksum is %s, but the lines above give %s: the file was modified or corrupted", clip(sum), want)
 	}
 	return nil
 }
@@ -294,10 +294,10 @@ func (p *RangeProof) parseState(r *lineReader) error {
 		if text, ok := r.field("op "); ok {
 			line, ok := readShared(before, text)
 			if !ok {
-				return r.fail("wanted `op`, how many bytes the op line shares with the beginning and the end of the one before it, and the rest")
+				return r.fail("expected `op`, the lengths of the prefix and suffix shared with the previous op line, and the remaining text")
 			}
 			if unfolded += len(line); unfolded > MaxListed {
-				return r.fail("the op lines unfold to more than %d bytes", MaxListed)
+				return r.fail("the op lines expand to more than %d bytes", MaxListed)
 			}
 			_, leaf, err := opLeaf(line, nil)
 			if err != nil {
@@ -364,12 +364,12 @@ func (p *RangeProof) prove(commit Commit, at uint64) (Claim, error) {
 		ops[i], keys[i] = op, op.StoredKey()
 	}
 	if s := p.Subject; s.Limit > 0 && uint64(len(ops)) > s.Limit {
-		return nil, fmt.Errorf("%w: %d keys are listed, the limit is %d", ErrProof, len(ops), s.Limit)
+		return nil, fmt.Errorf("%w: %d keys are listed, but the limit is %d", ErrProof, len(ops), s.Limit)
 	}
 	whole := wholeRange(p.Subject)
 	for _, key := range keys {
 		if !whole.Holds(key) {
-			return nil, fmt.Errorf("%w: key %x is listed and not in the range", ErrProof, key)
+			return nil, fmt.Errorf("%w: key %x is listed but is outside the range", ErrProof, key)
 		}
 	}
 	got, err := p.State.Verify(p.covered(keys), p.aim(), commit.State)
@@ -397,7 +397,7 @@ func (p *RangeProof) prove(commit Commit, at uint64) (Claim, error) {
 		}
 		i := len(list.Entries)
 		if i == len(ops) || !bytes.Equal(keys[i], l.Key) {
-			return nil, fmt.Errorf("%w: key %x is live and not listed", ErrProof, l.Key)
+			return nil, fmt.Errorf("%w: key %x has a value but is not listed", ErrProof, l.Key)
 		}
 		if err := checkLinks(ops[i], l); err != nil {
 			return nil, err
@@ -405,7 +405,7 @@ func (p *RangeProof) prove(commit Commit, at uint64) (Claim, error) {
 		list.Entries = append(list.Entries, present(&ops[i], l, p.Ops[i]))
 	}
 	if len(list.Entries) != len(ops) {
-		return nil, fmt.Errorf("%w: %d keys are listed, %d are there", ErrProof, len(ops), len(list.Entries))
+		return nil, fmt.Errorf("%w: %d keys are listed, but the state has %d", ErrProof, len(ops), len(list.Entries))
 	}
 	if p.Subject.Reverse {
 		slices.Reverse(list.Entries)
@@ -415,5 +415,5 @@ func (p *RangeProof) prove(commit Commit, at uint64) (Claim, error) {
 }
 
 func newerLeaf(l state.Leaf, commit Commit) error {
-	return fmt.Errorf("%w: the leaf of key %x is of record %d, the commit is record %d", ErrProof, l.Key, l.Seq, commit.Seq)
+	return fmt.Errorf("%w: the leaf of key %x is from record %d, expected a record before commit %d", ErrProof, l.Key, l.Seq, commit.Seq)
 }

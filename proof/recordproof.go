@@ -74,17 +74,17 @@ func parseRecordProof(file []byte) (recordProof, error) {
 		return p, r.fail("no `extra` line: the proof does not carry the record")
 	}
 	if len(extra) > b64.EncodedLen(record.MaxLine) {
-		return p, r.fail("`extra` has %d characters, a record has at most %d bytes", len(extra), record.MaxLine)
+		return p, r.fail("`extra` has %d characters, but a record has at most %d bytes", len(extra), record.MaxLine)
 	}
 	if p.record, ok = decodeB64(extra); !ok {
 		return p, r.fail("`extra` is not canonical base64")
 	}
 	index, ok := r.field("index ")
 	if !ok {
-		return p, r.fail("wanted `index <number>`")
+		return p, r.fail("expected `index <number>`")
 	}
 	if p.index, ok = parseDecimal(index, MaxSize); !ok {
-		return p, r.fail("index %s, wanted a decimal number", clip(index))
+		return p, r.fail("index %s, expected a decimal number", clip(index))
 	}
 	var err error
 	p.path, p.checkpoint, err = r.tail(maxSiblings)
@@ -107,7 +107,7 @@ func (r *lineReader) header(wanted string) error {
 	line, rest, ok := cutLine(r.rest)
 	r.line++
 	if !ok || string(line) != wanted {
-		return r.fail("%s, wanted %q", clip(line), wanted)
+		return r.fail("%s, expected %q", clip(line), wanted)
 	}
 	r.rest = rest
 	return nil
@@ -139,7 +139,7 @@ func (r *lineReader) tail(most int) (path []merkle.Hash, checkpoint []byte, err 
 		}
 		h, err := merkle.ParseHash(string(line))
 		if err != nil {
-			return nil, nil, r.fail("%s, wanted a sibling's hash or the empty line", clip(line))
+			return nil, nil, r.fail("%s, expected a sibling's hash or the empty line", clip(line))
 		}
 		path = append(path, h)
 	}
@@ -156,7 +156,7 @@ func (p recordProof) prove(c Checkpoint) (RecordProven, error) {
 		return RecordProven{}, fmt.Errorf("%w %d of %q: %w", ErrDamaged, p.index, c.Origin, err)
 	}
 	if rec.Seq != p.index {
-		return RecordProven{}, fmt.Errorf("%w %d of %q: it says that it is record %d", ErrDamaged, p.index, c.Origin, rec.Seq)
+		return RecordProven{}, fmt.Errorf("%w %d of %q: it claims to be record %d", ErrDamaged, p.index, c.Origin, rec.Seq)
 	}
 	return RecordProven{Seq: p.index, Line: p.record, Record: rec}, nil
 }
@@ -167,7 +167,7 @@ func checkInclusion(what string, line []byte, index uint64, path []merkle.Hash, 
 		return fmt.Errorf("%w: %s %d, but the checkpoint covers %d records", ErrProof, what, index, c.Size)
 	}
 	if want := merkle.InclusionLen(index, c.Size); len(path) != want {
-		return fmt.Errorf("%w: %d siblings for %s %d of %d, wanted %d", ErrProof, len(path), what, index, c.Size, want)
+		return fmt.Errorf("%w: %d siblings for %s %d of %d, expected %d", ErrProof, len(path), what, index, c.Size, want)
 	}
 	err := merkle.VerifyInclusion(index, c.Size, merkle.LeafHash(line), c.Root, path)
 	if errors.Is(err, merkle.ErrRoot) {

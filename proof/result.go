@@ -271,9 +271,9 @@ func (r *Result) CheckCosigners(vkeys ...string) error {
 		case err != nil:
 			return err
 		case k.typ == TypeEd25519:
-			return fmt.Errorf("%w: %s is a log's key, wanted a cosigner's (type %d or %d)", ErrSignature, k.KeyName(), TypeCosignEd25519, TypeMLDSA44)
+			return fmt.Errorf("%w: %s is a log's key, expected a cosigner's key (type %d or %d)", ErrSignature, k.KeyName(), TypeCosignEd25519, TypeMLDSA44)
 		case !slices.ContainsFunc(r.signers, k.equal):
-			return fmt.Errorf("%w: the checkpoint bears no cosignature of %s", ErrSignature, k.KeyName())
+			return fmt.Errorf("%w: the checkpoint has no cosignature by %s", ErrSignature, k.KeyName())
 		}
 	}
 	return nil
@@ -285,7 +285,7 @@ func (r *Result) CheckCosigners(vkeys ...string) error {
 // its last record, so whoever asked for that position may say so.
 func (r *Result) CheckSubject(want string) error {
 	if have := r.Subject(); have != want && (want == "" || r.subjectAtEnd() != want) {
-		return fmt.Errorf("%w: the proof is about %q, wanted %q", ErrSubject, have, want)
+		return fmt.Errorf("%w: the proof is about %q, expected %q", ErrSubject, have, want)
 	}
 	return nil
 }
@@ -348,7 +348,7 @@ func (r *Result) provenValue() (id record.ID, size uint64, ok bool) {
 func (r *Result) CheckValue(value io.Reader) error {
 	id, size, ok := r.provenValue()
 	if !ok {
-		return fmt.Errorf("%w: the proof about %q is not of one value", ErrValue, r.Subject())
+		return fmt.Errorf("%w: the proof about %q does not cover exactly one value", ErrValue, r.Subject())
 	}
 	h := sha256.New()
 	n, err := io.Copy(h, io.LimitReader(value, int64(size)+1))
@@ -356,12 +356,12 @@ func (r *Result) CheckValue(value io.Reader) error {
 	case err != nil:
 		return fmt.Errorf("proof: read the value of %q: %w", r.Subject(), err)
 	case uint64(n) > size:
-		return fmt.Errorf("%w of %q: more than %d bytes, wanted %d", ErrValue, r.Subject(), size, size)
+		return fmt.Errorf("%w of %q: more than %d bytes, expected %d", ErrValue, r.Subject(), size, size)
 	case uint64(n) < size:
-		return fmt.Errorf("%w of %q: %d bytes, wanted %d", ErrValue, r.Subject(), n, size)
+		return fmt.Errorf("%w of %q: %d bytes, expected %d", ErrValue, r.Subject(), n, size)
 	}
 	if have := record.ID(h.Sum(nil)); have != id {
-		return fmt.Errorf("%w of %q: %s, wanted %s", ErrValue, r.Subject(), have, id)
+		return fmt.Errorf("%w of %q: %s, expected %s", ErrValue, r.Subject(), have, id)
 	}
 	return nil
 }
@@ -385,14 +385,14 @@ func (r *Result) Describe(checked ...Checked) []string {
 	c := r.checkpoint
 	switch claim := r.claim.(type) {
 	case RecordProven:
-		say("Record %d is in the log %q: a %q of version %d, %d bytes.", claim.Seq, c.Origin, claim.Record.Kind, claim.Record.V, len(claim.Line))
+		say("Record %d is in the log %q. It is a %q record (format version %d) of %d bytes.", claim.Seq, c.Origin, claim.Record.Kind, claim.Record.V, len(claim.Line))
 	case Present:
 		say("The newest version of key %q in the log %q is a value of %d bytes, %s.", r.Subject(), c.Origin, claim.Size, claim.Value)
 		if claim.Type != "" {
 			say("Its media type is %q.", claim.Type)
 		}
 		if claim.Enc != "" {
-			say("Its bytes are stored encrypted: %q.", claim.Enc)
+			say("The value is stored encrypted with %q.", claim.Enc)
 		}
 		say("It is version %d, written by record %d; version 1 was written by record %d.", claim.N, claim.Seq, claim.Created)
 	case Absent:
@@ -405,41 +405,41 @@ func (r *Result) Describe(checked ...Checked) []string {
 	case Listed:
 		say("%s", claim.describe(c.Origin))
 		if claim.More {
-			say("The limit was reached: nothing is said about the keys behind the last one.")
+			say("The list reached its limit. The proof says nothing about keys beyond the last one listed.")
 		}
 		if claim.Subject.Compact {
-			say("Deleted keys were left out by the log's own counts: that there was no other key among them is true if a replay finds it so.")
+			say("This compact proof omits deleted keys. It relies on the log's own claim that the omitted keys have no value. Run `graven audit` to check it.")
 		}
 		for _, e := range claim.Entries {
 			say("%q: %d bytes, %s, version %d, record %d", keySubject(e.Space, e.Key), e.Size, e.Value, e.N, e.Seq)
 		}
 	case Counted:
 		say("%d keys%s in the log %q have a value.", claim.Live, boundsText(claim.Subject), c.Origin)
-		say("Counts of whole subtrees are the log's own: they are true if a replay finds them so.")
+		say("The count relies on subtree totals, which are the log's own claim. Run `graven audit` to check them.")
 	case OpProven:
-		say("Op %d of the transaction in record %d of the log %q is: %s", claim.Number, claim.Seq, c.Origin, claim.Line)
+		say("Operation %d of the transaction in record %d of the log %q is: %s", claim.Number, claim.Seq, c.Origin, claim.Line)
 	case Signed:
-		say("Record %d of the log %q is a transaction of actor %q, %d ops, which carries a signature of its request by the key %q.", claim.Seq, c.Origin, claim.Actor, len(claim.Lines), claim.Key)
-		say("The request has the id %q and is for the vault %s: signed once, it counts in any log of a vault with that id.", claim.ID, claim.Vault)
+		say("Record %d of the log %q is a transaction by actor %q with %d operations. Its request carries a signature that names the key %q.", claim.Seq, c.Origin, claim.Actor, len(claim.Lines), claim.Key)
+		say("The request has the id %q and is for the vault %s. Its signature is valid in any log of a vault with that id.", claim.ID, claim.Vault)
 		for _, line := range claim.Lines {
 			say("%s", line)
 		}
 		if !slices.Contains(checked, ActorChecked) {
-			say("Whether that key has signed it, a check against the actor's verifier key tells.")
+			say("The signature was not checked. Check it against the actor's verifier key with `graven verify --signer`.")
 		}
 	case Consistent:
 		say("The first %d records of the log %q have root %s.", claim.Size, c.Origin, claim.Root)
 		if !slices.Contains(checked, OldChecked) {
-			say("Compare it with the checkpoint of that size that you have.")
+			say("Compare this root with your own checkpoint of that size.")
 		}
 	case Handover:
-		say("By authority %d, record %d, the key of the log %q is: %s", claim.Number, claim.Seq, c.Origin, claim.LogKey)
+		say("According to authority document %d in record %d, the verifier key of the log %q is: %s", claim.Number, claim.Seq, c.Origin, claim.LogKey)
 		for _, k := range claim.Authority.Keys {
 			say("%s: %s", record.KeyIDOf(k.VKey), strings.Join(k.Roles, ", "))
 		}
-		say("The next authority is signed by %d of its authority keys. Know the log by this key from now on.", claim.Authority.Threshold)
+		say("The next authority document requires signatures from %d of these authority keys. Use the verifier key above for this log from now on.", claim.Authority.Threshold)
 	case Transition:
-		say("Records %d to %d of the log %q are a group, which wrote %d versions of keys. It leads from state root %s to state root %s.",
+		say("Records %d to %d of the log %q form one group, which wrote %d key versions. The group changes the state root from %s to %s.",
 			claim.Size, r.commit.Seq, c.Origin, claim.Versions, claim.From, r.commit.State)
 	case History:
 		key := keySubject(claim.Space, claim.Key)
@@ -447,14 +447,14 @@ func (r *Result) Describe(checked ...Checked) []string {
 			say("%s", noVersion(key, c.Origin, claim.At, claim.Never))
 			break
 		}
-		say("These are all versions of key %q in the log %q, the newest first: %d.", key, c.Origin, len(claim.Versions))
+		say("These are all versions of key %q in the log %q, newest first (%d in total).", key, c.Origin, len(claim.Versions))
 		if claim.At > 0 {
-			say("They are those that there were after record %d.", claim.At)
+			say("The list covers the versions written up to record %d.", claim.At)
 		}
 		for _, v := range claim.Versions {
 			say("%s", v.describe())
 		}
-		say("That there is none between two of them, and which record wrote the newest that there is now, is what the log says of itself: it is true if a replay finds it so.")
+		say("The order of versions is the log's own claim: that none is missing from the list, and which record wrote the current version. Run `graven audit` to check it.")
 	case Past:
 		key := keySubject(claim.Space, claim.Key)
 		if claim.Version.N == 0 {
@@ -462,30 +462,30 @@ func (r *Result) Describe(checked ...Checked) []string {
 			break
 		}
 		say("The newest version of key %q in the log %q after record %d was: %s", key, c.Origin, claim.At, claim.Version.describe())
-		say("That record %d wrote it if it is still the newest, and that none came between it and record %d, is what the log says of itself: it is true if a replay finds it so.", claim.Version.Seq, claim.At)
+		say("The order of versions is the log's own claim: that record %d wrote this version, and that the key did not change again up to record %d. Run `graven audit` to check it.", claim.Version.Seq, claim.At)
 	}
 	if at, t := r.moment(); !t.IsZero() {
-		say("That was so at %s by the log's own clock, when record %d was the newest. That no record before it is of a later time is what the log says of itself: it is true if a replay finds it so.", t.UTC().Format(time.RFC3339Nano), at)
+		say("This was the state at %s by the log's own clock, when record %d was the newest. The order of timestamps is the log's own claim. Run `graven audit` to check it.", t.UTC().Format(time.RFC3339Nano), at)
 	}
-	say("The log's key has signed this: size %d, root %s.", c.Size, c.Root)
+	say("The log signed the checkpoint of this proof: size %d, root %s.", c.Size, c.Root)
 	if r.unknown > 0 {
-		say("Signatures of %d other keys stand beside it; nobody gave those keys, so they were not checked.", r.unknown)
+		say("Other signatures on the checkpoint: %d. They were not checked, because their verifier keys were not given.", r.unknown)
 	}
 	if _, ok := r.claim.(Transition); ok {
-		say("The group ends with commit %d in epoch %d, made at %s by the log's own clock.", r.commit.Height, r.commit.Epoch, r.commit.Time.UTC().Format(time.RFC3339Nano))
-		say("Not proven: that the state before the group was right (the proof of the group before it shows that, and so on to the first), that conditions of transactions held and that the policy allowed them (a replay shows that), and that others were shown the same log.")
+		say("The group ends with commit %d in epoch %d, written at %s by the log's own clock.", r.commit.Height, r.commit.Epoch, r.commit.Time.UTC().Format(time.RFC3339Nano))
+		say("Not proven: that the state before the group was correct (verify the proofs of all earlier groups), that the transactions met their conditions and the vault policy (run `graven audit`), or that others were shown the same log.")
 	} else if r.hasCommit {
-		say("The state is that of commit %d in epoch %d, made at %s by the log's own clock.", r.commit.Height, r.commit.Epoch, r.commit.Time.UTC().Format(time.RFC3339Nano))
+		say("The proof uses the state at commit %d in epoch %d, written at %s by the log's own clock.", r.commit.Height, r.commit.Epoch, r.commit.Time.UTC().Format(time.RFC3339Nano))
 		if r.past {
 			at, _ := r.moment()
-			say("It is as of record %d, the last commit at or before record %d.", r.commit.Seq, at)
-			say("The claim is about the past: records behind it may have changed everything. That no other commit came between this one and the next is what the log says of itself: it is true if a replay finds it so.")
+			say("That commit is record %d, the last commit at or before record %d.", r.commit.Seq, at)
+			say("This proof is about the past: later records may have changed the data. The order of commits is the log's own claim. Run `graven audit` to check it.")
 		}
-		say("Not proven: that no newer checkpoint exists, that others were shown the same log, and that the log computed its state rightly (an auditor's replay shows that).")
+		say("Not proven: that no newer checkpoint exists, that others were shown the same log, or that the log computed its state correctly (run `graven audit` to check the state).")
 	} else if _, ok := r.claim.(Consistent); ok {
-		say("Not proven: what the records say, and that others were shown the same log.")
+		say("Not proven: what the records contain, or that others were shown the same log.")
 	} else {
-		say("Not proven: what later records say, that others were shown the same log, and that what the record says is true.")
+		say("Not proven: what later records contain, that others were shown the same log, or that the content of the record is true.")
 	}
 	return out
 }
@@ -495,13 +495,13 @@ func (l *Listed) describe(origin string) string {
 	bounds := boundsText(l.Subject)
 	switch {
 	case !l.More && bounds == "":
-		return fmt.Sprintf("This is every key in the log %q that has a value: %d.", origin, len(l.Entries))
+		return fmt.Sprintf("This is every key in the log %q that has a value (%d in total).", origin, len(l.Entries))
 	case !l.More:
-		return fmt.Sprintf("These are all keys%s in the log %q that have a value: %d.", bounds, origin, len(l.Entries))
+		return fmt.Sprintf("These are all keys%s in the log %q that have a value (%d in total).", bounds, origin, len(l.Entries))
 	case l.Subject.Reverse:
-		return fmt.Sprintf("These are the last %d keys%s in the log %q that have a value; smaller ones may follow.", len(l.Entries), bounds, origin)
+		return fmt.Sprintf("These are the last %d keys%s in the log %q that have a value; more keys may sort before them.", len(l.Entries), bounds, origin)
 	}
-	return fmt.Sprintf("These are the first %d keys%s in the log %q that have a value; greater ones may follow.", len(l.Entries), bounds, origin)
+	return fmt.Sprintf("These are the first %d keys%s in the log %q that have a value; more keys may sort after them.", len(l.Entries), bounds, origin)
 }
 
 // boundsText says which keys a list or a count is about, without limit and moment;
@@ -509,7 +509,7 @@ func (l *Listed) describe(origin string) string {
 func boundsText(s record.RangeSubject) string {
 	s = record.RangeSubject{Space: s.Space, Prefix: s.Prefix, From: s.From, To: s.To}
 	if text := s.Format(); text != "{}" {
-		return " of " + text
+		return " matching " + text
 	}
 	return ""
 }
@@ -519,11 +519,11 @@ func boundsText(s record.RangeSubject) string {
 func noVersion(key, origin string, at uint64, never bool) string {
 	switch {
 	case never && at == 0:
-		return fmt.Sprintf("Key %q in the log %q never had a version.", key, origin)
+		return fmt.Sprintf("Key %q in the log %q has never been written.", key, origin)
 	case never:
-		return fmt.Sprintf("Key %q in the log %q had no version after record %d, and has none now: it never had one.", key, origin, at)
+		return fmt.Sprintf("Key %q in the log %q had not been written as of record %d, and has not been written since.", key, origin, at)
 	}
-	return fmt.Sprintf("Key %q in the log %q had no version yet after record %d. That its first came later is what the log says of itself: it is true if a replay finds it so.", key, origin, at)
+	return fmt.Sprintf("Key %q in the log %q had not been written as of record %d. The position of its first version is the log's own claim. Run `graven audit` to check it.", key, origin, at)
 }
 
 // moment is the time that the claim is about, zero if it names none, and the record

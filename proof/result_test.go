@@ -32,24 +32,24 @@ func TestClaimsInWords(t *testing.T) {
 		also  string   // another subject that it answers to
 		value string   // what the claim is about; "": not about one value
 	}{
-		{"encrypted", v.keyProof('k', "sealed"), []string{`stored encrypted: "age"`}, fmt.Sprintf(`past:{"key":"sealed","at":%d}`, end), "secret"},
+		{"encrypted", v.keyProof('k', "sealed"), []string{`stored encrypted with "age"`}, fmt.Sprintf(`past:{"key":"sealed","at":%d}`, end), "secret"},
 		{"deleted", v.keyProof('k', "colours/07"), []string{"deleted it"}, fmt.Sprintf(`past:{"key":"colours/07","at":%d}`, end), ""},
 		{"every key", list(record.RangeSubject{Space: 'k'}), []string{"This is every key in the log"}, fmt.Sprintf(`list:{"at":%d}`, end), ""},
-		{"a prefix", list(colours), []string{`These are all keys of {"prefix":"colours/0"}`}, fmt.Sprintf(`list:{"prefix":"colours/0","at":%d}`, end), ""},
-		{"the first", list(limited), []string{"These are the first 2 keys of", "The limit was reached"}, "", ""},
-		{"the last", list(last), []string{"These are the last 2 keys of", "The limit was reached"}, "", ""},
+		{"a prefix", list(colours), []string{`These are all keys matching {"prefix":"colours/0"}`}, fmt.Sprintf(`list:{"prefix":"colours/0","at":%d}`, end), ""},
+		{"the first", list(limited), []string{"These are the first 2 keys matching", "The list reached its limit"}, "", ""},
+		{"the last", list(last), []string{"These are the last 2 keys matching", "The list reached its limit"}, "", ""},
 		{"a count", count(record.RangeSubject{Space: 'k'}), []string{"keys in the log", "have a value"}, fmt.Sprintf(`count:{"at":%d}`, end), ""},
-		{"an old list", list(record.RangeSubject{Space: 'k', At: 9}), []string{"as of record 7", "The claim is about the past"}, "", ""},
+		{"an old list", list(record.RangeSubject{Space: 'k', At: 9}), []string{"That commit is record 7", "This proof is about the past"}, "", ""},
 		{"a history", mustEncode(t, v.chainProof('k', "colours/07", 0)), []string{"all versions", "version 2, record 18: deleted", "version 1, record 10: 7 bytes"}, fmt.Sprintf(`history:{"key":"colours/07","at":%d}`, end), ""},
-		{"a history of the past", mustEncode(t, v.chain('k', "colours/03", 17, time.Time{}, true)), []string{"those that there were after record 17"}, "", ""},
-		{"a history of nothing", mustEncode(t, v.chainProof('k', "none", 0)), []string{"never had a version"}, "", ""},
+		{"a history of the past", mustEncode(t, v.chain('k', "colours/03", 17, time.Time{}, true)), []string{"the versions written up to record 17"}, "", ""},
+		{"a history of nothing", mustEncode(t, v.chainProof('k', "none", 0)), []string{"has never been written"}, "", ""},
 		{"a value of the past", mustEncode(t, v.chainProof('k', "colours/03", 17)), []string{"after record 17 was: version 3"}, "", "third"},
-		{"the past of nothing", mustEncode(t, v.chainProof('k', "none", 9)), []string{"had no version after record 9, and has none now"}, "", ""},
-		{"too early", mustEncode(t, v.chainProof('k', "sealed", 9)), []string{"had no version yet after record 9"}, "", ""},
-		{"an op", v.opProof(second, 0), []string{fmt.Sprintf("Op 0 of the transaction in record %d", second), "colours/03"}, "", "second"},
+		{"the past of nothing", mustEncode(t, v.chainProof('k', "none", 9)), []string{"had not been written as of record 9, and has not been written since"}, "", ""},
+		{"too early", mustEncode(t, v.chainProof('k', "sealed", 9)), []string{"had not been written as of record 9. The position of its first version"}, "", ""},
+		{"an op", v.opProof(second, 0), []string{fmt.Sprintf("Operation 0 of the transaction in record %d", second), "colours/03"}, "", "second"},
 		{"a record of one value", v.recordProof(single, v.size()), nil, "", "secret"},
 		{"a record of several", v.recordProof(second, v.size()), nil, "", ""},
-		{"consistency", v.consistencyProof(9, v.size()).Encode(), []string{"The first 9 records", "Compare it with the checkpoint", "Not proven: what the records say"}, "", ""},
+		{"consistency", v.consistencyProof(9, v.size()).Encode(), []string{"The first 9 records", "Compare this root with your own checkpoint", "Not proven: what the records contain"}, "", ""},
 	} {
 		res, err := v.verifier().Verify(append(tc.file, "— witness.example AAAAAQU=\n"...))
 		if err != nil {
@@ -60,7 +60,7 @@ func TestClaimsInWords(t *testing.T) {
 			t.Errorf("%s: cosigned by no key: %v", tc.name, err)
 		}
 		said := strings.Join(res.Describe(), "\n")
-		for _, part := range append(tc.says, "Signatures of 1 other keys stand beside it") {
+		for _, part := range append(tc.says, "Other signatures on the checkpoint: 1. They were not checked") {
 			if !strings.Contains(said, part) {
 				t.Errorf("%s: no %q in\n%s", tc.name, part, said)
 			}

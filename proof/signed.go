@@ -74,13 +74,13 @@ func parseSignedProof(file []byte) (p SignedProof, seq uint64, err error) {
 	number, isObject := strings.CutSuffix(strings.TrimPrefix(string(text), `{"seq":`), "}")
 	seq, ok := parseDecimal([]byte(number), MaxSize)
 	if !ok || !isObject || seq == 0 {
-		return p, 0, r.fail("subject %s, wanted {\"seq\":S} with S above 0", clip(text))
+		return p, 0, r.fail("subject %s, expected {\"seq\":S} with S above 0", clip(text))
 	}
 	if p.Genesis, ok = r.field("genesis "); !ok {
-		return p, 0, r.fail("behind it: wanted `genesis {…}`")
+		return p, 0, r.fail("expected the next line to be `genesis {…}`")
 	}
 	if p.Record, ok = r.field("record "); !ok {
-		return p, 0, r.fail("behind it: wanted `record {…}`")
+		return p, 0, r.fail("expected the next line to be `record {…}`")
 	}
 	for {
 		line, ok := r.field("op ")
@@ -99,7 +99,7 @@ func parseSignedProof(file []byte) (p SignedProof, seq uint64, err error) {
 		return p, 0, err
 	}
 	if !bytes.Equal(p.Encode(seq), file) {
-		return p, 0, fmt.Errorf("%w proof file: it is not spelled as its content is", ErrFormat)
+		return p, 0, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	return p, seq, nil
 }
@@ -133,17 +133,17 @@ func (p *SignedProof) prove(seq uint64, c Checkpoint) (Signed, error) {
 		if first.Kind == record.KindGenesis {
 			return Signed{}, fmt.Errorf("%w: %w", ErrUnknownVersion, record.Unsupported(first))
 		}
-		return Signed{}, fmt.Errorf("%w 0 of %q: it is of kind %q, wanted genesis", ErrDamaged, c.Origin, first.Kind)
+		return Signed{}, fmt.Errorf("%w 0 of %q: it is of kind %q, expected genesis", ErrDamaged, c.Origin, first.Kind)
 	}
 	if genesis.Origin != c.Origin {
-		return Signed{}, fmt.Errorf("%w 0 of %q: genesis is of origin %q", ErrDamaged, c.Origin, genesis.Origin)
+		return Signed{}, fmt.Errorf("%w 0 of %q: the genesis record has origin %q", ErrDamaged, c.Origin, genesis.Origin)
 	}
 	rec, err := record.Parse(p.Record)
 	if err != nil {
 		return Signed{}, fmt.Errorf("%w %d of %q: %w", ErrDamaged, seq, c.Origin, err)
 	}
 	if rec.Seq != seq {
-		return Signed{}, fmt.Errorf("%w %d of %q: it says that it is record %d", ErrDamaged, seq, c.Origin, rec.Seq)
+		return Signed{}, fmt.Errorf("%w %d of %q: it claims to be record %d", ErrDamaged, seq, c.Origin, rec.Seq)
 	}
 	tx, err := transactionOf(rec)
 	if err != nil {
@@ -172,7 +172,7 @@ func (p *SignedProof) prove(seq uint64, c Checkpoint) (Signed, error) {
 func (r *Result) CheckActor(vkey string) error {
 	c, ok := r.claim.(Signed)
 	if !ok {
-		return fmt.Errorf("%w: the proof about %q is not of a signed transaction", ErrSubject, r.Subject())
+		return fmt.Errorf("%w: the proof about %q is not a proof of a signed transaction", ErrSubject, r.Subject())
 	}
 	k, err := ParseVKey(vkey)
 	if err != nil {

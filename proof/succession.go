@@ -37,7 +37,7 @@ func ParseSuccession(text []byte) (Succession, error) {
 	r := lineReader{rest: text}
 	s, err := r.succession()
 	if err == nil && len(r.rest) > 0 {
-		err = r.fail("something stands behind it")
+		err = r.fail("unexpected text after this line")
 	}
 	return s, err
 }
@@ -50,12 +50,12 @@ func (r *lineReader) succession() (s Succession, err error) {
 		}
 		doc, ok := r.field("document ")
 		if !ok {
-			return s, r.fail("behind it: wanted `document {…}`")
+			return s, r.fail("expected the next line to be `document {…}`")
 		}
 		s.Records, s.Documents = append(s.Records, rec), append(s.Documents, doc)
 	}
 	if len(s.Records) == 0 {
-		return s, r.fail("behind it: wanted `record {…}`")
+		return s, r.fail("expected the next line to be `record {…}`")
 	}
 	return s, nil
 }
@@ -84,7 +84,7 @@ func (s Succession) Verify() (*Succeeded, error) {
 	for i, line := range s.Records {
 		rec, err := record.Parse(line)
 		if err != nil {
-			return nil, fmt.Errorf("%w succession: record %d of it: %w", ErrFormat, i, err)
+			return nil, fmt.Errorf("%w succession: entry %d: %w", ErrFormat, i, err)
 		}
 		if err := record.Unsupported(rec); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrUnknownVersion, err)
@@ -97,10 +97,10 @@ func (s Succession) Verify() (*Succeeded, error) {
 			r.Record, want = b, b.Doc
 		}
 		if (i == 0) != (rec.Kind == record.KindGenesis) || i > 0 && (rec.Kind != record.KindAuthority || rec.Seq <= before.Seq) {
-			return nil, fmt.Errorf("%w succession: record %d of it is record %d, a %s; wanted genesis, and then records of authority in their order", ErrFormat, i, rec.Seq, rec.Kind)
+			return nil, fmt.Errorf("%w succession: entry %d is record %d, a %s; expected genesis followed by authority records in order", ErrFormat, i, rec.Seq, rec.Kind)
 		}
 		if got := record.IDOf(s.Documents[i]); got != want {
-			return nil, fmt.Errorf("%w succession: record %d names the document %v, behind it stands %v", ErrFormat, rec.Seq, want, got)
+			return nil, fmt.Errorf("%w succession: record %d names the document %v, but is followed by %v", ErrFormat, rec.Seq, want, got)
 		}
 		doc, err := record.ParseAuthority(s.Documents[i])
 		if errors.Is(err, record.ErrUnknownVersion) {
@@ -114,7 +114,7 @@ func (s Succession) Verify() (*Succeeded, error) {
 			r.message = r.Record.SignedMessage(out.Genesis.Vault, before.Seq, merkle.LeafHash(s.Records[i-1]))
 			last := &out.Reigns[i-1]
 			if want := uint64(i); r.Record.Number != want {
-				return nil, fmt.Errorf("%w succession: record %d: authority %d, wanted %d", ErrFormat, rec.Seq, r.Record.Number, want)
+				return nil, fmt.Errorf("%w succession: record %d: authority %d, expected %d", ErrFormat, rec.Seq, r.Record.Number, want)
 			}
 			err := Succeeds(out.Genesis.Origin, doc, &last.Authority, r.message, r.Record.Sigs)
 			if errors.Is(err, ErrInvalid) {
@@ -138,7 +138,7 @@ func Succeeds(origin string, next, before *record.Authority, message []byte, sig
 		return err
 	}
 	if err := VerifyDocument(before, message, sigs); err != nil {
-		return fmt.Errorf("the authority before it: %w", err)
+		return fmt.Errorf("the previous authority: %w", err)
 	}
 	if err := VerifyDocument(next, message, sigs); err != nil {
 		return fmt.Errorf("the new authority: %w", err)
@@ -160,7 +160,7 @@ func CheckAuthority(origin string, a *record.Authority) error {
 			return fmt.Errorf("%w authority: %w", ErrInvalid, err)
 		}
 		if key.typ == TypeCosignEd25519 {
-			return fmt.Errorf("%w authority: %s is a witness's key, of type %d; wanted %d or %d", ErrInvalid, key.KeyName(), key.typ, TypeEd25519, TypeMLDSA44)
+			return fmt.Errorf("%w authority: %s is a witness's key, of type %d; expected %d or %d", ErrInvalid, key.KeyName(), key.typ, TypeEd25519, TypeMLDSA44)
 		}
 		if other, twice := seen[key.identity()]; twice {
 			return fmt.Errorf("%w authority: %s and %s are one key under two names, which would count twice", ErrInvalid, other, key.KeyName())
@@ -168,7 +168,7 @@ func CheckAuthority(origin string, a *record.Authority) error {
 		seen[key.identity()] = key.KeyName()
 		for role, typ := range map[string]byte{record.RoleLog: TypeEd25519, record.RoleCosigner: TypeMLDSA44} {
 			if k.Has(role) && (key.typ != typ || key.name != origin) {
-				return fmt.Errorf("%w authority: the %s key %s has the name %q and type %d, wanted %q and %d", ErrInvalid, role, key.KeyName(), key.name, key.typ, origin, typ)
+				return fmt.Errorf("%w authority: the %s key %s has the name %q and type %d, expected %q and %d", ErrInvalid, role, key.KeyName(), key.name, key.typ, origin, typ)
 			}
 		}
 		if k.Has(record.RoleLog) {
@@ -179,7 +179,7 @@ func CheckAuthority(origin string, a *record.Authority) error {
 		}
 	}
 	if logs != 1 || cosigners > 1 {
-		return fmt.Errorf("%w authority: %d keys of the log and %d for cosignatures, wanted 1 and at most 1", ErrInvalid, logs, cosigners)
+		return fmt.Errorf("%w authority: %d log keys and %d cosigner keys, expected 1 and at most 1", ErrInvalid, logs, cosigners)
 	}
 	if _, err := a.Append(nil); err != nil { // a threshold that nobody can reach, for one
 		return fmt.Errorf("%w authority: %w", ErrInvalid, err)
@@ -205,7 +205,7 @@ func VerifyDocument(a *record.Authority, message []byte, sigs []record.Sig) erro
 		}
 	}
 	if n := uint64(len(signed)); n < a.Threshold {
-		return fmt.Errorf("%w: %d good signatures of authority keys, wanted %d", ErrSignature, n, a.Threshold)
+		return fmt.Errorf("%w: %d valid signatures by authority keys, expected %d", ErrSignature, n, a.Threshold)
 	}
 	return nil
 }
@@ -244,7 +244,7 @@ func (s *Succeeded) LogKey(known string) (string, error) {
 		}
 	}
 	if last < 0 {
-		return "", fmt.Errorf("%w: the key %s never was that of the log %q", ErrSignature, record.KeyIDOf(known), s.Genesis.Origin)
+		return "", fmt.Errorf("%w: the key %s was never the verifier key of the log %q", ErrSignature, record.KeyIDOf(known), s.Genesis.Origin)
 	}
 	if last < len(s.Reigns)-1 {
 		next := &s.Reigns[last+1]
@@ -253,7 +253,7 @@ func (s *Succeeded) LogKey(known string) (string, error) {
 			return "", err
 		}
 		if !key.signed(next.message, next.Record.Sigs) {
-			return "", fmt.Errorf("%w: the key %s has not signed authority %d, which took its place; get the new key from somebody you trust", ErrSignature, key.KeyName(), next.Record.Number)
+			return "", fmt.Errorf("%w: the key %s has not signed authority %d, which replaced it; get the new verifier key from a source that you trust", ErrSignature, key.KeyName(), next.Record.Number)
 		}
 	}
 	return KeysOf(&s.Newest().Authority, record.RoleLog)[0], nil

@@ -39,7 +39,7 @@ func forge(t testing.TB, file []byte, from, to string) []byte {
 // bySum says whether it is the sum that refused a file. Where the deeper checks
 // are to be tested, it must not.
 func bySum(err error) bool {
-	return errors.Is(err, ErrFormat) && strings.Contains(err.Error(), "changed on the way")
+	return errors.Is(err, ErrFormat) && strings.Contains(err.Error(), "modified or corrupted")
 }
 
 func TestSum(t *testing.T) {

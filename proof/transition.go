@@ -107,10 +107,10 @@ func parseTransition(file []byte) (p TransitionProof, err error) {
 	number, isObject := strings.CutSuffix(strings.TrimPrefix(string(text), `{"size":`), "}")
 	var ok bool
 	if p.Size, ok = parseDecimal([]byte(number), MaxSize); !ok || !isObject {
-		return p, r.fail("subject %s, wanted {\"size\":N}", clip(text))
+		return p, r.fail("subject %s, expected {\"size\":N}", clip(text))
 	}
 	if p.Before, ok = r.field("before "); ok != (p.Size > 0) {
-		return p, r.fail("behind it: wanted `before {…}` exactly if there are records before the group")
+		return p, r.fail("expected the next line to be `before {…}` if and only if there are records before the group")
 	}
 	if err := p.parseGroup(&r); err != nil {
 		return p, err
@@ -130,7 +130,7 @@ func parseTransition(file []byte) (p TransitionProof, err error) {
 		return p, err
 	}
 	if !bytes.Equal(p.Encode(), file) {
-		return p, fmt.Errorf("%w proof file: it is not spelled as its content is", ErrFormat)
+		return p, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	return p, nil
 }
@@ -143,10 +143,10 @@ func (p *TransitionProof) parseGroup(r *lineReader) error {
 		if text, ok := r.field("op "); ok && len(p.Group) > 0 {
 			line, ok := readShared(last, text)
 			if !ok {
-				return r.fail("wanted `op`, how many bytes the op line shares with the beginning and the end of the one before it, and the rest")
+				return r.fail("expected `op`, the lengths of the prefix and suffix shared with the previous op line, and the remaining text")
 			}
 			if unfolded += len(line); unfolded > MaxListed {
-				return r.fail("the op lines unfold to more than %d bytes", MaxListed)
+				return r.fail("the op lines expand to more than %d bytes", MaxListed)
 			}
 			of := &p.Group[len(p.Group)-1]
 			of.Ops, last = append(of.Ops, line), line
@@ -159,7 +159,7 @@ func (p *TransitionProof) parseGroup(r *lineReader) error {
 		p.Group = append(p.Group, GroupRecord{Line: line})
 	}
 	if len(p.Group) == 0 {
-		return r.fail("behind it: wanted `record {…}`")
+		return r.fail("expected the next line to be `record {…}`")
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (p *TransitionProof) parseGroup(r *lineReader) error {
 func opsOf(line []byte, seq uint64, tx *record.Tx, beside [][]byte) ([]record.Op, [][]byte, error) {
 	if tx.Wide == nil {
 		if len(beside) > 0 {
-			return nil, nil, fmt.Errorf("%w proof file: op lines beside record %d, which holds its own", ErrFormat, seq)
+			return nil, nil, fmt.Errorf("%w proof file: op lines are given for record %d, which contains its own ops", ErrFormat, seq)
 		}
 		lines, err := record.InlineOps(line)
 		return tx.Ops, lines, err

@@ -284,27 +284,27 @@ func TestEvidenceOfLyingLogs(t *testing.T) {
 		{"a state root", func(v *vault) {
 			v.tx(put('k', "a", "1"))
 			commit(v, func(c *record.Commit) { c.State[3] ^= 1 })
-		}, "its group leads from state root"},
+		}, "its group changes the state root from"},
 		{"a key that the state does not have", func(v *vault) {
 			before := v.state
 			v.tx(put('k', "a", "1"))
 			v.state = before
 			v.tx(put('k', "b", "1"))
 			v.commit()
-		}, "its group leads from state root"},
+		}, "its group changes the state root from"},
 		{"a state that changed by itself", func(v *vault) {
 			v.apply([]record.Op{del('k', "colours/01")})
 			v.commit()
-		}, "its group leads from state root"},
-		{"prev", func(v *vault) { op(v, 5, 2, 6); commit(v, plain) }, "has prev 5 and n 6, the version before it is number 5"},
-		{"a version that is left out", func(v *vault) { op(v, 16, 0, 7); commit(v, plain) }, "and n 7, the version before it is number 5"},
-		{"a first version of a key that has some", func(v *vault) { op(v, 0, 0, 1); commit(v, plain) }, "has prev 0 and n 1, the version before it is number 5"},
+		}, "its group changes the state root from"},
+		{"prev", func(v *vault) { op(v, 5, 2, 6); commit(v, plain) }, "has prev 5 and n 6, but the previous version is version 5"},
+		{"a version that is left out", func(v *vault) { op(v, 16, 0, 7); commit(v, plain) }, "and n 7, but the previous version is version 5"},
+		{"a first version of a key that has some", func(v *vault) { op(v, 0, 0, 1); commit(v, plain) }, "has prev 0 and n 1, but the previous version is version 5"},
 		{"a second version of a key that has none", func(v *vault) {
 			op := put('k', "new", "lie")
 			op.Prev, op.N, op.Skip = 3, 2, 3
 			v.add(&record.Tx{Actor: "alice", Req: v.request([][]byte{sure(op.Append(nil))}), Ops: []record.Op{op}})
 			commit(v, plain)
-		}, "has prev 3 and n 2, the version before it is number 0"},
+		}, "has prev 3 and n 2, but the previous version is version 0"},
 		{"a request", func(v *vault) {
 			v.whole = false
 			v.tx(put('k', "a", "1"))
@@ -314,16 +314,16 @@ func TestEvidenceOfLyingLogs(t *testing.T) {
 			line := sure(record.New(v.size(), epoch, &record.Tx{Actor: "alice", Req: v.request([][]byte{sure((&record.Op{Kind: record.OpAppend}).Append(nil))}), Ops: []record.Op{{Kind: record.OpAppend}}}).Append(nil))
 			v.addLine(line)
 			commit(v, plain)
-		}, "which is before"},
+		}, "which is earlier than"},
 		{"a place", func(v *vault) {
 			v.addLine(sure(record.New(v.size()+1, v.clock(v.size()), v.commitBody()).Append(nil)))
 			v.endGroup()
-		}, "it says that it is record"},
+		}, "it claims to be record"},
 		{"a height", func(v *vault) { commit(v, func(c *record.Commit) { c.Height++ }) }, "commit of height"},
-		{"the commit before", func(v *vault) { commit(v, func(c *record.Commit) { c.Prev = &merkle.Hash{} }) }, "it follows the commit"},
+		{"the commit before", func(v *vault) { commit(v, func(c *record.Commit) { c.Prev = &merkle.Hash{} }) }, "it names a previous commit"},
 		{"an epoch", func(v *vault) { commit(v, func(c *record.Commit) { c.Epoch = 2 }) }, "epoch 2"},
 		{"the lines of the group", func(v *vault) { commit(v, func(c *record.Commit) { c.Lines[0]++ }) }, "the lines of its group"},
-		{"the root of the tree", func(v *vault) { commit(v, func(c *record.Commit) { c.Root[0]++ }) }, "the tree of the records before it"},
+		{"the root of the tree", func(v *vault) { commit(v, func(c *record.Commit) { c.Root[0]++ }) }, "the preceding records have root"},
 		{"a line that is no record", func(v *vault) {
 			v.addLine([]byte(`{"v":1,"kind":"tx","seq":1,"time":"2026-01-02T03:04:05.000000006Z"}`))
 			commit(v, plain)
@@ -331,7 +331,7 @@ func TestEvidenceOfLyingLogs(t *testing.T) {
 		{"a second genesis", func(v *vault) {
 			v.addLine(bytes.Replace(v.lines[0], []byte(`"v":1,"kind":"genesis","seq":0`), fmt.Appendf(nil, `"v":2,"kind":"genesis","seq":%d`, v.size()), 1))
 			commit(v, plain)
-		}, "genesis is record 0 and no other"},
+		}, "genesis only at record 0"},
 	} {
 		v := groupVault(t)
 		size, honest := v.size(), v.state

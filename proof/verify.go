@@ -46,7 +46,7 @@ func NewVerifier(vkey string, more ...string) (*Verifier, error) {
 		v.keys = append(v.keys, k)
 	}
 	if k := v.keys[0]; k.typ != TypeEd25519 {
-		return nil, fmt.Errorf("%w verifier: %s has type %d, wanted the log's Ed25519 key (type %d)", ErrInvalid, k.KeyName(), k.typ, TypeEd25519)
+		return nil, fmt.Errorf("%w verifier: %s has type %d, expected the log's Ed25519 key (type %d)", ErrInvalid, k.KeyName(), k.typ, TypeEd25519)
 	}
 	return v, nil
 }
@@ -90,13 +90,13 @@ func (v *Verifier) AtLeast(size uint64) *Verifier {
 // package. Time and memory are proportional to the file, at most MaxFile bytes.
 func (v *Verifier) Verify(file []byte) (*Result, error) {
 	if len(file) > MaxFile {
-		return nil, fmt.Errorf("%w proof file: %d bytes, wanted at most %d", ErrFormat, len(file), MaxFile)
+		return nil, fmt.Errorf("%w proof file: %d bytes, expected at most %d", ErrFormat, len(file), MaxFile)
 	}
 	first, _, _ := cutLine(file)
 	switch string(first) {
 	case recordHeader:
 		if len(file) > maxKeyFile {
-			return nil, fmt.Errorf("%w proof file: %d bytes, wanted at most %d of a record", ErrFormat, len(file), maxKeyFile)
+			return nil, fmt.Errorf("%w proof file: %d bytes, expected at most %d for a proof of a record", ErrFormat, len(file), maxKeyFile)
 		}
 		return v.verifyRecord(bytes.Clone(file))
 	case keyHeader:
@@ -132,7 +132,7 @@ func (v *Verifier) verifyClaim(file []byte) (*Result, error) {
 		return v.verifyTransition(file)
 	}
 	if len(file) > maxKeyFile {
-		return nil, fmt.Errorf("%w proof file: %d bytes, wanted at most %d of a single key", ErrFormat, len(file), maxKeyFile)
+		return nil, fmt.Errorf("%w proof file: %d bytes, expected at most %d for a proof of a single key", ErrFormat, len(file), maxKeyFile)
 	}
 	return v.verifyKey(file)
 }
@@ -143,10 +143,10 @@ func headerError(first []byte) error {
 		stem := strings.TrimSuffix(known, "1")
 		version, ok := bytes.CutPrefix(first, []byte(stem))
 		if _, number := parseDecimal(version, MaxSize); ok && number {
-			return fmt.Errorf("%w: the file is %s, known is %q", ErrUnknownVersion, clip(first), known)
+			return fmt.Errorf("%w: the file begins with %s, but only %q is supported", ErrUnknownVersion, clip(first), known)
 		}
 	}
-	return fmt.Errorf("%w proof file: line 1: %s, wanted %q or %q", ErrFormat, clip(first), recordHeader, keyHeader)
+	return fmt.Errorf("%w proof file: line 1: %s, expected %q or %q", ErrFormat, clip(first), recordHeader, keyHeader)
 }
 
 // open verifies a file's checkpoint, and begins the result with it.
@@ -164,7 +164,7 @@ func (v *Verifier) open(note []byte) (Result, error) {
 		v.last.Store(known)
 	}
 	if size := known.result.checkpoint.Size; size < v.minSize {
-		return Result{}, fmt.Errorf("%w: it covers %d records, wanted at least %d", ErrTooOld, size, v.minSize)
+		return Result{}, fmt.Errorf("%w: it covers %d records, expected at least %d", ErrTooOld, size, v.minSize)
 	}
 	return known.result, nil
 }
@@ -204,7 +204,7 @@ func (v *Verifier) verifyRecord(file []byte) (*Result, error) {
 	}
 	// No part of the parser may be lenient: there is one spelling.
 	if !bytes.Equal(EncodeRecordProof(p.record, p.index, p.path, p.checkpoint), file) {
-		return nil, fmt.Errorf("%w proof file: it is not spelled as its content is", ErrFormat)
+		return nil, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	r, err := v.open(p.checkpoint)
 	if err != nil {
@@ -251,17 +251,17 @@ func (p KeyProof) proveCommit(c Checkpoint) (Commit, error) {
 		return Commit{}, fmt.Errorf("%w %d of %q: %w", ErrDamaged, index, c.Origin, err)
 	}
 	if rec.Seq != index {
-		return Commit{}, fmt.Errorf("%w %d of %q: it says that it is record %d", ErrDamaged, index, c.Origin, rec.Seq)
+		return Commit{}, fmt.Errorf("%w %d of %q: it claims to be record %d", ErrDamaged, index, c.Origin, rec.Seq)
 	}
 	body, ok := rec.Body.(*record.Commit)
 	if !ok {
 		if err := record.Unsupported(rec); errors.Is(err, record.ErrUnknownVersion) && rec.Kind == record.KindCommit {
 			return Commit{}, fmt.Errorf("%w: %w", ErrUnknownVersion, err)
 		}
-		return Commit{}, fmt.Errorf("%w: record %d of %d is of kind %q, wanted a commit: only at a commit is a state signed", ErrProof, index, c.Size, rec.Kind)
+		return Commit{}, fmt.Errorf("%w: record %d of %d is of kind %q, expected a commit: only commits carry a state root", ErrProof, index, c.Size, rec.Kind)
 	}
 	if before := rootBefore(p.Path); body.Root != before {
-		return Commit{}, fmt.Errorf("%w %d of %q: it says that the root before it is %s, but that is %s", ErrDamaged, index, c.Origin, body.Root, before)
+		return Commit{}, fmt.Errorf("%w %d of %q: it declares the preceding root as %s, but that root is %s", ErrDamaged, index, c.Origin, body.Root, before)
 	}
 	return Commit{Seq: index, Time: rec.Time, Epoch: body.Epoch, Height: body.Height, State: body.State}, nil
 }
@@ -287,7 +287,7 @@ func (p KeyProof) prove(commit Commit) (Claim, error) {
 		return nil, fmt.Errorf("%w: state: %w", ErrProof, err)
 	}
 	if l := p.State.Leaf; l != nil && l.Seq >= commit.Seq {
-		return nil, fmt.Errorf("%w: the leaf is of record %d, the commit is record %d", ErrProof, l.Seq, commit.Seq)
+		return nil, fmt.Errorf("%w: the leaf is from record %d, expected a record before commit %d", ErrProof, l.Seq, commit.Seq)
 	}
 	if res.Present != (p.claim() == claimPresent) || (res.Leaf != nil) != (p.Op != nil) {
 		return nil, fmt.Errorf("%w: claim %s, but the state says otherwise", ErrProof, p.claim())
@@ -339,5 +339,5 @@ func checkLinks(op record.Op, l state.Leaf) error {
 }
 
 func contradicts(op record.Op, l state.Leaf, name string, seq, n uint64) error {
-	return fmt.Errorf("%w %d: the op for version %d, of a key created by record %d, says in %q that record %d wrote version %d", ErrDamaged, l.Seq, op.N, l.Created, name, seq, n)
+	return fmt.Errorf("%w %d: the op for version %d of a key created by record %d has an impossible %q link, which says that record %d wrote version %d", ErrDamaged, l.Seq, op.N, l.Created, name, seq, n)
 }

@@ -25,15 +25,15 @@ func QuorumOf(doc *record.Witnesses) (*Policy, error) {
 	all := p.Witnesses()
 	switch {
 	case len(p.logs) > 0:
-		return nil, fmt.Errorf("%w witnesses: a line `log`, wanted none: the authority names the log's key", ErrFormat)
+		return nil, fmt.Errorf("%w witnesses: remove the `log` line: the vault's authority already names the log's key", ErrFormat)
 	case len(all) > MaxWitnesses:
-		return nil, fmt.Errorf("%w witnesses: %d of them, wanted at most %d", ErrFormat, len(all), MaxWitnesses)
+		return nil, fmt.Errorf("%w witnesses: %d witnesses, expected at most %d", ErrFormat, len(all), MaxWitnesses)
 	case doc.Wait > 0 && p.quorum == noQuorum:
-		return nil, fmt.Errorf("%w witnesses: receipts are to wait for `quorum none`, wanted a witness or a group", ErrFormat)
+		return nil, fmt.Errorf("%w witnesses: receipts cannot wait for `quorum none`; name a witness or a group as the quorum", ErrFormat)
 	}
 	for _, name := range doc.Mirrors {
 		if !slices.ContainsFunc(all, func(w PolicyWitness) bool { return w.Name == name && w.URL != "" }) {
-			return nil, fmt.Errorf("%w witnesses: mirror %s, wanted the name of a line `witness NAME VKEY URL`", ErrFormat, clip([]byte(name)))
+			return nil, fmt.Errorf("%w witnesses: mirror %s, expected the NAME from a `witness NAME VKEY URL` line", ErrFormat, clip([]byte(name)))
 		}
 	}
 	return p, nil

@@ -110,7 +110,7 @@ func (a *Authority) check() *FieldError {
 			return e.in(field)
 		}
 		if i > 0 && a.Keys[i-1].VKey >= k.VKey {
-			return invalidText(field+".vkey", k.VKey, "greater than "+short(a.Keys[i-1].VKey)+" before it")
+			return invalidText(field+".vkey", k.VKey, "a value that sorts after "+short(a.Keys[i-1].VKey)+", the previous entry")
 		}
 		if k.Has(RoleAuthority) {
 			signers++

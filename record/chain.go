@@ -33,22 +33,22 @@ func (c *Chain) Line(line []byte) {
 // says of the state is not looked at.
 func (c *Chain) Commit(b *Commit, leaf, root merkle.Hash) error {
 	if b.Height != c.Height {
-		return fmt.Errorf("commit of height %d, wanted %d", b.Height, c.Height)
+		return fmt.Errorf("commit of height %d, expected %d", b.Height, c.Height)
 	}
 	if c.Height > 0 && *b.Prev != c.Prev {
-		return fmt.Errorf("it follows the commit with leaf hash %v, the log holds %v", *b.Prev, c.Prev)
+		return fmt.Errorf("it names a previous commit with leaf hash %v, but the log has %v", *b.Prev, c.Prev)
 	}
 	if b.Epoch != c.Epoch && (b.Epoch != c.Epoch+1 || c.Height == 0) {
-		return fmt.Errorf("epoch %d, wanted %d or one more", b.Epoch, c.Epoch)
+		return fmt.Errorf("epoch %d, expected %d or one more", b.Epoch, c.Epoch)
 	}
 	if c.lines == nil {
 		c.lines = sha256.New()
 	}
 	if got := ID(c.lines.Sum(nil)); got != b.Lines {
-		return fmt.Errorf("the lines of its group have SHA-256 %v, the commit says %v", got, b.Lines)
+		return fmt.Errorf("the lines of its group have SHA-256 %v, but the commit says %v", got, b.Lines)
 	}
 	if root != b.Root {
-		return fmt.Errorf("the tree of the records before it has root %v, the commit says %v", root, b.Root)
+		return fmt.Errorf("the preceding records have root %v, but the commit says %v", root, b.Root)
 	}
 	c.Height, c.Epoch, c.Prev = b.Height+1, b.Epoch, leaf
 	c.lines.Reset()

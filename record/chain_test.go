@@ -18,11 +18,11 @@ func TestChain(t *testing.T) {
 		want   string
 		change func(c *record.Commit)
 	}{
-		{"height 2, wanted 1", func(c *record.Commit) { c.Height = 2 }},
-		{"follows the commit with leaf hash " + second.String(), func(c *record.Commit) { c.Prev = &second }},
-		{"epoch 2, wanted 0 or one more", func(c *record.Commit) { c.Epoch = 2 }},
+		{"height 2, expected 1", func(c *record.Commit) { c.Height = 2 }},
+		{"names a previous commit with leaf hash " + second.String(), func(c *record.Commit) { c.Prev = &second }},
+		{"epoch 2, expected 0 or one more", func(c *record.Commit) { c.Epoch = 2 }},
 		{"lines of its group", func(c *record.Commit) { c.Lines = record.ID{} }},
-		{"tree of the records before it", func(c *record.Commit) { c.Root = first }},
+		{"the preceding records have root", func(c *record.Commit) { c.Root = first }},
 	} {
 		var chain record.Chain
 		chain.Line([]byte("a"))

@@ -47,9 +47,9 @@ type FieldError struct {
 // Error returns one line with field, value and rule.
 func (e *FieldError) Error() string {
 	if e.Reserved {
-		return fmt.Sprintf("record: %s is %s, which is reserved; wanted %s", e.Field, e.Value, e.Limit)
+		return fmt.Sprintf("record: %s is %s, which is reserved; expected %s", e.Field, e.Value, e.Limit)
 	}
-	return fmt.Sprintf("record: %s is %s; wanted %s", e.Field, e.Value, e.Limit)
+	return fmt.Sprintf("record: %s is %s; expected %s", e.Field, e.Value, e.Limit)
 }
 
 // Is reports whether target is [ErrInvalid], or [ErrUnsupported] for a reserved value.

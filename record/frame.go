@@ -43,10 +43,10 @@ func ParseFrame(line []byte) (Frame, error) {
 // prev: the next position, and a time that is not earlier.
 func (f Frame) Follows(prev Frame) error {
 	if f.Seq != prev.Seq+1 {
-		return fmt.Errorf("%w: seq %d after %d, wanted %d", ErrOrder, f.Seq, prev.Seq, prev.Seq+1)
+		return fmt.Errorf("%w: seq %d after %d, expected %d", ErrOrder, f.Seq, prev.Seq, prev.Seq+1)
 	}
 	if f.Time.Before(prev.Time) {
-		return fmt.Errorf("%w: seq %d has time %s, which is before %s of the record before it", ErrOrder,
+		return fmt.Errorf("%w: seq %d has time %s, which is earlier than the previous record's time %s", ErrOrder,
 			f.Seq, f.Time.UTC().Format(time.RFC3339Nano), prev.Time.UTC().Format(time.RFC3339Nano))
 	}
 	return nil

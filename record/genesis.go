@@ -207,7 +207,7 @@ func (p *scanner) optional(name string) string {
 	}
 	s := p.string("")
 	if s == "" {
-		p.fail(at, "no empty string; an absent field is left out")
+		p.fail(at, "a non-empty string; omit the field instead")
 	}
 	return s
 }

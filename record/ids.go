@@ -46,7 +46,7 @@ func (id *ID) UnmarshalText(text []byte) (err error) {
 func ParseID(s string) (ID, error) {
 	var id ID
 	if len(s) != idText || s[:len(idPrefix)] != idPrefix || !decodeHex(id[:], s[len(idPrefix):]) {
-		return ID{}, fmt.Errorf("%w: id %s, wanted sha256: and 64 lower-case hex digits", ErrSyntax, short(s))
+		return ID{}, fmt.Errorf("%w: id %s, expected sha256: and 64 lower-case hex digits", ErrSyntax, short(s))
 	}
 	return id, nil
 }
@@ -71,7 +71,7 @@ func (v *VaultID) UnmarshalText(text []byte) (err error) {
 func ParseVaultID(s string) (VaultID, error) {
 	var v VaultID
 	if len(s) != 2*vaultSize || !decodeHex(v[:], s) {
-		return VaultID{}, fmt.Errorf("%w: vault id %s, wanted 32 lower-case hex digits", ErrSyntax, short(s))
+		return VaultID{}, fmt.Errorf("%w: vault id %s, expected 32 lower-case hex digits", ErrSyntax, short(s))
 	}
 	return v, nil
 }

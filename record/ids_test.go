@@ -116,7 +116,7 @@ func TestErrorTexts(t *testing.T) {
 		}
 	}
 	_, err = Parse([]byte(strings.Replace(string(mustLine(t, New(0, sampleTime, sampleGenesis()))), `"none"`, `"values"`, 1)))
-	if err == nil || !strings.Contains(err.Error(), `sealed is "values", which is reserved; wanted none`) {
+	if err == nil || !strings.Contains(err.Error(), `sealed is "values", which is reserved; expected none`) {
 		t.Error(err)
 	}
 	if text := fmt.Sprint(OpPut, OpDelete, OpAppend, OpIf, OpKind(0)); text != "put delete append if none" {

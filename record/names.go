@@ -56,7 +56,7 @@ func checkClass(field, class string) *FieldError {
 
 func checkUserClass(field, class string) *FieldError {
 	if class == ClassLog {
-		return invalidText(field, class, "any class but log")
+		return invalidText(field, class, "any class except log")
 	}
 	return checkClass(field, class)
 }
@@ -72,7 +72,7 @@ func checkSet(field string, names []string, good func(string) bool, limit string
 			return invalidText(field+"["+strconv.Itoa(i)+"]", s, limit)
 		}
 		if i > 0 && names[i-1] >= s {
-			return invalidText(field+"["+strconv.Itoa(i)+"]", s, "greater than "+short(names[i-1])+" before it")
+			return invalidText(field+"["+strconv.Itoa(i)+"]", s, "a value that sorts after "+short(names[i-1])+", the previous entry")
 		}
 	}
 	return nil

@@ -106,9 +106,9 @@ func (o *Op) CheckChunks(valueLimit uint64) error {
 	case o.Kind != OpPut && o.Kind != OpAppend, (o.Chunks != nil) == (o.Size > valueLimit):
 		return nil
 	case o.Chunks == nil:
-		return invalidInt("size", o.Size, "chunks above the value limit")
+		return invalidInt("size", o.Size, "chunks for a size above the value limit")
 	}
-	return invalidInt("size", o.Size, "no chunks up to the value limit")
+	return invalidInt("size", o.Size, "no chunks for a size within the value limit")
 }
 
 // OpDigest returns the digest of an op line: its RFC 6962 leaf hash.

@@ -37,11 +37,11 @@ func (o *Op) checkKey() *FieldError {
 	}
 	switch {
 	case len(o.From) > 0:
-		return invalidText("from", o.From, "none but in an if without key")
+		return invalidText("from", o.From, "none, except in an if op without a key")
 	case len(o.To) > 0:
-		return invalidText("to", o.To, "none but in an if without key")
+		return invalidText("to", o.To, "none, except in an if op without a key")
 	case o.Since != 0:
-		return invalidInt("since", o.Since, "none but in an if without key")
+		return invalidInt("since", o.Since, "none, except in an if op without a key")
 	case o.Kind == OpAppend && len(o.Key) > 0:
 		return invalidText("key", o.Key, "none in an append")
 	case o.Kind == OpAppend:
@@ -92,9 +92,9 @@ func (o *Op) checkCond() *FieldError {
 	case c.Kind < Absent || c.Kind > HasValue:
 		return invalidInt("if", uint64(c.Kind), "absent, present, seq or value")
 	case c.Seq != 0 && c.Kind != AtSeq:
-		return invalidInt("if.seq", c.Seq, "none but of AtSeq")
+		return invalidInt("if.seq", c.Seq, "none, except in an AtSeq condition")
 	case c.Value != (ID{}) && c.Kind != HasValue:
-		return invalid("if.value", c.Value.String(), "none but of HasValue")
+		return invalid("if.value", c.Value.String(), "none, except in a HasValue condition")
 	}
 	return checkInt("if.seq", c.Seq)
 }
@@ -104,7 +104,7 @@ func (o *Op) checkCond() *FieldError {
 func (o *Op) checkLinks() *FieldError {
 	if !o.Kind.WritesKey() {
 		if o.Prev != 0 || o.Skip != 0 || o.N != 0 {
-			return invalidInt("n", o.N, "no prev, skip and n in an "+o.Kind.String())
+			return invalidInt("n", o.N, "no prev, skip or n in an "+o.Kind.String())
 		}
 		return nil
 	}

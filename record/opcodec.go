@@ -166,7 +166,7 @@ func (p *scanner) space(name string) byte {
 	p.i += 2
 	p.lit(`"`)
 	if space[0] == SpaceUser {
-		p.fail(at, "no space 6b, which is never written")
+		p.fail(at, "a space other than 6b, which is the default and must be omitted")
 	}
 	return space[0]
 }
@@ -184,7 +184,7 @@ func (p *scanner) bound(names keyNames) []byte {
 	at := p.i
 	b, ok := p.bytes(names)
 	if ok && len(b) == 0 {
-		p.fail(at, "no empty bound; an absent field is left out")
+		p.fail(at, "a non-empty bound; omit the field instead")
 	}
 	return b
 }

@@ -163,7 +163,7 @@ func ParsePolicy(doc []byte) (*Policy, error) {
 		p.refuse(0, y.check())
 	}
 	if p.err == nil && v != y.Version() {
-		p.refuse(0, invalid("v", strconv.FormatUint(v, 10), "version "+strconv.FormatUint(y.Version(), 10)+" for what that can say"))
+		p.refuse(0, invalid("v", strconv.FormatUint(v, 10), "version "+strconv.FormatUint(y.Version(), 10)+", the lowest version that can express this policy"))
 	}
 	if p.err != nil {
 		return nil, p.err
@@ -211,15 +211,15 @@ func (y *Policy) check() *FieldError {
 		return invalidText("reads", y.Reads, strings.Join(ReadModes, ", "))
 	}
 	if y.Purpose && y.Reads == "" {
-		return invalid("purpose", "wanted", "reads that are recorded")
+		return invalid("purpose", "required", "read recording to be enabled as well")
 	}
 	for i, prefix := range y.Once {
 		field := "once[" + strconv.Itoa(i) + "]"
-		if e := checkText(field, prefix, 0, MaxKey, "the beginning of a key, at most 1,024 bytes of UTF-8"); e != nil {
+		if e := checkText(field, prefix, 0, MaxKey, "a key prefix of at most 1,024 bytes of UTF-8"); e != nil {
 			return e
 		}
 		if i > 0 && (y.Once[i-1] >= prefix || strings.HasPrefix(prefix, y.Once[i-1])) {
-			return invalidText(field, prefix, "greater than "+short(y.Once[i-1])+" before it, and not beginning with it")
+			return invalidText(field, prefix, "a value that sorts after "+short(y.Once[i-1])+", the previous entry, and does not begin with it")
 		}
 	}
 	if e := checkSet("features", y.Features, isFeature, "kind/version"); e != nil {
@@ -234,7 +234,7 @@ func (y *Policy) check() *FieldError {
 			return e.in(field)
 		}
 		if i > 0 && y.Actors[i-1].Actor >= y.Actors[i].Actor {
-			return invalidText(field+".actor", y.Actors[i].Actor, "greater than "+short(y.Actors[i-1].Actor)+" before it")
+			return invalidText(field+".actor", y.Actors[i].Actor, "a value that sorts after "+short(y.Actors[i-1].Actor)+", the previous entry")
 		}
 	}
 	return nil
@@ -255,7 +255,7 @@ func (a *PolicyActor) check() *FieldError {
 		case !signsMessages(key):
 			return invalidText(field, key, "a key of type 1 (Ed25519) or 6 (ML-DSA-44)")
 		case i > 0 && a.Keys[i-1] >= key:
-			return invalidText(field, key, "greater than "+short(a.Keys[i-1])+" before it")
+			return invalidText(field, key, "a value that sorts after "+short(a.Keys[i-1])+", the previous entry")
 		case ids[id]:
 			return invalidText(field, key, "a name and key hash that no other key has")
 		}
@@ -288,7 +288,7 @@ func (p *scanner) documentStart(kind string, newest uint64) (v uint64, err error
 	v = p.int(`{"v":`)
 	p.lit(`,"kind":"` + kind + `"`)
 	if p.err == nil && (v < 1 || v > newest) {
-		return v, fmt.Errorf("%w: the document is %s, known are versions 1 to %d", ErrUnknownVersion, Feature(kind, v), newest)
+		return v, fmt.Errorf("%w: the document is %s; the supported versions are 1 to %d", ErrUnknownVersion, Feature(kind, v), newest)
 	}
 	return v, p.err
 }

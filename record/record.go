@@ -97,7 +97,7 @@ func checkPlace(kind string, seq uint64, at time.Time) *FieldError {
 	case kind == KindGenesis && seq != 0:
 		return invalidInt("seq", seq, "0 for a genesis")
 	case kind != KindGenesis && seq == 0:
-		return invalidInt("seq", seq, "at least 1 for any kind but genesis")
+		return invalidInt("seq", seq, "at least 1 for any kind except genesis")
 	case !inRange(at):
 		return invalid("time", at.UTC().Format(time.RFC3339Nano), "the years 0001 to 9999")
 	}
@@ -173,7 +173,7 @@ func Unsupported(r *Record) error {
 		return nil
 	}
 	if knownKind(r.Kind) {
-		return fmt.Errorf("%w: record %d is %s, wanted %s", ErrUnknownVersion,
+		return fmt.Errorf("%w: record %d is %s, expected %s", ErrUnknownVersion,
 			r.Seq, Feature(r.Kind, r.V), Feature(r.Kind, Version))
 	}
 	return fmt.Errorf("%w: record %d is %s", ErrUnknownKind, r.Seq, Feature(r.Kind, r.V))

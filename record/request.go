@@ -89,7 +89,7 @@ func (t *Tx) VerifyReq(opLines [][]byte) error {
 		}
 	}
 	if got := r.Sum(); got != t.Req {
-		return fmt.Errorf("%w: req is %s, its lines give %s", ErrMismatch, t.Req, got)
+		return fmt.Errorf("%w: req is %s, but the op lines give %s", ErrMismatch, t.Req, got)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func RequestOf(line []byte) ([]byte, error) { return AppendRequestOf(nil, line) 
 // AppendRequestOf is [RequestOf] into dst, which is returned as it was on error.
 func AppendRequestOf(dst, line []byte) ([]byte, error) {
 	if !framedOp(line) {
-		return dst, fmt.Errorf("%w: wanted an op line, got %s", ErrSyntax, short(line))
+		return dst, fmt.Errorf("%w: expected an op line, got %s", ErrSyntax, short(line))
 	}
 	if !writesKey(line) {
 		return append(dst, line...), nil
@@ -130,7 +130,7 @@ func AppendRequestOf(dst, line []byte) ([]byte, error) {
 	for _, name := range [...]string{`,"n":`, `,"skip":`, `,"prev":`} {
 		var ok bool
 		if rest, ok = cutInt(rest, name); !ok {
-			return dst, fmt.Errorf("%w: byte %d: wanted %s and an integer before it, got %s",
+			return dst, fmt.Errorf("%w: byte %d: expected %s and an integer before it, got %s",
 				ErrSyntax, len(rest), name, short(line))
 		}
 	}

@@ -31,7 +31,7 @@ func (p *scanner) fail(at int, wanted string) {
 	if at < len(p.b) {
 		got = strconv.QuoteToASCII(string(p.b[at:min(at+gotLen, len(p.b))]))
 	}
-	p.err = fmt.Errorf("%w: byte %d: wanted %s, got %s", ErrSyntax, at, wanted, got)
+	p.err = fmt.Errorf("%w: byte %d: expected %s, got %s", ErrSyntax, at, wanted, got)
 	p.b, p.i = nil, 0
 }
 
@@ -252,7 +252,7 @@ func (p *scanner) bytes(names keyNames) ([]byte, bool) {
 	at := p.i
 	b := p.base64("")
 	if utf8.Valid(b) {
-		p.fail(at, "bytes that are not valid UTF-8, or the member without 64")
+		p.fail(at, "bytes that are not valid UTF-8; valid UTF-8 belongs in the field without the 64 suffix")
 	}
 	return b, true
 }

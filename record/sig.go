@@ -51,7 +51,7 @@ func checkSigs(sigs []Sig) *FieldError {
 			return e.in(field)
 		}
 		if i > 0 && sigs[i-1].Key >= sigs[i].Key {
-			return invalidText(field+".key", sigs[i].Key, "greater than "+short(sigs[i-1].Key)+" before it")
+			return invalidText(field+".key", sigs[i].Key, "a value that sorts after "+short(sigs[i-1].Key)+", the previous entry")
 		}
 	}
 	return nil

@@ -120,7 +120,7 @@ func (t *Tx) appendHead(dst []byte) []byte {
 // checked. On error dst is returned as it was.
 func AppendTx(dst []byte, seq uint64, at time.Time, tx *Tx, lines []byte) ([]byte, error) {
 	if len(tx.Ops) > 0 || tx.Wide != nil {
-		return dst, invalid("ops", "set", "none beside the op lines")
+		return dst, invalid("ops", "set", "none when op lines are given separately")
 	}
 	if e := checkPlace(KindTx, seq, at); e != nil {
 		return dst, e

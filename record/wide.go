@@ -48,7 +48,7 @@ func (w *Wide) Open(artifact []byte) ([]Op, [][]byte, error) {
 		return nil, nil, err
 	}
 	if *got != *w {
-		return nil, nil, fmt.Errorf("%w: op lines %s of %d bytes, %d lines, root %s; wanted %s of %d bytes, %d lines, root %s",
+		return nil, nil, fmt.Errorf("%w: op lines %s of %d bytes, %d lines, root %s; expected %s of %d bytes, %d lines, root %s",
 			ErrMismatch, got.Lines, got.Size, got.Count, got.Root, w.Lines, w.Size, w.Count, w.Root)
 	}
 	lines, err := WideOps(artifact)
@@ -72,7 +72,7 @@ func (w *Wide) Open(artifact []byte) ([]Op, [][]byte, error) {
 func WideOps(artifact []byte) ([][]byte, error) {
 	count := bytes.Count(artifact, []byte{'\n'})
 	if len(artifact) == 0 || artifact[len(artifact)-1] != '\n' || count > MaxOps {
-		return nil, fmt.Errorf("%w: op lines of %d bytes with %d line feeds, wanted 1 to 100000 lines with a line feed each",
+		return nil, fmt.Errorf("%w: op lines of %d bytes with %d line feeds, expected 1 to 100000 lines with a line feed each",
 			ErrSyntax, len(artifact), count)
 	}
 	lines := make([][]byte, 0, count)
@@ -80,7 +80,7 @@ func WideOps(artifact []byte) ([][]byte, error) {
 		n := bytes.IndexByte(artifact[at:], '\n')
 		line := artifact[at : at+n : at+n]
 		if !framedOp(line) {
-			return nil, fmt.Errorf("%w: byte %d: wanted an op line, got %s", ErrSyntax, at, short(line))
+			return nil, fmt.Errorf("%w: byte %d: expected an op line, got %s", ErrSyntax, at, short(line))
 		}
 		lines = append(lines, line)
 		at += n + 1

@@ -53,7 +53,7 @@ func ParseWitnesses(doc []byte) (*Witnesses, error) {
 
 func (w *Witnesses) check() *FieldError {
 	if len(w.Policy) == 0 {
-		return invalid("policy", "empty", "at least a line with the quorum")
+		return invalid("policy", "empty", "at least a quorum line")
 	}
 	for _, line := range w.Policy {
 		if !utf8.ValidString(line) || strings.Contains(line, "\n") {
@@ -62,7 +62,7 @@ func (w *Witnesses) check() *FieldError {
 	}
 	for i, name := range w.Mirrors {
 		if !utf8.ValidString(name) || i > 0 && name <= w.Mirrors[i-1] {
-			return invalidText("mirrors", name, "names in UTF-8, sorted, each once")
+			return invalidText("mirrors", name, "sorted, unique UTF-8 names")
 		}
 	}
 	if w.Wait > MaxWait {

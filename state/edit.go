@@ -191,7 +191,7 @@ func own(c *child) *inner {
 		*c = dirty(n, c.live(), c.height())
 		return n
 	}
-	panic("state: a leaf where an inner node was wanted")
+	panic("state: a leaf where an inner node was expected")
 }
 
 // put puts l into the tree at c, which the Edit owns. After an error the tree

@@ -95,7 +95,7 @@ func hashLeaf[K string | []byte](key K, digest *merkle.Hash, seq, n, created uin
 // seq. The error wraps [ErrLeaf] and names field, value and limit.
 func (l Leaf) Check() error {
 	if len(l.Key) < MinKey || len(l.Key) > MaxKey {
-		return fmt.Errorf("%w: stored key of %d bytes, wanted %d to %d", ErrLeaf, len(l.Key), MinKey, MaxKey)
+		return fmt.Errorf("%w: stored key of %d bytes, expected %d to %d", ErrLeaf, len(l.Key), MinKey, MaxKey)
 	}
 	return checkVersion(l.Seq, l.N, l.Created)
 }
@@ -104,9 +104,9 @@ func (l Leaf) Check() error {
 func checkVersion(seq, n, created uint64) error {
 	switch {
 	case seq < 1 || seq > MaxInt:
-		return fmt.Errorf("%w: seq %d, wanted 1 to %d", ErrLeaf, seq, uint64(MaxInt))
+		return fmt.Errorf("%w: seq %d, expected 1 to %d", ErrLeaf, seq, uint64(MaxInt))
 	case created < 1 || created > seq:
-		return fmt.Errorf("%w: created %d, wanted 1 to seq %d", ErrLeaf, created, seq)
+		return fmt.Errorf("%w: created %d, expected 1 to seq %d", ErrLeaf, created, seq)
 	case n < 1 || n > seq-created+1:
 		return fmt.Errorf("%w: version number %d for records %d to %d", ErrLeaf, n, created, seq)
 	case n == 1 && created != seq:
@@ -120,22 +120,22 @@ func checkVersion(seq, n, created uint64) error {
 // [ErrSyntax] or [ErrLeaf].
 func ParseLeaf(data []byte) (Leaf, error) {
 	if len(data) < leafHead+MinKey+leafTail {
-		return Leaf{}, fmt.Errorf("%w leaf: %d bytes, wanted at least %d", ErrSyntax, len(data), leafHead+MinKey+leafTail)
+		return Leaf{}, fmt.Errorf("%w leaf: %d bytes, expected at least %d", ErrSyntax, len(data), leafHead+MinKey+leafTail)
 	}
 	if data[0] != leafTag {
-		return Leaf{}, fmt.Errorf("%w leaf: first byte 0x%02x, wanted 0x%02x", ErrSyntax, data[0], leafTag)
+		return Leaf{}, fmt.Errorf("%w leaf: first byte 0x%02x, expected 0x%02x", ErrSyntax, data[0], leafTag)
 	}
 	k := int(binary.BigEndian.Uint16(data[1:]))
 	if k < MinKey || k > MaxKey {
-		return Leaf{}, fmt.Errorf("%w leaf: key length %d, wanted %d to %d", ErrSyntax, k, MinKey, MaxKey)
+		return Leaf{}, fmt.Errorf("%w leaf: key length %d, expected %d to %d", ErrSyntax, k, MinKey, MaxKey)
 	}
 	if len(data) != leafHead+k+leafTail {
-		return Leaf{}, fmt.Errorf("%w leaf: %d bytes, wanted %d for a key of %d", ErrSyntax, len(data), leafHead+k+leafTail, k)
+		return Leaf{}, fmt.Errorf("%w leaf: %d bytes, expected %d for a key of %d", ErrSyntax, len(data), leafHead+k+leafTail, k)
 	}
 	tail := data[leafHead+k:]
 	live := tail[leafTail-1]
 	if live > 1 {
-		return Leaf{}, fmt.Errorf("%w leaf: live byte 0x%02x, wanted 0 or 1", ErrSyntax, live)
+		return Leaf{}, fmt.Errorf("%w leaf: live byte 0x%02x, expected 0 or 1", ErrSyntax, live)
 	}
 	l := Leaf{
 		Key:     append([]byte(nil), data[leafHead:leafHead+k]...),

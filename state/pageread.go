@@ -21,10 +21,10 @@ const (
 func (p *page) parse(data []byte, hashes bool) error {
 	r := pageReader{pathReader: pathReader{what: "page", rest: data, size: len(data)}, data: data, hashes: hashes}
 	if len(data) > MaxPage {
-		r.fail("a page of %d bytes, wanted at most %d", len(data), MaxPage)
+		r.fail("a page of %d bytes, expected at most %d", len(data), MaxPage)
 	}
 	if v := r.byte("the version", 255); r.err == nil && v != pageVersion {
-		r.fail("version %d is unknown, wanted %d", v, pageVersion)
+		r.fail("version %d is unknown, expected %d", v, pageVersion)
 	}
 	height := r.byte("the height", MaxHeight)
 	r.floor = floorOf(height)
@@ -45,7 +45,7 @@ func (p *page) parse(data []byte, hashes bool) error {
 	r.sums = slices.Grow(p.sums[:0], n.leaves+n.pairs+n.inners)
 	r.node(height)
 	if len(r.rest) > 0 {
-		r.fail("%d bytes are left behind the page", len(r.rest))
+		r.fail("%d unexpected bytes after the page", len(r.rest))
 	}
 	if r.err != nil {
 		return r.err
@@ -97,7 +97,7 @@ func (r *pageReader) byte(what string, limit uint8) uint8 {
 		return 0
 	}
 	if b[0] > limit {
-		r.fail("%s is %d, wanted at most %d", what, b[0], limit)
+		r.fail("%s is %d, expected at most %d", what, b[0], limit)
 	}
 	return b[0]
 }
@@ -124,7 +124,7 @@ func (r *pageReader) count(height uint8, n *counts) {
 	case height == 1:
 		n.pairs++
 	default:
-		lean := r.byte("a lean", leanLeft)
+		lean := r.byte("the balance of a node", leanLeft)
 		if r.err != nil {
 			return
 		}
@@ -137,27 +137,27 @@ func (r *pageReader) count(height uint8, n *counts) {
 
 // readWords reads n words, at least one, and returns what all begin with.
 func (r *pageReader) readWords(n int) span {
-	prefix, _ := r.span("what all keys begin with", r.varint("common length", MaxKey))
+	prefix, _ := r.span("the common key prefix", r.varint("common prefix length", MaxKey))
 	if r.err == nil && prefix.n == 0 {
-		r.fail("keys of several spaces")
+		r.fail("the keys belong to more than one space")
 	}
 	var first, last []byte
 	for i := range n {
-		at, word := r.span("a key", r.varint("rest length", MaxKey-uint64(prefix.n)))
+		at, word := r.span("a key", r.varint("suffix length", MaxKey-uint64(prefix.n)))
 		switch size := prefix.n + at.n; {
 		case r.err != nil:
 			return prefix
 		case size < MinKey:
-			r.fail("a key of %d bytes, wanted %d to %d", size, MinKey, MaxKey)
+			r.fail("a key of %d bytes, expected %d to %d", size, MinKey, MaxKey)
 		case i == 0:
 			first = word
 		case bytes.Compare(last, word) >= 0:
-			r.fail("key …%x after …%x, wanted a greater one", word, last)
+			r.fail("key …%x after …%x, expected ascending order", word, last)
 		}
 		r.words[i], last = at, word
 	}
 	if n == 1 && len(first) > 0 || n > 1 && common(first, last) > 0 {
-		r.fail("common length %d is not the longest", prefix.n)
+		r.fail("common prefix length %d is not the longest possible", prefix.n)
 	}
 	return prefix
 }
@@ -195,7 +195,7 @@ func (r *pageReader) node(height uint8) side {
 func (r *pageReader) over(left, right *side, route span, s *spot) side {
 	n := side{live: left.live + right.live, height: s.height}
 	if n.live > maxLive {
-		r.fail("%d live keys below a node, wanted at most %d", n.live, uint64(maxLive))
+		r.fail("%d live keys below a node, expected at most %d", n.live, uint64(maxLive))
 	}
 	if r.hashes && r.err == nil {
 		n.hash = hashInner(left, right, r.whole(route))

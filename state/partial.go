@@ -73,7 +73,7 @@ func distinct(keys [][]byte) ([][]byte, error) {
 	keys = slices.CompactFunc(keys, bytes.Equal)
 	for _, key := range keys {
 		if len(key) < MinKey || len(key) > MaxKey {
-			return nil, fmt.Errorf("%w: stored key of %d bytes, wanted %d to %d", ErrProof, len(key), MinKey, MaxKey)
+			return nil, fmt.Errorf("%w: stored key of %d bytes, expected %d to %d", ErrProof, len(key), MinKey, MaxKey)
 		}
 	}
 	return keys, nil
@@ -166,7 +166,7 @@ func (p Partial) Open(keys [][]byte, root merkle.Hash) (Map, error) {
 	v := &version{root: root}
 	for _, s := range p.Spaces {
 		if len(ofSpace(keys, s.Space)) > 0 {
-			return Map{}, fmt.Errorf("%w: a line for space %02x, which a key is of", ErrProof, s.Space)
+			return Map{}, fmt.Errorf("%w: unexpected line for space %02x, which contains one of the keys", ErrProof, s.Space)
 		}
 		v.roots = append(v.roots, spaceRoot{s.Space, r.closed(side{s.Hash, s.Live, s.Height})})
 	}
@@ -185,14 +185,14 @@ func (p Partial) Open(keys [][]byte, root merkle.Hash) (Map, error) {
 		v.roots = append(v.roots, spaceRoot{space, tree.child})
 	}
 	if n := len(r.read.rest); n > 0 {
-		r.read.fail("%d bytes are left", n)
+		r.read.fail("%d unexpected bytes at the end", n)
 	}
 	if r.read.err != nil {
 		return Map{}, r.read.err
 	}
 	slices.SortFunc(v.roots, func(a, b spaceRoot) int { return int(a.space) - int(b.space) })
 	if got := StateRoot(spaceLines(v.roots, -1)); got != root {
-		return Map{}, fmt.Errorf("%w: it leads to state root %s, wanted %s", ErrProof, got, root)
+		return Map{}, fmt.Errorf("%w: it leads to state root %s, expected %s", ErrProof, got, root)
 	}
 	return Map{v}, nil
 }
@@ -214,7 +214,7 @@ func (r *partialReader) closed(s side) child { return r.over(&r.beside, s) }
 
 func (r *partialReader) over(n node, s side) child {
 	if s.live > maxLive || s.height > MaxHeight {
-		r.read.fail("%d live keys at height %d, wanted at most %d and %d", s.live, s.height, uint64(maxLive), MaxHeight)
+		r.read.fail("%d live keys at height %d, expected at most %d and %d", s.live, s.height, uint64(maxLive), MaxHeight)
 	}
 	return child{node: n, hash: s.hash, meta: s.live<<liveShift | uint64(s.height)}
 }
@@ -230,7 +230,7 @@ func (r *partialReader) part(keys [][]byte, lo, hi []byte, depth int) (opened, e
 	case kind[0] == partialLeaf:
 		return r.leaf(keys[0], lo, hi)
 	case kind[0] != partialInner:
-		r.read.fail("a node of kind %d", kind[0])
+		r.read.fail("a node of unknown kind %d", kind[0])
 	case depth == MaxHeight:
 		r.read.fail("more than %d nodes deep", MaxHeight)
 	default:
@@ -275,9 +275,9 @@ func (r *partialReader) leaf(key, lo, hi []byte) (opened, error) {
 	if l.Created = l.Seq; l.N > 1 {
 		l.Created = r.read.varint("created", MaxInt)
 	}
-	live := r.read.take("whether it is live", 1)
+	live := r.read.take("the live flag", 1)
 	if r.read.err == nil && live[0] > 1 {
-		r.read.fail("live byte 0x%02x, wanted 0 or 1", live[0])
+		r.read.fail("live byte 0x%02x, expected 0 or 1", live[0])
 	}
 	if r.read.err != nil {
 		return opened{}, r.read.err

@@ -73,7 +73,7 @@ func common(a, b []byte) int {
 // The error wraps [ErrSyntax] and names offset or step.
 func ParsePath(path, key []byte, leaf Leaf) (Proof, error) {
 	if len(key) < MinKey || len(key) > MaxKey {
-		return Proof{}, fmt.Errorf("%w path: stored key of %d bytes, wanted %d to %d", ErrSyntax, len(key), MinKey, MaxKey)
+		return Proof{}, fmt.Errorf("%w path: stored key of %d bytes, expected %d to %d", ErrSyntax, len(key), MinKey, MaxKey)
 	}
 	r := pathReader{what: "path", rest: path, size: len(path)}
 	if bytes.Equal(leaf.Key, key) {
@@ -112,7 +112,7 @@ func (r *pathReader) fail(format string, args ...any) {
 // take returns the next n bytes.
 func (r *pathReader) take(what string, n int) []byte {
 	if len(r.rest) < n {
-		r.fail("%d bytes are left, wanted %d for %s", len(r.rest), n, what)
+		r.fail("%d bytes are left, expected %d for %s", len(r.rest), n, what)
 		return nil
 	}
 	b := r.rest[:n]
@@ -128,13 +128,13 @@ func (r *pathReader) varint(what string, limit uint64) uint64 {
 	v, n := binary.Uvarint(r.rest)
 	switch {
 	case n <= 0:
-		r.fail("no varint of 64 bits for %s", what)
+		r.fail("no valid 64-bit varint for %s", what)
 		return 0
 	case n > 1 && r.rest[n-1] == 0:
-		r.fail("%s: varint of %d bytes is not the shortest", what, n)
+		r.fail("%s: varint of %d bytes is not the shortest encoding", what, n)
 		return 0
 	case v > limit:
-		r.fail("%s %d, wanted at most %d", what, v, limit)
+		r.fail("%s %d, expected at most %d", what, v, limit)
 		return 0
 	}
 	r.rest = r.rest[n:]
@@ -169,13 +169,13 @@ func (r *pathReader) route(key []byte) []byte {
 // cutRoute returns the next routing key in two pieces: how many bytes of a key it begins
 // with, and what follows them.
 func (r *pathReader) cutRoute(key []byte) (c int, more []byte) {
-	c = int(r.varint("common length", uint64(len(key))))
-	more = r.take("a routing key", int(r.varint("rest length", uint64(MaxKey-c))))
+	c = int(r.varint("common prefix length", uint64(len(key))))
+	more = r.take("a routing key", int(r.varint("suffix length", uint64(MaxKey-c))))
 	if n := c + len(more); r.err == nil && n < MinKey {
-		r.fail("routing key of %d bytes, wanted %d to %d", n, MinKey, MaxKey)
+		r.fail("routing key of %d bytes, expected %d to %d", n, MinKey, MaxKey)
 	}
 	if len(more) > 0 && c < len(key) && more[0] == key[c] {
-		r.fail("common length %d is not the longest", c)
+		r.fail("common prefix length %d is not the longest possible", c)
 	}
 	return c, more
 }

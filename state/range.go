@@ -193,7 +193,7 @@ func (p *rangeProver) part(b branch, lo, hi []byte) (first, last []byte) {
 	case *leaf:
 		return p.leaf(t)
 	}
-	panic("state: a node of no known kind")
+	panic("state: a node of unknown kind")
 }
 
 // leaf appends a leaf's part.

@@ -154,7 +154,7 @@ func TestLyingTrees(t *testing.T) {
 		{"as long as the closed side allows", lying{"kcd", 1}, false, ""},
 		{"no prefix of the key on its right", lying{"kcc", 1}, false, "not a prefix"},
 		{"longer than the key on its right", lying{"kcdd", 1}, false, "not a prefix"},
-		{"a live key that is closed", lying{"kc", 1}, true, "are closed: true, wanted false"},
+		{"a live key that is closed", lying{"kc", 1}, true, "has collapsed=true, expected false"},
 		{"a live key that is not counted", lying{"kc", 0}, false, "leads to state root"},
 		// This is what a compact list takes the log's word for.
 		{"a live key that is not counted, and closed", lying{"kc", 0}, true, ""},

@@ -57,7 +57,7 @@ func (p RangeProof) Verify(r Range, aim Aim, root merkle.Hash) (RangeResult, err
 		}
 	}
 	if got := StateRoot(lines); got != root {
-		return RangeResult{}, fmt.Errorf("%w: it leads to state root %s, wanted %s", ErrProof, got, root)
+		return RangeResult{}, fmt.Errorf("%w: it leads to state root %s, expected %s", ErrProof, got, root)
 	}
 	return v.result, nil
 }
@@ -91,13 +91,13 @@ func (v *rangeVerifier) spaceLine(tree []byte) (SpaceLine, error) {
 	v.read = pathReader{what: "tree", rest: tree, size: len(tree)}
 	part := v.part(0)
 	if n := len(v.read.rest); n > 0 {
-		v.read.fail("%d bytes are left", n)
+		v.read.fail("%d unexpected bytes at the end", n)
 	}
 	if v.read.err != nil {
 		return SpaceLine{}, v.read.err
 	}
 	if n := len(v.leaves); n > 0 {
-		return SpaceLine{}, fmt.Errorf("%w: %d leaves that the tree has no place for", ErrProof, n)
+		return SpaceLine{}, fmt.Errorf("%w: %d more leaves than the tree refers to", ErrProof, n)
 	}
 	space := v.r.From[0]
 	s, err := v.foldChild(part, side{}, least(space), nil)
@@ -114,7 +114,7 @@ func (v *rangeVerifier) part(depth int) *rangePart {
 	case v.read.err != nil:
 		return nil
 	case kind[0] > partClosed:
-		v.read.fail("a part of kind %d", kind[0])
+		v.read.fail("a part of unknown kind %d", kind[0])
 		return nil
 	case kind[0] == partLeaf:
 		return v.leaf()
@@ -139,7 +139,7 @@ func (v *rangeVerifier) part(depth int) *rangePart {
 	case p.before == nil || p.after == nil:
 		p.common, p.more = v.read.cutRoute(v.r.From)
 	case bytes.Compare(p.before, p.after) >= 0:
-		v.read.fail("leaf %x stands before leaf %x", p.before, p.after)
+		v.read.fail("leaf %x comes before leaf %x, expected ascending order", p.before, p.after)
 	}
 	return p
 }
@@ -155,7 +155,7 @@ func (v *rangeVerifier) route(p *rangePart) []byte {
 // leaf takes the next leaf.
 func (v *rangeVerifier) leaf() *rangePart {
 	if len(v.leaves) == 0 {
-		v.read.fail("a leaf more than there are")
+		v.read.fail("the tree refers to more leaves than the proof has")
 		return nil
 	}
 	l := v.leaves[0]
@@ -204,7 +204,7 @@ func (v *rangeVerifier) foldChild(p *rangePart, closed side, lo, hi []byte) (sid
 		}
 	}
 	if must := v.aim.closes(v.r, lo, hi, s.live); must != (p == nil) {
-		return side{}, fmt.Errorf("%w: the keys from %x to %x, %d of them live, are closed: %v, wanted %v", ErrProof, lo, hi, s.live, p == nil, must)
+		return side{}, fmt.Errorf("%w: the subtree from %x to %x, with %d live keys, has collapsed=%v, expected %v", ErrProof, lo, hi, s.live, p == nil, must)
 	}
 	if p == nil && v.r.covers(lo, hi) {
 		v.result.Live += s.live // its sum is checked when the sides are joined

@@ -64,7 +64,7 @@ type pages struct {
 func (p *pages) load(c *child) (*page, uint8, error) {
 	at, i, _ := c.place()
 	if at.Len == 0 {
-		return nil, 0, fmt.Errorf("%w: it does not hold the node of height %d with hash %v, which is wanted", ErrProof, c.height(), c.hash)
+		return nil, 0, fmt.Errorf("%w: the required node of height %d with hash %v is missing", ErrProof, c.height(), c.hash)
 	}
 	got := p.cache.get(at.Ref)
 	if got == nil {
@@ -124,11 +124,11 @@ func (p *page) has(c *child, i uint8, at Ref) error {
 // fits refuses a page whose node i is not the one that its parent knows.
 func (p *page) fits(c *child, i uint8, at Ref) error {
 	if int(i) >= len(p.spots) {
-		return fmt.Errorf("%w: %v: %d nodes, wanted number %d", ErrPage, at, len(p.spots), i)
+		return fmt.Errorf("%w: %v: it has %d nodes, but node %d is required", ErrPage, at, len(p.spots), i)
 	}
 	height, sum := p.spots[i].height, p.sum(i)
 	if height != c.height() || sum.live != c.live() || sum.hash != c.hash {
-		return fmt.Errorf("%w: %v: height %d, %d live keys and hash %v at number %d, wanted %d, %d and %v",
+		return fmt.Errorf("%w: %v: height %d, %d live keys and hash %v at node %d, expected %d, %d and %v",
 			ErrPage, at, height, sum.live, sum.hash, i, c.height(), c.live(), c.hash)
 	}
 	return nil

@@ -52,7 +52,7 @@ func (s SpaceLine) String() string { return string(s.Append(nil)) }
 // [ErrSyntax].
 func (s SpaceLine) Check() error {
 	if s.Height > MaxHeight {
-		return fmt.Errorf("%w space line: height %d, wanted at most %d", ErrSyntax, s.Height, MaxHeight)
+		return fmt.Errorf("%w space line: height %d, expected at most %d", ErrSyntax, s.Height, MaxHeight)
 	}
 	if tooMany(s.Live, s.Height) {
 		return fmt.Errorf("%w space line: %d live keys in a tree of height %d", ErrSyntax, s.Live, s.Height)
@@ -71,14 +71,14 @@ func tooMany(live uint64, height uint8) bool {
 func ParseSpaceLine(line []byte) (SpaceLine, error) {
 	var s SpaceLine
 	if len(line) < minLine || len(line) > maxLine {
-		return s, fmt.Errorf("%w space line: %d bytes, wanted %d to %d", ErrSyntax, len(line), minLine, maxLine)
+		return s, fmt.Errorf("%w space line: %d bytes, expected %d to %d", ErrSyntax, len(line), minLine, maxLine)
 	}
 	space, ok := hexByte(line[0], line[1])
 	if !ok {
-		return s, fmt.Errorf("%w space line: space %q, wanted two lower-case hex digits", ErrSyntax, line[:2])
+		return s, fmt.Errorf("%w space line: space %q, expected two lower-case hex digits", ErrSyntax, line[:2])
 	}
 	if line[2] != ' ' || line[linePlain-1] != ' ' {
-		return s, fmt.Errorf("%w space line %q: wanted single spaces between fields", ErrSyntax, line)
+		return s, fmt.Errorf("%w space line %q: expected single spaces between fields", ErrSyntax, line)
 	}
 	hash, err := merkle.ParseHash(string(line[3 : 3+hashText]))
 	if err != nil {
@@ -86,11 +86,11 @@ func ParseSpaceLine(line []byte) (SpaceLine, error) {
 	}
 	live, rest, ok := decimal(line[linePlain:])
 	if !ok || len(rest) == 0 || rest[0] != ' ' {
-		return s, fmt.Errorf("%w space line %q: wanted a live count and a space at offset %d", ErrSyntax, line, linePlain)
+		return s, fmt.Errorf("%w space line %q: expected a live count and a space at offset %d", ErrSyntax, line, linePlain)
 	}
 	height, rest, ok := decimal(rest[1:])
 	if !ok || len(rest) != 0 || height > MaxHeight {
-		return s, fmt.Errorf("%w space line %q: wanted a height of 0 to %d at the end", ErrSyntax, line, MaxHeight)
+		return s, fmt.Errorf("%w space line %q: expected a height of 0 to %d at the end", ErrSyntax, line, MaxHeight)
 	}
 	s = SpaceLine{Space: space, Hash: hash, Live: live, Height: uint8(height)}
 	if err := s.Check(); err != nil {

@@ -45,7 +45,7 @@ func (p Proof) Verify(key []byte, root merkle.Hash) (Result, error) {
 		lines = withLine(lines, *line)
 	}
 	if got := StateRoot(lines); got != root {
-		return Result{}, fmt.Errorf("%w: it leads to state root %s, wanted %s", ErrProof, got, root)
+		return Result{}, fmt.Errorf("%w: it leads to state root %s, expected %s", ErrProof, got, root)
 	}
 	if p.Leaf == nil {
 		return Result{}, nil
@@ -64,10 +64,10 @@ func checkSpaces(lines []SpaceLine, own int) error {
 			return err
 		}
 		if int(s.Space) == own {
-			return fmt.Errorf("%w: a line for the subject's own space %02x", ErrProof, own)
+			return fmt.Errorf("%w: unexpected line for the subject's own space %02x", ErrProof, own)
 		}
 		if i > 0 && lines[i-1].Space >= s.Space {
-			return fmt.Errorf("%w: the line of space %02x after that of %02x", ErrProof, s.Space, lines[i-1].Space)
+			return fmt.Errorf("%w: the line for space %02x follows the line for space %02x, expected ascending order", ErrProof, s.Space, lines[i-1].Space)
 		}
 	}
 	return nil
@@ -87,11 +87,11 @@ func withLine(lines []SpaceLine, line SpaceLine) []SpaceLine {
 // refused without the state root; with errors as from [Proof.Verify].
 func (p Proof) SpaceLine(key []byte) (*SpaceLine, error) {
 	if len(key) < MinKey || len(key) > MaxKey {
-		return nil, fmt.Errorf("%w: stored key of %d bytes, wanted %d to %d", ErrProof, len(key), MinKey, MaxKey)
+		return nil, fmt.Errorf("%w: stored key of %d bytes, expected %d to %d", ErrProof, len(key), MinKey, MaxKey)
 	}
 	if p.Leaf == nil {
 		if len(p.Steps) != 0 {
-			return nil, fmt.Errorf("%w: a path of %d steps to no leaf", ErrProof, len(p.Steps))
+			return nil, fmt.Errorf("%w: a path of %d steps has no leaf", ErrProof, len(p.Steps))
 		}
 		return nil, nil
 	}
@@ -99,7 +99,7 @@ func (p Proof) SpaceLine(key []byte) (*SpaceLine, error) {
 		return nil, err
 	}
 	if len(p.Steps) > MaxHeight {
-		return nil, fmt.Errorf("%w: a path of %d steps, wanted at most %d", ErrProof, len(p.Steps), MaxHeight)
+		return nil, fmt.Errorf("%w: a path of %d steps, expected at most %d", ErrProof, len(p.Steps), MaxHeight)
 	}
 	if err := p.descend(key); err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (p *Proof) descend(key []byte) error {
 	}
 	k := p.Leaf.Key
 	if k[0] != key[0] || bytes.Compare(k, lo) < 0 || hi != nil && bytes.Compare(k, hi) >= 0 {
-		return fmt.Errorf("%w: leaf %x is not in the interval from %x to %x that the path leaves", ErrProof, k, lo, hi)
+		return fmt.Errorf("%w: leaf %x is not in the interval from %x to %x that the path allows", ErrProof, k, lo, hi)
 	}
 	if right {
 		if err := checkGap(lo, nil, k); err != nil {
@@ -173,7 +173,7 @@ func (p *Proof) fold(key []byte) (side, error) {
 // for a key on both sides.
 func checkBetween(route, lo, hi []byte) error {
 	if len(route) < MinKey || len(route) > MaxKey || route[0] != lo[0] {
-		return fmt.Errorf("%w: routing key %x is not of space %02x and %d to %d bytes", ErrProof, route, lo[0], MinKey, MaxKey)
+		return fmt.Errorf("%w: routing key %x must be in space %02x and have %d to %d bytes", ErrProof, route, lo[0], MinKey, MaxKey)
 	}
 	if bytes.Compare(route, lo) <= 0 || hi != nil && bytes.Compare(route, hi) >= 0 {
 		return fmt.Errorf("%w: routing key %x is not between %x and %x", ErrProof, route, lo, hi)
@@ -188,7 +188,7 @@ func checkGap(route, before, after []byte) error {
 		return fmt.Errorf("%w: routing key %x is not a prefix of the first key on its right, %x", ErrProof, route, after)
 	}
 	if before != nil && bytes.Compare(route[:len(route)-1], before) > 0 {
-		return fmt.Errorf("%w: routing key %x is longer than the last key on its left, %x, demands", ErrProof, route, before)
+		return fmt.Errorf("%w: routing key %x is longer than necessary after the last key on its left, %x", ErrProof, route, before)
 	}
 	return nil
 }
@@ -205,7 +205,7 @@ func join(left, right side, route []byte) (side, error) {
 		return side{}, fmt.Errorf("%w: heights %d and %d of siblings differ by more than 1", ErrProof, left.height, right.height)
 	}
 	if high >= MaxHeight {
-		return side{}, fmt.Errorf("%w: height %d, wanted at most %d", ErrProof, int(high)+1, MaxHeight)
+		return side{}, fmt.Errorf("%w: height %d, expected at most %d", ErrProof, int(high)+1, MaxHeight)
 	}
 	live, carry := bits.Add64(left.live, right.live, 0)
 	if carry != 0 {

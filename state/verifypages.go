@@ -53,7 +53,7 @@ func (v *pageVerifier) child(c *child, in Ref) Place {
 	}
 	got = Place{at.Ref, min(got.Oldest, at.File), got.Bytes + uint64(at.Len)}
 	if got != at && v.ctx.Err() == nil {
-		v.report(at.Ref, fmt.Errorf("%w: %v: %d bytes from file %d on lie below it, wanted %d from file %d on",
+		v.report(at.Ref, fmt.Errorf("%w: %v: its subtree has %d bytes starting in file %d, expected %d starting in file %d",
 			ErrPage, at.Ref, got.Bytes, got.Oldest, at.Bytes, at.Oldest))
 	}
 	return at
@@ -75,7 +75,7 @@ func (v *pageVerifier) node(c *child, in Ref) Place {
 		got = n.hash()
 	}
 	if got != c.hash {
-		v.report(in, fmt.Errorf("%w: %v: a node of height %d has hash %s, wanted %s", ErrPage, in, c.height(), got, c.hash))
+		v.report(in, fmt.Errorf("%w: %v: a node of height %d has hash %s, expected %s", ErrPage, in, c.height(), got, c.hash))
 	}
 	return below
 }

@@ -58,7 +58,7 @@ func Open(root Root, src Source, cache *Cache) (Map, error) {
 	for i, s := range root.Spaces {
 		lines[i] = s.SpaceLine
 		if s.Live > maxLive || s.Len == 0 || s.Len > MaxPage || s.Oldest > s.File || s.File == NoFile || s.Bytes < uint64(s.Len) {
-			return Map{}, fmt.Errorf("%w: space %02x: %d live keys on a %v, %d bytes from file %d on", ErrPage, s.Space, s.Live, s.Ref, s.Bytes, s.Oldest)
+			return Map{}, fmt.Errorf("%w: space %02x: %d live keys on a %v, %d bytes starting in file %d", ErrPage, s.Space, s.Live, s.Ref, s.Bytes, s.Oldest)
 		}
 		tree := child{node: &stub{s.Place}, hash: s.Hash, meta: s.Live<<liveShift | uint64(s.Height)}
 		v.roots = append(v.roots, spaceRoot{s.Space, tree})
@@ -67,7 +67,7 @@ func Open(root Root, src Source, cache *Cache) (Map, error) {
 		return Map{}, fmt.Errorf("%w: %w", ErrPage, err)
 	}
 	if got := StateRoot(lines); got != root.Root {
-		return Map{}, fmt.Errorf("%w: the spaces give state root %s, wanted %s", ErrPage, got, root.Root)
+		return Map{}, fmt.Errorf("%w: the spaces give state root %s, expected %s", ErrPage, got, root.Root)
 	}
 	return Map{v}, nil
 }

@@ -79,13 +79,13 @@ func (a *attacker) files() {
 	a.try("a signature of one byte", "", good+"— a "+b64("12345")+"\n")
 	a.try("an empty signature", "4 bytes", good+"— a "+b64("1234")+"\n")
 	a.try("a member without a value", "subject", l.file("list", `{"reverse":}`, tagged("commit ", l.lines[1]), 1))
-	a.try("a line without its word", "wanted `commit", l.file("list", "{}", tagged("", l.lines[1]), 1))
+	a.try("a line without its word", "expected the next line to be `commit", l.file("list", "{}", tagged("", l.lines[1]), 1))
 	a.try("consistent with size 0", "above 0", l.file("consistency", `{"size":0}`, tagged("root ", b64(sum(""))), 1))
 
 	// No hash depends on a record behind the last one.
 	later := begun(nil).seal().seal()
 	a.try("a commit behind the checkpoint", "covers 2 records", l.file("list", `{"at":1}`, tagged("commit ", l.lines[1])+tagged("next ", later.lines[2]), 1))
-	a.try("a commit for a transaction", "wanted a transaction", l.file("op", `{"seq":1,"op":0}`, tagged("record ", l.lines[1]), 1))
+	a.try("a commit for a transaction", "expected a transaction", l.file("op", `{"seq":1,"op":0}`, tagged("record ", l.lines[1]), 1))
 
 	// The second key has not made the signature that bears its name and id.
 	one, twin := numberedKey(39152), numberedKey(68816)
@@ -148,8 +148,8 @@ func (a *attacker) authorities() {
 	doc := authorityOf(1, roles)
 	a.try("genesis alone", "", founded(doc))
 	a.try("a threshold out of reach", "threshold", founded(authorityOf(2, roles)))
-	a.try("an array without a beginning", "wanted [", founded(strings.Replace(doc, `["`, `"`, 1)))
-	a.try("an array without an end", "wanted ,", founded(strings.Replace(doc, `]}`, `}`, 1)))
+	a.try("an array without a beginning", "expected [", founded(strings.Replace(doc, `["`, `"`, 1)))
+	a.try("an array without an end", "expected ,", founded(strings.Replace(doc, `]}`, `}`, 1)))
 
 	point := string(must(proof.ParseVKey(victim.VKey)).Public())
 	a.try("a key that is not on the curve", "", handedOver(1, vkeyOf("a", "\x01\x02"+strings.Repeat("\x00", 31))))
@@ -163,7 +163,7 @@ func (a *attacker) authorities() {
 	})))
 	for _, vkey := range []string{keyPair("lattice", proof.TypeMLDSA44, 7).VKey, vkeyOf("off", "\x01\x02"+strings.Repeat("\x00", 31))} {
 		sig := fmt.Sprintf(`{"key":"%s","sig":"%s"}`, record.KeyIDOf(vkey), b64(strings.Repeat("\x00", 64)))
-		a.try("a forged signature of "+record.KeyIDOf(vkey), "1 good signatures", handedOver(2, vkey, sig))
+		a.try("a forged signature of "+record.KeyIDOf(vkey), "1 valid signatures", handedOver(2, vkey, sig))
 	}
 }
 
@@ -182,18 +182,18 @@ func (a *attacker) rows() {
 	const row = `{"__proto__":"1"}`
 	a.try("a member __proto__", "", oneRow("numeric(8,0)", "1", "pa1.1", row))
 	a.try(`a key of type "char"`, "", oneRow(`\u0022char\u0022`, "1", "'1", row))
-	a.try("a member without a colon", "not written as", oneRow("integer", "1", "a1", `{"__proto__""1"}`))
+	a.try("a member without a colon", "does not follow the format", oneRow("integer", "1", "a1", `{"__proto__""1"}`))
 	a.try("a member twice", "two members", oneRow("integer", "1", "a1", `{"__proto__":"2","__proto__":"1"}`))
 	a.try("a primary key of no column", "no column 2", oneRow("integer", "2", "a1", row))
 
 	// By way of a double this text becomes 15ae43fe, though 15ae43fd is nearer. Of the texts that writers make it is the only such one.
-	for bits, why := range map[uint32]string{0x15ae43fd: "", 0x15ae43fe: "belong under"} {
+	for bits, why := range map[uint32]string{0x15ae43fd: "", 0x15ae43fe: "its values give the key"} {
 		wide := math.Float64bits(float64(math.Float32frombits(bits))) | 1<<63
 		a.try(fmt.Sprintf("the real %x", bits), why, oneRow("real", "1", fmt.Sprintf("%016x", wide), `{"__proto__":"7.038531e-26"}`))
 	}
 
 	key := []byte(begun(nil).seal().proveAbout(`kLIST:{"space":"73"}`))
-	a.try("a key that looks like a list", "is one of", string(proven.Make([]byte("{}"), nil, key, key)))
+	a.try("a key that looks like a list", "has the unexpected subject", string(proven.Make([]byte("{}"), nil, key, key)))
 }
 
 // questions are good files that do not answer what was asked.

@@ -23,10 +23,10 @@ export const byte = String.fromCharCode;
 export function rawOf(data) {
   if (typeof data === "string") {
     if (!beyondASCII.test(data)) return data;
-    need(!/\p{Cs}/u.test(data), "format", "the text has half of a surrogate pair");
+    need(!/\p{Cs}/u.test(data), "format", "the text is not valid Unicode");
     data = new TextEncoder().encode(data);
   }
-  if (!ArrayBuffer.isView(data)) throw new TypeError("wanted a string or a Uint8Array");
+  if (!ArrayBuffer.isView(data)) throw new TypeError("expected a string or a Uint8Array");
   let raw = "";
   for (let i = 0; i < data.length; i += 8192) {
     raw += byte.apply(null, data.length > 8192 ? data.subarray(i, i + 8192) : data);
@@ -66,12 +66,12 @@ export function base64(text) {
 
 export function hash64(text) {
   const raw = base64(text);
-  need(raw.length === 32, "format", `a hash has ${raw.length} bytes, wanted 32`);
+  need(raw.length === 32, "format", `a hash has ${raw.length} bytes, expected 32`);
   return raw;
 }
 
 export function decimal(text, bits = 63n) {
-  need(/^(0|[1-9]\d{0,19})$/.test(text) && BigInt(text) < 1n << bits, "format", `${show(text)} is no number below 2^${bits}`);
+  need(/^(0|[1-9]\d{0,19})$/.test(text) && BigInt(text) < 1n << bits, "format", `${show(text)} is not a number below 2^${bits}`);
   return BigInt(text);
 }
 
@@ -102,7 +102,7 @@ export class Reader {
   }
 
   expect(ok, what) {
-    if (!ok) throw new ProofError("format", `wanted ${what} near byte ${this.at}, before ${show(this.raw.slice(this.at))}`);
+    if (!ok) throw new ProofError("format", `expected ${what} near byte ${this.at}, before ${show(this.raw.slice(this.at))}`);
   }
 
   end() {

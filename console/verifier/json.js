@@ -40,12 +40,12 @@ export const space = matching(/^(?!6b)[0-9a-f]{2}$/);
 export const time = where(
   matching(/^(?!0000)\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z$/),
   (s) => orNull(() => new Date(s.slice(0, 19) + "Z").toISOString().startsWith(s.slice(0, 19))),
-  "a time of the calendar",
+  "a valid time",
 );
 
 // A key is read as raw bytes, from the member NAME or NAME64.
 const keyText = sized(1, 1024);
-const key64 = where(sized(1, 1024, base64), (s) => textOf(base64(s)) === null, "base64 only of what is not UTF-8");
+const key64 = where(sized(1, 1024, base64), (s) => textOf(base64(s)) === null, "base64 of bytes that are not UTF-8");
 export const key = (r) => rawOf(keyText(r));
 
 export const array = (shape) => (r) => {

@@ -16,7 +16,7 @@ function search(r, subject) {
     const line = r.until("\n");
     const path = new Reader(base64(r.line("path")));
     leaf = own ? state.leafOfOp(readOp(line), path.number(), path.number()) : state.readLeaf(line);
-    need((leaf.key === stored) === own, "proof", "an op must be of the subject's key, a leaf of another");
+    need((leaf.key === stored) === own, "proof", "the op or leaf has the wrong key");
     const descend = (interval) => {
       state.checkDepth(steps.length);
       state.checkInside(leaf.key, interval);
@@ -63,12 +63,12 @@ export function chainClaim({ r, kind, json, log }) {
   const subject = parse(object({ "space?": space, key, ...moment }), json);
   const { own, commit, about } = search(r, subject);
   const { at, around: records } = state.readMoment(r, subject);
-  need(at > 0 || kind === "history", "format", "a claim about the past has neither at nor time");
+  need(at > 0 || kind === "history", "format", "the claim has no position or time");
   need(at < commit.seq, "proof", `position ${at} is not before commit ${commit.seq}`);
   const older = (n, seq) => {
     const { tx, ops } = readEvidence(r);
     const op = Object.values(ops).find((op) => op.stored === own.key);
-    need(tx.seq === seq && op?.n === n, "proof", `wanted version ${n} of the key in record ${seq}`);
+    need(tx.seq === seq && op?.n === n, "proof", `expected version ${n} of the key in record ${seq}`);
     state.checkLinks(op, seq, own.created);
     records.push(tx);
     return { op, seq };

@@ -30,7 +30,7 @@ export class Memory {
     const { name, type, id } = parseKey(vkey);
     need(type === LOG, "format", `key ${id} is not the key of a log`);
     const known = this.known(name);
-    need(!known || known.vkey === vkey, "signature", `${show(name)} is known by another key: follow a handover, or forget the log`);
+    need(!known || known.vkey === vkey, "signature", `${show(name)} has a different key: follow a handover, or forget the log`);
     if (!known) this.#set(item("key", name), vkey);
   }
 
@@ -49,7 +49,7 @@ export class Memory {
   async follow(file, prove) {
     const { vkey } = this.#trusted(originOf(file));
     const { logKey, checkpoint } = verify(file, [vkey]);
-    need(logKey, "subject", "the proof is not of a handover");
+    need(logKey, "subject", "the proof is not a handover");
     await this.#merge(checkpoint, vkey, logKey, prove);
     return logKey;
   }
@@ -63,7 +63,7 @@ export class Memory {
       while (others.length > 0) head = await this.#extend(head, others.splice(0, MAX_SIZES - 1), vkey, prove);
       need(Number.isSafeInteger(head.size), "version", "the log has more than 2^53-1 records");
       const now = this.#trusted(origin).vkey;
-      need(now === pinned || now === vkey, "signature", "the key of the log has changed: ask again");
+      need(now === pinned || now === vkey, "signature", "the key of the log has changed: try again");
       if (head.size > 0) this.#set(headItem(head), head);
       for (const old of covered) if (old.size < head.size) this.#storage.removeItem(headItem(old));
     }
@@ -76,13 +76,13 @@ export class Memory {
     for (const other of others) if (other.size === head.size && !same(other, head)) fork(other, head);
     const all = head.size > 0 ? [...others, head] : others;
     const files = await prove(all.map(({ size }) => size));
-    need(files?.length === all.length, "proof", `wanted ${all.length} proofs of consistency`);
+    need(files?.length === all.length, "proof", `expected ${all.length} proofs of consistency`);
     const [newest, ...rest] = all.map((known, i) => {
       const { root, checkpoint } = verify(files[i], [vkey], { subject: `size:${known.size}` });
       if (root !== known.root) fork(known, checkpoint, textOf(rawOf(files[i])));
       return checkpoint;
     });
-    need(rest.every((other) => same(other, newest)), "proof", "the proofs of consistency are under different checkpoints");
+    need(rest.every((other) => same(other, newest)), "proof", "the proofs of consistency have different checkpoints");
     return newest;
   }
 

@@ -31,8 +31,8 @@ export class Tree {
 function reach({ hashes, root }, walk) {
   let used = 0;
   const got = btoa(walk(() => hashes[used++] ?? ""));
-  need(used === hashes.length, "proof", `the proof has ${hashes.length} hashes, wanted ${used}`);
-  need(got === root, "proof", `the hashes lead to ${got}, wanted ${root}`);
+  need(used === hashes.length, "proof", `the proof has ${hashes.length} hashes, expected ${used}`);
+  need(got === root, "proof", `the hashes lead to ${got}, expected ${root}`);
 }
 
 // Proves that records {seq, line} are in a tree {size, root, hashes}. Returns the edge of the tree
@@ -73,5 +73,5 @@ export function extend(tree, size, root) {
     return nodeOf(left, right);
   };
   reach(tree, (next) => walk(next, 0n, tree.size));
-  need(old === root, "proof", `the hashes lead to another root at size ${size}`);
+  need(old === root, "proof", `the hashes lead to the wrong root at size ${size}`);
 }

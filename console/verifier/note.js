@@ -31,10 +31,10 @@ export function splitKey(vkey) {
 
 export const parseKey = cached((vkey) => {
   const key = splitKey(vkey);
-  need([LOG, WITNESS, MLDSA].includes(key.type), "version", `key ${key.id} is of the unknown type ${key.type}`);
+  need([LOG, WITNESS, MLDSA].includes(key.type), "version", `key ${key.id} has the unknown type ${key.type}`);
   const raw = key.raw.slice(1); // if it is no point, it is a key that signs nothing
   const good = key.type === MLDSA ? raw.length === 1312 : raw.length === 32 && littleEndian(raw) % (1n << 255n) < PRIME && !pointOf(raw)?.isSmallOrder();
-  need(good, "format", `key ${key.id} is no public key, or a weak one`);
+  need(good, "format", `key ${key.id} is not a valid public key`);
   return key;
 });
 
@@ -52,7 +52,7 @@ export const signs = (key, message, sig) => sig.length === 64 && ed25519(sig + k
 
 function parseSignature(line) {
   const [, name, rest] = /^— ([^\p{White_Space}+]+) (.*)$/u.exec(line) ?? [];
-  need(name, "format", `${show(line)} is no signature line`);
+  need(name, "format", `${show(line)} is not a signature line`);
   const raw = base64(rest);
   need(raw.length > 4, "format", `the signature of ${show(name)} is empty`);
   return { name, id: hex(raw.slice(0, 4)), sig: raw.slice(4) };
@@ -83,9 +83,9 @@ export function openNote(raw, keys) {
   const [origin, digits, root, gap, ...lines] = note.split("\n");
   const end = lines.pop();
   need(gap === "" && end === "" && lines.length >= 1 && lines.length <= 100, "format", "a checkpoint is not three lines and 1 to 100 signatures");
-  need(isOrigin(origin), "format", `${show(origin)} is no origin`);
+  need(isOrigin(origin), "format", `${show(origin)} is not an origin`);
   const size = decimal(digits);
-  need(hash64(root) === hash("") || size > 0n, "format", "size 0 has another root than the empty tree");
+  need(hash64(root) === hash("") || size > 0n, "format", "size 0 has the wrong root");
   const parsed = lines.map(parseSignature);
   const logs = logKeys(keys, origin);
   for (const key of keys) {

@@ -28,7 +28,7 @@ export function unfolder() {
     let d = 0;
     while (d < Math.min(255, last.length - c, line.length - c) && last.at(-1 - d) === line.at(-1 - d)) d++;
     while (d > 0 && inCharacter(line.length - d)) d--;
-    need(c === head && d === tail, "format", `an op line is shortened by ${head} ${tail}, wanted ${c} ${d}`);
+    need(c === head && d === tail, "format", `an op line shares ${head} ${tail} bytes, expected ${c} ${d}`);
     need((total += line.length) <= MAX_FILE, "format", "the op lines have more than 64 MiB");
     return (last = line);
   };
@@ -88,7 +88,7 @@ function survey(top, [from, to], counting, compact) {
     const inside = from <= low && high <= to;
     const closes = max(low, from) >= min(high, to) || (inside && (counting || (compact && node.live === 0n)));
     const closed = !node.n && !node.left;
-    need(closed === closes, "proof", `the tree from ${show(low)} on must be ${closes ? "closed" : "open"}`);
+    need(closed === closes, "proof", `the tree at ${show(low)} must be ${closes ? "closed" : "open"}`);
     if (closed) return inside ? node.live : 0n;
     if (node.left) {
       const [left, right] = state.divide(interval, node.route);
@@ -96,7 +96,7 @@ function survey(top, [from, to], counting, compact) {
     }
     state.checkInside(node.key, interval);
     const live = from <= node.key && node.key < to ? node.live : 0n;
-    need(Boolean(node.op) === (live > 0n && !counting), "proof", `the key ${show(node.key)} is wrongly listed or left out`);
+    need(Boolean(node.op) === (live > 0n && !counting), "proof", `the key ${show(node.key)} is wrongly listed or omitted`);
     leaves.push(node);
     return live;
   };

@@ -26,7 +26,7 @@ const tests = (op) => count(op, "absent", "present", "seq", "value");
 const isCondition = (op) => (op.key ? tests(op) === 1 && count(op, "from", "to", "since") === 0 : tests(op) === 0 && "since" in op);
 const test = { "absent?": yes, "present?": yes, "seq?": integer, "value?": id };
 const anyClass = matching(/^[a-z0-9][a-z0-9._-]{0,62}$/);
-const valueClass = where(anyClass, (name) => name !== "log", "another class than log");
+const valueClass = where(anyClass, (name) => name !== "log", "a class other than log");
 const value = { value: id, size: integer, "type?": sized(1, 255), "chunks?": id, "enc?": anyClass };
 const links = { "if?": where(object(test), (op) => tests(op) === 1, "one condition"), prev: integer, skip: integer, n: positive };
 const write = (shapes) => where(object({ op: string, "space?": space, key, ...shapes, ...links }), linked, "prev and skip that fit n");
@@ -52,7 +52,7 @@ export const readOp = (line) => parse(op, line);
 function checkOps(ops, seq) {
   const keys = new Set();
   ops.forEach((op, i) => {
-    need(op.op !== "if" || i === 0 || ops[i - 1].op === "if", "format", `op ${i} is a condition behind a write`);
+    need(op.op !== "if" || i === 0 || ops[i - 1].op === "if", "format", `op ${i} is a condition after a write`);
     need(!op.stored || !keys.has(op.stored), "format", `op ${i} repeats a key`);
     need(!op.n || op.prev < seq, "format", `prev of op ${i} is not below ${seq}`);
     keys.add(op.stored);
@@ -103,7 +103,7 @@ const commit = record({ epoch: integer, height: integer, "prev?": root, lines: i
 const kinds = {
   genesis: where(genesis, (g) => g.chunk >= g.value, "a chunk of at least the value limit"),
   tx: where(tx, (t) => count(t, "ops", "wide") === 1, "either ops or wide"),
-  commit: where(commit, (c) => !c.prev === (c.height === 0), "prev exactly above height 0"),
+  commit: where(commit, (c) => !c.prev === (c.height === 0), "prev if and only if height > 0"),
   block: record({ "number?": integer, id, size: integer, count: integer, class: anyClass }),
   segment: record({ level: integer, number: integer, format: integer, root }),
   snapshot: record({ number: integer, position: integer, manifest: id }),
@@ -126,12 +126,12 @@ export function readFrame(line) {
 export function readRecord(line, kind) {
   const frame = readFrame(line);
   if (kind) {
-    need(frame.kind === kind, "format", `record ${frame.seq} is a ${frame.kind}, wanted a ${kind}`);
-    need(frame.v === 1, "version", `record ${frame.seq} is of the unknown version ${frame.v}`);
+    need(frame.kind === kind, "format", `record ${frame.seq} is a ${frame.kind}, expected a ${kind}`);
+    need(frame.v === 1, "version", `record ${frame.seq} has the unknown version ${frame.v}`);
   }
   if (!isKnown(frame)) return frame;
   const record = parse(kinds[frame.kind], line);
-  need((record.seq === 0) === (record.kind === "genesis"), "format", "genesis is record 0, and no other is");
+  need((record.seq === 0) === (record.kind === "genesis"), "format", "genesis must be record 0");
   checkOps(record.ops ?? [], record.seq);
   return { ...record, line };
 }
@@ -152,12 +152,12 @@ export const joinLines = (lines) => lines.map((line) => line + "\n").join("");
 export function opsOf({ seq, ops = [], wide }, artifact) {
   need(wide || !artifact, "format", `record ${seq} is not wide, and has op lines`);
   if (!wide) return ops;
-  need(rawID(artifact) === wide.lines, "proof", `these are not the op lines of record ${seq}`);
+  need(rawID(artifact) === wide.lines, "proof", `record ${seq} does not match its op lines`);
   const lines = artifact.split("\n");
   const end = lines.pop();
   const tree = new Tree();
   for (const line of lines) tree.append(bytesOf(line));
-  need(end === "" && artifact.length === wide.size && tree.size === wide.count && tree.root() === wide.root, "damaged", `record ${seq} contradicts its op lines`);
+  need(end === "" && artifact.length === wide.size && tree.size === wide.count && tree.root() === wide.root, "damaged", `record ${seq} does not match its op lines`);
   inLog(() => checkOps((ops = lines.map(readOp)), Infinity));
   return ops;
 }
@@ -165,7 +165,7 @@ export function opsOf({ seq, ops = [], wide }, artifact) {
 export function checkRequest(tx, ops) {
   const head = `{"actor":${quote(tx.actor)},"id":${quote(tx.id)},${tx.class ? `"class":"${tx.class}",` : ""}"count":${ops.length}}`;
   const lines = ops.map((op) => op.line.replace(/,"prev":\d+,"skip":\d+,"n":\d+}$/, "}"));
-  need(rawID(joinLines(["graven/req/v1", rawOf(head), ...lines])) === tx.req, "damaged", `req of record ${tx.seq} is not the digest of its request`);
+  need(rawID(joinLines(["graven/req/v1", rawOf(head), ...lines])) === tx.req, "damaged", `record ${tx.seq} does not match its request`);
 }
 
 // A record or an op as callers get it.

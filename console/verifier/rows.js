@@ -6,16 +6,16 @@ import { readRow, readTable, spell } from "./table.js";
 
 function readList(r, word, open) {
   const list = open(r.take(parse(integer, r.line(word))));
-  need(list.kind === "list", "proof", `the proof of the ${word} is no list`);
+  need(list.kind === "list", "proof", `the proof of the ${word} is not a list`);
   const { space, from, to, at, time, ...rest } = parse(listSubject, rawOf(list.subject.slice("list:".length)));
-  need(space === "73" && Object.keys(rest).length === 0, "proof", `the proof of the ${word} is not of a whole range of SQL`);
+  need(space === "73" && Object.keys(rest).length === 0, "proof", `the proof of the ${word} is not a complete SQL range`);
   const { origin, size, root } = list.checkpoint;
   return { ...list, from, to, view: [origin, size, root, list.commit.seq, at, time].join(" ") };
 }
 
 function checkValues({ entries }, lines) {
   const same = ({ value, size, enc }, i) => value === rawID(lines[i]) && size === lines[i].length && !enc;
-  need(entries.length === lines.length && entries.every(same), "proof", "the documents are not the proven ones");
+  need(entries.length === lines.length && entries.every(same), "proof", "the documents do not match the proof");
 }
 
 // `open` verifies a proof file.
@@ -23,14 +23,14 @@ export function rowsClaim(r, open) {
   const [line, lines] = [r.line("table"), r.lines("row")];
   const [schema, list] = [readList(r, "schema", open), readList(r, "rows", open)];
   r.end();
-  need(schema.view === list.view, "proof", "table and rows are of different moments");
+  need(schema.view === list.view, "proof", "table and rows have different checkpoints or positions");
   checkValues(schema, [line]);
   checkValues(list, lines);
   const table = readTable(line);
   const { name, columns, stem } = table;
-  need(rawOf(schema.entries[0].key) === `/table ${spell("text", name)} `, "proof", `the proven key is not that of the table ${show(name)}`);
+  need(rawOf(schema.entries[0].key) === `/table ${spell("text", name)} `, "proof", `the proof does not match the table ${show(name)}`);
   const { subject, checkpoint, commit, at, from, to } = list;
-  need(stem + " " <= from && from < to && to <= stem + "!", "proof", `the proven range is not of the table ${show(name)}`);
+  need(stem + " " <= from && from < to && to <= stem + "!", "proof", `the range does not match the table ${show(name)}`);
   const rows = lines.map((line, i) => readRow(table, line, rawOf(list.entries[i].key)));
   const whole = from === stem + " " && to === stem + "!";
   return { kind: "rows", subject, checkpoint, commit, at, whole, table: name, columns: columns.map((column) => column.name), rows };

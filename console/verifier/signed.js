@@ -8,7 +8,7 @@ import { checkRequest, exported, joinLines, opsOf, readRecord } from "./record.j
 const signedBy = (key, message, sigs) => key.type === LOG && sigs.some((sig) => sig.key === key.label && signs(key, message, base64(sig.sig)));
 
 function checkOrigin(genesis, { checkpoint }) {
-  need(genesis.origin === checkpoint.origin, "origin", `genesis is of the log ${show(genesis.origin)}`);
+  need(genesis.origin === checkpoint.origin, "origin", `genesis is for the log ${show(genesis.origin)}`);
 }
 
 export function signedClaim({ r, json, log, actor }) {
@@ -36,7 +36,7 @@ const holders = (doc, role) => doc.keys.filter((key) => key.roles.includes(role)
 
 export function readAuthority(line) {
   const { v } = members(head)(new Reader(line));
-  need(v === 1, "version", `an authority is of the unknown version ${v}`);
+  need(v === 1, "version", `an authority has the unknown version ${v}`);
   const doc = parse(authority, line);
   need(doc.threshold <= holders(doc, "authority").length, "format", `the threshold ${doc.threshold} is above the number of keys`);
   return doc;
@@ -54,7 +54,7 @@ function checkThreshold(doc, { record: { seq, sigs }, message }) {
   const keys = holders(doc, "authority").flatMap((vkey) => orNull(() => parseKey(vkey)) ?? []);
   const good = new Set(keys.filter((key) => signedBy(key, message, sigs)).map((key) => key.raw)).size;
   const unchecked = keys.filter((key) => key.type === MLDSA && sigs.some((sig) => sig.key === key.label)).length;
-  need(good + unchecked >= doc.threshold, "signature", `record ${seq} has ${good} good signatures, wanted ${doc.threshold}`);
+  need(good + unchecked >= doc.threshold, "signature", `record ${seq} has ${good} valid signatures, expected ${doc.threshold}`);
   need(good >= doc.threshold, "version", "ML-DSA-44 is not checked here: use graven verify");
 }
 
@@ -64,11 +64,11 @@ function readSuccession(r) {
     const last = reigns.at(-1);
     const record = readRecord(r.line("record"), last ? "authority" : "genesis");
     const line = r.line("document");
-    need(rawID(line) === (record.doc ?? record.authority), "proof", `record ${record.seq} names another document`);
+    need(rawID(line) === (record.doc ?? record.authority), "proof", `record ${record.seq} does not match its document`);
     const reign = { record, doc: readAuthority(line) };
     if (last) {
       const { vault, origin } = reigns[0].record;
-      need(record.number === reigns.length && record.seq > last.record.seq, "proof", `record ${record.seq} is out of its place`);
+      need(record.number === reigns.length && record.seq > last.record.seq, "proof", `record ${record.seq} is out of order`);
       reign.message = `graven/authority/v1\n${vault}\n${last.record.seq} ${btoa(leafOf(last.record.line))}\n{"number":${record.number},"doc":"${record.doc}"}\n`;
       checkSuccessor(reign.doc, origin);
       checkThreshold(last.doc, reign);
@@ -89,7 +89,7 @@ export function handoverClaim({ r, json, open, keys }) {
     const i = reigns.findLastIndex(({ doc }) => holders(doc, "log")[0] === key.vkey); // anybody can write a key behind his own
     return i === number || (i >= 0 && signedBy(key, reigns[i + 1].message, reigns[i + 1].record.sigs));
   };
-  need(known.some(leads), "signature", "the known key has not handed the log over");
+  need(known.some(leads), "signature", "the known key has not signed the handover");
   const [logKey] = holders(reigns[number].doc, "log");
   const log = open([parseKey(logKey), ...keys.filter((key) => !known.includes(key))]);
   checkOrigin(genesis, log);

@@ -16,7 +16,7 @@ export function checkDepth(depth) {
 
 function possible(node) {
   checkDepth(node.height);
-  need(node.live <= 1n << BigInt(node.height) && node.live < 1n << 64n, "proof", `${node.live} keys have no room below height ${node.height}`);
+  need(node.live <= 1n << BigInt(node.height) && node.live < 1n << 64n, "proof", `${node.live} keys do not fit in height ${node.height}`);
   return node;
 }
 
@@ -30,7 +30,7 @@ export function readWord(r, base) {
 }
 
 export function checkInside(key, [low, high]) {
-  need(key.length <= 1025 && low <= key && key < high, "proof", `the key ${show(key)} is out of its place`);
+  need(key.length <= 1025 && low <= key && key < high, "proof", `the key ${show(key)} is out of order`);
 }
 
 // The intervals of the two children of a node.
@@ -59,7 +59,7 @@ export function readLeaf(text) {
 export function checkLinks({ n, prev, skip }, seq, created, code = "proof") {
   const j = jump(n);
   const room = (m, r) => m === 0 || ((r === created) === (m === 1) && r - created >= m - 1 && seq - r >= n - m);
-  need(room(n - 1, prev) && room(j, skip) && prev - skip >= n - 1 - j, code, `version ${n} in record ${seq} contradicts those before it`);
+  need(room(n - 1, prev) && room(j, skip) && prev - skip >= n - 1 - j, code, `version ${n} in record ${seq} has the wrong prev or skip`);
 }
 
 export function leafOfOp(op, seq, created, code) {
@@ -76,7 +76,7 @@ const hashOf = (node) => (node.hash ??= hash("\x11" + child(node.left) + child(n
 export function join(left, route, right) {
   need(Math.abs(left.height - right.height) <= 1, "proof", `siblings have the heights ${left.height} and ${right.height}`);
   need(!left.last || route.slice(0, -1) <= left.last, "proof", `the routing key ${show(route)} is too long`);
-  need(!right.first || right.first.startsWith(route), "proof", `the routing key ${show(route)} does not begin the next key`);
+  need(!right.first || right.first.startsWith(route), "proof", `the routing key ${show(route)} is not a prefix of the next key`);
   return possible({ ...branch(left, route, right), first: left.first, last: right.last });
 }
 
@@ -113,7 +113,7 @@ export function readMoment(r, { at = 0, time }) {
   if (!time) return { at, around: [] };
   r.expect(!at, "either at or time");
   const [then, after] = [readFrame(r.line("then")), readFrame(r.line("after"))];
-  need(then.seq >= 1 && after.seq === then.seq + 1, "proof", `records ${then.seq} and ${after.seq} name no position`);
+  need(then.seq >= 1 && after.seq === then.seq + 1, "proof", `records ${then.seq} and ${after.seq} are out of order`);
   need(then.time <= time && time < after.time, "proof", `record ${then.seq} was not the newest at ${time}`);
   return { at: then.seq, around: [then, after] };
 }
@@ -123,7 +123,7 @@ export function includeCommit(log, commit, others, newest) {
   const last = BigInt(commit.seq) === log.size - 1n;
   need(last || !newest, "proof", `commit ${commit.seq} is not the last of ${log.size} records`);
   const edge = include(log, [commit, ...others]);
-  need(!last || commit.root === new Tree(commit.seq, edge).root(), "damaged", `commit ${commit.seq} has another root than the records before it`);
+  need(!last || commit.root === new Tree(commit.seq, edge).root(), "damaged", `commit ${commit.seq} has the wrong root`);
 }
 
 export const commitOf = ({ seq, time, height, epoch, state }) => ({ seq, time, height, epoch, state });

@@ -10,7 +10,7 @@ export const moment = { "at?": positive, "time?": where(time, (t) => t > "0001-0
 function canonicalTime(text) {
   const [, seconds, fraction = "", zone] = /^(.{10}T.{8})(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
   const utc = new Date(seconds + zone).toJSON();
-  need(utc, "format", `${show(text)} is no time like 2026-01-02T03:04:05Z`);
+  need(utc, "format", `${show(text)} is not a time like 2026-01-02T03:04:05Z`);
   return `${utc.slice(0, 20)}${fraction.padEnd(9, "0")}Z`;
 }
 

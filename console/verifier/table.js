@@ -58,7 +58,7 @@ export function spell(type, text) {
 export function readTable(line) {
   const { table, name, columns, primary } = parse(where(any, unambiguous, "distinct names"), line) ?? {};
   const isColumn = (c) => Number.isInteger(c?.column) && [c.name, c.member, c.type, "missing" in c ? c.missing : ""].every(isText);
-  need(Number.isInteger(table) && isText(name) && Array.isArray(columns) && columns.every(isColumn), "format", `${show(line)} is no table`);
+  need(Number.isInteger(table) && isText(name) && Array.isArray(columns) && columns.every(isColumn), "format", `${show(line)} is not a table`);
   const places = Array.isArray(primary) ? primary.map((n) => columns.findIndex((c) => c.column === n)) : [];
   need(!places.includes(-1), "format", `${show(line)} has no column for its key`);
   return { name, columns, places, stem: spellInteger(table) + " a0" };
@@ -66,9 +66,9 @@ export function readTable(line) {
 
 export function readRow({ columns, places, stem }, line, key) {
   const doc = parse(any, line);
-  need(line[0] === "{" && Object.values(doc).every((value) => isText(value ?? "")), "format", `${show(line)} is no row`);
+  need(line[0] === "{" && Object.values(doc).every((value) => isText(value ?? "")), "format", `${show(line)} is not a row`);
   const row = columns.map(({ member, missing = null }) => (member in doc ? doc[member] : missing));
   const parts = places.map((i) => (row[i] === null ? null : spell(columns[i].type.replace(/\([^()]*\)/, ""), row[i])));
-  need(parts.length === 0 || (!parts.includes(null) && key === `${stem} ${parts.join(" ")} `), "proof", `${show(line)} is not of the key ${show(key)}`);
+  need(parts.length === 0 || (!parts.includes(null) && key === `${stem} ${parts.join(" ")} `), "proof", `${show(line)} does not match the key ${show(key)}`);
   return row;
 }

@@ -59,9 +59,9 @@ function checkChain(before, group, tree) {
   let time = "";
   for (const record of before ? [before, ...group] : group) {
     const seq = tree.size;
-    need(record.seq === seq && (seq === 0) === (record.kind === "genesis"), "damaged", `record ${seq} is out of its place`);
-    need(record.time >= time, "damaged", `the time of record ${seq} goes back`);
-    need(record.kind !== "commit" || record.root === tree.root(), "damaged", `commit ${seq} has another root than the records before it`);
+    need(record.seq === seq && (seq === 0) === (record.kind === "genesis"), "damaged", `record ${seq} is out of order`);
+    need(record.time >= time, "damaged", `the time of record ${seq} is out of order`);
+    need(record.kind !== "commit" || record.root === tree.root(), "damaged", `commit ${seq} has the wrong root`);
     if (record.req) checkRequest(record, record.ops);
     time = record.time;
     tree.append(bytesOf(record.line));
@@ -71,7 +71,7 @@ function checkChain(before, group, tree) {
     ? height === before.height + 1 && prev === btoa(leafOf(before.line)) && [0, 1].includes(epoch - before.epoch)
     : height === 0 && epoch === 0;
   need(follows, "damaged", `commit ${seq} does not follow the one before it`);
-  need(lines === rawID(joinLines(group.slice(0, -1).map((record) => record.line))), "damaged", `commit ${seq} names other lines than its group`);
+  need(lines === rawID(joinLines(group.slice(0, -1).map((record) => record.line))), "damaged", `commit ${seq} does not match its group`);
 }
 
 export function transitionClaim({ r, json, log }) {
@@ -85,8 +85,8 @@ export function transitionClaim({ r, json, log }) {
   const group = shown.map(({ seq, line, ops }, i) => {
     const record = inLog(() => readRecord(line));
     const ends = seq < size || i === shown.length - 1;
-    need((record.kind === "commit") === ends, "proof", `at record ${seq} the file does not show one whole group`);
-    need(!ends || record.v === 1, "version", `record ${seq} is of the unknown version ${record.v}`);
+    need((record.kind === "commit") === ends, "proof", `at record ${seq} the file does not show one complete group`);
+    need(!ends || record.v === 1, "version", `record ${seq} has the unknown version ${record.v}`);
     return { ...record, ops: opsOf(record, joinLines(ops)) };
   });
   const before = size > 0 ? group.shift() : null;

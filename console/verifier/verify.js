@@ -36,7 +36,7 @@ const claims = {
 function begins(r, magic) {
   if (!r.skip(magic)) return false;
   const version = decimal(r.until("\n"));
-  need(version === 1n, "version", `the file is of the unknown version ${version}: use a newer verifier`);
+  need(version === 1n, "version", `the file has the unknown version ${version}: use a newer verifier`);
   return true;
 }
 
@@ -51,7 +51,7 @@ function recordProof(r, keys) {
   const log = readTail(r, keys);
   include(log, [{ seq, line }]);
   const record = exported(inLog(() => readRecord(line)));
-  need(BigInt(record.seq) === seq, "damaged", `record ${seq} is out of its place`);
+  need(BigInt(record.seq) === seq, "damaged", `record ${seq} is out of order`);
   const tree = { leaf: btoa(leafOf(line)), path: log.hashes.map((hash) => btoa(hash)) };
   return { kind: "record", subject: `record:${seq}`, checkpoint: log.checkpoint, seq: record.seq, line: textOf(line), record, ...tree };
 }
@@ -89,9 +89,9 @@ export function verify(file, vkeys, { subject, actor } = {}) {
   const r = new Reader(rawOf(file));
   const result = begins(r, "graven-rows ") ? rowsClaim(r, (raw) => openProof(raw, keys)) : openProof(r.raw, keys, actor);
   if (subject !== undefined) {
-    need(subject === result.subject || subject === subjectAtEnd(result), "subject", `the proof is about ${show(result.subject)}, wanted ${show(String(subject))}`);
+    need(subject === result.subject || subject === subjectAtEnd(result), "subject", `the proof is about ${show(result.subject)}, expected ${show(String(subject))}`);
   }
-  need(actor === undefined || result.kind === "signed", "subject", "the proof is not of a signed transaction");
+  need(actor === undefined || result.kind === "signed", "subject", "the proof is not a signed transaction");
   return result;
 }
 

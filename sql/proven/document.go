@@ -18,7 +18,7 @@ import (
 // object is a JSON object, whose names are all different.
 type object map[string]any // string, uint64, bool, nil, object, []any
 
-var errDocument = errors.New("it is not written as docs/format.md has it")
+var errDocument = errors.New("it does not follow the format in docs/format.md")
 
 // parser reads a document.
 type parser struct {
@@ -166,7 +166,7 @@ func checkNames(v any) error {
 	case object:
 		for name, x := range v {
 			if !slices.Contains(known, name) && slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) }) {
-				return fmt.Errorf("%w: %q is no member that it can have", errDocument, name)
+				return fmt.Errorf("%w: %q is not an allowed member", errDocument, name)
 			}
 			if err := checkNames(x); err != nil {
 				return err
@@ -201,7 +201,7 @@ func readTable(text []byte) (*document, error) {
 	name, ok2 := o["name"].(string)
 	columns, ok3 := o["columns"].([]any)
 	if !ok1 || !ok2 || !ok3 {
-		return nil, fmt.Errorf("%w: it wants table, name and columns", errDocument)
+		return nil, fmt.Errorf("%w: it requires the members table, name and columns", errDocument)
 	}
 	d := &document{number: int64(number), name: name}
 	places := map[any]int{}
@@ -214,7 +214,7 @@ func readTable(text []byte) (*document, error) {
 		missing, ok4 := c["missing"].(string)
 		_, said := c["missing"]
 		if !numbered || !ok1 || !ok2 || !ok3 || said != ok4 {
-			return nil, fmt.Errorf("%w: column %d wants column, name, member and type", errDocument, i+1)
+			return nil, fmt.Errorf("%w: column %d requires the members column, name, member and type", errDocument, i+1)
 		}
 		one := column{name: name, member: member, kind: kind}
 		if said {
@@ -243,7 +243,7 @@ func (d *document) row(text []byte) ([]*string, error) {
 	}
 	for name, v := range members {
 		if _, is := v.(string); !is && v != nil {
-			return nil, fmt.Errorf("%w: member %q is no text", errDocument, name)
+			return nil, fmt.Errorf("%w: member %q is not a string", errDocument, name)
 		}
 	}
 	row := make([]*string, len(d.columns))

@@ -20,7 +20,7 @@ func (c column) typeOf() (types.Type, error) {
 	}
 	t, known := types.Named(name)
 	if !known {
-		return t, fmt.Errorf("a key of type %q", c.kind)
+		return t, fmt.Errorf("unsupported primary key type %q", c.kind)
 	}
 	return t, nil
 }
@@ -34,7 +34,7 @@ func (d *document) key(row []*string) ([]byte, error) {
 			return nil, err
 		}
 		if row[i] == nil {
-			return nil, fmt.Errorf("column %q is of the primary key, and NULL", d.columns[i].name)
+			return nil, fmt.Errorf("column %q is part of the primary key but is NULL", d.columns[i].name)
 		}
 		v, err := types.Parse(t, *row[i])
 		if err != nil {
@@ -54,7 +54,7 @@ func (d *document) fits(key []byte, row []*string) error {
 	}
 	want, err := d.key(row)
 	if err == nil && !bytes.Equal(key, want) {
-		err = fmt.Errorf("it stands under the key %q, and its values belong under %q", key, want)
+		err = fmt.Errorf("it is stored under the key %q, but its values give the key %q", key, want)
 	}
 	return err
 }
@@ -150,7 +150,7 @@ func (d *document) values(key string) (list []string, behind bool, err error) {
 	return list, behind, nil
 }
 
-var errKey = errors.New("a key that no values have")
+var errKey = errors.New("the key does not encode any column values")
 
 // textOf turns the spelling of a value in a key into text that has the value. Who uses it looks whether the value is
 // spelled so again.

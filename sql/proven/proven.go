@@ -32,7 +32,7 @@ import (
 const Magic = "graven-rows 1\n"
 
 // ErrRows: the file is none of this kind, or its parts do not belong together.
-var ErrRows = errors.New("rows that are not proven")
+var ErrRows = errors.New("the rows are not proven")
 
 // Column is a column of the table, as the table had it.
 type Column struct{ Name, Type string }
@@ -106,7 +106,7 @@ func Verify(v *proof.Verifier, file []byte) (*Rows, error) {
 		rest = rest[n:]
 		l, ok := r.Claim().(proof.Listed)
 		if !ok || l.Subject.Space != record.SpaceSQL || l.More || l.Subject.Limit != 0 || l.Subject.Reverse || l.Subject.Compact || l.Subject.Prefix != nil {
-			return nil, l, wrong("the proof of %s is one of %s", word, r.Subject())
+			return nil, l, wrong("the proof of %s has the unexpected subject %s", word, r.Subject())
 		}
 		return r, l, nil
 	}
@@ -119,19 +119,19 @@ func Verify(v *proof.Verifier, file []byte) (*Rows, error) {
 		return nil, err
 	}
 	if len(rest) > 0 {
-		return nil, wrong("%d bytes stand behind the end", len(rest))
+		return nil, wrong("%d unexpected bytes at the end of the file", len(rest))
 	}
 	c1, _ := r1.Commit()
 	c2, _ := r2.Commit()
 	if r1.Checkpoint() != r2.Checkpoint() || c1 != c2 || schema.At != list.At || !schema.Subject.Time.Equal(list.Subject.Time) {
-		return nil, wrong("table and rows are of two moments")
+		return nil, wrong("the table definition and the rows were proven at different points in the log")
 	}
 	doc, err := readTable(table)
 	if err != nil {
-		return nil, wrong("the table's document: %v", err)
+		return nil, wrong("the table definition: %v", err)
 	}
 	if len(schema.Entries) != 1 || !same(schema.Entries[0], table) || string(schema.Entries[0].Key) != string(TableKey(doc.name)) {
-		return nil, wrong("the table's document is not the one that was proven")
+		return nil, wrong("the table definition does not match its proof")
 	}
 	out := &Rows{Table: doc.name, At: list.At, Time: c2.Time, Checkpoint: r2.Checkpoint()}
 	for _, c := range doc.columns {
@@ -150,16 +150,16 @@ func Verify(v *proof.Verifier, file []byte) (*Rows, error) {
 		out.To = string(to)
 	}
 	if bytes.Compare(list.Subject.From, list.Subject.To) >= 0 {
-		return nil, wrong("the range is empty: that no row is in it says nothing")
+		return nil, wrong("the key range is empty, so the proof says nothing about any row")
 	}
 	out.From = string(from)
 	out.Between = doc.between(out.From, out.To)
 	if len(list.Entries) != len(rows) {
-		return nil, wrong("%d rows, and %d were proven", len(rows), len(list.Entries))
+		return nil, wrong("the file has %d rows, but %d were proven", len(rows), len(list.Entries))
 	}
 	for i, text := range rows {
 		if !same(list.Entries[i], text) {
-			return nil, wrong("row %d is not the one that was proven", i+1)
+			return nil, wrong("row %d does not match its proof", i+1)
 		}
 		row, err := doc.row(text)
 		if err == nil {
