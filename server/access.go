@@ -58,7 +58,7 @@ type caller struct {
 }
 
 // errNobody: nobody, or somebody unknown, asks. It does not say which: see [Refuse].
-var errNobody = errors.New(`the credential is unknown, revoked, expired or missing; wanted a header "Authorization: Bearer <token>" with a token of this server`)
+var errNobody = errors.New(`the credential is unknown, revoked, expired or missing; send the header "Authorization: Bearer <token>" with an access token for this server`)
 
 // identify finds out who sends a request. It does not say yet what he may do; where
 // he may do nothing at all the error is errNobody.
@@ -203,7 +203,7 @@ type desk struct {
 // whether it exists.
 func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 	if name == "" {
-		return nil, invalid("vault: wanted a name")
+		return nil, invalid("vault: a name is required")
 	}
 	d := &desk{who: callerOf(ctx), now: s.now(), all: s.opts.PublicLogs}
 	d.body, _ = ctx.Value(bodyKey{}).(*body)
@@ -212,7 +212,7 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 		grants := d.open
 		if of, self := reads.Of(name); self { // who may audit a vault may see who has read it
 			if grants, err = s.vault(ctx, of, false); err != nil {
-				return nil, fmt.Errorf("%w: nothing is granted to you in a vault %q", graven.ErrDenied, name)
+				return nil, fmt.Errorf("%w: you have no grant in a vault named %q", graven.ErrDenied, name)
 			}
 		}
 		if d.grant, err = GrantTo(grants, d.who.credential); err != nil && !nothing(err) && !d.all {
@@ -220,7 +220,7 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 		}
 	}
 	if err != nil && !d.who.root && (!d.all || d.open == nil) {
-		return nil, fmt.Errorf("%w: nothing is granted to you in a vault %q", graven.ErrDenied, name)
+		return nil, fmt.Errorf("%w: you have no grant in a vault named %q", graven.ErrDenied, name)
 	}
 	if d.open == nil {
 		return nil, err
@@ -259,20 +259,20 @@ func (d *desk) may(a action, prefix []byte) (*graven.Vault, error) {
 	live := g.live(d.now)
 	switch {
 	case self && (a == write || a == manage):
-		return nil, fmt.Errorf("%w: into vault %q comes what has read another one, and nothing else", graven.ErrDenied, d.open.Name())
+		return nil, fmt.Errorf("%w: vault %q is a read ledger, and only the server writes to it", graven.ErrDenied, d.open.Name())
 	case self && !d.who.root && !all && (g.Prefix != "" || !slices.Contains(g.Roles, "audit") && !slices.Contains(g.Roles, "admin")):
-		return nil, fmt.Errorf("%w: who has read a vault is for those who may audit all of it", graven.ErrDenied)
+		return nil, fmt.Errorf("%w: reading a read ledger requires the audit or admin role for the entire vault", graven.ErrDenied)
 	case d.who.root, all, can && within && live:
 		return d.open, nil
 	case !live:
-		return nil, fmt.Errorf("%w: what was granted to %q in vault %q ended at %s", graven.ErrDenied, g.Actor, d.open.Name(), g.Expires.Format(time.RFC3339))
+		return nil, fmt.Errorf("%w: the grant to %q in vault %q expired at %s", graven.ErrDenied, g.Actor, d.open.Name(), g.Expires.Format(time.RFC3339))
 	case !can:
 		wanted := slices.DeleteFunc(slices.Clone(Roles), func(role string) bool {
 			return !slices.Contains(roles[role], a) || a == prove && g.Prefix != "" && role != "prove"
 		})
-		return nil, fmt.Errorf("%w: %q has the roles %q in vault %q, and this wants %s", graven.ErrDenied, g.Actor, g.Roles, d.open.Name(), strings.Join(wanted, " or "))
+		return nil, fmt.Errorf("%w: %q has the roles %q in vault %q, but this request requires %s", graven.ErrDenied, g.Actor, g.Roles, d.open.Name(), strings.Join(wanted, " or "))
 	case len(prefix) == 0:
-		return nil, fmt.Errorf("%w: %q may see in vault %q only keys that begin with %q, and this shows more", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
+		return nil, fmt.Errorf("%w: %q may see in vault %q only keys that begin with %q, but this request covers other keys too", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
 	}
 	return nil, fmt.Errorf("%w: %q may do this in vault %q only to keys that begin with %q", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
 }
@@ -283,7 +283,7 @@ func (d *desk) hush(err error) error {
 	if c := new(graven.ConflictError); errors.As(err, &c) && c.Key != "" {
 		how, _ := d.open.Reads()
 		if _, no := d.may(read, []byte(d.grant.Prefix)); no != nil || how != "" {
-			return fmt.Errorf("%w: a condition does not hold", graven.ErrConflict)
+			return fmt.Errorf("%w: a condition is not met", graven.ErrConflict)
 		}
 	}
 	return err

@@ -29,10 +29,10 @@ func (l *administration) desk(ctx context.Context, name string) (v *graven.Vault
 
 func (l *administration) CreateVault(ctx context.Context, r *connect.Request[ledgerpb.CreateVaultRequest]) (*connect.Response[ledgerpb.CreateVaultResponse], error) {
 	if !callerOf(ctx).root {
-		return nil, fmt.Errorf("%w: only the server's own token makes vaults", graven.ErrDenied)
+		return nil, fmt.Errorf("%w: only the server's own token can create vaults", graven.ErrDenied)
 	}
 	if _, self := reads.Of(r.Msg.Name); self || r.Msg.Name == "" {
-		return nil, invalid("name %q: wanted one, and not that of a read ledger, which a server founds itself", r.Msg.Name)
+		return nil, invalid("name %q: expected a vault name that is not empty and not that of a read ledger; the server creates read ledgers itself", r.Msg.Name)
 	}
 	v, err := l.s.create(ctx, graven.CreateOptions{Vault: r.Msg.Name, Origin: r.Msg.Origin})
 	if err != nil {
@@ -70,7 +70,7 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 	g := Grant{Credential: m.GetCredential(), Actor: m.GetActor(), Roles: slices.Clone(m.GetRoles()), Prefix: m.GetPrefix()}
 	if t := m.GetExpires(); t != nil {
 		if g.Expires = t.AsTime(); t.CheckValid() != nil || !g.Expires.After(l.s.now()) {
-			return nil, invalid("grant.expires: wanted a time to come")
+			return nil, invalid("grant.expires: expected a time in the future")
 		}
 	}
 	out := &ledgerpb.CreateGrantResponse{}
@@ -124,7 +124,7 @@ func (s *Server) rotate(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) newKeys(r *http.Request) ([]string, error) {
 	if !callerOf(r.Context()).root {
-		return nil, fmt.Errorf("%w: only the server's own token changes a vault's keys", graven.ErrDenied)
+		return nil, fmt.Errorf("%w: only the server's own token can change a vault's signing keys", graven.ErrDenied)
 	}
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {

@@ -19,10 +19,10 @@ import (
 )
 
 // errEnding: the server takes no new requests.
-var errEnding = errors.New("the server is ending")
+var errEnding = errors.New("the server is shutting down")
 
 // errType: a request to the typed API has a type that it does not speak.
-var errType = errors.New("Content-Type: wanted application/json, application/proto or one of gRPC; for streams (Follow, Find) application/connect+json or one of gRPC")
+var errType = errors.New("Content-Type: expected application/json, application/proto or a gRPC type; for streams (Follow, Find), application/connect+json or a gRPC type")
 
 // bodyPause is how long a client may pause within a request, or in reading the answer.
 const bodyPause = 30 * time.Second
@@ -111,7 +111,7 @@ func (s *Server) hold(who caller, n int64) error {
 		return nil
 	}
 	s.charge(who, -n)
-	return fmt.Errorf("%w: the requests that are under way take %d bytes, %d of them yours, and may take %d, and yours %d", graven.ErrBusy, all, own, s.opts.Memory, s.opts.Memory/share)
+	return fmt.Errorf("%w: requests in progress use %d bytes, %d of them yours; the limits are %d in total and %d for each caller", graven.ErrBusy, all, own, s.opts.Memory, s.opts.Memory/share)
 }
 
 // body is that of a request. One that stands still ends, one that is too long too, and what
@@ -320,7 +320,7 @@ func (o *observer) WrapStreamingHandler(next connect.StreamingHandlerFunc) conne
 		for open, most := range map[*atomic.Int64]int64{&o.s.open: o.s.opts.Streams, own.(*atomic.Int64): max(4, o.s.opts.Streams/4)} {
 			defer open.Add(-1)
 			if n := open.Add(1); n > most {
-				return asConnect(fmt.Errorf("%w: %d streams are open, and no more may be", graven.ErrBusy, n-1))
+				return asConnect(fmt.Errorf("%w: %d streams are open, which is the limit", graven.ErrBusy, n-1))
 			}
 		}
 		began := time.Now()

@@ -34,7 +34,7 @@ const (
 )
 
 // errUnrecorded: somebody was let in to read, and nothing says what he would see.
-var errUnrecorded = errors.New("reads of this vault are recorded, and this server cannot record such an answer")
+var errUnrecorded = errors.New("reads of this vault are recorded, and this server cannot record this kind of response")
 
 // audited reports whether reads of a vault are recorded now. Those of a read ledger always are.
 func audited(v *graven.Vault) bool {
@@ -56,7 +56,7 @@ func (d *desk) owe() error {
 	}
 	d.body.owes = d
 	if _, purpose := d.open.Reads(); purpose && d.body.request.Header.Get(purposeHeader) == "" {
-		return invalid("vault %q wants to know what it is read for; wanted a header %s: …, as graven --read-for sends it", d.open.Name(), purposeHeader)
+		return invalid("vault %q requires a purpose for each read; send the header %s: …, or use graven --read-for", d.open.Name(), purposeHeader)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func (r *running) raw(t *testing.T, b bad) (status int, end said, text string) {
 
 // badMessages are wrong for each method of the typed API, whatever it wants.
 var badMessages = []struct{ body, says string }{
-	{``, "wanted a JSON object"},
+	{``, "expected a JSON object"},
 	{`{`, "EOF"},
 	{`[]`, "unexpected token ["},
 	{`null`, "unexpected token null"},
@@ -76,7 +76,7 @@ var badHeaders = []bad{
 	{headers: []string{"Content-Type", "text/plain"}, status: 415, says: "application/json"},
 	{headers: []string{"Content-Type", ""}, status: 415, says: "application/json"},
 	{headers: []string{"Content-Encoding", "br"}, status: 501, says: "gzip"},
-	{headers: []string{"Content-Encoding", "gzip"}, status: 400, says: "is compressed"},
+	{headers: []string{"Content-Encoding", "gzip"}, status: 400, says: "compressed requests are not accepted"},
 	{headers: []string{"Connect-Protocol-Version", "7"}, status: 400, says: "Connect-Protocol-Version"},
 	{headers: []string{"Connect-Timeout-Ms", "-1"}, status: 400, says: "timeout"},
 }
@@ -144,7 +144,7 @@ var badFields = []struct {
 	{"ProveConsistency", `{"vault":"main","oldSizes":[0]}`, 404, "1 to"},
 	{"Commit", `{"vault":"main"}`, 400, "ops"},
 	{"Commit", `{"vault":"main","ops":[null]}`, 400, "null"},
-	{"Commit", `{"vault":"main","ops":[{}]}`, 400, "ops[0]: invalid: wanted one of put"},
+	{"Commit", `{"vault":"main","ops":[{}]}`, 400, "ops[0]: invalid: expected one of put"},
 	{"Commit", `{"vault":"main","ops":[{"put":{"key":"b"},"delete":{"key":"b"}}]}`, 400, "oneof"},
 	{"Commit", `{"vault":"main","ops":[{"put":{"text":"a"}}]}`, 400, "ops[0]"},
 	{"Commit", `{"vault":"main","ops":[{"put":{"text":"","key":"` + long(1025) + `"}}]}`, 400, "key: 1025 bytes, over the limit of 1024"},
@@ -154,8 +154,8 @@ var badFields = []struct {
 	{"Commit", `{"vault":"main","ops":[{"append":{}}]}`, 400, "text, bytes or upload"},
 	{"Commit", `{"vault":"main","ops":[{"put":{"key":"b","upload":"none"}}]}`, 404, `upload "none"`},
 	{"Commit", `{"vault":"main","ops":[{"put":{"key":"b","upload":""}}]}`, 404, "upload"},
-	{"Commit", `{"vault":"main","ops":[{"put":{"key":"b","if":{}}}]}`, 400, "if: wanted"},
-	{"Commit", `{"vault":"main","ops":[{"put":{"key":"b","if":{"absent":false}}}]}`, 400, "if: wanted"},
+	{"Commit", `{"vault":"main","ops":[{"put":{"key":"b","if":{}}}]}`, 400, "if: expected"},
+	{"Commit", `{"vault":"main","ops":[{"put":{"key":"b","if":{"absent":false}}}]}`, 400, "if: expected"},
 	{"Commit", `{"vault":"main","ops":[{"put":{"key":"b","if":{"value":"x"}}}]}`, 400, "if.value"},
 	{"Commit", `{"vault":"main","ops":[{"put":{"key":"b","if":{"absent":true,"present":true}}}]}`, 400, "oneof"},
 	{"Commit", `{"vault":"main","ops":[{"put":{"key":"a","text":"","if":{"absent":true}}}]}`, 400, "wanted an absent key"},
@@ -245,7 +245,7 @@ var badPlain = []bad{
 	{"PUT", "/values/main/b", "v", []string{"If-Match", `W/"x"`}, 400, "If-Match"},
 	{"PUT", "/values/main/b", "v", []string{"If-Match", `"a", "b"`}, 400, "If-Match"},
 	{"PUT", "/values/main/b", "v", []string{"If-Match", "*"}, 412, "present"},
-	{"PUT", "/values/main/b", "v", []string{"If-Match", "*", "If-None-Match", "*"}, 400, "alone"},
+	{"PUT", "/values/main/b", "v", []string{"If-Match", "*", "If-None-Match", "*"}, 400, "not both"},
 	{"PUT", "/values/main/b", "v", []string{"If-None-Match", `"x"`}, 400, "If-None-Match"},
 	{"PUT", "/values/main/b", "v", []string{"If-None-Match", "*", "If-None-Match", "*"}, 400, "If-None-Match"},
 	{"PUT", "/values/main/a", "v", []string{"If-None-Match", "*"}, 412, "absent"},

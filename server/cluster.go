@@ -93,7 +93,7 @@ func (s *Server) create(ctx context.Context, o graven.CreateOptions) (*graven.Va
 		CreateVault(ctx context.Context, o graven.CreateOptions) (*graven.Vault, error)
 	})
 	if !ok {
-		return nil, fmt.Errorf("%w: no vaults are made here", graven.ErrReadOnly)
+		return nil, fmt.Errorf("%w: this server cannot create vaults", graven.ErrReadOnly)
 	}
 	return maker.CreateVault(ctx, o)
 }
@@ -103,10 +103,10 @@ const createWithin = 20 * time.Second
 
 // manage answers what the command `graven cluster` asks.
 func (s *Server) manage(w http.ResponseWriter, r *http.Request) {
-	err := fmt.Errorf("%w: only the server's own token manages the cluster", graven.ErrDenied)
+	err := fmt.Errorf("%w: only the server's own token can manage the cluster", graven.ErrDenied)
 	var answer any
 	if callerOf(r.Context()).root {
-		if err = fmt.Errorf("%w: this server is of no cluster", graven.ErrNotFound); s.opts.Cluster != nil {
+		if err = fmt.Errorf("%w: this server is not part of a cluster", graven.ErrNotFound); s.opts.Cluster != nil {
 			answer, err = s.opts.Cluster.Manage(r)
 		}
 	}
@@ -124,9 +124,9 @@ type clusterMetrics struct{ cluster Cluster }
 var (
 	groupLed     = prometheus.NewDesc("graven_group_led", "1 if this node knows a leader of the group, else 0.", []string{"group"}, nil)
 	groupApplied = prometheus.NewDesc("graven_group_applied", "Entries of the group that this node has applied.", []string{"group"}, nil)
-	groupCommit  = prometheus.NewDesc("graven_group_commit", "Entries of the group that are decided, as far as this node knows.", []string{"group"}, nil)
-	groupBehind  = prometheus.NewDesc("graven_group_behind", "Entries that a member lacks, as the group's leader sees it; -1: nothing is heard of it.", []string{"group", "node"}, nil)
-	replicaHere  = prometheus.NewDesc("graven_replica_here", "1 if this node's replica of the vault is there, 0 while it is being made.", []string{"vault"}, nil)
+	groupCommit  = prometheus.NewDesc("graven_group_commit", "Entries of the group that are committed, as far as this node knows.", []string{"group"}, nil)
+	groupBehind  = prometheus.NewDesc("graven_group_behind", "Entries that a member lacks, as seen by the group's leader; -1 if the member is not responding.", []string{"group", "node"}, nil)
+	replicaHere  = prometheus.NewDesc("graven_replica_here", "1 if this node's replica of the vault is available, 0 while it is being built.", []string{"vault"}, nil)
 )
 
 // Describe implements [prometheus.Collector].

@@ -28,7 +28,7 @@ type packed struct{}
 
 // Read implements [connect.Decompressor].
 func (packed) Read([]byte) (int, error) {
-	return 0, connect.NewError(connect.CodeInvalidArgument, errors.New("the request is compressed; wanted it as it is, and answers may be compressed"))
+	return 0, connect.NewError(connect.CodeInvalidArgument, errors.New("compressed requests are not accepted; send the request uncompressed (responses may be compressed)"))
 }
 
 // Close implements [connect.Decompressor].
@@ -66,7 +66,7 @@ func (c binary) Marshal(m any) ([]byte, error) { return c.MarshalAppend(nil, m) 
 func (binary) MarshalAppend(to []byte, m any) ([]byte, error) {
 	message, ok := m.(proto.Message)
 	if !ok {
-		return nil, fmt.Errorf("%T is no message", m)
+		return nil, fmt.Errorf("%T is not a protobuf message", m)
 	}
 	return proto.MarshalOptions{}.MarshalAppend(to, message)
 }
@@ -75,7 +75,7 @@ func (binary) MarshalAppend(to []byte, m any) ([]byte, error) {
 func (binary) MarshalStable(m any) ([]byte, error) {
 	message, ok := m.(proto.Message)
 	if !ok {
-		return nil, fmt.Errorf("%T is no message", m)
+		return nil, fmt.Errorf("%T is not a protobuf message", m)
 	}
 	return proto.MarshalOptions{Deterministic: true}.Marshal(message)
 }
@@ -84,7 +84,7 @@ func (binary) MarshalStable(m any) ([]byte, error) {
 func (binary) Unmarshal(b []byte, m any) error {
 	message, ok := m.(proto.Message)
 	if !ok {
-		return fmt.Errorf("%T is no message", m)
+		return fmt.Errorf("%T is not a protobuf message", m)
 	}
 	if err := tooMany(message, b, binaryOps); err != nil {
 		return err
@@ -119,7 +119,7 @@ func (c strictJSON) Name() string { return c.name }
 func (strictJSON) Marshal(m any) ([]byte, error) {
 	message, ok := m.(proto.Message)
 	if !ok {
-		return nil, fmt.Errorf("%T is no message", m)
+		return nil, fmt.Errorf("%T is not a protobuf message", m)
 	}
 	return protojson.Marshal(message)
 }
@@ -128,10 +128,10 @@ func (strictJSON) Marshal(m any) ([]byte, error) {
 func (strictJSON) Unmarshal(b []byte, m any) error {
 	message, ok := m.(proto.Message)
 	if !ok {
-		return fmt.Errorf("%T is no message", m)
+		return fmt.Errorf("%T is not a protobuf message", m)
 	}
 	if len(b) == 0 {
-		return errors.New("wanted a JSON object")
+		return errors.New("expected a JSON object")
 	}
 	if err := tooMany(message, b, jsonOps); err != nil {
 		return err

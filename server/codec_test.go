@@ -55,11 +55,11 @@ func TestCompressedRequests(t *testing.T) {
 	_ = z.Close()
 	query := url.Values{"connect": {"v1"}, "encoding": {"json"}, "compression": {"gzip"}, "base64": {"1"}, "message": {base64.URLEncoding.EncodeToString(b.Bytes())}}
 	a, text := r.do(t, "GET", ledgerAPI+"Get?"+query.Encode(), nil)
-	if a.StatusCode != http.StatusBadRequest || !strings.Contains(text, "is compressed") {
+	if a.StatusCode != http.StatusBadRequest || !strings.Contains(text, "compressed requests are not accepted") {
 		t.Errorf("in a path: %s: %s", a.Status, text)
 	}
 	a, text = r.do(t, "POST", ledgerAPI+"Get", &b, "Content-Type", "application/json", "Content-Encoding", "gzip")
-	if a.StatusCode != http.StatusBadRequest || !strings.Contains(text, "is compressed") {
+	if a.StatusCode != http.StatusBadRequest || !strings.Contains(text, "compressed requests are not accepted") {
 		t.Errorf("%s: %s", a.Status, text)
 	}
 	r.put(t, "long", strings.Repeat("x", 200<<10))

@@ -165,7 +165,7 @@ func (b *builder) commit(ctx context.Context, ops []*ledgerpb.Op) (*graven.Recei
 		}
 	}
 	if b.tx.Len() == 0 {
-		return nil, invalid("ops: wanted at least one")
+		return nil, invalid("ops: at least one op is required")
 	}
 	return b.desk.open.Commit(ctx, b.tx) // each op was allowed
 }
@@ -186,7 +186,7 @@ func (b *builder) happened(gone error) error {
 type happenedError struct{ conflict graven.ConflictError }
 
 func (e *happenedError) Error() string {
-	return fmt.Sprintf("id %q was used in record %d; the upload is gone that would show whether this is the same request", e.conflict.ID, e.conflict.Seq)
+	return fmt.Sprintf("id %q was used in record %d; the upload is gone, so the server cannot tell whether this is the same request", e.conflict.ID, e.conflict.Seq)
 }
 
 func (e *happenedError) Unwrap() error { return &e.conflict }
@@ -204,7 +204,7 @@ func (b *builder) content(ctx context.Context, v *graven.Vault, m valued) (grave
 	fields := m.ProtoReflect()
 	switch one := fields.WhichOneof(fields.Descriptor().Oneofs().ByName("value")); {
 	case one == nil: // a slip of the pen must not empty a key
-		return graven.Content{}, invalid("wanted a value, in text, bytes or upload")
+		return graven.Content{}, invalid("expected a value in the field text, bytes or upload")
 	case one.Name() == "upload":
 		up, err := b.uploads.whole(ctx, v, b.desk.who, m.GetUpload())
 		if err != nil {
@@ -270,7 +270,7 @@ func (b *builder) add(ctx context.Context, op *ledgerpb.Op) error {
 	case *ledgerpb.Op_Require:
 		_, key, cond, err := b.target(read, op.Require.Key, op.Require.Key64, op.Require.If)
 		if err == nil && cond == nil {
-			err = invalid("wanted a condition, in if")
+			err = invalid("expected a condition in the field if")
 		}
 		if err != nil {
 			return err
@@ -286,7 +286,7 @@ func (b *builder) add(ctx context.Context, op *ledgerpb.Op) error {
 		}
 		tx.RequireUnchanged(from, to, op.RequireUnchanged.Since)
 	default:
-		return invalid("wanted one of put, delete, append, require and requireUnchanged")
+		return invalid("expected one of put, delete, append, require and requireUnchanged")
 	}
 	return nil
 }
@@ -326,5 +326,5 @@ func condOf(c *ledgerpb.Condition) (*record.Cond, error) {
 		}
 		return &record.Cond{Kind: record.HasValue, Value: id}, nil
 	}
-	return nil, invalid("if: wanted absent: true, present: true, seq, or value")
+	return nil, invalid("if: expected absent: true, present: true, seq, or value")
 }

@@ -64,7 +64,7 @@ func demandOf(r *http.Request) (d demand, err error) {
 	default:
 		bound, ok := strings.CutPrefix(text, "bounded=")
 		if d.age, err = time.ParseDuration(bound); err != nil || !ok || d.age <= 0 {
-			return d, invalid("%s %q: wanted linearizable, eventual, or a bound such as bounded=5s", consistencyHeader, text)
+			return d, invalid("%s %q: expected linearizable, eventual, or a bound such as bounded=5s", consistencyHeader, text)
 		}
 	}
 	if writes && (d.age < 0 || d.age > grantsWithin) { // what a request asks for must not outlive a grant
@@ -73,7 +73,7 @@ func demandOf(r *http.Request) (d demand, err error) {
 	if text := r.Header.Get(afterHeader); text != "" {
 		seq, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			return d, invalid("%s %q: wanted the number of a record", afterHeader, text)
+			return d, invalid("%s %q: expected a record number", afterHeader, text)
 		}
 		d.after = &seq
 	}
@@ -92,7 +92,7 @@ func (s *Server) find(ctx context.Context, name string) (*graven.Vault, error) {
 	defer cancel()
 	v, err := s.fresh(within, name, want)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		return nil, fmt.Errorf("%w: this node's replica is not as new as the request wants, after %v: %v", graven.ErrBusy, freshWithin, err) //nolint:errorlint // the deadline is not the caller's
+		return nil, fmt.Errorf("%w: this node's replica did not reach the requested freshness within %v: %v", graven.ErrBusy, freshWithin, err) //nolint:errorlint // the deadline is not the caller's
 	}
 	return v, err
 }
@@ -124,7 +124,7 @@ func (s *Server) reach(ctx context.Context, v *graven.Vault) error {
 	defer cancel()
 	_, err := s.await(within, v, *want.after)
 	if err != nil && within.Err() != nil && ctx.Err() == nil { // the deadline is not the caller's
-		err = fmt.Errorf("%s %d: %w: this node had %d records, and did not get there within %v", afterHeader, *want.after, graven.ErrBusy, size, freshWithin)
+		err = fmt.Errorf("%s %d: %w: this node had %d records, and did not catch up within %v", afterHeader, *want.after, graven.ErrBusy, size, freshWithin)
 	}
 	return err
 }

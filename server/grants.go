@@ -39,7 +39,7 @@ type Grant struct {
 const grantPrefix = "grant/"
 
 // errUnreadable: a grant says what this program does not understand.
-var errUnreadable = errors.New("a grant that cannot be read")
+var errUnreadable = errors.New("unreadable grant")
 
 // maxGrant bounds a grant as it is kept, in bytes.
 const maxGrant = 64 << 10
@@ -48,7 +48,7 @@ const maxGrant = 64 << 10
 func (g *Grant) check() error {
 	for _, role := range g.Roles {
 		if _, ok := roles[role]; !ok {
-			return invalid("role %q: wanted some of %s", role, strings.Join(Roles, ", "))
+			return invalid("role %q: expected one of %s", role, strings.Join(Roles, ", "))
 		}
 	}
 	if err := checkCredential(g.Credential); err != nil {
@@ -56,15 +56,15 @@ func (g *Grant) check() error {
 	}
 	switch {
 	case g.Actor == "" || g.Actor == admin:
-		return invalid("actor %q: wanted a name, and not that of the server's own token", g.Actor)
+		return invalid("actor %q: expected a name that is not empty and not reserved for the server's own token", g.Actor)
 	case len(g.Actor) > record.MaxName || !utf8.ValidString(g.Actor):
-		return invalid("actor of %d bytes: wanted UTF-8, and at most %d", len(g.Actor), record.MaxName)
+		return invalid("actor of %d bytes: expected valid UTF-8 of at most %d bytes", len(g.Actor), record.MaxName)
 	case len(g.Roles) == 0 || len(g.Roles) > len(Roles):
-		return invalid("roles: %d, wanted some of %s, each once", len(g.Roles), strings.Join(Roles, ", "))
+		return invalid("roles: got %d, expected one or more of %s, each at most once", len(g.Roles), strings.Join(Roles, ", "))
 	case len(g.Prefix) > record.MaxKey:
-		return invalid("prefix of %d bytes: wanted at most %d", len(g.Prefix), record.MaxKey)
+		return invalid("prefix of %d bytes: expected at most %d", len(g.Prefix), record.MaxKey)
 	case !utf8.ValidString(g.Prefix):
-		return invalid("prefix %q: wanted UTF-8", g.Prefix)
+		return invalid("prefix %q: expected UTF-8", g.Prefix)
 	}
 	return nil
 }
@@ -74,13 +74,13 @@ func checkCredential(credential string) error {
 	kind, name, _ := strings.Cut(credential, ":")
 	switch {
 	case name == "" || !slices.Contains([]string{"token", "cert", "oidc"}, kind):
-		return invalid("credential %q: wanted token:…, cert:… or oidc:…", credential)
+		return invalid("credential %q: expected token:…, cert:… or oidc:…", credential)
 	case len(grantPrefix)+len(credential) > record.MaxKey:
-		return invalid("credential of %d bytes: wanted at most %d", len(credential), record.MaxKey-len(grantPrefix))
+		return invalid("credential of %d bytes: expected at most %d", len(credential), record.MaxKey-len(grantPrefix))
 	case kind == "cert" && !isCertificateName(name):
-		return invalid("credential %q: wanted cert:uri:…, cert:dns:…, cert:email:… or cert:cn:…, the kind of name that the certificate has", credential)
+		return invalid("credential %q: expected cert:uri:…, cert:dns:…, cert:email:… or cert:cn:…, matching the kind of name in the certificate", credential)
 	case kind == "token" && !isHash(name):
-		return invalid("credential %q: wanted the SHA-256 of the token in 64 hex digits, and not the token", credential)
+		return invalid("credential %q: expected the SHA-256 of the token in 64 hex digits, not the token itself", credential)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func parseGrant(e graven.Entry, doc []byte) (g Grant, err error) {
 	if err = json.Unmarshal(doc, &g); err == nil {
 		g.Expires = g.Expires.UTC().Truncate(time.Second)
 		if again := g.text(); !bytes.Equal(again, doc) {
-			err = fmt.Errorf("%.200q: wanted it as it is written: %s", doc, again)
+			err = fmt.Errorf("%.200q is not in canonical form: expected %s", doc, again)
 		}
 	}
 	if err == nil {
@@ -140,7 +140,7 @@ func parseGrant(e graven.Entry, doc []byte) (g Grant, err error) {
 // readGrant reads the grant that an entry is.
 func readGrant(w *graven.View, e graven.Entry) (Grant, error) {
 	if e.Size > maxGrant {
-		return Grant{}, fmt.Errorf("%w: %d bytes, wanted at most %d", errUnreadable, e.Size, maxGrant)
+		return Grant{}, fmt.Errorf("%w: %d bytes, expected at most %d", errUnreadable, e.Size, maxGrant)
 	}
 	value, err := w.Value(e)
 	if err != nil {
@@ -206,10 +206,10 @@ func (g Grant) Put(ctx context.Context, v *graven.Vault, by string) (seq uint64,
 // Revoke takes back what a credential was granted in a vault.
 func Revoke(ctx context.Context, v *graven.Vault, by, credential string) (seq uint64, err error) {
 	if credential == "" {
-		return 0, invalid("credential: wanted one")
+		return 0, invalid("credential: a value is required")
 	}
 	if !strings.Contains(credential, ":") {
-		return 0, invalid("credential %q: wanted it as the list of grants has it: token:…, cert:… or oidc:…", credential)
+		return 0, invalid("credential %q: expected the form shown in the list of grants: token:…, cert:… or oidc:…", credential)
 	}
 	tx := &graven.Tx{Actor: by}
 	tx.In(record.SpaceSystem)

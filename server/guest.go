@@ -44,7 +44,7 @@ func (g *Guest) Vault() string { return g.vault }
 // postSQL answers statements in JSON.
 func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 	if s.opts.SQL == nil {
-		fail(w, fmt.Errorf("%w: this server has no SQL", graven.ErrNotFound))
+		fail(w, fmt.Errorf("%w: SQL is not enabled on this server", graven.ErrNotFound))
 		return
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxRequest+1))
@@ -77,7 +77,7 @@ func (s *Server) getRows(w http.ResponseWriter, r *http.Request) {
 	var answer any
 	body, err := json.Marshal(map[string]any{"sql": "SELECT graven_prove($1)", "args": []string{r.URL.Query().Get("query")}})
 	if err == nil && s.opts.SQL == nil {
-		err = fmt.Errorf("%w: this server has no SQL", graven.ErrNotFound)
+		err = fmt.Errorf("%w: SQL is not enabled on this server", graven.ErrNotFound)
 	}
 	if err == nil {
 		answer, err = s.opts.SQL(r.Context(), s.guest(r), body)
@@ -147,7 +147,7 @@ func (g *Guest) Reads(ctx context.Context, purpose string) error {
 		return err
 	}
 	if _, wanted := d.open.Reads(); wanted && purpose == "" {
-		return invalid("vault %q wants to know what it is read for: SET graven.purpose = '…'", g.vault)
+		return invalid("vault %q requires a purpose for each read: SET graven.purpose = '…'", g.vault)
 	}
 	return nil
 }

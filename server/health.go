@@ -33,7 +33,7 @@ func (s *Server) health() http.Handler {
 		func(_ context.Context, r *connect.Request[ledgerpb.HealthCheckRequest]) (*connect.Response[ledgerpb.HealthCheckResponse], error) {
 			status := s.serving(r.Msg.Service)
 			if status == ledgerpb.HealthCheckResponse_SERVICE_UNKNOWN {
-				return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("service %q: wanted %s, or none", r.Msg.Service, ledgerpbconnect.LedgerServiceName))
+				return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("service %q: expected %s or an empty name", r.Msg.Service, ledgerpbconnect.LedgerServiceName))
 			}
 			return connect.NewResponse(&ledgerpb.HealthCheckResponse{Status: status}), nil
 		}, with))
@@ -41,7 +41,7 @@ func (s *Server) health() http.Handler {
 		func(ctx context.Context, r *connect.Request[ledgerpb.HealthCheckRequest], stream *connect.ServerStream[ledgerpb.HealthCheckResponse]) error {
 			defer s.watch.Add(-1)
 			if s.watch.Add(1) > maxWatch {
-				return asConnect(fmt.Errorf("%w: %d watch already", graven.ErrBusy, maxWatch))
+				return asConnect(fmt.Errorf("%w: %d health watches are already open", graven.ErrBusy, maxWatch))
 			}
 			for {
 				status := s.serving(r.Msg.Service)

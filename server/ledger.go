@@ -47,13 +47,13 @@ func invalid(format string, args ...any) error {
 func keyOf(text string, raw []byte) ([]byte, error) {
 	switch {
 	case text != "" && len(raw) > 0:
-		return nil, invalid("key and key64: wanted one of them")
+		return nil, invalid("key and key64: set only one of them")
 	case text != "":
 		return []byte(text), nil
 	case len(raw) > 0:
 		return raw, nil
 	}
-	return nil, invalid("wanted a key, in key or key64")
+	return nil, invalid("expected a key in the field key or key64")
 }
 
 // splitKey is a key as an answer has it.

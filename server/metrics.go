@@ -37,19 +37,19 @@ func newMetrics(s *Server) *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "graven_requests_total", Help: "Requests by what was asked for and how it ended.",
+			Name: "graven_requests_total", Help: "Requests by operation and result.",
 		}, []string{"method", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "graven_request_seconds", Help: "How long requests took.",
+			Name: "graven_request_seconds", Help: "Request duration in seconds.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 3, 12), // to 18 seconds
 		}, []string{"method"}),
 		contradicted: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "graven_mirror_contradictions_total", Help: "Pushes of another history than a mirror has, or of an older one.",
+			Name: "graven_mirror_contradictions_total", Help: "Pushes to a mirror whose history differs from the mirror's, or is older.",
 		}, []string{"vault"}),
 	}
 	m.registry.MustRegister(m.requests, m.seconds, &vaultMetrics{s, m.contradicted}, witnessMetrics{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_request_bytes", Help: "Memory that the bodies of requests take."}, func() float64 { return float64(s.held.Load()) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_streams", Help: "Streams that are open."}, func() float64 { return float64(s.open.Load()) }))
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_request_bytes", Help: "Memory used by request bodies, in bytes."}, func() float64 { return float64(s.held.Load()) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_streams", Help: "Open streams."}, func() float64 { return float64(s.open.Load()) }))
 	if s.opts.Cluster != nil {
 		m.registry.MustRegister(clusterMetrics{s.opts.Cluster})
 	}
@@ -117,13 +117,13 @@ var vaultGauges = []struct {
 	value func(graven.Status) float64
 }{
 	gauge("records", "Records in the log.", func(st graven.Status) float64 { return float64(st.Size) }),
-	gauge("published_records", "Records that the published checkpoint is over.", func(st graven.Status) float64 { return float64(st.Published) }),
+	gauge("published_records", "Records covered by the published checkpoint.", func(st graven.Status) float64 { return float64(st.Published) }),
 	gauge("keys", "Keys that have a value.", func(st graven.Status) float64 { return float64(st.Live) }),
 	gauge("versions", "Versions of keys.", func(st graven.Status) float64 { return float64(st.Versions) }),
-	gauge("log_bytes", "Length of the log.", func(st graven.Status) float64 { return float64(st.LogBytes) }),
-	gauge("block_bytes", "Length of all blocks of artifacts.", func(st graven.Status) float64 { return float64(st.BlockBytes) }),
+	gauge("log_bytes", "Size of the log in bytes.", func(st graven.Status) float64 { return float64(st.LogBytes) }),
+	gauge("block_bytes", "Total size of all artifact blocks in bytes.", func(st graven.Status) float64 { return float64(st.BlockBytes) }),
 	gauge("newest_record_timestamp_seconds", "Time of the newest record.", func(st graven.Status) float64 { return float64(st.Time.UnixNano()) / 1e9 }),
-	gauge("findings", "Damage that the scrub has found and that is not mended.", func(st graven.Status) float64 { return float64(uint64(len(st.Scrub.Findings)) + uint64(st.Scrub.More)) }),
+	gauge("findings", "Damage that the scrub has found and that has not been repaired.", func(st graven.Status) float64 { return float64(uint64(len(st.Scrub.Findings)) + uint64(st.Scrub.More)) }),
 	gauge("writable", "1 if the vault can be written, else 0.", func(st graven.Status) float64 {
 		if st.Writable {
 			return 1

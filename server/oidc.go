@@ -21,7 +21,7 @@ type OIDC struct {
 // the audience. The keys are fetched as long as ctx lives.
 func NewOIDC(ctx context.Context, issuer, audience string) (*OIDC, error) {
 	if audience == "" {
-		return nil, invalid("oidc: wanted an audience, without which every token of the provider would do")
+		return nil, invalid("oidc: an audience is required; without one, every token from the provider would be accepted")
 	}
 	p, err := oidc.NewProvider(ctx, issuer)
 	if err != nil {
@@ -35,7 +35,7 @@ func NewOIDC(ctx context.Context, issuer, audience string) (*OIDC, error) {
 func (o *OIDC) Verify(ctx context.Context, token string) (credential string, err error) {
 	t, err := o.verifier.Verify(ctx, token)
 	if err != nil && strings.Contains(err.Error(), "fetching keys") { // the library keeps no more of it than the text
-		return "", fmt.Errorf("%w: the provider of ID tokens does not answer: %w", graven.ErrBusy, err)
+		return "", fmt.Errorf("%w: the OIDC provider is not responding: %w", graven.ErrBusy, err)
 	}
 	if err != nil {
 		return "", err

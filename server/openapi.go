@@ -38,73 +38,73 @@ var (
 	anyJSON   = object{"application/json": object{}}
 	plainText = object{"text/plain": object{"schema": object{"type": "string"}}}
 
-	ifMatch     = "header If-Match: write only if the key has a value (*), or the one with this ETag; else 412"
-	ifNoneMatch = "header If-None-Match: *: write only if the key has no value; else 412"
-	requestID   = "header Idempotency-Key: the same request with the same id happens once"
+	ifMatch     = "header If-Match: write only if the key has a value (*), or has the value with this ETag; otherwise 412"
+	ifNoneMatch = "header If-None-Match: *: write only if the key has no value; otherwise 412"
+	requestID   = "header Idempotency-Key: a request that is repeated with the same id is applied only once"
 	tus         = "header Tus-Resumable: 1.0.0"
 )
 
 var routes = []route{
-	{pattern: "GET /", does: "Leads to the console, if there is one.", status: "302", open: true},
-	{pattern: "GET /livez", does: "Answers as long as the process does.", status: "200", gives: plainText, open: true},
-	{pattern: "GET /readyz", does: "503 when no new requests should come.", status: "200", gives: plainText, open: true},
+	{pattern: "GET /", does: "Redirects to the console, if it is enabled.", status: "302", open: true},
+	{pattern: "GET /livez", does: "Liveness check: succeeds while the process is running.", status: "200", gives: plainText, open: true},
+	{pattern: "GET /readyz", does: "Readiness check: returns 503 when the server should not receive new requests.", status: "200", gives: plainText, open: true},
 	{pattern: "GET /openapi.json", does: "This document.", status: "200", gives: object{"application/json": object{}}, open: true},
 	{
-		pattern: "GET /values/{vault}/{key...}", does: "The value of a key, whole or a range of it. Its ETag is its id, Graven-Seq the record that wrote it. HEAD works too.",
-		takes: []string{"query seq: as it was right after this record", "query time: as it was at this time, such as 2026-11-21T12:00:00Z", "header Range: such as bytes=0-99"}, status: "200", gives: anyBytes,
+		pattern: "GET /values/{vault}/{key...}", does: "Returns the value of a key, or a byte range of it. ETag is the id of the value, and Graven-Seq is the record that wrote it. HEAD is also supported.",
+		takes: []string{"query seq: read the value as of this record", "query time: read the value as of this time, such as 2026-11-21T12:00:00Z", "header Range: such as bytes=0-99"}, status: "200", gives: anyBytes,
 	},
 	{
-		pattern: "PUT /values/{vault}/{key...}", does: "Sets the key to the body, of any size, and keeps its Content-Type. Answers when it is durable.",
+		pattern: "PUT /values/{vault}/{key...}", does: "Sets the key to the request body, which may have any size, and stores its Content-Type. Responds when the write is durable.",
 		takes: []string{ifMatch, ifNoneMatch, requestID}, body: anyBytes, status: "200", gives: inJSON("CommitResponse"),
 	},
 	{
-		pattern: "DELETE /values/{vault}/{key...}", does: "Ends the life of the key. Its history stays.",
+		pattern: "DELETE /values/{vault}/{key...}", does: "Deletes the key. Its history is kept.",
 		takes: []string{ifMatch, requestID}, status: "200", gives: inJSON("CommitResponse"),
 	},
-	{pattern: "GET /records/{vault}/{seq}", does: "The op lines of a transaction, one JSON object a line, also where its record has only their hash.", status: "200", gives: anyBytes},
-	{pattern: "GET /records/{vault}/{seq}/{op}", does: "The value of an op, the first is 0, of a record. HEAD and Range work too.", status: "200", gives: anyBytes},
+	{pattern: "GET /records/{vault}/{seq}", does: "Returns the op lines of a transaction, one JSON object per line, even if the record holds only their hash.", status: "200", gives: anyBytes},
+	{pattern: "GET /records/{vault}/{seq}/{op}", does: "Returns the value of one op of a record. Ops are numbered from 0. HEAD and Range are also supported.", status: "200", gives: anyBytes},
 	{
-		pattern: "GET /reads/{vault}", does: "What the read ledger of the vault has of the caller himself, the newest first: one JSON object a line, with seq, time and event. Those with gap are times in which answers may have left without a record.",
-		takes: []string{"query before: only what is older than this record of the read ledger; an answer has at most 1,000 events"}, status: "200", gives: anyBytes,
+		pattern: "GET /reads/{vault}", does: "Returns the caller's own events from the vault's read ledger, newest first: one JSON object per line, with seq, time and event. A line with gap marks a period in which responses may have been sent without being recorded.",
+		takes: []string{"query before: return only events older than this record of the read ledger; a response has at most 1,000 events"}, status: "200", gives: anyBytes,
 	},
 	{
-		pattern: "POST /uploads/{vault}", does: "Begins an upload that can go on after the line was cut, as tus 1.0 has it. Location says where; its last part is the id for the field upload of an op.",
-		takes: []string{tus, "header Upload-Length: bytes of the value"}, status: "201",
+		pattern: "POST /uploads/{vault}", does: "Starts a resumable upload (tus 1.0). Location is the URL of the upload. Its last path segment is the id to put in the upload field of an op.",
+		takes: []string{tus, "header Upload-Length: size of the value in bytes"}, status: "201",
 	},
-	{pattern: "HEAD /uploads/{vault}/{id}", does: "Upload-Offset says how many bytes have arrived.", takes: []string{tus}, status: "200"},
+	{pattern: "HEAD /uploads/{vault}/{id}", does: "Returns the number of bytes received in Upload-Offset.", takes: []string{tus}, status: "200"},
 	{
-		pattern: "PATCH /uploads/{vault}/{id}", does: "Sends the bytes from Upload-Offset on. 409 if that is not how many have arrived.",
-		takes: []string{tus, "header Upload-Offset: bytes that have arrived"}, body: object{"application/offset+octet-stream": object{}}, status: "204",
+		pattern: "PATCH /uploads/{vault}/{id}", does: "Sends the bytes that start at Upload-Offset. Returns 409 if that offset is not the number of bytes received.",
+		takes: []string{tus, "header Upload-Offset: number of bytes that the server has received"}, body: object{"application/offset+octet-stream": object{}}, status: "204",
 	},
-	{pattern: "DELETE /uploads/{vault}/{id}", does: "Ends an upload.", takes: []string{tus}, status: "204"},
-	{pattern: "GET /log/{vault}/{path...}", does: "The log as C2SP tlog-tiles has it: checkpoint, tile/…, tile/entries/…; and handover, the proof of the key that it has now. HEAD works too.", status: "200", gives: anyBytes},
-	{pattern: "POST /keys/{vault}", does: "Gives the log and its cosigner new keys, and answers with the verifier keys; for the server's own token. GET /log/{vault}/handover proves the new one to those who have an old one.", status: "200", gives: anyJSON},
-	{pattern: "GET /witnesses/{vault}", does: "The vault's witnesses, how each answers, and which quorum the last checkpoints have reached; for who manages it.", status: "200", gives: anyJSON},
-	{pattern: "PUT /witnesses/{vault}", does: "Puts other witnesses into force; for the server's own token. The body is {policy, mirrors, wait_ms}: a C2SP tlog-policy, the names in it that get the records, and how long receipts wait for the quorum.", body: anyJSON, status: "200", gives: anyJSON},
-	{pattern: "GET /sql/{vault}/proof", does: "The rows of a query with their proof, as the SQL function graven_prove gives them: what graven verify takes.", takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, status: "200", gives: plainText},
+	{pattern: "DELETE /uploads/{vault}/{id}", does: "Cancels an upload.", takes: []string{tus}, status: "204"},
+	{pattern: "GET /log/{vault}/{path...}", does: "Serves the log in the C2SP tlog-tiles layout: checkpoint, tile/… and tile/entries/…. The path handover serves the proof of the log's current key. HEAD is also supported.", status: "200", gives: anyBytes},
+	{pattern: "POST /keys/{vault}", does: "Rotates the signing keys of the log and its cosigner, and returns the new verifier keys. Requires the server's own token. GET /log/{vault}/handover proves the new key to clients that have an old one.", status: "200", gives: anyJSON},
+	{pattern: "GET /witnesses/{vault}", does: "Returns the vault's witnesses, the status of each, and the quorum that recent checkpoints have reached. Requires the right to manage the vault.", status: "200", gives: anyJSON},
+	{pattern: "PUT /witnesses/{vault}", does: "Replaces the vault's witnesses. Requires the server's own token. The body is {policy, mirrors, wait_ms}: a witness policy (C2SP tlog-policy), the names in it that also receive the records, and how long receipts wait for the quorum.", body: anyJSON, status: "200", gives: anyJSON},
+	{pattern: "GET /sql/{vault}/proof", does: "Returns the rows of a query with their proof, as the SQL function graven_prove does. Check the result with graven verify.", takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, status: "200", gives: plainText},
 	{
-		pattern: "POST /sql/{vault}", does: "Runs SQL. The body is {sql, args} with parameters $1 and so on, or a list of such, which are one transaction. The answer has columns, rows and a tag, or is a list of as many.",
+		pattern: "POST /sql/{vault}", does: "Runs SQL. The body is {sql, args}, with parameters $1, $2 and so on, or a list of such objects that run as one transaction. The response has columns, rows and a tag, or is a list with one result per object.",
 		body: anyJSON, status: "200", gives: anyJSON,
 	},
-	{pattern: "GET /sync/{vault}/position", does: "What a mirror in this store has, in one line: for its edge, and for the server's own token.", status: "200", gives: plainText},
+	{pattern: "GET /sync/{vault}/position", does: "Returns the position of a mirror in this store, in one line. Requires the credential of the mirror's edge or the server's own token.", status: "200", gives: plainText},
 	{
-		pattern: "POST /sync/{vault}/delta", does: "Applies a delta to that mirror, and makes it if it is missing. What has come of a body that breaks off is kept.",
-		takes: []string{"query vkey: the verifier key that the log must have; that of an edge stands in the server's list"}, body: anyBytes, status: "200", gives: anyJSON,
+		pattern: "POST /sync/{vault}/delta", does: "Applies a delta to a mirror, and creates the mirror if it does not exist. If the body is cut off, the part that was received is kept.",
+		takes: []string{"query vkey: the verifier key that the log must have; for an edge, the key comes from the server's list of edges"}, body: anyBytes, status: "200", gives: anyJSON,
 	},
 	{
-		pattern: "GET /sync/{vault}/delta", does: "The records and values that a mirror elsewhere lacks, with their proofs: for the role audit.",
-		takes: []string{"query position: what the mirror has; without it, nothing"}, status: "200", gives: anyBytes,
+		pattern: "GET /sync/{vault}/delta", does: "Returns the records and values that a remote mirror lacks, with their proofs. Requires the audit role.",
+		takes: []string{"query position: the position of the mirror; if omitted, the mirror is taken to be empty"}, status: "200", gives: anyBytes,
 	},
-	{pattern: "GET /sync/{vault}/files/{path...}", does: "A file of log or blocks as it lies here, not verified, for a repair; with a slash at the end the names in a folder. For the role audit. Range works.", status: "200", gives: anyBytes},
-	{pattern: "GET /status", does: "What is wrong with the server, if anything, and how its process is kept apart from those of other tenants; null: not at all.", status: "200", gives: anyJSON},
-	{pattern: "GET /cluster/status", does: "How the cluster is, as this node sees it: nodes, groups, and where each vault is. This and what follows is for the server's own token.", status: "200", gives: anyJSON},
-	{pattern: "POST /cluster/nodes", does: "Lets a new node in. Answers with its number, and all nodes, which it must be told.", body: anyJSON, status: "200", gives: anyJSON},
-	{pattern: "PUT /cluster/nodes/{name}", does: "Says where a node is reached from now on: address by its peers, and api by clients if it is there.", body: anyJSON, status: "200", gives: anyJSON},
-	{pattern: "DELETE /cluster/nodes/{name}", does: "Takes a node out for good.", status: "200", gives: anyJSON},
-	{pattern: "POST /cluster/vaults/{vault}/move", does: "Lets another group of its region carry a vault: ?group=NUMBER.", status: "200", gives: anyJSON},
-	{pattern: "POST /cluster/transfer", does: "Lets this node give away all that it leads.", status: "200", gives: anyJSON},
+	{pattern: "GET /sync/{vault}/files/{path...}", does: "Returns a log or block file as it is stored, unverified, for use in a repair. A path that ends with a slash lists a folder. Requires the audit role. Range is supported.", status: "200", gives: anyBytes},
+	{pattern: "GET /status", does: "Returns the server's problems, if any, and how its process is isolated from those of other tenants (null if it is not isolated).", status: "200", gives: anyJSON},
+	{pattern: "GET /cluster/status", does: "Returns the state of the cluster as this node sees it: nodes, groups, and the location of each vault. All /cluster routes require the server's own token.", status: "200", gives: anyJSON},
+	{pattern: "POST /cluster/nodes", does: "Adds a node. Returns its id and the list of all nodes, which the new node needs in order to start.", body: anyJSON, status: "200", gives: anyJSON},
+	{pattern: "PUT /cluster/nodes/{name}", does: "Changes the addresses of a node: address for its peers and, if given, api for clients.", body: anyJSON, status: "200", gives: anyJSON},
+	{pattern: "DELETE /cluster/nodes/{name}", does: "Removes a node permanently.", status: "200", gives: anyJSON},
+	{pattern: "POST /cluster/vaults/{vault}/move", does: "Moves a vault to another group in its region: ?group=NUMBER.", status: "200", gives: anyJSON},
+	{pattern: "POST /cluster/transfer", does: "Transfers the leadership of every group that this node leads to other nodes.", status: "200", gives: anyJSON},
 	{
-		pattern: "POST " + healthPath + "Check", does: "The same as /readyz, as the gRPC health checking protocol has it.",
+		pattern: "POST " + healthPath + "Check", does: "The same check as /readyz, in the gRPC health checking protocol.",
 		body: inJSON("HealthCheckRequest"), status: "200", gives: inJSON("HealthCheckResponse"), open: true,
 	},
 }
@@ -125,7 +125,7 @@ var openAPI = sync.OnceValue(func() []byte {
 		if paths[path] == nil {
 			paths[path] = object{}
 		}
-		operation["responses"].(object)["default"] = object{"description": "What was wrong.", "content": object{"application/json": object{"schema": reference("Error")}, "text/plain": object{}}}
+		operation["responses"].(object)["default"] = object{"description": "An error.", "content": object{"application/json": object{"schema": reference("Error")}, "text/plain": object{}}}
 		paths[path].(object)[strings.ToLower(method)] = operation
 	}
 	for _, r := range routes {
@@ -143,7 +143,7 @@ var openAPI = sync.OnceValue(func() []byte {
 				// OpenAPI has no words for messages one by one.
 				operation["x-stream"] = object{"request": m.IsStreamingClient(), "answer": m.IsStreamingServer()}
 				operation["requestBody"] = object{"required": true, "content": object{"application/connect+json": object{}}}
-				operation["responses"] = object{"200": object{"description": "A stream: use a client of gRPC, gRPC-Web or Connect.", "content": object{"application/connect+json": object{}}}}
+				operation["responses"] = object{"200": object{"description": "A stream: use a gRPC, gRPC-Web or Connect client.", "content": object{"application/connect+json": object{}}}}
 			}
 			add("POST", "/"+string(s.FullName())+"/"+string(m.Name()), operation)
 		}
@@ -155,11 +155,11 @@ var openAPI = sync.OnceValue(func() []byte {
 	}
 	b, err := json.Marshal(object{
 		"openapi": "3.1.0",
-		"info":    object{"title": "Graven", "version": "v1", "description": said[file.FullName()] + "\n\nMethods that change nothing also answer GET, as the Connect protocol has it."},
+		"info":    object{"title": "Graven", "version": "v1", "description": said[file.FullName()] + "\n\nMethods that change nothing also accept GET, as defined by the Connect protocol."},
 		"tags":    tags, "paths": paths,
 		"security": []any{object{"token": []any{}}, object{"certificate": []any{}}},
 		"components": object{"schemas": schemas, "securitySchemes": object{
-			"token":       object{"type": "http", "scheme": "bearer", "description": "A token of the server, of a grant, or of the identity provider."},
+			"token":       object{"type": "http", "scheme": "bearer", "description": "The server's own token, the access token of a grant, or a token from the identity provider."},
 			"certificate": object{"type": "mutualTLS"},
 		}},
 	})

@@ -47,7 +47,7 @@ func (s *Server) ownReads(r *http.Request) (list []ownRead, err error) {
 	before := ^uint64(0)
 	if text := r.URL.Query().Get("before"); text != "" {
 		if before, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return nil, invalid("before %q: wanted the number of a record", text)
+			return nil, invalid("before %q: expected a record number", text)
 		}
 	}
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
@@ -58,7 +58,7 @@ func (s *Server) ownReads(r *http.Request) (list []ownRead, err error) {
 		return nil, err
 	}
 	if d.actor() == "" { // he may only look since everybody may
-		return nil, fmt.Errorf("%w: nothing is granted to you in vault %q", graven.ErrDenied, d.open.Name())
+		return nil, fmt.Errorf("%w: you have no grant in vault %q", graven.ErrDenied, d.open.Name())
 	}
 	own, err := s.find(r.Context(), d.open.Name()+reads.Suffix)
 	if errors.Is(err, graven.ErrNoVault) {

@@ -128,7 +128,7 @@ func (l *ledger) Get(ctx context.Context, r *connect.Request[ledgerpb.GetRequest
 // prefixOf is the prefix of a request: one of two fields, or none.
 func prefixOf(text string, raw []byte) ([]byte, error) {
 	if text != "" && len(raw) > 0 {
-		return nil, invalid("prefix and prefix64: wanted one of them")
+		return nil, invalid("prefix and prefix64: set only one of them")
 	}
 	return append([]byte(text), raw...), nil
 }
@@ -256,7 +256,7 @@ func (l *ledger) Diff(ctx context.Context, r *connect.Request[ledgerpb.DiffReque
 		return nil, err
 	}
 	if r.Msg.From.GetAt() == nil {
-		return nil, invalid("from: wanted a seq or a time")
+		return nil, invalid("from: expected a seq or a time")
 	}
 	before, err := viewAt(v, r.Msg.From)
 	if err != nil {
@@ -319,7 +319,7 @@ func (l *ledger) Find(ctx context.Context, r *connect.Request[ledgerpb.FindReque
 
 func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveRequest]) (*connect.Response[ledgerpb.ProveResponse], error) {
 	if r.Msg.Subject == "" {
-		return nil, invalid("subject: wanted one")
+		return nil, invalid("subject: a value is required")
 	}
 	a, prefix := scopeOf(r.Msg.Subject)
 	v, err := l.vault(ctx, r.Msg.Vault, a, prefix)
@@ -373,7 +373,7 @@ func valuesOf(w *graven.View, subject string) (values [][]byte, err error) {
 		s.Space, s.From, at, err = record.ParseSubjectAt(rest)
 		s.At, s.Time = at.At, at.Time
 	default:
-		err = fmt.Errorf("subject %q: wanted a list, or a key at a moment", subject)
+		err = fmt.Errorf("subject %q: expected a list subject, or a key at a record or time", subject)
 	}
 	if err != nil {
 		return nil, invalid("values: %v", err)
@@ -463,7 +463,7 @@ func (l *ledger) ProveConsistency(ctx context.Context, r *connect.Request[ledger
 		return nil, err
 	}
 	if n := len(r.Msg.OldSizes); n == 0 || n > maxSizes {
-		return nil, invalid("oldSizes: %d, wanted 1 to %d", n, maxSizes)
+		return nil, invalid("oldSizes: got %d sizes, expected 1 to %d", n, maxSizes)
 	}
 	w := v.View()
 	out := &ledgerpb.ProveConsistencyResponse{}

@@ -36,7 +36,7 @@ func (l *ledger) ListRecords(ctx context.Context, r *connect.Request[ledgerpb.Li
 	case q.Kind == "" && q.Before == 0:
 		out.Records, err = records(w, q.From, limit(q.Limit))
 	case q.Kind == "" || q.From > 0 || q.Prove:
-		err = invalid("wanted from and prove, or kind and before")
+		err = invalid("use either from and prove, or kind and before")
 	default:
 		out.Records, err = recordsOfKind(w, q.Kind, cmp.Or(q.Before, w.Size()), limit(q.Limit))
 	}

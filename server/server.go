@@ -69,7 +69,7 @@ const minToken = 16
 // CheckToken refuses a token that might be guessed, or that no header can hold.
 func CheckToken(token string) error {
 	if len(token) < minToken || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return invalid("a token of %d bytes: wanted one word of ASCII with %d or more", len(token), minToken)
+		return invalid("the token has %d bytes: expected printable ASCII without spaces, at least %d bytes long", len(token), minToken)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func New(store Store, o Options) (*Server, error) {
 		return nil, err
 	}
 	if o.Cosigning != nil && o.Cluster != nil {
-		return nil, invalid("a node of a cluster asks no witnesses: wanted Cosigning or Cluster")
+		return nil, invalid("a cluster node does not use witnesses: set Cosigning or Cluster, not both")
 	}
 	if o.Memory <= 0 {
 		o.Memory = 1 << 30
@@ -221,19 +221,19 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	// A browser shows a client certificate by itself, whichever page has made it ask.
 	if origin := r.Header.Get("Origin"); !slices.Contains(s.opts.Origins, origin) && s.sites.Check(r) != nil {
-		refuseAs(w, r, fmt.Errorf("%w: pages of %.255q may not talk to this server; see graven serve --allow-origin", graven.ErrDenied, origin))
+		refuseAs(w, r, fmt.Errorf("%w: web pages from origin %.255q may not call this server; see graven serve --allow-origin", graven.ErrDenied, origin))
 		return
 	}
 	// The mux would lead a//b and a/./b to a/b, and those are other keys.
 	path := r.URL.EscapedPath()
 	parts := strings.Split(strings.TrimSuffix(strings.TrimPrefix(path, "/"), "/"), "/")
 	if path != "/" && slices.ContainsFunc(parts, func(part string) bool { return part == "" || part == "." || part == ".." }) {
-		fail(w, invalid("path %q: of a key write a slash beside another one as %%2F, and a part . or .. as %%2E", path))
+		fail(w, invalid("path %q: in a key, encode a slash next to another slash as %%2F, and the dots of a . or .. segment as %%2E", path))
 		return
 	}
 	if len(parts) == 2 && (parts[0] == "values" || parts[0] == "log") {
 		// And this to the path with a slash behind it, and the slashes in the name decoded.
-		fail(w, invalid("path %q: wanted /%s/VAULT/ and more", path, parts[0]))
+		fail(w, invalid("path %q: expected /%s/VAULT/ followed by a path", path, parts[0]))
 		return
 	}
 	s.mux.ServeHTTP(w, r)

@@ -273,7 +273,7 @@ func TestRefusals(t *testing.T) {
 		status       int
 		says         string
 	}{
-		{"Get", `{}`, 400, "wanted a key"},
+		{"Get", `{}`, 400, "expected a key"},
 		{"Get", `{"key":"a"}`, 400, "vault"},
 		{"Get", `{"key":"a","key64":"YQ==","vault":"main"}`, 400, "one of them"},
 		{"Get", `{"key":"a","vault":"main"}`, 404, "a"},
@@ -285,7 +285,7 @@ func TestRefusals(t *testing.T) {
 		{"Get", ``, 400, "JSON"},
 		{"Commit", `{"vault":"main"}`, 400, "ops"},
 		{"Commit", `{"vault":"main","ops":[{}]}`, 400, "ops[0]"},
-		{"Commit", `{"vault":"main","ops":[{"put":{"text":"a"}}]}`, 400, "wanted a key"},
+		{"Commit", `{"vault":"main","ops":[{"put":{"text":"a"}}]}`, 400, "expected a key"},
 		{"Commit", `{"vault":"main","ops":[{"put":{"key":"a","if":{}}}]}`, 400, "if"},
 		{"Commit", `{"vault":"main","ops":[{"put":{"key":"a","if":{"absent":false}}}]}`, 400, "if"},
 		{"Commit", `{"vault":"main","ops":[{"put":{"key":"a","if":{"value":"x"}}}]}`, 400, "if.value"},

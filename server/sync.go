@@ -36,7 +36,7 @@ func ParseEdges(text string) (edges []Edge, err error) {
 			continue
 		}
 		if len(words) < 3 {
-			return nil, invalid("line %d has %d words: wanted the name of a mirror, its log's verifier key and a credential", i+1, len(words))
+			return nil, invalid("line %d has %d words: expected the name of a mirror, its log's verifier key and a credential", i+1, len(words))
 		}
 		e := Edge{words[0], words[1], strings.Join(words[2:], " ")}
 		if _, err := proof.NewVerifier(e.VKey); err != nil {
@@ -46,7 +46,7 @@ func ParseEdges(text string) (edges []Edge, err error) {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 		if keys[e.Mirror] = cmp.Or(keys[e.Mirror], e.VKey); keys[e.Mirror] != e.VKey {
-			return nil, invalid("line %d: an earlier line has another key for the mirror %q; each log wants a name of its own", i+1, e.Mirror)
+			return nil, invalid("line %d: an earlier line has a different key for the mirror %q; each log requires its own mirror name", i+1, e.Mirror)
 		}
 		edges = append(edges, e)
 	}
@@ -77,7 +77,7 @@ func (s *Server) mirror(r *http.Request) (*graven.Mirror, error) {
 	}
 	store, ok := s.store.(*graven.Store)
 	if !ok || s.opts.Gateway != "" {
-		return nil, invalid("neither a node of a cluster nor a tenant keeps mirrors: sync to a server without --cluster and --tenants")
+		return nil, invalid("cluster nodes and tenants cannot hold mirrors: sync to a server that runs without --cluster and --tenants")
 	}
 	return store.Mirror(name, graven.SyncOptions{VKey: e.VKey}), nil
 }

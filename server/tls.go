@@ -63,7 +63,7 @@ func (r *reloader) current() *tls.Config {
 		}
 		r.stamp = "" // they may become readable without a change
 		if text := err.Error(); r.files.Report != nil && text != r.told {
-			r.files.Report(fmt.Errorf("the TLS files have changed, and the old ones stay in use: %w", err))
+			r.files.Report(fmt.Errorf("the TLS files have changed but cannot be loaded, so the old ones stay in use: %w", err))
 			r.told = text
 		}
 	}
@@ -96,7 +96,7 @@ func (r *reloader) load() (*tls.Config, error) {
 	}
 	c.ClientCAs, c.ClientAuth = x509.NewCertPool(), tls.VerifyClientCertIfGiven
 	if !c.ClientCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("client authorities %s: there is no certificate in it", r.files.ClientCAs)
+		return nil, fmt.Errorf("client CA file %s contains no certificate", r.files.ClientCAs)
 	}
 	return c, nil
 }

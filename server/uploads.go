@@ -61,7 +61,7 @@ type upload struct {
 // prefix when they are written.
 func (s *Server) uploader(r *http.Request) (*graven.Vault, caller, error) {
 	if v := r.Header.Get("Tus-Resumable"); v != "" && v != tusVersion {
-		return nil, caller{}, fmt.Errorf("%w: Tus-Resumable %q: wanted %s", graven.ErrConflict, v, tusVersion)
+		return nil, caller{}, fmt.Errorf("%w: Tus-Resumable %q: expected %s", graven.ErrConflict, v, tusVersion)
 	}
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
@@ -80,11 +80,11 @@ func (s *Server) createUpload(w http.ResponseWriter, r *http.Request) {
 	said := strings.Join(r.Header["Upload-Length"], ", ")
 	length, err := strconv.ParseInt(said, 10, 64)
 	if err != nil || length < 0 || strconv.FormatInt(length, 10) != said {
-		fail(w, invalid("Upload-Length %q: wanted the length of the value in bytes", said))
+		fail(w, invalid("Upload-Length %q: expected the length of the value in bytes", said))
 		return
 	}
 	if n, _ := r.Body.Read(make([]byte, 1)); n > 0 {
-		fail(w, invalid("wanted no body: the value follows, with PATCH"))
+		fail(w, invalid("this request must have no body: send the value afterwards with PATCH"))
 		return
 	}
 	id, err := s.uploads.begin(v, who, length, s.now())
@@ -121,7 +121,7 @@ func (u *uploads) begin(v *graven.Vault, owner caller, length int64, now time.Ti
 		u.forget(first)
 	}
 	if len(u.list) >= maxUploads || own >= maxOwn {
-		return "", fmt.Errorf("%w: %d values are on their way in, %d of them yours", graven.ErrBusy, len(u.list), own)
+		return "", fmt.Errorf("%w: %d uploads are in progress, %d of them yours", graven.ErrBusy, len(u.list), own)
 	}
 	from, to := io.Pipe()
 	up := &upload{vault: v, owner: owner, length: length, to: to, staged: make(chan struct{}), last: now}
@@ -167,7 +167,7 @@ func (u *uploads) sweepIdle() {
 }
 
 // errEnded: an upload is no more.
-var errEnded = fmt.Errorf("%w: the upload has ended, or the server was started again; begin another", graven.ErrNotFound)
+var errEnded = fmt.Errorf("%w: the upload has ended, or the server was restarted; start a new upload", graven.ErrNotFound)
 
 // forget ends an upload that nobody needs.
 func (u *uploads) forget(id string) {
@@ -316,7 +316,7 @@ func (s *Server) patchUpload(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		if n, _ := r.Body.Read(make([]byte, 1)); n > 0 {
-			err = invalid("the body is longer than Upload-Length, %d bytes; what is behind that was left out", up.length)
+			err = invalid("the body is longer than Upload-Length, %d bytes; the excess was ignored", up.length)
 		}
 	}
 	if err != nil {

@@ -269,8 +269,8 @@ func TestUploadsOfOthers(t *testing.T) {
 		status   int
 		says     string
 	}{
-		{token, path, 0, "abcd", 404, "begin another"},
-		{mine, strings.Replace(path, "main", "other", 1), 0, "abcd", 404, "begin another"},
+		{token, path, 0, "abcd", 404, "start a new upload"},
+		{mine, strings.Replace(path, "main", "other", 1), 0, "abcd", 404, "start a new upload"},
 		{mine, path, 1, "bcd", 409, "0 bytes have arrived"},
 		{mine, path, -1, "abcd", 409, "0 bytes have arrived"},
 		{mine, path, 0, "ab", 204, ""},
@@ -362,7 +362,7 @@ func TestCloseDuringUpload(t *testing.T) {
 		}
 		sent <- err
 	}()
-	if status, text := r.send(t, token, path, 0, from); status != 404 || !strings.Contains(text, "begin another") {
+	if status, text := r.send(t, token, path, 0, from); status != 404 || !strings.Contains(text, "start a new upload") {
 		t.Errorf("%d: %s", status, text)
 	}
 	_ = from.CloseWithError(errors.New("over"))

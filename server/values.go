@@ -23,10 +23,10 @@ func (s *Server) asked(r *http.Request, a action) (v *graven.Vault, key []byte, 
 		return nil, nil, nil, err
 	}
 	if key = []byte(r.PathValue("key")); len(key) == 0 {
-		return nil, nil, nil, invalid("there is no key behind /values/%s/", d.open.Name())
+		return nil, nil, nil, invalid("the path has no key after /values/%s/", d.open.Name())
 	}
 	if a == write && r.URL.RawQuery != "" {
-		return nil, nil, nil, invalid("query %q: what is written is written now", r.URL.RawQuery)
+		return nil, nil, nil, invalid("query %q: a write takes no query parameters, and cannot change the past", r.URL.RawQuery)
 	}
 	v, err = d.vault(a, key)
 	return v, key, d, err
@@ -41,23 +41,23 @@ func asOf(v *graven.Vault, query string) (*graven.View, error) {
 	}
 	for name, values := range q {
 		if name != "seq" && name != "time" || len(values) > 1 {
-			return nil, invalid("query %q: wanted seq or time, once", name)
+			return nil, invalid("query %q: expected seq or time, at most once", name)
 		}
 	}
 	seq, at := q.Get("seq"), q.Get("time")
 	switch {
 	case seq != "" && at != "":
-		return nil, invalid("seq and time: wanted one of them")
+		return nil, invalid("seq and time: set only one of them")
 	case seq != "":
 		n, err := strconv.ParseUint(seq, 10, 64)
 		if err != nil {
-			return nil, invalid("seq %q: wanted the number of a record", seq)
+			return nil, invalid("seq %q: expected a record number", seq)
 		}
 		return v.View().At(n)
 	case at != "":
 		t, err := time.Parse(time.RFC3339Nano, at)
 		if err != nil {
-			return nil, invalid("time %q: wanted one such as 2026-11-21T12:00:00Z", at)
+			return nil, invalid("time %q: expected a time such as 2026-11-21T12:00:00Z", at)
 		}
 		return v.View().AtTime(t)
 	}
@@ -123,7 +123,7 @@ func (s *Server) opsOf(r *http.Request, from, to uint64) (view *graven.View, seq
 		return nil, 0, nil, err
 	}
 	if seq, err = strconv.ParseUint(r.PathValue("seq"), 10, 64); err != nil {
-		return nil, 0, nil, invalid("path %q: wanted /records/VAULT/SEQ/OP, two numbers", r.URL.Path)
+		return nil, 0, nil, invalid("path %q: expected /records/VAULT/SEQ/OP, where SEQ and OP are numbers", r.URL.Path)
 	}
 	v, err := d.vault(read, nil)
 	if err != nil {
@@ -167,12 +167,12 @@ func (s *Server) getOps(w http.ResponseWriter, r *http.Request) {
 func (s *Server) getOp(w http.ResponseWriter, r *http.Request) {
 	number, err := strconv.ParseUint(r.PathValue("op"), 10, 31)
 	if err != nil {
-		fail(w, invalid("path %q: wanted /records/VAULT/SEQ/OP, two numbers", r.URL.Path))
+		fail(w, invalid("path %q: expected /records/VAULT/SEQ/OP, where SEQ and OP are numbers", r.URL.Path))
 		return
 	}
 	view, seq, ops, err := s.opsOf(r, number, number+1)
 	if err == nil && number >= uint64(len(ops)) {
-		err = fmt.Errorf("op %d of record %d: %w: it has %d", number, seq, graven.ErrNotFound, len(ops))
+		err = fmt.Errorf("op %d of record %d: %w: the record has %d ops", number, seq, graven.ErrNotFound, len(ops))
 	}
 	if err != nil {
 		fail(w, err)
@@ -198,13 +198,13 @@ func condition(h http.Header) (*record.Cond, error) {
 	case h["If-Match"] == nil && none == "*":
 		return &record.Cond{Kind: record.Absent}, nil
 	case h["If-None-Match"] != nil:
-		return nil, invalid("wanted If-None-Match: *, or If-Match alone")
+		return nil, invalid("expected either If-None-Match: * or If-Match, not both")
 	case match == "*":
 		return &record.Cond{Kind: record.Present}, nil
 	}
 	id, err := record.ParseID(strings.Trim(match, `"`))
 	if err != nil || etag(id) != match {
-		return nil, invalid("If-Match %q: wanted * or the ETag of a value", match)
+		return nil, invalid("If-Match %q: expected * or the ETag of a value", match)
 	}
 	return &record.Cond{Kind: record.HasValue, Value: id}, nil
 }
@@ -218,10 +218,10 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 	}
 	cond, err := condition(r.Header)
 	if err == nil && r.Header["Content-Range"] != nil {
-		err = invalid("Content-Range: a value is put as a whole")
+		err = invalid("Content-Range is not supported: send the entire value")
 	}
 	if e := r.Header.Get("Content-Encoding"); err == nil && e != "" && e != "identity" {
-		err = invalid("Content-Encoding %q: a value is kept as it comes, and nobody would know that it is encoded; wanted none", e)
+		err = invalid("Content-Encoding %q is not supported: a value is stored as it is sent, without a record of its encoding", e)
 	}
 	if err != nil {
 		fail(w, err)
@@ -275,7 +275,7 @@ func (s *Server) deleteValue(w http.ResponseWriter, r *http.Request) {
 // cutOff is the error of a body that ended before its end.
 func cutOff(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: the body is shorter than was announced; nothing was written", graven.ErrInvalid)
+		return fmt.Errorf("%w: the body is shorter than its declared length; nothing was written", graven.ErrInvalid)
 	}
 	return err
 }

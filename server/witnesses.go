@@ -17,13 +17,13 @@ import (
 )
 
 // noCosigning is said where [Options.Cosigning] is nil.
-const noCosigning = "this server asks no witnesses, as none does in a cluster or with tenants"
+const noCosigning = "this server does not contact witnesses (cluster nodes and tenant workers never do)"
 
 // CanWait refuses, before anything is written, a vault whose receipts are to wait for witnesses
 // whom this server does not ask. The error is [graven.ErrReadOnly].
 func (s *Server) CanWait(v *graven.Vault) error {
 	if s.opts.Cosigning == nil && v.View().Witnesses().Wait() > 0 && v.Status().Mirror == "" { // a mirror has a better reason
-		return fmt.Errorf("vault %q: %w: its receipts are to wait for witnesses, and %s; serve it alone, or: graven witnesses clear", v.Name(), graven.ErrReadOnly, noCosigning)
+		return fmt.Errorf("vault %q: %w: its receipts must wait for witnesses, but %s; serve it from a standalone server, or run: graven witnesses clear", v.Name(), graven.ErrReadOnly, noCosigning)
 	}
 	return nil
 }
@@ -42,7 +42,7 @@ func (s *Server) Witnessed(ctx context.Context, v *graven.Vault, seq, known uint
 	defer cancel()
 	w, err := s.opts.Cosigning.Await(ctx, v, max(seq+1, min(known, now.Size())))
 	if err != nil {
-		return nil, unwitnessedError(fmt.Sprintf("the write IS durable, as record %d of vault %q, but has no quorum of witnesses yet (receipts wait %v); repeat it only with the same idempotency id: %v", seq, v.Name(), wait, err))
+		return nil, unwitnessedError(fmt.Sprintf("the write IS durable, as record %d of vault %q, but has no quorum of witnesses yet (receipts wait %v); retry only with the same idempotency id: %v", seq, v.Name(), wait, err))
 	}
 	return w, nil
 }
@@ -100,13 +100,13 @@ func (s *Server) witnesses(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) setWitnesses(r *http.Request, v *graven.Vault) error {
 	if !callerOf(r.Context()).root { // they are addresses that this machine then sends requests to
-		return fmt.Errorf("%w: only the server's own token changes a vault's witnesses", graven.ErrDenied)
+		return fmt.Errorf("%w: only the server's own token can change a vault's witnesses", graven.ErrDenied)
 	}
 	var change cosign.Change
 	body := json.NewDecoder(io.LimitReader(r.Body, 2*proof.MaxPolicy))
 	body.DisallowUnknownFields()
 	if err := body.Decode(&change); err != nil {
-		return invalid("wanted {policy, mirrors, wait_ms}: %v", err)
+		return invalid("expected {policy, mirrors, wait_ms}: %v", err)
 	}
 	p, err := change.Propose(v)
 	if err != nil {
@@ -148,11 +148,11 @@ type witnessMetrics struct{ s *Server }
 
 var (
 	byWitness       = []string{"vault", "witness"}
-	quorumRecords   = prometheus.NewDesc("graven_cosign_quorum_records", "Records under the newest checkpoint that has the quorum of witnesses.", byWitness[:1], nil)
-	witnessRecords  = prometheus.NewDesc("graven_cosign_records", "Records under the newest checkpoint that the witness has cosigned.", byWitness, nil)
+	quorumRecords   = prometheus.NewDesc("graven_cosign_quorum_records", "Records covered by the newest checkpoint that has a quorum of witnesses.", byWitness[:1], nil)
+	witnessRecords  = prometheus.NewDesc("graven_cosign_records", "Records covered by the newest checkpoint that the witness has cosigned.", byWitness, nil)
 	witnessUp       = prometheus.NewDesc("graven_cosign_up", "1 if the witness cosigned when it was last asked, else 0.", byWitness, nil)
-	witnessDisputes = prometheus.NewDesc("graven_cosign_disputed", "1 if the witness says that it knows another history of the log, else 0.", byWitness, nil)
-	witnessFailures = prometheus.NewDesc("graven_cosign_failures_total", "Requests to the witness without a good answer.", byWitness, nil)
+	witnessDisputes = prometheus.NewDesc("graven_cosign_disputed", "1 if the witness reports a different history of the log, else 0.", byWitness, nil)
+	witnessFailures = prometheus.NewDesc("graven_cosign_failures_total", "Failed requests to the witness.", byWitness, nil)
 )
 
 // Describe implements [prometheus.Collector].
