@@ -55,7 +55,7 @@ var (
 	ErrNotFound = errors.New("not found")
 	// ErrLie: the server's answer does not show what it has to. It wraps an error that says
 	// what is wrong.
-	ErrLie = errors.New("client: the server's answer is refused")
+	ErrLie = errors.New("client: the server's answer failed verification")
 )
 
 // Options of a Client.
@@ -94,12 +94,12 @@ func New(o Options) (*Client, error) {
 		return nil, err
 	}
 	if o.Vault == "" {
-		return nil, errors.New("client: wanted the name of a vault")
+		return nil, errors.New("client: a vault name is required")
 	}
 	c := &Client{vault: o.Vault, line: l, api: ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, patient(l.patience))}
 	verifier, err := proof.NewVerifier(o.VKey)
 	if err != nil {
-		return nil, fmt.Errorf("client: the log's key: %w", err)
+		return nil, fmt.Errorf("client: the log's verifier key: %w", err)
 	}
 	if err := c.memory.open(o.State, verifier); err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func (u *unpacker) Reset(r io.Reader) error {
 // Read implements [io.Reader].
 func (u *unpacker) Read(p []byte) (int, error) {
 	if u.left == 0 {
-		return 0, lie(fmt.Errorf("an answer of more than %d bytes", proof.MaxFile))
+		return 0, lie(fmt.Errorf("the answer is larger than %d bytes", proof.MaxFile))
 	}
 	n, err := u.Reader.Read(p[:min(len(p), u.left)])
 	u.left -= n
@@ -157,7 +157,7 @@ type line struct {
 func (o *Options) dial() (line, error) {
 	u, err := url.Parse(o.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return line{}, fmt.Errorf("client: URL %q: wanted one such as http://localhost:7410", o.URL)
+		return line{}, fmt.Errorf("client: URL %q: expected a URL such as http://localhost:7410", o.URL)
 	}
 	way := http.DefaultClient
 	if o.HTTP != nil {
@@ -255,7 +255,7 @@ func (c *Client) Update(ctx context.Context) error {
 		return denied(err, known.Size > 0)
 	}
 	if n := len(a.Msg.Proofs); n != 1 {
-		return lie(fmt.Errorf("%d proofs of consistency, asked was for 1", n))
+		return lie(fmt.Errorf("got %d consistency proofs, expected 1", n))
 	}
 	_, err = c.proven(ctx, known.Size, a.Msg.Proofs[0], a.Msg.Proofs[0])
 	return err

@@ -202,7 +202,7 @@ func TestLongInline(t *testing.T) {
 		"a put":     wideTx(100).Put([]byte("a"), long, client.PutOptions{}),
 		"an append": wideTx(100).Append(long, ""),
 	} {
-		if _, err := c.Commit(t.Context(), tx); err == nil || errors.Is(err, client.ErrLie) || !strings.Contains(err.Error(), "stage larger ones") {
+		if _, err := c.Commit(t.Context(), tx); err == nil || errors.Is(err, client.ErrLie) || !strings.Contains(err.Error(), "stage larger values") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -137,7 +137,7 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 	for i := range t.ops {
 		inline := max(len(t.sent[i].GetPut().GetBytes()), len(t.sent[i].GetAppend().GetBytes()))
 		if inline > MaxInline { // the server may cut it, and a wide record does not say how
-			return nil, fmt.Errorf("client: op %d: a value of %d bytes inside the transaction, wanted at most %d; stage larger ones", i, inline, MaxInline)
+			return nil, fmt.Errorf("client: op %d: an inline value has %d bytes, but the limit is %d; stage larger values before the commit", i, inline, MaxInline)
 		}
 	}
 	if t.ID == "" {
@@ -166,7 +166,7 @@ func (c *Client) receipt(ctx context.Context, t *Tx, size uint64, a *ledgerpb.Co
 	}
 	claim, ok := r.Claim().(proof.RecordProven)
 	if !ok {
-		return nil, lie(fmt.Errorf("it proves %s, asked was for a transaction", r.Subject()))
+		return nil, lie(fmt.Errorf("the proof is for %s, expected a proof of a transaction", r.Subject()))
 	}
 	tx, ok := claim.Record.Body.(*record.Tx)
 	if !ok || tx.ID != t.ID {
@@ -207,10 +207,10 @@ func (t *Tx) sameOps(claim *proof.RecordProven, tx *record.Tx) error {
 		digest.Op(line)
 	}
 	if req := digest.Sum(); tx.Req != req {
-		return lie(fmt.Errorf("record %d has the request %v, sent was %v", claim.Seq, tx.Req, req))
+		return lie(fmt.Errorf("record %d has the request hash %v, but the request sent has %v", claim.Seq, tx.Req, req))
 	}
 	if tx.Wide != nil && tx.Wide.Count != uint64(len(t.ops)) {
-		return lie(fmt.Errorf("record %d has %d ops, sent were %d", claim.Seq, tx.Wide.Count, len(t.ops)))
+		return lie(fmt.Errorf("record %d has %d ops, but %d were sent", claim.Seq, tx.Wide.Count, len(t.ops)))
 	}
 	if tx.Wide == nil {
 		lines, err := record.InlineOps(claim.Line)
@@ -218,7 +218,7 @@ func (t *Tx) sameOps(claim *proof.RecordProven, tx *record.Tx) error {
 			err = tx.VerifyReq(lines)
 		}
 		if err != nil {
-			return lie(fmt.Errorf("record %d has other ops than its request: %w", claim.Seq, err))
+			return lie(fmt.Errorf("the ops of record %d do not match its request: %w", claim.Seq, err))
 		}
 	}
 	return nil

@@ -34,7 +34,7 @@ func (c *Client) Follow(ctx context.Context, from uint64) iter.Seq2[[]byte, erro
 				tree, err = merkle.ReadTree(from, edge(m.Edge))
 			}
 			if err == nil && m.First != tree.Size() {
-				err = fmt.Errorf("record %d comes where %d was due", m.First, tree.Size())
+				err = fmt.Errorf("received record %d, expected record %d", m.First, tree.Size())
 			}
 			if err != nil {
 				yield(nil, lie(err))
@@ -68,7 +68,7 @@ func (c *Client) grow(ctx context.Context, tree *merkle.Tree, size uint64, m *le
 	}
 	claim, ok := r.Claim().(proof.Consistent)
 	if !ok || claim.Size != tree.Size() || claim.Root != tree.Root() {
-		return lie(fmt.Errorf("it proves %s, and not the records %d to %d as they came", r.Subject(), m.First, tree.Size()))
+		return lie(fmt.Errorf("the proof is for %s, and does not match the received records %d to %d", r.Subject(), m.First, tree.Size()))
 	}
 	return nil
 }

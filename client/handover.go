@@ -45,7 +45,7 @@ func (c *Client) verify(ctx context.Context, size uint64, file string) (*proof.R
 			continue
 		}
 		if other != nil {
-			return nil, fmt.Errorf("%w; and nothing shows that the log has another key now: %w", err, other)
+			return nil, fmt.Errorf("%w; could not verify that the log has changed its key: %w", err, other)
 		}
 		v = next
 		r, err = v.AtLeast(size).Verify([]byte(file))
@@ -80,7 +80,7 @@ func (c *Client) handover(ctx context.Context, v *proof.Verifier) ([]byte, error
 		}
 		last = number
 	}
-	return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("the log's key changed %d times while its handover was fetched; try again", maxHandovers))
+	return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("the log's key changed %d times while fetching its handover; try again", maxHandovers))
 }
 
 // oneHistory wants the checkpoint in the file of a handover to be of the history that the client
@@ -95,7 +95,7 @@ func (c *Client) oneHistory(ctx context.Context, next *proof.Verifier, shown kno
 		return err
 	}
 	if n := len(p.Msg.Proofs); n != 2 {
-		return fmt.Errorf("%d proofs of consistency, asked was for 2", n)
+		return fmt.Errorf("got %d consistency proofs, expected 2", n)
 	}
 	for i, k := range []known{old, shown} {
 		r, err := next.AtLeast(max(old.Size, shown.Size)).Verify([]byte(p.Msg.Proofs[i]))
@@ -130,7 +130,7 @@ func (m *memory) follow(from *proof.Verifier, ask func() ([]byte, error)) (*proo
 	}
 	if m.file != "" {
 		if err := replace(m.file+handoverSuffix, file); err != nil {
-			return nil, fmt.Errorf("client: keeping the handover: %w", err)
+			return nil, fmt.Errorf("client: saving the handover: %w", err)
 		}
 	}
 	m.verifier.Store(next)
@@ -155,7 +155,7 @@ func (m *memory) followKept() error {
 		return nil // the key that was given is a newer one
 	}
 	if err != nil {
-		return fmt.Errorf("client: the handover that was kept in %s: %w", m.file+handoverSuffix, err)
+		return fmt.Errorf("client: the handover saved in %s: %w", m.file+handoverSuffix, err)
 	}
 	m.verifier.Store(next)
 	return nil

@@ -71,7 +71,7 @@ func (m *memory) read() (k known, err error) {
 		}
 	}
 	if err != nil {
-		return k, fmt.Errorf("client: the checkpoint that was kept in %s: %w", m.file, err)
+		return k, fmt.Errorf("client: the checkpoint saved in %s: %w", m.file, err)
 	}
 	return k, nil
 }
@@ -93,7 +93,7 @@ func (m *memory) keep(k, with known) (done bool, err error) {
 		unlock, err = flock(m.file + ".lock")
 	}
 	if err != nil {
-		return false, fmt.Errorf("client: keeping the newest checkpoint: %w", err)
+		return false, fmt.Errorf("client: saving the newest checkpoint: %w", err)
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	kept, err := m.read()
@@ -116,7 +116,7 @@ func (m *memory) keep(k, with known) (done bool, err error) {
 	}
 	if m.file != "" {
 		if err := replace(m.file, k.note); err != nil {
-			return false, fmt.Errorf("client: keeping the newest checkpoint: %w", err)
+			return false, fmt.Errorf("client: saving the newest checkpoint: %w", err)
 		}
 	}
 	m.last.Store(&k)
@@ -154,7 +154,7 @@ type ForkError struct {
 }
 
 func (e *ForkError) Error() string {
-	return "client: the log has signed two histories; keep both checkpoints, and tell others"
+	return "client: the log has signed two histories; keep both checkpoints as evidence, and warn others who rely on the log"
 }
 
 // Is reports whether target is ErrLie.
@@ -203,10 +203,10 @@ func (c *Client) grown(ctx context.Context, old, now known, consistency string) 
 	}
 	a, err := c.api.ProveConsistency(ctx, connect.NewRequest(&ledgerpb.ProveConsistencyRequest{Vault: c.vault, OldSizes: []uint64{old.Size, now.Size}}))
 	if err != nil {
-		return now, fmt.Errorf("client: the server does not show that the log has only grown from %d to %d records: %w", old.Size, now.Size, denied(err, true))
+		return now, fmt.Errorf("client: the server did not prove that the log has only grown from %d to %d records: %w", old.Size, now.Size, denied(err, true))
 	}
 	if n := len(a.Msg.Proofs); n != 2 {
-		return now, lie(fmt.Errorf("%d proofs of consistency, asked was for 2", n))
+		return now, lie(fmt.Errorf("got %d consistency proofs, expected 2", n))
 	}
 	newest := now
 	for i, k := range []known{old, now} {
@@ -215,7 +215,7 @@ func (c *Client) grown(ctx context.Context, old, now known, consistency string) 
 			return now, lie(err)
 		}
 		if i == 1 && r.Checkpoint() != newest.Checkpoint {
-			return now, lie(errors.New("two proofs of consistency under two checkpoints"))
+			return now, lie(errors.New("the two consistency proofs use different checkpoints"))
 		}
 		newest = known{r.Checkpoint(), r.Note()}
 		if err := c.same(k, r, a.Msg.Proofs[i]); err != nil {
@@ -229,7 +229,7 @@ func (c *Client) grown(ctx context.Context, old, now known, consistency string) 
 func (c *Client) same(old known, r *proof.Result, file string) error {
 	claim, ok := r.Claim().(proof.Consistent)
 	if !ok || claim.Size != old.Size {
-		return lie(fmt.Errorf("it proves %s, asked was for the first %d records", r.Subject(), old.Size))
+		return lie(fmt.Errorf("the proof is for %s, expected a proof of the first %d records", r.Subject(), old.Size))
 	}
 	if claim.Root != old.Root {
 		return c.memory.fork(old, known{r.Checkpoint(), r.Note()}, []byte(file))

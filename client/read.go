@@ -188,7 +188,7 @@ func (c *Client) find(ctx context.Context, key []byte, at record.Moment, without
 	}
 	f.Content = a.Msg.Value
 	if id := record.IDOf(f.Content); id != f.Value {
-		return nil, lie(fmt.Errorf("%w: %d bytes with %v, proven are %d with %v", proof.ErrValue, len(f.Content), id, f.Size, f.Value))
+		return nil, lie(fmt.Errorf("%w: received %d bytes with id %v, but the proof says %d bytes with id %v", proof.ErrValue, len(f.Content), id, f.Size, f.Value))
 	}
 	return f, nil
 }
@@ -245,14 +245,14 @@ func (c *Client) Ops(ctx context.Context, seq uint64, tx *record.Tx) ([]record.O
 // they keep the rules is not looked at.
 func (c *Client) OpLines(ctx context.Context, seq uint64, wide *record.Wide) ([]byte, error) {
 	if wide.Size > maxOpLines {
-		return nil, fmt.Errorf("client: record %d has %d bytes of ops, wanted at most %d", seq, wide.Size, maxOpLines)
+		return nil, fmt.Errorf("client: record %d has %d bytes of ops, but the limit is %d", seq, wide.Size, maxOpLines)
 	}
 	b, err := c.line.get(ctx, fmt.Sprintf("/records/%s/%d", c.vault, seq), int64(wide.Size)+1)
 	if err != nil {
 		return nil, denied(err, true)
 	}
 	if id := record.IDOf(b); id != wide.Lines {
-		return nil, lie(fmt.Errorf("the op lines of record %d are %d bytes with %v, it names %d with %v", seq, len(b), id, wide.Size, wide.Lines))
+		return nil, lie(fmt.Errorf("the op lines received for record %d are %d bytes with id %v, but the record says %d bytes with id %v", seq, len(b), id, wide.Size, wide.Lines))
 	}
 	return b, nil
 }

@@ -111,7 +111,7 @@ func (u *upload) goOn(ctx context.Context) error {
 		} else {
 			u.hear(a)
 			if u.at, err = strconv.ParseInt(a.Header.Get("Upload-Offset"), 10, 64); err != nil || u.at < 0 || u.at > u.sent {
-				return lie(fmt.Errorf("upload offset %q, sent were %d bytes", a.Header.Get("Upload-Offset"), u.sent))
+				return lie(fmt.Errorf("the server reports upload offset %q, but %d bytes were sent", a.Header.Get("Upload-Offset"), u.sent))
 			}
 			u.arrived = max(u.arrived, u.at)
 		}
@@ -124,7 +124,7 @@ func (u *upload) goOn(ctx context.Context) error {
 		_ = a.Body.Close() // it is empty
 		where := a.Header.Get("Location")
 		if !strings.HasPrefix(where, "/uploads/") { // the token goes to this server alone
-			return lie(fmt.Errorf("the upload is to go to %q", where))
+			return lie(fmt.Errorf("the upload location %q is not under /uploads/ on this server", where))
 		}
 		u.path = where
 	}

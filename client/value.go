@@ -61,7 +61,7 @@ func (s *stream) Read(p []byte) (n int, err error) {
 		if s.at == s.size {
 			s.err = io.EOF
 			if id := record.ID(s.sum.Sum(nil)); id != s.id {
-				s.err = lie(fmt.Errorf("%w: %d bytes with %v, proven is %v", proof.ErrValue, s.size, id, s.id))
+				s.err = lie(fmt.Errorf("%w: received %d bytes with id %v, but the proof says %v", proof.ErrValue, s.size, id, s.id))
 			}
 			break
 		}
@@ -94,12 +94,12 @@ func (s *stream) some(p []byte) (int, error) {
 			return 0, denied(err, true)
 		}
 		if s.body = a.Body; s.at > 0 && a.StatusCode != http.StatusPartialContent {
-			return 0, lie(fmt.Errorf("asked was for the bytes from %d on, and it sends all", s.at))
+			return 0, lie(fmt.Errorf("requested the bytes from offset %d, but the server sent the entire value", s.at))
 		}
 	}
 	n, err := s.body.Read(p)
 	if n == 0 && errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w: %d of %d bytes have come", io.ErrUnexpectedEOF, s.at, s.size)
+		err = fmt.Errorf("%w: received %d of %d bytes", io.ErrUnexpectedEOF, s.at, s.size)
 	}
 	return n, err
 }

@@ -72,12 +72,12 @@ func (d Driver) Open(name string) (driver.Conn, error) {
 func (Driver) OpenConnector(name string) (driver.Connector, error) {
 	u, err := url.Parse(name)
 	if err != nil || len(u.Path) < 2 {
-		return nil, errors.New("sqldriver: wanted a name such as https://host:7410/vault?vkey=KEY&token=TOKEN")
+		return nil, errors.New("sqldriver: expected a data source name such as https://host:7410/vault?vkey=KEY&token=TOKEN")
 	}
 	q := u.Query()
 	for field := range q {
 		if !slices.Contains([]string{"vkey", "token", "state", "database"}, field) {
-			return nil, fmt.Errorf("sqldriver: option %q: wanted vkey, token, state or database", field)
+			return nil, fmt.Errorf("sqldriver: unknown option %q: expected vkey, token, state or database", field)
 		}
 	}
 	return New(Options{
@@ -135,7 +135,7 @@ type chance struct{ conn *conn }
 
 func (r chance) Read(p []byte) (int, error) {
 	if r.conn.tx != nil {
-		return 0, sqlstate.New(sqlstate.FeatureNotSupported, "a query with random values cannot be proven in a transaction that may write: the server would note other rows than are read here; ask before it, or in one that only reads")
+		return 0, sqlstate.New(sqlstate.FeatureNotSupported, "a query with random values cannot be verified in a read-write transaction, because the server and the client would read different rows; run the query before the transaction, or in a read-only one")
 	}
 	return rand.Read(p)
 }
@@ -181,7 +181,7 @@ func (c *conn) dial(ctx context.Context) error {
 		return nil
 	}
 	if c.writes == nil {
-		return errors.New("sqldriver: nothing can be changed: Options.Database says where to")
+		return errors.New("sqldriver: this connection is read-only; set Options.Database to write")
 	}
 	w, err := c.writes.Connect(ctx)
 	if err != nil {

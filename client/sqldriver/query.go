@@ -19,7 +19,7 @@ import (
 	"graven/sql/types"
 )
 
-var errBusy = errors.New("sqldriver: the rows of the query before are still being read: close them first")
+var errBusy = errors.New("sqldriver: the rows of the previous query are still open; close them first")
 
 // stmt is a statement that is read anew each time: which side it runs on may change.
 type stmt struct {
@@ -78,14 +78,14 @@ func (c *conn) ExecContext(ctx context.Context, text string, args []driver.Named
 // script runs the statements of one text, which are one transaction unless they say themselves what is one.
 func (c *conn) script(ctx context.Context, list []sql.Statement, args []driver.NamedValue) (done driver.Result, err error) {
 	if len(args) > 0 {
-		return nil, sqlstate.New(sqlstate.Syntax, "a statement with parameters stands alone, and this text has %d statements", len(list))
+		return nil, sqlstate.New(sqlstate.Syntax, "parameters require a single statement, but this text has %d statements", len(list))
 	}
 	open, ends, writes := c.open(), false, false
 	for _, st := range list {
 		switch s := st.Statement.(type) {
 		case *syntax.Begin:
 			if writes && !open { // they would be of that transaction, and it begins at the server only now
-				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "in a text with BEGIN all changes have to stand behind it")
+				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "in a text with BEGIN, all changes must come after the BEGIN")
 			}
 			open, ends = true, true
 		case *syntax.Commit:
@@ -97,7 +97,7 @@ func (c *conn) script(ctx context.Context, list []sql.Statement, args []driver.N
 		default:
 			if sql.Writes(st) {
 				if ends && !open {
-					return nil, sqlstate.New(sqlstate.FeatureNotSupported, "in a text with COMMIT or ROLLBACK all changes have to stand before it")
+					return nil, sqlstate.New(sqlstate.FeatureNotSupported, "in a text with COMMIT or ROLLBACK, all changes must come before the COMMIT or ROLLBACK")
 				}
 				writes = true
 			}
@@ -172,7 +172,7 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 		return nil, err
 	}
 	if len(list) != 1 {
-		return nil, sqlstate.New(sqlstate.Syntax, "a query is one statement, and this text has %d", len(list))
+		return nil, sqlstate.New(sqlstate.Syntax, "a query must be a single statement, but this text has %d", len(list))
 	}
 	st := list[0]
 	if done, err := c.control(ctx, st); done {
@@ -182,7 +182,7 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 	own, alone := ofSession(st.Statement)
 	switch {
 	case asks && own && !alone && c.writes != nil && (c.tx == nil || !c.tx.changed):
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "locks and sequences are the server's, and nobody can prove what a query reads beside them: ask for them by themselves")
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "a query that uses locks or sequences runs on the server, so other data that it reads cannot be verified; call the lock or sequence functions in a separate statement")
 	case sql.Writes(st):
 		since, err := c.writing(ctx)
 		if err != nil {
@@ -299,7 +299,7 @@ func (c *conn) ask(ctx context.Context, st sql.Statement, args []driver.NamedVal
 	c.busy = true
 	r := &rows{conn: c, prepared: p, codecs: pgtype.NewMap()}
 	r.next, r.stop = iter.Pull2(func(yield func([]driver.Value, error) bool) {
-		enough := errors.New("no more rows are wanted")
+		enough := errors.New("the caller stopped reading rows")
 		_, err := p.Run(ctx, in, func(row []any) error {
 			out, err := r.values(row)
 			if err == nil && !yield(out, nil) {
@@ -317,7 +317,7 @@ func (c *conn) ask(ctx context.Context, st sql.Statement, args []driver.NamedVal
 // parameters makes values of the types that a statement wants, as pgx would for a server.
 func parameters(kinds []types.Type, args []driver.NamedValue) ([]any, error) {
 	if len(args) != len(kinds) {
-		return nil, fmt.Errorf("sqldriver: the statement has %d parameters, and %d came", len(kinds), len(args))
+		return nil, fmt.Errorf("sqldriver: the statement has %d parameters, but %d were given", len(kinds), len(args))
 	}
 	m := pgtype.NewMap()
 	out := make([]any, len(args))

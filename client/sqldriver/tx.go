@@ -89,7 +89,7 @@ func (c *conn) begin(ctx context.Context) (*tx, error) {
 			}
 		}
 		if err == nil && wait > most {
-			err = fmt.Errorf("%w: a transaction begins at record %d, and this client knows of %d records", client.ErrLie, t.position, known.Size)
+			err = fmt.Errorf("%w: the transaction begins at record %d, but this client knows of %d records", client.ErrLie, t.position, known.Size)
 		}
 		if err := errors.Join(err, t.Rollback()); err != nil {
 			return nil, err
@@ -115,19 +115,19 @@ func (t *tx) where(ctx context.Context) error {
 		}
 	}
 	if len(text) != 2 {
-		return fmt.Errorf("%w: a transaction does not say where it is", client.ErrLie)
+		return fmt.Errorf("%w: the server did not report the transaction's position and time", client.ErrLie)
 	}
 	if t.position, err = strconv.ParseUint(text[0], 10, 64); err != nil || t.position == 0 {
-		return fmt.Errorf("%w: the position of a transaction is %q", client.ErrLie, text[0])
+		return fmt.Errorf("%w: the server reports the transaction's position as %q", client.ErrLie, text[0])
 	}
 	now, err := types.Parse(types.Of(types.TimestampTZ), text[1])
 	if err != nil {
-		return fmt.Errorf("%w: the time of a transaction is %q", client.ErrLie, text[1])
+		return fmt.Errorf("%w: the server reports the transaction's time as %q", client.ErrLie, text[1])
 	}
 	t.began = types.Time(now.(int64))
 	const most = 5 * time.Minute // clocks differ; but rows that are asked for by now() must not be those of another year
 	if off := time.Since(t.began).Abs(); off > most {
-		return fmt.Errorf("%w: a transaction has the time %s, which is %v from the one here", client.ErrLie, text[1], off.Round(time.Second))
+		return fmt.Errorf("%w: the transaction has the time %s, which differs from the local clock by %v", client.ErrLie, text[1], off.Round(time.Second))
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (c *conn) reach(ctx context.Context, seq uint64) error {
 			return err
 		}
 		if known, _ = c.client.Checkpoint(); known.Size <= seq {
-			return fmt.Errorf("%w: a transaction is at record %d, and the log has %d", client.ErrLie, seq, known.Size)
+			return fmt.Errorf("%w: the transaction is at record %d, but the log has %d records", client.ErrLie, seq, known.Size)
 		}
 	}
 	c.ledger.Pinned = seq
@@ -203,7 +203,7 @@ func (r reading) end(how string) error {
 // control runs what is about the connection itself, and not its tables: transactions and settings. They hold on both
 // sides. false: it is another statement.
 func (c *conn) control(ctx context.Context, st sql.Statement) (done bool, err error) {
-	chained := sqlstate.New(sqlstate.FeatureNotSupported, "AND CHAIN is not supported; begin the next transaction by itself")
+	chained := sqlstate.New(sqlstate.FeatureNotSupported, "AND CHAIN is not supported; begin the next transaction separately")
 	switch s := st.Statement.(type) {
 	case *syntax.Begin:
 		_, err := c.BeginTx(ctx, driver.TxOptions{ReadOnly: s.Access == "read only" || c.writes == nil})
@@ -273,9 +273,9 @@ func (c *conn) control(ctx context.Context, st sql.Statement) (done bool, err er
 func (c *conn) finish(ctx context.Context, commit bool) error {
 	switch {
 	case !c.open(): // PostgreSQL warns; but here whoever spoke to a pool may have had another connection for his BEGIN
-		return sqlstate.New(sqlstate.NoTransaction, "there is no transaction in progress on this connection: begin it with BeginTx, or take a Conn for all of it")
+		return sqlstate.New(sqlstate.NoTransaction, "there is no transaction in progress on this connection; begin it with BeginTx, or use one Conn for the entire transaction")
 	case !c.byHand:
-		return sqlstate.New(sqlstate.ActiveTransaction, "this transaction was begun by BeginTx, and is ended by its Commit or Rollback")
+		return sqlstate.New(sqlstate.ActiveTransaction, "this transaction was started with BeginTx; end it with Commit or Rollback")
 	case c.tx != nil && commit:
 		return c.tx.commit(ctx)
 	case c.tx != nil:

@@ -45,7 +45,7 @@ func (c *changes) add(st syntax.Statement, n int64, all bool) error {
 	switch st := st.(type) {
 	case *syntax.Insert:
 		if want := given(st); all && want >= 0 && n != want {
-			return fmt.Errorf("%w: it says that %d rows were inserted, and the statement has %d", client.ErrLie, n, want)
+			return fmt.Errorf("%w: the server reports %d inserted rows, but the statement has %d", client.ErrLie, n, want)
 		}
 		if n == 0 {
 			return nil
@@ -133,28 +133,28 @@ func (c changes) least() (n int64) {
 func (c *conn) kept(ctx context.Context, since uint64, done changes) error {
 	var text string
 	if err := c.writer.Conn().QueryRow(ctx, "SHOW graven.record").Scan(&text); err != nil {
-		return fmt.Errorf("the server says that it has committed, and not which record: %w", err)
+		return fmt.Errorf("the server reports a commit, but not its record number: %w", err)
 	}
 	seq, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return fmt.Errorf("%w: it says that record %q was written", client.ErrLie, text)
+		return fmt.Errorf("%w: the server reports %q as the number of the committed record", client.ErrLie, text)
 	}
 	if seq == c.written {
 		if done.least() > 0 || done.defined || done.some {
-			return fmt.Errorf("%w: it says that something was changed, and names no record of it", client.ErrLie)
+			return fmt.Errorf("%w: the server reports a change, but names no record for it", client.ErrLie)
 		}
 		return nil
 	}
 	c.written = seq
 	if seq < since {
-		return fmt.Errorf("%w: it says that the change is record %d, which is older than the change", client.ErrLie, seq)
+		return fmt.Errorf("%w: the server reports record %d for the change, but that record is older than the change", client.ErrLie, seq)
 	}
 	r, err := c.client.Record(ctx, seq)
 	if err == nil {
 		err = c.shows(ctx, seq, r.Record.Body, done)
 	}
 	if err != nil {
-		return fmt.Errorf("the server says that it committed record %d, and the proof of it failed: %w", seq, err)
+		return fmt.Errorf("the server reports that it committed record %d, but the proof failed: %w", seq, err)
 	}
 	return nil
 }
@@ -163,11 +163,11 @@ func (c *conn) kept(ctx context.Context, since uint64, done changes) error {
 func (c *conn) shows(ctx context.Context, seq uint64, body record.Body, done changes) error {
 	t, is := body.(*record.Tx)
 	if !is {
-		return fmt.Errorf("%w: it is no transaction", client.ErrLie)
+		return fmt.Errorf("%w: the record is not a transaction", client.ErrLie)
 	}
 	if t.Wide != nil { // its ops are elsewhere, and as much as was written: their number must do
 		if least := done.least(); t.Wide.Count < uint64(least) {
-			return fmt.Errorf("%w: it has %d ops, for %d rows", client.ErrLie, t.Wide.Count, least)
+			return fmt.Errorf("%w: the record has %d ops, too few for %d rows", client.ErrLie, t.Wide.Count, least)
 		}
 		return nil
 	}
@@ -180,7 +180,7 @@ func (c *conn) shows(ctx context.Context, seq uint64, body record.Body, done cha
 		return n
 	}
 	if done.defined && written([]byte("/catalog")) == 0 {
-		return fmt.Errorf("%w: it has no definition", client.ErrLie)
+		return fmt.Errorf("%w: the record contains no schema change", client.ErrLie)
 	}
 	for name, rows := range done.rows {
 		least := rows.least()
@@ -192,7 +192,7 @@ func (c *conn) shows(ctx context.Context, seq uint64, body record.Body, done cha
 			return err
 		}
 		if n := written(prefix); n < least {
-			return fmt.Errorf("%w: it has %d rows of table %q, and changed were %d", client.ErrLie, n, name, least)
+			return fmt.Errorf("%w: the record has %d rows of table %q, but %d were changed", client.ErrLie, n, name, least)
 		}
 		c.tables[name] = prefix
 	}

@@ -279,7 +279,7 @@ func (w view) bytes(e graven.Entry) ([]byte, error) {
 		if value, there := p.Values[e.Value]; there {
 			return value, nil
 		}
-		return nil, fmt.Errorf("%w: the value of key %q did not come", client.ErrLie, e.Key)
+		return nil, fmt.Errorf("%w: the server did not send the value of key %q", client.ErrLie, e.Key)
 	}
 	// A long one comes by itself, and is asked for by the op that wrote it.
 	r, err := w.Client.Record(w.Context, e.Seq)
@@ -288,7 +288,7 @@ func (w view) bytes(e graven.Entry) ([]byte, error) {
 	}
 	tx, ok := r.Record.Body.(*record.Tx)
 	if !ok {
-		return nil, fmt.Errorf("%w: record %d is no transaction", graven.ErrDamaged, e.Seq)
+		return nil, fmt.Errorf("%w: record %d is not a transaction", graven.ErrDamaged, e.Seq)
 	}
 	ops, err := w.Client.Ops(w.Context, e.Seq, tx)
 	if err != nil {
