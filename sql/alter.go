@@ -70,7 +70,7 @@ func (d *definer) change(t *table, c syntax.Change) error {
 		return d.retype(t, column, c)
 	case "identity":
 		if column.Identity != "" || column.Default != "" {
-			return sqlstate.New(sqlstate.NotInState, "column %q of relation %q has a default or is an identity column already", column.Name, t.Name)
+			return sqlstate.New(sqlstate.NotInState, "column %q of relation %q already has a default or is an identity column", column.Name, t.Name)
 		}
 		if !column.NotNull {
 			return sqlstate.New(sqlstate.NotInState, "column %q of relation %q must be declared NOT NULL before identity can be added", column.Name, t.Name)

@@ -380,7 +380,7 @@ func (b *binder) inQuery(x *syntax.In, s *scope, not string) (*node, error) {
 		return nil, err
 	}
 	if len(columns) != len(nodes) {
-		return nil, b.wrong(x.At, sqlstate.Syntax, "subquery has %d columns, wanted %d", len(columns), len(nodes))
+		return nil, b.wrong(x.At, sqlstate.Syntax, "subquery has %d columns, expected %d", len(columns), len(nodes))
 	}
 	var lefts, rights []string
 	name := b.relationName()

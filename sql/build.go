@@ -12,11 +12,11 @@ import (
 )
 
 // errMany: a statement changes more keys than one transaction may.
-var errMany = errors.New("more keys than a transaction may change")
+var errMany = errors.New("the transaction changes too many keys")
 
 func tooMany() error {
-	e := sqlstate.New(sqlstate.LimitExceeded, "a transaction changes at most %d keys; each row is one, and one more for each index", record.MaxOps)
-	e.Hint, e.Cause = "Do it in parts, each a transaction; DROP TABLE takes one of any size.", errMany
+	e := sqlstate.New(sqlstate.LimitExceeded, "a transaction can change at most %d keys; each row counts as one, plus one for each index", record.MaxOps)
+	e.Hint, e.Cause = "Split the work into several transactions. DROP TABLE works on a table of any size.", errMany
 	return e
 }
 
@@ -49,7 +49,7 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 				i = slices.IndexFunc(t.Indexes, func(x index) bool { return x.Number == made.Number })
 			}
 			if i < 0 {
-				return sqlstate.New(sqlstate.UndefinedObject, "index %q was dropped while it was made", made.Name)
+				return sqlstate.New(sqlstate.UndefinedObject, "index %q was dropped while it was being built", made.Name)
 			}
 			return do(d, t, &t.Indexes[i])
 		})

@@ -147,7 +147,7 @@ func (b *binder) aggregate(x *syntax.Call, s *scope) (*node, error) {
 	if x.Within || ordered[name] {
 		switch {
 		case !x.Within:
-			return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "function %s wants WITHIN GROUP", name)
+			return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "function %s requires WITHIN GROUP", name)
 		case !ordered[name]:
 			return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "function %s cannot have WITHIN GROUP", name)
 		case x.Over != nil, x.Distinct:
@@ -162,7 +162,7 @@ func (b *binder) aggregate(x *syntax.Call, s *scope) (*node, error) {
 	if all := native(types.Type{}, "", args...); x.Over == nil {
 		switch {
 		case all.far && all.cols == nil:
-			return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "an aggregate of columns of the query around is not supported")
+			return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "an aggregate over columns of an outer query is not supported")
 		case s.inside:
 			return nil, b.wrong(x.At, sqlstate.Grouping, "aggregate function calls cannot be nested")
 		case s.noAggs != "":
@@ -290,7 +290,7 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 			return none()
 		}
 		if x.Distinct && !d.isConst {
-			return "", bigint, b.wrong(x.At, sqlstate.FeatureNotSupported, "string_agg(DISTINCT) wants a delimiter that is the same for all rows")
+			return "", bigint, b.wrong(x.At, sqlstate.FeatureNotSupported, "string_agg(DISTINCT) requires a delimiter that is the same for all rows")
 		}
 		if x.Distinct { // the engine knows DISTINCT of one argument: the delimiter comes later
 			return "collect(DISTINCT " + b.ordered(b.asArray(a)) + ")", types.ArrayOf(types.Of(types.Text)), nil

@@ -164,7 +164,7 @@ func (t *table) numbersOf(names []string) (numbers []int, err error) {
 // known refuses to change a table, or its rows, where that might break a rule.
 func (t *table) known() error {
 	if t.newer {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "table %q has rules that this program does not know, so it only reads it", t.Name)
+		return sqlstate.New(sqlstate.FeatureNotSupported, "table %q has rules that this version of graven does not know, so it is read-only", t.Name)
 	}
 	return nil
 }
@@ -176,7 +176,7 @@ func readTable(text []byte) (*table, error) {
 	strict.DisallowUnknownFields()
 	t.newer = strict.Decode(&table{}) != nil
 	if err := json.Unmarshal(text, t); err != nil {
-		return nil, sqlstate.New(sqlstate.DataCorrupted, "the document of a table cannot be read: %v", err)
+		return nil, sqlstate.New(sqlstate.DataCorrupted, "a table definition cannot be read: %v", err)
 	}
 	for i := range t.Columns {
 		c := &t.Columns[i]
@@ -197,7 +197,7 @@ func readCatalog(r *reader) (*catalog, error) {
 	// Whoever holds the vault could write definitions of which one reader takes the one, and the next one another.
 	alone := func(key, prefix, name string, number int64) error {
 		if key != string(docKey(prefix, name)) || taken[name] || taken[number] {
-			return sqlstate.New(sqlstate.DataCorrupted, "its name %q is that of another key, or something else has that name or its number %d", name, number)
+			return sqlstate.New(sqlstate.DataCorrupted, "the name %q does not match the key, or another object has that name or the number %d", name, number)
 		}
 		taken[name], taken[number] = true, true
 		return nil
@@ -215,12 +215,12 @@ func readCatalog(r *reader) (*catalog, error) {
 			continue
 		}
 		if err := proven.CheckDefinition(text); err != nil {
-			return nil, sqlstate.New(sqlstate.DataCorrupted, "the document at %q: %v", key, err)
+			return nil, sqlstate.New(sqlstate.DataCorrupted, "the definition at %q: %v", key, err)
 		}
 		switch {
 		case key == catalogKey:
 			if err = json.Unmarshal(text, &c.counters); err == nil && c.V != format {
-				err = sqlstate.New(sqlstate.FeatureNotSupported, "the tables are of version %d, and this program knows version %d", c.V, format)
+				err = sqlstate.New(sqlstate.FeatureNotSupported, "the tables have format version %d, but this version of graven supports version %d", c.V, format)
 			}
 		case strings.HasPrefix(key, tablePrefix):
 			var t *table

@@ -54,7 +54,7 @@ func (r *reader) check(t *table) (rows int64, err error) {
 			if has, err := r.text(it); err != nil {
 				return err
 			} else if !bytes.Equal(has, want) {
-				return sqlstate.New(sqlstate.IndexCorrupted, "index %q of table %q says %q at %q, where the row at %q wants %q", x.Name, t.Name, has, at, key, want)
+				return sqlstate.New(sqlstate.IndexCorrupted, "index %q of table %q has %q at %q, but the row at %q requires %q", x.Name, t.Name, has, at, key, want)
 			}
 		}
 		return nil

@@ -103,10 +103,10 @@ func (c *CopyIn) Told(err error) error {
 	}
 	with := *said
 	if many {
-		with.Hint = "Outside of a transaction, and with SET graven.copy_in_parts = on, COPY commits some rows at a time."
+		with.Hint = "Outside a transaction, and with SET graven.copy_in_parts = on, COPY commits in batches of rows."
 		return &with
 	}
-	with.Detail = strings.TrimSpace(said.Detail + " " + itoa(c.rows) + " rows before are committed: graven.copy_in_parts is on.")
+	with.Detail = strings.TrimSpace(said.Detail + " " + itoa(c.rows) + " earlier rows were committed, because graven.copy_in_parts is on.")
 	return &with
 }
 

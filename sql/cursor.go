@@ -50,7 +50,7 @@ func (s *Session) declare(st *syntax.Declare, kinds []types.Type, args []any) er
 // open begins a query whose rows are to come when they are asked for.
 func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, args []any) (err error) {
 	if len(s.txn.cursors) >= maxCursors {
-		return sqlstate.New(sqlstate.LimitExceeded, "a transaction has at most %d cursors", maxCursors)
+		return sqlstate.New(sqlstate.LimitExceeded, "a transaction can have at most %d cursors", maxCursors)
 	}
 	own, err := s.db.Session(s.actor)
 	if err != nil {
@@ -92,7 +92,7 @@ func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, arg
 }
 
 // ErrEnough ends a statement whose other rows are not wanted. It fails nothing.
-var ErrEnough = errors.New("there are enough rows")
+var ErrEnough = errors.New("enough rows have been read")
 
 // Streams reports whether the rows of a statement can come when they are asked for: it is a query in a transaction.
 func (p *Prepared) Streams() bool {
@@ -260,14 +260,14 @@ func (s *Session) name(st *syntax.Prepare) error {
 	switch st.Of.Statement.(type) {
 	case *syntax.Query, *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Chain:
 	default:
-		return sqlstate.New(sqlstate.Syntax, "PREPARE takes SELECT, VALUES, INSERT, UPDATE and DELETE")
+		return sqlstate.New(sqlstate.Syntax, "PREPARE supports only SELECT, VALUES, INSERT, UPDATE and DELETE")
 	}
 	size := len(st.Of.Text)
 	for _, p := range s.statements {
 		size += len(p.parsed.Text)
 	}
 	if len(s.statements) >= maxNamed || size > maxNamedText {
-		return sqlstate.New(sqlstate.LimitExceeded, "a session has at most %d prepared statements, of %d bytes together", maxNamed, maxNamedText)
+		return sqlstate.New(sqlstate.LimitExceeded, "a session can have at most %d prepared statements, with %d bytes in total", maxNamed, maxNamedText)
 	}
 	p, err := s.Prepare(st.Of, st.Types)
 	if err != nil {
@@ -301,7 +301,7 @@ func (s *Session) execute(ctx context.Context, st *syntax.Execute, text string, 
 			n, err = b.cast(n, p.Params()[i], assigned)
 		}
 		if err == nil && !n.settled() {
-			err = sqlstate.New(sqlstate.FeatureNotSupported, "parameters of EXECUTE that are queries are not supported")
+			err = sqlstate.New(sqlstate.FeatureNotSupported, "a subquery as a parameter of EXECUTE is not supported")
 		}
 		if err == nil {
 			args[i], err = n.eval(b.env, nil)

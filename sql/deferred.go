@@ -46,7 +46,7 @@ func (s *Session) defers(f foreignKey) bool {
 func (w *writer) owe(child *table, f foreignKey, of *table, columns []int, row []any, gone bool) error {
 	t := w.session.txn
 	if len(t.owed) == maxOwed {
-		return sqlstate.New(sqlstate.LimitExceeded, "more than %d rows wait for the end of the transaction; SET CONSTRAINTS ALL IMMEDIATE looks at them", maxOwed)
+		return sqlstate.New(sqlstate.LimitExceeded, "more than %d rows have deferred constraint checks; run SET CONSTRAINTS ALL IMMEDIATE to check them now", maxOwed)
 	}
 	o := owed{child: child.Number, parent: w.catalog.tables[f.Table].Number, columns: f.Columns, refs: f.Refs, gone: gone}
 	for _, n := range columns {

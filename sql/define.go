@@ -114,8 +114,8 @@ func canonical(text []byte) (out []byte) {
 // and a unique one over those that it names. was is the name that others know the table by.
 func (d *definer) needed(t *table, was string) error {
 	wrong := func(f foreignKey, of string) error {
-		e := sqlstate.New(sqlstate.DependentObjects, "cannot do so because foreign key %s of table %s depends on it", f.Name, of)
-		e.Hint = "Drop the foreign key first, or make another index over the same columns."
+		e := sqlstate.New(sqlstate.DependentObjects, "cannot change this definition because foreign key %s of table %s depends on it", f.Name, of)
+		e.Hint = "Drop the foreign key first, or create another index on the same columns."
 		return e
 	}
 	for _, f := range t.Foreign {
@@ -473,8 +473,8 @@ func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
 	}
 	if err := d.free(name); err != nil {
 		if t := d.indexNamed(name); t != nil && slices.ContainsFunc(t.Indexes, func(x index) bool { return x.Name == name && x.Building }) {
-			e := sqlstate.New(sqlstate.NotInState, "index %q has not all rows yet", name)
-			e.Hint = "Somebody makes it now, or was broken off; then DROP INDEX it, and make it again."
+			e := sqlstate.New(sqlstate.NotInState, "index %q is not completely built", name)
+			e.Hint = "Another session is building it, or the build was interrupted. If it was interrupted, use DROP INDEX and create the index again."
 			return e
 		}
 		return d.session.unless(st.IfNotExists, err)
@@ -532,7 +532,7 @@ func (d *definer) createView(st *syntax.CreateView) error {
 		return err
 	}
 	if takesNumbers(st.Query) { // who reads it must not have to be allowed to write
-		return sqlstate.New(sqlstate.FeatureNotSupported, "a view that takes numbers from a sequence is not supported")
+		return sqlstate.New(sqlstate.FeatureNotSupported, "a view that calls nextval or setval is not supported")
 	}
 	b := d.session.binder(d.catalog, st.Text)
 	_, columns, err := b.query(st.Query, nil)

@@ -109,7 +109,7 @@ func (p *pastRows) unlike(rows versions) versions {
 				text, err = v.text(p.table)
 			}
 			if size += len(text) + 100; err == nil && size > maxWrites {
-				err = sqlstate.New(sqlstate.LimitExceeded, "the rows that are compared have more than %d bytes; compare less at a time", maxWrites)
+				err = sqlstate.New(sqlstate.LimitExceeded, "the rows to compare exceed %d bytes; compare fewer rows at a time", maxWrites)
 			}
 			if err != nil {
 				yield(nil, err)

@@ -68,8 +68,8 @@ func (d *definer) readers(name string) (list []*view) {
 // unread refuses to give other names to what views read: their queries are text.
 func (d *definer) unread(name string) error {
 	for _, v := range d.readers(name) {
-		e := sqlstate.New(sqlstate.DependentObjects, "view %q reads %q by the names that it has", v.Name, name)
-		e.Hint = "Drop the view, and make it again with the new names."
+		e := sqlstate.New(sqlstate.DependentObjects, "view %q depends on the current names in %q", v.Name, name)
+		e.Hint = "Drop the view, and create it again with the new names."
 		return e
 	}
 	return nil

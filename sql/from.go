@@ -229,7 +229,7 @@ const rowID = "graven_key"
 // view writes a view's query in place of its name. Its tables are read at the position that the view is.
 func (b *binder) view(v *view, f *syntax.TableRef, alias string, s *scope) (string, error) {
 	if b.depth++; b.depth > 50 {
-		return "", b.wrong(f.Name.At, sqlstate.TooComplex, "view %q reads itself", v.Name)
+		return "", b.wrong(f.Name.At, sqlstate.TooComplex, "view %q refers to itself", v.Name)
 	}
 	defer func() { b.depth-- }()
 	list, err := syntax.Parse(v.Query)

@@ -106,7 +106,7 @@ func numbers(m registry) {
 // short refuses a value that would be too long before there is any memory for it.
 func short(n int) error {
 	if n < 0 || n > maxValue {
-		return sqlstate.New(sqlstate.LimitExceeded, "the value would have more than %d bytes", maxValue)
+		return sqlstate.New(sqlstate.LimitExceeded, "the value would exceed %d bytes", maxValue)
 	}
 	return nil
 }

@@ -158,7 +158,7 @@ func (b *binder) computedValues(c *change, v *syntax.Values) error {
 		columns = nil
 		for j, x := range row {
 			if d, is := x.(*syntax.Default); is {
-				return b.wrong(d.At, sqlstate.FeatureNotSupported, "DEFAULT beside a query in VALUES is not supported")
+				return b.wrong(d.At, sqlstate.FeatureNotSupported, "DEFAULT together with a subquery in VALUES is not supported")
 			}
 			n, err := b.expr(x, &scope{noAggs: "VALUES", noWindows: "VALUES"})
 			if err != nil {

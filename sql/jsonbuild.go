@@ -71,7 +71,7 @@ func (b *binder) document(a *node) (*node, error) {
 // rowDocument makes a row an object.
 func (b *binder) rowDocument(a *node) (*node, error) {
 	if a.fields == nil || a.typ.Array {
-		return nil, b.wrong(a.at, sqlstate.FeatureNotSupported, "this row cannot be made a document")
+		return nil, b.wrong(a.at, sqlstate.FeatureNotSupported, "this row cannot be converted to JSON")
 	}
 	parts := []*node{a}
 	for _, f := range a.fields {

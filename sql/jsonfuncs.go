@@ -252,7 +252,7 @@ func documentSets(m registry) {
 		return func(_ *env, a []any) (any, error) {
 			list, k := membersOf(a[0].(string))
 			if k != kind {
-				return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot call %s on a document that is no %s", of, map[json.Delim]string{'{': "object", '[': "array"}[kind])
+				return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot call %s on a JSON value that is not an %s", of, map[json.Delim]string{'{': "object", '[': "array"}[kind])
 			}
 			return rowsOf(func(yield func([]any) bool) {
 				for _, m := range list {
@@ -286,14 +286,14 @@ func records(doc string, many bool, columns []Column) (any, error) {
 	if many {
 		var kind json.Delim
 		if list, kind = membersOf(doc); kind != '[' {
-			return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot make rows of a document that is no array")
+			return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot convert a JSON value to rows unless it is an array")
 		}
 	}
 	rows := make([][]any, len(list))
 	for i, one := range list {
 		members, kind := membersOf(one.value)
 		if kind != '{' {
-			return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot make a row of a document that is no object")
+			return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot convert a JSON value to a row unless it is an object")
 		}
 		rows[i] = make([]any, len(columns))
 		for _, m := range members {

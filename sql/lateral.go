@@ -67,7 +67,7 @@ func (p *pack) Add(args []driver.Value) error {
 		}
 	}
 	if len(p.all) > maxValue {
-		return sqlstate.New(sqlstate.LimitExceeded, "a LATERAL query gives more than %d bytes for one row", maxValue)
+		return sqlstate.New(sqlstate.LimitExceeded, "a LATERAL query returns more than %d bytes for one row", maxValue)
 	}
 	return nil
 }

@@ -53,17 +53,17 @@ func (l *locks) take(ctx context.Context, s *Session, name lockName, until int, 
 	ctx, end := s.patience(ctx)
 	defer end()
 	if s.db.opts.ReadOnly {
-		return false, sqlstate.New(sqlstate.FeatureNotSupported, "advisory locks are taken where the database is written: nobody would hear of this one")
+		return false, sqlstate.New(sqlstate.FeatureNotSupported, "advisory locks are not supported on a read-only database; take the lock on the server that accepts writes")
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
 		h := l.held[name]
 		if h == nil && len(l.held) >= maxLocks {
-			return false, sqlstate.New(sqlstate.OutOfMemory, "there are %d advisory locks already", maxLocks)
+			return false, sqlstate.New(sqlstate.OutOfMemory, "the limit of %d advisory locks has been reached", maxLocks)
 		}
 		if h == nil && l.counts[s.actor] >= maxLocks/shareOfLocks {
-			return false, sqlstate.New(sqlstate.OutOfMemory, "%q has %d advisory locks already; give some back", s.actor, maxLocks/shareOfLocks)
+			return false, sqlstate.New(sqlstate.OutOfMemory, "%q already holds %d advisory locks; release some", s.actor, maxLocks/shareOfLocks)
 		}
 		if h == nil {
 			h = &lock{owner: s, freed: make(chan struct{})}

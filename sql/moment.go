@@ -49,7 +49,7 @@ func (s *Session) then(text string) (View, error) {
 	}
 	last, err := writtenAt(w, w.Seq()) // a clock that was set back is behind the log
 	if err == nil && v.(int64) > types.Moment(last) {
-		err = sqlstate.New(sqlstate.InvalidParameter, "AS OF %s: that is still to come", types.Format(types.Of(types.TimestampTZ), v))
+		err = sqlstate.New(sqlstate.InvalidParameter, "AS OF %s: that time is in the future", types.Format(types.Of(types.TimestampTZ), v))
 	}
 	return at, err
 }

@@ -59,7 +59,7 @@ const maxText = 8 << 20
 // native makes an expression that the engine computes, over others.
 func native(t types.Type, text string, over ...*node) *node {
 	if len(text) > maxText {
-		panic(sqlstate.New(sqlstate.TooComplex, "an expression is too long, or has others twice in it that lie in each other"))
+		panic(sqlstate.New(sqlstate.TooComplex, "an expression is too long, or expands too much because of its nested subexpressions"))
 	}
 	n := &node{typ: t, text: text, key: text}
 	for _, o := range over {

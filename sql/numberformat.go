@@ -75,7 +75,7 @@ func (f *numberFormat) add(key string) error {
 		key = "."
 	}
 	if f.has["EEEE"] || slices.ContainsFunc(strings.Fields(incompatible[key]), func(k string) bool { return f.has[k] }) {
-		return sqlstate.New(sqlstate.Syntax, "the format of a number cannot have %q here", key)
+		return sqlstate.New(sqlstate.Syntax, "a number format cannot have %q at this position", key)
 	}
 	if f.has["PR"] && (key == "MI" || key == "PL" || key == "SG") {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "PR together with %s is not supported", key)
@@ -191,7 +191,7 @@ func (f *numberFormat) write(number string, negative bool) (string, error) {
 			switch {
 			case number[0] == '#' || negative || f.has["."]:
 			case number == ".":
-				return "", sqlstate.New(sqlstate.BadText, "there is no number for the th")
+				return "", sqlstate.New(sqlstate.BadText, "the TH pattern requires a number")
 			default:
 				b.WriteString(ordinal(number, p.text == "TH"))
 			}
@@ -364,7 +364,7 @@ func (f *numberFormat) signed(text string) (string, error) {
 // read finds a number in a text. What stands for itself in the pattern passes over a letter of the text each.
 func (f *numberFormat) read(text string) (any, error) {
 	if f.has["EEEE"] || f.has["RN"] || f.has["V"] {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "EEEE, RN and V are not supported where a number is read")
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "EEEE, RN and V are not supported when parsing a number")
 	}
 	r := &numberReader{format: f, text: text, frac: -1}
 	for _, p := range f.parts {

@@ -137,7 +137,7 @@ func (s *Session) count(ctx context.Context, q *sequence, change func(r *reader,
 			}
 		}
 		if err == nil && now.Number != q.Number {
-			err = sqlstate.New(sqlstate.SerializationFailure, "sequence %q was dropped or renamed meanwhile", q.Name)
+			err = sqlstate.New(sqlstate.SerializationFailure, "sequence %q was concurrently dropped or renamed", q.Name)
 		}
 		if err == nil {
 			err = change(r, now, it.entry.Seq)

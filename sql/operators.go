@@ -55,7 +55,7 @@ func (b *binder) compare(op string, l, r *node, at int) (*node, error) {
 		return nil, b.noOperator(op, l, r, at)
 	}
 	if t.Kind == types.JSONB && strings.ContainsAny(op[:1], "<>") && op != "<>" {
-		return nil, b.wrong(at, sqlstate.FeatureNotSupported, "the order of jsonb is not supported")
+		return nil, b.wrong(at, sqlstate.FeatureNotSupported, "ordering jsonb values is not supported")
 	}
 	n := apply(op, types.Of(types.Bool), func(_ *env, args []any) (any, error) {
 		if args[0] == nil || args[1] == nil {
@@ -472,7 +472,7 @@ func matches(text, pattern string, escape rune, fold bool) (bool, error) {
 // maxSteps bounds the comparisons of a text with a pattern: nothing ends them before.
 const maxSteps = 500_000_000
 
-var tooSlow = sqlstate.New(sqlstate.LimitExceeded, "the pattern is too long for so long a text")
+var tooSlow = sqlstate.New(sqlstate.LimitExceeded, "the pattern is too long for a text of this length")
 
 // compile reads a regular expression that is meant for a text.
 func compile(flags, pattern, text string) (*regexp.Regexp, error) {

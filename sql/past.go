@@ -61,13 +61,13 @@ func (b *binder) diffTable(f *syntax.FuncRef) (text string, columns []*attribute
 	t := sides[1]
 	switch {
 	case t == nil && sides[0] == nil:
-		return "", nil, b.wrong(f.Call.At, sqlstate.UndefinedTable, "relation %q does not exist then", name)
+		return "", nil, b.wrong(f.Call.At, sqlstate.UndefinedTable, "relation %q does not exist at the requested position", name)
 	case t == nil: // it was dropped, or had another name
 		t, sides[1] = sides[0], at[1].catalog.tableNumbered(sides[0].Number)
 	case sides[0] == nil:
 		sides[0] = at[0].catalog.tableNumbered(t.Number)
 	case sides[0].Number != t.Number:
-		return "", nil, b.wrong(f.Call.At, sqlstate.FeatureNotSupported, "table %q was dropped and made anew between the two positions", name)
+		return "", nil, b.wrong(f.Call.At, sqlstate.FeatureNotSupported, "table %q was dropped and recreated between the two positions", name)
 	}
 	if sides[1] != nil {
 		t = sides[1]

@@ -403,7 +403,7 @@ func (p *Prepared) then(ctx context.Context, args []any, give func(row []any) er
 	return p.queryBy(ctx, old, args, give)
 }
 
-var errOtherColumns = sqlstate.New(sqlstate.FeatureNotSupported, "the table had other columns then; write the position into the statement, or name the columns that it has had since")
+var errOtherColumns = sqlstate.New(sqlstate.FeatureNotSupported, "the table had different columns at that position; write the position into the statement, or select only columns that it has had since then")
 
 // known is a binder for the statement that has the values of its parameters.
 func (p *Prepared) known(args []any) *binder {
@@ -458,7 +458,7 @@ func (s *Session) run(ctx context.Context, p *plan, now *reader, kinds []types.T
 			return err
 		}
 		if at == nil {
-			return sqlstate.New(sqlstate.InvalidParameter, "AS OF NULL: wanted a time, or the number of a record")
+			return sqlstate.New(sqlstate.InvalidParameter, "AS OF NULL: expected a time or a record number")
 		}
 		w, err := s.then(types.Format(n.typ, at))
 		if err != nil {
@@ -508,7 +508,7 @@ func (b *binder) position(f *syntax.TableRef) (m moment, err error) {
 		}
 	}
 	if !n.settled() || n.wild {
-		return m, b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF wants a value that is the same for all rows")
+		return m, b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF requires a value that is the same for all rows")
 	}
 	b.slots = append(b.slots, n)
 	m = moment{slot: len(b.slots), catalog: b.catalog}

@@ -19,7 +19,7 @@ func proofFunctions(m registry) {
 		"graven_proof": func(s *Session, query string) (any, error) { return s.db.prove(s, s.ctx, query) },
 		"graven_verify_url": func(s *Session, query string) (any, error) {
 			if s.db.opts.ProofURL == nil {
-				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "nobody serves proofs here: graven serve does")
+				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "proofs are not available here; use graven serve")
 			}
 			return s.db.opts.ProofURL(query), nil
 		},
@@ -169,7 +169,7 @@ func unchanged(asked, proven *reader, from, to []byte) error {
 		}
 	}
 	if !slices.Equal(versions[0], versions[1]) {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "record %d was committed together with others that have changed these rows; what the log has signed is what they were at %d", asked.view.Seq(), proven.view.Seq())
+		return sqlstate.New(sqlstate.FeatureNotSupported, "record %d was committed in a group with later records that changed these rows; the log has signed only their state at record %d", asked.view.Seq(), proven.view.Seq())
 	}
 	return nil
 }
@@ -226,7 +226,7 @@ func (t *table) readRange(r *reader) (from, to []byte, err error) {
 	return from, to, nil
 }
 
-var errManyRanges = sqlstate.New(sqlstate.FeatureNotSupported, "the query reads other things than one range of the table's primary key, and only that can be proven; ask for all rows, for one key, or for keys between two bounds")
+var errManyRanges = sqlstate.New(sqlstate.FeatureNotSupported, "only a query that reads one range of the table's primary key can be proven; select all rows, one key, or the keys between two bounds")
 
 // proveRange proves all rows of a range. wanted is how many the query has given.
 func (t *table) proveRange(r *reader, from, to []byte, wanted int) (any, error) {
@@ -243,7 +243,7 @@ func (t *table) proveRange(r *reader, from, to []byte, wanted int) (any, error) 
 		rows = append(rows, text)
 	}
 	if len(rows) != wanted {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "the query leaves out %d of the %d rows of the range that it reads, and that it does so rightly cannot be proven; use conditions on the primary key alone", len(rows)-wanted, len(rows))
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "the query filters out %d of the %d rows in the range that it reads, and that filter cannot be proven; use only conditions on the primary key", len(rows)-wanted, len(rows))
 	}
 	key := docKey(tablePrefix, t.Name)
 	it, _, err := r.get(key)

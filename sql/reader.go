@@ -67,7 +67,7 @@ func (h *held) add(row []any) error {
 	return nil
 }
 
-var tooMuch = sqlstate.New(sqlstate.LimitExceeded, "the transaction would write more than %d bytes; do it in parts", maxWrites)
+var tooMuch = sqlstate.New(sqlstate.LimitExceeded, "the transaction would write more than %d bytes; split it into smaller transactions", maxWrites)
 
 // sizeOf is about what a write takes.
 func sizeOf(key string, w *write) int {

@@ -103,7 +103,7 @@ func fits(re *regexp.Regexp, text string, all bool) ([][]int, error) {
 	}
 	found := re.FindAllStringSubmatchIndex(text, limit)
 	if all && len(found) == limit {
-		return nil, sqlstate.New(sqlstate.LimitExceeded, "the regular expression fits at more than %d places", limit)
+		return nil, sqlstate.New(sqlstate.LimitExceeded, "the regular expression matches more than %d times", limit)
 	}
 	return found, nil
 }

@@ -119,13 +119,13 @@ func (d *definer) retype(t *table, column *column, c syntax.Change) error {
 	}
 	for _, k := range t.Checks {
 		if comparesText(k.Expr, column.Name) {
-			return uses("check constraint " + k.Name + " compares it with a quoted value of the present type; drop that first")
+			return uses("check constraint " + k.Name + " compares it with a quoted value of the current type; drop the constraint first")
 		}
 	}
 	for _, o := range d.catalog.tables {
 		for _, f := range o.Foreign {
 			if o.Number == t.Number && slices.Contains(f.Columns, column.Number) || f.Table == t.Name && slices.Contains(f.Refs, column.Number) {
-				return uses("foreign key " + f.Name + " of table " + o.Name + " rests on it; drop that first")
+				return uses("foreign key " + f.Name + " of table " + o.Name + " depends on it; drop the foreign key first")
 			}
 		}
 	}

@@ -188,7 +188,7 @@ func (t *table) appendValues(key []byte, numbers []int, values []any) (_ []byte,
 		}
 	}
 	if len(key) > maxKey {
-		return nil, sqlstate.New(sqlstate.LimitExceeded, "a key of table %q has %d bytes; it may have %d", t.Name, len(key), maxKey)
+		return nil, sqlstate.New(sqlstate.LimitExceeded, "a key of table %q has %d bytes; the limit is %d", t.Name, len(key), maxKey)
 	}
 	return key, nil
 }
@@ -205,7 +205,7 @@ func (t *table) indexKey(x *index, values []any, row []byte) (key, text []byte, 
 		return key, id, nil
 	}
 	if key = append(key, id...); len(key) > maxKey {
-		return nil, nil, sqlstate.New(sqlstate.LimitExceeded, "a key of index %q has %d bytes; it may have %d", x.Name, len(key), maxKey)
+		return nil, nil, sqlstate.New(sqlstate.LimitExceeded, "a key of index %q has %d bytes; the limit is %d", x.Name, len(key), maxKey)
 	}
 	return key, []byte{}, nil
 }

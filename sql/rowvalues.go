@@ -259,7 +259,7 @@ func (b *binder) rowQuery(op string, l *syntax.Row, r *syntax.Scalar, s *scope, 
 		return nil, err
 	}
 	if len(columns) != len(l.List) {
-		return nil, b.wrong(at, sqlstate.Syntax, "subquery has %d columns, wanted %d", len(columns), len(l.List))
+		return nil, b.wrong(at, sqlstate.Syntax, "subquery has %d columns, expected %d", len(columns), len(l.List))
 	}
 	list, err := b.exprs(l.List, s)
 	if err != nil {
@@ -335,7 +335,7 @@ func (b *binder) rowIn(x *syntax.In, l *syntax.Row, s *scope) (n *node, err erro
 	for _, e := range x.List {
 		r, ok := e.(*syntax.Row)
 		if !ok {
-			return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "IN of a row and something else is not supported")
+			return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "IN between a row and a value that is not a row is not supported")
 		}
 		one, err := b.rows("=", l.List, r.List, s, x.At)
 		if err != nil {

@@ -290,7 +290,7 @@ func (c *cursor) load() error {
 		}
 		var there bool
 		if it, there, err = c.reader.get(key); err != nil || !there {
-			return fmt.Errorf("an entry %q of an index names row %q, and there is none: %w", c.at.key, key, err)
+			return fmt.Errorf("index entry %q refers to row %q, which does not exist: %w", c.at.key, key, err)
 		}
 	}
 	var err error

@@ -259,7 +259,7 @@ func (d *definer) own(q sequence, o syntax.Sequenced) error {
 			return sqlstate.New(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", o.Owner.Name, t.Name)
 		}
 		if c.Identity != "" {
-			return sqlstate.New(sqlstate.FeatureNotSupported, "column %q of table %q is an identity column, and has a sequence", c.Name, t.Name)
+			return sqlstate.New(sqlstate.FeatureNotSupported, "column %q of table %q is an identity column, and already has a sequence", c.Name, t.Name)
 		}
 		q.Table, q.Column = t.Number, c.Number
 	}
@@ -314,7 +314,7 @@ func (d *definer) dropSequences(t *table, column int) error {
 			for _, o := range sorted(d.catalog.tables) {
 				for _, c := range o.Columns {
 					if o.Number != t.Number && slices.Contains(sequencesIn(c.Default), q.Name) {
-						e := sqlstate.New(sqlstate.DependentObjects, "cannot drop sequence %s of table %s because column %s of table %s takes its numbers", q.Name, t.Name, c.Name, o.Name)
+						e := sqlstate.New(sqlstate.DependentObjects, "cannot drop sequence %s of table %s because column %s of table %s depends on it", q.Name, t.Name, c.Name, o.Name)
 						e.Hint = "Drop that column's default first."
 						return e
 					}

@@ -221,7 +221,7 @@ func (s *Session) began() time.Time {
 // tick counts a row that is looked at.
 func (s *Session) tick() error {
 	if s.rows++; s.db.opts.Rows > 0 && s.rows > s.db.opts.Rows {
-		return sqlstate.New(sqlstate.LimitExceeded, "the statement looks at more than %d rows", s.db.opts.Rows)
+		return sqlstate.New(sqlstate.LimitExceeded, "the statement reads more than %d rows", s.db.opts.Rows)
 	}
 	if s.rows&1023 == 0 {
 		return s.ctx.Err()
@@ -288,11 +288,11 @@ func (s *Session) catalogAt(w View) (*catalog, error) {
 func position(w View, text string) (View, error) {
 	if n, err := types.Parse(types.Of(types.Int8), text); err == nil {
 		if n.(int64) < 0 {
-			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: wanted 0 or more", text)
+			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: expected 0 or more", text)
 		}
 		at, err := w.At(uint64(n.(int64)))
 		if errors.Is(err, graven.ErrFuture) {
-			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: the newest is %d", text, w.Seq())
+			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: the newest record is %d", text, w.Seq())
 		}
 		return at, ledgerError(err)
 	}

@@ -153,7 +153,7 @@ func (b *binder) setCalls(f *syntax.FuncRef, s *scope) ([]*setCall, error) {
 func (b *binder) recordCall(f *syntax.FuncRef, is, many bool, s *scope) ([]*setCall, error) {
 	name, at := f.Call.Name.Name, f.Call.At
 	if !is || f.Types == nil {
-		return nil, b.wrong(at, sqlstate.Syntax, "functions that return \"record\" want the types of their columns, and %s has %d", name, len(f.Types))
+		return nil, b.wrong(at, sqlstate.Syntax, "functions that return \"record\" require a column definition list, and %s has %d column definitions", name, len(f.Types))
 	}
 	args, err := b.exprs(f.Call.Args, s)
 	if err != nil {
@@ -198,7 +198,7 @@ type setList struct {
 // setItem is a function that returns rows where a value stands.
 func (b *binder) setItem(x *syntax.Call, s *scope) (*node, error) {
 	if s.sets == nil {
-		return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "set-returning functions are not supported here; %s can stand in FROM", x.Name)
+		return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "set-returning functions are not supported here; use %s in FROM", x.Name)
 	}
 	within := *s
 	within.sets = nil
@@ -285,7 +285,7 @@ func (t *setTable) Choose(q engine.Question) engine.Choice {
 // Scan implements [engine.Table].
 func (t *setTable) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
 	if plan == "" {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "a function in FROM wants columns of a table that cannot be read before it")
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "a function in FROM requires columns of a table that cannot be read before it")
 	}
 	c := &setCursor{table: t}
 	for _, call := range t.calls {

@@ -98,7 +98,7 @@ func (s *Session) access(mode string) error {
 	switch {
 	case mode == "read only":
 	case !t.reader.watched:
-		return sqlstate.New(sqlstate.ReadOnlyTransaction, "nothing can be written in the past")
+		return sqlstate.New(sqlstate.ReadOnlyTransaction, "a transaction that reads the past cannot write")
 	case len(t.savepoints) > 0:
 		return sqlstate.New(sqlstate.ActiveTransaction, "cannot set transaction read-write mode inside a read-only transaction")
 	case t.asked:
@@ -151,11 +151,11 @@ func (s *Session) set(st *syntax.Set) error {
 		return s.access(map[string]string{"on": "read only", "off": "read write"}[value])
 	}
 	if len(value) > 64<<10 || !ok && len(s.settings) > 1000 {
-		return sqlstate.New(sqlstate.LimitExceeded, "parameter %.80q: a session has at most 1,000, of 64 KiB each", st.Name)
+		return sqlstate.New(sqlstate.LimitExceeded, "parameter %.80q: a session can have at most 1,000 parameters, of at most 64 KiB each", st.Name)
 	}
 	if t := s.txn; t != nil && len(t.savepoints) > 0 {
 		if t.kept += 160*len(s.settings) + len(value); t.kept > maxWrites {
-			return sqlstate.New(sqlstate.LimitExceeded, "the transaction sets too much behind savepoints")
+			return sqlstate.New(sqlstate.LimitExceeded, "the transaction changes too many settings after savepoints")
 		}
 	}
 	s.put(st.Name, value, st.Local || st.Name == "transaction_isolation")

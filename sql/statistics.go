@@ -177,7 +177,7 @@ func exactSpread(values []any, n, by int64, root bool) (any, error) {
 func squareRoot(d types.Decimal) (any, error) {
 	digits, ok := new(big.Int).SetString(strings.Replace(d.String(), ".", "", 1), 10)
 	if !ok {
-		return nil, sqlstate.New(sqlstate.Internal, "%s is no number", d)
+		return nil, sqlstate.New(sqlstate.Internal, "%s is not a number", d)
 	}
 	digits.Mul(digits, new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(d.Scale())), nil))
 	root := new(big.Int).Sqrt(digits)

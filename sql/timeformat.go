@@ -201,7 +201,7 @@ func (c *clock) write(pattern string) (any, error) {
 			continue
 		}
 		if c.length && !strings.Contains(intervalKeys, " "+p.key+" ") {
-			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "the pattern %q of an interval is not supported", p.text)
+			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "the pattern %q is not supported for an interval", p.text)
 		}
 		n, digits := c.number(p.key)
 		if digits == 0 {
@@ -333,7 +333,7 @@ func (r *timeReader) spaces() {
 func (r *timeReader) field(p timePart, ends bool) error {
 	name := timeFields[p.key]
 	if name == "" {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "the pattern %q is not supported where a time is read", p.text)
+		return sqlstate.New(sqlstate.FeatureNotSupported, "the pattern %q is not supported when parsing a time", p.text)
 	}
 	if name == "half" || p.key == "HH12" || p.key == "HH" {
 		r.fields["twelve"] = 1

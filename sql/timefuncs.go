@@ -285,7 +285,7 @@ func truncated(name string, t time.Time) (time.Time, error) {
 		return at((y-1)/100*100+1, 1, 1, 0, 0, 0)
 	case "decade":
 		if y < 10 {
-			return t, sqlstate.New(sqlstate.FeatureNotSupported, "a decade that begins before Christ is not supported")
+			return t, sqlstate.New(sqlstate.FeatureNotSupported, "a decade that begins before year 1 is not supported")
 		}
 		return at(y/10*10, 1, 1, 0, 0, 0)
 	case "year":

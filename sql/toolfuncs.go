@@ -206,7 +206,7 @@ func similar(text, pattern, escape string) (any, error) {
 		switch {
 		case escaped:
 			if r == '"' {
-				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "parts of a pattern of SIMILAR TO are not supported")
+				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "escape-double-quote separators in a SIMILAR TO pattern are not supported")
 			}
 			if strings.ContainsRune(`\.+*?()|[]{}^$%_-`, r) {
 				b.WriteByte('\\')

@@ -112,7 +112,7 @@ func (b *binder) assignments(t *table, list []syntax.Assign, s *scope) (text str
 		_, is := value.(*syntax.Default)
 		switch {
 		case is && column.Identity != "":
-			return "", nil, nil, b.wrong(a.At, sqlstate.FeatureNotSupported, "a new number for column %q in an UPDATE is not supported", column.Name)
+			return "", nil, nil, b.wrong(a.At, sqlstate.FeatureNotSupported, "setting identity column %q to DEFAULT in an UPDATE is not supported", column.Name)
 		case is && column.Computed != "":
 			continue // it is computed anyway
 		case column.Identity == "always", column.Computed != "":

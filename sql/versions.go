@@ -126,7 +126,7 @@ func (v *pastRow) value(t *table, i int) (any, error) {
 	}
 	x, err := convert(x, was, is, explicitly)
 	if err != nil {
-		e := sqlstate.New(sqlstate.Of(err), "column %q had type %s at record %d, and what it had is no %s: %v", t.Columns[i].Name, was, v.entry.Seq, is, err)
+		e := sqlstate.New(sqlstate.Of(err), "column %q had type %s at record %d, and its value cannot be converted to %s: %v", t.Columns[i].Name, was, v.entry.Seq, is, err)
 		e.Hint = "Read it AS OF SYSTEM TIME " + itoa(int(v.entry.Seq)) + "."
 		return nil, e
 	}

@@ -228,7 +228,7 @@ func (w *writer) refers(a touched, f foreignKey) error {
 	}
 	parent := w.catalog.tables[f.Table]
 	if parent == nil {
-		return sqlstate.New(sqlstate.DataCorrupted, "foreign key %q names table %q, and there is none", f.Name, f.Table)
+		return sqlstate.New(sqlstate.DataCorrupted, "foreign key %q refers to table %q, which does not exist", f.Name, f.Table)
 	}
 	if err := w.uses(parent); err != nil { // the key may be found by another index soon
 		return err

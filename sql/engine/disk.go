@@ -11,7 +11,7 @@ import (
 )
 
 // ErrDisk is in errors about rows that need more room on disk than there is.
-var ErrDisk = errors.New("disk full: the rows that the statement orders, groups or compares take more room for temporary files than there is left for it")
+var ErrDisk = errors.New("disk full: not enough temporary disk space for the rows that the statement sorts, groups or compares")
 
 // maxDisk bounds the temporary files of all statements.
 const maxDisk = 8 << 30
@@ -68,7 +68,7 @@ func newDisk() (*disk, error) {
 	vfs.FzName, vfs.FxOpen = name, forC(d.open)
 	vfs.FszOsFile += 8
 	if code := sqlite3.Xsqlite3_vfs_register(tls, own, 0); code != sqlite3.SQLITE_OK {
-		return nil, fmt.Errorf("SQLite does not take a VFS: code %d", code)
+		return nil, fmt.Errorf("cannot register the SQLite VFS: code %d", code)
 	}
 	return d, nil
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrLimit is in errors about a statement or value that is too much for the engine.
-var ErrLimit = errors.New("the statement asks for too much")
+var ErrLimit = errors.New("the statement exceeds a limit")
 
 const (
 	// maxValue bounds a value, and a row that is kept to be ordered or grouped, in bytes.

@@ -6,7 +6,7 @@ import (
 )
 
 // ErrMemory is in errors about values that take too much of it.
-var ErrMemory = errors.New("out of memory: the values of the statement take more than there is left for it")
+var ErrMemory = errors.New("out of memory: the statement's values need more memory than is available to it")
 
 // Room is what all connections of a process have together, in bytes. Nobody gets more than he leaves for others: alone he
 // gets a half, and of ten each gets an eleventh.

@@ -60,7 +60,7 @@ func (p *parser) assigns() (list []Assign) {
 			p.takes("row")
 			p.want("(")
 			if p.is("select") {
-				p.refuse(at, "a row from a query in SET")
+				p.refuse(at, "assigning a row from a subquery in SET")
 			}
 			values := p.exprs()
 			p.want(")")
@@ -152,12 +152,12 @@ func (p *parser) copy() Statement {
 	if at := p.peek().at; p.takes("from") {
 		s.From = true
 		if !p.takes("stdin") {
-			p.refuse(at, "COPY FROM a file or a program of the server")
+			p.refuse(at, "COPY FROM a file or a program on the server")
 		}
 	} else {
 		p.want("to")
 		if !p.takes("stdout") {
-			p.refuse(at, "COPY TO a file or a program of the server")
+			p.refuse(at, "COPY TO a file or a program on the server")
 		}
 	}
 	p.takes("with")
@@ -234,7 +234,7 @@ func (p *parser) copy() Statement {
 		s.Delimiter = ","
 	}
 	if !s.CSV && s.Quote+s.Escape != "" || s.ForceQuote != nil && (!s.CSV || s.From) {
-		panic(sqlstate.New(sqlstate.FeatureNotSupported, "COPY quote, escape and force_quote are for CSV only, and the last for COPY TO"))
+		panic(sqlstate.New(sqlstate.FeatureNotSupported, "COPY quote, escape and force_quote require CSV format, and force_quote requires COPY TO"))
 	}
 	if s.Quote == "" {
 		s.Quote = `"`
@@ -244,7 +244,7 @@ func (p *parser) copy() Statement {
 	}
 	switch {
 	case s.Binary && (s.CSV || delimiter || s.Null != nil || s.Header):
-		panic(sqlstate.New(sqlstate.Syntax, "COPY in the binary format has no DELIMITER, NULL or HEADER"))
+		panic(sqlstate.New(sqlstate.Syntax, "COPY in binary format cannot have DELIMITER, NULL or HEADER"))
 	case len(s.Delimiter) != 1:
 		panic(sqlstate.New(sqlstate.FeatureNotSupported, "COPY delimiter must be a single one-byte character"))
 	case strings.ContainsAny(s.Delimiter, "\r\n") || !s.CSV && strings.Contains("\\.abcdefghijklmnopqrstuvwxyz0123456789", s.Delimiter) || s.CSV && s.Delimiter == s.Quote:

@@ -264,7 +264,7 @@ func (p *parser) timing(c *Constraint) {
 			panic(wrongAt(p.text, at, sqlstate.Syntax, "constraint declared INITIALLY DEFERRED must be DEFERRABLE"))
 		}
 		if c.Deferrable != "" && c.Kind != "foreign" {
-			p.refuse(at, "a DEFERRABLE constraint that is no foreign key")
+			p.refuse(at, "a DEFERRABLE constraint other than a foreign key")
 		}
 	}
 }
@@ -273,12 +273,12 @@ func (p *parser) action() string {
 	for _, a := range []string{"cascade", "restrict", "no action", "set null", "set default"} {
 		if p.takes(a) {
 			if p.is("(") {
-				p.refuse(p.peek().at, "an action for some of the columns")
+				p.refuse(p.peek().at, "a foreign key action with a column list")
 			}
 			return a
 		}
 	}
-	p.refuse(p.peek().at, "this action of a foreign key")
+	p.refuse(p.peek().at, "this foreign key action")
 	return ""
 }
 
@@ -311,7 +311,7 @@ func (p *parser) tableConstraint() *Constraint {
 	}
 	if p.timing(c); p.takes("not valid") {
 		if c.NotValid = true; c.Kind != "check" && c.Kind != "foreign" {
-			p.refuse(c.At, "NOT VALID for a key")
+			p.refuse(c.At, "NOT VALID for a primary key or unique constraint")
 		}
 	}
 	return c
@@ -363,7 +363,7 @@ func (p *parser) alter() Statement {
 		if p.takes(kind) {
 			r := &Rename{Kind: kind, IfExists: p.takes("if exists"), Name: p.qualified()}
 			if !p.takes("rename to") {
-				p.refuse(at, "ALTER "+strings.ToUpper(kind)+" but for its name")
+				p.refuse(at, "ALTER "+strings.ToUpper(kind)+" other than RENAME TO")
 			}
 			r.To = p.name()
 			return r

@@ -529,7 +529,7 @@ func (p *parser) arguments(c *Call) {
 		t := p.peek()
 		if op := p.ahead(1); op.kind == operator && (op.text == "=>" || op.text == ":=") {
 			if c.Name.Name != "make_interval" {
-				p.refuse(t.at, "an argument with a name, for function "+c.Name.Name)
+				p.refuse(t.at, "a named argument for function "+c.Name.Name)
 			}
 			name := p.name()
 			p.next()

@@ -39,7 +39,7 @@ func Parse(text string) (list []Parsed, err error) {
 			return nil, err
 		}
 		if p.tokens = append(p.tokens, t); len(p.tokens) > maxTokens {
-			return nil, wrongAt(text, t.at, sqlstate.TooComplex, "more than %d words and signs in a statement; send it in parts, or use COPY or an array for a parameter", maxTokens)
+			return nil, wrongAt(text, t.at, sqlstate.TooComplex, "the statement has more than %d tokens; split it, use COPY, or pass an array as a parameter", maxTokens)
 		}
 		if t.kind == end {
 			break
@@ -128,7 +128,7 @@ func (p *parser) refuse(at int, what string) {
 // roles refuses statements about users, and says where theirs are kept.
 func (p *parser) roles(verb string) {
 	if t := p.peek(); p.is("user") && !p.is("user mapping") || p.is("role") || p.is("group") {
-		panic(wrongAt(p.text, t.at, sqlstate.FeatureNotSupported, "%s %s is not supported: the server's grants say who may come in, and a password is a token", verb, strings.ToUpper(t.text)))
+		panic(wrongAt(p.text, t.at, sqlstate.FeatureNotSupported, "%s %s is not supported: access is controlled by the server's grants, and the password is an access token", verb, strings.ToUpper(t.text)))
 	}
 }
 
@@ -142,7 +142,7 @@ func (p *parser) deeper() func() {
 // chained refuses a chain of operators that is too long.
 func (p *parser) chained(n int) {
 	if n > maxChain {
-		panic(wrongAt(p.text, p.peek().at, sqlstate.TooComplex, "more than %d operators follow each other; for many values use IN or a table", maxChain))
+		panic(wrongAt(p.text, p.peek().at, sqlstate.TooComplex, "more than %d operators are chained; for many values, use IN or a table", maxChain))
 	}
 }
 

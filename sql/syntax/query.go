@@ -57,7 +57,7 @@ func (p *parser) changeWith() Statement {
 		}
 		c := &Chain{before, p.statement()}
 		if _, is := c.Then.(*CreateTableAs); is {
-			p.refuse(at, "SELECT INTO behind a WITH that changes rows")
+			p.refuse(at, "SELECT INTO after a WITH that changes rows")
 		}
 		return c
 	}
@@ -366,7 +366,7 @@ func (p *parser) joins(left From) From {
 		case p.is("using"):
 			p.next()
 			if j.Using = p.names(); p.is("as") {
-				p.refuse(p.peek().at, "a name for the columns of USING")
+				p.refuse(p.peek().at, "an alias for the columns of USING")
 			}
 		default:
 			p.fail(p.peek())
@@ -447,7 +447,7 @@ func (p *parser) definedAs(f *FuncRef) {
 // sample reads how many percent of a table's rows are wanted. It is a query that keeps each row by chance.
 func (p *parser) sample(r *TableRef, at int) From {
 	if !p.takes("system") && !p.takes("bernoulli") {
-		p.refuse(p.peek().at, "another method of TABLESAMPLE")
+		p.refuse(p.peek().at, "this TABLESAMPLE method")
 	}
 	p.want("(")
 	part := &Binary{"/", p.expr(), &Const{NumberConst, "100.0", at}, at}

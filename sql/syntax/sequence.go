@@ -96,7 +96,7 @@ func (p *parser) sequenced() (o Sequenced) {
 			}
 		case p.takes("no cycle"):
 		case p.is("cycle"):
-			p.refuse(p.peek().at, "a sequence that begins anew")
+			p.refuse(p.peek().at, "a sequence with CYCLE")
 		case p.takes("owned by none"):
 			o.OwnerNone = true
 		case p.takes("owned by"):

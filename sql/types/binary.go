@@ -54,7 +54,7 @@ func AppendBinary(dst []byte, t Type, v any) []byte {
 		}
 		return append(dst, x...)
 	}
-	panic("types: a value of no type")
+	panic("types: a value has no known type")
 }
 
 // appendBinaryDecimal writes groups of four digits, with the place of the first one.

@@ -292,7 +292,7 @@ func (d Decimal) Float() float64 {
 // DecimalOfFloat makes the number that PostgreSQL makes of a float: 15 digits of it, or 6 of a real.
 func DecimalOfFloat(t Type, f float64) (Decimal, error) {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
-		return Decimal{}, sqlstate.New(sqlstate.FeatureNotSupported, "numeric has no %s here", FormatFloat(f))
+		return Decimal{}, sqlstate.New(sqlstate.FeatureNotSupported, "%s is not supported for type numeric", FormatFloat(f))
 	}
 	return ParseDecimal(strconv.FormatFloat(f, 'g', map[bool]int{true: 6, false: 15}[t.Kind == Float4], 64))
 }

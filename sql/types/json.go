@@ -21,7 +21,7 @@ func FormatJSON(v any) (string, error) {
 
 func writeJSON(b *strings.Builder, v any) error {
 	if b.Len() > 64<<20 { // 1e1000000 takes a million bytes
-		return sqlstate.New(sqlstate.LimitExceeded, "the document would have more than 64 MiB")
+		return sqlstate.New(sqlstate.LimitExceeded, "the JSON value would exceed 64 MiB")
 	}
 	switch x := v.(type) {
 	case nil:

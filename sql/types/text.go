@@ -210,7 +210,7 @@ const maxParts = 4_000_000
 // which of two with one name, are PostgreSQL's.
 func parseJSON(t Type, s string) (any, error) {
 	if strings.Count(s, ",") > maxParts {
-		return nil, sqlstate.New(sqlstate.LimitExceeded, "a document with more than %d parts", maxParts)
+		return nil, sqlstate.New(sqlstate.LimitExceeded, "a JSON value has more than %d parts", maxParts)
 	}
 	dec := json.NewDecoder(strings.NewReader(s))
 	dec.UseNumber()
@@ -292,7 +292,7 @@ func Format(t Type, v any) string {
 	case Interval:
 		return x.String()
 	}
-	panic("types: a value of no type")
+	panic("types: a value has no known type")
 }
 
 // Cmp compares two values of one type, neither of which is nil.
@@ -333,7 +333,7 @@ func Cmp(t Type, a, b any) int {
 	case string:
 		return strings.Compare(x, b.(string))
 	}
-	panic("types: a value of no type")
+	panic("types: a value has no known type")
 }
 
 func boolInt(b bool) int {

@@ -112,7 +112,7 @@ func (c *conn) interruptible() (ctx context.Context, stop, end func()) {
 func (c *conn) serve(ctx context.Context) {
 	defer func() {
 		if r := recover(); r != nil {
-			c.server.opts.Logger.Error("a connection ended by a panic", "reason", r, "stack", string(debug.Stack()))
+			c.server.opts.Logger.Error("a connection was closed after a panic", "reason", r, "stack", string(debug.Stack()))
 		}
 		c.closePortals()
 		for name := range c.prepared {
@@ -182,7 +182,7 @@ func (c *conn) fail(err error, severity string) {
 		}
 	}
 	if e.Code == sqlstate.Internal {
-		c.server.opts.Logger.Error("a statement failed inside", "err", err)
+		c.server.opts.Logger.Error("a statement failed with an internal error", "err", err)
 	}
 	c.out.Send(response(severity, e))
 }
@@ -220,7 +220,7 @@ func (c *conn) handle(msg pgproto3.FrontendMessage) bool {
 		return true
 	case *pgproto3.FunctionCall:
 		c.session.Fail()
-		c.fail(sqlstate.New(sqlstate.FeatureNotSupported, "calls of functions by their numbers are not supported; use SELECT"), "ERROR")
+		c.fail(sqlstate.New(sqlstate.FeatureNotSupported, "fast-path function calls are not supported; use SELECT"), "ERROR")
 		c.ready()
 		return true
 	case *bad:

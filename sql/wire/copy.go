@@ -118,10 +118,10 @@ func (c *conn) copyIn(st *syntax.Copy) (err error) {
 			return sqlstate.New(sqlstate.Canceled, "COPY from stdin failed: %s", m.Message)
 		case *pgproto3.Flush, *pgproto3.Sync:
 		default:
-			return sqlstate.New(sqlstate.ProtocolViolation, "a message of type %T in a COPY", msg)
+			return sqlstate.New(sqlstate.ProtocolViolation, "unexpected message of type %T during COPY", msg)
 		}
 		if text.Len() > maxCopy {
-			return sqlstate.New(sqlstate.LimitExceeded, "a COPY of more than %d bytes; copy it in parts, as SET graven.copy_in_parts = on does with the text format", maxCopy)
+			return sqlstate.New(sqlstate.LimitExceeded, "the COPY data exceeds %d bytes; split it, or use the text format with SET graven.copy_in_parts = on", maxCopy)
 		}
 		if done || !in.InParts() || st.CSV || st.Binary || text.Len() < copyPart {
 			continue

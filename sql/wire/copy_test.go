@@ -182,7 +182,7 @@ func TestCopyInParts(t *testing.T) {
 	if !errors.As(err, &said) || said.Code != sqlstate.BadText {
 		t.Fatalf("a row is wrong: %v", err)
 	}
-	if err := c.QueryRow(t.Context(), "SELECT count(*) FROM a").Scan(&n); err != nil || n == 0 || !strings.HasPrefix(said.Detail, fmt.Sprint(n, " rows before are committed")) {
+	if err := c.QueryRow(t.Context(), "SELECT count(*) FROM a").Scan(&n); err != nil || n == 0 || !strings.HasPrefix(said.Detail, fmt.Sprint(n, " earlier rows were committed")) {
 		t.Errorf("%d rows have stayed, %v; the error says %q", n, err, said.Detail)
 	}
 	if _, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader("3\t2\n2\t1\n1\t\\N\n"), "COPY tree FROM STDIN"); err != nil {

@@ -43,7 +43,7 @@ func (c *conn) extended(msg pgproto3.FrontendMessage) (err error) {
 		c.out.Send(&pgproto3.CloseComplete{})
 		return err
 	}
-	return sqlstate.New(sqlstate.ProtocolViolation, "a message of type %T is not understood", msg)
+	return sqlstate.New(sqlstate.ProtocolViolation, "unsupported message of type %T", msg)
 }
 
 // forget lets go of the name of a prepared statement. The portals that run it go on.
@@ -149,7 +149,7 @@ func (c *conn) parse(m *pgproto3.Parse) error {
 			}
 			t, ok := types.ByOID(oid)
 			if !ok {
-				return sqlstate.New(sqlstate.UndefinedObject, "parameter $%d is of type %d, which this server has not", i+1, oid)
+				return sqlstate.New(sqlstate.UndefinedObject, "parameter $%d has type OID %d, which this server does not support", i+1, oid)
 			}
 			given[i] = t
 		}
@@ -409,7 +409,7 @@ func (c *conn) run(o *portal, most int) error {
 				return sql.ErrEnough
 			}
 			if kept > maxMessage {
-				return sqlstate.New(sqlstate.LimitExceeded, "the rows that are asked for in parts have more than %d bytes together; ask for all at once, or for fewer", maxMessage)
+				return sqlstate.New(sqlstate.LimitExceeded, "the rows held for a partial fetch exceed %d bytes; fetch all rows at once, or select fewer", maxMessage)
 			}
 			if err != nil {
 				return err

@@ -23,7 +23,7 @@ const vouched = "graven.vouched"
 // connection, and says nothing but the key.
 func (c *conn) forward(start *pgproto3.StartupMessage) error {
 	if !c.secure && !c.local() {
-		return sqlstate.New(sqlstate.BadAuthorization, "databases of this server are only open over TLS; connect with sslmode=require")
+		return sqlstate.New(sqlstate.BadAuthorization, "this server accepts database connections only over TLS; connect with sslmode=require")
 	}
 	database := start.Parameters["database"]
 	if database == "" {
@@ -74,7 +74,7 @@ func (c *conn) welcome(from *bufio.Reader, database string, known bool) error {
 		kind, size := head[0], int64(binary.BigEndian.Uint32(head[1:]))+1
 		if kind == 'R' && known {
 			if ask, err := from.Peek(9); err != nil || binary.BigEndian.Uint32(ask[5:]) != 0 {
-				return errors.New("it asks who the client is")
+				return errors.New("the upstream server requested authentication for a client that is already authenticated")
 			}
 		}
 		if kind != 'K' || size > maxGreeting {

@@ -38,7 +38,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 		}
 		name, _ := t.(string) // it is one
 		if fields[name] == nil {
-			return fmt.Errorf("field %.80q: wanted sql and args, each once", name)
+			return fmt.Errorf("field %.80q: expected sql and args, each at most once", name)
 		}
 		if err := in.Decode(fields[name]); err != nil {
 			return err
@@ -73,7 +73,7 @@ func AnswerJSON(ctx context.Context, db *sql.DB, actor string, may func(ctx cont
 	defer guard(&err)
 	requests, list, err := readRequests(body)
 	if err != nil {
-		return nil, sqlstate.New(sqlstate.Syntax, `the request is not {"sql": "…", "args": […]}, or a list of such: %v`, err)
+		return nil, sqlstate.New(sqlstate.Syntax, `the request must be {"sql": "…", "args": […]} or a list of such objects: %v`, err)
 	}
 	steps, err := stepsOf(requests)
 	if err != nil {
@@ -106,7 +106,7 @@ func AnswerJSON(ctx context.Context, db *sql.DB, actor string, may func(ctx cont
 
 func readRequests(body []byte) (requests []Request, list bool, err error) {
 	if !utf8.Valid(body) {
-		return nil, false, errors.New("it is not UTF-8")
+		return nil, false, errors.New("the body is not valid UTF-8")
 	}
 	list = bytes.HasPrefix(bytes.TrimLeft(body, " \t\r\n"), []byte("["))
 	in := json.NewDecoder(bytes.NewReader(body))
@@ -118,7 +118,7 @@ func readRequests(body []byte) (requests []Request, list bool, err error) {
 	}
 	if err == nil {
 		if _, behind := in.Token(); !errors.Is(behind, io.EOF) {
-			err = errors.New("there is more behind it")
+			err = errors.New("there is extra data after the JSON value")
 		}
 	}
 	return requests, list, err
@@ -148,10 +148,10 @@ func stepsOf(requests []Request) (steps []step, err error) {
 	for i, st := range steps {
 		switch st.Statement.Statement.(type) {
 		case *syntax.Copy:
-			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "COPY wants a client of PostgreSQL's protocol")
+			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "COPY requires a client that uses the PostgreSQL protocol")
 		case *syntax.Commit:
 			if i < len(steps)-1 { // if one of them failed, the answer would say so of all
-				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "COMMIT with statements behind it: a request is one transaction; send them in another one")
+				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "statements after COMMIT: a request is one transaction; send them in a separate request")
 			}
 		}
 	}
@@ -257,11 +257,11 @@ func (a *answerer) run(ctx context.Context, st step, alone bool, out *Answer) er
 			line[i] = toJSON(t, v)
 			a.size += len(line[i])
 			if (t.Kind == types.JSON || t.Kind == types.JSONB) && !json.Valid(line[i]) {
-				return sqlstate.New(sqlstate.TooComplex, "a document in the answer is too deep for JSON")
+				return sqlstate.New(sqlstate.TooComplex, "a JSON value in the result is nested too deeply")
 			}
 		}
 		if a.size > maxAnswer {
-			return sqlstate.New(sqlstate.LimitExceeded, "the answer has more than %d bytes; ask for less at a time, with LIMIT", maxAnswer)
+			return sqlstate.New(sqlstate.LimitExceeded, "the result exceeds %d bytes; use LIMIT to fetch fewer rows at a time", maxAnswer)
 		}
 		out.Rows = append(out.Rows, line)
 		return nil
@@ -298,7 +298,7 @@ func fromJSON(t types.Type, raw json.RawMessage) (any, error) {
 		}
 		return list, nil
 	case first == '[' || first == '{':
-		return nil, sqlstate.New(sqlstate.InvalidParameter, "%.80s for a parameter of type %s", raw, t)
+		return nil, sqlstate.New(sqlstate.InvalidParameter, "%.80s is not valid for a parameter of type %s", raw, t)
 	case first == '"':
 		if err := json.Unmarshal(raw, &text); err != nil {
 			return nil, err

@@ -43,7 +43,7 @@ func (s *Server) enter(c *conn, name string, trusted bool) error {
 		return sqlstate.New(sqlstate.TooManyConnections, "sorry, too many clients already")
 	}
 	if most := s.opts.Conns / shareOfConns; !trusted && u.conns >= most {
-		return sqlstate.New(sqlstate.TooManyConnections, "too many connections of this user: he has %d, and may have no more; close some", most)
+		return sqlstate.New(sqlstate.TooManyConnections, "too many connections for this user: the limit is %d; close some", most)
 	}
 	s.clients++
 	u.conns++
@@ -69,7 +69,7 @@ func (s *Server) hold(c *conn, n int) error {
 	defer s.mu.Unlock()
 	own, all := c.user.bytes+n, s.bytes+n
 	if n > 0 && (all > s.opts.Memory || c.user.bytes > 0 && own > s.opts.Memory/shareOfMemory) {
-		return sqlstate.New(sqlstate.OutOfMemory, "what is kept for this user's connections would take %d bytes, and for all users %d; the bounds are %d and %d: fetch or close what is open, or ask for all rows at once",
+		return sqlstate.New(sqlstate.OutOfMemory, "this user's connections would hold %d bytes, and all users' %d; the limits are %d and %d: fetch or close what is open, or fetch all rows at once",
 			own, all, s.opts.Memory/shareOfMemory, s.opts.Memory)
 	}
 	c.user.bytes, s.bytes, c.held = own, all, c.held+n

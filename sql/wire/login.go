@@ -58,7 +58,7 @@ func (c *conn) greet() (start *pgproto3.StartupMessage, ok bool, err error) {
 				return nil, false, err
 			}
 		default:
-			return nil, false, fmt.Errorf("a first message of type %T", msg)
+			return nil, false, fmt.Errorf("unexpected startup message of type %T", msg)
 		}
 	}
 }
@@ -136,7 +136,7 @@ func (c *conn) configure(given map[string]string) error {
 		}
 		name, value, ok := strings.Cut(word, "=")
 		if !ok {
-			return sqlstate.New(sqlstate.Syntax, "options %.200q: wanted -c name=value", given["options"])
+			return sqlstate.New(sqlstate.Syntax, "options %.200q: expected -c name=value", given["options"])
 		}
 		if err := c.session.Configure(strings.ReplaceAll(name, "-", "_"), value); err != nil {
 			return err
@@ -148,7 +148,7 @@ func (c *conn) configure(given map[string]string) error {
 // plain asks for the password as it is. Who could be heard by others is refused before he sends it.
 func (c *conn) plain() (string, error) {
 	if !c.secure && !c.local() {
-		return "", sqlstate.New(sqlstate.BadAuthorization, "this user's password is only taken over TLS; connect with sslmode=require")
+		return "", sqlstate.New(sqlstate.BadAuthorization, "this user's password is accepted only over TLS; connect with sslmode=require")
 	}
 	c.out.Send(&pgproto3.AuthenticationCleartextPassword{})
 	if err := c.out.Flush(); err != nil {
@@ -176,7 +176,7 @@ func keysOf(secret string) (keys scram.StoredCredentials, err error) {
 		var parts [3][]byte
 		fields := strings.FieldsFunc(kept, func(r rune) bool { return r == ':' || r == '$' })
 		if len(fields) != 1+len(parts) {
-			return keys, fmt.Errorf("a secret for SCRAM has %d parts, wanted %d", len(fields), 1+len(parts))
+			return keys, fmt.Errorf("a SCRAM secret has %d parts, expected %d", len(fields), 1+len(parts))
 		}
 		for i := range parts {
 			if parts[i], err = base64.StdEncoding.DecodeString(fields[i+1]); err != nil {

@@ -35,7 +35,7 @@ func malformed(kind byte, err error) error {
 func (c *conn) body(size uint32, most int) ([]byte, error) {
 	n := int64(size) - 4
 	if n < 0 || n > int64(most) {
-		return nil, sqlstate.New(sqlstate.ProtocolViolation, "a message cannot have a length of %d; the greatest is %d", int32(size), most+4)
+		return nil, sqlstate.New(sqlstate.ProtocolViolation, "invalid message length %d; the maximum is %d", int32(size), most+4)
 	}
 	if n <= maxGreeting {
 		b := make([]byte, n)
@@ -65,7 +65,7 @@ func (c *conn) first() (pgproto3.FrontendMessage, error) {
 		return nil, err
 	}
 	if len(b) < 4 {
-		return nil, sqlstate.New(sqlstate.ProtocolViolation, "a first message of %d bytes", len(b))
+		return nil, sqlstate.New(sqlstate.ProtocolViolation, "invalid startup message length: %d bytes", len(b))
 	}
 	var m pgproto3.FrontendMessage
 	switch code := binary.BigEndian.Uint32(b); code {
@@ -81,7 +81,7 @@ func (c *conn) first() (pgproto3.FrontendMessage, error) {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "unsupported frontend protocol %d.%d: server supports 3.0 and 3.2", code>>16, code&0xffff)
 	}
 	if err := m.Decode(b); err != nil {
-		return nil, sqlstate.New(sqlstate.ProtocolViolation, "a malformed first message: %v", err)
+		return nil, sqlstate.New(sqlstate.ProtocolViolation, "malformed startup message: %v", err)
 	}
 	return m, nil
 }
@@ -202,7 +202,7 @@ func (e *early) listen() error {
 		n, err := e.c.raw.Read(b)
 		if n > 0 {
 			if e.flood = e.c.server.hold(e.c, n); e.flood == nil && e.text.Len()+n > maxMessage {
-				e.flood = sqlstate.New(sqlstate.LimitExceeded, "more than %d bytes have come while a statement ran; wait for answers", maxMessage)
+				e.flood = sqlstate.New(sqlstate.LimitExceeded, "more than %d bytes arrived while a statement was running; wait for responses before sending more", maxMessage)
 			}
 			if e.flood != nil {
 				return e.flood

@@ -72,7 +72,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 			return nil
 		}
 		if err != nil { // such as too many open files: that passes
-			s.opts.Logger.Error("cannot take a connection", "err", err)
+			s.opts.Logger.Error("cannot accept a connection", "err", err)
 			time.Sleep(100 * time.Millisecond)
 			continue
 		}
@@ -144,6 +144,6 @@ func (s *Server) Close() {
 	select {
 	case <-ended:
 	case <-time.After(endWithin):
-		s.opts.Logger.Error("statements go on while the server ends")
+		s.opts.Logger.Error("statements are still running while the server shuts down")
 	}
 }
