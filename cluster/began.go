@@ -48,7 +48,7 @@ const beganFile = "began.json"
 const maxBegan = 64 << 10
 
 // ErrBegan says that a node without a log had one before.
-var ErrBegan = fmt.Errorf("this node has taken part already, and its log is gone, so it must not come back as the same: remove it from the cluster, and add it as a new one, with an empty store (graven cluster remove, graven cluster add): %w", graven.ErrConflict)
+var ErrBegan = fmt.Errorf("this node has been a member before and its log is gone, so it cannot rejoin under the same identity; remove it from the cluster and add it as a new node with an empty store (graven cluster remove, graven cluster add): %w", graven.ErrConflict)
 
 // blank reports whether a log holds nothing, or only the beginning of the directory.
 func blank(h *groups.Host) bool {
@@ -150,11 +150,11 @@ func (n *Node) ask(ctx context.Context, nodes []Member, enough int, log record.V
 			n.opts.Network.Know(nodes)
 		}
 		if names := strings.Join(missing, " "); names != said {
-			n.opts.Logger.Warn("this node has no log yet, and begins when others have said that it never had one: start them", "missing", names, "err", why)
+			n.opts.Logger.Warn("this node has no log yet and waits for other nodes to confirm that it never had one; start the missing nodes", "missing", names, "err", why)
 			said = names
 		}
 		if err := n.pause(ctx, 2*n.opts.Tick); err != nil {
-			return fmt.Errorf("this node did not begin: %w; before that it could not ask %s: %w", err, strings.Join(missing, ", "), why)
+			return fmt.Errorf("this node did not start: %w; it was still unable to reach %s: %w", err, strings.Join(missing, ", "), why)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func (n *Node) serveBegan(peer groups.NodeID, w http.ResponseWriter, r *http.Req
 		return err
 	}
 	if known != log {
-		return fmt.Errorf("node %d had the log %v, and comes with %v: %w", peer, known, log, graven.ErrConflict)
+		return fmt.Errorf("node %d previously had log %v, but now presents log %v: %w", peer, known, log, graven.ErrConflict)
 	}
 	self, err := n.identify()
 	if err != nil {
@@ -212,5 +212,5 @@ func (n *Node) firstLog(ctx context.Context, peer groups.NodeID, log record.Vaul
 			return *m.Log, nil
 		}
 	}
-	return log, fmt.Errorf("node %d: %w in the cluster: it was removed, or not added yet", peer, graven.ErrDenied)
+	return log, fmt.Errorf("node %d: %w by the cluster: the node was removed, or has not been added yet", peer, graven.ErrDenied)
 }

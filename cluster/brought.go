@@ -65,7 +65,7 @@ func (s *shard) sweep(term uint64) {
 	for _, r := range s.replicas() {
 		if v := r.vault.Load(); v != nil {
 			if err := v.SweepWaiting(); err != nil && s.node.ctx.Err() == nil {
-				s.node.opts.Logger.Warn("blocks that nobody waits for stay", "vault", r.name, "err", err)
+				s.node.opts.Logger.Warn("cannot remove blocks that are no longer needed", "vault", r.name, "err", err)
 			}
 		}
 	}
@@ -160,7 +160,7 @@ func (n *Node) majorityOf(ctx context.Context, members groups.Members, do func(c
 		}
 	}
 	if !enough() {
-		return fmt.Errorf("%w: too few nodes have it: %w", graven.ErrBusy, errors.Join(errs...))
+		return fmt.Errorf("%w: too few nodes have the data: %w", graven.ErrBusy, errors.Join(errs...))
 	}
 	return nil
 }

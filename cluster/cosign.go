@@ -101,7 +101,7 @@ func (n *Node) cosign(list []cosignText, own bool) []cosignAnswer {
 		if errs[k] != nil {
 			answers[i].Why = errs[k].Error()
 			if errors.Is(errs[k], graven.ErrDiverged) {
-				n.opts.Logger.Error("this node was asked to cosign another history than it has", "err", errs[k])
+				n.opts.Logger.Error("this node was asked to cosign a history that differs from its own", "err", errs[k])
 			}
 			continue
 		}
@@ -158,7 +158,7 @@ func (n *Node) petition(p *panel, t cosignText, own bool, answer *cosignAnswer) 
 func (n *Node) serveCosign(w http.ResponseWriter, r *http.Request) error {
 	var list []cosignText
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxCosign*proof.MaxNote)).Decode(&list); err != nil || len(list) > maxCosign {
-		return fmt.Errorf("%d checkpoints to cosign, at most %d are read: %w", len(list), maxCosign, errors.Join(graven.ErrInvalid, err))
+		return fmt.Errorf("received %d checkpoints to cosign, and the limit is %d: %w", len(list), maxCosign, errors.Join(graven.ErrInvalid, err))
 	}
 	return json.NewEncoder(w).Encode(n.cosign(list, false))
 }
@@ -175,7 +175,7 @@ func (n *Node) tellKey(ctx context.Context, p *plan) (done bool, err error) {
 	case p.Nodes[at].Cosigner == "":
 		return false, n.tell(ctx, directoryCommand{Cosigns: &cosigns{n.opts.Self.ID, n.cosigner.key.VKey()}})
 	case p.Nodes[at].Cosigner != n.cosigner.key.VKey():
-		n.opts.Logger.Error("the cluster knows another cosigning key of this node, so what it cosigns counts nowhere; remove the node and add it as a new one")
+		n.opts.Logger.Error("the cluster has a different cosigning key for this node, so its cosignatures do not count; remove the node and add it as a new one")
 	}
 	return true, nil
 }

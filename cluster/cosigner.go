@@ -74,7 +74,7 @@ func openCosigner(dir fsx.Dir, log record.VaultID, rand io.Reader) (*cosigner, e
 	}
 	switch {
 	case fresh && !keyless:
-		return nil, fmt.Errorf("cluster/%s: %w: it is missing, and with it what this node has cosigned", cosignedFile, graven.ErrDamaged)
+		return nil, fmt.Errorf("cluster/%s: %w: the file that records what this node has cosigned is missing", cosignedFile, graven.ErrDamaged)
 	case fresh:
 		if err := dir.Replace(cosignedFile, []byte(cosignedTitle)); err != nil {
 			return nil, err
@@ -90,7 +90,7 @@ func openCosigner(dir fsx.Dir, log record.VaultID, rand io.Reader) (*cosigner, e
 	}
 	if keyless {
 		if len(c.last) > 0 {
-			return nil, fmt.Errorf("cluster/%s: %w: it is missing, and this node has cosigned with it", cosignerFile, graven.ErrDamaged)
+			return nil, fmt.Errorf("cluster/%s: %w: the key file is missing, but this node has cosigned with that key", cosignerFile, graven.ErrDamaged)
 		}
 		pair, err := proof.GenerateKey("graven.local/node/"+log.String(), proof.TypeCosignEd25519, rand)
 		if err != nil {
@@ -106,7 +106,7 @@ func openCosigner(dir fsx.Dir, log record.VaultID, rand io.Reader) (*cosigner, e
 	if info, err := dir.Stat(cosignerFile); err != nil {
 		return nil, err
 	} else if !info.Private {
-		return nil, fmt.Errorf("cluster/%s: %w: others can read it; take their rights away (chmod 600) and consider the key exposed", cosignerFile, graven.ErrInvalid)
+		return nil, fmt.Errorf("cluster/%s: %w: other users can read the file; run chmod 600 on it and consider the key exposed", cosignerFile, graven.ErrInvalid)
 	}
 	if c.key, err = proof.NewCosigner(strings.TrimSuffix(string(skey), "\n")); err != nil {
 		return nil, fmt.Errorf("cluster/%s: %w", cosignerFile, err)
@@ -190,7 +190,7 @@ func parseCosigned(text []byte) (map[string]proof.Checkpoint, error) {
 	last := map[string]proof.Checkpoint{}
 	rest, ok := bytes.CutPrefix(text, []byte(cosignedTitle))
 	if !ok {
-		return nil, fmt.Errorf("it begins with %.40q, wanted %q", text, cosignedTitle)
+		return nil, fmt.Errorf("the file begins with %.40q, expected %q", text, cosignedTitle)
 	}
 	for before := ""; len(rest) > 0; {
 		end := 0
@@ -202,7 +202,7 @@ func parseCosigned(text []byte) (map[string]proof.Checkpoint, error) {
 			return nil, err
 		}
 		if c.Origin <= before || c.Size == 0 {
-			return nil, fmt.Errorf("%q at size %d behind %q: wanted ascending origins, and sizes above 0", c.Origin, c.Size, before)
+			return nil, fmt.Errorf("%q at size %d follows %q: expected origins in ascending order and sizes above 0", c.Origin, c.Size, before)
 		}
 		last[c.Origin], rest, before = c, rest[end:], c.Origin
 	}

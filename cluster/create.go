@@ -48,7 +48,7 @@ func (n *Node) CreateVault(ctx context.Context, c graven.CreateOptions) error {
 	}
 	p, ok := n.directory.place(c.Vault)
 	if !ok {
-		return fmt.Errorf("vault %q: %w: the directory does not know it yet; try again", c.Vault, graven.ErrBusy)
+		return fmt.Errorf("vault %q: %w: the cluster directory does not list it yet; try again", c.Vault, graven.ErrBusy)
 	}
 	if p.Region != c.Region {
 		return fmt.Errorf("vault %q: %w, in region %q", c.Vault, graven.ErrVaultExists, p.Region)
@@ -144,7 +144,7 @@ func (s *shard) decide(ctx context.Context, f *graven.Founding, size, moves uint
 		return err
 	}
 	if p, ok := s.node.directory.place(name); !ok || p.Shard != s.id || p.Moves != moves {
-		return fmt.Errorf("vault %q: %w: the directory does not place it here, or not yet", name, graven.ErrBusy)
+		return fmt.Errorf("vault %q: %w: the cluster directory does not assign it to this shard, or not yet", name, graven.ErrBusy)
 	}
 	// The keys are in no log. They must be where the vault will be before it is there: a vault
 	// that is decided, and of which the only key died with its node, could never be written.
@@ -164,7 +164,7 @@ func (s *shard) decide(ctx context.Context, f *graven.Founding, size, moves uint
 		return err
 	}
 	if _, left := s.departure(name); left {
-		return fmt.Errorf("vault %q has moved on: %w", name, graven.ErrBusy)
+		return fmt.Errorf("vault %q has moved to another group: %w", name, graven.ErrBusy)
 	}
 	if r := s.named(name); r == nil || r.id != id {
 		return fmt.Errorf("vault %q: %w", name, graven.ErrVaultExists) // another request was faster
@@ -184,7 +184,7 @@ func (s *shard) command(e groups.Entry) {
 		s.part(c.Leave)
 	}
 	if err != nil && s.node.ctx.Err() == nil {
-		s.node.opts.Logger.Error("an entry means nothing to this program, or cannot be applied", "shard", s.id, "index", e.Index, "err", err)
+		s.node.opts.Logger.Error("cannot decode or apply a log entry", "shard", s.id, "index", e.Index, "err", err)
 	}
 }
 
@@ -208,7 +208,7 @@ func (s *shard) found(f *graven.Founding, size, moves, index uint64) error {
 			s.takeIn(r, func(r *replica) error { return s.plant(r, f, size) })
 			return nil // it needs the keys
 		default:
-			s.insist("a vault is founded", func() error { return s.plant(r, f, size) })
+			s.insist("create a vault", func() error { return s.plant(r, f, size) })
 			if moves > 0 {
 				s.holdBack(r)
 				s.applied.Store(index)
@@ -262,7 +262,7 @@ func (s *shard) setAside(r *replica) error {
 	}
 	aside, err := s.node.store.Retire(r.name)
 	if err == nil {
-		s.node.opts.Logger.Error("the cluster has another vault of that name: this store's own was moved away, and is not served", "vault", r.name, "folder", aside)
+		s.node.opts.Logger.Error("the cluster has a different vault with this name; the local vault was moved to another folder and is not served", "vault", r.name, "folder", aside)
 	}
 	return err
 }

@@ -322,10 +322,10 @@ func (d *directory) admit(id groups.NodeID, region string) error {
 		case m.Region == region:
 			return nil
 		default:
-			return fmt.Errorf("%w: node %d is of region %q, the vault may not leave region %q", graven.ErrDenied, id, m.Region, region)
+			return fmt.Errorf("%w: node %d is in region %q, and the vault may not leave region %q", graven.ErrDenied, id, m.Region, region)
 		}
 	}
-	return fmt.Errorf("the directory of this node does not know node %d, or not yet: %w", id, graven.ErrBusy)
+	return fmt.Errorf("the cluster directory on this node does not list node %d, or not yet: %w", id, graven.ErrBusy)
 }
 
 // snapshot is the plan as it is now.
@@ -352,7 +352,7 @@ func (d *directory) askThere(region string) string {
 // mayTell refuses what a peer says in the name of another node.
 func (c *directoryCommand) mayTell(peer groups.NodeID) error {
 	if c.Began != nil && c.Began.Node != peer || c.Cosigns != nil && c.Cosigns.Node != peer {
-		return fmt.Errorf("%w: node %d speaks for another one", graven.ErrDenied, peer)
+		return fmt.Errorf("%w: node %d sent a command on behalf of another node", graven.ErrDenied, peer)
 	}
 	return nil
 }

@@ -16,11 +16,11 @@ import (
 var (
 	errClosed = fmt.Errorf("this node: %w", graven.ErrClosed)
 	// errLost: the node lost its place as a leader, and nobody knows what became of the proposal.
-	errLost = fmt.Errorf("this node leads no more: %w", graven.ErrUnknown)
+	errLost = fmt.Errorf("this node is no longer the leader: %w", graven.ErrUnknown)
 	// errSuperseded: another entry took the proposal's place, so it will never count.
-	errSuperseded = fmt.Errorf("another leader decided: %w", graven.ErrNotLeader)
+	errSuperseded = fmt.Errorf("a new leader replaced the proposal: %w", graven.ErrNotLeader)
 	// errNotHere: the vault belongs to this node, which has not caught up with it yet.
-	errNotHere = fmt.Errorf("the replica of this node is not ready yet: %w", graven.ErrBusy)
+	errNotHere = fmt.Errorf("the replica on this node is not ready yet: %w", graven.ErrBusy)
 )
 
 // hallError makes an error of package groups one that vaults know.

@@ -18,7 +18,7 @@ import (
 func (s *shard) install(in *groups.Install) {
 	has, err := contentsOf(*in)
 	if err != nil {
-		s.node.opts.Logger.Error("what a shard says of itself means nothing to this program", "shard", s.id, "err", err)
+		s.node.opts.Logger.Error("cannot decode the state of a shard", "shard", s.id, "err", err)
 		return
 	}
 	s.node.countMoves(has)
@@ -28,7 +28,7 @@ func (s *shard) install(in *groups.Install) {
 		}
 		if !r.shadow {
 			r.gone.Store(true)
-			s.insist("a vault closes, which has left its shard", func() error { return s.release(r) })
+			s.insist("close a vault that has left its shard", func() error { return s.release(r) })
 		}
 		s.forget(r)
 	}
@@ -53,7 +53,7 @@ func (s *shard) install(in *groups.Install) {
 			continue
 		}
 		r.held.Store(c.Held)
-		s.insist("a vault is read from a peer", func() error {
+		s.insist("fetch a vault from a peer", func() error {
 			_, err := s.fetch(r, c.Size)
 			return err
 		})
@@ -66,7 +66,7 @@ func (s *shard) install(in *groups.Install) {
 }
 
 // errHelpless: a damaged replica is back, for want of a better one.
-var errHelpless = errors.New("no peer has what the replica lacks")
+var errHelpless = errors.New("no peer has the data that the replica lacks")
 
 // mend makes a replica again that was found damaged.
 func (s *shard) mend(r *replica) {
@@ -93,7 +93,7 @@ func (s *shard) mend(r *replica) {
 // returns false.
 func (s *shard) renew(r *replica, index uint64) (renewed bool) {
 	why := r.broken
-	s.node.opts.Logger.Error("a replica is out of service; it is made again from a peer", "vault", r.name, "err", why)
+	s.node.opts.Logger.Error("a replica is out of service and will be rebuilt from a peer", "vault", r.name, "err", why)
 	s.stepDown()
 	if errors.Is(why, graven.ErrPoisoned) && s.openAgain(r, index) {
 		return true
@@ -103,7 +103,7 @@ func (s *shard) renew(r *replica, index uint64) (renewed bool) {
 		size = max(size, v.View().Size())
 	}
 	aside := ""
-	s.insist("a replica is made again", func() (err error) {
+	s.insist("rebuild a replica", func() (err error) {
 		if aside == "" {
 			if aside, err = s.retire(r); err != nil {
 				return err
@@ -134,7 +134,7 @@ func (s *shard) fetch(r *replica, size uint64) (lacking bool, err error) {
 		var said *peerError
 		lacking = lacking || err == nil || errors.As(err, &said)
 		if err == nil && has < size {
-			err = fmt.Errorf("node %d has %d records of vault %q, wanted %d", p, has, r.name, size)
+			err = fmt.Errorf("node %d has %d records of vault %q, expected at least %d", p, has, r.name, size)
 		} else if err == nil {
 			if err = s.catchUp(r, p); err == nil {
 				return false, nil
@@ -143,14 +143,14 @@ func (s *shard) fetch(r *replica, size uint64) (lacking bool, err error) {
 		}
 		errs = append(errs, err)
 	}
-	return lacking && !cut, fmt.Errorf("no peer can help: %w", errors.Join(append(errs, graven.ErrBusy)...))
+	return lacking && !cut, fmt.Errorf("cannot fetch the vault from any peer: %w", errors.Join(append(errs, graven.ErrBusy)...))
 }
 
 // openAgain closes a vault that a write has failed on, and opens it, which finds out what the disk
 // holds. What is missing of the entries up to index the log still has. It returns false if the vault
 // must be made again.
 func (s *shard) openAgain(r *replica, index uint64) (works bool) {
-	s.insist("a vault is opened again", func() error {
+	s.insist("reopen a vault", func() error {
 		err := s.release(r)
 		var v *graven.Vault
 		if err == nil {
@@ -205,7 +205,7 @@ func (s *shard) retire(r *replica) (aside string, err error) {
 		return "", err
 	}
 	if aside, err = s.node.store.Retire(r.name); err == nil {
-		s.node.opts.Logger.Warn("the damaged replica was moved away; remove it when nobody wants to look at it", "vault", r.name, "folder", aside)
+		s.node.opts.Logger.Warn("the damaged replica was moved to another folder; delete that folder when you no longer need to inspect it", "vault", r.name, "folder", aside)
 	}
 	return aside, err
 }
@@ -219,7 +219,7 @@ func (s *shard) putBack(r *replica, aside string) error {
 	if err != nil {
 		return err
 	}
-	s.node.opts.Logger.Error("no peer has all that a damaged replica lacks, so it is back; repair it from a backup", "vault", r.name, "err", r.broken)
+	s.node.opts.Logger.Error("no peer has all the data that a damaged replica lacks, so the replica was put back; repair it from a backup", "vault", r.name, "err", r.broken)
 	r.serve(v)
 	return nil
 }
@@ -242,7 +242,7 @@ func (s *shard) insist(doing string, try func() error) {
 		if err == nil {
 			return
 		}
-		s.node.opts.Logger.Warn(doing+": not yet", "shard", s.id, "err", err)
+		s.node.opts.Logger.Warn(doing+": failed, will retry", "shard", s.id, "err", err)
 		_ = s.node.pause(s.node.ctx, time.Second) // the loop looks whether the node has ended
 	}
 }
@@ -315,5 +315,5 @@ func (s *shard) stepDown() {
 			return
 		}
 	}
-	s.node.opts.Logger.Warn("nobody takes the shard over", "shard", s.id, "err", err)
+	s.node.opts.Logger.Warn("cannot transfer leadership of the shard to any peer", "shard", s.id, "err", err)
 }

@@ -99,7 +99,7 @@ func (l *loop) run() {
 			out, err := l.host.Turn(l.node.opts.Network.Send)
 			if err != nil && l.dead == nil {
 				l.dead = err
-				l.node.opts.Logger.Error("this node takes part in nothing until it is opened again", "err", err)
+				l.node.opts.Logger.Error("this node has stopped participating in the cluster until it is restarted", "err", err)
 				close(l.node.dead)
 				l.lose(nil)
 			}

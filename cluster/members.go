@@ -22,11 +22,11 @@ import (
 // this, under another name, after the old one was removed.
 func (n *Node) Add(ctx context.Context, m Member) (self Member, all []Member, err error) {
 	if m.Name == "" || m.Address == "" {
-		return m, nil, fmt.Errorf("a node: %w: wanted a name and an address, got %q and %q", graven.ErrInvalid, m.Name, m.Address)
+		return m, nil, fmt.Errorf("new node: %w: a name and an address are required, got %q and %q", graven.ErrInvalid, m.Name, m.Address)
 	}
 	p, _, _ := n.directory.snapshot()
 	if m.Region == "" && !slices.ContainsFunc(p.Nodes, func(o Member) bool { return o.Region == "" }) {
-		return m, nil, fmt.Errorf("node %q: %w: all nodes have a region; wanted one of them, or a new one", m.Name, graven.ErrInvalid)
+		return m, nil, fmt.Errorf("node %q: %w: all other nodes have a region, so this node requires an existing or a new region", m.Name, graven.ErrInvalid)
 	}
 	if m.ID, err = NewID(n.host.Rand); err != nil {
 		return m, nil, err
@@ -40,7 +40,7 @@ func (n *Node) Add(ctx context.Context, m Member) (self Member, all []Member, er
 			return known, p.Nodes, nil
 		}
 	}
-	return m, nil, fmt.Errorf("node %q: %w: there is one of that name, or at that address; remove it first", m.Name, graven.ErrConflict)
+	return m, nil, fmt.Errorf("node %q: %w: a node with that name or address already exists; remove it first", m.Name, graven.ErrConflict)
 }
 
 // NewID draws the ID of a node.
@@ -80,12 +80,12 @@ func (n *Node) Remove(ctx context.Context, name string) error {
 		return err
 	}
 	if m.ID == n.opts.Self.ID {
-		return fmt.Errorf("node %q: %w: it cannot see from within whether the others are done with it; ask another node to remove it", name, graven.ErrInvalid)
+		return fmt.Errorf("node %q: %w: a node cannot remove itself; ask another node to remove it", name, graven.ErrInvalid)
 	}
 	p, _, _ := n.directory.snapshot()
 	others := slices.ContainsFunc(p.Nodes, func(o Member) bool { return o.Region == m.Region && o.ID != m.ID })
 	if !others && slices.ContainsFunc(p.Vaults, func(v placement) bool { return v.Region == m.Region }) {
-		return fmt.Errorf("node %q: %w: it is the last one of region %q, and vaults belong there", name, graven.ErrInvalid, m.Region)
+		return fmt.Errorf("node %q: %w: it is the last node of region %q, which still has vaults", name, graven.ErrInvalid, m.Region)
 	}
 	if err := n.canSpare(ctx, m, p.Nodes); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (n *Node) Remove(ctx context.Context, name string) error {
 			return err
 		}
 		if n.pause(ctx, n.opts.Tick) != nil {
-			return fmt.Errorf("node %q leaves, but not yet: %w; leave all nodes on until graven cluster status names it no more", name, err)
+			return fmt.Errorf("node %q is still being removed: %w; keep all nodes running until graven cluster status no longer lists it", name, err)
 		}
 	}
 }
@@ -161,7 +161,7 @@ func (n *Node) counts(id groups.NodeID) error {
 		return nil
 	})
 	if err == nil && len(list) > 0 {
-		err = fmt.Errorf("groups %v count on it: %w", list, graven.ErrBusy)
+		err = fmt.Errorf("groups %v still depend on the node: %w", list, graven.ErrBusy)
 	}
 	return err
 }
@@ -182,7 +182,7 @@ func (n *Node) canSpare(ctx context.Context, m Member, nodes []Member) error {
 			}
 		}
 		if rest > 0 && 2*(rest-len(off)) <= rest {
-			return fmt.Errorf("node %q: %w: without it %d nodes are left, and %s do not answer, so nothing could be decided any more; start them, or remove those first that are gone for good", m.Name, graven.ErrInvalid, rest, strings.Join(off, ", "))
+			return fmt.Errorf("node %q: %w: removing it leaves %d nodes, of which %s do not answer, so there would be no majority; start those nodes, or first remove the ones that are permanently gone", m.Name, graven.ErrInvalid, rest, strings.Join(off, ", "))
 		}
 	}
 	return nil
@@ -195,7 +195,7 @@ func (n *Node) member(name string) (Member, error) {
 			return m, nil
 		}
 	}
-	return Member{}, fmt.Errorf("node %q: %w in the cluster; graven cluster members lists them", name, graven.ErrNotFound)
+	return Member{}, fmt.Errorf("node %q: %w in the cluster; graven cluster members lists the nodes", name, graven.ErrNotFound)
 }
 
 // HandOver gives all groups that this node leads to others: do it before the node stops, and

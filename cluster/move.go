@@ -52,9 +52,9 @@ func (n *Node) MoveVault(ctx context.Context, name string, group uint64) error {
 		switch p, _ = n.directory.place(name); {
 		case p.Shard == to && p.To == 0 || p.To == to:
 		case p.To != 0:
-			return fmt.Errorf("vault %q: %w: it is on its way to group %d; wait until it is there", name, graven.ErrBusy, p.To)
+			return fmt.Errorf("vault %q: %w: it is being moved to group %d; wait for the move to finish", name, graven.ErrBusy, p.To)
 		default:
-			return fmt.Errorf("vault %q: %w: its region has no group %d that carries vaults; graven cluster status lists them", name, graven.ErrInvalid, to)
+			return fmt.Errorf("vault %q: %w: its region has no group %d that can hold vaults; graven cluster status lists the groups", name, graven.ErrInvalid, to)
 		}
 	}
 	for {
@@ -64,7 +64,7 @@ func (n *Node) MoveVault(ctx context.Context, name string, group uint64) error {
 			}
 		}
 		if err := n.pause(ctx, n.opts.Tick); err != nil {
-			return fmt.Errorf("vault %q: %w: it is on its way to group %d, and will arrive: %w", name, graven.ErrBusy, to, err)
+			return fmt.Errorf("vault %q: %w: it is being moved to group %d, and the move will continue: %w", name, graven.ErrBusy, to, err)
 		}
 	}
 }
@@ -97,7 +97,7 @@ func (n *Node) moveVaults(p *plan) {
 func (n *Node) tellLeft(d departed) {
 	err := n.tell(n.ctx, directoryCommand{Left: &placement{Name: d.Name, Moves: d.Moves, Size: d.Size}})
 	if err != nil {
-		n.complain("the directory does not hear that a vault has left its shard", err)
+		n.complain("cannot tell the cluster directory that a vault has left its shard", err)
 		return
 	}
 	n.takeIn([]string{d.Name})
@@ -128,7 +128,7 @@ func (s *shard) sendOff(r *replica) {
 		d := departed{Name: r.name, Vault: r.id, Moves: r.moves}
 		err := v.Rest()
 		if d.Size = v.View().Size(); err == nil && d.Size <= r.newest.Load() {
-			err = fmt.Errorf("vault %q lacks what was decided: %w", r.name, graven.ErrBusy)
+			err = fmt.Errorf("vault %q has not applied all committed records: %w", r.name, graven.ErrBusy)
 		}
 		if err == nil {
 			err = s.declare(s.node.ctx, term, command{Leave: &d})
@@ -137,7 +137,7 @@ func (s *shard) sendOff(r *replica) {
 			s.node.tellLeft(d)
 			return
 		}
-		s.node.complain("a vault does not leave its shard", err)
+		s.node.complain("cannot move a vault out of its shard", err)
 		s.queue.put(item{do: func() {
 			r.leaving = false
 			r.lead(s.leads.Load())
@@ -164,7 +164,7 @@ func (s *shard) part(d *departed) {
 		groups, _ := r.Pending()
 		return v != nil && v.View().Size() >= d.Size && groups == 0
 	})
-	s.insist("a vault closes, which leaves its shard", func() error { return s.release(r) })
+	s.insist("close a vault that is leaving its shard", func() error { return s.release(r) })
 	if s.node.ctx.Err() != nil {
 		return
 	}
@@ -241,7 +241,7 @@ func (n *Node) hasMoved(id record.VaultID, moves uint64) bool {
 func (s *shard) receive(name string, id record.VaultID, moves, size uint64) *replica {
 	r := &replica{shard: s, name: name, id: id, moves: moves, least: size}
 	n := s.node
-	s.insist("a vault comes from another group", func() error {
+	s.insist("receive a vault from another group", func() error {
 		if err := s.recall(id); err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func (s *shard) receive(name string, id record.VaultID, moves, size uint64) *rep
 				return fmt.Errorf("vault %q is still in group %d: %w", name, other.shard.id, graven.ErrBusy)
 			}
 			if n.lent[id] != nil {
-				return fmt.Errorf("vault %q is lent again: %w", name, graven.ErrBusy)
+				return fmt.Errorf("vault %q is between groups and was opened for reading again: %w", name, graven.ErrBusy)
 			}
 			n.moves[id] = moves
 		}
@@ -281,7 +281,7 @@ func (s *shard) lend(ctx context.Context, name string) {
 		return // a shard has it by now
 	}
 	if _, err := s.open(ctx, r); err != nil {
-		n.complain("a vault between two groups cannot be read", err)
+		n.complain("cannot read a vault that is moving between groups", err)
 	}
 }
 

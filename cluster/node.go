@@ -159,10 +159,10 @@ func (n *Node) start(ctx context.Context) error {
 		Node:  id.ID, Log: id.Log, Dir: n.dir.Sub("log"), Rand: n.host.Rand, FileBytes: n.opts.LogBytes, Logger: n.opts.Logger, HoldCommits: true,
 	})
 	if err != nil {
-		return fmt.Errorf("the log of the cluster: %w", err)
+		return fmt.Errorf("the cluster log: %w", err)
 	}
 	if n.cosigner, err = openCosigner(n.dir, id.Log, n.host.Rand); err != nil {
-		n.opts.Logger.Error("this node cosigns no checkpoints; if its key or its memory is lost, remove it and add it as a new one", "err", err)
+		n.opts.Logger.Error("this node cannot cosign checkpoints; if its cosigning key or its record of cosigned checkpoints is lost, remove the node and add it as a new one", "err", err)
 	}
 	n.loop = newLoop(h, n)
 	n.directory = newDirectory(n)
@@ -237,7 +237,7 @@ func (n *Node) identify() (id identity, err error) {
 func (n *Node) Receive(from groups.NodeID, frame []byte) {
 	n.loop.post(func() {
 		if err := n.loop.host.Step(from, frame); err != nil && n.loop.dead == nil {
-			n.opts.Logger.Warn("a frame of a peer is not understood", "peer", from, "err", err)
+			n.opts.Logger.Warn("cannot decode a frame from a peer", "peer", from, "err", err)
 		}
 	})
 }

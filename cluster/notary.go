@@ -48,7 +48,7 @@ func (n *Node) notarize() {
 		if !t.told {
 			var err error
 			if t.told, err = n.tellKey(n.ctx, &plan); err != nil {
-				n.complain("the directory does not know the cosigning key of this node", err)
+				n.complain("cannot register this node's cosigning key in the cluster directory", err)
 			}
 		}
 		p := n.panel(&plan)

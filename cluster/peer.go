@@ -151,7 +151,7 @@ func (e *elder) Artifacts(ctx context.Context, ids []record.ID) ([][]byte, error
 	for len(text) > 0 {
 		_, size, n, err := block.ParseFrameHeader(text)
 		if err == nil && size >= int64(len(text)-n) {
-			err = fmt.Errorf("a frame of %d bytes is cut off", size)
+			err = fmt.Errorf("a frame of %d bytes is truncated", size)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%w: artifacts of node %d: %w", graven.ErrDamaged, e.peer, err)
@@ -190,7 +190,7 @@ func (s *stream) Close() error         { return s.body.Close() }
 
 func (s *stream) ReadAt(p []byte, off int64) (int, error) {
 	if off != s.at {
-		return 0, fmt.Errorf("%w: a block on its way is read at %d, it is at %d", graven.ErrInvalid, off, s.at)
+		return 0, fmt.Errorf("%w: a block in transfer was read at offset %d, but the stream is at offset %d", graven.ErrInvalid, off, s.at)
 	}
 	n, err := io.ReadFull(s.body, p)
 	s.at += int64(n)

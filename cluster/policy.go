@@ -27,7 +27,7 @@ func (st *Status) Policy(vault, vkey string, quorum int) ([]byte, error) {
 			continue
 		}
 		if m.Cosigner == "" {
-			return nil, fmt.Errorf("node %q: %w: it has not told its cosigning key yet; start it, and try again", m.Name, graven.ErrBusy)
+			return nil, fmt.Errorf("node %q: %w: it has not registered its cosigning key yet; start the node and try again", m.Name, graven.ErrBusy)
 		}
 		name := "node/" + url.PathEscape(m.Name) // so it has no spaces, and is no word of the format
 		names = append(names, name)
@@ -37,7 +37,7 @@ func (st *Status) Policy(vault, vkey string, quorum int) ([]byte, error) {
 		quorum = len(names)/2 + 1
 	}
 	if quorum < 1 || quorum > len(names) {
-		return nil, fmt.Errorf("a quorum of %d nodes: %w: the vault is on %d", quorum, graven.ErrInvalid, len(names))
+		return nil, fmt.Errorf("a quorum of %d nodes: %w: the vault is on %d nodes", quorum, graven.ErrInvalid, len(names))
 	}
 	text += fmt.Sprintf("group nodes %d %s\nquorum nodes\n", quorum, strings.Join(names, " "))
 	if _, err := proof.ParsePolicy([]byte(text)); err != nil {

@@ -136,7 +136,7 @@ func TestPowerCutBehindMoves(t *testing.T) {
 				late.Store(uint64(a))
 				l.start(l.machines[1:]...) // the disk of the first is lost
 				l.wants(1, "a39")
-				if l.mended() > 0 || strings.Contains(l.tail(1<<20), "moved away") {
+				if l.mended() > 0 || strings.Contains(l.tail(1<<20), "moved to another folder") {
 					t.Error("a whole replica was taken for a damaged one")
 				}
 			})

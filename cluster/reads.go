@@ -62,7 +62,7 @@ func (n *Node) Barrier(ctx context.Context, name string) (*graven.Vault, error) 
 			return nil, fmt.Errorf("vault %q: %w", name, err)
 		}
 		if err := s.await(ctx, read); err != nil {
-			return nil, fmt.Errorf("vault %q: %w: this node is behind: %w", name, graven.ErrBusy, err)
+			return nil, fmt.Errorf("vault %q: %w: this node has not caught up: %w", name, graven.ErrBusy, err)
 		}
 	}
 	var r *replica
@@ -102,7 +102,7 @@ func (n *Node) readIndex(ctx context.Context, g groups.GroupID) (uint64, error) 
 		}
 		// No leader, or a new one.
 		if err := n.pause(ctx, n.opts.Tick); err != nil {
-			return 0, fmt.Errorf("%w: nobody leads it: %w", graven.ErrBusy, err)
+			return 0, fmt.Errorf("%w: the group has no leader: %w", graven.ErrBusy, err)
 		}
 	}
 }

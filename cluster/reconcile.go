@@ -80,7 +80,7 @@ func (n *Node) nextVoter(g groups.GroupID, now groups.Status, learns []groups.Pe
 		}
 	}
 	if enough != nil {
-		err = fmt.Errorf("group %d: nodes %v do not leave yet: %w", g, leaves, enough)
+		err = fmt.Errorf("group %d: nodes %v cannot leave yet: %w", g, leaves, enough)
 	}
 	return step, err
 }

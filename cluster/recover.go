@@ -51,7 +51,7 @@ func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Re
 	}()
 	b, err := n.dir.ReadFile("node.json", 4096)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cluster/node.json: %w: this store is no node's", graven.ErrNotFound)
+		return nil, fmt.Errorf("cluster/node.json: %w: this store does not belong to a cluster node", graven.ErrNotFound)
 	}
 	var id identity
 	if err == nil {
@@ -63,7 +63,7 @@ func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Re
 	const shortest = 4096 // files may be longer than that, whatever the node was told
 	h, err := groups.Open(groups.Options{Node: id.ID, Log: id.Log, Dir: n.dir.Sub("log"), Rand: host.Rand, FileBytes: shortest})
 	if err != nil {
-		return nil, fmt.Errorf("the log of the cluster: %w", err)
+		return nil, fmt.Errorf("the cluster log: %w", err)
 	}
 	defer func() { err = errors.Join(err, h.Close()) }()
 	n.loop = newLoop(h, n)

@@ -295,7 +295,7 @@ func (r *replica) Fetch(b record.Block) (fsx.File, error) {
 		if err == nil {
 			return f, nil
 		}
-		n.opts.Logger.Warn("no peer has a chunk block that is needed; it is tried again", "vault", r.name, "block", b.ID, "err", err)
+		n.opts.Logger.Warn("no peer has a required chunk block; will retry", "vault", r.name, "block", b.ID, "err", err)
 		if err := n.pause(n.ctx, time.Second); err != nil {
 			return nil, fmt.Errorf("chunk block %v: %w", b.ID, err)
 		}
@@ -308,12 +308,12 @@ func (r *replica) Heal(id record.ID) ([]byte, error) {
 	for _, p := range peers {
 		got, askErr := (&elder{node: r.shard.node, peer: p, vault: r.id}).Artifacts(r.shard.node.ctx, []record.ID{id})
 		if askErr == nil && len(got) == 1 {
-			r.shard.node.opts.Logger.Warn("a damaged artifact was healed from a peer", "vault", r.name, "artifact", id, "peer", p)
+			r.shard.node.opts.Logger.Warn("a damaged artifact was repaired from a peer", "vault", r.name, "artifact", id, "peer", p)
 			return got[0], nil
 		}
 		err = errors.Join(err, askErr)
 	}
-	return nil, fmt.Errorf("no peer has artifact %v whole: %w", id, err)
+	return nil, fmt.Errorf("no peer has an intact copy of artifact %v: %w", id, err)
 }
 
 // Damaged implements [graven.Shared]: the replica is made again, when its shard comes to it.
@@ -334,7 +334,7 @@ func (r *replica) Damaged(what error) {
 // Forward implements [graven.Shared].
 func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block, open func(record.Block) (fsx.File, error)) (seq uint64, err error) {
 	n := r.shard.node
-	left := fmt.Errorf("vault %q has moved to another group: %w; ask again", r.name, graven.ErrClosed)
+	left := fmt.Errorf("vault %q has moved to another group: %w; try again", r.name, graven.ErrClosed)
 	err = n.atLeader(ctx, r.shard.id, func() (err error) {
 		if r.gone.Load() {
 			return left

@@ -163,7 +163,7 @@ func serveArtifacts(v *graven.Vault, w http.ResponseWriter, r *http.Request) err
 	for lines := bufio.NewScanner(r.Body); lines.Scan(); {
 		id, err := record.ParseID(lines.Text())
 		if asked[id] = true; len(asked) == len(ids) { // it would be there twice in the answer
-			err = errors.New("it was named before")
+			err = errors.New("the artifact is listed twice")
 		}
 		if err != nil || len(ids) == maxIDs {
 			return fmt.Errorf("artifact %q, number %d of at most %d: %w", lines.Text(), len(ids)+1, maxIDs, errors.Join(graven.ErrInvalid, err))
@@ -258,7 +258,7 @@ func (n *Node) keepKeys(id record.VaultID, text []byte) error {
 		return err
 	}
 	if len(there) >= maxKeys {
-		return fmt.Errorf("%w: the keys of %d vaults wait for them already", graven.ErrBusy, len(there))
+		return fmt.Errorf("%w: this node already holds keys for %d vaults that have not arrived yet", graven.ErrBusy, len(there))
 	}
 	if n.vaults.SealKey != nil { // as in the vault's own folder
 		if text, err = n.vaults.SealKey(text); err != nil {

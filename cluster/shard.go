@@ -106,7 +106,7 @@ type content struct {
 func contentsOf(begin groups.Install) (has contents, err error) {
 	if len(begin.Data) > 0 {
 		if err = json.Unmarshal(begin.Data, &has); err != nil {
-			err = fmt.Errorf("shard %d: what it says of itself: %w", begin.Group, err)
+			err = fmt.Errorf("shard %d: decoding its state: %w", begin.Group, err)
 		}
 	}
 	return has, err
@@ -139,7 +139,7 @@ func (n *Node) openShard(ctx context.Context, id groups.GroupID, begin groups.In
 		}
 		v, err := s.open(ctx, r)
 		if err != nil {
-			n.opts.Logger.Error("a replica cannot be opened and is made again", "vault", c.Name, "err", err)
+			n.opts.Logger.Error("a replica cannot be opened and will be rebuilt", "vault", c.Name, "err", err)
 			r.broken = err
 		}
 		if err != nil || v.View().Size() < c.Size {
@@ -172,7 +172,7 @@ func (s *shard) open(ctx context.Context, r *replica) (*graven.Vault, error) {
 		return nil, err
 	}
 	if v.ID() != r.id {
-		return nil, fmt.Errorf("vault %q: %w: this node has vault %v of that name, the shard carries %v", r.name, graven.ErrConflict, v.ID(), r.id)
+		return nil, fmt.Errorf("vault %q: %w: the vault with that name on this node is %v, but the shard has %v", r.name, graven.ErrConflict, v.ID(), r.id)
 	}
 	r.open.Store(v)
 	return v, nil
@@ -184,7 +184,7 @@ func (n *Node) share(g *record.Genesis, synced uint64) (graven.Shared, error) {
 	defer n.mu.Unlock()
 	r := cmp.Or(n.carried(g.Vault), n.lent[g.Vault])
 	if r == nil {
-		return nil, fmt.Errorf("vault %q: %w: no shard of this node carries it", g.Name, graven.ErrNoVault)
+		return nil, fmt.Errorf("vault %q: %w: it is not in any shard on this node", g.Name, graven.ErrNoVault)
 	}
 	r.synced = synced
 	return r, nil
@@ -270,7 +270,7 @@ func (s *shard) apply(e groups.Entry, own bool) {
 		if r == nil || r.vault.Load() == nil || own && e.Index > r.closed {
 			return
 		}
-		s.insist("a group waits for room on the disk", func() error {
+		s.insist("apply a group that is waiting for disk space", func() error {
 			err := r.apply(r.vault.Load(), e)
 			if errors.Is(err, graven.ErrFull) {
 				return err
@@ -355,7 +355,7 @@ func (s *shard) cutLog() {
 		err = s.node.loop.ask(func(h *groups.Host) error { return h.Cut(s.id, upTo, data) })
 	}
 	if err != nil && !errors.Is(err, graven.ErrClosed) {
-		s.node.opts.Logger.Error("the log of a shard cannot be cut", "shard", s.id, "err", err)
+		s.node.opts.Logger.Error("cannot compact the log of a shard", "shard", s.id, "err", err)
 		return
 	}
 	s.cut, s.bytes = upTo, 0

@@ -105,7 +105,7 @@ func (n *Node) Status() (st Status, err error) {
 	}
 	err = n.loop.ask(func(h *groups.Host) error {
 		if n.loop.dead != nil {
-			return fmt.Errorf("this node takes part in nothing until it is started again: %w", n.loop.dead)
+			return fmt.Errorf("this node has stopped participating in the cluster until it is restarted: %w", n.loop.dead)
 		}
 		for _, id := range h.Groups() {
 			s := h.Status(id)

@@ -23,13 +23,13 @@ func (n *Node) tend() {
 	n.askAround(&p)
 	if n.removed(&p) {
 		n.farewell.Do(func() {
-			n.opts.Logger.Error("this node was removed from the cluster, for good; stop it when graven cluster status of another node names it no more")
+			n.opts.Logger.Error("this node was permanently removed from the cluster; stop it when graven cluster status on another node no longer lists it")
 		})
 	}
 	for _, s := range p.Shards {
 		if s.Region == n.region(&p) && n.shard(s.Group) == nil {
 			if err := n.beginShard(s); err != nil {
-				n.complain("a shard cannot begin here", err)
+				n.complain("cannot start a shard on this node", err)
 			}
 		}
 	}
@@ -38,7 +38,7 @@ func (n *Node) tend() {
 			defer n.arranging.Store(false)
 			for _, g := range append(n.shardIDs(), directoryGroup) {
 				if err := n.reconcile(&p, g); err != nil {
-					n.complain("the members of a group do not change", err)
+					n.complain("cannot change the members of a group", err)
 				}
 			}
 		})
@@ -55,7 +55,7 @@ func (n *Node) tend() {
 		})
 	}
 	if err := n.cutDirectory(&p, applied); err != nil {
-		n.complain("the log of the directory cannot be cut", err)
+		n.complain("cannot compact the log of the cluster directory", err)
 	}
 }
 
@@ -138,7 +138,7 @@ func (n *Node) stillCounted(p *plan) (nodes []Member) {
 
 func (n *Node) complain(what string, err error) {
 	if !errors.Is(err, graven.ErrClosed) && !errors.Is(err, groups.ErrBusy) && !errors.Is(err, groups.ErrNotLeader) {
-		n.opts.Logger.Warn(what+"; it is tried again", "err", err)
+		n.opts.Logger.Warn(what+"; will retry", "err", err)
 	}
 }
 

@@ -52,7 +52,7 @@ func (n *Node) takeIn(names []string) {
 		if err == nil || n.ctx.Err() != nil || tryAgain(err) || errors.Is(err, graven.ErrUnknown) {
 			continue // the steward comes again
 		}
-		n.opts.Logger.Error("a vault of this store is not taken into the cluster, and not served", "vault", name, "err", err)
+		n.opts.Logger.Error("a vault in this store could not be added to the cluster and is not served", "vault", name, "err", err)
 		n.mu.Lock()
 		n.unwanted[name] = true
 		n.mu.Unlock()
@@ -73,7 +73,7 @@ func (n *Node) offer(ctx context.Context, name string) error {
 	}
 	s := n.shard(p.Shard)
 	if ok && s == nil && p.Region == n.opts.Self.Region {
-		return fmt.Errorf("shard %d begins soon: %w", p.Shard, graven.ErrBusy)
+		return fmt.Errorf("shard %d has not started yet: %w", p.Shard, graven.ErrBusy)
 	}
 	if s == nil {
 		return fmt.Errorf("%w: the cluster has a vault of that name, in region %q", graven.ErrConflict, p.Region)
@@ -85,7 +85,7 @@ func (n *Node) offer(ctx context.Context, name string) error {
 		return nil
 	}
 	if d, left := s.departure(name); left && d.Moves == p.Moves {
-		return fmt.Errorf("vault %q is on its way to group %d: %w", name, p.To, graven.ErrBusy)
+		return fmt.Errorf("vault %q is being moved to group %d: %w", name, p.To, graven.ErrBusy)
 	}
 	f, size, err := n.store.Founded(ctx, name)
 	if err != nil {
@@ -93,7 +93,7 @@ func (n *Node) offer(ctx context.Context, name string) error {
 	}
 	if p.Moves > 0 && size != p.Size { // it lacks some, or it was elsewhere meanwhile
 		s.lend(ctx, name)
-		return fmt.Errorf("vault %q has %d records here, and %d when it left its last group: %w", name, size, p.Size, graven.ErrBusy)
+		return fmt.Errorf("vault %q has %d records here, but had %d when it left its last group: %w", name, size, p.Size, graven.ErrBusy)
 	}
 	text, err := json.Marshal(takenText{foundingText{*f, f.Keys.Log, f.Keys.Cosigner}, size, p.Moves})
 	if err != nil {
@@ -153,7 +153,7 @@ func (s *shard) takeIn(r *replica, read func(r *replica) error) {
 	unseen := &replica{shard: s, name: r.name, id: r.id}
 	unseen.held.Store(true)
 	s.node.work.Go(func() {
-		s.insist("a vault is taken in", func() error { return read(unseen) })
+		s.insist("add a vault to the cluster", func() error { return read(unseen) })
 		s.queue.put(item{do: func() {
 			v := unseen.vault.Load()
 			if v == nil || s.named(r.name) != r {
@@ -161,7 +161,7 @@ func (s *shard) takeIn(r *replica, read func(r *replica) error) {
 			}
 			r.coming = false
 			if r.vault.Store(v); v.View().Size() <= r.newest.Load() {
-				s.insist("a vault that was taken in catches up", func() error {
+				s.insist("catch up a vault that was added to the cluster", func() error {
 					_, err := s.fetch(r, r.newest.Load()+1)
 					return err
 				})
@@ -169,7 +169,7 @@ func (s *shard) takeIn(r *replica, read func(r *replica) error) {
 			r.serve(v)
 			s.holdBack(r)
 			if err := s.node.dir.Discard("keys/" + r.id.String()); err != nil {
-				s.node.complain("the keys of a new vault stay beside it", err)
+				s.node.complain("cannot remove the temporary copy of a new vault's keys", err)
 			}
 		}})
 	})
@@ -178,7 +178,7 @@ func (s *shard) takeIn(r *replica, read func(r *replica) error) {
 // holdBack lets a vault that is held be written once a majority has its first records.
 func (s *shard) holdBack(r *replica) {
 	s.node.work.Go(func() {
-		s.insist("a majority gets a vault that was taken in", func() error {
+		s.insist("replicate an added vault to a majority of nodes", func() error {
 			return s.node.majority(s.node.ctx, s.id, func(ctx context.Context, peer groups.NodeID) error {
 				has, err := (&elder{node: s.node, peer: peer, vault: r.id}).sizeOf(ctx)
 				if err == nil && has < r.least {

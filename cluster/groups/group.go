@@ -100,7 +100,7 @@ func (g *group) try(what string, call func() error) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			g.broken = fmt.Errorf("group %d: %s: %w: %v", g.id, what, ErrBroken, reason)
-			g.host.opts.Logger.Error("a group stands still on this node; restart it, or copy the group to it anew", "group", uint64(g.id), "error", g.broken)
+			g.host.opts.Logger.Error("a group has stopped on this node; restart the node, or copy the group to it again", "group", uint64(g.id), "error", g.broken)
 			err = g.broken
 		}
 	}()

@@ -31,10 +31,10 @@ var (
 	ErrInvalid = errors.New("invalid request")
 	// ErrBroken says that a group's Raft state contradicted itself. The group stands still on this
 	// node until the log is opened again.
-	ErrBroken = errors.New("the group stands still")
+	ErrBroken = errors.New("the group has stopped")
 	// ErrDead is returned by every call after a failed write or sync, and wraps its error. What is
 	// on the disk is known only after opening again.
-	ErrDead = errors.New("the log of groups failed, and this node takes part in nothing")
+	ErrDead = errors.New("the Raft log failed, and this node has stopped participating in the cluster")
 )
 
 // MaxData is the greatest length of an entry's data, and of a description, in bytes.
@@ -104,16 +104,16 @@ func Open(o Options) (*Host, error) {
 	}
 	switch {
 	case o.Node == 0 || o.Node >= 1<<63:
-		return nil, fmt.Errorf("%w: node %d, wanted 1 to 2^63-1", ErrInvalid, o.Node)
+		return nil, fmt.Errorf("%w: node id %d, expected 1 to 2^63-1", ErrInvalid, o.Node)
 	case o.HeartbeatTicks < 0 || o.ElectionTicks <= o.HeartbeatTicks:
-		return nil, fmt.Errorf("%w: a leader that speaks every %d ticks and may be silent for %d", ErrInvalid, o.HeartbeatTicks, o.ElectionTicks)
+		return nil, fmt.Errorf("%w: a heartbeat every %d ticks with an election timeout of %d ticks", ErrInvalid, o.HeartbeatTicks, o.ElectionTicks)
 	case o.Rand == nil:
 		return nil, fmt.Errorf("%w: no source of randomness", ErrInvalid)
 	}
 	h := &Host{opts: o, groups: map[GroupID]*group{}}
 	var life [8]byte
 	if _, err := io.ReadFull(o.Rand, life[:]); err != nil {
-		return nil, fmt.Errorf("open the log of groups: %w", err)
+		return nil, fmt.Errorf("open the Raft log: %w", err)
 	}
 	h.life = binary.BigEndian.Uint64(life[:])
 	w, err := wal.Open(o.Dir, wal.Options{Vault: o.Log, FileBytes: o.FileBytes, Rand: o.Rand})
@@ -148,7 +148,7 @@ func (h *Host) Found(id GroupID, members []NodeID, data []byte) error {
 		return h.dead
 	}
 	if h.groups[id] != nil {
-		return fmt.Errorf("found group %d: %w", id, ErrExists)
+		return fmt.Errorf("create group %d: %w", id, ErrExists)
 	}
 	begin := &item{word: start, group: id}
 	if len(members) > 0 {
@@ -157,14 +157,14 @@ func (h *Host) Found(id GroupID, members []NodeID, data []byte) error {
 		begin.index, begin.term, begin.data = 1, 1, slices.Clone(data)
 		begin.members.Voters = slices.Sorted(slices.Values(members))
 		if !slices.Contains(members, h.opts.Node) {
-			return fmt.Errorf("found group %d: %w: members %v without this node, %d", id, ErrInvalid, members, h.opts.Node)
+			return fmt.Errorf("create group %d: %w: members %v do not include this node, %d", id, ErrInvalid, members, h.opts.Node)
 		}
 		if err := begin.members.check(); err != nil {
-			return fmt.Errorf("found group %d: %w: %w", id, ErrInvalid, err)
+			return fmt.Errorf("create group %d: %w: %w", id, ErrInvalid, err)
 		}
 	}
 	if len(data) > MaxData || len(members) == 0 && len(data) > 0 {
-		return fmt.Errorf("found group %d: %w: %d bytes of data for %d members", id, ErrInvalid, len(data), len(members))
+		return fmt.Errorf("create group %d: %w: %d bytes of data for %d members", id, ErrInvalid, len(data), len(members))
 	}
 	s := &store{}
 	if err := s.apply(begin); err != nil {

@@ -48,7 +48,7 @@ type item struct {
 }
 
 // errLine says that a line is none of this version.
-var errLine = errors.New("unknown line in the log of groups; a newer version may have written it")
+var errLine = errors.New("unknown line in the Raft log; a newer version may have written it")
 
 // append appends the line.
 func (it *item) append(dst []byte) []byte {
@@ -136,14 +136,14 @@ func parseItems(lines, payload []byte, height uint64) ([]*item, error) {
 	for line := range bytes.Lines(lines) {
 		line, ok := bytes.CutSuffix(line, []byte("\n"))
 		if !ok {
-			return nil, fmt.Errorf("%w: %.80q has no end", errLine, line)
+			return nil, fmt.Errorf("%w: %.80q is not terminated", errLine, line)
 		}
 		it, size, err := parseItem(line)
 		if err != nil {
 			return nil, err
 		}
 		if size > uint64(len(payload)) {
-			return nil, fmt.Errorf("%w: %.80q wants %d bytes, %d are left", errLine, line, size, len(payload))
+			return nil, fmt.Errorf("%w: %.80q requires %d bytes, but %d are left", errLine, line, size, len(payload))
 		}
 		if size > 0 {
 			it.data, payload = bytes.Clone(payload[:size]), payload[size:]
@@ -152,7 +152,7 @@ func parseItems(lines, payload []byte, height uint64) ([]*item, error) {
 		items = append(items, &it)
 	}
 	if len(payload) > 0 {
-		return nil, fmt.Errorf("%w: %d bytes belong to no line", errLine, len(payload))
+		return nil, fmt.Errorf("%w: %d bytes do not belong to any line", errLine, len(payload))
 	}
 	return items, nil
 }

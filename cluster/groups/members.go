@@ -97,7 +97,7 @@ func (m Members) check() error {
 	for _, list := range m.lists() {
 		for i, n := range *list {
 			if n == 0 || i > 0 && n <= (*list)[i-1] {
-				return fmt.Errorf("members %v: wanted numbers above 0 that ascend", *list)
+				return fmt.Errorf("members %v: expected ascending node ids above 0", *list)
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func (m Members) restore() (tracker.Config, tracker.ProgressMap, error) {
 	}
 	back := tracker.ProgressTracker{Config: cfg, Progress: progress}
 	if err := cs.Equivalent(back.ConfState()); err != nil {
-		return cfg, progress, errors.New("a node is in lists that exclude each other")
+		return cfg, progress, errors.New("a node is in mutually exclusive member lists")
 	}
 	return cfg, progress, nil
 }
@@ -154,11 +154,11 @@ func (m Members) allows(c Change) error {
 	slices.Sort(named)
 	switch {
 	case len(named) == 0:
-		return fmt.Errorf("%w: it names nobody", ErrInvalid)
+		return fmt.Errorf("%w: the change names no node", ErrInvalid)
 	case named[0] == 0:
 		return fmt.Errorf("%w: node 0 cannot be a member", ErrInvalid)
 	case len(slices.Compact(slices.Clone(named))) != len(named):
-		return fmt.Errorf("%w: it names a node twice: %v", ErrInvalid, named)
+		return fmt.Errorf("%w: the change names a node twice: %v", ErrInvalid, named)
 	}
 	cfg, progress, err := m.restore()
 	if err != nil {
@@ -175,7 +175,7 @@ func (m Members) allows(c Change) error {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if len(cfg.Voters[0]) == 0 {
-		return fmt.Errorf("%w: nobody would be left to decide", ErrInvalid)
+		return fmt.Errorf("%w: no voters would be left", ErrInvalid)
 	}
 	return nil
 }

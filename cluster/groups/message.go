@@ -13,7 +13,7 @@ import (
 const frameVersion = 1
 
 // ErrFrame says that a frame of another node is not one: torn, forged, or of another version.
-var ErrFrame = errors.New("no frame of groups")
+var ErrFrame = errors.New("invalid Raft frame")
 
 // message is one message of a frame.
 type message struct {
@@ -79,7 +79,7 @@ func (d *decoder) fail(format string, args ...any) {
 func (d *decoder) number(limit uint64) uint64 {
 	n, size := binary.Uvarint(d.rest)
 	if size <= 0 || size > 1 && d.rest[size-1] == 0 || n > limit {
-		d.fail("%d bytes before the end: wanted a number of at most %d in its shortest form", len(d.rest), limit)
+		d.fail("%d bytes before the end: expected a number of at most %d in its shortest form", len(d.rest), limit)
 		return 0
 	}
 	d.rest = d.rest[size:]
@@ -112,11 +112,11 @@ func (d *decoder) bytes() []byte {
 // appendMessage write and Raft sends; the messages keep nothing of the frame.
 func parseFrame(frame []byte, from, to NodeID) ([]message, error) {
 	if len(frame) == 0 || frame[0] != frameVersion {
-		return nil, fmt.Errorf("%w: %d bytes that begin with %x; wanted version %d", ErrFrame, len(frame), frame[:min(1, len(frame))], frameVersion)
+		return nil, fmt.Errorf("%w: %d bytes that begin with %x; expected version %d", ErrFrame, len(frame), frame[:min(1, len(frame))], frameVersion)
 	}
 	d := &decoder{rest: frame[1:]}
 	if n := NodeID(d.number(anyNumber)); d.err == nil && n != to {
-		d.fail("it is for node %d, this is node %d", n, to)
+		d.fail("the frame is for node %d, but this is node %d", n, to)
 	}
 	var list []message
 	for len(d.rest) > 0 {
@@ -181,7 +181,7 @@ func check(m *pb.Message) error {
 		index, term := m.GetIndex(), m.GetLogTerm()
 		for _, e := range m.GetEntries() {
 			if index++; e.GetIndex() != index || e.GetTerm() < term || e.GetTerm() > m.GetTerm() {
-				return fmt.Errorf("entry %d of term %d where %d of term %d to %d should be", e.GetIndex(), e.GetTerm(), index, term, m.GetTerm())
+				return fmt.Errorf("got entry %d of term %d, expected entry %d of term %d to %d", e.GetIndex(), e.GetTerm(), index, term, m.GetTerm())
 			}
 			term = e.GetTerm()
 		}
@@ -195,11 +195,11 @@ func check(m *pb.Message) error {
 		entries = 1
 	case pb.MsgSnap:
 		if s := m.GetSnapshot().GetMetadata(); s.GetIndex() == 0 || s.GetTerm() > m.GetTerm() || len(s.GetConfState().GetVoters()) == 0 {
-			return fmt.Errorf("a beginning behind entry %d of term %d with %d voters", s.GetIndex(), s.GetTerm(), len(s.GetConfState().GetVoters()))
+			return fmt.Errorf("a Raft snapshot at entry %d of term %d with %d voters", s.GetIndex(), s.GetTerm(), len(s.GetConfState().GetVoters()))
 		}
 	case pb.MsgAppResp, pb.MsgVoteResp, pb.MsgPreVoteResp, pb.MsgTimeoutNow:
 	default:
-		return errors.New("this type does not travel")
+		return errors.New("this message type is not sent between nodes")
 	}
 	switch {
 	case (m.GetTerm() == 0) != (m.GetType() == pb.MsgReadIndex):
@@ -207,7 +207,7 @@ func check(m *pb.Message) error {
 	case len(m.GetEntries()) != entries || len(m.GetContext()) != context:
 		return fmt.Errorf("%d entries and %d bytes of context", len(m.GetEntries()), len(m.GetContext()))
 	case (m.GetSnapshot() != nil) != (m.GetType() == pb.MsgSnap):
-		return errors.New("a beginning where none belongs, or none where one does")
+		return errors.New("a Raft snapshot is missing, or is in a message of the wrong type")
 	}
 	return nil
 }

@@ -43,10 +43,10 @@ func (h *Host) recover() error {
 		report = again
 	}
 	if d := report.Damage; d != nil {
-		return fmt.Errorf("%w: %s: offset %d: %s; this node may have promised what is lost: remove it from its groups, and let it join under a new number", wal.ErrDamaged, d.File, d.Offset, d.Reason)
+		return fmt.Errorf("%w: %s: offset %d: %s; this node may have acknowledged entries that are now lost: remove it from its groups, and add it again with a new node id", wal.ErrDamaged, d.File, d.Offset, d.Reason)
 	}
 	if t := report.Torn; t != nil {
-		h.opts.Logger.Info("the last frame of the log was torn, so nobody was promised anything that it says", "file", t.File, "offset", t.Offset, "reason", t.Reason)
+		h.opts.Logger.Info("the last frame of the log was torn; its contents had not been acknowledged to any node", "file", t.File, "offset", t.Offset, "reason", t.Reason)
 	}
 	if err := j.wal.Resume(); err != nil {
 		return err
@@ -123,14 +123,14 @@ func (h *Host) Cut(id GroupID, index uint64, data []byte) error {
 		return err
 	}
 	if index > g.handed || len(data) > MaxData {
-		return fmt.Errorf("group %d: cut behind %d with %d bytes: %w: entries up to %d were handed out", id, index, len(data), ErrInvalid, g.handed)
+		return fmt.Errorf("group %d: compact through entry %d with %d bytes: %w: entries up to %d were delivered", id, index, len(data), ErrInvalid, g.handed)
 	}
 	if index <= g.store.begin.index || g.cut != nil && index <= g.cut.index {
 		return nil
 	}
 	term, err := g.store.Term(index)
 	if err != nil {
-		return fmt.Errorf("group %d: cut behind %d: %w", id, index, err)
+		return fmt.Errorf("group %d: compact through entry %d: %w", id, index, err)
 	}
 	// The members are those of that index, not of today: the changes behind it will be applied
 	// to them again after a restart, and on every node that begins there.

@@ -33,7 +33,7 @@ func (h *Host) Propose(id GroupID, term uint64, data []byte) (index uint64, err 
 		return 0, fmt.Errorf("group %d, term %d: %w; this is term %d", id, term, ErrNotLeader, g.role.Term)
 	}
 	if len(data) == 0 || len(data) > MaxData {
-		return 0, fmt.Errorf("group %d: %w: an entry of %d bytes; wanted 1 to %d", id, ErrInvalid, len(data), MaxData)
+		return 0, fmt.Errorf("group %d: %w: an entry of %d bytes; expected 1 to %d", id, ErrInvalid, len(data), MaxData)
 	}
 	if err := g.propose("proposal", func() error { return g.raw.Propose(data) }); err != nil {
 		return 0, err
@@ -63,7 +63,7 @@ func (h *Host) ChangeMembers(id GroupID, change Change) error {
 	}
 	now := g.members()
 	if len(now.Outgoing) > 0 || g.changed > g.handed {
-		return fmt.Errorf("group %d: %w: members are changing", id, ErrBusy)
+		return fmt.Errorf("group %d: %w: a membership change is in progress", id, ErrBusy)
 	}
 	if err := now.allows(change); err != nil {
 		return fmt.Errorf("group %d: change of members %+v to %+v: %w", id, now, change, err)

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrCorrupt says that the log contradicts itself: a bug, or another hand.
-var ErrCorrupt = errors.New("the log of groups contradicts itself")
+var ErrCorrupt = errors.New("the Raft log is inconsistent")
 
 // store is what the log on the disk says of one group, in memory. Items change it, and nothing
 // else does: those that a turn has just made durable, and after a restart the same ones again.
@@ -47,7 +47,7 @@ func (s *store) apply(it *item) error {
 	switch it.word {
 	case start, cut:
 		if it.index < s.begin.index {
-			return wrong("the log begins behind it already")
+			return wrong("the log already begins after this entry")
 		}
 		if term, err := s.Term(it.index); err != nil || term != it.term {
 			if it.word == cut {
@@ -75,7 +75,7 @@ func (s *store) apply(it *item) error {
 	case entry, again:
 		at := it.index - s.begin.index - 1 // where in entries
 		if it.index <= s.begin.index || it.index > s.last()+1 {
-			return wrong("it follows nothing")
+			return wrong("the entry does not connect to the log")
 		}
 		if it.term > s.term {
 			return wrong(fmt.Sprintf("the node is in term %d", s.term))
@@ -87,7 +87,7 @@ func (s *store) apply(it *item) error {
 			return nil
 		}
 		if it.index <= s.commit {
-			return wrong("it is committed already")
+			return wrong("the entry is already committed")
 		}
 		s.truncate(int(at))
 		s.entries = append(s.entries, it.entry())

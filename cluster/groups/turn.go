@@ -200,7 +200,7 @@ func (g *group) hand(committed []*pb.Entry) ([]Entry, error) {
 	list := make([]Entry, 0, len(committed))
 	for _, e := range committed {
 		if e.GetIndex() != g.handed+1 {
-			panic(fmt.Sprintf("entry %d is to be handed out behind %d", e.GetIndex(), g.handed))
+			panic(fmt.Sprintf("entry %d would be delivered after entry %d", e.GetIndex(), g.handed))
 		}
 		g.handed, g.handedTerm = e.GetIndex(), e.GetTerm()
 		if e.GetType() == pb.EntryNormal {

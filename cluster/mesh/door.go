@@ -83,21 +83,21 @@ func (m *Mesh) admit(r *http.Request) (o origin, name string, err error) {
 		return o, r.RemoteAddr, err
 	}
 	if got, want := r.Header.Get(clusterHeader), hex.EncodeToString(m.o.Cluster[:]); got != want {
-		return o, name, fmt.Errorf("node %s is of cluster %q, and this node of cluster %s: one of them has the wrong address or the wrong data", name, got, want)
+		return o, name, fmt.Errorf("node %s belongs to cluster %q, but this node belongs to cluster %s: one of them has the wrong address or the wrong data", name, got, want)
 	}
 	id, err := strconv.ParseUint(r.Header.Get(nodeHeader), 10, 64)
 	if err != nil {
 		return o, name, fmt.Errorf("%s of node %s: %w", nodeHeader, name, err)
 	}
 	if NodeID(id) == m.o.Node {
-		return o, name, fmt.Errorf("node %s says that it is node %d, which is this node: no two nodes may have one id, nor may a node have itself for a peer", name, id)
+		return o, name, fmt.Errorf("node %s claims to be node %d, which is this node: node ids must be unique, and a node cannot be its own peer", name, id)
 	}
 	p := m.peer(NodeID(id))
 	if p == nil {
-		return o, name, fmt.Errorf("node %s says that it is node %d, and there is no node %d among the peers of this one: it must join the cluster first", name, id, id)
+		return o, name, fmt.Errorf("node %s claims to be node %d, but this node has no peer %d: it must join the cluster first", name, id, id)
 	}
 	if p.name != name {
-		return o, name, fmt.Errorf("node %s says that it is node %d, and that is %s: give it its own id, or a certificate as %s", name, id, p.name, p.name)
+		return o, name, fmt.Errorf("node %s claims to be node %d, but that id belongs to %s: give it its own id, or a certificate for %s", name, id, p.name, p.name)
 	}
 	theirs, err := parseSpan(r.Header.Get(protocolsHeader))
 	if err != nil {
@@ -120,7 +120,7 @@ func (m *Mesh) receive(w http.ResponseWriter, r *http.Request) {
 	m.mu.Lock()
 	if m.closed {
 		m.mu.Unlock()
-		http.Error(w, "this node is ending", http.StatusServiceUnavailable)
+		http.Error(w, "this node is shutting down", http.StatusServiceUnavailable)
 		return
 	}
 	m.work.Add(1)
@@ -141,9 +141,9 @@ func (m *Mesh) receive(w http.ResponseWriter, r *http.Request) {
 		err := m.takeFrames(w, r, from, name)
 		switch {
 		case r.Context().Err() != nil:
-			m.o.Logger.Info("the connection of a peer has ended", "peer", name, "node", from.node)
+			m.o.Logger.Info("the connection from a peer has closed", "peer", name, "node", from.node)
 		case err != nil:
-			m.complaints.tell("the frames of a peer ended", name, err.Error())
+			m.complaints.tell("the frame stream from a peer failed", name, err.Error())
 			http.Error(w, err.Error(), http.StatusBadRequest)
 		}
 	case m.o.Handler == nil:
@@ -154,7 +154,7 @@ func (m *Mesh) receive(w http.ResponseWriter, r *http.Request) {
 }
 
 // errNotWanted: the peer sends over a newer connection, or was removed.
-var errNotWanted = errors.New("a newer connection has taken over, or this node no longer listens to that one")
+var errNotWanted = errors.New("a newer connection has replaced this one, or the peer was removed")
 
 // inbound is a stream of frames from a peer.
 type inbound struct {

@@ -45,7 +45,7 @@ func parseHeader(h [headerSize]byte) (o origin, length int, err error) {
 		return origin{}, 0, fmt.Errorf("a frame claims to have %d bytes; at most %d are allowed", size, MaxFrame)
 	}
 	if zero := binary.BigEndian.Uint16(h[6:]); zero != 0 {
-		return origin{}, 0, fmt.Errorf("bytes 6 and 7 of a frame's header are %#04x, not zero: this is no frame", zero)
+		return origin{}, 0, fmt.Errorf("bytes 6 and 7 of a frame's header are %#04x, expected zero", zero)
 	}
 	o.protocol = binary.BigEndian.Uint16(h[4:])
 	o.node = NodeID(binary.BigEndian.Uint64(h[8:]))
@@ -98,11 +98,11 @@ func (f *frameReader) next() ([]byte, error) {
 func (o origin) compare(got origin) error {
 	switch {
 	case got.cluster != o.cluster:
-		return fmt.Errorf("a frame is of cluster %x; this is a node of cluster %x", got.cluster, o.cluster)
+		return fmt.Errorf("a frame belongs to cluster %x, but this node belongs to cluster %x", got.cluster, o.cluster)
 	case got.node != o.node:
-		return fmt.Errorf("a frame says that node %d sent it, over a connection of node %d", got.node, o.node)
+		return fmt.Errorf("a frame claims to be from node %d, but arrived on a connection from node %d", got.node, o.node)
 	case got.protocol != o.protocol:
-		return fmt.Errorf("a frame is of protocol %d; this connection speaks %d", got.protocol, o.protocol)
+		return fmt.Errorf("a frame uses protocol %d, but this connection uses protocol %d", got.protocol, o.protocol)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (s span) String() string { return fmt.Sprintf("%d-%d", s.lowest, s.highest)
 // parseSpan is the reverse of span.String.
 func parseSpan(text string) (s span, err error) {
 	if _, err := fmt.Sscanf(text, "%d-%d", &s.lowest, &s.highest); err != nil || s.String() != text || s.lowest > s.highest {
-		return span{}, fmt.Errorf("protocols %q: wanted the lowest and the highest number, as in 1-2", text)
+		return span{}, fmt.Errorf("protocols %q: expected the lowest and the highest version, as in 1-2", text)
 	}
 	return s, nil
 }
@@ -127,7 +127,7 @@ func parseSpan(text string) (s span, err error) {
 func (s span) choose(other span) (uint16, error) {
 	chosen := min(s.highest, other.highest)
 	if chosen < max(s.lowest, other.lowest) {
-		return 0, fmt.Errorf("this node speaks protocols %s and the other one %s, none in common: first bring the older one to a release between them", s, other)
+		return 0, fmt.Errorf("this node supports protocols %s and the other node supports %s, with none in common: first upgrade the older node to an intermediate release", s, other)
 	}
 	return chosen, nil
 }

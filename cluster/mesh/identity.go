@@ -36,7 +36,7 @@ func LoadIdentity(certFile, keyFile, caFile string) (Identity, error) {
 			return m, fmt.Errorf("the node's key: %w", err)
 		}
 		if m.authorities, err = readFile(caFile, false); err != nil {
-			return m, fmt.Errorf("the cluster's authorities: %w", err)
+			return m, fmt.Errorf("the cluster's CA certificates: %w", err)
 		}
 		return m, nil
 	})
@@ -114,7 +114,7 @@ func (m material) parse() (*credentials, error) {
 	}
 	c := &credentials{pair: pair, name: name, authorities: x509.NewCertPool()}
 	if !c.authorities.AppendCertsFromPEM([]byte(m.authorities)) {
-		return nil, errors.New("the cluster's authorities: there is no certificate among them")
+		return nil, errors.New("the cluster's CA certificates: no certificate found")
 	}
 	return c, nil
 }
@@ -146,7 +146,7 @@ func (c *credentials) client(name string) *tls.Config {
 			if got, err := nodeName(s.PeerCertificates[0]); err != nil {
 				return err
 			} else if got != name {
-				return fmt.Errorf("the certificate is that of node %s, not of %s: is the address right?", got, name)
+				return fmt.Errorf("the certificate belongs to node %s, not to %s: check the address", got, name)
 			}
 			return nil
 		},
@@ -165,7 +165,7 @@ func readFile(name string, secret bool) (string, error) {
 		return "", err
 	}
 	if secret && runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 {
-		return "", fmt.Errorf("%s can be read or written by others (%v); chmod 600 mends it", name, info.Mode().Perm())
+		return "", fmt.Errorf("%s can be read or written by other users (%v); run chmod 600 on it", name, info.Mode().Perm())
 	}
 	text, err := io.ReadAll(f)
 	return string(text), err

@@ -96,7 +96,7 @@ func TestLoadIdentityRefuses(t *testing.T) {
 		says  string
 	}{
 		{"no certificate", func(f files) { os.Remove(f.name("node.crt")) }, "the node's certificate: open"},
-		{"no authorities", func(f files) { f.write(t, "ca.crt", []byte("none")) }, "there is no certificate among them"},
+		{"no authorities", func(f files) { f.write(t, "ca.crt", []byte("none")) }, "CA certificates: no certificate found"},
 		{"key of another", func(f files) { _, key := ca.issue(t, "a", time.Now()); f.write(t, "node.key", key) }, "does not match"},
 		{"certificate of an authority", func(f files) { f.write(t, "node.crt", ca.cert); f.write(t, "node.key", ca.key) }, "names 0 nodes"},
 		{"key for all to read", func(f files) { os.Chmod(f.name("node.key"), 0o640) }, "chmod 600"},
@@ -137,11 +137,11 @@ func TestIssueRefuses(t *testing.T) {
 		}
 	}
 	for says, err := range map[string]error{
-		"ask for less":      issue(ca, "a", 30*365*24*time.Hour),
-		"for 0s":            issue(ca, "a", 0),
-		"must be PEM":       issue(authority{ca.cert, nil}, "a", time.Hour),
-		"is no authority's": issue(authority{cert, key}, "a", time.Hour),
-		"doesn't match":     issue(authority{ca.cert, other.key}, "a", time.Hour),
+		"request a shorter validity": issue(ca, "a", 30*365*24*time.Hour),
+		"for 0s":                     issue(ca, "a", 0),
+		"must be in PEM format":      issue(authority{ca.cert, nil}, "a", time.Hour),
+		"is not a CA certificate":    issue(authority{cert, key}, "a", time.Hour),
+		"doesn't match":              issue(authority{ca.cert, other.key}, "a", time.Hour),
 	} {
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("the error is %v; wanted %q in it", err, says)

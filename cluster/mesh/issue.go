@@ -62,7 +62,7 @@ func Issue(rand io.Reader, now time.Time, authorityCert, authorityKey []byte, na
 		URIs:        []*url.URL{{Scheme: "graven", Host: "cluster", Path: "/node/" + name}},
 	}
 	if validity <= 0 || template.NotAfter.After(parent.NotAfter) {
-		return nil, nil, fmt.Errorf("a certificate for %v from %v: the authority ends on %v; ask for less, or make a new authority", validity, now.UTC(), parent.NotAfter)
+		return nil, nil, fmt.Errorf("a certificate valid for %v from %v would outlast the CA, which expires on %v; request a shorter validity, or create a new CA", validity, now.UTC(), parent.NotAfter)
 	}
 	for _, a := range addresses {
 		if ip := net.ParseIP(a); ip != nil {
@@ -78,14 +78,14 @@ func Issue(rand io.Reader, now time.Time, authorityCert, authorityKey []byte, na
 func sign(rand io.Reader, template, parent *x509.Certificate, signer ed25519.PrivateKey) (cert, key []byte, err error) {
 	public, private, err := ed25519.GenerateKey(rand)
 	if err != nil {
-		return nil, nil, fmt.Errorf("making a key: %w", err)
+		return nil, nil, fmt.Errorf("generating a key: %w", err)
 	}
 	if signer == nil {
 		signer = private
 	}
 	der, err := x509.CreateCertificate(rand, template, parent, public, signer)
 	if err != nil {
-		return nil, nil, fmt.Errorf("making a certificate for %q: %w", template.Subject.CommonName, err)
+		return nil, nil, fmt.Errorf("creating a certificate for %q: %w", template.Subject.CommonName, err)
 	}
 	secret, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
@@ -98,22 +98,22 @@ func parseAuthority(cert, key []byte) (*x509.Certificate, ed25519.PrivateKey, er
 	certBlock, _ := pem.Decode(cert)
 	keyBlock, _ := pem.Decode(key)
 	if certBlock == nil || keyBlock == nil {
-		return nil, nil, errors.New("the authority's certificate and key must be PEM, as NewAuthority made them")
+		return nil, nil, errors.New("the CA certificate and key must be in PEM format, as NewAuthority returns them")
 	}
 	parent, err := x509.ParseCertificate(certBlock.Bytes)
 	if err != nil {
-		return nil, nil, fmt.Errorf("the authority's certificate: %w", err)
+		return nil, nil, fmt.Errorf("the CA certificate: %w", err)
 	}
 	if !parent.IsCA {
-		return nil, nil, fmt.Errorf("the certificate of %q is no authority's", parent.Subject.CommonName)
+		return nil, nil, fmt.Errorf("the certificate of %q is not a CA certificate", parent.Subject.CommonName)
 	}
 	secret, err := x509.ParsePKCS8PrivateKey(keyBlock.Bytes)
 	if err != nil {
-		return nil, nil, fmt.Errorf("the authority's key: %w", err)
+		return nil, nil, fmt.Errorf("the CA key: %w", err)
 	}
 	signer, ok := secret.(ed25519.PrivateKey)
 	if !ok {
-		return nil, nil, fmt.Errorf("the authority's key is a %T; wanted Ed25519, as NewAuthority makes it", secret)
+		return nil, nil, fmt.Errorf("the CA key is a %T; expected Ed25519, as NewAuthority creates", secret)
 	}
 	return parent, signer, nil
 }
@@ -126,7 +126,7 @@ func checkName(name string) error {
 			strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
 	}
 	if !ok {
-		return fmt.Errorf("node name %q: wanted a letter first, then lower-case letters, digits, hyphens and dots, as in a DNS name", name)
+		return fmt.Errorf("node name %q: expected a letter first, then lower-case letters, digits, hyphens and dots, as in a DNS name", name)
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func nodeName(cert *x509.Certificate) (string, error) {
 		}
 	}
 	if len(names) != 1 {
-		return "", fmt.Errorf("the certificate of %q names %d nodes in URIs that begin with %s, not one: have it issued as that of a node", cert.Subject.CommonName, len(names), nodePath)
+		return "", fmt.Errorf("the certificate of %q names %d nodes in URIs that begin with %s, expected one: issue it as a node certificate", cert.Subject.CommonName, len(names), nodePath)
 	}
 	if err := checkName(names[0]); err != nil {
 		return "", err

@@ -92,7 +92,7 @@ func (l *link) frames(ctx context.Context, box *outbox) error {
 		return err
 	}
 	answer.Body.Close()
-	return errors.New("it takes no more frames")
+	return errors.New("the peer stopped accepting frames")
 }
 
 // watch asks again and again whether the peer is there. An answer may be late behind a large
@@ -118,7 +118,7 @@ func (l *link) watch(ctx context.Context) error {
 		case !late:
 			return err
 		case l.raw.lastHeard().Before(asked):
-			return fmt.Errorf("nothing came back for %v", quiet)
+			return fmt.Errorf("no response for %v", quiet)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (l *link) hello(ctx context.Context) (uint16, error) {
 	speaks := l.peer.mesh.speaks
 	chosen, err := strconv.ParseUint(answer.Header.Get(protocolHeader), 10, 16)
 	if err != nil || uint16(chosen) < speaks.lowest || uint16(chosen) > speaks.highest {
-		return 0, fmt.Errorf("it chose protocol %q; this node speaks %s", answer.Header.Get(protocolHeader), speaks)
+		return 0, fmt.Errorf("the peer chose protocol %q, but this node supports %s", answer.Header.Get(protocolHeader), speaks)
 	}
 	return uint16(chosen), nil
 }
@@ -152,7 +152,7 @@ func (l *link) ask(ctx context.Context, method, path string, body io.Reader) (*h
 	if answer.StatusCode/100 != 2 {
 		defer answer.Body.Close()
 		reason, _ := io.ReadAll(io.LimitReader(answer.Body, longestReason)) // what there is of it
-		return nil, fmt.Errorf("it refuses (status %d): %s", answer.StatusCode, strings.TrimSpace(string(reason)))
+		return nil, fmt.Errorf("the peer refused the request (status %d): %s", answer.StatusCode, strings.TrimSpace(string(reason)))
 	}
 	return answer, nil
 }

@@ -75,13 +75,13 @@ func Listen(o Options) (*Mesh, error) {
 func listen(o Options, speaks span) (*Mesh, error) {
 	switch {
 	case o.Node == 0:
-		return nil, errors.New("mesh: Options.Node is 0, which is no node")
+		return nil, errors.New("mesh: Options.Node must not be 0")
 	case o.Identity.source == nil:
-		return nil, errors.New("mesh: Options.Identity is empty: LoadIdentity makes one")
+		return nil, errors.New("mesh: Options.Identity is empty: create one with LoadIdentity")
 	case o.Listener == nil || o.Receive == nil:
-		return nil, errors.New("mesh: Options need a Listener and a Receive")
+		return nil, errors.New("mesh: Options.Listener and Options.Receive are required")
 	case o.QueueFrames < 0 || o.QueueBytes < 0 || o.Quiet < 0 || o.Retry < 0:
-		return nil, errors.New("mesh: a bound in Options is negative")
+		return nil, errors.New("mesh: a limit in Options is negative")
 	}
 	o.QueueFrames = cmp.Or(o.QueueFrames, 10_000)
 	o.QueueBytes = cmp.Or(o.QueueBytes, 64<<20)
@@ -99,7 +99,7 @@ func listen(o Options, speaks span) (*Mesh, error) {
 	go func() {
 		defer close(m.served)
 		if err := m.server.ServeTLS(o.Listener, "", ""); !errors.Is(err, http.ErrServerClosed) {
-			o.Logger.Error("peers can no longer connect to this node; only a restart mends it", "reason", err)
+			o.Logger.Error("peers can no longer connect to this node; restart it", "reason", err)
 		}
 	}()
 	return m, nil
@@ -225,7 +225,7 @@ func (m *Mesh) peer(id NodeID) *peer {
 func (m *Mesh) credentials() *credentials {
 	c, err := m.o.Identity.source.current()
 	if err != nil {
-		m.complaints.tell("this node's certificates have changed, and the old ones stay in use", c.name, err.Error())
+		m.complaints.tell("this node's certificates have changed but cannot be used, so the old ones stay in use", c.name, err.Error())
 	}
 	return c
 }

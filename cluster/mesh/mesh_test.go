@@ -186,7 +186,7 @@ func TestRequests(t *testing.T) {
 	if _, ok := mesh.PeerOf(t.Context()); ok {
 		t.Error("a context of no request has a peer")
 	}
-	if _, err := a.Client(7).Get("https://peer/"); err == nil || !strings.Contains(err.Error(), "node 7 is not known here") {
+	if _, err := a.Client(7).Get("https://peer/"); err == nil || !strings.Contains(err.Error(), "node 7 is not a known peer") {
 		t.Errorf("a request to a node that nobody named: %v", err)
 	}
 	b.Close()
@@ -257,7 +257,7 @@ func TestDeadPeer(t *testing.T) {
 	b.hears(t, a, "before")
 	wire.cut()
 	eventually(t, "a gives the connection up", func() bool { return !a.status(t, b).Connected })
-	if s := a.status(t, b); !strings.Contains(s.Problem, "nothing came back for 300ms") {
+	if s := a.status(t, b); !strings.Contains(s.Problem, "no response for 300ms") {
 		t.Errorf("the problem is %q", s.Problem)
 	}
 	eventually(t, "b gives it up too", func() bool { return !b.status(t, a).Incoming })

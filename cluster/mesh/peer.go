@@ -19,7 +19,7 @@ const firstPause = 50 * time.Millisecond
 const spareRequests = 16
 
 // errForgotten: the mesh was closed, or the peer removed or moved.
-var errForgotten = errors.New("this node no longer calls it there")
+var errForgotten = errors.New("this node no longer connects to the peer at that address")
 
 // peer is another node at one address. If that changes, there is a new one.
 type peer struct {
@@ -157,11 +157,11 @@ func (r route) RoundTrip(req *http.Request) (*http.Response, error) {
 func (r route) link(ctx context.Context) (*link, error) {
 	p := r.mesh.peer(r.to)
 	if p == nil {
-		return nil, fmt.Errorf("node %d is not known here: it is this node, or no member of the cluster", r.to)
+		return nil, fmt.Errorf("node %d is not a known peer: it is this node, or not a member of the cluster", r.to)
 	}
 	l, err := p.connected(ctx)
 	if err == nil && l.conn.Err() == nil && l.conn.Available() <= spareRequests {
-		return nil, fmt.Errorf("node %d (%s) has not answered %d requests of this node yet: wait for some of them", p.id, p.name, l.conn.InFlight())
+		return nil, fmt.Errorf("node %d (%s) has %d unanswered requests from this node: wait for some to finish", p.id, p.name, l.conn.InFlight())
 	}
 	return l, err
 }

@@ -30,12 +30,12 @@ func TestRefused(t *testing.T) {
 	}{
 		{"another authority", identity(t, foreign, foreignKey, both), nil, 1, []string{"unknown authority"}, []string{"peer=b", "tls"}},
 		{"expired", identity(t, old, oldKey, ca.cert), nil, 1, []string{"certificate has expired"}, []string{"peer=b", "expired certificate"}},
-		{"another name", ca.identity(t, "mallory"), nil, 1, []string{"node mallory says that it is node 1, and that is a"}, []string{"node mallory says"}},
-		{"the id of another", ca.identity(t, "a"), func(o *mesh.Options) { o.Node = 3 }, 1, []string{"node a says that it is node 3, and that is c"}, []string{"node a says"}},
-		{"the id of the one that is called", ca.identity(t, "a"), func(o *mesh.Options) { o.Node = 2 }, 1, []string{"says that it is node 2, which is this node"}, []string{"which is this node"}},
-		{"an unknown id", ca.identity(t, "a"), func(o *mesh.Options) { o.Node = 9 }, 1, []string{"no node 9 among the peers", "must join the cluster first"}, []string{"no node 9"}},
-		{"another cluster", ca.identity(t, "a"), func(o *mesh.Options) { o.Cluster[3] = 0xee }, 1, []string{"node a is of cluster", "c10000ee"}, []string{"is of cluster"}},
-		{"another protocol", ca.identity(t, "a"), nil, 2, []string{"speaks protocols 1-1 and the other one 2-2"}, []string{"none in common"}},
+		{"another name", ca.identity(t, "mallory"), nil, 1, []string{"node mallory claims to be node 1, but that id belongs to a"}, []string{"node mallory claims"}},
+		{"the id of another", ca.identity(t, "a"), func(o *mesh.Options) { o.Node = 3 }, 1, []string{"node a claims to be node 3, but that id belongs to c"}, []string{"node a claims"}},
+		{"the id of the one that is called", ca.identity(t, "a"), func(o *mesh.Options) { o.Node = 2 }, 1, []string{"claims to be node 2, which is this node"}, []string{"which is this node"}},
+		{"an unknown id", ca.identity(t, "a"), func(o *mesh.Options) { o.Node = 9 }, 1, []string{"this node has no peer 9", "must join the cluster first"}, []string{"no peer 9"}},
+		{"another cluster", ca.identity(t, "a"), func(o *mesh.Options) { o.Cluster[3] = 0xee }, 1, []string{"node a belongs to cluster", "c10000ee"}, []string{"belongs to cluster"}},
+		{"another protocol", ca.identity(t, "a"), nil, 2, []string{"supports protocols 1-1 and the other node supports 2-2"}, []string{"none in common"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := start(t, 2, ca.identity(t, "b"), nil)
@@ -65,7 +65,7 @@ func TestImpostor(t *testing.T) {
 		says string
 	}{
 		{"another name", ca.identity(t, "mallory"), "valid for mallory, not b"},
-		{"another node with the name of its host", identity(t, alias, aliasKey, ca.cert), "the certificate is that of node mallory, not of b"},
+		{"another node with the name of its host", identity(t, alias, aliasKey, ca.cert), "the certificate belongs to node mallory, not to b"},
 		{"another authority", identity(t, foreign, foreignKey, ca.cert), "unknown authority"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -178,7 +178,7 @@ func TestOneStream(t *testing.T) {
 		t.Fatalf("the second frame is %q", f)
 	}
 	free <- struct{}{}
-	if got := <-first; !strings.Contains(got, "a newer connection has taken over") {
+	if got := <-first; !strings.Contains(got, "a newer connection has replaced this one") {
 		t.Errorf("the first connection is told %q", got)
 	}
 	if got := <-second; got != "200 OK: " {
@@ -195,10 +195,10 @@ func TestHostileFrames(t *testing.T) {
 	for _, c := range []struct{ name, body, says string }{
 		{"text", "GET / HTTP/1.1 and so on and so forth", "claims to have 1195725856 bytes"},
 		{"torn", good + good[:33], "unexpected EOF"},
-		{"for another", good[:15] + "\x03" + good[16:], "says that node 3 sent it, over a connection of node 1"},
-		{"of another cluster", good[:31] + "\x02hi", "is of cluster c1000000000000000000000000000002"},
-		{"of another protocol", good[:5] + "\x09" + good[6:], "is of protocol 9"},
-		{"of another time", good[:7] + "\x01" + good[8:], "not zero"},
+		{"for another", good[:15] + "\x03" + good[16:], "claims to be from node 3, but arrived on a connection from node 1"},
+		{"of another cluster", good[:31] + "\x02hi", "belongs to cluster c1000000000000000000000000000002"},
+		{"of another protocol", good[:5] + "\x09" + good[6:], "uses protocol 9"},
+		{"of another time", good[:7] + "\x01" + good[8:], "expected zero"},
 	} {
 		if got := post("/frames", strings.NewReader(c.body)); !strings.HasPrefix(got, "400 ") || !strings.Contains(got, c.says) {
 			t.Errorf("%s: the answer is %q", c.name, got)
