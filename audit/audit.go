@@ -78,7 +78,7 @@ func (a *Auditor) Once(ctx context.Context) error {
 	if err := cmp.Or(s.found, context.Cause(ctx)); err != nil || s.unfinished <= 1 {
 		return cmp.Or(err, s.why)
 	}
-	return fmt.Errorf("%w; %d rounds were not finished in all", s.why, s.unfinished)
+	return fmt.Errorf("%w; %d rounds in total did not finish", s.why, s.unfinished)
 }
 
 // listEvery is after how many rounds a server is asked again which vaults it has: that costs more than
@@ -90,7 +90,7 @@ const listEvery = 10
 // reported and tried again; only if options or keys fit no log at all does that end it.
 func (a *Auditor) Follow(ctx context.Context, every time.Duration) error {
 	if every <= 0 {
-		return fmt.Errorf("%w: a round every %v, wanted a time above 0", ErrOptions, every)
+		return fmt.Errorf("%w: the interval between rounds is %v, expected more than 0", ErrOptions, every)
 	}
 	s := a.newShift(ctx)
 	defer s.stop()

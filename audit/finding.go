@@ -126,7 +126,7 @@ func (r *round) publish(f *Finding) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("%w; and what shows it could not be kept: %w", f, err)
+		return fmt.Errorf("%w; the evidence could not be saved: %w", f, err)
 	}
 	f.Dir = r.path(findingFolder)
 	return f

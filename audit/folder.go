@@ -67,10 +67,10 @@ func (a *Auditor) readKept(dir fsx.Dir) (k kept, err error) {
 		err = json.Unmarshal(b, &k)
 	}
 	if err == nil && k.V != keptVersion {
-		err = fmt.Errorf("unknown version %d, wanted %d", k.V, keptVersion)
+		err = fmt.Errorf("unknown version %d, expected %d", k.V, keptVersion)
 	}
 	if err != nil {
-		return kept{}, fmt.Errorf("%s: %w; bring it back, or remove it and give the log's key again", filepath.Join(a.o.Dir, dir.Path(), keptFile), err)
+		return kept{}, fmt.Errorf("%s: %w; restore the file, or remove it and give the log's verifier key again", filepath.Join(a.o.Dir, dir.Path(), keptFile), err)
 	}
 	return k, nil
 }

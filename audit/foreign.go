@@ -16,7 +16,7 @@ import (
 // growTiles comes to the newest checkpoint of a log of which only the files of tlog-tiles are read.
 func (r *round) growTiles(ctx context.Context) error {
 	if r.o.Depth != Probe {
-		return fmt.Errorf("%w: depth %s is for vaults of a server, and this is read by tlog-tiles alone; wanted depth probe", ErrOptions, r.o.Depth)
+		return fmt.Errorf("%w: depth %s requires a vault on a Graven server, but this log is read through tlog-tiles only; use depth probe", ErrOptions, r.o.Depth)
 	}
 	old, err := r.recallTiles()
 	if err != nil {
@@ -42,7 +42,7 @@ func (r *round) growTiles(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return fmt.Errorf("%w: the checkpoint is of %d records, and one of %d was seen before; the tiles of that are still there", ErrAway, head.Size, old.Size)
+		return fmt.Errorf("%w: the checkpoint has %d records, but one with %d was seen before, and its tiles are still served", ErrAway, head.Size, old.Size)
 	}
 	r.tree = newTree(head, fetch)
 	if err := extends(r.tree, r.published, old, r.note); err != nil {
@@ -73,7 +73,7 @@ func (r *round) recallTiles() (old proof.Checkpoint, err error) {
 		r.keys = kept
 	}
 	if len(r.keys) == 0 {
-		return old, fmt.Errorf("%w: no key was given for this log, and by tlog-tiles it names none; ask its operator", ErrOptions)
+		return old, fmt.Errorf("%w: no verifier key was given for this log, and tlog-tiles does not publish one; ask the log's operator", ErrOptions)
 	}
 	note, err := r.folder.ReadFile(checkpointFile, proof.MaxNote)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -83,7 +83,7 @@ func (r *round) recallTiles() (old proof.Checkpoint, err error) {
 		old, _, err = proof.OpenForeign(note, slices.Concat(kept, r.keys)...)
 	}
 	if err != nil {
-		return old, fmt.Errorf("%s: %v; bring it back, or remove its folder to begin anew", r.path(checkpointFile), err)
+		return old, fmt.Errorf("%s: %v; restore the file, or remove its folder to start over", r.path(checkpointFile), err)
 	}
 	r.before, r.note = old.Size, note
 	return old, nil

@@ -78,7 +78,7 @@ func TestOddRecords(t *testing.T) {
 	}
 	o = begin(func(f *forger) { f.line(future); f.group(cheat{omit: true}, "a") })
 	for _, o.Depth = range depths[1:] {
-		if r, err := once(t, o); r.Result() != "error" || !strings.Contains(err.Error(), "newer program") {
+		if r, err := once(t, o); r.Result() != "error" || !strings.Contains(err.Error(), "newer version of graven") {
 			t.Errorf("a state that an unknown record may have changed: %v", err)
 		}
 	}

@@ -26,7 +26,7 @@ type line struct {
 func (l line) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	b := &body{stall: l.stall, cancel: cancel}
-	b.timer = time.AfterFunc(l.stall, func() { cancel(fmt.Errorf("less than %d bytes have come in %v", stallBytes, l.stall)) })
+	b.timer = time.AfterFunc(l.stall, func() { cancel(fmt.Errorf("received fewer than %d bytes in %v", stallBytes, l.stall)) })
 	a, err := l.RoundTripper.RoundTrip(r.WithContext(ctx))
 	if err != nil {
 		b.timer.Stop()
@@ -108,7 +108,7 @@ func unfinished(err error) error {
 	case code == connect.CodeUnauthenticated || code == connect.CodePermissionDenied:
 		return fmt.Errorf("%w: %v", ErrDenied, err)
 	case code == connect.CodeInvalidArgument: // a proof that is too long, a read without a purpose: waiting does not help
-		return fmt.Errorf("a request is refused: %v", err)
+		return fmt.Errorf("the server refused a request: %v", err)
 	case errors.Is(err, ErrAway) && !errors.Is(err, client.ErrLie):
 		return err
 	case unanswered(err) || lacks(err):

@@ -44,8 +44,8 @@ func newMetrics() metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "graven_audit_" + name, Help: help}, []string{label})
 	}
 	return metrics{
-		counter("rounds_total", "Rounds over one log, by how they ended.", "result"),
-		counter("checked_total", "Records, samples and values that were found good.", "what"),
+		counter("rounds_total", "Audit rounds by result; each round covers one log.", "result"),
+		counter("checked_total", "Records, samples and values that passed their checks.", "what"),
 	}
 }
 
@@ -71,10 +71,10 @@ func (s *seen) note(r Report, found bool) {
 
 // gauges are in the order of the fields of seen.
 var gauges = [...]*prometheus.Desc{
-	gauge("log_records", "Records under the newest checkpoint."),
+	gauge("log_records", "Records covered by the newest checkpoint."),
 	gauge("log_checked_records", "Records that were replayed, or whose groups were proven."),
 	gauge("log_cosigned_records", "Records that the quorum has cosigned."),
-	gauge("passed_timestamp_seconds", "When a round last ended well; 0: none has since the start."),
+	gauge("passed_timestamp_seconds", "Time of the last successful round; 0 if there has been none since startup."),
 	gauge("log_finding", "1 if there is evidence or an alarm, else 0."),
 }
 

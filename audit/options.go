@@ -15,11 +15,11 @@ import (
 // Errors of rounds that were not finished, and of Open. None says that a log is dishonest.
 var (
 	// ErrAway: the server does not answer, or is busy, or is behind, or so are its witnesses.
-	ErrAway = errors.New("not audited for now")
+	ErrAway = errors.New("temporarily unable to audit")
 	// ErrDenied: the server does not let this auditor see what it needs.
-	ErrDenied = errors.New("the auditor is not let in")
+	ErrDenied = errors.New("the auditor was denied access")
 	// ErrKey: the log does not sign with a key that was given.
-	ErrKey = errors.New("the log has another key")
+	ErrKey = errors.New("the log has a different key")
 	// ErrOptions: what is asked for cannot be done, or not with this log.
 	ErrOptions = errors.New("cannot audit")
 )
@@ -130,15 +130,15 @@ func (o *Options) settle() error {
 	}
 	switch {
 	case o.Dir == "":
-		return fmt.Errorf("%w: wanted a folder for what is remembered", ErrOptions)
+		return fmt.Errorf("%w: a folder for the auditor's state is required", ErrOptions)
 	case len(o.URLs) == 0:
-		return fmt.Errorf("%w: wanted a URL, or a policy with a line `log VKEY URL`", ErrOptions)
+		return fmt.Errorf("%w: expected a URL, or a witness policy with a line `log VKEY URL`", ErrOptions)
 	case !slices.Contains([]Depth{Probe, Transitions, Replay}, o.Depth):
-		return fmt.Errorf("%w: depth %q, wanted probe, transitions or replay", ErrOptions, o.Depth)
+		return fmt.Errorf("%w: depth %q, expected probe, transitions or replay", ErrOptions, o.Depth)
 	case !slices.Contains([]Values{NoValues, SampledValues, NewValues, AllValues}, o.Values):
-		return fmt.Errorf("%w: values %q, wanted none, sampled, new or all", ErrOptions, o.Values)
+		return fmt.Errorf("%w: values %q, expected none, sampled, new or all", ErrOptions, o.Values)
 	case o.Samples < 0 || o.Workers < 0 || o.Memory < 0 || o.Stall < 0:
-		return fmt.Errorf("%w: %d samples, %d workers, %d bytes of memory, a stall of %v: wanted none below 0", ErrOptions, o.Samples, o.Workers, o.Memory, o.Stall)
+		return fmt.Errorf("%w: %d samples, %d workers, %d bytes of memory, a stall of %v: none of these may be negative", ErrOptions, o.Samples, o.Workers, o.Memory, o.Stall)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 const maxGroup = 256 << 20
 
 // errState: the auditor's own state is not that of the log.
-var errState = errors.New("the replayed state does not fit")
+var errState = errors.New("the replayed state does not match the log")
 
 // replay brings the auditor's own state up to the checkpoint. That state is derived: if it is damaged,
 // it is built again, and the log is not blamed.
@@ -144,7 +144,7 @@ func (p *replayer) group(ctx context.Context) (group []proof.GroupRecord, err er
 			wide, size = tx.Wide, size+tx.Wide.Size
 		}
 		if size += uint64(len(line)); size > maxGroup {
-			return nil, fmt.Errorf("the group behind %d records has more than the %d bytes that a replay holds; check a copy of the vault", p.Checked, maxGroup)
+			return nil, fmt.Errorf("the group after the first %d records exceeds the replay limit of %d bytes; run graven check on a copy of the vault", p.Checked, maxGroup)
 		}
 		g := proof.GroupRecord{Line: line}
 		if wide != nil {
@@ -196,7 +196,7 @@ func (r *round) broken(file []byte, why error) error {
 	case errors.Is(err, proof.ErrFormat):
 		return found(Unsound, "%v; no proof file holds that: %v", why, err)
 	}
-	return fmt.Errorf("%w: by it %v, and a verifier does not agree: %v", errState, why, err)
+	return fmt.Errorf("%w: the replay found that %v, but the verifier disagrees: %v", errState, why, err)
 }
 
 // record reads one of a vault from its bundle.

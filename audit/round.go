@@ -52,13 +52,13 @@ func (a *Auditor) round(ctx context.Context, t *target) Report {
 	}
 	switch {
 	case ofOwnDisk(err) && errors.Is(err, client.ErrLie):
-		err = fmt.Errorf("the auditor's own folder fails: %v", err)
+		err = fmt.Errorf("cannot use the auditor's own folder: %v", err)
 	case r.overtaken(err):
 		err = fmt.Errorf("%w: the log has just changed its key: %v", ErrAway, err)
 	case errors.Is(err, proof.ErrUnknownVersion):
-		err = fmt.Errorf("this takes a newer program: %v", err)
+		err = fmt.Errorf("a newer version of graven is required: %v", err)
 	case errors.Is(err, client.ErrLie) && !unanswered(err): // at first sight
-		err = fmt.Errorf("%w, or is none: %v", ErrKey, err)
+		err = fmt.Errorf("%w, or the server's answer is not from a valid log: %v", ErrKey, err)
 	}
 	r.Err = fmt.Errorf("%s: %w", r.URL, unfinished(err))
 	return r.Report
@@ -72,7 +72,7 @@ func (r *round) check(ctx context.Context) (err error) {
 	if there, err := r.folder.Exists(checkpointFile); err != nil {
 		return err
 	} else if !there && r.kept.V != 0 {
-		return fmt.Errorf("%s is missing, and without it a rollback would pass; bring it back, or remove its folder to begin anew", r.path(checkpointFile))
+		return fmt.Errorf("%s is missing, and without it a rollback would go undetected; restore the file, or remove its folder to start over", r.path(checkpointFile))
 	}
 	grow := r.growVault
 	if r.target.vault == "" {
@@ -137,7 +137,7 @@ func (r *round) growVault(ctx context.Context) error {
 	given := r.given(r.URL, head.Origin)
 	known := slices.ContainsFunc(given, func(k proof.VKey) bool { return r.client.KnownBy(k.String()) })
 	if !known && (len(given) > 0 || len(r.o.Logs) > 0 && !r.o.TrustFirstKey) {
-		return fmt.Errorf("%w than those given: it is known by %s; if that is wrong, remove %s", ErrKey, r.client.VKey(), r.path(""))
+		return fmt.Errorf("%w from those given: its saved key is %s; if that is wrong, remove %s", ErrKey, r.client.VKey(), r.path(""))
 	}
 	key, err := proof.ParseVKey(r.client.VKey())
 	r.note, r.keys, r.handover = note, []proof.VKey{key}, r.keptHandover()
@@ -160,7 +160,7 @@ func (r *round) dial(ctx context.Context) (vkey string, err error) {
 		Token: r.o.Token, HTTP: r.http, Patience: r.o.Patience,
 	})
 	if err != nil {
-		return "", fmt.Errorf("%v; bring it back, or remove its folder to begin anew", err) // no fault of the log
+		return "", fmt.Errorf("%v; restore the file, or remove its folder to start over", err) // no fault of the log
 	}
 	head, note := r.client.Checkpoint()
 	r.before, r.note, r.began, r.handover = head.Size, note, r.client.VKey(), r.keptHandover()
@@ -180,7 +180,7 @@ func (r *round) quorum() error {
 	case err != nil:
 		return fmt.Errorf("%w: the published checkpoint: %w", client.ErrLie, err)
 	case head.Size < r.before:
-		return fmt.Errorf("%w: the quorum has cosigned %d records, wanted the %d that were known before this round", ErrAway, head.Size, r.before)
+		return fmt.Errorf("%w: the quorum has cosigned %d records, expected at least the %d that were known before this round", ErrAway, head.Size, r.before)
 	}
 	return nil
 }
@@ -194,10 +194,10 @@ func (r *round) transitions(ctx context.Context) error {
 	for r.Checked < r.Size {
 		p, err := r.client.Prove(ctx, fmt.Sprint("transition:", r.Checked), client.ProveOptions{})
 		if err != nil {
-			return fmt.Errorf("the proof of the group behind %d records: %w", r.Checked, err)
+			return fmt.Errorf("the proof of the group after the first %d records: %w", r.Checked, err)
 		}
 		if last, err = p.NextCommit(last); err != nil { // the client has seen one history, so the fault is here
-			return fmt.Errorf("the commit in %s is not of the checkpoint beside it; remove that file and give the log's key again", r.path(keptFile))
+			return fmt.Errorf("the commit saved in %s does not match the saved checkpoint; remove that file and give the log's verifier key again", r.path(keptFile))
 		}
 		for text := range bytes.SplitSeq(p.File, []byte{'\n'}) {
 			if line, ok := bytes.CutPrefix(text, []byte("record ")); ok {

@@ -42,7 +42,7 @@ var vaultURL = regexp.MustCompile(`^(https?://.+)/log/([a-z0-9][a-z0-9._-]{0,127
 func (a *Auditor) name(text string) error {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(text, "?#") {
-		return fmt.Errorf("%w: URL %q, wanted one such as https://ledger.example or https://ledger.example/log/main", ErrOptions, text)
+		return fmt.Errorf("%w: URL %q, expected a URL such as https://ledger.example or https://ledger.example/log/main", ErrOptions, text)
 	}
 	if text = strings.TrimRight(text, "/"); a.o.Tiles || vaultURL.MatchString(text) {
 		a.add(text, "")
@@ -107,15 +107,15 @@ func (a *Auditor) explore(ctx context.Context, p *place) error {
 	}
 	vaults, err := a.list(ctx, p.url)
 	if err != nil {
-		return fmt.Errorf("asking for its vaults: %w", err)
+		return fmt.Errorf("listing the server's vaults: %w", err)
 	}
 	if p.server = true; len(vaults) == 0 {
-		return fmt.Errorf("%w: it shows no vault; wanted a token with the role audit", ErrDenied)
+		return fmt.Errorf("%w: the server lists no vaults; use a token with the audit role", ErrDenied)
 	}
 	for _, v := range vaults {
 		url := p.url + "/log/" + v.Name
 		if m := vaultURL.FindStringSubmatch(url); m == nil || m[1] != p.url {
-			return fmt.Errorf("it lists %.80q, which is no name of a vault", v.Name)
+			return fmt.Errorf("the server lists %.80q, which is not a valid vault name", v.Name)
 		}
 		if len(a.targets) >= maxLogs && a.byURL[url] == nil {
 			return fmt.Errorf("%w: more than %d logs; give some to another auditor", ErrOptions, maxLogs)
@@ -168,7 +168,7 @@ func (a *Auditor) given(url, origin string) []proof.VKey {
 // firstKey chooses the key of a vault that is not known yet.
 func (r *round) firstKey(ctx context.Context) (string, error) {
 	if len(r.o.Logs) == 0 && !r.o.TrustFirstKey {
-		return "", fmt.Errorf("%w: the log's key is not known; give it, or trust the first that is seen", ErrOptions)
+		return "", fmt.Errorf("%w: the log's verifier key is not known; give it, or choose to trust the first key seen", ErrOptions)
 	}
 	said := r.target.said
 	if said == "" {
@@ -190,9 +190,9 @@ func (r *round) firstKey(ctx context.Context) (string, error) {
 	case len(keys) > 0:
 		return keys[0].String(), nil // a handover may lead from there
 	case !r.o.TrustFirstKey:
-		return "", fmt.Errorf("%w: none was given for %q; ask its operator whether it is %s", ErrKey, origin, said)
+		return "", fmt.Errorf("%w: no key was given for %q; ask the log's operator whether its key is %s", ErrKey, origin, said)
 	default:
-		r.o.Logger.Warn("trusting the key that the server names; from now on it must be this one", "url", r.URL, "vkey", said)
+		r.o.Logger.Warn("trusting the key that the server reports; from now on the log must have this key", "url", r.URL, "vkey", said)
 	}
 	return said, nil
 }

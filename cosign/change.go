@@ -55,17 +55,17 @@ func (c Change) check(head proof.Checkpoint) error {
 		}
 		u, err := url.Parse(w.URL)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(w.URL, "?#") {
-			return fmt.Errorf("witness %q: wanted an address such as https://witness.example/w1, without a user, `?` or `#`", w.Name)
+			return fmt.Errorf("witness %q: expected an address such as https://witness.example/w1, without a user, `?` or `#`", w.Name)
 		}
 		here := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
 		if slices.Contains(c.Mirrors, w.Name) && u.Scheme != "https" && !here {
-			return fmt.Errorf("mirror %q at %s would get the records in the clear; wanted https", w.Name, w.URL)
+			return fmt.Errorf("tlog mirror %q at %s would receive the records unencrypted; use https", w.Name, w.URL)
 		}
 		asked = append(asked, proof.NoteSignature{Name: w.Key.Name(), ID: w.Key.ID()})
 	}
 	if p.Met(head, asked) != nil {
 		name, _ := p.Quorum()
-		return fmt.Errorf("the %d witnesses that have an address cannot reach the quorum %q; wanted lines `witness NAME VKEY URL`", len(asked), name)
+		return fmt.Errorf("the %d witnesses that have an address cannot reach the quorum %q; give addresses in lines of the form `witness NAME VKEY URL`", len(asked), name)
 	}
 	return nil
 }

@@ -126,7 +126,7 @@ func (c *Collector) Await(ctx context.Context, v *graven.Vault, size uint64) (*g
 		case <-f.gone:
 			return nil, errNotFollowed(v)
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%s: %w", cmp.Or(c.Status(v).Missing, "the witnesses are still being asked"), ctx.Err())
+			return nil, fmt.Errorf("%s: %w", cmp.Or(c.Status(v).Missing, "still waiting for the witnesses"), ctx.Err())
 		}
 	}
 }
@@ -140,7 +140,7 @@ func wantsQuorum(w *graven.View) bool {
 }
 
 func errNotFollowed(v *graven.Vault) error {
-	return fmt.Errorf("vault %q: no witnesses are asked: it cannot be written, or is being %w", v.Name(), graven.ErrClosed)
+	return fmt.Errorf("vault %q: witnesses are not contacted, because the vault cannot be written or is being %w", v.Name(), graven.ErrClosed)
 }
 
 // Close gives the witnesses one more Timeout for the newest checkpoints, which the vaults then
@@ -152,7 +152,7 @@ func (c *Collector) Close() {
 	for _, f := range c.all() {
 		last.Go(func() {
 			if _, err := c.Await(ctx, f.vault, f.vault.View().Size()); err != nil {
-				c.opts.Logger.Warn("the last checkpoint lacks its quorum until the next start", "vault", f.vault.Name(), "err", err)
+				c.opts.Logger.Warn("the last checkpoint has no quorum of witnesses, and will have none until the next start", "vault", f.vault.Name(), "err", err)
 			}
 		})
 	}

@@ -207,9 +207,9 @@ func TestRolledBack(t *testing.T) {
 	s.stop()
 	s = serve(t, old, brisk())
 	defer s.stop()
-	for i, said := range []string{"it was shown size", "status 422"} {
+	for i, said := range []string{"it was sent size", "status 422"} {
 		s.until(said, func(st cosign.Status) bool { return st.Witnesses[0].Disputes && strings.Contains(st.Problems[0], said) })
-		has(t, s.wants(200, "GET", "/status", ""), "another history")
+		has(t, s.wants(200, "GET", "/status", ""), "a different history")
 		metrics := httptest.NewRecorder()
 		s.handler.Metrics().ServeHTTP(metrics, httptest.NewRequest("GET", "/", nil))
 		has(t, metrics.Body.String(), `graven_cosign_disputed{vault="main",witness="a"} 1`, `graven_cosign_up{vault="main",witness="a"} 0`)
@@ -244,19 +244,19 @@ func TestRefused(t *testing.T) {
 	key := s.witness("a").vkeys[0]
 	at := func(url string) string { return "witness a " + key + " " + url + "\nquorum a\n" }
 	for said, c := range map[string]cosign.Change{
-		"wanted an address": {Policy: at("file:///etc/passwd")},
-		"without a user":    {Policy: at("https://me:secret@w.example")},
-		"cannot reach":      {Policy: at("")},
-		"in the clear":      {Policy: at("http://w.example"), Mirrors: []string{"a"}},
-		"wanted the name":   {Policy: at("https://w.example"), Mirrors: []string{"b"}},
-		"are to wait":       {Policy: "quorum none\n", WaitMillis: 1},
-		"asks no witnesses": {Policy: at("https://w.example")},
+		"expected an address":        {Policy: at("file:///etc/passwd")},
+		"without a user":             {Policy: at("https://me:secret@w.example")},
+		"cannot reach":               {Policy: at("")},
+		"unencrypted":                {Policy: at("http://w.example"), Mirrors: []string{"a"}},
+		"wanted the name":            {Policy: at("https://w.example"), Mirrors: []string{"b"}},
+		"are to wait":                {Policy: "quorum none\n", WaitMillis: 1},
+		"does not contact witnesses": {Policy: at("https://w.example")},
 	} {
 		has(t, s.wants(400, "PUT", "/witnesses/main", string(must(json.Marshal(c)))), said)
 	}
 	must(s.vault.Enact(t.Context(), must(cosign.Change{Policy: at("https://w.example"), WaitMillis: 1}.Propose(s.vault))))
-	has(t, s.wants(412, "PUT", "/values/main/a", "v"), "asks no witnesses")
-	has(t, s.wants(200, "GET", "/status", ""), "asks no witnesses")
+	has(t, s.wants(412, "PUT", "/values/main/a", "v"), "does not contact witnesses")
+	has(t, s.wants(200, "GET", "/status", ""), "does not contact witnesses")
 	s.wants(404, "GET", "/values/main/a", "")
 	s.set("quorum none", 0)
 	s.put("a")

@@ -95,7 +95,7 @@ func (p *peer) submit(ctx context.Context, w *graven.View, limit time.Duration) 
 		p.upload = 0
 	case later.Err() != nil:
 		p.upload = min(2*limit, longestUpload)
-		err = fmt.Errorf("the upload of records did not end in %v, and will go on: %w", limit, err)
+		err = fmt.Errorf("the upload of records did not finish in %v, and will resume: %w", limit, err)
 	}
 	return proof.JoinSignatures(sigs, more), err
 }
@@ -104,7 +104,7 @@ func (p *peer) submit(ctx context.Context, w *graven.View, limit time.Duration) 
 func (p *peer) answered(r *round, sigs []proof.NoteSignature, err error, log *slog.Logger) {
 	if err == nil {
 		if p.err != nil {
-			log.Info("a witness cosigns again", "size", r.head.Size)
+			log.Info("a witness is cosigning again", "size", r.head.Size)
 		}
 		p.signed, p.size, p.sigs, p.err, p.disputes, p.pause = r.began, r.head.Size, sigs, nil, nil, 0
 		return
@@ -113,9 +113,9 @@ func (p *peer) answered(r *round, sigs []proof.NoteSignature, err error, log *sl
 	err = fmt.Errorf("%s: %.400s", advice, err.Error()) // much of it is the other side's
 	switch {
 	case disputes && p.disputes == nil:
-		log.Error("a witness knows another history of this log", "err", err)
+		log.Error("a witness reports a different history of this log", "err", err)
 	case p.err == nil:
-		log.Warn("a witness does not cosign", "err", err)
+		log.Warn("a witness is not cosigning", "err", err)
 	}
 	if p.err = err; disputes {
 		p.disputes = err
@@ -133,11 +133,11 @@ func (p *peer) explain(w *graven.View, err error) (advice string, disputes bool)
 	}
 	switch _, ahead := errors.AsType[*tlog.AheadError](err); {
 	case ahead || status == http.StatusUnprocessableEntity:
-		return "it knows another history: this vault was rolled back, a copy of it is written too, or the witness lies", true
+		return "the witness reports a different history: this vault was rolled back, a copy of it is also being written, or the witness is lying", true
 	case status == http.StatusForbidden || status == http.StatusNotFound:
-		return fmt.Sprintf("it does not know the log %s by the key that it has now; give its operator the first line of graven key", w.Head().Origin), false
+		return fmt.Sprintf("the witness does not know the log %s by its current key; give the witness's operator the first line that graven key prints", w.Head().Origin), false
 	case errors.Is(err, tlog.ErrUnsigned) && !p.mirror:
-		return "it has another key, or is a mirror and not named as one", false
+		return "the witness has a different key, or is a tlog mirror that is not listed as one", false
 	}
-	return "it is asked again", false
+	return "will retry", false
 }

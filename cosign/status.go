@@ -127,7 +127,7 @@ func (p *peer) describe(w *Witness, signed bool) {
 	case p.err != nil:
 		w.Error = p.err.Error()
 	case p.size > 0 && !signed:
-		w.Error = "its address cosigns, but not with the key of this line"
+		w.Error = "the witness at this address cosigns, but not with the key in this line of the witness policy"
 	}
 }
 

@@ -80,11 +80,11 @@ type cosigned struct {
 // refuse ends the cosigning of a log until the next start, unless the disk is only full. It returns why.
 func (l *logCopy) refuse(why error) error {
 	if errors.Is(why, fsx.ErrNoSpace) || errors.Is(why, fsx.ErrTooManyFiles) {
-		l.log.Error("there is no room for a log", "log", l.origin, "why", why)
+		l.log.Error("not enough disk space or file descriptors for a log", "log", l.origin, "why", why)
 		return errRoom
 	}
 	if l.failed.CompareAndSwap(nil, &why) {
-		l.log.Error("nothing more of a log is cosigned until the mirror was started again", "log", l.origin, "folder", l.dir.Path(), "why", why)
+		l.log.Error("a log will not be cosigned until the mirror is restarted", "log", l.origin, "folder", l.dir.Path(), "why", why)
 	}
 	return why
 }
@@ -101,7 +101,7 @@ func (l *logCopy) usable() error {
 }
 
 func damaged(file, format string, args ...any) error {
-	return fmt.Errorf("%w: %s: %s; move the copy's folder away, and the log brings everything again", graven.ErrDamaged, file, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s: %s; move the copy's folder away, and the log will upload everything again", graven.ErrDamaged, file, fmt.Sprintf(format, args...))
 }
 
 // found reads a file at the start; nil: there is none. What a killed process left may be gone after
@@ -136,7 +136,7 @@ func (l *logCopy) load(own []proof.VKey, pending uint64) error {
 		l.cosigned.Store(&cosigned{checkpoint{head, note}, seconds})
 	}
 	if pending < l.durable {
-		return fmt.Errorf("%w: %d entries are here, and the pending checkpoint, below logs/, is of size %d; put the log's newest one there", graven.ErrDamaged, l.durable, pending)
+		return fmt.Errorf("%w: the mirror has %d entries, but the pending checkpoint under logs/ has size %d; replace it with the log's newest checkpoint", graven.ErrDamaged, l.durable, pending)
 	}
 	return nil
 }
@@ -154,7 +154,7 @@ func (l *logCopy) loadEntries() error {
 			tail, err = tlog.Entries(bundle)
 		}
 		if err != nil || uint64(len(tail)) != l.durable%merkle.TileWidth {
-			return damaged(tailFile, "it begins with %.40q and has %d entries, wanted version 1 and as many as it says", text, len(tail))
+			return damaged(tailFile, "the file begins with %.40q and has %d entries, expected version 1 and the number of entries that its header states", text, len(tail))
 		}
 	}
 	if l.tiles, err = tilestore.Open(l.dir.Sub("tile")); err != nil {
@@ -166,7 +166,7 @@ func (l *logCopy) loadEntries() error {
 		}
 	}
 	if got := l.tiles.Snapshot().Root(); got.String() != root {
-		return damaged(tailFile, "it says root %s, the %d entries have %v", root, l.durable, got)
+		return damaged(tailFile, "the file states root %s, but the %d entries have root %v", root, l.durable, got)
 	}
 	l.received.Store(&received{l.tiles.Snapshot(), tail})
 	return l.tiles.Sweep()
@@ -212,7 +212,7 @@ func (l *logCopy) readBundle(index uint64) ([][]byte, error) {
 }
 
 func badBundle(index uint64) error {
-	return fmt.Errorf("%w: %[2]s is missing, or not what the log has signed; put the log's tile/%[2]s in its place", graven.ErrDamaged, bundleFile(index))
+	return fmt.Errorf("%w: %[2]s is missing, or differs from what the log has signed; replace it with the log's tile/%[2]s", graven.ErrDamaged, bundleFile(index))
 }
 
 // leaves hashes the entries of full bundles.
@@ -269,7 +269,7 @@ func (l *logCopy) bundle(index uint64, width int) ([]byte, error) {
 // holds demands that a checkpoint is over entries that are durable here.
 func (l *logCopy) holds(head proof.Checkpoint) error {
 	if head.Origin != l.origin || head.Size > l.durable {
-		return fmt.Errorf("%w: a checkpoint of %q at size %d, and %d entries of %q", graven.ErrDamaged, head.Origin, head.Size, l.durable, l.origin)
+		return fmt.Errorf("%w: the checkpoint is of %q at size %d, but the mirror has %d entries of %q", graven.ErrDamaged, head.Origin, head.Size, l.durable, l.origin)
 	}
 	root, err := merkle.RootFrom(head.Size, merkle.TileHashReader(head.Size, l.tile))
 	if err == nil && root != head.Root {
@@ -324,7 +324,7 @@ func (l *logCopy) save() error {
 }
 
 // errPassed: a greater size was cosigned meanwhile.
-var errPassed = errors.New("a greater size is cosigned")
+var errPassed = errors.New("a larger checkpoint is already cosigned")
 
 // cosign makes a checkpoint the mirror's own, and returns the lines of the signatures.
 func (l *logCopy) cosign(c checkpoint, cosigners []*proof.Cosigner, now time.Time) ([]byte, error) {
@@ -347,7 +347,7 @@ func (l *logCopy) cosign(c checkpoint, cosigners []*proof.Cosigner, now time.Tim
 		return nil, err
 	}
 	if next.note = note.Bytes(); len(next.note) > proof.MaxNote {
-		return nil, refusal(http.StatusBadRequest, "the extension lines of %q leave no room for cosignatures in a note of %d bytes", l.origin, proof.MaxNote)
+		return nil, refusal(http.StatusBadRequest, "the extension lines of %q leave no space for cosignatures in a note of %d bytes", l.origin, proof.MaxNote)
 	}
 	// A crash in this write leaves either checkpoint, and no signature has left for the new one.
 	if !bytes.Equal(next.note, last.note) {

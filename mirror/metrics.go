@@ -7,14 +7,14 @@ import (
 )
 
 func newRequests() *prometheus.CounterVec {
-	return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "graven_mirror_uploads_total", Help: "Requests that brought entries, by the status of the answer."}, []string{"code"})
+	return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "graven_mirror_uploads_total", Help: "Requests that uploaded entries, by response status."}, []string{"code"})
 }
 
 var (
-	sizeGauge   = gauge("log_records", "Entries of the log that the newest cosigned checkpoint is over.")
+	sizeGauge   = gauge("log_records", "Entries of the log covered by the newest cosigned checkpoint.")
 	timeGauge   = gauge("cosigned_timestamp_seconds", "Time of the newest cosignature.")
-	brokenGauge = gauge("log_refused", "1 if nothing of the log is cosigned until somebody looks after the mirror's disk, else 0.")
-	valuesGauge = gauge("values_missing", "1 if the values of a vault could not be fetched the last time, else 0.")
+	brokenGauge = gauge("log_refused", "1 if the log is not cosigned until an operator repairs the mirror's storage, else 0.")
+	valuesGauge = gauge("values_missing", "1 if the last attempt to fetch the values of a vault failed, else 0.")
 )
 
 func gauge(name, help string) *prometheus.Desc {

@@ -68,7 +68,7 @@ func Open(host graven.Host, o Options) (m *Mirror, err error) {
 	}
 	for origin, v := range o.Vaults {
 		if m.logs[tlog.OriginHash(origin)] == nil {
-			return nil, fmt.Errorf("%w: the vault %q has the origin %q, which is the name of no log's key", graven.ErrInvalid, v.Name, origin)
+			return nil, fmt.Errorf("%w: the vault %q has the origin %q, which does not match the key name of any configured log", graven.ErrInvalid, v.Name, origin)
 		}
 	}
 	if m.pending, err = witness.Open(host, witness.Options{Logs: o.Logs, Unsigned: true, Logger: o.Logger}); err != nil {
@@ -94,7 +94,7 @@ func (m *Mirror) openKeys(host graven.Host, dir fsx.Dir) error {
 		return err
 	}
 	if hasKeys && !hasCopies {
-		return fmt.Errorf("%w: there are keys and no folder %s: a witness's keys are not for a mirror; if the folder is lost, make an empty one, and the logs bring everything again", graven.ErrDamaged, copiesFolder)
+		return fmt.Errorf("%w: keys exist but the folder %s does not: a mirror must not use a witness's keys; if the folder was lost, create an empty one, and the logs will upload everything again", graven.ErrDamaged, copiesFolder)
 	}
 	if err := dir.MakeFolder(copiesFolder); err != nil {
 		return err
@@ -175,7 +175,7 @@ func (m *Mirror) holdValues(ctx context.Context, l *logCopy, head proof.Checkpoi
 		}
 		has, err := v.View().HeadAt(head.Size)
 		if err == nil && has != head {
-			err = fmt.Errorf("%w: at size %d the vault that was fetched has root %v, the log has brought %v", graven.ErrFork, head.Size, has.Root, head.Root)
+			err = fmt.Errorf("%w: at size %d the fetched vault has root %v, but the log submitted root %v", graven.ErrFork, head.Size, has.Root, head.Root)
 		}
 		return err
 	}
@@ -190,7 +190,7 @@ func (m *Mirror) holdValues(ctx context.Context, l *logCopy, head proof.Checkpoi
 		}
 	}
 	if l.lacksValues.Store(err != nil); err != nil {
-		l.log.Error("a checkpoint is not cosigned: the values under it are not here", "log", l.origin, "size", head.Size, "why", err)
+		l.log.Error("a checkpoint was not cosigned: the values that it covers could not be fetched", "log", l.origin, "size", head.Size, "why", err)
 		return errValues
 	}
 	return nil

@@ -89,7 +89,7 @@ func unpacked(r *http.Request) (io.Reader, error) {
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	switch coding := strings.ToLower(r.Header.Get("Content-Encoding")); {
 	case kind != tlog.EntriesType || coding != "" && coding != "identity" && coding != "gzip":
-		return nil, refusal(http.StatusUnsupportedMediaType, "a body of type %q in the coding %q, wanted %s, plain or in gzip", kind, coding, tlog.EntriesType)
+		return nil, refusal(http.StatusUnsupportedMediaType, "the body has type %q and encoding %q, expected %s, uncompressed or gzip", kind, coding, tlog.EntriesType)
 	case coding != "gzip":
 		return r.Body, nil
 	}
@@ -112,7 +112,7 @@ func (m *Mirror) addEntries(w http.ResponseWriter, r *http.Request) {
 
 // reply writes an answer. Of the mirror's own trouble strangers hear no more than that there is some.
 func reply(w http.ResponseWriter, err error) (status int) {
-	a := &answer{http.StatusInternalServerError, plainText, "the mirror's operator has to look after this log\n"}
+	a := &answer{http.StatusInternalServerError, plainText, "the mirror cannot serve this log until its operator repairs it\n"}
 	errors.As(err, &a)
 	until(w, time.Now().Add(patience))
 	w.Header().Set("Content-Type", a.kind)
@@ -127,7 +127,7 @@ func reply(w http.ResponseWriter, err error) (status int) {
 func (m *Mirror) getFile(w http.ResponseWriter, r *http.Request) {
 	l, path := m.logs[r.PathValue("log")], r.PathValue("path")
 	if l == nil || l.cosigned.Load() == nil {
-		reply(w, refusal(http.StatusNotFound, "nothing is here of a log whose origin has this SHA-256"))
+		reply(w, refusal(http.StatusNotFound, "this mirror has no log whose origin has this SHA-256"))
 		return
 	}
 	c := l.cosigned.Load()

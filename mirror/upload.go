@@ -30,8 +30,8 @@ func refusal(status int, format string, args ...any) error {
 }
 
 var (
-	errRoom   = refusal(http.StatusServiceUnavailable, "there is no room now; try again later")
-	errValues = refusal(http.StatusServiceUnavailable, "the entries are here, the values that they name not yet; try again later, and if it stays so ask the mirror's operator")
+	errRoom   = refusal(http.StatusServiceUnavailable, "the mirror is out of resources; try again later")
+	errValues = refusal(http.StatusServiceUnavailable, "the mirror has the entries, but not yet the values that they refer to; try again later, and contact the mirror's operator if this persists")
 )
 
 const (
@@ -91,7 +91,7 @@ func (m *Mirror) upload(ctx context.Context, in *body) ([]byte, error) {
 func (m *Mirror) goal(l *logCopy, u tlog.Upload) (checkpoint, error) {
 	to := m.newest(l)
 	if err := l.usable(); err != nil || to.note == nil {
-		return to, cmp.Or(err, refusal(http.StatusUnprocessableEntity, "no checkpoint of %q is pending: add-checkpoint comes first", l.origin))
+		return to, cmp.Or(err, refusal(http.StatusUnprocessableEntity, "no checkpoint of %q is pending: call add-checkpoint first", l.origin))
 	}
 	if past := m.redeem(u.Ticket); past.Origin == l.origin && past.Size == u.End && to.Size != u.End {
 		to = past
@@ -123,7 +123,7 @@ func (l *logCopy) take(in io.Reader, start, end uint64, head proof.Checkpoint) e
 	}
 	leaves := leavesOf(entries)
 	if err := merkle.VerifySubtree(start-uint64(len(before)), end, head.Size, merkle.RootOf(slices.Concat(before, leaves)), head.Root, p.Path); err != nil {
-		return refusal(http.StatusUnprocessableEntity, "entries %d to %d are not shown to be those of %q at size %d: %v", start, end-1, l.origin, head.Size, err)
+		return refusal(http.StatusUnprocessableEntity, "entries %d to %d are not proven to belong to %q at size %d: %v", start, end-1, l.origin, head.Size, err)
 	}
 	return l.add(start, entries, leaves)
 }

@@ -164,9 +164,9 @@ type Gap struct {
 
 // String says what may be missing.
 func (g Gap) String() string {
-	why := "the server that gave them did not end in order"
+	why := "the server that sent them did not shut down cleanly"
 	if g.Open {
-		why = "the server that gives them has not said yet that all have theirs, or was killed"
+		why = "the server that sends them has not yet confirmed that all are recorded, or was killed"
 	}
 	return fmt.Sprintf("record %d: up to %d answers between %s and %s may have no record: %s", g.Seq, g.Answers, g.From.UTC().Format(time.RFC3339Nano), g.To.UTC().Format(time.RFC3339Nano), why)
 }
@@ -194,7 +194,7 @@ func parseGap(doc []byte) (g Gap, err error) {
 	}
 	g = Gap{Answers: m.Answers, From: m.From, To: m.To}
 	if again := g.text(); string(again) != string(doc) {
-		return g, fmt.Errorf("%.200q: wanted it as it is written: %.200q", doc, again)
+		return g, fmt.Errorf("%.200q is not in canonical form: expected %.200q", doc, again)
 	}
 	return g, nil
 }
@@ -257,7 +257,7 @@ func Gaps(w Log) (list []Gap, err error) {
 			return nil, err
 		}
 		if g, err = parseGap(doc); err != nil {
-			return nil, fmt.Errorf("%w: record %d is no gap: %w", graven.ErrDamaged, e.Seq, err)
+			return nil, fmt.Errorf("%w: record %d is not a valid gap marker: %w", graven.ErrDamaged, e.Seq, err)
 		}
 		g.Seq = e.Seq
 		list = append(list, g)

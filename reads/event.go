@@ -166,7 +166,7 @@ func parse(doc []byte) (*Event, error) {
 		return nil, err
 	}
 	if again := e.text(); !bytes.Equal(again, doc) {
-		return nil, fmt.Errorf("%.200q: wanted it as it is written: %.200q", doc, again)
+		return nil, fmt.Errorf("%.200q is not in canonical form: expected %.200q", doc, again)
 	}
 	return e, nil
 }

@@ -48,10 +48,10 @@ func Open(ctx context.Context, of *graven.Vault, now func() time.Time, find func
 	own, err := find(name)
 	if errors.Is(err, graven.ErrNoVault) {
 		if unheard == nil {
-			return nil, fmt.Errorf("%w: the read ledger %q is gone, and vault %q had one; bring it back from a copy", graven.ErrDamaged, name, of.Name())
+			return nil, fmt.Errorf("%w: the read ledger %q is missing, but vault %q had one; restore it from a copy", graven.ErrDamaged, name, of.Name())
 		}
 		if st := of.Status(); st.Why != "" {
-			return nil, fmt.Errorf("%w: its reads are to be recorded, and it could not know of their ledger: %s", graven.ErrReadOnly, st.Why)
+			return nil, fmt.Errorf("%w: reads of this vault must be recorded, but a new read ledger cannot be registered in it: %s", graven.ErrReadOnly, st.Why)
 		}
 		if own, err = make(name); errors.Is(err, graven.ErrVaultExists) {
 			own, err = find(name)
@@ -88,7 +88,7 @@ func (l *Ledger) write(ctx context.Context, o owed, mark *record.Cond) (*graven.
 	}
 	r, err := l.own.Commit(ctx, tx)
 	if err != nil {
-		return nil, fmt.Errorf("the read could not be recorded, so there is no answer: %w", err)
+		return nil, fmt.Errorf("the read was refused because it could not be recorded: %w", err)
 	}
 	return r, nil
 }

@@ -152,7 +152,7 @@ func at(w Log, seq uint64) (r Read, is bool, err error) {
 	}
 	r = Read{Seq: seq, Time: rec.Time, Actor: tx.Actor}
 	if r.Event, err = parse(doc); err != nil {
-		return r, false, fmt.Errorf("%w: record %d is no event: %w", graven.ErrDamaged, seq, err)
+		return r, false, fmt.Errorf("%w: record %d is not a valid event: %w", graven.ErrDamaged, seq, err)
 	}
 	keys := r.keys(tx.Actor)
 	if len(ops) == len(keys)+1 {
@@ -160,7 +160,7 @@ func at(w Log, seq uint64) (r Read, is bool, err error) {
 	}
 	for i, key := range keys {
 		if len(ops) != len(keys) || !bytes.Equal(ops[i].Key, key) || ops[i].Value != ops[0].Value {
-			return r, false, fmt.Errorf("%w: record %d does not stand under the keys that its event wants", graven.ErrDamaged, seq)
+			return r, false, fmt.Errorf("%w: record %d is not stored under the keys that its event requires", graven.ErrDamaged, seq)
 		}
 	}
 	return r, true, nil
@@ -193,7 +193,7 @@ func Check(of, own *graven.Vault) (found, notes []string, err error) {
 			return found, notes, err
 		}
 		if !e.Live {
-			say(false, "record %d deletes what the vault knows of its read ledger", e.Seq)
+			say(false, "record %d deletes the vault's reference to its read ledger", e.Seq)
 			continue
 		}
 		c, err := readAnchor(system, e)
@@ -201,7 +201,7 @@ func Check(of, own *graven.Vault) (found, notes []string, err error) {
 			return found, notes, fmt.Errorf("record %d: %w", e.Seq, err)
 		}
 		if why := contradicts(w, c.Size, c.Root); why != "" {
-			say(restored || beside && c.Size > w.Size(), "record %d knows a read ledger of %d records: %s", e.Seq, c.Size, why)
+			say(restored || beside && c.Size > w.Size(), "record %d refers to a read ledger of %d records: %s", e.Seq, c.Size, why)
 		}
 	}
 	gaps, err := Gaps(View(w))
@@ -232,7 +232,7 @@ func Check(of, own *graven.Vault) (found, notes []string, err error) {
 			read = w
 		}
 		if why := contradicts(read, r.Size, r.Root); why != "" {
-			say(restored || beside && r.Size > read.Size(), "event %d has read a log of %d records: %s", r.Seq, r.Size, why)
+			say(restored || beside && r.Size > read.Size(), "event %d refers to a log of %d records: %s", r.Seq, r.Size, why)
 			continue
 		}
 		then, err := read.At(r.Size - 1)
@@ -242,7 +242,7 @@ func Check(of, own *graven.Vault) (found, notes []string, err error) {
 		if t, err := then.Time(); err != nil {
 			return found, notes, err
 		} else if r.Time.Add(clockSlip).Before(t) {
-			say(true, "event %d is of %s, and has read a record of %s: a clock went back, or somebody has dated it back", r.Seq, r.Time.Format(time.RFC3339Nano), t.Format(time.RFC3339Nano))
+			say(true, "event %d is dated %s, but read a record dated %s: a clock went backwards, or the event was backdated", r.Seq, r.Time.Format(time.RFC3339Nano), t.Format(time.RFC3339Nano))
 		}
 	}
 	return found, notes, nil
@@ -253,7 +253,7 @@ func Check(of, own *graven.Vault) (found, notes []string, err error) {
 func Kept(own *graven.Vault, seq uint64, checkpoint []byte) (r Read, err error) {
 	c, err := own.OpenCheckpoint(checkpoint)
 	if err != nil {
-		return r, fmt.Errorf("the receipt is none of %s: %w", own.Name(), err)
+		return r, fmt.Errorf("the receipt does not belong to %s: %w", own.Name(), err)
 	}
 	if seq >= c.Size {
 		return r, fmt.Errorf("%w: the checkpoint of the receipt does not cover record %d", graven.ErrInvalid, seq)
@@ -267,7 +267,7 @@ func Kept(own *graven.Vault, seq uint64, checkpoint []byte) (r Read, err error) 
 	}
 	r, is, err := at(View(w), seq)
 	if err == nil && !is {
-		err = fmt.Errorf("%w: record %d is no read", graven.ErrInvalid, seq)
+		err = fmt.Errorf("%w: record %d is not a read event", graven.ErrInvalid, seq)
 	}
 	return r, err
 }
@@ -275,7 +275,7 @@ func Kept(own *graven.Vault, seq uint64, checkpoint []byte) (r Read, err error) 
 // contradicts says why a log is not one that had this root at a size; empty: it is.
 func contradicts(w *graven.View, size uint64, root merkle.Hash) string {
 	if size == 0 || size > w.Size() {
-		return fmt.Sprintf("the log has %d", w.Size())
+		return fmt.Sprintf("the log has %d records", w.Size())
 	}
 	edge, err := w.Edge(size)
 	if err != nil {
@@ -286,7 +286,7 @@ func contradicts(w *graven.View, size uint64, root merkle.Hash) string {
 		return err.Error()
 	}
 	if got := t.Root(); got != root {
-		return fmt.Sprintf("at that size its root is %s, and not %s", got, root)
+		return fmt.Sprintf("at that size its root is %s, not %s", got, root)
 	}
 	return ""
 }

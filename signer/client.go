@@ -110,11 +110,11 @@ func (c *Client) SignCheckpoint(vkey proof.VKey, head proof.Checkpoint, seconds 
 		}
 		last, err := proof.ParseCheckpointText([]byte(answer + "\n"))
 		if err != nil {
-			return nil, fmt.Errorf("%w: %s: it answers %.80q", graven.ErrNoSigner, c.socket, answer)
+			return nil, fmt.Errorf("%w: %s: unexpected response %.80q", graven.ErrNoSigner, c.socket, answer)
 		}
 		p.old = last.Size
 	}
-	return nil, fmt.Errorf("%w: %s: what it signed last for %q changes all the time", graven.ErrNoSigner, c.socket, head.Origin)
+	return nil, fmt.Errorf("%w: %s: the last checkpoint that it signed for %q keeps changing", graven.ErrNoSigner, c.socket, head.Origin)
 }
 
 func (c *Client) knows(origin string, size uint64) {

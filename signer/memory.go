@@ -68,7 +68,7 @@ func openMemory(dir fsx.Dir, room int) (*memory, error) {
 	}
 	if err == nil {
 		if m.last, err = parseHeads(text); err != nil {
-			return nil, fmt.Errorf("%s: %w: %w; it says what was signed: without it every log must be accepted anew", headsFile, graven.ErrDamaged, err)
+			return nil, fmt.Errorf("%s: %w: %w; this file records what was signed, and without it every log must be accepted again", headsFile, graven.ErrDamaged, err)
 		}
 	}
 	return m, m.renew(m.last)
@@ -79,7 +79,7 @@ func parseHeads(text []byte) (map[string]proof.Checkpoint, error) {
 	last := map[string]proof.Checkpoint{}
 	rest, ok := bytes.CutPrefix(text, []byte(headsTitle))
 	if !ok {
-		return nil, fmt.Errorf("it begins with %.40q, wanted %q", text, headsTitle)
+		return nil, fmt.Errorf("the file begins with %.40q, expected %q", text, headsTitle)
 	}
 	for {
 		heads, behind, ok := cutBatch(rest)
@@ -94,7 +94,7 @@ func parseHeads(text []byte) (map[string]proof.Checkpoint, error) {
 	// What is left may be the newest write, cut off by a crash. Then no whole one follows.
 	for left := bytes.TrimRight(rest, "\x00"); len(left) > 0; left = left[1:] {
 		if _, _, ok := cutBatch(left); ok {
-			return nil, fmt.Errorf("at byte %d is no whole write, and others follow", len(text)-len(rest))
+			return nil, fmt.Errorf("the write at byte %d is damaged or incomplete, and later writes follow it", len(text)-len(rest))
 		}
 	}
 	return last, nil
@@ -187,7 +187,7 @@ func (m *memory) write(heads []proof.Checkpoint) error {
 		m.end += int64(len(text))
 	}
 	if err != nil {
-		m.failed = fmt.Errorf("%s: %w; nothing is signed until the signer was started again", headsFile, err)
+		m.failed = fmt.Errorf("%s: %w; nothing will be signed until the signer is restarted", headsFile, err)
 		return m.failed
 	}
 	m.mu.Lock()

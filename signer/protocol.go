@@ -36,7 +36,7 @@ func parsePetition(text []byte) (p petition, err error) {
 	fields, rest, ok := bytes.Cut(text, []byte("\n\n"))
 	lines := strings.Split(string(fields), "\n")
 	if !ok || len(lines) < 3 {
-		return p, errors.New("wanted lines with key, time and old, hashes, an empty line and a checkpoint")
+		return p, errors.New("expected lines with key, time and old, hashes, an empty line and a checkpoint")
 	}
 	p.key = strings.TrimPrefix(lines[0], "key ")
 	for i, to := range []*uint64{&p.time, &p.old} {
@@ -56,7 +56,7 @@ func parsePetition(text []byte) (p petition, err error) {
 		return p, err
 	}
 	if !bytes.Equal(p.append(nil), text) {
-		return p, errors.New("it is not spelled as its content is")
+		return p, errors.New("the request is not in canonical form")
 	}
 	return p, nil
 }
@@ -71,7 +71,7 @@ func cutMessage(text []byte) (key string, message []byte, err error) {
 	line, message, ok := bytes.Cut(text, []byte("\n\n"))
 	name, isKey := strings.CutPrefix(string(line), "key ")
 	if !ok || !isKey {
-		return "", nil, errors.New("wanted a line with the key, an empty line and a message")
+		return "", nil, errors.New("expected a line with the key, an empty line and a message")
 	}
 	return name, message, nil
 }

@@ -68,7 +68,7 @@ func (s *Signer) loadKeys(dir fsx.Dir, o graven.Options) error {
 		s.turns[k.vkey.Name()] = &sync.Mutex{}
 	}
 	if len(s.keys) == 0 {
-		return fmt.Errorf("%w: no file here ends with .skey; move the signing keys of a vault here, from its folder meta/keys/priv", graven.ErrNotFound)
+		return fmt.Errorf("%w: this folder has no .skey file; move a vault's signing keys here from its folder meta/keys/priv", graven.ErrNotFound)
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (s *Signer) Accept(note []byte) (now, before proof.Checkpoint, err error) {
 	return now, before, s.memory.remember(now)
 }
 
-var errNoKey = errors.New("not here")
+var errNoKey = errors.New("not known to this signer")
 
 // refusedError says why something will never be signed.
 type refusedError struct{ error }
@@ -134,7 +134,7 @@ func (s *Signer) signCheckpoint(p petition) ([]byte, error) {
 	defer turn.Unlock()
 	last, known := s.memory.of(p.head.Origin)
 	if !known {
-		return nil, fmt.Errorf("what this signer signed last for %q: %w; let it begin with the vault's checkpoint: graven signer accept FILE", p.head.Origin, errNoKey)
+		return nil, fmt.Errorf("the last signed checkpoint of %q: %w; give the signer the vault's checkpoint: graven signer accept FILE", p.head.Origin, errNoKey)
 	}
 	if err := p.judge(last); err != nil {
 		return nil, err
@@ -163,7 +163,7 @@ func (p *petition) judge(last proof.Checkpoint) error {
 		small, great = great, small
 	}
 	if err := merkle.VerifyConsistency(small.Size, great.Size, small.Root, great.Root, p.path); err != nil {
-		return &refusedError{fmt.Errorf("%q at size %d with root %v is not shown to be of one history with size %d, root %v, which was signed last",
+		return &refusedError{fmt.Errorf("%q at size %d with root %v is not proven consistent with the last signed checkpoint, at size %d with root %v",
 			p.head.Origin, p.head.Size, p.head.Root, last.Size, last.Root)}
 	}
 	return nil
@@ -192,7 +192,7 @@ func (s *Signer) signDocument(name string, message []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the log's key %q: %w", name, errNoKey)
 	}
 	if !documentMessage.Match(message) {
-		return nil, &refusedError{errors.New("what is to be signed is not the message of a policy or a witness document; an authority is signed where the key is: graven authority sign PROPOSAL --sign KEYFILE")}
+		return nil, &refusedError{errors.New("the message to sign is not that of a vault policy or a witness document; sign an authority on the machine that has the key: graven authority sign PROPOSAL --sign KEYFILE")}
 	}
 	sig, err := k.message.Sign(message)
 	return sig.Sig, err

@@ -55,7 +55,7 @@ func ParseSubmission(body []byte) (s Submission, err error) {
 	line, rest, ok := bytes.Cut(body, []byte{'\n'})
 	size, isOld := bytes.CutPrefix(line, []byte("old "))
 	if !ok || !isOld {
-		return s, fmt.Errorf("%w: a submission begins with %.40q, wanted `old <size>`", ErrFormat, line)
+		return s, fmt.Errorf("%w: a submission begins with %.40q, expected `old <size>`", ErrFormat, line)
 	}
 	if s.Old, err = ParseSize(size); err != nil {
 		return s, err
@@ -69,7 +69,7 @@ func cutPath(rest []byte) (path []merkle.Hash, note []byte, err error) {
 	for {
 		line, behind, ok := bytes.Cut(rest, []byte{'\n'})
 		if !ok {
-			return nil, nil, fmt.Errorf("%w: no empty line behind %d hashes", ErrFormat, len(path))
+			return nil, nil, fmt.Errorf("%w: no empty line after %d hashes", ErrFormat, len(path))
 		}
 		rest = behind
 		if len(line) == 0 {
@@ -91,7 +91,7 @@ func cutPath(rest []byte) (path []merkle.Hash, note []byte, err error) {
 func ParseSize(text []byte) (uint64, error) {
 	n, err := strconv.ParseUint(string(text), 10, 63)
 	if err != nil || strconv.FormatUint(n, 10) != string(text) {
-		return 0, fmt.Errorf("%w: size %.40q, wanted a decimal number up to %d", ErrFormat, text, uint64(proof.MaxSize))
+		return 0, fmt.Errorf("%w: size %.40q, expected a decimal number up to %d", ErrFormat, text, uint64(proof.MaxSize))
 	}
 	return n, nil
 }

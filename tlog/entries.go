@@ -56,11 +56,11 @@ func ReadUpload(r io.Reader) (Upload, error) {
 		ticket, err = readEntry(nil, r)
 	}
 	if err != nil {
-		return Upload{}, fmt.Errorf("%w: wanted an origin, two sizes and a ticket: %w", ErrFormat, err)
+		return Upload{}, fmt.Errorf("%w: expected an origin, two sizes and a ticket: %w", ErrFormat, err)
 	}
 	u := Upload{string(origin[2:]), binary.BigEndian.Uint64(sizes[:]), binary.BigEndian.Uint64(sizes[8:]), ticket[2:]}
 	if u.Start > u.End || u.End > proof.MaxSize {
-		return Upload{}, fmt.Errorf("%w: an upload from %d to %d, wanted start ≤ end ≤ %d", ErrFormat, u.Start, u.End, uint64(proof.MaxSize))
+		return Upload{}, fmt.Errorf("%w: an upload from %d to %d, expected start ≤ end ≤ %d", ErrFormat, u.Start, u.End, uint64(proof.MaxSize))
 	}
 	return u, nil
 }
@@ -97,7 +97,7 @@ func ReadPackage(r io.Reader, n int) (p Package, err error) {
 	}
 	var count [1]byte
 	if _, err = io.ReadFull(r, count[:]); err == nil && count[0] > maxPath {
-		err = fmt.Errorf("%d hashes, at most %d are wanted", count[0], maxPath)
+		err = fmt.Errorf("%d hashes, expected at most %d", count[0], maxPath)
 	}
 	p.Path = make([]merkle.Hash, count[0])
 	for i := 0; i < len(p.Path) && err == nil; i++ {
@@ -131,7 +131,7 @@ func readEntry(dst []byte, r io.Reader) ([]byte, error) {
 func Entries(bundle []byte) (entries [][]byte, err error) {
 	for len(bundle) > 0 {
 		if len(entries) == merkle.TileWidth || len(bundle) < 2 || len(bundle) < 2+int(binary.BigEndian.Uint16(bundle)) {
-			return nil, fmt.Errorf("%w: behind %d entries a bundle has %d bytes that are none", ErrFormat, len(entries), len(bundle))
+			return nil, fmt.Errorf("%w: after %d entries, a bundle has %d bytes that are not a valid entry", ErrFormat, len(entries), len(bundle))
 		}
 		end := 2 + int(binary.BigEndian.Uint16(bundle))
 		entries, bundle = append(entries, bundle[2:end]), bundle[end:]
@@ -177,5 +177,5 @@ func ParseInfo(body []byte) (i Info, err error) {
 			return i, nil
 		}
 	}
-	return Info{}, fmt.Errorf("%w: a mirror says %.80q, wanted a size, an index and a ticket, a line each", ErrFormat, body)
+	return Info{}, fmt.Errorf("%w: a mirror answered %.80q, expected a size, an index and a ticket, each on its own line", ErrFormat, body)
 }

@@ -34,7 +34,7 @@ func (e *RefusedError) Error() string {
 type AheadError struct{ Size, Shown uint64 }
 
 func (e *AheadError) Error() string {
-	return fmt.Sprintf("tlog: it says that it has cosigned size %d of this log, it was shown size %d", e.Size, e.Shown)
+	return fmt.Sprintf("tlog: the witness reports that it has cosigned size %d of this log, but it was sent size %d", e.Size, e.Shown)
 }
 
 // Peer is a witness or a mirror, as a log has it before it. It is for one goroutine at a time.
@@ -97,7 +97,7 @@ func (p *Peer) AddCheckpoint(ctx context.Context, head proof.Checkpoint, note []
 		}
 		p.Size = size
 	}
-	return nil, fmt.Errorf("tlog: its size changed %d times while it was asked; somebody else submits this log, too", addTries)
+	return nil, fmt.Errorf("tlog: the witness's size changed %d times during the submission; another process is also submitting this log", addTries)
 }
 
 // cosignatures are those of known keys in an answer.
@@ -119,7 +119,7 @@ func (p *Peer) cosignatures(head proof.Checkpoint, lines []byte) (good []proof.N
 		}
 	}
 	if len(good) == 0 {
-		return nil, fmt.Errorf("%w of the %d keys that are known of it, in %d signatures", ErrUnsigned, len(p.Keys), len(sigs))
+		return nil, fmt.Errorf("%w from any of its %d known keys, among %d signatures", ErrUnsigned, len(p.Keys), len(sigs))
 	}
 	return good, nil
 }

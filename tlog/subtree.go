@@ -35,7 +35,7 @@ func ParseSubtree(body []byte) (s Subtree, err error) {
 	leaves, isSubtree := bytes.CutPrefix(line, []byte("subtree "))
 	start, end, isRange := bytes.Cut(leaves, []byte{' '})
 	if !ok || !isSubtree || !isRange {
-		return s, fmt.Errorf("%w: it begins with %.60q, wanted `subtree <start> <end>`", ErrFormat, line)
+		return s, fmt.Errorf("%w: the request begins with %.60q, expected `subtree <start> <end>`", ErrFormat, line)
 	}
 	if s.Start, err = ParseSize(start); err != nil {
 		return s, err

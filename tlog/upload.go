@@ -42,7 +42,7 @@ func (l Log) Body(u Upload) ([]byte, error) {
 		}
 		entries, err := Entries(bundle)
 		if err != nil || uint64(len(entries)) != end-first {
-			return nil, fmt.Errorf("%w: %s is no bundle of %d entries", ErrFormat, name, end-first)
+			return nil, fmt.Errorf("%w: %s is not a bundle of %d entries", ErrFormat, name, end-first)
 		}
 		path, err := merkle.SubtreeProof(first, end, u.End, l.Hashes(u.End))
 		if err != nil {

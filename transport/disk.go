@@ -77,7 +77,7 @@ func (d *disk) Stat(name string) (fsx.Info, error) {
 	}
 	size, err := strconv.ParseUint(strings.TrimPrefix(h.Get("Content-Range"), "bytes 0-0/"), 10, 53)
 	if err != nil {
-		return fsx.Info{}, fmt.Errorf("%w: %s does not say how long %s is; something on the way drops the header Range", graven.ErrInvalid, d.remote.URL, name)
+		return fsx.Info{}, fmt.Errorf("%w: %s did not report the size of %s; a proxy may be dropping the Range header", graven.ErrInvalid, d.remote.URL, name)
 	}
 	return fsx.Info{Regular: true, Size: int64(size)}, nil
 }

@@ -51,7 +51,7 @@ func (f Folder) open(suffix string) (*os.File, error) {
 		return nil, err
 	}
 	if info, err := os.Lstat(f.path(suffix)); err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%w: %s is no plain file; remove it", graven.ErrInvalid, f.path(suffix))
+		return nil, fmt.Errorf("%w: %s is not a regular file; remove it", graven.ErrInvalid, f.path(suffix))
 	}
 	return os.Open(f.path(suffix))
 }
@@ -68,7 +68,7 @@ func (f Folder) write(suffix string, from io.Reader) error {
 	}
 	_, err = io.Copy(file, from)
 	if err = errors.Join(err, file.Sync(), file.Close()); errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EFBIG) {
-		return fmt.Errorf("%w: %w; what has found room can be carried, and the next trip goes on behind it", graven.ErrFull, err)
+		return fmt.Errorf("%w: %w; the part that fit can be delivered, and the next transfer resumes after it", graven.ErrFull, err)
 	}
 	return err
 }
@@ -87,7 +87,7 @@ func (f Folder) Position(context.Context) (at graven.Position, err error) {
 		at, err = graven.ParsePosition(strings.TrimSpace(string(text)))
 	}
 	if err != nil {
-		return at, fmt.Errorf("%s: %w; without that file the whole vault is written", f.path(positionSuffix), err)
+		return at, fmt.Errorf("%s: %w; without that file, the entire vault is written", f.path(positionSuffix), err)
 	}
 	return at, nil
 }

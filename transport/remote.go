@@ -59,7 +59,7 @@ func (r *Remote) ReadDelta(ctx context.Context, delta io.Reader) (report graven.
 		return report, err
 	}
 	if err := json.Unmarshal(text.Bytes(), &report); err != nil || report.Vault != r.Vault {
-		return graven.SyncReport{}, fmt.Errorf("%w: %s answers %.80q, wanted a report about the mirror %q", graven.ErrInvalid, r.URL, text.Bytes(), r.Vault)
+		return graven.SyncReport{}, fmt.Errorf("%w: %s answers %.80q, expected a report about the mirror %q", graven.ErrInvalid, r.URL, text.Bytes(), r.Vault)
 	}
 	return report, nil
 }
@@ -87,7 +87,7 @@ func (r *Remote) ask(ctx context.Context, q request) (http.Header, error) {
 	line, cut := context.WithCancelCause(ctx)
 	defer cut(nil)
 	silence := cmp.Or(r.Silence, 2*time.Minute)
-	watch := time.AfterFunc(silence, func() { cut(fmt.Errorf("nothing has moved for %v", silence)) })
+	watch := time.AfterFunc(silence, func() { cut(fmt.Errorf("no data was transferred for %v", silence)) })
 	defer watch.Stop()
 	watched := func(from io.Reader) io.Reader {
 		return readerFunc(func(p []byte) (int, error) {
@@ -101,7 +101,7 @@ func (r *Remote) ask(ctx context.Context, q request) (http.Header, error) {
 	}
 	out, err := http.NewRequestWithContext(line, method, strings.TrimSuffix(r.URL, "/")+"/sync/"+url.PathEscape(r.Vault)+"/"+q.path, q.body)
 	if err != nil || out.URL.Host == "" {
-		return nil, fmt.Errorf("%w: the address %q, wanted one such as https://ledger.example:7410", graven.ErrInvalid, r.URL)
+		return nil, fmt.Errorf("%w: the address %q, expected a URL such as https://ledger.example:7410", graven.ErrInvalid, r.URL)
 	}
 	if r.Token != "" {
 		out.Header.Set("Authorization", "Bearer "+r.Token)
@@ -143,7 +143,7 @@ var kinds = []error{
 }
 
 func (r *Remote) refusal(a *http.Response) error {
-	said := struct{ Message string }{a.Status + "; wanted is the address that graven serve prints"}
+	said := struct{ Message string }{a.Status + "; use the address that graven serve prints"}
 	if a.StatusCode >= http.StatusInternalServerError {
 		said.Message = a.Status
 	}

@@ -35,6 +35,6 @@ func (w *Witness) keepFork(l *watched, last *taken, shown proof.ConsistencyProof
 		l.forkSize = head.Size
 		l.forked.Store(true)
 	}
-	w.log.Error("a log has signed two histories; tell those who rely on it, and show them the evidence",
+	w.log.Error("a log has signed two histories; warn everyone who relies on it, and show them the evidence",
 		"log", l.origin, "size", last.head.Size, "root", last.head.Root, "other root", shown.Root, "evidence", folder, "kept", err == nil, "error", err)
 }

@@ -37,7 +37,7 @@ func OpenKeys(disk fsx.Disk, rand io.Reader, name string, o graven.Options) ([]*
 		skeys, err = o.ReadKeys(dir.Sub(KeysFolder))
 	}
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(skeys) == 0 {
-		return nil, fmt.Errorf("%w: there are no signing keys in %s; with a name, and without that folder, they are made", graven.ErrNotFound, KeysFolder)
+		return nil, fmt.Errorf("%w: there are no signing keys in %s; new keys are created only if a name is given and that folder does not exist", graven.ErrNotFound, KeysFolder)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", KeysFolder, err)
@@ -49,7 +49,7 @@ func OpenKeys(disk fsx.Disk, rand io.Reader, name string, o graven.Options) ([]*
 			return nil, fmt.Errorf("%s/%s: %w", KeysFolder, file, err)
 		}
 		if has := c.Key().Name(); name != "" && has != name {
-			return nil, fmt.Errorf("%w: the key %s/%s has the name %q, wanted %q; another name wants a folder of its own", graven.ErrInvalid, KeysFolder, file, has, name)
+			return nil, fmt.Errorf("%w: the key %s/%s has the name %q, expected %q; use a separate folder for each name", graven.ErrInvalid, KeysFolder, file, has, name)
 		}
 		cosigners = append(cosigners, c)
 	}

@@ -13,17 +13,17 @@ type metrics struct {
 
 func newMetrics() metrics {
 	return metrics{prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "graven_witness_requests_total", Help: "Requests for cosignatures, by the status of the answer.",
+		Name: "graven_witness_requests_total", Help: "Requests for cosignatures, by response status.",
 	}, []string{"code"})}
 }
 
 func (m metrics) count(status int) { m.requests.WithLabelValues(strconv.Itoa(status)).Inc() }
 
 var (
-	sizeGauge   = gauge("log_records", "Records of the log that the newest cosigned checkpoint is over.")
+	sizeGauge   = gauge("log_records", "Records of the log covered by the newest cosigned checkpoint.")
 	timeGauge   = gauge("cosigned_timestamp_seconds", "Time of the newest cosignature.")
 	forkedGauge = gauge("log_forked", "1 if the log has signed two histories, else 0.")
-	brokenGauge = gauge("log_refused", "1 if nothing of the log is cosigned until somebody looks after the witness's disk, else 0.")
+	brokenGauge = gauge("log_refused", "1 if the log is not cosigned until an operator repairs the witness's storage, else 0.")
 )
 
 func gauge(name, help string) *prometheus.Desc {

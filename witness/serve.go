@@ -62,7 +62,7 @@ func (w *Witness) post(rw http.ResponseWriter, r *http.Request, sign func(body [
 		case w.long <- struct{}{}:
 			defer func() { <-w.long }()
 		default:
-			w.answer(rw, nil, fmt.Errorf("%w: too many long requests at a time", graven.ErrBusy))
+			w.answer(rw, nil, fmt.Errorf("%w: too many large requests at once", graven.ErrBusy))
 			return
 		}
 		var rest []byte
@@ -88,9 +88,9 @@ func (w *Witness) answer(rw http.ResponseWriter, lines []byte, err error) {
 	case refused != nil:
 		status, text = refused.Status, fmt.Appendf(nil, "%v\n", err)
 	case errors.Is(err, graven.ErrBusy), errors.Is(err, graven.ErrFull):
-		status, text = http.StatusServiceUnavailable, []byte("there is no room now; try again later\n")
+		status, text = http.StatusServiceUnavailable, []byte("the witness is out of resources; try again later\n")
 	default: // why, the operator knows: it is about his disk
-		status, text = http.StatusInternalServerError, []byte("nothing of this log is cosigned until the operator has looked after it\n")
+		status, text = http.StatusInternalServerError, []byte("the witness cannot cosign this log until its operator repairs it\n")
 	}
 	w.metrics.count(status)
 	h := rw.Header()
@@ -107,7 +107,7 @@ func (w *Witness) getCheckpoint(rw http.ResponseWriter, r *http.Request) {
 		last = l.last.Load()
 	}
 	if last == nil {
-		http.Error(rw, "nothing was cosigned of a log whose origin has this SHA-256", http.StatusNotFound)
+		http.Error(rw, "this witness has not cosigned a log whose origin has this SHA-256", http.StatusNotFound)
 		return
 	}
 	rw.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -76,13 +76,13 @@ func (w *Witness) take(l *watched, old uint64, path []merkle.Hash, head proof.Ch
 		before = last.head
 	}
 	if old != before.Size {
-		return nil, &Refusal{Status: http.StatusConflict, Size: before.Size, Err: fmt.Errorf("size %d of %q was taken last, not %d", before.Size, l.origin, old)}
+		return nil, &Refusal{Status: http.StatusConflict, Size: before.Size, Err: fmt.Errorf("the last accepted size is %d for %q, not %d", before.Size, l.origin, old)}
 	}
 	if err := merkle.VerifyConsistency(old, head.Size, before.Root, head.Root, path); err != nil {
 		if root, err := merkle.ConsistencyRoot(old, head.Size, head.Root, path); err == nil && root != before.Root {
 			w.keepFork(l, last, proof.ConsistencyProof{Size: old, Root: root, Path: path, Checkpoint: note.Bytes()}, head)
 		}
-		return nil, &Refusal{Status: http.StatusUnprocessableEntity, Err: fmt.Errorf("%q at size %d is not shown to have grown from size %d, which was taken last: %w", l.origin, head.Size, old, err)}
+		return nil, &Refusal{Status: http.StatusUnprocessableEntity, Err: fmt.Errorf("%q at size %d is not proven consistent with the last accepted size, %d: %w", l.origin, head.Size, old, err)}
 	}
 	next := &taken{head: head}
 	if len(w.cosigners) > 0 {
@@ -95,7 +95,7 @@ func (w *Witness) take(l *watched, old uint64, path []merkle.Hash, head proof.Ch
 		return nil, err
 	}
 	if next.note = note.Bytes(); len(next.note) > proof.MaxNote {
-		return nil, &Refusal{Status: http.StatusBadRequest, Err: fmt.Errorf("the extension lines of %q leave no room for cosignatures in a note of %d bytes", l.origin, proof.MaxNote)}
+		return nil, &Refusal{Status: http.StatusBadRequest, Err: fmt.Errorf("the extension lines of %q leave no space for cosignatures in a note of %d bytes", l.origin, proof.MaxNote)}
 	}
 	if last != nil && bytes.Equal(next.note, last.note) {
 		return lines, nil // asked for twice within a second
@@ -139,12 +139,12 @@ func (w *Witness) keep(l *watched, next *taken, first bool) (err error) {
 	switch {
 	case errors.Is(err, fsx.ErrNoSpace): // no signature left for what may be there or not
 		w.log.Error("a checkpoint was not cosigned: the disk is full", "log", l.origin, "why", err)
-		return fmt.Errorf("%w: keeping the checkpoint of %q: %w", graven.ErrFull, l.origin, err)
+		return fmt.Errorf("%w: saving the checkpoint of %q: %w", graven.ErrFull, l.origin, err)
 	case errors.Is(err, fsx.ErrTooManyFiles): // likewise; strangers can bring it about, with connections
 		w.log.Error("a checkpoint was not cosigned: too many files are open", "log", l.origin, "why", err)
-		return fmt.Errorf("%w: keeping the checkpoint of %q: %w", graven.ErrBusy, l.origin, err)
+		return fmt.Errorf("%w: saving the checkpoint of %q: %w", graven.ErrBusy, l.origin, err)
 	case err != nil:
-		return w.refuse(l, fmt.Errorf("%w: keeping the checkpoint of %q: %w; this log is refused until the witness was started again", graven.ErrPoisoned, l.origin, err))
+		return w.refuse(l, fmt.Errorf("%w: saving the checkpoint of %q: %w; this log is refused until the witness is restarted", graven.ErrPoisoned, l.origin, err))
 	}
 	return nil
 }

@@ -55,8 +55,8 @@ func (l *watched) signatures(n proof.Note) (sigs []proof.NoteSignature) {
 }
 
 // mendHint is what to do without a log's newest checkpoint.
-const mendHint = "put the newest checkpoint there that has this witness's signatures, which the log has, and start again: " +
-	"behind an older one it could sign a second history; if the log has changed its key, let it have both keys until the new one was seen"
+const mendHint = "replace the file with the newest checkpoint that has this witness's signatures (the log has it), and restart: " +
+	"with an older one the witness could sign a second history; if the log has changed its key, give the witness both keys until it has seen the new one"
 
 // load reads what was taken of a log last.
 func (w *Witness) load(l *watched) error {

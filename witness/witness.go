@@ -116,13 +116,13 @@ func (w *Witness) begin(host graven.Host, o Options) (err error) {
 	if remembers, err := w.dir.Exists(logsFolder); err != nil {
 		return err
 	} else if hasKeys && !remembers {
-		return fmt.Errorf("%w: %s is missing, and with it what these keys have cosigned; bring it back as it was last, or begin with new keys; if they never cosigned anything, make an empty folder", graven.ErrDamaged, logsFolder)
+		return fmt.Errorf("%w: %s is missing, and it records what these keys have cosigned; restore its latest version, or start with new keys; if the keys never cosigned anything, create an empty folder", graven.ErrDamaged, logsFolder)
 	}
 	if err := errors.Join(w.dir.MakeFolder(logsFolder), w.dir.Sweep(logsFolder)); err != nil || o.Unsigned {
 		return err
 	}
 	if copies, err := w.dir.Exists(CopiesFolder); err != nil || copies {
-		return cmp.Or(err, fmt.Errorf("%w: this is the folder of a mirror, whose signatures say that it has the entries; a witness wants one of its own", graven.ErrInvalid))
+		return cmp.Or(err, fmt.Errorf("%w: this folder belongs to a tlog mirror, whose signatures assert that it stores the entries; a witness requires its own folder", graven.ErrInvalid))
 	}
 	if w.cosigners, err = OpenKeys(host.Disk, host.Rand, o.Name, o.Keys); err != nil {
 		return err
@@ -158,7 +158,7 @@ func (w *Witness) Forked() error {
 	var errs []error
 	for _, l := range w.logs {
 		if l.forked.Load() {
-			errs = append(errs, fmt.Errorf("%w: the log %q has signed two histories; what shows it is in %s/%s", graven.ErrFork, l.origin, l.folder, forkFolder))
+			errs = append(errs, fmt.Errorf("%w: the log %q has signed two histories; the evidence is in %s/%s", graven.ErrFork, l.origin, l.folder, forkFolder))
 		}
 	}
 	slices.SortFunc(errs, func(a, b error) int { return cmp.Compare(a.Error(), b.Error()) })

@@ -98,7 +98,7 @@ func (n *Names) ask(op byte, flag uint32, perm fs.FileMode, name, other string) 
 	}
 	size, m, _, _, err := n.conn.ReadMsgUnix(n.buf, rights)
 	if err == nil && size != len(n.buf) {
-		err = errors.New("the keeper of this store has ended")
+		err = errors.New("the keeper process of this store has exited")
 	}
 	if err != nil {
 		n.err = err
