@@ -289,7 +289,7 @@ func TestRefusals(t *testing.T) {
 		{"Commit", `{"vault":"main","ops":[{"put":{"key":"a","if":{}}}]}`, 400, "if"},
 		{"Commit", `{"vault":"main","ops":[{"put":{"key":"a","if":{"absent":false}}}]}`, 400, "if"},
 		{"Commit", `{"vault":"main","ops":[{"put":{"key":"a","if":{"value":"x"}}}]}`, 400, "if.value"},
-		{"Commit", `{"vault":"main","ops":[{"put":{"key":"a","if":{"present":true}}}]}`, 400, "wanted"},
+		{"Commit", `{"vault":"main","ops":[{"put":{"key":"a","if":{"present":true}}}]}`, 400, "expected a value"},
 		{"Commit", `{"vault":"main","ops":[{"put":{"text":"","key":"` + strings.Repeat("k", 2000) + `"}}]}`, 400, "1024"},
 		{"Commit", `{"vault":"main","ops":[{"delete":{"key":"a"}}]}`, 404, "absent"},
 		{"Prove", `{"vault":"main","subject":"record:99"}`, 404, "99"},
