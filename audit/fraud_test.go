@@ -191,7 +191,7 @@ func TestOneBit(t *testing.T) {
 		words string
 	}{
 		"record as sent":    {sent("/", "old.key"), audit.Altered, "record 2"},
-		"op lines as sent":  {sent("/records/", `wide7"`), audit.Altered, "op lines of record 4"},
+		"op lines as sent":  {sent("/records/", `wide7"`), audit.Altered, "op lines received for record 4"},
 		"value as sent":     {sent("/records/", "value of old.key"), audit.Altered, `key "old.key"`},
 		"value on the disk": {stored("value of old.key"), audit.Lost, `key "old.key"`},
 		"chunk on the disk": {stored("the end of it"), audit.Lost, `key "big"`},
