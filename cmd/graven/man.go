@@ -17,7 +17,7 @@ func (a *app) manCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "man DIR",
 		Short:  "Write the man pages of all commands",
-		Long:   "Write a man page for each command into a directory, which is made if it is missing.",
+		Long:   "Write a man page for each command into DIR. DIR is created if it does not exist.",
 		Hidden: true,
 		Args:   args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -27,7 +27,7 @@ func (a *app) manCommand() *cobra.Command {
 			root := cmd.Root()
 			root.DisableAutoGenTag = true
 			inMarkdown(root)
-			return doc.GenManTree(root, &doc.GenManHeader{Section: "1", Date: &manDate, Source: "Graven", Manual: "Graven"}, args[0])
+			return doc.GenManTree(root, &doc.GenManHeader{Section: "1", Date: &manDate, Source: "Graven " + release, Manual: "Graven"}, args[0])
 		},
 	}
 }

@@ -1,0 +1,27 @@
+# Building, installing and packaging; see docs/install.md. The scripts read these
+# variables from make's command line or from the environment:
+#
+#   PREFIX    where to install (default /usr/local)
+#   DESTDIR   a staging directory that is put before PREFIX
+#   TARGETS   the platforms for `make dist`, such as "linux/amd64 darwin/arm64" (default all)
+#   DIST      the output directory of `make dist` (default dist)
+
+.PHONY: build
+build: ## build the command into ./bin
+	GO='$(GO)' sh packaging/build bin/graven
+
+.PHONY: install
+install: ## install the command, man pages and shell completions under PREFIX (default /usr/local)
+	GO='$(GO)' sh packaging/install
+
+.PHONY: uninstall
+uninstall: ## remove what `make install` put under PREFIX
+	sh packaging/install --remove
+
+.PHONY: dist
+dist: ## write tarballs, .deb and .rpm packages and checksums to ./dist; TARGETS=linux/amd64 for one platform
+	GO='$(GO)' sh packaging/dist
+
+.PHONY: test-packages
+test-packages: ## install and package for this machine in temporary directories, and run each result
+	GO='$(GO)' sh packaging/check
