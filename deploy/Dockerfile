@@ -1,4 +1,4 @@
-# From the folder above:
+# Build the image in the top directory of the source, create a store, and serve it:
 #
 #   docker build -f deploy/Dockerfile -t graven .
 #   docker volume create ledger
@@ -6,23 +6,28 @@
 #   docker run -d --name graven --read-only --cap-drop ALL --security-opt no-new-privileges --stop-timeout 60 \
 #     -p 7410:7410 -v ledger:/store -v /etc/graven:/etc/graven:ro graven
 #
-# /etc/graven has tls.crt, tls.key and token. User 65532 must be able to read them, and nobody
-# else the token. For metrics share the network of the container: they are on its loopback alone.
+# /etc/graven must hold tls.crt, tls.key and token. User 65532 must be able to read all
+# three, and no other user may be able to read the token. Metrics are served only on the
+# container's loopback address, so a scraper must share the container's network.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
-# With .git, so that `graven --version` says what was built.
+# This includes .git, from which the build records the commit for `graven version`.
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /out/graven ./cmd/graven && mkdir /out/store
+RUN sh packaging/build /out/graven && mkdir /out/store
 
 FROM scratch
-# For --oidc-issuer, which is asked over TLS.
+# CA certificates for outgoing TLS connections, such as those to --oidc-issuer.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/graven /graven
 COPY --from=build --chown=65532:65532 /out/store /store
 USER 65532:65532
 ENV GRAVEN_STORE=/store
+# The volume is the only writable place, and large SQL sorts need temporary files. Those
+# files have no names, so they vanish when the process ends. A subdirectory would not
+# work, because it would be missing from existing volumes and from bind mounts.
+ENV TMPDIR=/store
 VOLUME /store
 EXPOSE 7410
 ENTRYPOINT ["/graven"]
