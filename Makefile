@@ -1,63 +1,79 @@
-# Graven. `make help` lists what can be made.
+# Graven. `make help` lists the targets.
 GO ?= go
 export CGO_ENABLED = 0
-# SQLite's sqllogictest (a .tar.xz), if it lies beside this repository.
+# With -trimpath, tests, `make install` and other clones share one build cache.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+# SQLite's sqllogictest (a .tar.xz), if it is next to this repository.
 export GRAVEN_LOGICTEST ?= $(wildcard $(CURDIR)/../shared/sqllogictest.tar.xz)
-TOOL = $(GO) tool -modfile=tools/go.mod
 FUZZTIME ?= 5s
 FUZZED ?= ./...
 
+# go test, with a report that counts every skip. `make lint` runs go vet.
+TEST = $(GO) run ./internal/tally/run
+TESTFLAGS = -vet=off -count=1
+# Many tests wait for disks and child processes, so more packages run at once than two cores suggest.
+PACKAGES = -p 4 ./...
+# $(TALLY) COMMAND && $(TABLE) FLAGS prints the faults that COMMAND injected, and fails if they were too few.
+TALLY = GRAVEN_TALLY=$$(mktemp) && export GRAVEN_TALLY && trap 'rm -f "$$GRAVEN_TALLY"' EXIT &&
+TABLE = $(GO) run ./internal/tally/table
+
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+include packaging/packaging.mk
 
 .PHONY: demo
 demo: ## run the demonstration
 	$(GO) run ./cmd/graven demo
 
-.PHONY: build
-build: ## build the command into ./bin
-	$(GO) build -trimpath -o bin/graven ./cmd/graven
-
 .PHONY: fmt
-fmt: ## format everything
-	$(TOOL) gofumpt -w .
+fmt: ## format the Go source
+	$(GO) tool -modfile=tools/go.mod gofumpt -w .
 
 .PHONY: lint
-lint: ## look for what a reviewer should not have to find
+lint: ## go vet, then linters and type checkers on new files; .ci/install-linters installs them
 	$(GO) vet ./...
-	$(TOOL) staticcheck -tags browser ./...
-	@out=$$($(TOOL) gofumpt -l .); [ -z "$$out" ] || { echo "not formatted:"; echo "$$out"; exit 1; }
+	.ci/lint
 
 .PHONY: quick
-quick: ## before every commit: vet and the short tests, but for .ci/slow-tests (under 3 minutes)
-	$(GO) vet ./...
-	GOGC=400 $(GO) test -short -skip "^($$(grep ^Test .ci/slow-tests | paste -sd '|' -))\$$" ./...
+quick: ## before every commit: make test without the tests in .ci/slow-tests
+	$(TEST) $(TESTFLAGS) -short -skip "^($$(grep ^Test .ci/slow-tests | paste -sd '|' -))\$$" $(PACKAGES)
 
 .PHONY: test
-test: ## everything that must pass before a change lands, and how much it tried
-	$(GO) vet ./...
+test: ## every functional test and a seeded sample of each fault sweep; needs only Go
+	@$(TALLY) $(TEST) $(TESTFLAGS) -short -timeout 30m $(PACKAGES) && $(TABLE) -sample "$$GRAVEN_TALLY"
+
+.PHONY: test-faults
+test-faults: ## the full fault sweeps, the browser tests and a short fuzzing run
+	@sweeps=$$($(GO) run ./internal/tally/sweeps) && $(TALLY) $(TEST) $(TESTFLAGS) -run "$$sweeps" -timeout 60m $(PACKAGES) && \
+	  $(MAKE) browser && $(TABLE) "$$GRAVEN_TALLY"
 	$(MAKE) fuzz FUZZED="./record ./state ./proof" FUZZTIME=5000x
-	$(MAKE) interop
-	@tally=$$(mktemp) && GRAVEN_TALLY=$$tally $(GO) test -timeout 60m ./... && GRAVEN_TALLY=$$tally $(MAKE) browser && $(GO) run ./internal/tally/table $$tally; \
-	  status=$$?; rm -f $$tally; exit $$status
+
+.PHONY: test-cgo
+test-cgo: ## tenant isolation in a build with cgo, as a plain go build makes it; needs a C compiler
+	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short ./internal/confine ./internal/keeper ./tenants
+	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short -run Tenant ./cmd/graven
+
+.PHONY: test-race
+test-race: ## the tests of make test under the race detector; needs a C compiler
+	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -race -short -skip 'TestScale$$' -timeout 120m ./...
 
 .PHONY: test-deep
-test-deep: ## hours: more states, more fuzzing, and the short tests with the race detector
-	CGO_ENABLED=1 $(GO) test -race -short -skip 'TestScale$$' -timeout 60m ./...
-	@tally=$$(mktemp) && GRAVEN_DEEP=1 GRAVEN_TALLY=$$tally $(GO) test -timeout 240m ./... && GRAVEN_DEEP=1 GRAVEN_TALLY=$$tally $(MAKE) browser && $(GO) run ./internal/tally/table -deep $$tally; \
-	  status=$$?; rm -f $$tally; exit $$status
+test-deep: test-race ## before a release, about ten hours: test-race, larger sweeps and more fuzzing
+	@export GRAVEN_DEEP=1 && $(TALLY) $(TEST) $(TESTFLAGS) -timeout 600m ./... && $(MAKE) browser && $(TABLE) -deep "$$GRAVEN_TALLY"
 	$(MAKE) fuzz FUZZTIME=5m
 
 .PHONY: interop
-interop: ## clients that others wrote against the server; fetches their modules, needs curl
-	cd interop && $(GO) vet ./... && $(GO) test -count=1 -timeout 5m ./...
+interop: ## third-party clients against the server; fetches their modules, needs curl
+	cd interop && $(GO) vet ./...
+	$(TEST) -C interop $(TESTFLAGS) -timeout 15m ./...
 
 .PHONY: browser screenshots
-browser: ## the console in Chromium, alone, since it measures; needs node, npm and chromium
-	$(GO) test -tags browser -count=1 -v ./console/browser
+browser: ## the console in Chromium; needs node, npm and chromium
+	$(TEST) $(TESTFLAGS) -tags browser -timeout 20m ./console/browser
 
-screenshots: ## the same, and its pictures go into docs/console
+screenshots: ## the same, and write its pictures to docs/console
 	GRAVEN_SCREENSHOTS=$(CURDIR)/docs/console $(MAKE) browser
 
 .PHONY: fuzz
@@ -68,15 +84,15 @@ fuzz: ## run every fuzz target of the packages FUZZED for FUZZTIME, which may be
 	  done; done
 
 .PHONY: bench
-bench: ## benchmarks, with the limits of this machine beside them
-	$(GO) test -run '^$$' -bench . -benchtime 1s ./...
+bench: ## benchmarks, including the bounds on time; run them on a quiet machine
+	$(GO) test -run '^$$' -bench . -benchtime 1s -timeout 120m -p 1 -tags browser ./...
 
 .PHONY: bench-peers
-bench-peers: ## Graven beside other ledgers, whose modules it fetches; see bench/README.md
+bench-peers: ## compare Graven with other ledgers, whose modules it fetches; see bench/README.md
 	cd bench && $(GO) run .
 
 .PHONY: proto
-proto: ## make the code of the typed API again from its .proto (needs protoc)
+proto: ## regenerate the code of the typed API from its .proto (needs protoc)
 	@bin=$$(mktemp -d) && trap 'rm -rf "$$bin"' EXIT && \
 	  $(GO) build -modfile=tools/go.mod -o "$$bin" google.golang.org/protobuf/cmd/protoc-gen-go connectrpc.com/connect/cmd/protoc-gen-connect-go && \
 	  PATH="$$bin:$$PATH" protoc --go_out=. --go_opt=module=graven --connect-go_out=. --connect-go_opt=module=graven server/ledgerpb/ledger.proto && \
@@ -85,9 +101,9 @@ proto: ## make the code of the typed API again from its .proto (needs protoc)
 	  sed -e 's/^package ledgerpb$$/package ledgergrpc/' -e 's|^.status "google.golang.org/grpc/status"$$|&\n\t. "graven/server/ledgerpb"|' "$$bin/ledger_grpc.pb.go" > interop/ledgergrpc/ledger_grpc.pb.go
 
 .PHONY: golden
-golden: ## write the golden vectors of testdata/format again
+golden: ## regenerate the golden vectors in testdata/format
 	$(GO) test ./... -run 'Golden|Vectors' -update
 
 .PHONY: noble
-noble: ## make the third-party module of the JavaScript verifier again (needs npm)
+noble: ## rebuild the third-party module of the JavaScript verifier (needs npm)
 	sh console/verifier/third_party/make.sh
