@@ -268,6 +268,8 @@ func engineError(err error, text string) error {
 		return err
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return sqlstate.New(sqlstate.Canceled, "canceling statement due to user request")
+	case errors.Is(err, engine.ErrTempDir):
+		return tempDirError()
 	case errors.Is(err, engine.ErrDisk):
 		return sqlstate.New(sqlstate.DiskFull, "%v", engine.ErrDisk)
 	case errors.Is(err, engine.ErrMemory):

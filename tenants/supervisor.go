@@ -136,7 +136,7 @@ func (s *Supervisor) prepare() (err error) {
 		s.gate = nobody
 	}
 	if s.run, err = os.MkdirTemp("", "graven-"); err != nil {
-		return err
+		return fmt.Errorf("cannot create temporary files in %s; set TMPDIR to a writable directory: %w", os.TempDir(), err)
 	}
 	// Each may pass through to what is his, whatever the umask says.
 	return errors.Join(s.makeFolder(s.in("sockets"), s.gate), os.Mkdir(s.in("tmp"), 0o711), os.Chmod(s.in("tmp"), 0o711), os.Chmod(s.run, 0o711))

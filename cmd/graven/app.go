@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"regexp"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -122,17 +121,9 @@ func (a *app) root() *cobra.Command {
 	group("trust", "Proofs and maintenance:", a.proveCommand(), a.verifyCommand(), a.checkCommand(), a.auditCommand(), a.rebuildCommand(), a.snapshotCommand(), a.readsCommand(), a.demoCommand())
 	group("copies", "Backups and copies:", a.backupCommand(), a.restoreCommand(), a.adoptCommand(), a.repairCommand(), a.syncCommand())
 	group("network", "Network services:", a.serveCommand(), a.grantCommand(), a.clusterCommand(), a.signerCommand(), a.witnessCommand(), a.mirrorCommand())
-	root.AddCommand(a.manCommand())
+	root.AddCommand(a.versionCommand(), a.manCommand())
 	a.addCompletions(root)
 	return root
-}
-
-func version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok || info.Main.Version == "" {
-		return "unknown"
-	}
-	return info.Main.Version
 }
 
 // flagError says of a value that a flag does not take what it takes, and not how the

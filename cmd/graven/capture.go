@@ -146,7 +146,7 @@ func (c *capture) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "graven-capture-")
+	dir, err := makeTempDir("graven-capture-")
 	if err != nil {
 		return err
 	}

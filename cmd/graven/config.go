@@ -85,7 +85,7 @@ func isStoreless(cmd *cobra.Command) bool {
 		cmd = cmd.Parent()
 	}
 	switch cmd.Name() {
-	case "graven", "verify", "audit", "keygen", "demo", "sync", "man", "cluster", "signer", "help", "completion", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd:
+	case "graven", "verify", "audit", "keygen", "demo", "sync", "man", "version", "cluster", "signer", "help", "completion", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd:
 		return true
 	}
 	return false

@@ -39,7 +39,7 @@ func (a *app) demoCommand() *cobra.Command {
 			if dir, err = filepath.Abs(dir); err != nil {
 				return err
 			}
-			temp, err := os.MkdirTemp("", "graven-demo-")
+			temp, err := makeTempDir("graven-demo-")
 			if err != nil {
 				return err
 			}

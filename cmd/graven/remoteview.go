@@ -245,7 +245,7 @@ func spool(ctx context.Context, r io.Reader) (all io.ReaderAt, size int64, err e
 	if err != nil || len(head) < inMemory {
 		return bytes.NewReader(head), int64(len(head)), err
 	}
-	f, err := os.CreateTemp("", "graven-")
+	f, err := makeTempFile("graven-")
 	if err != nil {
 		return nil, 0, err
 	}

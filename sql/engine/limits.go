@@ -53,6 +53,9 @@ var tooMuch = []string{
 // limited marks an error that is about a limit.
 func limited(err error) error {
 	if e := (*sqlite.Error)(nil); errors.As(err, &e) {
+		if isTempFileFailure(e.Code()) {
+			return ErrTempDir
+		}
 		switch e.Code() & 0xff {
 		case sqlite3.SQLITE_FULL:
 			return ErrDisk
