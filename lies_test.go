@@ -41,7 +41,7 @@ func TestHistoryThatBreaksARule(t *testing.T) {
 		{"skip", func(tx *record.Tx) { tx.Ops[0].Skip-- }, "prev, skip, n are", true},
 		{"value that was never stored", func(tx *record.Tx) { tx.Ops[0].Value = record.ID{1} }, "op 0: file is missing", true},
 		{"size of a value", func(tx *record.Tx) { tx.Ops[0].Size++ }, "has 1 bytes, the op says 2", false},
-		{"value too large for one artifact", func(tx *record.Tx) { tx.Ops[0].Size = 65 }, "wanted chunks above the value limit", true},
+		{"value too large for one artifact", func(tx *record.Tx) { tx.Ops[0].Size = 65 }, "expected chunks for a size above the value limit", true},
 		{"request", func(tx *record.Tx) { tx.Req = record.ID{1} }, "digest mismatch: req", false},
 		{"op lines in the record that belong beside it", func(tx *record.Tx) {
 			for i := range 5 {

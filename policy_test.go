@@ -248,7 +248,7 @@ func TestForgedPolicyRecords(t *testing.T) {
 		sign   bool
 		want   string
 	}{
-		{"not signed by the authority", 1, `{"v":1,"kind":"policy","features":FEATURES,"classes":["main"]}`, false, "0 good signatures"},
+		{"not signed by the authority", 1, `{"v":1,"kind":"policy","features":FEATURES,"classes":["main"]}`, false, "0 valid signatures"},
 		{"number 2 after 0", 2, `{"v":1,"kind":"policy","features":FEATURES,"classes":["main"]}`, true, "policy 2 follows policy 0"},
 		{"a feature less", 1, `{"v":1,"kind":"policy","features":["tx/1"],"classes":["main"]}`, true, "cannot be removed"},
 		{"no document", 1, `{"v":1,"kind":"policy"}`, true, "policy sha256:"},

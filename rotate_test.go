@@ -147,7 +147,7 @@ func TestAuthorityWithOfflineKeys(t *testing.T) {
 		offline, vkeys = append(offline, signer), append(vkeys, vkey)
 	}
 	p := s.propose(AuthorityChange{Add: vkeys, Remove: []string{own}, Threshold: 2})
-	if _, err := s.enact(p); !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), "0 good signatures of authority keys, wanted 2") {
+	if _, err := s.enact(p); !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), "0 valid signatures by authority keys, expected 2") {
 		t.Errorf("of the new authority nobody has signed: %v", err)
 	}
 	copied, err := proof.ParseProposal(p.Encode()) // each signs a copy elsewhere
@@ -178,7 +178,7 @@ func TestAuthorityWithOfflineKeys(t *testing.T) {
 	if err := errors.Join(p.Sign(offline[1]), p.Sign(offline[1])); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.enact(p); !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), "1 good signatures") {
+	if _, err := s.enact(p); !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), "1 valid signatures") {
 		t.Errorf("one key that signs twice: %v", err)
 	}
 	if err := p.Sign(offline[0]); err != nil {
@@ -376,16 +376,16 @@ func TestForgedAuthorityRecords(t *testing.T) {
 		sign   func(*Vault, []byte) []record.Sig
 		want   string
 	}{
-		{"not signed by the old authority", 1, add(1, malloryKey), func(_ *Vault, m []byte) []record.Sig { return by(mallory)(&Vault{author: mallory}, m) }, "0 good signatures"},
-		{"not by enough of the new one", 1, add(2, malloryKey), by(), "1 good signatures of authority keys, wanted 2"},
+		{"not signed by the old authority", 1, add(1, malloryKey), func(_ *Vault, m []byte) []record.Sig { return by(mallory)(&Vault{author: mallory}, m) }, "0 valid signatures"},
+		{"not by enough of the new one", 1, add(2, malloryKey), by(), "1 valid signatures by authority keys, expected 2"},
 		{"one key under two names", 1, add(3, oneKey, twoKey), by(one, two), "one key under two names"},
 		{"number 2 after 0", 2, add(1, malloryKey), by(), "authority 2 follows authority 0"},
 		{"signed for another vault", 1, add(1, malloryKey), func(v *Vault, m []byte) []record.Sig {
 			return by()(v, []byte(strings.Replace(string(m), v.genesis.Vault.String(), strings.Repeat("ab", 16), 1)))
-		}, "0 good signatures"},
+		}, "0 valid signatures"},
 		{"signed for another place", 1, add(1, malloryKey), func(v *Vault, m []byte) []record.Sig {
 			return by()(v, []byte(strings.Replace(string(m), "\n0 ", "\n4 ", 1)))
-		}, "0 good signatures"},
+		}, "0 valid signatures"},
 		{"a second log key", 1, func(a *record.Authority) {
 			pair, err := proof.GenerateKey("ledger.example/other", proof.TypeEd25519, strings.NewReader(strings.Repeat("l", 32)))
 			if err != nil {

@@ -28,12 +28,12 @@ func TestPlanted(t *testing.T) {
 		keys  []string
 		words string
 	}{
-		"state root":      {cheat{commit: func(c *record.Commit) { c.State[7] ^= 1 }}, []string{"k1"}, "leads from state root"},
+		"state root":      {cheat{commit: func(c *record.Commit) { c.State[7] ^= 1 }}, []string{"k1"}, "changes the state root from"},
 		"prev of an op":   {cheat{op: func(op *record.Op) { op.Prev, op.Skip = op.Prev+2, op.Skip+2 }}, []string{"k10"}, "has prev"},
-		"prev of a group": {cheat{commit: func(c *record.Commit) { c.Prev[0] ^= 1 }}, []string{"k1"}, "it follows the commit"},
-		"omitted key":     {cheat{omit: true}, []string{"new", "k1"}, "leads from state root"},
-		"omitted of many": {cheat{omit: true}, wide, "leads from state root"},
-		"backdated":       {cheat{back: time.Second + time.Nanosecond}, []string{"k1"}, "which is before"},
+		"prev of a group": {cheat{commit: func(c *record.Commit) { c.Prev[0] ^= 1 }}, []string{"k1"}, "it names a previous commit"},
+		"omitted key":     {cheat{omit: true}, []string{"new", "k1"}, "changes the state root from"},
+		"omitted of many": {cheat{omit: true}, wide, "changes the state root from"},
+		"backdated":       {cheat{back: time.Second + time.Nanosecond}, []string{"k1"}, "which is earlier than"},
 		"request":         {cheat{tx: func(tx *record.Tx) { tx.Actor = "bob" }}, wide, "req"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -248,8 +248,8 @@ func TestRefused(t *testing.T) {
 		"without a user":             {Policy: at("https://me:secret@w.example")},
 		"cannot reach":               {Policy: at("")},
 		"unencrypted":                {Policy: at("http://w.example"), Mirrors: []string{"a"}},
-		"wanted the name":            {Policy: at("https://w.example"), Mirrors: []string{"b"}},
-		"are to wait":                {Policy: "quorum none\n", WaitMillis: 1},
+		"expected the NAME":            {Policy: at("https://w.example"), Mirrors: []string{"b"}},
+		"cannot wait":                {Policy: "quorum none\n", WaitMillis: 1},
 		"does not contact witnesses": {Policy: at("https://w.example")},
 	} {
 		has(t, s.wants(400, "PUT", "/witnesses/main", string(must(json.Marshal(c)))), said)

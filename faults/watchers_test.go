@@ -150,7 +150,7 @@ func TestWhoSeesWhat(t *testing.T) {
 		"honest": {fraud: func(o *operator, _ *fsx.Mem) { o.put("more", "true") }},
 		"rolled back": {
 			fraud:  (*operator).serve,
-			before: cells{"refused", "rollback", "has cosigned size 10", "has cosigned size 10", "records were lost"},
+			before: cells{"refused", "rollback", "has cosigned size 10", "has cosigned size 10", "records that exist elsewhere are missing here"},
 		},
 		"forked": {
 			fraud: func(o *operator, yesterday *fsx.Mem) {

@@ -86,7 +86,7 @@ func TestCurl(t *testing.T) {
 	}
 	for _, e := range []struct{ method, body, status, code, says string }{
 		{"Get", `{"vault":"main","key":"no/such"}`, "404", "not_found", "no/such"},
-		{"Get", `{"vault":"main"}`, "400", "invalid_argument", "wanted a key"},
+		{"Get", `{"vault":"main"}`, "400", "invalid_argument", "expected a key"},
 		{"Get", `{"vault":"main","kee":"a"}`, "400", "invalid_argument", "kee"},
 		{"Commit", `{"vault":"main","ops":[{"put":{"key":"curl/a","text":"w","if":{"absent":true}}}]}`, "400", "failed_precondition", "curl/a"},
 		{"Prove", `{"vault":"main","subject":"record:99999999"}`, "404", "not_found", "99999999"},

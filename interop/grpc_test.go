@@ -111,7 +111,7 @@ func TestGRPCErrors(t *testing.T) {
 		says string
 	}{
 		{get(ctx, &ledgerpb.GetRequest{Vault: "main", Key: "no/such"}), codes.NotFound, "no/such"},
-		{get(ctx, &ledgerpb.GetRequest{Vault: "main"}), codes.InvalidArgument, "wanted a key"},
+		{get(ctx, &ledgerpb.GetRequest{Vault: "main"}), codes.InvalidArgument, "expected a key"},
 		{get(ctx, &ledgerpb.GetRequest{Vault: "main", Key: "errors", At: &ledgerpb.At{At: &ledgerpb.At_Seq{Seq: 99999999}}}), codes.OutOfRange, "future"},
 		{get(t.Context(), &ledgerpb.GetRequest{Vault: "main", Key: "errors"}), codes.Unauthenticated, "token"},
 		{commit(), codes.InvalidArgument, "ops"},

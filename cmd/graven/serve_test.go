@@ -102,7 +102,7 @@ func TestServeRefuses(t *testing.T) {
 		"openssl req":           {"--listen", ":0"},
 		"an address and a port": {"--listen", "localhost"},
 		"chmod 600":             {"--token-file", open},
-		"one word of ASCII":     {"--token-file", short},
+		"ASCII without spaces":  {"--token-file", short},
 	} {
 		cmd := command(t, store, append([]string{"serve"}, args...)...)
 		out, err := cmd.CombinedOutput()

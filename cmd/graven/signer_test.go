@@ -109,5 +109,5 @@ func TestSignerSocket(t *testing.T) {
 	if err := os.Chmod(filepath.Join(other, "log.skey"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	fails("can be read by others", "signer", "--dir", other, "--socket", socket+"2")
+	fails("other users can read", "signer", "--dir", other, "--socket", socket+"2")
 }

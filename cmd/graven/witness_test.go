@@ -309,7 +309,7 @@ func TestWitnessForked(t *testing.T) {
 		t.Fatalf("%v, %v", evidence, err)
 	}
 	out, err := command(t, "", "verify", evidence[1], "--vkey", vkey, "--old", evidence[0]).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "it has shown two histories") {
+	if err == nil || !strings.Contains(string(out), "the log has shown two histories") {
 		t.Errorf("%v: %s", err, out)
 	}
 }
