@@ -70,7 +70,7 @@ func TestQuickStart(t *testing.T) {
 		t.Fatalf("expected a description, a quick start of four lines and the glossary:\n%s", help)
 	}
 	block := docsBlock{text: paragraphs[1] + " | grep -x verified"}
-	if err := docsShell(t, t.TempDir(), block, docsEnv(t.TempDir())); err != nil {
+	if err := docsShell(t, t.TempDir(), block, docsEnv()); err != nil {
 		t.Fatal(err)
 	}
 }
