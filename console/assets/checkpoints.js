@@ -6,7 +6,7 @@ function witnesses(said) {
   if (!said) return h('p', { class: 'quiet' }, 'Viewing the status of witnesses requires the admin role.');
   if (!said.witnesses) return h('p', { class: 'quiet' }, 'This vault uses no witnesses. To add some, see graven witnesses --help.');
   return h('div', { class: 'halves' },
-    h('div', {}, table('Witnesses', ['Witness', 'Records cosigned', 'Time', 'Status'], said.witnesses.map((w) => [foreign(w.name), number(w.size), w.time && time(w.time), foreign(w.error ?? 'OK')]))),
+    h('div', {}, table('Witnesses', ['Witness', 'Records', 'Time', 'Status'], said.witnesses.map((w) => [foreign(w.name), number(w.size), w.time && time(w.time), foreign(w.error ?? 'OK')]))),
     table('Recent checkpoints', ['Checkpoint size', 'Cosigned by', 'Quorum'], (said.checkpoints ?? []).map((c) => [number(c.size), foreign(c.by.join(', ')), foreign(c.quorum ?? 'not reached')])));
 }
 

@@ -25,7 +25,7 @@ function path(label, root, steps, leaf) {
 /** The tile of C2SP tlog-tiles that holds the subtree of these records, in a log of a size. */
 function tileOf(from, to, size) {
   const height = Math.log2(to - from);
-  if (!Number.isInteger(height)) return 'right edge, in no single tile';
+  if (!Number.isInteger(height)) return 'right edge, not stored in a tile';
   const span = 256 ** Math.floor(height / 8);
   const index = Math.floor(from / span / 256);
   const width = Math.floor(size / span) - index * 256;
