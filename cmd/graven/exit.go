@@ -176,7 +176,8 @@ func (a *app) hint(err error) string {
 	case errors.Is(err, graven.ErrNotFound):
 		return "See the current keys with: graven list [PREFIX]. For earlier ones, add --at AT or use graven log."
 	case errors.Is(err, proof.ErrDamaged):
-		return "The proof is authentic, but it shows that the log contradicts itself. Keep the file: it is evidence for anyone who has the log's verifier key."
+		// Stored audit reports tell readers and scripts to look for the words before the colon.
+		return "The proof is sound, and the log contradicts itself: it has signed records that cannot all be true. Keep the file: it is evidence for anyone who has the log's verifier key."
 	case errors.Is(err, proof.ErrSubject):
 		return "The proof is valid, but it is about something else. Ask for a proof of the subject that you need."
 	case errors.Is(err, proof.ErrQuorum):

@@ -162,7 +162,8 @@ func (a *app) checkOld(ctx context.Context, r *proof.Result, v *proof.Verifier, 
 		return err
 	}
 	if err = r.CheckOld(old); errors.Is(err, proof.ErrProof) {
-		return &advisedError{err, "The proof is authentic, but the log has signed two conflicting histories. Keep both files: they are evidence for anyone who has the log's verifier key."}
+		// Stored audit reports tell readers and scripts to look for the first sentence.
+		return &advisedError{err, "The proof is sound, and the log has signed two histories. Keep both files: they are evidence for anyone who has the log's verifier key."}
 	}
 	return err
 }
