@@ -9,10 +9,13 @@ FUZZTIME ?= 5s
 FUZZED ?= ./...
 
 # go test, with a report that counts every skip. `make lint` runs go vet.
-TEST = $(GO) run ./internal/tally/run
+# Collecting garbage less often, and returning memory lazily, saves about a quarter of the time.
+# Tests that bound memory go back to the defaults.
+TEST = GOGC=400 GODEBUG=madvdontneed=0 $(GO) run ./internal/tally/run
 TESTFLAGS = -vet=off -count=1
 # Many tests wait for disks and child processes, so more packages run at once than two cores suggest.
-PACKAGES = -p 4 ./...
+# The slowest come first.
+PACKAGES = -p 4 . ./cmd/graven ./sql ./faults ./...
 # $(TALLY) COMMAND && $(TABLE) FLAGS prints the faults that COMMAND injected, and fails if they were too few.
 TALLY = GRAVEN_TALLY=$$(mktemp) && export GRAVEN_TALLY && trap 'rm -f "$$GRAVEN_TALLY"' EXIT &&
 TABLE = $(GO) run ./internal/tally/table

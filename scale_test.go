@@ -138,6 +138,7 @@ func scaleLife(t testing.TB, dir, job string, from, to int) map[string]string {
 	t.Helper()
 	child := exec.Command(os.Args[0], "-test.run=^TestScale$", "-test.timeout=2h")
 	child.Env = append(os.Environ(), fmt.Sprintf("%s=%s %s %d %d", scaleEnv, job, dir, from, to))
+	child.Env = append(child.Env, "GOGC=", "GODEBUG=") // memory is measured with the runtime's defaults
 	child.Stderr = os.Stderr
 	out, err := child.StdoutPipe()
 	if err != nil {

@@ -23,7 +23,10 @@ import (
 // killed at any moment, and started again, until it is there. It never loses what it has got,
 // nor gets it again; what it serves in the end is proven, and its files are those of the others.
 func TestClusterJoin(t *testing.T) {
-	mebibytes := tally.Cases(200, 200, 5<<10)
+	mebibytes := tally.Cases(0, 200, 5<<10)
+	if mebibytes == 0 {
+		t.Skip("a smaller vault is copied before the node can be killed; make test-faults runs this one")
+	}
 	newWires(t, 1, tally.Kills, 3)
 	c := newNodes(t, buildGraven(t), 3, tally.Kills, 3)
 	began := time.Now()

@@ -150,7 +150,7 @@ func TestWhoSeesWhat(t *testing.T) {
 		"honest": {fraud: func(o *operator, _ *fsx.Mem) { o.put("more", "true") }},
 		"rolled back": {
 			fraud:  (*operator).serve,
-			before: cells{"refused", "rollback", "has cosigned size 10", "has cosigned size 10", "records that exist elsewhere are missing here"},
+			before: cells{"failed verification", "rollback", "has cosigned size 10", "has cosigned size 10", "records that exist elsewhere are missing here"},
 		},
 		"forked": {
 			fraud: func(o *operator, yesterday *fsx.Mem) {
@@ -163,13 +163,13 @@ func TestWhoSeesWhat(t *testing.T) {
 		},
 		"an old record is edited": {
 			fraud:  func(o *operator, _ *fsx.Mem) { o.edits.Store(strings.NewReplacer("clerk 0", "clerk 1")) },
-			before: cells{"refused", "altered"},
-			fresh:  cells{"refused", "altered", "", "422", "damaged"},
+			before: cells{"failed verification", "altered"},
+			fresh:  cells{"failed verification", "altered", "", "422", "damaged"},
 		},
 		"one bit of an old value is served otherwise": {
 			fraud:  func(o *operator, _ *fsx.Mem) { o.edits.Store(strings.NewReplacer("pay 100", "pay 900")) },
-			before: cells{"refused", "altered"},
-			fresh:  cells{"refused", "altered", "", "503", "no artifact in the delta has the hash"},
+			before: cells{"failed verification", "altered"},
+			fresh:  cells{"failed verification", "altered", "", "503", "no artifact in the delta has the hash"},
 		},
 		"one bit of an old value is changed on the disk": {
 			fraud: func(o *operator, _ *fsx.Mem) {

@@ -88,7 +88,7 @@ func TestFailedCalls(t *testing.T) {
 			mem.Mark(m.serves(h))
 			check(t, m.bring(h, 300))
 			mem.Mark(uint64(300))
-			if calls++; cause == killed {
+			if calls++; cause == killed && fail%tally.Cases(7, 1, 1) == 0 {
 				cutEverywhere(t, mem, h, fsx.CrashOptions{From: from, MaxPerPrefix: tally.Cases(1, 2, 32)})
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"graven/internal/tally"
 )
 
 // normal clears what the format does not keep: the space of an append.
@@ -268,7 +270,7 @@ func TestBitFlips(t *testing.T) {
 			t.Fatal(err)
 		}
 		flipped := bytes.Clone(line)
-		for i := range line {
+		for i := 0; i < len(line); i += tally.Cases(7, 1, 1) {
 			for bit := range 8 {
 				flipped[i] ^= 1 << bit
 				if rec, err := Parse(flipped); err == nil {

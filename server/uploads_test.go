@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime/debug"
 	"runtime/metrics"
 	"strconv"
 	"strings"
@@ -153,6 +154,7 @@ func watchMemory() (grown func() int64) {
 
 // TestCutLine sends a large value over a line that is cut ten times.
 func TestCutLine(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the bound on memory is for the runtime's default
 	size := int64(256 << 20)
 	switch {
 	case os.Getenv("GRAVEN_DEEP") != "":

@@ -35,6 +35,7 @@ func TestBigRoundTrip(t *testing.T) {
 	step := func(store string, args ...string) string {
 		t.Helper()
 		cmd := command(t, store, args...)
+		cmd.Env = append(cmd.Env, "GOGC=", "GODEBUG=") // memory is measured with the runtime's defaults
 		out, err := cmd.Output()
 		if err != nil {
 			t.Fatalf("%v: %v\n%s", args, err, out)

@@ -169,7 +169,7 @@ func TestDiskFullOfCopies(t *testing.T) {
 	copied := []int64{0, 300 * kib, 600 * kib, 900 * kib, 1200 * kib, 1500 * kib}
 	later := []int64{0, 24 * kib, 450 * kib, 900 * kib, 1350 * kib, 1800 * kib}
 	synced := append([]int64{0, wal / 2, wal + 24*kib}, later...)
-	for _, c := range []copying{
+	for i, c := range []copying{
 		{
 			name: "a backup", store: source, args: []string{"backup", at("backup")}, target: at("backup"), room: copied,
 			stands: func(t *testing.T) { sameExport(t, restored(t, at("backup")), first, "first/") },
@@ -209,6 +209,9 @@ func TestDiskFullOfCopies(t *testing.T) {
 			whole:  func(t *testing.T) { both(t, at("new-mirror")) },
 		},
 	} {
+		if i%tally.Cases(2, 1, 1) != 0 {
+			continue // the sample has one backup, one restore and one sync
+		}
 		if c.later == nil {
 			c.later = none
 		}

@@ -126,10 +126,17 @@ func (m *manyTenants) ask(t *testing.T, method, path, body string, headers ...st
 // process finds a part of the server by its name in the list of processes.
 func (m *manyTenants) process(t testing.TB, name string) *os.Process {
 	t.Helper()
-	out, err := exec.Command("pgrep", "-P", fmt.Sprint(m.cmd.Process.Pid), "-f", "part "+name+"$").Output()
-	var pid int
-	if _, scanned := fmt.Sscan(string(out), &pid); err != nil || scanned != nil {
-		t.Fatalf("no process %q: %v", name, err)
+	pid := 0
+	folders, _ := filepath.Glob("/proc/[0-9]*")
+	for _, folder := range folders { // a process that ends meanwhile has no files, and does not match
+		status, _ := os.ReadFile(folder + "/status")
+		line, _ := os.ReadFile(folder + "/cmdline")
+		if bytes.Contains(status, fmt.Appendf(nil, "\nPPid:\t%d\n", m.cmd.Process.Pid)) && bytes.HasSuffix(line, []byte("part\x00"+name+"\x00")) {
+			_, _ = fmt.Sscan(filepath.Base(folder), &pid)
+		}
+	}
+	if pid == 0 {
+		t.Fatalf("no process %q", name)
 	}
 	p, err := os.FindProcess(pid)
 	if err != nil {

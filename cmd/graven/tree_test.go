@@ -11,12 +11,15 @@ import (
 // again: identical, now and as it was before a change; a second import writes
 // nothing.
 func TestGoTree(t *testing.T) {
-	src := filepath.Join(goroot(t), "src")
+	src, least := filepath.Join(goroot(t), "src"), 10_000
+	if testing.Short() {
+		src, least = partOfTree(t, src, "fmt", "os", "net"), 500
+	}
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
 	mustRun(t, store, "import", src, "--prefix", "src/")
-	if n := strings.Count(mustRun(t, store, "list"), "\n"); n < 10_000 {
-		t.Fatalf("%d keys, want over 10,000", n)
+	if n := strings.Count(mustRun(t, store, "list"), "\n"); n < least {
+		t.Fatalf("%d keys, want over %d", n, least)
 	}
 	sameExport(t, store, src, "src/")
 	before := mustRun(t, store, "-o", "json", "status")
@@ -54,4 +57,19 @@ func TestGoTree(t *testing.T) {
 	if out := mustRun(t, store, "list", "src/go.mod"); out != "" {
 		t.Errorf("a deleted key is listed: %s", out)
 	}
+}
+
+// partOfTree copies go.mod and some folders of the Go source into a temporary folder.
+func partOfTree(t *testing.T, src string, folders ...string) string {
+	t.Helper()
+	part := t.TempDir()
+	for _, name := range folders {
+		if err := os.CopyFS(filepath.Join(part, name), os.DirFS(filepath.Join(src, name))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.WriteFile(filepath.Join(part, "go.mod"), readFile(t, filepath.Join(src, "go.mod")), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	return part
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -379,6 +380,7 @@ func (c *checking) Write(b []byte) (int, error) {
 // chunks at most.
 func TestLargeValueInBoundedMemory(t *testing.T) {
 	const size, chunk = 100 << 20, 8 << 20
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the bound is for the runtime's default
 	disk, err := osfs.Open(t.TempDir())
 	must(t, err)
 	defer disk.Close()

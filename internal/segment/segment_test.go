@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"graven/internal/cache"
+	"graven/internal/tally"
 	"graven/record"
 )
 
@@ -337,7 +338,7 @@ func TestEveryByte(t *testing.T) {
 	if err := probe(t, good, rows); err != nil {
 		t.Fatal(err)
 	}
-	for at := range good {
+	for at := 0; at < len(good); at += tally.Cases(7, 1, 1) {
 		bad := bytes.Clone(good)
 		bad[at] ^= 1 << (at % 8)
 		err := probe(t, bad, rows)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/tally"
 	"graven/record"
 	"graven/state"
 )
@@ -84,7 +85,7 @@ func TestEveryByteFlipped(t *testing.T) {
 	}
 	for _, number := range []uint32{2, 3} {
 		good := data(t, disk, number)
-		for at := range good {
+		for at := 0; at < len(good); at += tally.Cases(7, 1, 1) {
 			bad := bytes.Clone(good)
 			bad[at] ^= 1 << (at % 8)
 			d := disk.Clone()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/tally"
 )
 
 // fixture is a log at rest, and where its newest frame lies.
@@ -131,7 +132,7 @@ func TestEveryBit(t *testing.T) {
 func (f *fixture) flipAll(t *testing.T, name string, all bool, outcomes map[string]int) {
 	data := content(t, f.disk, name)
 	d := f.disk.Clone()
-	for i := range data {
+	for i := 0; i < len(data); i += tally.Cases(7, 1, 1) {
 		step := 8
 		if all && i < f.used[name] {
 			step = 1

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/tally"
 )
 
 // resumed is what an owner does that keeps everything in its log: lives that each go on behind
@@ -139,7 +140,7 @@ func TestResumeCrash(t *testing.T) {
 				t.Fatal(err)
 			}
 			states, torn := 0, 0
-			for c := range m.CrashStates(fsx.CrashOptions{MaxPerPrefix: 64, Seed: 7}) {
+			for c := range m.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(8, 64, 64), Seed: 7}) {
 				states++
 				if err := s.judge(c.Disk, c.Events, opts); err != nil {
 					t.Fatalf("%s: %v", c.Desc, err)
