@@ -350,12 +350,11 @@ func TestBoundedStops(t *testing.T) {
 		f.only = func(c fsx.Call) bool {
 			return strings.Contains(c.Name, "main.reads") && (full && c.Op == "reserve" || !full && (c.Mutates() || c.Op == "sync"))
 		}
-		got := 0
-		for range 2 { // the first waits for its record
-			if f.read() {
-				got++
-			}
+		// The first read waits for its record, so no record is being written when the disk begins to fail.
+		if !f.read() {
+			t.Fatalf("full: %t: the first read was refused", full)
 		}
+		got := 1
 		f.fail(0, true)
 		most := ledger.Ahead + 2
 		if full { // there is some room that was reserved before
@@ -366,7 +365,7 @@ func TestBoundedStops(t *testing.T) {
 				t.Fatalf("full: %t: %d answers without a ledger", full, got)
 			}
 		}
-		if got < 3 {
+		if got < 2 {
 			t.Errorf("full: %t: no answer left ahead of a record that could not be written", full)
 		}
 		if f.read() {
