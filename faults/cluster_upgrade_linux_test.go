@@ -13,6 +13,9 @@ import (
 // clients read and write. The new one speaks one protocol more. One node goes back, and forth
 // again. No client may notice more than that it has to ask again.
 func TestClusterUpgrade(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it compiles two modified releases; make test-faults runs this one")
+	}
 	newWires(t, 1, tally.Histories, 1)
 	tells := edit{"cmd/graven/node.go", "Level: slog.LevelWarn", "Level: slog.LevelInfo"} // which protocol it speaks
 	older := buildGraven(t, tells)

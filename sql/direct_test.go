@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"graven/internal/tally"
 )
 
 // TestDirect asks simple queries without the engine and with it, which must say the same.
@@ -24,8 +26,8 @@ func TestDirect(t *testing.T) {
 		k.must(fmt.Sprintf(`INSERT INTO a VALUES (%d, %s, %d, %s, %s, %s, %s, %s)`, i, one("1", "3", "7", "NULL"), i%9, one("'a'", "'b'", "'bb'", "''", "NULL"), one("1.5", "2", "NULL", "-3.25"),
 			one("'2026-01-03'", "'2026-01-01'", "NULL"), one("1.5", "0.1", "NULL"), one("'q'", "'r'")))
 	}
-	taken := 0
-	for range 3000 {
+	taken, queries := 0, tally.Cases(600, 3000, 3000)
+	for range queries {
 		q := "SELECT " + one("*", "a.*", "id, s", "s AS n, id", "x, x, a.p") + " FROM a"
 		var tests []string
 		for range g.IntN(4) {
@@ -75,8 +77,8 @@ func TestDirect(t *testing.T) {
 			t.Fatalf("%s %q:\n%q %v\nthe engine:\n%q %v", q, args, rows, err, want, wantErr)
 		}
 	}
-	if taken < 500 {
-		t.Errorf("%d of 3000 queries went without the engine", taken)
+	if taken < queries/6 {
+		t.Errorf("%d of %d queries went without the engine", taken, queries)
 	}
 }
 
