@@ -44,13 +44,20 @@ type machine struct {
 // freeAddress is one of this machine that nobody listens to.
 func freeAddress(t testing.TB) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	for {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		if _, again := givenAddresses.LoadOrStore(l.Addr().String(), true); !again {
+			return l.Addr().String()
+		}
 	}
-	defer l.Close()
-	return l.Addr().String()
 }
+
+// givenAddresses are those that freeAddress has returned. The kernel may offer a port again before its node listens on it.
+var givenAddresses sync.Map
 
 // newMachines founds a cluster with a vault at the first node. A name may have more behind it, as in
 // a,region=eu.
