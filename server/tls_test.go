@@ -406,7 +406,9 @@ func TestIDTokens(t *testing.T) {
 		}
 	}
 	p.change(t, "2")
-	if a, text := r.do(t, "GET", "/values/main/a", nil, "Authorization", "Bearer "+p.token(t, "ES256", claims())); a.StatusCode != 404 {
-		t.Errorf("after the provider has changed its key: %s: %s", a.Status, text)
-	}
+	// go-oidc lets a request share a fetch of the keys that has just ended, and that one predates the change.
+	eventually(t, "the provider's new key is accepted", func() bool {
+		a, _ := r.do(t, "GET", "/values/main/a", nil, "Authorization", "Bearer "+p.token(t, "ES256", claims()))
+		return a.StatusCode == 404
+	})
 }
