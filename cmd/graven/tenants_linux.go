@@ -193,5 +193,5 @@ func (a *app) work(ctx context.Context, o *serveOptions, p *tenants.Part) (err e
 	if p.SQL != nil {
 		defer tables.serve(ctx, p.SQL, p.Token, nil, true)()
 	}
-	return serveUntil(ctx, p.Listen, tenants.WithMetrics(handler, handler.Metrics()), nil, 0, func(context.Context) { handler.Drain() })
+	return serveUntil(ctx, p.Listen, tenants.WithMetrics(tenants.WithReadiness(handler, store), handler.Metrics()), nil, 0, func(context.Context) { handler.Drain() })
 }

@@ -12,19 +12,7 @@ import (
 func TestTenantsReadiness(t *testing.T) {
 	m := startTenants(t, []string{"acme"}, nil)
 	defer m.end(t)
-	await := func(code int) {
-		t.Helper()
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-			a, text := m.ask(t, "GET", "/readyz", "")
-			if a.StatusCode == code {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("/readyz answers %s %q, expected %d", a.Status, text, code)
-			}
-		}
-	}
-	await(http.StatusOK)
+	m.await(t, "/readyz", http.StatusOK)
 	if a, text := m.ask(t, "GET", "/t/acme/log/main/checkpoint", ""); a.StatusCode != http.StatusOK {
 		t.Fatalf("the server is ready, but its tenant answers %s %q", a.Status, text)
 	}
@@ -32,5 +20,39 @@ func TestTenantsReadiness(t *testing.T) {
 	if err := os.Rename(filepath.Join(m.folder, "acme"), filepath.Join(m.folder, "Moved Away")); err != nil {
 		t.Fatal(err)
 	}
-	await(http.StatusServiceUnavailable)
+	m.await(t, "/readyz", http.StatusServiceUnavailable)
+}
+
+// TestTenantsDamagedIsNotReady gives a server one tenant, whose worker runs but cannot open its vault.
+func TestTenantsDamagedIsNotReady(t *testing.T) {
+	m := startTenants(t, nil, nil)
+	defer m.end(t)
+	staged := filepath.Join(m.folder, "Not Served Yet")
+	mustRun(t, staged, "init")
+	if err := os.WriteFile(filepath.Join(staged, "vaults/main/log/log-0000000000000000.jsonl"), []byte("junk\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(staged, filepath.Join(m.folder, "acme")); err != nil {
+		t.Fatal(err)
+	}
+	m.await(t, "/t/acme/livez", http.StatusOK)
+	for _, path := range []string{"/t/acme/readyz", "/readyz"} {
+		if a, text := m.ask(t, "GET", path, ""); a.StatusCode != http.StatusServiceUnavailable {
+			t.Errorf("%s answers %s %q, expected 503", path, a.Status, text)
+		}
+	}
+}
+
+// await asks for a path until the answer has a status code.
+func (m *manyTenants) await(t *testing.T, path string, code int) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		a, text := m.ask(t, "GET", path, "")
+		if a.StatusCode == code {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("%s answers %s %q, expected %d", path, a.Status, text, code)
+		}
+	}
 }
