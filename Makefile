@@ -2,7 +2,7 @@
 GO ?= go
 export CGO_ENABLED = 0
 # With -trimpath, tests, `make install` and other clones share one build cache.
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
 # SQLite's sqllogictest (a .tar.xz), if it is next to this repository.
 export GRAVEN_LOGICTEST ?= $(wildcard $(CURDIR)/../shared/sqllogictest.tar.xz)
 FUZZTIME ?= 5s

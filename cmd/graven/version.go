@@ -42,16 +42,17 @@ type buildSource struct {
 }
 
 // findBuildSource uses the first record that names a commit or the release: the
-// linker's stamp, Go's VCS stamp, the module version, then the archive's stamp.
+// linker's stamp, the archive's stamp, Go's VCS stamp, then the module version.
 // info may be nil.
 func findBuildSource(linker string, info *debug.BuildInfo, archive string) buildSource {
 	if s := parseStamp(linker); s.commit != "" {
 		return s
 	}
-	if s := sourceFromGo(info); s.commit != "" || s.tagged {
+	// Go stamps an archive that was unpacked inside another repository with that repository's commit.
+	if s := parseStamp(archive); s.commit != "" {
 		return s
 	}
-	return parseStamp(archive)
+	return sourceFromGo(info)
 }
 
 func parseStamp(stamp string) buildSource {

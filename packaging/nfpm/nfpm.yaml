@@ -23,7 +23,9 @@ contents:
   - { src: "${STAGE}/share/zsh/site-functions/_graven", dst: /usr/share/zsh/vendor-completions/_graven, expand: true, packager: deb }
   - { src: "${STAGE}/share/zsh/site-functions/_graven", dst: /usr/share/zsh/site-functions/_graven, expand: true, packager: rpm }
   - { src: "${STAGE}/doc", dst: /usr/share/doc/graven, type: tree, expand: true }
-  - { src: "${STAGE}/LICENSE", dst: /usr/share/doc/graven/copyright, expand: true, packager: deb }
+  - { src: packaging/nfpm/copyright, dst: /usr/share/doc/graven/copyright, file_info: { mode: 0644 }, packager: deb }
+  - { src: "${STAGE}/changelog*.gz", dst: /usr/share/doc/graven/, expand: true, packager: deb }
+  - { src: packaging/nfpm/lintian-overrides, dst: /usr/share/lintian/overrides/graven, file_info: { mode: 0644 }, packager: deb }
   - { src: "${STAGE}/LICENSE", dst: /usr/share/licenses/graven/LICENSE, type: license, expand: true, packager: rpm }
   - { dst: /usr/share/licenses/graven, type: dir, packager: rpm }
   - { dst: /etc/graven, type: dir }
@@ -41,5 +43,6 @@ rpm:
 overrides:
   deb:
     depends: [passwd]
+    suggests: [bash-completion]
   rpm:
     depends: [/usr/sbin/useradd]
