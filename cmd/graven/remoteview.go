@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"os"
+	"strings"
 	"time"
 
 	"graven"
@@ -77,6 +78,11 @@ func (w *remoteView) Cosigned() (view, error) {
 // Prove implements [view].
 func (w *remoteView) Prove(subject string) ([]byte, error) {
 	p, err := w.c.Prove(w.ctx, subject, client.ProveOptions{Cosigned: w.cosigned})
+	if size, ok := strings.CutPrefix(subject, "size:"); ok && errors.Is(err, client.ErrLie) {
+		if n, bad := parseSeq(size); bad == nil && n > w.head.Size {
+			return nil, &advisedError{err, fmt.Sprintf("The server's log has only %d records. Check the size that you gave. If you hold a checkpoint of size %d, the log has been rolled back.", w.head.Size, n)}
+		}
+	}
 	if err != nil {
 		return nil, answered(err)
 	}
