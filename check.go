@@ -56,7 +56,7 @@ func (f Finding) String() string {
 		}
 	}
 	if f.Mended {
-		s += " (repaired)"
+		s += " (mended)"
 	}
 	return s
 }

@@ -86,7 +86,7 @@ func (a *app) backup(ctx context.Context, s *graven.Store, target string, keys b
 	}
 	text := fmt.Sprintf("ok: vault %s, size %d, root %v; %d files of %s, %s written", r.Vault, r.Size, r.Root, r.Files, formatBytes(r.Bytes), formatBytes(r.Written))
 	if r.Before > 0 {
-		text += fmt.Sprintf(" on top of the backup of size %d", r.Before)
+		text += fmt.Sprintf(" after the backup of size %d", r.Before)
 	}
 	if toStream { // what goes to standard output is the backup
 		a.talk("%s", text)
@@ -311,7 +311,7 @@ func (a *app) adopt(ctx context.Context, newest string, nothingNewer bool, keys 
 				fmt.Fprintf(w, "ok: vault %s needed no adoption; restored keys: %s; it can be written, in epoch %d as before\n", r.Vault, strings.Join(r.Keys, ", "), r.Epoch)
 				return
 			}
-			fmt.Fprintf(w, "ok: vault %s resumes from size %d in epoch %d; size %d, root %v\n", r.Vault, r.From, r.Epoch, r.Size, r.Root)
+			fmt.Fprintf(w, "ok: vault %s now resumes from size %d in epoch %d; size %d, root %v\n", r.Vault, r.From, r.Epoch, r.Size, r.Root)
 		})
 	})
 }

@@ -112,7 +112,7 @@ func (a *app) showPolicy(ctx context.Context) error {
 					fmt.Fprintf(w, "actor      %s  signs with %s\n", oneLine(formatActor(who.Actor)), oneLine(formatVKey(key)))
 				}
 			}
-			fmt.Fprintf(w, "others     %s\n", map[bool]string{false: "may write without signing", true: "may not write"}[doc.Refuse])
+			fmt.Fprintf(w, "others     %s\n", map[bool]string{false: "may write, and do not sign", true: "may not write"}[doc.Refuse])
 			fmt.Fprintf(w, "classes    %s\n", strings.Join(doc.Classes, " "))
 			for _, prefix := range doc.Once {
 				fmt.Fprintf(w, "once       %q: keys with this prefix are write-once\n", prefix)

@@ -98,7 +98,7 @@ func summary(rec *record.Record) string {
 	case *record.Genesis:
 		return fmt.Sprintf("vault %s, origin %s", b.Name, b.Origin)
 	case *record.Commit:
-		return fmt.Sprintf("height %d, root of earlier records %v", b.Height, b.Root)
+		return fmt.Sprintf("height %d, root of the earlier records %v", b.Height, b.Root)
 	case *record.Tx:
 		who := ""
 		if b.Actor != "" {

@@ -79,7 +79,7 @@ func (a *app) signerCommand() *cobra.Command {
 					return fmt.Errorf("%s: %w", argv[0], err)
 				}
 				return a.print(map[string]any{"origin": now.Origin, "size": now.Size, "root": now.Root.String(), "before": before.Size}, func(w io.Writer) {
-					fmt.Fprintf(w, "ok: %s resumes from size %d; signed before: size %d\n", now.Origin, now.Size, before.Size)
+					fmt.Fprintf(w, "ok: %s now resumes from size %d; signed before: size %d\n", now.Origin, now.Size, before.Size)
 				})
 			})
 		},

@@ -213,7 +213,7 @@ func (a *app) verifySnapshot(ctx context.Context, v *graven.Vault, number uint64
 		if r.Damaged() {
 			verdict = "DAMAGED"
 		}
-		fmt.Fprintf(w, "%s: snapshot %d at position %d: %d blocks, %d index and state files, %s read; %s; root %v, state %v\n",
+		fmt.Fprintf(w, "%s: snapshot %d at position %d: %d blocks, %d files of index and state, %s read; %s; root %v, state %v\n",
 			verdict, r.Number, r.Position, r.Blocks, r.Segments, formatBytes(r.Bytes), stateFrom(r), r.Root, r.State)
 	}); err != nil {
 		return err
@@ -228,11 +228,11 @@ func (a *app) verifySnapshot(ctx context.Context, v *graven.Vault, number uint64
 func stateFrom(r *graven.SnapshotReport) string {
 	switch {
 	case r.Paged && r.Replayed:
-		return "state verified from its pages and from the log"
+		return "the state is that of its pages and of the log"
 	case r.Paged:
-		return "state verified from its pages"
+		return "the state is that of its pages"
 	case r.Replayed:
-		return "state verified from the log"
+		return "the state is that of the log"
 	}
 	return "state not checked"
 }
