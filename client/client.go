@@ -1,4 +1,4 @@
-// Package client reads and writes a vault of a server, and believes the server nothing.
+// Package client reads and writes a vault on a Graven server, without trusting the server.
 //
 // # Model
 //
@@ -6,23 +6,27 @@
 //	                                    │
 //	                                    └── the newest checkpoint, in memory and in a file
 //
-// The log's key comes from the caller, who has it from somebody he trusts, and so does the
-// address. Every answer comes with a proof under a signed checkpoint. The Client verifies it,
-// compares it with what it asked for, and returns data only from the verified result. It keeps
-// the newest checkpoint: an answer under an older one than it had when it asked is refused, and
-// one under a newer has to show that the log has only grown.
+// The caller supplies the server's address and the log's verifier key, and must get the key from
+// a trusted source. Every answer comes with a proof under a signed checkpoint. The [Client]
+// verifies the proof, checks that it matches the request, and returns only data from the verified
+// result.
 //
-// A server can still refuse to answer, or be slow. And if it shows one history to this client
-// and another to others, nobody sees that until they compare their checkpoints.
+// The Client also keeps the newest checkpoint. It rejects an answer under a checkpoint older than
+// the one it had when it sent the request. For a newer checkpoint, the server must prove that the
+// log has only grown.
+//
+// A server can still be slow or refuse to answer. It can also show different histories to
+// different clients, which goes unnoticed until they compare their checkpoints.
 //
 // # Invariants
 //
-//   - Nothing is returned that a proof does not show, under a checkpoint that is consistent with
-//     every one that this client has accepted.
-//   - A checkpoint is in the file before anything that was proven under it is returned.
-//   - Of two checkpoints that contradict each other both are kept: see [ForkError].
+//   - The Client returns only what a proof shows, under a checkpoint that is consistent with
+//     every checkpoint it has accepted.
+//   - A checkpoint is saved to the file before any data proven under it is returned.
+//   - If two checkpoints contradict each other, both are kept. See [ForkError].
 //
-// What no proof is of (how the vault is, its snapshots, its grants) stands apart: see [Raw].
+// Some information has no proof, such as a vault's status, snapshots and grants. It is available
+// separately, through [Raw].
 //
 // # Example
 //

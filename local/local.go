@@ -1,7 +1,11 @@
-// Package local opens Graven stores in directories of this machine. It is what
-// an embedding program calls, and the only place where the hall meets the
-// operating system: files (through os.Root, so that nothing outside the
-// directory can be reached), the clock, randomness.
+// Package local creates and opens Graven stores in directories on this machine.
+// A program that embeds Graven starts here.
+//
+// This is the only package that connects package [graven] to the operating
+// system. It supplies files, the clock and randomness. Files are accessed through
+// [os.Root], so nothing outside the store's directory can be reached.
+//
+// # Example
 //
 //	store, err := local.Create(ctx, "ledger", graven.CreateOptions{}, graven.Options{})
 //	...

@@ -1,41 +1,42 @@
-// Package proof is all that somebody needs who does not trust the server:
-// checkpoints, the signed notes and keys that carry them, proof files, and one
-// Verifier for both kinds of proof file.
+// Package proof verifies a Graven log's answers without trusting the server. It
+// provides checkpoints, the signed notes that carry them, keys, proof files, and
+// one [Verifier] for both kinds of proof file.
 //
 // # Model
 //
-// A log states what it holds by a Checkpoint: its origin, its size and the
-// RFC 6962 root over that many records. The log's Ed25519 key signs it as a
-// C2SP signed note. Everything else follows from that one signature:
+// A log commits to its contents with a [Checkpoint]: its origin, its size, and the
+// RFC 6962 root hash of that many records. The log's Ed25519 key signs the
+// checkpoint as a C2SP signed note. Every proof leads to that one signature:
 //
 //	record proof   record ── siblings ──▶ root of the checkpoint
 //	key proof      op line ─▶ leaf ── path ──▶ root of the key's space
-//	               ── other spaces ──▶ state root, which stands in the
-//	               commit line with index size-1 ── siblings ──▶ root
+//	               ── other spaces ──▶ state root, which is stored in the
+//	               commit record at index size-1 ── siblings ──▶ root
 //
-// The commit line that a key proof carries is the last record that the
-// checkpoint covers. Its state root is therefore the state at that size and not
-// an older one, which makes "newest" and "absent" provable.
+// The commit record in a key proof is the last record that the checkpoint covers.
+// Its state root therefore describes the state at that size, not an older state.
+// This is how a proof can show that a value is the newest, or that a key is absent.
 //
 // # Invariants
 //
-//   - The only way from a file to its data is Verifier.Verify. A Result exists
-//     only if every check passed.
-//   - A proof file has one spelling. What parses re-encodes to the same bytes, and
-//     no bit of a file without cosignatures can change and leave it valid.
-//   - The sum of a key proof is no signature: it shows what happened to a file on
-//     the way, and anybody can compute it. Nothing else binds the subject of an
-//     absence. Whoever computes the sum anew can turn the proof that a key is absent
-//     into one of another key for which the search ends at the same place. That is
-//     true, and about something else; so whoever expects a subject says so, with
-//     Result.CheckSubject.
-//   - Cosignature lines of keys that the verifier does not know must be well
-//     formed and are otherwise ignored. No claim rests on them.
-//   - A cosignature never stands for the log's signature. A Verifier made from a
-//     Policy wants both: the log's, and those of enough witnesses.
-//   - Sizes are bounded before anything is allocated (MaxFile, MaxNote,
-//     MaxSignatures), and no count in a file decides how much is allocated.
-//   - The package is pure: no files, no clock, no randomness of its own.
+//   - [Verifier.Verify] is the only way to get data out of a proof file. It returns
+//     a [Result] only if every check passed.
+//   - A proof file has exactly one valid encoding. A file that parses re-encodes to
+//     the same bytes. In a file without cosignatures, changing any bit makes the
+//     file invalid.
+//   - The checksum of a key proof is not a signature. It detects damage in transit,
+//     and anyone can compute it. Nothing else binds the subject of a proof of
+//     absence. By recomputing the checksum, anyone can turn that proof into one for
+//     another key whose search ends at the same place. The new proof is true, but
+//     about a different key, so check the subject that you expect with
+//     [Result.CheckSubject].
+//   - Cosignature lines from keys that the verifier does not know must be well
+//     formed, and are otherwise ignored. No claim depends on them.
+//   - A cosignature never replaces the log's signature. A Verifier created from a
+//     [Policy] requires both the log's signature and those of enough witnesses.
+//   - Sizes are checked against limits ([MaxFile], [MaxNote], [MaxSignatures]) before
+//     anything is allocated, and no count in a file decides how much is allocated.
+//   - The package uses no files, no clock and no randomness of its own.
 //
 // # Example
 //
@@ -51,15 +52,17 @@
 //		fmt.Println("no such key at size", res.Checkpoint().Size)
 //	}
 //
-// Who trusts witnesses too has a policy: ParsePolicy, NewPolicyVerifier.
+// To require cosignatures from witnesses too, use [ParsePolicy] and
+// [NewPolicyVerifier].
 //
-// Who wants to know that the state follows from the records, and has no room for it, goes
-// from group to group. What he keeps is one line:
+// To check that the state follows from the records without storing the state,
+// verify the transition proof of each group in turn. You need to keep only the
+// line of the last commit record:
 //
-//	var last []byte   // the line of the commit that he has come to; nil at the beginning
-//	size := uint64(0) // records up to there
+//	var last []byte   // the last verified commit record; nil at the start
+//	size := uint64(0) // the number of records verified so far
 //	for {
-//		file := …     // the proof of transition:size, from anybody
+//		file := …     // the proof of transition:size, from any source
 //		res, err := v.Verify(file)
 //		if errors.Is(err, proof.ErrDamaged) { … } // the log broke a rule: file is evidence
 //		if err != nil { … }
@@ -68,7 +71,7 @@
 //		size = commit.Seq + 1
 //	}
 //
-// The formats are specified in docs/format.md, sections 7, 9 and 10. The C2SP
-// specifications behind them are signed-note, tlog-checkpoint, tlog-cosignature,
+// The formats are specified in docs/format.md, sections 7, 9 and 10. They build on
+// the C2SP specifications signed-note, tlog-checkpoint, tlog-cosignature,
 // tlog-policy and tlog-proof.
 package proof
