@@ -282,7 +282,7 @@ func (r *restorer) verify(d fsx.Disk) error {
 		if f.File == policyFile {
 			continue // made below
 		}
-		return fmt.Errorf("%w: the backup failed its check with %d findings; the first: %v", ErrDamaged, len(c.report.Findings), f)
+		return fmt.Errorf("%w: the backup failed its check (findings: %d); the first: %v", ErrDamaged, len(c.report.Findings), f)
 	}
 	o := r.s.opts
 	o.ReadOnly, o.scripted = true, true

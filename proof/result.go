@@ -348,7 +348,7 @@ func (r *Result) provenValue() (id record.ID, size uint64, ok bool) {
 func (r *Result) CheckValue(value io.Reader) error {
 	id, size, ok := r.provenValue()
 	if !ok {
-		return fmt.Errorf("%w: the proof about %q does not cover exactly one value", ErrValue, r.Subject())
+		return fmt.Errorf("%w: the proof about %q shows no single value, for example because the key is absent or the proof covers several values", ErrValue, r.Subject())
 	}
 	h := sha256.New()
 	n, err := io.Copy(h, io.LimitReader(value, int64(size)+1))
@@ -394,7 +394,11 @@ func (r *Result) Describe(checked ...Checked) []string {
 		if claim.Enc != "" {
 			say("The value is stored encrypted with %q.", claim.Enc)
 		}
-		say("It is version %d, written by record %d; version 1 was written by record %d.", claim.N, claim.Seq, claim.Created)
+		if claim.N == 1 && claim.Seq == claim.Created {
+			say("It is version 1, written by record %d.", claim.Seq)
+		} else {
+			say("It is version %d, written by record %d; version 1 was written by record %d.", claim.N, claim.Seq, claim.Created)
+		}
 	case Absent:
 		if claim.Deleted {
 			say("Key %q in the log %q has no value: record %d deleted it.", r.Subject(), c.Origin, claim.Seq)
@@ -408,19 +412,23 @@ func (r *Result) Describe(checked ...Checked) []string {
 			say("The list reached its limit. The proof says nothing about keys beyond the last one listed.")
 		}
 		if claim.Subject.Compact {
-			say("This compact proof omits deleted keys. It relies on the log's own claim that the omitted keys have no value. Run `graven audit` to check it.")
+			say("This compact proof omits deleted keys. It relies on the log's own claim that the omitted keys have no value. Run `graven audit` against the log's server to check it.")
 		}
 		for _, e := range claim.Entries {
 			say("%q: %d bytes, %s, version %d, record %d", keySubject(e.Space, e.Key), e.Size, e.Value, e.N, e.Seq)
 		}
 	case Counted:
-		say("%d keys%s in the log %q have a value.", claim.Live, boundsText(claim.Subject), c.Origin)
-		say("The count relies on subtree totals, which are the log's own claim. Run `graven audit` to check them.")
+		if claim.Live == 1 {
+			say("1 key%s in the log %q has a value.", boundsText(claim.Subject), c.Origin)
+		} else {
+			say("%d keys%s in the log %q have a value.", claim.Live, boundsText(claim.Subject), c.Origin)
+		}
+		say("The count relies on subtree totals, which are the log's own claim. Run `graven audit` against the log's server to check them.")
 	case OpProven:
 		say("Operation %d of the transaction in record %d of the log %q is: %s", claim.Number, claim.Seq, c.Origin, claim.Line)
 	case Signed:
 		say("Record %d of the log %q is a transaction by actor %q with %d operations. Its request carries a signature that names the key %q.", claim.Seq, c.Origin, claim.Actor, len(claim.Lines), claim.Key)
-		say("The request has the id %q and is for the vault %s. Its signature is valid in any log of a vault with that id.", claim.ID, claim.Vault)
+		say("The request has the id %q and is for the vault %s. The signature covers the vault's id, not the record's position in the log.", claim.ID, claim.Vault)
 		for _, line := range claim.Lines {
 			say("%s", line)
 		}
@@ -454,7 +462,7 @@ func (r *Result) Describe(checked ...Checked) []string {
 		for _, v := range claim.Versions {
 			say("%s", v.describe())
 		}
-		say("The order of versions is the log's own claim: that none is missing from the list, and which record wrote the current version. Run `graven audit` to check it.")
+		say("The proof relies on the log's own links between versions to show that none is missing. Which record wrote the current version is also the log's own claim. Run `graven audit` against the log's server to check both.")
 	case Past:
 		key := keySubject(claim.Space, claim.Key)
 		if claim.Version.N == 0 {
@@ -462,26 +470,30 @@ func (r *Result) Describe(checked ...Checked) []string {
 			break
 		}
 		say("The newest version of key %q in the log %q after record %d was: %s", key, c.Origin, claim.At, claim.Version.describe())
-		say("The order of versions is the log's own claim: that record %d wrote this version, and that the key did not change again up to record %d. Run `graven audit` to check it.", claim.Version.Seq, claim.At)
+		if claim.Version.Seq == claim.At {
+			say("That record %d wrote this version is the log's own claim. Run `graven audit` against the log's server to check it.", claim.At)
+		} else {
+			say("The order of versions is the log's own claim: that record %d wrote this version, and that the key did not change again up to record %d. Run `graven audit` against the log's server to check it.", claim.Version.Seq, claim.At)
+		}
 	}
 	if at, t := r.moment(); !t.IsZero() {
-		say("This was the state at %s by the log's own clock, when record %d was the newest. The order of timestamps is the log's own claim. Run `graven audit` to check it.", t.UTC().Format(time.RFC3339Nano), at)
+		say("This was the state at %s by the log's own clock, when record %d was the newest. The order of timestamps is the log's own claim. Run `graven audit` against the log's server to check it.", t.UTC().Format(time.RFC3339Nano), at)
 	}
 	say("The log signed the checkpoint of this proof: size %d, root %s.", c.Size, c.Root)
 	if r.unknown > 0 {
-		say("Other signatures on the checkpoint: %d. They were not checked, because their verifier keys were not given.", r.unknown)
+		say("Other signatures on the checkpoint: %d. They were not checked, because their verifier keys were not given. To check them, use `graven verify` with --cosigner or --policy.", r.unknown)
 	}
 	if _, ok := r.claim.(Transition); ok {
 		say("The group ends with commit %d in epoch %d, written at %s by the log's own clock.", r.commit.Height, r.commit.Epoch, r.commit.Time.UTC().Format(time.RFC3339Nano))
-		say("Not proven: that the state before the group was correct (verify the proofs of all earlier groups), that the transactions met their conditions and the vault policy (run `graven audit`), or that others were shown the same log.")
+		say("Not proven: that the state before the group was correct (verify the proofs of all earlier groups), that the transactions met their conditions and the vault policy (run `graven audit` against the log's server), or that others were shown the same log.")
 	} else if r.hasCommit {
 		say("The proof uses the state at commit %d in epoch %d, written at %s by the log's own clock.", r.commit.Height, r.commit.Epoch, r.commit.Time.UTC().Format(time.RFC3339Nano))
 		if r.past {
 			at, _ := r.moment()
 			say("That commit is record %d, the last commit at or before record %d.", r.commit.Seq, at)
-			say("This proof is about the past: later records may have changed the data. The order of commits is the log's own claim. Run `graven audit` to check it.")
+			say("This proof is about the past: later records may have changed the data. The order of commits is the log's own claim. Run `graven audit` against the log's server to check it.")
 		}
-		say("Not proven: that no newer checkpoint exists, that others were shown the same log, or that the log computed its state correctly (run `graven audit` to check the state).")
+		say("Not proven: that no newer checkpoint exists, that others were shown the same log, or that the log computed its state correctly (run `graven audit` against the log's server to check the state).")
 	} else if _, ok := r.claim.(Consistent); ok {
 		say("Not proven: what the records contain, or that others were shown the same log.")
 	} else {
@@ -523,7 +535,7 @@ func noVersion(key, origin string, at uint64, never bool) string {
 	case never:
 		return fmt.Sprintf("Key %q in the log %q had not been written as of record %d, and has not been written since.", key, origin, at)
 	}
-	return fmt.Sprintf("Key %q in the log %q had not been written as of record %d. The position of its first version is the log's own claim. Run `graven audit` to check it.", key, origin, at)
+	return fmt.Sprintf("Key %q in the log %q had not been written as of record %d. The position of its first version is the log's own claim. Run `graven audit` against the log's server to check it.", key, origin, at)
 }
 
 // moment is the time that the claim is about, zero if it names none, and the record

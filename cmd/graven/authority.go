@@ -58,6 +58,7 @@ func (a *app) keyRotateCommand() *cobra.Command {
 // newKeys prints keys as graven key does.
 func (a *app) newKeys(vkeys []string) error {
 	a.talk("These keys are in force from now on. Anyone who knows of the change will reject new signatures by the old log key.")
+	a.talk("Give the new verifier key to everyone who verifies your proofs, or send them the proof from graven key handover.")
 	return a.print(map[string]any{"log": vkeys[0], "cosigners": vkeys[1:]}, func(w io.Writer) { fmt.Fprintln(w, strings.Join(vkeys, "\n")) })
 }
 

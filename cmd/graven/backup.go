@@ -136,9 +136,11 @@ func (a *app) restoreCommand() *cobra.Command {
 			"restored.\n\n" +
 			"You can read a restored vault and create proofs from it, but it is read-only until you run\n" +
 			"graven adopt. This is because records written after the backup are missing from the vault, and\n" +
-			"others may have seen them.",
-		Example: "  graven restore /mnt/backup/ledger --store /srv/ledger\n  graven adopt --nothing-newer --store /srv/ledger",
-		Args:    args(cobra.ExactArgs(1)),
+			"others may have seen them. Unless the backup includes the signing keys, pass your own copies of them\n" +
+			"to graven adopt with --key.",
+		Example: "  graven restore /mnt/backup/ledger --store /srv/ledger\n" +
+			"  graven adopt --nothing-newer --key log.skey --key cosigner.skey --store /srv/ledger",
+		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			o := graven.RestoreOptions{}
 			if f := cmd.Flag("vault"); f != nil && f.Changed {
@@ -209,6 +211,8 @@ func restoreAdvice(err error) error {
 	switch {
 	case errors.Is(err, graven.ErrVaultExists):
 		return &advisedError{err, "Nothing was changed. Restore into another store: --store DIR"}
+	case errors.Is(err, errNotAnArchive):
+		return &advisedError{err, "Nothing was restored. SOURCE must be a directory or a complete .tar.zst file that graven backup wrote. If this file is a backup, it is truncated or damaged: use another copy."}
 	case errors.Is(err, graven.ErrDamaged):
 		return &advisedError{err, "Nothing was restored. Use another backup. To salvage the intact data of a damaged backup, run sh rescue.sh OUT in its directory."}
 	case errors.Is(err, graven.ErrOtherKey):

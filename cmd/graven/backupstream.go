@@ -142,9 +142,12 @@ func (s *streamReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// errNotAnArchive means that the input of a restore is another kind of file, or is truncated or damaged.
+var errNotAnArchive = errors.New("the stream is not a complete .tar.zst backup")
+
 func streamError(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
 	}
-	return fmt.Errorf("%w: the stream is not a complete .tar.zst backup: %w", graven.ErrDamaged, err)
+	return fmt.Errorf("%w: %w: %w", graven.ErrDamaged, errNotAnArchive, err)
 }

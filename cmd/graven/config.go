@@ -150,7 +150,7 @@ func (c *config) load(cmd *cobra.Command) error {
 		c.Consistency = "" // prove means something else by it
 	}
 	if c.Output != "text" && c.Output != "json" {
-		return usage("output %q: expected text or json", c.Output)
+		return outputAdvice(cmd, usage("output %q: expected text or json", c.Output))
 	}
 	if c.LockWait < 0 {
 		return usage("lock-wait %v: expected at least 0", c.LockWait)

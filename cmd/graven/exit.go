@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,7 @@ func (a *app) finish(ctx context.Context, cmd *cobra.Command, err error) int {
 	if errors.As(err, &start) {
 		return start.code()
 	}
-	if hint := a.hint(err); hint != "" {
+	if hint := cmp.Or(a.addressHint(cmd, err), a.hint(err)); hint != "" {
 		a.talk("%s", hint)
 	}
 	return code(err)
@@ -125,6 +126,8 @@ func (a *app) hint(err error) string {
 	var conflict *graven.ConflictError
 	var fork *client.ForkError
 	switch {
+	case isWriteOnceRefusal(err): // first, because a server's refusal comes with advice about grants
+		return "Nothing was written. A write-once key cannot be changed or deleted. Store the new value under another key."
 	case errors.As(err, &advised):
 		return advised.hint
 	case errors.As(err, &conflict) && conflict.ID != "":
@@ -152,7 +155,7 @@ func (a *app) hint(err error) string {
 	case errors.Is(err, graven.ErrNotEmpty):
 		return "Choose a new or empty directory with --store DIR."
 	case errors.Is(err, graven.ErrStoreExists):
-		return "Use the existing store, or choose another directory with --store DIR."
+		return "Nothing in the store was changed. To print its verifier keys again, run graven key with the same --store."
 	case errors.Is(err, graven.ErrNoVault):
 		return "Choose a vault with --vault NAME, or create one with: graven vault create NAME"
 	case errors.Is(err, graven.ErrLocked):
@@ -184,6 +187,8 @@ func (a *app) hint(err error) string {
 		return "The log has signed this checkpoint, but too few of your witnesses have. Ask for a proof under a checkpoint that they have cosigned."
 	case errors.Is(err, proof.ErrSignature):
 		return "If the log's key has changed, ask its operator for the proof from graven key handover, and pass it to verify with --handover FILE."
+	case errors.Is(err, proof.ErrOrigin):
+		return "The proof and the verifier key or checkpoint belong to different logs. Each vault has its own verifier key, which graven key --vault NAME prints."
 	case errors.Is(err, proof.ErrTooOld):
 		return "Ask for a newer proof: this one dates from when the log had fewer records than you require."
 	case errors.Is(err, graven.ErrUnsupported), errors.Is(err, proof.ErrUnknownVersion):
@@ -207,6 +212,8 @@ func noStoreHint(dir string) string {
 		return err == nil
 	}
 	switch {
+	case has(dir, "backup.txt"):
+		return fmt.Sprintf("%s is a backup, not a store. Restore it first, and then use the new store: graven restore %s --store NEWDIR", oneLine(dir), quote(oneLine(dir)))
 	case has(dir, "log") && has(dir, "blocks"):
 		return fmt.Sprintf("%s is a vault's folder. Use the store that contains it: --store %s", dir, filepath.Join(dir, "..", ".."))
 	case filepath.Base(dir) == "vaults":

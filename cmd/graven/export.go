@@ -101,9 +101,9 @@ func (ex *exporter) run(dir string) (err error) {
 	}
 	switch {
 	case ex.damaged > 0:
-		return fmt.Errorf("%w: %d values were not written; they are listed above", errDamage, ex.damaged)
+		return fmt.Errorf("%w: %s could not be written; see above", errDamage, countOf(ex.damaged, "value"))
 	case ex.skipped > 0:
-		return fmt.Errorf("%d keys could not be written as files; they are listed above", ex.skipped)
+		return fmt.Errorf("%s could not be exported; see above", countOf(ex.skipped, "key"))
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"graven"
 	"graven/server"
 )
 
@@ -60,6 +62,9 @@ func (a *app) grantCommand() *cobra.Command {
 			}
 			return a.withLedger(cmd.Context(), false, func(v ledger) error {
 				seq, err := v.Grant(cmd.Context(), g)
+				if len(roles) == 0 && errors.Is(err, graven.ErrInvalid) {
+					return &advisedError{err, "Choose what the actor may do with --role, for example: graven grant " + quote(oneLine(g.Actor)) + " --role read"}
+				}
 				if err != nil {
 					return err
 				}

@@ -118,12 +118,12 @@ func (im *importer) run() error {
 		}
 		return err
 	}
-	im.a.talk("imported %d files, %d unchanged, %d skipped", im.stored, im.same, im.skipped+im.failed)
+	im.a.talk("imported %s, %d unchanged, %d skipped", countOf(im.stored, "file"), im.same, im.skipped+im.failed)
 	if err := im.ctx.Err(); err != nil {
 		return err
 	}
 	if im.failed > 0 {
-		return fmt.Errorf("%d files could not be imported; they are listed above", im.failed)
+		return fmt.Errorf("%s could not be imported; see above", countOf(im.failed, "file"))
 	}
 	return nil
 }

@@ -345,7 +345,7 @@ func (a *app) author(tx *graven.Tx) error {
 func (a *app) readSigner() error {
 	info, err := os.Stat(a.conf.Sign) // to open a pipe would wait for ever
 	if err != nil {
-		return fmt.Errorf("signing key: %w", err)
+		return signingKeyAdvice(a.conf.Sign, fmt.Errorf("signing key: %w", err))
 	}
 	if !info.Mode().IsRegular() {
 		return usage("signing key %s is not a regular file", a.conf.Sign)

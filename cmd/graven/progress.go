@@ -47,7 +47,7 @@ func (p *progress) show(items int, done, total int64) {
 func (p *progress) text(items int, done, total int64, spent time.Duration) string {
 	text := p.what
 	if items > 0 {
-		text += fmt.Sprintf(" %d files,", items)
+		text += " " + countOf(items, "file") + ","
 	}
 	rate := float64(done) / spent.Seconds()
 	text += " " + formatBytes(done)

@@ -151,6 +151,9 @@ func (a *app) prove(cmd *cobra.Command, v ledger, w view, argv []string, o prove
 	} else if atEnd {
 		a.talk("No record is later than %s: the proof is about the current state, at size %d, and not about that time.", oneLine(o.at), size)
 	}
+	if showsAbsence(r.Claim()) {
+		a.talk("note: the key has no value, so this proof shows that it is absent")
+	}
 	if o.out != "" {
 		if err := writeFile(cmd.Context(), o.out, bytesTo(file)); err != nil {
 			return err
@@ -172,10 +175,10 @@ func (a *app) prove(cmd *cobra.Command, v ledger, w view, argv []string, o prove
 
 // verifyLine is the command that verifies a proof.
 func verifyLine(r *proof.Result, name string) string {
-	line := fmt.Sprintf("graven verify %s --vkey VKEY --subject %s", quote(oneLine(name)), quote(subjectText(r.Subject())))
+	line := fmt.Sprintf("graven verify %s --vkey @FILE --subject %s", quote(oneLine(name)), quote(subjectText(r.Subject())))
 	switch r.Claim().(type) {
 	case proof.Signed:
-		line += " --signer ACTORKEY"
+		line += " --signer @ACTORFILE"
 	case proof.Consistent:
 		line += " --old CHECKPOINT"
 	}

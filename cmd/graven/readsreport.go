@@ -187,7 +187,7 @@ func (a *app) proveReads(ctx context.Context, key []byte, o readsOptions) error 
 				events[e.Value] = true
 			}
 		}
-		a.talk("%s: %d events, and %d proofs at log size %d; verify each with: graven verify FILE --vkey VKEY", oneLine(o.proofs), len(events), len(keys), w.Size())
+		a.talk("%s: %s, and %s at log size %d; verify each with: graven verify PROOF --vkey @FILE", oneLine(o.proofs), countOf(len(events), "event"), countOf(len(keys), "proof"), w.Size())
 		return nil
 	})
 }

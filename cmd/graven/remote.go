@@ -292,7 +292,8 @@ func answered(err error) error {
 	}
 	switch said.Code() {
 	case connect.CodeUnauthenticated:
-		return &advisedError{&answeredError{said.Message(), graven.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert."}
+		reason, _, _ := strings.Cut(said.Message(), "; send the header") // that advice is for HTTP clients
+		return &advisedError{&answeredError{reason, graven.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert."}
 	case connect.CodePermissionDenied:
 		return &advisedError{&answeredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant"}
 	}

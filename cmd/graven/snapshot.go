@@ -219,7 +219,7 @@ func (a *app) verifySnapshot(ctx context.Context, v *graven.Vault, number uint64
 		return err
 	}
 	if r.Damaged() {
-		return fmt.Errorf("snapshot %d of vault %q: %w: %d findings", r.Number, v.Name(), errDamage, len(r.Findings))
+		return fmt.Errorf("snapshot %d of vault %q: %w: %s", r.Number, v.Name(), errDamage, countOf(len(r.Findings), "finding"))
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func (a *app) sqlCommand() *cobra.Command {
 		Example: "  graven sql 'CREATE TABLE orders (id int PRIMARY KEY, name text)'\n" +
 			"  graven sql \"SELECT * FROM orders AS OF SYSTEM TIME '2026-11-21'\"\n" +
 			"  graven sql \"SELECT graven_prove('SELECT * FROM orders WHERE id < 10')\" > rows.proof",
-		Args: args(cobra.MaximumNArgs(1)),
+		Args: argsWithHint(cobra.MaximumNArgs(1), "Put the statement in quotes, for example: graven sql 'SELECT 1'"),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			text := strings.Join(argv, "")
 			if len(argv) == 0 && isTerminal(a.in) {

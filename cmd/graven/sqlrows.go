@@ -48,8 +48,12 @@ func (a *app) verifyRows(name string, file []byte, t trust, o verifyOptions) err
 		if r.At > 0 {
 			position = fmt.Sprintf("record %d", r.At)
 		}
-		fmt.Fprintf(w, "\nThese are all %d rows of %s, as they were after %s of log %s.\nThat state was committed at %s, according to the log's own clock.\nThe log has signed the checkpoint that covers these rows.\nNot proven: that the data in the rows is true, that no newer checkpoint exists, or that others were shown the same log.\n",
-			len(r.Rows), of, position, oneLine(r.Checkpoint.Origin), formatTime(r.Time))
+		shown := fmt.Sprintf("These are all %d rows of %s, as they were", len(r.Rows), of)
+		if len(r.Rows) == 1 {
+			shown = fmt.Sprintf("This is the only row of %s, as it was", of)
+		}
+		fmt.Fprintf(w, "\n%s after %s of log %s.\nThat state was committed at %s, according to the log's own clock.\nThe log has signed the checkpoint that covers these rows.\nNot proven: that the data in the rows is true, that no newer checkpoint exists, or that others were shown the same log.\n",
+			shown, position, oneLine(r.Checkpoint.Origin), formatTime(r.Time))
 	})
 }
 

@@ -27,7 +27,7 @@ func (a *app) initCommand() *cobra.Command {
 			"The vault's keys are stored under meta/keys in its folder, and the signing keys stay there. With\n" +
 			"--passphrase-file, they are encrypted before they are first written to disk.",
 		Example: "  graven init --store /srv/ledger --origin ledger.example.com/main",
-		Args:    args(cobra.NoArgs),
+		Args:    argsWithHint(cobra.NoArgs, "To choose the store's directory, use: graven init --store DIR"),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := apart("--store", a.conf.Store, ""); err != nil {
 				return err
@@ -422,7 +422,7 @@ func (a *app) check(ctx context.Context, s *graven.Store, o graven.CheckOptions)
 		return err
 	}
 	if r.Damaged() {
-		return &advisedError{fmt.Errorf("vault %q: %w: %d findings", r.Vault, errDamage, len(r.Findings)), checkAdvice(r.Findings, o.Rebuild)}
+		return &advisedError{fmt.Errorf("vault %q: %w: %s", r.Vault, errDamage, countOf(len(r.Findings), "finding")), checkAdvice(r.Findings, o.Rebuild)}
 	}
 	return nil
 }

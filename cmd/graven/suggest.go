@@ -36,6 +36,9 @@ func executeWithSuggestions(ctx context.Context, root *cobra.Command) (*cobra.Co
 		if err := unknownCommand(cmd, cmd.Flags().Args()); err != nil {
 			return err
 		}
+		if hint := unknownFlagHint(cmd, err); hint != "" {
+			return withUsageHint(badFlag(cmd, err), cmd, hint)
+		}
 		return withSuggestions(badFlag(cmd, err), cmd, similarFlags(cmd, err))
 	})
 

@@ -343,7 +343,7 @@ func (a *app) syncVault(ctx context.Context, from, to *syncEnd, name string, o s
 			return r, err
 		}
 	}
-	p, mirror := a.newProgress("moved"), cmp.Or(o.as, name)
+	p, mirror := a.newProgress("copied"), cmp.Or(o.as, name)
 	defer p.end()
 	tries := transport.Options{Patience: o.patience, Broke: func(why error) { a.talk("%s: %s; trying again", name, oneLine(why.Error())) }}
 	var target graven.Target

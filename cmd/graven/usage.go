@@ -38,7 +38,9 @@ func printUsage(cmd *cobra.Command) error {
 	w := &errWriter{w: cmd.OutOrStderr()}
 	fmt.Fprintln(w, "Usage:")
 	if cmd.Runnable() {
-		fmt.Fprintln(w, wrapSynopsis(cmd.UseLine()))
+		for synopsis := range strings.Lines(cmd.UseLine()) {
+			fmt.Fprintln(w, wrapSynopsis(synopsis))
+		}
 	}
 	if cmd.HasAvailableSubCommands() {
 		fmt.Fprintf(w, "  %s [command]\n", cmd.CommandPath())

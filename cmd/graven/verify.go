@@ -51,10 +51,12 @@ func (a *app) verifyCommand() *cobra.Command {
 			"  signed:SEQ             the transaction in record SEQ, with its actor's signature; give the\n" +
 			"                         actor's verifier key with --signer\n" +
 			"  size:N                 that the first N records are unchanged since the older checkpoint in\n" +
-			"                         --old, which needs only the log's signature\n" +
+			"                         --old; that checkpoint must be signed by the log, but needs no\n" +
+			"                         cosignatures, even with --cosigner or --policy\n" +
 			"  transition:N           that the group after the first N records turns the previous state into\n" +
 			"                         the next one\n" +
-			"  handover:N             the log's key under authority N, for anyone who has an older key\n\n" +
+			"  handover:N             the log's verifier key according to authority document N (each change of\n" +
+			"                         keys adds one), proven from an older key; see \"graven key handover\"\n\n" +
 			"If the log's key has changed since you received it, give the proof from \"graven key handover\" with\n" +
 			"--handover. The old key in --vkey is then accepted only for the checkpoint in --old. Use --min-size\n" +
 			"to reject a proof from when the log had fewer records than you know it has. Use --cosigner to\n" +
@@ -120,6 +122,7 @@ func (a *app) verify(ctx context.Context, name string, o verifyOptions) error {
 		return a.verifyRows(name, file, t, o)
 	}
 	r, err := t.verifier.AtLeast(o.minSize).Verify(file)
+	err = notAProofAdvice(err)
 	if err == nil && subject != "" {
 		err = checkSubject(r, subject)
 	}
@@ -129,7 +132,7 @@ func (a *app) verify(ctx context.Context, name string, o verifyOptions) error {
 		}
 	}
 	if err == nil && t.signer != "" {
-		err = r.CheckActor(t.signer)
+		err = signerAdvice(r.CheckActor(t.signer))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
@@ -341,7 +344,7 @@ func versionItem(v *proof.Version) map[string]any {
 func (a *app) readVKey(ctx context.Context, s string, types ...byte) (string, error) {
 	name, isFile := strings.CutPrefix(s, "@")
 	if !isFile {
-		return s, nil
+		return s, missingAtSign(s)
 	}
 	f, err := openInput(ctx, name)
 	if err != nil {
@@ -363,7 +366,10 @@ func (a *app) readVKey(ctx context.Context, s string, types ...byte) (string, er
 		}
 	}
 	if first == "" {
-		return "", usage("%s contains no verifier key", name)
+		return "", &advisedError{
+			usage("%s is empty, so it contains no verifier key", name),
+			"graven key prints a vault's verifier keys again. An actor's verifier key is the line that graven keygen printed.",
+		}
 	}
 	return first, nil
 }

@@ -167,7 +167,7 @@ func TestProgress(t *testing.T) {
 	p.shown = time.Now().Add(-time.Minute)
 	p.show(1, 1, 2)
 	a.talk("done")
-	if got := out.String(); !strings.HasPrefix(got, "imported 1 files, 1 B of 2 B") || !strings.HasSuffix(got, "left\ndone\n") {
+	if got := out.String(); !strings.HasPrefix(got, "imported 1 file, 1 B of 2 B") || !strings.HasSuffix(got, "left\ndone\n") {
 		t.Errorf("progress %q", got)
 	}
 
