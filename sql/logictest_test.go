@@ -190,6 +190,9 @@ func TestLogic(t *testing.T) {
 	if file == "" {
 		t.Skip("skipped: GRAVEN_LOGICTEST names no archive of sqllogictest (a .tar.xz)")
 	}
+	if _, err := exec.LookPath("xz"); err != nil {
+		t.Skip("sqllogictest is packed with xz, which is not installed")
+	}
 	every := tally.Cases(200, 50, 1)
 	if text := os.Getenv("GRAVEN_EVERY"); text != "" {
 		every, _ = strconv.Atoi(text)
