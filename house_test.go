@@ -25,6 +25,9 @@ var floors = map[string][]string{
 	"graven/internal/cache": {},
 	"graven/internal/fsx":   {},
 	"graven/rescue":         {},
+	// Readers for files as people save them, and for files that may change during a read.
+	"graven/textfile":        {},
+	"graven/internal/steady": {},
 	// Nor does the verifier for browsers, which is JavaScript.
 	"graven/console/verifier": {},
 	// Nor does what a process does to itself.
@@ -99,6 +102,7 @@ var floors = map[string][]string{
 	"graven/cmd/graven": {
 		"graven", "graven/client", "graven/client/sqlview", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/local", "graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/rescue", "graven/server", "graven/signer", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/types", "graven/sql/wire", "graven/tenants", "graven/witness",
 		"graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/audit", "graven/console", "graven/mirror", "graven/transport",
+		"graven/internal/steady", "graven/textfile",
 	},
 	// What make dist runs.
 	"graven/packaging/tarball": {},
@@ -121,7 +125,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
+var hosts = []string{"graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}

@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -265,34 +264,6 @@ func (a *app) talk(format string, args ...any) {
 // signingKey finds a key that somebody gave where something else was wanted: it is
 // not to stand in a terminal's history or a log.
 var signingKey = regexp.MustCompile(`PRIVATE\+KEY\+[^"'\s]*`)
-
-// json reports whether output is to be JSON.
-func (a *app) json() bool { return a.conf.Output == "json" }
-
-// print writes v as JSON on one line, or what text writes.
-func (a *app) print(v any, text func(w io.Writer)) error {
-	if a.json() {
-		e := json.NewEncoder(a.out)
-		e.SetEscapeHTML(false)
-		return e.Encode(v)
-	}
-	w := &errWriter{w: a.out}
-	text(w)
-	return w.err
-}
-
-// errWriter keeps the first error, so that text may be printed line by line.
-type errWriter struct {
-	w   io.Writer
-	err error
-}
-
-func (e *errWriter) Write(p []byte) (n int, err error) {
-	if e.err == nil {
-		n, e.err = e.w.Write(p)
-	}
-	return n, e.err
-}
 
 // isTerminal reports whether w is a terminal, for progress and colour.
 func isTerminal(w any) bool {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 
 	"graven"
 	"graven/client"
+	"graven/internal/steady"
 	"graven/merkle"
 	"graven/record"
 	"graven/server"
@@ -94,21 +94,33 @@ func (c remoteContent) Discard() { _ = c.r.c.Discard(context.WithoutCancel(c.r.c
 // Stage implements [ledger]. To go on after a cut line it has to read again, which only a file
 // allows; and the server wants to know the length.
 func (r *remote) Stage(ctx context.Context, from io.Reader) (content, error) {
-	var all io.ReaderAt
-	var size int64
-	var err error
-	if f, ok := from.(*os.File); ok { // a regular one: see openInput
-		var info os.FileInfo
-		if info, err = f.Stat(); err == nil {
-			all, size = f, info.Size()
+	if file, ok := from.(*steady.Reader); ok {
+		all, err := file.Section()
+		if err != nil {
+			return nil, err
 		}
-	} else {
-		all, size, err = spool(ctx, from)
+		if all != nil {
+			return r.stageFile(ctx, file, all)
+		}
 	}
+	all, size, err := spool(ctx, from)
 	if err != nil {
 		return nil, err
 	}
 	c, err := r.c.Stage(ctx, all, size)
+	return remoteContent{c, r}, answered(err)
+}
+
+// stageFile uploads a file without copying it first. The client reads it once for the hash and once
+// to send it, and refuses the upload if the two differ.
+func (r *remote) stageFile(ctx context.Context, file *steady.Reader, all *io.SectionReader) (content, error) {
+	c, err := r.c.Stage(ctx, all, all.Size())
+	if changed := file.Unchanged(); changed != nil {
+		if err == nil {
+			remoteContent{c, r}.Discard()
+		}
+		return nil, changed
+	}
 	return remoteContent{c, r}, answered(err)
 }
 

@@ -1,76 +1,17 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"graven"
 	"graven/record"
 )
-
-// input opens FILE, or standard input for none or "-".
-func (a *app) input(ctx context.Context, argv []string, i int) (io.ReadCloser, error) {
-	if len(argv) <= i || argv[i] == "-" {
-		if isTerminal(a.in) {
-			a.talk("Type the value; end it with Ctrl-D.")
-		}
-		return untilDone(ctx, a.in), nil
-	}
-	return openInput(ctx, argv[i])
-}
-
-// openInput opens a file that may be anything but a directory. Opening or
-// reading a pipe may take for ever, so nobody need wait for either.
-func openInput(ctx context.Context, name string) (io.ReadCloser, error) {
-	type opened struct {
-		f   *os.File
-		err error
-	}
-	result := make(chan opened, 1)
-	go func() {
-		f, err := os.Open(name)
-		result <- opened{f, err}
-	}()
-	var in opened
-	select {
-	case in = <-result:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	if in.err != nil {
-		return nil, in.err
-	}
-	info, err := in.f.Stat()
-	switch {
-	case err != nil:
-		return nil, errors.Join(err, in.f.Close())
-	case info.IsDir():
-		return nil, errors.Join(usage("%s is a directory; use graven import to store a directory", name), in.f.Close())
-	case info.Mode().IsRegular():
-		return in.f, nil
-	}
-	return untilDone(ctx, in.f), nil
-}
-
-// untilDone is r until ctx ends: a read of a terminal cannot be interrupted,
-// but nobody need wait for it.
-func untilDone(ctx context.Context, r io.Reader) io.ReadCloser {
-	in, out := io.Pipe()
-	stop := context.AfterFunc(ctx, func() { out.CloseWithError(ctx.Err()) })
-	go func() {
-		_, err := io.Copy(out, r)
-		stop()
-		out.CloseWithError(err) // nil is the end of the input
-	}()
-	return in
-}
 
 // receipt prints what a commit returned.
 func (a *app) receipt(r *graven.Receipt) error {
@@ -267,119 +208,5 @@ func (a *app) deleteCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "do nothing if the key is absent")
 	cmd.Flags().StringVar(&only.seq, "if-seq", "", "delete only if record N wrote the key's newest version; otherwise exit with 6")
 	idFlag(cmd, &id)
-	return cmd
-}
-
-func atFlag(cmd *cobra.Command, at *string) {
-	cmd.Flags().StringVar(at, "at", "", "use the state at this point: a seq, a time, a date (its end in UTC) or an age (2h)")
-}
-
-// listed is an entry as JSON.
-type listed struct {
-	Key  string `json:"key"`
-	Seq  uint64 `json:"seq"`
-	N    uint64 `json:"n"`
-	Time string `json:"time,omitempty"` // empty: he who asks may not see the record
-	ID   string `json:"value"`
-	Size uint64 `json:"size"`
-	Type string `json:"type,omitempty"`
-}
-
-// describe is an entry with the time of its record.
-func describe(w view, e graven.Entry) (listed, error) {
-	item := listed{Key: formatKey(e.Key), Seq: e.Seq, N: e.N, ID: e.Value.String(), Size: e.Size, Type: e.Type}
-	line, err := w.Record(e.Seq)
-	if errors.Is(err, graven.ErrDenied) {
-		return item, nil
-	}
-	if err != nil {
-		return listed{}, err
-	}
-	f, err := record.ParseFrame(line)
-	if err != nil {
-		return listed{}, fmt.Errorf("record %d: %w: %w", e.Seq, graven.ErrDamaged, err)
-	}
-	item.Time = formatTime(f.Time)
-	return item, nil
-}
-
-// when is the item's time for people.
-func (i *listed) when() string { return cmp.Or(i.Time, "-") }
-
-// rangeFlags are the bounds of a list or a count.
-func rangeFlags(cmd *cobra.Command, from, to *string) {
-	cmd.Flags().StringVar(from, "from", "", "start at this key (inclusive)")
-	cmd.Flags().StringVar(to, "to", "", "stop before this key")
-}
-
-// rangeQuery is the query for keys between bounds that begin with a prefix; each
-// may be missing.
-func rangeQuery(prefix, from, to string) (q graven.Query, err error) {
-	var errs [3]error
-	q.Prefix, errs[0] = parsePrefix(prefix)
-	q.From, errs[1] = parsePrefix(from)
-	q.To, errs[2] = parsePrefix(to)
-	return q, errors.Join(errs[:]...)
-}
-
-func (a *app) listCommand() *cobra.Command {
-	var at, from, to string
-	var limit int
-	var reverse, long bool
-	cmd := &cobra.Command{
-		Use:   "list [PREFIX] [--from KEY] [--to KEY] [--at AT] [--limit N] [--reverse] [--long]",
-		Short: "List keys in byte order",
-		Long: "List the keys that begin with PREFIX, in byte order, one per line. --from (inclusive) and --to\n" +
-			"(exclusive) limit the range. With --long, the columns are the seq of the key's newest record, the\n" +
-			"version number, the size, the record's time, and the key.",
-		Example: "  graven list notes/ --long\n  graven list --at 2026-11-21 --reverse --limit 10",
-		Args:    args(cobra.MaximumNArgs(1)),
-		RunE: func(cmd *cobra.Command, argv []string) error {
-			q, err := rangeQuery("", from, to)
-			if err != nil {
-				return err
-			}
-			q.Limit, q.Reverse = limit, reverse
-			if limit < 0 {
-				return usage("limit %d: expected at least 0", limit)
-			}
-			if len(argv) > 0 {
-				if q.Prefix, err = parsePrefix(argv[0]); err != nil {
-					return err
-				}
-			}
-			return a.withView(cmd.Context(), at, func(w view) error {
-				for e, err := range w.List(q) {
-					if err == nil {
-						err = cmd.Context().Err()
-					}
-					if err != nil {
-						return err
-					}
-					if !long && !a.json() {
-						if _, err := fmt.Fprintln(a.out, formatKey(e.Key)); err != nil {
-							return err
-						}
-						continue
-					}
-					item, err := describe(w, e)
-					if err != nil {
-						return err
-					}
-					if err := a.print(item, func(o io.Writer) {
-						fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s\n", item.Seq, item.N, item.Size, item.when(), item.Key)
-					}); err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-		},
-	}
-	atFlag(cmd, &at)
-	rangeFlags(cmd, &from, &to)
-	cmd.Flags().IntVar(&limit, "limit", 0, "list at most this many keys (0 for all)")
-	cmd.Flags().BoolVar(&reverse, "reverse", false, "list in descending order")
-	cmd.Flags().BoolVarP(&long, "long", "l", false, "also show seq, version, size and time")
 	return cmd
 }
