@@ -111,17 +111,18 @@ func (r *remote) Stage(ctx context.Context, from io.Reader) (content, error) {
 	return remoteContent{c, r}, answered(err)
 }
 
-// stageFile uploads a file without copying it first. The client reads it once for the hash and once
-// to send it, and refuses the upload if the two differ.
+// stageFile uploads a file without copying it first, and discards the upload if the file changed.
 func (r *remote) stageFile(ctx context.Context, file *steady.Reader, all *io.SectionReader) (content, error) {
 	c, err := r.c.Stage(ctx, all, all.Size())
-	if changed := file.Unchanged(); changed != nil {
-		if err == nil {
-			remoteContent{c, r}.Discard()
-		}
-		return nil, changed
+	if err != nil {
+		return nil, answered(err)
 	}
-	return remoteContent{c, r}, answered(err)
+	staged := remoteContent{c, r}
+	if err := file.Confirm(c.ID()); err != nil {
+		staged.Discard()
+		return nil, err
+	}
+	return staged, nil
 }
 
 // Commit implements [ledger].

@@ -10,8 +10,11 @@
 package steady
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"hash/maphash"
 	"io"
 	"io/fs"
@@ -52,34 +55,28 @@ func (r *Reader) Read(p []byte) (n int, err error) {
 	r.n += int64(n)
 	_, _ = r.sum.Write(p[:n]) // it never fails
 	if errors.Is(r.err, io.EOF) {
-		if err := r.check(); err != nil {
+		var again maphash.Hash
+		again.SetSeed(r.sum.Seed())
+		if err := r.check(&again, r.sum.Sum(nil)); err != nil {
 			r.err = err
 		}
 	}
 	return n, r.err
 }
 
-// Section is for a caller that must read the file more than once, such as a resumable upload. It
-// returns the rest of the file, or nil if its size is not known. The caller compares its own passes
-// over the section, and then calls [Reader.Unchanged].
+// Section is for a caller that needs random access, such as a resumable upload. It returns the rest
+// of the file, or nil if its size is not known. After reading the section, call [Reader.Confirm].
 func (r *Reader) Section() (*io.SectionReader, error) {
 	if err := r.begin(); err != nil || generated(r.f) {
 		return nil, err
 	}
-	return io.NewSectionReader(r.f, r.offset, max(r.before.Size()-r.offset, 0)), nil
+	r.n = max(r.before.Size()-r.offset, 0)
+	return io.NewSectionReader(r.f, r.offset, r.n), nil
 }
 
-// Unchanged returns [ErrChanged] if the file's size or modification time differs from what it was
-// at the first read.
-func (r *Reader) Unchanged() error {
-	after, err := r.f.Stat()
-	if err == nil && (after.Size() != r.before.Size() || !after.ModTime().Equal(r.before.ModTime())) {
-		return r.changed()
-	}
-	return err
-}
-
-func (r *Reader) changed() error { return fmt.Errorf("%s: %w", r.f.Name(), ErrChanged) }
+// Confirm returns [ErrChanged] if the file changed since [Reader.Section]. The argument is the
+// SHA-256 of what the caller read.
+func (r *Reader) Confirm(sum [sha256.Size]byte) error { return r.check(sha256.New(), sum[:]) }
 
 // Close closes the file.
 func (r *Reader) Close() error { return r.f.Close() }
@@ -91,27 +88,30 @@ func (r *Reader) begin() (err error) {
 	return err
 }
 
-// check runs at the end of the file.
-func (r *Reader) check() error {
-	if err := r.Unchanged(); err != nil {
-		return err
-	}
-	old := r.began.Add(-recent)
-	if r.before.ModTime().Before(old) && changeTime(r.f).Before(old) {
-		return nil
-	}
-	if r.offset+r.n != r.before.Size() && generated(r.f) {
-		return nil // the kernel makes the text anew for each read
-	}
-	var again maphash.Hash
-	again.SetSeed(r.sum.Seed())
-	buffer := make([]byte, min(r.n+1, 256<<10))
-	n, err := io.CopyBuffer(&again, io.NewSectionReader(r.f, r.offset, r.n+1), buffer)
+// check runs after the file was read to its end. It may read the file again into the new hash h,
+// which must then give sum.
+func (r *Reader) check(h hash.Hash, sum []byte) error {
+	after, err := r.f.Stat()
 	if err != nil {
 		return err
 	}
-	if n != r.n || again.Sum64() != r.sum.Sum64() {
-		return r.changed()
+	changed := fmt.Errorf("%s: %w", r.f.Name(), ErrChanged)
+	if after.Size() != r.before.Size() || !after.ModTime().Equal(r.before.ModTime()) {
+		return changed
+	}
+	old := r.began.Add(-recent)
+	if after.ModTime().Before(old) && changeTime(r.f).Before(old) {
+		return nil
+	}
+	if r.offset+r.n != after.Size() && generated(r.f) {
+		return nil // the kernel produces new text for each read
+	}
+	buffer := make([]byte, min(r.n+1, 256<<10))
+	if _, err := io.CopyBuffer(h, io.NewSectionReader(r.f, r.offset, r.n+1), buffer); err != nil {
+		return err
+	}
+	if !bytes.Equal(h.Sum(nil), sum) {
+		return changed
 	}
 	return nil
 }
