@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/knadh/koanf/parsers/toml/v2"
 	"github.com/knadh/koanf/providers/confmap"
 	"github.com/knadh/koanf/providers/env/v2"
-	"github.com/knadh/koanf/providers/file"
 	"github.com/knadh/koanf/providers/posflag"
 	"github.com/knadh/koanf/v2"
 	"github.com/spf13/cobra"
@@ -26,7 +24,7 @@ import (
 //
 //	store = "/srv/ledger"     only in a file that --config names; relative to that file
 //	vault = "main"
-//	output = "text"           text or json
+//	output = "text"           text, json or csv
 //	actor = "alice"           who writes, as it is recorded
 //	sign = "alice.skey"       the signing key, where the policy wants it; in a file relative to that
 //	lock-wait = "2s"          how long to wait for a store that another process holds
@@ -56,6 +54,8 @@ type config struct {
 	ReadCase string `koanf:"read-case"`
 	// TrustFirstKey is a flag alone: nobody is to trust anew every day.
 	TrustFirstKey bool `koanf:"trust-first-key"`
+	// VaultGiven is true if a flag, a variable or the settings file chose Vault.
+	VaultGiven bool `koanf:"-"`
 
 	Store    string        `koanf:"store"`
 	Vault    string        `koanf:"vault"`
@@ -94,7 +94,7 @@ func isStoreless(cmd *cobra.Command) bool {
 func addConfigFlags(f *pflag.FlagSet) {
 	f.String("store", "./"+defaultStore, "directory of the store")
 	f.String("vault", "main", "name of the vault in the store")
-	f.StringP("output", "o", "text", "output format: text or json")
+	f.StringP("output", "o", "text", "output format: text, json or, for listings, csv")
 	f.String("actor", "", "name to record as the author of a write, up to 256 bytes")
 	f.String("sign", "", "file with the signing key of --actor, if the vault policy requires signatures")
 	f.Duration("lock-wait", 2*time.Second, "how long to wait for a store that another process has locked")
@@ -134,6 +134,7 @@ func (c *config) load(cmd *cobra.Command) error {
 	if err := k.Load(fromEnv, nil); err != nil {
 		return usage("environment: %w", err)
 	}
+	c.VaultGiven = k.Exists("vault") || cmd.Flags().Changed("vault")
 	if err := k.Load(posflag.Provider(cmd.Flags(), ".", k), nil); err != nil {
 		return usage("flags: %w", err)
 	}
@@ -149,13 +150,27 @@ func (c *config) load(cmd *cobra.Command) error {
 	if cmd.LocalNonPersistentFlags().Lookup("consistency") != nil {
 		c.Consistency = "" // prove means something else by it
 	}
-	if c.Output != "text" && c.Output != "json" {
-		return outputAdvice(cmd, usage("output %q: expected text or json", c.Output))
+	if err := c.checkOutput(cmd); err != nil {
+		return err
 	}
 	if c.LockWait < 0 {
 		return usage("lock-wait %v: expected at least 0", c.LockWait)
 	}
 	return nil
+}
+
+// checkOutput refuses a format that the command cannot print. Listings declare CSV in an annotation.
+func (c *config) checkOutput(cmd *cobra.Command) error {
+	listing := cmd.Annotations["csv"] != ""
+	switch {
+	case c.Output == "text", c.Output == "json", c.Output == "csv" && listing:
+		return nil
+	case c.Output == "csv":
+		return usage("output csv is only for listings such as list, log and history; %s prints text or json", cmd.CommandPath())
+	case listing:
+		return outputAdvice(cmd, usage("output %q: expected text, json or csv", c.Output))
+	}
+	return outputAdvice(cmd, usage("output %q: expected text or json", c.Output))
 }
 
 // loadFile reads the settings file: the one that was named, or the store's, if
@@ -192,12 +207,19 @@ func loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Provider) error 
 		return usage("settings file %s has %d bytes; the limit is %d", name, info.Size(), most)
 	}
 	f := koanf.New(".")
-	if err := f.Load(file.Provider(name), toml.Parser()); err != nil {
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-			return fmt.Errorf("settings file: %w", err)
-		}
+	text, err := readText(cmd.Context(), name, most)
+	if err != nil {
+		return fmt.Errorf("settings file: %w", err)
+	}
+	values, err := toml.Parser().Unmarshal(text)
+	var located interface{ Position() (line, column int) }
+	if errors.As(err, &located) {
+		line, _ := located.Position()
+		return usage("settings file %s: line %d: %w", name, line, err)
+	} else if err != nil {
 		return usage("settings file %s: %w", name, err)
 	}
+	must(f.Load(confmap.Provider(values, ""), nil))
 	for _, key := range f.Keys() {
 		if !slices.Contains(settings, key) {
 			return usage("settings file %s: unknown setting %q; the settings are %s", name, key, strings.Join(settings, ", "))
