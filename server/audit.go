@@ -347,10 +347,11 @@ func (b *body) showValue(r *http.Request, id record.ID, size uint64) error {
 
 // keyIn is the key that a request to /values/ is about; nil: it is about none.
 func keyIn(r *http.Request) []byte {
-	if key := r.PathValue("key"); key != "" {
-		return []byte(key)
+	if !strings.HasPrefix(r.URL.Path, "/values/") {
+		return nil
 	}
-	return nil
+	key, _ := namedKey(r) // nil if the request names none
+	return key
 }
 
 // showLines records that somebody gets lines: ops, or the rows of a query.

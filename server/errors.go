@@ -121,7 +121,7 @@ func fail(w http.ResponseWriter, err error) {
 	}
 	h := w.Header()
 	for name := range h { // of the answer that it did not become
-		if name != "Vary" && !strings.HasPrefix(name, "Access-Control-") {
+		if name != "Vary" && !strings.HasPrefix(name, "Access-Control-") && !strings.HasPrefix(name, "Tus-") {
 			h.Del(name)
 		}
 	}

@@ -61,6 +61,9 @@ var routes = []route{
 		pattern: "DELETE /values/{vault}/{key...}", does: "Deletes the key. Its history is kept.",
 		takes: []string{ifMatch, requestID}, status: "200", gives: inJSON("CommitResponse"),
 	},
+	{pattern: "GET /values/{vault}", does: "The same as GET /values/{vault}/{key}, with the key in the query.", takes: []string{"query key: the key", "query seq: read the value as of this record", "query time: read the value as of this time"}, status: "200", gives: anyBytes},
+	{pattern: "PUT /values/{vault}", does: "The same as PUT /values/{vault}/{key}, with the key in the query.", takes: []string{"query key: the key", ifMatch, ifNoneMatch, requestID}, body: anyBytes, status: "200", gives: inJSON("CommitResponse")},
+	{pattern: "DELETE /values/{vault}", does: "The same as DELETE /values/{vault}/{key}, with the key in the query.", takes: []string{"query key: the key", ifMatch, requestID}, status: "200", gives: inJSON("CommitResponse")},
 	{pattern: "GET /records/{vault}/{seq}", does: "Returns the op lines of a transaction, one JSON object per line, even if the record holds only their hash.", status: "200", gives: anyBytes},
 	{pattern: "GET /records/{vault}/{seq}/{op}", does: "Returns the value of one op of a record. Ops are numbered from 0. HEAD and Range are also supported.", status: "200", gives: anyBytes},
 	{

@@ -132,12 +132,12 @@ func New(store Store, o Options) (*Server, error) {
 	s.mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	s.mux.HandleFunc("GET /readyz", s.readyz)
 	s.mux.HandleFunc("GET /openapi.json", getOpenAPI)
+	s.mux.HandleFunc("OPTIONS /uploads/{vault}", s.optionsUpload)
+	s.mux.HandleFunc("OPTIONS /uploads/{vault}/{id}", s.optionsUpload)
 	if o.Console != nil {
+		s.mux.HandleFunc("GET /console", toConsole) // the mux would redirect to an absolute path
 		s.mux.Handle("/console/", o.Console)
-		s.mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Location", "console/") // relative: a proxy may have put a folder before it
-			w.WriteHeader(http.StatusFound)
-		})
+		s.mux.HandleFunc("GET /{$}", toConsole)
 	}
 	for route, h := range s.routes() {
 		s.mux.Handle(route, s.counted(route, s.admit(h)))
@@ -154,6 +154,12 @@ func New(store Store, o Options) (*Server, error) {
 	return s, nil
 }
 
+// toConsole redirects to the console. The location is relative, because a proxy may have added a path prefix.
+func toConsole(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Location", "console/")
+	w.WriteHeader(http.StatusFound)
+}
+
 // routes are the plain ones that somebody must be known for. Those of the typed API stand in
 // ledger.proto.
 func (s *Server) routes() map[string]http.HandlerFunc {
@@ -167,6 +173,9 @@ func (s *Server) routes() map[string]http.HandlerFunc {
 		"GET /values/{vault}/{key...}":      s.getValue,
 		"PUT /values/{vault}/{key...}":      s.putValue,
 		"DELETE /values/{vault}/{key...}":   s.deleteValue,
+		"GET /values/{vault}":               s.getValue,
+		"PUT /values/{vault}":               s.putValue,
+		"DELETE /values/{vault}":            s.deleteValue,
 		"GET /records/{vault}/{seq}":        s.getOps,
 		"GET /records/{vault}/{seq}/{op}":   s.getOp,
 		"GET /reads/{vault}":                s.getReads,
@@ -198,7 +207,7 @@ func (s *Server) lets(w http.ResponseWriter, r *http.Request) bool {
 	h := w.Header()
 	h.Add("Vary", "Origin")
 	h.Set("Access-Control-Allow-Origin", origin)
-	h.Set("Access-Control-Expose-Headers", "ETag, Graven-Node, Graven-Position, Graven-Read, Graven-Read-Checkpoint, Graven-Seq, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Retry-After, Upload-Length, Upload-Offset")
+	h.Set("Access-Control-Expose-Headers", "ETag, Graven-Node, Graven-Position, Graven-Read, Graven-Read-Checkpoint, Graven-Seq, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Retry-After, Tus-Extension, Tus-Resumable, Tus-Version, Upload-Length, Upload-Metadata, Upload-Offset")
 	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
 		return false
 	}
@@ -213,6 +222,9 @@ func (s *Server) lets(w http.ResponseWriter, r *http.Request) bool {
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.lets(w, r) {
 		return
+	}
+	if strings.HasPrefix(r.URL.Path, "/uploads/") {
+		r = tusRequest(w, r)
 	}
 	if r.ProtoMajor == 1 && r.ContentLength != 0 {
 		// Before it answers, a server of HTTP/1 reads what is left of a body. Who is refused must
@@ -231,12 +243,21 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fail(w, invalid("path %q: in a key, encode a slash next to another slash as %%2F, and the dots of a . or .. segment as %%2E", path))
 		return
 	}
-	if len(parts) == 2 && (parts[0] == "values" || parts[0] == "log") {
-		// And this to the path with a slash behind it, and the slashes in the name decoded.
-		fail(w, invalid("path %q: expected /%s/VAULT/ followed by a path", path, parts[0]))
+	if len(parts) == 2 && parts[0] == "log" || len(parts) == 3 && parts[0] == "sync" && parts[2] == "files" && !strings.HasSuffix(path, "/") {
+		// And this to the path with a slash behind it, without the prefix of a proxy.
+		fail(w, invalid("path %q: expected a slash and the name of a file after it", path))
 		return
 	}
+	if isStream(r) {
+		unbuffered(w.Header())
+	}
 	s.mux.ServeHTTP(w, r)
+}
+
+// isStream reports whether a request uses a protocol that can carry a stream of messages.
+func isStream(r *http.Request) bool {
+	kind := strings.ToLower(r.Header.Get("Content-Type"))
+	return !strings.HasPrefix(r.URL.Path, "/values/") && (strings.HasPrefix(kind, "application/connect+") || strings.HasPrefix(kind, "application/grpc"))
 }
 
 // Drain says on /readyz that no new requests should come, and ends the streams that would not

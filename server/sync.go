@@ -133,6 +133,7 @@ func (s *Server) whole(w http.ResponseWriter, r *http.Request, what string) (*gr
 	h := w.Header()
 	h.Set("Content-Type", "application/octet-stream")
 	h.Set("X-Content-Type-Options", "nosniff")
+	unbuffered(h)
 	h.Set("Cache-Control", "no-store")
 	return v, d.body.record(reads.Event{How: "Sync", Range: true, Query: what}, &reads.Items{})
 }

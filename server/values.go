@@ -22,15 +22,35 @@ func (s *Server) asked(r *http.Request, a action) (v *graven.Vault, key []byte, 
 	if d, err = s.desk(r.Context(), r.PathValue("vault")); err != nil {
 		return nil, nil, nil, err
 	}
-	if key = []byte(r.PathValue("key")); len(key) == 0 {
-		return nil, nil, nil, invalid("the path has no key after /values/%s/", d.open.Name())
+	if key, err = namedKey(r); err != nil {
+		return nil, nil, nil, err
 	}
-	if a == write && r.URL.RawQuery != "" {
-		return nil, nil, nil, invalid("query %q: a write takes no query parameters, and cannot change the past", r.URL.RawQuery)
+	if q := r.URL.Query(); a == write && r.URL.RawQuery != "" && (len(q) != 1 || !q.Has("key")) {
+		return nil, nil, nil, invalid("query %q: a write takes no query parameter except key, and cannot change the past", r.URL.RawQuery)
 	}
 	v, err = d.vault(a, key)
 	return v, key, d, err
 }
+
+// namedKey returns the key that a request to /values/ names, in its path or as ?key=. A proxy may
+// decode and normalize a path, but it passes a query on unchanged.
+func namedKey(r *http.Request) ([]byte, error) {
+	q, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return nil, invalid("query: %v", err)
+	}
+	key := r.PathValue("key")
+	if len(q["key"]) > 1 || key != "" && q.Has("key") {
+		return nil, invalid("the request names more than one key: put the key either in the path or in ?key=")
+	}
+	if key += q.Get("key"); key == "" {
+		return nil, invalid("the request names no key: expected /values/VAULT/KEY or /values/VAULT?key=KEY")
+	}
+	return []byte(key), nil
+}
+
+// unbuffered tells a proxy such as nginx to pass each part of a response on at once.
+func unbuffered(h http.Header) { h.Set("X-Accel-Buffering", "no") }
 
 // asOf is the view that a request wants: ?seq=N or ?time=T, or now. What it does not know it
 // refuses: a slip of the pen must not give another version.
@@ -40,7 +60,7 @@ func asOf(v *graven.Vault, query string) (*graven.View, error) {
 		return nil, invalid("query: %v", err)
 	}
 	for name, values := range q {
-		if name != "seq" && name != "time" || len(values) > 1 {
+		if name != "seq" && name != "time" && name != "key" || len(values) > 1 {
 			return nil, invalid("query %q: expected seq or time, at most once", name)
 		}
 	}
@@ -108,6 +128,7 @@ func serveValue(w http.ResponseWriter, r *http.Request, value io.ReaderAt, media
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "sandbox") // a value is not a page of this server
 	h.Set("ETag", etag(id))
+	unbuffered(h)
 	if err := bodyOf(r.Context()).showValue(r, id, size); err != nil {
 		fail(w, err)
 		return
