@@ -288,12 +288,20 @@ func TestDeposedRefuses(t *testing.T) {
 			_, err = v.Commit(ctx, tx)
 			return err
 		})
-		p.ice.open()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		tx := &graven.Tx{Actor: "lab", ID: "new"}
 		tx.Put([]byte("key"), graven.Bytes([]byte("new")), graven.PutOptions{If: &record.Cond{Kind: record.Absent}})
-		if _, err := v.Commit(ctx, tx); err != nil {
+		// The request arrives before the node can hear of the new leader. Otherwise the scheduler
+		// would decide whether the stale state is consulted at all.
+		answer := make(chan error, 1)
+		go func() {
+			_, err := v.Commit(ctx, tx)
+			answer <- err
+		}()
+		synctest.Wait()
+		p.ice.open()
+		if err := <-answer; err != nil {
 			t.Error(err)
 		}
 		l.equal()
