@@ -313,9 +313,10 @@ func (v *Vault) encode(tx *Tx) (*request, error) {
 }
 
 // Admits says whether the vault would take a transaction: whether it keeps the
-// limits, and the policy lets its actor write, with this signature. Nothing is
-// written, and conditions and the id are not looked at. A vault that was opened
-// for reading is asked as if it could be written.
+// limits, the policy lets its actor write, with this signature, and no write-once
+// key in it is taken. Nothing is written, and conditions are not looked at. Write-once
+// keys are not checked if the id was used already, since that may be a retry. A vault
+// that was opened for reading is asked as if it could be written.
 func (v *Vault) Admits(tx *Tx) error {
 	if !v.opts.ReadOnly {
 		if err := v.writable(); err != nil {
@@ -326,7 +327,27 @@ func (v *Vault) Admits(tx *Tx) error {
 	if err != nil {
 		return err
 	}
-	return r.denied
+	if r.denied != nil || len(r.judged.Once) == 0 {
+		return r.denied
+	}
+	if r.id != "" {
+		if _, used, err := v.Used(r.actor, r.id); err != nil || used {
+			return err
+		}
+	}
+	w := v.View()
+	chain := make([]link, len(r.ops))
+	for i := range r.ops {
+		if !r.ops[i].Kind.WritesKey() {
+			continue
+		}
+		last, _, err := w.newestVersion(r.ops[i].StoredKey(), w.pos)
+		if err != nil {
+			return v.damaged(err)
+		}
+		chain[i] = link{prev: last.Seq, n: last.N + 1}
+	}
+	return r.judged.allowsOnce(r.ops, chain)
 }
 
 // checkLimits names the field, its value and the limit.

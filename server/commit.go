@@ -167,7 +167,19 @@ func (b *builder) commit(ctx context.Context, ops []*ledgerpb.Op) (*graven.Recei
 	if b.tx.Len() == 0 {
 		return nil, invalid("ops: at least one op is required")
 	}
+	if isProbe(ops) {
+		if err := b.desk.open.Admits(b.tx); err != nil {
+			return nil, err
+		}
+	}
 	return b.desk.open.Commit(ctx, b.tx) // each op was allowed
+}
+
+// isProbe reports whether a transaction begins with a put whose condition can never hold. A client
+// sends one to learn what else would refuse the transaction, so the failed condition must not hide
+// a write-once key that is taken.
+func isProbe(ops []*ledgerpb.Op) bool {
+	return ops[0].GetPut().GetIf().GetSeq() == record.MaxInt
 }
 
 // happened says of a transaction whose upload is gone that its id is in the log. Who sends it

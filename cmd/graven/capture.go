@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -35,8 +36,9 @@ func (a *app) captureCommand() *cobra.Command {
 			"  KEY/stderr      its standard error\n" +
 			"  KEY/run.json    the command, its exit code or signal, its start and end times, and the\n" +
 			"                  environment variables named with --env\n\n" +
-			"The actor's permission to write is checked before CMD starts. The store is not locked while CMD\n" +
-			"runs. The receipt is printed to standard error, as JSON with -o json.\n\n" +
+			"CMD does not start if the result would be refused: because of the actor's permissions, a write-once\n" +
+			"key, a read-only vault or a locked store. The store is not locked while CMD runs, so another writer\n" +
+			"can still get in between. The receipt is printed to standard error, as JSON with -o json.\n\n" +
 			"The exit code is that of CMD, or 128 plus the signal number if a signal ended it. It is 127 if CMD\n" +
 			"was not found and 126 if it cannot be executed; nothing is recorded in those two cases. If the\n" +
 			"result cannot be recorded, the error says where the output was saved, and the exit code is the one\n" +
@@ -138,10 +140,9 @@ func (e *startError) code() int {
 
 func (c *capture) run(ctx context.Context) (err error) {
 	// What can be known before the command is better known then than after it.
-	// Another process may have let go of the store by then.
 	err = c.a.withLedger(ctx, false, c.check)
-	if errors.Is(err, graven.ErrLocked) {
-		err = c.a.withLedger(ctx, true, c.check)
+	if errors.Is(err, graven.ErrLocked) { // a capture that is recorded already needs no lock
+		err = cmp.Or(c.a.withLedger(ctx, true, c.check), fmt.Errorf("nothing was run: %w", err))
 	}
 	if err != nil {
 		return err
@@ -173,12 +174,18 @@ func (c *capture) check(v ledger) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"stdout", "stderr", "run.json"} {
+	for _, name := range append(c.outputs(), "run.json") {
 		tx.Put([]byte(c.key+"/"+name), nil, graven.PutOptions{})
 	}
-	seq, used, err := v.Admits(tx)
-	if err != nil || !used {
+	if err := c.dropOldStderr(v, tx); err != nil {
 		return err
+	}
+	seq, used, err := v.Admits(tx)
+	if err != nil {
+		return fmt.Errorf("nothing was run: %w", err)
+	}
+	if !used {
+		return nil
 	}
 	was, err := c.recorded(v, seq)
 	if err != nil {
@@ -289,7 +296,7 @@ func (c *capture) execute(ctx context.Context, dir string) (code int, run runRec
 			run.Env = map[string]*string{}
 		}
 		if value, ok := os.LookupEnv(name); ok {
-			run.Env[name] = &value
+			run.Env[name] = &inJSON([]string{value})[0]
 		} else {
 			run.Env[name] = nil
 		}
@@ -354,6 +361,22 @@ func (c *capture) sayHidden(err error) {
 	}
 }
 
+// dropOldStderr deletes, with --pty, the KEY/stderr of an earlier run, which would look like a part of
+// this one. A caller that may not read the key deletes it whether it exists or not.
+func (c *capture) dropOldStderr(v ledger, tx transaction) error {
+	if !c.pty {
+		return nil
+	}
+	key := []byte(c.key + "/stderr")
+	switch _, err := v.View().Get(key); {
+	case err == nil, errors.Is(err, graven.ErrDenied):
+		tx.Delete(key, graven.DeleteOptions{AllowAbsent: true})
+	case !errors.Is(err, graven.ErrNotFound):
+		return err
+	}
+	return nil
+}
+
 // commit records the outcome as one transaction.
 func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
 	text, err := json.Marshal(run)
@@ -385,13 +408,8 @@ func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
 			staged = append(staged, value)
 			tx.Put([]byte(c.key+"/"+name), value, graven.PutOptions{})
 		}
-		if stderr := []byte(c.key + "/stderr"); c.pty {
-			// What an older run left there would look like a part of this one.
-			if _, err := v.View().Get(stderr); err == nil {
-				tx.Delete(stderr, graven.DeleteOptions{AllowAbsent: true})
-			} else if !errors.Is(err, graven.ErrNotFound) {
-				return err
-			}
+		if err := c.dropOldStderr(v, tx); err != nil {
+			return err
 		}
 		value, err := v.Stage(ctx, bytes.NewReader(append(text, '\n'))) // a command line may be long
 		if err != nil {

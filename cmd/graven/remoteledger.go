@@ -45,7 +45,7 @@ func (r *remote) View() view {
 // remoteTx is a transaction for a server.
 type remoteTx struct {
 	client.Tx
-	first []byte // key that it puts
+	puts, deletes [][]byte // keys, for Admits
 }
 
 func sent(c content) client.Content {
@@ -56,15 +56,14 @@ func sent(c content) client.Content {
 }
 
 func (t *remoteTx) Put(key []byte, c content, o graven.PutOptions) {
-	if t.first == nil {
-		t.first = key
-	}
+	t.puts = append(t.puts, key)
 	t.Tx.Put(key, sent(c), client.PutOptions(o))
 }
 
 func (t *remoteTx) Append(c content, mediaType string) { t.Tx.Append(sent(c), mediaType) }
 
 func (t *remoteTx) Delete(key []byte, o graven.DeleteOptions) {
+	t.deletes = append(t.deletes, key)
 	t.Tx.Delete(key, client.DeleteOptions(o))
 }
 
@@ -152,7 +151,17 @@ func (r *remote) Commit(ctx context.Context, tx transaction) (*graven.Receipt, e
 func (r *remote) Admits(tx transaction) (seq uint64, used bool, err error) {
 	t := tx.(*remoteTx)
 	never := &record.Cond{Kind: record.AtSeq, Seq: record.MaxInt}
-	_, err = r.c.Commit(r.ctx, (&client.Tx{ID: t.ID}).Put(t.first, client.Bytes(nil), client.PutOptions{If: never}))
+	if len(t.puts) == 0 {
+		return 0, false, nil // without a put to carry the condition, asking would commit
+	}
+	probe := &client.Tx{ID: t.ID}
+	for _, key := range t.puts {
+		probe.Put(key, client.Bytes(nil), client.PutOptions{If: never})
+	}
+	for _, key := range t.deletes {
+		probe.Delete(key, client.DeleteOptions{AllowAbsent: true})
+	}
+	_, err = r.c.Commit(r.ctx, probe)
 	err = answered(err)
 	var conflict *graven.ConflictError
 	switch {
