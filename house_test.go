@@ -102,7 +102,7 @@ var floors = map[string][]string{
 	"graven/cmd/graven": {
 		"graven", "graven/client", "graven/client/sqlview", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/local", "graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/rescue", "graven/server", "graven/signer", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/types", "graven/sql/wire", "graven/tenants", "graven/witness",
 		"graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/audit", "graven/console", "graven/mirror", "graven/transport",
-		"graven/internal/steady", "graven/textfile",
+		"graven/internal/steady", "graven/sql/syntax", "graven/textfile",
 	},
 	// What make dist runs.
 	"graven/packaging/tarball": {},

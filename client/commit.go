@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"sort"
 	"time"
 
 	"connectrpc.com/connect"
@@ -90,10 +91,7 @@ func (t *Tx) RequireUnchanged(from, to []byte, since uint64) *Tx {
 
 // require adds a condition, which stands before all that is written.
 func (t *Tx) require(op record.Op, sent *ledgerpb.Op) *Tx {
-	at := 0
-	for at < len(t.ops) && t.ops[at].Kind == record.OpIf {
-		at++
-	}
+	at := sort.Search(len(t.ops), func(i int) bool { return t.ops[i].Kind != record.OpIf })
 	t.ops, t.sent = slices.Insert(t.ops, at, op), slices.Insert(t.sent, at, sent)
 	return t
 }

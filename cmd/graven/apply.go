@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/base64"
@@ -14,6 +13,7 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/textfile"
 )
 
 func (a *app) applyCommand() *cobra.Command {
@@ -31,7 +31,9 @@ func (a *app) applyCommand() *cobra.Command {
 			"  {\"op\":\"if\",\"key\":\"e\",\"present\":true}            checks e only; also absent, seq or value\n" +
 			"  {\"op\":\"if\",\"from\":\"f/\",\"to\":\"f0\",\"since\":17}    no key in the range changed after record 17\n\n" +
 			"Write a key that is not UTF-8 as b64:BASE64. If a condition fails, nothing is written, the error\n" +
-			"says what was found instead, and the exit code is 6.",
+			"says what was found instead, and the exit code is 6.\n\n" +
+			"A transaction can have 100,000 ops and 64 MiB of small values. A line can have 96 MiB. The input is\n" +
+			"refused at the line that passes a limit.",
 		Example: "  graven apply order.jsonl --id order-4711",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -47,24 +49,22 @@ func (a *app) applyCommand() *cobra.Command {
 	return cmd
 }
 
-// maxApplyLine bounds a line of apply's input: a value of 64 MiB in base64, and
-// what stands around it.
-const maxApplyLine = 96 << 20
-
 // batch is the transaction that apply's input becomes.
 type batch struct {
 	v      ledger
 	tx     transaction
 	staged []content
-	line   int            // that is read, from 1
-	keys   map[string]int // the line that has the key
+	line   int               // that is read, from 1
+	keys   map[record.ID]int // the line that has a key, by its hash
 	// The lines of the transaction's ops: conditions on what is only read come first.
 	conds, ops []int
+	writes     []func() // see later
+	budget     applyBudget
 }
 
 // apply commits the ops of in.
 func (a *app) apply(ctx context.Context, v ledger, in io.Reader, id string) (err error) {
-	b := &batch{v: v, keys: map[string]int{}}
+	b := &batch{v: v, keys: map[record.ID]int{}}
 	if b.tx, err = v.Begin(id); err != nil {
 		return err
 	}
@@ -75,33 +75,58 @@ func (a *app) apply(ctx context.Context, v ledger, in io.Reader, id string) (err
 			}
 		}
 	}()
-	lines := bufio.NewScanner(in)
-	lines.Buffer(nil, maxApplyLine)
-	for lines.Scan() {
-		b.line++
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if len(bytes.TrimSpace(lines.Bytes())) == 0 {
-			continue
-		}
-		op, err := parseApplied(lines.Bytes())
-		if err == nil {
-			err = b.applied(ctx, &op)
-		}
-		if err != nil {
-			return fmt.Errorf("line %d: %w", b.line, err)
-		}
-	}
-	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
-		return usage("line %d has more than %d bytes; give large values as \"file\"", b.line+1, maxApplyLine)
-	} else if err != nil {
+	if err := b.readAll(ctx, in); err != nil {
 		return err
+	}
+	for _, write := range b.writes {
+		write()
 	}
 	if b.tx.Len() == 0 {
 		return usage("the input has no operations: expected one JSON object per line")
 	}
 	return b.atLine(a.commit(ctx, v, b.tx))
+}
+
+// readAll takes the lines of in, and stops at the first that is wrong or passes a limit.
+func (b *batch) readAll(ctx context.Context, in io.Reader) error {
+	defer collectEagerly()()
+	lines := textfile.NewScanner(in, maxApplyLine)
+	for lines.Scan() {
+		b.line = lines.Line()
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := b.read(ctx, lines.Bytes()); err != nil {
+			return fmt.Errorf("line %d: %w", b.line, err)
+		}
+	}
+	if _, long := errors.AsType[*textfile.LimitError](lines.Err()); long {
+		return usage("%w; give large values as \"file\"", lines.Err())
+	}
+	return textError("the input", lines.Err())
+}
+
+// read takes one line of the input.
+func (b *batch) read(ctx context.Context, line []byte) error {
+	text := bytes.TrimPrefix(line, []byte("\uFEFF")) // concatenated files keep their byte order marks
+	if len(bytes.TrimSpace(text)) == 0 {
+		return b.budget.addBlank(line)
+	}
+	op, err := parseApplied(text)
+	if err != nil {
+		return err
+	}
+	if err := b.budget.addOp(&op); err != nil {
+		return err
+	}
+	return b.applied(ctx, &op)
+}
+
+// later adds an op to the transaction once all conditions are in it. A condition is inserted before
+// the other ops, so adding them in the order of the input would take quadratic time.
+func (b *batch) later(write func()) {
+	b.writes = append(b.writes, write)
+	b.ops = append(b.ops, b.line)
 }
 
 // atLine names the line that an error of the whole transaction is about, where it
@@ -228,8 +253,8 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 		if err != nil {
 			return err
 		}
-		b.tx.Append(c, op.media())
-		b.ops = append(b.ops, b.line)
+		media := op.media()
+		b.later(func() { b.tx.Append(c, media) })
 		return nil
 	case "put":
 		key, err := b.newKey(op)
@@ -240,8 +265,8 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 		if err != nil {
 			return err
 		}
-		b.tx.Put(key, c, graven.PutOptions{Type: op.media(), If: cond})
-		b.ops = append(b.ops, b.line)
+		options := graven.PutOptions{Type: op.media(), If: cond}
+		b.later(func() { b.tx.Put(key, c, options) })
 		return nil
 	case "delete":
 		if op.mediaType != nil || op.text != nil || op.bytes != nil || op.file != nil {
@@ -251,8 +276,7 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 		if err != nil {
 			return err
 		}
-		b.tx.Delete(key, graven.DeleteOptions{If: cond})
-		b.ops = append(b.ops, b.line)
+		b.later(func() { b.tx.Delete(key, graven.DeleteOptions{If: cond}) })
 		return nil
 	case "":
 		return usage("op is missing: expected put, append, delete or if")
@@ -276,13 +300,11 @@ func (b *batch) newKey(op *appliedOp) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(key) > record.MaxKey {
-		return nil, &graven.LimitError{Field: "key", Value: uint64(len(key)), Limit: record.MaxKey}
-	}
-	if first, twice := b.keys[string(key)]; twice {
+	id := record.IDOf(key)
+	if first, twice := b.keys[id]; twice {
 		return nil, usage("key %s: already used on line %d; a key can appear only once in a transaction", formatKey(key), first)
 	}
-	b.keys[string(key)] = b.line
+	b.keys[id] = b.line
 	return key, nil
 }
 
@@ -360,8 +382,9 @@ func (b *batch) value(ctx context.Context, op *appliedOp) (c content, err error)
 		c, err = b.v.Stage(ctx, in)
 		err = errors.Join(err, in.Close())
 	}
-	if err == nil {
-		b.staged = append(b.staged, c)
+	if err != nil {
+		return c, err
 	}
-	return c, err
+	b.staged = append(b.staged, c)
+	return c, b.budget.addValue(c)
 }

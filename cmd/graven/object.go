@@ -24,9 +24,16 @@ type object struct {
 	err     error                      // the first
 }
 
+// maxMembers is more fields than any op has. It bounds the memory for one long line.
+const maxMembers = 64
+
 // parseObject reads text that is one JSON object.
 func parseObject(text []byte) (*object, error) {
 	o := &object{members: map[string]json.RawMessage{}}
+	if len(text) > 1<<20 && text[0] == '{' && !json.Valid(text) {
+		// The decoder would copy a long line several times before it found the error.
+		return nil, broken(json.Unmarshal(text, new(struct{})))
+	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return nil, usage("expected one JSON object {…}, got %s", shortened(text))
@@ -43,6 +50,9 @@ func parseObject(text []byte) (*object, error) {
 		}
 		if _, twice := o.members[name]; twice {
 			return nil, usage("field %q appears twice", name)
+		}
+		if len(o.members) == maxMembers {
+			return nil, usage("the object has more than %d fields", maxMembers)
 		}
 		o.members[name] = value
 	}

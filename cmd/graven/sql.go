@@ -39,31 +39,33 @@ func (a *app) sqlCommand() *cobra.Command {
 				return a.withSQL(cmd.Context(), true, a.converse)
 			}
 			if len(argv) == 0 {
-				b, err := io.ReadAll(a.in)
-				if err != nil {
+				var err error
+				if text, err = a.readScript(cmd.Context()); err != nil {
 					return err
 				}
-				text = string(b)
 			}
-			return a.sql(cmd.Context(), text)
+			script, err := parseScript(text, len(argv) == 0)
+			if err != nil {
+				return err
+			}
+			return a.sql(cmd.Context(), script)
 		},
 	}
 }
 
-func (a *app) sql(ctx context.Context, text string) error {
-	list, err := sql.Parse(text)
-	if err != nil {
-		return usage("%w", err)
-	}
-	writes := slices.ContainsFunc(list, sql.Writes)
+func (a *app) sql(ctx context.Context, script *script) error {
+	writes := slices.ContainsFunc(script.statements, sql.Writes)
 	if a.conf.Server != "" && writes {
 		return usage("with --server, graven sql can only read; to change tables, use psql with the address given to graven serve --sql-listen")
 	}
 	return a.withSQL(ctx, writes, func(ctx context.Context, s sqlSession) error {
-		for _, st := range list {
+		for i, st := range script.statements {
 			if err := a.oneStatement(ctx, s, st); err != nil {
-				return err
+				return script.failed(i, err)
 			}
+		}
+		if writes && s.Status() != 'I' {
+			a.talk("note: the statements end inside a transaction, so its changes were rolled back; add COMMIT to keep them")
 		}
 		return nil
 	})
@@ -90,7 +92,12 @@ func (a *app) withSQL(ctx context.Context, writes bool, do func(ctx context.Cont
 		return do(ctx, sqlSession{s, server})
 	}
 	if a.conf.Server == "" {
-		err := a.withVault(ctx, !writes, func(v *graven.Vault) error { return on(sql.Vault{Vault: v}, nil) })
+		err := a.withVault(ctx, !writes, func(v *graven.Vault) error {
+			if a.conf.Sign != "" {
+				return on(signedTables{sql.Vault{Vault: v}, a}, nil)
+			}
+			return on(sql.Vault{Vault: v}, nil)
+		})
 		if errors.Is(err, graven.ErrLocked) {
 			err = &advisedError{err, "If that process is graven serve, change tables with psql or another PostgreSQL client, at the server's --sql-listen address."}
 		}

@@ -1,0 +1,211 @@
+package main
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"graven"
+	"graven/internal/steady"
+	"graven/record"
+)
+
+// scratchStore runs commands on a store of its own.
+type scratchStore struct {
+	t   *testing.T
+	dir string
+}
+
+func newScratchStore(t *testing.T) scratchStore {
+	t.Helper()
+	s := scratchStore{t, filepath.Join(t.TempDir(), "store")}
+	s.ok("", "init")
+	return s
+}
+
+func (s scratchStore) run(in io.Reader, words ...string) (code int, stdout, stderr string) {
+	var out, errOut strings.Builder
+	code = run(s.t.Context(), append([]string{"--store", s.dir}, words...), in, &out, &errOut)
+	return code, out.String(), errOut.String()
+}
+
+func (s scratchStore) ok(in string, words ...string) string {
+	s.t.Helper()
+	code, stdout, stderr := s.run(strings.NewReader(in), words...)
+	if code != exitOK {
+		s.t.Fatalf("graven %v: exit code %d: %s", words, code, stderr)
+	}
+	return stdout
+}
+
+// inputForms returns text in the forms in which editors and shells save it.
+func inputForms(text string) map[string]string {
+	wide := func(order binary.AppendByteOrder, s string) string {
+		var b []byte
+		for _, unit := range utf16.Encode([]rune("\uFEFF" + s)) {
+			b = order.AppendUint16(b, unit)
+		}
+		return string(b)
+	}
+	crlf := strings.ReplaceAll(text, "\n", "\r\n")
+	return map[string]string{
+		"clean": text, "mark": "\uFEFF" + text, "crlf": crlf, "mark and crlf": "\uFEFF" + crlf,
+		"utf-16le": wide(binary.LittleEndian, crlf), "utf-16be": wide(binary.BigEndian, text),
+		"no final newline": strings.TrimSuffix(text, "\n"), "blank lines": crlf + "\r\n \r\n\r\n",
+	}
+}
+
+func TestInputForms(t *testing.T) {
+	s := newScratchStore(t)
+	s.ok("", "put", "a")
+	settings := filepath.Join(t.TempDir(), "graven.toml")
+	withSettings := func(text string) (int, string, string) {
+		if err := os.WriteFile(settings, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return s.run(nil, "--config", settings, "list", "a")
+	}
+	onStdin := func(verb string) func(string) (int, string, string) {
+		return func(text string) (int, string, string) { return s.run(strings.NewReader(text), verb) }
+	}
+	applyAndGet := func(text string) (int, string, string) {
+		if code, stdout, stderr := onStdin("apply")(text); code != exitOK {
+			return code, stdout, stderr
+		}
+		value := s.ok("", "get", "ü")
+		s.ok("", "delete", "ü")
+		return exitOK, value, ""
+	}
+	for _, c := range []struct {
+		use  func(text string) (int, string, string)
+		text string
+		code int
+		want string // in the output, or in the error
+	}{
+		{applyAndGet, "{\"op\":\"append\",\"text\":\"\"}\n\n{\"op\":\"put\",\"key\":\"ü\",\"text\":\"😀\"}\n", exitOK, "😀"},
+		{applyAndGet, "{\"op\":\"append\",\"text\":\"\"}\n\uFEFF{\"op\":\"put\",\"key\":\"ü\",\"text\":\"joined\"}\n", exitOK, "joined"},
+		{applyAndGet, "\n\n{\"op\":\"put\"}\n", exitUsage, "line 3: key is missing"},
+		{onStdin("sql"), "-- one line feed\nSELECT 'ü' || length('a\nb');\n", exitOK, "ü3"},
+		{onStdin("sql"), "SELECT 'ü';\n\nSELECT FROM FROM;\n", exitUsage, "line 3: "},
+		{onStdin("sql"), "SELECT 1; -- SELECT * FROM gone\n/* ; */ ;\nSELECT * FROM gone;\n", exitOther, "line 3: "},
+		{withSettings, "# für Skripte\noutput = \"json\"\n", exitOK, `{"key":"a"`},
+		{withSettings, "\nactor = \"clerk\"\noutput = json\n", exitUsage, "line 3: "},
+	} {
+		for form, text := range inputForms(c.text) {
+			if code, stdout, stderr := c.use(text); code != c.code || !strings.Contains(stdout+stderr, c.want) {
+				t.Errorf("%q, %s: exit code %d, expected %d and %q in:\n%s%s", c.text, form, code, c.code, c.want, stdout, stderr)
+			}
+		}
+	}
+	for text, want := range map[string]string{
+		"SELECT 1;\nSELECT length('a\r\nb') * 11;\n": "44",
+		"SELECT 1;\nSELECT 'caf\xe9';\n":             "line 2: invalid byte sequence",
+		"S\x00E\x00L\x00":                            "UTF-16 without a byte order mark",
+		"BEGIN; CREATE TABLE t (id int PRIMARY KEY)": "rolled back",
+	} {
+		if _, stdout, stderr := onStdin("sql")(text); !strings.Contains(stdout+stderr, want) {
+			t.Errorf("%q: expected %q in:\n%s%s", text, want, stdout, stderr)
+		}
+	}
+}
+
+// endlessInput yields next(0), next(1) and so on, and fails once a reader has taken too much.
+type endlessInput struct {
+	next    func(i int) []byte
+	most    int
+	i, read int
+	rest    []byte
+}
+
+func (e *endlessInput) Read(p []byte) (n int, err error) {
+	for n < len(p) {
+		if len(e.rest) == 0 {
+			e.rest = e.next(e.i)
+			e.i++
+		}
+		k := copy(p[n:], e.rest)
+		n, e.rest = n+k, e.rest[k:]
+	}
+	if e.read += n; e.read > e.most {
+		return 0, errors.New("the input was read far past its limit")
+	}
+	return n, nil
+}
+
+func TestEndlessInput(t *testing.T) {
+	same := func(text string) func(int) []byte {
+		b := []byte(text)
+		return func(int) []byte { return b }
+	}
+	const absent = `{"op":"if","key":"%s%d","absent":true}` + "\n"
+	kilobyte := strings.Repeat("k", 1000)
+	s := newScratchStore(t)
+	for _, c := range []struct {
+		verb, want string
+		limit      int // of the input, in bytes
+		slow       bool
+		next       func(int) []byte
+	}{
+		{"apply", "line 100001: ", record.MaxOps * 26, false, same(`{"op":"append","text":""}` + "\n")},
+		{"apply", "line 1 has more than", maxApplyLine, false, same(kilobyte)},
+		{"apply", "blank lines", maxApplyBlank, false, same(strings.Repeat(" ", 1000) + "\n")},
+		{"apply", "op lines", graven.MaxInline, true, same(`{"op":"append","text":"","type":"` + strings.Repeat(kilobyte, 100) + `"}` + "\n")},
+		{"apply", "line 1: ", 0, false, same(`{"op":"if","since":0,"from":"` + kilobyte + kilobyte + `"}` + "\n")},
+		{"apply", "values inside", graven.MaxInline, true, same(`{"op":"append","text":"` + strings.Repeat(kilobyte, 100) + `"}` + "\n")},
+		{"apply", "op lines", graven.MaxInline * 21 / 20, true, func(i int) []byte { return fmt.Appendf(nil, absent, kilobyte, i) }},
+		{"sql", "has more than", maxScript, true, same(strings.Repeat("SELECT 1;\n", 100))},
+	} {
+		if c.slow && testing.Short() {
+			continue
+		}
+		code, _, stderr := s.run(&endlessInput{next: c.next, most: c.limit + 2<<20}, c.verb)
+		if code != exitUsage || !strings.Contains(stderr, c.want) {
+			t.Errorf("%s: exit code %d, expected %d and %q in: %.300s", c.verb, code, exitUsage, c.want, stderr)
+		}
+	}
+	var fields bytes.Buffer
+	for i := range 1000 {
+		fmt.Fprintf(&fields, `"f%d":1,`, i)
+	}
+	if _, _, stderr := s.run(strings.NewReader("{"+fields.String()+`"op":"put"}`), "apply"); !strings.Contains(stderr, "more than 64 fields") {
+		t.Errorf("an object of many fields: %s", stderr)
+	}
+	if size := strings.Split(s.ok("", "checkpoint"), "\n")[1]; size != "2" {
+		t.Errorf("refused input was written: the log has %s records", size)
+	}
+}
+
+// Every command gets its files from these two functions.
+func TestInputNoticesChange(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "live")
+	for _, argv := range [][]string{{name}, {"-"}} {
+		if err := os.WriteFile(name, []byte("before"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		stdin, err := os.OpenFile(name, os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stdin.Close()
+		in, err := (&app{in: stdin}).input(t.Context(), argv, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer in.Close()
+		_, readErr := in.Read(make([]byte, 3))
+		_, writeErr := stdin.WriteAt([]byte("BEFORE"), 0)
+		if err := errors.Join(readErr, writeErr); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.ReadAll(in); !errors.Is(err, steady.ErrChanged) {
+			t.Errorf("%v: got %v, expected that the change is noticed", argv, err)
+		}
+	}
+}
