@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"runtime"
 	"slices"
 	"strings"
@@ -37,6 +38,10 @@ type Options struct {
 	// Gateway is a header in which all that may reach this server says what the caller has shown
 	// to it: see [Credential]. Empty: callers come here themselves.
 	Gateway string
+	// TrustedProxies are the addresses whose X-Forwarded-For header is believed. Anonymous readers
+	// are limited by the address that it gives. With Gateway set, the gateway is trusted too, and
+	// must append its client's address to that header.
+	TrustedProxies []netip.Prefix
 	// Apart is how this process is kept apart from others, for GET /status: something that
 	// becomes JSON. Nil: not at all.
 	Apart any
@@ -90,6 +95,7 @@ type Server struct {
 	pause   time.Duration
 	metrics *metrics
 	uploads uploads
+	callers callerTable // rate, memory and streams of each caller
 	sites   http.CrossOriginProtection
 
 	seen    sync.Map      // credential → name of a vault that grants it something
