@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/proof"
+	"graven/proof/saved"
 	"graven/server/ledgerpb"
 )
 
@@ -143,14 +144,15 @@ func (m *memory) followKept() error {
 	if m.file == "" {
 		return nil
 	}
-	file, err := os.ReadFile(m.file + handoverSuffix)
+	f, err := os.Open(m.file + handoverSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	next, err := m.verifier.Load().Follow(file)
+	defer f.Close()
+	next, err := saved.ReadProof(f, m.verifier.Load().Follow)
 	if errors.Is(err, proof.ErrSignature) {
 		return nil // the key that was given is a newer one
 	}

@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/proof"
+	"graven/proof/saved"
 	"graven/server/ledgerpb"
 )
 
@@ -58,22 +59,30 @@ func (m *memory) read() (k known, err error) {
 	if m.file == "" {
 		return m.newest(), nil
 	}
-	k.note, err = os.ReadFile(m.file)
+	f, err := os.Open(m.file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return known{}, nil
 	}
 	if err == nil {
-		k.Checkpoint, err = m.verifier.Load().OpenKept(k.note)
-	}
-	if errors.Is(err, proof.ErrSignature) { // another client may have been led to a newer key
-		if err = m.followKept(); err == nil {
-			k.Checkpoint, err = m.verifier.Load().OpenKept(k.note)
-		}
+		defer f.Close()
+		k, err = saved.ReadCheckpoint(f, m.openKept)
 	}
 	if err != nil {
 		return k, fmt.Errorf("client: the checkpoint saved in %s: %w", m.file, err)
 	}
 	return k, nil
+}
+
+// openKept verifies the checkpoint from the file.
+func (m *memory) openKept(note []byte) (k known, err error) {
+	k.note = note
+	k.Checkpoint, err = m.verifier.Load().OpenKept(note)
+	if errors.Is(err, proof.ErrSignature) { // another client may have been led to a newer key
+		if err = m.followKept(); err == nil {
+			k.Checkpoint, err = m.verifier.Load().OpenKept(note)
+		}
+	}
+	return k, err
 }
 
 func (m *memory) newest() known {

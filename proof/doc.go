@@ -52,6 +52,12 @@
 //		fmt.Println("no such key at size", res.Checkpoint().Size)
 //	}
 //
+// This package accepts only the exact bytes. To read a proof, checkpoint, key or
+// policy that may have passed through an editor or a mail program, use package
+// graven/proof/saved:
+//
+//	res, err := saved.ReadProof(f, v.Verify)
+//
 // To require cosignatures from witnesses too, use [ParsePolicy] and
 // [NewPolicyVerifier].
 //

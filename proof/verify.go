@@ -146,7 +146,13 @@ func headerError(first []byte) error {
 			return fmt.Errorf("%w: the file begins with %s, but only %q is supported", ErrUnknownVersion, clip(first), known)
 		}
 	}
-	return fmt.Errorf("%w proof file: line 1: %s, expected %q or %q", ErrFormat, clip(first), recordHeader, keyHeader)
+	advice := ""
+	for _, start := range []string{"\ufeff", "\xff\xfe", "\xfe\xff", keyHeader + "\r", recordHeader + "\r", "-----BEGIN GRAVEN PROOF"} {
+		if bytes.HasPrefix(first, []byte(start)) {
+			advice = "; for a file with a byte order mark, CRLF or armor, use ReadProof in package graven/proof/saved"
+		}
+	}
+	return fmt.Errorf("%w proof file: line 1: %s, expected %q or %q%s", ErrFormat, clip(first), recordHeader, keyHeader, advice)
 }
 
 // open verifies a file's checkpoint, and begins the result with it.

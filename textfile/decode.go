@@ -39,7 +39,9 @@ func (d *decoder) Read(p []byte) (int, error) {
 	}
 	// Once there is something to return, do not wait for a pipe to deliver more.
 	for d.err == nil && len(d.pending) < len(p) && (len(d.pending) == 0 || d.in.Buffered() > 0) {
-		d.err = d.decodeRune()
+		if !d.decodeASCII() {
+			d.err = d.decodeRune()
+		}
 	}
 	if len(d.pending) == 0 {
 		return 0, d.err
@@ -70,6 +72,25 @@ func (d *decoder) detect() error {
 	}
 	_, err = d.in.Discard(mark)
 	return err
+}
+
+// decodeASCII moves the ASCII characters at the start of the buffer to pending, and reports whether
+// there were any. It is several times faster than decodeRune.
+func (d *decoder) decodeASCII() bool {
+	units, _ := d.in.Peek(d.in.Buffered()) // buffered bytes are there without a read
+	low := 0
+	if d.order == binary.BigEndian {
+		low = 1
+	}
+	n := 0
+	for ; n+1 < len(units) && units[n+1-low] == 0 && units[n+low] < utf8.RuneSelf; n += 2 {
+		if units[n+low] == '\n' {
+			d.line++
+		}
+		d.pending = append(d.pending, units[n+low])
+	}
+	_, _ = d.in.Discard(n)
+	return n > 0
 }
 
 // decodeRune moves one UTF-16 character to pending.

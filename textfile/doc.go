@@ -8,5 +8,6 @@
 //
 // Never pass a stored value through this package. A value is bytes, not text.
 //
-//	file, err := textfile.Read(r, proof.MaxFile)
+// For proofs, checkpoints, keys and witness policies use package graven/proof/saved, which builds on
+// this one.
 package textfile

@@ -5,11 +5,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"runtime"
 	"sync"
 	"time"
+
+	"graven/textfile"
 )
 
 // Identity is who this node is, and which authorities it believes when others say who they
@@ -153,6 +154,9 @@ func (c *credentials) client(name string) *tls.Config {
 	}
 }
 
+// maxPEM bounds a PEM file, in bytes.
+const maxPEM = 16 << 20
+
 // readFile reads a file whole, and a secret only if it is one.
 func readFile(name string, secret bool) (string, error) {
 	f, err := os.Open(name)
@@ -167,6 +171,9 @@ func readFile(name string, secret bool) (string, error) {
 	if secret && runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 {
 		return "", fmt.Errorf("%s can be read or written by other users (%v); run chmod 600 on it", name, info.Mode().Perm())
 	}
-	text, err := io.ReadAll(f)
-	return string(text), err
+	text, err := textfile.Read(f, maxPEM)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return string(text), nil
 }

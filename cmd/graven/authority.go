@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cosign"
 	"graven/proof"
+	"graven/proof/saved"
 	"graven/record"
 )
 
@@ -64,8 +65,9 @@ func (a *app) newKeys(vkeys []string) error {
 
 func (a *app) keyHandoverCommand() *cobra.Command {
 	var out string
+	var armor bool
 	cmd := &cobra.Command{
-		Use:   "handover [--out FILE]",
+		Use:   "handover [--armor] [--out FILE]",
 		Short: "Prove the log's current key to anyone who has an older one",
 		Long: "Write a proof that leads from any earlier key of the log to its current key. Given this proof and an\n" +
 			"old key, \"graven verify\" prints the current key. You can also pass the proof with --handover when\n" +
@@ -74,19 +76,25 @@ func (a *app) keyHandoverCommand() *cobra.Command {
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withVault(cmd.Context(), true, func(v *graven.Vault) error {
-				file, err := v.View().ProveHandover()
+				view := v.View()
+				file, err := view.ProveHandover()
 				if err != nil {
 					return err
 				}
-				if out == "" {
-					_, err = a.out.Write(file)
-					return err
+				if armor {
+					file = saved.Armor(file)
 				}
-				return writeFile(cmd.Context(), out, bytesTo(file))
+				if out != "" {
+					if err := writeFile(cmd.Context(), out, bytesTo(file)); err != nil {
+						return err
+					}
+				}
+				return a.printProof(file, view.Head(), out)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "write to this file instead of standard output")
+	armorFlag(cmd, &armor)
 	return cmd
 }
 
@@ -123,7 +131,7 @@ func (a *app) authorityCommand() *cobra.Command {
 			}
 			p, err := a.readProposal(cmd.Context(), argv[0])
 			if err == nil {
-				err = a.readSigner()
+				err = a.readSigner(cmd.Context())
 			}
 			if err == nil {
 				err = p.Sign(a.signer)
@@ -170,18 +178,26 @@ func (a *app) authorityProposeCommand() *cobra.Command {
 			if out == "" {
 				return usage("--out FILE is missing: name the file to write the proposal to")
 			}
+			if c.NewKeys && len(keys) > 0 {
+				return usage("--new-keys and --key cannot be used together")
+			}
 			for _, key := range keys {
 				key, err := a.readVKey(cmd.Context(), key, proof.TypeEd25519, proof.TypeMLDSA44)
 				if err != nil {
 					return err
 				}
-				if k, err := proof.ParseVKey(key); err != nil {
+				k, err := proof.ParseVKey(key)
+				if err != nil {
 					return usage("--key: %w", err)
-				} else if k.Type() == proof.TypeMLDSA44 {
-					c.CosignerKey = key
-				} else {
-					c.LogKey = key
 				}
+				role := &c.LogKey
+				if k.Type() == proof.TypeMLDSA44 {
+					role = &c.CosignerKey
+				}
+				if *role != "" && *role != key {
+					return usage("--key %s: an earlier --key has the same role; give one Ed25519 key for the log, and at most one ML-DSA-44 key", k.KeyName())
+				}
+				*role = key
 			}
 			for i, key := range c.Add {
 				var err error
@@ -230,10 +246,10 @@ func (a *app) applyProposal(ctx context.Context, names []string) error {
 	for _, name := range names[1:] {
 		other, err := a.readProposal(ctx, name)
 		if err == nil {
-			err = p.Join(other)
+			err = inFile(name, p.Join(other))
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+			return err
 		}
 	}
 	return a.withVault(ctx, false, func(v *graven.Vault) error {
@@ -255,26 +271,6 @@ func signedBy(err error) error {
 		return &advisedError{err, "See whose signatures are required with: graven authority. To collect them, start with graven authority propose, graven policy set --propose or graven witnesses set --propose."}
 	}
 	return err
-}
-
-// maxProposal bounds a proposal: a policy has at most 4 MiB.
-const maxProposal = 8 << 20
-
-func (a *app) readProposal(ctx context.Context, name string) (*proof.Proposal, error) {
-	f, err := openInput(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxProposal))
-	if err != nil {
-		return nil, err
-	}
-	p, err := proof.ParseProposal(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return p, nil
 }
 
 func (a *app) showAuthority(ctx context.Context, argv []string) error {
@@ -329,13 +325,5 @@ func (a *app) showProposal(p *proof.Proposal) error {
 
 // follow lets a verifier know the log by the key that a handover leads to.
 func (a *app) follow(ctx context.Context, v *proof.Verifier, name string) (*proof.Verifier, error) {
-	file, err := a.readProof(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	next, err := v.Follow(file)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return next, nil
+	return readProof(ctx, a, name, v.Follow)
 }

@@ -27,7 +27,7 @@ func (l *edgeList) load() error {
 	if l.seen = now; was != nil && err == nil && os.SameFile(was, now) && was.Size() == now.Size() && was.ModTime().Equal(now.ModTime()) {
 		return nil
 	}
-	text, err := os.ReadFile(l.name)
+	text, err := readListFile(l.name)
 	if l.edges = nil; err == nil {
 		l.edges, err = server.ParseEdges(string(text))
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -43,6 +42,9 @@ func (a *app) mirrorCommand() *cobra.Command {
 			"  graven mirror --dir m1 --logs logs.policy --vaults vaults --listen :443 --tls-cert tls.crt --tls-key tls.key",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := refuseEmpty(cmd, "vaults"); err != nil {
+				return err
+			}
 			vaults, err := a.readVaults(list)
 			if err != nil {
 				return err
@@ -66,7 +68,7 @@ func (a *app) readVaults(file string) (map[string]mirror.Vault, error) {
 	if file == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(file)
+	text, err := readListFile(file)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"graven"
 	"graven/local"
 	"graven/signer"
+	"graven/textfile"
 )
 
 // withKeys adds to a store's options what opens encrypted signing keys and encrypts new ones, and
@@ -33,39 +34,61 @@ func (a *app) withKeys(ctx context.Context, o graven.Options) (graven.Options, e
 		return o, nil
 	}
 	pass, err := readPassphrase("--passphrase-file", a.conf.PassphraseFile)
-	o.OpenKey, o.SealKey = pass.OpenKey, pass.SealKey
-	return o, err
+	if err != nil {
+		return o, err
+	}
+	if long := (*textfile.LimitError)(nil); errors.As(pass.CanSeal(), &long) && !o.ReadOnly {
+		a.talk("note: --passphrase-file %s: %v; only the first %d can open keys that are already encrypted", oneLine(a.conf.PassphraseFile), long, long.Limit)
+	}
+	o.OpenKey = pass.OpenKey
+	o.SealKey = func(text []byte) ([]byte, error) {
+		if err := pass.CanSeal(); err != nil {
+			return nil, usage("--passphrase-file %s: %w", a.conf.PassphraseFile, err)
+		}
+		return pass.SealKey(text)
+	}
+	return o, nil
 }
 
-// readPassphrase reads a file with a passphrase: all of it, but the line feed at its end.
-func readPassphrase(flag, name string) (local.Passphrase, error) {
-	text, err := readSecret(flag, name)
-	if err == nil && text == "" {
+// readPassphrase reads a file with a passphrase.
+func readPassphrase(flag, name string) (*local.PassphraseFile, error) {
+	f, err := openSecret(flag, name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	pass, err := local.ReadPassphrase(f)
+	if errors.Is(err, local.ErrEmptyPassphrase) {
 		err = usage("%s %s is empty: expected a passphrase", flag, name)
 	}
-	return local.Passphrase(text), err
+	return pass, err
 }
 
-// readSecret reads a small file that nobody else can read.
+// readSecret reads a small text file that nobody else can read, without its final newline.
 func readSecret(flag, name string) (string, error) {
+	f, err := openSecret(flag, name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := readNamedText(flag+" "+name, f, 8192)
+	return strings.TrimRight(string(text), "\r\n"), err
+}
+
+// openSecret opens a file that nobody else can read.
+func openSecret(flag, name string) (*os.File, error) {
 	info, err := os.Stat(name)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", flag, err)
+		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	others := info.Mode().Perm() & 0o077
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Uid == 0 {
 		others &^= 0o040 // so systemd and Kubernetes hand a secret of root's to one service
 	}
 	if others != 0 {
-		return "", usage("%s %s can be read or written by others (%v); fix this with chmod 600", flag, name, info.Mode().Perm())
+		return nil, usage("%s %s can be read or written by others (%v); fix this with chmod 600", flag, name, info.Mode().Perm())
 	}
-	f, err := os.Open(name)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, 8192))
-	return strings.TrimRight(string(b), "\r\n"), err
+	return os.Open(name)
 }
 
 // typedPassphrase is asked for once, on a terminal, when a key is to be opened.
@@ -149,6 +172,9 @@ func (a *app) keyEncryptCommand() *cobra.Command {
 		Example: "  (umask 077; head -c 20 /dev/urandom | base64 >passphrase)\n  graven key encrypt --new-passphrase-file passphrase",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := refuseEmpty(cmd, "new-passphrase-file"); err != nil {
+				return err
+			}
 			o, err := a.withKeys(cmd.Context(), graven.Options{})
 			if err != nil {
 				return err
@@ -156,12 +182,7 @@ func (a *app) keyEncryptCommand() *cobra.Command {
 			if file == "" && a.conf.PassphraseFile != "" {
 				return a.rewriteKeys(cmd.Context(), o, "encrypted")
 			}
-			var pass local.Passphrase
-			if file != "" {
-				pass, err = readPassphrase("--new-passphrase-file", file)
-			} else {
-				pass, err = a.askTwice(cmd.Context())
-			}
+			pass, err := a.newPassphrase(cmd.Context(), file)
 			if err != nil {
 				return err
 			}
@@ -177,6 +198,27 @@ func (a *app) keyEncryptCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&file, "new-passphrase-file", "", "file with the new passphrase")
 	return cmd
+}
+
+// keyCipher encrypts and opens signing keys.
+type keyCipher interface {
+	SealKey(text []byte) ([]byte, error)
+	OpenKey(name string, file []byte) ([]byte, error)
+}
+
+// newPassphrase reads the file of --new-passphrase-file, or asks if there is none.
+func (a *app) newPassphrase(ctx context.Context, file string) (keyCipher, error) {
+	if file == "" {
+		return a.askTwice(ctx)
+	}
+	pass, err := readPassphrase("--new-passphrase-file", file)
+	if err != nil {
+		return nil, err
+	}
+	if err := pass.CanSeal(); err != nil {
+		return nil, usage("--new-passphrase-file %s: %w", file, err)
+	}
+	return pass, nil
 }
 
 func (a *app) askTwice(ctx context.Context) (local.Passphrase, error) {

@@ -73,6 +73,9 @@ func (a *app) policySetCommand() *cobra.Command {
 			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" {
 				return usage("no change was given; usage: %s", cmd.UseLine())
 			}
+			if err := refuseEmpty(cmd, "propose", "others", "reads", "purpose"); err != nil {
+				return err
+			}
 			return a.setPolicy(cmd.Context(), c)
 		},
 	}
@@ -329,7 +332,7 @@ func (a *app) author(tx *graven.Tx) error {
 		return nil
 	}
 	if a.signer == nil { // once: it may be gone when a long command has ended
-		if err := a.readSigner(); err != nil {
+		if err := a.readSigner(context.Background()); err != nil {
 			return err
 		}
 	}
@@ -342,7 +345,7 @@ func (a *app) author(tx *graven.Tx) error {
 }
 
 // readSigner reads the signing key of --sign.
-func (a *app) readSigner() error {
+func (a *app) readSigner(ctx context.Context) error {
 	info, err := os.Stat(a.conf.Sign) // to open a pipe would wait for ever
 	if err != nil {
 		return signingKeyAdvice(a.conf.Sign, fmt.Errorf("signing key: %w", err))
@@ -350,22 +353,14 @@ func (a *app) readSigner() error {
 	if !info.Mode().IsRegular() {
 		return usage("signing key %s is not a regular file", a.conf.Sign)
 	}
-	f, err := os.Open(a.conf.Sign)
-	if err != nil {
-		return fmt.Errorf("signing key: %w", err)
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, 8192))
+	skey, err := readSigningKey(ctx, a.conf.Sign)
 	if err != nil {
 		return err
-	}
-	if _, err := proof.ParseVKey(strings.TrimSpace(string(text))); err == nil {
-		return usage("%s contains a verifier key; --sign requires the signing key that graven keygen --out created", a.conf.Sign)
 	}
 	if info.Mode().Perm()&0o077 != 0 {
 		return usage("signing key %s can be read by others; restrict it with chmod 600, and treat the key as exposed", a.conf.Sign)
 	}
-	if a.signer, err = proof.NewMessageSigner(strings.TrimSpace(string(text))); err != nil {
+	if a.signer, err = proof.NewMessageSigner(skey); err != nil {
 		return usage("signing key %s: %w", a.conf.Sign, err)
 	}
 	return nil

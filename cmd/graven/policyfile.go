@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -67,27 +66,9 @@ func (a *app) trusted(ctx context.Context, o verifyOptions) (t trust, err error)
 	return t, nil
 }
 
-// readPolicyText reads a tlog-policy file; of one that is too long, enough to see that.
-func readPolicyText(ctx context.Context, name string) ([]byte, error) {
-	f, err := openInput(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	b, err := io.ReadAll(io.LimitReader(f, proof.MaxPolicy+1))
-	return b, errors.Join(err, f.Close())
-}
-
 // readPolicy reads a tlog-policy file.
 func (a *app) readPolicy(ctx context.Context, name string) (*proof.Policy, error) {
-	b, err := readPolicyText(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	p, err := proof.ParsePolicy(b)
-	if err != nil {
-		return nil, usage("%s: %w", name, err)
-	}
-	return p, nil
+	return readPolicyAs(ctx, name, proof.ParsePolicy)
 }
 
 // cosignedItems says who cosigned, for JSON.

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/proof"
+	"graven/proof/saved"
 	"graven/record"
 )
 
@@ -23,13 +24,14 @@ type proveOptions struct {
 	limit                int
 	cosigned, signed     bool
 	reverse, compact     bool
+	armor                bool
 	out                  string
 }
 
 func (a *app) proveCommand() *cobra.Command {
 	var o proveOptions
 	cmd := &cobra.Command{
-		Use:   "prove KEY | --record SEQ [--op N | --signed] | --list PREFIX | --count PREFIX | --history KEY | --consistency OLDSIZE | --transition SEQ  [--at AT] [--cosigned] [--out FILE]",
+		Use:   "prove KEY | --record SEQ [--op N | --signed] | --list PREFIX | --count PREFIX | --history KEY | --consistency OLDSIZE | --transition SEQ  [--at AT] [--cosigned] [--armor] [--out FILE]",
 		Short: "Create a proof of a key, record, complete list, count or history",
 		Long: "Create a proof file that anyone can check with \"graven verify\" and the log's verifier key. Each\n" +
 			"proof shows one of these things:\n\n" +
@@ -50,8 +52,12 @@ func (a *app) proveCommand() *cobra.Command {
 			"A proof is about the newest state, or about an earlier one with --at. If AT is a seq, the proof is\n" +
 			"about the state after that record. If AT is a time, a date (its end in UTC) or an age, it is about\n" +
 			"that instant by the log's own clock. A list or a count is proven as of the last commit at or before\n" +
-			"AT.",
+			"AT.\n\n" +
+			"Mail and chat programs damage a plain proof by wrapping its lines. With --armor, the proof is written\n" +
+			"as short lines of base64, which \"graven verify\" finds in a message even if they were wrapped,\n" +
+			"indented or quoted.",
 		Example: "  graven prove notes/today --out today.proof\n" +
+			"  graven prove notes/today --armor\n" +
 			"  graven prove --record 2 --out record.proof\n" +
 			"  graven prove --record 2 --op 0 --out op.proof\n" +
 			"  graven prove --record 2 --signed --out signed.proof\n" +
@@ -71,6 +77,9 @@ func (a *app) proveCommand() *cobra.Command {
 			}
 			if wanted != 1 {
 				return usage("expected exactly one of KEY, --record SEQ, --list PREFIX, --count PREFIX, --history KEY, --consistency OLDSIZE and --transition SEQ")
+			}
+			if err := refuseEmpty(cmd, "op"); err != nil {
+				return err
 			}
 			if (o.limit != 0 || o.reverse) && !f.Changed("list") {
 				return usage("--limit and --reverse require --list")
@@ -113,9 +122,14 @@ func (a *app) proveCommand() *cobra.Command {
 	f.BoolVar(&o.reverse, "reverse", false, "list in descending order, from the last key")
 	f.BoolVar(&o.compact, "compact", false, "omit runs of deleted keys from a list proof")
 	f.BoolVar(&o.cosigned, "cosigned", false, "include the cosignatures of the vault's ML-DSA-44 key (3.3 KB more) and of its witnesses")
+	armorFlag(cmd, &o.armor)
 	atFlag(cmd, &o.at)
 	rangeFlags(cmd, &o.from, &o.to)
 	return cmd
+}
+
+func armorFlag(cmd *cobra.Command, armor *bool) {
+	cmd.Flags().BoolVar(armor, "armor", false, "write the proof as base64 between BEGIN and END lines, which survives mail")
 }
 
 func (a *app) prove(cmd *cobra.Command, v ledger, w view, argv []string, o proveOptions) error {
@@ -154,20 +168,28 @@ func (a *app) prove(cmd *cobra.Command, v ledger, w view, argv []string, o prove
 	if showsAbsence(r.Claim()) {
 		a.talk("note: the key has no value, so this proof shows that it is absent")
 	}
+	if o.armor {
+		file = saved.Armor(file)
+	}
 	if o.out != "" {
 		if err := writeFile(cmd.Context(), o.out, bytesTo(file)); err != nil {
 			return err
 		}
 		a.talk("%s: %d bytes, for size %d; verify it with: %s", oneLine(o.out), len(file), size, verifyLine(r, o.out))
 	}
+	return a.printProof(file, r.Checkpoint(), o.out)
+}
+
+// printProof prints a proof, unless it was written to the file out.
+func (a *app) printProof(file []byte, c proof.Checkpoint, out string) (err error) {
 	if a.json() {
-		item := map[string]any{"size": size, "root": r.Checkpoint().Root.String(), "bytes": len(file)}
-		if o.out == "" {
+		item := map[string]any{"size": c.Size, "root": c.Root.String(), "bytes": len(file)}
+		if out == "" {
 			item["proof"] = string(file)
 		}
 		return a.print(item, nil)
 	}
-	if o.out == "" {
+	if out == "" {
 		_, err = a.out.Write(file)
 	}
 	return err

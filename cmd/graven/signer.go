@@ -18,6 +18,7 @@ import (
 
 	"graven"
 	"graven/local"
+	"graven/proof"
 	"graven/signer"
 )
 
@@ -69,7 +70,14 @@ func (a *app) signerCommand() *cobra.Command {
 		Example: "  graven checkpoint >now\n  graven signer accept --dir /var/lib/graven-signer now",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			note, err := readSmall(cmd.Context(), argv[0])
+			// Only the form is checked here. The signer has the keys that verify the signature.
+			note, err := readCheckpoint(cmd.Context(), a, argv[0], func(note []byte) ([]byte, error) {
+				n, err := proof.ParseNote(note)
+				if err == nil {
+					_, err = proof.ParseCheckpointText(n.Text)
+				}
+				return note, err
+			})
 			if err != nil {
 				return err
 			}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -59,18 +60,29 @@ func (t *ticket) id() (id [16]byte, err error) {
 // readTicket reads cluster.json of a folder.
 func readTicket(dir string) (*ticket, error) {
 	name := filepath.Join(dir, ticketFile)
-	b, err := os.ReadFile(name)
+	b, err := readListFile(name)
 	if err != nil {
 		return nil, err
 	}
 	t := &ticket{}
 	if err := json.Unmarshal(b, t); err != nil {
-		return nil, usage("%s: %w", name, err)
+		return nil, usage("%s: line %d: %w", name, lineOfJSONError(b, err), err)
 	}
 	if _, err := t.id(); err != nil {
 		return nil, usage("%s: %w", name, err)
 	}
 	return t, nil
+}
+
+// lineOfJSONError returns the line of text at which json.Unmarshal failed with err.
+func lineOfJSONError(text []byte, err error) int {
+	var offset int64 // just after the wrong byte
+	if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) {
+		offset = syntax.Offset
+	} else if mismatch := (*json.UnmarshalTypeError)(nil); errors.As(err, &mismatch) {
+		offset = mismatch.Offset
+	}
+	return bytes.Count(text[:max(offset-1, 0)], []byte("\n")) + 1
 }
 
 // authority signs the certificates of nodes.
@@ -82,8 +94,8 @@ func newAuthority(cluster [16]byte) (a authority, err error) {
 }
 
 func readAuthority(dir string) (a authority, err error) {
-	if a.cert, err = os.ReadFile(filepath.Join(dir, authorityCert)); err == nil {
-		a.key, err = os.ReadFile(filepath.Join(dir, authorityKey))
+	if a.cert, err = readListFile(filepath.Join(dir, authorityCert)); err == nil {
+		a.key, err = readListFile(filepath.Join(dir, authorityKey))
 	}
 	return a, err
 }

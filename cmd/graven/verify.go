@@ -34,6 +34,7 @@ func (a *app) verifyCommand() *cobra.Command {
 		Short: "Verify a proof, without a store or a network",
 		Long: "Verify the proof in FILE (- for standard input) with the log's verifier key. Get that key from a\n" +
 			"source that you trust, because the result depends on it. No store or network is needed.\n\n" +
+			"FILE may have been saved on Windows, or be a mail message with a proof from \"graven prove --armor\".\n\n" +
 			"The output starts with \"verified\" and then states what was proven and what was not. If the proof is\n" +
 			"invalid, the exit code is 1. Without --subject, a valid proof of anything in the log passes, so\n" +
 			"check the subject that is printed. SUBJECT is one of:\n\n" +
@@ -76,10 +77,11 @@ func (a *app) verifyCommand() *cobra.Command {
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			// A variable that was never set is not to switch a check off.
-			for _, name := range []string{"vkey", "cosigner", "policy", "subject", "value", "signer", "old", "handover"} {
-				if f := cmd.Flags().Lookup(name); f.Changed && f.Value.String() == "" {
-					return usage("--%s is empty", name)
-				}
+			if err := refuseEmpty(cmd, "vkey", "cosigner", "policy", "subject", "value", "signer", "old", "handover"); err != nil {
+				return err
+			}
+			if inputs := []string{argv[0], o.value, o.old, o.handover}; len(slices.DeleteFunc(inputs, func(s string) bool { return s != "-" })) > 1 {
+				return usage("only one of FILE, --value, --old and --handover can be - (standard input)")
 			}
 			return a.verify(cmd.Context(), argv[0], o)
 		},
@@ -111,19 +113,23 @@ func (a *app) verify(ctx context.Context, name string, o verifyOptions) error {
 	if err != nil {
 		return err
 	}
-	file, err := a.readProof(ctx, name)
+	var rows []byte
+	r, err := readProof(ctx, a, name, func(file []byte) (*proof.Result, error) {
+		v := t.verifier.AtLeast(o.minSize)
+		if !bytes.HasPrefix(file, []byte(proven.Magic)) {
+			return v.Verify(file)
+		}
+		rows = file
+		_, err := proven.Verify(v, file)
+		return nil, err
+	})
 	if err != nil {
 		return err
 	}
-	if bytes.HasSuffix(file, []byte("\n\n")) { // psql puts a line feed behind what it prints, and no proof ends with two
-		file = file[:len(file)-1]
+	if r == nil {
+		return a.verifyRows(name, rows, t, o)
 	}
-	if bytes.HasPrefix(file, []byte(proven.Magic)) {
-		return a.verifyRows(name, file, t, o)
-	}
-	r, err := t.verifier.AtLeast(o.minSize).Verify(file)
-	err = notAProofAdvice(err)
-	if err == nil && subject != "" {
+	if subject != "" {
 		err = checkSubject(r, subject)
 	}
 	if err == nil {
@@ -139,7 +145,7 @@ func (a *app) verify(ctx context.Context, name string, o verifyOptions) error {
 	}
 	if o.old != "" {
 		if err := a.checkOld(ctx, r, t.verifier, o.old); err != nil {
-			return fmt.Errorf("%s: %w", o.old, err)
+			return err
 		}
 	}
 	if o.value != "" {
@@ -156,15 +162,11 @@ func (a *app) verify(ctx context.Context, name string, o verifyOptions) error {
 
 // checkOld compares an older checkpoint with a proof of consistency.
 func (a *app) checkOld(ctx context.Context, r *proof.Result, v *proof.Verifier, name string) error {
-	note, err := a.readProof(ctx, name)
+	old, err := readCheckpoint(ctx, a, name, v.OpenKept)
 	if err != nil {
 		return err
 	}
-	old, err := v.OpenKept(note)
-	if err != nil {
-		return err
-	}
-	if err = r.CheckOld(old); errors.Is(err, proof.ErrProof) {
+	if err = inFile(name, r.CheckOld(old)); errors.Is(err, proof.ErrProof) {
 		// Stored audit reports tell readers and scripts to look for the first sentence.
 		return &advisedError{err, "The proof is sound, and the log has signed two histories. Keep both files: they are evidence for anyone who has the log's verifier key."}
 	}
@@ -337,49 +339,4 @@ func versionItem(v *proof.Version) map[string]any {
 		item["value"], item["size"] = v.Value.String(), v.Size
 	}
 	return item
-}
-
-// readVKey takes a key as it is, or from @FILE: the first line with a key of one of
-// the types, so that it may be what graven key prints, or else the first line.
-func (a *app) readVKey(ctx context.Context, s string, types ...byte) (string, error) {
-	name, isFile := strings.CutPrefix(s, "@")
-	if !isFile {
-		return s, missingAtSign(s)
-	}
-	f, err := openInput(ctx, name)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, 64<<10))
-	if err != nil {
-		return "", err
-	}
-	first := ""
-	for line := range strings.Lines(string(b)) {
-		line = strings.TrimSpace(line)
-		if k, err := proof.ParseVKey(line); err == nil && slices.Contains(types, k.Type()) {
-			return line, nil
-		}
-		if first == "" {
-			first = line
-		}
-	}
-	if first == "" {
-		return "", &advisedError{
-			usage("%s is empty, so it contains no verifier key", name),
-			"graven key prints a vault's verifier keys again. An actor's verifier key is the line that graven keygen printed.",
-		}
-	}
-	return first, nil
-}
-
-// readProof reads a proof file, as much of it as can be one.
-func (a *app) readProof(ctx context.Context, name string) ([]byte, error) {
-	f, err := a.input(ctx, []string{name}, 0)
-	if err != nil {
-		return nil, err
-	}
-	b, err := io.ReadAll(io.LimitReader(f, proof.MaxFile+1))
-	return b, errors.Join(err, f.Close())
 }

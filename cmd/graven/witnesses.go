@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/cosign"
+	"graven/proof"
 	"graven/record"
 )
 
@@ -50,7 +51,13 @@ func (a *app) witnessesCommand() *cobra.Command {
 			if most := record.MaxWait * time.Millisecond; wait != 0 && (wait < time.Millisecond || wait > most) {
 				return usage("--wait=%v: expected 1ms to %v", wait, most)
 			}
-			text, err := readPolicyText(cmd.Context(), argv[0])
+			if err := refuseEmpty(cmd, "propose"); err != nil {
+				return err
+			}
+			text, err := readPolicyAs(cmd.Context(), argv[0], func(text []byte) ([]byte, error) {
+				_, err := proof.ParseQuorum(text)
+				return text, err
+			})
 			if err != nil {
 				return err
 			}
@@ -66,6 +73,9 @@ func (a *app) witnessesCommand() *cobra.Command {
 		Short: "Remove all witnesses from the vault",
 		Args:  args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := refuseEmpty(cmd, "propose"); err != nil {
+				return err
+			}
 			return a.setWitnesses(cmd.Context(), cosign.Change{Policy: "quorum none\n"}, propose)
 		},
 	})
