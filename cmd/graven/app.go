@@ -39,6 +39,13 @@ type app struct {
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
 	a := &app{in: in, out: out, err: errOut, now: time.Now()}
 	root := a.root()
+	load := root.PersistentPreRunE
+	root.PersistentPreRunE = func(cmd *cobra.Command, argv []string) error {
+		if err := load(cmd, argv); err != nil {
+			return err
+		}
+		return a.checkCommandLine(cmd, args)
+	}
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
@@ -64,6 +71,7 @@ Graven's source or package documentation.
   AT         a point in the past: a record number (seq, that record included), a time
              (2026-11-21T12:00:00Z), a date (the end of that day in UTC) or an age (30m, 2h, 3d)
   -o json    prints one JSON value per line; records are printed as they are stored
+  -o csv     prints a listing for a spreadsheet
 
 Exit codes:
 
@@ -76,7 +84,7 @@ Exit codes:
 A setting is taken from its flag, else from its environment variable, else from a TOML file (see
 --config). The variables include GRAVEN_STORE, GRAVEN_VAULT, GRAVEN_OUTPUT, GRAVEN_ACTOR,
 GRAVEN_SIGN, GRAVEN_LOCK_WAIT, GRAVEN_PASSPHRASE_FILE, GRAVEN_SIGNER_SOCKET, GRAVEN_NO_COLOR and
-GRAVEN_CONFIG.
+GRAVEN_CONFIG. A flag that has no effect on a command is named in a note on standard error.
 
 With --server URL (or GRAVEN_SERVER), commands work on a vault of a running "graven serve" and
 verify its answers. Give the log's verifier key once with --log-key, and the access token with
@@ -206,6 +214,9 @@ func (a *app) withVault(ctx context.Context, readOnly bool, fn func(*graven.Vaul
 		}
 		for _, what := range st.Notes {
 			a.talk("note: %s", oneLine(what))
+		}
+		if err := a.checkRequiredKey(ctx, v); err != nil {
+			return err
 		}
 		return fn(v)
 	})

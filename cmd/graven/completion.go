@@ -14,7 +14,7 @@ const completeKeys = 200
 // addCompletions lets the shell complete keys, vaults and formats. Errors end
 // in no offer: the shell is no place to complain.
 func (a *app) addCompletions(root *cobra.Command) {
-	formats := cobra.FixedCompletions([]cobra.Completion{"text", "json"}, cobra.ShellCompDirectiveNoFileComp)
+	formats := cobra.FixedCompletions([]cobra.Completion{"text", "json", "csv"}, cobra.ShellCompDirectiveNoFileComp)
 	must(root.RegisterFlagCompletionFunc("output", formats))
 	must(root.RegisterFlagCompletionFunc("vault", func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		var names []string

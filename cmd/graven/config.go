@@ -56,6 +56,8 @@ type config struct {
 	TrustFirstKey bool `koanf:"trust-first-key"`
 	// VaultGiven is true if a flag, a variable or the settings file chose Vault.
 	VaultGiven bool `koanf:"-"`
+	// CheckLogKey is true if a local vault must have LogKey. As a setting, that is a server's key.
+	CheckLogKey bool `koanf:"-"`
 
 	Store    string        `koanf:"store"`
 	Vault    string        `koanf:"vault"`

@@ -137,6 +137,7 @@ func (a *app) versionCommand() *cobra.Command {
 			if a.conf.Output != "text" && !a.json() {
 				return usage("output %q: expected text or json", a.conf.Output)
 			}
+			a.noteUnusedFlags(cmd)
 			return nil
 		},
 		RunE: func(*cobra.Command, []string) error {

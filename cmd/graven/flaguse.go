@@ -1,0 +1,113 @@
+package main
+
+// This file knows which global flags each command uses, so that none is ignored in silence.
+//
+// A flag that has no effect gets a note on standard error. It is not an error, because scripts put
+// the same flags before every command. Variables and the settings file are meant for all commands, so
+// they get no note.
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// Groups of global flags, separated by spaces.
+const (
+	keyFlags    = " passphrase-file signer-socket"
+	storeFlags  = " store lock-wait" + keyFlags
+	loginFlags  = " token-file server-ca client-cert client-key"
+	callFlags   = loginFlags + " consistency read-for read-case"
+	trustFlags  = " log-key trust-first-key"
+	serverFlags = " server" + callFlags + trustFlags
+)
+
+// flagUse lists the global flags that some commands use. All use --config and --no-color.
+type flagUse struct {
+	commands string // separated by commas
+	always   string
+	local    string // only without --server
+	remote   string // only with --server
+}
+
+// flagUses has one row for every command that can be run; a test checks that.
+var flagUses = []flagUse{
+	{
+		"put, append, delete, apply, capture, import, sql",
+		"vault output", storeFlags + " actor sign", serverFlags,
+	},
+	{"grant, grant revoke", "vault output", storeFlags + " actor", serverFlags},
+	{"log", "vault output actor", storeFlags, serverFlags},
+	{
+		"get, list, history, diff, find, show, export, prove, reads, status, key, checkpoint, grant list, " +
+			"snapshot, snapshot list, snapshot make, snapshot drop",
+		"vault output", storeFlags, serverFlags,
+	},
+	{"key rotate, witnesses, witnesses set, witnesses clear", "vault output", storeFlags, "server" + callFlags},
+	{"vault, vault list, vault create", "output", storeFlags, "server" + callFlags},
+	{
+		"init, check, rebuild, backup, adopt, snapshot verify, policy, policy show, policy set, key encrypt, key decrypt, " +
+			"authority, authority show, authority propose, authority apply",
+		"vault output" + storeFlags, "", "",
+	},
+	{"key handover", "vault" + storeFlags, "", ""},
+	{"restore", "vault output store lock-wait", "", ""},
+	{"repair", "vault output" + storeFlags + callFlags, "", ""},
+	{"sync", "vault output lock-wait" + callFlags, "", ""},
+	{"audit", "output read-for read-case" + loginFlags + trustFlags, "", ""},
+	{"serve, cluster recover", "output" + storeFlags, "", ""},
+	{"witness, signer, signer accept", "output passphrase-file", "", ""},
+	{"mirror", "output passphrase-file token-file", "", ""},
+	{
+		"cluster, cluster status, cluster members, cluster add, cluster address, cluster remove, cluster transfer, " +
+			"cluster move-vault, cluster residency",
+		"output server" + callFlags, "", "",
+	},
+	{"cluster policy", "output" + serverFlags, "", ""},
+	{"authority sign", "output sign", "", ""},
+	{"verify, keygen, cluster new, version", "output", "", ""},
+	{"demo, man, completion bash, completion fish, completion powershell, completion zsh", "", "", ""},
+}
+
+// commandName is cmd's path without the program's name.
+func commandName(cmd *cobra.Command) string {
+	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+}
+
+func flagUseOf(cmd *cobra.Command) (flagUse, bool) {
+	for _, use := range flagUses {
+		if slices.Contains(strings.Split(use.commands, ", "), commandName(cmd)) {
+			return use, true
+		}
+	}
+	return flagUse{}, false
+}
+
+func listsFlag(list, name string) bool { return slices.Contains(strings.Fields(list), name) }
+
+// noteUnusedFlags names the global flags on the command line that cmd will not use.
+func (a *app) noteUnusedFlags(cmd *cobra.Command) {
+	use, known := flagUseOf(cmd)
+	if !known { // help, or the shell asking for completions
+		return
+	}
+	remote := a.conf.Server != ""
+	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
+		global := cmd.Root().PersistentFlags().Lookup(f.Name) == f
+		switch value := f.Value.String(); {
+		case !global, !f.Changed, value == "", f.Name == "output" && value == "text":
+		case listsFlag(use.always+" config no-color", f.Name):
+		case listsFlag(use.local, f.Name) && !remote, listsFlag(use.remote, f.Name) && remote:
+		case f.Name == "log-key" && !remote && listsFlag(use.remote, f.Name):
+			a.conf.CheckLogKey = true
+		case listsFlag(use.local, f.Name):
+			a.talk("note: --%s has no effect with --server", f.Name)
+		case listsFlag(use.remote, f.Name):
+			a.talk("note: --%s has no effect without --server; using the store in %s", f.Name, oneLine(a.conf.Store))
+		default:
+			a.talk("note: --%s has no effect on %s", f.Name, cmd.CommandPath())
+		}
+	})
+}

@@ -1,0 +1,81 @@
+package main
+
+// This file finds values that the parser would drop in silence: an empty flag, all but the last of a
+// repeated flag, and a misspelled variable.
+
+import (
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+const (
+	// guardFlags ask for a check. Dropping one would report success for a check that never ran.
+	guardFlags = "if-seq id vkey log-key cosigner signer policy subject value old handover min-size newest"
+	// emptyFlags give the empty string a meaning: no restriction, or none instead of a setting.
+	emptyFlags = "prefix list count type actor sign server token-file server-ca client-cert client-key log-key " +
+		"read-for read-case passphrase-file signer-socket config"
+)
+
+// checkCommandLine refuses or names every part of the command line that cmd will not use.
+func (a *app) checkCommandLine(cmd *cobra.Command, words []string) error {
+	if _, known := flagUseOf(cmd); !known {
+		return nil
+	}
+	// The parser has kept only the last value of each flag, so this parses again without storing any.
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.AddFlagSet(cmd.Flags())
+	last := map[string]string{}
+	err := flags.ParseAll(words, func(f *pflag.Flag, value string) error {
+		if _, isList := f.Value.(pflag.SliceValue); isList {
+			return nil
+		}
+		earlier, repeated := last[f.Name]
+		last[f.Name] = value
+		switch {
+		case !repeated || earlier == value || earlier == "":
+		case listsFlag(guardFlags, f.Name):
+			return usage("--%s was given twice, as %q and %q; it takes one value", f.Name, shortened(earlier), shortened(value))
+		default:
+			a.talk("note: --%s was given more than once; %q replaces %q", f.Name, shortened(value), shortened(earlier))
+		}
+		return nil
+	})
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		switch value, given := last[f.Name]; {
+		case err != nil, !given, value != "", listsFlag(emptyFlags, f.Name):
+		case listsFlag(guardFlags, f.Name):
+			err = usage("--%s is empty; is a shell variable not set?", f.Name)
+		default:
+			a.talk("note: --%s is empty; is a shell variable not set?", f.Name)
+		}
+	})
+	if err == nil {
+		a.noteUnusedFlags(cmd)
+		a.noteUnusedVariables()
+	}
+	return err
+}
+
+// noteUnusedVariables names environment variables that look like settings but are not read. Other
+// names that begin with GRAVEN_ may belong to the user's own scripts.
+func (a *app) noteUnusedVariables() {
+	known := append([]string{"token", "config"}, settings...)
+	for _, entry := range os.Environ() {
+		variable, value, _ := strings.Cut(entry, "=")
+		suffix, ours := strings.CutPrefix(variable, "GRAVEN_")
+		name := strings.ReplaceAll(strings.ToLower(suffix), "_", "-")
+		if !ours || value == "" || slices.Contains(known, name) {
+			continue
+		}
+		similar := slices.IndexFunc(known, func(s string) bool { return len(name) < 64 && editDistance(name, s) == 1 })
+		if name == "trust-first-key" {
+			a.talk("note: %s is not read; pass --trust-first-key once instead", variable)
+		} else if similar >= 0 {
+			a.talk("note: %s is not a setting; did you mean GRAVEN_%s?", oneLine(variable), strings.ReplaceAll(strings.ToUpper(known[similar]), "-", "_"))
+		}
+	}
+}
