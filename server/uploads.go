@@ -6,19 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
-
-	"connectrpc.com/connect"
 
 	"graven"
 )
 
 // uploads are values on their way in that can go on after the line was cut: tus 1.0
-// (https://tus.io/protocols/resumable-upload) with the extensions creation and termination.
+// (https://tus.io/protocols/resumable-upload), whose requests uploadshttp.go handles.
 // What has arrived is in the vault's folder already; which uploads there are is in memory, so
 // they end with the server.
 type uploads struct {
@@ -27,14 +22,20 @@ type uploads struct {
 	idle   time.Duration // uploadIdle, and less in tests
 	sweep  *time.Timer   // runs as long as there are any
 	closed bool
+	deltas deltaTransfers
 }
 
 const (
-	tusVersion = "1.0.0"
 	// maxUploads is how many there may be at a time; each takes up to a chunk of memory.
 	maxUploads = 64
 	// maxOwn is how many of them a caller may have, so that he leaves some to others.
 	maxOwn = 32
+	// maxFinished and maxOwnFinished limit the finished uploads that wait for a transaction. A large
+	// value is on disk by then, so one transaction can have many.
+	maxFinished, maxOwnFinished = 4096, 1024
+	// maxFinishedMemory limits the bytes of finished values that are small enough to stay in memory.
+	// One caller may use half of it.
+	maxFinishedMemory = 128 << 20
 	// uploadIdle is how long one waits for its next byte, or for the transaction that wants it.
 	uploadIdle = time.Hour
 )
@@ -45,6 +46,11 @@ type upload struct {
 	owner  caller
 	length int64
 	to     *io.PipeWriter
+	idle   time.Duration // how long it is kept after its last byte
+
+	metadata string // Upload-Metadata, as the client sent it
+	request  []byte // the buffer of an uploaded request body; nil for a value
+	release  func() // returns the memory that was reserved for request; may be called twice
 
 	sending sync.Mutex    // held by the request that sends
 	staged  chan struct{} // closed when content and err are there
@@ -57,80 +63,32 @@ type upload struct {
 	used   bool // a durable transaction has the value; it stays for who sends that again
 }
 
-// uploader is a vault into which the caller may send values. The keys are held against his
-// prefix when they are written.
-func (s *Server) uploader(r *http.Request) (*graven.Vault, caller, error) {
-	if v := r.Header.Get("Tus-Resumable"); v != "" && v != tusVersion {
-		return nil, caller{}, fmt.Errorf("%w: Tus-Resumable %q: expected %s", graven.ErrConflict, v, tusVersion)
-	}
-	d, err := s.desk(r.Context(), r.PathValue("vault"))
-	if err != nil {
-		return nil, caller{}, err
-	}
-	v, err := d.vault(write, []byte(d.grant.Prefix))
-	return v, d.who, err
-}
-
-func (s *Server) createUpload(w http.ResponseWriter, r *http.Request) {
-	v, who, err := s.uploader(r)
-	if err != nil {
-		fail(w, err)
-		return
-	}
-	said := strings.Join(r.Header["Upload-Length"], ", ")
-	length, err := strconv.ParseInt(said, 10, 64)
-	if err != nil || length < 0 || strconv.FormatInt(length, 10) != said {
-		fail(w, invalid("Upload-Length %q: expected the length of the value in bytes", said))
-		return
-	}
-	if n, _ := r.Body.Read(make([]byte, 1)); n > 0 {
-		fail(w, invalid("this request must have no body: send the value afterwards with PATCH"))
-		return
-	}
-	id, err := s.uploads.begin(v, who, length, s.now())
-	if err != nil {
-		fail(w, err)
-		return
-	}
-	w.Header().Set("Tus-Resumable", tusVersion)
-	w.Header().Set("Location", "/uploads/"+r.PathValue("vault")+"/"+id)
-	w.WriteHeader(http.StatusCreated)
-}
-
-// begin begins an upload.
-func (u *uploads) begin(v *graven.Vault, owner caller, length int64, now time.Time) (id string, err error) {
+// begin registers up, whose description the caller has filled in, and starts to store its bytes.
+func (u *uploads) begin(up *upload, now time.Time) (id string, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.closed {
 		return "", errEnding
 	}
 	u.forgetIdle(now)
-	own, first, since := 0, "", now
-	for id, up := range u.list {
-		up.mu.Lock()
-		last, used := up.last, up.used
-		up.mu.Unlock()
-		switch {
-		case used && !last.After(since):
-			first, since = id, last
-		case !used && up.owner == owner:
-			own++
-		}
-	}
-	if len(u.list) >= maxUploads && first != "" {
-		u.forget(first)
-	}
-	if len(u.list) >= maxUploads || own >= maxOwn {
-		return "", fmt.Errorf("%w: %d uploads are in progress, %d of them yours", graven.ErrBusy, len(u.list), own)
+	if err := u.makeRoom(up.owner); err != nil {
+		return "", err
 	}
 	from, to := io.Pipe()
-	up := &upload{vault: v, owner: owner, length: length, to: to, staged: make(chan struct{}), last: now}
+	up.to, up.staged, up.last, up.idle = to, make(chan struct{}), now, u.idle
+	if up.request != nil {
+		up.idle = min(u.idle, requestIdle)
+	}
 	go func() {
 		defer close(up.staged)
-		up.content, up.err = v.Stage(context.Background(), from)   // until the pipe ends
+		if up.request != nil {
+			_, up.err = io.ReadFull(from, up.request)
+		} else {
+			up.content, up.err = up.vault.Stage(context.Background(), from) // until the pipe ends
+		}
 		from.CloseWithError(errors.Join(up.err, io.ErrClosedPipe)) // whoever still sends hears why
 	}()
-	if length == 0 {
+	if up.length == 0 {
 		to.Close()
 	}
 	id = rand.Text()
@@ -139,16 +97,69 @@ func (u *uploads) begin(v *graven.Vault, owner caller, length int64, now time.Ti
 	}
 	u.list[id] = up
 	if u.sweep == nil {
-		u.sweep = time.AfterFunc(u.idle, u.sweepIdle)
+		u.sweep = time.AfterFunc(u.sweepInterval(), u.sweepIdle)
 	}
 	return id, nil
+}
+
+func (u *uploads) sweepInterval() time.Duration { return min(u.idle/4, time.Minute) }
+
+// uploadUsage is what a set of uploads counts against the limits.
+type uploadUsage struct {
+	active, finished int
+	memory           int64 // bytes of finished values
+}
+
+func (t *uploadUsage) add(up *upload) {
+	select {
+	case <-up.staged:
+		t.finished++
+		if up.content.Chunks() == nil {
+			t.memory += int64(up.content.Size())
+		}
+	default:
+		t.active++
+	}
+}
+
+// makeRoom refuses a new upload for owner if a limit is reached. Uploads that a transaction has used
+// do not count. They are kept only for a repeated commit, and the oldest gives way.
+func (u *uploads) makeRoom(owner caller) error {
+	var all, own, used uploadUsage
+	var oldest string
+	var since time.Time
+	for id, up := range u.list {
+		up.mu.Lock()
+		last, isUsed := up.last, up.used
+		up.mu.Unlock()
+		if isUsed {
+			if used.add(up); oldest == "" || last.Before(since) {
+				oldest, since = id, last
+			}
+			continue
+		}
+		if all.add(up); up.owner == owner {
+			own.add(up)
+		}
+	}
+	if used.finished >= maxUploads {
+		u.forget(oldest)
+	}
+	switch {
+	case all.active >= maxUploads || own.active >= maxOwn:
+		return fmt.Errorf("%w: %d uploads are in progress, %d of them yours", graven.ErrBusy, all.active, own.active)
+	case all.finished >= maxFinished || own.finished >= maxOwnFinished || all.memory >= maxFinishedMemory || own.memory >= maxFinishedMemory/2:
+		return fmt.Errorf("%w: %d finished uploads are waiting for a transaction, %d of them yours; commit or delete some, or put fewer large values in one transaction",
+			graven.ErrBusy, all.finished, own.finished)
+	}
+	return nil
 }
 
 // forgetIdle ends the uploads that nobody goes on with.
 func (u *uploads) forgetIdle(now time.Time) {
 	for id, up := range u.list {
 		up.mu.Lock()
-		idle := now.Sub(up.last) >= u.idle
+		idle := now.Sub(up.last) >= up.idle
 		up.mu.Unlock()
 		if idle {
 			u.forget(id)
@@ -162,7 +173,7 @@ func (u *uploads) sweepIdle() {
 	defer u.mu.Unlock()
 	u.forgetIdle(time.Now())
 	if u.sweep = nil; len(u.list) > 0 {
-		u.sweep = time.AfterFunc(u.idle/4, u.sweepIdle)
+		u.sweep = time.AfterFunc(u.sweepInterval(), u.sweepIdle)
 	}
 }
 
@@ -176,6 +187,7 @@ func (u *uploads) forget(id string) {
 }
 
 func (u *uploads) close() {
+	u.deltas.close()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.closed = true
@@ -191,7 +203,9 @@ func (u *uploads) close() {
 // discard ends an upload. A value that a transaction has taken stays.
 func (up *upload) discard() {
 	up.to.CloseWithError(errEnded)
-	if <-up.staged; up.err == nil {
+	if <-up.staged; up.request != nil {
+		up.release()
+	} else if up.err == nil {
 		up.content.Discard()
 	}
 }
@@ -207,8 +221,17 @@ func (u *uploads) find(v *graven.Vault, who caller, id string) (*upload, error) 
 	return up, nil
 }
 
-// whole finds an upload of a caller that is all there.
+// whole finds a value of a caller that is all there.
 func (u *uploads) whole(ctx context.Context, v *graven.Vault, who caller, id string) (*upload, error) {
+	up, err := u.finished(ctx, v, who, id)
+	if err == nil && up.request != nil {
+		return nil, invalid("upload %q holds a request body, not a value; upload the value without the header %s", id, uploadKindHeader)
+	}
+	return up, err
+}
+
+// finished finds an upload of either kind whose last byte has arrived.
+func (u *uploads) finished(ctx context.Context, v *graven.Vault, who caller, id string) (*upload, error) {
 	up, err := u.find(v, who, id)
 	if err != nil {
 		return nil, err
@@ -247,67 +270,19 @@ func (up *upload) Write(b []byte) (int, error) {
 	return n, err
 }
 
-func (s *Server) asksForUpload(w http.ResponseWriter, r *http.Request) *upload {
-	v, who, err := s.uploader(r) // what he might do when he began may be over
-	var up *upload
-	if err == nil {
-		up, err = s.uploads.find(v, who, r.PathValue("id"))
-	}
-	if err != nil {
-		fail(w, err)
-		return nil
-	}
-	w.Header().Set("Tus-Resumable", tusVersion)
-	return up
+// expires is when the upload is forgotten unless more bytes arrive.
+func (up *upload) expires() time.Time {
+	up.mu.Lock()
+	defer up.mu.Unlock()
+	return up.last.Add(up.idle)
 }
 
-// sayChunks names the list of chunks of a value that is all there. The digest of a request has
-// it, so who verifies that needs it.
-func (up *upload) sayChunks(w http.ResponseWriter) {
-	if up.at() < up.length {
-		return
-	}
-	if <-up.staged; up.err == nil && up.content.Chunks() != nil {
-		w.Header().Set("Graven-Chunks", up.content.Chunks().String())
-	}
-}
-
-func (s *Server) headUpload(w http.ResponseWriter, r *http.Request) {
-	if up := s.asksForUpload(w, r); up != nil {
-		up.sayChunks(w)
-		w.Header().Set("Cache-Control", "no-store")
-		w.Header().Set("Upload-Length", strconv.FormatInt(up.length, 10))
-		w.Header().Set("Upload-Offset", strconv.FormatInt(up.at(), 10))
-	}
-}
-
-func (s *Server) deleteUpload(w http.ResponseWriter, r *http.Request) {
-	up := s.asksForUpload(w, r)
-	if up == nil {
-		return
-	}
-	s.uploads.mu.Lock()
-	delete(s.uploads.list, r.PathValue("id"))
-	s.uploads.mu.Unlock()
-	up.discard()
-	w.WriteHeader(http.StatusNoContent)
-}
-
-func (s *Server) patchUpload(w http.ResponseWriter, r *http.Request) {
-	up := s.asksForUpload(w, r)
-	if up == nil {
-		return
-	}
-	up.sending.Lock() // a line that was cut may not have ended here yet
-	defer up.sending.Unlock()
+// receive appends body to the upload. The caller holds up.sending. Bytes that arrived before an error
+// are kept.
+func (up *upload) receive(body io.Reader) error {
+	_, err := io.Copy(up, io.LimitReader(body, up.length-up.at()))
 	at := up.at()
-	if from := r.Header.Get("Upload-Offset"); from != strconv.FormatInt(at, 10) {
-		w.Header().Set("Upload-Offset", strconv.FormatInt(at, 10))
-		refuse(w, http.StatusConflict, connect.CodeFailedPrecondition, fmt.Errorf("Upload-Offset %q: %d bytes have arrived", from, at))
-		return
-	}
-	_, err := io.Copy(up, io.LimitReader(r.Body, up.length-at))
-	if at = up.at(); at == up.length {
+	if at == up.length {
 		up.to.Close()
 	}
 	if at == up.length || errors.Is(err, io.ErrClosedPipe) { // nobody takes more
@@ -315,15 +290,17 @@ func (s *Server) patchUpload(w http.ResponseWriter, r *http.Request) {
 		err = up.err
 	}
 	if err == nil {
-		if n, _ := r.Body.Read(make([]byte, 1)); n > 0 {
+		if n, _ := body.Read(make([]byte, 1)); n > 0 {
 			err = invalid("the body is longer than Upload-Length, %d bytes; the excess was ignored", up.length)
 		}
 	}
-	if err != nil {
-		fail(w, cutOff(err))
-		return
-	}
-	up.sayChunks(w)
-	w.Header().Set("Upload-Offset", strconv.FormatInt(up.at(), 10))
-	w.WriteHeader(http.StatusNoContent)
+	return cutOff(err)
+}
+
+// remove ends an upload at its owner's request.
+func (u *uploads) remove(id string, up *upload) {
+	u.mu.Lock()
+	delete(u.list, id)
+	u.mu.Unlock()
+	up.discard()
 }

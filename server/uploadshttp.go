@@ -1,17 +1,34 @@
 package server
 
 import (
+	"errors"
+	"fmt"
+	"io"
 	"net/http"
+	"strconv"
 	"strings"
+
+	"connectrpc.com/connect"
+
+	"graven"
+	"graven/internal/proxy"
 )
 
-// overrideHeader carries the method of a tus client that cannot send PATCH or DELETE.
-const overrideHeader = "X-Http-Method-Override"
+// The requests of tus 1.0.0, https://tus.io/protocols/resumable-upload.
+const (
+	tusVersion    = "1.0.0"
+	tusExtensions = "creation,creation-with-upload,expiration,checksum,termination"
+	// tusType is the media type of a body that holds bytes of an upload.
+	tusType = "application/offset+octet-stream"
+	// overrideHeader carries the method of a tus client that cannot send PATCH or DELETE.
+	overrideHeader = "X-Http-Method-Override"
+)
 
 // tusRequest prepares a request to /uploads/ before it is routed or authenticated. It returns the
 // request to route, which has the method that X-HTTP-Method-Override names.
 func tusRequest(w http.ResponseWriter, r *http.Request) *http.Request {
 	w.Header().Set("Tus-Resumable", tusVersion)
+	w.Header().Set("Tus-Version", tusVersion) // required with OPTIONS and 412, and harmless elsewhere
 	if r.Header[overrideHeader] == nil {
 		return r
 	}
@@ -22,7 +39,232 @@ func tusRequest(w http.ResponseWriter, r *http.Request) *http.Request {
 
 // optionsUpload tells a tus client what the server supports. It requires no credential.
 func (s *Server) optionsUpload(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Tus-Version", tusVersion)
-	w.Header().Set("Tus-Extension", "creation,termination")
+	w.Header().Set("Tus-Extension", tusExtensions)
+	w.Header().Set("Tus-Checksum-Algorithm", checksumNames)
 	w.WriteHeader(http.StatusNoContent)
+}
+
+// statusError is an invalid request for which tus requires a particular HTTP status.
+type statusError struct {
+	status int
+	error
+}
+
+// failUpload answers a request to /uploads/ with an error.
+func failUpload(w http.ResponseWriter, err error) {
+	e, ok := errors.AsType[*statusError](err)
+	switch {
+	case !ok:
+		fail(w, err)
+	case e.status == http.StatusConflict:
+		refuse(w, e.status, connect.CodeFailedPrecondition, err)
+	default:
+		refuse(w, e.status, connect.CodeInvalidArgument, err)
+	}
+}
+
+// uploader is a vault into which the caller may send values. The keys are held against his
+// prefix when they are written.
+//
+// A request without Tus-Resumable counts as version 1.0.0, because Graven 0.1.0 omits the header in
+// HEAD and DELETE.
+func (s *Server) uploader(r *http.Request) (*graven.Vault, caller, error) {
+	if v, given := headerValue(r, "Tus-Resumable"); given && v != tusVersion {
+		return nil, caller{}, fmt.Errorf("%w: Tus-Resumable %.40q: expected %s", graven.ErrConflict, v, tusVersion)
+	}
+	d, err := s.desk(r.Context(), r.PathValue("vault"))
+	if err != nil {
+		return nil, caller{}, err
+	}
+	v, err := d.vault(write, []byte(d.grant.Prefix))
+	return v, d.who, err
+}
+
+func (s *Server) createUpload(w http.ResponseWriter, r *http.Request) {
+	up, first, err := s.describeUpload(r)
+	if err != nil {
+		failUpload(w, err)
+		return
+	}
+	id, err := s.uploads.begin(up, s.now())
+	if err != nil {
+		up.release()
+		failUpload(w, err)
+		return
+	}
+	if err := up.receive(first); err != nil { // no other request knows the id yet
+		s.uploads.remove(id, up) // and none will, because an error has no Location
+		failUpload(w, err)
+		return
+	}
+	w.Header().Set("Location", s.uploadLocation(r, id))
+	up.sayProgress(w)
+	w.WriteHeader(http.StatusCreated)
+}
+
+// describeUpload checks a creation request. It returns the upload to begin, and its first bytes.
+func (s *Server) describeUpload(r *http.Request) (up *upload, first io.Reader, err error) {
+	up = &upload{release: func() {}}
+	if up.vault, up.owner, err = s.uploader(r); err != nil {
+		return nil, nil, err
+	}
+	if err := checkUploadHeaders(r); err != nil {
+		return nil, nil, err
+	}
+	if up.length, err = byteCount(r, "Upload-Length"); err != nil {
+		return nil, nil, err
+	}
+	if offset, given := headerValue(r, "Upload-Offset"); given && offset != "0" {
+		return nil, nil, invalid("Upload-Offset %.40q: a new upload starts at 0", offset)
+	}
+	if up.metadata, err = uploadMetadata(r); err != nil {
+		return nil, nil, err
+	}
+	if hasTusType(r) {
+		first, err = checkedPart(r, r.Body)
+	} else if n, _ := r.Body.Read(make([]byte, 1)); n > 0 {
+		err = invalid("a body in this request requires Content-Type: %s; or send the value afterwards with PATCH", tusType)
+	} else {
+		first, err = checkedPart(r, http.NoBody)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return up, first, s.reserveRequest(r, up)
+}
+
+// uploadLocation is the Location of a new upload.
+//
+// Behind a proxy it is relative, so that it resolves under a path prefix that the server cannot see.
+// Graven 0.1.0 instead appends it to the server's URL and requires it to begin with /uploads/. That
+// client is recognized by Go's default User-Agent. The tenant gateway rewrites the location itself.
+func (s *Server) uploadLocation(r *http.Request, id string) string {
+	location := "/uploads/" + r.PathValue("vault") + "/" + id
+	oldClient := strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header["Upload-Metadata"] == nil
+	if !proxy.Forwarded(r) || oldClient || s.opts.Gateway != "" {
+		return location
+	}
+	return proxy.Relative(r.URL.EscapedPath(), location)
+}
+
+// asksForUpload finds the upload that a request names, and checks the headers that describe it.
+func (s *Server) asksForUpload(r *http.Request) (*upload, error) {
+	v, who, err := s.uploader(r) // what he might do when he began may be over
+	if err != nil {
+		return nil, err
+	}
+	up, err := s.uploads.find(v, who, r.PathValue("id"))
+	if err != nil {
+		return nil, err
+	}
+	if length, given := headerValue(r, "Upload-Length"); given && length != strconv.FormatInt(up.length, 10) {
+		return nil, invalid("Upload-Length %.40q: the upload has %d bytes, and its length cannot change", length, up.length)
+	}
+	if metadata, given := headerValue(r, "Upload-Metadata"); given && metadata != up.metadata {
+		return nil, invalid("Upload-Metadata differs from the metadata that the upload was created with, which cannot change")
+	}
+	return up, checkUploadHeaders(r)
+}
+
+// checkOffset refuses a request whose Upload-Offset is not the upload's. Only PATCH must have one.
+func (up *upload) checkOffset(w http.ResponseWriter, r *http.Request) error {
+	text, given := headerValue(r, "Upload-Offset")
+	if !given && r.Method != http.MethodPatch {
+		return nil
+	}
+	offset, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || strconv.FormatInt(offset, 10) != text {
+		return invalid("Upload-Offset %.40q: expected the number of bytes that have arrived, which is %d", text, up.at())
+	}
+	if at := up.at(); offset != at {
+		w.Header().Set("Upload-Offset", strconv.FormatInt(at, 10))
+		return &statusError{http.StatusConflict, fmt.Errorf("Upload-Offset %q: %d bytes have arrived", text, at)}
+	}
+	return nil
+}
+
+// sayProgress sets the headers that tell how far an upload is. For a finished value they name its list
+// of chunks, which a client needs to verify the digest of its transaction.
+func (up *upload) sayProgress(w http.ResponseWriter) {
+	h, at := w.Header(), up.at()
+	h.Set("Upload-Offset", strconv.FormatInt(at, 10))
+	h.Set("Upload-Expires", up.expires().UTC().Format(http.TimeFormat))
+	if up.request != nil {
+		h.Set(uploadKindHeader, uploadKindRequest)
+	}
+	if at < up.length {
+		return
+	}
+	if <-up.staged; up.err == nil && up.content.Chunks() != nil {
+		h.Set("Graven-Chunks", up.content.Chunks().String())
+	}
+}
+
+func (s *Server) headUpload(w http.ResponseWriter, r *http.Request) {
+	w = uncached{w}
+	up, err := s.asksForUpload(r)
+	if err == nil {
+		err = up.checkOffset(w, r)
+	}
+	if err != nil {
+		failUpload(w, err)
+		return
+	}
+	up.sayProgress(w)
+	w.Header().Set("Upload-Length", strconv.FormatInt(up.length, 10))
+	if up.metadata != "" {
+		w.Header().Set("Upload-Metadata", up.metadata)
+	}
+	w.WriteHeader(http.StatusOK)
+}
+
+// uncached forbids caching of every response to HEAD, errors included: a cache may keep a 404.
+type uncached struct{ http.ResponseWriter }
+
+func (w uncached) WriteHeader(status int) {
+	w.Header().Set("Cache-Control", "no-store")
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (s *Server) deleteUpload(w http.ResponseWriter, r *http.Request) {
+	up, err := s.asksForUpload(r)
+	if err == nil {
+		err = up.checkOffset(w, r)
+	}
+	if err != nil {
+		failUpload(w, err)
+		return
+	}
+	s.uploads.remove(r.PathValue("id"), up)
+	w.WriteHeader(http.StatusNoContent)
+}
+
+func (s *Server) patchUpload(w http.ResponseWriter, r *http.Request) {
+	up, err := s.asksForUpload(r)
+	if err == nil {
+		err = up.patch(w, r)
+	}
+	if err != nil {
+		failUpload(w, err)
+		return
+	}
+	up.sayProgress(w)
+	w.WriteHeader(http.StatusNoContent)
+}
+
+func (up *upload) patch(w http.ResponseWriter, r *http.Request) error {
+	// A caller that sends neither header is a plain HTTP client, which Graven 0.1.0 accepted.
+	if plain := r.Header["Tus-Resumable"] == nil && r.Header["Content-Type"] == nil; !plain && !hasTusType(r) {
+		return &statusError{http.StatusUnsupportedMediaType, invalid("Content-Type %.80q: expected %s", r.Header.Get("Content-Type"), tusType)}
+	}
+	up.sending.Lock() // a line that was cut may not have ended here yet
+	defer up.sending.Unlock()
+	if err := up.checkOffset(w, r); err != nil {
+		return err
+	}
+	part, err := checkedPart(r, r.Body)
+	if err != nil {
+		return err
+	}
+	return up.receive(part)
 }

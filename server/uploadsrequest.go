@@ -1,0 +1,86 @@
+package server
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A transaction can be larger than a proxy allows for one request. The client then uploads the body of
+// its Commit request in parts, and sends the request itself with an empty body and the upload's name.
+const (
+	// uploadKindHeader, with the value uploadKindRequest, creates an upload that holds a request body.
+	// The server repeats it in its responses, which tells the client that it was understood.
+	uploadKindHeader, uploadKindRequest = "Graven-Upload", "request"
+	// uploadedBodyHeader names such an upload as VAULT/ID.
+	uploadedBodyHeader = "Graven-Body"
+	// requestIdle is how long such an upload is kept after its last byte. It is short because the
+	// upload occupies the caller's share of memory.
+	requestIdle = 5 * time.Minute
+)
+
+// reserveRequest allocates up.request if r creates an upload for a request body. The buffer counts as
+// memory of the caller until up.release is called.
+func (s *Server) reserveRequest(r *http.Request, up *upload) error {
+	kind, given := headerValue(r, uploadKindHeader)
+	switch {
+	case !given:
+		return nil
+	case kind != uploadKindRequest:
+		return invalid("%s %.40q: expected %q, or no such header to upload a value", uploadKindHeader, kind, uploadKindRequest)
+	case up.length > maxRequest:
+		return &statusError{http.StatusRequestEntityTooLarge, invalid("the request has %d bytes, but the limit is %d; split the transaction", up.length, maxRequest)}
+	}
+	if err := s.hold(up.owner, up.length); err != nil {
+		return err
+	}
+	up.request = make([]byte, up.length)
+	up.release = sync.OnceFunc(func() { s.charge(up.owner, -up.length) })
+	return nil
+}
+
+// withUploadedBody replaces the body of a request that has the header Graven-Body. It runs inside
+// [Server.admit], so the limits on a body apply to the replacement. The upload stays, so that the
+// client can repeat the request.
+func (s *Server) withUploadedBody(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if name, given := headerValue(r, uploadedBodyHeader); given {
+			body, err := s.uploadedBody(r, name)
+			if err != nil {
+				refuseAs(w, r, err)
+				return
+			}
+			bodyOf(r.Context()).ReadCloser, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func (s *Server) uploadedBody(r *http.Request, name string) ([]byte, error) {
+	vault, id, ok := strings.Cut(name, "/")
+	if !ok {
+		return nil, invalid("%s %.120q: expected VAULT/UPLOAD", uploadedBodyHeader, name)
+	}
+	if n, _ := io.ReadFull(r.Body, make([]byte, 1)); n > 0 {
+		return nil, invalid("a request with %s must have an empty body", uploadedBodyHeader)
+	}
+	d, err := s.desk(r.Context(), vault)
+	if err != nil {
+		return nil, err
+	}
+	v, err := d.may(write, []byte(d.grant.Prefix))
+	if err != nil {
+		return nil, err
+	}
+	up, err := s.uploads.finished(r.Context(), v, d.who, id)
+	if err != nil {
+		return nil, err
+	}
+	if up.request == nil {
+		return nil, invalid("upload %q holds a value; create the upload with %s: %s", id, uploadKindHeader, uploadKindRequest)
+	}
+	return up.request, nil
+}
