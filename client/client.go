@@ -49,6 +49,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/proxy"
 	"graven/proof"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -64,7 +65,7 @@ var (
 
 // Options of a Client.
 type Options struct {
-	URL   string // of the server
+	URL   string // of the server, with the path prefix of a proxy or a tenant if there is one
 	Vault string
 	// VKey is the log's verifier key, from somebody who is trusted. If the log has another one by
 	// now, the server must show that it followed this one.
@@ -156,12 +157,16 @@ type line struct {
 	http       *http.Client
 	url, token string
 	patience   time.Duration
+	limit      *bodyLimit
 }
 
 func (o *Options) dial() (line, error) {
 	u, err := url.Parse(o.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return line{}, fmt.Errorf("client: URL %q: expected a URL such as http://localhost:7410", o.URL)
+	}
+	if strings.ContainsAny(o.URL, "?#") { // a path appended to it would not be part of the path
+		return line{}, fmt.Errorf("client: URL %q: expected a URL without a query or a fragment", o.URL)
 	}
 	way := http.DefaultClient
 	if o.HTTP != nil {
@@ -170,7 +175,7 @@ func (o *Options) dial() (line, error) {
 	// A redirect would take the token to another port of the same host, and what is written to anybody.
 	straight := *way
 	straight.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	l := line{http: &straight, url: strings.TrimSuffix(o.URL, "/"), token: o.Token, patience: o.Patience}
+	l := line{http: &straight, url: strings.TrimSuffix(o.URL, "/"), token: o.Token, patience: o.Patience, limit: &bodyLimit{}}
 	if l.patience <= 0 {
 		l.patience = defaultPatience
 	}
@@ -180,6 +185,10 @@ func (o *Options) dial() (line, error) {
 // Do implements [connect.HTTPClient], for the typed API.
 func (l line) Do(r *http.Request) (*http.Response, error) {
 	a, err := l.send(r)
+	if err == nil && a.StatusCode >= http.StatusMultipleChoices && !proxy.FromServer(a) {
+		defer a.Body.Close()
+		return nil, proxyError(a, typedCode(a.StatusCode))
+	}
 	if err == nil && !strings.HasPrefix(r.Header.Get("Content-Type"), "application/connect+") { // a stream may be of any length
 		a.Body = http.MaxBytesReader(nil, a.Body, proof.MaxFile+1)
 	}
@@ -210,13 +219,13 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 		return a, err
 	}
 	defer a.Body.Close()
+	if !proxy.FromServer(a) {
+		return nil, &refusal{a.StatusCode, proxyError(a, plainCode(a.StatusCode))}
+	}
 	said := struct {
 		Code    connect.Code
 		Message string
-	}{connect.CodeUnknown, method + " " + path + ": " + a.Status}
-	if a.StatusCode >= http.StatusBadGateway {
-		said.Code = connect.CodeUnavailable
-	}
+	}{plainCode(a.StatusCode), method + " " + path + ": " + a.Status}
 	_ = json.NewDecoder(io.LimitReader(a.Body, 64<<10)).Decode(&said) // somebody on the way may have answered in its place
 	refused := connect.NewError(said.Code, errors.New(said.Message))
 	refused.Meta().Set("Retry-After", a.Header.Get("Retry-After"))

@@ -10,8 +10,6 @@ import (
 	"sort"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"graven/proof"
 	"graven/record"
 	"graven/server/ledgerpb"
@@ -142,7 +140,7 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 		t.ID = rand.Text()
 	}
 	known := c.memory.newest().Size
-	a, err := c.api.Commit(ctx, connect.NewRequest(&ledgerpb.CommitRequest{Vault: c.vault, Id: t.ID, Ops: t.sent, Prove: true, KnownSize: known}))
+	a, err := c.sendCommit(ctx, &ledgerpb.CommitRequest{Vault: c.vault, Id: t.ID, Ops: t.sent, Prove: true, KnownSize: known})
 	if err != nil {
 		return nil, errors.Join(err, ctx.Err())
 	}

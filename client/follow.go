@@ -2,9 +2,11 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -16,45 +18,83 @@ import (
 // Follow yields the lines of the log from a record on, and then those that are committed, as it
 // happens: to the end of ctx, or until an error. Of each message the client builds the tree and
 // holds its root against a signed checkpoint before it yields a line.
+//
+// If the stream breaks, Follow resumes at the next record, and gives up after [Options.Patience]
+// without progress. A proxy that ends an idle stream does not count as a failure.
 func (c *Client) Follow(ctx context.Context, from uint64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		size := c.memory.newest().Size
-		stream, err := c.api.Follow(ctx, connect.NewRequest(&ledgerpb.FollowRequest{Vault: c.vault, From: from}))
-		if err != nil {
-			yield(nil, err)
-			return
-		}
-		defer stream.Close()
-		var tree merkle.Tree
-		for first := true; stream.Receive(); first = false {
-			m := stream.Msg()
-			if first {
-				tree, err = merkle.ReadTree(from, edge(m.Edge))
-			}
-			if err == nil && m.First != tree.Size() {
-				err = fmt.Errorf("received record %d, expected record %d", m.First, tree.Size())
-			}
-			if err != nil {
-				yield(nil, lie(err))
+		for next, tries := from, (attempts{patience: c.line.patience}); ; {
+			first, began := next, time.Now()
+			err := c.followOnce(ctx, first, func(line []byte) bool {
+				next++
+				return yield(line, nil)
+			})
+			if err == nil {
 				return
 			}
-			if err := c.grow(ctx, &tree, size, m); err != nil {
+			if next > first || time.Since(began) >= minIdle && c.wasIdle(ctx, err, next) {
+				tries.forget()
+			}
+			if !errors.As(err, new(*brokenStream)) || !tries.again(ctx, err) {
 				yield(nil, err)
 				return
 			}
-			for _, line := range m.Records {
-				if !yield([]byte(line), nil) {
-					return
-				}
+		}
+	}
+}
+
+// minIdle is the least time for which a stream must have been open to count as idle.
+const minIdle = 10 * time.Millisecond
+
+// brokenStream is an error of the stream itself, as opposed to a message that failed verification.
+type brokenStream struct{ error }
+
+func (e *brokenStream) Unwrap() error { return e.error }
+
+// wasIdle reports whether a stream ended only because it had nothing to send: the server gave no
+// reason, still answers, and has no record from next on.
+func (c *Client) wasIdle(ctx context.Context, err error, next uint64) bool {
+	return errors.As(err, new(*brokenStream)) && !connect.IsWireError(err) && c.Update(ctx) == nil && c.memory.newest().Size <= next
+}
+
+// followOnce reads one stream. It returns nil only if yield asked to stop.
+func (c *Client) followOnce(ctx context.Context, from uint64, yield func(line []byte) bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	size := c.memory.newest().Size
+	stream, err := c.api.Follow(ctx, connect.NewRequest(&ledgerpb.FollowRequest{Vault: c.vault, From: from}))
+	if err != nil {
+		return &brokenStream{err}
+	}
+	defer stream.Close()
+	defer cancel() // before Close, which would wait for the rest of the stream
+	var tree merkle.Tree
+	next := from
+	for first := true; stream.Receive(); first = false {
+		m := stream.Msg()
+		if first {
+			tree, err = merkle.ReadTree(from, edge(m.Edge))
+		}
+		if err == nil && m.First != next {
+			err = fmt.Errorf("received record %d, expected record %d", m.First, next)
+		}
+		if err != nil {
+			return lie(err)
+		}
+		if err := c.grow(ctx, &tree, size, m); err != nil {
+			return err
+		}
+		next = tree.Size()
+		for _, line := range m.Records {
+			if !yield([]byte(line)) {
+				return nil
 			}
 		}
-		if err = stream.Err(); err == nil {
-			err = fmt.Errorf("client: the server ended the stream at record %d: %w", tree.Size(), io.ErrUnexpectedEOF)
-		}
-		yield(nil, err)
 	}
+	if err = stream.Err(); err == nil {
+		err = fmt.Errorf("client: the server ended the stream at record %d: %w", next, io.ErrUnexpectedEOF)
+	}
+	return &brokenStream{err}
 }
 
 // grow adds the records of a message to the tree, whose root must be proven then.

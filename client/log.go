@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -24,8 +25,8 @@ type DamagedError struct {
 func (e *DamagedError) Error() string { return e.err.Error() }
 func (e *DamagedError) Unwrap() error { return e.err }
 
-// LogFile returns a file of the vault's log, by its path in C2SP tlog-tiles or "handover": at most
-// [MaxLogFile] bytes of it. Nothing of it is verified.
+// LogFile returns a file of the vault's log, by its path in C2SP tlog-tiles or "handover". A file of
+// more than [MaxLogFile] bytes is [ErrLie]. Nothing else about it is verified.
 func (c *Client) LogFile(ctx context.Context, path string) ([]byte, error) {
 	return c.line.get(ctx, "/log/"+url.PathEscape(c.vault)+"/"+path, MaxLogFile)
 }
@@ -47,13 +48,16 @@ func (c *Client) Accept(ctx context.Context, note []byte) error {
 	return err
 }
 
-// get reads at most so many bytes of an answer, with patience.
+// get reads an answer, with patience. It refuses one of more than most bytes.
 func (l line) get(ctx context.Context, path string, most int64) (b []byte, err error) {
 	for tries := (attempts{patience: l.patience}); ; {
 		var a *http.Response
 		if a, err = l.ask(ctx, http.MethodGet, path, nil, 0); err == nil {
-			b, err = io.ReadAll(io.LimitReader(a.Body, most))
+			b, err = io.ReadAll(io.LimitReader(a.Body, most+1))
 			_ = a.Body.Close() // it was only read
+		}
+		if int64(len(b)) > most {
+			return nil, lie(fmt.Errorf("GET %s: the answer is larger than %d bytes", path, most))
 		}
 		if err == nil || !tries.again(ctx, err) {
 			return b, err

@@ -247,7 +247,7 @@ func (c *Client) OpLines(ctx context.Context, seq uint64, wide *record.Wide) ([]
 	if wide.Size > maxOpLines {
 		return nil, fmt.Errorf("client: record %d has %d bytes of ops, but the limit is %d", seq, wide.Size, maxOpLines)
 	}
-	b, err := c.line.get(ctx, fmt.Sprintf("/records/%s/%d", c.vault, seq), int64(wide.Size)+1)
+	b, err := c.line.get(ctx, fmt.Sprintf("/records/%s/%d", c.vault, seq), int64(wide.Size))
 	if err != nil {
 		return nil, denied(err, true)
 	}

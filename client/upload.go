@@ -8,10 +8,13 @@ import (
 	"hash"
 	"io"
 	"net/http"
+	"net/url"
+	"path"
 	"strconv"
 	"strings"
 	"sync"
 
+	"graven/internal/proxy"
 	"graven/record"
 )
 
@@ -36,8 +39,8 @@ func (c Content) Size() uint64 { return c.size }
 // Bytes makes a Content of at most [MaxInline] bytes.
 func Bytes(b []byte) Content { return Content{id: record.IDOf(b), size: uint64(len(b)), bytes: b} }
 
-// Stage reads a value for a transaction. A long one it sends ahead, and goes on where the line
-// was cut. Use the Content in one transaction, or discard it.
+// Stage reads a value for a transaction. A long one it sends ahead, in parts that a proxy accepts,
+// and goes on where the line was cut. Use the Content in one transaction, or discard it.
 func (c *Client) Stage(ctx context.Context, r io.ReaderAt, size int64) (Content, error) {
 	if size <= MaxInline {
 		b := make([]byte, size)
@@ -47,17 +50,26 @@ func (c *Client) Stage(ctx context.Context, r io.ReaderAt, size int64) (Content,
 		return Bytes(b), nil
 	}
 	up := &upload{line: c.line, vault: c.vault, from: r, size: size, sum: sha256.New()}
+	if err := c.send(ctx, up); err != nil {
+		return Content{}, err
+	}
+	return Content{id: record.ID(up.sum.Sum(nil)), size: uint64(size), upload: up.path, chunks: up.chunks}, nil
+}
+
+// send runs an upload to its end, or discards it.
+func (c *Client) send(ctx context.Context, up *upload) error {
+	up.partSize = firstPart
 	for tries := (attempts{patience: c.line.patience}); ; {
 		before := up.arrived
 		err := up.goOn(ctx)
 		if err == nil {
-			return Content{id: record.ID(up.sum.Sum(nil)), size: uint64(size), upload: up.path, chunks: up.chunks}, nil
+			return nil
 		}
 		if up.arrived > before { // what was read may be in a buffer of a line that is cut
 			tries.forget()
 		}
-		if up.err != nil || !tries.again(ctx, err) {
-			return Content{}, errors.Join(up.err, err, c.Discard(context.WithoutCancel(ctx), Content{upload: up.path}))
+		if up.err != nil || errors.Is(err, errNoRequestUploads) || !tries.again(ctx, err) {
+			return errors.Join(up.err, err, c.Discard(context.WithoutCancel(ctx), Content{upload: up.path}))
 		}
 	}
 }
@@ -68,9 +80,8 @@ func (c *Client) Discard(ctx context.Context, v Content) error {
 	if v.upload == "" {
 		return nil
 	}
-	a, err := c.line.ask(ctx, "DELETE", v.upload, nil, 0)
-	var said *refusal
-	if errors.As(err, &said) && said.status == http.StatusNotFound {
+	a, err := c.line.ask(ctx, "DELETE", v.upload, nil, 0, "Tus-Resumable", tusVersion)
+	if hasStatus(err, http.StatusNotFound) {
 		return nil
 	}
 	if err != nil {
@@ -85,61 +96,112 @@ type upload struct {
 	vault string
 	from  io.ReaderAt
 	size  int64
+	// request is set if the bytes are the body of a request, not a value.
+	request bool
 
-	path    string     // on the server; empty: it has not begun
-	arrived int64      // bytes that the server said it has, at most
-	chunks  *record.ID // as of Content
+	partSize int64      // how many bytes the next request should carry
+	path     string     // on the server; empty: it has not begun
+	arrived  int64      // bytes that the server said it has, at most
+	chunks   *record.ID // as of Content
 
 	mu   sync.Mutex
 	part *part     // that is being sent; an older one may still be asked for more
 	at   int64     // where the next read begins
+	end  int64     // where the part ends
 	sent int64     // bytes that were read at least once
 	sum  hash.Hash // of them
 	err  error     // of reading
 }
 
+const (
+	tusVersion = "1.0.0"
+	// The first part of an upload passes a default nginx. Each part that arrives doubles the size of the
+	// next, and each failure halves it. The maximum limits what is lost in a proxy that buffers requests.
+	minPart, firstPart, maxPart = 4 << 10, proxy.MaxBody, 64 << 20
+)
+
 // goOn sends what the server does not have yet.
 func (u *upload) goOn(ctx context.Context) error {
-	u.at = 0
-	if u.path != "" {
-		a, err := u.line.ask(ctx, "HEAD", u.path, nil, 0)
-		var said *refusal
-		if errors.As(err, &said) && said.status == http.StatusNotFound {
-			u.path = "" // the server was started again
-		} else if err != nil {
-			return err
-		} else {
-			u.hear(a)
-			if u.at, err = strconv.ParseInt(a.Header.Get("Upload-Offset"), 10, 64); err != nil || u.at < 0 || u.at > u.sent {
-				return lie(fmt.Errorf("the server reports upload offset %q, but %d bytes were sent", a.Header.Get("Upload-Offset"), u.sent))
-			}
-			u.arrived = max(u.arrived, u.at)
+	at, err := u.resume(ctx)
+	for err == nil && at < u.size {
+		u.partSize = u.line.limit.fit(u.partSize)
+		end := min(at+u.partSize, u.size)
+		switch err = u.patch(ctx, at, end); {
+		case err == nil:
+			at, u.arrived, u.partSize = end, max(u.arrived, end), min(2*u.partSize, maxPart)
+		case isTooLarge(err) && end-at > minPart:
+			u.line.limit.refused(end - at)
+			at, err = u.resume(ctx) // a proxy that does not buffer may have passed on some of it
+		case hasStatus(err, http.StatusNotFound) && at > 0:
+			return fmt.Errorf("client: the server lost the upload after %d bytes: %v", at, err) // not a refusal: start again
+		default:
+			u.partSize = max(u.partSize/2, min(u.partSize, MaxInline))
 		}
 	}
+	return err
+}
+
+// resume returns how many bytes the server has. It creates the upload if the server has none.
+func (u *upload) resume(ctx context.Context) (at int64, err error) {
 	if u.path == "" {
-		a, err := u.line.ask(ctx, "POST", "/uploads/"+u.vault, nil, 0, "Tus-Resumable", "1.0.0", "Upload-Length", fmt.Sprint(u.size))
-		if err != nil {
-			return err
-		}
-		_ = a.Body.Close() // it is empty
-		where := a.Header.Get("Location")
-		if !strings.HasPrefix(where, "/uploads/") { // the token goes to this server alone
-			return lie(fmt.Errorf("the upload location %q is not under /uploads/ on this server", where))
-		}
-		u.path = where
+		return 0, u.create(ctx)
 	}
-	if u.at == u.size {
-		return nil // and how it was cut was said with that
+	a, err := u.line.ask(ctx, "HEAD", u.path, nil, 0, "Tus-Resumable", tusVersion)
+	if hasStatus(err, http.StatusNotFound) {
+		u.path = "" // the server was started again
+		return 0, u.create(ctx)
+	} else if err != nil {
+		return 0, err
 	}
+	u.hear(a)
+	if at, err = strconv.ParseInt(a.Header.Get("Upload-Offset"), 10, 64); err != nil || at < 0 || at > u.sent {
+		return 0, lie(fmt.Errorf("the server reports upload offset %q, but %d bytes were sent", a.Header.Get("Upload-Offset"), u.sent))
+	}
+	u.arrived = max(u.arrived, at)
+	return at, nil
+}
+
+func (u *upload) create(ctx context.Context) error {
+	headers := []string{"Tus-Resumable", tusVersion, "Upload-Length", fmt.Sprint(u.size)}
+	if u.request {
+		headers = append(headers, "Graven-Upload", "request")
+	}
+	a, err := u.line.ask(ctx, "POST", "/uploads/"+u.vault, nil, 0, headers...)
+	if err != nil {
+		return err
+	}
+	_ = a.Body.Close() // it is empty
+	// Only the id is taken from the location. A proxy or the tenant gateway may have changed the rest,
+	// and the token goes to this server alone.
+	where := a.Header.Get("Location")
+	base, _ := url.Parse(u.line.url + "/uploads/" + u.vault) // the request was made from it
+	to, err := base.Parse(where)
+	if err != nil || to.Host != base.Host || !strings.HasSuffix(path.Dir(to.Path), "/uploads/"+u.vault) {
+		return lie(fmt.Errorf("the upload location %q is not under /uploads/ on this server", where))
+	}
+	u.path = "/uploads/" + u.vault + "/" + url.PathEscape(path.Base(to.Path))
+	if u.request && a.Header.Get("Graven-Upload") != "request" {
+		return errNoRequestUploads
+	}
+	return nil
+}
+
+// patch sends the bytes [at, end).
+func (u *upload) patch(ctx context.Context, at, end int64) error {
 	body := &part{u}
-	u.begin(body)
-	defer u.begin(nil)
-	a, err := u.line.ask(ctx, "PATCH", u.path, body, u.size-u.at,
-		"Tus-Resumable", "1.0.0", "Content-Type", "application/offset+octet-stream", "Upload-Offset", fmt.Sprint(u.at))
+	u.begin(body, at, end)
+	defer u.begin(nil, 0, 0)
+	a, err := u.line.ask(ctx, "PATCH", u.path, body, end-at,
+		"Tus-Resumable", tusVersion, "Content-Type", "application/offset+octet-stream", "Upload-Offset", fmt.Sprint(at))
 	if err != nil {
 		return err
 	}
 	u.hear(a)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.at < end {
+		return lie(fmt.Errorf("the server acknowledged %d bytes of an upload, but %d were sent", end, u.at))
+	}
 	return nil
 }
 
@@ -154,10 +216,10 @@ func (u *upload) hear(a *http.Response) {
 // part is the body of one request.
 type part struct{ *upload }
 
-func (u *upload) begin(p *part) {
+func (u *upload) begin(p *part, at, end int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.part = p
+	u.part, u.at, u.end = p, at, end
 }
 
 // Read implements [io.Reader].
@@ -168,10 +230,10 @@ func (b *part) Read(p []byte) (int, error) {
 	if u.part != b {
 		return 0, io.ErrClosedPipe
 	}
-	if u.at == u.size {
+	if u.at == u.end {
 		return 0, io.EOF
 	}
-	n, err := u.from.ReadAt(p[:min(int64(len(p)), u.size-u.at)], u.at)
+	n, err := u.from.ReadAt(p[:min(int64(len(p)), u.end-u.at)], u.at)
 	if n == 0 {
 		u.err = fmt.Errorf("client: reading a value: %d of %d bytes: %w", u.at, u.size, err)
 		return 0, u.err

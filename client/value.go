@@ -19,7 +19,11 @@ import (
 // what has come. A reading that was cut off goes on where it was.
 func (c *Client) Value(ctx context.Context, key []byte, v proof.Version) io.ReadCloser {
 	path := fmt.Sprintf("/values/%s/%s?seq=%d", c.vault, escape(key), v.Seq)
-	return &stream{ctx: ctx, line: c.line, path: path, id: v.Value, size: v.Size, sum: sha256.New(), tries: attempts{patience: c.line.patience}}
+	s := &stream{ctx: ctx, line: c.line, path: path, id: v.Value, size: v.Size, sum: sha256.New(), tries: attempts{patience: c.line.patience}}
+	if !survivesProxy(key) {
+		s.path, s.oldPath = fmt.Sprintf("/values/%s?key=%s&seq=%d", c.vault, url.QueryEscape(string(key)), v.Seq), path
+	}
+	return s
 }
 
 // ValueOf reads the value that an op of a record carries, as [Client.Value] does.
@@ -45,8 +49,10 @@ type stream struct {
 	ctx  context.Context
 	line line
 	path string
-	id   record.ID
-	size uint64
+	// oldPath replaces path if the server refuses that. Graven 0.1.0 takes no key in the query.
+	oldPath string
+	id      record.ID
+	size    uint64
 
 	at    uint64 // bytes that have come
 	sum   hash.Hash
@@ -90,6 +96,10 @@ func (s *stream) Read(p []byte) (n int, err error) {
 func (s *stream) some(p []byte) (int, error) {
 	if s.body == nil {
 		a, err := s.line.ask(s.ctx, "GET", s.path, nil, 0, "Range", fmt.Sprintf("bytes=%d-", s.at))
+		if hasStatus(err, http.StatusBadRequest) && s.oldPath != "" {
+			s.path, s.oldPath = s.oldPath, ""
+			return s.some(p)
+		}
 		if err != nil {
 			return 0, denied(err, true)
 		}

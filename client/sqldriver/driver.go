@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"time"
 
@@ -80,8 +81,9 @@ func (Driver) OpenConnector(name string) (driver.Connector, error) {
 			return nil, fmt.Errorf("sqldriver: unknown option %q: expected vkey, token, state or database", field)
 		}
 	}
+	prefix, vault := path.Split(u.EscapedPath()) // the prefix is that of a proxy or a tenant
 	return New(Options{
-		Options:  client.Options{URL: u.Scheme + "://" + u.Host, Vault: u.Path[1:], VKey: q.Get("vkey"), Token: q.Get("token"), State: q.Get("state")},
+		Options:  client.Options{URL: u.Scheme + "://" + u.Host + prefix, Vault: vault, VKey: q.Get("vkey"), Token: q.Get("token"), State: q.Get("state")},
 		Database: q.Get("database"),
 	})
 }
