@@ -6,8 +6,8 @@
 //	graven.Source ◀── position ── graven.Target
 //	              ─── delta ────▶
 //
-// Either end may be a vault or mirror of this process, a [Remote] or a [Folder]. Nothing here looks
-// into a delta: the mirror believes only what the log has signed, and keeps what has come of a
+// Either end may be a vault or mirror of this process, a [Remote] or a [Folder]. Nothing here verifies
+// a delta: the mirror believes only what the log has signed, and keeps what has come of a
 // part, so whatever carries it may stop at any byte.
 //
 // A [Remote] is also a copy that a damaged vault can be repaired from: see [Remote.Disk].

@@ -7,13 +7,16 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"graven"
+	"graven/textfile"
 )
 
 // Folder is a directory that somebody carries back and forth between a source and its mirror, as on a
@@ -82,7 +85,7 @@ func (f Folder) Position(context.Context) (at graven.Position, err error) {
 		return at, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, graven.MaxPosition))
+	text, err := textfile.Read(file, graven.MaxPosition+1)
 	if err == nil {
 		at, err = graven.ParsePosition(strings.TrimSpace(string(text)))
 	}
@@ -99,16 +102,21 @@ func (f Folder) ReadDelta(_ context.Context, delta io.Reader) (graven.SyncReport
 
 // Deliver gives a mirror the delta, if there is one, and removes it if all went well. Whatever has
 // happened, it leaves the mirror's position for the next trip.
-func (f Folder) Deliver(ctx context.Context, to graven.Target) (r Report, err error) {
+func (f Folder) Deliver(ctx context.Context, to graven.Target) (Report, error) {
+	return f.DeliverWith(ctx, to, Options{})
+}
+
+// DeliverWith is [Folder.Deliver] with options. A delta in a file fits only one position, so after a
+// break it is sent again from its start.
+func (f Folder) DeliverWith(ctx context.Context, to graven.Target, o Options) (r Report, err error) {
 	file, err := f.open(deltaSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	} else if err != nil {
 		return r, err
 	} else {
-		t := &tracked{Target: to}
-		r.SyncReport, err = t.ReadDelta(ctx, file)
-		if r.Carried, _ = t.carried.Load(), file.Close(); err == nil {
+		r, err = deliver(ctx, file, to, o)
+		if _ = file.Close(); err == nil { // it was only read
 			err = os.Remove(f.path(deltaSuffix))
 		}
 	}
@@ -118,4 +126,29 @@ func (f Folder) Deliver(ctx context.Context, to graven.Target) (r Report, err er
 	}
 	r.Size = at.Size
 	return r, errors.Join(err, f.write(positionSuffix, strings.NewReader(at.String()+"\n")))
+}
+
+// deliver sends the delta in a file. It retries after an interruption on the way to a server, but not
+// after the mirror's own verdict, such as that the file ends early.
+func deliver(ctx context.Context, file *os.File, to graven.Target, o Options) (r Report, err error) {
+	t := &tracked{Target: to, progress: o.Progress, records: o.Records}
+	for since, pause := time.Now(), shortestPause; ; {
+		r.SyncReport, err = t.ReadDelta(ctx, io.NewSectionReader(file, 0, math.MaxInt64))
+		r.Carried = t.carried.Load()
+		if errors.As(err, new(*retryInParts)) {
+			continue
+		}
+		if !onTheWay(err) || time.Since(since) >= o.Patience {
+			return r, err
+		}
+		if r.Breaks++; o.Broke != nil {
+			o.Broke(err)
+		}
+		select {
+		case <-time.After(min(pause, o.Patience-time.Since(since))):
+		case <-ctx.Done():
+			return r, ctx.Err()
+		}
+		pause = min(2*pause, longestPause)
+	}
 }

@@ -15,9 +15,11 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"graven"
+	"graven/internal/proxy"
 )
 
 // Remote is a vault of a server: a [graven.Source] for who may audit it, and if it is a mirror, or
@@ -36,6 +38,10 @@ type Remote struct {
 	Transport http.RoundTripper
 	// Silence is after how long a line counts as broken on which nothing moves. Default: 2 minutes.
 	Silence time.Duration
+
+	// partSize is how many bytes of a delta one request may carry. It is 0, for any number, until a
+	// proxy has refused a request as too large.
+	partSize atomic.Int64
 }
 
 // Position implements [graven.Target].
@@ -47,7 +53,8 @@ func (r *Remote) Position(ctx context.Context) (graven.Position, error) {
 	return graven.ParsePosition(strings.TrimSuffix(text.String(), "\n"))
 }
 
-// ReadDelta implements [graven.Target].
+// ReadDelta implements [graven.Target]. If a proxy refuses the delta as too large, the error is
+// [graven.ErrInterrupted], and later calls send their deltas in parts.
 func (r *Remote) ReadDelta(ctx context.Context, delta io.Reader) (report graven.SyncReport, err error) {
 	// The source may read for long before it comes to the first byte that is missing, and no server waits so long.
 	body := bufio.NewReader(delta)
@@ -55,7 +62,14 @@ func (r *Remote) ReadDelta(ctx context.Context, delta io.Reader) (report graven.
 		return report, broken(err)
 	}
 	var text bytes.Buffer
-	if _, err := r.ask(ctx, request{path: "delta?vkey=" + url.QueryEscape(r.VKey), body: body, answer: &text, most: maxSaid}); err != nil {
+	q := request{path: "delta?vkey=" + url.QueryEscape(r.VKey), body: body, answer: &text, most: maxSaid}
+	if r.partSize.Load() > 0 {
+		err = r.sendParts(ctx, q, body, &text)
+	} else if _, err = r.ask(ctx, q); isTooLarge(err) {
+		r.partSize.CompareAndSwap(0, proxy.MaxBody)
+		err = &retryInParts{err}
+	}
+	if err != nil {
 		return report, err
 	}
 	if err := json.Unmarshal(text.Bytes(), &report); err != nil || report.Vault != r.Vault {
@@ -79,7 +93,7 @@ type request struct {
 	bytes  string    // the range that is wanted; empty: all
 	body   io.Reader // nil: it is a GET
 	answer io.Writer
-	most   int64 // bytes of the answer that are read
+	most   int64 // bytes that the answer may have; a longer one is refused
 }
 
 // ask sends a request and copies its answer, whose headers it returns.
@@ -115,7 +129,11 @@ func (r *Remote) ask(ctx context.Context, q request) (http.Header, error) {
 		if a.StatusCode >= http.StatusMultipleChoices {
 			return nil, r.refusal(a)
 		}
-		if _, err = io.Copy(q.answer, watched(io.LimitReader(a.Body, q.most))); err == nil {
+		var n int64
+		if n, err = io.Copy(q.answer, watched(io.LimitReader(a.Body, q.most))); err == nil {
+			if q.bytes == "" && n == q.most && hasMore(a.Body) {
+				return nil, fmt.Errorf("%w: the answer from %s is larger than %d bytes; check that it is a Graven server", graven.ErrInvalid, r.URL, q.most)
+			}
 			return a.Header, nil
 		}
 	}
@@ -125,12 +143,30 @@ func (r *Remote) ask(ctx context.Context, q request) (http.Header, error) {
 	return nil, broken(fmt.Errorf("%s: %w", r.URL, cmp.Or(context.Cause(line), err)))
 }
 
-func broken(err error) error { return fmt.Errorf("%w: %v", graven.ErrInterrupted, err) }
+func hasMore(r io.Reader) bool {
+	n, _ := io.ReadFull(r, make([]byte, 1))
+	return n > 0
+}
+
+// brokenLine is a request that got no complete answer.
+type brokenLine struct{ error }
+
+func (e *brokenLine) Unwrap() error { return e.error }
+
+func broken(err error) error { return &brokenLine{fmt.Errorf("%w: %v", graven.ErrInterrupted, err)} }
+
+// onTheWay reports whether err is an interruption by the network or a proxy, not by the server.
+func onTheWay(err error) bool {
+	e, ok := errors.AsType[*refused](err)
+	return errors.As(err, new(*brokenLine)) || ok && e.status != 0 && errors.Is(err, graven.ErrInterrupted)
+}
 
 // refused is what a server has said, and what that is in package graven.
 type refused struct {
 	text string
 	kind error
+	// status is that of a response from a proxy; 0 if the server itself refused.
+	status int
 }
 
 func (e *refused) Error() string { return e.text }
@@ -143,12 +179,15 @@ var kinds = []error{
 }
 
 func (r *Remote) refusal(a *http.Response) error {
-	said := struct{ Message string }{a.Status + "; use the address that graven serve prints"}
-	if a.StatusCode >= http.StatusInternalServerError {
-		said.Message = a.Status
+	var err error
+	e := &refused{text: r.URL + ": "}
+	if proxy.FromServer(a) {
+		said := struct{ Message string }{a.Status}
+		err = json.NewDecoder(io.LimitReader(a.Body, maxSaid)).Decode(&said)
+		e.text += said.Message
+	} else {
+		e.text, e.status = e.text+proxy.ReadError(a).Error(), a.StatusCode
 	}
-	err := json.NewDecoder(io.LimitReader(a.Body, maxSaid)).Decode(&said) // somebody on the way may have answered in its place
-	e := &refused{text: r.URL + ": " + said.Message}
 	switch i := slices.IndexFunc(kinds, func(kind error) bool { return kind.Error() == a.Header.Get("Graven-Error") }); {
 	case i >= 0:
 		e.kind = kinds[i]

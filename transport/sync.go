@@ -17,6 +17,9 @@ type Options struct {
 	Patience time.Duration
 	// Progress is told how many bytes of deltas were carried so far. It must be quick.
 	Progress func(carried int64)
+	// Records is told how many of the missing records were carried so far, and how many were missing. It
+	// is called just before Progress, and must be quick.
+	Records func(done, total uint64)
 	// Broke is told why a try has ended, if another one follows.
 	Broke func(why error)
 }
@@ -35,7 +38,7 @@ const shortestPause, longestPause = 50 * time.Millisecond, 30 * time.Second
 // Sync is [graven.Sync] until it comes to its end, or meets another error than
 // [graven.ErrInterrupted]. That one it returns when its patience is over.
 func Sync(ctx context.Context, from graven.Source, to graven.Target, o Options) (r Report, err error) {
-	t := &tracked{Target: to, progress: o.Progress}
+	t := &tracked{Target: to, progress: o.Progress, records: o.Records}
 	for since, pause := time.Now(), time.Duration(0); ; r.Breaks++ {
 		t.moved = false
 		try, err := graven.Sync(ctx, from, t)
@@ -45,6 +48,10 @@ func Sync(ctx context.Context, from graven.Source, to graven.Target, o Options) 
 		r.SyncReport, r.Carried = try, t.carried.Load()
 		if t.moved {
 			since, pause = time.Now(), 0
+		}
+		if errors.As(err, new(*retryInParts)) { // this happens once, and is no break
+			r.Breaks--
+			continue
 		}
 		if !errors.Is(err, graven.ErrInterrupted) || !t.moved && time.Since(since) >= o.Patience {
 			return r, err
@@ -65,6 +72,7 @@ func Sync(ctx context.Context, from graven.Source, to graven.Target, o Options) 
 type tracked struct {
 	graven.Target
 	progress   func(int64)
+	records    func(done, total uint64)
 	carried    atomic.Int64 // a request's body is read by another goroutine
 	asked      bool
 	from       uint64 // size of the first position
@@ -87,8 +95,15 @@ func (t *tracked) Position(ctx context.Context) (graven.Position, error) {
 }
 
 func (t *tracked) ReadDelta(ctx context.Context, r io.Reader) (graven.SyncReport, error) {
+	count, asked, from := &counter{}, t.asked, t.from
 	return t.Target.ReadDelta(ctx, readerFunc(func(p []byte) (int, error) {
 		n, err := r.Read(p)
+		if t.records != nil && count.scan(p[:n]) {
+			if !asked {
+				from = count.from
+			}
+			t.records(max(count.at, from)-from, max(count.to, from)-from)
+		}
 		if all := t.carried.Add(int64(n)); t.progress != nil && n > 0 {
 			t.progress(all)
 		}
