@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -21,8 +22,8 @@ func (c client) hear(r *http.Request) error {
 		return nil
 	}
 	_ = c.control.SetReadDeadline(time.Now().Add(c.patience)) // a connection without deadlines is one of a test
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
+	body := make([]byte, min(r.ContentLength, short))         // the caller has checked that it is short
+	if _, err := io.ReadFull(r.Body, body); err != nil {
 		return err
 	}
 	_ = c.control.SetReadDeadline(time.Time{})
@@ -50,3 +51,24 @@ func (c client) hurry() (done func()) {
 
 // Unwrap lets [http.ResponseController] reach the connection.
 func (c client) Unwrap() http.ResponseWriter { return c.ResponseWriter }
+
+// withTus makes the gateway's own errors about an upload carry Tus-Resumable, as tus requires of every
+// response.
+func withTus(w http.ResponseWriter, r *http.Request, tenant string) http.ResponseWriter {
+	if strings.HasPrefix(strings.TrimPrefix(r.URL.Path, Prefix+tenant), "/uploads/") {
+		return tusWriter{w}
+	}
+	return w
+}
+
+type tusWriter struct{ http.ResponseWriter }
+
+func (w tusWriter) WriteHeader(status int) {
+	if w.Header()["Tus-Resumable"] == nil {
+		w.Header().Set("Tus-Resumable", "1.0.0")
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Unwrap lets [http.ResponseController] reach the connection.
+func (w tusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

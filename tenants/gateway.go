@@ -20,6 +20,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"graven/internal/proxy"
 )
 
 // Name is what a tenant may be called: like a vault, and short enough for the path of a socket.
@@ -96,6 +98,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "expected a path that begins with "+Prefix+"TENANT/, or a header "+TenantHeader, http.StatusNotFound)
 		return
 	}
+	w = withTus(w, r, name)
 	credential, err := g.Credential(r)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -181,6 +184,10 @@ func (r *route) tokenFor(own, tenant string) string {
 	return *theirs
 }
 
+// forwardedPath is the context key for the path of a request that came through a proxy. That proxy may
+// have removed a prefix, so a Location in the response must be relative.
+type forwardedPath struct{}
+
 // route is the way to a tenant's worker, nil if there is no such tenant.
 func (g *Gateway) route(name string) *route {
 	if r, ok := g.routes.Load(name); ok {
@@ -190,7 +197,7 @@ func (g *Gateway) route(name string) *route {
 		return nil
 	}
 	prefix := Prefix + name
-	proxy := &httputil.ReverseProxy{
+	forward := &httputil.ReverseProxy{
 		Transport:     newTransport(filepath.Join(g.Sockets, name)),
 		FlushInterval: -1, // streams
 		BufferPool:    &buffers,
@@ -198,12 +205,25 @@ func (g *Gateway) route(name string) *route {
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", name
 			r.Out.URL.Path = strings.TrimPrefix(r.Out.URL.Path, prefix)
 			r.Out.URL.RawPath = strings.TrimPrefix(r.Out.URL.RawPath, prefix)
+			r.Out.URL.RawQuery = r.In.URL.RawQuery // ReverseProxy drops malformed parameters; the worker refuses them
 			r.Out.Host = r.In.Host
+			// The worker trusts only the last address, which is that of the gateway's peer.
+			r.Out.Header["X-Forwarded-For"] = r.In.Header["X-Forwarded-For"]
+			r.SetXForwarded()
+			if proxy.Forwarded(r.In) {
+				r.Out = r.Out.WithContext(context.WithValue(r.Out.Context(), forwardedPath{}, r.In.URL.EscapedPath()))
+			}
 		},
 		ModifyResponse: func(r *http.Response) error {
-			if at := r.Header.Get("Location"); strings.HasPrefix(at, "/") {
-				r.Header.Set("Location", prefix+at)
+			at := r.Header.Get("Location")
+			if !strings.HasPrefix(at, "/") {
+				return nil
 			}
+			at = prefix + at
+			if from, ok := r.Request.Context().Value(forwardedPath{}).(string); ok {
+				at = proxy.Relative(from, at)
+			}
+			r.Header.Set("Location", at)
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
@@ -223,7 +243,7 @@ func (g *Gateway) route(name string) *route {
 			http.Error(w, "the tenant's worker did not answer; a write may or may not have been committed, so retry it with the same Idempotency-Key", http.StatusBadGateway)
 		},
 	}
-	r, _ := g.routes.LoadOrStore(name, &route{proxy: proxy})
+	r, _ := g.routes.LoadOrStore(name, &route{proxy: forward})
 	return r.(*route)
 }
 
