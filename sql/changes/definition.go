@@ -1,0 +1,182 @@
+package changes
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"graven"
+	"graven/sql/proven"
+	"graven/sql/types"
+)
+
+// MaxDocument is the size in bytes of the largest row or definition that a [Decoder] reads.
+const MaxDocument = 16 << 20
+
+// definition is the document of a table, a view or a sequence.
+type definition struct {
+	document
+	object Object
+	number int64
+	entry  graven.Entry
+	rows   proven.Definition // of a table
+}
+
+// document has the members of all three kinds of definition (docs/format.md, section 19.3).
+type document struct {
+	Name                  string
+	Table, View, Sequence int64
+
+	Columns []column
+	Primary []int
+	Indexes []struct {
+		Name             string
+		Columns          []int
+		Unique, Building bool
+	}
+	Checks []struct {
+		Name, Check string
+		NotValid    bool
+	}
+	Foreign []struct {
+		Name, References, OnDelete, OnUpdate, Match, Deferrable string
+		Columns                                                 []int
+		NotValid                                                bool
+	}
+
+	Query string
+
+	Type, Start, Increment, Min, Max string
+}
+
+type column struct {
+	Column                                  int
+	Name, Type, Default, Identity, Computed string
+	NotNull                                 bool
+}
+
+// UnmarshalJSON also accepts a bare name, which is how a view lists its columns.
+func (c *column) UnmarshalJSON(text []byte) error {
+	if bytes.HasPrefix(text, []byte(`"`)) {
+		return json.Unmarshal(text, &c.Name)
+	}
+	type plain column
+	return json.Unmarshal(text, (*plain)(c))
+}
+
+func (c *column) field(value *string) Field {
+	name, _, _ := strings.Cut(c.Type, "(")
+	t, known := types.Named(name)
+	return Field{Column: c.Name, Value: value, number: known && t.IsNumber() && !strings.HasSuffix(c.Type, "[]")}
+}
+
+// readDefinition returns nil if the entry holds no valid definition.
+func (d *Decoder) readDefinition(e graven.Entry) (*definition, error) {
+	if e.Size > MaxDocument {
+		return nil, nil
+	}
+	text, err := d.source.Bytes(e)
+	if err != nil {
+		return nil, err
+	}
+	def := &definition{entry: e}
+	if errors.Join(proven.CheckDefinition(text), json.Unmarshal(text, &def.document)) != nil {
+		return nil, nil
+	}
+	word, _, _ := strings.Cut(string(e.Key[1:]), " ")
+	def.object = Object(word)
+	def.number = map[Object]int64{Table: def.Table, View: def.View, Sequence: def.Sequence}[def.object]
+	if def.object == Table {
+		def.rows, err = proven.ReadDefinition(text)
+	}
+	key, _ := types.AppendKey([]byte("/"+word+" "), types.Of(types.Text), def.Name) // text always has a key
+	if err != nil || def.number == 0 || !bytes.Equal(key, e.Key) {
+		return nil, nil
+	}
+	return def, nil
+}
+
+// column returns the column with this number, or a placeholder if the document has none.
+func (d *definition) column(number int) *column {
+	if i := slices.IndexFunc(d.Columns, func(c column) bool { return c.Column == number }); i >= 0 {
+		return &d.Columns[i]
+	}
+	return &column{Name: fmt.Sprint("column ", number)}
+}
+
+// identify sets the primary key or row id of c from its stored key, and reports whether it could.
+func (d *definition) identify(c *Change) bool {
+	if d == nil {
+		return false
+	}
+	if len(d.Primary) == 0 {
+		id := strings.TrimSuffix(string(c.Key[len(proven.RowPrefix(d.number)):]), " ")
+		if _, err := types.Parse(types.Of(types.UUIDs), id); err != nil {
+			return false
+		}
+		c.RowID = id
+		return true
+	}
+	values, err := d.rows.PrimaryKey(c.Key)
+	if err != nil {
+		return false
+	}
+	for i, number := range d.Primary {
+		c.PrimaryKey = append(c.PrimaryKey, d.column(number).field(&values[i]))
+	}
+	return true
+}
+
+// lines describes the definition with one line for each of its parts. A nil definition has none.
+func (d *definition) lines() []string {
+	if d == nil {
+		return nil
+	}
+	lines := []string{string(d.object) + " " + proven.Quote(d.Name)}
+	add := func(parts ...string) { lines = append(lines, strings.Join(parts, "")) }
+	for _, c := range d.Columns {
+		add("column ", proven.Quote(c.Name), clause(" ", c.Type), flag(" NOT NULL", c.NotNull), clause(" DEFAULT ", c.Default),
+			clause(" IDENTITY ", c.Identity), clause(" GENERATED AS ", c.Computed))
+	}
+	if len(d.Primary) > 0 {
+		add("primary key ", d.names(d.Primary))
+	}
+	for _, x := range d.Indexes {
+		add(flag("unique ", x.Unique), "index ", proven.Quote(x.Name), " ", d.names(x.Columns), flag(", being built", x.Building))
+	}
+	for _, c := range d.Checks {
+		add("check ", proven.Quote(c.Name), " (", c.Check, ")", flag(" NOT VALID", c.NotValid))
+	}
+	for _, f := range d.Foreign {
+		add("foreign key ", proven.Quote(f.Name), " ", d.names(f.Columns), " REFERENCES ", proven.Quote(f.References), clause(" MATCH ", f.Match),
+			clause(" ON DELETE ", f.OnDelete), clause(" ON UPDATE ", f.OnUpdate), clause(" DEFERRABLE INITIALLY ", f.Deferrable), flag(" NOT VALID", f.NotValid))
+	}
+	switch d.object {
+	case View:
+		add("query ", d.Query)
+	case Sequence:
+		add("type ", d.Type, " START ", d.Start, " INCREMENT ", d.Increment, " MINVALUE ", d.Min, " MAXVALUE ", d.Max)
+	}
+	return lines
+}
+
+// names returns the names of columns in parentheses.
+func (d *definition) names(numbers []int) string {
+	names := make([]string, len(numbers))
+	for i, n := range numbers {
+		names[i] = proven.Quote(d.column(n).Name)
+	}
+	return "(" + strings.Join(names, ", ") + ")"
+}
+
+func clause(lead, value string) string { return flag(lead+value, value != "") }
+
+func flag(text string, set bool) string {
+	if set {
+		return text
+	}
+	return ""
+}

@@ -1,0 +1,19 @@
+// Package changes translates what the ledger stores for SQL back into tables, rows and definitions.
+//
+// SQL keeps everything as keys of one space (docs/format.md, section 19). A row's key holds the
+// table's number and the encoded primary key, so it means nothing without the catalogue of its time. A
+// [Decoder] reads that catalogue from a [Source] and describes one transaction ([Decoder.Transaction])
+// or the difference between two positions ([Decoder.Diff]) as a list of [Change] values.
+//
+// Tables are identified by number, never by name, so changes stay correct across renames and after a
+// table was dropped. Index entries, sequence counters and the catalogue's version follow from the
+// changes and are not reported. A key or document that cannot be decoded is reported as an [Unknown]
+// change: nothing that SQL could read as data is hidden.
+//
+//	d := changes.NewDecoder(source)
+//	list, err := d.Transaction(seq, ops)
+//	for i := range list {
+//		err = d.Resolve(&list[i])
+//		fmt.Println(list[i].String()) // UPDATE orders (id=7)
+//	}
+package changes
