@@ -21,6 +21,9 @@ func (a *app) clusterStatus(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if a.csv() {
+		return a.clusterStatusCSV(st)
+	}
 	return a.print(st, func(w io.Writer) {
 		ready := "ready"
 		if !st.Ready {
@@ -65,6 +68,61 @@ func (a *app) clusterStatus(ctx context.Context) error {
 	})
 }
 
+// clusterStatusCSV writes a row for each node, group, vault and lagging replica.
+func (a *app) clusterStatusCSV(st clusterHealth) error {
+	var rows [][]any
+	for _, m := range st.Nodes {
+		state := "answers"
+		switch {
+		case m.ID == st.Self.ID:
+			continue
+		case slices.ContainsFunc(st.Silent, func(silent cluster.Member) bool { return silent.ID == m.ID }):
+			state = "does not answer"
+		}
+		rows = append(rows, []any{"node", m.Name, m.Region, nil, state})
+	}
+	for _, m := range st.Leaving {
+		rows = append(rows, []any{"node", m.Name, m.Region, nil, "leaving"})
+	}
+	for _, g := range st.Groups {
+		name, state, leader := "directory", "running", ""
+		if g.Group != 0 {
+			name = "shard"
+		}
+		if g.Broken != "" {
+			state = "stopped: " + g.Broken
+		}
+		var lagging [][]any
+		for _, m := range st.Nodes {
+			switch behind := g.Behind[m.ID]; {
+			case m.ID == g.Leader:
+				leader = m.Name
+			case behind < 0:
+				lagging = append(lagging, []any{"replica", m.Name, m.Region, g.Group, "no contact"})
+			case behind > 0:
+				lagging = append(lagging, []any{"replica", m.Name, m.Region, g.Group, "lags", nil, nil, nil, behind})
+			}
+		}
+		rows = append(append(rows, []any{"group", name, g.Region, g.Group, state, leader, g.Applied, g.Commit}), lagging...)
+	}
+	for _, v := range st.Vaults {
+		rows = append(rows, []any{"vault", v.Name, v.Region, v.Shard, v.State})
+	}
+	own := "not ready"
+	if st.Removed {
+		own = "removed"
+	} else if st.Ready {
+		own = "ready"
+	}
+	l := a.listing("type", "name", "region", "group", "state", "leader", "applied", "commit", "lag")
+	for _, row := range slices.Insert(rows, 0, []any{"node", st.Self.Name, st.Self.Region, nil, own}) {
+		if err := l.row(row...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // regionName is a region as a person reads it; a cluster without regions has one without a name.
 func regionName(region string) string {
 	if region == "" {
@@ -78,14 +136,15 @@ func (a *app) clusterMembers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	l := a.listing("name", "address", "region", "api", "id")
 	for _, m := range st.Nodes {
-		if err := a.print(m, func(w io.Writer) {
+		if err := l.print(m, func(w io.Writer) {
 			fmt.Fprintln(w, strings.TrimRight(fmt.Sprintf("%s\t%s\t%s\t%s", m.Name, m.Address, m.Region, m.API), "\t"))
-		}); err != nil {
+		}, m.Name, m.Address, m.Region, m.API, m.ID); err != nil {
 			return err
 		}
 	}
-	return nil
+	return l.end(nil)
 }
 
 // residency lists the nodes that have a copy of a vault, or are to get one.
@@ -121,15 +180,16 @@ func (a *app) residency(ctx context.Context, vault string) error {
 			}
 		}
 	}
+	l := a.listing("vault", "node", "region", "part")
 	for _, m := range st.Nodes {
 		part, has := members[m.Name]
 		if !has {
 			continue
 		}
 		item := map[string]string{"vault": vault, "node": m.Name, "region": m.Region, "part": part}
-		if err := a.print(item, func(w io.Writer) { fmt.Fprintf(w, "%s\t%s\t%s\n", m.Name, m.Region, part) }); err != nil {
+		if err := l.print(item, func(w io.Writer) { fmt.Fprintf(w, "%s\t%s\t%s\n", m.Name, m.Region, part) }, vault, m.Name, m.Region, part); err != nil {
 			return err
 		}
 	}
-	return nil
+	return l.end(nil)
 }

@@ -83,10 +83,11 @@ func (a *app) grantCommand() *cobra.Command {
 	f.StringVar(&cert, "cert", "", "grant to the client certificate with this name: a host name, uri:…, dns:…, email:… or cn:…")
 	f.StringVar(&oidc, "oidc", "", `grant to the OpenID Connect identity "ISSUER SUBJECT"`)
 	list := &cobra.Command{
-		Use:   "list",
-		Short: "List the current grants",
-		Args:  args(cobra.NoArgs),
-		RunE:  func(cmd *cobra.Command, _ []string) error { return a.listGrants(cmd.Context()) },
+		Use:         "list",
+		Short:       "List the current grants",
+		Args:        args(cobra.NoArgs),
+		Annotations: csvAnnotation(),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return a.listGrants(cmd.Context()) },
 	}
 	revoke := &cobra.Command{
 		Use:   "revoke CREDENTIAL",
@@ -131,6 +132,7 @@ func (a *app) listGrants(ctx context.Context) error {
 			return err
 		}
 		slices.SortStableFunc(list, func(x, y server.Grant) int { return strings.Compare(x.Actor, y.Actor) })
+		l := a.listing("actor", "roles", "prefix", "expires", "credential", "seq")
 		for _, g := range list {
 			item := map[string]any{"credential": g.Credential, "actor": g.Actor, "roles": g.Roles, "seq": g.Seq}
 			text := fmt.Sprintf("%s  %s", oneLine(g.Actor), strings.Join(g.Roles, ","))
@@ -142,10 +144,11 @@ func (a *app) listGrants(ctx context.Context) error {
 				item["expires"] = formatTime(g.Expires)
 				text += "  until " + formatTime(g.Expires)
 			}
-			if err := a.print(item, func(w io.Writer) { fmt.Fprintf(w, "%s  %s\n", text, oneLine(g.Credential)) }); err != nil {
+			if err := l.print(item, func(w io.Writer) { fmt.Fprintf(w, "%s  %s\n", text, oneLine(g.Credential)) },
+				g.Actor, strings.Join(g.Roles, ","), g.Prefix, item["expires"], g.Credential, g.Seq); err != nil {
 				return err
 			}
 		}
-		return nil
+		return l.end(nil)
 	})
 }

@@ -23,10 +23,11 @@ func (a *app) historyCommand() *cobra.Command {
 		Use:   "history KEY [--at AT] [--limit N]",
 		Short: "List the versions of a key, newest first",
 		Long: "List the versions of a key, newest first, including deletions. The columns are the seq of the record\n" +
-			"that wrote the version, the version number, the size, the record's time, and the value's id (its\n" +
-			"SHA-256 hash) or the word \"deleted\".",
-		Example: "  graven history notes/today\n  graven get notes/today --at 17   # the value that record 17 wrote",
-		Args:    args(cobra.ExactArgs(1)),
+			"that wrote the version, the version number, the size, the record's time, the value's id (its\n" +
+			"SHA-256 hash) or the word \"deleted\", and the actor, if the record names one.",
+		Example:     "  graven history notes/today\n  graven get notes/today --at 17   # the value that record 17 wrote",
+		Annotations: csvAnnotation(),
+		Args:        args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			key, err := parseKey(argv[0])
 			if err != nil {
@@ -35,14 +36,15 @@ func (a *app) historyCommand() *cobra.Command {
 			if limit < 0 {
 				return usage("limit %d: expected at least 0", limit)
 			}
-			return a.withView(cmd.Context(), at, func(w view) error {
+			l := a.listing("key", "seq", "n", "time", "actor", "deleted", "value", "size", "type")
+			return l.end(a.withView(cmd.Context(), at, func(w view) error {
 				n := 0
 				for e, err := range w.History(key) {
 					if err == nil {
 						err = cmd.Context().Err()
 					}
 					if err == nil {
-						err = a.version(w, e)
+						err = printVersion(l, w, e)
 					}
 					if err != nil {
 						return err
@@ -52,7 +54,7 @@ func (a *app) historyCommand() *cobra.Command {
 					}
 				}
 				return nil
-			})
+			}))
 		},
 	}
 	atFlag(cmd, &at)
@@ -60,106 +62,40 @@ func (a *app) historyCommand() *cobra.Command {
 	return cmd
 }
 
-// version prints one version of a key.
-func (a *app) version(w view, e graven.Entry) error {
-	item, err := describe(w, e)
+// printVersion prints one version of a key. The actor is last, so that the other columns keep their places.
+func printVersion(l *listing, w view, e graven.Entry) error {
+	item, r, err := describeWithRecord(w, e)
+	var tx *record.Tx
+	if r != nil {
+		tx, err = r.transaction()
+	}
 	if err != nil {
 		return err
 	}
+	var actor *string // nil: the reader may not see the record
+	who, name := "", ""
+	if tx != nil {
+		actor, name = &tx.Actor, tx.Actor
+	}
+	if name != "" {
+		who = "  " + oneLine(formatActor(name))
+	}
 	if !e.Live {
 		out := map[string]any{"key": item.Key, "seq": item.Seq, "n": item.N, "time": item.Time, "deleted": true}
-		return a.print(out, func(o io.Writer) {
-			fmt.Fprintf(o, "%-8d %-4d %10s  %s  deleted\n", item.Seq, item.N, "-", item.when())
-		})
-	}
-	return a.print(item, func(o io.Writer) {
-		fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s\n", item.Seq, item.N, item.Size, item.when(), item.ID)
-	})
-}
-
-func (a *app) diffCommand() *cobra.Command {
-	var from, to string
-	var values bool
-	cmd := &cobra.Command{
-		Use:   "diff [PREFIX] --from AT [--to AT] [--values]",
-		Short: "List the keys that changed between two points in time",
-		Long: "List the keys that begin with PREFIX and differ between two points in time, one per line:\n\n" +
-			"  +  the key was added\n" +
-			"  -  the key was deleted\n" +
-			"  ~  its value changed\n\n" +
-			"--to defaults to now. --values also prints the ids of the old and new values. A key that was\n" +
-			"rewritten with the same bytes does not count as changed.",
-		Example: "  graven diff rules/ --from 2026-01-01 --to 2026-07-01\n  graven diff --from 2h",
-		Args:    args(cobra.MaximumNArgs(1)),
-		RunE: func(cmd *cobra.Command, argv []string) error {
-			var q graven.Query
-			if len(argv) > 0 {
-				var err error
-				if q.Prefix, err = parsePrefix(argv[0]); err != nil {
-					return err
-				}
-			}
-			if from == "" {
-				return usage("--from AT is missing: give the earlier point in time to compare")
-			}
-			return a.withView(cmd.Context(), to, func(after view) error {
-				before, err := viewAt(after, from, a.now)
-				if errors.Is(err, graven.ErrFuture) && to != "" {
-					return usage("--from %s is later than --to", from)
-				}
-				if err != nil {
-					return err
-				}
-				return a.diff(cmd.Context(), before, after, q, values)
-			})
-		},
-	}
-	cmd.Flags().StringVar(&from, "from", "", "the earlier point: a seq, a time, a date (its end in UTC) or an age (2h)")
-	cmd.Flags().StringVar(&to, "to", "", "the later point (default: now)")
-	cmd.Flags().BoolVar(&values, "values", false, "also show the ids of the old and new values")
-	return cmd
-}
-
-func (a *app) diff(ctx context.Context, before, after view, q graven.Query, values bool) error {
-	for c, err := range graven.Diff(before.List(q), after.List(q)) {
-		if err = errors.Join(err, ctx.Err()); err != nil {
-			return err
+		if actor != nil {
+			out["actor"] = actor
 		}
-		if err := a.change(c.Before, c.After, values); err != nil {
-			return err
-		}
+		return l.print(out, func(o io.Writer) {
+			fmt.Fprintf(o, "%-8d %-4d %10s  %s  deleted%s\n", item.Seq, item.N, "-", item.when(), who)
+		}, item.Key, item.Seq, item.N, item.Time, name, true)
 	}
-	return nil
-}
-
-// change prints one line of a diff.
-func (a *app) change(old, now *graven.Entry, values bool) error {
-	sign, word := "~", "changed"
-	if old == nil {
-		sign, word = "+", "added"
-	} else if now == nil {
-		sign, word = "-", "deleted"
-	}
-	item := map[string]any{"change": word}
-	var key string
-	if old != nil {
-		key = formatKey(old.Key)
-		item["old"] = map[string]any{"seq": old.Seq, "value": old.Value.String(), "size": old.Size}
-	}
-	if now != nil {
-		key = formatKey(now.Key)
-		item["new"] = map[string]any{"seq": now.Seq, "value": now.Value.String(), "size": now.Size}
-	}
-	item["key"] = key
-	return a.print(item, func(o io.Writer) {
-		fmt.Fprintf(o, "%s %s\n", sign, key)
-		if values && old != nil {
-			fmt.Fprintf(o, "    before  %s\n", old.Value)
-		}
-		if values && now != nil {
-			fmt.Fprintf(o, "    after   %s\n", now.Value)
-		}
-	})
+	out := struct {
+		listed
+		Actor *string `json:"actor,omitempty"`
+	}{item, actor}
+	return l.print(out, func(o io.Writer) {
+		fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s%s\n", item.Seq, item.N, item.Size, item.when(), item.ID, who)
+	}, item.Key, item.Seq, item.N, item.Time, name, false, item.ID, item.Size, item.Type)
 }
 
 func (a *app) findCommand() *cobra.Command {
@@ -169,14 +105,16 @@ func (a *app) findCommand() *cobra.Command {
 		Long: "Find every put and append of a value. Give the value's id, or a FILE with the same bytes (- for\n" +
 			"standard input). The columns are the record's seq, its time, and the key or the word \"append\". A\n" +
 			"line begins with * if the key still has this value.",
-		Example: "  graven find build/output.tar\n  graven find sha256:2c26b46b68ffc68ff99b453c1d30413413422d706483bfa0f98a5e886266e7ae",
-		Args:    args(cobra.ExactArgs(1)),
+		Example:     "  graven find build/output.tar\n  graven find sha256:2c26b46b68ffc68ff99b453c1d30413413422d706483bfa0f98a5e886266e7ae",
+		Annotations: csvAnnotation(),
+		Args:        args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			id, err := a.valueID(cmd.Context(), argv[0])
 			if err != nil {
 				return err
 			}
-			return a.withView(cmd.Context(), "", func(w view) error { return a.find(cmd.Context(), w, id) })
+			l := a.listing("seq", "time", "key", "n", "size", "current")
+			return l.end(a.withView(cmd.Context(), "", func(w view) error { return findValue(cmd.Context(), l, w, id) }))
 		},
 	}
 }
@@ -199,20 +137,58 @@ func (a *app) valueID(ctx context.Context, s string) (id record.ID, err error) {
 	if err != nil {
 		return id, err
 	}
-	h := sha256.New()
-	_, err = io.Copy(&ctxWriter{ctx, h}, in)
-	return record.ID(h.Sum(nil)), errors.Join(err, in.Close())
+	id, err = a.hashInput(ctx, s, in, smallInput)
+	return id, errors.Join(err, in.Close())
 }
 
-// find looks through all transactions. The error may be that nothing was found.
-func (a *app) find(ctx context.Context, w view, id record.ID) error {
+// smallInput is how many bytes find reads before it asks how long a stored value can be.
+const smallInput = 64 << 20
+
+// hashInput returns the id of a value. Input beyond the first small bytes is read only up to the size
+// of the vault's largest value, because longer input cannot be found and may be endless.
+func (a *app) hashInput(ctx context.Context, name string, in io.Reader, small int64) (id record.ID, err error) {
+	h := sha256.New()
+	to := &ctxWriter{ctx, h}
+	n, err := io.Copy(to, io.LimitReader(in, small))
+	if err != nil || n < small {
+		return record.ID(h.Sum(nil)), err
+	}
+	var largest int64
+	err = a.withView(ctx, "", func(w view) error {
+		for seq := range w.Size() {
+			r, err := readLogRecord(ctx, w, seq)
+			if err != nil {
+				return err
+			}
+			ops, err := r.readOps()
+			if err != nil {
+				return err
+			}
+			for i := range ops {
+				largest = max(largest, int64(ops[i].Size))
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return id, err
+	}
+	more, err := io.Copy(to, io.LimitReader(in, largest+1-n))
+	if err == nil && n+more > largest {
+		err = fmt.Errorf("%s: %w: it is longer than the limit of %d bytes, the size of the vault's largest value", name, graven.ErrNotFound, largest)
+	}
+	return record.ID(h.Sum(nil)), err
+}
+
+// findValue looks through all transactions. The error may be that nothing was found.
+func findValue(ctx context.Context, l *listing, w view, id record.ID) error {
 	found := 0
 	for h, err := range graven.Find(ctx, w, id) {
 		if err != nil {
 			return err
 		}
 		found++
-		if err := a.hit(w, &h); err != nil {
+		if err := printHit(l, w, &h); err != nil {
 			return err
 		}
 	}
@@ -222,19 +198,23 @@ func (a *app) find(ctx context.Context, w view, id record.ID) error {
 	return nil
 }
 
-// hit prints where a value was found.
-func (a *app) hit(w view, h *graven.Hit) error {
+// printHit prints where a value was found.
+func printHit(l *listing, w view, h *graven.Hit) error {
 	op := &h.Op
 	item := map[string]any{"seq": h.Seq, "time": formatTime(h.Time), "size": op.Size}
 	what, mark := "append", " "
 	if op.Kind == record.OpPut {
 		what = keyOf(op)
 		now, err := w.Get(op.Key)
+		if err != nil && !errors.Is(err, graven.ErrNotFound) {
+			return err
+		}
 		current := err == nil && now.Value == op.Value && op.Space == record.SpaceUser
 		item["key"], item["n"], item["current"] = what, op.N, current
 		if current {
 			mark = "*"
 		}
 	}
-	return a.print(item, func(o io.Writer) { fmt.Fprintf(o, "%s %-8d %s  %s\n", mark, h.Seq, formatTime(h.Time), what) })
+	return l.print(item, func(o io.Writer) { fmt.Fprintf(o, "%s %-8d %s  %s\n", mark, h.Seq, formatTime(h.Time), what) },
+		h.Seq, item["time"], item["key"], item["n"], op.Size, item["current"])
 }

@@ -10,6 +10,7 @@ import (
 	"graven/proof"
 	"graven/record"
 	"graven/server"
+	"graven/sql/changes"
 )
 
 // ledger is a vault as commands have it before them, so that each is written once: one of the
@@ -56,6 +57,8 @@ type view interface {
 	// ValueOf opens the value of an op of a record.
 	ValueOf(seq uint64, number int, op *record.Op) (value, error)
 	Prove(subject string) ([]byte, error)
+	// Tables reads the space of SQL, at this position and earlier ones.
+	Tables() changes.Source
 }
 
 // value is a value, of which no byte comes that was not hashed.

@@ -29,20 +29,26 @@ type listed struct {
 
 // describe is an entry with the time of its record.
 func describe(w view, e graven.Entry) (listed, error) {
+	item, _, err := describeWithRecord(w, e)
+	return item, err
+}
+
+// describeWithRecord also returns the entry's record, or nil if the reader may not see it.
+func describeWithRecord(w view, e graven.Entry) (listed, *logRecord, error) {
 	item := listed{Key: formatKey(e.Key), Seq: e.Seq, N: e.N, ID: e.Value.String(), Size: e.Size, Type: e.Type}
 	line, err := w.Record(e.Seq)
 	if errors.Is(err, graven.ErrDenied) {
-		return item, nil
+		return item, nil, nil
 	}
 	if err != nil {
-		return listed{}, err
+		return listed{}, nil, err
 	}
 	f, err := record.ParseFrame(line)
 	if err != nil {
-		return listed{}, fmt.Errorf("record %d: %w: %w", e.Seq, graven.ErrDamaged, err)
+		return listed{}, nil, fmt.Errorf("record %d: %w: %w", e.Seq, graven.ErrDamaged, err)
 	}
 	item.Time = formatTime(f.Time)
-	return item, nil
+	return item, &logRecord{Frame: f, line: line, view: w}, nil
 }
 
 // when is the item's time for people.
@@ -74,8 +80,9 @@ func (a *app) listCommand() *cobra.Command {
 		Long: "List the keys that begin with PREFIX, in byte order, one per line. --from (inclusive) and --to\n" +
 			"(exclusive) limit the range. With --long, the columns are the seq of the key's newest record, the\n" +
 			"version number, the size, the record's time, and the key.",
-		Example: "  graven list notes/ --long\n  graven list --at 2026-11-21 --reverse --limit 10",
-		Args:    args(cobra.MaximumNArgs(1)),
+		Example:     "  graven list notes/ --long\n  graven list --at 2026-11-21 --reverse --limit 10",
+		Args:        args(cobra.MaximumNArgs(1)),
+		Annotations: csvAnnotation(),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			q, err := rangeQuery("", from, to)
 			if err != nil {
@@ -90,7 +97,8 @@ func (a *app) listCommand() *cobra.Command {
 					return err
 				}
 			}
-			return a.withView(cmd.Context(), at, func(w view) error {
+			l := a.listing("key", "seq", "n", "time", "value", "size", "type")
+			return l.end(a.withView(cmd.Context(), at, func(w view) error {
 				for e, err := range w.List(q) {
 					if err == nil {
 						err = cmd.Context().Err()
@@ -98,7 +106,7 @@ func (a *app) listCommand() *cobra.Command {
 					if err != nil {
 						return err
 					}
-					if !long && !a.json() {
+					if !long && !a.json() && !a.csv() {
 						if _, err := fmt.Fprintln(a.out, formatKey(e.Key)); err != nil {
 							return err
 						}
@@ -108,14 +116,14 @@ func (a *app) listCommand() *cobra.Command {
 					if err != nil {
 						return err
 					}
-					if err := a.print(item, func(o io.Writer) {
+					if err := l.print(item, func(o io.Writer) {
 						fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s\n", item.Seq, item.N, item.Size, item.when(), item.Key)
-					}); err != nil {
+					}, item.Key, item.Seq, item.N, item.Time, item.ID, item.Size, item.Type); err != nil {
 						return err
 					}
 				}
 				return nil
-			})
+			}))
 		},
 	}
 	atFlag(cmd, &at)

@@ -1,9 +1,6 @@
 package main
 
-import (
-	"encoding/json"
-	"io"
-)
+import "io"
 
 // json reports whether output is to be JSON.
 func (a *app) json() bool { return a.conf.Output == "json" }
@@ -11,13 +8,29 @@ func (a *app) json() bool { return a.conf.Output == "json" }
 // print writes v as JSON on one line, or what text writes.
 func (a *app) print(v any, text func(w io.Writer)) error {
 	if a.json() {
-		e := json.NewEncoder(a.out)
-		e.SetEscapeHTML(false)
-		return e.Encode(v)
+		line, err := marshalJSON(v)
+		if err == nil {
+			_, err = a.out.Write(append(line, '\n'))
+		}
+		return err
 	}
 	w := &errWriter{w: a.out}
 	text(w)
 	return w.err
+}
+
+// printStored writes v, which contains stored records, as JSON on one line. Scripts hash these
+// records, so their bytes change only on a terminal. A record never has a raw C0, DEL or C1 control, but
+// it may have bidirectional controls (docs/format.md, section 2).
+func (a *app) printStored(v any, terminal bool) error {
+	if terminal {
+		return a.print(v, nil)
+	}
+	line, err := marshalVerbatim(v)
+	if err == nil {
+		_, err = a.out.Write(append(line, '\n'))
+	}
+	return err
 }
 
 // errWriter keeps the first error, so that text may be printed line by line.

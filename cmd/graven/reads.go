@@ -10,10 +10,8 @@ import (
 	"io"
 	"iter"
 	"net/textproto"
-	"os"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -34,7 +32,7 @@ func (a *app) readsCommand() *cobra.Command {
 	var o readsOptions
 	cmd := &cobra.Command{
 		Use: "reads [KEY | --by ACTOR | --refused] [--proofs DIR] [--summary] [--prefix PREFIX] [--purpose TEXT] [--case TEXT] [--since TIME] [--until TIME] [--limit N]\n" +
-			"  graven reads --never [--prefix PREFIX]\n  graven reads --receipt FILE",
+			"  graven reads --never [--prefix PREFIX] [--limit N]\n  graven reads --receipt FILE",
 		Short: "Show who has read what through a server",
 		Long: "List the reads of the vault that a server recorded, newest first. You can list the reads that\n" +
 			"included KEY, the reads by ACTOR, the reads that were refused or found nothing, or all reads. A\n" +
@@ -49,8 +47,9 @@ func (a *app) readsCommand() *cobra.Command {
 			"Reads are stored in the read ledger, a separate vault named VAULT.reads. Its proofs work like those\n" +
 			"of any vault. For example, graven --vault main.reads prove key/KEY proves the newest read of KEY, or\n" +
 			"that there is none.",
-		Example: "  graven reads people/ada\n  graven reads --by alice --since 2026-12-01\n  graven reads --summary\n  graven reads people/ada --proofs ada",
-		Args:    args(cobra.MaximumNArgs(1)),
+		Example:     "  graven reads people/ada\n  graven reads --by alice --since 2026-12-01\n  graven reads --summary\n  graven reads people/ada --proofs ada",
+		Args:        args(cobra.MaximumNArgs(1)),
+		Annotations: csvAnnotation(),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			n := len(argv)
 			for _, given := range []bool{o.actor != "", o.refused, o.never, o.receipt != ""} {
@@ -64,6 +63,9 @@ func (a *app) readsCommand() *cobra.Command {
 			if o.proofs != "" && (n == 0 || o.never || o.receipt != "") {
 				return usage("--proofs requires KEY, --by or --refused")
 			}
+			if err := a.checkReadsFlags(cmd, o); err != nil {
+				return err
+			}
 			var key []byte
 			if len(argv) > 0 {
 				var err error
@@ -75,7 +77,7 @@ func (a *app) readsCommand() *cobra.Command {
 			case o.receipt != "":
 				return a.keptRead(cmd.Context(), o.receipt)
 			case o.never:
-				return a.neverRead(cmd.Context(), o.prefix)
+				return a.neverRead(cmd.Context(), o.prefix, o.limit)
 			case o.proofs != "":
 				return a.proveReads(cmd.Context(), key, o)
 			}
@@ -92,10 +94,40 @@ func (a *app) readsCommand() *cobra.Command {
 	f.StringVar(&o.receipt, "receipt", "", "file with the HTTP response headers of a read to look up")
 	f.StringVar(&o.purpose, "purpose", "", "only reads with this stated purpose")
 	f.StringVar(&o.matter, "case", "", "only reads with this case reference")
-	f.StringVar(&o.since, "since", "", "only reads from this time on: a time, a date, or how long ago (2h, 3d)")
-	f.StringVar(&o.until, "until", "", "only reads up to this time")
+	f.StringVar(&o.since, "since", "", "only reads from this time on: a time, a date (its start in UTC) or an age (2h, 3d)")
+	f.StringVar(&o.until, "until", "", "only reads up to this time: a time, a date (its end in UTC) or an age")
 	f.IntVar(&o.limit, "limit", 0, "maximum number of reads to list (0: no limit)")
 	return cmd
+}
+
+// checkReadsFlags refuses the flags that the chosen report has no use for.
+func (a *app) checkReadsFlags(cmd *cobra.Command, o readsOptions) error {
+	f := cmd.Flags()
+	for _, name := range []string{"by", "proofs", "receipt"} {
+		if f.Changed(name) && f.Lookup(name).Value.String() == "" {
+			return usage("--%s is empty: give it a value or leave it out", name)
+		}
+	}
+	var report string
+	var unused []string
+	switch {
+	case o.limit < 0:
+		return usage("limit %d: expected at least 0", o.limit)
+	case o.proofs != "" && a.csv():
+		return usage("--proofs writes files and prints no listing, so it cannot be used with -o csv")
+	case o.receipt != "":
+		report, unused = "--receipt", []string{"summary", "prefix", "purpose", "case", "since", "until", "limit"}
+	case o.never:
+		report, unused = "--never", []string{"summary", "purpose", "case", "since", "until"}
+	case o.summary:
+		report, unused = "--summary", []string{"limit"}
+	}
+	for _, name := range unused {
+		if f.Changed(name) {
+			return usage("--%s cannot be used with %s", name, report)
+		}
+	}
+	return nil
 }
 
 // readView is a read ledger, here or at a server.
@@ -112,22 +144,6 @@ func (w readView) Document(seq uint64, op *record.Op) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// between reads --since and --until.
-func (a *app) between(o readsOptions) (within func(time.Time) bool, err error) {
-	var from, to time.Time
-	for _, x := range []struct {
-		text string
-		at   *time.Time
-	}{{o.since, &from}, {o.until, &to}} {
-		if x.text != "" {
-			if *x.at, err = parseTime(x.text, a.now); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return func(t time.Time) bool { return !t.Before(from) && (to.IsZero() || !t.After(to)) }, nil
-}
-
 // withReads is withView for the read ledger of the vault.
 func (a *app) withReads(ctx context.Context, fn func(readView) error) error {
 	vault := a.conf.Vault
@@ -140,12 +156,16 @@ func (a *app) withReads(ctx context.Context, fn func(readView) error) error {
 }
 
 func (a *app) reads(ctx context.Context, key []byte, o readsOptions) error {
-	within, err1 := a.between(o)
+	during, err1 := parsePeriod(o.since, o.until, a.now)
 	prefix, err2 := parsePrefix(o.prefix)
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	return a.withReads(ctx, func(w readView) error {
+	l := a.readsListing()
+	if o.summary {
+		l = a.listing("actor", "reads", "items", "bytes", "refused", "first", "last", "unusual")
+	}
+	return l.end(a.withReads(ctx, func(w readView) error {
 		var list iter.Seq2[reads.Read, error]
 		switch {
 		case key != nil:
@@ -169,7 +189,7 @@ func (a *app) reads(ctx context.Context, key []byte, o readsOptions) error {
 			if o.purpose != "" && r.Purpose != o.purpose || o.matter != "" && r.Case != o.matter || len(prefix) > 0 && !r.Touches(prefix) {
 				continue
 			}
-			asked := within(r.Time)
+			asked := during.overlaps(r.Time, r.Time)
 			if o.summary {
 				sums.add(r, asked)
 			}
@@ -179,32 +199,36 @@ func (a *app) reads(ctx context.Context, key []byte, o readsOptions) error {
 			if n++; o.summary {
 				continue
 			}
-			if err := a.printRead(r); err != nil {
+			if err := printRead(l, r); err != nil {
 				return err
 			}
 			if n == o.limit {
 				break
 			}
 		}
-		if err := a.printSums(sums); err != nil {
+		if err := printSums(l, sums); err != nil {
 			return err
 		}
 		if n == 0 {
 			a.talk("no matching reads, as of record %d of %s", w.Seq(), a.conf.Vault)
 		}
-		return a.printGaps(w, within)
-	})
+		return a.printGaps(l, w, during)
+	}))
 }
 
 // printGaps tells of answers that may have no record.
-func (a *app) printGaps(w readView, within func(time.Time) bool) error {
+func (a *app) printGaps(l *listing, w readView, during period) error {
 	gaps, err := reads.Gaps(w)
 	for _, g := range gaps {
-		if !within(g.From) && !within(g.To) {
+		if !during.overlaps(g.From, g.To) {
+			continue
+		}
+		if a.csv() && l.columns[0] != "type" { // the columns of this report have no place for a gap
+			a.talk("gap: %s", g)
 			continue
 		}
 		out := map[string]any{"gap": map[string]any{"answers": g.Answers, "from": formatTime(g.From), "to": formatTime(g.To)}, "seq": g.Seq, "open": g.Open}
-		err = errors.Join(err, a.print(out, func(w io.Writer) { fmt.Fprintf(w, "gap: %s\n", g) }))
+		err = errors.Join(err, l.print(out, func(w io.Writer) { fmt.Fprintf(w, "gap: %s\n", g) }, "gap", g.Seq, formatTime(g.From), g))
 	}
 	return err
 }
@@ -214,7 +238,8 @@ func (a *app) keptRead(ctx context.Context, file string) error {
 	if a.conf.Server != "" {
 		return usage("--receipt requires --store, because the receipt is checked against the entire read ledger; ask someone who has access to the store, or compare checkpoints")
 	}
-	b, err := os.ReadFile(file)
+	const maxHeaders = 1 << 20
+	b, err := readText(ctx, file, maxHeaders)
 	if err != nil {
 		return err
 	}
@@ -235,11 +260,16 @@ func (a *app) keptRead(ctx context.Context, file string) error {
 		if err != nil {
 			return err
 		}
-		return a.printRead(r)
+		return printRead(a.readsListing(), r)
 	})
 }
 
-func (a *app) printRead(r reads.Read) error {
+// readsListing has the columns of reads. A gap uses the first four.
+func (a *app) readsListing() *listing {
+	return a.listing("type", "seq", "time", "outcome", "actor", "how", "auth", "key", "prefix", "query", "purpose", "case", "count", "bytes", "items", "size", "root")
+}
+
+func printRead(l *listing, r reads.Read) error {
 	out := map[string]any{
 		"seq": r.Seq, "time": formatTime(r.Time), "actor": r.Actor, "how": r.How, "auth": r.Auth, "count": r.Count, "bytes": r.Bytes,
 		"items": r.Items.String(), "size": r.Size, "root": r.Root.String(), "outcome": cmp.Or(r.Outcome, "ok"),
@@ -254,7 +284,11 @@ func (a *app) printRead(r reads.Read) error {
 			out[name] = text
 		}
 	}
-	return a.print(out, func(w io.Writer) {
+	cells := []any{"read"}
+	for _, column := range l.columns[1:] {
+		cells = append(cells, out[column])
+	}
+	return l.print(out, func(w io.Writer) {
 		fmt.Fprintf(w, "%-8d %s  %s  %s %s  %d, %d bytes", r.Seq, formatTime(r.Time), oneLine(formatActor(r.Actor)), oneLine(r.How), what, r.Count, r.Bytes)
 		for _, more := range []string{r.Purpose, r.Case, r.Outcome} {
 			if more != "" {
@@ -262,7 +296,7 @@ func (a *app) printRead(r reads.Read) error {
 			}
 		}
 		fmt.Fprintln(w)
-	})
+	}, cells...)
 }
 
 // checkReads holds a vault against its read ledger, if it has one.

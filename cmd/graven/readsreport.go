@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"graven"
@@ -78,14 +79,14 @@ func (s readSums) unusual(actor string) []string {
 	return list
 }
 
-func (a *app) printSums(sums readSums) error {
+func printSums(l *listing, sums readSums) error {
 	for _, actor := range slices.Sorted(maps.Keys(sums)) {
 		s := sums[actor]
 		if s.reads == 0 {
 			continue
 		}
 		unusual := sums.unusual(actor)
-		err := a.print(map[string]any{
+		err := l.print(map[string]any{
 			"actor": actor, "reads": s.reads, "items": s.items, "bytes": s.bytes, "refused": s.refused,
 			"first": formatTime(s.first), "last": formatTime(s.last), "unusual": unusual,
 		}, func(w io.Writer) {
@@ -93,7 +94,7 @@ func (a *app) printSums(sums readSums) error {
 			for _, what := range unusual {
 				fmt.Fprintf(w, "  unusual: %s\n", what)
 			}
-		})
+		}, actor, s.reads, s.items, s.bytes, s.refused, formatTime(s.first), formatTime(s.last), strings.Join(unusual, "\n"))
 		if err != nil {
 			return err
 		}
@@ -102,7 +103,7 @@ func (a *app) printSums(sums readSums) error {
 }
 
 // neverRead tells which keys of the vault nobody has asked for.
-func (a *app) neverRead(ctx context.Context, prefix string) error {
+func (a *app) neverRead(ctx context.Context, prefix string, limit int) error {
 	if a.conf.Server != "" {
 		return usage("--never requires --store, because it compares two vaults; with a server, request proofs of both key lists as described in docs/reads.md")
 	}
@@ -123,7 +124,8 @@ func (a *app) neverRead(ctx context.Context, prefix string) error {
 	if err != nil {
 		return err
 	}
-	return a.withReads(ctx, func(w readView) error {
+	l := a.listing("key")
+	return l.end(a.withReads(ctx, func(w readView) error {
 		never := 0
 		for _, key := range keys {
 			_, err := w.Get(reads.Keys(key)[0])
@@ -133,14 +135,16 @@ func (a *app) neverRead(ctx context.Context, prefix string) error {
 			if !errors.Is(err, graven.ErrNotFound) {
 				return err
 			}
-			never++
-			if err := a.print(map[string]any{"key": formatKey(key)}, func(w io.Writer) { fmt.Fprintln(w, formatKey(key)) }); err != nil {
+			if never++; limit > 0 && never > limit {
+				continue
+			}
+			if err := l.print(map[string]any{"key": formatKey(key)}, func(w io.Writer) { fmt.Fprintln(w, formatKey(key)) }, formatKey(key)); err != nil {
 				return err
 			}
 		}
 		a.talk("%d of %d keys were never requested, as of record %d of %s; lists, records or SQL queries may still have revealed them, see: graven reads KEY", never, len(keys), w.Seq(), a.conf.Vault)
-		return a.printGaps(w, func(time.Time) bool { return true })
-	})
+		return a.printGaps(l, w, period{})
+	}))
 }
 
 // proveReads writes the events that were asked for into a folder, each in a file that its SHA-256 names, and proofs that these
@@ -188,6 +192,6 @@ func (a *app) proveReads(ctx context.Context, key []byte, o readsOptions) error 
 			}
 		}
 		a.talk("%s: %s, and %s at log size %d; verify each with: graven verify PROOF --vkey @FILE", oneLine(o.proofs), countOf(len(events), "event"), countOf(len(keys), "proof"), w.Size())
-		return nil
+		return a.print(map[string]any{"dir": o.proofs, "events": len(events), "proofs": len(keys), "size": w.Size()}, func(io.Writer) {})
 	})
 }

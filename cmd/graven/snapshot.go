@@ -25,9 +25,10 @@ func (a *app) snapshotCommand() *cobra.Command {
 			"snapshot number, padded to 8 digits:\n\n" +
 			"  sha256sum -c snapshots/snapshot-N/pinned-blocks.txt\n" +
 			"  sha256sum -c --ignore-missing snapshots/snapshot-N/pinned-segments.txt",
-		Example: "  graven snapshot make\n  graven snapshot verify --replay",
-		Args:    args(cobra.NoArgs),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.listSnapshots(cmd.Context()) },
+		Example:     "  graven snapshot make\n  graven snapshot verify --replay",
+		Args:        args(cobra.NoArgs),
+		Annotations: csvAnnotation(),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return a.listSnapshots(cmd.Context()) },
 	}
 	list := &cobra.Command{
 		Use:   "list",
@@ -36,8 +37,9 @@ func (a *app) snapshotCommand() *cobra.Command {
 			"last record that it covers (position), the seq and time of its own record, whether its state pages\n" +
 			"and lists of pinned files are kept in this store, and the SHA-256 of its manifest. A snapshot that\n" +
 			"is not kept can still be verified from the log.",
-		Args: args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.listSnapshots(cmd.Context()) },
+		Args:        args(cobra.NoArgs),
+		Annotations: csvAnnotation(),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return a.listSnapshots(cmd.Context()) },
 	}
 	makeOne := &cobra.Command{
 		Use:   "make",
@@ -49,7 +51,7 @@ func (a *app) snapshotCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return a.printSnapshot(info)
+				return printSnapshot(a.snapshotListing(), info)
 			})
 		},
 	}
@@ -142,17 +144,22 @@ func snapshotItemOf(i graven.SnapshotInfo) snapshotItem {
 	return snapshotItem{i.Number, i.Position, i.Size, i.Seq, formatTime(i.Time), i.Manifest.String(), i.Pages}
 }
 
-func (a *app) printSnapshot(i graven.SnapshotInfo) error {
-	return a.print(snapshotItemOf(i), func(w io.Writer) {
+func (a *app) snapshotListing() *listing {
+	return a.listing("number", "position", "size", "seq", "time", "manifest", "pages")
+}
+
+func printSnapshot(l *listing, i graven.SnapshotInfo) error {
+	return l.print(snapshotItemOf(i), func(w io.Writer) {
 		kept := "kept"
 		if !i.Pages {
 			kept = "not kept"
 		}
 		fmt.Fprintf(w, "%d  position=%d  seq=%d  %s  %-8s  %v\n", i.Number, i.Position, i.Seq, formatTime(i.Time), kept, i.Manifest)
-	})
+	}, i.Number, i.Position, i.Size, i.Seq, formatTime(i.Time), i.Manifest, i.Pages)
 }
 
 func (a *app) listSnapshots(ctx context.Context) error {
+	l := a.snapshotListing()
 	return a.withLedger(ctx, true, func(v ledger) error {
 		list, err := v.Snapshots()
 		if err != nil {
@@ -160,11 +167,11 @@ func (a *app) listSnapshots(ctx context.Context) error {
 		}
 		return a.buffered(func() error {
 			for _, info := range list {
-				if err := a.printSnapshot(info); err != nil {
+				if err := printSnapshot(l, info); err != nil {
 					return err
 				}
 			}
-			return nil
+			return l.end(nil)
 		})
 	})
 }

@@ -57,6 +57,23 @@ func (a *app) verifyRows(name string, file []byte, t trust, o verifyOptions) err
 	})
 }
 
+// printRowsCSV writes the result of a query as CSV, with the column names as its header. nil is NULL.
+func (a *app) printRowsCSV(names []string, rows [][]*string) error {
+	l := a.listing(names...)
+	return a.buffered(func() error {
+		cells := make([]any, len(names))
+		for _, row := range rows {
+			for i, v := range row {
+				cells[i] = v
+			}
+			if err := l.row(cells...); err != nil {
+				return err
+			}
+		}
+		return l.end(nil)
+	})
+}
+
 // printRows writes rows under their names, each on one line. nil is NULL; the text NULL stands in quotation marks, and
 // so does that which has some already.
 func printRows(w io.Writer, names []string, rows [][]*string) {

@@ -74,14 +74,16 @@ func (a *app) vaultCommand() *cobra.Command {
 			"commands choose a vault with --vault.",
 		Example: "  graven vault create finance\n" +
 			"  graven put invoices/17 invoice.pdf --vault finance",
-		Args: args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.listVaults(cmd.Context()) },
+		Args:        args(cobra.NoArgs),
+		Annotations: csvAnnotation(),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return a.listVaults(cmd.Context()) },
 	}
 	cmd.AddCommand(&cobra.Command{
-		Use:   "list",
-		Short: "List the store's vaults",
-		Args:  args(cobra.NoArgs),
-		RunE:  func(cmd *cobra.Command, _ []string) error { return a.listVaults(cmd.Context()) },
+		Use:         "list",
+		Short:       "List the store's vaults",
+		Args:        args(cobra.NoArgs),
+		Annotations: csvAnnotation(),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return a.listVaults(cmd.Context()) },
 	})
 	var origin string
 	create := &cobra.Command{
@@ -124,15 +126,16 @@ func (a *app) listVaults(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	l := a.listing("vault")
 	for _, name := range names {
 		item := struct {
 			Vault string `json:"vault"`
 		}{name}
-		if err := a.print(item, func(w io.Writer) { fmt.Fprintln(w, name) }); err != nil {
+		if err := l.print(item, func(w io.Writer) { fmt.Fprintln(w, name) }, name); err != nil {
 			return err
 		}
 	}
-	return nil
+	return l.end(nil)
 }
 
 // vaults are the names of those that the store or the server has.

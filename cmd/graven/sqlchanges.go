@@ -1,0 +1,181 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"iter"
+	"slices"
+	"strings"
+
+	"graven"
+	"graven/client"
+	"graven/client/sqlview"
+	"graven/record"
+	"graven/sql"
+	"graven/sql/changes"
+	"graven/sql/proven"
+)
+
+// storedTables is the space of SQL in a vault of the store.
+type storedTables struct{ view *graven.View }
+
+// Tables implements [view].
+func (w storedView) Tables() changes.Source { return storedTables{w.In(record.SpaceSQL)} }
+
+func (t storedTables) Get(at uint64, key []byte) (graven.Entry, error) {
+	w, err := t.view.At(at)
+	if err != nil {
+		return graven.Entry{}, err
+	}
+	return w.Get(key)
+}
+
+func (t storedTables) List(at uint64, prefix []byte) iter.Seq2[graven.Entry, error] {
+	w, err := t.view.At(at)
+	if err != nil {
+		return func(yield func(graven.Entry, error) bool) { yield(graven.Entry{}, err) }
+	}
+	return w.List(graven.Query{Prefix: prefix})
+}
+
+func (t storedTables) Bytes(e graven.Entry) ([]byte, error) {
+	v, err := t.view.Value(e)
+	if err != nil {
+		return nil, err
+	}
+	return v.Bytes()
+}
+
+// remoteTables is the space of SQL in a vault of a server. Everything that it returns is proven.
+type remoteTables struct{ ledger *sqlview.Ledger }
+
+// Tables implements [view].
+func (w *remoteView) Tables() changes.Source {
+	return remoteTables{&sqlview.Ledger{Client: w.c, Context: w.ctx}}
+}
+
+func (t remoteTables) at(seq uint64) sql.View {
+	t.ledger.Pinned = seq
+	return t.ledger.View().In(record.SpaceSQL)
+}
+
+func (t remoteTables) Get(at uint64, key []byte) (graven.Entry, error) {
+	if at == 0 {
+		return graven.Entry{}, graven.ErrNotFound
+	}
+	e, err := t.at(at).Get(key)
+	return e, answered(err)
+}
+
+func (t remoteTables) List(at uint64, prefix []byte) iter.Seq2[graven.Entry, error] {
+	return func(yield func(graven.Entry, error) bool) {
+		if bytes.HasPrefix(prefix, []byte("/")) { // all definitions will be read, so fetch them with the list
+			for e, err := range t.at(at).List(graven.Query{Prefix: prefix}) {
+				if !yield(e, answered(err)) {
+					return
+				}
+			}
+			return
+		}
+		subject := record.RangeSubject{Space: record.SpaceSQL, Prefix: prefix, At: at}
+		for it, err := range t.ledger.Client.List(t.ledger.Context, subject, client.ListOptions{}) {
+			v := client.VersionOf(it.Present)
+			if !yield(entryOf(it.Key, &v), answered(err)) {
+				return
+			}
+		}
+	}
+}
+
+func (t remoteTables) Bytes(e graven.Entry) ([]byte, error) {
+	b, err := t.at(e.Seq).Bytes(e)
+	return b, answered(err)
+}
+
+// tableReader decodes the SQL changes of one command.
+type tableReader struct {
+	*changes.Decoder
+	a      *app
+	warned bool
+}
+
+// use makes the reader work on w.
+func (t *tableReader) use(w view) *tableReader {
+	t.Decoder = changes.NewDecoder(w.Tables())
+	return t
+}
+
+// tolerate turns an error that only prevents decoding into a warning, so that the log itself can still
+// be read in a damaged vault or with limited access.
+func (t *tableReader) tolerate(err error) error {
+	if !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrDenied) {
+		return err
+	}
+	if !t.warned {
+		t.warned = true
+		t.a.talk("warning: changes made in SQL cannot be decoded: %s", oneLine(err.Error()))
+	}
+	return nil
+}
+
+// storedKey is the key of a change as log and show print keys of other spaces.
+func storedKey(c *changes.Change) string {
+	return keyOf(&record.Op{Space: record.SpaceSQL, Key: c.Key})
+}
+
+// otherTables names the tables of a list of changes, except for that of the first change.
+func otherTables(list []changes.Change) string {
+	seen := map[string]bool{list[0].Name: true}
+	var names []string
+	for i := range list {
+		if c := &list[i]; c.Concerns(c.Name) && !seen[c.Name] {
+			seen[c.Name] = true
+			names = append(names, proven.Quote(c.Name))
+		}
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
+
+// sqlItem is a change in JSON.
+func sqlItem(c *changes.Change) map[string]any {
+	item := map[string]any{"object": c.Object, "action": c.Action}
+	switch c.Object {
+	case changes.Unknown:
+	case changes.Row:
+		item["table"] = c.Name
+		if c.RowID != "" {
+			item["row_id"] = c.RowID
+		} else {
+			item["primary_key"] = fieldsJSON(c.PrimaryKey)
+		}
+	default:
+		item[string(c.Object)] = c.Name
+		if c.Action == changes.Rename {
+			item["old_name"] = c.OldName
+		}
+	}
+	return item
+}
+
+// addStates adds the content before and after a change to its JSON item.
+func addStates(item map[string]any, before, after changes.State) {
+	for name, s := range map[string]changes.State{"before": before, "after": after} {
+		switch {
+		case s.Problem != "":
+			item[name+"_problem"] = s.Problem
+		case s.Fields != nil:
+			item[name] = fieldsJSON(s.Fields)
+		case s.Lines != nil:
+			item[name] = s.Lines
+		}
+	}
+}
+
+func fieldsJSON(fields []changes.Field) map[string]*string {
+	object := make(map[string]*string, len(fields))
+	for _, f := range fields {
+		object[f.Column] = f.Value
+	}
+	return object
+}
