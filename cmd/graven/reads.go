@@ -32,7 +32,7 @@ func (a *app) readsCommand() *cobra.Command {
 	var o readsOptions
 	cmd := &cobra.Command{
 		Use: "reads [KEY | --by ACTOR | --refused] [--proofs DIR] [--summary] [--prefix PREFIX] [--purpose TEXT] [--case TEXT] [--since TIME] [--until TIME] [--limit N]\n" +
-			"  graven reads --never [--prefix PREFIX] [--limit N]\n  graven reads --receipt FILE",
+			"  graven reads --never [--prefix PREFIX]\n  graven reads --receipt FILE",
 		Short: "Show who has read what through a server",
 		Long: "List the reads of the vault that a server recorded, newest first. You can list the reads that\n" +
 			"included KEY, the reads by ACTOR, the reads that were refused or found nothing, or all reads. A\n" +
