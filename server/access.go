@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -10,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -55,59 +55,58 @@ var roles = map[string][]action{
 type caller struct {
 	credential string // empty: nothing, or the server's own token
 	root       bool   // the server's own token
+	// address tells anonymous callers apart. It is zero for all others.
+	address netip.Addr
 }
 
 // errNobody: nobody, or somebody unknown, asks. It does not say which: see [Refuse].
 var errNobody = errors.New(`the credential is unknown, revoked, expired or missing; send the header "Authorization: Bearer <token>" with an access token for this server`)
 
-// identify finds out who sends a request. It does not say yet what he may do; where
-// he may do nothing at all the error is errNobody.
-func (s *Server) identify(r *http.Request) (caller, error) {
+// identify finds out who sends a request, and for how long that holds. It does not say yet what he
+// may do; where he may do nothing at all the error is errNobody.
+func (s *Server) identify(r *http.Request) (caller, *lease, error) {
 	if s.opts.Gateway != "" {
 		if credential := r.Header.Get(s.opts.Gateway); credential != "" {
-			return s.known(r.Context(), credential)
+			return s.known(r.Context(), decodeIdentity(credential))
 		}
 	}
 	if token, ok := bearerOf(r); ok {
 		return s.bearer(r.Context(), token)
 	}
-	if name := certificateName(r.TLS); name != "" {
-		return s.known(r.Context(), "cert:"+name)
+	if id := certificateIdentity(r.TLS); id.credential != "" {
+		return s.known(r.Context(), id)
 	}
-	return caller{}, errNobody
+	return caller{}, nil, errNobody
 }
 
 // bearer finds out who shows a token.
-func (s *Server) bearer(ctx context.Context, token string) (caller, error) {
+func (s *Server) bearer(ctx context.Context, token string) (caller, *lease, error) {
 	sum := sha256.Sum256([]byte(token))
 	if subtle.ConstantTimeCompare(sum[:], s.token[:]) == 1 {
-		return caller{root: true}, nil
+		return caller{root: true}, nil, nil
 	}
-	credential, err := s.opts.OIDC.ofToken(ctx, token)
+	id, err := s.opts.OIDC.ofToken(ctx, token)
 	if errors.Is(err, graven.ErrBusy) {
-		return caller{}, err
+		return caller{}, nil, err
 	}
 	if err != nil {
-		return caller{}, fmt.Errorf("%w: %w", errNobody, err)
+		return caller{}, nil, fmt.Errorf("%w: %w", errNobody, err)
 	}
-	return s.known(ctx, cmp.Or(credential, TokenCredential(token)))
+	if id.credential == "" {
+		id.credential = TokenCredential(token)
+	}
+	return s.known(ctx, id)
 }
 
 // Credential is what a client has shown that only TLS and the provider of ID tokens can tell: for a
 // gateway, see [Options.Gateway]. Empty: nothing. The error is [graven.ErrBusy] if the provider does
-// not answer.
+// not answer. With [GatewayCredential] instead, streams also end when the credential expires.
 func Credential(r *http.Request, o *OIDC) (string, error) {
-	if token, ok := bearerOf(r); ok {
-		credential, err := o.ofToken(r.Context(), token)
-		if err != nil && !errors.Is(err, graven.ErrBusy) {
-			err = nil // who gets the request says that nobody knows this token
-		}
-		return credential, err
+	id, err := shownIdentity(r, o)
+	if id.check(time.Now()) != nil {
+		return "", nil
 	}
-	if name := certificateName(r.TLS); name != "" {
-		return "cert:" + name, nil
-	}
-	return "", nil
+	return id.credential, err
 }
 
 // Refuse answers like a server that does not know who asks: where a gateway has no server to ask.
@@ -148,29 +147,41 @@ func (s *Server) vault(ctx context.Context, name string, root bool) (*graven.Vau
 	return v, err
 }
 
-// known refuses a credential that no vault grants anything. Its owner's body is not read.
-func (s *Server) known(ctx context.Context, credential string) (caller, error) {
-	who := caller{credential: credential}
+// known refuses a credential that has expired, or that no vault grants anything. Its owner's body is
+// not read.
+func (s *Server) known(ctx context.Context, id identity) (caller, *lease, error) {
+	if err := id.check(s.now()); err != nil {
+		return caller{}, nil, err
+	}
+	g, err := s.anyGrant(ctx, id.credential)
+	if err != nil {
+		return caller{}, nil, err
+	}
+	return caller{credential: id.credential}, &lease{s: s, id: id, until: g.Expires}, nil
+}
+
+// anyGrant returns a live grant to a credential, from any vault. For an edge it is zero.
+func (s *Server) anyGrant(ctx context.Context, credential string) (Grant, error) {
 	if last, ok := s.seen.Load(credential); ok { // mostly the vault that it is about
 		if v, err := s.vault(ctx, last.(string), false); err == nil {
 			if g, err := GrantTo(v, credential); err == nil && g.live(s.now()) {
-				return who, nil
+				return g, nil
 			}
 		}
 		s.seen.Delete(credential)
 	}
 	if _, listed := s.edge(credential, ""); listed {
-		return who, nil
+		return Grant{}, nil
 	}
 	names, err := s.store.Vaults(ctx)
 	if err != nil {
-		return caller{}, err
+		return Grant{}, err
 	}
 	nobody := errNobody
 	for _, name := range names {
 		v, err := s.vault(ctx, name, false)
 		if ctx.Err() != nil {
-			return caller{}, ctx.Err()
+			return Grant{}, ctx.Err()
 		}
 		if err != nil { // it says why to who asks for it
 			continue
@@ -178,13 +189,13 @@ func (s *Server) known(ctx context.Context, credential string) (caller, error) {
 		g, err := GrantTo(v, credential)
 		if err == nil && g.live(s.now()) {
 			s.seen.Store(credential, name)
-			return who, nil
+			return g, nil
 		}
 		if err != nil && !nothing(err) {
 			nobody = err
 		}
 	}
-	return caller{}, nobody
+	return Grant{}, nobody
 }
 
 // desk is a vault as a caller has it before him. Whatever is done to the vault goes through
@@ -205,6 +216,9 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 	if name == "" {
 		return nil, invalid("vault: a name is required")
 	}
+	if err := leaseOf(ctx).check(); err != nil {
+		return nil, err
+	}
 	d := &desk{who: callerOf(ctx), now: s.now(), all: s.opts.PublicLogs}
 	d.body, _ = ctx.Value(bodyKey{}).(*body)
 	var err error
@@ -217,6 +231,10 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 		}
 		if d.grant, err = GrantTo(grants, d.who.credential); err != nil && !nothing(err) && !d.all {
 			return nil, err
+		}
+		// A CommitStream may write to several vaults, so it does not end with the grant in one.
+		if err == nil && d.grant.live(d.now) && (d.body == nil || !d.body.patient) {
+			leaseOf(ctx).use(grants.Name(), &d.grant)
 		}
 	}
 	if err != nil && !d.who.root && (!d.all || d.open == nil) {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,11 +38,11 @@ func (s *Server) admit(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b := s.newBody(w, r)
 		defer b.release()
-		who, err := s.identify(r)
+		who, term, err := s.identify(r)
 		if errors.Is(err, errNobody) && s.opts.PublicLogs && strings.HasPrefix(r.URL.Path, "/log/") {
-			who, err = caller{}, nil
+			who, err = s.anonymous(r), nil
 		}
-		b.who = who
+		b.who, b.lease = who, term
 		if err == nil {
 			err = s.pace(who)
 		}
@@ -57,6 +58,7 @@ func (s *Server) admit(next http.Handler) http.Handler {
 			return
 		}
 		ctx := context.WithValue(context.WithValue(r.Context(), callerKey{}, who), bodyKey{}, b)
+		ctx = context.WithValue(ctx, leaseKey{}, term)
 		r = r.WithContext(context.WithValue(ctx, demandKey{}, want))
 		r.Body, b.request = b, r
 		b.reader = &reader{ResponseWriter: w, b: b}
@@ -69,11 +71,7 @@ func (s *Server) limiter(who caller) *rate.Limiter {
 	if s.opts.Rate <= 0 {
 		return nil
 	}
-	l, ok := s.limits.Load(who)
-	if !ok {
-		l, _ = s.limits.LoadOrStore(who, rate.NewLimiter(rate.Limit(s.opts.Rate), max(1, int(s.opts.Rate))))
-	}
-	return l.(*rate.Limiter)
+	return s.callers.limiter(who, s.opts.Rate)
 }
 
 // pace refuses requests that come too fast.
@@ -97,11 +95,7 @@ const share = 4
 
 // charge counts memory that the requests of a caller take, or give back.
 func (s *Server) charge(who caller, n int64) (own, all int64) {
-	c, ok := s.own.Load(who)
-	if !ok {
-		c, _ = s.own.LoadOrStore(who, new(atomic.Int64))
-	}
-	return c.(*atomic.Int64).Add(n), s.held.Add(n)
+	return s.callers.bytes.add(who, n), s.held.Add(n)
 }
 
 // hold is charge, and refuses what would be too much.
@@ -121,6 +115,7 @@ type body struct {
 	s       *Server
 	control *http.ResponseController
 	who     caller
+	lease   *lease
 	patient bool        // it may wait for something to say
 	end     time.Time   // when it has to be there; zero: it may take as long as it moves
 	most    int64       // what it may take in memory
@@ -143,7 +138,7 @@ type bodyKey struct{}
 func bodyOf(ctx context.Context) *body { return ctx.Value(bodyKey{}).(*body) }
 
 func (s *Server) newBody(w http.ResponseWriter, r *http.Request) *body {
-	b := &body{ReadCloser: r.Body, s: s, control: http.NewResponseController(w), most: maxChunk}
+	b := &body{ReadCloser: r.Body, s: s, control: http.NewResponseController(w), who: s.anonymous(r), most: maxChunk}
 	if !strings.HasPrefix(r.URL.Path, "/graven.") {
 		return b
 	}
@@ -171,7 +166,7 @@ func (b *body) Read(p []byte) (int, error) {
 	if errors.Is(err, io.EOF) && !b.patient {
 		_ = b.control.SetReadDeadline(time.Time{}) // else it stays: nobody waits for the rest
 	}
-	if err := b.count(int64(n)); err != nil {
+	if err := cmp.Or(b.lease.check(), b.count(int64(n))); err != nil {
 		return 0, asConnect(err)
 	}
 	return n, err
@@ -239,6 +234,7 @@ type reader struct {
 	more bool
 	// muted: nobody hears what is written, since an error was said in its place.
 	muted bool
+	sent  int64 // bytes of the response so far
 }
 
 // wait ends the connection if nothing is read of it until the returned function is called.
@@ -257,15 +253,32 @@ func (r *reader) Write(p []byte) (n int, err error) {
 		return len(p), nil
 	}
 	for err == nil && (n == 0 || n < len(p)) {
+		if err := r.checkLease(); err != nil {
+			return n, err
+		}
 		stop := r.wait()
 		var m int
 		m, err = r.ResponseWriter.Write(p[n:min(len(p), n+piece)])
 		stop()
+		r.sent += int64(m)
 		if n += m; m == 0 {
 			break
 		}
 	}
 	return n, err
+}
+
+// checkLease aborts a download whose caller's lease has ended. The client sees a broken transfer, and
+// cannot take it for a complete one. Short responses and the results of writes are always delivered.
+func (r *reader) checkLease() error {
+	if r.b.lease == nil || r.sent < piece || r.b.request.Method != http.MethodGet {
+		return nil
+	}
+	err := r.b.lease.check()
+	if err != nil {
+		r.b.cut(r.b.control.SetWriteDeadline)
+	}
+	return err
 }
 
 // Flush implements [http.Flusher], which streams need.
@@ -316,19 +329,17 @@ func (o *observer) WrapStreamingClient(next connect.StreamingClientFunc) connect
 // WrapStreamingHandler implements [connect.Interceptor].
 func (o *observer) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, stream connect.StreamingHandlerConn) error {
-		own, _ := o.s.streams.LoadOrStore(callerOf(ctx), new(atomic.Int64))
-		for open, most := range map[*atomic.Int64]int64{&o.s.open: o.s.opts.Streams, own.(*atomic.Int64): max(4, o.s.opts.Streams/4)} {
-			defer open.Add(-1)
-			if n := open.Add(1); n > most {
-				return asConnect(fmt.Errorf("%w: %d streams are open, which is the limit", graven.ErrBusy, n-1))
-			}
+		release, err := enterStream(&o.s.open, o.s.opts.Streams, &o.s.callers.streams, callerOf(ctx), max(4, o.s.opts.Streams/4))
+		if err != nil {
+			return asConnect(err)
 		}
+		defer release()
 		began := time.Now()
 		b := bodyOf(ctx)
 		if !b.patient {
 			stream = &recorded{StreamingHandlerConn: stream, b: b}
 		}
-		err := next(ctx, stream)
+		err = leased(ctx, stream, next)
 		if kept, is := stream.(*recorded); is && b.owes != nil {
 			err = errors.Join(err, b.told(kept.ask, nil, err)) // also that there was nothing to find
 		}

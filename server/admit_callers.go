@@ -1,9 +1,13 @@
 package server
 
 import (
+	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/time/rate"
+
+	"graven"
 )
 
 // callerTable tracks what each caller uses of the server. The zero value is ready, and it is safe
@@ -70,4 +74,30 @@ func (c *callerCounts) add(who caller, n int64) int64 {
 	}
 	c.of[who] = n
 	return n
+}
+
+// enterStream counts a stream against the server's limit and against its caller's, until release is
+// called.
+func enterStream(all *atomic.Int64, allLimit int64, each *callerCounts, who caller, ownLimit int64) (release func(), err error) {
+	total, own := all.Add(1), each.add(who, 1)
+	release = func() {
+		each.add(who, -1)
+		all.Add(-1)
+	}
+	if total <= allLimit && own <= ownLimit {
+		return release, nil
+	}
+	release()
+	if own > ownLimit {
+		total = own
+	}
+	return nil, fmt.Errorf("%w: %d streams are open, which is the limit", graven.ErrBusy, total-1)
+}
+
+// watchingAddresses is how many addresses can each have maxWatch health watches at once.
+const watchingAddresses = 16
+
+// enterWatch counts a stream of the health service, which needs no credential, until release is called.
+func (s *Server) enterWatch(who caller) (release func(), err error) {
+	return enterStream(&s.watch, watchingAddresses*maxWatch, &s.callers.watches, who, maxWatch)
 }

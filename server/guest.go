@@ -17,21 +17,41 @@ type Guest struct {
 	server *Server
 	vault  string
 	who    caller
+	lease  *lease
 	body   *body // of his request; nil: he came another way, and whoever lets him read calls Show
 }
 
 // Guest finds out who shows a token.
 func (s *Server) Guest(ctx context.Context, vault, token string) (*Guest, error) {
-	who, err := s.bearer(ctx, token)
+	who, term, err := s.bearer(ctx, token)
 	if err != nil {
 		return nil, err
 	}
-	return &Guest{server: s, vault: vault, who: who}, nil
+	return &Guest{server: s, vault: vault, who: who, lease: term}, nil
+}
+
+// GatewayGuest is like [Server.Guest] for a client whose ID token a gateway has verified. The credential
+// is a result of [GatewayTokenCredential], and must not come from the client.
+func (s *Server) GatewayGuest(ctx context.Context, vault, credential string) (*Guest, error) {
+	who, term, err := s.known(ctx, decodeIdentity(credential))
+	if err != nil {
+		return nil, err
+	}
+	return &Guest{server: s, vault: vault, who: who, lease: term}, nil
+}
+
+// Bind returns a context that is cancelled when the guest's ID token, certificate or grant expires.
+// [context.Cause] then says which. Call stop when the guest leaves, and before calling Bind again.
+func (g *Guest) Bind(ctx context.Context) (_ context.Context, stop func()) { return g.lease.bind(ctx) }
+
+// desk opens the guest's vault.
+func (g *Guest) desk(ctx context.Context) (*desk, error) {
+	return g.server.desk(context.WithValue(context.WithValue(ctx, callerKey{}, g.who), leaseKey{}, g.lease), g.vault)
 }
 
 // guest is who sends a request.
 func (s *Server) guest(r *http.Request) *Guest {
-	return &Guest{s, r.PathValue("vault"), callerOf(r.Context()), bodyOf(r.Context())}
+	return &Guest{s, r.PathValue("vault"), callerOf(r.Context()), leaseOf(r.Context()), bodyOf(r.Context())}
 }
 
 // Keep counts bytes of an answer to his request, until he has read it. An error says that there is no room for them: ask
@@ -107,8 +127,7 @@ func (s *Server) getRows(w http.ResponseWriter, r *http.Request) {
 // Enter returns the vault if the guest may read all of it, and write if he wants to, with his name in the records that he
 // writes. It shows all that was acknowledged before the call.
 func (g *Guest) Enter(ctx context.Context, writes bool) (v *graven.Vault, actor string, err error) {
-	ctx = context.WithValue(ctx, callerKey{}, g.who)
-	d, err := g.server.desk(ctx, g.vault)
+	d, err := g.desk(ctx)
 	if err != nil {
 		return nil, "", err
 	}
@@ -124,7 +143,7 @@ func (g *Guest) Enter(ctx context.Context, writes bool) (v *graven.Vault, actor 
 
 // Audit refuses a guest who may not see the records of the log.
 func (g *Guest) Audit(ctx context.Context) error {
-	d, err := g.server.desk(context.WithValue(ctx, callerKey{}, g.who), g.vault)
+	d, err := g.desk(ctx)
 	if err == nil {
 		d.tells = g.body == nil
 		_, err = d.vault(readLog, nil)
@@ -142,7 +161,7 @@ type Shown struct {
 
 // Reads refuses a guest who does not say what he reads for, where the vault's policy wants that.
 func (g *Guest) Reads(ctx context.Context, purpose string) error {
-	d, err := g.server.desk(context.WithValue(ctx, callerKey{}, g.who), g.vault)
+	d, err := g.desk(ctx)
 	if err != nil {
 		return err
 	}
@@ -158,7 +177,7 @@ func (g *Guest) Show(ctx context.Context, what func() Shown) error {
 	if v, err := g.server.vault(ctx, g.vault, g.who.root); err == nil && !audited(v) {
 		return nil // without a look at his grant: that was asked for when the statement began
 	}
-	d, err := g.server.desk(context.WithValue(ctx, callerKey{}, g.who), g.vault)
+	d, err := g.desk(ctx)
 	if err != nil {
 		return err
 	}

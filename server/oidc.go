@@ -2,51 +2,80 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
-
-	"github.com/coreos/go-oidc/v3/oidc"
+	"time"
 
 	"graven"
+	"graven/server/idtoken"
 )
 
 // OIDC knows people by the ID tokens of an OpenID Connect provider. What they may do stands in
 // the vaults, as for others: see [Grant].
 type OIDC struct {
 	issuer   string
-	verifier *oidc.IDTokenVerifier
+	verifier *idtoken.Verifier
 }
 
-// NewOIDC asks a provider for its keys, and again when they change. Tokens must be made for
-// the audience. The keys are fetched as long as ctx lives.
+// NewOIDC fetches a provider's configuration, and fails if the provider does not answer. Tokens must
+// be made for the audience. The provider's keys are fetched when they are needed, and cached as its
+// responses allow: see package [idtoken].
 func NewOIDC(ctx context.Context, issuer, audience string) (*OIDC, error) {
-	if audience == "" {
-		return nil, invalid("oidc: an audience is required; without one, every token from the provider would be accepted")
-	}
-	p, err := oidc.NewProvider(ctx, issuer)
+	// Callers may pass a context that covers only their startup.
+	v, err := idtoken.New(context.WithoutCancel(ctx), idtoken.Options{Issuer: issuer, Audience: audience})
 	if err != nil {
+		return nil, invalid("oidc: %v", err)
+	}
+	if err := v.Discover(ctx); err != nil {
 		return nil, fmt.Errorf("oidc: provider %s: %w", issuer, err)
 	}
-	return &OIDC{issuer, p.Verifier(&oidc.Config{ClientID: audience})}, nil
+	return &OIDC{issuer, v}, nil
+}
+
+// startWait is how long StartOIDC waits for the provider, in order to report a wrong issuer at once.
+const startWait = time.Second
+
+// StartOIDC is like [NewOIDC], but succeeds while the provider is down. ID tokens then get
+// [graven.ErrBusy] until the provider answers. Its failures and recoveries go to log, which may be
+// nil. Fetches end when ctx does. Errors wrap [graven.ErrInvalid].
+func StartOIDC(ctx context.Context, issuer, audience string, log *slog.Logger) (*OIDC, error) {
+	v, err := idtoken.New(ctx, idtoken.Options{Issuer: issuer, Audience: audience, Logger: log})
+	if err != nil {
+		return nil, invalid("%v", err)
+	}
+	soon, cancel := context.WithTimeout(ctx, startWait)
+	defer cancel()
+	if err := v.Prefetch(soon); errors.Is(err, idtoken.ErrOptions) {
+		v.Close()
+		return nil, invalid("%s", strings.TrimPrefix(err.Error(), idtoken.ErrUnavailable.Error()+": "))
+	}
+	return &OIDC{issuer, v}, nil
 }
 
 // Verify returns the credential of whoever shows an ID token. The error is [graven.ErrBusy] if the
 // provider's keys are wanted for that, and cannot be had.
 func (o *OIDC) Verify(ctx context.Context, token string) (credential string, err error) {
-	t, err := o.verifier.Verify(ctx, token)
-	if err != nil && strings.Contains(err.Error(), "fetching keys") { // the library keeps no more of it than the text
-		return "", fmt.Errorf("%w: the OIDC provider is not responding: %w", graven.ErrBusy, err)
-	}
-	if err != nil {
-		return "", err
-	}
-	return "oidc:" + o.issuer + " " + t.Subject, nil
+	id, err := o.verify(ctx, token)
+	return id.credential, err
 }
 
-// ofToken is Verify of what may be an ID token: it is a JWT, and ours have no dot. Empty: it is none.
-func (o *OIDC) ofToken(ctx context.Context, token string) (credential string, err error) {
-	if o == nil || strings.Count(token, ".") != 2 {
-		return "", nil
+func (o *OIDC) verify(ctx context.Context, token string) (identity, error) {
+	claims, err := o.verifier.Verify(ctx, token)
+	if errors.Is(err, idtoken.ErrUnavailable) {
+		return identity{}, fmt.Errorf("%w: %v", graven.ErrBusy, err) // not %w: a timeout here is not the request's
 	}
-	return o.Verify(ctx, token)
+	if err != nil {
+		return identity{}, err
+	}
+	return identity{"oidc:" + o.issuer + " " + claims.Subject, claims.Expires}, nil
+}
+
+// ofToken is verify of what may be an ID token: it is a JWT, and ours have no dot. Zero: it is none.
+func (o *OIDC) ofToken(ctx context.Context, token string) (identity, error) {
+	if o == nil || strings.Count(token, ".") != 2 {
+		return identity{}, nil
+	}
+	return o.verify(ctx, token)
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"graven/textfile"
 )
 
 // TLSFiles are the PEM files of a TLS server. They are read again when they change, so a
@@ -82,7 +84,7 @@ func (r *reloader) stamps() (stamp string) {
 
 func (r *reloader) load() (*tls.Config, error) {
 	r.stamp = r.stamps() // before the look: what changes meanwhile is read again
-	pair, err := tls.LoadX509KeyPair(r.files.Cert, r.files.Key)
+	pair, err := loadKeyPair(r.files.Cert, r.files.Key)
 	if err != nil {
 		return nil, fmt.Errorf("TLS certificate %s with key %s: %w", r.files.Cert, r.files.Key, err)
 	}
@@ -90,7 +92,7 @@ func (r *reloader) load() (*tls.Config, error) {
 	if r.files.ClientCAs == "" {
 		return c, nil
 	}
-	pem, err := os.ReadFile(r.files.ClientCAs)
+	pem, err := readPEM(r.files.ClientCAs)
 	if err != nil {
 		return nil, err
 	}
@@ -99,4 +101,33 @@ func (r *reloader) load() (*tls.Config, error) {
 		return nil, fmt.Errorf("client CA file %s contains no certificate", r.files.ClientCAs)
 	}
 	return c, nil
+}
+
+// maxPEM bounds a PEM file, in bytes. A bundle of all public authorities has about 250 KiB.
+const maxPEM = 4 << 20
+
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := readPEM(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := readPEM(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
+// readPEM reads a PEM file in any form that package textfile accepts.
+func readPEM(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := textfile.Read(f, maxPEM)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
 }

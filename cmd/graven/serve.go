@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -41,6 +42,7 @@ type serveOptions struct {
 	console       bool
 	rate          float64
 	origins       []string
+	proxies       proxyList
 	drain         time.Duration
 	cluster       string // folder of a ticket; empty: this machine holds the vaults alone
 	clusterListen string
@@ -65,11 +67,16 @@ func (a *app) serveCommand() *cobra.Command {
 			"it. See docs/server.md.\n\n" +
 			"The server's own token allows everything. Without --token-file, a token is generated and printed\n" +
 			"once at startup. Access for everyone else is stored in the vaults; see graven grant. Listening on a\n" +
-			"non-loopback address requires TLS.",
+			"non-loopback address requires TLS. See docs/access.md.",
 		Example: "  graven serve &\n  curl -H \"Authorization: Bearer $TOKEN\" -T report.pdf http://localhost:7410/values/main/report\n" +
 			"  graven serve --listen :7410 --tls-cert tls.crt --tls-key tls.key --token-file token",
 		Args: args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.serve(cmd.Context(), o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := o.checkFlags(cmd.Flags()); err != nil {
+				return err
+			}
+			return a.serve(cmd.Context(), o)
+		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.listen, "listen", "127.0.0.1:7410", "address and port to listen on; port 0 picks a free port")
@@ -99,7 +106,8 @@ func (a *app) serveCommand() *cobra.Command {
 	f.StringVar(&o.apart, "apart", "W0", "minimum isolation level for serving a tenant: W0 (own process), W1 (also sandboxed) or W2 (also immutable files)")
 	f.StringVar(&o.part, "part", "", "")
 	_ = f.MarkHidden("part") // for processes that --tenants starts
-	f.Float64Var(&o.rate, "rate", 0, "maximum requests, and PostgreSQL statements, per second for each caller (0: no limit)")
+	f.Float64Var(&o.rate, "rate", 0, "maximum requests, and PostgreSQL statements, per second for each caller; anonymous readers count by address (0: no limit)")
+	f.Var(&o.proxies, "trusted-proxy", "IP address or CIDR network of a reverse proxy whose X-Forwarded-For header gives the address of anonymous readers; may be repeated")
 	return cmd
 }
 
@@ -126,8 +134,6 @@ func (o *serveOptions) check() error {
 	switch {
 	case !slices.Contains([]string{"W0", "W1", "W2"}, o.apart):
 		return usage("--apart %q: expected W0, W1 or W2", o.apart)
-	case o.apart != "W0" && o.tenants == "":
-		return usage("--apart sets the isolation level of tenants, so it requires --tenants")
 	case o.edges != "" && o.tenants+o.cluster != "":
 		return usage("--edges works only for a standalone store, not with --tenants or --cluster")
 	case (o.tls.Cert == "") != (o.tls.Key == ""):
@@ -298,8 +304,11 @@ func (a *app) servedBy(ctx context.Context, o *serveOptions) (options server.Opt
 		options.Edges = list.now
 	}
 	if o.issuer != "" {
-		if options.OIDC, err = server.NewOIDC(ctx, o.issuer, o.audience); err != nil {
-			return options, nil, err
+		// The tenant gateway gives up its access to files before the provider may first answer.
+		_, _ = x509.SystemCertPool() // it is loaded once; a failure is reported by the first fetch
+		// Requests that arrive while the server drains still need keys.
+		if options.OIDC, err = server.StartOIDC(context.WithoutCancel(ctx), o.issuer, o.audience, slog.New(slog.NewTextHandler(a.err, nil))); err != nil {
+			return options, nil, usage("--oidc-issuer: %w", err)
 		}
 	}
 	if o.tls.Cert != "" {
@@ -312,7 +321,7 @@ func (a *app) servedBy(ctx context.Context, o *serveOptions) (options server.Opt
 // newHandler answers requests from a store, also in SQL.
 func newHandler(ctx context.Context, store server.Store, options server.Options, o *serveOptions) (*server.Server, *databases, error) {
 	tables := &databases{open: map[string]*database{}, rate: o.rate, timeout: o.sqlTimeout}
-	options.SQL = tables.answer
+	options.SQL, options.TrustedProxies = tables.answer, o.proxies
 	handler, err := server.New(store, options)
 	if err != nil {
 		return nil, nil, err
@@ -405,7 +414,7 @@ func maxConnections() int {
 // serveUntil answers requests until ctx ends, and then those that are under way. It calls leave when
 // no new ones should come.
 func serveUntil(ctx context.Context, l net.Listener, handler http.Handler, secure *tls.Config, drain time.Duration, leave func(context.Context)) error {
-	h := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, Protocols: new(http.Protocols), TLSConfig: secure}
+	h := &http.Server{Handler: server.CloseExpiredConnections(handler), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, Protocols: new(http.Protocols), TLSConfig: secure}
 	h.Protocols.SetHTTP1(true)
 	h.Protocols.SetHTTP2(true)
 	h.Protocols.SetUnencryptedHTTP2(secure == nil) // for gRPC

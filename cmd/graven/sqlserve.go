@@ -78,17 +78,56 @@ func (d *database) Await(ctx context.Context, seq uint64) error {
 func (ds *databases) enter(ctx context.Context, name, user, password string) (*wire.Guest, error) {
 	guest, err := ds.server.Guest(ctx, name, password)
 	if err != nil {
-		return nil, wrongPassword(user)
+		return nil, loginError(user, err)
 	}
+	return ds.connect(ctx, guest)
+}
+
+// enterAs is enter for a user whose ID token the tenant gateway has verified.
+func (ds *databases) enterAs(ctx context.Context, name, user, credential string) (*wire.Guest, error) {
+	guest, err := ds.server.GatewayGuest(ctx, name, credential)
+	if err != nil {
+		return nil, loginError(user, err)
+	}
+	return ds.connect(ctx, guest)
+}
+
+// connect opens the database of a guest who has logged in.
+func (ds *databases) connect(ctx context.Context, guest *server.Guest) (*wire.Guest, error) {
 	db, actor, may, err := ds.admit(ctx, guest)
 	if err != nil {
 		return nil, errors.Join(err, guest.Show(ctx, func() server.Shown {
 			return server.Shown{Query: "connect", Outcome: sqlstate.Of(err)}
 		}))
 	}
-	return &wire.Guest{DB: db, Actor: actor, May: may, Reads: guest.Reads, Shown: func(ctx context.Context, what func() wire.Shown) error {
+	return &wire.Guest{DB: db, Actor: actor, May: may, Reads: guest.Reads, Bind: guest.Bind, Shown: func(ctx context.Context, what func() wire.Shown) error {
 		return guest.Show(ctx, func() server.Shown { return server.Shown(what()) })
 	}}, nil
+}
+
+// identifyWith lets the tenant gateway verify the ID tokens that SQL clients give as passwords. It returns nil without a provider.
+func identifyWith(provider *server.OIDC) func(context.Context, string) (string, error) {
+	if provider == nil {
+		return nil
+	}
+	return func(ctx context.Context, password string) (string, error) {
+		credential, err := server.GatewayTokenCredential(ctx, password, provider)
+		if err != nil {
+			return "", loginError("", err)
+		}
+		return credential, nil
+	}
+}
+
+// cannotConnectNow is PostgreSQL's code for a login that may succeed later.
+const cannotConnectNow = "57P03"
+
+// loginError tells a password that is wrong from one that cannot be checked at the moment.
+func loginError(user string, err error) error {
+	if errors.Is(err, graven.ErrBusy) {
+		return sqlstate.New(cannotConnectNow, "%v", err)
+	}
+	return wrongPassword(user)
 }
 
 func wrongPassword(user string) error {
@@ -106,7 +145,13 @@ func (ds *databases) answer(ctx context.Context, guest *server.Guest, body []byt
 		ctx, end = context.WithTimeout(ctx, ds.timeout)
 		defer end()
 	}
-	return wire.AnswerJSON(ctx, db, actor, may, guest.Keep, body)
+	bound, stop := guest.Bind(ctx)
+	defer stop()
+	answer, err := wire.AnswerJSON(bound, db, actor, may, guest.Keep, body)
+	if err != nil && bound.Err() != nil && ctx.Err() == nil && sqlstate.Of(err) != sqlstate.Unknown {
+		return nil, context.Cause(bound) // the credential has expired
+	}
+	return answer, err
 }
 
 // admit opens the database that a guest wants. may is asked before each statement.
@@ -147,7 +192,7 @@ func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB
 // serve answers clients of PostgreSQL until end is called.
 func (ds *databases) serve(ctx context.Context, l net.Listener, token string, secure *tls.Config, led bool) (end func()) {
 	return answerSQL(ctx, l, wire.Options{
-		Enter: ds.enter, TLS: secure, Led: led, Secret: func(user string) (string, bool) { return token, user == sqlAdmin },
+		Enter: ds.enter, EnterAs: ds.enterAs, TLS: secure, Led: led, Secret: func(user string) (string, bool) { return token, user == sqlAdmin },
 		Rate: ds.rate, Timeout: ds.timeout,
 	})
 }

@@ -36,6 +36,8 @@ type conn struct {
 	session  *sql.Session
 	allowed  func(ctx context.Context, what sql.Need) error
 	reads    func(ctx context.Context, purpose string) error
+	expired  func() error // see expiry
+	unbind   func()       // nil until the client has logged in
 	prepared map[string]*prepared
 	portals  map[string]*portal
 	query    func() string            // the text of what runs, or ran last
@@ -45,6 +47,8 @@ type conn struct {
 	waiting  int                      // bytes of rows that were not sent yet
 	lost     bool                     // nothing more can be read
 	skipping bool                     // an error has come: nothing counts until a Sync
+
+	dismissed bool // a statement has failed with the fatal error that the credential has expired
 
 	user *user // set when he has said who he is
 	held int   // guarded by server.mu: bytes that are counted for him
@@ -121,6 +125,9 @@ func (c *conn) serve(ctx context.Context) {
 		if c.session != nil {
 			_ = c.session.Close()
 		}
+		if c.unbind != nil {
+			c.unbind()
+		}
 	}()
 	var end context.CancelFunc
 	c.ctx, end = context.WithCancel(ctx)
@@ -168,11 +175,15 @@ func (c *conn) end(err error) {
 }
 
 // ready says that the next message may come.
-func (c *conn) ready() { c.out.Send(&pgproto3.ReadyForQuery{TxStatus: c.session.Status()}) }
+func (c *conn) ready() {
+	if !c.dismissed {
+		c.out.Send(&pgproto3.ReadyForQuery{TxStatus: c.session.Status()})
+	}
+}
 
 // fail tells an error.
 func (c *conn) fail(err error, severity string) {
-	if errors.Is(err, errGone) {
+	if errors.Is(err, errGone) || c.dismissed {
 		return
 	}
 	e := (*sqlstate.Error)(nil)
@@ -180,6 +191,10 @@ func (c *conn) fail(err error, severity string) {
 		if e = sqlstate.New(sqlstate.Internal, "%v", err); errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 			e = sqlstate.New(sqlstate.Canceled, "canceling statement due to user request")
 		}
+	}
+	// Other errors stay as they are: they may say that a commit's outcome is unknown.
+	if interrupted := e.Code == sqlstate.Canceled || e.Code == sqlstate.InsufficientPrivilege || e.Code == sqlstate.BadAuthorization; interrupted && errors.As(c.expiry(), &e) {
+		severity, c.dismissed = "FATAL", true
 	}
 	if e.Code == sqlstate.Internal {
 		c.server.opts.Logger.Error("a statement failed with an internal error", "err", err)

@@ -17,6 +17,38 @@ import (
 // send it.
 const vouched = "graven.vouched"
 
+// A server with Options.Identify asks the client for its password, and sends the result on in one of these parameters.
+// Clients cannot send them either.
+const (
+	credentialParameter = "graven.credential"
+	passwordParameter   = "graven.password"
+)
+
+// dropForwarded removes the parameters that only a forwarding server may set.
+func dropForwarded(parameters map[string]string) {
+	for _, name := range []string{vouched, credentialParameter, passwordParameter} {
+		delete(parameters, name)
+	}
+}
+
+// identify asks the client for its password, and adds the password or its credential to the parameters.
+func (c *conn) identify(parameters map[string]string) error {
+	password, err := c.plain()
+	if err != nil {
+		return err
+	}
+	credential, err := c.server.opts.Identify(c.ctx, password)
+	if err != nil {
+		return err
+	}
+	if credential != "" {
+		parameters[credentialParameter] = credential
+	} else {
+		parameters[passwordParameter] = password
+	}
+	return nil
+}
+
 // forward leads a client to the server that has his database, and returns when one of them has gone.
 //
 // He is told this server's key for cancelling, not that one's: a cancellation comes over another
@@ -34,7 +66,7 @@ func (c *conn) forward(start *pgproto3.StartupMessage) error {
 		return c.login(start) // which fails: as for who has a wrong password
 	}
 	defer to.Close()
-	delete(start.Parameters, vouched)
+	dropForwarded(start.Parameters)
 	user := start.Parameters["user"]
 	secret, known := c.server.opts.Secret(user)
 	if known {
@@ -42,6 +74,11 @@ func (c *conn) forward(start *pgproto3.StartupMessage) error {
 			return err
 		}
 		start.Parameters[vouched] = user
+	} else if c.server.opts.Identify != nil {
+		if err := c.identify(start.Parameters); err != nil {
+			return err
+		}
+		known = true
 	}
 	_ = c.raw.SetDeadline(time.Time{}) // whoever has the database sees to it
 	start.Parameters["database"] = name

@@ -74,17 +74,23 @@ func (c *conn) login(start *pgproto3.StartupMessage) error {
 	}
 	var err error
 	password, trusted := c.server.opts.Secret(user)
-	switch {
+	enter := c.server.opts.Enter
+	forwarded, hasPassword := start.Parameters[passwordParameter]
+	switch credential := start.Parameters[credentialParameter]; {
+	case !trusted && c.server.opts.Led && credential != "" && c.server.opts.EnterAs != nil:
+		enter, password = c.server.opts.EnterAs, credential
+	case !trusted && c.server.opts.Led && hasPassword:
+		password = forwarded
 	case !trusted:
 		password, err = c.plain()
 	case !c.server.opts.Led || start.Parameters[vouched] != user:
 		err = c.scram(user, password)
 	}
-	delete(start.Parameters, vouched)
+	dropForwarded(start.Parameters)
 	if err != nil {
 		return err
 	}
-	guest, err := c.server.opts.Enter(c.ctx, database, user, password)
+	guest, err := enter(c.ctx, database, user, password)
 	if err != nil {
 		return err
 	}
@@ -95,11 +101,13 @@ func (c *conn) login(start *pgproto3.StartupMessage) error {
 		return err
 	}
 	c.ctx, c.allowed = withRights(c.ctx, guest.May), guest.May
+	unbound := c.ctx // the message that the credential has expired is shown too
+	c.unbind = c.expireWith(guest)
 	c.session.Guard(guest.May)
 	if guest.Shown != nil {
 		c.asks("connect")
 		c.out.tell = func(what func() Shown) error {
-			return guest.Shown(c.ctx, func() Shown {
+			return guest.Shown(unbound, func() Shown {
 				s := what()
 				s.Query, s.Purpose, s.Case = c.query(), c.session.Setting("graven.purpose"), c.session.Setting("graven.case")
 				return s

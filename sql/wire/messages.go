@@ -3,6 +3,7 @@ package wire
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -119,6 +120,10 @@ type bad struct {
 
 // receive reads the next message of a client who is known.
 func (c *conn) receive() (pgproto3.FrontendMessage, error) {
+	if err := c.expiry(); err != nil {
+		c.lost = true
+		return nil, err
+	}
 	if m := c.next; m != nil {
 		c.next = nil
 		return m, nil
@@ -133,7 +138,7 @@ func (c *conn) receive() (pgproto3.FrontendMessage, error) {
 	kind, b, err := c.read(maxMessage)
 	if err != nil {
 		c.lost = true
-		return nil, err
+		return nil, cmp.Or(c.expiry(), err)
 	}
 	var m pgproto3.FrontendMessage
 	switch kind {

@@ -26,7 +26,13 @@ type Options struct {
 	// one what they say, and would be taken for them.
 	Elsewhere func(ctx context.Context, database string) (to net.Conn, name string, err error)
 	// Led: whoever connects was led here by such a server, whose word for users of Secret counts.
-	Led    bool
+	Led bool
+	// Identify, on a server with Elsewhere, verifies passwords that the server elsewhere cannot, such as ID tokens. It returns
+	// a credential to send in the password's place, or "" to send the password. Nil: the server elsewhere asks the client.
+	Identify func(ctx context.Context, password string) (credential string, err error)
+	// EnterAs, on a server with Led, is Enter for a credential that Identify has returned.
+	EnterAs func(ctx context.Context, database, user, credential string) (*Guest, error)
+
 	Logger *slog.Logger
 	// Conns is how many clients may be logged in; 0: 256. How many connect at all the listener bounds. One user gets half
 	// of these places at most, and the last of them are for users of Secret.

@@ -27,6 +27,9 @@ type Guest struct {
 	// Reads says before a statement whether he may have answers for a purpose, which is empty if he has not said any; nil: he
 	// may.
 	Reads func(ctx context.Context, purpose string) error
+	// Bind returns a context that is cancelled when the user's credential expires. The connection then ends, and the client
+	// is told the context's cause. Nil: it never expires.
+	Bind func(ctx context.Context) (_ context.Context, stop func())
 }
 
 // Shown is what is about to leave.
