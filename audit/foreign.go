@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"connectrpc.com/connect"
+
 	"graven/client"
 	"graven/merkle"
 	"graven/proof"
@@ -22,17 +24,25 @@ func (r *round) growTiles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fetch := func(path string) ([]byte, error) { return r.get(ctx, r.URL+"/"+path) }
+	fetch := func(path string) ([]byte, error) {
+		file, err := r.get(ctx, r.URL+"/"+path)
+		if connect.CodeOf(err) == connect.CodePermissionDenied && strings.Contains(path, ".p/") {
+			// An object store answers 403 for a missing file to a reader who may not list the bucket.
+			err = connect.NewError(connect.CodeNotFound, errors.Unwrap(err))
+		}
+		return file, err
+	}
 	if r.published, err = fetch("checkpoint"); err != nil {
 		return unfinished(err) // also if there is none: any web server says that while it is set up
 	}
-	head, signed, err := proof.OpenForeign(r.published, r.keys...)
+	head, signer, err := openTiles(r.published, old.Origin, r.keys)
 	if err != nil {
 		return fmt.Errorf("%w: the checkpoint: %w", client.ErrLie, err)
 	}
+	r.keys = keysNamed(signer.Name(), r.keys)
 	if head.Size < old.Size {
 		// A cache may have an older checkpoint. Then the tiles of the newer one are there all the same.
-		known := newTree(old, fetch)
+		known := newPublicTree(old, fetch)
 		if err = known.edge(); err == nil {
 			err = extends(known, r.note, head, r.published)
 		}
@@ -44,7 +54,7 @@ func (r *round) growTiles(ctx context.Context) error {
 		}
 		return fmt.Errorf("%w: the checkpoint has %d records, but one with %d was seen before, and its tiles are still served", ErrAway, head.Size, old.Size)
 	}
-	r.tree = newTree(head, fetch)
+	r.tree = newPublicTree(head, fetch)
 	if err := extends(r.tree, r.published, old, r.note); err != nil {
 		return err
 	}
@@ -54,20 +64,47 @@ func (r *round) growTiles(ctx context.Context) error {
 		}
 	}
 	r.note = r.published
-	signer := slices.IndexFunc(r.keys, func(k proof.VKey) bool { // OpenForeign has found one
-		return k.Name() == head.Origin && slices.ContainsFunc(signed.Sigs, func(s proof.NoteSignature) bool { return s.Name == k.Name() && s.ID == k.ID() })
-	})
-	return r.pin(r.keys[signer].String())
+	return r.pin(signer.String())
 }
 
-// recallTiles finds the keys of such a log, and the checkpoint that was kept; none has size 0. There
-// are no handovers here: keys that are given for its origin take the place of the one that was kept.
+// openTiles verifies a checkpoint of such a log, and returns one of the keys that have signed it. Origin
+// is the one that was seen before; if it is empty, the checkpoint may have any.
+func openTiles(note []byte, origin string, keys []proof.VKey) (head proof.Checkpoint, signer proof.VKey, err error) {
+	if origin == "" {
+		origin, _, _ = strings.Cut(string(note), "\n")
+		keys = keysFor(origin, keys)
+	}
+	head, signed, err := proof.OpenLog(note, origin, keys...)
+	if err != nil {
+		return head, signer, err
+	}
+	i := slices.IndexFunc(keys, func(k proof.VKey) bool { // OpenLog has found one
+		return slices.ContainsFunc(signed.Sigs, func(s proof.NoteSignature) bool { return s.Name == k.Name() && s.ID == k.ID() })
+	})
+	return head, keys[i], nil
+}
+
+// keysFor returns the keys that are named like an origin, or all keys if none is. So the key of one
+// log cannot sign for another log whose key is also known.
+func keysFor(origin string, keys []proof.VKey) []proof.VKey {
+	if named := keysNamed(origin, keys); len(named) > 0 {
+		return named
+	}
+	return keys
+}
+
+func keysNamed(name string, keys []proof.VKey) []proof.VKey {
+	return slices.DeleteFunc(slices.Clone(keys), func(k proof.VKey) bool { return k.Name() != name })
+}
+
+// recallTiles finds the keys of such a log, and the checkpoint that was kept, which pins its origin; none
+// has size 0 and no origin. There are no handovers here: given keys with the name of the kept key take
+// its place.
 func (r *round) recallTiles() (old proof.Checkpoint, err error) {
-	origin, _, _ := strings.Cut(r.kept.VKey, "+")
-	r.keys = slices.DeleteFunc(r.given(r.URL, origin), func(k proof.VKey) bool { return origin != "" && k.Name() != origin })
+	r.keys = r.given(r.URL, "")
 	var kept []proof.VKey
 	if key, err := proof.ParseVKey(r.kept.VKey); err == nil {
-		kept = append(kept, key)
+		kept, r.keys = append(kept, key), keysNamed(key.Name(), r.keys)
 	}
 	if len(r.o.Logs) == 0 {
 		r.keys = kept
@@ -80,7 +117,7 @@ func (r *round) recallTiles() (old proof.Checkpoint, err error) {
 		return old, nil
 	}
 	if err == nil {
-		old, _, err = proof.OpenForeign(note, slices.Concat(kept, r.keys)...)
+		old, _, err = openTiles(note, "", slices.Concat(kept, r.keys))
 	}
 	if err != nil {
 		return old, fmt.Errorf("%s: %v; restore the file, or remove its folder to start over", r.path(checkpointFile), err)

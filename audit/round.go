@@ -173,7 +173,7 @@ func (r *round) quorum() error {
 	if r.o.Quorum == nil {
 		return nil
 	}
-	head, err := r.o.Quorum.OpenWitnessed(r.published, r.keys...)
+	head, err := r.o.Quorum.OpenWitnessedLog(r.published, r.Origin, r.keys...)
 	switch r.Cosigned = head.Size; {
 	case errors.Is(err, proof.ErrQuorum):
 		return fmt.Errorf("%w: %v", ErrAway, err)

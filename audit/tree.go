@@ -20,6 +20,8 @@ type tree struct {
 	fetch func(path string) ([]byte, error)
 	tiles map[merkle.TileID][]merkle.Hash // verified; nil until the partial ones are
 
+	anonymous bool // fetch sends no token, so a 403 is not about one
+
 	bundle [][]byte // the entries that were read last, verified
 	index  uint64   // of that bundle
 }
@@ -30,12 +32,20 @@ func newTree(head proof.Checkpoint, fetch func(path string) ([]byte, error)) *tr
 	return t
 }
 
+// newPublicTree is newTree for a log that is read without a token.
+func newPublicTree(head proof.Checkpoint, fetch func(path string) ([]byte, error)) *tree {
+	t := newTree(head, fetch)
+	t.anonymous = true
+	return t
+}
+
 // file reads a tile or a bundle, and says which width it has: a log may drop a partial one when it
 // has the full one.
 func (t *tree) file(path func(width int) string, width int) ([]byte, int, error) {
 	b, err := t.fetch(path(width))
 	if connect.CodeOf(err) == connect.CodeNotFound && width < merkle.TileWidth {
-		if full, other := t.fetch(path(merkle.TileWidth)); !lacks(other) {
+		// An object store may answer 403 for the full one, if that is missing too.
+		if full, other := t.fetch(path(merkle.TileWidth)); !lacks(other) && !(t.anonymous && connect.CodeOf(other) == connect.CodePermissionDenied) {
 			b, width, err = full, merkle.TileWidth, other
 		}
 	}

@@ -248,7 +248,7 @@ func TestRefused(t *testing.T) {
 		"without a user":             {Policy: at("https://me:secret@w.example")},
 		"cannot reach":               {Policy: at("")},
 		"unencrypted":                {Policy: at("http://w.example"), Mirrors: []string{"a"}},
-		"expected the NAME":            {Policy: at("https://w.example"), Mirrors: []string{"b"}},
+		"expected the NAME":          {Policy: at("https://w.example"), Mirrors: []string{"b"}},
 		"cannot wait":                {Policy: "quorum none\n", WaitMillis: 1},
 		"does not contact witnesses": {Policy: at("https://w.example")},
 	} {

@@ -39,6 +39,7 @@ type peer struct {
 	sigs      []proof.NoteSignature // its answer
 	err       error                 // of the last request
 	disputes  error                 // how it has contradicted the log since it cosigned last
+	ahead     uint64                // size of a checkpoint of this log that someone else has submitted to it
 	failures  uint64
 	pause     time.Duration
 	notBefore time.Time

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/proof"
+	"graven/tlog"
 )
 
 // round is one checkpoint before all witnesses.
@@ -140,6 +141,7 @@ func (f *followed) step(ctx context.Context) time.Duration {
 	for _, p := range f.peers {
 		switch {
 		case p.cancel != nil || p.signed.Equal(f.round.began) && p.size == f.round.head.Size:
+		case p.ahead > f.round.head.Size: // it takes nothing smaller, so it waits for the next round
 		case now.Before(p.notBefore):
 			pause = min(pause, p.notBefore.Sub(now))
 		default:
@@ -179,11 +181,21 @@ func (f *followed) nextRound(w *graven.View) time.Time {
 	case w.Size() == r.head.Size:
 		return r.began.Add(o.Refresh)
 	case f.best == nil || f.best.tally != r.tally:
+		if f.overtaken() {
+			return r.began
+		}
 		return r.began.Add(o.Timeout)
 	case f.wanted > r.head.Size:
 		return r.began
 	}
 	return r.began.Add(o.Every)
+}
+
+// overtaken reports whether a peer needs a newer checkpoint than that of the round, and no other peer
+// is still being asked.
+func (f *followed) overtaken() bool {
+	return slices.ContainsFunc(f.peers, func(p *peer) bool { return p.ahead > f.round.head.Size }) &&
+		!slices.ContainsFunc(f.peers, func(p *peer) bool { return p.cancel != nil })
 }
 
 func (f *followed) begin(r *round) {
@@ -205,7 +217,13 @@ func (f *followed) ask(ctx context.Context, p *peer, r *round) {
 		if p.cancel = nil; ctx.Err() != nil {
 			return
 		}
-		p.answered(r, sigs, err, f.c.opts.Logger.With("vault", f.vault.Name(), "url", p.line.URL))
+		// A size that the vault has reached since the round began contradicts nothing. If the peer has
+		// another root there, the next round's consistency proof fails.
+		if ahead, ok := errors.AsType[*tlog.AheadError](err); ok && ahead.Size <= f.vault.View().Size() {
+			p.ahead = ahead.Size
+		} else {
+			p.answered(r, sigs, err, f.c.opts.Logger.With("vault", f.vault.Name(), "url", p.line.URL))
+		}
 		if len(sigs) > 0 {
 			f.count(r, sigs)
 		}

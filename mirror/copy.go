@@ -126,7 +126,7 @@ func (l *logCopy) load(own []proof.VKey, pending uint64) error {
 		return err
 	}
 	if note != nil {
-		head, seconds, err := proof.OpenCosigned(note, own...)
+		head, seconds, err := proof.OpenAnyCosigned(note, own...)
 		if err == nil {
 			err = l.holds(head)
 		}
@@ -341,6 +341,10 @@ func (l *logCopy) cosign(c checkpoint, cosigners []*proof.Cosigner, now time.Tim
 	if err != nil {
 		return nil, err
 	}
+	// The checkpoint may be the mirror's own, which it then signs anew.
+	note.Sigs = slices.DeleteFunc(note.Sigs, func(s proof.NoteSignature) bool {
+		return slices.ContainsFunc(cosigners, func(c *proof.Cosigner) bool { return s.Name == c.Key().Name() && s.ID == c.Key().ID() })
+	})
 	next := &cosigned{c, max(uint64(max(now.Unix(), 1)), last.seconds)}
 	lines, err := witness.Cosign(cosigners, &note, c.Checkpoint, next.seconds)
 	if err != nil {

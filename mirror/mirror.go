@@ -23,11 +23,12 @@ import (
 
 // Options say what a mirror keeps, and as whom it signs.
 type Options struct {
-	// Logs, Name, Keys and Logger are those of [witness.Options].
-	Logs   []proof.PolicyLog
-	Name   string
-	Keys   graven.Options
-	Logger *slog.Logger
+	// Logs, Origins, Name, Keys and Logger are those of [witness.Options].
+	Logs    []proof.PolicyLog
+	Origins map[string]string
+	Name    string
+	Keys    graven.Options
+	Logger  *slog.Logger
 	// Vaults are those of the logs, by origin, of which the values are kept too, in Store. That
 	// stays the caller's, who may offer it to readers.
 	Vaults map[string]Vault
@@ -59,19 +60,20 @@ func Open(host graven.Host, o Options) (m *Mirror, err error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	m = &Mirror{opts: o, now: host.Now, logs: map[string]*logCopy{}, room: semaphore.NewWeighted(roomBytes), requests: newRequests()}
 	dir := fsx.NewDir(host.Disk, rules)
-	for _, l := range o.Logs {
-		hash := tlog.OriginHash(l.Key.Name())
-		if m.logs[hash] == nil {
-			m.logs[hash] = &logCopy{origin: l.Key.Name(), dir: dir.Sub(copiesFolder + "/" + hash), log: o.Logger}
-		}
-		m.logs[hash].keys = append(m.logs[hash].keys, l.Key)
+	keys, err := witness.KeysByOrigin(o.Logs, o.Origins)
+	if err != nil {
+		return nil, err
+	}
+	for origin, keys := range keys {
+		hash := tlog.OriginHash(origin)
+		m.logs[hash] = &logCopy{origin: origin, keys: keys, dir: dir.Sub(copiesFolder + "/" + hash), log: o.Logger}
 	}
 	for origin, v := range o.Vaults {
 		if m.logs[tlog.OriginHash(origin)] == nil {
 			return nil, fmt.Errorf("%w: the vault %q has the origin %q, which does not match the key name of any configured log", graven.ErrInvalid, v.Name, origin)
 		}
 	}
-	if m.pending, err = witness.Open(host, witness.Options{Logs: o.Logs, Unsigned: true, Logger: o.Logger}); err != nil {
+	if m.pending, err = witness.Open(host, witness.Options{Logs: o.Logs, Origins: o.Origins, Unsigned: true, Logger: o.Logger}); err != nil {
 		return nil, err
 	}
 	if err := m.openKeys(host, dir); err != nil {
@@ -131,10 +133,8 @@ type checkpoint struct {
 
 // parseCheckpoint reads a note that was verified before.
 func parseCheckpoint(note []byte) (c checkpoint) {
-	if n, err := proof.ParseNote(note); err == nil {
-		if head, _, err := proof.CutCheckpointText(n.Text); err == nil {
-			c = checkpoint{head, note}
-		}
+	if head, _, err := proof.ParseAnyCheckpoint(note); err == nil {
+		c = checkpoint{head, note}
 	}
 	return c
 }

@@ -96,7 +96,11 @@ func (m *Mirror) goal(l *logCopy, u tlog.Upload) (checkpoint, error) {
 	if past := m.redeem(u.Ticket); past.Origin == l.origin && past.Size == u.End && to.Size != u.End {
 		to = past
 	}
-	if last := l.cosigned.Load(); to.Size != u.End || last != nil && u.End < last.Size {
+	last := l.cosigned.Load()
+	if last != nil && last.Size == u.End && to.Size != u.End { // needs no ticket, whatever is pending
+		to = last.checkpoint
+	}
+	if to.Size != u.End || last != nil && u.End < last.Size {
 		return to, m.goOn(http.StatusConflict, l, m.newest(l))
 	}
 	if next := l.received.Load().Size(); u.Start > next || min(next, u.End)-u.Start > maxOverlap {

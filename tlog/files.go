@@ -29,7 +29,7 @@ func ServeFile(w http.ResponseWriter, r *http.Request, path string, body []byte,
 		h.Set("Content-Type", "application/octet-stream")
 	}
 	if strings.HasPrefix(path, "tile/entries/") {
-		h.Set("Vary", "Accept-Encoding")
+		h.Add("Vary", "Accept-Encoding") // the caller may have named other headers
 		if TakesGzip(r.Header) {
 			h.Set("Content-Encoding", "gzip")
 			if r.Method == http.MethodHead {

@@ -29,8 +29,9 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("tlog: refused with status %d, %s: %q", e.Status, http.StatusText(e.Status), e.Text)
 }
 
-// AheadError: the other side has cosigned more of the log than it was shown now. If the log never was
-// so long, one of the two has lost its memory, or lies.
+// AheadError means that the peer has accepted a larger checkpoint than the one it was sent. Anyone may
+// submit a log's checkpoints, so this is normal if the log has reached Size by now: submit a newer
+// checkpoint. Only if the log was never that long has one side lost data, or lied.
 type AheadError struct{ Size, Shown uint64 }
 
 func (e *AheadError) Error() string {

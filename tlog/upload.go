@@ -84,7 +84,9 @@ func (p *Peer) AddEntries(ctx context.Context, head proof.Checkpoint, log Log) (
 		if err != nil {
 			return nil, err
 		}
-		if info.Size > head.Size {
+		// Someone else may have submitted a newer checkpoint. After a 202 this one is still valid.
+		if info.Size > head.Size && a.status == http.StatusConflict {
+			p.next = min(info.Next, info.Size)
 			return nil, &AheadError{Size: info.Size, Shown: head.Size}
 		}
 		next := min(info.Next, head.Size)
@@ -94,6 +96,8 @@ func (p *Peer) AddEntries(ctx context.Context, head proof.Checkpoint, log Log) (
 		if info.Size < head.Size || turns > addTries { // it would have the same sent for ever
 			return nil, a.refused()
 		}
-		u.Start, u.Ticket = next, info.Ticket
+		if u.Start = next; info.Size == head.Size { // else the ticket is for the newer checkpoint
+			u.Ticket = info.Ticket
+		}
 	}
 }

@@ -33,13 +33,15 @@ func (w *Witness) Submit(body []byte) (lines []byte, err error) {
 	if err != nil {
 		return nil, &Refusal{Status: http.StatusBadRequest, Err: err}
 	}
-	origin, _, _ := bytes.Cut(s.Note, []byte{'\n'})
-	l := w.logs[string(origin)]
-	var keys []proof.VKey // none: it is spelled well, or refused for that
-	if l != nil {
-		keys = l.keys
+	claimed, _, err := proof.ParseAnyCheckpoint(s.Note)
+	if err != nil {
+		return nil, &Refusal{Status: http.StatusBadRequest, Err: err}
 	}
-	head, note, err := proof.OpenForeign(s.Note, keys...)
+	l := w.logs[claimed.Origin]
+	if l == nil {
+		return nil, &Refusal{Status: http.StatusNotFound, Err: fmt.Errorf("%w: the log %.300q is not known here", proof.ErrOrigin, claimed.Origin)}
+	}
+	head, note, err := proof.OpenLog(s.Note, l.origin, l.keys...)
 	if err != nil {
 		return nil, &Refusal{Status: statusOf(err), Err: err}
 	}
@@ -53,8 +55,6 @@ func (w *Witness) Submit(body []byte) (lines []byte, err error) {
 // statusOf is what C2SP has for a checkpoint that cannot be opened.
 func statusOf(err error) int {
 	switch {
-	case errors.Is(err, proof.ErrOrigin):
-		return http.StatusNotFound
 	case errors.Is(err, proof.ErrSignature):
 		return http.StatusForbidden
 	case errors.Is(err, proof.ErrProof):
@@ -117,7 +117,7 @@ func Cosign(cosigners []*proof.Cosigner, note *proof.Note, head proof.Checkpoint
 		if extended && c.Type() == proof.TypeMLDSA44 && len(lines) > 0 {
 			continue // it does not cover extension lines, and some verifiers take that for a forgery
 		}
-		sig, err := c.SignForeign(note.Text, seconds)
+		sig, err := c.SignAny(note.Text, seconds)
 		if err != nil {
 			return nil, err
 		}

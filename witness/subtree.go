@@ -20,20 +20,16 @@ func SignSubtree(body []byte, cosigners []*proof.Cosigner, known func(origin str
 	if err != nil {
 		return refuse(http.StatusBadRequest, err)
 	}
-	note, err := proof.ParseNote(s.Note)
-	if err != nil {
-		return refuse(http.StatusBadRequest, err)
-	}
-	head, _, err := proof.CutCheckpointText(note.Text)
+	head, _, err := proof.ParseAnyCheckpoint(s.Note)
 	if err != nil {
 		return refuse(http.StatusBadRequest, err)
 	}
 	if !known(head.Origin) {
-		return refuse(http.StatusNotFound, fmt.Errorf("the log %q is not known here", head.Origin))
+		return refuse(http.StatusNotFound, fmt.Errorf("the log %.300q is not known here", head.Origin))
 	}
 	var signers []*proof.Cosigner
 	for _, c := range cosigners {
-		if _, _, err := proof.OpenCosigned(s.Note, c.Key()); err == nil && c.Type() == proof.TypeMLDSA44 {
+		if _, _, err := proof.OpenAnyCosigned(s.Note, c.Key()); err == nil && c.Type() == proof.TypeMLDSA44 {
 			signers = append(signers, c)
 		}
 	}

@@ -71,8 +71,8 @@ func (w *Witness) load(l *watched) error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case err == nil:
-		if last.head, _, err = proof.OpenForeign(note, l.keys...); err == nil && len(w.cosigners) > 0 {
-			_, last.seconds, err = proof.OpenCosigned(note, w.vkeys...)
+		if last.head, _, err = proof.OpenLog(note, l.origin, l.keys...); err == nil && len(w.cosigners) > 0 {
+			_, last.seconds, err = proof.OpenAnyCosigned(note, w.vkeys...)
 		}
 	}
 	if err != nil {

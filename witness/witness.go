@@ -20,6 +20,9 @@ import (
 type Options struct {
 	// Logs are the logs whose checkpoints are taken. One may have several keys.
 	Logs []proof.PolicyLog
+	// Origins is for logs whose origin is not the name of their key. It maps each such origin to
+	// the name of the keys in Logs that sign for it.
+	Origins map[string]string
 	// Name is the witness's own, such as witness.example/w1. Keys with this name are made if there
 	// are none; those that are there must have it. Empty: they must be there.
 	Name string
@@ -64,6 +67,10 @@ var rules = fsx.Rules{
 // Open opens the folder of a witness, the host's disk. It is the only one there until Close. What
 // is damaged of single logs is said to the logger, and they are refused; all else is an error.
 func Open(host graven.Host, o Options) (w *Witness, err error) {
+	keys, err := KeysByOrigin(o.Logs, o.Origins)
+	if err != nil {
+		return nil, err
+	}
 	w = &Witness{
 		dir: fsx.NewDir(host.Disk, rules), now: host.Now, log: o.Logger,
 		logs: map[string]*watched{}, byHash: map[string]*watched{}, long: make(chan struct{}, longBodies), metrics: newMetrics(),
@@ -77,14 +84,10 @@ func Open(host graven.Host, o Options) (w *Witness, err error) {
 	if err = w.begin(host, o); err != nil {
 		return nil, errors.Join(err, w.lock.Close())
 	}
-	for _, l := range o.Logs {
-		origin := l.Key.Name()
-		if w.logs[origin] == nil {
-			hash := tlog.OriginHash(origin)
-			w.logs[origin] = &watched{origin: origin, folder: logsFolder + "/" + hash}
-			w.byHash[hash] = w.logs[origin]
-		}
-		w.logs[origin].keys = append(w.logs[origin].keys, l.Key)
+	for origin, keys := range keys {
+		hash := tlog.OriginHash(origin)
+		w.logs[origin] = &watched{origin: origin, folder: logsFolder + "/" + hash, keys: keys}
+		w.byHash[hash] = w.logs[origin]
 	}
 	w.loadAll()
 	return w, nil

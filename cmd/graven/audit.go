@@ -7,6 +7,8 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -57,6 +59,9 @@ func (a *app) auditCommand() *cobra.Command {
 				return usage("--once and --every cannot be used together")
 			case f.Changed("policy") && o.policy == "":
 				return usage("--policy is empty")
+			}
+			if err := o.checkFlags(cmd.Flags()); err != nil {
+				return err
 			}
 			o.URLs = urls
 			return auditError(a.audit(cmd.Context(), &o))
@@ -151,7 +156,11 @@ func (a *app) printRound(r audit.Report) error {
 		"result": r.Result(), "url": r.URL, "origin": r.Origin, "size": r.Size, "checked": r.Checked, "cosigned": r.Cosigned,
 		"records": r.Records, "samples": r.Samples, "values": r.Values, "withheld": r.Withheld,
 	}
-	text := fmt.Sprintf("%s  %s  size=%d checked=%d samples=%d values=%d", r.URL, r.Origin, r.Size, r.Checked, r.Samples, r.Values)
+	origin := r.Origin
+	if strings.Contains(origin, " ") { // it must not be mistaken for the fields that follow
+		origin = strconv.Quote(origin)
+	}
+	text := fmt.Sprintf("%s  %s  size=%d checked=%d samples=%d values=%d", r.URL, origin, r.Size, r.Checked, r.Samples, r.Values)
 	for _, name := range []string{"withheld", "cosigned"} {
 		if out[name] != uint64(0) {
 			text += fmt.Sprintf(" %s=%d", name, out[name])

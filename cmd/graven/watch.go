@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -20,6 +21,7 @@ import (
 	"graven/local"
 	"graven/proof"
 	"graven/server"
+	"graven/witness"
 )
 
 // watchOptions are the flags of commands that watch logs for everybody: whoever asks them is known
@@ -27,17 +29,38 @@ import (
 type watchOptions struct {
 	dir, logs, name string
 	listen, debug   string
+	origins         originList
 	tls             server.TLSFiles
 }
 
 func (o *watchOptions) add(f *pflag.FlagSet, listen string) {
 	f.StringVar(&o.dir, "dir", "", "directory for the signing keys and the state of each log; created if missing")
 	f.StringVar(&o.logs, "logs", "", "C2SP tlog-policy file whose log lines list the logs to accept")
+	o.origins = originList{}
+	f.Var(o.origins, "log-origin", "key name, a space and an origin, for a log in --logs whose origin is not the name of its key; may be repeated")
 	f.StringVar(&o.name, "name", "", "name for the signing keys created on the first start, under a domain that you own, such as example.com/w1")
 	f.StringVar(&o.listen, "listen", listen, "address and port to listen on; port 0 picks a free port")
 	f.StringVar(&o.debug, "debug-listen", "", "loopback address for Prometheus metrics and pprof profiles; open to all local users")
 	f.StringVar(&o.tls.Cert, "tls-cert", "", "PEM file with the TLS certificate; reloaded when it changes")
 	f.StringVar(&o.tls.Key, "tls-key", "", "PEM file with the certificate's private key")
+}
+
+// originList is the value of --log-origin: the key name for each origin. It implements [pflag.Value].
+type originList map[string]string
+
+func (originList) Type() string   { return "strings" }
+func (originList) String() string { return "" }
+
+func (l originList) Set(text string) error {
+	name, origin, ok := strings.Cut(text, " ")
+	if !ok {
+		return errors.New("a key name, a space and an origin, such as 'sum.example go.sum database tree'")
+	}
+	if other, given := l[origin]; given && other != name {
+		return fmt.Errorf("one key name for each origin, but this origin already has %s", other)
+	}
+	l[origin] = name
+	return nil
 }
 
 // check refuses what cannot be served, before anything is made.
@@ -75,6 +98,9 @@ func (a *app) watch(ctx context.Context, o *watchOptions, open func(graven.Host,
 	logs, err := a.readLogs(ctx, o)
 	if err != nil {
 		return err
+	}
+	if _, err := witness.KeysByOrigin(logs, o.origins); err != nil {
+		return usage("--log-origin: %w", err)
 	}
 	keys, err := a.withKeys(ctx, graven.Options{})
 	if err != nil {
