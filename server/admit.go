@@ -14,7 +14,6 @@ import (
 
 	"connectrpc.com/connect"
 	"golang.org/x/time/rate"
-	"google.golang.org/protobuf/proto"
 
 	"graven"
 )
@@ -308,13 +307,6 @@ func (o *observer) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		if unrecorded := bodyOf(ctx).told(r.Any(), shows, err); unrecorded != nil {
 			answer, err = nil, unrecorded
-		}
-		if err == nil { // it is in memory until it was read
-			if m, ok := answer.Any().(proto.Message); ok {
-				b, n := bodyOf(ctx), int64(proto.Size(m))
-				b.held += n
-				b.s.charge(b.who, n)
-			}
 		}
 		o.s.metrics.observe(r.Spec().Procedure, err, began)
 		return answer, asConnect(err)

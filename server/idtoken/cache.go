@@ -85,20 +85,25 @@ func (c *keyCache) newerThan(ctx context.Context, old *keySet) (*keySet, error) 
 	return old, nil
 }
 
-// replace waits for a key set other than old, and starts the fetches for it.
+// replace waits for a key set other than old, and starts the fetches for it. It fails when a fetch has
+// failed meanwhile, and no later one is running.
 func (c *keyCache) replace(ctx context.Context, old *keySet) (*keySet, error) {
 	giveUp := time.After(tokenWait)
-	for first := true; ; first = false {
+	c.mu.Lock()
+	endedBefore := c.ended
+	c.mu.Unlock()
+	for {
 		c.mu.Lock()
-		if c.keys == old && (first || c.ended < c.started) {
+		failed := c.ended > endedBefore && c.ended == c.started || c.ctx.Err() != nil
+		if c.keys == old && !failed {
 			c.start()
 		}
-		keys, pending, failure, changed, next := c.keys, c.ended < c.started, c.err, c.changed, c.notBefore
+		keys, failure, changed, next := c.keys, c.err, c.changed, c.notBefore
 		c.mu.Unlock()
 		switch {
 		case keys != old:
 			return keys, nil
-		case !pending || c.ctx.Err() != nil:
+		case failed:
 			return nil, unavailable(cmp.Or(c.ctx.Err(), failure))
 		}
 		select {
