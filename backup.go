@@ -17,7 +17,7 @@ import (
 // BackupOptions say how to back up a vault.
 type BackupOptions struct {
 	WithKeys bool                    // the signing keys too: whoever has them can write in the log's name
-	Progress func(done, total int64) // told as bytes are copied; may be nil
+	Progress func(done, total int64) // told how many bytes are copied, of those that an earlier backup lacks or that must be read again; may be nil
 }
 
 // BackupReport says what a backup holds.
@@ -66,6 +66,21 @@ func (s *Store) Backup(ctx context.Context, name string, target fsx.Disk, o Back
 	return report, markFull(errors.Join(err, t.close()))
 }
 
+// BeginBackup marks an empty folder as an unfinished backup, so that other files can be put there
+// before [Store.Backup] runs. It leaves an existing backup as it is, and refuses every folder that
+// Backup would refuse whatever the vault.
+func (s *Store) BeginBackup(target fsx.Disk) error {
+	t, err := openBackup(target, s.host.Owner)
+	if err != nil {
+		return markFull(err)
+	}
+	exists, err := t.dir.Exists(manifestFile)
+	if err == nil && !exists {
+		err = t.dir.Replace(manifestFile, []byte(unfinished))
+	}
+	return markFull(errors.Join(err, t.close()))
+}
+
 // BackupStream is Backup into a stream, of everything. If it fails, files that
 // the manifest promised are missing from the stream, and it cannot be restored.
 func (s *Store) BackupStream(ctx context.Context, name string, to BackupStream, o BackupOptions) (*BackupReport, error) {
@@ -102,7 +117,8 @@ func (s *Store) backup(ctx context.Context, name string, t backupTarget, o Backu
 	if earlier != nil {
 		report.Before = earlier.head.Size
 	}
-	p, err := s.planWithTries(ctx, name, o, roots)
+	progress := s.newBackupMeter(name, earlier, o)
+	p, err := s.planWithTries(ctx, name, o, roots, progress)
 	if err != nil {
 		return report, err
 	}
@@ -118,25 +134,25 @@ func (s *Store) backup(ctx context.Context, name string, t backupTarget, o Backu
 	if err := t.begin(p, m); err != nil {
 		return report, err
 	}
-	done := int64(0)
+	progress.planned(p)
 	for i := range p.files {
 		if err := ctx.Err(); err != nil {
 			return report, err
 		}
+		pass := progress.file(&p.files[i])
 		n, err := t.put(ctx, &p.files[i])
 		if err != nil {
 			return report, fmt.Errorf("backing up %s: %w", p.files[i].name, err)
 		}
 		report.Written += n
-		if done += p.files[i].size; o.Progress != nil {
-			o.Progress(done, p.total)
-		}
+		pass.end()
 	}
 	notes, err := t.finish(m)
 	report.Notes = append(p.notes, notes...)
 	if err != nil {
 		return report, err
 	}
+	progress.finish()
 	report.Files = len(m.files)
 	_, report.Keys = m.file(logKey)
 	return report, nil
@@ -145,13 +161,13 @@ func (s *Store) backup(ctx context.Context, name string, t backupTarget, o Backu
 // planWithTries opens the vault for reading and plans. Beside a writer an open
 // block may be sealed, and its file gone, between the look at the checkpoint and
 // the one at the block; then the next checkpoint knows of it.
-func (s *Store) planWithTries(ctx context.Context, name string, o BackupOptions, roots map[uint64]merkle.Hash) (*backupPlan, error) {
+func (s *Store) planWithTries(ctx context.Context, name string, o BackupOptions, roots map[uint64]merkle.Hash, progress *backupMeter) (*backupPlan, error) {
 	for tries := 8; ; {
 		v, err := s.readerOf(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		p, err := planBackup(ctx, v, o, roots)
+		p, err := planBackup(ctx, v, o, roots, progress.scan.add)
 		if err == nil {
 			return p, nil
 		}
@@ -259,7 +275,7 @@ func (t *backupStream) finish(*manifest) ([]string, error) { return nil, nil }
 // copyTo puts out a file's bytes and verifies them. It ends with the context.
 func (f *planned) copyTo(ctx context.Context, w io.Writer) error {
 	sum := sha256.New()
-	if err := f.write(&ctxWriter{ctx, io.MultiWriter(sum, w)}); err != nil {
+	if err := f.write(&ctxWriter{ctx, io.MultiWriter(sum, w, f.pass)}); err != nil {
 		return err
 	}
 	if got := record.ID(sum.Sum(nil)); got != f.hash {

@@ -40,7 +40,7 @@ func (b *backupFolder) Next() (string, io.Reader, error) {
 			return "", nil, err
 		}
 		b.f = in // a backup under way may replace the file, but not this one
-		b.m, err = readManifest(io.NewSectionReader(in, 0, math.MaxInt64))
+		b.m, err = readSavedManifest(in)
 		return manifestFile, io.NewSectionReader(in, 0, math.MaxInt64), err
 	}
 	for b.next < len(b.m.files) {

@@ -26,6 +26,7 @@ type planned struct {
 	private bool                      // for its owner only
 	write   func(w io.Writer) error   // puts out its bytes, as they are now
 	explain func(got record.ID) error // what is wrong when they have another hash
+	pass    *meterPass                // counts the bytes that are put out; may be nil
 }
 
 // backupPlan is a backup at the position of a published checkpoint. The files of
@@ -51,8 +52,8 @@ func (p *backupPlan) close() error {
 }
 
 // planBackup verifies the log up to the vault's position and lists what belongs
-// to it. roots are those at sizes that the caller asks for.
-func planBackup(ctx context.Context, v *Vault, o BackupOptions, roots map[uint64]merkle.Hash) (*backupPlan, error) {
+// to it. roots are those at sizes that the caller asks for. read is told the bytes of the log.
+func planBackup(ctx context.Context, v *Vault, o BackupOptions, roots map[uint64]merkle.Hash, read func(n int64)) (*backupPlan, error) {
 	w := v.View()
 	p := &backupPlan{v: v, head: w.head, note: w.note}
 	if w.both != nil {
@@ -64,7 +65,7 @@ func planBackup(ctx context.Context, v *Vault, o BackupOptions, roots map[uint64
 		return p, err
 	}
 	l := newLogReader(ctx, v.genesis, w.head.Size, logFilesOf(v.dir))
-	l.roots = roots
+	l.roots, l.read = roots, read
 	if err := l.run(); err != nil {
 		return p, err
 	}

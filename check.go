@@ -21,7 +21,7 @@ type CheckOptions struct {
 	Quick    bool                    // everything but the bytes of artifacts
 	Resume   bool                    // go on with a check that was interrupted: sealed blocks that it verified are not read again
 	Rebuild  bool                    // make every derived file that differs again, not only tiles and documents
-	Progress func(done, total int64) // told as bytes are read; may be nil
+	Progress func(done, total int64) // told how many bytes of log and blocks are checked; may be nil
 }
 
 // Report is what a check found.
@@ -102,6 +102,10 @@ func (s *Store) Check(ctx context.Context, name string, o CheckOptions) (*Report
 	}()
 	if err == nil {
 		err = c.remake(s)
+	}
+	if err == nil {
+		c.meter.finish()
+		err = ctx.Err()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -265,7 +269,7 @@ type checker struct {
 	atHead    []commitAt             // the last commits that the checkpoint covers, a few
 	blocks    []record.Block         // of all block records
 	broken    uint64                 // the first record that is not what was committed; noLimit if none
-	total     int64                  // bytes that a check reads, about
+	meter     checkMeter
 
 	formerIndex []string // the files below index/ and state/, as they were then after a clean end; nil: nobody has looked
 	formerTiles []string // the files below tile/, as they were then; nil: nobody has looked
@@ -336,9 +340,7 @@ func (c *checker) add(f Finding) {
 // read notes that n more bytes were read.
 func (c *checker) read(n int64) error {
 	c.report.Bytes += n
-	if c.opts.Progress != nil {
-		c.opts.Progress(c.report.Bytes, max(c.total, c.report.Bytes))
-	}
+	c.meter.now.add(n)
 	return c.ctx.Err()
 }
 
@@ -359,7 +361,8 @@ func (c *checker) run() error {
 	if err := c.beginRun(); err != nil {
 		return err
 	}
-	c.total = c.sizeOf("log") + c.sizeOf("blocks")
+	c.meter.begin(c.dir, c.opts)
+	c.meter.logPass()
 	defer c.closeTiles()
 	for _, step := range []func() error{c.checkLog, c.checkMark, c.checkCheckpoint, c.checkTiles, c.checkBlocks, c.checkRescue} {
 		if err := step(); err != nil {
@@ -370,17 +373,4 @@ func (c *checker) run() error {
 }
 
 // sizeOf is what a folder's files come to, for the progress only.
-func (c *checker) sizeOf(folder string) (n int64) {
-	entries, err := c.dir.ReadDir(folder)
-	if err != nil {
-		return 0
-	}
-	for _, e := range entries {
-		if e.Dir {
-			n += c.sizeOf(folder + "/" + e.Name)
-		} else if info, err := c.dir.Stat(folder + "/" + e.Name); err == nil {
-			n += info.Size
-		}
-	}
-	return n
-}
+func (c *checker) sizeOf(folder string) int64 { return sizeBelow(c.dir, folder) }

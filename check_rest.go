@@ -115,11 +115,12 @@ func (c *checker) checkBlocks() (err error) {
 			}
 			continue
 		}
+		pass := c.meter.sealedPass(rec)
 		if err == nil && c.verifiedBefore(rec) {
 			continue
 		}
 		before := len(c.report.Findings)
-		v.blocks.CheckSealed(rec, damage)
+		v.blocks.CheckSealedThrough(rec, func(f io.ReaderAt) io.ReaderAt { return meteredFile{f, pass} }, damage)
 		if err == nil && before == len(c.report.Findings) {
 			if err := c.verifiedNow(rec); err != nil {
 				return err
@@ -138,6 +139,7 @@ func (c *checker) checkBlocks() (err error) {
 	if c.limit != noLimit || c.broken != noLimit {
 		v.blocks.LoadUnnamed()
 	}
+	c.meter.logPass()
 	if err := c.checkState(v); err != nil {
 		return err
 	}
@@ -150,6 +152,7 @@ func (c *checker) checkBlocks() (err error) {
 		if c.limit != noLimit && errors.Is(err, fs.ErrNotExist) {
 			continue // it was sealed meanwhile, and verified for that
 		}
+		c.meter.next(info.Size, info.Size)
 		v.blocks.CheckOpen(b.Class, b.Number, b.Count, damage)
 		if err := c.read(info.Size); err != nil {
 			return err
@@ -202,6 +205,11 @@ func (c *checker) checkChunked(v *Vault) error {
 	if c.opts.Quick {
 		return c.ctx.Err()
 	}
+	var work int64
+	for it := range v.audit.chunked {
+		work += int64(it.size)
+	}
+	c.meter.next(c.meter.chunks, work)
 	for _, it := range slices.SortedFunc(maps.Keys(v.audit.chunked), func(x, y chunkedValue) int {
 		return cmp.Compare(v.audit.chunked[x], v.audit.chunked[y])
 	}) {

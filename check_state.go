@@ -168,6 +168,7 @@ func (s *stateChecker) replay() (whole bool, err error) {
 			return errEnough
 		}
 		s.held = append(s.held[:0], text...)
+		s.meter.now.add(int64(len(text)) + 1)
 		return line(seq, text, at)
 	})
 	finish()

@@ -29,7 +29,15 @@ type BackupReader interface {
 type RestoreOptions struct {
 	Vault    string                  // refuse a backup of a vault with another name; empty: any
 	VKey     string                  // refuse a backup that was not signed by this log key; empty: any
-	Progress func(done, total int64) // told as the restored vault is verified; may be nil
+	Progress func(done, total int64) // told how many bytes of the backup are copied and verified; may be nil
+
+	// Resume accepts a vault that was restored from this same backup and has not been adopted. It is
+	// verified again and reported as Existing, and no file of the backup but the manifest is read.
+	Resume bool
+	// Accept is called with the manifest, before anything is written. Its error ends the restore. It may be nil.
+	Accept func(BackupInfo) error
+	// Inspect is called with the verified vault. The view is valid only during the call. It may be nil.
+	Inspect func(*View)
 }
 
 // RestoreReport says what was restored.
@@ -44,6 +52,8 @@ type RestoreReport struct {
 	VKeys  []string // of the log and its cosigner: what the restored vault is signed by
 	Keys   bool     // the signing keys came with it
 	Notes  []string
+
+	Existing bool // an earlier restore had finished this vault; see RestoreOptions.Resume
 }
 
 // OpenForRestore opens a store to restore a vault into. An empty directory
@@ -76,6 +86,11 @@ func (s *Store) Restore(ctx context.Context, src BackupReader, o RestoreOptions)
 	if err != nil {
 		return nil, err
 	}
+	if o.Accept != nil {
+		if err := o.Accept(m.info()); err != nil {
+			return nil, err
+		}
+	}
 	if o.Vault != "" && o.Vault != m.name {
 		return nil, fmt.Errorf("%w: this is a backup of vault %q, not of %q; a vault cannot be renamed, because its name is in its first record", ErrInvalid, m.name, o.Vault)
 	}
@@ -87,14 +102,38 @@ func (s *Store) Restore(ctx context.Context, src BackupReader, o RestoreOptions)
 	r := &restorer{s: s, ctx: ctx, src: src, m: m, o: o, report: &RestoreReport{
 		Vault: m.name, ID: m.vault.String(), Origin: m.head.Origin, Size: m.head.Size, Root: m.head.Root,
 	}}
-	err = s.dir.PublishFolder(vaultsName+"/"+m.name, r.build)
+	r.meter = meter{tell: o.Progress, total: m.info().Bytes}
+	if o.Resume && r.isDone() {
+		err = r.verifyExisting()
+	} else {
+		err = s.dir.PublishFolder(vaultsName+"/"+m.name, r.build)
+	}
 	if errors.Is(err, fs.ErrExist) {
 		err = ErrVaultExists
 	}
 	if err != nil {
 		return nil, markFull(ofVault(m.name, err))
 	}
+	r.meter.finish()
 	return r.report, nil
+}
+
+// isDone reports whether the store has the vault as a restore of this backup leaves it.
+func (r *restorer) isDone() bool {
+	dir := r.s.vaultDir(r.m.name)
+	size, marked, err := readRestored(dir)
+	if err != nil || !marked || size != r.m.head.Size {
+		return false
+	}
+	head, _, err := (&Vault{dir: dir}).readCheckpoint()
+	return err == nil && head == r.m.head
+}
+
+// verifyExisting verifies the vault that an earlier restore left.
+func (r *restorer) verifyExisting() error {
+	r.report.Existing, r.report.Keys = true, r.s.Describe(r.m.name).Keys
+	r.report.Files, r.report.Bytes = len(r.m.files), r.meter.total
+	return r.verify(fsx.Under(r.s.host.Disk, vaultsName+"/"+r.m.name))
 }
 
 // firstManifest reads the manifest, with which every backup begins.
@@ -123,11 +162,14 @@ type restorer struct {
 	m      *manifest
 	o      RestoreOptions
 	report *RestoreReport
+	meter  meter
+	copied *meterPass
 }
 
 // build copies what is truth, makes the rest, and verifies the whole.
 func (r *restorer) build(d fsx.Disk) error {
 	dir := fsx.NewDir(d, fsx.RestoreRules())
+	r.copied = r.meter.pass(r.meter.total/2, r.meter.total) // the other half is for verifying
 	if err := r.copy(dir); err != nil {
 		return err
 	}
@@ -203,7 +245,7 @@ func fits(f backedUp, in io.Reader) error {
 func (r *restorer) take(f backedUp, in io.Reader, w io.Writer) error {
 	sum := sha256.New()
 	in = &ctxReader{r.ctx, in}
-	n, err := io.Copy(io.MultiWriter(w, sum), io.LimitReader(in, f.size))
+	n, err := io.Copy(io.MultiWriter(w, sum, r.copied), io.LimitReader(in, f.size))
 	if err == nil && n == f.size {
 		var more int64
 		more, err = io.CopyN(io.Discard, in, 1)
@@ -273,7 +315,11 @@ func (r *restorer) around(dir fsx.Dir) error {
 // verify reads the new folder as a check reads a vault, and opens it.
 func (r *restorer) verify(d fsx.Disk) error {
 	dir := fsx.NewDir(d, fsx.VaultRules())
-	c := &checker{ctx: r.ctx, opts: CheckOptions{Progress: r.o.Progress}, dir: dir, report: &Report{Vault: r.m.name}, limit: noLimit}
+	from, left := r.meter.done, r.meter.total-r.meter.done
+	checked := func(done, total int64) {
+		r.meter.reach(from + int64(float64(left)*float64(done)/float64(max(total, 1))))
+	}
+	c := &checker{ctx: r.ctx, opts: CheckOptions{Progress: checked}, dir: dir, report: &Report{Vault: r.m.name}, limit: noLimit}
 	c.lookOnly(true)
 	if err := c.run(); err != nil {
 		return err
@@ -294,6 +340,9 @@ func (r *restorer) verify(d fsx.Disk) error {
 	err := errors.Join(r.isWhat(v, w), r.nothingElse(v))
 	if err == nil {
 		err = dir.Replace(policyFile, append(bytes.Clone(w.policy.text), '\n'))
+	}
+	if err == nil && r.o.Inspect != nil {
+		r.o.Inspect(w)
 	}
 	r.report.VKeys = v.VKeys()
 	return errors.Join(err, v.closeRooms())
