@@ -7,37 +7,78 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"path"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/klauspost/compress/zstd"
 
 	"graven"
+	"graven/internal/backupset"
 )
 
 // A backup as a stream is a tar archive in zstd: backup.txt, then every file that
 // it lists, with no folders of their own. Unpacked into a directory it is a backup
 // there, from which the next one can go on.
 
-// backupStream writes a backup to standard output.
-func (a *app) backupStream(ctx context.Context, s *graven.Store, o graven.BackupOptions) (*graven.BackupReport, error) {
-	out := bufio.NewWriterSize(a.out, 1<<20)
-	z, err := zstd.NewWriter(out, zstd.WithEncoderConcurrency(1))
+// With several vaults the archive begins with their list. The vaults follow in the order of the list,
+// each in its folder and with its backup.txt first.
+
+// toStream writes a backup to standard output. It returns only errors that end the command.
+func (b *backupRun) toStream(ctx context.Context) error {
+	out := &errWriter{w: b.a.out}
+	err := b.writeArchive(ctx, out)
+	if errors.Is(out.err, syscall.ENOSPC) {
+		return &advisedError{err, "Free some disk space and run the backup again. The output so far is incomplete and cannot be restored."}
+	}
+	return err
+}
+
+func (b *backupRun) writeArchive(ctx context.Context, out *errWriter) error {
+	buffered := bufio.NewWriterSize(out, 1<<20)
+	z, err := zstd.NewWriter(buffered, zstd.WithEncoderConcurrency(1))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	t := &tarStream{ctx: ctx, w: tar.NewWriter(z)}
-	r, err := s.BackupStream(ctx, a.conf.Vault, t, o)
-	if err != nil {
-		return r, err // not ended, so that nobody takes it for whole
+	list := backupset.NewList(b.names[0], b.names...)
+	if b.several {
+		text := list.Text()
+		if _, err := t.File(backupset.ListFile, int64(len(text)), false); err != nil {
+			return err
+		}
+		if _, err := t.Write(text); err != nil {
+			return err
+		}
 	}
-	return r, errors.Join(t.w.Close(), z.Close(), out.Flush())
+	b.progress = b.a.newVaultsProgress("backed up", list, func(name string) int64 { return b.info[name].LogBytes + b.info[name].BlockBytes })
+	for _, name := range list {
+		t.folder = list.Path(name)
+		r, err := b.vault(name, func(s *graven.Store, o graven.BackupOptions) (*graven.BackupReport, error) {
+			return s.BackupStream(ctx, name, t, o)
+		})
+		if err == nil {
+			continue
+		}
+		if !b.several || out.err != nil || endsCommand(ctx, err) {
+			return backupAdvice(err, r) // the archive is not ended, so that nobody takes it for complete
+		}
+		b.fail(name, backupAdvice(err, r))
+		if err := t.pad(); err != nil {
+			return err
+		}
+	}
+	return errors.Join(t.w.Close(), z.Close(), buffered.Flush())
 }
 
 // tarStream is a [graven.BackupStream].
 type tarStream struct {
-	ctx context.Context
-	w   *tar.Writer
+	ctx    context.Context
+	w      *tar.Writer
+	folder string // of the present vault
+	left   int64  // bytes that the present file still lacks
 }
 
 // File implements [graven.BackupStream].
@@ -46,43 +87,45 @@ func (t *tarStream) File(name string, size int64, private bool) (io.Writer, erro
 	if private {
 		mode = 0o600
 	}
+	t.left = size
 	// Without times and owners: the same vault gives the same bytes.
-	err := t.w.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Size: size, Mode: mode, Format: tar.FormatPAX})
-	return &ctxWriter{t.ctx, t.w}, err
+	return t, t.w.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: path.Join(t.folder, name), Size: size, Mode: mode, Format: tar.FormatPAX})
 }
 
-// restoreStream restores from a file, or with "-" from standard input.
-func (a *app) restoreStream(ctx context.Context, s *graven.Store, source string, o graven.RestoreOptions) (*graven.RestoreReport, error) {
-	in, err := a.input(ctx, []string{source}, 0)
-	if err != nil {
-		return nil, err
+func (t *tarStream) Write(p []byte) (int, error) {
+	if err := t.ctx.Err(); err != nil {
+		return 0, err
 	}
-	defer in.Close()
-	const window = 128 << 20 // what a stream may ask for in memory, in bytes
-	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
-	if err != nil {
-		return nil, err
+	n, err := t.w.Write(p)
+	t.left -= int64(n)
+	return n, err
+}
+
+// pad fills the file of a vault that failed with zeros, so that the next vault can follow. A restore
+// refuses the failed vault, because its files do not match its manifest.
+func (t *tarStream) pad() error {
+	zeros := make([]byte, 64<<10)
+	for t.left > 0 {
+		if _, err := t.Write(zeros[:min(t.left, int64(len(zeros)))]); err != nil {
+			return err
+		}
 	}
-	defer z.Close()
-	r, err := s.Restore(ctx, &tarSource{tar.NewReader(z), z}, o)
-	if errors.Is(err, graven.ErrFull) {
-		return nil, err // the store's disk
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", source, err)
-	}
-	return r, nil
+	return nil
 }
 
 // tarSource is a [graven.BackupReader].
 type tarSource struct {
 	r   *tar.Reader
 	raw io.Reader // what r reads from
+	// headers limits what r reads between two files. It may be nil.
+	headers *allowance
 }
 
 // Next implements [graven.BackupReader].
 func (t *tarSource) Next() (string, io.Reader, error) {
+	t.headers.set(maxBetweenFiles)
 	h, err := t.r.Next()
+	t.headers.set(math.MaxInt64)
 	if errors.Is(err, io.EOF) {
 		if err := t.end(); err != nil {
 			return "", nil, err

@@ -5,22 +5,25 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"graven"
 	"graven/merkle"
+	"graven/reads"
 )
 
 func (a *app) checkCommand() *cobra.Command {
 	var quick, resume bool
 	cmd := &cobra.Command{
 		Use:   "check [--quick] [--resume]",
-		Short: "Read the entire vault and list any damage",
-		Long: "Read the entire vault and check its parts against each other: log lines, tiles, commits, artifacts,\n" +
-			"blocks, the state after every commit, the checkpoint, and the index and state on disk. All damage is\n" +
-			"listed with its file and offset.\n\n" +
+		Short: "Read every vault and list any damage",
+		Long: "Read every vault of the store, read ledgers included, and check its parts against each other: log\n" +
+			"lines, tiles, commits, artifacts, blocks, the state after every commit, the checkpoint, and the index\n" +
+			"and state on disk. All damage is listed with its file and offset. A damaged vault does not stop the\n" +
+			"check of the others. With --vault, only that vault is checked.\n\n" +
 			"Tiles, the checkpoint, the verifier keys, the copies of documents, the index and the state are\n" +
 			"derived from the log and blocks. If they are damaged and no other process has locked the store, they\n" +
 			"are rebuilt and listed as such. \"graven rebuild\" also rebuilds the other derived files, and an\n" +
@@ -31,18 +34,8 @@ func (a *app) checkCommand() *cobra.Command {
 			"The exit code is 0 if everything is intact or was rebuilt, and 1 if damage remains. See\n" +
 			"\"graven --help\" for the other codes.",
 		Args: args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			// With the lock a check can recover and mend; without it, it only looks.
-			s, err := a.open(cmd.Context(), false)
-			if errors.Is(err, graven.ErrLocked) || err != nil && code(err) == exitDenied {
-				a.talk("the store cannot be opened for writing (%v): checking the published data only, and rebuilding nothing", err)
-				s, err = a.open(cmd.Context(), true)
-			}
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, s.Close()) }()
-			return a.check(cmd.Context(), s, graven.CheckOptions{Quick: quick, Resume: resume})
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.checkStore(cmd.Context(), graven.CheckOptions{Quick: quick, Resume: resume})
 		},
 	}
 	cmd.Flags().BoolVar(&quick, "quick", false, "skip the contents of values")
@@ -52,29 +45,158 @@ func (a *app) checkCommand() *cobra.Command {
 
 // finding is one line of a check's JSON.
 type finding struct {
+	Vault  string `json:"vault,omitempty"` // only in the list for several vaults
 	File   string `json:"file,omitempty"`
 	Offset *int64 `json:"offset,omitempty"`
 	What   string `json:"what"`
 	Mended bool   `json:"mended"`
 }
 
-func (a *app) check(ctx context.Context, s *graven.Store, o graven.CheckOptions) error {
-	p := a.newProgress("checked")
-	o.Progress = func(done, total int64) { p.show(0, done, total) }
-	r, err := s.Check(ctx, a.conf.Vault, o)
-	p.end()
+// checkRun is a check or a rebuild of one or more vaults.
+type checkRun struct {
+	outcomes
+	coverage
+	options  graven.CheckOptions
+	open     func(readOnly bool) (*graven.Store, error)
+	readOnly bool // the store could not be opened for writing
+	progress *vaultsProgress
+	findings []finding // of all vaults
+}
+
+// checkStore checks, or rebuilds, the chosen vault or else all.
+func (a *app) checkStore(ctx context.Context, o graven.CheckOptions) (err error) {
+	c := &checkRun{options: o, findings: []finding{}}
+	if c.coverage, err = a.cover(ctx); err != nil {
+		return err
+	}
+	if c.open, err = a.opener(ctx); err != nil {
+		return err
+	}
+	c.outcomes = outcomes{a: a, several: len(c.names) > 1}
+	command, verb := "check", "checked"
+	if o.Rebuild {
+		command, verb = "rebuild", "rebuilt"
+	}
+	c.progress = a.newVaultsProgress(verb, c.names, func(name string) int64 {
+		if o.Quick {
+			return c.info[name].LogBytes
+		}
+		return c.info[name].LogBytes + c.info[name].BlockBytes
+	})
+	c.options.Progress = c.progress.Progress
+	defer c.progress.end()
+	for _, name := range c.names {
+		if of, isLedger := reads.Of(name); isLedger && slices.Contains(c.names, of) && !strings.HasSuffix(of, reads.Suffix) {
+			continue // checked with its vault
+		}
+		if err := c.vaultAndLedger(ctx, name); err != nil {
+			return err
+		}
+	}
+	if ledger, found := ledgerOf(c.names[0], c.all); found && a.conf.VaultGiven {
+		a.talk("note: the files of the read ledger %s were not %s; to include them, leave out --vault", ledger, verb)
+	}
+	if len(c.errs) > 0 {
+		for i, line := range c.lines { // a script that looks for "ok" must not find it
+			if rest, ok := strings.CutPrefix(line, "ok: "); ok && c.several {
+				c.lines[i] = "intact: " + rest
+			}
+		}
+	}
+	return errors.Join(c.print(c.json), c.err(command))
+}
+
+func (c *checkRun) json() map[string]any {
+	out := c.summary()
+	if c.several {
+		out["findings"] = c.findings
+	}
+	return out
+}
+
+// openStore takes the store's lock if it can. With the lock a check can recover and rebuild; without
+// it, it only reads.
+func (c *checkRun) openStore() (*graven.Store, error) {
+	s, err := c.open(c.readOnly)
+	if c.readOnly || c.options.Rebuild || err == nil || !errors.Is(err, graven.ErrLocked) && code(err) != exitDenied {
+		return s, err
+	}
+	c.a.talk("the store cannot be opened for writing (%v): checking the published data only, and rebuilding nothing", err)
+	c.readOnly = true
+	return c.open(true)
+}
+
+// vaultAndLedger checks a vault and its read ledger, and then compares them. It returns only errors
+// that end the command.
+func (c *checkRun) vaultAndLedger(ctx context.Context, name string) error {
+	s, err := c.openStore()
 	if err != nil {
 		return err
 	}
-	for _, note := range r.Notes {
-		a.talk("note: %s", oneLine(note))
+	names := []string{name}
+	_, isLedger := reads.Of(name)
+	if ledger, found := ledgerOf(name, c.names); found && !isLedger {
+		names = append(names, ledger)
 	}
-	if !r.Damaged() {
-		if err := a.checkReads(ctx, s, r); err != nil {
+	reports, errs := make([]*graven.Report, len(names)), make([]error, len(names))
+	intact := true
+	for i, name := range names {
+		c.progress.begin(name)
+		if reports[i], errs[i] = s.Check(ctx, name, c.options); endsCommand(ctx, errs[i]) {
+			return errors.Join(errs[i], s.Close())
+		}
+		if errs[i] != nil {
+			reports[i] = nil
+		}
+		intact = intact && errs[i] == nil && !reports[i].Damaged()
+	}
+	c.progress.end()
+	switch of, _ := reads.Of(name); {
+	case isLedger && !c.a.conf.VaultGiven && reports[0] != nil:
+		reports[0].Notes = append(reports[0].Notes, fmt.Sprintf("this is the read ledger of vault %q, which is missing from this store", of))
+	case !isLedger && intact:
+		errs[0] = compareWithLedger(ctx, s, reports[0])
+	}
+	errs[0] = errors.Join(errs[0], s.Close())
+	for i, name := range names {
+		if endsCommand(ctx, errs[i]) {
+			return errs[i]
+		}
+		if reports[i] != nil && (errs[i] == nil || c.several) {
+			if err := c.report(reports[i]); err != nil {
+				return err
+			}
+		}
+		if errs[i] != nil {
+			c.fail(name, errs[i])
+		}
+	}
+	return nil
+}
+
+// report prints the notes and findings of a vault, and keeps its verdict for the end.
+func (c *checkRun) report(r *graven.Report) error {
+	for _, note := range r.Notes {
+		c.vaultNote(r.Vault, note)
+	}
+	suffix := "" // at the end of a line, so that the fields before it keep their positions
+	if c.several {
+		suffix = " (vault " + r.Vault + ")"
+	}
+	if !c.a.json() {
+		if err := c.a.print(nil, func(w io.Writer) {
+			for _, f := range r.Findings {
+				fmt.Fprintln(w, oneLine(f.String())+suffix)
+			}
+		}); err != nil {
 			return err
 		}
 	}
 	found := findingsJSON(r.Findings)
+	for _, f := range found {
+		f.Vault = r.Vault
+		c.findings = append(c.findings, f)
+	}
 	out := map[string]any{
 		"vault": r.Vault, "size": r.Size, "records": r.Records, "blocks": r.Blocks,
 		"artifacts": r.Artifacts, "tiles": r.Tiles, "bytes": r.Bytes, "findings": found, "ok": !r.Damaged(),
@@ -84,23 +206,51 @@ func (a *app) check(ctx context.Context, s *graven.Store, o graven.CheckOptions)
 		out["root"] = r.Root.String()
 		root = "root " + r.Root.String()
 	}
-	if err := a.print(out, func(w io.Writer) {
-		for _, f := range r.Findings {
-			fmt.Fprintln(w, oneLine(f.String()))
-		}
-		verdict := "ok"
-		if r.Damaged() {
-			verdict = "DAMAGED"
-		}
-		fmt.Fprintf(w, "%s: %d records, %d artifacts in %d blocks, %d tiles, %s read; %s\n",
-			verdict, r.Size, r.Artifacts, r.Blocks, r.Tiles, formatBytes(r.Bytes), root)
-	}); err != nil {
-		return err
-	}
+	verdict := "ok"
 	if r.Damaged() {
-		return &advisedError{fmt.Errorf("vault %q: %w: %s", r.Vault, errDamage, countOf(len(r.Findings), "finding")), checkAdvice(r.Findings, o.Rebuild)}
+		verdict = "DAMAGED"
+	}
+	c.add(out, fmt.Sprintf("%s: %d records, %d artifacts in %d blocks, %d tiles, %s read; %s%s",
+		verdict, r.Size, r.Artifacts, r.Blocks, r.Tiles, formatBytes(r.Bytes), root, suffix))
+	if r.Damaged() {
+		c.fail(r.Vault, &advisedError{fmt.Errorf("vault %q: %w: %s", r.Vault, errDamage, countOf(len(r.Findings), "finding")), checkAdvice(r.Findings, c.options.Rebuild)})
 	}
 	return nil
+}
+
+// compareWithLedger checks a vault against its read ledger, if it has one, and adds the results to r.
+func compareWithLedger(ctx context.Context, s *graven.Store, r *graven.Report) error {
+	of, err := s.Vault(ctx, r.Vault)
+	if errors.Is(err, graven.ErrReadOnly) {
+		r.Notes = append(r.Notes, fmt.Sprintf("the vault was not checked against its read ledger: %v", err))
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	own, err := s.Vault(ctx, r.Vault+reads.Suffix)
+	if errors.Is(err, graven.ErrNoVault) {
+		st := of.Status()
+		switch gone := "the read ledger " + r.Vault + reads.Suffix + " is missing from this store"; {
+		case !reads.Known(of.View()):
+		case st.Mirror != "" || st.Epoch > 0: // only one of the two was copied
+			r.Notes = append(r.Notes, gone)
+		default:
+			r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: gone})
+		}
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	found, notes, err := reads.Check(of, own)
+	for _, what := range notes {
+		r.Notes = append(r.Notes, "read ledger: "+what)
+	}
+	for _, what := range found {
+		r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: "read ledger: " + what})
+	}
+	return err
 }
 
 // checkAdvice says what to do about findings: log and blocks come back from a copy only,

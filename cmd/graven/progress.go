@@ -69,3 +69,36 @@ func (p *progress) end() {
 		p.line = false
 	}
 }
+
+// vaultsProgress shows the work on several vaults as one progress, with one total.
+type vaultsProgress struct {
+	*progress
+	waiting map[string]int64 // expected bytes of the vaults that have not begun
+	before  int64            // bytes of the vaults before the present one
+	present int64            // bytes of the present one
+	later   int64            // the sum of waiting
+}
+
+// newVaultsProgress takes the expected bytes of each vault from size.
+func (a *app) newVaultsProgress(what string, names []string, size func(name string) int64) *vaultsProgress {
+	p := &vaultsProgress{progress: a.newProgress(what), waiting: map[string]int64{}}
+	for _, name := range names {
+		p.waiting[name] = size(name)
+		p.later += p.waiting[name]
+	}
+	return p
+}
+
+// begin counts the previous vault as done, and starts on the next.
+func (p *vaultsProgress) begin(name string) {
+	p.before += p.present
+	p.present = p.waiting[name]
+	p.later -= p.present
+	delete(p.waiting, name)
+}
+
+// Progress shows how far the present vault is. Its own total replaces the expected one.
+func (p *vaultsProgress) Progress(done, total int64) {
+	p.present = total
+	p.show(0, p.before+done, p.before+total+p.later)
+}
