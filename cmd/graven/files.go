@@ -10,43 +10,54 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"graven/internal/replace"
 )
 
 // writeFile writes to a file: beside it first, so that the name never stands
 // for half a value, and nothing is left behind if damage is met. What is there
 // and is no regular file (a device, a pipe) is written as it is, not replaced.
-// Nothing is written into a store or a backup.
+// Nothing is written into a store or a backup. A replaced file keeps its
+// permissions, and a file with another spelling of the name is not replaced.
 func writeFile(ctx context.Context, name string, from io.WriterTo) error {
-	if info, err := os.Stat(name); err == nil && info.IsDir() {
+	dir, base := filepath.Split(name)
+	if info, err := os.Stat(name); err == nil && info.IsDir() || base == "" {
 		return usage("%s is a directory; expected a file name", name)
 	} else if err == nil && !info.Mode().IsRegular() {
-		return writePipe(ctx, name, from)
+		return writePipe(ctx, name, from, 0)
+	} else if err == nil && isDescriptor(name) {
+		return writePipe(ctx, name, from, os.O_APPEND) // the shell has truncated it, if that was asked for
 	}
 	if err := outside("--out", filepath.Dir(name)); err != nil {
 		return err
 	}
-	f, temp, err := createBeside(name, func(temp string) (*os.File, error) {
-		return os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
-	})
+	err := replace.CheckName(replace.Path(dir), base)
+	if _, collides := errors.AsType[*replace.CollisionError](err); collides {
+		return &advisedError{err, "Choose another file name, or use the existing spelling to replace that file."}
+	}
 	if err != nil {
 		return err
 	}
-	_, err = from.WriteTo(&ctxWriter{ctx, f})
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(temp, name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(temp))
-	}
-	return nil
+	_, err = replace.File(replace.Path(dir), base, replace.Options{LinkTarget: true}, func(w io.Writer) error {
+		_, err := from.WriteTo(&ctxWriter{ctx, w})
+		return err
+	})
+	return err
+}
+
+// isDescriptor reports whether name stands for an open file of this process. Such a name is a link
+// that belongs to the system and must not be replaced.
+func isDescriptor(name string) bool {
+	dir := filepath.Dir(name)
+	return name == "/dev/stdout" || name == "/dev/stderr" || dir == "/dev/fd" || dir == "/proc/self/fd"
 }
 
 // writePipe writes to what is there and is no regular file. It waits for who reads a
 // pipe, in both meanings, until ctx ends.
-func writePipe(ctx context.Context, name string, from io.WriterTo) error {
+func writePipe(ctx context.Context, name string, from io.WriterTo, flag int) error {
 	const again = 50 * time.Millisecond
 	for {
-		f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK, 0)
+		f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK|flag, 0)
 		if errors.Is(err, syscall.ENXIO) { // nobody reads yet
 			select {
 			case <-time.After(again):

@@ -25,13 +25,17 @@ func (a *app) getCommand() *cobra.Command {
 			"transaction has several values, choose one with --op, counting from 0.\n\n" +
 			"Every byte is checked against its hash before it is written. Damaged bytes are never output, and the\n" +
 			"exit code is then 1. --out writes the complete file or nothing, but standard output may already have\n" +
-			"received the part before the damage.\n\n" +
-			"--range writes part of the value, and reads only the chunks that the range touches.",
+			"received the part before the damage. A file that --out replaces keeps its permissions.\n\n" +
+			"--range writes part of the value, and reads only the chunks that the range touches. With --server,\n" +
+			"the entire value is downloaded, because it can only be verified as a unit.",
 		Example: "  graven get notes/today\n  graven get notes/today --at 2d --out notes.txt\n  graven get --record 17\n  graven get film --range 0-1023",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if (len(argv) == 1) == (seq != "") || seq == "" && number != "" || seq != "" && at != "" {
 				return usage("expected KEY, or --record SEQ [--op N] without --at")
+			}
+			if err := refuseEmpty(cmd, "out", "range", "record", "op"); err != nil {
+				return err
 			}
 			if seq != "" {
 				return a.getOp(cmd.Context(), seq, number, part, out)

@@ -2,60 +2,79 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
-	"syscall"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"graven"
-	"graven/record"
-)
-
-// Borders of a transaction of import: it ends with the file that reaches one.
-const (
-	importFiles = 256
-	importBytes = 8 << 20
+	"graven/internal/filetree"
+	"graven/internal/treemeta"
 )
 
 func (a *app) importCommand() *cobra.Command {
 	var prefix string
+	var exclude []string
+	var o filetree.ImportOptions
 	cmd := &cobra.Command{
-		Use:   "import DIR [--prefix P]",
+		Use:   "import DIR [--prefix P] [--metadata] [--delete] [--exclude PATTERN]... [--type TYPE] [--dry-run]",
 		Short: "Store every file of a directory, with its path as the key",
 		Long: "Store every regular file under DIR. The key is P followed by the file's path relative to DIR, with /\n" +
-			"as the separator. A file is not written again if its key already has the same bytes, and no key is\n" +
-			"deleted. Other file types and the store's own directory are listed as skipped. Files that cannot be\n" +
-			"read are listed too, and the exit code is then 7.\n\n" +
+			"as the separator, and the media type follows from the file's extension. A file is not written again\n" +
+			"if its key already has the same bytes. DIR may be a symbolic link; links inside it are not followed.\n\n" +
+			"--metadata also records modes, modification times, symbolic links and empty folders, which\n" +
+			"\"graven export\" restores. Without it, links and empty folders are listed as skipped. Other file types\n" +
+			"and the store's own directory always are.\n\n" +
+			"--delete deletes the keys under P whose files are gone. P must end with /. Keys of paths that are\n" +
+			"excluded, skipped or unreadable are kept. Without --delete, no file's key is deleted.\n\n" +
+			"--exclude takes a pattern as in .gitignore: '*.tmp' and '.git' match at any depth, 'build/' matches\n" +
+			"only folders, and a pattern with another / in it, such as 'a/**/b', is relative to DIR.\n\n" +
+			"A file that cannot be read, changes while it is read, or is refused by the vault is listed, and the\n" +
+			"others are still imported. The exit code is then 7, or 4 if a policy or grant refused a file.\n\n" +
 			"Files are committed in transactions of up to 256 files or 8 MiB, and each receipt is printed once\n" +
 			"its transaction is durable. If an import is interrupted, run it again to resume.",
-		Example: "  graven import ~/documents --prefix documents/",
-		Args:    args(cobra.ExactArgs(1)),
+		Example: "  graven import ~/documents --prefix documents/\n" +
+			"  graven import site --prefix site/ --metadata --delete --exclude .git --exclude '*.tmp' --dry-run",
+		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
+			start, err := parsePrefix(prefix)
+			if err != nil {
+				return err
+			}
+			o.Prefix = string(start)
+			if err := checkImportFlags(cmd, o); err != nil {
+				return err
+			}
+			for _, text := range exclude {
+				pattern, err := filetree.ParsePattern(text)
+				if err != nil {
+					return usage("--exclude %q: %w", text, err)
+				}
+				o.Exclude = append(o.Exclude, pattern)
+			}
 			if info, err := os.Stat(argv[0]); err != nil {
 				return err
 			} else if !info.IsDir() {
 				return usage("%s is not a directory; use graven put for a single file", argv[0])
 			}
-			start, err := parsePrefix(prefix)
-			if err != nil {
-				return err
-			}
-			return a.withLedger(cmd.Context(), false, func(v ledger) error {
-				im, err := a.newImporter(cmd.Context(), v, argv[0], start)
-				if err != nil {
-					return err
+			return a.withLedger(cmd.Context(), o.DryRun, func(v ledger) error {
+				if o.DryRun {
+					return a.buffered(func() error { return a.importTree(cmd.Context(), v, argv[0], o) })
 				}
-				return errors.Join(im.run(), im.root.Close())
+				return a.importTree(cmd.Context(), v, argv[0], o)
 			})
 		},
 	}
 	prefixFlag(cmd, &prefix)
+	cmd.Flags().BoolVar(&o.Metadata, "metadata", false, "also record modes, modification times, symbolic links and empty folders")
+	cmd.Flags().BoolVar(&o.Delete, "delete", false, "delete the keys under the prefix whose files are gone")
+	cmd.Flags().StringArrayVar(&exclude, "exclude", nil, "leave out the paths that match this `pattern`; may be repeated")
+	cmd.Flags().StringVar(&o.Type, "type", "", "media type of all files, instead of the one for their extension")
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "list what would be stored and deleted, and write nothing")
 	return cmd
 }
 
@@ -63,267 +82,86 @@ func prefixFlag(cmd *cobra.Command, prefix *string) {
 	cmd.Flags().StringVar(prefix, "prefix", "", "key prefix, written like a key")
 }
 
-// importer is one import under way.
-type importer struct {
-	a      *app
-	ctx    context.Context
-	v      ledger
-	dir    string
-	root   *os.Root // a folder that is exchanged for a link leads nowhere else
-	prefix []byte
-
-	files []sourceFile
-	total int64 // bytes of files, as the walk saw them
-
-	// The transaction that is being filled.
-	tx      transaction
-	staged  []content
-	txBytes int64
-
-	stored, same int
-	skipped      int // not regular, or gone before it was read
-	failed       int // regular, and not in the store
-}
-
-type sourceFile struct {
-	path string // for people
-	rel  string // below the directory
-	key  []byte
-	size int64
-}
-
-func (a *app) newImporter(ctx context.Context, v ledger, dir string, prefix []byte) (*importer, error) {
-	tx, err := v.Begin("")
-	if err != nil {
-		return nil, err
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return nil, err
-	}
-	return &importer{a: a, ctx: ctx, v: v, dir: dir, root: root, prefix: prefix, tx: tx}, nil
-}
-
-func (im *importer) run() error {
-	if err := im.walk(); err != nil {
-		return err
-	}
-	err := im.store()
-	if err == nil {
-		err = im.commit()
-	}
-	if err != nil {
-		for _, c := range im.staged {
-			c.Discard()
-		}
-		return err
-	}
-	im.a.talk("imported %s, %d unchanged, %d skipped", countOf(im.stored, "file"), im.same, im.skipped+im.failed)
-	if err := im.ctx.Err(); err != nil {
-		return err
-	}
-	if im.failed > 0 {
-		return fmt.Errorf("%s could not be imported; see above", countOf(im.failed, "file"))
-	}
-	return nil
-}
-
-// store adds the files one after the other. After an interrupt it stops between
-// two of them, and what is in the transaction by then is still committed.
-func (im *importer) store() error {
-	p := im.a.newProgress("imported")
-	defer p.end()
-	done := int64(0)
-	for i, f := range im.files {
-		if im.ctx.Err() != nil {
-			return nil
-		}
-		if err := im.file(f); err != nil {
-			if errors.Is(err, im.ctx.Err()) {
-				return nil
-			}
-			return err
-		}
-		done += f.size
-		p.show(i+1, done, im.total)
-	}
-	return nil
-}
-
-func (im *importer) skip(path, why string) {
-	im.skipped++
-	im.a.talk("skipped %s: %s", oneLine(path), why)
-}
-
-func (im *importer) fail(path string, err error) {
-	if errors.Is(err, fs.ErrNotExist) {
-		im.skip(path, "it no longer exists")
-		return
-	}
-	im.failed++
-	im.a.talk("skipped %s: %s", oneLine(path), oneLine(err.Error()))
-}
-
-// walk lists the regular files, the names of each folder in byte order, so that
-// the same tree gives the same transactions.
-func (im *importer) walk() error {
-	store, _ := os.Stat(im.a.conf.Store)
-	return filepath.WalkDir(im.dir, func(path string, d fs.DirEntry, err error) error {
-		if im.ctx.Err() != nil {
-			return im.ctx.Err()
-		}
-		if err != nil {
-			if path == im.dir {
-				return err
-			}
-			im.fail(path, err)
-			return nil
-		}
-		info, err := d.Info()
-		switch {
-		case err != nil:
-			im.fail(path, err)
-			return nil
-		case d.IsDir():
-			if store != nil && os.SameFile(info, store) {
-				im.skip(path, "it is the store itself")
-				return fs.SkipDir
-			}
-			return nil
-		case !info.Mode().IsRegular():
-			im.skip(path, "it is not a regular file")
-			return nil
-		}
-		rel, err := filepath.Rel(im.dir, path)
-		if err != nil {
-			return err
-		}
-		key := append(im.prefix[:len(im.prefix):len(im.prefix)], filepath.ToSlash(rel)...)
-		if len(key) > record.MaxKey {
-			im.fail(path, fmt.Errorf("its key would have %d bytes, the limit is %d", len(key), record.MaxKey))
-			return nil
-		}
-		im.files = append(im.files, sourceFile{path, rel, key, info.Size()})
-		im.total += info.Size()
-		return nil
-	})
-}
-
-// file adds one file to the transaction, unless its key has these bytes already.
-func (im *importer) file(f sourceFile) error {
-	seen, err := im.root.Lstat(f.rel)
-	if err != nil {
-		im.fail(f.path, err)
-		return nil
-	}
-	// A pipe that takes its place now is not waited for.
-	in, err := im.root.OpenFile(f.rel, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		im.fail(f.path, err)
-		return nil
-	}
-	defer in.Close()
-	before, err := in.Stat()
-	if err != nil {
-		im.fail(f.path, err)
-		return nil
-	}
-	if !before.Mode().IsRegular() || !os.SameFile(seen, before) {
-		im.skip(f.path, "it is no longer a regular file")
-		return nil
-	}
-	same, err := im.unchanged(f.key, in, before.Size())
+func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
+	const maxType = 255
 	switch {
-	case im.ctx.Err() != nil:
-		return im.ctx.Err()
-	case err != nil:
-		im.fail(f.path, err)
-		return nil
-	case same:
-		im.same++
-		return nil
+	case o.Delete && o.Prefix == "" && cmd.Flags().Changed("prefix"):
+		return usage("--prefix is empty, so --delete would cover the entire vault; leave --prefix out if you mean that")
+	case o.Delete && o.Prefix != "" && !strings.HasSuffix(o.Prefix, "/"):
+		return usage("--delete requires a prefix that ends with /, because %q also covers keys such as %q", o.Prefix, o.Prefix+"2/file")
+	case len(o.Type) > maxType || !utf8.ValidString(o.Type):
+		return usage("--type: expected at most %d bytes of UTF-8", maxType)
+	case o.Type == treemeta.MediaType:
+		return usage("--type %s is reserved for what --metadata records", o.Type)
 	}
-	source := &sourceReader{r: in}
-	c, err := im.v.Stage(im.ctx, source)
-	if source.err != nil {
-		im.fail(f.path, source.err)
-		return nil
+	return refuseEmpty(cmd, "type")
+}
+
+// importTree imports dir and prints the summary.
+func (a *app) importTree(ctx context.Context, v ledger, dir string, o filetree.ImportOptions) error {
+	if _, err := v.Begin(""); err != nil { // a wrong --actor or --sign is found before any file is read
+		return err
 	}
+	verb := "imported"
+	if o.DryRun {
+		verb = "would import"
+	}
+	o.Store, _ = os.Stat(a.conf.Store) // with --server there may be none
+	o.Skipped = func(path, why string) { a.talk("skipped %s: %s", oneLine(path), oneLine(why)) }
+	o.Planned = a.printAction
+	var p *progress // starts after the scan, so that its rate is that of the files
+	o.Progress = func(files int, done, total int64) { p.show(files, done, total) }
+	tree, err := filetree.Scan(ctx, dir, o)
 	if err != nil {
 		return err
 	}
-	after, err := in.Stat()
-	if err == nil && (after.Size() != int64(c.Size()) || after.Size() != before.Size() || !after.ModTime().Equal(before.ModTime())) {
-		err = errors.New("it changed while it was read")
+	defer tree.Close()
+	for _, text := range tree.Unmatched() {
+		a.talk("note: --exclude %q matches nothing; a pattern with a / in it is relative to %s", text, oneLine(dir))
 	}
-	if err != nil {
-		c.Discard()
-		im.fail(f.path, err)
-		return nil
+	p = a.newProgress(verb)
+	r, err := tree.Import(ctx, treeVault{a, v, ctx})
+	p.end()
+	if errors.Is(err, filetree.ErrUnrelated) {
+		return usage("--delete without --prefix: %w; give --prefix, or import without --delete first", err)
 	}
-	return im.add(f.key, c)
-}
-
-// unchanged reports whether a key has the bytes of a file already. The file is
-// left at its beginning.
-func (im *importer) unchanged(key []byte, in *os.File, size int64) (bool, error) {
-	e, err := im.v.View().Get(key)
-	if err != nil || e.Size != uint64(size) {
-		return false, nil // absent or different: the store speaks up when it is written to
+	if err != nil && !errors.Is(err, ctx.Err()) {
+		return err
 	}
-	h := sha256.New()
-	if _, err := io.Copy(&ctxWriter{im.ctx, h}, in); err != nil {
-		return false, err
-	}
-	if record.ID(h.Sum(nil)) == e.Value {
-		return true, nil
-	}
-	_, err = in.Seek(0, io.SeekStart)
-	return false, err
-}
-
-// add puts a value into the transaction, and commits it when it is full.
-func (im *importer) add(key []byte, c content) error {
-	if im.tx.Len() > 0 && im.txBytes+int64(c.Size()) > importBytes {
-		if err := im.commit(); err != nil {
-			c.Discard()
-			return err
+	a.talk("%s %s", verb, importSummary(r, o))
+	switch {
+	case err != nil:
+		return err
+	case r.Denied > 0:
+		return &advisedError{
+			fmt.Errorf("%w: %s could not be imported; see above", graven.ErrDenied, countOf(r.Failed, "file")),
+			"The other files are not affected. Leave out a refused file with --exclude, or store it under another key with graven put.",
 		}
-	}
-	im.tx.Put(key, c, graven.PutOptions{})
-	im.staged = append(im.staged, c)
-	im.txBytes += int64(c.Size())
-	if im.tx.Len() == importFiles || im.txBytes >= importBytes {
-		return im.commit()
+	case r.Failed > 0:
+		return fmt.Errorf("%s could not be imported; see above", countOf(r.Failed, "file"))
 	}
 	return nil
 }
 
-// commit makes the transaction durable, prints its receipt, and begins the next.
-func (im *importer) commit() error {
-	if im.tx.Len() == 0 {
-		return nil
+func importSummary(r filetree.ImportResult, o filetree.ImportOptions) string {
+	text := fmt.Sprintf("%s, %d unchanged, %d skipped", countOf(r.Stored, "file"), r.Unchanged, r.Skipped+r.Failed)
+	if len(o.Exclude) > 0 {
+		text += fmt.Sprintf(", %d excluded", r.Excluded)
 	}
-	if err := im.a.commit(im.ctx, im.v, im.tx); err != nil {
-		return err
+	if o.Delete {
+		text += fmt.Sprintf(", %d deleted", r.Deleted)
 	}
-	im.stored += im.tx.Len()
-	im.staged, im.txBytes = nil, 0
-	var err error
-	im.tx, err = im.v.Begin("")
-	return err
+	if o.Metadata {
+		text += ", " + countOf(r.Recorded, "metadata change")
+	}
+	return text
 }
 
-// sourceReader remembers that reading the file failed, not storing it.
-type sourceReader struct {
-	r   io.Reader
-	err error
-}
-
-func (s *sourceReader) Read(p []byte) (int, error) {
-	n, err := s.r.Read(p)
-	if err != nil && !errors.Is(err, io.EOF) {
-		s.err = err
-	}
-	return n, err
+// printAction prints one line of a dry run.
+func (a *app) printAction(action filetree.Action) error {
+	line := struct {
+		Action string `json:"action"`
+		Key    string `json:"key"`
+	}{action.Verb, formatKey([]byte(action.Key))}
+	return a.print(line, func(w io.Writer) { fmt.Fprintln(w, line.Action, line.Key) })
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/filetree"
 	"graven/local"
 )
 
@@ -43,14 +44,15 @@ func TestImportRaces(t *testing.T) {
 	}
 	var out, talk bytes.Buffer
 	a := &app{out: &out, err: &talk, conf: config{Store: path("store")}}
-	im, err := a.newImporter(t.Context(), stored{v, a}, dir, nil)
+	o := filetree.ImportOptions{Skipped: func(path, why string) { a.talk("%s: %s", path, why) }}
+	if o.Store, err = os.Stat(path("store")); err != nil {
+		t.Fatal(err)
+	}
+	scanned, err := filetree.Scan(t.Context(), dir, o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer im.root.Close()
-	if err := im.walk(); err != nil {
-		t.Fatal(err)
-	}
+	defer scanned.Close()
 	for _, err := range []error{
 		os.Remove(path("gone")),
 		os.Remove(path("link")), os.Symlink("target", path("link")),
@@ -63,14 +65,12 @@ func TestImportRaces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := im.store(); err != nil {
+	r, err := scanned.Import(t.Context(), treeVault{a, stored{v, a}, t.Context()})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := im.commit(); err != nil {
-		t.Fatal(err)
-	}
-	if im.stored != 3 || im.skipped != 5 || im.failed != 1 { // and the store
-		t.Errorf("stored %d, skipped %d, failed %d; want 3, 5, 1\n%s", im.stored, im.skipped, im.failed, &talk)
+	if r.Stored != 3 || r.Skipped != 5 || r.Failed != 1 { // and the store
+		t.Errorf("stored %d, skipped %d, failed %d; want 3, 5, 1\n%s", r.Stored, r.Skipped, r.Failed, &talk)
 	}
 	for _, want := range []string{
 		"gone: it no longer exists", "link: it is no longer a regular file", "pipe: it is no longer a regular file",
@@ -105,7 +105,7 @@ func TestBadName(t *testing.T) {
 		"":                       true, "/": true, "/a": true, "a/": true, "a//b": true, ".": true, "..": true, "./a": true, "../a": true, "a/..": true,
 		"a/../b": true, "a/./b": true, "a\x00": true, strings.Repeat("x", 256): true, "a/" + strings.Repeat("x", 256): true,
 	} {
-		if why := badName(name); (why != "") != bad {
+		if why := filetree.BadName(name); (why != "") != bad {
 			t.Errorf("badName(%q) = %q", name, why)
 		}
 	}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"regexp"
+	"strings"
+
+	"graven"
+	"graven/internal/filetree"
+	"graven/record"
+)
+
+// treeSource is a view as package filetree exports it.
+type treeSource struct {
+	view
+	vault ledger
+}
+
+func (s treeSource) WriteValue(w io.Writer, e graven.Entry) error {
+	val, err := s.Value(e)
+	if err == nil {
+		_, err = val.WriteTo(w)
+	}
+	return err
+}
+
+func (s treeSource) EverHeld(key []byte, id record.ID) bool {
+	for e, err := range s.vault.View().History(key) {
+		if err != nil {
+			break
+		}
+		if e.Live && e.Value == id {
+			return true
+		}
+	}
+	return false
+}
+
+// treeVault is a ledger as package filetree imports into it. Each commit prints its receipt.
+type treeVault struct {
+	a   *app
+	v   ledger
+	ctx context.Context
+}
+
+func (t treeVault) Get(key []byte) (graven.Entry, error) { return t.v.View().Get(key) }
+
+func (t treeVault) List(q graven.Query) iter.Seq2[graven.Entry, error] { return t.v.View().List(q) }
+
+func (t treeVault) WriteValue(w io.Writer, e graven.Entry) error {
+	return treeSource{t.v.View(), t.v}.WriteValue(w, e)
+}
+
+func (t treeVault) Stage(ctx context.Context, r io.Reader, progress func(int)) (filetree.Content, error) {
+	if _, local := t.v.(stored); local { // an upload needs the file itself, to resume without a copy
+		r = io.TeeReader(r, byteCounter(progress))
+	}
+	return t.v.Stage(ctx, r)
+}
+
+// byteCounter is a writer that reports how much is written to it.
+type byteCounter func(n int)
+
+func (count byteCounter) Write(p []byte) (int, error) {
+	count(len(p))
+	return len(p), nil
+}
+
+func (t treeVault) begin(changes ...filetree.Change) (transaction, error) {
+	tx, err := t.v.Begin("")
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range changes {
+		if c.Value == nil {
+			tx.Delete(c.Key, graven.DeleteOptions{If: c.If})
+		} else {
+			tx.Put(c.Key, c.Value, graven.PutOptions{Type: c.Type, If: c.If})
+		}
+	}
+	return tx, nil
+}
+
+// opNumber begins an error about one op. The number means nothing to someone who imports files.
+var opNumber = regexp.MustCompile(`^(op \d+|ops\[\d+\]): `)
+
+func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error {
+	tx, err := t.begin(changes...)
+	if err != nil {
+		return err
+	}
+	err = t.a.commit(ctx, t.v, tx)
+	outsideGrant := errors.Is(err, graven.ErrDenied) && strings.Contains(err.Error(), "only to keys that begin with")
+	if outsideGrant || isWriteOnceRefusal(err) || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrLimit) {
+		return &filetree.RefusedError{Err: &answeredError{opNumber.ReplaceAllString(err.Error(), ""), err}}
+	}
+	return err
+}
+
+// WriteOnce asks about a delete whose condition can never be true. The policy is checked before
+// conditions, and nothing is written either way.
+func (t treeVault) WriteOnce(key []byte) bool {
+	tx, err := t.begin(filetree.Change{Key: key, If: &record.Cond{Kind: record.AtSeq, Seq: record.MaxInt}})
+	if err != nil {
+		return false
+	}
+	if _, local := t.v.(stored); local {
+		_, _, err = t.v.Admits(tx) // this also works in a dry run, which opens the store for reading
+	} else {
+		_, err = t.v.Commit(t.ctx, tx)
+	}
+	return isWriteOnceRefusal(err)
+}

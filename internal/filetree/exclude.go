@@ -1,0 +1,82 @@
+package filetree
+
+import (
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
+)
+
+// A Pattern matches paths in a tree by the rules of a line in a .gitignore file, without negation.
+type Pattern struct {
+	text     string
+	glob     string
+	anchored bool // it matches the whole path, not a name at any depth
+	dirOnly  bool
+}
+
+// ParsePattern parses a pattern. The error says what is wrong with it.
+func ParsePattern(text string) (Pattern, error) {
+	p := Pattern{text: text}
+	p.glob, p.dirOnly = strings.CutSuffix(text, "/")
+	p.anchored = strings.Contains(p.glob, "/")
+	if rest, ok := strings.CutPrefix(p.glob, "./"); ok {
+		p.glob = rest
+	} else {
+		p.glob = strings.TrimPrefix(p.glob, "/")
+	}
+	for part := range strings.SplitSeq(p.glob, "/") {
+		if part == "" || part == "." || part == ".." {
+			return p, errors.New("expected a name or a path inside the folder, without empty, . or .. components")
+		}
+	}
+	if strings.HasPrefix(text, "!") {
+		return p, errors.New(`negation is not supported; write \! for a name that begins with !`)
+	}
+	if _, class, ok := strings.Cut(text, "[:"); ok && strings.Contains(class, ":]") {
+		return p, errors.New("named character classes are not supported; use a range such as [0-9]")
+	}
+	if strings.HasSuffix(p.glob, "/**") {
+		p.glob += "/*" // what is in the folder, not the folder itself
+	}
+	p.glob = escapeBraces(p.glob)
+	if !doublestar.ValidatePattern(p.glob) {
+		return p, errors.New(`it has an unclosed or empty [ ], or ends with \`)
+	}
+	return p, nil
+}
+
+// escapeBraces makes braces literal, as they are for git, rsync and tar.
+func escapeBraces(glob string) string {
+	var out []byte
+	escaped := false
+	for _, c := range []byte(glob) {
+		if !escaped && (c == '{' || c == '}') {
+			out = append(out, '\\')
+		}
+		escaped = !escaped && c == '\\'
+		out = append(out, c)
+	}
+	return string(out)
+}
+
+// match reports whether the pattern matches this path itself, regardless of the folders above it.
+func (p Pattern) match(name string, isDir bool) bool {
+	if !p.anchored {
+		name = path.Base(name)
+	}
+	return (isDir || !p.dirOnly) && doublestar.MatchUnvalidated(p.glob, name)
+}
+
+// excluded reports whether a pattern matches the path or a folder above it.
+func excluded(patterns []Pattern, name string, isDir bool) bool {
+	for ; len(patterns) > 0 && name != "."; name, isDir = path.Dir(name), true {
+		for _, p := range patterns {
+			if p.match(name, isDir) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,285 @@
+package filetree
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+	"syscall"
+
+	"graven"
+	"graven/internal/replace"
+	"graven/internal/treemeta"
+)
+
+// ExportOptions say what an export does. The functions may be nil.
+type ExportOptions struct {
+	Prefix string // selects the keys, and is removed from their names
+	// NoMetadata treats the keys that hold metadata as ordinary files, and restores nothing.
+	NoMetadata bool
+
+	// Protected names what a folder is if nothing in it may be changed, such as "store"; otherwise "".
+	Protected func(dir string) string
+	// Report receives what happened to a key that was not simply written.
+	Report   func(outcome Outcome, key, why string)
+	Progress func(files int, done, total int64)
+}
+
+// Outcome classifies a report of an export.
+type Outcome string
+
+// The outcomes. Only a note leaves the export successful.
+const (
+	Skipped Outcome = "skipped"
+	Damaged Outcome = "damaged"
+	Note    Outcome = "note"
+)
+
+// ExportResult counts what an export did.
+type ExportResult struct {
+	Files, Links     int
+	Bytes            int64
+	Skipped, Damaged int
+	Denied           int // those of Skipped that could not be written for lack of permission
+}
+
+// exporter is one export in progress.
+type exporter struct {
+	ctx    context.Context
+	source Source
+	o      ExportOptions
+	parts  map[string][]graven.Entry // by the key prefix of their folder, up to its last slash
+	// open holds the folders from the top down to the current key. The keys of a folder are adjacent
+	// in key order, so each folder is entered once and is complete when it is left.
+	open   []*folder
+	meter  meter
+	result ExportResult
+	warned bool // that the disk does not keep modes or times
+}
+
+// Export writes the keys that begin with the prefix as files in dir, which is created if necessary.
+func Export(ctx context.Context, source Source, dir string, o ExportOptions) (ExportResult, error) {
+	ex := &exporter{ctx: ctx, source: source, o: o, parts: map[string][]graven.Entry{}, meter: meter{show: o.Progress}}
+	err := ex.survey()
+	if err == nil {
+		err = ex.enterTop(dir)
+	}
+	if err == nil {
+		err = ex.keys()
+	}
+	for len(ex.open) > 0 {
+		err = errors.Join(err, ex.leave(err == nil))
+	}
+	return ex.result, err
+}
+
+func (ex *exporter) isPart(e graven.Entry) bool {
+	return !ex.o.NoMetadata && e.Type == treemeta.MediaType && treemeta.IsPart(string(e.Key), e.Type)
+}
+
+// folderOf returns a key up to and including its last slash.
+func folderOf(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
+
+// survey finds the total size and the parts.
+func (ex *exporter) survey() error {
+	keep := func(e graven.Entry) {
+		e.Key = bytes.Clone(e.Key)
+		folder := folderOf(string(e.Key))
+		ex.parts[folder] = append(ex.parts[folder], e)
+	}
+	// A prefix that ends within a name, such as "t/rep", does not cover the parts of its folder.
+	if outer := folderOf(ex.o.Prefix) + treemeta.Marker; !ex.o.NoMetadata && !strings.HasPrefix(outer, ex.o.Prefix) {
+		for e, err := range ex.source.List(graven.Query{Prefix: []byte(outer)}) {
+			if errors.Is(err, graven.ErrDenied) {
+				break // the grant covers the prefix only
+			}
+			if err != nil {
+				return err
+			}
+			if ex.isPart(e) {
+				keep(e)
+			}
+		}
+	}
+	for e, err := range ex.source.List(graven.Query{Prefix: []byte(ex.o.Prefix)}) {
+		if err = cmp.Or(err, ex.ctx.Err()); err != nil {
+			return err
+		}
+		if ex.isPart(e) {
+			keep(e)
+		} else {
+			ex.meter.total += int64(e.Size)
+		}
+	}
+	return nil
+}
+
+func (ex *exporter) keys() error {
+	for e, err := range ex.source.List(graven.Query{Prefix: []byte(ex.o.Prefix)}) {
+		if err = cmp.Or(err, ex.ctx.Err()); err == nil {
+			err = ex.key(e)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// key exports one key. A part only causes its folder to be created.
+func (ex *exporter) key(e graven.Entry) error {
+	key, isPart := string(e.Key), ex.isPart(e)
+	if !isPart {
+		ex.meter.begin(int64(e.Size))
+		defer ex.meter.end()
+	}
+	path := strings.TrimPrefix(key, ex.o.Prefix)
+	if why := BadName(path); why != "" {
+		ex.skip(key, errors.New(why))
+		return nil
+	}
+	names := strings.Split(path, "/")
+	f, err := ex.descend(names[:len(names)-1], e.Seq)
+	switch {
+	case err != nil || f == nil:
+		return err
+	case f.refused != nil:
+		ex.skip(key, f.refused)
+		return nil
+	case isPart:
+		return nil
+	}
+	if err := ex.file(f, names[len(names)-1], e); err != nil {
+		return fmt.Errorf("key %q: %w", key, err)
+	}
+	return nil
+}
+
+// file writes one value.
+func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
+	key := f.stem + name
+	r, described := f.entries[name]
+	if r.seq > e.Seq && (r.Kind == treemeta.Link || r.Kind == treemeta.Dir && len(ex.parts[key+"/"]) > 0) {
+		ex.noteReplaced(key, r)
+		return nil
+	}
+	f.taken[name] = treemeta.File
+	if err := ex.makeRoom(f, name, treemeta.File, described); err != nil {
+		return ex.skipOrStop(key, err)
+	}
+	var o replace.Options
+	if r.Kind == treemeta.File {
+		o.Mode = &r.Mode
+	}
+	var readErr error
+	mode, err := replace.File(f.root, name, o, func(w io.Writer) error {
+		to := &meteredWriter{ctx: ex.ctx, w: w, add: ex.meter.add}
+		err := ex.source.WriteValue(to, e)
+		if to.err == nil {
+			readErr = err
+		}
+		return err
+	})
+	switch {
+	case errors.Is(readErr, graven.ErrDamaged):
+		ex.damaged(key, readErr)
+		return nil
+	case readErr != nil:
+		return err
+	case err != nil:
+		if errors.Is(err, syscall.EACCES) {
+			ex.result.Denied++
+		}
+		return ex.skipOrStop(key, err)
+	}
+	f.names.Add(name)
+	ex.result.Files++
+	ex.result.Bytes += int64(e.Size)
+	if r.Kind == treemeta.File {
+		ex.noteMode(key, r.Mode, mode)
+		if r.seq >= e.Seq { // otherwise the time is that of an earlier value
+			ex.setTime(f, name, r.Time)
+		}
+	}
+	return nil
+}
+
+// link creates a symbolic link. The target is not examined, because the export never follows it.
+func (ex *exporter) link(f *folder, r recorded) error {
+	key := f.stem + r.Name
+	if _, taken := f.taken[r.Name]; taken {
+		ex.report(Note, key, "the recorded symbolic link is left out, because a newer key has its name")
+		return nil
+	}
+	err := ex.makeRoom(f, r.Name, treemeta.Link, true)
+	if err == nil {
+		err = replace.Symlink(f.root, r.Target, r.Name)
+	}
+	if err != nil {
+		return ex.skipOrStop(key, fmt.Errorf("the symbolic link cannot be created: %w", err))
+	}
+	f.names.Add(r.Name)
+	ex.result.Links++
+	ex.setTime(f, r.Name, r.Time)
+	return nil
+}
+
+// stops reports whether an error of the disk would also meet all other files.
+func stops(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS) ||
+		errors.Is(err, context.Canceled)
+}
+
+func (ex *exporter) skipOrStop(key string, err error) error {
+	if stops(err) {
+		return err
+	}
+	ex.skip(key, err)
+	return nil
+}
+
+func (ex *exporter) skip(key string, why error) {
+	ex.result.Skipped++
+	ex.report(Skipped, key, why.Error())
+}
+
+func (ex *exporter) damaged(key string, why error) {
+	ex.result.Damaged++
+	ex.report(Damaged, key, why.Error())
+}
+
+func (ex *exporter) noteReplaced(key string, by recorded) {
+	kind := map[treemeta.Kind]string{treemeta.File: "file", treemeta.Dir: "folder", treemeta.Link: "symbolic link"}[by.Kind]
+	ex.report(Note, key, fmt.Sprintf("left out, because record %d says that it has become a %s", by.seq, kind))
+}
+
+// noteMode reports a mode that differs from the recorded one.
+func (ex *exporter) noteMode(key string, want, got fs.FileMode) {
+	modes := fmt.Sprintf("its mode is %s, not the recorded %s", treemeta.FormatMode(got), treemeta.FormatMode(want))
+	switch {
+	case want == got:
+	case got.Perm()&^want != 0:
+		ex.warnOnce(key, modes+": this disk does not keep modes")
+	case want.Perm() != got.Perm():
+		ex.report(Note, key, modes+": export does not widen existing permissions; use chmod, or export to a new folder")
+	default:
+		ex.report(Note, key, modes+": export does not set this setuid, setgid or sticky bit")
+	}
+}
+
+func (ex *exporter) warnOnce(key, why string) {
+	if !ex.warned {
+		ex.warned = true
+		ex.report(Note, key, why+"; further such cases are not listed")
+	}
+}
+
+func (ex *exporter) report(outcome Outcome, key, why string) {
+	if ex.o.Report != nil {
+		ex.o.Report(outcome, key, why)
+	}
+}

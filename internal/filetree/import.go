@@ -1,0 +1,307 @@
+package filetree
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+
+	"graven"
+	"graven/internal/steady"
+	"graven/internal/treemeta"
+	"graven/record"
+)
+
+// ImportOptions say what an import does. The functions may be nil.
+type ImportOptions struct {
+	Prefix   string // of all keys; with Delete it must be empty or end with a slash
+	Exclude  []Pattern
+	Type     string // the media type of all files; empty: by extension
+	Metadata bool   // record modes, times, links and folders
+	Delete   bool   // delete the keys of files that are gone
+	DryRun   bool   // call Planned and write nothing
+
+	Store fs.FileInfo // the store's own folder, which is skipped; may be nil
+
+	Skipped  func(path, why string)
+	Planned  func(Action) error
+	Progress func(files int, done, total int64)
+}
+
+// Action is a change that a dry run found.
+type Action struct {
+	Verb string // "store", "delete", or "record" for a change of metadata alone
+	Key  string // of a folder: with a trailing slash
+}
+
+// ImportResult counts what an import did, or would do.
+type ImportResult struct {
+	Stored, Unchanged int // files
+	Deleted           int // keys of files, and recorded links and folders
+	Recorded          int // metadata entries written
+	Excluded          int // paths that matched a pattern; a folder counts once
+	Skipped           int // paths of a type that is not imported, or that vanished
+	Failed            int // paths that should have been stored or deleted and were not
+	Denied            int // those of Failed that the vault policy or a grant forbids
+}
+
+// ErrUnrelated is the error of an import with Delete and no prefix into a vault that has none of the
+// tree's files. It would delete every key, which is almost certainly a mistake.
+var ErrUnrelated = errors.New("none of the vault's keys is a file of this folder, so all of them would be deleted")
+
+// errWriteOnce is the reason for a change that is not even sent to the vault.
+var errWriteOnce = fmt.Errorf("%w: the vault policy makes its key write-once, so it cannot be changed or deleted", graven.ErrDenied)
+
+// importer is one import in progress.
+type importer struct {
+	*Tree
+	ctx   context.Context
+	vault Vault
+	known *listing // nil if the import does not need to list the prefix
+	batch batch
+	meter meter
+}
+
+// Import writes the tree to a vault, in transactions of limited size. If ctx ends, Import commits the
+// files that it has read and returns the result so far with the context's error.
+func (t *Tree) Import(ctx context.Context, v Vault) (ImportResult, error) {
+	im := &importer{
+		Tree: t, ctx: ctx, vault: v,
+		batch: batch{vault: v, dryRun: t.o.DryRun, askFirst: t.o.DryRun},
+		meter: meter{show: t.o.Progress, total: t.bytes},
+	}
+	err := im.run()
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		err = cmp.Or(im.batch.flush(ctx), err)
+	}
+	im.batch.discard()
+	return t.result, err
+}
+
+func (im *importer) run() (err error) {
+	if im.top.held {
+		return nil
+	}
+	if im.o.Delete || im.o.Metadata {
+		if im.known, err = list(im.ctx, im.vault, im.o.Prefix); err != nil {
+			return fmt.Errorf("listing the keys under the prefix, which --delete and --metadata require: %w", err)
+		}
+	}
+	if im.o.Delete && im.o.Prefix == "" && im.unrelated() {
+		return ErrUnrelated
+	}
+	err = im.top.walk("", func(n *node, path string) error {
+		if n.Kind != treemeta.File || im.ctx.Err() != nil {
+			return im.ctx.Err()
+		}
+		im.meter.begin(n.size)
+		defer im.meter.end()
+		return im.file(n, path)
+	})
+	if err == nil && im.o.Delete {
+		err = im.deleteGone()
+	}
+	if err == nil {
+		err = im.batch.flush(im.ctx)
+	}
+	if err == nil && im.known != nil {
+		err = im.recordMetadata()
+	}
+	return cmp.Or(err, im.ctx.Err())
+}
+
+// file adds one file to the batch, unless its key has these bytes already.
+func (im *importer) file(n *node, path string) error {
+	in, err := im.open(n, path)
+	if err != nil {
+		im.fail(n, path, err)
+	}
+	if in == nil {
+		return nil
+	}
+	defer in.Close()
+	key := im.o.Prefix + path
+	old := im.lookup(key)
+	same, err := im.unchanged(old, in, n.size)
+	switch {
+	case im.ctx.Err() != nil:
+		return im.ctx.Err()
+	case err != nil:
+	case same:
+		im.result.Unchanged++
+		return nil
+	case old != nil && old.isPart():
+		err = errors.New("its key holds the folder's metadata; rename or exclude the file")
+	case old != nil && im.batch.askFirst && im.vault.WriteOnce([]byte(key)):
+		err = errWriteOnce
+	}
+	if err != nil {
+		im.fail(n, path, readFailure(err))
+		return nil
+	}
+	change := Change{Key: []byte(key), Type: cmp.Or(im.o.Type, mediaType(path))}
+	if !im.o.DryRun {
+		change.Value, err = im.vault.Stage(im.ctx, steady.NewReader(in), im.meter.add)
+		if why := faultOfFile(err, in, n.size); why != nil {
+			im.fail(n, path, why)
+			return nil
+		}
+		if err != nil {
+			return cmp.Or(im.ctx.Err(), err)
+		}
+	}
+	return im.batch.add(im.ctx, job{
+		changes: []Change{change}, replaces: old != nil,
+		refused: func(err error) { im.fail(n, path, err) },
+		done: func() error {
+			n.stored = true
+			im.result.Stored++
+			return im.plan("store", key)
+		},
+	})
+}
+
+// faultOfFile returns the reason if staging failed because of this file, and nil if the error would
+// also meet other files.
+func faultOfFile(err error, in *os.File, size int64) error {
+	if err == nil {
+		return nil
+	}
+	read, isPath := errors.AsType[*fs.PathError](err)
+	if errors.Is(err, steady.ErrChanged) || errors.Is(err, graven.ErrLimit) || isPath && read.Path == in.Name() {
+		return readFailure(err)
+	}
+	if now, err := in.Stat(); err == nil && now.Size() < size {
+		return steady.ErrChanged // an upload met the end of the file too early
+	}
+	return nil
+}
+
+// readFailure drops the file's name from [steady.ErrChanged], because the report names the file.
+func readFailure(err error) error {
+	if errors.Is(err, steady.ErrChanged) {
+		return steady.ErrChanged
+	}
+	return err
+}
+
+// open opens a file and brings n up to date. It returns nil if the path is no longer a regular file.
+func (im *importer) open(n *node, path string) (*os.File, error) {
+	const replaced = "it is no longer a regular file"
+	seen, err := im.root.Lstat(path)
+	if err != nil {
+		return nil, err
+	}
+	if !seen.Mode().IsRegular() {
+		im.skip(n, path, replaced)
+		return nil, nil
+	}
+	in, err := im.root.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // do not wait for a pipe
+	if err != nil {
+		return nil, err
+	}
+	info, err := in.Stat()
+	if err == nil && (!info.Mode().IsRegular() || !os.SameFile(seen, info)) {
+		err = steady.ErrChanged
+	}
+	if err != nil {
+		return nil, errors.Join(err, in.Close())
+	}
+	n.describe(info, treemeta.File)
+	n.size = info.Size()
+	return in, nil
+}
+
+// lookup returns the newest version of a key, or nil. Without a listing, any error counts as an absent
+// key, since a caller may have the right to write but not to read.
+func (im *importer) lookup(key string) *version {
+	if im.known != nil {
+		return im.known.get(key)
+	}
+	e, err := im.vault.Get([]byte(key))
+	if err != nil {
+		return nil
+	}
+	v := versionOf(e)
+	return &v
+}
+
+// unchanged reports whether old is the file's contents. A media type counts only if it was asked for,
+// so that values stored without one are not written again. The file is left at its start.
+func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, error) {
+	if old == nil || old.size != uint64(size) || im.o.Type != "" && im.o.Type != old.mediaType {
+		return false, nil
+	}
+	h := sha256.New()
+	buffer := make([]byte, min(size+1, 256<<10))
+	if _, err := io.CopyBuffer(&meteredWriter{ctx: im.ctx, w: h, add: im.meter.add}, steady.NewReader(in), buffer); err != nil {
+		return false, err
+	}
+	_, err := in.Seek(0, io.SeekStart)
+	return record.ID(h.Sum(nil)) == old.value, err
+}
+
+// pathOf returns the path of a key that an import with this prefix could have written as a file.
+func (im *importer) pathOf(v *version) (string, bool) {
+	path := strings.TrimPrefix(v.key, im.o.Prefix)
+	return path, !v.isPart() && BadName(path) == ""
+}
+
+// unrelated reports whether Delete would remove keys and keep none.
+func (im *importer) unrelated() bool {
+	deletes := false
+	for i := range im.known.versions {
+		if path, ok := im.pathOf(&im.known.versions[i]); ok {
+			if im.find(path) != nil {
+				return false
+			}
+			deletes = deletes || im.gone(path, treemeta.File)
+		}
+	}
+	return deletes
+}
+
+// deleteGone deletes the keys of files that are gone, unless they were written after the listing.
+func (im *importer) deleteGone() error {
+	for i := range im.known.versions {
+		v := &im.known.versions[i]
+		path, ok := im.pathOf(v)
+		if !ok || !im.gone(path, treemeta.File) {
+			continue
+		}
+		refused := func(err error) { im.fail(nil, path, fmt.Errorf("it is gone, but its key was not deleted: %w", err)) }
+		if im.batch.askFirst && im.vault.WriteOnce([]byte(v.key)) {
+			refused(errWriteOnce)
+			continue
+		}
+		err := im.batch.add(im.ctx, job{
+			changes: []Change{deletion(v.key, v.seq)}, replaces: true, refused: refused,
+			done: func() error {
+				v.deleted = true
+				im.result.Deleted++
+				return im.plan("delete", v.key)
+			},
+		})
+		if err = cmp.Or(err, im.ctx.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func deletion(key string, seq uint64) Change {
+	return Change{Key: []byte(key), If: &record.Cond{Kind: record.AtSeq, Seq: seq}}
+}
+
+func (im *importer) plan(verb, key string) error {
+	if !im.o.DryRun || im.o.Planned == nil {
+		return nil
+	}
+	return im.o.Planned(Action{verb, key})
+}

@@ -1,0 +1,155 @@
+package filetree
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"strings"
+
+	"graven"
+	"graven/internal/treemeta"
+	"graven/record"
+)
+
+// Reader reads a vault, local or remote. Its methods are those of [graven.View].
+type Reader interface {
+	Get(key []byte) (graven.Entry, error)
+	List(q graven.Query) iter.Seq2[graven.Entry, error]
+	// WriteValue writes the verified value of e to w.
+	WriteValue(w io.Writer, e graven.Entry) error
+}
+
+// Source is a vault to export from, at one position.
+type Source interface {
+	Reader
+	// EverHeld reports whether any version of key has this value, also one after the position.
+	EverHeld(key []byte, value record.ID) bool
+}
+
+// Vault is a vault to import into.
+type Vault interface {
+	Reader
+	// Stage reads a value for a later commit. It may call progress with each number of bytes read.
+	Stage(ctx context.Context, r io.Reader, progress func(n int)) (Content, error)
+	// Commit applies the changes in one transaction. It returns a [*RefusedError] if the vault might
+	// accept some of them without the others.
+	Commit(ctx context.Context, changes []Change) error
+	// WriteOnce reports whether the vault policy is known to make key write-once.
+	WriteOnce(key []byte) bool
+}
+
+// Content is a staged value.
+type Content interface {
+	ID() record.ID
+	Size() uint64
+	Discard()
+}
+
+// Change is a put, or a delete if Value is nil.
+type Change struct {
+	Key   []byte
+	Value Content
+	Type  string
+	If    *record.Cond
+}
+
+// A RefusedError says that a vault refused a transaction because of one of its changes.
+type RefusedError struct{ Err error }
+
+func (e *RefusedError) Error() string { return e.Err.Error() }
+func (e *RefusedError) Unwrap() error { return e.Err }
+
+// recorded is a metadata entry with the seq of the part that holds it.
+type recorded struct {
+	treemeta.Entry
+	seq uint64
+}
+
+// readPart returns the entries of a part.
+func readPart(r Reader, part graven.Entry) ([]treemeta.Entry, error) {
+	if part.Size > treemeta.MaxSize {
+		return nil, &partError{fmt.Errorf("it has %d bytes, the limit is %d", part.Size, treemeta.MaxSize)}
+	}
+	var text bytes.Buffer
+	if err := r.WriteValue(&text, part); err != nil {
+		return nil, err
+	}
+	entries, err := treemeta.Parse(text.Bytes())
+	if err != nil {
+		return nil, &partError{err}
+	}
+	return entries, nil
+}
+
+// partError says that a part was read but cannot be used.
+type partError struct{ err error }
+
+func (e *partError) Error() string { return "the metadata cannot be used: " + e.err.Error() }
+func (e *partError) Unwrap() error { return e.err }
+
+// BadName says why a key, without its prefix, cannot be a path below a folder; "" if it can.
+func BadName(name string) string {
+	switch {
+	case name == "":
+		return "the key equals the prefix, which leaves no file name"
+	case strings.ContainsRune(name, 0):
+		return "a file name cannot contain a NUL byte"
+	case strings.HasPrefix(name, "/"):
+		return "the path begins with /"
+	}
+	for part := range strings.SplitSeq(name, "/") {
+		switch {
+		case part == "":
+			return "the path has an empty component"
+		case part == ".", part == "..":
+			return "the path has the component " + part
+		case len(part) > 255:
+			return "a path component is longer than 255 bytes"
+		}
+	}
+	return ""
+}
+
+// meter counts bytes for a progress display. Whatever happens to a file, it counts with the size
+// that went into the total.
+type meter struct {
+	show        func(files int, done, total int64) // may be nil
+	files       int
+	done, total int64
+	size, read  int64 // of the current file
+}
+
+func (m *meter) begin(size int64) { m.size, m.read = size, 0 }
+
+func (m *meter) add(n int) {
+	m.read = min(m.read+int64(n), m.size)
+	if m.show != nil {
+		m.show(m.files, m.done+m.read, m.total)
+	}
+}
+
+func (m *meter) end() {
+	m.files++
+	m.done += m.size
+	m.begin(0)
+	m.add(0)
+}
+
+// meteredWriter counts what is written, and fails once ctx has ended.
+type meteredWriter struct {
+	ctx context.Context
+	w   io.Writer
+	add func(n int)
+	err error // of w
+}
+
+func (m *meteredWriter) Write(p []byte) (n int, err error) {
+	if err := m.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, m.err = m.w.Write(p)
+	m.add(n)
+	return n, m.err
+}
