@@ -1,21 +1,33 @@
 import { every, query, queryNumber, start } from './lib/page.js';
-import { $, fill, foreign, link, number, opKey, parseKey, quiet, recordLink, recordTime, row, short, table, time } from './lib/show.js';
+import { $, code, fill, foreign, link, number, opKey, parseKey, quiet, recordLink, recordTime, row, short, table, time } from './lib/show.js';
+import { Changes, inSQL, significant } from './lib/sql.js';
 import { openVault } from './lib/vault.js';
 
 const shownRows = 50;
 const searched = 10_000; // records that a filter looks through for one page
 const stride = 250; // of them at a time: more would hold up a frame
 const filtered = Boolean(query.kind || query.actor || query.prefix);
+const fetchedOps = 256_000; // bytes of a large transaction's operations that are fetched to name its tables
 
-function keys(record) {
+async function keys(vault, changes, record) {
   if (record.kind === 'commit' && record.state) return quiet('state ', short(record.state));
-  if (record.wide) return quiet(`${number(record.wide.count)} operations`);
-  const ops = record.ops?.filter((op) => op.op !== 'if') ?? [];
-  return [ops.slice(0, 3).map((op) => [op.op !== 'put' && quiet(`${op.op} `), op.key && opKey(op), ' ']), ops.length > 3 && quiet(`and ${ops.length - 3} more`)];
+  const count = record.wide && quiet(`${number(record.wide.count)} operations`);
+  if (record.wide && (record.wide.size > fetchedOps || (await changes.tables(record.seq)).size === 0)) return count;
+  const all = record.ops ?? (record.wide ? await vault.ops(record) : []);
+  if (record.wide && !all.some(inSQL)) return count;
+  const ops = significant(all).map(([, op]) => op).filter((op) => op.op !== 'if');
+  if (ops.length === 0 && all.some((op) => inSQL(op) && op.op !== 'if')) return quiet('SQL indexes and counters');
+  const shown = new Map(); // the two operations of a rename have one text
+  for (const op of ops.slice(0, 3)) {
+    const change = await changes.describe(record.seq, op);
+    shown.set(change?.text ?? op, [change ? code(change.text) : [op.op !== 'put' && quiet(`${op.op} `), op.key && opKey(op)], ' ']);
+  }
+  return [[...shown.values()], ops.length > 3 && quiet(`and ${ops.length - 3} more`)];
 }
 
 start(async () => {
   const vault = await openVault();
+  const changes = new Changes(vault);
   const prefix = parseKey(query.prefix ?? '');
   const begins = (op) => op.op !== 'if' && op.key && !op.space && prefix.every((byte, i) => op.key[i] === byte);
   // The filter runs here, on all records of a stretch, so that the server can leave none out.
@@ -30,7 +42,7 @@ start(async () => {
     while (from > Math.max(high, end - searched) && found.length < shownRows) {
       const records = await vault.records(Math.max(high, from - (filtered ? stride : shownRows)), from);
       for (let r; found.length < shownRows && (r = records.pop()); from = r.seq) {
-        if (await matches(r)) found.push({ seq: r.seq, row: row([recordLink(r.seq), foreign(r.kind), time(r.time), foreign(r.actor ?? ''), keys(r)]) });
+        if (await matches(r)) found.push({ seq: r.seq, row: row([recordLink(r.seq), foreign(r.kind), time(r.time), foreign(r.actor ?? ''), await keys(vault, changes, r)]) });
       }
     }
     if (from > high) [shown, low] = [[], from];

@@ -1,6 +1,7 @@
 import { merklePath } from './lib/draw.js';
 import { button, growing, proofFile, queryNumber, start } from './lib/page.js';
-import { $, code, facts, fill, foreign, h, link, number, opKey, recordLink, size, time, visible } from './lib/show.js';
+import { $, code, facts, fill, foreign, h, link, number, opKey, quiet, recordLink, size, time, visible } from './lib/show.js';
+import { Changes, inSQL, isBookkeeping, significant } from './lib/sql.js';
 import { valueView } from './lib/value.js';
 import { openVault } from './lib/vault.js';
 
@@ -12,6 +13,25 @@ function* opRows(vault, seq, ops) {
     const show = async () => fill($('value'), h('h2', {}, `Value of operation ${i}`), await valueView(vault, { ...op, seq, op: i })).scrollIntoView({ block: 'nearest' });
     const condition = kind === 'if' ? rest : op.if;
     yield [i, kind, key && opKey(op), op.n, op.prev > 0 && recordLink(op.prev), kind !== 'if' && op.value && [button('Show', show), size(op.size), ' ', foreign(op.type ?? '')], condition && code(plain(condition))];
+  }
+}
+
+function columnLines(columns) {
+  if (!columns) return quiet('This row is too large to show here, or malformed. Use the command graven show.');
+  return columns.map(({ column, before, after }) => {
+    const line = (tag, sign, value) => value !== undefined && h(tag, {}, code(`${sign}${column} = ${value}`));
+    return before === after ? line('div', '', after) : [line('del', '- ', before), line('ins', '+ ', after)];
+  });
+}
+
+async function* sqlRows(vault, seq, ops) {
+  const changes = new Changes(vault);
+  let last;
+  for (const [i, op] of significant(ops).filter(([, op]) => inSQL(op))) {
+    const change = await changes.describe(seq, op);
+    if (change && change.text === last) continue; // the second operation of a rename
+    last = change?.text;
+    yield [i, change ? code(change.text) : [`${op.op} `, opKey(op)], change?.columns && columnLines(await change.columns())];
   }
 }
 
@@ -27,7 +47,13 @@ start(async () => {
   fill($('line'), visible(proven.line));
   fill($('tree'), merklePath(proven));
   fill($('proof'), proofFile(proven));
-  const showOps = async () => growing($('ops'), 'Operations', ['Operation', 'Kind', 'Key', 'Version', 'Record of previous version', 'Value', 'Condition'], opRows(vault, seq, await vault.ops(proven.record)), 50);
+  const showOps = async () => {
+    const all = await vault.ops(proven.record);
+    const stored = () => growing($('ops'), 'Operations', ['Operation', 'Kind', 'Key', 'Version', 'Record of previous version', 'Value', 'Condition'], opRows(vault, seq, all), 50);
+    if (!all.some((op) => inSQL(op) && !isBookkeeping(op))) return stored();
+    await growing($('sql'), 'Changes in SQL', ['Operation', 'Change', 'Columns'], sqlRows(vault, seq, all), 20);
+    return all.every(inSQL) ? fill($('ops'), h('p', {}, button('Show all operations as stored', stored))) : stored();
+  };
   if (fields.wide?.size > 32_000) fill($('ops'), button(`Fetch and verify its ${number(fields.wide.count)} operations, ${size(fields.wide.size)}`, showOps));
   else if (ops ?? fields.wide) await showOps();
 });

@@ -161,6 +161,41 @@ story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
   await sees('#changes', 'witness 1');
 });
 
+story('changes made in SQL', async ({ page, login, visit, sees, press }) => {
+  const key = sh('graven init --store tables --origin ledger.example/tables');
+  sh('graven --store tables sql', `CREATE TABLE orders (id int PRIMARY KEY, price numeric(8,2), note text UNIQUE);
+    INSERT INTO orders VALUES (7, 1, '<b>x</b>');
+    UPDATE orders SET price = 2;
+    CREATE TABLE "Odd" (n numeric, t text, at timestamptz, f real, b bytea, PRIMARY KEY (n, t, at, f, b));
+    INSERT INTO "Odd" VALUES (-0.05, 'größer, it''s!', '2026-01-02 03:04:05+00', -0.1, '\\x00ff');
+    DROP TABLE "Odd";
+    ALTER TABLE orders RENAME TO sales;
+    DELETE FROM sales;
+    INSERT INTO sales SELECT i, 0, i::text FROM generate_series(100, 299) i;`);
+  const tables = await serve('tables');
+  await login(tables, key);
+  await visit('log?vault=main&kind=tx');
+  assert.deepEqual((await page.locator('#records tbody td:nth-child(5)').allTextContents()).map((text) => text.trim()).reverse(), [
+    'CREATE TABLE orders',
+    'INSERT orders (id=7)',
+    'UPDATE orders (id=7)',
+    'CREATE TABLE "Odd"',
+    `INSERT "Odd" (n=-0.05, t='größer, it''s!', at='2026-01-02 03:04:05+00', f=-0.1, b='\\x00ff')`,
+    'DROP TABLE "Odd"',
+    'RENAME TABLE orders TO sales',
+    'DELETE sales (id=7)',
+    'INSERT sales (id=100) INSERT sales (id=101) INSERT sales (id=102) and 197 more',
+  ]);
+  await page.locator('#records tr', { hasText: 'UPDATE' }).locator('a').click();
+  await sees('#sql del', '- price = 1.00');
+  await sees('#sql ins', '+ price = 2.00');
+  await sees('#sql', "note = '<b>x</b>'");
+  assert.equal(await page.locator('#sql tbody tr').count(), 1); // without the index entry
+  await press('Show all operations as stored');
+  await sees('#ops', 'space 73');
+  await tables.stop();
+});
+
 story('who has read what, and what a reader is told', async ({ page, login, visit, sees }) => {
   await login(server, '', doctor);
   await sees('#vaults', 'does not allow viewing damage reports');

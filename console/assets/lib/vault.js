@@ -2,7 +2,7 @@
 // checkpoint of the history that this browser knows; those whose names begin with "said" excepted.
 import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
 import { ApiError, ask, call, listVaults } from './api.js';
-import { $, fill, foreign, formatKey, fromBase64, hex, link, number, toBase64 } from './show.js';
+import { $, fill, foreign, formatKey, fromBase64, hex, link, number, textOf, toBase64 } from './show.js';
 import { evidence, given, memory, names, origins, witnesses } from './trusted.js';
 
 const lie = (message) => new ProofError('proof', message);
@@ -31,6 +31,7 @@ export async function openVault(name = document.body.dataset.vault, listed = und
 
 class Vault {
   #verdict;
+  #sqlValues = new Map(); // by their ids
 
   constructor(name, origin) {
     Object.assign(this, { name, origin, head: null });
@@ -205,10 +206,56 @@ class Vault {
     } else if (size <= 1 << 20) { // by a way on which a key may also be ".."
       bytes = fromBase64((await this.#call('Value', ['get', formatKey(key), '--at', seq], 'Get', { key64: toBase64(key), at: { seq } })).value ?? '');
     } else {
-      bytes = await bytesOf(await this.#get('Value', ['get', formatKey(key), '--at', seq], 'values', `/${Array.from(key, (b) => `%${hex(b)}`).join('')}?seq=${seq}`));
+      bytes = await bytesOf(await this.#get('Value', ['get', formatKey(key), '--at', seq], 'values', `?key=${Array.from(key, (b) => `%${hex(b)}`).join('')}&seq=${seq}`));
     }
     if (bytes.length !== size || idOf(bytes) !== value) throw lie(`The server sent ${bytes.length} bytes that do not match the value in record ${seq}. Expected ${size} bytes with the hash ${value}.`);
     return bytes;
+  }
+
+  /** Proves a subject in the space of SQL, and keeps the values that come with the proof. */
+  #proveSQL(what, subject) {
+    const fetchFile = async () => {
+      const { proof, values = [] } = await this.#call(what, null, 'Prove', { subject, values: true });
+      if (this.#sqlValues.size > 2000) this.#sqlValues.clear();
+      for (const bytes of values.map(fromBase64)) if (bytes.length <= 1e6) this.#sqlValues.set(idOf(bytes), bytes);
+      return proof;
+    };
+    return this.#proven(fetchFile, (file, vkeys) => verify(file, vkeys, { subject }));
+  }
+
+  /** The version that a key of SQL had right after a record, or null if it had no value. */
+  async sqlVersion(key, at) {
+    const version = at > 0 && (await this.#proveSQL('Version of an SQL row or definition', subjects.past(key, { space: '73', at }))).version;
+    return version?.live ? version : null;
+  }
+
+  /** The keys of SQL with a prefix, right after a record. */
+  async sqlList(prefix, at) {
+    const found = new Map();
+    let page;
+    do {
+      const from = page && Uint8Array.of(...page.entries.at(-1).key, 0);
+      page = await this.#proveSQL('Definitions of SQL tables', subjects.list({ space: '73', prefix, from, limit: 200, at }));
+      for (const entry of page.entries) found.set(toBase64(entry.key), entry);
+    } while (page.more);
+    // A list is proven as of a commit. The records between that commit and `at` say what has changed since.
+    for (let first = page.commit.seq + 1; first <= at; first += 1000) {
+      for (const record of await this.records(first, Math.min(first + 1000, at + 1))) {
+        for (const op of record.kind === 'tx' ? await this.ops(record) : []) {
+          if (op.space !== '73' || !textOf(op.key ?? new Uint8Array())?.startsWith(prefix)) continue;
+          if (op.op === 'put') found.set(toBase64(op.key), { ...op, seq: record.seq });
+          if (op.op === 'delete') found.delete(toBase64(op.key));
+        }
+      }
+    }
+    return [...found.values()];
+  }
+
+  /** The bytes of a version of a key of SQL, which has at most 1 MB. */
+  async sqlValue({ key, seq, value }) {
+    if (!this.#sqlValues.has(value)) await this.sqlVersion(key, seq);
+    if (!this.#sqlValues.has(value)) throw new Error(`The server did not send the SQL value that record ${seq} wrote.`);
+    return this.#sqlValues.get(value);
   }
 
   saidStatus() { return this.#call('Vault status', ['status'], 'GetStatus', {}); }
