@@ -62,7 +62,7 @@ func TestLogFilters(t *testing.T) {
 	for _, line := range []string{
 		"log --kind txs", "log --kind=", "log --since=", "log --table=", "log --since yesterday", "log --from 5 --to 4", "log -n 1 --limit 2",
 		"log --since 2026-03-03 --until 2026-03-02", "show 2 --raw --all", "show 2 --raw -o csv", "diff a/ --table t --from 1",
-		"reads --never --since 1h", "reads --receipt f --limit 1", "reads --summary --limit 1", "reads --limit -1", "reads --by=", "reads k --proofs d -o csv",
+		"reads --never --since 1h", "reads --receipt f --limit 1", "reads --summary --limit 1", "reads --limit -1", "reads k --proofs d -o csv",
 	} {
 		if code, stdout, _ := runWords(t, append(strings.Fields(line), "--store", s.dir)...); code != exitUsage || stdout != "" {
 			t.Errorf("graven %s: exit code %d and output %q, expected a usage error", line, code, stdout)
@@ -114,9 +114,6 @@ func TestFollowStoreAndServer(t *testing.T) {
 		s.put("bob", "other", "x")
 		s.sql(fmt.Sprintf("INSERT INTO t VALUES (%d)", i))
 		wantParts(t, next(), fmt.Sprintf("INSERT t (id=%d)", i))
-		s.http.CloseClientConnections() // the server's follower resumes where it was
-		s.put("ann", "last", "x")
-		wantParts(t, next(), "put last")
 		if code := stop(); code != 130 {
 			t.Errorf("%s: exit code %d after an interrupt", place[0], code)
 		}

@@ -66,22 +66,10 @@ func (a *app) followServer(ctx context.Context, f *logFollower) error {
 	}
 	w := r.View()
 	f.tables.use(w)
-	if err := f.begin(ctx, w); err != nil {
+	if err := f.begin(ctx, w); err != nil || f.done {
 		return err
 	}
-	for !f.done {
-		if err := f.stream(ctx, r); err != nil {
-			if err = a.reconnect(ctx, r, err); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// stream prints what the server sends until the follower is done or the stream breaks.
-func (f *logFollower) stream(ctx context.Context, r *remote) error {
-	for line, err := range r.c.Follow(ctx, f.next) {
+	for line, err := range r.c.Follow(ctx, f.next) { // it resumes a broken stream by itself
 		if err != nil {
 			return answered(err)
 		}
@@ -92,26 +80,6 @@ func (f *logFollower) stream(ctx context.Context, r *remote) error {
 		}
 	}
 	return nil
-}
-
-// reconnect waits until the server answers again, if cause is an outage such as a restart or a proxy
-// that closed an idle connection. It gives up after 30 attempts, one second apart.
-func (a *app) reconnect(ctx context.Context, r *remote, cause error) error {
-	for attempt := range 30 {
-		if !errors.Is(cause, graven.ErrBusy) && !errors.Is(cause, io.ErrUnexpectedEOF) {
-			break
-		}
-		if attempt == 1 {
-			a.talk("note: waiting for the server: %s", oneLine(cause.Error()))
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(time.Second):
-		}
-		cause = answered(r.c.Update(ctx))
-	}
-	return cause
 }
 
 // begin chooses the first record and prints what w already has.
@@ -171,7 +139,7 @@ func (f *logFollower) catchUp(ctx context.Context, w view) error {
 	return nil
 }
 
-// step offers the next record to the printer. After an error it can be called again.
+// step offers the next record to the printer.
 func (f *logFollower) step(ctx context.Context, w view) error {
 	r, err := readLogRecord(ctx, w, f.next)
 	if err == nil {

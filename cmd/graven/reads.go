@@ -103,11 +103,6 @@ func (a *app) readsCommand() *cobra.Command {
 // checkReadsFlags refuses the flags that the chosen report has no use for.
 func (a *app) checkReadsFlags(cmd *cobra.Command, o readsOptions) error {
 	f := cmd.Flags()
-	for _, name := range []string{"by", "proofs", "receipt"} {
-		if f.Changed(name) && f.Lookup(name).Value.String() == "" {
-			return usage("--%s is empty: give it a value or leave it out", name)
-		}
-	}
 	var report string
 	var unused []string
 	switch {
