@@ -19,6 +19,7 @@ import (
 
 	"graven"
 	"graven/console/verifier"
+	"graven/internal/proxy"
 	"graven/tlog"
 )
 
@@ -146,10 +147,14 @@ func (c *console) refusal(r *http.Request) (status int, why string) {
 		return slices.ContainsFunc(c.hosts, func(h string) bool { return h != "" && strings.EqualFold(h, host) })
 	}
 	from, err := url.Parse(origin)
+	// Over plain HTTP a browser sends no Sec-Fetch-Site, and a proxy may have replaced Host. The files are
+	// public, and the browser still withholds them from other sites, because no CORS header allows it.
+	site := r.Header.Get("Sec-Fetch-Site")
+	undecidable := site == "" && proxy.Forwarded(r)
 	switch {
 	case r.TLS == nil && net.ParseIP(host) == nil && !named(host):
 		return http.StatusMisdirectedRequest, fmt.Sprintf("the console is not served under the host name %+.255q; to allow that name, start graven serve with a --public-url that contains it", host)
-	case origin != "" && r.Header.Get("Sec-Fetch-Site") != "same-origin" && (err != nil || from.Host != r.Host):
+	case origin != "" && site != "same-origin" && !undecidable && (err != nil || from.Host != r.Host):
 		return http.StatusForbidden, fmt.Sprintf("the console refuses requests from pages of another site, %+.255q; open the console directly", origin)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		return http.StatusMethodNotAllowed, "the console is read-only: use GET or HEAD"

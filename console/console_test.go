@@ -34,6 +34,8 @@ func TestWhoGetsWhat(t *testing.T) {
 		{here + "assets/log.js", []string{"Origin", "http://127.0.0.1:7410"}, 200},
 		{here + "assets/log.js", []string{"Origin", "http://127.0.0.1:7411"}, 403},
 		{here + "assets/log.js", []string{"Origin", "null"}, 403},
+		{here + "assets/log.js", []string{"Origin", "http://front.example", "Via", "1.0 front"}, 200},
+		{here + "assets/log.js", []string{"Origin", "https://other.example", "Via", "1.0 front", "Sec-Fetch-Site", "cross-site"}, 403},
 		{here + "assets/log.js", []string{"If-None-Match", get(here + "assets/log.js").Header().Get("ETag")}, 304},
 		{here + "log", nil, 400},
 		{here + "trust?vault=%3Cscript%3E", nil, 400},

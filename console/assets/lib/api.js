@@ -41,11 +41,25 @@ function note(what, path, body, cli) {
 
 $('asked').ontoggle = () => fill($('calls'), [...calls.values()].map((show) => show()));
 
+/**
+ * Explains an error page, which comes from a proxy: the server's own errors are JSON.
+ * @param {number} status
+ */
+function proxyError(status) {
+  const cause = new Map([
+    [413, 'the request is too large for a proxy in front of the server'],
+    [502, 'a proxy could not reach the server'],
+    [504, 'a proxy timed out waiting for the server'],
+  ]).get(status);
+  return cause ? `${status} (${cause})` : String(status);
+}
+
 /** Sends a request. `what` says what it is for, `cli` which words of the command ask the same. */
 export async function ask(what, cli, path, body) {
   note(what, path, body, cli);
   const { token, purpose } = session.open() ?? {};
   const headers = {
+    'X-Requested-With': 'graven-console', // shows that this page is the server's own, even if a proxy has replaced Host
     ...(token && { Authorization: `Bearer ${token}` }),
     ...(purpose && { 'Graven-Purpose': String.fromCharCode(...utf8(purpose)) }),
     ...(body && { 'Content-Type': 'application/json' }),
@@ -57,7 +71,7 @@ export async function ask(what, cli, path, body) {
     if (answer.ok) return answer;
     if (answer.status === 403) calls.delete(what); // it would fail for who copies it
     const said = await answer.json().catch(() => null);
-    if (answer.status !== 503 || tries === 5) throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? answer.status}`);
+    if (answer.status !== 503 || tries === 5) throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? proxyError(answer.status)}`);
     await new Promise((go) => setTimeout(go, tries * 1000 * (0.5 + Math.random()))); // it is busy, or bounds the rate
   }
 }
