@@ -122,7 +122,7 @@ func (a *app) gate(ctx context.Context, o *serveOptions, p *tenants.Part) error 
 		a.talk("the gateway is not sandboxed and can open any file that its user can: %v", err)
 	}
 	g := &tenants.Gateway{Sockets: p.Sockets, Digest: p.Digest, Share: int64(maxConnections() / 4), Logger: a.logger(), Refuse: server.Refuse, Credential: func(r *http.Request) (string, error) {
-		return server.Credential(r, options.OIDC)
+		return server.GatewayCredential(r, options.OIDC)
 	}}
 	if o.debug != "" {
 		debug, err := net.Listen("tcp", o.debug)
@@ -137,7 +137,7 @@ func (a *app) gate(ctx context.Context, o *serveOptions, p *tenants.Part) error 
 	}
 	if p.SQL != nil {
 		defer answerSQL(ctx, p.SQL, wire.Options{
-			TLS: secure, Elsewhere: g.Database,
+			TLS: secure, Elsewhere: g.Database, Identify: identifyWith(options.OIDC),
 			Secret: func(user string) (string, bool) { return p.Token, user == sqlAdmin },
 			Enter:  func(_ context.Context, _, user, _ string) (*wire.Guest, error) { return nil, wrongPassword(user) },
 		})()
