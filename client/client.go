@@ -51,6 +51,7 @@ import (
 
 	"graven/internal/proxy"
 	"graven/proof"
+	"graven/proof/saved"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
@@ -68,7 +69,8 @@ type Options struct {
 	URL   string // of the server, with the path prefix of a proxy or a tenant if there is one
 	Vault string
 	// VKey is the log's verifier key, from somebody who is trusted. If the log has another one by
-	// now, the server must show that it followed this one.
+	// now, the server must show that it followed this one. It may be the whole content of a file that
+	// graven key wrote, in any form that package saved reads.
 	VKey string
 	// Token is shown to the server.
 	Token string
@@ -102,7 +104,11 @@ func New(o Options) (*Client, error) {
 		return nil, errors.New("client: a vault name is required")
 	}
 	c := &Client{vault: o.Vault, line: l, api: ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, patient(l.patience))}
-	verifier, err := proof.NewVerifier(o.VKey)
+	vkey, err := saved.ReadVKey(strings.NewReader(o.VKey), proof.TypeEd25519)
+	if err != nil {
+		vkey = o.VKey // NewVerifier says what is wrong with it
+	}
+	verifier, err := proof.NewVerifier(vkey)
 	if err != nil {
 		return nil, fmt.Errorf("client: the log's verifier key: %w", err)
 	}

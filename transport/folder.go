@@ -86,7 +86,9 @@ func (f Folder) Position(context.Context) (at graven.Position, err error) {
 	}
 	defer file.Close()
 	text, err := textfile.Read(file, graven.MaxPosition+1)
-	if err == nil {
+	if errors.Is(err, textfile.ErrEncoding) || errors.As(err, new(*textfile.LimitError)) {
+		err = fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+	} else if err == nil {
 		at, err = graven.ParsePosition(strings.TrimSpace(string(text)))
 	}
 	if err != nil {

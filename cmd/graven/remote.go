@@ -20,6 +20,7 @@ import (
 
 	"graven"
 	"graven/client"
+	"graven/internal/proxy"
 	"graven/proof"
 	"graven/server/ledgerpb"
 )
@@ -50,8 +51,18 @@ func (c *config) checkServer(cmd *cobra.Command) error {
 			return usage("%s works on the files of a store: run it on the machine of %s, with --store DIR", name, c.Server)
 		}
 	}
+	noteNeedsTLS(cmd, c.Server)
 	c.Store = "" // there is none
 	return nil
+}
+
+// noteNeedsTLS names the flags on the command line that have no effect because address is http://.
+func noteNeedsTLS(cmd *cobra.Command, address string) {
+	for _, name := range []string{"server-ca", "client-cert", "client-key"} {
+		if cmd.Flags().Changed(name) && strings.HasPrefix(address, "http://") {
+			fmt.Fprintf(cmd.ErrOrStderr(), "note: --%s has no effect on %s, which is not https://\n", name, oneLine(address))
+		}
+	}
 }
 
 // patience is how long a command waits for a server that does not answer: somebody looks on.
@@ -59,7 +70,8 @@ const patience = 3 * time.Second
 
 // options are how the server is reached.
 func (a *app) options() (o client.Options, err error) {
-	o = client.Options{URL: a.conf.Server, Vault: a.conf.Vault, Token: os.Getenv("GRAVEN_TOKEN"), Patience: patience}
+	// A variable that was filled from a file may have kept its byte order mark or carriage return.
+	o = client.Options{URL: a.conf.Server, Vault: a.conf.Vault, Token: strings.TrimSpace(strings.TrimPrefix(os.Getenv("GRAVEN_TOKEN"), "\ufeff")), Patience: patience}
 	if a.conf.TokenFile != "" {
 		if o.Token, err = readToken(a.conf.TokenFile); err != nil {
 			return o, err
@@ -67,7 +79,7 @@ func (a *app) options() (o client.Options, err error) {
 	}
 	secure := &tls.Config{}
 	if a.conf.ServerCA != "" {
-		pem, err := os.ReadFile(a.conf.ServerCA)
+		pem, err := readListFile(a.conf.ServerCA)
 		if err != nil {
 			return o, err
 		}
@@ -76,7 +88,7 @@ func (a *app) options() (o client.Options, err error) {
 		}
 	}
 	if a.conf.ClientCert != "" || a.conf.ClientKey != "" {
-		pair, err := tls.LoadX509KeyPair(a.conf.ClientCert, a.conf.ClientKey)
+		pair, err := readClientCert(a.conf.ClientCert, a.conf.ClientKey)
 		if err != nil {
 			return o, usage("--client-cert %q with --client-key %q: %w", a.conf.ClientCert, a.conf.ClientKey, err)
 		}
@@ -86,6 +98,21 @@ func (a *app) options() (o client.Options, err error) {
 	way.TLSClientConfig = secure
 	o.HTTP = &http.Client{Transport: roundTripper{way, a}}
 	return o, nil
+}
+
+func readClientCert(certFile, keyFile string) (tls.Certificate, error) {
+	if certFile == "" || keyFile == "" {
+		return tls.Certificate{}, errors.New("both are required")
+	}
+	cert, err := readListFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := readListFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // stateDir is where it is kept what is known of a vault of a server.
@@ -111,7 +138,7 @@ func (a *app) dial(ctx context.Context) (*remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	known, err := os.ReadFile(filepath.Join(dir, keptKey))
+	known, err := readListFile(filepath.Join(dir, keptKey))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -290,6 +317,9 @@ func answered(err error) error {
 	default:
 		return err
 	}
+	if page, ok := errors.AsType[*proxy.Error](said); ok {
+		return proxyAnswered(page)
+	}
 	switch said.Code() {
 	case connect.CodeUnauthenticated:
 		reason, _, _ := strings.Cut(said.Message(), "; send the header") // that advice is for HTTP clients
@@ -311,4 +341,19 @@ func answered(err error) error {
 		}
 	}
 	return &answeredError{said.Message(), kind}
+}
+
+// proxyAnswered gives an error page of a proxy its exit code. Advice about grants or locks would not fit.
+func proxyAnswered(page *proxy.Error) error {
+	var kind error
+	advice := "If a reverse proxy is in front of the server, see docs/proxy.md."
+	switch status := page.Status; {
+	case status == http.StatusUnauthorized, status == http.StatusForbidden:
+		kind = graven.ErrDenied
+	case status == http.StatusRequestEntityTooLarge:
+		kind = graven.ErrLimit
+	case status == http.StatusTooManyRequests, status >= http.StatusBadGateway:
+		kind, advice = graven.ErrBusy, "A write that was in flight may have been committed; a write with an --id is safe to repeat."
+	}
+	return &advisedError{&answeredError{page.Error(), kind}, advice}
 }

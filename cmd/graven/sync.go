@@ -48,14 +48,15 @@ func (a *app) syncCommand() *cobra.Command {
 			"saved under meta/host/fork in TO's vault. If FROM has fewer records than TO, FROM was rolled back:\n" +
 			"the sync fails and neither side is changed. After a broken connection, or when you run the command\n" +
 			"again, the transfer resumes at the byte where it stopped.\n\n" +
-			"Without --vault, every vault is synced, and a failure in one does not stop the others.",
+			"Without --vault, every vault is synced, and a failure in one does not stop the others. From a\n" +
+			"server, that means every vault that your token has access to.",
 		Example: "  graven sync /srv/ledger /mnt/mirror --vault main --vkey @ledger.vkey\n" +
 			"  graven sync graven-data https://centre.example --vault main --as sensor-17 --token-file token\n" +
 			"  graven sync graven-data files:/media/stick\n  graven sync files:/media/stick /srv/centre",
 		Args: args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			if f := cmd.Flags().Lookup("vkey"); f.Changed && o.vkey == "" {
-				return usage("--vkey is empty") // a variable that was never set is not to switch a check off
+			if err := refuseEmpty(cmd, "vkey", "as", "vault"); err != nil {
+				return err
 			}
 			if f := cmd.Flags().Lookup("vault"); f.Changed {
 				o.only = a.conf.Vault
@@ -64,10 +65,8 @@ func (a *app) syncCommand() *cobra.Command {
 			if err := cmp.Or(noAddress("FROM", from.dir), noAddress("TO", to.dir), from.agrees("--vault", o.only), to.agrees("--as", o.as)); err != nil {
 				return err
 			}
-			for _, flag := range []string{"token-file", "client-cert"} {
-				if cmd.Flags().Changed(flag) && from.server+to.server == "" {
-					return usage("--%s is for a server, and neither %q nor %q is one: a server URL begins with https://", flag, argv[0], argv[1])
-				}
+			if err := a.checkSyncFlags(cmd, from, to, o); err != nil {
+				return err
 			}
 			o.only, o.as = cmp.Or(from.vault, o.only), cmp.Or(to.vault, o.as)
 			if o.as != "" && o.only == "" {
@@ -214,7 +213,7 @@ func (a *app) namesAt(ctx context.Context, from *syncEnd, o syncOptions) (names 
 	case from.folder != "":
 		return transport.Names(from.folder)
 	}
-	source, err := local.Open(ctx, from.dir, graven.Options{ReadOnly: true})
+	source, err := local.Open(ctx, from.dir, graven.Options{ReadOnly: true, LockWait: a.conf.LockWait})
 	if err != nil {
 		return nil, adviseStore(err)
 	}
@@ -262,6 +261,7 @@ func (a *app) sync(ctx context.Context, from, to *syncEnd, o syncOptions) (err e
 		}
 	}
 	if len(failed) == 0 {
+		a.noteNotSynced(ctx, from, names, o)
 		return nil
 	}
 	if len(names) == 1 {
@@ -327,29 +327,34 @@ func same(x, y string) bool {
 func (a *app) syncVault(ctx context.Context, from, to *syncEnd, name string, o syncOptions) (r transport.Report, err error) {
 	var source graven.Source
 	if from.dir != "" {
-		store, err := local.Open(ctx, from.dir, graven.Options{ReadOnly: true})
+		store, err := local.Open(ctx, from.dir, graven.Options{ReadOnly: true, LockWait: a.conf.LockWait})
 		if err != nil {
 			return r, adviseStore(err)
 		}
 		defer store.Close() // it was only read
-		if source, err = store.Vault(ctx, name); err == nil {
+		v, err := store.Vault(ctx, name)
+		if err == nil {
 			err = store.Unlock(ctx, name) // a slow line must keep no writer out
+		}
+		if err == nil && to.server != "" && o.vkey != "" {
+			err = checkSourceKey(v, o.vkey)
 		}
 		if err != nil {
 			return r, fmt.Errorf("%v: %w", from, err)
 		}
+		source = v
 	} else if from.server != "" {
 		if source, err = a.reach(from.server, name); err != nil {
 			return r, err
 		}
 	}
-	p, mirror := a.newProgress("copied"), cmp.Or(o.as, name)
+	p, mirror := a.newSyncProgress(name), cmp.Or(o.as, name)
 	defer p.end()
-	tries := transport.Options{Patience: o.patience, Broke: func(why error) { a.talk("%s: %s; trying again", name, oneLine(why.Error())) }}
+	tries := transport.Options{Patience: o.patience, Records: p.records, Progress: p.carried, Broke: p.broke}
 	var target graven.Target
 	switch {
 	case to.store != nil:
-		target = to.store.Mirror(mirror, graven.SyncOptions{VKey: o.vkey, Where: from.where(), Progress: func(done, total int64) { p.show(0, done, total) }})
+		target = to.store.Mirror(mirror, graven.SyncOptions{VKey: o.vkey, Where: from.where()})
 		defer to.store.Release(mirror) // a thousand do not stay in memory
 	case to.folder != "":
 		target = transport.Folder{Dir: to.folder, Name: mirror}
@@ -359,10 +364,9 @@ func (a *app) syncVault(ctx context.Context, from, to *syncEnd, name string, o s
 			return r, err
 		}
 		target, remote.VKey = remote, o.vkey
-		tries.Progress = func(carried int64) { p.show(0, carried, 0) }
 	}
 	if from.folder != "" {
-		r, err = transport.Folder{Dir: from.folder, Name: name}.Deliver(ctx, target)
+		r, err = transport.Folder{Dir: from.folder, Name: name}.DeliverWith(ctx, target, tries)
 	} else {
 		r, err = transport.Sync(ctx, source, target, tries)
 	}
@@ -384,6 +388,9 @@ func (e *syncEnd) where() string {
 func (a *app) saySynced(r transport.Report, from, to *syncEnd, o syncOptions) error {
 	if r.Created && o.vkey == "" && to.store != nil {
 		a.talk("vault %q is new in the mirror; its verifier key was taken from the source on trust: %s", r.Vault, r.VKey)
+	}
+	if from.folder != "" && to.server != "" && o.vkey != "" && r.VKey != "" && r.VKey != o.vkey {
+		a.talk("note: the log's current verifier key differs from --vkey: %s. For an edge, the server checks the key in its --edges file instead.", oneLine(r.VKey))
 	}
 	return a.print(r, func(w io.Writer) {
 		switch {
