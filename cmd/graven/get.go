@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -33,9 +32,6 @@ func (a *app) getCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if (len(argv) == 1) == (seq != "") || seq == "" && number != "" || seq != "" && at != "" {
 				return usage("expected KEY, or --record SEQ [--op N] without --at")
-			}
-			if err := refuseEmpty(cmd, "out", "range", "record", "op"); err != nil {
-				return err
 			}
 			if seq != "" {
 				return a.getOp(cmd.Context(), seq, number, part, out)
@@ -183,7 +179,7 @@ func (a *app) value(ctx context.Context, w view, e graven.Entry, whole value, pa
 		}
 		return nil
 	case a.json():
-		head, err := json.Marshal(item)
+		head, err := marshalJSON(item)
 		if err != nil {
 			return err
 		}

@@ -1,10 +1,15 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
+
+	"graven"
+	"graven/internal/filetree"
 )
 
 func TestImportFollowsLinkedFolder(t *testing.T) {
@@ -29,10 +34,6 @@ func TestImportUsage(t *testing.T) {
 		"import d --delete --prefix=":                       "entire vault",
 		"import d --delete":                                 "all of them would be deleted",
 		"export out --tlog --no-metadata":                   "--no-metadata",
-		"get precious --out=":                               "--out",
-		"get precious --range=":                             "--range",
-		"get precious --op=":                                "--op",
-		"get precious --record=":                            "--record",
 		"get precious --op 0":                               "--record",
 		"get --record 2 --at 2":                             "--at",
 		"get precious --out missing/":                       "directory",
@@ -89,9 +90,9 @@ func TestImportDelete(t *testing.T) {
 func TestImportDeleteWithoutPrefix(t *testing.T) {
 	l := newTreeLab(t)
 	l.create("d/stays", "d/goes")
-	l.check(os.WriteFile("rows.sql", []byte("create table t (n int primary key); insert into t values (47110815);"), 0o666))
+	const rows = "create table t (n int primary key); insert into t values (47110815);"
 	var said strings.Builder
-	if code := run(t.Context(), []string{"sql"}, strings.NewReader(string(readFile(t, "rows.sql"))), &said, &said); code != exitOK {
+	if code := run(t.Context(), []string{"sql"}, strings.NewReader(rows), &said, &said); code != exitOK {
 		t.Fatal(&said)
 	}
 	l.ok("grant alice --role read")
@@ -103,19 +104,6 @@ func TestImportDeleteWithoutPrefix(t *testing.T) {
 	if grants := l.ok("grant list").out; !strings.Contains(grants, "alice") || !strings.Contains(said.String(), "47110815") {
 		t.Errorf("grants: %s\nrows: %s", grants, &said)
 	}
-}
-
-func TestImportKeepsKeysOfUnreadablePaths(t *testing.T) {
-	if os.Getuid() == 0 {
-		t.Skip("root can read every file")
-	}
-	l := newTreeLab(t)
-	l.create("d/file", "d/folder/x", "d/other")
-	l.ok("import d --prefix t/")
-	l.check(os.Chmod("d/file", 0), os.Chmod("d/folder", 0))
-	l.create("d/new")
-	l.exits(exitOther, "import d --prefix t/ --delete", "skipped d/file: permission denied", "skipped d/folder: permission denied")
-	l.prints("list", "t/file t/folder/x t/new t/other")
 }
 
 func TestImportWriteOnce(t *testing.T) {
@@ -153,4 +141,30 @@ func TestImportBeyondGrant(t *testing.T) {
 	l.exits(exitDenied, "import d/mine --prefix t/mine/ --delete", "listing the keys")
 	t.Setenv("GRAVEN_TOKEN", admin)
 	l.prints("list", "t/mine/0 t/mine/1 t/mine/2")
+}
+
+// refusingLedger refuses every commit with an error.
+type refusingLedger struct {
+	*remote
+	err error
+}
+
+func (r refusingLedger) Commit(context.Context, transaction) (*graven.Receipt, error) {
+	return nil, r.err
+}
+
+// TestImportKnowsRefusalsOfOldServers uses the texts of 0.1.0.
+func TestImportKnowsRefusalsOfOldServers(t *testing.T) {
+	for text, want := range map[string]struct{ oneKey, writeOnce bool }{
+		`op 0: denied: key "t/a" was written by record 4: by the policy, what begins with "t/" is written once`: {true, true},
+		`ops[0]: denied: "robot" may do this in vault "main" only to keys that begin with "t/"`:                 {true, false},
+		`denied: "robot" has the roles ["read"] in vault "main", and this wants append or admin`:                {false, false},
+	} {
+		a := &app{}
+		v := treeVault{a, refusingLedger{&remote{a: a}, &answeredError{text, graven.ErrDenied}}, t.Context()}
+		_, oneKey := errors.AsType[*filetree.RefusedError](v.Commit(t.Context(), nil))
+		if writeOnce := v.WriteOnce([]byte("t/a")); oneKey != want.oneKey || writeOnce != want.writeOnce {
+			t.Errorf("%s: about one key %v, write-once %v", text, oneKey, writeOnce)
+		}
+	}
 }

@@ -84,7 +84,8 @@ func (t treeVault) begin(changes ...filetree.Change) (transaction, error) {
 	return tx, nil
 }
 
-// opNumber begins an error about one op. The number means nothing to someone who imports files.
+// opNumber begins an error about one op: "op N" from the vault, "ops[N]" from a server's access check.
+// Unlike the rest of the text, it is the same in all versions of the server.
 var opNumber = regexp.MustCompile(`^(op \d+|ops\[\d+\]): `)
 
 func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error {
@@ -93,8 +94,8 @@ func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error 
 		return err
 	}
 	err = t.a.commit(ctx, t.v, tx)
-	outsideGrant := errors.Is(err, graven.ErrDenied) && strings.Contains(err.Error(), "only to keys that begin with")
-	if outsideGrant || isWriteOnceRefusal(err) || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrLimit) {
+	keyDenied := errors.Is(err, graven.ErrDenied) && opNumber.MatchString(err.Error())
+	if keyDenied || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrLimit) {
 		return &filetree.RefusedError{Err: &answeredError{opNumber.ReplaceAllString(err.Error(), ""), err}}
 	}
 	return err
@@ -112,5 +113,5 @@ func (t treeVault) WriteOnce(key []byte) bool {
 	} else {
 		_, err = t.v.Commit(t.ctx, tx)
 	}
-	return isWriteOnceRefusal(err)
+	return errors.Is(err, graven.ErrDenied) && strings.HasPrefix(err.Error(), "op 0: ") // a vault denies one op for no other reason
 }
