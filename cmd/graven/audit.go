@@ -63,6 +63,9 @@ func (a *app) auditCommand() *cobra.Command {
 			if err := o.checkFlags(cmd.Flags()); err != nil {
 				return err
 			}
+			for _, note := range o.idleFlags(cmd.Flags()) {
+				a.talk("note: %s", note)
+			}
 			o.URLs = urls
 			return auditError(a.audit(cmd.Context(), &o))
 		},

@@ -75,6 +75,9 @@ func (a *app) serveCommand() *cobra.Command {
 			if err := o.checkFlags(cmd.Flags()); err != nil {
 				return err
 			}
+			for _, note := range o.idleFlags(cmd.Flags()) {
+				a.talk("note: %s", note)
+			}
 			return a.serve(cmd.Context(), o)
 		},
 	}
@@ -134,6 +137,8 @@ func (o *serveOptions) check() error {
 	switch {
 	case !slices.Contains([]string{"W0", "W1", "W2"}, o.apart):
 		return usage("--apart %q: expected W0, W1 or W2", o.apart)
+	case o.apart != "W0" && o.tenants == "":
+		return usage("--apart sets the isolation level of tenants, so it requires --tenants")
 	case o.edges != "" && o.tenants+o.cluster != "":
 		return usage("--edges works only for a standalone store, not with --tenants or --cluster")
 	case (o.tls.Cert == "") != (o.tls.Key == ""):

@@ -2,9 +2,11 @@ package main
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -13,24 +15,35 @@ import (
 // maxBatchBytes is the largest value of --batch-bytes that the store honours.
 const maxBatchBytes = 512 << 20
 
-// checkFlags refuses flags of serve that would have no effect, alone or with the others.
+// idleFlags returns a note for each harmless flag of serve that has no effect with the others.
+func (o *serveOptions) idleFlags(f *pflag.FlagSet) []string {
+	if o.part != "" {
+		return nil // the supervisor has printed them
+	}
+	tenants := o.tenants != ""
+	return notesWhere(map[string]bool{
+		"--apart has no effect without --tenants":                                                   f.Changed("apart") && !tenants,
+		"--witness-timeout has no effect with --tenants or --cluster, where no witnesses are asked": f.Changed("witness-timeout") && (tenants || o.cluster != ""),
+		"--console has no effect with --tenants, which has no console":                              f.Changed("console") && o.console && tenants,
+		"--lock-wait has no effect with --tenants, where each worker waits 10s for its store":       f.Changed("lock-wait") && tenants,
+		"--batch-bytes has no effect above 512 MiB, which is used instead":                          o.store.BatchBytes > maxBatchBytes,
+	})
+}
+
+// notesWhere returns the notes that apply, in order.
+func notesWhere(applies map[string]bool) []string {
+	maps.DeleteFunc(applies, func(_ string, yes bool) bool { return !yes })
+	return slices.Sorted(maps.Keys(applies))
+}
+
+// checkFlags refuses values of serve's flags that make no sense, and flags that promise what the
+// server would not do.
 func (o *serveOptions) checkFlags(f *pflag.FlagSet) error {
-	tenants, cluster := o.tenants != "", o.cluster != ""
 	switch {
-	case f.Changed("apart") && !tenants:
-		return usage("--apart sets the isolation level of tenants, so it requires --tenants")
-	case o.clusterListen != "" && !cluster:
+	case o.clusterListen != "" && o.cluster == "":
 		return usage("--cluster-listen sets the address for other nodes, so it requires --cluster")
-	case f.Changed("witness-timeout") && (tenants || cluster):
-		return usage("--witness-timeout works only for a standalone store: with --tenants or --cluster, no witnesses are asked")
-	case f.Changed("console") && o.console && tenants:
-		return usage("--console is not available with --tenants; remove it")
-	case f.Changed("store") && tenants:
+	case f.Changed("store") && o.tenants != "":
 		return usage("--store and --tenants cannot be used together: each tenant's store is a directory in %s", o.tenants)
-	case f.Changed("lock-wait") && tenants:
-		return usage("--lock-wait has no effect with --tenants, where each worker waits 10s for its store; remove it")
-	case o.store.BatchBytes > maxBatchBytes:
-		return usage("--batch-bytes %d: expected at most %d", o.store.BatchBytes, maxBatchBytes)
 	case math.IsNaN(o.rate) || math.IsInf(o.rate, 0):
 		return usage("--rate %v: expected a number of requests per second, or 0 for no limit", o.rate)
 	}
