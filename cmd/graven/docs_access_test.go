@@ -1,0 +1,5 @@
+package main
+
+import "testing"
+
+func TestDocsAccess(t *testing.T) { docsPlay(t, "docs/access.md", 9) }
