@@ -32,7 +32,7 @@ func ParsePattern(text string) (Pattern, error) {
 		}
 	}
 	if strings.HasPrefix(text, "!") {
-		return p, errors.New(`negation is not supported; write \! for a name that begins with !`)
+		return p, errors.New(`negation is not supported; write \! for a leading exclamation mark`)
 	}
 	if _, class, ok := strings.Cut(text, "[:"); ok && strings.Contains(class, ":]") {
 		return p, errors.New("named character classes are not supported; use a range such as [0-9]")
