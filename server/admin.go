@@ -67,6 +67,9 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 		return nil, err
 	}
 	m := r.Msg.Grant
+	if m.GetSeq() != 0 {
+		return nil, invalid("grant.seq is %d, but the server assigns it; leave it out", m.GetSeq())
+	}
 	g := Grant{Credential: m.GetCredential(), Actor: m.GetActor(), Roles: slices.Clone(m.GetRoles()), Prefix: m.GetPrefix()}
 	if t := m.GetExpires(); t != nil {
 		if g.Expires = t.AsTime(); t.CheckValid() != nil || !g.Expires.After(l.s.now()) {

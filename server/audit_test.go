@@ -140,7 +140,11 @@ func TestReadLedger(t *testing.T) {
 		t.Errorf("%s: %s", a.Status, text)
 	}
 	for _, path := range []string{"/values/main.reads/x", "/uploads/main.reads"} { // nobody writes there, not even the operator
-		if a, text := r.do(t, map[bool]string{true: "PUT", false: "POST"}[strings.Contains(path, "values")], path, strings.NewReader("x"), "Upload-Length", "1"); a.StatusCode != http.StatusForbidden {
+		method, headers := "PUT", []string(nil)
+		if strings.HasPrefix(path, "/uploads/") {
+			method, headers = "POST", []string{"Upload-Length", "1"}
+		}
+		if a, text := r.do(t, method, path, strings.NewReader("x"), headers...); a.StatusCode != http.StatusForbidden {
 			t.Errorf("%s: %s %s", path, a.Status, text)
 		}
 	}
@@ -225,7 +229,7 @@ func TestOddReads(t *testing.T) {
 	}
 	recordReads(t, r.vault, false)
 	r.do(t, "GET", "/values/main/a", nil, "Graven-Purpose", strings.Repeat("x", 999)+"é", "Graven-Case", strings.Repeat("y", 5000))
-	r.do(t, "GET", "/values/main/a?\xff", nil)
+	r.do(t, "GET", "/values/main?key=\xff", nil)
 	r.do(t, "GET", "/values/main/"+strings.Repeat("k", 3000), nil)
 	r.do(t, "HEAD", "/values/main/a", nil)
 	if end, heard := r.ask(t, token, ledgerAPI+"Prove", `{"vault":"main","subject":"list:{\"space\":\"73\"}"}`); end.Code != "" || !strings.Contains(heard, "secret") {

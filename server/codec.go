@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"graven"
 	"graven/record"
@@ -89,7 +90,32 @@ func (binary) Unmarshal(b []byte, m any) error {
 	if err := tooMany(message, b, binaryOps); err != nil {
 		return err
 	}
-	return proto.Unmarshal(b, message)
+	if err := proto.Unmarshal(b, message); err != nil {
+		return err
+	}
+	return unknownField(message.ProtoReflect())
+}
+
+// unknownField refuses a message that has a field which this server does not know, at any depth.
+// It may be a condition from a newer client, which must not be dropped.
+func unknownField(m protoreflect.Message) (err error) {
+	if raw := m.GetUnknown(); len(raw) > 0 {
+		number, _, _ := protowire.ConsumeTag(raw)
+		return fmt.Errorf("%s: field %d is unknown or has another type; use the ledger.proto of this server's release", m.Descriptor().Name(), number)
+	}
+	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case f.Message() == nil || f.IsMap():
+		case f.IsList():
+			for i := 0; i < v.List().Len() && err == nil; i++ {
+				err = unknownField(v.List().Get(i).Message())
+			}
+		default:
+			err = unknownField(v.Message())
+		}
+		return err == nil
+	})
+	return err
 }
 
 // binaryOps counts the ops of a CommitRequest, as far as it can be read.

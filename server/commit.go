@@ -18,6 +18,12 @@ import (
 )
 
 func (l *ledger) Commit(ctx context.Context, r *connect.Request[ledgerpb.CommitRequest]) (*connect.Response[ledgerpb.CommitResponse], error) {
+	if id := r.Header().Get(idempotencyHeader); id != "" {
+		if r.Msg.Id != "" && r.Msg.Id != id {
+			return nil, invalid("the header %s is %.100q, but the field id is %.100q; set only one of them", idempotencyHeader, id, r.Msg.Id)
+		}
+		r.Msg.Id = id
+	}
 	out, err := l.commit(ctx, r.Msg)
 	return connect.NewResponse(out), err
 }
@@ -44,6 +50,7 @@ func (l *ledger) CommitStream(ctx context.Context, stream *connect.BidiStream[le
 				if err == nil {
 					err = stream.Send(answer)
 				}
+				l.s.charge(in.who, -int64(proto.Size(answer)))
 			}
 		}
 		ended <- err
@@ -69,11 +76,12 @@ func (l *ledger) CommitStream(ctx context.Context, stream *connect.BidiStream[le
 		go func() {
 			defer l.s.charge(in.who, -held)
 			receipt, err := l.commit(ctx, r)
+			answer := &ledgerpb.CommitStreamResponse{Receipt: receipt}
 			if err != nil {
-				a <- &ledgerpb.CommitStreamResponse{Code: codeOf(err).String(), Message: err.Error()}
-				return
+				answer = &ledgerpb.CommitStreamResponse{Code: codeOf(err).String(), Message: err.Error()}
 			}
-			a <- &ledgerpb.CommitStreamResponse{Receipt: receipt}
+			l.s.charge(in.who, int64(proto.Size(answer))) // until it is sent: a client that reads none can commit no more
+			a <- answer
 		}()
 	}
 	close(answers)
@@ -133,9 +141,8 @@ func (l *ledger) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledger
 		Seq: receipt.Seq, Size: receipt.Size, Root: receipt.Root.String(), Time: timestamppb.New(receipt.Time),
 		Checkpoint: string(receipt.Checkpoint), Replayed: receipt.Replayed,
 	}
-	if r.Prove { // the proof is of nothing but what the caller wrote himself
-		out.Proof, out.Consistency, err = makeProof(w, r.KnownSize, func() ([]byte, error) { return w.ProveRecord(receipt.Seq) })
-	}
+	// The proof is of nothing but what the caller wrote.
+	out.Proof, out.Consistency, err = proofIf(r.Prove, w, r.KnownSize, func() ([]byte, error) { return w.ProveRecord(receipt.Seq) })
 	return out, err
 }
 

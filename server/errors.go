@@ -125,6 +125,7 @@ func fail(w http.ResponseWriter, err error) {
 			h.Del(name)
 		}
 	}
+	h.Set("Cache-Control", "no-store")
 	if status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", "Bearer")
 	} else if kind != "" {

@@ -30,8 +30,11 @@ func (s *Server) Uploads() int {
 // SetPause says how long clients may pause, before the first request.
 func (s *Server) SetPause(d time.Duration) { s.pause = d }
 
-// Held is how many bytes requests take, and Open how many streams there are.
-func (s *Server) Held() int64 { return s.held.Load() }
+// SetDownloadWait says how long a request waits for memory, before the first request.
+func (s *Server) SetDownloadWait(d time.Duration) { s.downloadWait = d }
+
+// Held is how many bytes requests and responses take, and Open how many streams there are.
+func (s *Server) Held() int64 { return s.held.Load() + s.downloads.Used() }
 
 func (s *Server) Open() int64 { return s.open.Load() }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 
 	"graven"
@@ -67,10 +66,7 @@ func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 		fail(w, fmt.Errorf("%w: SQL is not enabled on this server", graven.ErrNotFound))
 		return
 	}
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxRequest+1))
-	if err == nil && len(body) > maxRequest {
-		err = &graven.LimitError{Field: "request", Value: uint64(len(body)), Limit: maxRequest}
-	}
+	body, err := readWhole(r, maxRequest, "request")
 	var answer any
 	if err == nil {
 		answer, err = s.opts.SQL(r.Context(), s.guest(r), body)
@@ -88,8 +84,9 @@ func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(append(out, '\n')) // who has gone can ask again
+	r.Body = http.NoBody // the request need not stay in memory
+	defer handOver(r.Context(), cap(out))()
+	send(w, r, "application/json", append(out, '\n'))
 }
 
 // getRows answers with the proof of a query, for who has a link to it.
@@ -118,10 +115,8 @@ func (s *Server) getRows(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.Header().Set("Cache-Control", "no-store")
-	_, _ = io.WriteString(w, said.Rows[0][0]) // who has gone reads nothing
+	defer handOver(r.Context(), len(said.Rows[0][0]))()
+	send(w, r, plainUTF8, []byte(said.Rows[0][0]))
 }
 
 // Enter returns the vault if the guest may read all of it, and write if he wants to, with his name in the records that he

@@ -2,22 +2,21 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"strings"
-	"time"
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
 
 // healthPath is that of the gRPC health checking protocol, which load balancers speak:
 // https://github.com/grpc/grpc/blob/master/doc/health-checking.md
-const healthPath = "/grpc.health.v1.Health/"
+const (
+	healthService = "grpc.health.v1.Health"
+	healthPath    = "/" + healthService + "/"
+)
 
 // maxWatch is how many may watch at a time: nobody knows who they are.
 const maxWatch = 64
@@ -25,8 +24,8 @@ const maxWatch = 64
 // maxHealth bounds such a request, in bytes.
 const maxHealth = 4096
 
-// health answers the same as /readyz, to everybody.
-func (s *Server) health() http.Handler {
+// offerHealth registers the service that answers the same as /readyz, to everybody.
+func (s *Server) offerHealth() {
 	with := connect.WithHandlerOptions(languages, connect.WithReadMaxBytes(maxHealth))
 	mux := http.NewServeMux()
 	mux.Handle(healthPath+"Check", connect.NewUnaryHandler(healthPath+"Check",
@@ -39,10 +38,11 @@ func (s *Server) health() http.Handler {
 		}, with))
 	mux.Handle(healthPath+"Watch", connect.NewServerStreamHandler(healthPath+"Watch",
 		func(ctx context.Context, r *connect.Request[ledgerpb.HealthCheckRequest], stream *connect.ServerStream[ledgerpb.HealthCheckResponse]) error {
-			defer s.watch.Add(-1)
-			if s.watch.Add(1) > maxWatch {
-				return asConnect(fmt.Errorf("%w: %d health watches are already open", graven.ErrBusy, maxWatch))
+			release, err := s.enterWatch(bodyOf(ctx).who)
+			if err != nil {
+				return asConnect(err)
 			}
+			defer release()
 			for {
 				status := s.serving(r.Msg.Service)
 				if err := stream.Send(&ledgerpb.HealthCheckResponse{Status: status}); err != nil || status != ledgerpb.HealthCheckResponse_SERVING {
@@ -55,20 +55,9 @@ func (s *Server) health() http.Handler {
 				}
 			}
 		}, with))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		b := s.newBody(w, r)
-		defer b.release()
-		b.limit, b.end = maxHealth, time.Now().Add(s.pause/6) // nobody knows who it is
-		if s.drained.Err() == nil {                           // who asks later hears that it ends
-			defer context.AfterFunc(s.drained, func() {
-				if !b.whole.Load() {
-					b.cut(b.control.SetReadDeadline)
-				}
-			})()
-		}
-		r.Body, b.reader = b, &reader{ResponseWriter: w, b: b}
-		mux.ServeHTTP(b.reader, r)
-	})
+	for _, name := range []string{"Check", "Watch"} { // the caller is unknown, so it gets little time
+		s.mux.Handle(healthPath+name, s.public(&rules{name: name, typed: true, unary: name == "Check", body: readToEnd}, maxHealth, 1.0/6, mux))
+	}
 }
 
 // getStatus says to all who are known how the server is.
@@ -83,13 +72,12 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
 			said["witnesses"] = all
 		}
 	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(said) // who has gone hears nothing
+	sendJSON(w, r, said)
 }
 
 func (s *Server) serving(service string) ledgerpb.HealthCheckResponse_ServingStatus {
 	switch {
-	case service != "" && !strings.HasPrefix(service, "graven.v1."):
+	case service != "" && service != ledgerpbconnect.LedgerServiceName && service != ledgerpbconnect.AdminServiceName:
 		return ledgerpb.HealthCheckResponse_SERVICE_UNKNOWN
 	case s.problem() != nil:
 		return ledgerpb.HealthCheckResponse_NOT_SERVING

@@ -111,7 +111,7 @@ func TestSlowBodies(t *testing.T) {
 		{"PUT /values/main/a HTTP/1.1\nHost: x\nContent-Length: 1000", 401},
 		{"PUT /values//a HTTP/1.1\nHost: x\nContent-Length: 1000", 400},
 		{"POST /livez HTTP/1.1\nHost: x\nContent-Length: 1000", 405},
-		{"GET /values/main/a HTTP/1.1\nHost: x\nContent-Length: 1000" + asOperator, 404},
+		{"GET /values/main/a HTTP/1.1\nHost: x\nContent-Length: 1000" + asOperator, 400},
 		{"PUT /values/main/a HTTP/1.1\nHost: x\nContent-Length: 1000" + asOperator, 504},
 		{"PUT /values/main/a HTTP/1.1\nHost: x\nTransfer-Encoding: chunked" + asOperator, 504},
 		{"POST /graven.v1.LedgerService/Commit HTTP/1.1\nHost: x\nContent-Type: application/json\nContent-Length: 1000" + asOperator, 504},

@@ -1,9 +1,12 @@
 package server
 
 import (
+	"bytes"
+	"compress/gzip"
 	"net/http"
 	"strings"
 
+	"graven"
 	"graven/tlog"
 )
 
@@ -26,25 +29,45 @@ func (s *Server) getLog(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	body, _, err := v.View().Resource(path)
-	if err == nil {
-		err = bodyOf(r.Context()).keep(len(body))
-	}
-	if err == nil {
-		err = bodyOf(r.Context()).showBundle(body)
-	}
+	body, kind, err := logFile(w, r, v.View(), path)
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	cache := "private, max-age=604800, immutable" // a cache between must not answer others with it
 	switch {
-	case path == "checkpoint", path == "handover":
-		cache = "no-store"
-	case bodyOf(r.Context()).recorded: // each time anew
-		cache = "private, no-store"
-	case s.opts.PublicLogs:
-		cache = tlog.CacheForever
+	case path == "checkpoint", path == "handover": // no-store
+	case s.opts.PublicLogs && !bodyOf(r.Context()).recorded:
+		w.Header().Set("Cache-Control", tlog.CacheForever)
+	default:
+		private(w, r, "max-age=604800, immutable")
 	}
-	tlog.ServeFile(w, r, path, body, cache)
+	send(w, r, kind, body)
+}
+
+// logFile returns a file of the log as it is sent. An entry bundle is compressed first, if the
+// client accepts that: a compressor that waits for a slow client takes more memory than its output.
+func logFile(w http.ResponseWriter, r *http.Request, view *graven.View, path string) (body []byte, kind string, err error) {
+	ctx, bundle := r.Context(), strings.HasPrefix(path, "tile/entries/")
+	if bundle {
+		vary(w.Header(), "Accept-Encoding")
+		if err := reserve(ctx, pageMemory); err != nil {
+			return nil, "", err
+		}
+	}
+	plain, kind, err := view.Resource(path)
+	if err != nil {
+		return nil, "", err
+	}
+	if body = plain; bundle && tlog.TakesGzip(r.Header) {
+		var packed bytes.Buffer
+		z := gzip.NewWriter(&packed)
+		_, _ = z.Write(plain) // writing to memory does not fail
+		_ = z.Close()
+		body = packed.Bytes()
+		w.Header().Set("Content-Encoding", "gzip")
+	}
+	if err := settle(ctx, int64(cap(body))); err != nil {
+		return nil, "", err
+	}
+	return body, kind, bodyOf(ctx).showBundle(plain)
 }

@@ -49,6 +49,7 @@ func newMetrics(s *Server) *metrics {
 	}
 	m.registry.MustRegister(m.requests, m.seconds, &vaultMetrics{s, m.contradicted}, witnessMetrics{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_request_bytes", Help: "Memory used by request bodies, in bytes."}, func() float64 { return float64(s.held.Load()) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_response_bytes", Help: "Memory reserved for responses that clients have not read yet, in bytes."}, func() float64 { return float64(s.downloads.Used()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "graven_streams", Help: "Open streams."}, func() float64 { return float64(s.open.Load()) }))
 	if s.opts.Cluster != nil {
 		m.registry.MustRegister(clusterMetrics{s.opts.Cluster})
@@ -59,8 +60,11 @@ func newMetrics(s *Server) *metrics {
 // Metrics answers with the server's metrics, for Prometheus. They name vaults: it belongs on
 // an address of its own.
 func (s *Server) Metrics() http.Handler {
-	return promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{})
+	return s.checked(&rules{name: "/metrics", query: []string{metricNames}}, promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{}))
 }
+
+// metricNames is the query parameter by which Prometheus selects metrics.
+const metricNames = "name[]"
 
 // observe counts a request that has ended.
 func (m *metrics) observe(method string, err error, began time.Time) {

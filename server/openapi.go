@@ -14,21 +14,21 @@ import (
 )
 
 // getOpenAPI answers with an OpenAPI 3.1 document of all that the server offers.
-func getOpenAPI(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(openAPI()) // who has gone reads nothing
-}
+func getOpenAPI(w http.ResponseWriter, r *http.Request) { send(w, r, "application/json", openAPI()) }
 
 // object is one of JSON.
 type object = map[string]any
 
-// route is what the document says of a route that is not of the typed API.
+// route is what the document says of a route that is not of the typed API. The server refuses
+// what it does not list: see [rules].
 type route struct {
 	pattern string // as in New
 	does    string
 	takes   []string // besides the path: where, name, and what it is
 	body    object
-	status  string // of an answer that is no error
+	use     bodyUse
+	fields  []string // of a smallJSON body
+	status  string   // of an answer that is no error
 	gives   object
 	open    bool // to everybody
 }
@@ -38,10 +38,13 @@ var (
 	anyJSON   = object{"application/json": object{}}
 	plainText = object{"text/plain": object{"schema": object{"type": "string"}}}
 
-	ifMatch     = "header If-Match: write only if the key has a value (*), or has the value with this ETag; otherwise 412"
-	ifNoneMatch = "header If-None-Match: *: write only if the key has no value; otherwise 412"
-	requestID   = "header Idempotency-Key: a request that is repeated with the same id is applied only once"
-	tus         = "header Tus-Resumable: 1.0.0"
+	requestID      = "header Idempotency-Key: a request that is repeated with the same id is applied only once"
+	keyInQuery     = "query key: the key, if the path has none; unlike a path, a query passes through every proxy unchanged"
+	atSeq          = "query seq: read the value as of this record"
+	atTime         = "query time: read the value as of this time, such as 2026-11-21T12:00:00Z"
+	edgeKey        = "query vkey: the verifier key that the log must have; for an edge it must agree with the server's list of edges"
+	uploadChecksum = "header Upload-Checksum: algorithm and base64 digest of the body"
+	tus            = "header Tus-Resumable: 1.0.0"
 )
 
 var routes = []route{
@@ -51,19 +54,19 @@ var routes = []route{
 	{pattern: "GET /openapi.json", does: "This document.", status: "200", gives: object{"application/json": object{}}, open: true},
 	{
 		pattern: "GET /values/{vault}/{key...}", does: "Returns the value of a key, or a byte range of it. ETag is the id of the value, and Graven-Seq is the record that wrote it. HEAD is also supported.",
-		takes: []string{"query seq: read the value as of this record", "query time: read the value as of this time, such as 2026-11-21T12:00:00Z", "header Range: such as bytes=0-99"}, status: "200", gives: anyBytes,
+		takes: []string{keyInQuery, atSeq, atTime}, status: "200", gives: anyBytes,
 	},
 	{
 		pattern: "PUT /values/{vault}/{key...}", does: "Sets the key to the request body, which may have any size, and stores its Content-Type. Responds when the write is durable.",
-		takes: []string{ifMatch, ifNoneMatch, requestID}, body: anyBytes, status: "200", gives: inJSON("CommitResponse"),
+		takes: []string{keyInQuery, requestID}, body: anyBytes, use: readToEnd, status: "200", gives: inJSON("CommitResponse"),
 	},
 	{
 		pattern: "DELETE /values/{vault}/{key...}", does: "Deletes the key. Its history is kept.",
-		takes: []string{ifMatch, requestID}, status: "200", gives: inJSON("CommitResponse"),
+		takes: []string{keyInQuery, requestID}, status: "200", gives: inJSON("CommitResponse"),
 	},
-	{pattern: "GET /values/{vault}", does: "The same as GET /values/{vault}/{key}, with the key in the query.", takes: []string{"query key: the key", "query seq: read the value as of this record", "query time: read the value as of this time"}, status: "200", gives: anyBytes},
-	{pattern: "PUT /values/{vault}", does: "The same as PUT /values/{vault}/{key}, with the key in the query.", takes: []string{"query key: the key", ifMatch, ifNoneMatch, requestID}, body: anyBytes, status: "200", gives: inJSON("CommitResponse")},
-	{pattern: "DELETE /values/{vault}", does: "The same as DELETE /values/{vault}/{key}, with the key in the query.", takes: []string{"query key: the key", ifMatch, requestID}, status: "200", gives: inJSON("CommitResponse")},
+	{pattern: "GET /values/{vault}", does: "The same as GET /values/{vault}/{key}, with the key in the query.", takes: []string{keyInQuery, atSeq, atTime}, status: "200", gives: anyBytes},
+	{pattern: "PUT /values/{vault}", does: "The same as PUT /values/{vault}/{key}, with the key in the query.", takes: []string{keyInQuery, requestID}, body: anyBytes, use: readToEnd, status: "200", gives: inJSON("CommitResponse")},
+	{pattern: "DELETE /values/{vault}", does: "The same as DELETE /values/{vault}/{key}, with the key in the query.", takes: []string{keyInQuery, requestID}, status: "200", gives: inJSON("CommitResponse")},
 	{pattern: "GET /records/{vault}/{seq}", does: "Returns the op lines of a transaction, one JSON object per line, even if the record holds only their hash.", status: "200", gives: anyBytes},
 	{pattern: "GET /records/{vault}/{seq}/{op}", does: "Returns the value of one op of a record. Ops are numbered from 0. HEAD and Range are also supported.", status: "200", gives: anyBytes},
 	{
@@ -72,27 +75,35 @@ var routes = []route{
 	},
 	{
 		pattern: "POST /uploads/{vault}", does: "Starts a resumable upload (tus 1.0). Location is the URL of the upload. Its last path segment is the id to put in the upload field of an op.",
-		takes: []string{tus, "header Upload-Length: size of the value in bytes"}, status: "201",
+		takes: []string{tus, "header Upload-Length: size of the value in bytes", "header Upload-Metadata: returned by HEAD", uploadChecksum,
+			"header Graven-Upload: request, if the upload is the body of a Commit that a proxy refuses as too large"},
+		body: object{"application/offset+octet-stream": object{}}, use: piecewise, status: "201",
 	},
+	{pattern: "OPTIONS /uploads/{vault}", does: "Returns the version and extensions of tus that the server supports.", status: "204", open: true},
+	{pattern: "OPTIONS /uploads/{vault}/{id}", does: "The same as OPTIONS /uploads/{vault}.", status: "204", open: true},
 	{pattern: "HEAD /uploads/{vault}/{id}", does: "Returns the number of bytes received in Upload-Offset.", takes: []string{tus}, status: "200"},
 	{
 		pattern: "PATCH /uploads/{vault}/{id}", does: "Sends the bytes that start at Upload-Offset. Returns 409 if that offset is not the number of bytes received.",
-		takes: []string{tus, "header Upload-Offset: number of bytes that the server has received"}, body: object{"application/offset+octet-stream": object{}}, status: "204",
+		takes: []string{tus, "header Upload-Offset: number of bytes that the server has received", uploadChecksum}, body: object{"application/offset+octet-stream": object{}}, use: piecewise, status: "204",
 	},
 	{pattern: "DELETE /uploads/{vault}/{id}", does: "Cancels an upload.", takes: []string{tus}, status: "204"},
 	{pattern: "GET /log/{vault}/{path...}", does: "Serves the log in the C2SP tlog-tiles layout: checkpoint, tile/… and tile/entries/…. The path handover serves the proof of the log's current key. HEAD is also supported.", status: "200", gives: anyBytes},
 	{pattern: "POST /keys/{vault}", does: "Rotates the signing keys of the log and its cosigner, and returns the new verifier keys. Requires the server's own token. GET /log/{vault}/handover proves the new key to clients that have an old one.", status: "200", gives: anyJSON},
 	{pattern: "GET /witnesses/{vault}", does: "Returns the vault's witnesses, the status of each, and the quorum that recent checkpoints have reached. Requires the right to manage the vault.", status: "200", gives: anyJSON},
-	{pattern: "PUT /witnesses/{vault}", does: "Replaces the vault's witnesses. Requires the server's own token. The body is {policy, mirrors, wait_ms}: a witness policy (C2SP tlog-policy), the names in it that also receive the records, and how long receipts wait for the quorum.", body: anyJSON, status: "200", gives: anyJSON},
+	{pattern: "PUT /witnesses/{vault}", does: "Replaces the vault's witnesses. Requires the server's own token. The body is {policy, mirrors, wait_ms}: a witness policy (C2SP tlog-policy), the names in it that also receive the records, and how long receipts wait for the quorum.", body: anyJSON, use: smallJSON, fields: []string{"policy", "mirrors", "wait_ms"}, status: "200", gives: anyJSON},
 	{pattern: "GET /sql/{vault}/proof", does: "Returns the rows of a query with their proof, as the SQL function graven_prove does. Check the result with graven verify.", takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, status: "200", gives: plainText},
 	{
 		pattern: "POST /sql/{vault}", does: "Runs SQL. The body is {sql, args}, with parameters $1, $2 and so on, or a list of such objects that run as one transaction. The response has columns, rows and a tag, or is a list with one result per object.",
-		body: anyJSON, status: "200", gives: anyJSON,
+		body: anyJSON, use: readToEnd, status: "200", gives: anyJSON,
 	},
 	{pattern: "GET /sync/{vault}/position", does: "Returns the position of a mirror in this store, in one line. Requires the credential of the mirror's edge or the server's own token.", status: "200", gives: plainText},
 	{
 		pattern: "POST /sync/{vault}/delta", does: "Applies a delta to a mirror, and creates the mirror if it does not exist. If the body is cut off, the part that was received is kept.",
-		takes: []string{"query vkey: the verifier key that the log must have; for an edge, the key comes from the server's list of edges"}, body: anyBytes, status: "200", gives: anyJSON,
+		takes: []string{
+			edgeKey, "query transfer: an id that the client chooses, to send the delta in several requests; each but the last returns 202",
+			"query offset: with transfer, the number of bytes sent before this part", "query last: with transfer, marks the last part",
+		},
+		body: anyBytes, use: piecewise, status: "200", gives: anyJSON,
 	},
 	{
 		pattern: "GET /sync/{vault}/delta", does: "Returns the records and values that a remote mirror lacks, with their proofs. Requires the audit role.",
@@ -101,10 +112,10 @@ var routes = []route{
 	{pattern: "GET /sync/{vault}/files/{path...}", does: "Returns a log or block file as it is stored, unverified, for use in a repair. A path that ends with a slash lists a folder. Requires the audit role. Range is supported.", status: "200", gives: anyBytes},
 	{pattern: "GET /status", does: "Returns the server's problems, if any, and how its process is isolated from those of other tenants (null if it is not isolated).", status: "200", gives: anyJSON},
 	{pattern: "GET /cluster/status", does: "Returns the state of the cluster as this node sees it: nodes, groups, and the location of each vault. All /cluster routes require the server's own token.", status: "200", gives: anyJSON},
-	{pattern: "POST /cluster/nodes", does: "Adds a node. Returns its id and the list of all nodes, which the new node needs in order to start.", body: anyJSON, status: "200", gives: anyJSON},
-	{pattern: "PUT /cluster/nodes/{name}", does: "Changes the addresses of a node: address for its peers and, if given, api for clients.", body: anyJSON, status: "200", gives: anyJSON},
+	{pattern: "POST /cluster/nodes", does: "Adds a node. Returns its id and the list of all nodes, which the new node needs in order to start.", body: anyJSON, use: smallJSON, fields: []string{"name", "address", "api", "region"}, status: "200", gives: anyJSON},
+	{pattern: "PUT /cluster/nodes/{name}", does: "Changes the addresses of a node: address for its peers and, if given, api for clients.", body: anyJSON, use: smallJSON, fields: []string{"name", "address", "api"}, status: "200", gives: anyJSON},
 	{pattern: "DELETE /cluster/nodes/{name}", does: "Removes a node permanently.", status: "200", gives: anyJSON},
-	{pattern: "POST /cluster/vaults/{vault}/move", does: "Moves a vault to another group in its region: ?group=NUMBER.", status: "200", gives: anyJSON},
+	{pattern: "POST /cluster/vaults/{vault}/move", does: "Moves a vault to another group in its region.", takes: []string{"query group: the number of the group"}, status: "200", gives: anyJSON},
 	{pattern: "POST /cluster/transfer", does: "Transfers the leadership of every group that this node leads to other nodes.", status: "200", gives: anyJSON},
 	{
 		pattern: "POST " + healthPath + "Check", does: "The same check as /readyz, in the gRPC health checking protocol.",
@@ -138,7 +149,7 @@ var openAPI = sync.OnceValue(func() []byte {
 		tags = append(tags, object{"name": s.Name(), "description": said[s.FullName()]})
 		for m := range each(s.Methods()) {
 			operation := object{
-				"operationId": m.Name(), "tags": []any{s.Name()}, "description": said[m.FullName()],
+				"parameters": described(typedParameters(m)), "operationId": m.Name(), "tags": []any{s.Name()}, "description": said[m.FullName()],
 				"requestBody": object{"required": true, "content": inJSON(string(m.Input().Name()))},
 				"responses":   object{"200": object{"description": "Done.", "content": inJSON(string(m.Output().Name()))}},
 			}
@@ -148,7 +159,7 @@ var openAPI = sync.OnceValue(func() []byte {
 				operation["requestBody"] = object{"required": true, "content": object{"application/connect+json": object{}}}
 				operation["responses"] = object{"200": object{"description": "A stream: use a gRPC, gRPC-Web or Connect client.", "content": object{"application/connect+json": object{}}}}
 			}
-			add("POST", "/"+string(s.FullName())+"/"+string(m.Name()), operation)
+			add("POST", procedure(m), operation)
 		}
 	}
 	text := object{"type": "string"}
@@ -158,7 +169,7 @@ var openAPI = sync.OnceValue(func() []byte {
 	}
 	b, err := json.Marshal(object{
 		"openapi": "3.1.0",
-		"info":    object{"title": "Graven", "version": "v1", "description": said[file.FullName()] + "\n\nMethods that change nothing also accept GET, as defined by the Connect protocol."},
+		"info":    object{"title": "Graven", "version": "v1", "description": said[file.FullName()] + "\n\nMethods that change nothing also accept GET, as defined by the Connect protocol. The server also offers gRPC reflection.\n\n" + aboutRequests},
 		"tags":    tags, "paths": paths,
 		"security": []any{object{"token": []any{}}, object{"certificate": []any{}}},
 		"components": object{"schemas": schemas, "securitySchemes": object{
@@ -181,7 +192,7 @@ func (r route) describe() (method, path string, operation object) {
 	}
 	operation = object{"description": r.does, "responses": object{r.status: answer}}
 	if r.body != nil {
-		operation["requestBody"] = object{"required": true, "content": r.body}
+		operation["requestBody"] = object{"required": r.status != "201", "content": r.body}
 	}
 	if r.open {
 		operation["security"] = []any{}
@@ -190,12 +201,7 @@ func (r route) describe() (method, path string, operation object) {
 	for _, name := range regexp.MustCompile(`\{(\w+)`).FindAllStringSubmatch(path, -1) {
 		parameters = append(parameters, object{"in": "path", "name": name[1], "required": true, "schema": object{"type": "string"}})
 	}
-	for _, text := range r.takes {
-		name, what, _ := strings.Cut(text, ": ")
-		in, name, _ := strings.Cut(name, " ")
-		parameters = append(parameters, object{"in": in, "name": name, "description": what, "schema": object{"type": "string"}})
-	}
-	operation["parameters"] = parameters
+	operation["parameters"] = append(parameters, described(r.parameters())...)
 	return method, path, operation
 }
 

@@ -30,7 +30,7 @@ func (s *Server) getReads(w http.ResponseWriter, r *http.Request) {
 		text = append(append(text, line...), '\n')
 	}
 	if b := bodyOf(r.Context()); err == nil {
-		if err = b.keep(cap(text)); err == nil {
+		if err = settle(r.Context(), int64(cap(text))); err == nil {
 			err = b.showLines(r.URL.RequestURI(), text)
 		}
 	}
@@ -38,9 +38,7 @@ func (s *Server) getReads(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	w.Header().Set("Content-Type", "application/jsonl")
-	w.Header().Set("Cache-Control", "no-store")
-	_, _ = w.Write(text) // who has gone reads nothing
+	send(w, r, "application/jsonl", text)
 }
 
 func (s *Server) ownReads(r *http.Request) (list []ownRead, err error) {
@@ -69,6 +67,9 @@ func (s *Server) ownReads(r *http.Request) (list []ownRead, err error) {
 	}
 	d.open = own
 	if err := d.owe(); err != nil {
+		return nil, err
+	}
+	if err := reserve(r.Context(), pageMemory); err != nil {
 		return nil, err
 	}
 	log := reads.View(own.View())

@@ -31,6 +31,14 @@ func makeProof(w *graven.View, known uint64, make func() ([]byte, error)) (file,
 	return string(b), string(grown), err
 }
 
+// proofIf is makeProof for a request that may ask for no proof. Its known size is still answered.
+func proofIf(asked bool, w *graven.View, known uint64, make func() ([]byte, error)) (file, consistency string, err error) {
+	if !asked {
+		make = func() ([]byte, error) { return nil, nil }
+	}
+	return makeProof(w, known, make)
+}
+
 // turn waits until one may begin that may take seconds, so that others have the processors too.
 // Call done at its end.
 func (l *ledger) turn(ctx context.Context) (done func(), err error) {
@@ -100,22 +108,31 @@ func (l *ledger) Get(ctx context.Context, r *connect.Request[ledgerpb.GetRequest
 			return nil, err
 		}
 	}
-	out := &ledgerpb.GetResponse{}
-	if r.Msg.Prove {
-		out.Proof, out.Consistency, err = makeProof(w, r.Msg.KnownSize, func() ([]byte, error) { return w.ProveKey(key) })
-		if err != nil {
-			return nil, err
-		}
-	}
 	e, err := w.Get(key)
-	if errors.Is(err, graven.ErrNotFound) && r.Msg.Prove {
-		return connect.NewResponse(out), nil
+	absent := errors.Is(err, graven.ErrNotFound) && r.Msg.Prove
+	if err != nil && !absent {
+		return nil, err
 	}
+	var memory int64
+	withValue := !absent && !r.Msg.WithoutValue && e.Size <= maxValue
+	if withValue {
+		memory = encodedCopies * int64(e.Size)
+	}
+	if r.Msg.Prove && w.Seq() != w.Size()-1 {
+		memory = max(memory, pageMemory)
+	}
+	if err := reserve(ctx, memory); err != nil {
+		return nil, err
+	}
+	out := &ledgerpb.GetResponse{}
+	out.Proof, out.Consistency, err = proofIf(r.Msg.Prove, w, r.Msg.KnownSize, func() ([]byte, error) { return w.ProveKey(key) })
 	if err != nil {
 		return nil, err
 	}
-	out.Entry = entryOf(e)
-	if r.Msg.WithoutValue || e.Size > maxValue {
+	if !absent {
+		out.Entry = entryOf(e)
+	}
+	if !withValue {
 		return connect.NewResponse(out), nil
 	}
 	value, err := w.Value(e)
@@ -180,10 +197,13 @@ func (l *ledger) List(ctx context.Context, r *connect.Request[ledgerpb.ListReque
 		if _, err := l.vault(ctx, r.Msg.Vault, prove, scope); err != nil {
 			return nil, err
 		}
-		out.Proof, out.Consistency, err = makeProof(w, r.Msg.KnownSize, func() ([]byte, error) { return w.ProveList(q) })
-		if err != nil {
-			return nil, err
-		}
+	}
+	if err := reserve(ctx, pageMemory); err != nil {
+		return nil, err
+	}
+	out.Proof, out.Consistency, err = proofIf(r.Msg.Prove, w, r.Msg.KnownSize, func() ([]byte, error) { return w.ProveList(q) })
+	if err != nil {
+		return nil, err
 	}
 	for e, err := range w.List(q) {
 		if err != nil {
@@ -206,12 +226,20 @@ func (l *ledger) ListVersions(ctx context.Context, r *connect.Request[ledgerpb.L
 	if err != nil {
 		return nil, err
 	}
+	if err := reserve(ctx, pageMemory); err != nil {
+		return nil, err
+	}
 	w := v.View()
 	out := &ledgerpb.ListVersionsResponse{}
 	if r.Msg.Prove {
 		if _, err := l.vault(ctx, r.Msg.Vault, prove, nil); err != nil {
 			return nil, err
 		}
+		done, err := l.turn(ctx) // it may be far larger than a page
+		if err != nil {
+			return nil, err
+		}
+		defer done()
 		file, err := w.ProveHistory(key)
 		if err != nil {
 			return nil, err
@@ -244,6 +272,9 @@ func (l *ledger) Diff(ctx context.Context, r *connect.Request[ledgerpb.DiffReque
 	}
 	v, err := l.vault(ctx, r.Msg.Vault, read, prefix)
 	if err != nil {
+		return nil, err
+	}
+	if err := reserve(ctx, pageMemory); err != nil {
 		return nil, err
 	}
 	done, err := l.turn(ctx)
@@ -336,6 +367,9 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 		if w, err = l.s.cosigned(ctx, v); err != nil {
 			return nil, err
 		}
+	}
+	if err := reserve(ctx, pageMemory); err != nil {
+		return nil, err
 	}
 	done, err := l.turn(ctx)
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	"graven"
 	"graven/server/ledgerpb"
@@ -28,6 +27,9 @@ func records(w *graven.View, from uint64, most int) (lines []string, err error) 
 func (l *ledger) ListRecords(ctx context.Context, r *connect.Request[ledgerpb.ListRecordsRequest]) (*connect.Response[ledgerpb.ListRecordsResponse], error) {
 	v, err := l.vault(ctx, r.Msg.Vault, readLog, nil)
 	if err != nil {
+		return nil, err
+	}
+	if err := reserve(ctx, pageMemory); err != nil {
 		return nil, err
 	}
 	w, q := v.View(), r.Msg
@@ -96,6 +98,14 @@ func (l *ledger) Follow(ctx context.Context, r *connect.Request[ledgerpb.FollowR
 		if _, err := l.vault(ctx, r.Msg.Vault, readLog, nil); err != nil {
 			return err
 		}
+		for reserve(ctx, int64(min(pageMemory, (w.Size()-out.First)*typicalRecord))) != nil { // a stream can wait
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if l.s.drained.Err() != nil {
+				return errEnding
+			}
+		}
 		if out.Records, err = records(w, out.First, maxPage); err != nil {
 			return err
 		}
@@ -105,12 +115,11 @@ func (l *ledger) Follow(ctx context.Context, r *connect.Request[ledgerpb.FollowR
 			return err
 		}
 		out.Proof = string(file)
-		size := int64(proto.Size(out))
-		if err := l.s.hold(callerOf(ctx), size); err != nil {
+		if err := settleMessage(ctx, out); err != nil {
 			return err
 		}
 		err = stream.Send(out)
-		l.s.charge(callerOf(ctx), -size)
+		downloadOf(ctx).release()
 		if err != nil {
 			return err
 		}

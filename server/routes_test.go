@@ -104,6 +104,17 @@ var entries = map[string]entry{
 	adminAPI + "RevokeGrant":    {right: manages, body: `{"vault":"VAULT","credential":"cert:dns:none"}`, gone: "not_found"},
 }
 
+// tusHeaders are the headers that a request to a route of uploads needs.
+func tusHeaders(route string) []string {
+	switch route {
+	case "POST /uploads/{vault}":
+		return []string{"Upload-Length", "9"}
+	case "PATCH /uploads/{vault}/{id}":
+		return []string{"Upload-Offset", "0", "Content-Type", "application/offset+octet-stream"}
+	}
+	return nil
+}
+
 // try sends the request of an entry, as somebody.
 func (r *running) try(t *testing.T, as, route, vault string, e entry) (end said) {
 	t.Helper()
@@ -122,10 +133,10 @@ func (r *running) try(t *testing.T, as, route, vault string, e entry) (end said)
 		path = strings.ReplaceAll(path, "UPLOAD", id)
 	}
 	method, _, _ := strings.Cut(route, " ")
-	headers := []string{"Authorization", "Bearer " + as, "Upload-Offset", "0", "Upload-Length", "9"}
+	headers := append(tusHeaders(route), "Authorization", "Bearer "+as)
 	a, text := r.do(t, method, path, strings.NewReader(body), headers...)
 	if strings.HasPrefix(route, "POST /uploads/") && a.StatusCode == http.StatusCreated {
-		r.do(t, "DELETE", a.Header.Get("Location"), nil, headers...)
+		r.do(t, "DELETE", a.Header.Get("Location"), nil, "Authorization", "Bearer "+as)
 	}
 	if a.StatusCode < 300 {
 		return said{}

@@ -20,6 +20,8 @@ import (
 	"graven"
 	"graven/cosign"
 	"graven/reads"
+	"graven/server/budget"
+	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
 
@@ -47,8 +49,9 @@ type Options struct {
 	Apart any
 	// Rate is how many requests a second each caller may send; 0: as many as he can.
 	Rate float64
-	// Memory bounds what all requests and their answers take at a time, in bytes, about. More
-	// are refused until there is room. One caller gets a quarter of it at most. Default: 1 GiB.
+	// Memory bounds what all requests in progress take, in bytes, about. More are refused until
+	// some have ended. Responses that clients have not read yet take another quarter of this
+	// amount. One caller gets a quarter of each at most. Default: 1 GiB.
 	Memory int64
 	// Origins are the web sites whose pages may talk to the server, such as
 	// https://app.example.com.
@@ -98,15 +101,15 @@ type Server struct {
 	callers callerTable // rate, memory and streams of each caller
 	sites   http.CrossOriginProtection
 
-	seen    sync.Map      // credential → name of a vault that grants it something
-	shut    sync.Map      // name of a vault that could not be opened → shut
-	limits  sync.Map      // caller who is known → *rate.Limiter
-	own     sync.Map      // the same → *atomic.Int64, his part of held
-	streams sync.Map      // the same → *atomic.Int64, his streams
-	held    atomic.Int64  // bytes of requests that are in memory
-	open    atomic.Int64  // streams
-	watch   atomic.Int64  // streams of the health service, which everybody may open
-	turns   chan struct{} // of reads that may take seconds
+	seen  sync.Map      // credential → name of a vault that grants it something
+	shut  sync.Map      // name of a vault that could not be opened → shut
+	held  atomic.Int64  // bytes of requests that are in memory
+	open  atomic.Int64  // streams
+	watch atomic.Int64  // streams of the health service, which everybody may open
+	turns chan struct{} // of reads that may take seconds
+
+	downloads    *budget.Pool[caller] // memory of responses
+	downloadWait time.Duration
 
 	ledgers  sync.Map // name of a vault → its *reads.Ledger
 	founding sync.Map // name of a vault → chan struct{}, with one place for who takes its ledger up
@@ -135,29 +138,52 @@ func New(store Store, o Options) (*Server, error) {
 	s.drained, s.setDrain = context.WithCancel(context.Background())
 	s.turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	s.metrics = newMetrics(s)
-	s.mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	s.mux.HandleFunc("GET /readyz", s.readyz)
-	s.mux.HandleFunc("GET /openapi.json", getOpenAPI)
-	s.mux.HandleFunc("OPTIONS /uploads/{vault}", s.optionsUpload)
-	s.mux.HandleFunc("OPTIONS /uploads/{vault}/{id}", s.optionsUpload)
+	s.downloads, s.downloadWait = newDownloads(o.Memory), downloadWait
+	for route, h := range s.openRoutes() {
+		s.mux.Handle(route, s.checked(rulesOf(strings.TrimSuffix(route, "{$}")), h))
+	}
 	if o.Console != nil {
-		s.mux.HandleFunc("GET /console", toConsole) // the mux would redirect to an absolute path
 		s.mux.Handle("/console/", o.Console)
-		s.mux.HandleFunc("GET /{$}", toConsole)
+		s.mux.Handle("/console", s.checked(rulesOf("GET /"), http.HandlerFunc(toConsole))) // the mux would redirect to an absolute path
 	}
 	for route, h := range s.routes() {
-		s.mux.Handle(route, s.counted(route, s.admit(h)))
+		s.mux.Handle(route, s.counted(route, s.admit(s.checked(rulesOf(route), h))))
 	}
-	with := connect.WithHandlerOptions(connect.WithReadMaxBytes(maxRequest+messageHead+1), connect.WithCompressMinBytes(minCompressed), languages, connect.WithInterceptors(&observer{s}))
-	path, api := ledgerpbconnect.NewLedgerServiceHandler(&ledger{s}, with)
-	s.mux.Handle(path, s.admit(api))
-	path, api = ledgerpbconnect.NewAdminServiceHandler(&administration{ledger{s}}, with)
-	s.mux.Handle(path, s.admit(api))
-	s.mux.Handle(healthPath, s.health())
+	with := connect.WithHandlerOptions(connect.WithReadMaxBytes(maxRequest+messageHead+1), connect.WithCompressMinBytes(minCompressed), languages,
+		connect.WithInterceptors(&observer{s}, connect.UnaryInterceptorFunc(metered)))
+	services := map[string]http.Handler{}
+	_, services[ledgerpbconnect.LedgerServiceName] = ledgerpbconnect.NewLedgerServiceHandler(&ledger{s}, with)
+	_, services[ledgerpbconnect.AdminServiceName] = ledgerpbconnect.NewAdminServiceHandler(&administration{ledger{s}}, with)
+	for service := range each(ledgerpb.File_server_ledgerpb_ledger_proto.Services()) {
+		for m := range each(service.Methods()) {
+			h := s.checked(typedRules(m), services[string(service.FullName())])
+			if m.Name() == "Commit" {
+				h = s.withUploadedBody(h)
+			}
+			s.mux.Handle(procedure(m), s.admit(h))
+		}
+	}
+	s.offerHealth()
+	s.offerReflection()
 	if o.Cosigning != nil {
 		s.witnessStatuses() // witnesses do not wait for a vault's first request
 	}
 	return s, nil
+}
+
+// openRoutes are the plain routes that require no credential.
+func (s *Server) openRoutes() map[string]http.HandlerFunc {
+	open := map[string]http.HandlerFunc{
+		"GET /livez":                    func(w http.ResponseWriter, r *http.Request) { send(w, r, plainUTF8, []byte("ok\n")) },
+		"GET /readyz":                   s.readyz,
+		"GET /openapi.json":             getOpenAPI,
+		"OPTIONS /uploads/{vault}":      s.optionsUpload,
+		"OPTIONS /uploads/{vault}/{id}": s.optionsUpload,
+	}
+	if s.opts.Console != nil {
+		open["GET /{$}"] = toConsole
+	}
+	return open
 }
 
 // toConsole redirects to the console. The location is relative, because a proxy may have added a path prefix.
@@ -203,20 +229,28 @@ func (s *Server) routes() map[string]http.HandlerFunc {
 	}
 }
 
+// exposed are the response headers that pages of other origins may read.
+const exposed = "Accept-Ranges, Content-Digest, Content-Range, ETag, Graven-Chunks, Graven-Error, Graven-Node, Graven-Position, Graven-Read, " +
+	"Graven-Read-Checkpoint, Graven-Seq, Graven-Upload, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Repr-Digest, Retry-After, " +
+	"Tus-Checksum-Algorithm, Tus-Extension, Tus-Resumable, Tus-Version, Upload-Expires, Upload-Length, Upload-Metadata, Upload-Offset"
+
 // lets tells a browser which pages may talk to the server. It reports whether that was all that
 // the browser asked.
 func (s *Server) lets(w http.ResponseWriter, r *http.Request) bool {
 	origin := r.Header.Get("Origin")
+	h := w.Header()
+	if len(s.opts.Origins) > 0 { // also without the header: a cache must not give that response to a page
+		vary(h, "Origin")
+	}
 	if origin == "" || !slices.Contains(s.opts.Origins, origin) {
 		return false
 	}
-	h := w.Header()
-	h.Add("Vary", "Origin")
 	h.Set("Access-Control-Allow-Origin", origin)
-	h.Set("Access-Control-Expose-Headers", "ETag, Graven-Node, Graven-Position, Graven-Read, Graven-Read-Checkpoint, Graven-Seq, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Retry-After, Tus-Extension, Tus-Resumable, Tus-Version, Upload-Length, Upload-Metadata, Upload-Offset")
+	h.Set("Access-Control-Expose-Headers", exposed)
 	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
 		return false
 	}
+	vary(h, "Access-Control-Request-Method", "Access-Control-Request-Headers")
 	h.Set("Access-Control-Allow-Methods", "DELETE, GET, HEAD, PATCH, POST, PUT")
 	h.Set("Access-Control-Allow-Headers", r.Header.Get("Access-Control-Request-Headers"))
 	h.Set("Access-Control-Max-Age", "7200")
@@ -229,6 +263,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.lets(w, r) {
 		return
 	}
+	w.Header().Set("Cache-Control", "no-store") // unless a route allows more
+	if s.opts.Gateway != "" {
+		vary(w.Header(), tenantHeader)
+	}
+	if r.Trailer == nil && r.ContentLength < 0 && r.ProtoMajor == 1 {
+		r.Trailer = http.Header{} // so that copies of the request see a trailer that was not announced
+	}
 	if strings.HasPrefix(r.URL.Path, "/uploads/") {
 		r = tusRequest(w, r)
 	}
@@ -238,7 +279,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(s.pause))
 	}
 	// A browser shows a client certificate by itself, whichever page has made it ask.
-	if origin := r.Header.Get("Origin"); !slices.Contains(s.opts.Origins, origin) && s.sites.Check(r) != nil {
+	// Over plain HTTP it sends no Sec-Fetch-Site, and a proxy may have rewritten Host. X-Requested-With
+	// then shows that the page is ours: another origin could send it only after a preflight.
+	ours := r.Header.Get("Sec-Fetch-Site") == "" && r.Header.Get("X-Requested-With") != ""
+	if origin := r.Header.Get("Origin"); !ours && !slices.Contains(s.opts.Origins, origin) && s.sites.Check(r) != nil {
 		refuseAs(w, r, fmt.Errorf("%w: web pages from origin %.255q may not call this server; see graven serve --allow-origin", graven.ErrDenied, origin))
 		return
 	}
@@ -251,7 +295,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if len(parts) == 2 && parts[0] == "log" || len(parts) == 3 && parts[0] == "sync" && parts[2] == "files" && !strings.HasSuffix(path, "/") {
 		// And this to the path with a slash behind it, without the prefix of a proxy.
-		fail(w, invalid("path %q: expected a slash and the name of a file after it", path))
+		fail(w, invalid("path %q: expected /log/VAULT/ or /sync/VAULT/files/ followed by a path", path))
 		return
 	}
 	if isStream(r) {
@@ -270,12 +314,12 @@ func isStream(r *http.Request) bool {
 // end by themselves. All else is still answered.
 func (s *Server) Drain() { s.setDrain() }
 
-func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	if err := s.problem(); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	fmt.Fprintln(w, "ok")
+	send(w, r, plainUTF8, []byte("ok\n"))
 }
 
 // await waits for a vault to have more than size records.

@@ -311,7 +311,7 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%s: %s, wanted %d: %s", request, a.Status, status, text)
 		}
 	}
-	for _, headers := range [][]string{{"If-Match", ""}, {"If-None-Match", ""}, {"If-None-Match", `"x"`}, {"If-Match", "*", "If-None-Match", "*"}, {"Content-Range", "bytes 0-1/2"}} {
+	for _, headers := range [][]string{{"If-Match", ""}, {"If-None-Match", ""}, {"If-None-Match", "x"}, {"If-Match", `*, "x"`}, {"Content-Range", "bytes 0-1/2"}} {
 		if a, text := r.do(t, "PUT", "/values/main/a", strings.NewReader("v"), headers...); a.StatusCode != 400 {
 			t.Errorf("%q: %s: %s", headers, a.Status, text)
 		}

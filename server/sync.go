@@ -9,11 +9,11 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
 
 	"graven"
 	"graven/proof"
 	"graven/reads"
+	"graven/server/conditional"
 )
 
 // Edge is a store elsewhere that may keep a mirror of one vault here.
@@ -79,6 +79,12 @@ func (s *Server) mirror(r *http.Request) (*graven.Mirror, error) {
 	if !ok || s.opts.Gateway != "" {
 		return nil, invalid("cluster nodes and tenants cannot hold mirrors: sync to a server that runs without --cluster and --tenants")
 	}
+	if asked := r.URL.Query().Get("vkey"); asked != "" && asked != e.VKey {
+		// The list decides. The key of the mirror's log now is one that the list has accepted.
+		if v, err := store.Vault(r.Context(), name); err != nil || v.VKeys()[0] != asked {
+			return nil, fmt.Errorf("%w: this server's list of edges has the key %s for the mirror %q, not %.200s; name that key or none", graven.ErrOtherKey, e.VKey, name, asked)
+		}
+	}
 	return store.Mirror(name, graven.SyncOptions{VKey: e.VKey}), nil
 }
 
@@ -87,14 +93,14 @@ func (s *Server) getPosition(w http.ResponseWriter, r *http.Request) {
 	var at graven.Position
 	m, err := s.mirror(r)
 	if err == nil {
+		s.uploads.deltas.abandon(r.PathValue("vault"))
 		at, err = m.Position(r.Context())
 	}
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	w.Header().Set("Cache-Control", "no-store")
-	fmt.Fprintln(w, at)
+	send(w, r, plainUTF8, fmt.Appendln(nil, at))
 }
 
 // postDelta applies one to a mirror.
@@ -103,7 +109,11 @@ func (s *Server) postDelta(w http.ResponseWriter, r *http.Request) {
 	m, err := s.mirror(r)
 	if err == nil {
 		// What came before the line broke is applied all the same.
-		report, err = m.ReadDelta(s.drained, r.Body)
+		report, err = s.readDelta(m, r)
+	}
+	if errors.Is(err, errMoreParts) {
+		w.WriteHeader(http.StatusAccepted)
+		return
 	}
 	if errors.Is(err, graven.ErrFork) || errors.Is(err, graven.ErrLost) { // the edge hears it, and may keep quiet
 		s.metrics.contradicted.WithLabelValues(report.Vault).Inc()
@@ -134,12 +144,11 @@ func (s *Server) whole(w http.ResponseWriter, r *http.Request, what string) (*gr
 	h.Set("Content-Type", "application/octet-stream")
 	h.Set("X-Content-Type-Options", "nosniff")
 	unbuffered(h)
-	h.Set("Cache-Control", "no-store")
 	return v, d.body.record(reads.Event{How: "Sync", Range: true, Query: what}, &reads.Items{})
 }
 
 // deltaMemory is what the making of a delta holds, about.
-const deltaMemory = 4 << 20
+const deltaMemory = 4<<20 + maxChunk
 
 // getDelta answers with what a mirror elsewhere lacks.
 func (s *Server) getDelta(w http.ResponseWriter, r *http.Request) {
@@ -148,10 +157,18 @@ func (s *Server) getDelta(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		v, err = s.whole(w, r, fmt.Sprintf("records and values from record %d on", at.Size))
 	}
+	var selected *selection
 	if err == nil {
-		err = bodyOf(r.Context()).keep(deltaMemory)
+		selected, err = selectFrom(r, conditional.State{}, 0)
 	}
-	out := &begun{Writer: w}
+	if err == nil && selected.status != 0 {
+		selected.respond(w, r, nil)
+		return
+	}
+	if err == nil {
+		err = reserve(r.Context(), deltaMemory)
+	}
+	out := &begun{Writer: w, head: r.Method == http.MethodHead}
 	if err == nil {
 		err = v.WriteDelta(s.drained, out, at)
 	}
@@ -168,10 +185,13 @@ func (s *Server) getDelta(w http.ResponseWriter, r *http.Request) {
 type begun struct {
 	io.Writer
 	written bool
+	head    bool // of a HEAD request: the delta is not needed once it has begun
 }
 
 func (b *begun) Write(p []byte) (int, error) {
-	b.written = true
+	if b.written = true; b.head {
+		return 0, http.ErrBodyNotAllowed
+	}
 	return b.Writer.Write(p)
 }
 
@@ -188,10 +208,17 @@ func (s *Server) getFile(w http.ResponseWriter, r *http.Request) {
 		names, err := v.LedgerFolder(name)
 		if err != nil {
 			fail(w, err)
+			return
 		}
+		var list []byte
 		for _, name := range names {
-			fmt.Fprintln(w, name)
+			list = fmt.Appendln(list, name)
 		}
+		if err := settle(r.Context(), int64(cap(list))); err != nil {
+			fail(w, err)
+			return
+		}
+		send(w, r, "application/octet-stream", list)
 		return
 	}
 	f, size, err := v.LedgerFile(name)
@@ -200,5 +227,10 @@ func (s *Server) getFile(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer f.Close()
-	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(f, 0, size))
+	selected, err := selectFrom(r, conditional.State{}, size) // no validator: the file may still grow
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	selected.respond(w, r, f)
 }

@@ -15,18 +15,16 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/server/conditional"
 )
 
 // asked finds what a request to /values/ is about, and who asks.
 func (s *Server) asked(r *http.Request, a action) (v *graven.Vault, key []byte, d *desk, err error) {
-	if d, err = s.desk(r.Context(), r.PathValue("vault")); err != nil {
-		return nil, nil, nil, err
-	}
 	if key, err = namedKey(r); err != nil {
 		return nil, nil, nil, err
 	}
-	if q := r.URL.Query(); a == write && r.URL.RawQuery != "" && (len(q) != 1 || !q.Has("key")) {
-		return nil, nil, nil, invalid("query %q: a write takes no query parameter except key, and cannot change the past", r.URL.RawQuery)
+	if d, err = s.desk(r.Context(), r.PathValue("vault")); err != nil {
+		return nil, nil, nil, err
 	}
 	v, err = d.vault(a, key)
 	return v, key, d, err
@@ -35,12 +33,9 @@ func (s *Server) asked(r *http.Request, a action) (v *graven.Vault, key []byte, 
 // namedKey returns the key that a request to /values/ names, in its path or as ?key=. A proxy may
 // decode and normalize a path, but it passes a query on unchanged.
 func namedKey(r *http.Request) ([]byte, error) {
-	q, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil {
-		return nil, invalid("query: %v", err)
-	}
+	q := r.URL.Query()
 	key := r.PathValue("key")
-	if len(q["key"]) > 1 || key != "" && q.Has("key") {
+	if key != "" && q.Has("key") {
 		return nil, invalid("the request names more than one key: put the key either in the path or in ?key=")
 	}
 	if key += q.Get("key"); key == "" {
@@ -52,18 +47,8 @@ func namedKey(r *http.Request) ([]byte, error) {
 // unbuffered tells a proxy such as nginx to pass each part of a response on at once.
 func unbuffered(h http.Header) { h.Set("X-Accel-Buffering", "no") }
 
-// asOf is the view that a request wants: ?seq=N or ?time=T, or now. What it does not know it
-// refuses: a slip of the pen must not give another version.
-func asOf(v *graven.Vault, query string) (*graven.View, error) {
-	q, err := url.ParseQuery(query)
-	if err != nil {
-		return nil, invalid("query: %v", err)
-	}
-	for name, values := range q {
-		if name != "seq" && name != "time" && name != "key" || len(values) > 1 {
-			return nil, invalid("query %q: expected seq or time, at most once", name)
-		}
-	}
+// asOf is the view that a request wants: ?seq=N or ?time=T, or now.
+func asOf(v *graven.Vault, q url.Values) (*graven.View, error) {
 	seq, at := q.Get("seq"), q.Get("time")
 	switch {
 	case seq != "" && at != "":
@@ -91,7 +76,7 @@ func (s *Server) getValue(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	view, err := asOf(v, r.URL.RawQuery)
+	view, err := asOf(v, r.URL.Query())
 	if err != nil {
 		fail(w, err)
 		return
@@ -101,44 +86,63 @@ func (s *Server) getValue(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	value, err := view.Value(e)
-	if err != nil {
+	state, err := stateOf(v, e)
+	if err != nil && r.Header["If-Unmodified-Since"] != nil { // otherwise a damaged record does not hide an intact value
 		fail(w, err)
 		return
 	}
 	w.Header().Set("Graven-Seq", fmt.Sprint(e.Seq))
-	serveValue(w, r, value, e.Type, e.Value, e.Size)
+	s.serveValue(w, r, e, state, func() (*graven.Value, error) { return v.View().Value(e) })
 }
 
-// serveValue answers with a value, or the ranges of it that are asked for.
-func serveValue(w http.ResponseWriter, r *http.Request, value io.ReaderAt, mediaType string, id record.ID, size uint64) {
-	// Damage in the middle of an answer can only cut it off. Who goes on from there is told why.
-	var from int64
-	if _, err := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &from); err == nil && from >= 0 && uint64(from) < size {
-		if _, err := value.ReadAt(make([]byte, 1), from); errors.Is(err, graven.ErrDamaged) {
-			fail(w, err)
-			return
+// serveValue answers with a value, or the ranges of it that are asked for. It may call open more than once.
+func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, e graven.Entry, state conditional.State, open func() (*graven.Value, error)) {
+	value := &valueReader{s: s, ctx: r.Context(), open: open, memory: int64(e.Size)}
+	defer value.close()
+	if e.Chunks != nil {
+		value.memory = min(value.memory, maxChunk)
+	}
+	selected, err := selectFrom(r, state, int64(e.Size))
+	if err == nil && selected.status == 0 && (r.Method == http.MethodGet || e.Chunks == nil) {
+		var first int64
+		if selected.ranges != nil {
+			first = selected.ranges[0].First
 		}
+		err = value.probe(r, first, selected.size)
 	}
-	h := w.Header()
-	h.Set("Content-Type", "application/octet-stream")
-	if mediaType != "" && !strings.ContainsFunc(mediaType, unicode.IsControl) {
-		h.Set("Content-Type", mediaType)
+	if err == nil {
+		err = bodyOf(r.Context()).showValue(r, e.Value, e.Size)
 	}
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Content-Security-Policy", "sandbox") // a value is not a page of this server
-	h.Set("ETag", etag(id))
-	unbuffered(h)
-	if err := bodyOf(r.Context()).showValue(r, id, size); err != nil {
+	if err != nil {
 		fail(w, err)
 		return
 	}
-	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(value, 0, int64(size)))
+	h := w.Header()
+	h.Set("Content-Type", "application/octet-stream")
+	if e.Type != "" && !strings.ContainsFunc(e.Type, unicode.IsControl) {
+		h.Set("Content-Type", e.Type)
+	}
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Content-Security-Policy", "sandbox") // a value is not a page of this server
+	unbuffered(h)
+	private(w, r, "no-cache")
+	selected.respond(w, r, value)
+}
+
+// opsMemory estimates what the ops of a record take in memory while they are parsed and encoded.
+func opsMemory(view *graven.View, seq uint64) int64 {
+	line, _ := view.Record(seq) // reading the ops reports what is wrong
+	if rec, err := record.Parse(line); err == nil {
+		if tx, ok := rec.Body.(*record.Tx); ok && tx.Wide != nil {
+			return int64(2*tx.Wide.Size + tx.Wide.Count*opMemory)
+		}
+	}
+	return 0
 }
 
 // opsOf finds the ops of the transaction that a request to /records/ is about. The caller may
 // see those with the numbers [from, to).
-func (s *Server) opsOf(r *http.Request, from, to uint64) (view *graven.View, seq uint64, ops []record.Op, err error) {
+func (s *Server) opsOf(r *http.Request, from, to uint64) (v *graven.Vault, seq uint64, ops []record.Op, err error) {
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, 0, nil, err
@@ -146,11 +150,13 @@ func (s *Server) opsOf(r *http.Request, from, to uint64) (view *graven.View, seq
 	if seq, err = strconv.ParseUint(r.PathValue("seq"), 10, 64); err != nil {
 		return nil, 0, nil, invalid("path %q: expected /records/VAULT/SEQ/OP, where SEQ and OP are numbers", r.URL.Path)
 	}
-	v, err := d.vault(read, nil)
-	if err != nil {
+	if v, err = d.vault(read, nil); err != nil {
 		return nil, 0, nil, err
 	}
-	view = v.View()
+	view := v.View()
+	if err := reserve(r.Context(), opsMemory(view, seq)); err != nil {
+		return nil, 0, nil, err
+	}
 	ops, err = view.Ops(seq)
 	grants := func(op record.Op) bool {
 		return op.Kind.WritesKey() && op.Space != record.SpaceUser && op.Space != record.SpaceSQL
@@ -158,7 +164,7 @@ func (s *Server) opsOf(r *http.Request, from, to uint64) (view *graven.View, seq
 	if n := uint64(len(ops)); err == nil && slices.ContainsFunc(ops[min(from, n):min(to, n)], grants) {
 		_, err = d.vault(manage, nil)
 	}
-	return view, seq, ops, err
+	return v, seq, ops, err
 }
 
 // getOps answers with the op lines of a transaction, as they are hashed: each with a line
@@ -171,7 +177,7 @@ func (s *Server) getOps(w http.ResponseWriter, r *http.Request) {
 		lines = append(lines, '\n')
 	}
 	if err == nil {
-		err = bodyOf(r.Context()).keep(cap(lines))
+		err = settle(r.Context(), int64(cap(lines)))
 	}
 	if err == nil {
 		err = bodyOf(r.Context()).showLines(r.URL.RequestURI(), lines)
@@ -180,8 +186,8 @@ func (s *Server) getOps(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	w.Header().Set("Content-Type", "application/jsonl")
-	_, _ = w.Write(lines) // who has gone reads nothing
+	private(w, r, "no-cache")
+	send(w, r, "application/jsonl", lines)
 }
 
 // getOp answers with the value of an op of a transaction.
@@ -191,7 +197,7 @@ func (s *Server) getOp(w http.ResponseWriter, r *http.Request) {
 		fail(w, invalid("path %q: expected /records/VAULT/SEQ/OP, where SEQ and OP are numbers", r.URL.Path))
 		return
 	}
-	view, seq, ops, err := s.opsOf(r, number, number+1)
+	v, seq, ops, err := s.opsOf(r, number, number+1)
 	if err == nil && number >= uint64(len(ops)) {
 		err = fmt.Errorf("op %d of record %d: %w: the record has %d ops", number, seq, graven.ErrNotFound, len(ops))
 	}
@@ -199,50 +205,32 @@ func (s *Server) getOp(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	op := &ops[number]
-	value, err := view.ValueOf(op)
+	op := ops[number] // a copy, so that the other ops do not stay in memory
+	downloadOf(r.Context()).release()
+	open := func() (*graven.Value, error) { return v.View().ValueOf(&op) }
+	state := conditional.State{ETag: etag(op.Value), OnlyChange: func() bool { return true }}
+	if state.Modified, err = timeOfRecord(v, seq); err == nil && !op.HasValue() {
+		_, err = open() // says why there is none
+	}
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	serveValue(w, r, value, op.Type, op.Value, op.Size)
+	s.serveValue(w, r, graven.Entry{Value: op.Value, Size: op.Size, Type: op.Type, Chunks: op.Chunks}, state, open)
 }
 
 func etag(id record.ID) string { return `"` + id.String() + `"` }
 
-// condition is what If-None-Match and If-Match demand of the key that a request writes.
-func condition(h http.Header) (*record.Cond, error) {
-	match, none := strings.Join(h["If-Match"], ","), strings.Join(h["If-None-Match"], ",")
-	switch {
-	case h["If-Match"] == nil && h["If-None-Match"] == nil:
-		return nil, nil
-	case h["If-Match"] == nil && none == "*":
-		return &record.Cond{Kind: record.Absent}, nil
-	case h["If-None-Match"] != nil:
-		return nil, invalid("expected either If-None-Match: * or If-Match, not both")
-	case match == "*":
-		return &record.Cond{Kind: record.Present}, nil
-	}
-	id, err := record.ParseID(strings.Trim(match, `"`))
-	if err != nil || etag(id) != match {
-		return nil, invalid("If-Match %q: expected * or the ETag of a value", match)
-	}
-	return &record.Cond{Kind: record.HasValue, Value: id}, nil
-}
-
 // putValue sets a key to the body of the request.
 func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
-	v, _, _, err := s.asked(r, write)
+	v, key, _, err := s.asked(r, write)
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	cond, err := condition(r.Header)
-	if err == nil && r.Header["Content-Range"] != nil {
-		err = invalid("Content-Range is not supported: send the entire value")
-	}
-	if e := r.Header.Get("Content-Encoding"); err == nil && e != "" && e != "identity" {
-		err = invalid("Content-Encoding %q is not supported: a value is stored as it is sent, without a record of its encoding", e)
+	guarded, err := s.guard(r)
+	if err == nil {
+		err = guarded.beforeBody(v, key)
 	}
 	if err != nil {
 		fail(w, err)
@@ -253,18 +241,18 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 		fail(w, cutOff(err))
 		return
 	}
-	v, key, d, err := s.asked(r, write) // again: what was granted may have ended while the body came
+	_, _, d, err := s.asked(r, write) // again: what was granted may have ended while the body came
 	if err != nil {
 		content.Discard()
 		fail(w, err)
 		return
 	}
-	tx := &graven.Tx{Actor: d.actor(), ID: r.Header.Get("Idempotency-Key")}
-	tx.Put(key, content, graven.PutOptions{Type: r.Header.Get("Content-Type"), If: cond})
-	receipt, err := s.commit(r.Context(), v, tx)
+	receipt, err := guarded.commit(d, key, func(tx *graven.Tx, cond *record.Cond) {
+		tx.Put(key, content, graven.PutOptions{Type: r.Header.Get("Content-Type"), If: cond})
+	})
 	if err != nil {
 		content.Discard() // does nothing if the transaction took it
-		fail(w, d.hush(err))
+		fail(w, err)
 		return
 	}
 	w.Header().Set("ETag", etag(content.ID()))
@@ -273,21 +261,19 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 
 // deleteValue ends the life of a key.
 func (s *Server) deleteValue(w http.ResponseWriter, r *http.Request) {
-	v, key, d, err := s.asked(r, write)
+	_, key, d, err := s.asked(r, write)
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	cond, err := condition(r.Header)
+	guarded, err := s.guard(r)
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	tx := &graven.Tx{Actor: d.actor(), ID: r.Header.Get("Idempotency-Key")}
-	tx.Delete(key, graven.DeleteOptions{If: cond})
-	receipt, err := s.commit(r.Context(), v, tx)
+	receipt, err := guarded.commit(d, key, func(tx *graven.Tx, cond *record.Cond) { tx.Delete(key, graven.DeleteOptions{If: cond}) })
 	if err != nil {
-		fail(w, d.hush(err))
+		fail(w, err)
 		return
 	}
 	s.answer(w, r, receipt)

@@ -18,6 +18,7 @@ import (
 // TestUnreadOps: the ops of a transaction are counted as long as nobody has read them.
 func TestUnreadOps(t *testing.T) {
 	r := start(t, server.Options{Memory: 64 << 20})
+	r.handler.SetDownloadWait(time.Millisecond)
 	tx := &graven.Tx{}
 	for i := range 20_000 {
 		tx.Put(fmt.Appendf(nil, "%0200d", i), graven.Bytes(nil), graven.PutOptions{})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 
 	"graven"
 	"graven/cosign"
-	"graven/proof"
 	"graven/record"
 )
 
@@ -94,8 +92,7 @@ func (s *Server) witnesses(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(s.witnessStatus(v)) // who has gone can ask again
+	sendJSON(w, r, s.witnessStatus(v))
 }
 
 func (s *Server) setWitnesses(r *http.Request, v *graven.Vault) error {
@@ -103,7 +100,7 @@ func (s *Server) setWitnesses(r *http.Request, v *graven.Vault) error {
 		return fmt.Errorf("%w: only the server's own token can change a vault's witnesses", graven.ErrDenied)
 	}
 	var change cosign.Change
-	body := json.NewDecoder(io.LimitReader(r.Body, 2*proof.MaxPolicy))
+	body := json.NewDecoder(r.Body) // see rules.prepareBody
 	body.DisallowUnknownFields()
 	if err := body.Decode(&change); err != nil {
 		return invalid("expected {policy, mirrors, wait_ms}: %v", err)

@@ -1,0 +1,56 @@
+package server
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"connectrpc.com/connect"
+	"connectrpc.com/grpcreflect"
+
+	"graven/server/ledgerpb/ledgerpbconnect"
+)
+
+// offerReflection registers both versions of gRPC server reflection. Like /openapi.json, they
+// describe the API and nothing in the store, so they require no credential.
+func (s *Server) offerReflection() {
+	reflector := grpcreflect.NewStaticReflector(
+		ledgerpbconnect.LedgerServiceName, ledgerpbconnect.AdminServiceName, healthService,
+		grpcreflect.ReflectV1ServiceName, grpcreflect.ReflectV1AlphaServiceName,
+	)
+	for _, version := range []func(*grpcreflect.Reflector, ...connect.HandlerOption) (string, http.Handler){grpcreflect.NewHandlerV1, grpcreflect.NewHandlerV1Alpha} {
+		path, handler := version(reflector, languages, connect.WithReadMaxBytes(maxHealth))
+		counted := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			release, err := s.enterWatch(bodyOf(r.Context()).who)
+			if err != nil {
+				refuseAs(w, r, err)
+				return
+			}
+			defer release()
+			handler.ServeHTTP(w, r)
+		})
+		route := &rules{name: "ServerReflectionInfo", typed: true, body: messages}
+		s.mux.Handle(path+route.name, s.public(route, maxAsk, wholeBody, counted))
+	}
+}
+
+// public serves a procedure that requires no credential. Its request may have limit bytes, and has
+// so many pauses to arrive.
+func (s *Server) public(route *rules, limit int64, pauses float64, next http.Handler) http.Handler {
+	next = s.checked(route, next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		b := s.newBody(w, r)
+		defer b.release()
+		b.limit, b.end = limit, time.Now().Add(time.Duration(pauses*float64(s.pause)))
+		if s.drained.Err() == nil { // a later request is told that the server is shutting down
+			defer context.AfterFunc(s.drained, func() {
+				if !b.whole.Load() {
+					b.cut(b.control.SetReadDeadline)
+				}
+			})()
+		}
+		r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, b))
+		r.Body, b.reader = b, &reader{ResponseWriter: w, b: b}
+		next.ServeHTTP(b.reader, r)
+	})
+}
