@@ -1,0 +1,279 @@
+package server_test
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"graven/server"
+	"graven/server/digest"
+	"graven/server/ledgerpb"
+)
+
+// sample is a valid request to one operation of the OpenAPI document.
+type sample struct {
+	name, method, path, body string
+	headers                  []string
+	operation                any
+}
+
+// samples returns a request for every operation, so that a new route is tested too.
+func samples(t *testing.T, r *running) (list []sample) {
+	t.Helper()
+	for path, operations := range openAPI(t, r)["paths"].(map[string]any) {
+		for method, operation := range operations.(map[string]any) {
+			s := sample{name: strings.ToUpper(method) + " " + path, method: strings.ToUpper(method), operation: operation}
+			s.path = strings.NewReplacer("{vault}", "main", "{id}", "none").Replace(path)
+			for route, e := range entries {
+				if route == path || strings.ReplaceAll(route, "...", "") == s.name {
+					s.body, s.headers = strings.ReplaceAll(e.body, "VAULT", "main"), tusHeaders(route)
+					if e.path != "" {
+						s.path = strings.NewReplacer("VAULT", "main", "UPLOAD", "none").Replace(e.path)
+					}
+				}
+			}
+			if strings.HasPrefix(path, "/grpc.") {
+				s.body = "{}"
+			}
+			if at(operation, "x-stream") != nil {
+				s.body, s.headers = frame(s.body), []string{"Content-Type", "application/connect+json"}
+			} else if strings.HasPrefix(path, "/gr") {
+				s.headers = []string{"Content-Type", "application/json"}
+			}
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+func frame(message string) string {
+	return string(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message)))) + message
+}
+
+// lists returns the documented parameters of a kind: "query" or "header".
+func (s sample) lists(in string) (names []string) {
+	parameters, _ := at(s.operation, "parameters").([]any)
+	for _, p := range parameters {
+		if at(p, "in") == in {
+			names = append(names, at(p, "name").(string))
+		}
+	}
+	return names
+}
+
+func (s sample) withQuery(query string) sample {
+	s.path, _, _ = strings.Cut(s.path, "?")
+	s.path += "?" + query
+	return s
+}
+
+// send calls the handler directly, as HTTP/2.
+func (s sample) send(t *testing.T, r *running, headers ...string) *httptest.ResponseRecorder {
+	q := httptest.NewRequestWithContext(t.Context(), s.method, s.path, strings.NewReader(s.body))
+	q.ProtoMajor = 2
+	q.Header.Set("Authorization", "Bearer "+token)
+	for pair := range slices.Chunk(slices.Concat(s.headers, headers), 2) {
+		q.Header.Add(pair[0], pair[1])
+	}
+	w := httptest.NewRecorder()
+	r.handler.ServeHTTP(w, q)
+	return w
+}
+
+// refused expects invalid_argument, with a message that contains says.
+func (s sample) refused(t *testing.T, r *running, says string, headers ...string) {
+	t.Helper()
+	w := s.send(t, r, headers...)
+	text := w.Body.String() + w.Header().Get("Grpc-Message") + w.Header().Get(http.TrailerPrefix+"Grpc-Message")
+	if !strings.Contains(text, "invalid") || !strings.Contains(strings.ToLower(text), strings.ToLower(says)) {
+		t.Errorf("%s %s %q: got %d %.200q, expected a refusal that names %q", s.method, s.path, headers, w.Code, text, says)
+	}
+}
+
+func TestNothingIsIgnored(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{SQL: enters, Console: http.NotFoundHandler()})
+	r.put(t, "p/a", "v")
+	before, all := r.vault.View().Size(), samples(t, r)
+	parameters := map[string]bool{"at": true}
+	headers := map[string]bool{"Graven-Unknown": true, "Graven-Tenant": true, "Graven-Credential": true, "Content-Range": true, "Grpc-Timeout": true, "X-HTTP-Method-Override": true}
+	for _, s := range all {
+		for _, name := range s.lists("query") {
+			parameters[name] = true
+		}
+		for _, name := range s.lists("header") {
+			headers[name] = true
+		}
+	}
+	for _, name := range []string{"Graven-Consistency", "Graven-Purpose", "Graven-Case"} { // sent with every request
+		delete(headers, name)
+	}
+	for _, s := range all {
+		for name := range parameters {
+			if !slices.Contains(s.lists("query"), name) {
+				s.withQuery(name+"=1").refused(t, r, name)
+				continue
+			}
+			s.withQuery(name+"=1&"+name+"=1").refused(t, r, name)
+			if name != "vkey" {
+				s.withQuery(name+"=").refused(t, r, name)
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(headers)) {
+			tus := strings.HasPrefix(s.path, "/uploads/") && (strings.HasPrefix(name, "Upload-") || strings.HasPrefix(name, "Tus-") || strings.HasPrefix(name, "X-"))
+			if !tus && !slices.Contains(s.lists("header"), name) && (s.method != "OPTIONS" || !strings.HasPrefix(name, "If-")) {
+				s.refused(t, r, name, name, "1")
+			}
+		}
+		s.refused(t, r, "Graven-Consistency", "Graven-Consistency", "eventual", "Graven-Consistency", "linearizable")
+		s.refused(t, r, "compressed", "Content-Encoding", "gzip")
+		other := sha256.Sum256([]byte("another body"))
+		s.refused(t, r, "digest", "Content-Digest", digest.SHA256(other))
+		s.refused(t, r, "digest", "Repr-Digest", "crc32c=:AAAAAA==:")
+		s.refused(t, r, "digest", "Content-MD5", "kAFQmDzST7DWlj99KOF/cg==")
+		if at(s.operation, "requestBody") == nil {
+			s.body = "x"
+			s.refused(t, r, "no request body")
+		}
+	}
+	if size := r.vault.View().Size(); size != before || len(all) < 50 {
+		t.Errorf("%d records, there were %d; %d operations", size, before, len(all))
+	}
+	for _, s := range all { // the right digest changes nothing
+		if at(s.operation, "x-stream") == nil {
+			if w := s.send(t, r, "Content-Digest", digest.SHA256(sha256.Sum256([]byte(s.body)))); strings.Contains(w.Body.String(), "igest:") {
+				t.Errorf("%s: %s", s.name, w.Body)
+			}
+		}
+	}
+}
+
+// TestDocumentedHeadersTakeEffect is the other half: a header that a route lists changes its response.
+func TestDocumentedHeadersTakeEffect(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{SQL: enters})
+	r.put(t, "p/a", "v")
+	for _, s := range samples(t, r) {
+		if slices.Contains(s.lists("header"), "Graven-After") {
+			if w := s.send(t, r, "Graven-After", "99999"); !strings.Contains(w.Body.String(), "Graven-After 99999") {
+				t.Errorf("%s with Graven-After: %d %.200s", s.name, w.Code, w.Body)
+			}
+		}
+		if s.method != "GET" {
+			continue
+		}
+		plain := s.send(t, r)
+		if policy := plain.Header().Get("Cache-Control"); policy != "no-store" && !strings.HasPrefix(policy, "private") {
+			t.Errorf("%s: a shared cache may store the response: %q", s.name, policy)
+		}
+		if plain.Code != http.StatusOK {
+			continue
+		}
+		for _, c := range []struct {
+			name, value string
+			status      int
+		}{{"If-Match", `"x"`, 412}, {"If-Match", "*", 200}, {"If-None-Match", "*", 304}, {"Range", "bytes=0-0", 206}} {
+			if c.name == "Range" && (plain.Body.Len() == 0 || !slices.Contains(s.lists("header"), c.name)) {
+				continue
+			}
+			if w := s.send(t, r, c.name, c.value); w.Code != c.status {
+				t.Errorf("%s with %s: %s: got %d, expected %d", s.name, c.name, c.value, w.Code, c.status)
+			}
+		}
+		s.method = "TRACE"
+		if w := s.send(t, r); w.Code != http.StatusMethodNotAllowed || !strings.Contains(w.Header().Get("Allow"), "HEAD") {
+			t.Errorf("TRACE %s: %d, Allow: %s", s.path, w.Code, w.Header().Get("Allow"))
+		}
+	}
+}
+
+func TestDigestTrailers(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{})
+	for _, client := range []*http.Client{http.DefaultClient, h2} {
+		for _, value := range []string{"small", strings.Repeat("x", 300<<10)} {
+			for meant, status := range map[string]int{value: 200, "other": 400} {
+				before := r.vault.View().Size()
+				q, _ := http.NewRequestWithContext(t.Context(), "PUT", r.URL+"/values/main/a", io.MultiReader(strings.NewReader(value)))
+				q.Header.Set("Authorization", "Bearer "+token)
+				q.Trailer = http.Header{"Content-Digest": {digest.SHA256(sha256.Sum256([]byte(meant)))}}
+				a, err := client.Do(q)
+				if err != nil {
+					t.Fatal(err)
+				}
+				_ = a.Body.Close()
+				if written := r.vault.View().Size() > before; a.StatusCode != status || written != (status == 200) {
+					t.Errorf("%s, %d bytes: %s, written: %v", a.Proto, len(value), a.Status, written)
+				}
+			}
+		}
+	}
+	a, _ := r.do(t, "POST", "/uploads/main", nil, "Upload-Length", "3")
+	part := sample{method: "PATCH", path: a.Header.Get("Location"), body: "abd", headers: tusHeaders("PATCH /uploads/{vault}/{id}")}
+	abc := digest.SHA256(sha256.Sum256([]byte("abc")))
+	part.refused(t, r, "digest", "Content-Digest", abc)
+	part.body = "abc" // still at offset 0
+	if w := part.send(t, r, "Content-Digest", abc); w.Code != http.StatusNoContent {
+		t.Errorf("the right part: %d %s", w.Code, w.Body)
+	}
+}
+
+func TestNoFieldIsIgnored(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{})
+	r.put(t, "a", "1")
+	commit := appending("x")
+	known, _ := proto.Marshal(commit)
+	commit.Ops[0].GetAppend().ProtoReflect().SetUnknown([]byte{15 << 3, 1})
+	unknown, _ := proto.Marshal(commit)
+	wrong := digest.SHA256(sha256.Sum256(nil))
+	sample{method: "POST", path: ledgerAPI + "Commit", body: string(unknown)}.refused(t, r, "field 15", "Content-Type", "application/proto")
+	for _, kind := range []string{"application/grpc", "application/grpc-web"} {
+		s := sample{method: "POST", path: ledgerAPI + "Commit", body: frame(string(known)), headers: []string{"Content-Type", kind}}
+		before := r.vault.View().Size()
+		s.send(t, r, "Content-Digest", wrong)
+		s.send(t, r, "Connect-Timeout-Ms", "9999")
+		s.body = frame(string(unknown))
+		if s.send(t, r); r.vault.View().Size() != before {
+			t.Errorf("%s: a request that must be refused was committed", kind)
+		}
+	}
+	for _, c := range [][4]string{
+		{"PUT", "/witnesses/main", `{"policy":"quorum none\n"} {}`, "one JSON object"},
+		{"PUT", "/witnesses/main", `{"policy":"a","Policy":"b"}`, "twice"},
+		{"POST", "/cluster/nodes", `{"name":"d","id":7}`, "id"},
+		{"PUT", "/cluster/nodes/d", `{"region":"eu"}`, "region"},
+		{"PUT", "/cluster/nodes/d", `{"id":0,"name":"e"}`, "renamed"},
+		{"GET", ledgerAPI + "ListVaults?encoding=json&message={}&vault=main", "", "vault"},
+	} {
+		sample{method: c[0], path: c[1], body: c[2]}.refused(t, r, c[3])
+	}
+	if _, heard := r.ask(t, token, ledgerAPI+"Get", `{"vault":"main","key":"a","knownSize":2}`); !strings.Contains(heard, "consistency") {
+		t.Errorf("knownSize without prove: %s", heard)
+	}
+	var receipt ledgerpb.CommitResponse
+	for range 2 {
+		_, text := r.do(t, "POST", ledgerAPI+"Commit", bytes.NewReader(known), "Content-Type", "application/proto", "Idempotency-Key", "once")
+		if err := proto.Unmarshal([]byte(text), &receipt); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !receipt.Replayed {
+		t.Error("Idempotency-Key has no effect on Commit")
+	}
+	for query, status := range map[string]int{"name[]=go_threads&name[]=go_info": 200, "name=go_info": 400} {
+		w := httptest.NewRecorder()
+		if r.handler.Metrics().ServeHTTP(w, httptest.NewRequest("GET", "/metrics?"+query, nil)); w.Code != status {
+			t.Errorf("/metrics?%s: %d", query, w.Code)
+		}
+	}
+}
