@@ -1,0 +1,5 @@
+package main
+
+import "testing"
+
+func TestDocsHTTP(t *testing.T) { docsPlay(t, "docs/http.md", 20) }
