@@ -1,4 +1,5 @@
 import { enterKey } from './lib/enter.js';
+import { fillFromFile, keyInFile } from './lib/keyfile.js';
 import { action, button, saveButton, start } from './lib/page.js';
 import { $, code, facts, fill, foreign, h, number, table } from './lib/show.js';
 import { forget, given, memory, witnesses } from './lib/trusted.js';
@@ -25,6 +26,7 @@ function show() {
 }
 
 start(() => {
+  $('vkey-file').onchange = action(() => fillFromFile($('vkey-file'), $('vkey'), keyInFile));
   $('form').onsubmit = action(() => {
     if (enterKey($('vkey').value)) $('form').reset();
     show();

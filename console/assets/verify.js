@@ -1,6 +1,7 @@
 // A proof file, verified without the server.
-import { ProofError, idOf, originOf, verify } from '../verifier/index.js';
+import { ProofError, idOf, originOf, verify } from '../verifier/saved.js';
 import { merklePath, statePath } from './lib/draw.js';
+import { fillFromFile, keyInFile, pastedKey } from './lib/keyfile.js';
 import { action, alarm, growing, isLie, latest, start } from './lib/page.js';
 import { $, code, facts, fill, foreign, h, number, pre, quiet, signatures, size } from './lib/show.js';
 import { evidence, given, memory, witnesses } from './lib/trusted.js';
@@ -47,7 +48,7 @@ async function oneHistory(checkpoint, { alarm: raised, checkpoint: known }) {
 }
 
 async function check(file, value) {
-  const typed = $('vkey').value.trim().split(/\s/)[0];
+  const typed = $('vkey').value.trim() && pastedKey($('vkey').value);
   const origin = originOf(file);
   const known = memory.known(origin);
   const vkey = typed || known?.vkey;
@@ -75,20 +76,35 @@ const show = latest(async () => {
   document.body.classList.remove('alarmed');
   fill($('alarm'));
   fill($('result'));
+  const name = $('file').files[0]?.name;
   try {
-    const file = await bytesOf($('file'), 128 << 20);
+    const file = (await bytesOf($('file'), 128 << 20)) ?? ($('pasted').value.trim() && $('pasted').value);
     if (file) fill($('result'), await check(file, await bytesOf($('document'), 256e6)));
   } catch (error) {
     if (!isLie(error)) throw error;
+    if (name && error.code === 'format') error.message = `${name}: ${error.message}`;
     alarm(error); // and the form stays, for the next file
   }
 });
 
+async function changed(input) {
+  if (input === $('file')) $('pasted').value = '';
+  if (input === $('vkey-file')) {
+    fill($('result'));
+    await fillFromFile(input, $('vkey'), keyInFile);
+  }
+  return show();
+}
+
 start(() => {
-  $('form').onsubmit = $('form').onchange = action(show);
+  $('form').onsubmit = action(show);
+  // A proof comes from the file or from the text area, whichever was used last.
+  $('pasted').oninput = () => ($('file').value = '');
+  $('form').onchange = action(({ target }) => changed(target));
   document.ondragover = (event) => event.preventDefault();
   document.ondrop = action(({ dataTransfer, target }) => {
-    (target === $('document') ? target : $('file')).files = dataTransfer.files;
-    return show();
+    const input = target === $('document') || target === $('vkey-file') ? target : $('file');
+    input.files = dataTransfer.files;
+    return changed(input);
   });
 });

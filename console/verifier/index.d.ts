@@ -1,5 +1,8 @@
 // Tree hashes are base64, ids "sha256:<hex>", times RFC 3339 with nine digits of fraction, spaces
 // two hex digits ("6b": users' keys). Keys never include their space.
+//
+// These functions accept only the exact bytes, as a server sends them. For files that people have saved,
+// pasted or mailed, import the same names from "graven-verifier/saved": see saved.d.ts.
 
 /** A string stands for its UTF-8. */
 export type Bytes = Uint8Array | string;
@@ -10,6 +13,8 @@ export class ProofError extends Error {
   code: "format" | "version" | "signature" | "origin" | "proof" | "subject" | "damaged" | "rollback" | "fork";
   /** On the error that raised it; also if the storage had no room for it. */
   alarm?: Alarm;
+  /** From "graven-verifier/saved": the line, from 1, at which the file was damaged in transit. */
+  line?: number;
 }
 
 export interface Signature {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -101,17 +102,29 @@ func TestAPI(t *testing.T) {
 	runNode(t, "api.js", logs...)
 }
 
-// TestSize measures all modules, one behind the other, in one stream of gzip -9.
+// TestSize measures modules, one behind the other, in one stream of gzip -9: all that index.js may
+// load, and those that only the optional entry point saved.js adds.
 func TestSize(t *testing.T) {
-	var packed bytes.Buffer
-	w := must(gzip.NewWriterLevel(&packed, gzip.BestCompression))
-	for _, name := range append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "*/*.js"))...) {
-		must(w.Write(must(Files.ReadFile(name))))
+	optional := []string{"damage.js", "saved.js"}
+	core := slices.DeleteFunc(append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "*/*.js"))...), func(name string) bool { return slices.Contains(optional, name) })
+	for limit, names := range map[int][]string{30_000: core, 7_500: optional} {
+		var packed bytes.Buffer
+		w := must(gzip.NewWriterLevel(&packed, gzip.BestCompression))
+		for _, name := range names {
+			must(w.Write(must(Files.ReadFile(name))))
+		}
+		if err := w.Close(); err != nil || packed.Len() > limit {
+			t.Errorf("wanted at most %d bytes: %v", limit, err)
+		}
+		t.Log(packed.Len(), "bytes")
 	}
-	if err := w.Close(); err != nil || packed.Len() > 30_000 {
-		t.Errorf("wanted at most %d bytes: %v", 30_000, err)
+	for _, name := range core {
+		for _, other := range optional {
+			if bytes.Contains(must(Files.ReadFile(name)), []byte("/"+other)) {
+				t.Errorf("%s imports %s, which is not counted in its size", name, other)
+			}
+		}
 	}
-	t.Log(packed.Len(), "bytes")
 }
 
 func TestThirdPartySums(t *testing.T) {

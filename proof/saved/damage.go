@@ -49,6 +49,7 @@ const (
 	textBefore      damage = "other text comes before the content"
 	textAfter       damage = "other text follows the content"
 	several         damage = "the file has more than one proof or checkpoint"
+	signingKey      damage = "this is a signing key, which must stay private"
 	malformed       damage = "the line does not follow the format"
 	boundary        damage = "the five hyphens around BEGIN or END were changed"
 	noBegin         damage = "the armored proof has no BEGIN line"
@@ -80,6 +81,8 @@ func (d damage) advice() string {
 		return "remove them"
 	case textBefore, textAfter:
 		return "remove that text"
+	case signingKey:
+		return "check the name of the file"
 	case several:
 		return "put each in a file of its own"
 	}

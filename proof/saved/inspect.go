@@ -87,6 +87,9 @@ func inspectStart(text []byte) (*lines, error) {
 	}
 	at := headerIndex(text)
 	if at < 0 {
+		if key := bytes.Index(text, []byte(signingKeyPrefix)); key >= 0 { // the parser's error would quote it
+			return nil, signingKey.at(lineAt(text, key))
+		}
 		return nil, nil
 	}
 	start := bytes.LastIndexByte(text[:at], '\n') + 1

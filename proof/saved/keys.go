@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime/quotedprintable"
 	"slices"
 	"strings"
 	"unicode"
@@ -124,6 +125,8 @@ func (l *lines) inspectKey(isKey func([]byte) bool) error {
 		return inJSON.at(l.number)
 	case cause != intact:
 		return cause.at(l.number)
+	case isKey(withoutQuotedPrintable(line)):
+		return quotedPrintable.at(l.number)
 	case isKey(bytes.Trim(line, "\"'`")):
 		return inQuotes.at(l.number)
 	case l.continues(isKey):
@@ -137,6 +140,12 @@ func (l *lines) inspectKey(isKey func([]byte) bool) error {
 		return truncated.at(l.number)
 	}
 	return nil
+}
+
+// withoutQuotedPrintable decodes as much of line as is quoted-printable.
+func withoutQuotedPrintable(line []byte) []byte {
+	decoded, _ := io.ReadAll(quotedprintable.NewReader(bytes.NewReader(line)))
+	return decoded
 }
 
 // hasKeyLength reports whether the base64 at the end of a key is as long as that of a complete key.

@@ -83,7 +83,8 @@ func ReadProof[T any](r io.Reader, verify func(file []byte) (T, error)) (T, erro
 		return none, firstOf(inspectProof(text), truncatedAtEnd(text))
 	}
 	result, err := verify(text)
-	if mayBeDamage(err) {
+	// Half of the word in the second line would pass for a claim of a newer version.
+	if mayBeDamage(err) || err != nil && bytes.Count(text, []byte("\n")) == 2 {
 		err = firstOf(inspectProof(text), locateInRows(text, err))
 	}
 	return result, err

@@ -2,7 +2,7 @@
 // each vault is, and which keys the viewer has brought himself.
 import { Memory } from '../../verifier/index.js';
 import { parseKey } from '../../verifier/note.js';
-import { fromBase64 } from './show.js';
+import { pastedKey } from './keyfile.js';
 
 export const memory = new Memory(localStorage);
 
@@ -31,15 +31,9 @@ export const evidence = ({ alarm, vkey, checkpoint }, file) => ({
 
 /** Takes a key from the viewer. */
 export function trust(text) {
-  const vkey = text.trim().split(/\s/)[0];
-  const [, name, encoded] = /^([^+]+)\+[0-9a-f]{8}\+([A-Za-z0-9+/]{44})$/.exec(vkey) ?? [];
-  if (!name) throw new Error('This is not an Ed25519 verifier key. Expected NAME+8 hex digits+44 characters, as in the first line that graven key prints.');
-  try {
-    parseKey(vkey); // a wrong one of a witness would make every proof fail
-  } catch (error) {
-    throw new Error(`The verifier key is invalid: ${error.message}. Copy the key again.`);
-  }
-  if (fromBase64(encoded)[0] === 4) {
+  const vkey = pastedKey(text); // a wrong one of a witness would make every proof fail
+  const { name, type } = parseKey(vkey);
+  if (type === 4) {
     witnesses.set(vkey, '');
     return;
   }

@@ -6,7 +6,7 @@ export async function* inputs() {
 }
 
 // Where `got` lacks something of `want`; nothing if it has all.
-function lack(got, want, path) {
+export function lack(got, want, path) {
   if (got instanceof Uint8Array) got = Buffer.from(got).toString("base64");
   if (!got || !want || typeof want !== "object") return (got ?? null) === want ? "" : `${path} is ${got}, wanted ${want}`;
   return Object.getOwnPropertyNames(want).map((name) => lack(got[name], want[name], `${path}.${name}`)).find(Boolean);
