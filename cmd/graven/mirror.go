@@ -45,12 +45,15 @@ func (a *app) mirrorCommand() *cobra.Command {
 			if err := refuseEmpty(cmd, "vaults"); err != nil {
 				return err
 			}
+			if list == "" && cmd.Flags().Changed("token-file") {
+				a.talk("note: --token-file has no effect without --vaults")
+			}
 			vaults, err := a.readVaults(list)
 			if err != nil {
 				return err
 			}
 			return a.watch(cmd.Context(), &o, func(host graven.Host, logs []proof.PolicyLog, keys graven.Options, logger *slog.Logger) (watcher, error) {
-				options := mirror.Options{Logs: logs, Name: o.name, Keys: keys, Logger: logger, Vaults: vaults}
+				options := mirror.Options{Logs: logs, Origins: o.origins, Name: o.name, Keys: keys, Logger: logger, Vaults: vaults}
 				if list == "" {
 					return mirror.Open(host, options)
 				}

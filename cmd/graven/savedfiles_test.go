@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/pem"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"graven/client"
 	"graven/cluster/mesh"
 	"graven/internal/savedtest"
+	"graven/proof"
 )
 
 // savedDesk runs commands in this process, on a store and on files in one directory.
@@ -118,7 +120,8 @@ func TestSavedFiles(t *testing.T) {
 	} {
 		d.check(c.kind, c.clean, d.command(c.line), savedtest.Reversible(), savedtest.Damaging())
 	}
-	d.check("witnesses", policy, d.command("witnesses set ./file --propose ./w.proposal"), savedtest.Reversible())
+	witness, _ := proof.GenerateKey("witness.example/w1", proof.TypeCosignEd25519, rand.Reader)
+	d.check("witnesses", "witness w1 "+witness.VKey+" https://witness.example/w1\nquorum w1\n", d.command("witnesses set ./file --propose ./w.proposal"), savedtest.Reversible())
 
 	forged := strings.Replace(d.load("a.proof"), `"size":4`, `"size":5`, 1)
 	for _, form := range slices.Concat(savedtest.Reversible(), savedtest.Damaging(), savedtest.Surrounding()) {
@@ -207,6 +210,18 @@ func TestArmoredProofs(t *testing.T) {
 		}
 	}
 }
+
+func TestWitnessesAsCSV(t *testing.T) {
+	if got, want := newSavedDesk(t).must("witnesses -o csv"), "name,url,mirror,size,time,failures,disputes,error\r\n"; got != want {
+		t.Errorf("got %q, expected %q", got, want)
+	}
+}
+
+func TestDocsProofsByHand(t *testing.T) { docsTest(t, "docs/proofs-by-hand.md") }
+
+func TestDocsLogWithJQ(t *testing.T) { docsTest(t, "docs/log-with-jq.md") }
+
+func TestDocsSavedFiles(t *testing.T) { docsPlay(t, "docs/saved-files.md", 8) }
 
 func TestSavedFilesAreNeverCutOff(t *testing.T) {
 	d := newSavedDesk(t)

@@ -113,21 +113,24 @@ func (a *app) verify(ctx context.Context, name string, o verifyOptions) error {
 	if err != nil {
 		return err
 	}
-	var rows []byte
+	var exact []byte // the proof, with the changes of its transport undone
 	r, err := readProof(ctx, a, name, func(file []byte) (*proof.Result, error) {
+		exact = file
 		v := t.verifier.AtLeast(o.minSize)
 		if !bytes.HasPrefix(file, []byte(proven.Magic)) {
 			return v.Verify(file)
 		}
-		rows = file
 		_, err := proven.Verify(v, file)
 		return nil, err
 	})
+	if err != nil && o.old != "" && a.showsForeignFork(ctx, exact, t.verifier, o.old) {
+		return twoHistories(fmt.Errorf("%s: %w: the log has shown two histories", o.old, proof.ErrProof))
+	}
 	if err != nil {
 		return err
 	}
 	if r == nil {
-		return a.verifyRows(name, rows, t, o)
+		return a.verifyRows(name, exact, t, o)
 	}
 	if subject != "" {
 		err = checkSubject(r, subject)
@@ -167,10 +170,28 @@ func (a *app) checkOld(ctx context.Context, r *proof.Result, v *proof.Verifier, 
 		return err
 	}
 	if err = inFile(name, r.CheckOld(old)); errors.Is(err, proof.ErrProof) {
-		// Stored audit reports tell readers and scripts to look for the first sentence.
-		return &advisedError{err, "The proof is sound, and the log has signed two histories. Keep both files: they are evidence for anyone who has the log's verifier key."}
+		return twoHistories(err)
 	}
 	return err
+}
+
+// showsForeignFork reports whether a consistency proof and the older checkpoint in a file contradict
+// each other. It is for logs of other programs, whose origins and extension lines a Verifier refuses.
+func (a *app) showsForeignFork(ctx context.Context, file []byte, v *proof.Verifier, name string) bool {
+	_, err := readCheckpoint(ctx, a, name, func(old []byte) (struct{}, error) {
+		for _, text := range v.LogKeys() {
+			if key, err := proof.ParseVKey(text); err == nil && proof.ShowsFork(file, old, key) {
+				return struct{}{}, nil
+			}
+		}
+		return struct{}{}, proof.ErrProof
+	})
+	return err == nil
+}
+
+func twoHistories(err error) error {
+	// Stored audit reports tell readers and scripts to look for the first sentence.
+	return &advisedError{err, "The proof is sound, and the log has signed two histories. Keep both files: they are evidence for anyone who has the log's verifier key."}
 }
 
 // verdict says what was proven.

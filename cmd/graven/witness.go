@@ -30,7 +30,7 @@ func (a *app) witnessCommand() *cobra.Command {
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.watch(cmd.Context(), &o, func(host graven.Host, logs []proof.PolicyLog, keys graven.Options, logger *slog.Logger) (watcher, error) {
-				return witness.Open(host, witness.Options{Logs: logs, Name: o.name, Keys: keys, Logger: logger})
+				return witness.Open(host, witness.Options{Logs: logs, Origins: o.origins, Name: o.name, Keys: keys, Logger: logger})
 			})
 		},
 	}

@@ -27,7 +27,8 @@ func (a *app) witnessesCommand() *cobra.Command {
 			"the quorum that each recent checkpoint reached, and any problem with a witness.\n\n" +
 			"Only graven serve requests cosignatures. To act as a witness for other logs, see graven witness. See\n" +
 			"docs/cosigning.md.",
-		Args: args(cobra.NoArgs),
+		Annotations: csvAnnotation(),
+		Args:        args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.conf.Server != "" {
 				return a.askWitnesses(cmd.Context(), http.MethodGet, nil)
@@ -123,6 +124,19 @@ func (a *app) askWitnesses(ctx context.Context, method string, body []byte) erro
 }
 
 func (a *app) showWitnesses(st cosign.Status) error {
+	if a.csv() {
+		l := a.listing("name", "url", "mirror", "size", "time", "failures", "disputes", "error")
+		for _, one := range st.Witnesses {
+			when := ""
+			if !one.Time.IsZero() {
+				when = formatTime(one.Time)
+			}
+			if err := l.row(one.Name, one.URL, one.Mirror, one.Size, when, one.Failures, one.Disputes, one.Error); err != nil {
+				return err
+			}
+		}
+		return l.end(nil)
+	}
 	return a.print(st, func(w io.Writer) {
 		line := func(name, format string, args ...any) {
 			fmt.Fprintf(w, "%-10s %s\n", name, oneLine(fmt.Sprintf(format, args...)))

@@ -82,7 +82,7 @@ func inspectPolicy(text []byte) error {
 		default:
 			// Only free text, a list of members or a URL can be wrapped without breaking a key.
 			continuable := hasPrefix(bytes.TrimLeft(previous.line, " \t"), "#", "group") || contains(l.line, "/")
-			if cause == intact && continuable && len(previous.line) >= 60 {
+			if cause == intact && continuable && len(previous.line) >= longLine {
 				return previous.brokenOff()
 			}
 		}

@@ -83,8 +83,8 @@ func ReadProof[T any](r io.Reader, verify func(file []byte) (T, error)) (T, erro
 		return none, firstOf(inspectProof(text), truncatedAtEnd(text))
 	}
 	result, err := verify(text)
-	// Half of the word in the second line would pass for a claim of a newer version.
-	if mayBeDamage(err) || err != nil && bytes.Count(text, []byte("\n")) == 2 {
+	// A damaged second line would pass for a claim of another kind, or of a newer version.
+	if mayBeDamage(err) || err != nil && (bytes.Count(text, []byte("\n")) == 2 || hasPrefix(text, keyHeader+"1\n\n")) {
 		err = firstOf(inspectProof(text), locateInRows(text, err))
 	}
 	return result, err
@@ -122,7 +122,7 @@ func ReadProposal(r io.Reader) (*proof.Proposal, error) {
 	}
 	text := textfile.Normalize(f.text)
 	p, err := proof.ParseProposal(text)
-	if errors.Is(err, proof.ErrUnknownVersion) {
+	if first, _, _ := bytes.Cut(text, []byte("\n")); errors.Is(err, proof.ErrUnknownVersion) && isHeader(first) {
 		return nil, err
 	}
 	// The parser does not look into the document or the signatures, and nobody should sign half a
