@@ -66,7 +66,7 @@ func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 		fail(w, fmt.Errorf("%w: SQL is not enabled on this server", graven.ErrNotFound))
 		return
 	}
-	body, err := readWhole(r, maxRequest, "request")
+	body, err := readWhole(r, maxRequest)
 	var answer any
 	if err == nil {
 		answer, err = s.opts.SQL(r.Context(), s.guest(r), body)
@@ -84,7 +84,6 @@ func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	r.Body = http.NoBody // the request need not stay in memory
 	defer handOver(r.Context(), cap(out))()
 	send(w, r, "application/json", append(out, '\n'))
 }

@@ -75,8 +75,10 @@ var routes = []route{
 	},
 	{
 		pattern: "POST /uploads/{vault}", does: "Starts a resumable upload (tus 1.0). Location is the URL of the upload. Its last path segment is the id to put in the upload field of an op.",
-		takes: []string{tus, "header Upload-Length: size of the value in bytes", "header Upload-Metadata: returned by HEAD", uploadChecksum,
-			"header Graven-Upload: request, if the upload is the body of a Commit that a proxy refuses as too large"},
+		takes: []string{
+			tus, "header Upload-Length: size of the value in bytes", "header Upload-Metadata: returned by HEAD", uploadChecksum,
+			"header Graven-Upload: request, if the upload is the body of a Commit that a proxy refuses as too large",
+		},
 		body: object{"application/offset+octet-stream": object{}}, use: piecewise, status: "201",
 	},
 	{pattern: "OPTIONS /uploads/{vault}", does: "Returns the version and extensions of tus that the server supports.", status: "204", open: true},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -44,10 +45,11 @@ func (route *rules) prepareBody(r *http.Request) error {
 	b, _ := r.Context().Value(bodyKey{}).(*body) // nil on a route that needs no credential
 	switch {
 	case route.body == smallJSON:
-		text, err := readWhole(r, maxSmallJSON, "request")
+		text, err := readWhole(r, maxSmallJSON)
 		if err != nil {
 			return err
 		}
+		r.Body = io.NopCloser(bytes.NewReader(text))
 		return route.checkFields(text, r.PathValue("name"))
 	case route.body == noBody || r.ContentLength == 0:
 		n := 0
@@ -63,30 +65,53 @@ func (route *rules) prepareBody(r *http.Request) error {
 	case route.body == messages && from.Declared():
 		return invalid("%s acts on each message before the stream ends, so it cannot check a digest of the body; remove the digest", route.name)
 	case route.body == piecewise && from.Declared():
-		_, err = readWhole(r, maxDigested, "body with a digest (send it in smaller parts)")
-		return err
+		return readAhead(r, maxDigested, "body with a digest (send it in smaller parts)")
 	case route.body == readToEnd && b != nil && b.limit > 0 && r.ContentLength > b.limit+messageHead:
 		return &graven.LimitError{Field: "request", Value: uint64(r.ContentLength), Limit: uint64(b.limit)}
+	case route.body == readToEnd && b != nil && b.limit > maxAsk && r.ContentLength < 0:
+		// connect doubles its buffer, and would take three times the limit to refuse an endless body.
+		return readAhead(r, b.limit+messageHead, "request")
 	}
 	return nil
 }
 
-// readWhole reads a body of at most limit bytes, counts it against the caller's memory, and leaves
-// a reader of the same bytes in r.Body.
-func readWhole(r *http.Request, limit int64, what string) ([]byte, error) {
+// readPieces reads a body of at most limit bytes, and counts it against the caller's memory. It
+// copies nothing, so a body that is too long costs no more than the limit.
+func readPieces(r *http.Request, limit int64, what string) (pieces net.Buffers, err error) {
 	if r.ContentLength > limit {
 		return nil, &graven.LimitError{Field: what, Value: uint64(r.ContentLength), Limit: uint64(limit)}
 	}
 	bodyOf(r.Context()).most = limit
-	text, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
-	if err != nil {
+	var free []byte
+	for total := int64(0); err == nil; {
+		if len(free) == 0 {
+			free = make([]byte, min(max(total, 512), 1<<20))
+			pieces = append(pieces, free[:0])
+		}
+		var n int
+		n, err = r.Body.Read(free)
+		last := &pieces[len(pieces)-1]
+		*last, free = (*last)[:len(*last)+n], free[n:]
+		if total += int64(n); total > limit {
+			return nil, &graven.LimitError{Field: what, Value: uint64(total), Limit: uint64(limit)}
+		}
+	}
+	if !errors.Is(err, io.EOF) {
 		return nil, cutOff(err)
 	}
-	if int64(len(text)) > limit {
-		return nil, &graven.LimitError{Field: what, Value: uint64(len(text)), Limit: uint64(limit)}
-	}
-	r.Body = io.NopCloser(bytes.NewReader(text))
-	return text, nil
+	return pieces, nil
+}
+
+// readAhead reads the entire body now, and leaves a reader of the same bytes in r.Body.
+func readAhead(r *http.Request, limit int64, what string) error {
+	pieces, err := readPieces(r, limit, what)
+	r.Body = io.NopCloser(&pieces)
+	return err
+}
+
+func readWhole(r *http.Request, limit int64) ([]byte, error) {
+	pieces, err := readPieces(r, limit, "request")
+	return bytes.Join(pieces, nil), err
 }
 
 // digested is a request body that ends with [graven.ErrInvalid] if a digest is wrong.
