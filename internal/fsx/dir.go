@@ -23,6 +23,7 @@ type Dir struct {
 // book is what all Dirs of one NewDir share.
 type book struct {
 	rules Rules
+	spare spare
 
 	making sync.Mutex // held while folders are made and synced
 
@@ -177,6 +178,9 @@ func (d Dir) Append(name string, create bool) (File, error) {
 	if err != nil && f != nil {
 		f.Close()
 		f = nil
+	}
+	if err == nil && d.book.rules.matches(Spared, name) {
+		f = sparedFile{f, &d.book.spare}
 	}
 	return f, err
 }

@@ -110,6 +110,7 @@ type Disk interface {
 	// follows a link in the last element and never waits.
 	Open(name string, mode Mode) (File, error)
 	// Link gives the file old a second name; fs.ErrExist if it is taken.
+	// ErrNoLinks if the file system cannot: see Linkless.
 	Link(old, new string) error
 	// Rename moves a file or folder. A file replaces a file; a folder is never
 	// replaced, even an empty one: fs.ErrExist.
@@ -149,7 +150,8 @@ type File interface {
 	Sync() error
 	// Reserve makes sure that writing [off, off+n) needs no more room on the
 	// disk, without changing the length. ErrNoSpace changes nothing. Where the
-	// system cannot do it, it does nothing.
+	// system cannot do it, it does nothing. On a copy-on-write file system it is
+	// not enough: see Dir.HoldSpare.
 	Reserve(off, n int64) error
 }
 

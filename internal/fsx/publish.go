@@ -83,7 +83,8 @@ func (d Dir) PublishAll(items []Item) (taken []string, err error) {
 
 // PublishLink gives a finished file, which the rules call a source, its
 // published name as well. It syncs the file, which costs nothing if that was
-// done. A name that is taken is fs.ErrExist and is left alone.
+// done. A name that is taken is fs.ErrExist and is left alone. On a disk without
+// hard links it publishes a copy.
 func (d Dir) PublishLink(from, to string) error {
 	from, err := d.allow(Source, from)
 	if err != nil {
@@ -101,6 +102,9 @@ func (d Dir) PublishLink(from, to string) error {
 		return err
 	}
 	if err := d.disk.Link(from, to); err != nil {
+		if errors.Is(err, ErrNoLinks) {
+			return d.publishCopy(from, to)
+		}
 		return err
 	}
 	return d.syncFolder(folder)
@@ -158,6 +162,11 @@ func (d Dir) place(name string, fill func(File) error) error {
 	if err == nil {
 		// Not a rename: that would replace a file that came meanwhile.
 		err = d.disk.Link(temp, name)
+	}
+	if errors.Is(err, ErrNoLinks) {
+		if err = d.publishByRename(temp, name, err); err == nil {
+			return nil
+		}
 	}
 	if err != nil {
 		_ = d.disk.Remove(temp) // best effort; the next Publish removes it too

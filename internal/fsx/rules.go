@@ -22,11 +22,13 @@ const (
 	Source
 	// Private is no change: new files and folders at such a path are for their owner only.
 	Private
+	// Spared is no change: appending to such a file may use the space of Dir.HoldSpare.
+	Spared
 )
 
 func (v Verb) String() string {
 	var s []string
-	for i, name := range [...]string{"append", "publish", "replace", "discard", "link from", "private"} {
+	for i, name := range [...]string{"append", "publish", "replace", "discard", "link from", "private", "spared"} {
 		if v&(1<<i) != 0 {
 			s = append(s, name)
 		}
@@ -53,13 +55,13 @@ type Rules []Rule
 func VaultRules() Rules {
 	return Rules{
 		// Truth.
-		{"log/log-*.jsonl", Append},
-		{"blocks/open/*.blk", Append | Source | Discard},
+		{"log/log-*.jsonl", Append | Spared},
+		{"blocks/open/*.blk", Append | Source | Discard | Spared},
 		{"blocks/open/new-*", Append | Source | Discard},
 		{"blocks/open/up-*", Publish | Source | Discard},
 		{"blocks/sealed/*/*.blk", Publish},
 		{"blocks/healed/*/*", Publish},
-		{"wal/wal-*", Append | Discard},
+		{"wal/wal-*", Append | Discard | Spared},
 		{"wal/*", Discard},
 		{"blocks/open/*", Discard},
 		// What goes with it.
@@ -88,6 +90,7 @@ func VaultRules() Rules {
 		{"state/**", Publish | Replace | Discard},
 		{"snapshots/**", Publish | Replace | Discard},
 		{"tmp/**", Discard},
+		{spareName, Append},
 		{"tmp/scratch/**", Publish}, // rooms on the side: index and state pages
 	}
 }

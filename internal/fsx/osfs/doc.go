@@ -14,6 +14,9 @@
 // openings in one process exclude each other too, and the kernel gives them
 // back when the process ends, however it ends.
 //
+// A disk also tells package fsx about two kinds of file system that need more care:
+// those without hard links (fsx.Linkless), and those that copy on write (fsx.CopyOnWriter).
+//
 //	disk, err := osfs.Open("/srv/graven")
 //	defer disk.Close()
 //	lock, err := disk.Lock("lock", "pid 123 on host a")

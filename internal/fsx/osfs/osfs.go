@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 
 	"graven/internal/fsx"
@@ -20,6 +21,8 @@ import (
 type Disk struct {
 	root  *os.Root
 	names Names
+
+	naming sync.Mutex // held by RenameNew and HasLinks, which take several steps
 }
 
 // Names changes what a folder holds. An [os.Root] does; so does a process that may do it for one
@@ -142,7 +145,7 @@ func (d *Disk) Link(old, new string) error {
 	switch {
 	case err != nil:
 	case info.Mode().IsRegular():
-		err = d.names.Link(old, new)
+		err = d.linkFailure(d.names.Link(old, new))
 	default:
 		err = fsx.ErrNotRegular
 	}
