@@ -199,7 +199,7 @@ func (t *backupDir) grow(ctx context.Context, f *planned, had backedUp, size int
 	if err == nil && w.other {
 		err = fmt.Errorf("%w: %s in the backup differs from the vault's file before offset %d", ErrConflict, f.name, keep)
 	}
-	if err == nil {
+	if err == nil && size > f.size { // only if needed: some FAT drivers cannot truncate
 		err = out.Truncate(f.size)
 	}
 	if err == nil {
@@ -270,6 +270,9 @@ func hashFirst(ctx context.Context, dir fsx.Dir, name string, size int64) (recor
 func (t *backupDir) finish(m *manifest) (notes []string, err error) {
 	if notes, err = t.keepKeys(m); err != nil {
 		return notes, err
+	}
+	if info, err := t.dir.Stat(logKey); err == nil && !info.Private {
+		notes = append(notes, "other users can read "+logKey+" in the backup; exFAT and FAT disks cannot restrict that, so encrypt the keys with graven key encrypt or back up without them")
 	}
 	if !m.equal(t.earlier) {
 		if err := t.dir.ReplaceFrom(manifestFile, m.write); err != nil {

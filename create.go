@@ -80,6 +80,9 @@ func (s *Store) Plant(f *Founding) error {
 	if err != nil {
 		return fmt.Errorf("initial records of the vault: %w", err)
 	}
+	if err := fitToSign(s.host.Disk); err != nil {
+		return ofVault(g.Name, err)
+	}
 	err = s.dir.PublishFolder(vaultsName+"/"+g.Name, func(d fsx.Disk) error {
 		return f.fill(fsx.NewDir(d, fsx.VaultRules()), g, at, head, &s.opts)
 	})

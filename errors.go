@@ -79,6 +79,10 @@ var (
 // ErrLocked: another process owns the store.
 var ErrLocked = fsx.ErrLocked
 
+// ErrNoLinks means that the file system has no hard links, as with exFAT and FAT. Such a
+// disk can hold backups and mirrors, but not a vault that signs.
+var ErrNoLinks = fsx.ErrNoLinks
+
 // OpError says which op of a transaction an error is about.
 type OpError struct {
 	// Op is its place among the transaction's ops, from 0. Conditions on what is only

@@ -172,6 +172,9 @@ func (v *Vault) openWriting() error {
 		return fmt.Errorf("%s: %w", cleanFile, fsx.ErrFolder) // before a group needs it
 	}
 	if !v.following {
+		if err := fitToSign(v.host.Disk); err != nil {
+			return err
+		}
 		if err := v.loadSigner(); err != nil {
 			return err
 		}

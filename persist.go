@@ -178,6 +178,10 @@ func (v *Vault) reserve(w *wal.Group, admits []record.Block, size int) error {
 			return refuse("blocks/sealed", err)
 		}
 	}
+	// Last, so that nothing above uses it up: with copy-on-write the reservations are not enough.
+	if err := v.dir.HoldSpare(int64(w.BodyLen())); err != nil {
+		return refuse("the write-ahead log", err)
+	}
 	// Only now that the WAL has a file: an open vault without one has lost it.
 	if err := v.markOpen(); err != nil {
 		return refuse("meta", err)

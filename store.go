@@ -212,6 +212,16 @@ func (s *Store) shareLock() error {
 	return nil
 }
 
+// fitToSign refuses to sign for a vault on a file system without hard links. Those are
+// the file systems without a journal and without permissions. A power cut can take back
+// what was synced, and the vault would then sign a second history.
+func fitToSign(disk fsx.Disk) error {
+	if fsx.HasLinks(disk, lockFile) {
+		return nil
+	}
+	return fmt.Errorf("%w: %w (exFAT, FAT and some network shares are like that), so it cannot be trusted with signing keys and new records; keep the store on a file system such as ext4, XFS or btrfs; this disk can hold backups and mirrors", ErrReadOnly, fsx.ErrNoLinks)
+}
+
 var vaultName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 
 // CheckName refuses what cannot be the name of a vault, with [ErrInvalid].

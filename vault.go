@@ -246,6 +246,7 @@ func (v *Vault) close() error {
 	defer v.snapping.Unlock()
 	var errs []error
 	if v.wal != nil {
+		_ = v.dir.DropSpare() // first, since closing needs disk space; the file holds no data
 		if v.writable() == nil {
 			errs = append(errs, v.closeClean())
 		}
