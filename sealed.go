@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/internal/fsx"
+	"graven/textfile"
 )
 
 // ErrPassphrase: the file of a signing key is encrypted, and no passphrase was given for it, or
@@ -24,15 +25,25 @@ func isSealed(file []byte) bool { return bytes.HasPrefix(file, []byte(sealedKey)
 // ReadKey returns the signing key in a file, which OpenKey decrypts if that is needed. The name is
 // for errors, such as [ErrPassphrase].
 func (o *Options) ReadKey(name string, file []byte) (skey string, err error) {
-	if isSealed(file) {
+	if file = keyFileText(file); isSealed(file) {
 		if o.OpenKey == nil {
 			return "", fmt.Errorf("%w: %s is encrypted, and no passphrase was given", ErrPassphrase, name)
 		}
 		if file, err = o.OpenKey(name, file); err != nil {
 			return "", fmt.Errorf("%w: %s: %w", ErrPassphrase, name, err)
 		}
+		file = keyFileText(file)
 	}
 	return strings.TrimSuffix(string(file), "\n"), nil
+}
+
+// keyFileText undoes what an editor or a password manager may have done to a key file, such as
+// CRLF line endings. Bytes that are not text are returned as they are, for the parser to refuse.
+func keyFileText(file []byte) []byte {
+	if text, err := textfile.Read(bytes.NewReader(file), 16<<10); err == nil {
+		return text
+	}
+	return file
 }
 
 // ReadKeys returns the signing keys in a folder, by the names of their files, which end with .skey.

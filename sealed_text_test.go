@@ -1,0 +1,12 @@
+package graven
+
+import "testing"
+
+func TestReadKeyAsSaved(t *testing.T) {
+	o := Options{OpenKey: func(string, []byte) ([]byte, error) { return []byte("KEY\r\n"), nil }}
+	for _, file := range []string{"KEY", "KEY\n", "KEY\r\n\r\n", "\ufeffKEY\n", "\xff\xfeK\x00E\x00Y\x00", "\ufeff" + sealedKey + "\r\n"} {
+		if got, err := o.ReadKey("log.skey", []byte(file)); got != "KEY" || err != nil {
+			t.Errorf("%q: got %q, %v", file, got, err)
+		}
+	}
+}
