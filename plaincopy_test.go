@@ -100,7 +100,7 @@ func writePlain(t testing.TB, d fsx.Disk, name string, data []byte, private bool
 	}
 }
 
-// documented is the order of docs/operations.md.
+// documented is the order of docs/backup.md.
 func (c *plainCopy) documented(keys bool) {
 	const main = "vaults/main/"
 	all := func(string) bool { return true }
@@ -246,7 +246,7 @@ func openCopy(t testing.TB, d fsx.Disk, roots map[uint64]merkle.Hash, least uint
 }
 
 // TestPlainCopyOfALiveVault copies a vault with plain reads while it is written, in
-// the order of docs/operations.md: the copy holds at least what was published when
+// the order of docs/backup.md: the copy holds at least what was published when
 // it was begun, check finds no damage in it, and nobody can write it; or it is refused.
 // It is refused only where a block was sealed in the short second part, which
 // limits as in life make rare.

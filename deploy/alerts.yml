@@ -4,7 +4,7 @@
 #     - job_name: graven
 #       static_configs: [{ targets: ["127.0.0.1:7411"] }]
 #
-# What to do is in docs/operations.md, under Watching.
+# What to do is in docs/troubleshooting.md.
 groups:
   - name: graven
     rules:
