@@ -70,8 +70,8 @@ func (t *backupDir) look() (err error) {
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
-		return fmt.Errorf("%w: it holds %q but no %s, so it is not a backup that can be updated", ErrNotEmpty, e.Name, manifestFile)
+	if name, found := firstForeign(entries); found {
+		return fmt.Errorf("%w: it holds %q but no %s, so it is not a backup that can be updated", ErrNotEmpty, name, manifestFile)
 	}
 	return nil
 }

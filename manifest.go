@@ -9,7 +9,6 @@ import (
 	"hash"
 	"io"
 	"io/fs"
-	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -377,7 +376,7 @@ func manifestIn(dir fsx.Dir) (*manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := readManifest(io.NewSectionReader(f, 0, math.MaxInt64))
+	m, err := readManifestToUpdate(f)
 	return m, errors.Join(err, f.Close())
 }
 

@@ -1,5 +1,12 @@
 package graven
 
+import (
+	"crypto/sha256"
+	"io"
+
+	"graven/record"
+)
+
 // A ProgressReporter is told how many bytes of a total are finished. Progress must return quickly.
 type ProgressReporter interface {
 	Progress(done, total int64)
@@ -28,4 +35,16 @@ func (m *repairMeter) begin(r *repairer, to ProgressReporter) {
 func (m *repairMeter) logPass() func(n int64) {
 	m.logLeft /= 2
 	return m.pass(m.logLeft, m.log).add
+}
+
+// hashSealed returns the SHA-256 of a sealed block of the vault, and counts its bytes as verified.
+func (r *repairer) hashSealed(name string, size int64) (record.ID, error) {
+	f, err := r.dir.Open(name)
+	if err != nil {
+		return record.ID{}, err
+	}
+	defer f.Close()
+	sum := sha256.New()
+	_, err = io.Copy(io.MultiWriter(sum, r.meter.pass(size, size)), io.NewSectionReader(f, 0, size))
+	return record.ID(sum.Sum(nil)), err
 }

@@ -42,7 +42,7 @@ func TestProgressHasATrueTotal(t *testing.T) {
 		s.group(put(fmt.Sprint("k", i), fmt.Sprint("value ", i)))
 	}
 	var large strings.Builder // stored in chunks, which a check reads twice
-	for i := range 3000 {
+	for i := range 6000 {
 		fmt.Fprintln(&large, i)
 	}
 	s.group(s.stage("large", large.String()))
@@ -54,6 +54,12 @@ func TestProgressHasATrueTotal(t *testing.T) {
 	defer store.Close()
 	info := store.Describe("main")
 	size := info.LogBytes + info.BlockBytes
+
+	repair := &progressLog{}
+	if _, err := store.Repair(ctx, "main", fsx.Under(mem.Clone(), mainVault), RepairOptions{Progress: repair}); err != nil {
+		t.Fatal(err)
+	}
+	repair.verify(t, "repair", size)
 
 	for name, o := range map[string]CheckOptions{"check": {}, "quick check": {Quick: true}, "rebuild": {Rebuild: true}} {
 		w, total := &progressLog{}, size

@@ -33,6 +33,8 @@ type RepairOptions struct {
 	// VKey is the log's verifier key. It is wanted where the vault has lost its checkpoint
 	// and what names its key; empty: the vault says it.
 	VKey string
+	// Progress is told how many bytes of log and blocks are verified. It may be nil.
+	Progress ProgressReporter
 }
 
 // RepairReport says what a repair did.
@@ -96,9 +98,11 @@ func (s *Store) Repair(ctx context.Context, name string, from fsx.Disk, o Repair
 		dir: fsx.NewDir(disk, fsx.RepairRules()), from: from, copy: fsx.NewDir(from, nil),
 		now: s.host.Now, report: &RepairReport{Vault: name}, ends: map[uint64]int64{},
 	}
+	r.meter.begin(r, o.Progress)
 	if err := r.run(); err != nil {
 		return r.report, markFull(ofVault(name, err))
 	}
+	r.meter.finish()
 	return r.report, nil
 }
 
@@ -145,6 +149,7 @@ type repairer struct {
 	copy   fsx.Dir // where sound bytes may be: on from
 	now    func() time.Time
 	report *RepairReport
+	meter  repairMeter
 
 	m          *manifest // of the copy, if it is a backup
 	genesis    *record.Genesis
@@ -189,6 +194,7 @@ func (r *repairer) run() error {
 	if err := r.checkpoint(l); err != nil {
 		return err
 	}
+	r.meter.reach(r.meter.log)
 	for _, rec := range l.sealed {
 		if err := r.ctx.Err(); err != nil {
 			return err
@@ -205,7 +211,7 @@ func (r *repairer) run() error {
 func (r *repairer) identify() error {
 	text, err := r.copy.ReadFile(manifestFile, maxManifest)
 	if err == nil {
-		if r.m, err = parseManifest(text); err != nil {
+		if r.m, err = readSavedManifest(bytes.NewReader(text)); err != nil {
 			return err
 		}
 		r.copy = fsx.NewDir(listed{r.from, r.m}, nil)

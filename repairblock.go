@@ -47,7 +47,7 @@ func (r *repairer) sealedFrom(rec record.Block, other func(io.Writer) error) err
 	case uint64(info.Size) != rec.Size:
 		what = fmt.Sprintf("the file has %d bytes, but its record says %d", info.Size, rec.Size)
 	default:
-		got, err := hashOf(r.dir, name, info.Size)
+		got, err := r.hashSealed(name, info.Size)
 		if err == nil && got == rec.ID {
 			return nil
 		}

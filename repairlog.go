@@ -43,6 +43,7 @@ func (r *repairer) log() (*wholeLog, error) {
 
 func (r *repairer) reader(limit uint64, open func(uint64) (io.ReadCloser, error)) *logReader {
 	l := newLogReader(r.ctx, r.genesis, limit, open)
+	l.read = r.meter.logPass()
 	l.over = true // replacePart takes them away
 	return l
 }

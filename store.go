@@ -78,10 +78,10 @@ func (s *Store) vacant(ctx context.Context) error {
 	}
 	for _, e := range entries {
 		switch e.Name {
-		case lockFile, vaultsName, clusterName, spoolsName, "lost+found": // the last is there if the store has a file system of its own
+		case lockFile, vaultsName, clusterName, spoolsName:
 			continue
 		}
-		if !strings.HasPrefix(e.Name, ".") {
+		if !isDriveEntry(e.Name) {
 			return fmt.Errorf("%w: it holds %q", ErrNotEmpty, e.Name)
 		}
 	}

@@ -110,6 +110,7 @@ func (a *app) repairStore(ctx context.Context, s *graven.Store, from string, o g
 	results := &outcomes{a: a, several: len(names) > 1}
 	p := a.newVaultsProgress("verified", names, func(name string) int64 { return c.info[name].LogBytes + c.info[name].BlockBytes })
 	defer p.end()
+	o.Progress = p
 	for _, name := range names {
 		p.begin(name)
 		r, err := a.repairFrom(ctx, s, name, copies[name], o)

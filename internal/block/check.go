@@ -15,13 +15,7 @@ import (
 // CheckSealed verifies the sealed block that a record names, whether it is
 // loaded or not. See Verify. A missing file is reported as well.
 func (s *Store) CheckSealed(rec record.Block, report func(*Damage)) {
-	name := sealedName(rec.ID)
-	f, size, ok := s.openToCheck(name, report)
-	if !ok {
-		return
-	}
-	defer f.Close()
-	Verify(s.files.path(name), f, size, s.headerOf(rec), rec, report)
+	s.CheckSealedThrough(rec, func(r io.ReaderAt) io.ReaderAt { return r }, report)
 }
 
 // CheckOpen verifies the first count frames of an open block, header and
