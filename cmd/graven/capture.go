@@ -247,9 +247,11 @@ func (r *runRecord) code() int {
 
 // json says something to the person as JSON: standard output is the command's.
 func (c *capture) json(v any) error {
-	e := json.NewEncoder(c.a.err)
-	e.SetEscapeHTML(false)
-	return e.Encode(v)
+	line, err := marshalJSON(v)
+	if err == nil {
+		_, err = c.a.err.Write(append(line, '\n'))
+	}
+	return err
 }
 
 // inJSON writes words that are not UTF-8 as keys are written that are not: JSON

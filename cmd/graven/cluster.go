@@ -25,8 +25,9 @@ import (
 
 func (a *app) clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "cluster [status | members | new | add | address | remove | transfer | move-vault | residency | policy | recover]",
-		Short: "Replicate vaults across several machines",
+		Annotations: csvAnnotation(),
+		Use:         "cluster [status | members | new | add | address | remove | transfer | move-vault | residency | policy | recover]",
+		Short:       "Replicate vaults across several machines",
 		Long: "Replicate vaults across several machines, so that any one of them can fail. See docs/cluster.md.\n\n" +
 			"graven cluster new creates a ticket for each initial node: a directory with the node's identity and\n" +
 			"the addresses of the other nodes. graven serve --cluster TICKET runs a node. graven cluster recover\n" +
@@ -40,11 +41,13 @@ func (a *app) clusterCommand() *cobra.Command {
 	}
 	cmd.AddCommand(
 		&cobra.Command{
-			Use: "status", Short: "Show the cluster's status, as seen by the --server node", Args: args(cobra.NoArgs),
+			Annotations: csvAnnotation(),
+			Use:         "status", Short: "Show the cluster's status, as seen by the --server node", Args: args(cobra.NoArgs),
 			RunE: func(cmd *cobra.Command, _ []string) error { return a.clusterStatus(cmd.Context()) },
 		},
 		&cobra.Command{
-			Use: "members", Short: "List the nodes", Args: args(cobra.NoArgs),
+			Annotations: csvAnnotation(),
+			Use:         "members", Short: "List the nodes", Args: args(cobra.NoArgs),
 			RunE: func(cmd *cobra.Command, _ []string) error { return a.clusterMembers(cmd.Context()) },
 		},
 		a.clusterNewCommand(), a.clusterAddCommand(), a.clusterAddressCommand(), a.clusterRecoverCommand(), a.clusterPolicyCommand(),
@@ -84,7 +87,8 @@ func (a *app) clusterCommand() *cobra.Command {
 			},
 		},
 		&cobra.Command{
-			Use: "residency VAULT", Short: "Show which nodes hold a replica of a vault", Args: args(cobra.ExactArgs(1)),
+			Annotations: csvAnnotation(),
+			Use:         "residency VAULT", Short: "Show which nodes hold a replica of a vault", Args: args(cobra.ExactArgs(1)),
 			RunE: func(cmd *cobra.Command, argv []string) error { return a.residency(cmd.Context(), argv[0]) },
 		},
 	)

@@ -22,9 +22,9 @@ const maxDiffText = 4 << 20
 
 func (a *app) diffCommand() *cobra.Command {
 	var from, to, table string
-	var values, text bool
+	var values, text, withSQL bool
 	cmd := &cobra.Command{
-		Use:   "diff [PREFIX | --table NAME] --from AT [--to AT] [--values] [--text]",
+		Use:   "diff [PREFIX | --table NAME] --from AT [--to AT] [--values] [--text] [--sql]",
 		Short: "List the keys and SQL rows that changed between two points in time",
 		Long: "List the keys that begin with PREFIX and differ between two points in time, one per line:\n\n" +
 			"  +  the key was added\n" +
@@ -33,7 +33,7 @@ func (a *app) diffCommand() *cobra.Command {
 			"--to defaults to now. --values also prints the ids of the old and new values. A key that was\n" +
 			"rewritten with the same bytes does not count as changed.\n\n" +
 			"Without PREFIX, the changes made in SQL follow the keys, with their table and primary key. --table\n" +
-			"lists only the changes to one table.\n\n" +
+			"lists only the changes to one table. With -o json, they are included only with --sql or --table.\n\n" +
 			"--text adds a unified diff of each value, row or table definition. Invisible characters are shown as\n" +
 			"escapes. Binary values and values over 4 MiB are named but not compared.",
 		Example: "  graven diff rules/ --from 2026-01-01 --to 2026-07-01\n  graven diff --from 2h --text\n" +
@@ -49,6 +49,8 @@ func (a *app) diffCommand() *cobra.Command {
 				return usage("--from AT is missing: give the earlier point in time to compare")
 			case cmd.Flags().Changed("table") && table == "":
 				return usage("--table is empty: give it a value or leave it out")
+			case withSQL && len(prefix) > 0:
+				return usage("PREFIX selects keys only: leave it out to use --sql")
 			case table != "" && len(argv) > 0:
 				return usage("PREFIX selects keys and --table selects SQL rows: use only one of them")
 			}
@@ -57,6 +59,8 @@ func (a *app) diffCommand() *cobra.Command {
 				columns = append(columns, "diff")
 			}
 			p := &diffPrinter{out: a.listing(columns...), values: values, text: text}
+			// Programs read every JSON line of a plain diff as a key that they can get.
+			p.omitSQL = a.json() && !withSQL && table == ""
 			return p.out.end(a.withView(cmd.Context(), to, func(after view) error {
 				before, err := viewAt(after, from, a.now)
 				if errors.Is(err, graven.ErrFuture) && to != "" {
@@ -77,6 +81,7 @@ func (a *app) diffCommand() *cobra.Command {
 	cmd.Flags().StringVar(&table, "table", "", "compare only the SQL table with this name")
 	cmd.Flags().BoolVar(&values, "values", false, "also show the ids of the old and new values")
 	cmd.Flags().BoolVar(&text, "text", false, "also show how each value changed, as a unified diff")
+	cmd.Flags().BoolVar(&withSQL, "sql", false, "include the changes made in SQL in JSON output too")
 	return cmd
 }
 
@@ -84,6 +89,7 @@ func (a *app) diffCommand() *cobra.Command {
 type diffPrinter struct {
 	out          *listing
 	values, text bool
+	omitSQL      bool // say that there are changes made in SQL, instead of printing them
 }
 
 // difference is one changed key, row or definition.
@@ -125,6 +131,10 @@ func (p *diffPrinter) tables(ctx context.Context, before, after view, table stri
 		}
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
+		}
+		if p.omitSQL {
+			p.out.a.talk("note: SQL tables changed too; add --sql to include them in JSON")
+			return nil
 		}
 		change := sqlItem(&c)
 		d := difference{key: storedKey(&c), old: c.Before, now: c.After, item: map[string]any{"sql": change}}

@@ -93,7 +93,10 @@ hidden  `)
 	wantText(t, s.ask("diff", "--from", again, "--table", "Lines"), "- SQL TABLE \"Lines\"\n- SQL \"Lines\" (o=-7, item='it''s a b')\n")
 	wantParts(t, s.ask("diff", "--from", again), "~ SQL TABLE orders TO sales\n+ SQL sales (id=100)\n")
 	wantParts(t, s.ask("diff", "--from", inserted, "--to", updated, "--text"), " id = 7\n-price = 1.00\n-note = 'x'\n+price = 5.00\n+note = 'y\\n'\n")
-	wantParts(t, s.ask("diff", "--from", "0", "--to", inserted, "-o", "json"), `"sql":{"action":"create","object":"table","table":"orders"}`)
+	if got := s.ask("diff", "--from", "0", "-o", "json"); strings.Contains(got, `"sql":`) {
+		t.Errorf("JSON without --sql has changes made in SQL:\n%s", got)
+	}
+	wantParts(t, s.ask("diff", "--from", "0", "--to", inserted, "-o", "json", "--sql"), `"sql":{"action":"create","object":"table","table":"orders"}`)
 	wantText(t, s.ask("diff", "some/prefix", "--from", "0"), "")
 }
 

@@ -95,6 +95,8 @@ func TestInputForms(t *testing.T) {
 		{onStdin("sql"), "-- one line feed\nSELECT 'ü' || length('a\nb');\n", exitOK, "ü3"},
 		{onStdin("sql"), "SELECT 'ü';\n\nSELECT FROM FROM;\n", exitUsage, "line 3: "},
 		{onStdin("sql"), "SELECT 1; -- SELECT * FROM gone\n/* ; */ ;\nSELECT * FROM gone;\n", exitOther, "line 3: "},
+		{func(text string) (int, string, string) { return s.run(strings.NewReader(text), "sql", "-o", "json") }, "SELECT 1 AS a, 2 AS a;\n", exitOK, `{"a":"2","a_1":"1"}`},
+		{func(text string) (int, string, string) { return s.run(strings.NewReader(text), "sql", "-o", "csv") }, "SELECT '=1' AS a;\n", exitOK, "'=1"},
 		{withSettings, "# für Skripte\noutput = \"json\"\n", exitOK, `{"key":"a"`},
 		{withSettings, "\nactor = \"clerk\"\noutput = json\n", exitUsage, "line 3: "},
 	} {

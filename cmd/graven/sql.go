@@ -32,7 +32,8 @@ func (a *app) sqlCommand() *cobra.Command {
 		Example: "  graven sql 'CREATE TABLE orders (id int PRIMARY KEY, name text)'\n" +
 			"  graven sql \"SELECT * FROM orders AS OF SYSTEM TIME '2026-11-21'\"\n" +
 			"  graven sql \"SELECT graven_prove('SELECT * FROM orders WHERE id < 10')\" > rows.proof",
-		Args: argsWithHint(cobra.MaximumNArgs(1), "Put the statement in quotes, for example: graven sql 'SELECT 1'"),
+		Annotations: csvAnnotation(),
+		Args:        argsWithHint(cobra.MaximumNArgs(1), "Put the statement in quotes, for example: graven sql 'SELECT 1'"),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			text := strings.Join(argv, "")
 			if len(argv) == 0 && isTerminal(a.in) {
@@ -184,7 +185,11 @@ func (a *app) oneStatement(ctx context.Context, s sqlSession, st sql.Statement) 
 		a.talk("%s", tag)
 		return nil
 	}
+	if a.csv() {
+		return a.printRowsCSV(names, rows)
+	}
 	if a.json() {
+		names = distinctNames(names)
 		for _, row := range rows {
 			one := map[string]any{}
 			for i, name := range names {
@@ -198,9 +203,25 @@ func (a *app) oneStatement(ctx context.Context, s sqlSession, st sql.Statement) 
 	}
 	return a.print(nil, func(w io.Writer) {
 		if len(rows) == 1 && len(names) == 1 && rows[0][0] != nil && strings.Contains(*rows[0][0], "\n") {
-			fmt.Fprint(w, *rows[0][0])
+			text := *rows[0][0]
+			if reachesTerminal(a.out) {
+				text = escapeText(text, "\t\n")
+			}
+			fmt.Fprint(w, text)
 			return
 		}
 		printRows(w, names, rows)
 	})
+}
+
+// distinctNames renames columns that would overwrite each other in a JSON object. The last one
+// keeps the name, and earlier ones get their column number: id_1, id.
+func distinctNames(names []string) []string {
+	out := slices.Clone(names)
+	for i := range out {
+		for slices.Contains(out[i+1:], out[i]) || slices.Contains(out[:i], out[i]) {
+			out[i] += fmt.Sprint("_", i+1)
+		}
+	}
+	return out
 }
