@@ -176,6 +176,8 @@ func (route *rules) takes(header string, r *http.Request) bool {
 	switch header {
 	case consistencyHeader, purposeHeader, caseHeader: // settings of a session, which clients send with every request
 		return true
+	case idempotencyHeader: // a read can be repeated safely, and some clients send a key with every request
+		return r.Method == http.MethodGet || r.Method == http.MethodHead || slices.Contains(route.headers, header)
 	case "Grpc-Timeout", "Grpc-Encoding":
 		return route.typed && grpc
 	case "Connect-Timeout-Ms":

@@ -86,6 +86,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name, _, more := strings.Cut(name, "/")
 	if named := r.Header.Get(TenantHeader); named != "" && !ok {
 		name, ok, more = named, true, true
+	} else if named != "" && named != name {
+		http.Error(w, fmt.Sprintf("the header %s names %.100q, but the path names %.100q", TenantHeader, named, name), http.StatusBadRequest)
+		return
 	}
 	switch {
 	case r.URL.Path == "/livez": // of this process; a tenant has its own
@@ -207,6 +210,7 @@ func (g *Gateway) route(name string) *route {
 			r.Out.URL.RawPath = strings.TrimPrefix(r.Out.URL.RawPath, prefix)
 			r.Out.URL.RawQuery = r.In.URL.RawQuery // ReverseProxy drops malformed parameters; the worker refuses them
 			r.Out.Host = r.In.Host
+			r.Out.Trailer = r.In.Trailer // the same map, which gets its values when the body ends
 			// The worker trusts only the last address, which is that of the gateway's peer.
 			r.Out.Header["X-Forwarded-For"] = r.In.Header["X-Forwarded-For"]
 			r.SetXForwarded()
