@@ -53,15 +53,16 @@ var floors = map[string][]string{
 		"graven/internal/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal",
 		"graven/internal/statestore", "graven/internal/tilestore", "graven/internal/wal",
 		"graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
+		"graven/textfile",
 	},
 	// The wings stand on the hall, not on each other.
-	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog"},
+	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile"},
 	"graven/server/ledgerpb":                 {},
 	"graven/server/ledgerpb/ledgerpbconnect": {"graven/server/ledgerpb"},
 	// The cluster stands on rooms of its own, which know nothing of vaults.
 	"graven/cluster":        {"graven", "graven/cluster/groups", "graven/cluster/mesh", "graven/internal/block", "graven/internal/fsx", "graven/internal/wal", "graven/proof", "graven/record"},
 	"graven/cluster/groups": {"graven/internal/fsx", "graven/internal/wal", "graven/record"},
-	"graven/cluster/mesh":   {},
+	"graven/cluster/mesh":   {"graven/textfile"},
 	// So does SQL: what it is made of knows nothing of the ledger.
 	"graven/reads":        {"graven", "graven/merkle", "graven/proof", "graven/record"},
 	"graven/sql":          {"graven", "graven/internal/cache", "graven/record", "graven/sql/engine", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
@@ -72,12 +73,12 @@ var floors = map[string][]string{
 	"graven/sql/proven":   {"graven/proof", "graven/record", "graven/sql/types"}, // all that who verifies rows needs
 	"graven/sql/wire":     {"graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// A client needs none of the engine.
-	"graven/client": {"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect"},
+	"graven/client": {"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved"},
 	// Unless it wants to ask in SQL what is proven.
 	"graven/client/sqlview":   {"graven", "graven/client", "graven/proof", "graven/record", "graven/sql", "graven/sql/proven"},
 	"graven/client/sqldriver": {"graven", "graven/client", "graven/client/sqlview", "graven/record", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// Many stores, each with processes of its own.
-	"graven/tenants": {"graven", "graven/internal/confine", "graven/internal/keeper", "graven/record"},
+	"graven/tenants": {"graven", "graven/internal/confine", "graven/internal/keeper", "graven/record", "graven/internal/proxy"},
 	// What logs, witnesses and mirrors say to each other.
 	"graven/tlog": {"graven/merkle", "graven/proof"},
 	// Who asks them for a server.
@@ -89,21 +90,36 @@ var floors = map[string][]string{
 	// A mirror is a witness that also keeps the entries.
 	"graven/mirror": {"graven", "graven/internal/fsx", "graven/internal/tilestore", "graven/merkle", "graven/proof", "graven/tlog", "graven/witness"},
 	// Web pages, which get all that they show from the API.
-	"graven/console": {"graven", "graven/console/verifier", "graven/tlog"},
+	"graven/console": {"graven", "graven/console/verifier", "graven/tlog", "graven/internal/proxy"},
 	// A sync between machines.
-	"graven/transport": {"graven", "graven/internal/fsx"},
+	"graven/transport": {"graven", "graven/internal/fsx", "graven/internal/proxy", "graven/textfile"},
 	// A second opinion: it knows nothing of the hall.
 	"graven/audit": {
 		"graven/client", "graven/internal/cache", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/internal/statestore",
 		"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/state", "graven/tlog",
 	},
 	// The host, and the command on top.
-	"graven/local": {"graven", "graven/internal/fsx/osfs"},
+	"graven/local": {"graven", "graven/internal/fsx/osfs", "graven/proof", "graven/textfile"},
 	"graven/cmd/graven": {
 		"graven", "graven/client", "graven/client/sqlview", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/local", "graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/rescue", "graven/server", "graven/signer", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/types", "graven/sql/wire", "graven/tenants", "graven/witness",
 		"graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/audit", "graven/console", "graven/mirror", "graven/transport",
 		"graven/internal/steady", "graven/sql/syntax", "graven/textfile",
+		"graven/internal/backupset", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/replace", "graven/internal/treemeta", "graven/proof/saved", "graven/sql/changes",
 	},
+	// Packages with one job, for the command, the server and the client.
+	"graven/internal/backupset":       {"graven", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/textfile"},
+	"graven/internal/filetree":        {"graven", "graven/internal/replace", "graven/internal/steady", "graven/internal/treemeta", "graven/record"},
+	"graven/internal/proxy":           {},
+	"graven/internal/proxy/proxytest": {"graven/internal/proxy"},
+	"graven/internal/replace":         {},
+	"graven/internal/savedtest":       {},
+	"graven/internal/treemeta":        {},
+	"graven/proof/saved":              {"graven/proof", "graven/textfile"},
+	"graven/server/budget":            {},
+	"graven/server/conditional":       {},
+	"graven/server/digest":            {},
+	"graven/server/idtoken":           {},
+	"graven/sql/changes":              {"graven", "graven/record", "graven/sql/proven", "graven/sql/types"},
 	// What make dist runs.
 	"graven/packaging/tarball": {},
 	// For tests alone.
@@ -125,7 +141,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
+var hosts = []string{"graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}

@@ -187,7 +187,7 @@ func (d den) handler() http.Handler {
 	mux.HandleFunc("/log/{vault}/{path...}", func(w http.ResponseWriter, r *http.Request) {
 		b := d.vaults[r.PathValue("vault")].file(r.PathValue("path"))
 		if b == nil {
-			http.Error(w, `{"code":"not_found"}`, http.StatusNotFound)
+			refuseAsServer(w, "not_found", http.StatusNotFound)
 		}
 		_, _ = w.Write(b)
 	})
@@ -225,4 +225,11 @@ func (d den) Prove(_ context.Context, r *connect.Request[ledgerpb.ProveRequest])
 	}
 	file := proof.EncodeRecordProof(f.lines[n], n, must(merkle.InclusionProof(n, f.tree.Size(), f)), f.note())
 	return connect.NewResponse(&ledgerpb.ProveResponse{Proof: string(file)}), nil
+}
+
+// refuseAsServer answers in JSON. A client takes any other error page for a proxy's.
+func refuseAsServer(w http.ResponseWriter, code string, status int) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_, _ = w.Write([]byte(`{"code":"` + code + `"}`))
 }

@@ -18,7 +18,7 @@ func TestWithheldBesideAGrant(t *testing.T) {
 	tx.Put([]byte("excuse"), graven.Bytes([]byte("none")), graven.PutOptions{})
 	must(l.vault.Commit(t.Context(), tx))
 	s := newSite(t, except(l, "/records/", func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, `{"code":"permission_denied"}`, http.StatusForbidden)
+		refuseAsServer(w, "permission_denied", http.StatusForbidden)
 	}))
 	o := s.options(t, l.vkey, audit.Replay)
 	o.Values, o.Token = audit.AllValues, "the-token-of-an-auditor"

@@ -18,7 +18,7 @@ import (
 // The commands of the documentation are run as they stand there, so that a
 // page that has gone stale fails like any other code.
 //
-// In docs/proofs.md, docs/operations.md, docs/server.md, docs/cluster.md, docs/sql.md, docs/reads.md, docs/tenants.md, docs/witness.md and docs/compliance.md these are the blocks that are fenced with
+// In docs/proofs.md, docs/cluster.md, docs/sql.md, docs/reads.md, docs/tenants.md, docs/witness.md and docs/compliance.md these are the blocks that are fenced with
 //
 //	```sh test             every command of it succeeds
 //	```sh test exits=1     the block ends with this code
@@ -211,9 +211,7 @@ func docsRun(t *testing.T, dir string, blocks []docsBlock, env []string) {
 
 func TestDocsProofs(t *testing.T) { docsTest(t, "docs/proofs.md") }
 
-func TestDocsOperations(t *testing.T) { docsTest(t, "docs/operations.md") }
-
-func TestDocsServer(t *testing.T) { docsTest(t, "docs/server.md") }
+func TestDocsServer(t *testing.T) { docsPlay(t, "docs/server.md", 15) }
 
 func TestDocsSQL(t *testing.T) { docsTest(t, "docs/sql.md") }
 

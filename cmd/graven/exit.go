@@ -199,6 +199,8 @@ func (a *app) hint(err error) string {
 		return "List all damage with: graven check\n" + repairHint
 	case errors.Is(err, fs.ErrExist):
 		return "Nothing was changed. Choose a file name that does not exist yet."
+	case errors.Is(err, graven.ErrNoLinks):
+		return "" // the error says what to do
 	case errors.Is(err, fs.ErrPermission):
 		return "Check the owner and permissions of the file or directory, or run the command as another user."
 	}

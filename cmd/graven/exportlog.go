@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"graven"
+	"graven/internal/replace"
 	"graven/merkle"
 	"graven/proof"
 )
@@ -142,21 +143,12 @@ func (ex *logExporter) file(name string) error {
 	if err := ex.root.MkdirAll(filepath.Dir(name), 0o777); err != nil {
 		return err
 	}
-	f, temp, err := createBeside(name, func(temp string) (*os.File, error) {
-		return ex.root.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
+	_, err = replace.File(ex.root, name, replace.Options{Sync: true}, func(w io.Writer) error {
+		_, err := w.Write(body)
+		return err
 	})
 	if err != nil {
 		return err
-	}
-	_, err = f.Write(body)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = ex.root.Rename(temp, name)
-	}
-	if err != nil {
-		return errors.Join(err, ex.root.Remove(temp))
 	}
 	ex.files++
 	ex.bytes += int64(len(body))

@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -89,21 +87,6 @@ func wantDirectory(what, name string) error {
 		return usage("%s %s: a component of this path is not a directory", what, name)
 	}
 	return nil
-}
-
-// createBeside makes a new file in the folder of name with a name of its own.
-func createBeside(name string, create func(temp string) (*os.File, error)) (*os.File, string, error) {
-	for n := 0; ; n++ {
-		temp := filepath.Join(filepath.Dir(name), fmt.Sprintf(".graven-%d-%d.part", os.Getpid(), n))
-		f, err := create(temp)
-		if !errors.Is(err, os.ErrExist) || n == 100 {
-			var path *fs.PathError
-			if errors.As(err, &path) {
-				path.Path = name // the name beside it means nothing to whoever gave this one
-			}
-			return f, temp, err
-		}
-	}
 }
 
 // ctxWriter is a writer until ctx ends, so that an interrupt also ends the

@@ -49,17 +49,16 @@ var flagUses = []flagUse{
 	{"vault, vault list, vault create", "output", storeFlags, "server" + callFlags},
 	{
 		"init, check, rebuild, backup, adopt, snapshot verify, policy, policy show, policy set, key encrypt, key decrypt, " +
-			"authority, authority show, authority propose, authority apply",
+			"key handover, authority, authority show, authority propose, authority apply",
 		"vault output" + storeFlags, "", "",
 	},
-	{"key handover", "vault" + storeFlags, "", ""},
 	{"restore", "vault output store lock-wait", "", ""},
 	{"repair", "vault output" + storeFlags + callFlags, "", ""},
 	{"sync", "vault output lock-wait" + callFlags, "", ""},
 	{"audit", "output read-for read-case" + loginFlags + trustFlags, "", ""},
 	{"serve, cluster recover", "output" + storeFlags, "", ""},
 	{"witness, signer, signer accept", "output passphrase-file", "", ""},
-	{"mirror", "output passphrase-file token-file", "", ""},
+	{"mirror", "output passphrase-file" + loginFlags, "", ""},
 	{
 		"cluster, cluster status, cluster members, cluster add, cluster address, cluster remove, cluster transfer, " +
 			"cluster move-vault, cluster residency",

@@ -109,7 +109,8 @@ func showsAbsence(claim proof.Claim) bool {
 // isWriteOnceRefusal reports whether a write was denied because its key is write-once. It looks at
 // the message, because a server's error carries nothing else that tells denials apart.
 func isWriteOnceRefusal(err error) bool {
-	return errors.Is(err, graven.ErrDenied) && strings.Contains(err.Error(), "the vault policy makes keys with the prefix")
+	return errors.Is(err, graven.ErrDenied) && (strings.Contains(err.Error(), "the vault policy makes keys with the prefix") ||
+		strings.Contains(err.Error(), "is written once")) // from a 0.1.0 server
 }
 
 // addressHint returns advice for a wrong --server URL or a busy port, or "".

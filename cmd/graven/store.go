@@ -321,20 +321,16 @@ func (a *app) rebuildCommand() *cobra.Command {
 		Short: "Rebuild derived files from the log and blocks",
 		Long: "Check everything, as \"graven check\" does, then rebuild each derived file that is missing or differs\n" +
 			"from what the log and blocks imply. Derived files are the tiles, the index and state, the copies of\n" +
-			"documents, the verifier keys, log/current, the checkpoint, README.txt and rescue.sh.\n\n" +
+			"documents, the verifier keys, log/current, the checkpoint, README.txt and rescue.sh.\n" +
+			"Without --vault, every vault of the store is rebuilt.\n\n" +
 			"Each rebuilt file is listed. The replaced files are kept in meta/host/cut, except for tiles, index\n" +
 			"and state, which can always be computed from the log. Nothing is rebuilt from a damaged log or\n" +
 			"damaged blocks: run \"graven repair\" first.\n\n" +
 			"The exit code is 0 if everything is intact or was rebuilt, and 1 if damage remains. See\n" +
 			"\"graven --help\" for the other codes.",
 		Args: args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			s, err := a.open(cmd.Context(), false)
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, s.Close()) }()
-			return a.check(cmd.Context(), s, graven.CheckOptions{Rebuild: true})
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.checkStore(cmd.Context(), graven.CheckOptions{Rebuild: true})
 		},
 	}
 }

@@ -561,3 +561,44 @@ story('the log stays smooth while 1,000 records a second arrive', async ({ t, pa
     await Promise.all(writes);
   }
 });
+
+story('saved files: pasted, chosen, armored and damaged', async ({ page, idle, sees, red, press, text }) => {
+  const notepad = (name, content) => ({ name, mimeType: 'text/plain', buffer: Buffer.from(`\ufeff${content.replaceAll('\n', '\r\n')}`, 'utf16le') });
+  sh('graven init --store saved --origin ledger.example/saved; echo one | graven --store saved put a');
+  const [keys, plain, armored] = ['key', 'prove a', 'prove a --armor'].map((words) => sh(`graven --store saved ${words}`));
+  const own = await serve('saved');
+  const open = async (name) => {
+    await page.goto(`${own.site}/console/${name}`);
+    await idle();
+  };
+  await open('verify');
+  await page.setInputFiles('#vkey-file', notepad('log.vkey', keys));
+  await idle();
+  await page.setInputFiles('#file', notepad('a.proof', plain));
+  await sees('#result .good', 'Verified');
+  await page.setInputFiles('#file', notepad('forged.proof', plain.replace('"size":4', '"size":5')));
+  await red('Verification failed');
+  await page.setInputFiles('#file', notepad('mailed.proof', plain.replace('—', '-')));
+  await red(/mailed.proof: line \d+: the em dash/);
+  await page.fill('#pasted', `Ada wrote:\n${armored.replace(/^/gm, '> ')}`);
+  await press('Verify');
+  await sees('#result .good', 'Verified');
+  assert.equal(await text('#alarm'), '');
+  await open('trust');
+  await page.fill('#vkey', `${keys.slice(0, 50)} ${keys.slice(50)}`);
+  await press('Trust this key');
+  await sees('#problem', /was wrapped.*Copy the key again/);
+  await page.setInputFiles('#vkey-file', notepad('log.vkey', keys));
+  await idle();
+  await press('Trust this key');
+  await sees('#logs', 'entered by you');
+  await open('login');
+  await page.setInputFiles('#token-file', notepad('token', `${token}\n\n`));
+  await idle();
+  await page.fill('#vkey', `\ufeff${keys}`);
+  await page.getByRole('button', { name: 'Log in' }).click();
+  await page.waitForURL(/overview/);
+  await idle();
+  await page.goto('about:blank');
+  await own.stop();
+});

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+// runnableCommands returns every command that does something, hidden ones included.
+func runnableCommands() (all []*cobra.Command) {
+	root := (&app{}).root()
+	root.InitDefaultCompletionCmd()
+	var walk func(*cobra.Command)
+	walk = func(parent *cobra.Command) {
+		for _, cmd := range parent.Commands() {
+			if cmd.Runnable() {
+				all = append(all, cmd)
+			}
+			walk(cmd)
+		}
+	}
+	walk(root)
+	return all
+}
+
+func TestFlagUsesAreComplete(t *testing.T) {
+	rows := map[string]int{}
+	global := (&app{}).root().PersistentFlags()
+	for _, use := range flagUses {
+		for name := range strings.SplitSeq(use.commands, ", ") {
+			rows[name]++
+		}
+		for flag := range strings.FieldsSeq(use.always + " " + use.local + " " + use.remote) {
+			if global.Lookup(flag) == nil {
+				t.Errorf("%s: there is no global flag --%s", use.commands, flag)
+			}
+		}
+	}
+	for _, cmd := range runnableCommands() {
+		if n := rows[commandName(cmd)]; n != 1 {
+			t.Errorf("%s has %d rows in flagUses, expected 1", cmd.CommandPath(), n)
+		}
+		delete(rows, commandName(cmd))
+	}
+	for name := range rows {
+		t.Errorf("flagUses lists %q, which is not a command", name)
+	}
+}
+
+func TestDroppedValues(t *testing.T) {
+	s, other := newScratchStore(t), newScratchStore(t)
+	firstKey := func(s scratchStore) string { return strings.Fields(s.ok("", "key"))[0] }
+	old := firstKey(s)
+	s.ok("value", "put", "a")
+	s.ok("", "key", "rotate")
+	settings := filepath.Join(t.TempDir(), "graven.toml")
+	if err := os.WriteFile(settings, []byte("actor = 'clerk'\nlog-key = '"+firstKey(other)+"'\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		words  []string
+		code   int
+		stderr string // empty: nothing may be said
+	}{
+		{[]string{"put", "a", "--if-seq", ""}, exitUsage, "--if-seq is empty"},
+		{[]string{"delete", "a", "--if-seq="}, exitUsage, "--if-seq is empty"},
+		{[]string{"put", "a", "--if-seq", "0", "--if-seq", "2"}, exitUsage, "--if-seq was given twice"},
+		{[]string{"verify", "-", "--subject", "a", "--subject", "b"}, exitUsage, "--subject was given twice"},
+		{[]string{"get", "a", "--at", ""}, exitOK, "--at is empty"},
+		{[]string{"get", "a", "--at", "1", "--at", "2"}, exitOK, `"2" replaces "1"`},
+		{[]string{"get", "a", "--at", "2", "--at", "2"}, exitOK, ""},
+		{[]string{"--actor", "ann", "get", "a"}, exitOK, "--actor has no effect on graven get"},
+		{[]string{"get", "a", "--read-for", "audit"}, exitOK, "--read-for has no effect without --server"},
+		{[]string{"get", "a", "--actor", "", "--no-color", "-o", "text"}, exitOK, ""},
+		{[]string{"get", "a", "--config", settings}, exitOK, ""},
+		{[]string{"get", "a", "--log-key", firstKey(s)}, exitOK, ""},
+		{[]string{"get", "a", "--log-key", old}, exitOK, ""},
+		{[]string{"get", "a", "--log-key", firstKey(other)}, exitDamage, "--log-key is neither"},
+		{[]string{"get", "a", "-o", "csv"}, exitUsage, "only for listings"},
+		{[]string{"capture", "k", "--", "true", "--id", "1", "--id", "2"}, exitOK, "recorded"},
+	} {
+		code, _, stderr := s.run(strings.NewReader(""), c.words...)
+		if code != c.code || !strings.Contains(stderr, c.stderr) || c.stderr == "" && stderr != "" {
+			t.Errorf("%q: exit code %d, expected %d and %q in:\n%s", c.words, code, c.code, c.stderr, stderr)
+		}
+	}
+	t.Setenv("GRAVEN_VALUT", "finance")
+	t.Setenv("GRAVEN_BIN", "a variable of the user's")
+	if _, _, stderr := s.run(nil, "get", "a"); stderr != "note: GRAVEN_VALUT is not a setting; did you mean GRAVEN_VAULT?\n" {
+		t.Errorf("a misspelled variable: %s", stderr)
+	}
+}
