@@ -1,0 +1,146 @@
+package main
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// flagSamples has the arguments of a working call of each command, for the files of newFlagFixture.
+// A flag that matters only next to other flags needs a further sample.
+var flagSamples = map[string][]string{
+	"init": {"--store $D/new"}, "vault": {""}, "vault list": {""}, "vault create": {"second"}, "status": {""}, "checkpoint": {""},
+	"key": {""}, "key rotate": {""}, "key handover": {""}, "key decrypt": {""}, "key encrypt": {"--new-passphrase-file $D/secret"},
+	"policy": {""}, "policy show": {""}, "policy set": {"--once x/"}, "keygen": {"bob --out $D/new"},
+	"authority": {""}, "authority show": {""}, "authority propose": {"--out $D/new --add @$D/ann.vkey"},
+	"authority sign": {"$D/proposal --sign $D/ann.skey"}, "authority apply": {"$D/proposal"},
+	"witnesses": {""}, "witnesses set": {"$D/policy"}, "witnesses clear": {""},
+
+	"put": {"a $D/value"}, "append": {"$D/value"}, "delete": {"a", "absent"}, "apply": {"$D/ops"}, "capture": {"run -- true"},
+	"get": {"a"}, "list": {""}, "history": {"a"}, "diff": {"--from 2"}, "find": {"$D/value"}, "log": {""}, "show": {"2"},
+	"sql": {"$SQL"}, "import": {"$D/tree --prefix tree/"}, "export": {"$D/new"},
+
+	"prove": {"a"}, "verify": {"$D/proof --vkey @$D/log.vkey"}, "check": {""}, "rebuild": {""}, "reads": {""},
+	"snapshot": {""}, "snapshot list": {""}, "snapshot make": {""}, "snapshot drop": {"1"}, "snapshot verify": {""},
+
+	"backup": {"$D/new"}, "restore": {"$D/backup --store $D/new"}, "adopt": {"--nothing-newer --store $D/restored"},
+	"repair": {"--from $D/backup", "--from $URL --token-file $D/secret"},
+	"sync":   {"$D/store $D/new", "$URL $D/new --token-file $D/secret"},
+
+	"grant": {"bob --role read"}, "grant list": {""}, "grant revoke": {"cert:dns:ann"},
+	"serve":   {"--listen 127.0.0.1:0 --drain 0s --token-file $D/secret"},
+	"witness": {"--dir $D/new --logs $D/policy --name w --listen 127.0.0.1:0"},
+	"mirror":  {"--dir $D/new --logs $D/policy --name m --listen 127.0.0.1:0"},
+	"signer":  {"--dir $D/keys --socket $D/s"}, "signer accept": {"--dir $D/keys $D/checkpoint"},
+
+	"cluster": {"--server $URL"}, "cluster status": {"--server $URL"}, "cluster members": {"--server $URL"},
+	"cluster remove": {"n --server $URL"}, "cluster transfer": {"--server $URL"},
+	"cluster move-vault": {"main 1 --server $URL"}, "cluster residency": {"main --server $URL"},
+	"cluster address": {"n 127.0.0.1:1 --server $URL"}, "cluster new": {"$D/new --node n=127.0.0.1:1"},
+	"cluster add": {"m --address 127.0.0.1:2 --authority $D/cluster/authority --out $D/new --server $URL"},
+
+	"version": {""},
+}
+
+// flagProbes are values for flags on which the default value for their type has no effect.
+var flagProbes = map[string]string{
+	"output": "json", "vault": "other", "actor": "ann", "read-for": "audit", "read-case": "c17", "list from": "b",
+}
+
+// unseenFlags have an effect that one short run does not show. Other tests cover them.
+var unseenFlags = map[string]string{
+	"no-color":        "needs a terminal",
+	"lock-wait":       "needs a locked store",
+	"signer-socket":   "needs a vault without its keys",
+	"trust-first-key": "needs a server that is not known",
+	"name":            "only changes a new key",
+	"check quick":     "needs a damaged value",
+	"diff sql":        "needs changes made in SQL",
+	"show all":        "needs changes made in SQL",
+	"capture env":     "is stored in a value, not in the log",
+	"policy set once": "is stored in a value, not in the log",
+	"new-region":      "needs a --region that is new",
+	"no-metadata":     "needs a tree with metadata",
+	"public-logs":     "needs a request to the server",
+}
+
+// TestEveryFlagHasAnEffect runs each command with and without each of its flags. The flag must change
+// the exit code, the output, the files or the requests. A note that it has no effect is such a
+// change, so this also finds a row of flagUses that claims too much.
+func TestEveryFlagHasAnEffect(t *testing.T) {
+	fixture := newFlagFixture(t)
+	for i, cmd := range runnableCommands() {
+		name := commandName(cmd)
+		use, _ := flagUseOf(cmd)
+		if use.always == "" {
+			continue // help texts and the demo, for which every global flag gets a note
+		}
+		if name == "cluster policy" || name == "cluster recover" || name == "audit" {
+			continue // the first two need real nodes, and audit takes random samples; they have tests of their own
+		}
+		if flagSamples[name] == nil {
+			t.Errorf("flagSamples has no call of %s", name)
+		} else if !testing.Short() || i%32 == 0 {
+			t.Run(name, func(t *testing.T) { checkFlagEffects(t, fixture, cmd, use) })
+		}
+	}
+}
+
+func checkFlagEffects(t *testing.T, fixture flagFixture, cmd *cobra.Command, use flagUse) {
+	name := commandName(cmd)
+	modes := []string{""}
+	if use.remote != "" {
+		modes = append(modes, "--server $URL")
+	}
+	for _, mode := range modes {
+		without := map[string]string{}
+		for _, sample := range flagSamples[name] {
+			without[sample] = fixture.outcome(t, name, mode, sample)
+			if !strings.HasPrefix(without[sample], "exit code 0") && sample != "absent" {
+				t.Errorf("the sample %q %s fails: %.300s", sample, mode, without[sample])
+			}
+			if again := fixture.outcome(t, name, mode, sample); again != without[sample] {
+				t.Fatalf("two equal calls differ, so any flag would seem to have an effect:\n%s\n----\n%s", without[sample], again)
+			}
+		}
+		try := func(f *pflag.Flag) {
+			if unseenFlags[f.Name] != "" || unseenFlags[name+" "+f.Name] != "" || f.Name == "help" {
+				return
+			}
+			if f.Name == "output" && strings.Contains(without[flagSamples[name][0]], "stdout: \n") {
+				return // there is no output to format
+			}
+			probe := "--" + f.Name + "=" + cmp.Or(flagProbes[name+" "+f.Name], flagProbes[f.Name], probeFor(f))
+			if !slices.ContainsFunc(flagSamples[name], func(sample string) bool {
+				return fixture.outcome(t, name, mode, sample, probe) != without[sample]
+			}) {
+				t.Errorf("graven %s %s %s is accepted and ignored:\n%.300s", name, mode, probe, without[flagSamples[name][0]])
+			}
+		}
+		cmd.LocalFlags().VisitAll(try)
+		cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
+			if listsFlag(use.always+" "+map[bool]string{true: use.local, false: use.remote}[mode == ""], f.Name) {
+				try(f)
+			}
+		})
+	}
+}
+
+// probeFor returns a value that the flag's parser accepts.
+func probeFor(f *pflag.Flag) string {
+	switch kind := f.Value.Type(); {
+	case kind == "bool":
+		return map[string]string{"true": "false", "false": "true"}[f.DefValue]
+	case kind == "duration":
+		return "-1s"
+	case strings.HasPrefix(kind, "uint"):
+		return "999"
+	case strings.HasPrefix(kind, "int"), strings.HasPrefix(kind, "float"):
+		return "-1"
+	}
+	return "/dev/null/probe" // as a file name, it can be neither read nor created
+}

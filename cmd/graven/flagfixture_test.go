@@ -1,0 +1,206 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"graven"
+	"graven/local"
+	"graven/server"
+)
+
+const fixtureToken = "0123456789abcdef0123456789abcdef"
+
+// flagFixture is a folder with a store and a file of each kind that commands take.
+type flagFixture string
+
+func newFlagFixture(t *testing.T) flagFixture {
+	dir := t.TempDir()
+	save := func(name, text string) {
+		name = filepath.Join(dir, name)
+		must(os.MkdirAll(filepath.Dir(name), 0o700))
+		must(os.WriteFile(name, []byte(text), 0o600))
+	}
+	s := scratchStore{t, filepath.Join(dir, "store")}
+	do := func(line string) string { return s.ok("", strings.Fields(strings.ReplaceAll(line, "$D", dir))...) }
+	save("secret", fixtureToken)
+	save("value", "one\n")
+	save("tree/file.txt", "two\n")
+	save("ops", `{"op":"append","text":""}`)
+	vkey := do("init")
+	save("log.vkey", vkey)
+	save("policy", "log "+vkey+"quorum none\n")
+	save("ann.vkey", do("keygen ann --out $D/ann.skey"))
+	for _, line := range []string{
+		"put a $D/value", "put a $D/tree/file.txt", "put tree/gone $D/value", "grant ann --role read --cert ann", "snapshot make",
+		"authority propose --out $D/proposal --add @$D/ann.vkey", "prove a --out $D/proof", "backup $D/backup --with-keys",
+		"restore $D/backup --store $D/restored", "cluster new $D/cluster --node n=127.0.0.1:1",
+	} {
+		do(line)
+	}
+	save("checkpoint", do("checkpoint"))
+	copyPrivately(filepath.Join(dir, "keys"), filepath.Join(s.dir, "vaults/main/meta/keys/priv"))
+
+	// The folder "served" becomes a store with recorded reads.
+	copyPrivately(filepath.Join(dir, "unrecorded"), s.dir)
+	do("policy set --reads strict")
+	url, stop := serveFixture(t, dir)
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	for _, key := range []string{"a", "tree/gone"} {
+		words := []string{"get", key, "--server", url, "--log-key", strings.TrimSpace(vkey), "--token-file", filepath.Join(dir, "secret")}
+		if code, _, stderr := runWords(t, words...); code != exitOK {
+			t.Fatal(stderr)
+		}
+	}
+	stop()
+	must(os.RemoveAll(s.dir))
+	must(os.Rename(filepath.Join(dir, "unrecorded"), s.dir))
+	return flagFixture(dir)
+}
+
+func copyPrivately(to, from string) {
+	must(filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
+		must(err)
+		target := to + strings.TrimPrefix(name, from)
+		if d.IsDir() {
+			return os.MkdirAll(target, 0o700)
+		}
+		b, err := os.ReadFile(name)
+		must(err)
+		return os.WriteFile(target, b, 0o600)
+	}))
+}
+
+// varying matches what differs between two runs: times, ports, hashes, keys and ids.
+var varying = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?|127\.0\.0\.1(:|%3A)\d+|[A-Za-z0-9+/_=-]{22,}|[0-9a-f]{8,}|"size":\d+|[\d.]+ ?(KiB|[µm]?s)\b`)
+
+// outcome runs a command on a copy of the fixture, and describes all that it did.
+func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...string) string {
+	dir, err := os.MkdirTemp("", "flags") // short enough for a socket
+	must(err)
+	defer os.RemoveAll(dir)
+	for _, needed := range regexp.MustCompile(`\$D/([\w.]+)`).FindAllStringSubmatch("$D/store $D/log.vkey "+sample+" "+strings.Join(flags, " "), -1) {
+		if _, err := os.Stat(filepath.Join(string(f), needed[1])); err == nil {
+			copyPrivately(filepath.Join(dir, needed[1]), filepath.Join(string(f), needed[1]))
+		}
+	}
+	if name == "reads" {
+		must(os.RemoveAll(filepath.Join(dir, "store")))
+		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "served"))
+	}
+	t.Setenv("GRAVEN_STORE", filepath.Join(dir, "store"))
+	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
+	t.Setenv("GRAVEN_TOKEN", fixtureToken)
+	t.Setenv("GRAVEN_LOG_KEY", "@"+filepath.Join(dir, "log.vkey"))
+	if name == "reads" { // its log has another key
+		t.Setenv("GRAVEN_LOG_KEY", "")
+		mode = strings.Replace(mode, "$URL", "$URL --trust-first-key", 1)
+	}
+	url, stop := "", func() string { return "" }
+	if strings.Contains(mode+sample, "$URL") {
+		url, stop = serveFixture(t, dir)
+	}
+	// Flags go after the sample's own, so that they replace them, but before a captured command.
+	own, captured, _ := strings.Cut(sample, " -- ")
+	for _, flag := range flags {
+		flagName, _, _ := strings.Cut(flag, "=")
+		own = regexp.MustCompile(flagName+` \S+`).ReplaceAllString(own, "")
+	}
+	words := slices.Concat(strings.Fields(name+" "+mode+" "+own), flags)
+	if captured != "" {
+		words = append(words, "--", captured)
+	}
+	statement := map[bool]string{true: "CREATE TABLE t (id int PRIMARY KEY); SELECT 1", false: "SELECT 1"}[mode == ""]
+	for i := range words {
+		words[i] = strings.NewReplacer("$D", dir, "$URL", url, "$SQL", statement).Replace(words[i])
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	stdout, stderr := &watchedOutput{wrote: func() {}}, &watchedOutput{wrote: func() {}}
+	if slices.Contains([]string{"serve", "witness", "mirror", "signer"}, name) || slices.Contains(words, "--follow=true") {
+		stdout.wrote = cancel // it has started, and would never end
+	}
+	code := run(ctx, words, strings.NewReader(""), stdout, stderr)
+	said := regexp.MustCompile(`(?m)^time=.*\n`).ReplaceAllString(stderr.text.String(), "") // log lines, in any order
+	all := fmt.Sprintf("exit code %d\nstdout: %s\nstderr: %s\n%s\n%s", code, &stdout.text, said, stop(), describeFiles(dir))
+	return varying.ReplaceAllString(strings.ReplaceAll(all, dir, " D "), "…")
+}
+
+// describeFiles lists the files in dir, with the text of the logs.
+func describeFiles(dir string) string {
+	var lines []string
+	must(filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
+		must(err)
+		var text []byte
+		if strings.HasSuffix(name, ".jsonl") || d.Name() == "new" && !d.IsDir() {
+			text, err = os.ReadFile(name)
+		}
+		if name != dir {
+			lines = append(lines, varying.ReplaceAllString(d.Name()+" "+string(text), "…"))
+		}
+		return err
+	}))
+	slices.Sort(lines)
+	return strings.Join(lines, "\n")
+}
+
+// serveFixture serves a second copy of the store. The function stop returns the kinds of requests
+// that were made.
+func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
+	copyPrivately(filepath.Join(dir, "served"), filepath.Join(dir, "store"))
+	store, err := local.Open(t.Context(), filepath.Join(dir, "served"), graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
+	must(err)
+	handler, err := server.New(store, server.Options{Token: fixtureToken})
+	must(err)
+	var mu sync.Mutex
+	seen := map[string]bool{}
+	listening := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var body []byte
+		if !strings.HasPrefix(r.URL.Path, "/graven.") { // those are binary, and show in the log
+			body, _ = io.ReadAll(r.Body)
+			r.Body = io.NopCloser(bytes.NewReader(body))
+		}
+		mu.Lock()
+		seen[fmt.Sprintln(r.Method, r.URL.RequestURI(), r.Header["Graven-Consistency"], r.Header["Graven-Purpose"], r.Header["Graven-Case"], string(body))] = true
+		mu.Unlock()
+		if strings.HasPrefix(r.URL.Path, "/cluster") { // enough of a node for the cluster commands
+			fmt.Fprint(w, `{"nodes":[{"id":1,"name":"n"}],"vaults":[{"name":"main"}],"self":{"id":2,"name":"m","address":"127.0.0.1:2"}}`)
+			return
+		}
+		handler.ServeHTTP(w, r)
+	}))
+	return listening.URL, func() string {
+		listening.Close()
+		handler.Close()
+		must(store.Close())
+		return strings.Join(slices.Sorted(maps.Keys(seen)), "")
+	}
+}
+
+// watchedOutput collects what any goroutine prints.
+type watchedOutput struct {
+	mu    sync.Mutex
+	text  bytes.Buffer
+	wrote func()
+}
+
+func (w *watchedOutput) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	defer w.wrote()
+	return w.text.Write(p)
+}
