@@ -101,6 +101,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "expected a path that begins with "+Prefix+"TENANT/, or a header "+TenantHeader, http.StatusNotFound)
 		return
 	}
+	if r.Trailer == nil && r.ContentLength < 0 {
+		r.Trailer = http.Header{} // so that the worker also gets a digest in a trailer that was not announced
+	}
 	w = withTus(w, r, name)
 	credential, err := g.Credential(r)
 	if err != nil {
