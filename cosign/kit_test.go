@@ -79,7 +79,9 @@ func (s *served) wants(status int, method, path, body string) string {
 	s.t.Helper()
 	r := must(http.NewRequest(method, s.url+path, strings.NewReader(body)))
 	r.Header.Set("Authorization", "Bearer "+token)
-	r.Header.Set("Idempotency-Key", path)
+	if strings.HasPrefix(path, "/values/") {
+		r.Header.Set("Idempotency-Key", path)
+	}
 	a := must(http.DefaultClient.Do(r))
 	defer a.Body.Close()
 	text := string(must(io.ReadAll(a.Body)))

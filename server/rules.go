@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
 )
 
 // No query parameter and no header that changes the meaning of a request is accepted and then
@@ -24,6 +25,7 @@ type rules struct {
 	fields  []string // of a smallJSON body
 	typed   bool     // a procedure of gRPC, gRPC-Web and Connect
 	unary   bool     // and one without streams
+	reads   bool     // and one without side effects
 }
 
 const (
@@ -74,6 +76,8 @@ func rulesOf(pattern string) *rules {
 // typedRules returns the rules of a method of the typed API.
 func typedRules(m protoreflect.MethodDescriptor) *rules {
 	r := &rules{name: string(m.Name()), typed: true, unary: !m.IsStreamingClient() && !m.IsStreamingServer(), body: readToEnd}
+	options, _ := m.Options().(*descriptorpb.MethodOptions)
+	r.reads = options.GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS || m.IsStreamingServer() && !m.IsStreamingClient()
 	if m.IsStreamingClient() {
 		r.body = messages
 	}
@@ -108,7 +112,8 @@ func (s *Server) checked(route *rules, next http.Handler) http.Handler {
 }
 
 func (route *rules) checkQuery(r *http.Request) error {
-	if r.URL.RawQuery == "" {
+	// A refused health probe would get a working server restarted.
+	if r.URL.RawQuery == "" || r.URL.Path == "/livez" || r.URL.Path == "/readyz" {
 		return nil
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
@@ -121,6 +126,7 @@ func (route *rules) checkQuery(r *http.Request) error {
 	}
 	for name, values := range query {
 		switch {
+		case name == "_" && isRead(r): // the usual cache buster, which has done its job by now
 		case len(known) == 0:
 			return invalid("query parameter %.100q: %s takes no query parameters", name, route.name)
 		case !slices.Contains(known, name):
@@ -170,6 +176,8 @@ func (s *Server) checkHeaders(route *rules, r *http.Request) error {
 	return nil
 }
 
+func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
 // takes reports whether a checked header applies to a request.
 func (route *rules) takes(header string, r *http.Request) bool {
 	grpc := strings.HasPrefix(strings.ToLower(r.Header.Get("Content-Type")), "application/grpc")
@@ -177,7 +185,9 @@ func (route *rules) takes(header string, r *http.Request) bool {
 	case consistencyHeader, purposeHeader, caseHeader: // settings of a session, which clients send with every request
 		return true
 	case idempotencyHeader: // a read can be repeated safely, and some clients send a key with every request
-		return r.Method == http.MethodGet || r.Method == http.MethodHead || slices.Contains(route.headers, header)
+		return isRead(r) || route.reads || slices.Contains(route.headers, header)
+	case "If-Modified-Since": // RFC 9110, section 13.1.3: other methods must ignore it
+		return !isRead(r) || slices.Contains(route.headers, header)
 	case "Grpc-Timeout", "Grpc-Encoding":
 		return route.typed && grpc
 	case "Connect-Timeout-Ms":

@@ -99,6 +99,40 @@ func (s sample) refused(t *testing.T, r *running, says string, headers ...string
 	}
 }
 
+// harmless reports whether a header that a route does not list is accepted on purpose.
+func harmless(s sample, header string) bool {
+	read := s.method == "GET" || s.method == "HEAD"
+	if header == "If-Modified-Since" {
+		return !read
+	}
+	procedure := s.path[strings.LastIndexByte(s.path, '/')+1:]
+	reads := []string{"Get", "List", "Diff", "Find", "Follow", "Prove", "Watch"}
+	return header == "Idempotency-Key" &&
+		(read || strings.HasPrefix(s.path, "/gr") && slices.ContainsFunc(reads, func(verb string) bool { return strings.HasPrefix(procedure, verb) }))
+}
+
+// TestHarmlessExtras covers what clients add to every request, and what loses nothing if it is not used.
+func TestHarmlessExtras(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{})
+	r.put(t, "a", "v")
+	get := sample{method: "POST", path: ledgerAPI + "Get", body: `{"vault":"main","key":"a"}`, headers: []string{"Content-Type", "application/json"}}
+	for _, s := range []sample{
+		{method: "GET", path: "/readyz?verbose"},
+		{method: "GET", path: "/livez?probe=1"},
+		{method: "GET", path: "/log/main/checkpoint?_=1766"},
+		{method: "GET", path: "/values/main/a?_=1766"},
+		get,
+	} {
+		if w := s.send(t, r, "Idempotency-Key", "same"); w.Code != http.StatusOK {
+			t.Errorf("%s: %d %.200s", s.path, w.Code, w.Body)
+		}
+	}
+	if w := get.send(t, r, "If-Modified-Since", "Fri, 01 Jan 2100 00:00:00 GMT"); w.Code != http.StatusOK {
+		t.Errorf("If-Modified-Since on POST: %d %.200s", w.Code, w.Body)
+	}
+}
+
 func TestNothingIsIgnored(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{SQL: enters, Console: http.NotFoundHandler()})
@@ -119,6 +153,9 @@ func TestNothingIsIgnored(t *testing.T) {
 	}
 	for _, s := range all {
 		for name := range parameters {
+			if s.path == "/livez" || s.path == "/readyz" {
+				break // see TestHarmlessExtras
+			}
 			if !slices.Contains(s.lists("query"), name) {
 				s.withQuery(name+"=1").refused(t, r, name)
 				continue
@@ -130,6 +167,9 @@ func TestNothingIsIgnored(t *testing.T) {
 		}
 		for _, name := range slices.Sorted(maps.Keys(headers)) {
 			tus := strings.HasPrefix(s.path, "/uploads/") && (strings.HasPrefix(name, "Upload-") || strings.HasPrefix(name, "Tus-") || strings.HasPrefix(name, "X-"))
+			if harmless(s, name) {
+				continue
+			}
 			if !tus && !slices.Contains(s.lists("header"), name) && (s.method != "OPTIONS" || !strings.HasPrefix(name, "If-")) {
 				s.refused(t, r, name, name, "1")
 			}

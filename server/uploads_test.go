@@ -278,6 +278,7 @@ func TestUploadsOfOthers(t *testing.T) {
 		{mine, path, 0, "ab", 204, ""},
 		{mine, path, 0, "ab", 409, "2 bytes have arrived"},
 		{mine, path, 2, "cdef", 400, "longer"},
+		{mine, path, 2, "cd", 204, ""},
 		{mine, path, 4, "", 204, ""},
 	} {
 		if status, text := r.send(t, c.as, c.path, c.offset, strings.NewReader(c.body)); status != c.status || !strings.Contains(text, c.says) {

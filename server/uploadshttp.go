@@ -141,7 +141,8 @@ func (s *Server) describeUpload(r *http.Request) (up *upload, first io.Reader, e
 func (s *Server) uploadLocation(r *http.Request, id string) string {
 	location := "/uploads/" + r.PathValue("vault") + "/" + id
 	oldClient := strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header["Upload-Metadata"] == nil
-	if !proxy.Forwarded(r) || oldClient || s.opts.Gateway != "" {
+	plain := r.Header["Tus-Resumable"] == nil // a script that appends the location to its URL, as it could with 0.1.0
+	if !proxy.Forwarded(r) || oldClient || plain || s.opts.Gateway != "" {
 		return location
 	}
 	return proxy.Relative(r.URL.EscapedPath(), location)
@@ -261,6 +262,9 @@ func (up *upload) patch(w http.ResponseWriter, r *http.Request) error {
 	defer up.sending.Unlock()
 	if err := up.checkOffset(w, r); err != nil {
 		return err
+	}
+	if r.ContentLength > up.length-up.at() { // taking what fits would complete the upload with a truncated value
+		return invalid("the body is longer than the %d bytes that Upload-Length leaves; nothing was stored", up.length-up.at())
 	}
 	part, err := checkedPart(r, r.Body)
 	if err != nil {

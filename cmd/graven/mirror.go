@@ -45,8 +45,10 @@ func (a *app) mirrorCommand() *cobra.Command {
 			if err := refuseEmpty(cmd, "vaults"); err != nil {
 				return err
 			}
-			if list == "" && cmd.Flags().Changed("token-file") {
-				a.talk("note: --token-file has no effect without --vaults")
+			for flag := range strings.FieldsSeq(loginFlags) {
+				if list == "" && cmd.Flags().Changed(flag) {
+					a.talk("note: --%s has no effect without --vaults", flag)
+				}
 			}
 			vaults, err := a.readVaults(list)
 			if err != nil {
