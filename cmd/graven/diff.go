@@ -61,10 +61,16 @@ func (a *app) diffCommand() *cobra.Command {
 			p := &diffPrinter{out: a.listing(columns...), values: values, text: text}
 			// Programs read every JSON line of a plain diff as a key that they can get.
 			p.omitSQL = a.json() && !withSQL && table == ""
-			return p.out.end(a.withView(cmd.Context(), to, func(after view) error {
+			return p.out.end(a.withLedgerAt(cmd.Context(), to, func(v ledger, after view) error {
 				before, err := viewAt(after, from, a.now)
 				if errors.Is(err, graven.ErrFuture) && to != "" {
 					return usage("--from %s is later than --to", from)
+				}
+				if errors.Is(err, graven.ErrNotFound) && !allDigits(from) {
+					return &advisedError{err, "To compare with the empty vault at its beginning, use --from 0."}
+				}
+				if err == nil && table != "" {
+					table, err = findTable(v.View(), table) // a table that was created after --to is no mistake
 				}
 				if err == nil && table == "" {
 					err = p.keys(cmd.Context(), before, after, prefix)
@@ -105,7 +111,7 @@ type difference struct {
 func (p *diffPrinter) keys(ctx context.Context, before, after view, prefix []byte) error {
 	q := graven.Query{Prefix: prefix}
 	for c, err := range graven.Diff(before.List(q), after.List(q)) {
-		if err = errors.Join(err, ctx.Err()); err != nil {
+		if err = errors.Join(withoutRepeat(err), ctx.Err()); err != nil {
 			return err
 		}
 		d := difference{key: formatKey(cmp.Or(c.After, c.Before).Key), old: c.Before, now: c.After, item: map[string]any{}}
@@ -124,6 +130,7 @@ func (p *diffPrinter) keys(ctx context.Context, before, after view, prefix []byt
 func (p *diffPrinter) tables(ctx context.Context, before, after view, table string) error {
 	decoder := changes.NewDecoder(after.Tables())
 	for c, err := range decoder.Diff(before.Seq(), after.Seq(), table) {
+		err = withoutRepeat(err)
 		if errors.Is(err, graven.ErrDenied) && table == "" {
 			// A grant with only the prove role can list keys, but cannot read the definitions of tables.
 			p.out.a.talk("warning: SQL tables were not compared: %s", oneLine(err.Error()))
@@ -156,6 +163,16 @@ func (p *diffPrinter) tables(ctx context.Context, before, after view, table stri
 		}
 	}
 	return nil
+}
+
+// withoutRepeat returns one error if both sides of a comparison failed in the same way.
+func withoutRepeat(err error) error {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		if both := joined.Unwrap(); len(both) == 2 && both[0].Error() == both[1].Error() {
+			return both[0]
+		}
+	}
+	return err
 }
 
 // joinLines keeps each column on one line, so that a value cannot pose as another column.

@@ -64,6 +64,11 @@ func (p *logPrinter) list(ctx context.Context, w view) error {
 			return reached(w, *seq)
 		}
 	}
+	table, err := findTable(w, p.filter.table)
+	if err != nil {
+		return err
+	}
+	p.filter.table = table
 	first, end, err := p.filter.span(w)
 	p.tables.use(w)
 	for i := first; err == nil && i < end && !p.full(); i++ {

@@ -87,6 +87,9 @@ func (f *logFollower) begin(ctx context.Context, w view) error {
 	if first := f.filter.first; first != nil && *first > w.Size() { // it may be the very next record
 		return reached(w, *first)
 	}
+	if err := f.findTable(w); err != nil {
+		return err
+	}
 	first, end, err := f.filter.span(w)
 	if err != nil {
 		return err
