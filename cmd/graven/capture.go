@@ -72,7 +72,11 @@ func (a *app) captureCommand() *cobra.Command {
 				if name == "" || strings.Contains(name, "=") {
 					return usage("--env %q: expected the NAME of a variable; its value is taken from the environment", name)
 				}
+				if strings.Contains(name, ",") {
+					a.talk("note: --env %q names one variable; to record several, repeat the flag: --env HOME --env PATH", name)
+				}
 			}
+			a.noteUnexportable(string(key) + "/stdout")
 			c := &capture{a: a, key: string(key), argv: argv[1:], env: env, pty: pty, id: id}
 			return c.run(cmd.Context())
 		},

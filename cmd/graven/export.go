@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -64,6 +65,14 @@ func (a *app) exportCommand() *cobra.Command {
 	return cmd
 }
 
+// hasPrefix reports whether a key is known to begin with prefix.
+func (s treeSource) hasPrefix(prefix string) bool {
+	for _, err := range s.List(graven.Query{Prefix: []byte(prefix)}) {
+		return err == nil
+	}
+	return false
+}
+
 // exportTree writes the keys to dir and prints the summary.
 func (a *app) exportTree(ctx context.Context, from treeSource, dir string, o filetree.ExportOptions) error {
 	if err := outside("DIR", dir); err != nil {
@@ -82,6 +91,12 @@ func (a *app) exportTree(ctx context.Context, from treeSource, dir string, o fil
 	p.end()
 	if err != nil {
 		return err
+	}
+	if o.Prefix != "" && r == (filetree.ExportResult{}) && !from.hasPrefix(o.Prefix) {
+		a.talk("note: no key begins with %s at seq %d; see the keys with: graven list --at %[2]d", formatKey([]byte(o.Prefix)), from.Seq())
+	}
+	if folder := o.Prefix + "/"; r.Skipped > 0 && o.Prefix != "" && !strings.HasSuffix(o.Prefix, "/") && from.hasPrefix(folder) {
+		a.talk("note: the prefix does not end with /; to export that folder, use --prefix %s", quote(formatKey([]byte(folder))))
 	}
 	seq, links := from.Seq(), ""
 	out := map[string]any{"files": r.Files, "bytes": r.Bytes, "skipped": r.Skipped, "damaged": r.Damaged, "seq": seq}

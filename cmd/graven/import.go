@@ -21,7 +21,7 @@ func (a *app) importCommand() *cobra.Command {
 	var exclude []string
 	var o filetree.ImportOptions
 	cmd := &cobra.Command{
-		Use:   "import DIR [--prefix P] [--metadata] [--delete] [--exclude PATTERN]... [--type TYPE] [--dry-run]",
+		Use:   "import DIR [--prefix P] [--metadata] [--delete [--allow-empty]] [--exclude PATTERN]... [--type TYPE] [--dry-run]",
 		Short: "Store every file of a directory, with its path as the key",
 		Long: "Store every regular file under DIR. The key is P followed by the file's path relative to DIR, with /\n" +
 			"as the separator, and the media type follows from the file's extension. A file is not written again\n" +
@@ -30,7 +30,8 @@ func (a *app) importCommand() *cobra.Command {
 			"\"graven export\" restores. Without it, links and empty folders are listed as skipped. Other file types\n" +
 			"and the store's own directory always are.\n\n" +
 			"--delete deletes the keys under P whose files are gone. P must end with /. Keys of paths that are\n" +
-			"excluded, skipped or unreadable are kept. Without --delete, no file's key is deleted.\n\n" +
+			"excluded, skipped or unreadable are kept. Without --delete, no file's key is deleted. A DIR without\n" +
+			"files, such as a drive that is not mounted, is refused unless you add --allow-empty.\n\n" +
 			"--exclude takes a pattern as in .gitignore: '*.tmp' and '.git' match at any depth, 'build/' matches\n" +
 			"only folders, and a pattern with another / in it, such as 'a/**/b', is relative to DIR.\n\n" +
 			"A file that cannot be read, changes while it is read, or is refused by the vault is listed, and the\n" +
@@ -72,6 +73,7 @@ func (a *app) importCommand() *cobra.Command {
 	prefixFlag(cmd, &prefix)
 	cmd.Flags().BoolVar(&o.Metadata, "metadata", false, "also record modes, modification times, symbolic links and empty folders")
 	cmd.Flags().BoolVar(&o.Delete, "delete", false, "delete the keys under the prefix whose files are gone")
+	cmd.Flags().BoolVar(&o.AllowEmpty, "allow-empty", false, "with --delete, accept a folder without files and delete the keys of all files")
 	cmd.Flags().StringArrayVar(&exclude, "exclude", nil, "leave out the paths that match this `pattern`; may be repeated")
 	cmd.Flags().StringVar(&o.Type, "type", "", "media type of all files, instead of the one for their extension")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "list what would be stored and deleted, and write nothing")
@@ -89,6 +91,8 @@ func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
 		return usage("--prefix is empty, so --delete would cover the entire vault; leave --prefix out if you mean that")
 	case o.Delete && o.Prefix != "" && !strings.HasSuffix(o.Prefix, "/"):
 		return usage("--delete requires a prefix that ends with /, because %q also covers keys such as %q", o.Prefix, o.Prefix+"2/file")
+	case o.AllowEmpty && !o.Delete:
+		return usage("--allow-empty applies only to --delete")
 	case len(o.Type) > maxType || !utf8.ValidString(o.Type):
 		return usage("--type: expected at most %d bytes of UTF-8", maxType)
 	case o.Type == treemeta.MediaType:
@@ -108,7 +112,11 @@ func (a *app) importTree(ctx context.Context, v ledger, dir string, o filetree.I
 	}
 	o.Store, _ = os.Stat(a.conf.Store) // with --server there may be none
 	o.Skipped = func(path, why string) { a.talk("skipped %s: %s", oneLine(path), oneLine(why)) }
+	o.SigningKey = func(path string) {
+		a.talk("warning: %s is a signing key. Once it is imported, every reader of the vault can get it, even after a delete. Leave it out with --exclude.", oneLine(path))
+	}
 	o.Planned = a.printAction
+	a.notePrefix(o.Prefix)
 	var p *progress // starts after the scan, so that its rate is that of the files
 	o.Progress = func(files int, done, total int64) { p.show(files, done, total) }
 	tree, err := filetree.Scan(ctx, dir, o)
@@ -122,11 +130,20 @@ func (a *app) importTree(ctx context.Context, v ledger, dir string, o filetree.I
 	p = a.newProgress(verb)
 	r, err := tree.Import(ctx, treeVault{a, v, ctx})
 	p.end()
+	if errors.Is(err, filetree.ErrEmpty) {
+		return &advisedError{
+			usage("--delete: %s: %w, so the keys of all files would be deleted", dir, err),
+			"Nothing was changed. Check the path, and that its drive is mounted. If the files are really gone, add --allow-empty.",
+		}
+	}
 	if errors.Is(err, filetree.ErrUnrelated) {
 		return usage("--delete without --prefix: %w; give --prefix, or import without --delete first", err)
 	}
 	if err != nil && !errors.Is(err, ctx.Err()) {
 		return err
+	}
+	if r.StaleMetadata {
+		a.talk("note: files changed since their metadata was recorded, so an export may restore old modes; import again with --metadata")
 	}
 	a.talk("%s %s", verb, importSummary(r, o))
 	switch {
@@ -141,6 +158,23 @@ func (a *app) importTree(ctx context.Context, v ledger, dir string, o filetree.I
 		return fmt.Errorf("%s could not be imported; see above", countOf(r.Failed, "file"))
 	}
 	return nil
+}
+
+// notePrefix points out a prefix that probably does not give the intended keys.
+func (a *app) notePrefix(prefix string) {
+	example := prefix + "FILE"
+	if prefix != "" && !strings.HasSuffix(prefix, "/") {
+		a.talk("note: the prefix does not end with /, so the keys look like %s; for a folder, use --prefix %s",
+			formatKey([]byte(example)), quote(formatKey([]byte(prefix+"/"))))
+	}
+	a.noteUnexportable(example)
+}
+
+// noteUnexportable points out a key that is not a valid path.
+func (a *app) noteUnexportable(key string) {
+	if why := filetree.BadName(key); why != "" {
+		a.talk("note: an export of the entire vault will skip keys such as %s: %s", formatKey([]byte(key)), why)
+	}
 }
 
 func importSummary(r filetree.ImportResult, o filetree.ImportOptions) string {

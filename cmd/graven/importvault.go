@@ -93,7 +93,36 @@ func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error 
 	if err != nil {
 		return err
 	}
-	err = t.a.commit(ctx, t.v, tx)
+	return refusalOfChange(t.a.commit(ctx, t.v, tx))
+}
+
+// Admits gives every change a condition that can never be true. Grants and the policy are checked
+// before conditions, so a conflict means that they allow the changes.
+func (t treeVault) Admits(ctx context.Context, changes []filetree.Change) error {
+	tx, err := t.v.Begin("")
+	if err != nil {
+		return err
+	}
+	never := &record.Cond{Kind: record.AtSeq, Seq: record.MaxInt}
+	hasPut := false
+	for _, c := range changes {
+		if c.Value == nil {
+			tx.Delete(c.Key, graven.DeleteOptions{If: never})
+		} else {
+			tx.Put(c.Key, nil, graven.PutOptions{Type: c.Type, If: never})
+			hasPut = true
+		}
+	}
+	if _, local := t.v.(stored); local || hasPut {
+		_, _, err = t.v.Admits(tx)
+	} else if _, err = t.v.Commit(ctx, tx); errors.Is(err, graven.ErrConflict) { // Admits asks no server about deletes alone
+		return nil
+	}
+	return refusalOfChange(err)
+}
+
+// refusalOfChange marks an error that one change of a transaction may have caused.
+func refusalOfChange(err error) error {
 	keyDenied := errors.Is(err, graven.ErrDenied) && opNumber.MatchString(err.Error())
 	if keyDenied || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrLimit) {
 		return &filetree.RefusedError{Err: &answeredError{opNumber.ReplaceAllString(err.Error(), ""), err}}

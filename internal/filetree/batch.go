@@ -51,9 +51,6 @@ type batch struct {
 }
 
 func (b *batch) add(ctx context.Context, j job) error {
-	if b.dryRun {
-		return j.done()
-	}
 	if b.bytes+j.size() > batchBytes {
 		if err := b.flush(ctx); err != nil {
 			j.discard()
@@ -97,7 +94,11 @@ func (b *batch) commit(ctx context.Context, jobs []job) error {
 	for _, j := range jobs {
 		changes = append(changes, j.changes...)
 	}
-	err := b.vault.Commit(ctx, changes)
+	send := b.vault.Commit
+	if b.dryRun {
+		send = b.vault.Admits
+	}
+	err := send(ctx, changes)
 	if err == nil {
 		for _, j := range jobs {
 			err = errors.Join(err, j.done())

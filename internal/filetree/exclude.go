@@ -3,6 +3,7 @@ package filetree
 import (
 	"errors"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
@@ -15,6 +16,11 @@ type Pattern struct {
 	anchored bool // it matches the whole path, not a name at any depth
 	dirOnly  bool
 }
+
+var (
+	escapes      = regexp.MustCompile(`\\.`)
+	alternatives = regexp.MustCompile(`\{.*,.*\}`)
+)
 
 // ParsePattern parses a pattern. The error says what is wrong with it.
 func ParsePattern(text string) (Pattern, error) {
@@ -36,6 +42,9 @@ func ParsePattern(text string) (Pattern, error) {
 	}
 	if _, class, ok := strings.Cut(text, "[:"); ok && strings.Contains(class, ":]") {
 		return p, errors.New("named character classes are not supported; use a range such as [0-9]")
+	}
+	if alternatives.MatchString(escapes.ReplaceAllString(text, "")) {
+		return p, errors.New(`alternatives in { } are not supported; give each one its own --exclude, or write \{ for a literal brace`)
 	}
 	if strings.HasSuffix(p.glob, "/**") {
 		p.glob += "/*" // what is in the folder, not the folder itself

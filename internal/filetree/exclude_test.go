@@ -18,7 +18,8 @@ func TestPatterns(t *testing.T) {
 		"**/b":    {"b a/b a/x/b/c", "ab"},
 		"f?[0-9]": {"fa1 x/fb2", "f1 faa f/1"},
 		"[!a]":    {"b", "a"},
-		"{a,b}":   {"{a,b}", "a b"},
+		`\{a,b}`:  {"{a,b}", "a b"},
+		"{a}":     {"{a}", "a"},
 		`\!\*`:    {"!*", "!a"},
 	} {
 		p, err := ParsePattern(text)
@@ -33,7 +34,7 @@ func TestPatterns(t *testing.T) {
 			}
 		}
 	}
-	for _, text := range []string{"", "/", ".", "./", "../a", "a//b", "[", "[]", `a\`, "!a", "[[:digit:]]"} {
+	for _, text := range []string{"", "/", ".", "./", "../a", "a//b", "[", "[]", `a\`, "!a", "[[:digit:]]", "*.{pdf,o}"} {
 		if _, err := ParsePattern(text); err == nil {
 			t.Errorf("accepted %q", text)
 		}

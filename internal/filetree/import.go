@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -27,7 +28,12 @@ type ImportOptions struct {
 	Delete   bool   // delete the keys of files that are gone
 	DryRun   bool   // call Planned and write nothing
 
+	AllowEmpty bool // with Delete: accept a tree without files
+
 	Store fs.FileInfo // the store's own folder, which is skipped; may be nil
+
+	// SigningKey is called for a file that holds a signing key, before the file is stored.
+	SigningKey func(path string)
 
 	Skipped  func(path, why string)
 	Planned  func(Action) error
@@ -49,6 +55,9 @@ type ImportResult struct {
 	Skipped           int // paths of a type that is not imported, or that vanished
 	Failed            int // paths that should have been stored or deleted and were not
 	Denied            int // those of Failed that the vault policy or a grant forbids
+
+	// StaleMetadata is set if Metadata was not, and the files differ from what was recorded earlier.
+	StaleMetadata bool
 }
 
 // ErrUnrelated is the error of an import with Delete and no prefix into a vault that has none of the
@@ -66,6 +75,8 @@ type importer struct {
 	known *listing // nil if the import does not need to list the prefix
 	batch batch
 	meter meter
+
+	replacedIn map[string]bool // the folders in which a file got a new value
 }
 
 // Import writes the tree to a vault, in transactions of limited size. If ctx ends, Import commits the
@@ -75,6 +86,8 @@ func (t *Tree) Import(ctx context.Context, v Vault) (ImportResult, error) {
 		Tree: t, ctx: ctx, vault: v,
 		batch: batch{vault: v, dryRun: t.o.DryRun, askFirst: t.o.DryRun},
 		meter: meter{show: t.o.Progress, total: t.bytes},
+
+		replacedIn: map[string]bool{},
 	}
 	err := im.run()
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
@@ -93,8 +106,10 @@ func (im *importer) run() (err error) {
 			return fmt.Errorf("listing the keys under the prefix, which --delete and --metadata require: %w", err)
 		}
 	}
-	if im.o.Delete && im.o.Prefix == "" && im.unrelated() {
-		return ErrUnrelated
+	if im.o.Delete {
+		if err := im.checkDelete(); err != nil {
+			return err
+		}
 	}
 	err = im.top.walk("", func(n *node, path string) error {
 		if n.Kind != treemeta.File || im.ctx.Err() != nil {
@@ -113,6 +128,9 @@ func (im *importer) run() (err error) {
 	if err == nil && im.known != nil {
 		err = im.recordMetadata()
 	}
+	if err == nil && !im.o.Metadata {
+		im.result.StaleMetadata = im.metadataIsStale()
+	}
 	return cmp.Or(err, im.ctx.Err())
 }
 
@@ -126,6 +144,9 @@ func (im *importer) file(n *node, path string) error {
 		return nil
 	}
 	defer in.Close()
+	if im.o.SigningKey != nil && isSigningKey(in, n) {
+		im.o.SigningKey(filepath.Join(im.dir, path))
+	}
 	key := im.o.Prefix + path
 	old := im.lookup(key)
 	same, err := im.unchanged(old, in, n.size)
@@ -145,7 +166,7 @@ func (im *importer) file(n *node, path string) error {
 		im.fail(n, path, readFailure(err))
 		return nil
 	}
-	change := Change{Key: []byte(key), Type: cmp.Or(im.o.Type, mediaType(path))}
+	change := Change{Key: []byte(key), Value: unread{}, Type: cmp.Or(im.o.Type, mediaType(path))}
 	if !im.o.DryRun {
 		change.Value, err = im.vault.Stage(im.ctx, steady.NewReader(in), im.meter.add)
 		if why := faultOfFile(err, in, n.size); why != nil {
@@ -161,6 +182,9 @@ func (im *importer) file(n *node, path string) error {
 		refused: func(err error) { im.fail(n, path, err) },
 		done: func() error {
 			n.stored = true
+			if old != nil {
+				im.replacedIn[folderOf(path)] = true
+			}
 			im.result.Stored++
 			return im.plan("store", key)
 		},

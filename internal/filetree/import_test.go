@@ -54,6 +54,8 @@ func (v *memoryVault) WriteValue(w io.Writer, e graven.Entry) error {
 	return err
 }
 
+func (v *memoryVault) Admits(context.Context, []Change) error { return nil }
+
 func (v *memoryVault) WriteOnce([]byte) bool           { return false }
 func (v *memoryVault) EverHeld([]byte, record.ID) bool { return false }
 

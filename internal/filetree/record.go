@@ -225,7 +225,7 @@ func (im *importer) writeParts(u *folderUpdate) error {
 	}
 	for i, text := range texts {
 		// The condition keeps two imports from overwriting each other's changes.
-		put := Change{Key: []byte(treemeta.Key(u.stem, last+1+i)), Type: treemeta.MediaType, If: &record.Cond{Kind: record.Absent}}
+		put := Change{Key: []byte(treemeta.Key(u.stem, last+1+i)), Value: unread{}, Type: treemeta.MediaType, If: &record.Cond{Kind: record.Absent}}
 		if !im.o.DryRun {
 			var err error
 			if put.Value, err = im.vault.Stage(im.ctx, bytes.NewReader(text), func(int) {}); err != nil {

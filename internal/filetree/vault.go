@@ -36,6 +36,9 @@ type Vault interface {
 	// Commit applies the changes in one transaction. It returns a [*RefusedError] if the vault might
 	// accept some of them without the others.
 	Commit(ctx context.Context, changes []Change) error
+	// Admits returns the error that Commit would return because of a grant or the vault policy. It
+	// writes nothing and does not use the values.
+	Admits(ctx context.Context, changes []Change) error
 	// WriteOnce reports whether the vault policy is known to make key write-once.
 	WriteOnce(key []byte) bool
 }
@@ -46,6 +49,13 @@ type Content interface {
 	Size() uint64
 	Discard()
 }
+
+// unread stands for a value in a dry run.
+type unread struct{}
+
+func (unread) ID() record.ID { return record.ID{} }
+func (unread) Size() uint64  { return 0 }
+func (unread) Discard()      {}
 
 // Change is a put, or a delete if Value is nil.
 type Change struct {
