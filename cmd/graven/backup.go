@@ -23,7 +23,8 @@ func (a *app) backupCommand() *cobra.Command {
 		Use:   "backup TARGET [--with-keys]",
 		Short: "Back up the store, verifying the data as it is copied",
 		Long: "Back up every vault of the store, read ledgers included, to the directory TARGET. With --vault, only\n" +
-			"that vault is backed up. Each vault is copied as of its published checkpoint, and can stay in use.\n\n" +
+			"that vault is backed up. Each vault is copied as of its published checkpoint, and can stay in use.\n" +
+			"--vault '' backs up all vaults even if GRAVEN_VAULT or the vault setting selects one.\n\n" +
 			"If TARGET already holds a backup, only new data is written, and the earlier backup stays valid until\n" +
 			"the new one is complete. TARGET has the layout of a vault directory, plus a manifest, backup.txt,\n" +
 			"that you can check with sha256sum -c. Further vaults are in other-vaults/NAME, each with its own\n" +
@@ -31,6 +32,9 @@ func (a *app) backupCommand() *cobra.Command {
 			"output as a .tar.zst archive, and the result to standard error.\n\n" +
 			"Every log line, root hash, block and value is verified as it is copied. A damaged vault is reported\n" +
 			"and its earlier backup stays valid. The other vaults are still backed up.\n\n" +
+			"Sealed blocks that are already in TARGET are not read again, so a later backup does not notice damage\n" +
+			"to them. To verify a backup, run sha256sum -c backup.txt in TARGET and in each other-vaults/NAME. To\n" +
+			"repair it while the store is intact, delete the damaged files and back up again.\n\n" +
 			"The signing keys are included only with --with-keys, because anyone who has them can sign as this\n" +
 			"log.",
 		Example: "  graven backup /mnt/backup/ledger\n  (cd /mnt/backup/ledger && sha256sum -c backup.txt)\n  graven backup - | ssh elsewhere 'cat >ledger.tar.zst'",
@@ -76,6 +80,7 @@ func (a *app) backup(ctx context.Context, target string, keys bool) (err error) 
 		return err
 	}
 	b.outcomes = outcomes{a: a, several: len(b.names) > 1}
+	live := backupset.HasWriter(a.conf.Store)
 	if target == "-" {
 		err = b.toStream(ctx)
 		out := a.out
@@ -88,6 +93,9 @@ func (a *app) backup(ctx context.Context, target string, keys bool) (err error) 
 	}
 	if err != nil {
 		return err
+	}
+	if live && len(b.keyed)+len(b.keyless) > 0 {
+		a.talk("note: another process has the store open for writing, so the backup ends at the last published checkpoint and may lack the newest writes")
 	}
 	b.noteOmissions()
 	return errors.Join(b.print(b.summary), b.err("backup"))
@@ -210,14 +218,14 @@ func (b *backupRun) noteOmissions() {
 		return " of " + strings.Join(names, ", ")
 	}
 	if len(b.keyed) > 0 {
-		b.a.talk("The signing keys%s are in this backup: anyone who can read it can sign as these logs. Protect it as you protect the keys.", which(b.keyed, b.keyless))
+		b.a.talk("The signing keys%s are in this backup: anyone who can read it can sign with them. Protect it as you protect the keys.", which(b.keyed, b.keyless))
 	}
 	if len(b.keyless) > 0 {
 		b.a.talk("The signing keys%s are not in this backup, and a restored vault cannot be written without them. "+
 			"Keep a copy of each vault's meta/keys/priv elsewhere, or back up with --with-keys.", which(b.keyless, b.keyed))
 	}
 	if ledger, found := ledgerOf(b.names[0], b.all); found && b.a.conf.VaultGiven && len(b.items) > 0 {
-		b.a.talk("The read ledger %s was not backed up, and a server cannot answer reads of the restored vault without it. To include it, leave out --vault.", ledger)
+		b.a.talk("The read ledger %s was not backed up, and a server cannot answer reads of the restored vault without it. To include it, %s.", ledger, b.a.conf.howToCoverAll())
 	}
 }
 
@@ -227,7 +235,7 @@ func (b *backupRun) noteOmissions() {
 func backupAdvice(err error, r *graven.BackupReport) error {
 	still := ""
 	if r != nil && r.Before > 0 {
-		still = fmt.Sprintf(" The earlier backup, of size %d, is still good.", r.Before)
+		still = fmt.Sprintf("\nThe earlier backup, of size %d, is still good.", r.Before)
 	}
 	switch {
 	case errors.Is(err, graven.ErrNotEmpty):
@@ -239,7 +247,7 @@ func backupAdvice(err error, r *graven.BackupReport) error {
 	case errors.Is(err, graven.ErrDamaged) && r == nil:
 		return &advisedError{err, "The existing backup is damaged and cannot be extended or restored. To salvage its intact data, run sh rescue.sh OUT in its directory."}
 	case errors.Is(err, graven.ErrDamaged):
-		return &advisedError{err, "List all damage with: graven check   Repair it with: graven repair --from BACKUP" + still}
+		return &advisedError{err, "List all damage with: graven check\nRepair it with: graven repair --from BACKUP" + still}
 	}
 	return err
 }

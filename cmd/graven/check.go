@@ -23,7 +23,8 @@ func (a *app) checkCommand() *cobra.Command {
 		Long: "Read every vault of the store, read ledgers included, and check its parts against each other: log\n" +
 			"lines, tiles, commits, artifacts, blocks, the state after every commit, the checkpoint, and the index\n" +
 			"and state on disk. All damage is listed with its file and offset. A damaged vault does not stop the\n" +
-			"check of the others. With --vault, only that vault is checked.\n\n" +
+			"check of the others. With --vault, only that vault is checked. --vault '' checks all vaults even if\n" +
+			"GRAVEN_VAULT or the vault setting selects one.\n\n" +
 			"Tiles, the checkpoint, the verifier keys, the copies of documents, the index and the state are\n" +
 			"derived from the log and blocks. If they are damaged and no other process has locked the store, they\n" +
 			"are rebuilt and listed as such. \"graven rebuild\" also rebuilds the other derived files, and an\n" +
@@ -94,7 +95,10 @@ func (a *app) checkStore(ctx context.Context, o graven.CheckOptions) (err error)
 		}
 	}
 	if ledger, found := ledgerOf(c.names[0], c.all); found && a.conf.VaultGiven {
-		a.talk("note: the files of the read ledger %s were not %s; to include them, leave out --vault", ledger, verb)
+		a.talk("note: the files of the read ledger %s were not %s; to include them, %s", ledger, verb, a.conf.howToCoverAll())
+	}
+	if o.Quick && len(c.items) > 0 {
+		a.talk("note: the contents of values were not read; to verify them, leave out --quick")
 	}
 	if len(c.errs) > 0 {
 		for i, line := range c.lines { // a script that looks for "ok" must not find it
@@ -213,9 +217,18 @@ func (c *checkRun) report(r *graven.Report) error {
 	c.add(out, fmt.Sprintf("%s: %d records, %d artifacts in %d blocks, %d tiles, %s read; %s%s",
 		verdict, r.Size, r.Artifacts, r.Blocks, r.Tiles, formatBytes(r.Bytes), root, suffix))
 	if r.Damaged() {
-		c.fail(r.Vault, &advisedError{fmt.Errorf("vault %q: %w: %s", r.Vault, errDamage, countOf(len(r.Findings), "finding")), checkAdvice(r.Findings, c.options.Rebuild)})
+		advice := checkAdvice(r.Findings, c.options.Rebuild)
+		// Only an otherwise intact vault is compared with its read ledger.
+		if slices.ContainsFunc(r.Findings, func(f graven.Finding) bool { return f.What == ledgerMissing(r.Vault) }) {
+			advice = c.a.restoreLedgerAdvice(r.Vault)
+		}
+		c.fail(r.Vault, &advisedError{fmt.Errorf("vault %q: %w: %s", r.Vault, errDamage, countOf(len(r.Findings), "finding")), advice})
 	}
 	return nil
+}
+
+func ledgerMissing(vault string) string {
+	return "the read ledger " + vault + reads.Suffix + " is missing from this store"
 }
 
 // compareWithLedger checks a vault against its read ledger, if it has one, and adds the results to r.
@@ -231,7 +244,7 @@ func compareWithLedger(ctx context.Context, s *graven.Store, r *graven.Report) e
 	own, err := s.Vault(ctx, r.Vault+reads.Suffix)
 	if errors.Is(err, graven.ErrNoVault) {
 		st := of.Status()
-		switch gone := "the read ledger " + r.Vault + reads.Suffix + " is missing from this store"; {
+		switch gone := ledgerMissing(r.Vault); {
 		case !reads.Known(of.View()):
 		case st.Mirror != "" || st.Epoch > 0: // only one of the two was copied
 			r.Notes = append(r.Notes, gone)

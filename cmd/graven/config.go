@@ -56,6 +56,10 @@ type config struct {
 	TrustFirstKey bool `koanf:"trust-first-key"`
 	// VaultGiven is true if a flag, a variable or the settings file chose Vault.
 	VaultGiven bool `koanf:"-"`
+	// VaultFlag is true if --vault was given, which overrides VaultSetting.
+	VaultFlag bool `koanf:"-"`
+	// VaultSetting names the variable or the settings file that sets a vault, if one does.
+	VaultSetting string `koanf:"-"`
 	// CheckLogKey is true if a local vault must have LogKey. As a setting, that is a server's key.
 	CheckLogKey bool `koanf:"-"`
 
@@ -130,13 +134,17 @@ func (c *config) load(cmd *cobra.Command) error {
 		}
 		return key, value
 	}})
-	if err := loadFile(k, cmd, fromEnv); err != nil {
+	if err := c.loadFile(k, cmd, fromEnv); err != nil {
 		return err
 	}
 	if err := k.Load(fromEnv, nil); err != nil {
 		return usage("environment: %w", err)
 	}
-	c.VaultGiven = k.Exists("vault") || cmd.Flags().Changed("vault")
+	if os.Getenv("GRAVEN_VAULT") != "" {
+		c.VaultSetting = "GRAVEN_VAULT"
+	}
+	c.VaultFlag = cmd.Flags().Changed("vault")
+	c.VaultGiven = k.Exists("vault") || c.VaultFlag
 	if err := k.Load(posflag.Provider(cmd.Flags(), ".", k), nil); err != nil {
 		return usage("flags: %w", err)
 	}
@@ -148,6 +156,9 @@ func (c *config) load(cmd *cobra.Command) error {
 	if err := k.Unmarshal("", c); err != nil {
 		lines := strings.Split(strings.TrimSpace(err.Error()), "\n") // the last says which setting it is
 		return usage("settings: %s; expected a duration such as 2s for lock-wait, true or false for no-color", lines[len(lines)-1])
+	}
+	if c.VaultFlag && c.Vault == "" && coversAllVaults(cmd) {
+		c.Vault, c.VaultGiven = cmd.Flags().Lookup("vault").DefValue, false
 	}
 	if cmd.LocalNonPersistentFlags().Lookup("consistency") != nil {
 		c.Consistency = "" // prove means something else by it
@@ -177,7 +188,7 @@ func (c *config) checkOutput(cmd *cobra.Command) error {
 
 // loadFile reads the settings file: the one that was named, or the store's, if
 // there is one.
-func loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Provider) error {
+func (c *config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Provider) error {
 	name, _ := cmd.Flags().GetString("config")
 	if name == "" {
 		name = os.Getenv("GRAVEN_CONFIG")
@@ -238,6 +249,9 @@ func loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Provider) error 
 				return err
 			}
 		}
+	}
+	if f.Exists("vault") {
+		c.VaultSetting = "the vault setting in " + name
 	}
 	return k.Merge(f)
 }

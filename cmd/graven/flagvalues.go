@@ -47,6 +47,7 @@ func (a *app) checkCommandLine(cmd *cobra.Command, words []string) error {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		switch value, given := last[f.Name]; {
 		case err != nil, !given, value != "", listsFlag(emptyFlags, f.Name):
+		case f.Name == "vault" && coversAllVaults(cmd):
 		case listsFlag(guardFlags, f.Name):
 			err = usage("--%s is empty; is a shell variable not set?", f.Name)
 		default:

@@ -145,9 +145,27 @@ func (a *app) withReads(ctx context.Context, fn func(readView) error) error {
 	a.conf.Vault = strings.TrimSuffix(vault, reads.Suffix) + reads.Suffix
 	err := a.withView(ctx, "", func(w view) error { return fn(readView{w}) })
 	if errors.Is(err, graven.ErrNoVault) {
-		return &advisedError{fmt.Errorf("vault %q has no read ledger: %w", vault, err), "Reads are recorded only after the vault policy enables it: graven policy set --reads strict"}
+		return &advisedError{fmt.Errorf("vault %q has no read ledger: %w", vault, err), a.noLedgerAdvice(ctx, strings.TrimSuffix(vault, reads.Suffix))}
 	}
 	return err
+}
+
+// noLedgerAdvice distinguishes a read ledger that was lost from one that was never created.
+func (a *app) noLedgerAdvice(ctx context.Context, vault string) string {
+	const enable = "Reads are recorded by a server, and only after the vault policy enables it: graven policy set --reads strict"
+	if a.conf.Server != "" {
+		return enable + "\nIf reads were recorded before, run this on the server's store: graven restore BACKUP --vault " + vault + reads.Suffix
+	}
+	lost := false
+	err := a.withStore(ctx, true, func(s *graven.Store) error {
+		v, err := s.Vault(ctx, vault)
+		lost = err == nil && reads.Known(v.View())
+		return err
+	})
+	if err == nil && lost {
+		return a.restoreLedgerAdvice(vault)
+	}
+	return enable
 }
 
 func (a *app) reads(ctx context.Context, key []byte, o readsOptions) error {

@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/internal/backupset"
 	"graven/local"
+	"graven/reads"
 )
 
 func (a *app) repairCommand() *cobra.Command {
@@ -27,7 +28,8 @@ func (a *app) repairCommand() *cobra.Command {
 			"BACKUP is a backup directory, any other copy of the vault's directory, or a store that contains a\n" +
 			"copy, such as a store of mirrors.\n\n" +
 			"Without --vault, every vault that BACKUP has a copy of is repaired, and the others are named. A URL or\n" +
-			"--vkey applies to one vault.\n\n" +
+			"--vkey applies to one vault. --vault '' repairs all vaults even if GRAVEN_VAULT or the vault setting\n" +
+			"selects one. A vault that is missing from the store needs graven restore instead.\n\n" +
 			"Data is used only if it matches the vault's own hashes: log lines must lead to its signed\n" +
 			"checkpoint, sealed blocks must have the hashes in its records, and values in open blocks must be\n" +
 			"named in its log. Intact data is never changed, whatever the copy contains. Anything that is damaged\n" +
@@ -55,8 +57,12 @@ func (a *app) repairCommand() *cobra.Command {
 				return err
 			}
 			if !isURL(from) {
-				if err := cmp.Or(noAddress("--from", from), wantDirectory("--from", from)); err != nil {
+				if err := noAddress("--from", from); err != nil {
 					return err
+				}
+				if err := wantDirectory("--from", from); err != nil {
+					return &advisedError{err, "To repair from a .tar.zst backup, restore it into a new store first:\n" +
+						"  graven restore " + quote(oneLine(from)) + " --store NEWDIR\n  graven repair --from NEWDIR --store " + quote(oneLine(a.conf.Store))}
 				}
 			}
 			key, err := a.readLogKey(cmd.Context(), vkey)
@@ -99,6 +105,9 @@ func (a *app) repairStore(ctx context.Context, s *graven.Store, from string, o g
 	if err != nil {
 		return err
 	}
+	if !isURL(from) && isDirectory(from) {
+		a.noteMissingVaults(s, from, c.all)
+	}
 	candidates := c.names
 	if isURL(from) || o.VKey != "" {
 		candidates = c.names[:1]
@@ -124,9 +133,26 @@ func (a *app) repairStore(ctx context.Context, s *graven.Store, from string, o g
 		}
 	}
 	if left := slices.DeleteFunc(slices.Clone(c.names), func(name string) bool { return copies[name] != "" }); len(left) > 0 {
-		a.talk("note: these vaults were not examined: %s; repair each from a copy of it, with --vault NAME", strings.Join(left, ", "))
+		a.talk("note: %s not examined: %s; repair each from a copy of it, with --vault NAME", countOf(len(left), "vault"), strings.Join(left, ", "))
 	}
 	return results.err("repair")
+}
+
+// noteMissingVaults names the vaults of a backup that the store lacks, since a repair creates no vault.
+func (a *app) noteMissingVaults(s *graven.Store, from string, all []string) {
+	folder, err := backupset.Open(from)
+	if err != nil {
+		return // copiesIn reports it
+	}
+	defer folder.Close()
+	missing := folder.MissingFrom(s, all)
+	for _, name := range missing {
+		if of, isLedger := reads.Of(name); isLedger && slices.Contains(missing, of) {
+			continue // restored with its vault
+		}
+		a.talk("note: the backup has vault %s, which the store lacks; restore it with: graven restore %s --store %s --vault %s",
+			name, quote(oneLine(from)), quote(oneLine(a.conf.Store)), name)
+	}
 }
 
 // copiesIn finds the copies of vaults in a directory: a store, a backup of one or more vaults, or a

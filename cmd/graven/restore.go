@@ -20,7 +20,7 @@ func (a *app) restoreCommand() *cobra.Command {
 		Long: "Restore every vault of a backup. SOURCE is a backup directory, a .tar.zst file, or - to read such a\n" +
 			"file from standard input. With --vault, only that vault and its read ledger are restored. The store\n" +
 			"is created if it does not exist. A vault keeps its name, so the store must not already have a vault\n" +
-			"of that name.\n\n" +
+			"of that name. --vault '' restores all vaults even if GRAVEN_VAULT or the vault setting selects one.\n\n" +
 			"Each vault is verified before it appears in the store: file hashes, log lines, root hashes, blocks,\n" +
 			"values, states and the checkpoint's signature. A vault that is damaged, incomplete or missing from\n" +
 			"the backup is reported and not restored; the others are. To finish an interrupted restore, run it\n" +
@@ -92,6 +92,10 @@ func (a *app) restore(ctx context.Context, source, vkey string) (err error) {
 	return r.finish(ctx)
 }
 
+// repairBackupAdvice is needed because a backup does not read the sealed blocks that its target already has.
+const repairBackupAdvice = "If the original store is intact, you can repair a backup directory: run sha256sum -c backup.txt " +
+	"in the vault's folder there, delete the damaged files, and run graven backup again."
+
 func restoreAdvice(err error) error {
 	switch {
 	case errors.Is(err, graven.ErrVaultExists):
@@ -99,7 +103,7 @@ func restoreAdvice(err error) error {
 	case errors.Is(err, errNotAnArchive):
 		return &advisedError{err, "Nothing was restored. SOURCE must be a directory or a complete .tar.zst file that graven backup wrote. If this file is a backup, it is truncated or damaged: use another copy."}
 	case errors.Is(err, graven.ErrDamaged):
-		return &advisedError{err, "Nothing was restored. Use another backup. To salvage the intact data of a damaged backup, run sh rescue.sh OUT in its directory."}
+		return &advisedError{err, "Nothing was restored. Use another backup. To salvage the intact data of a damaged backup, run sh rescue.sh OUT in its directory.\n" + repairBackupAdvice}
 	case errors.Is(err, graven.ErrOtherKey):
 		return &advisedError{err, "Nothing was restored. The backup and the verifier key belong to different logs. graven key prints a vault's verifier key."}
 	case errors.Is(err, graven.ErrFull):

@@ -110,6 +110,7 @@ func (r *restoreRun) choose(ctx context.Context, list backupset.List) error {
 			r.names = append(r.names, ledger)
 		}
 	}
+	r.a.noteNarrowed(r.names, list)
 	r.several = len(r.names) > 1
 	present, _ := r.store.Vaults(ctx) // a new store has no folder of vaults
 	for _, name := range r.names {
@@ -180,7 +181,7 @@ func memberAdvice(err error, name string) error {
 	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
 		return &advisedError{err, "Restore it into another store: --store DIR --vault " + name}
 	case errors.Is(err, graven.ErrDamaged):
-		return &advisedError{err, "This vault was not restored. Restore it from another backup with --vault " + name + ", or salvage its intact data: run sh rescue.sh OUT in its directory."}
+		return &advisedError{err, "This vault was not restored. Restore it from another backup with --vault " + name + ", or salvage its intact data: run sh rescue.sh OUT in its directory.\n" + repairBackupAdvice}
 	case errors.Is(err, graven.ErrFull):
 		return &advisedError{err, "Free some disk space for the store and run the restore again; it keeps the vaults that are restored."}
 	}
@@ -226,13 +227,14 @@ func (r *restoreRun) finish(ctx context.Context) error {
 	}
 	for _, name := range r.audited {
 		if ledger, found := ledgerOf(name, present); !found {
-			r.a.talk("The read ledger %s was not restored. Until you restore it from a backup that has it, graven check reports it as missing and a server refuses reads of vault %s.", ledger, name)
+			r.a.talk("The read ledger %s was not restored. Without it, graven check reports it as missing and a server refuses reads of vault %s.", ledger, name)
+			r.a.talk("%s", r.a.restoreLedgerAdvice(name))
 		}
 	}
 	if r.vkey != "" && r.several {
 		others := slices.DeleteFunc(slices.Clone(r.restored), func(name string) bool { return name == r.names[0] })
 		if len(others) > 0 {
-			r.a.talk("note: --vkey applies to vault %s only. Compare the log keys of %s with your own copies.", r.names[0], strings.Join(others, ", "))
+			r.a.talk("note: --vkey applies to vault %s only. Compare the log key of each other vault with your own copy: %s", r.names[0], strings.Join(others, ", "))
 		}
 	}
 	switch len(r.restored) {
