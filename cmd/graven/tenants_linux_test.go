@@ -173,6 +173,7 @@ func TestTenants(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var writing sync.WaitGroup
 	done := map[string]*int{"acme": new(int), "beta": new(int)}
+	committed := map[string]chan struct{}{"acme": make(chan struct{}), "beta": make(chan struct{})}
 	for tenant, n := range done {
 		c := m.client(t, tenant)
 		writing.Go(func() {
@@ -194,13 +195,25 @@ func TestTenants(t *testing.T) {
 				}
 				if err == nil {
 					*n++
+					select {
+					case committed[tenant] <- struct{}{}:
+					default:
+					}
 				}
 			}
 		})
 	}
 	rounds := tally.Cases(2, 5, 50)
 	for range rounds {
-		time.Sleep(100 * time.Millisecond)
+		for tenant, commits := range committed { // both are busy writing when the worker is killed
+			for range 5 {
+				select {
+				case <-commits:
+				case <-time.After(time.Minute):
+					t.Fatalf("%s commits nothing", tenant)
+				}
+			}
+		}
 		if err := m.process(t, "worker acme").Kill(); err != nil {
 			t.Fatal(err)
 		}

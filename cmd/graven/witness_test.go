@@ -322,13 +322,18 @@ func TestWitnessRefuses(t *testing.T) {
 	if err := os.WriteFile(logs, []byte("log "+vkey+"\nquorum none\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
+	comments := filepath.Join(dir, "comments")
+	if err := os.WriteFile(comments, []byte("# none yet\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	for want, args := range map[string][]string{
 		"--dir DIR is missing":      {"--logs", logs},
 		"--logs FILE is missing":    {"--dir", folder},
 		"from other machines":       {"--dir", folder, "--logs", logs, "--listen", ":0"},
 		"must be used together":     {"--dir", folder, "--logs", logs, "--tls-cert", logs},
 		"the contents of memory":    {"--dir", folder, "--logs", logs, "--debug-listen", ":0"},
-		"no `log` in":               {"--dir", folder, "--logs", os.DevNull},
+		"no `log` in":               {"--dir", folder, "--logs", comments},
+		"the file is empty":         {"--dir", folder, "--logs", os.DevNull},
 		"there are no signing keys": {"--dir", filepath.Join(dir, "new"), "--logs", logs},
 	} {
 		var said strings.Builder
