@@ -28,6 +28,7 @@ func TestTableNames(t *testing.T) {
 			{"log --table nosuch", "never had a table named nosuch", exitNotFound},
 			{`diff --from 0 --table "Sales"`, `never had a table named "Sales"`, exitNotFound},
 			{"log --follow --to 1 --table NoSuch", "named nosuch; waiting", exitOK},
+			{"log --table ÄPFEL", "äpfel", exitNotFound},
 			{"diff --from 2001-01-01", "--from 0", exitNotFound},
 		} {
 			if code, _, said := runWords(t, slices.Concat(strings.Fields(c.line), place)...); code != c.code || !strings.Contains(said, c.says) {

@@ -40,11 +40,5 @@ func readings(text string) []string {
 	case len(bare) > 2 && bare[0] == '"' && bare[len(bare)-1] == '"':
 		return []string{text, strings.ReplaceAll(bare[1:len(bare)-1], `""`, `"`)}
 	}
-	folded := []byte(bare)
-	for i, c := range folded {
-		if 'A' <= c && c <= 'Z' { // SQL folds only ASCII letters
-			folded[i] += 'a' - 'A'
-		}
-	}
-	return []string{text, bare, string(folded)}
+	return []string{text, bare, strings.ToLower(bare)}
 }
