@@ -32,7 +32,8 @@ func (h *holder) take(owner string, size int64, soft bool) bool {
 func TestShareLeavesMemoryToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &holder{Pool: New[string](100, 25)}
-		if !h.take("a", 20, false) || !h.take("a", 20, false) || h.take("a", 1, false) {
+		first, second := h.take("a", 20, false), h.take("a", 20, false)
+		if !first || !second || h.take("a", 1, false) {
 			t.Error("expected two leases for one owner, and no third")
 		}
 		if !h.take("b", 500, false) || h.revoked.Load() != 0 || h.Used() != 540 {
