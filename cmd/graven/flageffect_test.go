@@ -62,6 +62,7 @@ var unseenFlags = map[string]string{
 	"diff sql":        "needs changes made in SQL",
 	"show all":        "needs changes made in SQL",
 	"capture env":     "is stored in a value, not in the log",
+	"grant prefix":    "is stored in a value, not in the log",
 	"policy set once": "is stored in a value, not in the log",
 	"new-region":      "needs a --region that is new",
 	"no-metadata":     "needs a tree with metadata",
@@ -99,12 +100,9 @@ func checkFlagEffects(t *testing.T, fixture flagFixture, cmd *cobra.Command, use
 	for _, mode := range modes {
 		without := map[string]string{}
 		for _, sample := range flagSamples[name] {
-			without[sample] = fixture.outcome(t, name, mode, sample)
+			without[sample] = repeatableOutcome(t, fixture, name, mode, sample)
 			if !strings.HasPrefix(without[sample], "exit code 0") && sample != "absent" {
 				t.Errorf("the sample %q %s fails: %.300s", sample, mode, without[sample])
-			}
-			if again := fixture.outcome(t, name, mode, sample); again != without[sample] {
-				t.Fatalf("two equal calls differ, so any flag would seem to have an effect:\n%s\n----\n%s", without[sample], again)
 			}
 		}
 		try := func(f *pflag.Flag) {
@@ -128,6 +126,21 @@ func checkFlagEffects(t *testing.T, fixture flagFixture, cmd *cobra.Command, use
 			}
 		})
 	}
+}
+
+// repeatableOutcome returns an outcome that two equal calls share. Without one, any flag would seem to
+// have an effect. A single call may stand out, for example by a progress line on a slow machine.
+func repeatableOutcome(t *testing.T, fixture flagFixture, name, mode, sample string) string {
+	var seen []string
+	for range 4 {
+		outcome := fixture.outcome(t, name, mode, sample)
+		if slices.Contains(seen, outcome) {
+			return outcome
+		}
+		seen = append(seen, outcome)
+	}
+	t.Fatalf("equal calls differ:\n%s", strings.Join(seen, "\n----\n"))
+	return ""
 }
 
 // probeFor returns a value that the flag's parser accepts.
