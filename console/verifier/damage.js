@@ -100,6 +100,7 @@ export function inspectCharacters(line) {
   if (line.includes("\r")) return "lineEndings";
   if (hasAny(line, "\u00a0\u202f")) return "noBreakSpace";
   if (/^[ \t]/.test(line)) return "indented";
+  if (line.includes(rawOf("{“"))) return "curlyQuotes";
   if (hasAny(line, "\u200b\u00ad\ufeff\0\x1a")) return "invisible";
   if (hasAny(line, "“”„‘’")) return "curlyQuotes";
   if (/[ \t]$/.test(line)) return "trailingSpace";
@@ -198,7 +199,7 @@ function inspectField(l, previous) {
   if (!start) {
     if (l.line === "" || l.rest === "") return l.blame("malformed");
     if (/^[a-z]+$/.test(l.line) && l.line.length < LONG_LINE) return l.brokenOff();
-    if (previous.line.length < LONG_LINE && !previous.line.endsWith(" ")) return l.blame("malformed");
+    if (previous.line.length < LONG_LINE && !previous.line.endsWith(" ") && l.line[0] !== "{") return l.blame("malformed");
     const cause = inspectCharacters(l.line);
     return cause && cause !== "quotedPrintable" && cause !== "trailingSpace" ? l.is(cause) : previous.brokenOff();
   }

@@ -79,14 +79,19 @@ func (c *savedCases) addProof(name string, v vector) {
 }
 
 // forgery changes a proof until package proof refuses it, with a sum that is right again.
-func (l *ledger) forgery(file string) vector {
-	for {
+func (l *ledger) forgery(t *testing.T, file string) vector {
+	// A changed line ending or byte order mark is no forgery. A key in the proof may contain a mark.
+	content := func(text string) string {
+		return strings.Join(strings.Fields(strings.ReplaceAll(text, "\ufeff", "")), "")
+	}
+	for range 1000 {
 		forged := l.forge(file)
-		// A changed line ending is no forgery.
-		if v := l.ask("", forged, true); v.Want == nil && strings.Join(strings.Fields(forged), "") != strings.Join(strings.Fields(file), "") && !strings.ContainsAny(forged, "\r\ufeff") {
+		if v := l.ask("", forged, true); v.Want == nil && content(forged) != content(file) && !strings.Contains(forged, "\r") {
 			return v
 		}
 	}
+	t.Fatalf("found no forgery of %.2000q", file)
+	return vector{}
 }
 
 // TestSavedForms tries every kind of proof, a checkpoint and a key in every form, in Go and in JavaScript.
@@ -97,7 +102,7 @@ func TestSavedForms(t *testing.T) {
 		for i, prove := range proofs {
 			file := prove(l)
 			c.addProof(fmt.Sprintf("seed %d, proof %d", seed, i), l.ask("", file, true))
-			c.addProof(fmt.Sprintf("seed %d, forged proof %d", seed, i), l.forgery(file))
+			c.addProof(fmt.Sprintf("seed %d, forged proof %d", seed, i), l.forgery(t, file))
 		}
 		key := l.key().VKey
 		verifier := must(proof.NewVerifier(key))

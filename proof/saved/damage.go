@@ -121,6 +121,8 @@ func inspectCharacters(line []byte) damage {
 		return noBreakSpace
 	case hasPrefix(line, " ", "\t"):
 		return indented
+	case contains(line, "{“"): // in the JSON itself, so not in the name of a key
+		return curlyQuotes
 	case contains(line, "\u200b", "\u00ad", byteOrderMark, "\x00", "\x1a"):
 		return invisible
 	case contains(line, "“", "”", "„", "‘", "’"):

@@ -191,7 +191,7 @@ func (l *lines) inspectField(previous lines) error {
 			return l.blame(malformed)
 		case len(afterWord) == 0 && len(l.line) < longLine:
 			return l.brokenOff()
-		case len(previous.line) >= longLine || hasSuffix(previous.line, " "):
+		case len(previous.line) >= longLine || hasSuffix(previous.line, " ") || hasPrefix(l.line, "{"):
 			if cause := inspectCharacters(l.line); cause != intact && cause != quotedPrintable && cause != trailingSpace {
 				return cause.at(l.number)
 			}
