@@ -62,8 +62,8 @@ type caller struct {
 // errNobody: nobody, or somebody unknown, asks. It does not say which: see [Refuse].
 var errNobody = errors.New(`the credential is unknown, revoked, expired or missing; send the header "Authorization: Bearer <token>" with an access token for this server`)
 
-// identify finds out who sends a request, and for how long that holds. It does not say yet what he
-// may do; where he may do nothing at all the error is errNobody.
+// identify returns the caller of a request, and the lease that ends when its credential expires. It
+// does not check permissions, but returns errNobody for a caller that has none at all.
 func (s *Server) identify(r *http.Request) (caller, *lease, error) {
 	if s.opts.Gateway != "" {
 		if credential := r.Header.Get(s.opts.Gateway); credential != "" {

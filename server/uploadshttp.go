@@ -63,8 +63,8 @@ func failUpload(w http.ResponseWriter, err error) {
 	}
 }
 
-// uploader is a vault into which the caller may send values. The keys are held against his
-// prefix when they are written.
+// uploader returns a vault to which the caller may upload values. Keys are checked against the
+// caller's prefix later, when they are written.
 //
 // A request without Tus-Resumable counts as version 1.0.0, because Graven 0.1.0 omits the header in
 // HEAD and DELETE.
@@ -150,7 +150,7 @@ func (s *Server) uploadLocation(r *http.Request, id string) string {
 
 // asksForUpload finds the upload that a request names, and checks the headers that describe it.
 func (s *Server) asksForUpload(r *http.Request) (*upload, error) {
-	v, who, err := s.uploader(r) // what he might do when he began may be over
+	v, who, err := s.uploader(r) // the grant may have ended since the upload began
 	if err != nil {
 		return nil, err
 	}
