@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -350,7 +351,7 @@ func (b *binder) in(x *syntax.In, s *scope) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := comparable(t); err != nil {
+	if err := pgfmt.Comparable(t); err != nil {
 		return nil, b.at(err, x.At)
 	}
 	if n, err = b.cast(n, t.Plain(), implicitly); err != nil {
@@ -390,7 +391,7 @@ func (b *binder) inQuery(x *syntax.In, s *scope, not string) (*node, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := comparable(l.typ); err != nil {
+		if err := pgfmt.Comparable(l.typ); err != nil {
 			return nil, b.at(err, x.At)
 		}
 		nodes[i] = l

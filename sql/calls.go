@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -96,13 +97,13 @@ func (b *binder) choose(name string, args []*node, at int) (*node, error) {
 		}
 		return native(t, "coalesce("+strings.Join(texts, ",")+")", args...), nil
 	}
-	if err := comparable(t); err != nil {
+	if err := pgfmt.Comparable(t); err != nil {
 		return nil, b.at(err, at)
 	}
 	n := apply(name, t, func(_ *env, a []any) (any, error) {
 		var best any
 		for _, v := range a {
-			if v != nil && (best == nil || (order(t, v, best) > 0) == (name == "greatest")) {
+			if v != nil && (best == nil || (pgfmt.Order(t, v, best) > 0) == (name == "greatest")) {
 				best = v
 			}
 		}
@@ -174,7 +175,7 @@ func (b *binder) aggregate(x *syntax.Call, s *scope) (*node, error) {
 		return nil, err
 	}
 	by := x.Order
-	if x.Distinct && by == nil && strings.HasSuffix(name, "_agg") && comparable(args[0].typ) == nil { // to find equal ones, PostgreSQL sorts
+	if x.Distinct && by == nil && strings.HasSuffix(name, "_agg") && pgfmt.Comparable(args[0].typ) == nil { // to find equal ones, PostgreSQL sorts
 		by = []syntax.Order{{Expr: x.Args[0]}}
 	}
 	if by != nil {
@@ -272,7 +273,7 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 	case "count":
 		return of("count", a), bigint, nil
 	case "min", "max":
-		if comparable(a.typ) != nil || !a.typ.Array && (a.typ.Kind == types.Bool || a.typ.Kind == types.UUIDs || a.typ.Kind == types.JSONB) {
+		if pgfmt.Comparable(a.typ) != nil || !a.typ.Array && (a.typ.Kind == types.Bool || a.typ.Kind == types.UUIDs || a.typ.Kind == types.JSONB) {
 			return none()
 		}
 		if a.typ.Kind == types.Padded { // or nobody knows how many spaces to show
@@ -305,7 +306,7 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		return "collect(" + distinct + b.ordered(b.asArray(a)) + ")", types.ArrayOf(a.typ.Plain()), nil
 	}
 	if ordered[name] && name != "percentile_cont" {
-		if comparable(a.typ) != nil {
+		if pgfmt.Comparable(a.typ) != nil {
 			return none()
 		}
 		return "collect(" + b.ordered(b.asArray(a)) + ")", types.ArrayOf(a.typ.Plain()), nil
@@ -372,7 +373,7 @@ func (b *binder) orderText(n *node, o syntax.Order) (string, error) {
 			return "", err
 		}
 	}
-	if err := comparable(n.typ); err != nil {
+	if err := pgfmt.Comparable(n.typ); err != nil {
 		return "", b.at(err, n.at)
 	}
 	return b.term(n) + direction(o, n), nil
@@ -455,7 +456,7 @@ func (b *binder) over(w *syntax.Window, s *scope, at int) (text string, nodes []
 		}
 		var texts []string
 		for _, n := range nodes {
-			if err := comparable(n.typ); err != nil {
+			if err := pgfmt.Comparable(n.typ); err != nil {
 				return "", nil, b.at(err, n.at)
 			}
 			texts = append(texts, b.ordered(n))

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -126,7 +127,7 @@ func (b *binder) groupBy(sel *syntax.Select, items []output, order []syntax.Orde
 				if err != nil {
 					return "", err
 				}
-				if err := comparable(n.typ); err != nil {
+				if err := pgfmt.Comparable(n.typ); err != nil {
 					return "", b.at(err, n.at)
 				}
 				if known[x] = slices.IndexFunc(s.groups, func(g group) bool { return g.key == n.key }); known[x] < 0 {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -239,7 +240,7 @@ func (b *binder) gatherText(name, distinct string, args []*node) (string, types.
 		}
 		text := b.emit(a)
 		if distinct != "" && !structured {
-			text += collate(types.Of(types.JSONB))
+			text += pgfmt.Collate(types.Of(types.JSONB))
 		}
 		texts = append(texts, text)
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -270,7 +271,7 @@ func literalOf(v any) string {
 }
 
 // ordered is a node's text where values are compared: numbers with their scale stand as strings.
-func (b *binder) ordered(n *node) string { return b.emit(n) + collate(n.typ) }
+func (b *binder) ordered(n *node) string { return b.emit(n) + pgfmt.Collate(n.typ) }
 
 // term is ordered for GROUP BY and ORDER BY. There the engine takes a whole number for that of a column, also one that
 // it has computed itself, as of (x AND false).
@@ -279,5 +280,5 @@ func (b *binder) term(n *node) string {
 	if len(n.cols) != 1 || n.text != n.cols[0].text {
 		text = "coalesce(" + text + ",NULL)"
 	}
-	return text + collate(n.typ)
+	return text + pgfmt.Collate(n.typ)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -48,7 +49,7 @@ func (b *binder) compare(op string, l, r *node, at int) (*node, error) {
 		return nil, err
 	}
 	t := l.typ
-	if comparable(t) == nil {
+	if pgfmt.Comparable(t) == nil {
 		return native(types.Of(types.Bool), "("+b.ordered(l)+" "+engineOps[op]+" "+b.emit(r)+")", l, r), nil
 	}
 	if t.Kind == types.JSON || t.Kind == types.Record {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -356,7 +357,7 @@ func (b *binder) combined(op *syntax.SetOp, s *scope) (string, []*attribute, err
 			return "", nil, err
 		}
 		if !op.All || op.Op != "union" {
-			if err := comparable(t); err != nil {
+			if err := pgfmt.Comparable(t); err != nil {
 				return "", nil, b.at(err, op.At)
 			}
 		}

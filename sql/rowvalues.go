@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -243,7 +244,7 @@ func (b *binder) vectors(op string, l, r []*node, at int) (*node, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := comparable(a.typ); err != nil {
+		if err := pgfmt.Comparable(a.typ); err != nil {
 			return nil, b.at(err, at)
 		}
 		l[i], r[i] = a, c

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -76,7 +77,7 @@ func (b *binder) selection(sel *syntax.Select, order []syntax.Order, s *scope) (
 		nodes, columns = append(nodes, n), append(columns, c)
 		text := b.emit(n)
 		if sel.Distinct {
-			if err := comparable(n.typ); err != nil {
+			if err := pgfmt.Comparable(n.typ); err != nil {
 				return "", nil, b.at(err, sel.At)
 			}
 			text = b.ordered(n)
@@ -355,7 +356,7 @@ func (b *binder) distinctOn(order []syntax.Order, sel *syntax.Select, nodes []*n
 		if err != nil {
 			return "", err
 		}
-		if err := errors.Join(b.grouped(n, s), comparable(n.typ)); err != nil {
+		if err := errors.Join(b.grouped(n, s), pgfmt.Comparable(n.typ)); err != nil {
 			return "", b.at(err, n.at)
 		}
 		equal = append(equal, b.term(n))
@@ -411,7 +412,7 @@ func (b *binder) orderBy(list []syntax.Order, sel *syntax.Select, nodes []*node,
 			return "", err
 		}
 		if i >= 0 && n.text == "" && !s.placed || sel.Distinct { // by its number: the engine need not compute it again
-			text = itoa(i+1) + collate(n.typ) + direction(o, n)
+			text = itoa(i+1) + pgfmt.Collate(n.typ) + direction(o, n)
 		}
 		texts = append(texts, text)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/sql/engine"
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -63,17 +64,8 @@ type DB struct {
 
 // engines: what SQLite is told stays for the life of the process, so it is told once.
 var engines = sync.OnceValues(func() (*engine.Engine, error) {
-	return engine.New(engine.Options{Aggregates: aggregates, Compare: collations()})
+	return engine.New(engine.Options{Aggregates: aggregates, Compare: pgfmt.Collations()})
 })
-
-func compareNumeric(a, b string) int {
-	x, err1 := types.ParseDecimal(a)
-	y, err2 := types.ParseDecimal(b)
-	if err1 != nil || err2 != nil {
-		return strings.Compare(a, b)
-	}
-	return x.Cmp(y)
-}
 
 // Open makes a database of a vault. There is nothing to close.
 func Open(l Ledger, o Options) (*DB, error) {

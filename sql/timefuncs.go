@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -51,10 +52,10 @@ func times(m registry) {
 			return types.Moment(cut), err
 		})
 	}
-	m.add("timezone", "text timestamptz", "timestamp", func(_ *env, a []any) (any, error) { return inZone(a[0].(string), a[1].(int64)) })
-	m.add("timezone", "text timestamp", "timestamptz", func(_ *env, a []any) (any, error) { return fromZone(a[0].(string), a[1].(int64)) })
+	m.add("timezone", "text timestamptz", "timestamp", func(_ *env, a []any) (any, error) { return pgfmt.InZone(a[0].(string), a[1].(int64)) })
+	m.add("timezone", "text timestamp", "timestamptz", func(_ *env, a []any) (any, error) { return pgfmt.FromZone(a[0].(string), a[1].(int64)) })
 	m.add("date_trunc", "text timestamptz text", "timestamptz", func(_ *env, a []any) (any, error) {
-		there, err := inZone(a[2].(string), a[1].(int64))
+		there, err := pgfmt.InZone(a[2].(string), a[1].(int64))
 		if err != nil {
 			return nil, err
 		}
@@ -62,7 +63,7 @@ func times(m registry) {
 		if err != nil {
 			return nil, err
 		}
-		return fromZone(a[2].(string), types.Moment(cut))
+		return pgfmt.FromZone(a[2].(string), types.Moment(cut))
 	})
 	for _, t := range []string{"timestamptz", "timestamp"} {
 		m.add("age", t+" "+t, "interval", func(_ *env, a []any) (any, error) { return age(a[0].(int64), a[1].(int64)), nil })

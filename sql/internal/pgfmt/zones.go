@@ -1,4 +1,4 @@
-package sql
+package pgfmt
 
 import (
 	"path"
@@ -34,8 +34,8 @@ func zoneNamed(name string) (*time.Location, error) {
 	return nil, sqlstate.New(sqlstate.FeatureNotSupported, "time zone %q is not supported; UTC is, and names such as Asia/Tokyo", name)
 }
 
-// inZone is what clocks in a zone show at a moment.
-func inZone(zone string, at int64) (int64, error) {
+// InZone is what clocks in a zone show at a moment.
+func InZone(zone string, at int64) (int64, error) {
 	z, err := zoneNamed(zone)
 	if err != nil {
 		return 0, err
@@ -48,9 +48,9 @@ func offset(z *time.Location, at int64) int64 {
 	return int64(seconds) * 1e6
 }
 
-// fromZone is the moment at which clocks in a zone show something. What they show twice, when summer ends, is the later
+// FromZone is the moment at which clocks in a zone show something. What they show twice, when summer ends, is the later
 // moment; what they pass over, when it begins, is reckoned as if they had not been changed yet.
-func fromZone(zone string, clock int64) (int64, error) {
+func FromZone(zone string, clock int64) (int64, error) {
 	z, err := zoneNamed(zone)
 	if err != nil {
 		return 0, err

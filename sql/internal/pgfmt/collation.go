@@ -1,36 +1,37 @@
-package sql
+package pgfmt
 
 import (
 	"encoding/json"
+	"strconv"
 	"strings"
 
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
 
-// collate says how the engine compares values of a type that it has as strings; empty: as such.
-func collate(t types.Type) string {
+// Collate says how the engine compares values of a type that it has as strings; empty: as such.
+func Collate(t types.Type) string {
 	switch {
 	case t.Kind == types.Numeric && !t.Array:
 		return " COLLATE numeric"
 	case t.Array, t.Kind == types.IntervalKind, t.Kind == types.JSONB:
-		return " COLLATE c" + itoa(int(t.Plain().OID()))
+		return " COLLATE c" + strconv.Itoa(int(t.Plain().OID()))
 	}
 	return ""
 }
 
-// collations are all of them, by name.
-func collations() map[string]func(a, b string) int {
+// Collations are all of them, by name.
+func Collations() map[string]func(a, b string) int {
 	all := map[string]func(a, b string) int{"numeric": compareNumeric}
 	add := func(t types.Type) {
-		if name, ok := strings.CutPrefix(collate(t), " COLLATE "); ok && t.OID() != 0 && all[name] == nil {
+		if name, ok := strings.CutPrefix(Collate(t), " COLLATE "); ok && t.OID() != 0 && all[name] == nil {
 			all[name] = func(a, b string) int {
 				x, err1 := types.Parse(t, a)
 				y, err2 := types.Parse(t, b)
 				if err1 != nil || err2 != nil {
 					return strings.Compare(a, b)
 				}
-				return order(t, x, y)
+				return Order(t, x, y)
 			}
 		}
 	}
@@ -41,8 +42,8 @@ func collations() map[string]func(a, b string) int {
 	return all
 }
 
-// order compares two values.
-func order(t types.Type, a, b any) int {
+// Order compares two values.
+func Order(t types.Type, a, b any) int {
 	if t.Kind != types.JSONB {
 		return types.Cmp(t, a, b)
 	}
@@ -54,7 +55,7 @@ func order(t types.Type, a, b any) int {
 		c := 0
 		switch {
 		case x[i] != nil && y[i] != nil:
-			c = order(t.Elem(), x[i], y[i])
+			c = Order(t.Elem(), x[i], y[i])
 		case x[i] != nil:
 			c = -1
 		case y[i] != nil:
@@ -135,8 +136,8 @@ func kindOfJSON(v any) int {
 	return 0
 }
 
-// comparable says why values of a type have no order that the engine knows; nil: they have.
-func comparable(t types.Type) error {
+// Comparable says why values of a type have no order that the engine knows; nil: they have.
+func Comparable(t types.Type) error {
 	switch {
 	case t.Kind == types.JSON:
 		return sqlstate.New(sqlstate.UndefinedFunction, "could not identify an ordering operator for type %s", t)
