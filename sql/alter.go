@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -186,7 +187,7 @@ func (d *definer) newColumn(t *table, c syntax.Change) error {
 		b := d.session.binder(d.catalog, "")
 		n, err := b.defaultValue(added.Default)
 		if err == nil {
-			n, err = b.assign(n, added, assigned)
+			n, err = b.assign(n, added, builtin.Assigned)
 		}
 		if err != nil {
 			return err
@@ -265,7 +266,7 @@ func renamedIn(text, from, to string) string {
 		if text[at] == '"' {
 			n += 2 + strings.Count(from, `"`)
 		}
-		text = text[:at] + quoteName(to) + text[at+n:]
+		text = text[:at] + builtin.QuoteName(to) + text[at+n:]
 	}
 	return text
 }

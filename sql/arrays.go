@@ -3,6 +3,7 @@ package sql
 import (
 	"slices"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/types"
 )
 
@@ -12,12 +13,12 @@ func (b *binder) appendElement(l, r *node, at int) (*node, error) {
 	if r.typ.Array {
 		array, one = r, l
 	}
-	one, err := b.cast(one, array.typ.Elem(), implicitly)
+	one, err := b.cast(one, array.typ.Elem(), builtin.Implicitly)
 	if err != nil {
 		return nil, b.noOperator("||", l, r, at)
 	}
 	before := r.typ.Array
-	n := apply(map[bool]string{true: "prepend", false: "append"}[before], array.typ, func(_ *env, a []any) (any, error) {
+	n := apply(map[bool]string{true: "prepend", false: "append"}[before], array.typ, func(_ *builtin.Env, a []any) (any, error) {
 		list, _ := a[0].([]any)
 		if before {
 			return append([]any{a[1]}, list...), nil
@@ -34,23 +35,23 @@ func (b *binder) arrays(op string, l, r *node, at int) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l, err = b.cast(l, t, implicitly); err != nil {
+	if l, err = b.cast(l, t, builtin.Implicitly); err != nil {
 		return nil, err
 	}
-	if r, err = b.cast(r, t, implicitly); err != nil {
+	if r, err = b.cast(r, t, builtin.Implicitly); err != nil {
 		return nil, err
 	}
-	has := func(p *patience, list []any, v any) bool {
-		return v != nil && slices.ContainsFunc(list, func(e any) bool { return p.ended() || e != nil && types.Cmp(t.Elem(), e, v) == 0 })
+	has := func(p *builtin.Patience, list []any, v any) bool {
+		return v != nil && slices.ContainsFunc(list, func(e any) bool { return p.Ended() || e != nil && types.Cmp(t.Elem(), e, v) == 0 })
 	}
-	all := func(e *env, list, in []any) (any, error) {
-		p := &patience{ctx: e.session.ctx}
-		return !slices.ContainsFunc(list, func(v any) bool { return !has(p, in, v) }), p.err
+	all := func(e *builtin.Env, list, in []any) (any, error) {
+		p := &builtin.Patience{Ctx: e.Context()}
+		return !slices.ContainsFunc(list, func(v any) bool { return !has(p, in, v) }), p.Err
 	}
 	boolean := types.Of(types.Bool)
 	switch op {
 	case "||":
-		n := apply(op, t, func(_ *env, a []any) (any, error) {
+		n := apply(op, t, func(_ *builtin.Env, a []any) (any, error) {
 			switch {
 			case a[0] == nil:
 				return a[1], nil
@@ -62,13 +63,13 @@ func (b *binder) arrays(op string, l, r *node, at int) (*node, error) {
 		n.lenient = true
 		return n, nil
 	case "@>":
-		return apply(op, boolean, func(e *env, a []any) (any, error) { return all(e, a[1].([]any), a[0].([]any)) }, l, r), nil
+		return apply(op, boolean, func(e *builtin.Env, a []any) (any, error) { return all(e, a[1].([]any), a[0].([]any)) }, l, r), nil
 	case "<@":
-		return apply(op, boolean, func(e *env, a []any) (any, error) { return all(e, a[0].([]any), a[1].([]any)) }, l, r), nil
+		return apply(op, boolean, func(e *builtin.Env, a []any) (any, error) { return all(e, a[0].([]any), a[1].([]any)) }, l, r), nil
 	case "&&":
-		return apply(op, boolean, func(e *env, a []any) (any, error) {
-			p := &patience{ctx: e.session.ctx}
-			return slices.ContainsFunc(a[0].([]any), func(v any) bool { return has(p, a[1].([]any), v) }), p.err
+		return apply(op, boolean, func(e *builtin.Env, a []any) (any, error) {
+			p := &builtin.Patience{Ctx: e.Context()}
+			return slices.ContainsFunc(a[0].([]any), func(v any) bool { return has(p, a[1].([]any), v) }), p.Err
 		}, l, r), nil
 	}
 	return nil, b.noOperator(op, l, r, at)
@@ -82,7 +83,7 @@ func (b *binder) quantify(op string, all bool, l, r *node, at int) (*node, error
 			t = types.ArrayOf(types.Of(types.Text))
 		}
 		var err error
-		if r, err = b.cast(r, t, implicitly); err != nil {
+		if r, err = b.cast(r, t, builtin.Implicitly); err != nil {
 			return nil, err
 		}
 	}
@@ -93,45 +94,21 @@ func (b *binder) quantify(op string, all bool, l, r *node, at int) (*node, error
 	if err != nil {
 		return nil, err
 	}
-	if r, err = b.cast(r, types.ArrayOf(one.typ), implicitly); err != nil {
+	if r, err = b.cast(r, types.ArrayOf(one.typ), builtin.Implicitly); err != nil {
 		return nil, err
 	}
 	t, which := one.typ, map[bool]string{true: " all", false: " any"}[all]
 	if engineOps[op] == "" || op == "is distinct from" {
-		f := pick(operators[op], []*node{one, one})
+		f := pick(builtin.Operators[op], []*node{one, one})
 		if f == nil {
 			return nil, b.noOperator(op, l, r, at)
 		}
-		return apply(op+which, types.Of(types.Bool), anyOf(all, func(e *env, x, y any) (bool, error) {
-			v, err := f.do(e, []any{x, y})
+		return apply(op+which, types.Of(types.Bool), builtin.AnyOf(all, func(e *builtin.Env, x, y any) (bool, error) {
+			v, err := f.Do(e, []any{x, y})
 			return v == true, err
 		}), one, r), nil
 	}
-	return apply(op+which, types.Of(types.Bool), anyOf(all, func(_ *env, x, y any) (bool, error) {
+	return apply(op+which, types.Of(types.Bool), builtin.AnyOf(all, func(_ *builtin.Env, x, y any) (bool, error) {
 		return holds(op, cmp(t, x, y)), nil
 	}), one, r), nil
-}
-
-// anyOf looks for an element that fits, or for one that does not; NULL among the others leaves it open.
-func anyOf(all bool, fits func(e *env, x, y any) (bool, error)) function {
-	return func(e *env, a []any) (any, error) {
-		open := false
-		for _, y := range a[1].([]any) {
-			if y == nil {
-				open = true
-				continue
-			}
-			ok, err := fits(e, a[0], y)
-			if err != nil {
-				return nil, err
-			}
-			if ok != all {
-				return !all, nil
-			}
-		}
-		if open {
-			return nil, nil
-		}
-		return all, nil
-	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -15,7 +16,7 @@ import (
 // binder checks a statement against the catalogue, and writes the query that the engine runs.
 type binder struct {
 	session *Session
-	env     *env
+	env     *builtin.Env
 	text    string // of the statement, for the places of errors
 	catalog *catalog
 	params  []types.Type // of kind Unknown: not known yet
@@ -37,7 +38,7 @@ type binder struct {
 
 // binder gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.
 func (s *Session) binder(c *catalog, text string) *binder {
-	return &binder{session: s, env: &env{session: s}, text: text, catalog: c, calls: map[string]int64{}}
+	return &binder{session: s, env: s.env(), text: text, catalog: c, calls: map[string]int64{}}
 }
 
 // relation is what stands in a FROM.
@@ -196,7 +197,7 @@ func (b *binder) check(x syntax.Expr, s *scope) (*node, error) {
 		if err != nil {
 			return nil, err
 		}
-		return b.cast(n, x.Type, explicitly)
+		return b.cast(n, x.Type, builtin.Explicitly)
 	case *syntax.Case:
 		return b.cases(x, s)
 	case *syntax.Subscript:
@@ -354,12 +355,12 @@ func (b *binder) in(x *syntax.In, s *scope) (*node, error) {
 	if err := pgfmt.Comparable(t); err != nil {
 		return nil, b.at(err, x.At)
 	}
-	if n, err = b.cast(n, t.Plain(), implicitly); err != nil {
+	if n, err = b.cast(n, t.Plain(), builtin.Implicitly); err != nil {
 		return nil, err
 	}
 	var texts []string
 	for i := range list {
-		if list[i], err = b.cast(list[i], t.Plain(), implicitly); err != nil {
+		if list[i], err = b.cast(list[i], t.Plain(), builtin.Implicitly); err != nil {
 			return nil, err
 		}
 		texts = append(texts, b.emit(list[i]))
@@ -481,7 +482,7 @@ func (b *binder) arrayQuery(x *syntax.ArrayQuery, s *scope) (*node, error) {
 // asArray writes a value as an array of one, which collect puts together with others.
 func (b *binder) asArray(n *node) *node {
 	t := types.ArrayOf(n.typ.Plain())
-	one := apply("one", t, func(_ *env, a []any) (any, error) { return []any{a[0]}, nil }, n)
+	one := apply("one", t, func(_ *builtin.Env, a []any) (any, error) { return []any{a[0]}, nil }, n)
 	one.lenient = true
 	return one
 }
@@ -496,11 +497,11 @@ func (b *binder) array(x *syntax.Array, s *scope) (*node, error) {
 		return nil, err
 	}
 	for i := range list {
-		if list[i], err = b.cast(list[i], t.Plain(), implicitly); err != nil {
+		if list[i], err = b.cast(list[i], t.Plain(), builtin.Implicitly); err != nil {
 			return nil, err
 		}
 	}
-	n := apply("array", types.ArrayOf(t.Plain()), func(_ *env, a []any) (any, error) { return slices.Clone(a), nil }, list...)
+	n := apply("array", types.ArrayOf(t.Plain()), func(_ *builtin.Env, a []any) (any, error) { return slices.Clone(a), nil }, list...)
 	n.lenient = true
 	return n, nil
 }
@@ -527,10 +528,10 @@ func (b *binder) subscript(x *syntax.Subscript, s *scope) (*node, error) {
 	if n.typ == types.Int2Vector || n.typ == types.OIDVector {
 		first = 0
 	}
-	if i, err = b.cast(i, types.Of(types.Int4), implicitly); err != nil {
+	if i, err = b.cast(i, types.Of(types.Int4), builtin.Implicitly); err != nil {
 		return nil, err
 	}
-	return apply("subscript", n.typ.Elem(), func(_ *env, a []any) (any, error) {
+	return apply("subscript", n.typ.Elem(), func(_ *builtin.Env, a []any) (any, error) {
 		list, at := a[0].([]any), a[1].(int64)-first
 		if at < 0 || at >= int64(len(list)) {
 			return nil, nil
@@ -574,7 +575,7 @@ func (b *binder) cases(x *syntax.Case, s *scope) (*node, error) {
 	}
 	text := "CASE"
 	for i := range values {
-		if values[i], err = b.cast(values[i], t, implicitly); err != nil {
+		if values[i], err = b.cast(values[i], t, builtin.Implicitly); err != nil {
 			return nil, err
 		}
 		if i < len(conds) {

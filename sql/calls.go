@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -45,7 +46,7 @@ func (b *binder) call(x *syntax.Call, s *scope) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if jsonMakers[name] {
+	if builtin.JSONMakers[name] {
 		return b.makeJSON(name, args, x.At)
 	}
 	switch name {
@@ -68,7 +69,7 @@ func (b *binder) call(x *syntax.Call, s *scope) (*node, error) {
 		}
 		t := args[0].typ
 		if t.Kind == types.Unknown {
-			if args[0], err = b.cast(args[0], types.Of(types.Text), implicitly); err != nil {
+			if args[0], err = b.cast(args[0], types.Of(types.Text), builtin.Implicitly); err != nil {
 				return nil, err
 			}
 			t = args[0].typ
@@ -86,7 +87,7 @@ func (b *binder) choose(name string, args []*node, at int) (*node, error) {
 	}
 	var texts []string
 	for i := range args {
-		if args[i], err = b.cast(args[i], t, implicitly); err != nil {
+		if args[i], err = b.cast(args[i], t, builtin.Implicitly); err != nil {
 			return nil, err
 		}
 		texts = append(texts, b.emit(args[i]))
@@ -100,7 +101,7 @@ func (b *binder) choose(name string, args []*node, at int) (*node, error) {
 	if err := pgfmt.Comparable(t); err != nil {
 		return nil, b.at(err, at)
 	}
-	n := apply(name, t, func(_ *env, a []any) (any, error) {
+	n := apply(name, t, func(_ *builtin.Env, a []any) (any, error) {
 		var best any
 		for _, v := range a {
 			if v != nil && (best == nil || (pgfmt.Order(t, v, best) > 0) == (name == "greatest")) {
@@ -145,11 +146,11 @@ func (b *binder) aggregate(x *syntax.Call, s *scope) (*node, error) {
 		return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "DISTINCT is not supported for window functions")
 	}
 	in, direct := x.Args, []syntax.Expr(nil)
-	if x.Within || ordered[name] {
+	if x.Within || builtin.Ordered[name] {
 		switch {
 		case !x.Within:
 			return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "function %s requires WITHIN GROUP", name)
-		case !ordered[name]:
+		case !builtin.Ordered[name]:
 			return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "function %s cannot have WITHIN GROUP", name)
 		case x.Over != nil, x.Distinct:
 			return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "OVER and DISTINCT are not supported for ordered-set aggregate %s", name)
@@ -220,7 +221,7 @@ func (b *binder) aggregate(x *syntax.Call, s *scope) (*node, error) {
 
 // joined makes one text of an array of them.
 func joined(list, delimiter *node) *node {
-	n := apply("string_agg", types.Of(types.Text), func(_ *env, a []any) (any, error) {
+	n := apply("string_agg", types.Of(types.Text), func(_ *builtin.Env, a []any) (any, error) {
 		var parts []string
 		values, _ := a[0].([]any)
 		for _, v := range values {
@@ -245,7 +246,7 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 	if x.Star && name == "count" {
 		return "count(*)", bigint, nil
 	}
-	if want := map[bool]int{true: 2, false: 1}[name == "string_agg" || strings.HasSuffix(name, "object_agg") || regressions[name] != nil]; len(args) != want || x.Star {
+	if want := map[bool]int{true: 2, false: 1}[name == "string_agg" || strings.HasSuffix(name, "object_agg") || builtin.Regressions[name] != nil]; len(args) != want || x.Star {
 		return "", bigint, b.wrong(x.At, sqlstate.UndefinedFunction, "function %s with %d arguments does not exist", name, len(args))
 	}
 	if len(args) == 2 && x.Distinct && name != "string_agg" {
@@ -258,11 +259,11 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 	of := func(function string, n *node) string { return function + "(" + distinct + b.ordered(n) + ")" }
 	if a.typ.Kind == types.Unknown {
 		var err error
-		if a, err = b.cast(a, types.Of(types.Text), implicitly); err != nil {
+		if a, err = b.cast(a, types.Of(types.Text), builtin.Implicitly); err != nil {
 			return "", bigint, err
 		}
 	}
-	if regressions[name] != nil {
+	if builtin.Regressions[name] != nil {
 		pair, err := b.pair(args)
 		if err != nil {
 			return "", bigint, err
@@ -286,7 +287,7 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		}
 		return of(map[bool]string{true: "max", false: "min"}[name == "bool_or"], a), a.typ, nil
 	case "string_agg":
-		d, err := b.cast(args[1], types.Of(types.Text), implicitly)
+		d, err := b.cast(args[1], types.Of(types.Text), builtin.Implicitly)
 		if err != nil || !a.typ.IsText() {
 			return none()
 		}
@@ -305,7 +306,7 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		}
 		return "collect(" + distinct + b.ordered(b.asArray(a)) + ")", types.ArrayOf(a.typ.Plain()), nil
 	}
-	if ordered[name] && name != "percentile_cont" {
+	if builtin.Ordered[name] && name != "percentile_cont" {
 		if pgfmt.Comparable(a.typ) != nil {
 			return none()
 		}
@@ -318,7 +319,7 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		return none()
 	}
 	float, numeric := types.Of(types.Float8), types.Of(types.Numeric)
-	if statistics[name] != nil {
+	if builtin.Statistics[name] != nil {
 		t := numeric
 		if strings.HasPrefix(name, "bit_") {
 			if !a.typ.IsInteger() {
@@ -328,7 +329,7 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		} else if name == "percentile_cont" || a.typ.Kind == types.Float4 || a.typ.Kind == types.Float8 {
 			t = float
 		}
-		a, err := b.cast(a, t, implicitly)
+		a, err := b.cast(a, t, builtin.Implicitly)
 		if err != nil {
 			return "", t, err
 		}
@@ -369,7 +370,7 @@ func (b *binder) orderWithin(list []syntax.Order, s *scope) (text string, nodes 
 func (b *binder) orderText(n *node, o syntax.Order) (string, error) {
 	if n.typ.Kind == types.Unknown {
 		var err error
-		if n, err = b.cast(n, types.Of(types.Text), implicitly); err != nil {
+		if n, err = b.cast(n, types.Of(types.Text), builtin.Implicitly); err != nil {
 			return "", err
 		}
 	}
@@ -414,13 +415,13 @@ func (b *binder) windowFunction(x *syntax.Call, s *scope) (*node, error) {
 		switch {
 		case i == 0 && t.Kind == types.Unknown:
 			if a.typ.Kind == types.Unknown {
-				a, err = b.cast(a, types.Of(types.Text), implicitly)
+				a, err = b.cast(a, types.Of(types.Text), builtin.Implicitly)
 			}
 			t = a.typ
 		case i == 2:
-			a, err = b.cast(a, t, implicitly)
+			a, err = b.cast(a, t, builtin.Implicitly)
 		default:
-			a, err = b.cast(a, types.Of(types.Int4), implicitly)
+			a, err = b.cast(a, types.Of(types.Int4), builtin.Implicitly)
 		}
 		if err != nil {
 			return nil, err
@@ -469,7 +470,7 @@ func (b *binder) over(w *syntax.Window, s *scope, at int) (text string, nodes []
 			return "", nil, err
 		}
 		if n.typ == types.Of(types.Date) && w.Offsets != nil { // an interval is added to it
-			if n, err = b.cast(n, types.Of(types.Timestamp), implicitly); err != nil {
+			if n, err = b.cast(n, types.Of(types.Timestamp), builtin.Implicitly); err != nil {
 				return "", nil, err
 			}
 		}

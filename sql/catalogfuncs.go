@@ -4,75 +4,76 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
 // catalogFunctions are those that clients look at the catalogue with.
-func catalogFunctions(m registry) {
+func catalogFunctions(m builtin.Registry) {
 	fixedText := func(name, value string) {
-		m.add(name, "", "text", func(*env, []any) (any, error) { return value, nil })
+		m.Add(name, "", "text", func(*builtin.Env, []any) (any, error) { return value, nil })
 	}
-	moreTexts(m)
-	wholeNumbers(m)
+	builtin.MoreTexts(m)
+	builtin.WholeNumbers(m)
 	fixedText("version", "PostgreSQL "+version)
-	m.add("current_schema", "", "name", func(*env, []any) (any, error) { return "public", nil })
-	m.add("current_schemas", "boolean", "name[]", func(_ *env, a []any) (any, error) {
+	m.Add("current_schema", "", "name", func(*builtin.Env, []any) (any, error) { return "public", nil })
+	m.Add("current_schemas", "boolean", "name[]", func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == true {
 			return []any{"pg_catalog", "public"}, nil
 		}
 		return []any{"public"}, nil
 	})
 	for _, name := range []string{"current_user", "session_user", "current_role", "user"} {
-		m.add(name, "", "name", func(e *env, _ []any) (any, error) { return e.session.actor, nil })
+		m.Add(name, "", "name", func(e *builtin.Env, _ []any) (any, error) { return sessionOf(e).actor, nil })
 	}
 	for _, name := range []string{"current_database", "current_catalog"} {
-		m.add(name, "", "name", func(e *env, _ []any) (any, error) { return e.session.db.opts.Name, nil })
+		m.Add(name, "", "name", func(e *builtin.Env, _ []any) (any, error) { return sessionOf(e).db.opts.Name, nil })
 	}
-	m.add("pg_table_is_visible", "oid", "boolean", func(_ *env, a []any) (any, error) {
+	m.Add("pg_table_is_visible", "oid", "boolean", func(_ *builtin.Env, a []any) (any, error) {
 		_, visible, found := systemNamed(a[0].(int64))
 		return visible || !found, nil
 	})
 	for _, name := range []string{"pg_type_is_visible", "pg_function_is_visible", "pg_collation_is_visible"} {
-		m.add(name, "oid", "boolean", func(*env, []any) (any, error) { return true, nil })
+		m.Add(name, "oid", "boolean", func(*builtin.Env, []any) (any, error) { return true, nil })
 	}
 	for _, args := range []string{"text text", "oid text", "text text text", "name oid text"} {
 		for _, name := range []string{"has_table_privilege", "has_any_column_privilege", "has_schema_privilege", "has_database_privilege"} {
-			m.add(name, args, "boolean", func(*env, []any) (any, error) { return true, nil })
+			m.Add(name, args, "boolean", func(*builtin.Env, []any) (any, error) { return true, nil })
 		}
 	}
-	m.add("pg_get_userbyid", "oid", "name", func(e *env, a []any) (any, error) {
+	m.Add("pg_get_userbyid", "oid", "name", func(e *builtin.Env, a []any) (any, error) {
 		if a[0] == publicOwner {
 			return "pg_database_owner", nil
 		}
-		return e.session.actor, nil
+		return sessionOf(e).actor, nil
 	})
-	m.add("pg_encoding_to_char", "integer", "name", func(*env, []any) (any, error) { return "UTF8", nil })
-	m.add("pg_backend_pid", "", "integer", func(*env, []any) (any, error) { return int64(0), nil })
-	m.add("pg_is_in_recovery", "", "boolean", func(*env, []any) (any, error) { return false, nil })
+	m.Add("pg_encoding_to_char", "integer", "name", func(*builtin.Env, []any) (any, error) { return "UTF8", nil })
+	m.Add("pg_backend_pid", "", "integer", func(*builtin.Env, []any) (any, error) { return int64(0), nil })
+	m.Add("pg_is_in_recovery", "", "boolean", func(*builtin.Env, []any) (any, error) { return false, nil })
 	for name, args := range map[string]string{
 		"col_description": "oid integer", "shobj_description": "oid text", "pg_get_statisticsobjdef_columns": "oid",
 		"pg_get_partkeydef": "oid", "pg_get_function_result": "oid", "pg_get_function_arguments": "oid", "pg_get_triggerdef": "oid boolean", "pg_tablespace_location": "oid",
 	} {
-		m.add(name, args, "text", func(*env, []any) (any, error) { return nil, nil })
+		m.Add(name, args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
 	}
 	for _, args := range []string{"oid", "oid boolean"} {
-		m.add("pg_get_ruledef", args, "text", func(*env, []any) (any, error) { return nil, nil })
+		m.Add("pg_get_ruledef", args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
 	}
 	// How large something is, and how often it was read, is not known of parts of a vault.
 	for name, args := range map[string]string{
 		"pg_relation_size": "oid", "pg_total_relation_size": "oid", "pg_table_size": "oid", "pg_indexes_size": "oid", "pg_database_size": "name", "pg_tablespace_size": "oid", "pg_stat_get_numscans": "oid",
 	} {
 		if args == "oid" && strings.HasSuffix(name, "_size") { // of a name, too
-			m.add(name, "regclass", "bigint", func(*env, []any) (any, error) { return nil, nil })
+			m.Add(name, "regclass", "bigint", func(*builtin.Env, []any) (any, error) { return nil, nil })
 		}
-		m.add(name, args, "bigint", func(*env, []any) (any, error) { return nil, nil })
+		m.Add(name, args, "bigint", func(*builtin.Env, []any) (any, error) { return nil, nil })
 	}
-	m.add("pg_database_size", "oid", "bigint", func(*env, []any) (any, error) { return nil, nil })
-	m.add("pg_partition_ancestors", "regclass", "regclass", func(_ *env, a []any) (any, error) { return a[0], nil })
-	m.add("pg_relation_is_publishable", "regclass", "boolean", func(*env, []any) (any, error) { return false, nil })
-	m.add("format_type", "oid integer", "text", func(_ *env, a []any) (any, error) {
+	m.Add("pg_database_size", "oid", "bigint", func(*builtin.Env, []any) (any, error) { return nil, nil })
+	m.Add("pg_partition_ancestors", "regclass", "regclass", func(_ *builtin.Env, a []any) (any, error) { return a[0], nil })
+	m.Add("pg_relation_is_publishable", "regclass", "boolean", func(*builtin.Env, []any) (any, error) { return false, nil })
+	m.Add("format_type", "oid integer", "text", func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == nil {
 			return nil, nil
 		}
@@ -84,13 +85,13 @@ func catalogFunctions(m registry) {
 			t = t.WithModifier(a[1].(int64))
 		}
 		return t.String(), nil
-	}).lenient = true
+	}).Lenient = true
 	for _, args := range []string{"text oid", "text oid boolean"} {
-		m.add("pg_get_expr", args, "text", func(_ *env, a []any) (any, error) { return syntax.Plain(a[0].(string)), nil })
+		m.Add("pg_get_expr", args, "text", func(_ *builtin.Env, a []any) (any, error) { return syntax.Plain(a[0].(string)), nil })
 	}
 	for _, args := range []string{"oid", "oid integer boolean"} {
-		m.add("pg_get_indexdef", args, "text", func(e *env, a []any) (any, error) {
-			c, err := e.catalog()
+		m.Add("pg_get_indexdef", args, "text", func(e *builtin.Env, a []any) (any, error) {
+			c, err := sessionOf(e).catalogNow()
 			if err != nil {
 				return nil, err
 			}
@@ -100,7 +101,7 @@ func catalogFunctions(m registry) {
 						continue
 					}
 					if len(a) > 1 && a[1].(int64) > 0 && a[1].(int64) <= int64(len(x.Columns)) {
-						return quoteName(t.columnNames(x.Columns)[a[1].(int64)-1]), nil
+						return builtin.QuoteName(t.columnNames(x.Columns)[a[1].(int64)-1]), nil
 					}
 					return t.indexText(x), nil
 				}
@@ -109,15 +110,15 @@ func catalogFunctions(m registry) {
 		})
 	}
 	for _, args := range []string{"oid", "oid boolean"} {
-		m.add("pg_get_constraintdef", args, "text", func(e *env, a []any) (any, error) {
-			c, err := e.catalog()
+		m.Add("pg_get_constraintdef", args, "text", func(e *builtin.Env, a []any) (any, error) {
+			c, err := sessionOf(e).catalogNow()
 			if err != nil {
 				return nil, err
 			}
 			return c.constraintText(a[0].(int64)), nil
 		})
-		m.add("pg_get_viewdef", args, "text", func(e *env, a []any) (any, error) {
-			c, err := e.catalog()
+		m.Add("pg_get_viewdef", args, "text", func(e *builtin.Env, a []any) (any, error) {
+			c, err := sessionOf(e).catalogNow()
 			if err != nil {
 				return nil, err
 			}
@@ -131,15 +132,15 @@ func catalogFunctions(m registry) {
 				}
 				var names []string
 				for _, name := range v.Columns {
-					names = append(names, quoteName(name))
+					names = append(names, builtin.QuoteName(name))
 				}
-				return "SELECT * FROM (" + query + ") AS " + quoteName(v.Name) + "(" + strings.Join(names, ", ") + ");", nil
+				return "SELECT * FROM (" + query + ") AS " + builtin.QuoteName(v.Name) + "(" + strings.Join(names, ", ") + ");", nil
 			}
 			return nil, nil
 		})
 	}
-	setting := func(e *env, a []any) (any, error) {
-		v, ok := e.session.setting(strings.ToLower(a[0].(string)))
+	setting := func(e *builtin.Env, a []any) (any, error) {
+		v, ok := sessionOf(e).setting(strings.ToLower(a[0].(string)))
 		if !ok && (len(a) == 1 || a[1] == false) {
 			return nil, sqlstate.New(sqlstate.UndefinedObject, "unrecognized configuration parameter %q", a[0])
 		}
@@ -148,31 +149,29 @@ func catalogFunctions(m registry) {
 		}
 		return v, nil
 	}
-	m.add("current_setting", "text", "text", setting).wild = true
-	m.add("current_setting", "text boolean", "text", setting).wild = true
-	m.add("set_config", "text text boolean", "text", func(e *env, a []any) (any, error) {
+	m.Add("current_setting", "text", "text", setting).Wild = true
+	m.Add("current_setting", "text boolean", "text", setting).Wild = true
+	m.Add("set_config", "text text boolean", "text", func(e *builtin.Env, a []any) (any, error) {
 		name := strings.ToLower(a[0].(string))
-		if err := e.session.set(&syntax.Set{Name: name, Value: a[1].(string), Local: a[2].(bool)}); err != nil {
+		if err := sessionOf(e).set(&syntax.Set{Name: name, Value: a[1].(string), Local: a[2].(bool)}); err != nil {
 			return nil, err
 		}
-		return e.session.settings[name], nil
-	}).wild = true
+		return sessionOf(e).settings[name], nil
+	}).Wild = true
 
 	// Clients send the numbers of objects as bigint, too.
 	number := types.Of(types.OID)
 	for name, list := range m {
 		for _, f := range list {
-			if slices.Contains(f.args, number) {
+			if slices.Contains(f.Args, number) {
 				same := *f
-				same.args = slices.Clone(f.args)
-				same.args[slices.Index(f.args, number)] = types.Of(types.Int8)
+				same.Args = slices.Clone(f.Args)
+				same.Args[slices.Index(f.Args, number)] = types.Of(types.Int8)
 				m[name] = append(m[name], &same)
 			}
 		}
 	}
 }
-
-func (e *env) catalog() (*catalog, error) { return e.session.catalogNow() }
 
 // constraintText writes a constraint as it would stand in a CREATE TABLE.
 func (c *catalog) constraintText(oid int64) any {
@@ -185,7 +184,7 @@ func (c *catalog) constraintText(oid int64) any {
 	columns := func(t *table, numbers []int) string {
 		var names []string
 		for _, name := range t.columnNames(numbers) {
-			names = append(names, quoteName(name))
+			names = append(names, builtin.QuoteName(name))
 		}
 		return "(" + strings.Join(names, ", ") + ")"
 	}
@@ -194,7 +193,7 @@ func (c *catalog) constraintText(oid int64) any {
 	case "CHECK":
 		return "CHECK " + syntax.Plain(k.check) + notValid
 	case "FOREIGN KEY":
-		text := "FOREIGN KEY " + columns(k.table, k.columns) + " REFERENCES " + quoteName(k.refs.table.Name) + columns(k.refs.table, k.refs.columns)
+		text := "FOREIGN KEY " + columns(k.table, k.columns) + " REFERENCES " + builtin.QuoteName(k.refs.table.Name) + columns(k.refs.table, k.refs.columns)
 		if k.match == "full" {
 			text += " MATCH FULL"
 		}

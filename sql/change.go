@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -167,7 +168,7 @@ func (b *binder) list(items []syntax.Item, s *scope) (text string, columns []*at
 			}
 		}
 		if n.typ.Kind == types.Unknown {
-			if n, err = b.cast(n, types.Of(types.Text), implicitly); err != nil {
+			if n, err = b.cast(n, types.Of(types.Text), builtin.Implicitly); err != nil {
 				return "", nil, err
 			}
 		}

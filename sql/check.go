@@ -3,19 +3,20 @@ package sql
 import (
 	"bytes"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 )
 
 // checkFunctions hold what is in a table against itself. Nobody needs that to believe a proof, but for one thing:
 // whoever can sign for the log can write entries of an index that do not fit the rows, and what a query finds by that
 // index is then proven, and not all.
-func checkFunctions(m registry) {
-	m.add("graven_check", "text", "bigint", func(e *env, a []any) (any, error) {
-		r, err := e.session.reader(false)
+func checkFunctions(m builtin.Registry) {
+	m.Add("graven_check", "text", "bigint", func(e *builtin.Env, a []any) (any, error) {
+		r, err := sessionOf(e).reader(false)
 		if err != nil {
 			return nil, err
 		}
-		c, err := e.session.catalogOf(r)
+		c, err := sessionOf(e).catalogOf(r)
 		if err != nil {
 			return nil, err
 		}
@@ -24,7 +25,7 @@ func checkFunctions(m registry) {
 			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 		}
 		return r.check(t)
-	}).wild = true
+	}).Wild = true
 }
 
 // check reads all rows of a table and all entries of its indexes, and counts the rows. Each must be under the key that

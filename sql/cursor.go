@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -32,9 +33,6 @@ const maxCursors = 20
 
 // errClosed ends a query whose rows nobody wants any more.
 var errClosed = errors.New("the cursor is closed")
-
-// besides are functions that do something for the session that calls them. A cursor's is another one.
-var besides = []string{"nextval", "setval", "set_config"}
 
 // declare makes a cursor. kinds are the types of its parameters.
 func (s *Session) declare(st *syntax.Declare, kinds []types.Type, args []any) error {
@@ -298,7 +296,7 @@ func (s *Session) execute(ctx context.Context, st *syntax.Execute, text string, 
 	for i, x := range st.Args {
 		n, err := b.expr(x, &scope{noAggs: "EXECUTE parameters", noWindows: "EXECUTE parameters"})
 		if err == nil {
-			n, err = b.cast(n, p.Params()[i], assigned)
+			n, err = b.cast(n, p.Params()[i], builtin.Assigned)
 		}
 		if err == nil && !n.settled() {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "a subquery as a parameter of EXECUTE is not supported")

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"graven/record"
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -552,9 +553,9 @@ func (d *definer) createView(st *syntax.CreateView) error {
 	if allColumns(st.Query) { // those of now, whatever the tables get
 		var names []string
 		for _, c := range columns {
-			names = append(names, quoteName(c.name))
+			names = append(names, builtin.QuoteName(c.name))
 		}
-		text = "SELECT " + strings.Join(names, ", ") + " FROM (" + text + "\n) AS " + quoteName(st.Name.Name)
+		text = "SELECT " + strings.Join(names, ", ") + " FROM (" + text + "\n) AS " + builtin.QuoteName(st.Name.Name)
 	}
 	d.counters.Last++
 	return d.save(viewPrefix, st.Name.Name, &view{Name: st.Name.Name, Number: d.counters.Last, Columns: st.Columns, Query: text})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"graven/sql/engine"
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -78,7 +79,7 @@ func (b *binder) direct(q *syntax.Query) *direct {
 		}
 		n, err := b.expr(x.expr, &scope{})
 		if err == nil {
-			n, err = b.cast(n, types.Of(types.Int8), implicitly)
+			n, err = b.cast(n, types.Of(types.Int8), builtin.Implicitly)
 		}
 		if err != nil || !n.settled() {
 			return nil
@@ -210,7 +211,7 @@ func (t *table) inOrder(columns []int, equal int, order []engine.Order) (ok, rev
 }
 
 // bound is how many rows a LIMIT or OFFSET says; -1: nothing.
-func bound(n *node, e *env, args []any, word, code string) (int64, error) {
+func bound(n *node, e *builtin.Env, args []any, word, code string) (int64, error) {
 	if n == nil {
 		return -1, nil
 	}
@@ -226,7 +227,7 @@ func bound(n *node, e *env, args []any, word, code string) (int64, error) {
 
 func (d *direct) run(ctx context.Context, s *Session, r *reader, args []any, give func(row []any) error) error {
 	s.readers = append(s.readers[:0], r)
-	e := &env{ctx: ctx, session: s}
+	e := s.env()
 	limit, err := bound(d.limit, e, args, "LIMIT", sqlstate.BadLimit)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -37,7 +38,7 @@ func (d *definer) addForeign(t *table, name string, columns []int, k syntax.Cons
 		if a.Plain() == b.Plain() || a.IsInteger() && b.IsInteger() || a.IsText() && b.IsText() {
 			continue
 		}
-		if converts(a, b, implicitly) || converts(b, a, implicitly) { // their keys are spelled in two ways
+		if builtin.Converts(a, b, builtin.Implicitly) || builtin.Converts(b, a, builtin.Implicitly) { // their keys are spelled in two ways
 			return sqlstate.New(sqlstate.FeatureNotSupported, "foreign key constraint %q from type %s to type %s is not supported", name, a, b)
 		}
 		return sqlstate.New(sqlstate.DatatypeMismatch, "foreign key constraint %q cannot be implemented: columns are of types %s and %s", name, a, b)

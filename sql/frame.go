@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -91,7 +92,7 @@ func (b *binder) offset(n *node, key types.Type, at int) (*node, error) {
 	case !key.IsInteger() || !n.typ.IsInteger() && n.typ.Kind != types.Unknown:
 		return nil, b.wrong(at, sqlstate.FeatureNotSupported, "a frame offset of type %s is not supported for type %s", n.typ.Plain(), key)
 	}
-	n, err := b.cast(n, of, implicitly)
+	n, err := b.cast(n, of, builtin.Implicitly)
 	if err != nil {
 		return nil, err
 	}

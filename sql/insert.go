@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -98,9 +99,9 @@ func (b *binder) newRows(c *change, st *syntax.Insert) error {
 	for i, a := range columns {
 		n := native(a.typ, a.text)
 		n.at = st.Table.At
-		how := assigned
+		how := builtin.Assigned
 		if a.loose {
-			how = explicitly
+			how = builtin.Explicitly
 		}
 		if n, err = b.assign(n, &c.table.Columns[c.targets[i]], how); err != nil {
 			return err
@@ -135,7 +136,7 @@ func (b *binder) newValues(c *change, v *syntax.Values, count func(int) error) e
 			if err != nil {
 				return err
 			}
-			if n, err = b.assign(n, column, assigned); err != nil {
+			if n, err = b.assign(n, column, builtin.Assigned); err != nil {
 				return err
 			}
 			if !n.settled() {
@@ -164,7 +165,7 @@ func (b *binder) computedValues(c *change, v *syntax.Values) error {
 			if err != nil {
 				return err
 			}
-			if n, err = b.assign(n, &c.table.Columns[c.targets[j]], assigned); err != nil {
+			if n, err = b.assign(n, &c.table.Columns[c.targets[j]], builtin.Assigned); err != nil {
 				return err
 			}
 			if j > 0 {
@@ -182,7 +183,7 @@ func (b *binder) computedValues(c *change, v *syntax.Values) error {
 
 // assign converts a value to the type of a column.
 func (b *binder) assign(n *node, c *column, how int) (*node, error) {
-	if n.typ.Kind != types.Unknown && !converts(n.typ, c.typ, how) {
+	if n.typ.Kind != types.Unknown && !builtin.Converts(n.typ, c.typ, how) {
 		err := b.wrong(n.at, sqlstate.DatatypeMismatch, "column %q is of type %s but expression is of type %s", c.Name, c.typ.Plain(), n.typ.Plain())
 		err.Hint = "You will need to rewrite or cast the expression."
 		return nil, err
@@ -207,7 +208,7 @@ func (c *change) insert(w *writer, p *Prepared, args []any) (done [][]any, err e
 			if n == nil {
 				continue
 			}
-			if values[i], err = n.eval(&env{ctx: w.ctx, session: w.session}, args); err != nil {
+			if values[i], err = n.eval(w.session.env(), args); err != nil {
 				return nil, err
 			}
 		}

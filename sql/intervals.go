@@ -1,96 +1,19 @@
 package sql
 
 import (
-	"database/sql/driver"
-	"math"
 	"slices"
-	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
-	"graven/sql/types"
 )
-
-const (
-	monthDays = 30 // where a month must have a number of days
-	dayMicros = 86400_000_000
-)
-
-// intervalOperators multiply lengths of time, and divide them.
-func intervalOperators(m registry) {
-	m.add("*", "interval float8", "interval", func(_ *env, a []any) (any, error) {
-		return scaled(a[0].(types.Interval), func(n float64) float64 { return n * a[1].(float64) })
-	})
-	m.add("*", "float8 interval", "interval", func(_ *env, a []any) (any, error) {
-		return scaled(a[1].(types.Interval), func(n float64) float64 { return n * a[0].(float64) })
-	})
-	m.add("/", "interval float8", "interval", func(_ *env, a []any) (any, error) { return divided(a[0].(types.Interval), a[1].(float64)) })
-}
-
-func divided(i types.Interval, by float64) (any, error) {
-	if by == 0 {
-		return nil, sqlstate.New(sqlstate.DivisionByZero, "division by zero")
-	}
-	return scaled(i, func(n float64) float64 { return n / by })
-}
-
-// scaled changes the months, days and microseconds of an interval. What is left of a month becomes days, and of a day
-// microseconds.
-func scaled(i types.Interval, change func(n float64) float64) (any, error) {
-	micro := func(f float64) float64 { return math.RoundToEven(f*1e6) / 1e6 }
-	months, days := math.Trunc(change(float64(i.Months))), math.Trunc(change(float64(i.Days)))
-	more := micro((change(float64(i.Months)) - months) * monthDays)
-	seconds := micro((change(float64(i.Days)) - days + more - math.Trunc(more)) * 86400)
-	whole := math.Trunc(seconds / 86400)
-	days += whole + math.Trunc(more)
-	micros := math.RoundToEven(change(float64(i.Micros)) + (seconds-whole*86400)*1e6)
-	if !(math.Abs(months) <= math.MaxInt32 && math.Abs(days) <= math.MaxInt32 && math.Abs(micros) < math.MaxInt64) {
-		return nil, sqlstate.New(sqlstate.DatetimeOverflow, "interval out of range")
-	}
-	return types.Interval{Months: int64(months), Days: int64(days), Micros: int64(micros)}, nil
-}
-
-func intervals(m registry) {
-	m.add("negate", "interval", "interval", func(_ *env, a []any) (any, error) { return a[0].(types.Interval).Neg(), nil })
-	for n := range len(intervalParts) + 1 {
-		args := slices.Repeat([]string{"integer"}, n)
-		if n == len(intervalParts) {
-			args[n-1] = "float8" // seconds
-		}
-		m.add("make_interval", strings.Join(args, " "), "interval", makeInterval)
-	}
-	m.add("date_trunc", "text interval", "interval", func(_ *env, a []any) (any, error) {
-		return truncatedInterval(strings.ToLower(a[0].(string)), a[1].(types.Interval))
-	})
-	justify := func(name string, hours, days bool) {
-		m.add(name, "interval", "interval", func(_ *env, a []any) (any, error) { return justified(a[0].(types.Interval), hours, days), nil })
-	}
-	justify("justify_hours", true, false)
-	justify("justify_days", false, true)
-	justify("justify_interval", true, true)
-}
-
-// intervalParts are the names of the arguments of make_interval.
-var intervalParts = []string{"years", "months", "weeks", "days", "hours", "mins", "secs"}
-
-func makeInterval(_ *env, a []any) (any, error) {
-	var n [6]int64
-	for i, v := range a[:min(len(a), len(n))] {
-		n[i] = v.(int64)
-	}
-	i := types.Interval{Months: n[0]*12 + n[1], Days: n[2]*7 + n[3], Micros: n[4]*3600e6 + n[5]*60e6}
-	if len(a) > len(n) {
-		i.Micros += int64(math.RoundToEven(a[6].(float64) * 1e6))
-	}
-	return i, nil
-}
 
 // inOrder puts the arguments of make_interval, which may have names, where they belong. Those that are missing are 0.
 func (b *binder) inOrder(x *syntax.Call) ([]syntax.Expr, error) {
-	args := make([]syntax.Expr, len(intervalParts))
+	args := make([]syntax.Expr, len(builtin.IntervalParts))
 	for i, arg := range x.Args {
 		if x.Names[i] != "" {
-			i = slices.Index(intervalParts, x.Names[i])
+			i = slices.Index(builtin.IntervalParts, x.Names[i])
 		}
 		if i < 0 || i >= len(args) || args[i] != nil {
 			return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "function make_interval with these arguments does not exist")
@@ -103,89 +26,4 @@ func (b *binder) inOrder(x *syntax.Call) ([]syntax.Expr, error) {
 		}
 	}
 	return args, nil
-}
-
-// truncatedInterval leaves out what is less than a unit.
-func truncatedInterval(name string, i types.Interval) (any, error) {
-	months := map[string]int64{"millennium": 12000, "century": 1200, "decade": 120, "year": 12, "quarter": 3, "month": 1}
-	micros := map[string]int64{"day": dayMicros, "hour": 3600e6, "minute": 60e6, "second": 1e6, "milliseconds": 1000, "microseconds": 1}
-	switch {
-	case months[name] > 0:
-		return types.Interval{Months: i.Months - i.Months%months[name]}, nil
-	case name == "day":
-		return types.Interval{Months: i.Months, Days: i.Days}, nil
-	case micros[name] > 0:
-		i.Micros -= i.Micros % micros[name]
-		return i, nil
-	case name == "week":
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "unit %q not supported for type interval", name)
-	}
-	return nil, sqlstate.New(sqlstate.InvalidParameter, "unit %q not recognized for type interval", name)
-}
-
-// justified makes days of 24 hours, and months of 30 days, and gives all of them the same sign.
-func justified(i types.Interval, hours, days bool) types.Interval {
-	carry := func(great, small *int64, size int64) {
-		*great, *small = *great+*small/size, *small%size
-		switch {
-		case *great > 0 && *small < 0:
-			*great, *small = *great-1, *small+size
-		case *great < 0 && *small > 0:
-			*great, *small = *great+1, *small-size
-		}
-	}
-	if hours && days { // the sign of the months counts for the hours too
-		all := i.Days*dayMicros + i.Micros
-		carry(&i.Months, &all, monthDays*dayMicros)
-		i.Days, i.Micros = all/dayMicros, all%dayMicros
-		return i
-	}
-	if hours {
-		carry(&i.Days, &i.Micros, dayMicros)
-	}
-	if days {
-		carry(&i.Months, &i.Days, monthDays)
-	}
-	return i
-}
-
-// sumInterval adds lengths of time. They come as text.
-type sumInterval struct {
-	average bool
-	n       int64
-	sum     types.Interval
-}
-
-func (s *sumInterval) add(v driver.Value, sign int64) error {
-	text, ok := v.(string)
-	if !ok {
-		return nil
-	}
-	i, err := types.ParseInterval(text)
-	if err != nil {
-		return err
-	}
-	one := i.(types.Interval)
-	if sign < 0 {
-		one = one.Neg()
-	}
-	s.n, s.sum = s.n+sign, s.sum.Add(one)
-	return nil
-}
-
-func (s *sumInterval) Add(args []driver.Value) error    { return s.add(args[0], 1) }
-func (s *sumInterval) Remove(args []driver.Value) error { return s.add(args[0], -1) }
-
-func (s *sumInterval) Value() (driver.Value, error) {
-	if s.n == 0 {
-		return nil, nil
-	}
-	if !s.average {
-		return s.sum.String(), nil
-	}
-	i, err := divided(s.sum, float64(s.n))
-	if err != nil {
-		return nil, err
-	}
-	return i.(types.Interval).String(), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 )
 
@@ -161,7 +162,7 @@ func (l *locks) settle(name lockName, h *lock) {
 	}
 }
 
-func lockFunctions(m registry) {
+func lockFunctions(m builtin.Registry) {
 	for _, args := range []string{"bigint", "integer integer"} {
 		named := func(a []any) lockName {
 			if len(a) == 2 {
@@ -170,24 +171,24 @@ func lockFunctions(m registry) {
 			return lockName{false, a[0].(int64)}
 		}
 		for name, until := range map[string]int{"advisory_lock": forSession, "advisory_xact_lock": forTransaction} {
-			m.add("pg_"+name, args, "void", func(e *env, a []any) (any, error) {
-				_, err := e.session.db.locks.take(e.session.ctx, e.session, named(a), until, true)
+			m.Add("pg_"+name, args, "void", func(e *builtin.Env, a []any) (any, error) {
+				_, err := sessionOf(e).db.locks.take(sessionOf(e).ctx, sessionOf(e), named(a), until, true)
 				return "", err
-			}).wild = true
-			m.add("pg_try_"+name, args, "boolean", func(e *env, a []any) (any, error) {
-				return e.session.db.locks.take(e.session.ctx, e.session, named(a), until, false)
-			}).wild = true
+			}).Wild = true
+			m.Add("pg_try_"+name, args, "boolean", func(e *builtin.Env, a []any) (any, error) {
+				return sessionOf(e).db.locks.take(sessionOf(e).ctx, sessionOf(e), named(a), until, false)
+			}).Wild = true
 		}
-		m.add("pg_advisory_unlock", args, "boolean", func(e *env, a []any) (any, error) {
-			had := e.session.db.locks.free(e.session, named(a))
+		m.Add("pg_advisory_unlock", args, "boolean", func(e *builtin.Env, a []any) (any, error) {
+			had := sessionOf(e).db.locks.free(sessionOf(e), named(a))
 			if !had {
-				e.session.warn("01000", "you don't own a lock of type ExclusiveLock")
+				sessionOf(e).warn("01000", "you don't own a lock of type ExclusiveLock")
 			}
 			return had, nil
-		}).wild = true
+		}).Wild = true
 	}
-	m.add("pg_advisory_unlock_all", "", "void", func(e *env, _ []any) (any, error) {
-		e.session.db.locks.freeAll(e.session)
+	m.Add("pg_advisory_unlock_all", "", "void", func(e *builtin.Env, _ []any) (any, error) {
+		sessionOf(e).db.locks.freeAll(sessionOf(e))
 		return "", nil
-	}).wild = true
+	}).Wild = true
 }

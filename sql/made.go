@@ -1,8 +1,6 @@
 package sql
 
 import (
-	"context"
-
 	"graven/sql/engine"
 	"graven/sql/types"
 )
@@ -34,19 +32,4 @@ func (s *Session) forget(before int64) {
 		s.db.engine.Memory.Change(s.made.counted, before)
 		s.made.counted = before
 	}
-}
-
-// patience lets a function end with its statement in the middle of many steps.
-type patience struct {
-	ctx   context.Context
-	steps int
-	err   error // why it ended
-}
-
-// ended is asked before each step; true: go no further, whatever has come out is worth nothing.
-func (p *patience) ended() bool {
-	if p.steps++; p.steps&4095 == 0 && p.err == nil {
-		p.err = p.ctx.Err()
-	}
-	return p.err != nil
 }

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"context"
 	"database/sql/driver"
 	"encoding/hex"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -29,7 +29,7 @@ type node struct {
 	value   any
 	param   int
 	text    string
-	do      function
+	do      builtin.Function
 	args    []*node
 	lenient bool // do wants to see NULL; otherwise NULL in is NULL out
 	wild    bool // each call may give another value
@@ -38,15 +38,6 @@ type node struct {
 	far     bool         // there are columns of a query around that one in it
 	fields  []*attribute // of a row: what it is made of
 	at      int          // in the statement, for errors
-}
-
-// function computes a value.
-type function func(e *env, args []any) (any, error)
-
-// env is what functions can ask for besides their arguments.
-type env struct {
-	ctx     context.Context
-	session *Session
 }
 
 func constant(t types.Type, v any) *node {
@@ -70,7 +61,7 @@ func native(t types.Type, text string, over ...*node) *node {
 }
 
 // apply makes a call of a function of ours.
-func apply(name string, t types.Type, do function, args ...*node) *node {
+func apply(name string, t types.Type, do builtin.Function, args ...*node) *node {
 	n := &node{typ: t, do: do, args: args}
 	keys := make([]string, len(args))
 	for i, a := range args {
@@ -88,19 +79,19 @@ func (n *node) settled() bool {
 }
 
 // eval computes a settled node.
-func (n *node) eval(e *env, params []any) (any, error) {
-	defer e.session.forget(e.session.made.bytes)
+func (n *node) eval(e *builtin.Env, params []any) (any, error) {
+	defer sessionOf(e).forget(sessionOf(e).made.bytes)
 	return n.settle(e, params)
 }
 
-func (n *node) settle(e *env, params []any) (any, error) {
+func (n *node) settle(e *builtin.Env, params []any) (any, error) {
 	switch {
 	case n.isConst:
 		return n.value, nil
 	case n.param > 0:
 		return params[n.param-1], nil
 	}
-	args, before := make([]any, len(n.args)), e.session.made.bytes
+	args, before := make([]any, len(n.args)), sessionOf(e).made.bytes
 	for i, a := range n.args {
 		v, err := a.settle(e, params)
 		if err != nil {
@@ -112,7 +103,7 @@ func (n *node) settle(e *env, params []any) (any, error) {
 		args[i] = v
 	}
 	v, err := n.do(e, args)
-	return e.session.keep(before, v, err)
+	return sessionOf(e).keep(before, v, err)
 }
 
 // emit writes a node as the engine reads it.
@@ -180,7 +171,7 @@ func (b *binder) closure(n *node, leaves *[]*node) func(in []any) (any, error) {
 	}
 	e, do, lenient := b.env, n.do, n.lenient
 	return func(in []any) (any, error) {
-		values, before := make([]any, len(args)), e.session.made.bytes
+		values, before := make([]any, len(args)), sessionOf(e).made.bytes
 		for i, a := range args {
 			v, err := a(in)
 			if err != nil || v == nil && !lenient {
@@ -189,7 +180,7 @@ func (b *binder) closure(n *node, leaves *[]*node) func(in []any) (any, error) {
 			values[i] = v
 		}
 		v, err := do(e, values)
-		return e.session.keep(before, v, err)
+		return sessionOf(e).keep(before, v, err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/record"
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -243,15 +244,15 @@ func (q *sequence) restart(r *reader) error {
 }
 
 // sequenceFunctions take numbers: what they do is not undone.
-func sequenceFunctions(m registry) {
-	named := func(e *env, name any) (*sequence, error) {
-		c, err := e.session.catalogNow()
+func sequenceFunctions(m builtin.Registry) {
+	named := func(e *builtin.Env, name any) (*sequence, error) {
+		c, err := sessionOf(e).catalogNow()
 		if err != nil {
 			return nil, err
 		}
 		oid := name
 		if text, is := name.(string); is {
-			if oid, err = e.session.registered(types.Regclass, text); err != nil {
+			if oid, err = sessionOf(e).registered(types.Regclass, text); err != nil {
 				return nil, err
 			}
 		}
@@ -262,25 +263,25 @@ func sequenceFunctions(m registry) {
 		return q, nil
 	}
 	for _, kind := range []string{"regclass", "text"} {
-		m.add("nextval", kind, "bigint", func(e *env, a []any) (any, error) {
+		m.Add("nextval", kind, "bigint", func(e *builtin.Env, a []any) (any, error) {
 			q, err := named(e, a[0])
 			if err != nil {
 				return nil, err
 			}
-			return e.session.nextNumber(e.session.ctx, q)
-		}).wild = true
-		m.add("currval", kind, "bigint", func(e *env, a []any) (any, error) {
+			return sessionOf(e).nextNumber(sessionOf(e).ctx, q)
+		}).Wild = true
+		m.Add("currval", kind, "bigint", func(e *builtin.Env, a []any) (any, error) {
 			q, err := named(e, a[0])
 			if err != nil {
 				return nil, err
 			}
-			n, took := e.session.numbers[q.Number]
+			n, took := sessionOf(e).numbers[q.Number]
 			if !took {
 				return nil, sqlstate.New(sqlstate.NotInState, "currval of sequence %q is not yet defined in this session", q.Name)
 			}
 			return n, nil
-		}).wild = true
-		set := func(e *env, a []any) (any, error) {
+		}).Wild = true
+		set := func(e *builtin.Env, a []any) (any, error) {
 			q, err := named(e, a[0])
 			if err != nil {
 				return nil, err
@@ -290,19 +291,19 @@ func sequenceFunctions(m registry) {
 				return nil, sqlstate.New(sqlstate.OutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)", last, q.Name, q.Min, q.Max)
 			}
 			called := len(a) < 3 || a[2].(bool)
-			if err := e.session.setNumber(e.session.ctx, q, last, called); err != nil {
+			if err := sessionOf(e).setNumber(sessionOf(e).ctx, q, last, called); err != nil {
 				return nil, err
 			}
 			if called {
-				e.session.numbers[q.Number] = last
+				sessionOf(e).numbers[q.Number] = last
 			}
 			return last, nil
 		}
-		m.add("setval", kind+" bigint", "bigint", set).wild = true
-		m.add("setval", kind+" bigint boolean", "bigint", set).wild = true
+		m.Add("setval", kind+" bigint", "bigint", set).Wild = true
+		m.Add("setval", kind+" bigint boolean", "bigint", set).Wild = true
 	}
-	m.add("pg_get_serial_sequence", "text text", "text", func(e *env, a []any) (any, error) {
-		c, err := e.session.catalogNow()
+	m.Add("pg_get_serial_sequence", "text text", "text", func(e *builtin.Env, a []any) (any, error) {
+		c, err := sessionOf(e).catalogNow()
 		if err != nil {
 			return nil, err
 		}
@@ -315,21 +316,21 @@ func sequenceFunctions(m registry) {
 			return nil, sqlstate.New(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", a[1], t.Name)
 		}
 		if q := c.sequenceOf(t, column.Number); q != nil {
-			return "public." + quoteName(q.Name), nil
+			return "public." + builtin.QuoteName(q.Name), nil
 		}
 		return nil, nil
 	})
-	m.add("lastval", "", "bigint", func(e *env, _ []any) (any, error) {
-		n, took := e.session.numbers[e.session.numbers[0]]
+	m.Add("lastval", "", "bigint", func(e *builtin.Env, _ []any) (any, error) {
+		n, took := sessionOf(e).numbers[sessionOf(e).numbers[0]]
 		if !took {
 			return nil, sqlstate.New(sqlstate.NotInState, "lastval is not yet defined in this session")
 		}
 		return n, nil
-	}).wild = true
-	m.add("gen_random_uuid", "", "uuid", func(e *env, _ []any) (any, error) {
+	}).Wild = true
+	m.Add("gen_random_uuid", "", "uuid", func(e *builtin.Env, _ []any) (any, error) {
 		var u types.UUID
-		_, err := io.ReadFull(e.session.db.opts.Rand, u[:])
+		_, err := io.ReadFull(sessionOf(e).db.opts.Rand, u[:])
 		u[6], u[8] = u[6]&15|0x40, u[8]&0x3f|0x80
 		return u, err
-	}).wild = true
+	}).Wild = true
 }

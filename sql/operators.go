@@ -1,12 +1,10 @@
 package sql
 
 import (
-	"math"
-	"regexp"
-	"regexp/syntax"
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -36,7 +34,7 @@ func (b *binder) boolean(n *node, what string) (*node, error) {
 	if n.typ.Kind != types.Bool && n.typ.Kind != types.Unknown || n.typ.Array {
 		return nil, b.wrong(n.at, sqlstate.DatatypeMismatch, "argument of %s must be type boolean, not type %s", what, n.typ.Plain())
 	}
-	return b.cast(n, types.Of(types.Bool), implicitly)
+	return b.cast(n, types.Of(types.Bool), builtin.Implicitly)
 }
 
 // engineOps are what the engine calls comparisons.
@@ -58,7 +56,7 @@ func (b *binder) compare(op string, l, r *node, at int) (*node, error) {
 	if t.Kind == types.JSONB && strings.ContainsAny(op[:1], "<>") && op != "<>" {
 		return nil, b.wrong(at, sqlstate.FeatureNotSupported, "ordering jsonb values is not supported")
 	}
-	n := apply(op, types.Of(types.Bool), func(_ *env, args []any) (any, error) {
+	n := apply(op, types.Of(types.Bool), func(_ *builtin.Env, args []any) (any, error) {
 		if args[0] == nil || args[1] == nil {
 			switch op {
 			case "is distinct from":
@@ -76,7 +74,7 @@ func (b *binder) compare(op string, l, r *node, at int) (*node, error) {
 
 func cmp(t types.Type, a, b any) int {
 	if t.Kind == types.JSONB && !t.Array {
-		if sameJSON(types.ReadJSON(a.(string)), types.ReadJSON(b.(string))) {
+		if builtin.SameJSON(types.ReadJSON(a.(string)), types.ReadJSON(b.(string))) {
 			return 0
 		}
 		return 1
@@ -117,20 +115,20 @@ func (b *binder) match(op string, l, r *node, at int) (*node, *node, error) {
 		t = types.Of(types.Text)
 	case lt.IsNumber() && rt.IsNumber() && (lt.Kind == types.Float4 || rt.Kind == types.Float4):
 		t = types.Of(types.Float8) // so a real is not 0.1
-	case converts(lt, rt, implicitly) && (rank(lt.Kind) < rank(rt.Kind) || !converts(rt, lt, implicitly)):
+	case builtin.Converts(lt, rt, builtin.Implicitly) && (builtin.Rank(lt.Kind) < builtin.Rank(rt.Kind) || !builtin.Converts(rt, lt, builtin.Implicitly)):
 		t = rt
-	case converts(rt, lt, implicitly):
+	case builtin.Converts(rt, lt, builtin.Implicitly):
 	default:
 		return nil, nil, b.noOperator(op, l, r, at)
 	}
 	if t.IsText() && t.Kind != types.Padded {
 		t = types.Of(types.Text)
 	}
-	l, err := b.cast(l, t.Plain(), implicitly)
+	l, err := b.cast(l, t.Plain(), builtin.Implicitly)
 	if err != nil {
 		return nil, nil, err
 	}
-	r, err = b.cast(r, t.Plain(), implicitly)
+	r, err = b.cast(r, t.Plain(), builtin.Implicitly)
 	return l, r, err
 }
 
@@ -145,12 +143,12 @@ func (b *binder) operate(op string, l, r *node, at int) (*node, error) {
 	if l.typ.Kind == types.Unknown && r.typ.Kind == types.Unknown && strings.Contains("+-*/%^", op) {
 		return nil, b.wrong(at, sqlstate.AmbiguousFunction, "operator is not unique: unknown %s unknown", op)
 	}
-	if l.typ.Kind == types.Unknown && r.typ.Kind != types.Unknown && operators[op] != nil && r.typ.IsNumber() && strings.Contains("+-*/%^", op) {
-		if l2, err := b.cast(l, r.typ, implicitly); err == nil {
+	if l.typ.Kind == types.Unknown && r.typ.Kind != types.Unknown && builtin.Operators[op] != nil && r.typ.IsNumber() && strings.Contains("+-*/%^", op) {
+		if l2, err := b.cast(l, r.typ, builtin.Implicitly); err == nil {
 			l = l2
 		}
 	} else if r.typ.Kind == types.Unknown && l.typ.IsNumber() && strings.Contains("+-*/%^", op) {
-		r2, err := b.cast(r, l.typ, implicitly)
+		r2, err := b.cast(r, l.typ, builtin.Implicitly)
 		if err != nil {
 			return nil, err
 		}
@@ -159,7 +157,7 @@ func (b *binder) operate(op string, l, r *node, at int) (*node, error) {
 	if short := types.Of(types.Float4); l.typ.IsNumber() && r.typ.IsNumber() && (l.typ == short) != (r.typ == short) { // both become the longer one
 		for _, n := range []**node{&l, &r} {
 			var err error
-			if *n, err = b.cast(*n, types.Of(types.Float8), implicitly); err != nil {
+			if *n, err = b.cast(*n, types.Of(types.Float8), builtin.Implicitly); err != nil {
 				return nil, err
 			}
 		}
@@ -171,9 +169,9 @@ func (b *binder) operate(op string, l, r *node, at int) (*node, error) {
 	if l.typ.Array && r.typ.Array || literal && strings.Contains(" || @> <@ && ", " "+op+" ") {
 		return b.arrays(op, l, r, at)
 	}
-	f := alike(operators[op], l.typ, r.typ)
+	f := alike(builtin.Operators[op], l.typ, r.typ)
 	if f == nil {
-		f = pick(operators[op], []*node{l, r})
+		f = pick(builtin.Operators[op], []*node{l, r})
 	}
 	if f == nil {
 		return nil, b.noOperator(op, l, r, at)
@@ -186,14 +184,14 @@ func (b *binder) operate(op string, l, r *node, at int) (*node, error) {
 }
 
 // alike finds the operator for two values of one type, which a quoted literal beside such a value is taken for.
-func alike(list []*overload, l, r types.Type) *overload {
+func alike(list []*builtin.Overload, l, r types.Type) *builtin.Overload {
 	t := l.Plain()
 	if l.Kind == types.Unknown {
 		t = r.Plain()
 	} else if r.Kind != types.Unknown {
 		return nil
 	}
-	i := slices.IndexFunc(list, func(f *overload) bool { return f.args[0] == t && f.args[1] == t })
+	i := slices.IndexFunc(list, func(f *builtin.Overload) bool { return f.Args[0] == t && f.Args[1] == t })
 	if i < 0 || t.Kind == types.Unknown {
 		return nil
 	}
@@ -214,7 +212,7 @@ func (b *binder) unary(op string, x *node, at int) (*node, error) {
 	case "-":
 		if x.typ.Kind == types.Unknown {
 			var err error
-			if x, err = b.cast(x, types.Of(types.Float8), implicitly); err != nil {
+			if x, err = b.cast(x, types.Of(types.Float8), builtin.Implicitly); err != nil {
 				return nil, err
 			}
 		}
@@ -223,7 +221,7 @@ func (b *binder) unary(op string, x *node, at int) (*node, error) {
 		op = "abs"
 	case "|/":
 		var err error
-		if x, err = b.cast(x, types.Of(types.Float8), implicitly); err != nil {
+		if x, err = b.cast(x, types.Of(types.Float8), builtin.Implicitly); err != nil {
 			return nil, err
 		}
 		op = "sqrt"
@@ -233,265 +231,4 @@ func (b *binder) unary(op string, x *node, at int) (*node, error) {
 		return nil, b.wrong(at, sqlstate.UndefinedFunction, "operator does not exist: %s %s", op, x.typ.Plain())
 	}
 	return b.applied(op, f, []*node{x})
-}
-
-// operators that compute, by name; see funcs.go for how they are written down.
-var operators = func() map[string][]*overload {
-	m := registry{}
-	reckon := func(op string, whole func(a, b int64) (int64, bool), exact func(a, b types.Decimal) (types.Decimal, error), float func(a, b float64) float64) {
-		for _, kinds := range []string{"smallint smallint smallint", "smallint integer integer", "integer smallint integer", "integer integer integer", "bigint bigint bigint"} {
-			k := strings.Fields(kinds)
-			t, _ := types.Named(k[2])
-			m.add(op, k[0]+" "+k[1], k[2], func(_ *env, a []any) (any, error) {
-				x, y := a[0].(int64), a[1].(int64)
-				if y == 0 && (op == "/" || op == "%") {
-					return nil, sqlstate.New(sqlstate.DivisionByZero, "division by zero")
-				}
-				z, ok := whole(x, y)
-				if !ok {
-					return nil, sqlstate.New(sqlstate.OutOfRange, "%s out of range", t)
-				}
-				return types.FitInt(t, z)
-			})
-		}
-		m.add(op, "numeric numeric", "numeric", func(_ *env, a []any) (any, error) { return exact(a[0].(types.Decimal), a[1].(types.Decimal)) })
-		if float == nil {
-			return
-		}
-		for _, t := range []string{"real", "float8"} {
-			m.add(op, t+" "+t, t, func(_ *env, a []any) (any, error) {
-				x, y := a[0].(float64), a[1].(float64)
-				if y == 0 && op == "/" {
-					return nil, sqlstate.New(sqlstate.DivisionByZero, "division by zero")
-				}
-				z, err := finite(float(x, y), x, y)
-				if err != nil {
-					return nil, err
-				}
-				return types.FitFloat(typeNamed(t), z.(float64))
-			})
-		}
-	}
-	reckon("+", func(a, b int64) (int64, bool) { c := a + b; return c, (c > a) == (b > 0) }, types.Decimal.Add, func(a, b float64) float64 { return a + b })
-	reckon("-", func(a, b int64) (int64, bool) { c := a - b; return c, (c < a) == (b > 0) }, types.Decimal.Sub, func(a, b float64) float64 { return a - b })
-	reckon("*", multiply, types.Decimal.Mul, func(a, b float64) float64 { return a * b })
-	reckon("/", func(a, b int64) (int64, bool) {
-		if a == math.MinInt64 && b == -1 {
-			return 0, false
-		}
-		return a / b, true
-	}, types.Decimal.Div, func(a, b float64) float64 { return a / b })
-	reckon("%", func(a, b int64) (int64, bool) {
-		if b == -1 {
-			return 0, true
-		}
-		return a % b, true
-	}, types.Decimal.Mod, nil)
-	powerOperators(m)
-
-	m.add("+", "date integer", "date", func(_ *env, a []any) (any, error) { return types.FitDate(a[0].(int64) + a[1].(int64)) })
-	m.add("+", "integer date", "date", func(_ *env, a []any) (any, error) { return types.FitDate(a[0].(int64) + a[1].(int64)) })
-	m.add("-", "date integer", "date", func(_ *env, a []any) (any, error) { return types.FitDate(a[0].(int64) - a[1].(int64)) })
-	m.add("-", "date date", "integer", func(_ *env, a []any) (any, error) { return a[0].(int64) - a[1].(int64), nil })
-	for _, t := range []string{"timestamptz", "timestamp"} {
-		m.add("+", t+" interval", t, func(_ *env, a []any) (any, error) { return types.Shift(a[0].(int64), a[1].(types.Interval)) })
-		m.add("+", "interval "+t, t, func(_ *env, a []any) (any, error) { return types.Shift(a[1].(int64), a[0].(types.Interval)) })
-		m.add("-", t+" interval", t, func(_ *env, a []any) (any, error) {
-			return types.Shift(a[0].(int64), a[1].(types.Interval).Neg())
-		})
-		m.add("-", t+" "+t, "interval", func(_ *env, a []any) (any, error) {
-			d := a[0].(int64) - a[1].(int64)
-			const day = 86400_000_000
-			return types.Interval{Days: d / day, Micros: d % day}, nil
-		})
-	}
-	m.add("+", "date interval", "timestamp", func(_ *env, a []any) (any, error) {
-		return types.Shift(types.MidnightOf(a[0].(int64)), a[1].(types.Interval))
-	})
-	m.add("-", "date interval", "timestamp", func(_ *env, a []any) (any, error) {
-		return types.Shift(types.MidnightOf(a[0].(int64)), a[1].(types.Interval).Neg())
-	})
-	clock := func(sign int64) function {
-		return func(_ *env, a []any) (any, error) {
-			const day = 86400_000_000
-			return ((a[0].(int64)+sign*(a[1].(types.Interval).Micros%day))%day + day) % day, nil
-		}
-	}
-	m.add("+", "time interval", "time", clock(1))
-	m.add("-", "time interval", "time", clock(-1))
-	m.add("-", "time time", "interval", func(_ *env, a []any) (any, error) {
-		return types.Interval{Micros: a[0].(int64) - a[1].(int64)}, nil
-	})
-	m.add("+", "date time", "timestamp", func(_ *env, a []any) (any, error) { return types.MidnightOf(a[0].(int64)) + a[1].(int64), nil })
-	m.add("+", "interval interval", "interval", func(_ *env, a []any) (any, error) {
-		return a[0].(types.Interval).Add(a[1].(types.Interval)), nil
-	})
-	m.add("-", "interval interval", "interval", func(_ *env, a []any) (any, error) {
-		return a[0].(types.Interval).Add(a[1].(types.Interval).Neg()), nil
-	})
-	intervalOperators(m)
-
-	join := func(_ *env, a []any) (any, error) {
-		if err := short(len(a[0].(string)) + len(a[1].(string))); err != nil {
-			return nil, err
-		}
-		return a[0].(string) + a[1].(string), nil
-	}
-	m.add("||", "text text", "text", join)
-	m.add("||", "bytea bytea", "bytea", func(_ *env, a []any) (any, error) {
-		if err := short(len(a[0].([]byte)) + len(a[1].([]byte))); err != nil {
-			return nil, err
-		}
-		return append(append([]byte{}, a[0].([]byte)...), a[1].([]byte)...), nil
-	})
-	m.add("||", "text anytext", "text", join)
-	m.add("||", "anytext text", "text", join)
-	m.add("||", "jsonb jsonb", "jsonb", joinJSON)
-
-	like := func(fold, not bool) function {
-		return func(_ *env, a []any) (any, error) {
-			ok, err := matches(a[0].(string), a[1].(string), '\\', fold)
-			return ok != not, err
-		}
-	}
-	m.add("^@", "text text", "boolean", func(_ *env, a []any) (any, error) { return strings.HasPrefix(a[0].(string), a[1].(string)), nil })
-	pattern := func(op string, do function) {
-		m.add(op, "character text", "boolean", do) // which has its spaces here
-		m.add(op, "text text", "boolean", do)
-	}
-	pattern("like", like(false, false))
-	pattern("ilike", like(true, false))
-	pattern("~~", like(false, false))
-	pattern("!~~", like(false, true))
-	pattern("~~*", like(true, false))
-	pattern("!~~*", like(true, true))
-	for op, flags := range map[string]string{"~": "", "~*": "(?i)", "!~": "", "!~*": "(?i)"} {
-		pattern(op, func(_ *env, a []any) (any, error) {
-			re, err := compile(flags, a[1].(string), a[0].(string))
-			if err != nil {
-				return nil, err
-			}
-			return re.MatchString(a[0].(string)) != strings.HasPrefix(op, "!"), nil
-		})
-	}
-	for op, bit := range map[string]func(a, b int64) int64{"&": func(a, b int64) int64 { return a & b }, "|": func(a, b int64) int64 { return a | b }, "#": func(a, b int64) int64 { return a ^ b }} {
-		for _, t := range []string{"integer", "bigint"} {
-			m.add(op, t+" "+t, t, func(_ *env, a []any) (any, error) { return bit(a[0].(int64), a[1].(int64)), nil })
-		}
-	}
-	m.add("<<", "bigint integer", "bigint", func(_ *env, a []any) (any, error) { return a[0].(int64) << uint(a[1].(int64)&63), nil })
-	m.add(">>", "bigint integer", "bigint", func(_ *env, a []any) (any, error) { return a[0].(int64) >> uint(a[1].(int64)&63), nil })
-	jsonOperators(m)
-	return m
-}()
-
-func multiply(a, b int64) (int64, bool) {
-	if a == 0 || b == 0 {
-		return 0, true
-	}
-	c := a * b
-	return c, c/b == a && !(a == -1 && b == math.MinInt64) && !(b == -1 && a == math.MinInt64)
-}
-
-// finite refuses a float that left the range of its operands.
-func finite(z float64, from ...float64) (any, error) {
-	if math.IsNaN(z) {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "NaN is not supported")
-	}
-	for _, x := range from {
-		if math.IsInf(x, 0) {
-			return z, nil
-		}
-	}
-	if math.IsInf(z, 0) {
-		return nil, sqlstate.New(sqlstate.OutOfRange, "value out of range: overflow")
-	}
-	return z, nil
-}
-
-func power(_ *env, a []any) (any, error) {
-	x, y := a[0].(float64), a[1].(float64)
-	if x == 0 && y < 0 {
-		return nil, sqlstate.New(sqlstate.BadPower, "zero raised to a negative power is undefined")
-	}
-	if x < 0 && y != math.Trunc(y) {
-		return nil, sqlstate.New(sqlstate.BadPower, "a negative number raised to a non-integer power yields a complex result")
-	}
-	return finite(math.Pow(x, y), x, y)
-}
-
-// matches reports whether text fits a pattern of LIKE.
-func matches(text, pattern string, escape rune, fold bool) (bool, error) {
-	if fold {
-		text, pattern = strings.ToLower(text), strings.ToLower(pattern)
-	}
-	type part struct {
-		r   rune
-		any byte // % or _, 0: r itself
-	}
-	var parts []part
-	runes := []rune(pattern)
-	for i := 0; i < len(runes); i++ {
-		switch r := runes[i]; {
-		case r == escape && escape != 0:
-			if i++; i == len(runes) {
-				return false, sqlstate.New(sqlstate.BadEscape, "LIKE pattern must not end with escape character")
-			}
-			parts = append(parts, part{r: runes[i]})
-		case r == '%' || r == '_':
-			parts = append(parts, part{any: byte(r)})
-		default:
-			parts = append(parts, part{r: r})
-		}
-	}
-	// The last % seen can take more whenever what follows does not fit: no other choice must be made again.
-	in := []rune(text)
-	i, j, star, mark := 0, 0, -1, 0
-	for steps := 0; i < len(in); steps++ {
-		if steps > maxSteps {
-			return false, tooSlow
-		}
-		switch {
-		case j < len(parts) && parts[j].any == '%':
-			star, mark = j, i
-			j++
-		case j < len(parts) && (parts[j].any == '_' || parts[j].any == 0 && parts[j].r == in[i]):
-			i, j = i+1, j+1
-		case star >= 0:
-			mark++
-			i, j = mark, star+1
-		default:
-			return false, nil
-		}
-	}
-	for j < len(parts) && parts[j].any == '%' {
-		j++
-	}
-	return j == len(parts), nil
-}
-
-// maxSteps bounds the comparisons of a text with a pattern: nothing ends them before.
-const maxSteps = 500_000_000
-
-var tooSlow = sqlstate.New(sqlstate.LimitExceeded, "the pattern is too long for a text of this length")
-
-// compile reads a regular expression that is meant for a text.
-func compile(flags, pattern, text string) (*regexp.Regexp, error) {
-	if len(pattern) > 32<<10 {
-		return nil, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: it has more than 32 KiB")
-	}
-	pattern = "(?s)" + flags + pattern
-	re, err := regexp.Compile(pattern)
-	if err != nil {
-		return nil, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: %.300v", err)
-	}
-	// Each letter may take a step for each instruction. These are about as many as the pattern has letters, unless it counts.
-	if len(text) > 64<<10 || 4*len(text)*len(pattern) > maxSteps || len(text) > 100 && strings.Contains(pattern, "{") {
-		tree, _ := syntax.Parse(pattern, syntax.Perl) // both were made before
-		program, _ := syntax.Compile(tree.Simplify())
-		if len(text)*len(program.Inst) > maxSteps {
-			return nil, tooSlow
-		}
-	}
-	return re, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"graven/record"
 	"graven/sql/engine"
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -455,7 +456,7 @@ func (p *Prepared) queryBy(ctx context.Context, by *plan, args []any, give func(
 func (s *Session) run(ctx context.Context, p *plan, now *reader, kinds []types.Type, args []any, give func(row []any) error) (err error) {
 	s.readers = append(s.readers[:0], now)
 	for _, n := range p.slots {
-		at, err := n.eval(&env{ctx: ctx, session: s}, args)
+		at, err := n.eval(s.env(), args)
 		if err != nil {
 			return err
 		}
@@ -505,7 +506,7 @@ func (b *binder) position(f *syntax.TableRef) (m moment, err error) {
 		return m, err
 	}
 	if n.typ.Kind == types.Unknown {
-		if n, err = b.cast(n, types.Of(types.Text), implicitly); err != nil {
+		if n, err = b.cast(n, types.Of(types.Text), builtin.Implicitly); err != nil {
 			return m, err
 		}
 	}

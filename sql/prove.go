@@ -8,13 +8,14 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/sql/internal/builtin"
 	"graven/sql/proven"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
 
 // proofFunctions make files that anybody can verify with the log's key: see package proven.
-func proofFunctions(m registry) {
+func proofFunctions(m builtin.Registry) {
 	for name, do := range map[string]func(s *Session, query string) (any, error){
 		"graven_proof": func(s *Session, query string) (any, error) { return s.db.prove(s, s.ctx, query) },
 		"graven_verify_url": func(s *Session, query string) (any, error) {
@@ -25,17 +26,19 @@ func proofFunctions(m registry) {
 		},
 	} {
 		for _, args := range []string{"text anytext", "text anytext[]"} {
-			m.add(name, args, "text", func(e *env, a []any) (any, error) { return e.ofRow(a, "", do) }).wild = true
-			m.add(name, args+" anytext", "text", func(e *env, a []any) (any, error) { return e.ofRow(a, a[2].(string), do) }).wild = true
+			m.Add(name, args, "text", func(e *builtin.Env, a []any) (any, error) { return ofRow(e, a, "", do) }).Wild = true
+			m.Add(name, args+" anytext", "text", func(e *builtin.Env, a []any) (any, error) { return ofRow(e, a, a[2].(string), do) }).Wild = true
 		}
 	}
-	m.add("graven_prove", "text", "text", func(e *env, a []any) (any, error) { return e.session.db.prove(e.session, e.session.ctx, a[0].(string)) }).wild = true
+	m.Add("graven_prove", "text", "text", func(e *builtin.Env, a []any) (any, error) {
+		return sessionOf(e).db.prove(sessionOf(e), sessionOf(e).ctx, a[0].(string))
+	}).Wild = true
 }
 
 // ofRow does something with the query of one row, given its table and primary key, at a position that is named: the
 // proof of it is always the same.
-func (e *env) ofRow(a []any, at string, do func(s *Session, query string) (any, error)) (any, error) {
-	s := e.session
+func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string) (any, error)) (any, error) {
+	s := sessionOf(e)
 	r, err := s.reader(false)
 	if err != nil {
 		return nil, err
@@ -61,7 +64,7 @@ func (e *env) ofRow(a []any, at string, do func(s *Session, query string) (any, 
 	if len(parts) != len(t.Primary) || len(parts) == 0 {
 		return nil, sqlstate.New(sqlstate.InvalidParameter, "the primary key of table %q has %d columns, and %d values were given", t.Name, len(t.Primary), len(parts))
 	}
-	query := fmt.Sprintf("SELECT * FROM %s AS OF SYSTEM TIME %d WHERE ", quoteName(t.Name), w.Seq())
+	query := fmt.Sprintf("SELECT * FROM %s AS OF SYSTEM TIME %d WHERE ", builtin.QuoteName(t.Name), w.Seq())
 	for i, name := range t.columnNames(t.Primary) {
 		if parts[i] == nil {
 			return nil, nil
@@ -69,7 +72,7 @@ func (e *env) ofRow(a []any, at string, do func(s *Session, query string) (any, 
 		if i > 0 {
 			query += " AND "
 		}
-		query += quoteName(name) + " = '" + strings.ReplaceAll(parts[i].(string), "'", "''") + "'"
+		query += builtin.QuoteName(name) + " = '" + strings.ReplaceAll(parts[i].(string), "'", "''") + "'"
 	}
 	return do(s, query)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -158,7 +159,7 @@ func (b *binder) recursive(w *common, op *syntax.SetOp, c syntax.CTE, s *scope) 
 		return "", b.wrong(c.At, sqlstate.Syntax, "each UNION query must have the same number of columns")
 	}
 	for i := range theirs {
-		if theirs[i].typ.Plain() != columns[i].typ.Plain() && !(theirs[i].typ.IsInteger() && columns[i].typ.IsInteger() && rank(theirs[i].typ.Kind) <= rank(columns[i].typ.Kind)) {
+		if theirs[i].typ.Plain() != columns[i].typ.Plain() && !(theirs[i].typ.IsInteger() && columns[i].typ.IsInteger() && builtin.Rank(theirs[i].typ.Kind) <= builtin.Rank(columns[i].typ.Kind)) {
 			return "", b.wrong(c.At, sqlstate.DatatypeMismatch, "recursive query %q column %d has type %s in non-recursive term but type %s overall", c.Name, i+1, columns[i].typ.Plain(), theirs[i].typ.Plain())
 		}
 	}
@@ -196,11 +197,11 @@ func (b *binder) limits(q *syntax.Query, s *scope) (limit, offset string, far bo
 		if err != nil {
 			return "", "", false, err
 		}
-		if n, err = b.cast(n, types.Of(types.Int8), implicitly); err != nil {
+		if n, err = b.cast(n, types.Of(types.Int8), builtin.Implicitly); err != nil {
 			return "", "", false, err
 		}
 		far = far || n.far
-		n = apply(l.word+map[bool]string{true: " WITH TIES"}[q.Ties], types.Of(types.Int8), func(_ *env, a []any) (any, error) {
+		n = apply(l.word+map[bool]string{true: " WITH TIES"}[q.Ties], types.Of(types.Int8), func(_ *builtin.Env, a []any) (any, error) {
 			switch {
 			case a[0] == nil && l.word == "LIMIT" && q.Ties:
 				return nil, sqlstate.New(l.code, "row count cannot be null in FETCH FIRST ... WITH TIES clause")
@@ -295,7 +296,7 @@ func (b *binder) values(v *syntax.Values, s *scope) (string, []*attribute, error
 			return "", nil, err
 		}
 		for _, r := range rows {
-			if r[i], err = b.cast(r[i], t, implicitly); err != nil {
+			if r[i], err = b.cast(r[i], t, builtin.Implicitly); err != nil {
 				return "", nil, err
 			}
 		}
@@ -315,9 +316,9 @@ func (b *binder) values(v *syntax.Values, s *scope) (string, []*attribute, error
 
 func loosely(a *attribute) int {
 	if a.loose {
-		return explicitly
+		return builtin.Explicitly
 	}
-	return implicitly
+	return builtin.Implicitly
 }
 
 // combined writes a UNION, INTERSECT or EXCEPT.

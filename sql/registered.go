@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -77,18 +78,18 @@ func (s *Session) registered(kind types.Kind, name string) (any, error) {
 }
 
 // registeredFunctions find the number of what has a name, or NULL if there is nothing with it.
-func registeredFunctions(m registry) {
+func registeredFunctions(m builtin.Registry) {
 	for name, kind := range map[string]types.Kind{
 		"to_regclass": types.Regclass, "to_regtype": types.Regtype, "to_regnamespace": types.Regnamespace, "to_regrole": types.Regrole,
 	} {
-		m.add(name, "text", strings.TrimPrefix(name, "to_"), func(e *env, a []any) (any, error) {
-			n, err := e.session.registeredAs(kind, a[0].(string))
+		m.Add(name, "text", strings.TrimPrefix(name, "to_"), func(e *builtin.Env, a []any) (any, error) {
+			n, err := sessionOf(e).registeredAs(kind, a[0].(string))
 			switch sqlstate.Of(err) {
 			case sqlstate.UndefinedTable, sqlstate.UndefinedObject, sqlstate.NoSchema:
 				return nil, nil
 			}
 			return n, err
-		}).wild = true
+		}).Wild = true
 	}
 }
 
@@ -97,7 +98,7 @@ func (s *Session) registeredAs(kind types.Kind, name string) (any, error) {
 	if kind == types.Regtype {
 		return s.registered(kind, name)
 	}
-	parts, err := nameParts(name)
+	parts, err := builtin.NameParts(name)
 	if err != nil {
 		if strings.ContainsAny(name, ` "`) || strings.Contains("."+name+".", "..") {
 			return nil, sqlstate.New(sqlstate.BadName, "invalid name syntax")
@@ -128,7 +129,7 @@ func (s *Session) nameOf(kind types.Kind, oid int64) (string, error) {
 			return "", err
 		}
 		if name, found := c.relationName(oid); found {
-			return quoteName(name), nil
+			return builtin.QuoteName(name), nil
 		}
 	case types.Regtype:
 		if t, ok := types.ByOID(uint32(oid)); ok {
@@ -140,7 +141,7 @@ func (s *Session) nameOf(kind types.Kind, oid int64) (string, error) {
 		}
 	case types.Regrole:
 		if oid == ownerOID {
-			return quoteName(s.actor), nil
+			return builtin.QuoteName(s.actor), nil
 		}
 	case types.Regproc:
 		if oid == arrayIn {

@@ -1,80 +1,24 @@
 package sql
 
 import (
-	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
 
-// overload is one of the functions that share a name.
-type overload struct {
-	args    []types.Type // of kind Unknown: whatever it is
-	asText  []bool       // whatever it is, as text
-	shown   bool         // as text means as it is shown: a boolean is t then, and not true
-	more    bool         // the last may be there any number of times, also none
-	ret     types.Type   // of kind Unknown: that of the first argument
-	do      function
-	lenient bool
-	wild    bool
-	beside  string   // its name, if it does something for the session that calls it
-	columns []Column // of a function that returns rows; nil: one that has its name
-}
-
-// registry are functions by name. A signature is written as the names of types, with "any" for whatever comes,
-// "anytext" or "anytext[]" for that as text, and "..." behind a last one that may be repeated.
-type registry map[string][]*overload
-
-func typeNamed(name string) types.Type {
-	switch name {
-	case "int2vector":
-		return types.Int2Vector
-	case "oidvector":
-		return types.OIDVector
-	}
-	text, array := strings.CutSuffix(name, "[]")
-	t, ok := types.Named(text)
-	if !ok && text != "any" && text != "anytext" {
-		panic("sql: no type " + name)
-	}
-	t.Array = array
-	return t
-}
-
-func (r registry) add(name, args, ret string, do function) *overload {
-	f := &overload{do: do}
-	if slices.Contains(besides, name) || strings.Contains(name, "_advisory_") {
-		f.beside = name
-	}
-	for _, a := range strings.Fields(args) {
-		if a == "..." {
-			f.more = true
-			continue
-		}
-		f.args, f.asText = append(f.args, typeNamed(a)), append(f.asText, strings.HasPrefix(a, "anytext"))
-	}
-	f.ret = typeNamed(ret)
-	r[name] = append(r[name], f)
-	return f
-}
-
-func (f *overload) arg(i int) (types.Type, bool) {
-	i = min(i, len(f.args)-1)
-	return f.args[i], f.asText[i]
-}
-
 // pick finds the function that takes arguments of these types with the fewest conversions; nil: none does.
-func pick(list []*overload, args []*node) *overload {
-	var best *overload
+func pick(list []*builtin.Overload, args []*node) *builtin.Overload {
+	var best *builtin.Overload
 	least := 1 << 30
 	for _, f := range list {
-		if len(args) < len(f.args)-map[bool]int{true: 1}[f.more] || len(args) > len(f.args) && !f.more {
+		if len(args) < len(f.Args)-map[bool]int{true: 1}[f.More] || len(args) > len(f.Args) && !f.More {
 			continue
 		}
 		cost := 0
 		for i, a := range args {
-			want, _ := f.arg(i)
+			want, _ := f.Arg(i)
 			switch {
 			case want.Kind == types.Unknown:
 				cost += 8
@@ -93,8 +37,8 @@ func pick(list []*overload, args []*node) *overload {
 				cost += 16
 			case a.typ.Kind == types.Unknown:
 				cost += 2
-			case converts(a.typ, want, implicitly):
-				cost += 4 + max(rank(want.Kind)-rank(a.typ.Kind), 0)
+			case builtin.Converts(a.typ, want, builtin.Implicitly):
+				cost += 4 + max(builtin.Rank(want.Kind)-builtin.Rank(a.typ.Kind), 0)
 			default:
 				cost = least
 			}
@@ -112,32 +56,32 @@ func pick(list []*overload, args []*node) *overload {
 
 // shown is the text that a client would read.
 func shown(n *node) *node {
-	return apply("show", types.Of(types.Text), func(_ *env, v []any) (any, error) { return types.Format(n.typ, v[0]), nil }, n)
+	return apply("show", types.Of(types.Text), func(_ *builtin.Env, v []any) (any, error) { return types.Format(n.typ, v[0]), nil }, n)
 }
 
 // converted makes arguments what a function wants.
-func (b *binder) converted(f *overload, args []*node) ([]*node, error) {
-	if f.beside != "" && b.beside != nil {
-		*b.beside = f.beside
+func (b *binder) converted(f *builtin.Overload, args []*node) ([]*node, error) {
+	if f.Beside != "" && b.beside != nil {
+		*b.beside = f.Beside
 	}
 	in := make([]*node, len(args))
 	for i, a := range args {
-		want, asText := f.arg(i)
+		want, asText := f.Arg(i)
 		var err error
 		switch {
 		case asText:
-			if f.shown && a.typ.Kind != types.Unknown {
+			if f.Shown && a.typ.Kind != types.Unknown {
 				a = shown(a)
 			}
-			a, err = b.cast(a, types.Type{Kind: types.Text, Array: want.Array}, assigned)
+			a, err = b.cast(a, types.Type{Kind: types.Text, Array: want.Array}, builtin.Assigned)
 		case want.Kind == types.Unknown && want.Array && a.typ.Kind == types.Unknown:
 			err = b.wrong(a.at, sqlstate.DatatypeMismatch, "could not determine polymorphic type because input has type unknown")
 		case want.Kind == types.Unknown && a.typ.Kind == types.Unknown:
-			a, err = b.cast(a, types.Of(types.Text), implicitly)
+			a, err = b.cast(a, types.Of(types.Text), builtin.Implicitly)
 		case want.Kind == types.Padded && a.typ.Mod > 0:
 			a = shown(a)
 		case want.Kind != types.Unknown:
-			a, err = b.cast(a, want, implicitly)
+			a, err = b.cast(a, want, builtin.Implicitly)
 		}
 		if err != nil {
 			return nil, err
@@ -148,17 +92,17 @@ func (b *binder) converted(f *overload, args []*node) ([]*node, error) {
 }
 
 // applied makes the call of a function that was picked.
-func (b *binder) applied(name string, f *overload, args []*node) (*node, error) {
+func (b *binder) applied(name string, f *builtin.Overload, args []*node) (*node, error) {
 	in, err := b.converted(f, args)
 	if err != nil {
 		return nil, err
 	}
-	t := f.ret
+	t := f.Ret
 	if t.Kind == types.Unknown {
 		t = in[0].typ.Plain()
 	}
-	n := apply(name, t, f.do, in...)
-	n.lenient, n.wild = f.lenient, n.wild || f.wild
+	n := apply(name, t, f.Do, in...)
+	n.lenient, n.wild = f.Lenient, n.wild || f.Wild
 	return n, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"graven/record"
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -60,7 +61,7 @@ func (d *definer) computed(t *table, rows [][]any, expr string, as *column) (val
 	}
 	n, err := b.standing(expr, s)
 	if err == nil {
-		n, err = b.assign(n, as, assigned)
+		n, err = b.assign(n, as, builtin.Assigned)
 	}
 	if err != nil {
 		return nil, err
@@ -131,9 +132,9 @@ func (d *definer) retype(t *table, column *column, c syntax.Change) error {
 	}
 	was, at := t.clone(), t.place(column.Number)
 	old := was.Columns[at]
-	if c.Def.Computed == "" && !converts(old.typ, to, assigned) {
+	if c.Def.Computed == "" && !builtin.Converts(old.typ, to, builtin.Assigned) {
 		e := sqlstate.New(sqlstate.DatatypeMismatch, "column %q cannot be cast automatically to type %s", column.Name, to)
-		e.Hint = "You might need to specify \"USING " + quoteName(column.Name) + "::" + to.String() + "\"."
+		e.Hint = "You might need to specify \"USING " + builtin.QuoteName(column.Name) + "::" + to.String() + "\"."
 		return e
 	}
 	column.Type, column.typ, column.Missing = to.String(), to, nil
@@ -151,7 +152,7 @@ func (d *definer) retype(t *table, column *column, c syntax.Change) error {
 				continue
 			}
 			var err error
-			if row[at], err = convert(row[at], old.typ, to, assigned); err != nil {
+			if row[at], err = builtin.Convert(row[at], old.typ, to, builtin.Assigned); err != nil {
 				return err
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -18,7 +19,7 @@ func (b *binder) rowValue(columns []*node, names []string, here *node) (*node, e
 		loose := c.typ.Kind == types.Unknown
 		if loose {
 			var err error
-			if c, err = b.cast(c, types.Of(types.Text), implicitly); err != nil {
+			if c, err = b.cast(c, types.Of(types.Text), builtin.Implicitly); err != nil {
 				return nil, err
 			}
 			columns[i] = c
@@ -32,7 +33,7 @@ func (b *binder) rowValue(columns []*node, names []string, here *node) (*node, e
 	if here == nil {
 		here = constant(types.Of(types.Bool), true)
 	}
-	row := apply("row", types.Of(types.Record), func(_ *env, a []any) (any, error) {
+	row := apply("row", types.Of(types.Record), func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == nil {
 			return nil, nil
 		}
@@ -308,7 +309,7 @@ func (b *binder) records(op string, l, r *node, at int) (*node, error) {
 		case "is not distinct from":
 			return native(types.Of(types.Bool), "("+b.emit(l)+" IS NULL)", l), nil
 		}
-		return b.cast(r, types.Of(types.Bool), explicitly)
+		return b.cast(r, types.Of(types.Bool), builtin.Explicitly)
 	}
 	equal := "1"
 	if op != "=" && op != "<>" || l.fields == nil || len(l.fields) != len(r.fields) {

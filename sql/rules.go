@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -38,7 +39,7 @@ func (b *binder) tableRules(t *table) (*rules, error) {
 		}
 		n, err := late.defaultValue(c.Default)
 		if err == nil {
-			n, err = late.assign(n, c, assigned)
+			n, err = late.assign(n, c, builtin.Assigned)
 		}
 		if err == nil && !n.settled() {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "DEFAULT %s of column %q is not supported", c.Default, c.Name)
@@ -100,7 +101,7 @@ func (b *binder) computedColumns(r *rules) error {
 		}
 		n, err := in.standing(c.Computed, s)
 		if err == nil {
-			n, err = in.assign(n, c, assigned)
+			n, err = in.assign(n, c, builtin.Assigned)
 		}
 		if err == nil && (n.wild || hasQuery(c.Computed)) {
 			err = sqlstate.New(sqlstate.InvalidDefinition, "generation expression is not immutable")
@@ -150,7 +151,7 @@ func (r *rules) filled(w *writer, targets []int, values []any, given []*node) ([
 		case c.Identity != "":
 			row[i], err = w.session.nextNumber(w.ctx, w.catalog.sequenceOf(r.table, c.Number))
 		case r.defaults[i] != nil:
-			row[i], err = r.defaults[i].eval(&env{ctx: w.ctx, session: w.session}, nil)
+			row[i], err = r.defaults[i].eval(w.session.env(), nil)
 		}
 		if err != nil {
 			return nil, err

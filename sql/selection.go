@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -63,7 +64,7 @@ func (b *binder) selection(sel *syntax.Select, order []syntax.Order, s *scope) (
 		}
 		loose := n.typ.Kind == types.Unknown && n.isConst
 		if n.typ.Kind == types.Unknown {
-			if n, err = b.cast(n, types.Of(types.Text), implicitly); err != nil {
+			if n, err = b.cast(n, types.Of(types.Text), builtin.Implicitly); err != nil {
 				return "", nil, err
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -179,7 +180,7 @@ func (d *definer) numbered(t *table, c *column, def *syntax.ColumnDef) error {
 	}
 	q, err := d.newSequence(t.Name+"_"+c.Name+"_seq", t, c.Number, &def.Sequence)
 	if err == nil && def.Serial {
-		c.Default = "nextval('" + strings.ReplaceAll(quoteName(q.Name), "'", "''") + "'::regclass)"
+		c.Default = "nextval('" + strings.ReplaceAll(builtin.QuoteName(q.Name), "'", "''") + "'::regclass)"
 	}
 	return err
 }

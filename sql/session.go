@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/sql/engine"
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -64,7 +65,7 @@ type DB struct {
 
 // engines: what SQLite is told stays for the life of the process, so it is told once.
 var engines = sync.OnceValues(func() (*engine.Engine, error) {
-	return engine.New(engine.Options{Aggregates: aggregates, Compare: pgfmt.Collations()})
+	return engine.New(engine.Options{Aggregates: builtin.Aggregates, Compare: pgfmt.Collations()})
 })
 
 // Open makes a database of a vault. There is nothing to close.

@@ -3,124 +3,33 @@ package sql
 import (
 	"database/sql/driver"
 	"iter"
-	"math"
 	"slices"
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
-// rowsOf are the rows that a function returns.
-type rowsOf = iter.Seq[[]any]
-
-// setFunctions are those that return rows: what they do gives a [rowsOf]. With a NULL among the arguments there are none.
-var setFunctions = func() registry {
-	m := registry{}
-	toolSets(m)
-	for _, t := range []string{"integer", "bigint"} {
-		m.add("generate_series", t+" "+t, t, func(_ *env, a []any) (any, error) { return count(a[0].(int64), a[1].(int64), 1) })
-		m.add("generate_series", t+" "+t+" "+t, t, func(_ *env, a []any) (any, error) { return count(a[0].(int64), a[1].(int64), a[2].(int64)) })
-	}
-	for _, t := range []string{"timestamptz", "timestamp"} {
-		m.add("generate_series", t+" "+t+" interval", t, func(_ *env, a []any) (any, error) {
-			from, to, step := a[0].(int64), a[1].(int64), a[2].(types.Interval)
-			next, err := types.Shift(from, step)
-			if err != nil || next == from {
-				return nil, sqlstate.New(sqlstate.InvalidParameter, "step size cannot equal zero")
-			}
-			up := next.(int64) > from
-			return rowsOf(func(yield func([]any) bool) {
-				for at := from; at <= to == up || at == to; {
-					next, err := types.Shift(at, step)
-					if !yield([]any{at}) || err != nil {
-						return
-					}
-					at = next.(int64)
-				}
-			}), nil
-		})
-	}
-	m.add("_pg_expandarray", "smallint[]", "record", func(_ *env, a []any) (any, error) { // of information_schema
-		return rowsOf(func(yield func([]any) bool) {
-			for i, v := range a[0].([]any) {
-				if !yield([]any{v, int64(i + 1)}) {
-					return
-				}
-			}
-		}), nil
-	}).columns = []Column{{Name: "x", Type: types.Of(types.Int2)}, {Name: "n", Type: types.Of(types.Int4)}}
-	m.add("pg_get_keywords", "", "record", func(*env, []any) (any, error) {
-		return rowsOf(func(yield func([]any) bool) {
-			for _, word := range syntax.ReservedWords() {
-				if !yield([]any{word, "R", "reserved"}) {
-					return
-				}
-			}
-		}), nil
-	}).columns = []Column{{Name: "word", Type: types.Of(types.Text)}, {Name: "catcode", Type: types.Of(types.Char)}, {Name: "catdesc", Type: types.Of(types.Text)}}
-	for _, t := range types.All() {
-		if types.ArrayOf(t).OID() == 0 {
-			continue
-		}
-		list := []types.Type{types.ArrayOf(t)}
-		m["unnest"] = append(m["unnest"], &overload{args: list, asText: []bool{false}, ret: t, do: func(_ *env, a []any) (any, error) {
-			return each(a[0].([]any)), nil
-		}})
-		m["generate_subscripts"] = append(m["generate_subscripts"], &overload{args: append(list, types.Of(types.Int4)), asText: []bool{false, false}, ret: types.Of(types.Int4), do: func(_ *env, a []any) (any, error) {
-			if a[1] != int64(1) {
-				return each(nil), nil
-			}
-			return count(1, int64(len(a[0].([]any))), 1)
-		}})
-	}
-	documentSets(m)
-	regexpSets(m)
-	return m
-}()
-
-func each(list []any) rowsOf {
-	return func(yield func([]any) bool) {
-		for _, v := range list {
-			if !yield([]any{v}) {
-				return
-			}
-		}
-	}
-}
-
-func count(from, to, step int64) (any, error) {
-	if step == 0 {
-		return nil, sqlstate.New(sqlstate.InvalidParameter, "step size cannot equal zero")
-	}
-	return rowsOf(func(yield func([]any) bool) {
-		for at := from; step > 0 && at <= to || step < 0 && at >= to; at += step {
-			if !yield([]any{at}) || step > 0 && at > math.MaxInt64-step || step < 0 && at < math.MinInt64-step {
-				return
-			}
-		}
-	}), nil
-}
-
 // setCall is a call of such a function in a statement.
 type setCall struct {
 	args    []*node
-	do      function
-	columns []Column
+	do      builtin.Function
+	columns []builtin.Field
 	lenient bool // it takes NULL
 }
 
 // oneRow is what a function in FROM is that returns a single value.
 func oneRow(name string, n *node) *setCall {
-	return &setCall{[]*node{n}, func(_ *env, a []any) (any, error) { return each(a), nil }, []Column{{Name: name, Type: n.typ}}, true}
+	return &setCall{[]*node{n}, func(_ *builtin.Env, a []any) (any, error) { return builtin.Each(a), nil }, []builtin.Field{{Name: name, Type: n.typ}}, true}
 }
 
 // setCalls finds the functions that one in a FROM means: several arrays are unnested beside each other.
 func (b *binder) setCalls(f *syntax.FuncRef, s *scope) ([]*setCall, error) {
 	name, at := f.Call.Name.Name, f.Call.At
-	if many, is := recordFunctions[name]; is || f.Types != nil {
+	if many, is := builtin.RecordFunctions[name]; is || f.Types != nil {
 		return b.recordCall(f, is, many, s)
 	}
 	if setFunctions[name] == nil {
@@ -159,18 +68,18 @@ func (b *binder) recordCall(f *syntax.FuncRef, is, many bool, s *scope) ([]*setC
 	if err != nil {
 		return nil, err
 	}
-	t, _ := documentType(name)
-	if len(args) != 1 || !converts(args[0].typ, t, implicitly) {
+	t, _ := builtin.DocumentType(name)
+	if len(args) != 1 || !builtin.Converts(args[0].typ, t, builtin.Implicitly) {
 		return nil, b.noFunction(name, args, at)
 	}
-	if args[0], err = b.cast(args[0], t, implicitly); err != nil {
+	if args[0], err = b.cast(args[0], t, builtin.Implicitly); err != nil {
 		return nil, err
 	}
 	c := &setCall{args: args}
 	for i, t := range f.Types {
-		c.columns = append(c.columns, Column{Name: f.Columns[i], Type: t})
+		c.columns = append(c.columns, builtin.Field{Name: f.Columns[i], Type: t})
 	}
-	c.do = func(_ *env, a []any) (any, error) { return records(a[0].(string), many, c.columns) }
+	c.do = func(_ *builtin.Env, a []any) (any, error) { return builtin.Records(a[0].(string), many, c.columns) }
 	return []*setCall{c}, nil
 }
 
@@ -181,11 +90,11 @@ func (b *binder) setCall(name string, args []*node, at int) (*setCall, error) {
 		return nil, b.noFunction(name, args, at)
 	}
 	args, err := b.converted(f, args)
-	columns := f.columns
+	columns := f.Columns
 	if columns == nil {
-		columns = []Column{{Name: name, Type: f.ret}}
+		columns = []builtin.Field{{Name: name, Type: f.Ret}}
 	}
-	return &setCall{args, f.do, columns, f.lenient}, err
+	return &setCall{args, f.Do, columns, f.Lenient}, err
 }
 
 // setList are the functions of a select list that return rows. They go on together until the last has no more.
@@ -226,7 +135,7 @@ func (b *binder) setItem(x *syntax.Call, s *scope) (*node, error) {
 	for _, column := range c.columns {
 		kinds = append(kinds, column.Type)
 	}
-	row := apply(x.Name.Name, types.Of(types.Record), func(_ *env, a []any) (any, error) {
+	row := apply(x.Name.Name, types.Of(types.Record), func(_ *builtin.Env, a []any) (any, error) {
 		return types.FormatRow(kinds, a), nil
 	}, columns...)
 	row.lenient, row.fields = true, fields
@@ -296,14 +205,14 @@ func (t *setTable) Scan(plan string, args []driver.Value) (engine.Cursor, error)
 			missing = missing || in[i] == nil
 		}
 		args = args[len(in):]
-		rows := each(nil)
+		rows := builtin.Each(nil)
 		if !missing || call.lenient {
-			made, err := call.do(&env{ctx: t.session.ctx, session: t.session}, in)
+			made, err := call.do(t.session.env(), in)
 			if err != nil {
 				c.Close()
 				return nil, err
 			}
-			rows = made.(rowsOf)
+			rows = made.(builtin.Rows)
 		}
 		next, stop := iter.Pull(rows)
 		c.next, c.stop = append(c.next, next), append(c.stop, stop)
@@ -333,7 +242,7 @@ func (c *setCursor) Next() (bool, error) {
 	return there, c.table.session.tick()
 }
 
-// Column implements [engine.Cursor].
+// Field implements [engine.Cursor].
 func (c *setCursor) Column(i int) (driver.Value, error) {
 	switch {
 	case i < len(c.row):

@@ -1,62 +1,27 @@
 package sql
 
 import (
-	"math"
-	"math/big"
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
-// statistics are the aggregates that are computed of all values of a group at once: values are never NULL, and there is
-// at least one. t is their type, and that of the answer.
-var statistics = map[string]func(t types.Type, values, direct []any) (any, error){
-	"bit_and": bits(func(a, b int64) int64 { return a & b }),
-	"bit_or":  bits(func(a, b int64) int64 { return a | b }),
-	"bit_xor": bits(func(a, b int64) int64 { return a ^ b }),
-	"var_pop": spread(false, false), "var_samp": spread(true, false), "variance": spread(true, false),
-	"stddev_pop": spread(false, true), "stddev_samp": spread(true, true), "stddev": spread(true, true),
-	"percentile_cont": func(_ types.Type, values, direct []any) (any, error) {
-		at := direct[0].(float64) * float64(len(values)-1)
-		low, high := values[int(math.Floor(at))].(float64), values[int(math.Ceil(at))].(float64)
-		return low + (at-math.Floor(at))*(high-low), nil
-	},
-	"percentile_disc": func(_ types.Type, values, direct []any) (any, error) {
-		return values[max(int(math.Ceil(direct[0].(float64)*float64(len(values))))-1, 0)], nil
-	},
-	"mode": func(t types.Type, values, _ []any) (any, error) {
-		var best any
-		most, n := 0, 0
-		for i, v := range values {
-			if n++; i > 0 && types.Cmp(t, v, values[i-1]) != 0 {
-				n = 1
-			}
-			if n > most {
-				best, most = v, n
-			}
-		}
-		return best, nil
-	},
-}
-
-// ordered are those of them that are written with WITHIN GROUP.
-var ordered = map[string]bool{"percentile_cont": true, "percentile_disc": true, "mode": true}
-
 // statistic computes one of a list, which stands for the aggregate; any other aggregate is returned as it is. direct
 // are arguments that are the same for all rows: the fraction of a percentile.
 func (b *binder) statistic(x *syntax.Call, list *node, direct []syntax.Expr, s *scope) (*node, error) {
 	name := x.Name.Name
-	if regressions[name] != nil {
+	if builtin.Regressions[name] != nil {
 		return regression(name, list), nil
 	}
-	do := statistics[name]
+	do := builtin.Statistics[name]
 	if do == nil {
 		return list, nil
 	}
-	if want := map[bool]int{true: 1}[strings.HasPrefix(name, "percentile")]; len(direct) != want || ordered[name] && len(x.Order) != 1 {
+	if want := map[bool]int{true: 1}[strings.HasPrefix(name, "percentile")]; len(direct) != want || builtin.Ordered[name] && len(x.Order) != 1 {
 		return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "function %s with these arguments does not exist", name)
 	}
 	args, err := b.exprs(direct, s)
@@ -64,12 +29,12 @@ func (b *binder) statistic(x *syntax.Call, list *node, direct []syntax.Expr, s *
 		return nil, err
 	}
 	for i := range args {
-		if args[i], err = b.cast(args[i], types.Of(types.Float8), implicitly); err != nil {
+		if args[i], err = b.cast(args[i], types.Of(types.Float8), builtin.Implicitly); err != nil {
 			return nil, err
 		}
 	}
 	t := list.typ.Elem()
-	return apply(name, t, func(_ *env, a []any) (any, error) {
+	return apply(name, t, func(_ *builtin.Env, a []any) (any, error) {
 		if len(a) > 1 && !(a[1].(float64) >= 0 && a[1].(float64) <= 1) {
 			return nil, sqlstate.New(sqlstate.OutOfRange, "percentile value %v is not between 0 and 1", a[1])
 		}
@@ -79,114 +44,4 @@ func (b *binder) statistic(x *syntax.Call, list *node, direct []syntax.Expr, s *
 		}
 		return do(t, values, a[1:])
 	}, append([]*node{list}, args...)...), nil
-}
-
-// wholeNumbers are rounded to floating point, as PostgreSQL prefers that.
-func wholeNumbers(m registry) {
-	for _, name := range []string{"ceil", "ceiling", "floor", "round", "trunc", "sign"} {
-		for _, t := range []string{"smallint", "integer", "bigint"} {
-			sign := name == "sign"
-			m.add(name, t, "float8", func(_ *env, a []any) (any, error) {
-				if n := a[0].(int64); sign {
-					return float64(min(max(n, -1), 1)), nil
-				}
-				return float64(a[0].(int64)), nil
-			})
-		}
-	}
-}
-
-func bits(join func(a, b int64) int64) func(t types.Type, values, direct []any) (any, error) {
-	return func(_ types.Type, values, _ []any) (any, error) {
-		n := values[0].(int64)
-		for _, v := range values[1:] {
-			n = join(n, v.(int64))
-		}
-		return n, nil
-	}
-}
-
-// spread is the variance of values, or its root. Of a sample it is divided by one less.
-func spread(sample, root bool) func(t types.Type, values, direct []any) (any, error) {
-	return func(t types.Type, values, _ []any) (any, error) {
-		n := int64(len(values))
-		by := n
-		if sample {
-			by--
-		}
-		if by == 0 {
-			return nil, nil
-		}
-		if t.Kind == types.Numeric {
-			return exactSpread(values, n, by, root)
-		}
-		var sum, squares float64 // Youngs and Cramer: as PostgreSQL does it
-		for i, v := range values {
-			x, n := v.(float64), float64(i+1)
-			sum += x
-			if i > 0 {
-				d := x*n - sum
-				squares += d * d / (n * (n - 1))
-			}
-		}
-		v := squares / float64(by)
-		if root {
-			v = math.Sqrt(v)
-		}
-		return finite(v, squares)
-	}
-}
-
-func exactSpread(values []any, n, by int64, root bool) (any, error) {
-	var sum, squares types.Decimal
-	for _, v := range values {
-		d := v.(types.Decimal)
-		square, err := d.Mul(d)
-		if err != nil {
-			return nil, err
-		}
-		if sum, err = sum.Add(d); err != nil {
-			return nil, err
-		}
-		if squares, err = squares.Add(square); err != nil {
-			return nil, err
-		}
-	}
-	sum, err := sum.Mul(sum)
-	if err != nil {
-		return nil, err
-	}
-	if squares, err = squares.Mul(types.DecimalOf(n)); err != nil {
-		return nil, err
-	}
-	d, err := squares.Sub(sum)
-	if err != nil || d.Sign() <= 0 {
-		return types.DecimalOf(0), err
-	}
-	all, err := types.DecimalOf(n).Mul(types.DecimalOf(by))
-	if err != nil {
-		return nil, err
-	}
-	if d, err = d.Div(all); err != nil || !root {
-		return d, err
-	}
-	return squareRoot(d)
-}
-
-// squareRoot has as many digits behind the point as d.
-func squareRoot(d types.Decimal) (any, error) {
-	digits, ok := new(big.Int).SetString(strings.Replace(d.String(), ".", "", 1), 10)
-	if !ok {
-		return nil, sqlstate.New(sqlstate.Internal, "%s is not a number", d)
-	}
-	digits.Mul(digits, new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(d.Scale())), nil))
-	root := new(big.Int).Sqrt(digits)
-	if digits.Sub(digits, new(big.Int).Mul(root, root)).Cmp(root) > 0 { // the next one is nearer
-		root.Add(root, big.NewInt(1))
-	}
-	text := root.String()
-	if missing := d.Scale() + 1 - len(text); missing > 0 {
-		text = strings.Repeat("0", missing) + text
-	}
-	return types.ParseDecimal(text[:len(text)-d.Scale()] + "." + text[len(text)-d.Scale():])
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/builtin"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
@@ -382,7 +383,7 @@ func (t *table) checked(text string) (list []any) {
 // viewColumns finds out what a view has; nothing if its query does not hold any more.
 func (s *Session) viewColumns(c *catalog, v *view) []*attribute {
 	b := s.binder(c, "")
-	list, err := Parse("SELECT * FROM " + quoteName(v.Name))
+	list, err := Parse("SELECT * FROM " + builtin.QuoteName(v.Name))
 	if err != nil {
 		return nil
 	}
@@ -400,7 +401,7 @@ func (b *binder) systemTable(t *systemTable) (string, []*attribute, error) {
 	var columns []Column
 	for _, def := range strings.Split(t.columns, ",") {
 		name, typ, _ := strings.Cut(strings.TrimSpace(def), " ")
-		columns = append(columns, Column{Name: name, Type: typeNamed(strings.TrimSpace(typ))})
+		columns = append(columns, Column{Name: name, Type: builtin.TypeNamed(strings.TrimSpace(typ))})
 		r.types = append(r.types, columns[len(columns)-1].Type)
 	}
 	shown := len(columns)
@@ -458,9 +459,9 @@ func (b *binder) known(columns []Column, t engine.Table) (text string, as []*att
 func (t *table) indexText(x index) string {
 	var names []string
 	for _, n := range t.columnNames(x.Columns) {
-		names = append(names, quoteName(n))
+		names = append(names, builtin.QuoteName(n))
 	}
-	return "CREATE " + map[bool]string{true: "UNIQUE "}[x.Unique] + "INDEX " + quoteName(x.Name) + " ON public." + quoteName(t.Name) + " USING btree (" + strings.Join(names, ", ") + ")"
+	return "CREATE " + map[bool]string{true: "UNIQUE "}[x.Unique] + "INDEX " + builtin.QuoteName(x.Name) + " ON public." + builtin.QuoteName(t.Name) + " USING btree (" + strings.Join(names, ", ") + ")"
 }
 
 // relationOID is the number of a table, a view or an index.

@@ -9,48 +9,49 @@ import (
 	"strings"
 	"time"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
 // toolFunctions are those that PostgreSQL's own programs call, and some that people know from there.
-func toolFunctions(m registry) {
+func toolFunctions(m builtin.Registry) {
 	for _, what := range strings.Fields("operator opclass opfamily conversion ts_config ts_dict ts_parser ts_template statistics_obj") {
-		m.add("pg_"+what+"_is_visible", "oid", "boolean", func(*env, []any) (any, error) { return true, nil })
+		m.Add("pg_"+what+"_is_visible", "oid", "boolean", func(*builtin.Env, []any) (any, error) { return true, nil })
 	}
-	m.add("getdatabaseencoding", "", "name", func(*env, []any) (any, error) { return "UTF8", nil })
-	m.add("pg_char_to_encoding", "name", "integer", func(_ *env, a []any) (any, error) {
+	m.Add("getdatabaseencoding", "", "name", func(*builtin.Env, []any) (any, error) { return "UTF8", nil })
+	m.Add("pg_char_to_encoding", "name", "integer", func(_ *builtin.Env, a []any) (any, error) {
 		if name := strings.ToLower(a[0].(string)); name == "utf8" || name == "utf-8" {
 			return int64(6), nil
 		}
 		return int64(-1), nil
 	})
 	for _, args := range []string{"oid", "oid text"} {
-		m.add("obj_description", args, "text", func(_ *env, a []any) (any, error) {
+		m.Add("obj_description", args, "text", func(_ *builtin.Env, a []any) (any, error) {
 			if a[0] == publicOID {
 				return publicText, nil
 			}
 			return nil, nil
 		})
 	}
-	m.add("pg_get_function_sqlbody", "oid", "text", func(*env, []any) (any, error) { return nil, nil })
-	m.add("acldefault", `"char" oid`, "text[]", func(*env, []any) (any, error) { return nil, nil }) // there are no roles that could have rights
-	m.add("pg_export_snapshot", "", "text", func(e *env, _ []any) (any, error) {
-		r, err := e.session.reader(false)
+	m.Add("pg_get_function_sqlbody", "oid", "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
+	m.Add("acldefault", `"char" oid`, "text[]", func(*builtin.Env, []any) (any, error) { return nil, nil }) // there are no roles that could have rights
+	m.Add("pg_export_snapshot", "", "text", func(e *builtin.Env, _ []any) (any, error) {
+		r, err := sessionOf(e).reader(false)
 		if err != nil {
 			return nil, err
 		}
 		return strconv.FormatUint(r.view.Seq(), 10), nil
-	}).wild = true
-	m.add("name_letter", "name integer", `"char"`, func(_ *env, a []any) (any, error) {
+	}).Wild = true
+	m.Add("name_letter", "name integer", `"char"`, func(_ *builtin.Env, a []any) (any, error) {
 		if at := a[1].(int64); at >= 0 && at < int64(len(a[0].(string))) {
 			return a[0].(string)[at : at+1], nil
 		}
 		return "", nil
 	})
-	m.add("pg_size_pretty", "bigint", "text", func(_ *env, a []any) (any, error) { return prettySize(a[0].(int64)), nil })
-	m.add("pg_size_pretty", "numeric", "text", func(_ *env, a []any) (any, error) {
+	m.Add("pg_size_pretty", "bigint", "text", func(_ *builtin.Env, a []any) (any, error) { return prettySize(a[0].(int64)), nil })
+	m.Add("pg_size_pretty", "numeric", "text", func(_ *builtin.Env, a []any) (any, error) {
 		d := a[0].(types.Decimal)
 		n, ok := d.Trunc(0).Int()
 		if !ok {
@@ -61,8 +62,8 @@ func toolFunctions(m registry) {
 		}
 		return prettySize(n), nil
 	})
-	m.add("initcap", "text", "text", func(_ *env, a []any) (any, error) {
-		s := []byte(mapASCII(a[0].(string), 'A', 'Z', 32))
+	m.Add("initcap", "text", "text", func(_ *builtin.Env, a []any) (any, error) {
+		s := []byte(builtin.MapASCII(a[0].(string), 'A', 'Z', 32))
 		within := false
 		for i, c := range s {
 			letter := c >= 'a' && c <= 'z'
@@ -74,10 +75,12 @@ func toolFunctions(m registry) {
 		return string(s), nil
 	})
 	for _, t := range []string{"character", "text"} {
-		m.add("similar_to", t+" text", "boolean", func(_ *env, a []any) (any, error) { return similar(a[0].(string), a[1].(string), `\`) })
-		m.add("similar_to", t+" text text", "boolean", func(_ *env, a []any) (any, error) { return similar(a[0].(string), a[1].(string), a[2].(string)) })
+		m.Add("similar_to", t+" text", "boolean", func(_ *builtin.Env, a []any) (any, error) { return similar(a[0].(string), a[1].(string), `\`) })
+		m.Add("similar_to", t+" text text", "boolean", func(_ *builtin.Env, a []any) (any, error) {
+			return similar(a[0].(string), a[1].(string), a[2].(string))
+		})
 	}
-	m.add("pg_sleep", "float8", "void", func(e *env, a []any) (any, error) { return sleep(e.session.ctx, a[0].(float64)) }).wild = true
+	m.Add("pg_sleep", "float8", "void", func(e *builtin.Env, a []any) (any, error) { return sleep(sessionOf(e).ctx, a[0].(float64)) }).Wild = true
 	for _, t := range types.All() {
 		if list := types.ArrayOf(t); list.OID() != 0 {
 			arrays(m, t, list)
@@ -87,11 +90,11 @@ func toolFunctions(m registry) {
 }
 
 // toolSets are functions that return rows of what is not here: options of foreign tables, and partitions.
-func toolSets(m registry) {
-	none := func(*env, []any) (any, error) { return rowsOf(func(func([]any) bool) {}), nil }
+func toolSets(m builtin.Registry) {
+	none := func(*builtin.Env, []any) (any, error) { return builtin.Rows(func(func([]any) bool) {}), nil }
 	text, oid := types.Of(types.Text), types.Of(types.OID)
-	m.add("sequence_state", "text", "record", func(e *env, a []any) (any, error) {
-		c, err := e.session.catalogNow()
+	m.Add("sequence_state", "text", "record", func(e *builtin.Env, a []any) (any, error) {
+		c, err := sessionOf(e).catalogNow()
 		if err != nil {
 			return nil, err
 		}
@@ -99,11 +102,11 @@ func toolSets(m registry) {
 		if q == nil {
 			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 		}
-		last, called, err := e.session.state(q)
-		return rowsOf(func(yield func([]any) bool) { yield([]any{last, int64(0), called}) }), err
-	}).columns = []Column{{Name: "last_value", Type: types.Of(types.Int8)}, {Name: "log_cnt", Type: types.Of(types.Int8)}, {Name: "is_called", Type: types.Of(types.Bool)}}
-	m.add("pg_options_to_table", "text[]", "record", none).columns = []Column{{Name: "option_name", Type: text}, {Name: "option_value", Type: text}}
-	m.add("pg_partition_tree", "oid", "record", none).columns = []Column{{Name: "relid", Type: oid}, {Name: "parentrelid", Type: oid}, {Name: "isleaf", Type: types.Of(types.Bool)}, {Name: "level", Type: types.Of(types.Int4)}}
+		last, called, err := sessionOf(e).state(q)
+		return builtin.Rows(func(yield func([]any) bool) { yield([]any{last, int64(0), called}) }), err
+	}).Columns = []builtin.Field{{Name: "last_value", Type: types.Of(types.Int8)}, {Name: "log_cnt", Type: types.Of(types.Int8)}, {Name: "is_called", Type: types.Of(types.Bool)}}
+	m.Add("pg_options_to_table", "text[]", "record", none).Columns = []builtin.Field{{Name: "option_name", Type: text}, {Name: "option_value", Type: text}}
+	m.Add("pg_partition_tree", "oid", "record", none).Columns = []builtin.Field{{Name: "relid", Type: oid}, {Name: "parentrelid", Type: oid}, {Name: "isleaf", Type: types.Of(types.Bool)}, {Name: "level", Type: types.Of(types.Int4)}}
 }
 
 // states makes calls of sequence_state of the names of sequences in a FROM: SELECT last_value, is_called FROM orders_id_seq.
@@ -235,10 +238,10 @@ func similar(text, pattern, escape string) (any, error) {
 			class = r == '['
 		}
 	}
-	if err := short(b.Len()); err != nil {
+	if err := builtin.Short(b.Len()); err != nil {
 		return nil, err
 	}
-	re, err := compile("", b.String()+")$", text)
+	re, err := builtin.Compile("", b.String()+")$", text)
 	if err != nil {
 		return nil, err
 	}
@@ -246,9 +249,9 @@ func similar(text, pattern, escape string) (any, error) {
 }
 
 // lengths are functions of lists of whatever type. Lists of lists are not there.
-func lengths(m registry) {
+func lengths(m builtin.Registry) {
 	size := func(name, args, ret string, of func(n int64) any) {
-		m.add(name, args, ret, func(_ *env, a []any) (any, error) {
+		m.Add(name, args, ret, func(_ *builtin.Env, a []any) (any, error) {
 			if n := int64(len(a[0].([]any))); n > 0 && (len(a) == 1 || a[1] == int64(1)) {
 				return of(n), nil
 			}
@@ -260,8 +263,8 @@ func lengths(m registry) {
 	size("array_lower", "any[] integer", "integer", func(int64) any { return int64(1) })
 	size("array_ndims", "any[]", "integer", func(int64) any { return int64(1) })
 	size("array_dims", "any[]", "text", func(n int64) any { return "[1:" + itoa(int(n)) + "]" })
-	m.add("cardinality", "any[]", "integer", func(_ *env, a []any) (any, error) { return int64(len(a[0].([]any))), nil })
-	m.add("trim_array", "any[] integer", "any[]", func(_ *env, a []any) (any, error) {
+	m.Add("cardinality", "any[]", "integer", func(_ *builtin.Env, a []any) (any, error) { return int64(len(a[0].([]any))), nil })
+	m.Add("trim_array", "any[] integer", "any[]", func(_ *builtin.Env, a []any) (any, error) {
 		list, n := a[0].([]any), a[1].(int64)
 		if n < 0 || n > int64(len(list)) {
 			return nil, sqlstate.New("2202E", "number of elements to trim must be between 0 and %d", len(list))
@@ -271,9 +274,9 @@ func lengths(m registry) {
 }
 
 // arrays are the functions that change lists, and find what is in them. NULL is found, too.
-func arrays(m registry, t, list types.Type) {
-	add := func(name string, args []types.Type, ret types.Type, do function) {
-		m[name] = append(m[name], &overload{args: args, asText: make([]bool, len(args)), ret: ret, do: do, lenient: true})
+func arrays(m builtin.Registry, t, list types.Type) {
+	add := func(name string, args []types.Type, ret types.Type, do builtin.Function) {
+		m[name] = append(m[name], &builtin.Overload{Args: args, AsText: make([]bool, len(args)), Ret: ret, Do: do, Lenient: true})
 	}
 	same := func(a, b any) bool {
 		if a == nil || b == nil {
@@ -286,13 +289,13 @@ func arrays(m registry, t, list types.Type) {
 		return l
 	}
 	join := func(a, b []any) (any, error) {
-		if err := short(16 * (len(a) + len(b))); err != nil {
+		if err := builtin.Short(16 * (len(a) + len(b))); err != nil {
 			return nil, err
 		}
 		return append(append(make([]any, 0, len(a)+len(b)), a...), b...), nil
 	}
 	number, text := types.Of(types.Int4), types.Of(types.Text)
-	joined := func(_ *env, a []any) (any, error) {
+	joined := func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == nil || a[1] == nil {
 			return nil, nil
 		}
@@ -307,15 +310,15 @@ func arrays(m registry, t, list types.Type) {
 			default:
 				continue
 			}
-			if size += len(parts[len(parts)-1]) + len(a[1].(string)); short(size) != nil {
-				return nil, short(size)
+			if size += len(parts[len(parts)-1]) + len(a[1].(string)); builtin.Short(size) != nil {
+				return nil, builtin.Short(size)
 			}
 		}
 		return strings.Join(parts, a[1].(string)), nil
 	}
 	add("array_to_string", []types.Type{list, text}, text, joined)
 	add("array_to_string", []types.Type{list, text, text}, text, joined)
-	add("array_fill", []types.Type{t, types.ArrayOf(number)}, list, func(_ *env, a []any) (any, error) {
+	add("array_fill", []types.Type{t, types.ArrayOf(number)}, list, func(_ *builtin.Env, a []any) (any, error) {
 		switch sizes := of(a[1]); {
 		case a[1] == nil || slices.Contains(sizes, nil):
 			return nil, sqlstate.New(sqlstate.NullNotAllowed, "dimension array or low bound array cannot be null")
@@ -323,21 +326,21 @@ func arrays(m registry, t, list types.Type) {
 			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "arrays of arrays are not supported")
 		case len(sizes) == 0 || sizes[0] == int64(0):
 			return []any{}, nil
-		case sizes[0].(int64) < 0 || sizes[0].(int64) > maxValue/16:
+		case sizes[0].(int64) < 0 || sizes[0].(int64) > builtin.MaxValue/16:
 			return nil, sqlstate.New(sqlstate.LimitExceeded, "an array cannot have %d elements", sizes[0])
 		default:
 			return slices.Repeat(a[:1], int(sizes[0].(int64))), nil
 		}
 	})
-	add("array_append", []types.Type{list, t}, list, func(_ *env, a []any) (any, error) { return join(of(a[0]), a[1:2]) })
-	add("array_prepend", []types.Type{t, list}, list, func(_ *env, a []any) (any, error) { return join(a[:1], of(a[1])) })
-	add("array_cat", []types.Type{list, list}, list, func(_ *env, a []any) (any, error) {
+	add("array_append", []types.Type{list, t}, list, func(_ *builtin.Env, a []any) (any, error) { return join(of(a[0]), a[1:2]) })
+	add("array_prepend", []types.Type{t, list}, list, func(_ *builtin.Env, a []any) (any, error) { return join(a[:1], of(a[1])) })
+	add("array_cat", []types.Type{list, list}, list, func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == nil && a[1] == nil {
 			return nil, nil
 		}
 		return join(of(a[0]), of(a[1]))
 	})
-	add("array_remove", []types.Type{list, t}, list, func(_ *env, a []any) (any, error) {
+	add("array_remove", []types.Type{list, t}, list, func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == nil {
 			return nil, nil
 		}
@@ -349,7 +352,7 @@ func arrays(m registry, t, list types.Type) {
 		}
 		return left, nil
 	})
-	add("array_replace", []types.Type{list, t, t}, list, func(_ *env, a []any) (any, error) {
+	add("array_replace", []types.Type{list, t, t}, list, func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == nil {
 			return nil, nil
 		}
@@ -361,7 +364,7 @@ func arrays(m registry, t, list types.Type) {
 		}
 		return now, err
 	})
-	position := func(_ *env, a []any) (any, error) {
+	position := func(_ *builtin.Env, a []any) (any, error) {
 		from := int64(1)
 		if len(a) > 2 {
 			if a[2] == nil {
@@ -378,7 +381,7 @@ func arrays(m registry, t, list types.Type) {
 	}
 	add("array_position", []types.Type{list, t}, number, position)
 	add("array_position", []types.Type{list, t, number}, number, position)
-	add("array_positions", []types.Type{list, t}, types.ArrayOf(number), func(_ *env, a []any) (any, error) {
+	add("array_positions", []types.Type{list, t}, types.ArrayOf(number), func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == nil {
 			return nil, nil
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -131,7 +132,7 @@ func (b *binder) assignments(t *table, list []syntax.Assign, s *scope) (text str
 		if err != nil {
 			return "", nil, nil, err
 		}
-		if n, err = b.assign(n, column, assigned); err != nil {
+		if n, err = b.assign(n, column, builtin.Assigned); err != nil {
 			return "", nil, nil, err
 		}
 		targets, texts, columns = append(targets, at), append(texts, b.emit(n)), append(columns, &attribute{typ: n.typ})

@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/record"
 	"graven/sql/engine"
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -124,7 +125,7 @@ func (v *pastRow) value(t *table, i int) (any, error) {
 	if x == nil || v.era.table.Columns[i].Member == t.Columns[i].Member {
 		return x, nil
 	}
-	x, err := convert(x, was, is, explicitly)
+	x, err := builtin.Convert(x, was, is, builtin.Explicitly)
 	if err != nil {
 		e := sqlstate.New(sqlstate.Of(err), "column %q had type %s at record %d, and its value cannot be converted to %s: %v", t.Columns[i].Name, was, v.entry.Seq, is, err)
 		e.Hint = "Read it AS OF SYSTEM TIME " + itoa(int(v.entry.Seq)) + "."

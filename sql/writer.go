@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -500,7 +501,7 @@ func (w *writer) setDefault(c *touched, f foreignKey) error {
 		if c.now[at] = nil; r.defaults[at] == nil {
 			continue
 		}
-		if c.now[at], err = r.defaults[at].eval(&env{ctx: w.ctx, session: w.session}, nil); err != nil {
+		if c.now[at], err = r.defaults[at].eval(w.session.env(), nil); err != nil {
 			return err
 		}
 	}
@@ -514,7 +515,7 @@ func (g touched) as(to types.Type, column int) (any, error) {
 	if from == to || g.now[at] == nil {
 		return g.now[at], nil
 	}
-	return convert(g.now[at], from, to, assigned)
+	return builtin.Convert(g.now[at], from, to, builtin.Assigned)
 }
 
 // check holds a row that a foreign key has changed against the rules of its table.

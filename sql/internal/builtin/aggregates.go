@@ -1,4 +1,4 @@
-package sql
+package builtin
 
 import (
 	"database/sql/driver"
@@ -9,8 +9,8 @@ import (
 	"graven/sql/types"
 )
 
-// aggregates are those that the engine has not, or has with another meaning.
-var aggregates = map[string]func() engine.Aggregate{
+// Aggregates are those that the engine has not, or has with another meaning.
+var Aggregates = map[string]func() engine.Aggregate{
 	"sum_int":      func() engine.Aggregate { return &sumInt{} },
 	"sum_numeric":  func() engine.Aggregate { return &sumNumeric{} },
 	"avg_numeric":  func() engine.Aggregate { return &sumNumeric{average: true} },
@@ -127,7 +127,7 @@ func (s *sumFloat) add(v driver.Value, sign int64) error {
 	default:
 		return nil
 	}
-	sum, err := finite(s.sum+float64(sign)*f, s.sum, f)
+	sum, err := Finite(s.sum+float64(sign)*f, s.sum, f)
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (c *collect) Add(args []driver.Value) error {
 	if text, ok := args[0].(string); ok {
 		c.parts = append(c.parts, text[1:len(text)-1])
 		c.size += len(text) + 16 // of each there is a header too
-		return short(c.size)
+		return Short(c.size)
 	}
 	return nil
 }

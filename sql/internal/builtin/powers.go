@@ -1,4 +1,4 @@
-package sql
+package builtin
 
 import (
 	"math"
@@ -11,20 +11,20 @@ import (
 
 // powerFunctions are those whose results have digits without end. Of numeric numbers PostgreSQL gives 16 of them that
 // count, or as many behind the point as the arguments have.
-func powerFunctions(m registry) {
+func powerFunctions(m Registry) {
 	whole := []string{"smallint", "integer", "bigint"} // which PostgreSQL rather makes floats of
 	one := func(name string, float func(float64) (any, error), exact func(types.Decimal) (any, error)) {
 		for _, t := range append(whole, "float8") {
-			m.add(name, t, "float8", func(_ *env, a []any) (any, error) {
+			m.Add(name, t, "float8", func(_ *Env, a []any) (any, error) {
 				if n, is := a[0].(int64); is {
 					return float(float64(n))
 				}
 				return float(a[0].(float64))
 			})
 		}
-		m.add(name, "numeric", "numeric", func(_ *env, a []any) (any, error) { return exact(a[0].(types.Decimal)) })
+		m.Add(name, "numeric", "numeric", func(_ *Env, a []any) (any, error) { return exact(a[0].(types.Decimal)) })
 	}
-	one("exp", func(x float64) (any, error) { return finite(math.Exp(x), x) }, exp)
+	one("exp", func(x float64) (any, error) { return Finite(math.Exp(x), x) }, exp)
 	one("sqrt", func(x float64) (any, error) {
 		if x < 0 {
 			return nil, badRoot
@@ -39,14 +39,14 @@ func powerFunctions(m registry) {
 			return do(x), nil
 		}, func(d types.Decimal) (any, error) { return logarithm(d, name != "ln") })
 	}
-	m.add("log", "numeric numeric", "numeric", func(_ *env, a []any) (any, error) { return logarithmTo(a[0].(types.Decimal), a[1].(types.Decimal)) })
+	m.Add("log", "numeric numeric", "numeric", func(_ *Env, a []any) (any, error) { return logarithmTo(a[0].(types.Decimal), a[1].(types.Decimal)) })
 	for _, name := range []string{"power", "pow"} {
-		m[name] = append(m[name], operators["^"]...)
+		m[name] = append(m[name], Operators["^"]...)
 	}
 }
 
 // powerOperators are ^ between numbers of two types.
-func powerOperators(m registry) {
+func powerOperators(m Registry) {
 	float := func(v any) any {
 		if n, is := v.(int64); is {
 			return float64(n)
@@ -55,11 +55,11 @@ func powerOperators(m registry) {
 	}
 	for _, x := range []string{"smallint", "integer", "bigint"} {
 		for _, y := range []string{"smallint", "integer", "bigint"} {
-			m.add("^", x+" "+y, "float8", func(e *env, a []any) (any, error) { return power(e, []any{float(a[0]), float(a[1])}) })
+			m.Add("^", x+" "+y, "float8", func(e *Env, a []any) (any, error) { return power(e, []any{float(a[0]), float(a[1])}) })
 		}
 	}
-	m.add("^", "float8 float8", "float8", power)
-	m.add("^", "numeric numeric", "numeric", func(_ *env, a []any) (any, error) { return exactPower(a[0].(types.Decimal), a[1].(types.Decimal)) })
+	m.Add("^", "float8 float8", "float8", power)
+	m.Add("^", "numeric numeric", "numeric", func(_ *Env, a []any) (any, error) { return exactPower(a[0].(types.Decimal), a[1].(types.Decimal)) })
 }
 
 var (

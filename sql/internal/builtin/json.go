@@ -1,4 +1,4 @@
-package sql
+package builtin
 
 import (
 	"encoding/json"
@@ -12,7 +12,7 @@ import (
 )
 
 // jsonOperators are those that look into documents.
-func jsonOperators(m registry) {
+func jsonOperators(m Registry) {
 	for _, t := range []string{"jsonb", "json"} { // of both a part is what stands there
 		part := func(text string, steps ...any) (any, error) {
 			for _, step := range steps {
@@ -23,36 +23,36 @@ func jsonOperators(m registry) {
 			return text, nil
 		}
 		for _, at := range []string{"text", "integer"} {
-			m.add("->", t+" "+at, t, func(_ *env, a []any) (any, error) { return part(a[0].(string), a[1]) })
-			m.add("->>", t+" "+at, "text", func(_ *env, a []any) (any, error) { return documentText(part(a[0].(string), a[1])) })
+			m.Add("->", t+" "+at, t, func(_ *Env, a []any) (any, error) { return part(a[0].(string), a[1]) })
+			m.Add("->>", t+" "+at, "text", func(_ *Env, a []any) (any, error) { return documentText(part(a[0].(string), a[1])) })
 		}
-		m.add("#>", t+" text[]", t, func(_ *env, a []any) (any, error) { return part(a[0].(string), steps(a[1])...) })
-		m.add("#>>", t+" text[]", "text", func(_ *env, a []any) (any, error) { return documentText(part(a[0].(string), steps(a[1])...)) })
+		m.Add("#>", t+" text[]", t, func(_ *Env, a []any) (any, error) { return part(a[0].(string), steps(a[1])...) })
+		m.Add("#>>", t+" text[]", "text", func(_ *Env, a []any) (any, error) { return documentText(part(a[0].(string), steps(a[1])...)) })
 	}
-	m.add("@>", "jsonb jsonb", "boolean", func(e *env, a []any) (any, error) {
-		p := &patience{ctx: e.session.ctx}
-		return p.contains(types.ReadJSON(a[0].(string)), types.ReadJSON(a[1].(string)), true), p.err
+	m.Add("@>", "jsonb jsonb", "boolean", func(e *Env, a []any) (any, error) {
+		p := &Patience{Ctx: e.Context()}
+		return p.contains(types.ReadJSON(a[0].(string)), types.ReadJSON(a[1].(string)), true), p.Err
 	})
-	m.add("<@", "jsonb jsonb", "boolean", func(e *env, a []any) (any, error) {
-		p := &patience{ctx: e.session.ctx}
-		return p.contains(types.ReadJSON(a[1].(string)), types.ReadJSON(a[0].(string)), true), p.err
+	m.Add("<@", "jsonb jsonb", "boolean", func(e *Env, a []any) (any, error) {
+		p := &Patience{Ctx: e.Context()}
+		return p.contains(types.ReadJSON(a[1].(string)), types.ReadJSON(a[0].(string)), true), p.Err
 	})
-	m.add("?", "jsonb text", "boolean", func(_ *env, a []any) (any, error) { return hasName(types.ReadJSON(a[0].(string)), a[1]), nil })
+	m.Add("?", "jsonb text", "boolean", func(_ *Env, a []any) (any, error) { return hasName(types.ReadJSON(a[0].(string)), a[1]), nil })
 	for op, all := range map[string]bool{"?|": false, "?&": true} {
-		m.add(op, "jsonb text[]", "boolean", func(_ *env, a []any) (any, error) {
+		m.Add(op, "jsonb text[]", "boolean", func(_ *Env, a []any) (any, error) {
 			v := types.ReadJSON(a[0].(string))
 			return slices.ContainsFunc(a[1].([]any), func(name any) bool { return name != nil && hasName(v, name) != all }) != all, nil
 		})
 	}
-	m.add("-", "jsonb text", "jsonb", func(_ *env, a []any) (any, error) { return withoutNames(a[0].(string), a[1:]) })
-	m.add("-", "jsonb text[]", "jsonb", func(_ *env, a []any) (any, error) { return withoutNames(a[0].(string), a[1].([]any)) })
-	m.add("-", "jsonb integer", "jsonb", func(_ *env, a []any) (any, error) {
+	m.Add("-", "jsonb text", "jsonb", func(_ *Env, a []any) (any, error) { return withoutNames(a[0].(string), a[1:]) })
+	m.Add("-", "jsonb text[]", "jsonb", func(_ *Env, a []any) (any, error) { return withoutNames(a[0].(string), a[1].([]any)) })
+	m.Add("-", "jsonb integer", "jsonb", func(_ *Env, a []any) (any, error) {
 		if strings.HasPrefix(a[0].(string), "{") {
 			return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot delete from object using integer index")
 		}
 		return changed(a[0].(string), []any{types.Format(types.Of(types.Int4), a[1])}, removal)
 	})
-	m.add("#-", "jsonb text[]", "jsonb", func(_ *env, a []any) (any, error) { return changed(a[0].(string), a[1].([]any), removal) })
+	m.Add("#-", "jsonb text[]", "jsonb", func(_ *Env, a []any) (any, error) { return changed(a[0].(string), a[1].([]any), removal) })
 }
 
 // hasName reports whether a document has a member of a name, or is that text, or an array with it.
@@ -136,7 +136,7 @@ func within(text string, at any) string {
 	return ""
 }
 
-func sameJSON(a, b any) bool {
+func SameJSON(a, b any) bool {
 	switch x := a.(type) {
 	case json.Number:
 		y, ok := b.(json.Number)
@@ -152,7 +152,7 @@ func sameJSON(a, b any) bool {
 			return false
 		}
 		for i := range x {
-			if !sameJSON(x[i], y[i]) {
+			if !SameJSON(x[i], y[i]) {
 				return false
 			}
 		}
@@ -163,7 +163,7 @@ func sameJSON(a, b any) bool {
 			return false
 		}
 		for name, e := range x {
-			if f, there := y[name]; !there || !sameJSON(e, f) {
+			if f, there := y[name]; !there || !SameJSON(e, f) {
 				return false
 			}
 		}
@@ -173,7 +173,7 @@ func sameJSON(a, b any) bool {
 }
 
 // contains reports whether all of b is in a. At the top an array contains a scalar that is one of its elements.
-func (p *patience) contains(a, b any, top bool) bool {
+func (p *Patience) contains(a, b any, top bool) bool {
 	switch y := b.(type) {
 	case map[string]any:
 		x, ok := a.(map[string]any)
@@ -192,7 +192,7 @@ func (p *patience) contains(a, b any, top bool) bool {
 			return false
 		}
 		for _, e := range y {
-			if !slices.ContainsFunc(x, func(f any) bool { return p.ended() || p.contains(f, e, false) }) {
+			if !slices.ContainsFunc(x, func(f any) bool { return p.Ended() || p.contains(f, e, false) }) {
 				return false
 			}
 		}
@@ -200,17 +200,17 @@ func (p *patience) contains(a, b any, top bool) bool {
 	}
 	if x, ok := a.([]any); ok && top {
 		for _, f := range x {
-			if sameJSON(f, b) {
+			if SameJSON(f, b) {
 				return true
 			}
 		}
 		return false
 	}
-	return sameJSON(a, b)
+	return SameJSON(a, b)
 }
 
 // joinJSON puts two documents together: the members of both, or the elements.
-func joinJSON(_ *env, a []any) (any, error) {
+func joinJSON(_ *Env, a []any) (any, error) {
 	x, y := types.ReadJSON(a[0].(string)), types.ReadJSON(a[1].(string))
 	m, ok1 := x.(map[string]any)
 	n, ok2 := y.(map[string]any)

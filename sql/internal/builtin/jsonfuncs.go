@@ -1,4 +1,4 @@
-package sql
+package builtin
 
 import (
 	"encoding/json"
@@ -11,9 +11,9 @@ import (
 )
 
 // documents are the functions of json and jsonb.
-func documents(m registry) {
+func documents(m Registry) {
 	for _, t := range []string{"json", "jsonb"} {
-		m.add(t+"_typeof", t, "text", func(_ *env, a []any) (any, error) {
+		m.Add(t+"_typeof", t, "text", func(_ *Env, a []any) (any, error) {
 			switch types.ReadJSON(a[0].(string)).(type) {
 			case nil:
 				return "null", nil
@@ -28,7 +28,7 @@ func documents(m registry) {
 			}
 			return "number", nil
 		})
-		m.add(t+"_array_length", t, "integer", func(_ *env, a []any) (any, error) {
+		m.Add(t+"_array_length", t, "integer", func(_ *Env, a []any) (any, error) {
 			list, kind := membersOf(a[0].(string))
 			if kind != '[' {
 				return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot get array length of a non-array")
@@ -36,24 +36,24 @@ func documents(m registry) {
 			return int64(len(list)), nil
 		})
 		for op, name := range map[string]string{"#>": "_extract_path", "#>>": "_extract_path_text"} {
-			f := operators[op][slices.IndexFunc(operators[op], func(f *overload) bool { return f.args[0] == typeNamed(t) })]
-			m.add(t+name, t+" text ...", f.ret.String(), func(e *env, a []any) (any, error) { return f.do(e, []any{a[0], a[1:]}) })
+			f := Operators[op][slices.IndexFunc(Operators[op], func(f *Overload) bool { return f.Args[0] == TypeNamed(t) })]
+			m.Add(t+name, t+" text ...", f.Ret.String(), func(e *Env, a []any) (any, error) { return f.Do(e, []any{a[0], a[1:]}) })
 		}
 	}
-	m.add("jsonb_pretty", "jsonb", "text", func(_ *env, a []any) (any, error) {
+	m.Add("jsonb_pretty", "jsonb", "text", func(_ *Env, a []any) (any, error) {
 		var b strings.Builder
 		err := pretty(&b, types.ReadJSON(a[0].(string)), "\n")
 		return b.String(), err
 	})
-	m.add("jsonb_strip_nulls", "jsonb", "jsonb", func(_ *env, a []any) (any, error) {
+	m.Add("jsonb_strip_nulls", "jsonb", "jsonb", func(_ *Env, a []any) (any, error) {
 		return types.FormatJSON(withoutNulls(types.ReadJSON(a[0].(string))))
 	})
 	for name, of := range map[string]func(to any, flag bool) edit{"jsonb_set": setting, "jsonb_insert": insertion} {
-		do := func(_ *env, a []any) (any, error) {
+		do := func(_ *Env, a []any) (any, error) {
 			return changed(a[0].(string), a[1].([]any), of(types.ReadJSON(a[2].(string)), len(a) > 3 && a[3].(bool) || len(a) < 4 && name == "jsonb_set"))
 		}
-		m.add(name, "jsonb text[] jsonb", "jsonb", do)
-		m.add(name, "jsonb text[] jsonb boolean", "jsonb", do)
+		m.Add(name, "jsonb text[] jsonb", "jsonb", do)
+		m.Add(name, "jsonb text[] jsonb boolean", "jsonb", do)
 	}
 }
 
@@ -91,7 +91,7 @@ func unquoted(doc string) any {
 
 // pretty writes each part of a document into a line of its own. line is a line's end, and the spaces behind it.
 func pretty(b *strings.Builder, v any, line string) error {
-	if err := short(b.Len()); err != nil {
+	if err := Short(b.Len()); err != nil {
 		return err
 	}
 	begin := func(i int) { b.WriteString(map[bool]string{true: ","}[i > 0] + line + "    ") }
@@ -245,16 +245,16 @@ func (c edit) at(v any, path []any, made int) (_ any, err error) {
 }
 
 // documentSets are functions that return the parts of documents as rows.
-func documentSets(m registry) {
+func documentSets(m Registry) {
 	text := types.Of(types.Text)
-	name := Column{Name: "key", Type: text}
-	parts := func(of string, kind json.Delim, row func(m piece) []any) function {
-		return func(_ *env, a []any) (any, error) {
+	name := Field{Name: "key", Type: text}
+	parts := func(of string, kind json.Delim, row func(m piece) []any) Function {
+		return func(_ *Env, a []any) (any, error) {
 			list, k := membersOf(a[0].(string))
 			if k != kind {
 				return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot call %s on a JSON value that is not an %s", of, map[json.Delim]string{'{': "object", '[': "array"}[kind])
 			}
-			return rowsOf(func(yield func([]any) bool) {
+			return Rows(func(yield func([]any) bool) {
 				for _, m := range list {
 					if !yield(row(m)) {
 						return
@@ -264,11 +264,11 @@ func documentSets(m registry) {
 		}
 	}
 	for _, t := range []string{"json", "jsonb"} {
-		add := func(what, ret string, kind json.Delim, row func(m piece) []any, columns ...Column) {
-			m.add(t+what, t, ret, parts(t+what, kind, row)).columns = columns
+		add := func(what, ret string, kind json.Delim, row func(m piece) []any, columns ...Field) {
+			m.Add(t+what, t, ret, parts(t+what, kind, row)).Columns = columns
 		}
-		value := Column{Name: "value", Type: typeNamed(t)}
-		plain := Column{Name: "value", Type: text}
+		value := Field{Name: "value", Type: TypeNamed(t)}
+		plain := Field{Name: "value", Type: text}
 		add("_array_elements", t, '[', func(m piece) []any { return []any{m.value} }, value)
 		add("_array_elements_text", "text", '[', func(m piece) []any { return []any{unquoted(m.value)} }, plain)
 		add("_each", "record", '{', func(m piece) []any { return []any{m.name, m.value} }, name, value)
@@ -277,11 +277,11 @@ func documentSets(m registry) {
 	}
 }
 
-// recordFunctions make rows of documents, with columns that the statement says. true: of an array of objects.
-var recordFunctions = map[string]bool{"json_to_record": false, "jsonb_to_record": false, "json_to_recordset": true, "jsonb_to_recordset": true}
+// RecordFunctions make rows of documents, with columns that the statement says. true: of an array of objects.
+var RecordFunctions = map[string]bool{"json_to_record": false, "jsonb_to_record": false, "json_to_recordset": true, "jsonb_to_recordset": true}
 
-// records are the rows that such a function makes.
-func records(doc string, many bool, columns []Column) (any, error) {
+// Records are the rows that such a function makes.
+func Records(doc string, many bool, columns []Field) (any, error) {
 	list := []piece{{value: doc}}
 	if many {
 		var kind json.Delim
@@ -297,7 +297,7 @@ func records(doc string, many bool, columns []Column) (any, error) {
 		}
 		rows[i] = make([]any, len(columns))
 		for _, m := range members {
-			at := slices.IndexFunc(columns, func(c Column) bool { return c.Name == m.name })
+			at := slices.IndexFunc(columns, func(c Field) bool { return c.Name == m.name })
 			if at < 0 {
 				continue
 			}
@@ -307,7 +307,7 @@ func records(doc string, many bool, columns []Column) (any, error) {
 			}
 		}
 	}
-	return rowsOf(slices.Values(rows)), nil
+	return Rows(slices.Values(rows)), nil
 }
 
 // fromDocument makes a value of a type of a part of a document.

@@ -1,4 +1,4 @@
-package sql
+package builtin
 
 import (
 	"graven/sql/internal/pgfmt"
@@ -6,22 +6,22 @@ import (
 )
 
 // timeTexts are the functions that write and read times by a pattern.
-func timeTexts(m registry) {
+func timeTexts(m Registry) {
 	add := func(t string, of func(v any) *pgfmt.Clock) {
-		m.add("to_char", t+" text", "text", func(_ *env, a []any) (any, error) { return of(a[0]).Write(a[1].(string)) })
+		m.Add("to_char", t+" text", "text", func(_ *Env, a []any) (any, error) { return of(a[0]).Write(a[1].(string)) })
 	}
 	add("timestamptz", func(v any) *pgfmt.Clock { return pgfmt.ClockOf(types.Time(v.(int64)), "UTC") })
 	add("timestamp", func(v any) *pgfmt.Clock { return pgfmt.ClockOf(types.Time(v.(int64)), "") })
 	add("interval", func(v any) *pgfmt.Clock { return pgfmt.ClockOfInterval(v.(types.Interval)) })
 	add("time", func(v any) *pgfmt.Clock { return pgfmt.ClockOfInterval(types.Interval{Micros: v.(int64)}) })
-	m.add("to_timestamp", "text text", "timestamptz", func(_ *env, a []any) (any, error) {
+	m.Add("to_timestamp", "text text", "timestamptz", func(_ *Env, a []any) (any, error) {
 		at, offset, err := pgfmt.ReadTime(a[0].(string), a[1].(string))
 		if err != nil {
 			return nil, err
 		}
 		return types.Shift(at, types.Interval{Micros: -offset})
 	})
-	m.add("to_date", "text text", "date", func(_ *env, a []any) (any, error) {
+	m.Add("to_date", "text text", "date", func(_ *Env, a []any) (any, error) {
 		at, _, err := pgfmt.ReadTime(a[0].(string), a[1].(string))
 		return types.DateOf(at), err
 	})

@@ -1,4 +1,4 @@
-package sql
+package builtin
 
 import (
 	"math"
@@ -11,17 +11,17 @@ import (
 )
 
 // times are the functions of dates. The present is that of the transaction's beginning, but for clock_timestamp.
-func times(m registry) {
-	now := func(e *env, _ []any) (any, error) { return types.Moment(e.session.began()), nil }
+func times(m Registry) {
+	now := func(e *Env, _ []any) (any, error) { return types.Moment(e.Began()), nil }
 	for _, name := range []string{"now", "current_timestamp", "transaction_timestamp", "statement_timestamp"} {
-		m.add(name, "", "timestamptz", now)
+		m.Add(name, "", "timestamptz", now)
 	}
-	m.add("clock_timestamp", "", "timestamptz", func(e *env, _ []any) (any, error) {
-		_, err := e.session.db.random() // where no chance is allowed, two machines must read the same: nor is this
-		return types.Moment(e.session.db.opts.Now()), err
-	}).wild = true
-	m.add("localtimestamp", "", "timestamp", now)
-	m.add("current_date", "", "date", func(e *env, _ []any) (any, error) { return types.DateOf(types.Moment(e.session.began())), nil })
+	m.Add("clock_timestamp", "", "timestamptz", func(e *Env, _ []any) (any, error) {
+		_, err := e.Random() // where no chance is allowed, two machines must read the same: nor is this
+		return types.Moment(e.Now()), err
+	}).Wild = true
+	m.Add("localtimestamp", "", "timestamp", now)
+	m.Add("current_date", "", "date", func(e *Env, _ []any) (any, error) { return types.DateOf(types.Moment(e.Began())), nil })
 	for _, t := range []string{"timestamptz", "timestamp", "date"} {
 		moment := func(v any) time.Time {
 			if t == "date" {
@@ -29,14 +29,14 @@ func times(m registry) {
 			}
 			return types.Time(v.(int64))
 		}
-		m.add("extract", "text "+t, "numeric", func(_ *env, a []any) (any, error) {
+		m.Add("extract", "text "+t, "numeric", func(_ *Env, a []any) (any, error) {
 			name := strings.ToLower(a[0].(string))
 			if t == "date" && strings.Contains(" hour minute second milliseconds microseconds ", " "+name+" ") {
 				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "unit %q not supported for type date", name)
 			}
 			return field(name, moment(a[1]))
 		})
-		m.add("date_part", "text "+t, "float8", func(_ *env, a []any) (any, error) {
+		m.Add("date_part", "text "+t, "float8", func(_ *Env, a []any) (any, error) {
 			d, err := field(strings.ToLower(a[0].(string)), moment(a[1]))
 			if err != nil {
 				return nil, err
@@ -47,14 +47,14 @@ func times(m registry) {
 		if t == "date" {
 			ret = "timestamptz"
 		}
-		m.add("date_trunc", "text "+t, ret, func(_ *env, a []any) (any, error) {
+		m.Add("date_trunc", "text "+t, ret, func(_ *Env, a []any) (any, error) {
 			cut, err := truncated(strings.ToLower(a[0].(string)), moment(a[1]))
 			return types.Moment(cut), err
 		})
 	}
-	m.add("timezone", "text timestamptz", "timestamp", func(_ *env, a []any) (any, error) { return pgfmt.InZone(a[0].(string), a[1].(int64)) })
-	m.add("timezone", "text timestamp", "timestamptz", func(_ *env, a []any) (any, error) { return pgfmt.FromZone(a[0].(string), a[1].(int64)) })
-	m.add("date_trunc", "text timestamptz text", "timestamptz", func(_ *env, a []any) (any, error) {
+	m.Add("timezone", "text timestamptz", "timestamp", func(_ *Env, a []any) (any, error) { return pgfmt.InZone(a[0].(string), a[1].(int64)) })
+	m.Add("timezone", "text timestamp", "timestamptz", func(_ *Env, a []any) (any, error) { return pgfmt.FromZone(a[0].(string), a[1].(int64)) })
+	m.Add("date_trunc", "text timestamptz text", "timestamptz", func(_ *Env, a []any) (any, error) {
 		there, err := pgfmt.InZone(a[2].(string), a[1].(int64))
 		if err != nil {
 			return nil, err
@@ -66,14 +66,14 @@ func times(m registry) {
 		return pgfmt.FromZone(a[2].(string), types.Moment(cut))
 	})
 	for _, t := range []string{"timestamptz", "timestamp"} {
-		m.add("age", t+" "+t, "interval", func(_ *env, a []any) (any, error) { return age(a[0].(int64), a[1].(int64)), nil })
-		m.add("age", t, "interval", func(e *env, a []any) (any, error) {
-			return age(types.MidnightOf(types.DateOf(types.Moment(e.session.began()))), a[0].(int64)), nil
+		m.Add("age", t+" "+t, "interval", func(_ *Env, a []any) (any, error) { return age(a[0].(int64), a[1].(int64)), nil })
+		m.Add("age", t, "interval", func(e *Env, a []any) (any, error) {
+			return age(types.MidnightOf(types.DateOf(types.Moment(e.Began()))), a[0].(int64)), nil
 		})
 	}
 	for t, part := range map[string]func(name string, v any) (any, error){"interval": partOfInterval, "time": partOfClock} {
-		m.add("extract", "text "+t, "numeric", func(_ *env, a []any) (any, error) { return part(strings.ToLower(a[0].(string)), a[1]) })
-		m.add("date_part", "text "+t, "float8", func(_ *env, a []any) (any, error) {
+		m.Add("extract", "text "+t, "numeric", func(_ *Env, a []any) (any, error) { return part(strings.ToLower(a[0].(string)), a[1]) })
+		m.Add("date_part", "text "+t, "float8", func(_ *Env, a []any) (any, error) {
 			d, err := part(strings.ToLower(a[0].(string)), a[1])
 			if err != nil {
 				return nil, err
@@ -81,17 +81,17 @@ func times(m registry) {
 			return d.(types.Decimal).Float(), nil
 		})
 	}
-	m.add("to_timestamp", "float8", "timestamptz", func(_ *env, a []any) (any, error) {
+	m.Add("to_timestamp", "float8", "timestamptz", func(_ *Env, a []any) (any, error) {
 		f := a[0].(float64)
 		if f < -6e10 || f > 2.5e11 {
 			return nil, sqlstate.New(sqlstate.DatetimeOverflow, "timestamp out of range")
 		}
 		return types.Moment(time.UnixMicro(int64(f * 1e6))), nil
 	})
-	m.add("make_date", "integer integer integer", "date", makeDate)
-	m.add("make_time", "integer integer float8", "time", makeTime)
+	m.Add("make_date", "integer integer integer", "date", makeDate)
+	m.Add("make_time", "integer integer float8", "time", makeTime)
 	for name, ret := range map[string]string{"make_timestamp": "timestamp", "make_timestamptz": "timestamptz"} {
-		m.add(name, "integer integer integer integer integer float8", ret, func(_ *env, a []any) (any, error) {
+		m.Add(name, "integer integer integer integer integer float8", ret, func(_ *Env, a []any) (any, error) {
 			day, err := makeDate(nil, a)
 			if err != nil {
 				return nil, err
@@ -104,17 +104,17 @@ func times(m registry) {
 		})
 	}
 	for _, t := range []string{"timestamptz", "timestamp"} {
-		m.add("date_bin", "interval "+t+" "+t, t, func(_ *env, a []any) (any, error) { return bin(a[0].(types.Interval), a[1].(int64), a[2].(int64)) })
+		m.Add("date_bin", "interval "+t+" "+t, t, func(_ *Env, a []any) (any, error) { return bin(a[0].(types.Interval), a[1].(int64), a[2].(int64)) })
 	}
 	for _, t := range []string{"timestamptz", "timestamp", "date", "interval"} {
-		m.add("isfinite", t, "boolean", func(*env, []any) (any, error) { return true, nil })
+		m.Add("isfinite", t, "boolean", func(*Env, []any) (any, error) { return true, nil })
 	}
 	intervals(m)
 	numberTexts(m)
 	timeTexts(m)
 }
 
-func makeDate(_ *env, a []any) (any, error) {
+func makeDate(_ *Env, a []any) (any, error) {
 	y, mo, d := int(a[0].(int64)), time.Month(a[1].(int64)), int(a[2].(int64))
 	t := time.Date(y, mo, d, 0, 0, 0, 0, time.UTC)
 	if t.Month() != mo || t.Day() != d || y < 1 || y > 9999 {
@@ -123,7 +123,7 @@ func makeDate(_ *env, a []any) (any, error) {
 	return types.DateOf(types.Moment(t)), nil
 }
 
-func makeTime(_ *env, a []any) (any, error) {
+func makeTime(_ *Env, a []any) (any, error) {
 	h, mi, s := a[0].(int64), a[1].(int64), a[2].(float64)
 	if h < 0 || h > 24 || mi < 0 || mi > 59 || !(s >= 0 && s <= 60) || h == 24 && (mi > 0 || s > 0) {
 		return nil, sqlstate.New(sqlstate.DatetimeOverflow, "time field value out of range: %d:%02d:%v", h, mi, s)

@@ -1,4 +1,4 @@
-package sql
+package builtin
 
 import (
 	"bytes"
@@ -19,33 +19,26 @@ import (
 	"graven/sql/types"
 )
 
-// functions are the scalar ones, by name.
-var functions = func() registry {
-	m := registry{}
+// Scalars returns a new registry with the scalar functions that need only a [Host].
+func Scalars() Registry {
+	m := Registry{}
 	numbers(m)
 	texts(m)
 	times(m)
 	documents(m)
-	proofFunctions(m)
-	checkFunctions(m)
-	toolFunctions(m)
-	catalogFunctions(m)
-	lockFunctions(m)
-	sequenceFunctions(m)
-	registeredFunctions(m)
 	return m
-}()
+}
 
-func numbers(m registry) {
+func numbers(m Registry) {
 	for _, t := range []string{"smallint", "integer", "bigint"} {
-		typ := typeNamed(t)
-		m.add("negate", t, t, func(_ *env, a []any) (any, error) {
+		typ := TypeNamed(t)
+		m.Add("negate", t, t, func(_ *Env, a []any) (any, error) {
 			if a[0].(int64) == math.MinInt64 {
 				return nil, sqlstate.New(sqlstate.OutOfRange, "bigint out of range")
 			}
 			return types.FitInt(typ, -a[0].(int64))
 		})
-		m.add("abs", t, t, func(_ *env, a []any) (any, error) {
+		m.Add("abs", t, t, func(_ *Env, a []any) (any, error) {
 			if a[0].(int64) == math.MinInt64 {
 				return nil, sqlstate.New(sqlstate.OutOfRange, "bigint out of range")
 			}
@@ -53,14 +46,14 @@ func numbers(m registry) {
 		})
 	}
 	exact := func(name string, do func(d types.Decimal) types.Decimal) {
-		m.add(name, "numeric", "numeric", func(_ *env, a []any) (any, error) { return do(a[0].(types.Decimal)), nil })
+		m.Add(name, "numeric", "numeric", func(_ *Env, a []any) (any, error) { return do(a[0].(types.Decimal)), nil })
 	}
 	float := func(name string, do func(f float64) float64) {
-		m.add(name, "float8", "float8", func(_ *env, a []any) (any, error) { return finite(do(a[0].(float64)), a[0].(float64)) })
+		m.Add(name, "float8", "float8", func(_ *Env, a []any) (any, error) { return Finite(do(a[0].(float64)), a[0].(float64)) })
 	}
 	exact("negate", types.Decimal.Neg)
-	m.add("negate", "real", "real", func(_ *env, a []any) (any, error) { return -a[0].(float64), nil })
-	m.add("abs", "real", "real", func(_ *env, a []any) (any, error) { return math.Abs(a[0].(float64)), nil })
+	m.Add("negate", "real", "real", func(_ *Env, a []any) (any, error) { return -a[0].(float64), nil })
+	m.Add("abs", "real", "real", func(_ *Env, a []any) (any, error) { return math.Abs(a[0].(float64)), nil })
 	float("negate", func(f float64) float64 { return -f })
 	exact("abs", func(d types.Decimal) types.Decimal {
 		if d.Sign() < 0 {
@@ -79,45 +72,45 @@ func numbers(m registry) {
 	exact("ceiling", types.Decimal.Ceil)
 	exact("round", func(d types.Decimal) types.Decimal { return d.Round(0) })
 	exact("trunc", func(d types.Decimal) types.Decimal { return d.Trunc(0) })
-	m.add("round", "numeric integer", "numeric", func(_ *env, a []any) (any, error) {
+	m.Add("round", "numeric integer", "numeric", func(_ *Env, a []any) (any, error) {
 		return a[0].(types.Decimal).Round(int(max(min(a[1].(int64), 2000), -2000))), nil
 	})
-	m.add("trunc", "numeric integer", "numeric", func(_ *env, a []any) (any, error) {
+	m.Add("trunc", "numeric integer", "numeric", func(_ *Env, a []any) (any, error) {
 		return a[0].(types.Decimal).Trunc(int(max(min(a[1].(int64), 2000), -2000))), nil
 	})
 	float("sin", math.Sin)
 	float("cos", math.Cos)
 	float("tan", math.Tan)
 	float("atan", math.Atan)
-	m.add("pi", "", "float8", func(*env, []any) (any, error) { return math.Pi, nil })
+	m.Add("pi", "", "float8", func(*Env, []any) (any, error) { return math.Pi, nil })
 	powerFunctions(m)
-	m.add("sign", "float8", "float8", func(_ *env, a []any) (any, error) { return float64(types.Cmp(types.Of(types.Float8), a[0], 0.0)), nil })
+	m.Add("sign", "float8", "float8", func(_ *Env, a []any) (any, error) { return float64(types.Cmp(types.Of(types.Float8), a[0], 0.0)), nil })
 	exact("sign", func(d types.Decimal) types.Decimal { return types.DecimalOf(int64(d.Sign())) })
 	for op, name := range map[string]string{"%": "mod", "/": "div"} {
-		for _, f := range operators[op] {
-			if f.ret.IsInteger() || op == "%" {
+		for _, f := range Operators[op] {
+			if f.Ret.IsInteger() || op == "%" {
 				m[name] = append(m[name], f)
 			}
 		}
 	}
-	m.add("random", "", "float8", func(e *env, _ []any) (any, error) { return e.session.db.random() }).wild = true
+	m.Add("random", "", "float8", func(e *Env, _ []any) (any, error) { return e.Random() }).Wild = true
 }
 
-// short refuses a value that would be too long before there is any memory for it.
-func short(n int) error {
-	if n < 0 || n > maxValue {
-		return sqlstate.New(sqlstate.LimitExceeded, "the value would exceed %d bytes", maxValue)
+// Short refuses a value that would be too long before there is any memory for it.
+func Short(n int) error {
+	if n < 0 || n > MaxValue {
+		return sqlstate.New(sqlstate.LimitExceeded, "the value would exceed %d bytes", MaxValue)
 	}
 	return nil
 }
 
-func texts(m registry) {
+func texts(m Registry) {
 	text := func(name string, do func(s string) string) {
-		m.add(name, "text", "text", func(_ *env, a []any) (any, error) { return do(a[0].(string)), nil })
+		m.Add(name, "text", "text", func(_ *Env, a []any) (any, error) { return do(a[0].(string)), nil })
 	}
 	// With C collation only the letters of ASCII have another case.
-	text("upper", func(s string) string { return mapASCII(s, 'a', 'z', -32) })
-	text("lower", func(s string) string { return mapASCII(s, 'A', 'Z', 32) })
+	text("upper", func(s string) string { return MapASCII(s, 'a', 'z', -32) })
+	text("lower", func(s string) string { return MapASCII(s, 'A', 'Z', 32) })
 	text("reverse", func(s string) string {
 		r := []rune(s)
 		for i, j := 0, len(r)-1; i < j; i, j = i+1, j-1 {
@@ -126,75 +119,75 @@ func texts(m registry) {
 		return string(r)
 	})
 	text("md5", func(s string) string { h := md5.Sum([]byte(s)); return hex.EncodeToString(h[:]) }) //nolint:gosec // see above
-	text("quote_ident", quoteName)
-	m.add("quote_literal", "anytext", "text", func(_ *env, a []any) (any, error) { return quoteLiteral(a[0].(string)), nil })
-	m.add("md5", "bytea", "text", func(_ *env, a []any) (any, error) { h := md5.Sum(a[0].([]byte)); return hex.EncodeToString(h[:]), nil }) //nolint:gosec // see above
+	text("quote_ident", QuoteName)
+	m.Add("quote_literal", "anytext", "text", func(_ *Env, a []any) (any, error) { return quoteLiteral(a[0].(string)), nil })
+	m.Add("md5", "bytea", "text", func(_ *Env, a []any) (any, error) { h := md5.Sum(a[0].([]byte)); return hex.EncodeToString(h[:]), nil }) //nolint:gosec // see above
 	for name, sum := range map[string]func() hash.Hash{"sha224": sha256.New224, "sha256": sha256.New, "sha384": sha512.New384, "sha512": sha512.New} {
-		m.add(name, "bytea", "bytea", func(_ *env, a []any) (any, error) {
+		m.Add(name, "bytea", "bytea", func(_ *Env, a []any) (any, error) {
 			h := sum()
 			h.Write(a[0].([]byte))
 			return h.Sum(nil), nil
 		})
 	}
-	length := func(_ *env, a []any) (any, error) { return int64(utf8.RuneCountInString(a[0].(string))), nil }
-	m.add("length", "text", "integer", length)
-	m.add("char_length", "text", "integer", length)
-	m.add("character_length", "text", "integer", length)
-	m.add("length", "bytea", "integer", func(_ *env, a []any) (any, error) { return int64(len(a[0].([]byte))), nil })
-	m.add("octet_length", "character", "integer", func(_ *env, a []any) (any, error) { return int64(len(a[0].(string))), nil })
-	m.add("octet_length", "text", "integer", func(_ *env, a []any) (any, error) { return int64(len(a[0].(string))), nil })
-	m.add("octet_length", "bytea", "integer", func(_ *env, a []any) (any, error) { return int64(len(a[0].([]byte))), nil })
+	length := func(_ *Env, a []any) (any, error) { return int64(utf8.RuneCountInString(a[0].(string))), nil }
+	m.Add("length", "text", "integer", length)
+	m.Add("char_length", "text", "integer", length)
+	m.Add("character_length", "text", "integer", length)
+	m.Add("length", "bytea", "integer", func(_ *Env, a []any) (any, error) { return int64(len(a[0].([]byte))), nil })
+	m.Add("octet_length", "character", "integer", func(_ *Env, a []any) (any, error) { return int64(len(a[0].(string))), nil })
+	m.Add("octet_length", "text", "integer", func(_ *Env, a []any) (any, error) { return int64(len(a[0].(string))), nil })
+	m.Add("octet_length", "bytea", "integer", func(_ *Env, a []any) (any, error) { return int64(len(a[0].([]byte))), nil })
 	trim := func(name string, do func(s, set string) string) {
-		m.add(name, "text", "text", func(_ *env, a []any) (any, error) { return do(a[0].(string), " "), nil })
-		m.add(name, "text text", "text", func(_ *env, a []any) (any, error) { return do(a[0].(string), a[1].(string)), nil })
+		m.Add(name, "text", "text", func(_ *Env, a []any) (any, error) { return do(a[0].(string), " "), nil })
+		m.Add(name, "text text", "text", func(_ *Env, a []any) (any, error) { return do(a[0].(string), a[1].(string)), nil })
 	}
 	trim("btrim", strings.Trim)
 	trim("ltrim", strings.TrimLeft)
 	trim("rtrim", strings.TrimRight)
-	m.add("replace", "text text text", "text", func(_ *env, a []any) (any, error) {
+	m.Add("replace", "text text text", "text", func(_ *Env, a []any) (any, error) {
 		if a[1].(string) == "" {
 			return a[0], nil
 		}
 		s, old, now := a[0].(string), a[1].(string), a[2].(string)
-		if err := short(len(s) + strings.Count(s, old)*(len(now)-len(old))); err != nil {
+		if err := Short(len(s) + strings.Count(s, old)*(len(now)-len(old))); err != nil {
 			return nil, err
 		}
 		return strings.ReplaceAll(s, old, now), nil
 	})
-	m.add("strpos", "text text", "integer", func(_ *env, a []any) (any, error) {
+	m.Add("strpos", "text text", "integer", func(_ *Env, a []any) (any, error) {
 		before, _, found := strings.Cut(a[0].(string), a[1].(string))
 		if !found {
 			return int64(0), nil
 		}
 		return int64(utf8.RuneCountInString(before)) + 1, nil
 	})
-	m.add("starts_with", "text text", "boolean", func(_ *env, a []any) (any, error) { return strings.HasPrefix(a[0].(string), a[1].(string)), nil })
+	m.Add("starts_with", "text text", "boolean", func(_ *Env, a []any) (any, error) { return strings.HasPrefix(a[0].(string), a[1].(string)), nil })
 	for _, name := range []string{"substr", "substring"} {
-		m.add(name, "text integer", "text", func(_ *env, a []any) (any, error) { return substring(a[0].(string), a[1].(int64), math.MaxInt32) })
-		m.add(name, "text integer integer", "text", func(_ *env, a []any) (any, error) { return substring(a[0].(string), a[1].(int64), a[2].(int64)) })
+		m.Add(name, "text integer", "text", func(_ *Env, a []any) (any, error) { return substring(a[0].(string), a[1].(int64), math.MaxInt32) })
+		m.Add(name, "text integer integer", "text", func(_ *Env, a []any) (any, error) { return substring(a[0].(string), a[1].(int64), a[2].(int64)) })
 	}
-	m.add("left", "text integer", "text", func(_ *env, a []any) (any, error) {
+	m.Add("left", "text integer", "text", func(_ *Env, a []any) (any, error) {
 		r := []rune(a[0].(string))
 		return string(r[:part(len(r), a[1].(int64))]), nil
 	})
-	m.add("right", "text integer", "text", func(_ *env, a []any) (any, error) {
+	m.Add("right", "text integer", "text", func(_ *Env, a []any) (any, error) {
 		r := []rune(a[0].(string))
 		return string(r[len(r)-part(len(r), a[1].(int64)):]), nil
 	})
-	m.add("repeat", "text integer", "text", func(_ *env, a []any) (any, error) {
+	m.Add("repeat", "text integer", "text", func(_ *Env, a []any) (any, error) {
 		n := max(a[1].(int64), 0)
-		if int64(len(a[0].(string)))*n > maxValue {
+		if int64(len(a[0].(string)))*n > MaxValue {
 			return nil, sqlstate.New(sqlstate.LimitExceeded, "requested length too large")
 		}
 		return strings.Repeat(a[0].(string), int(n)), nil
 	})
-	pad := func(left bool) function {
-		return func(_ *env, a []any) (any, error) {
+	pad := func(left bool) Function {
+		return func(_ *Env, a []any) (any, error) {
 			r, n, fill := []rune(a[0].(string)), a[1].(int64), []rune(" ")
 			if len(a) > 2 {
 				fill = []rune(a[2].(string))
 			}
-			if n > maxValue {
+			if n > MaxValue {
 				return nil, sqlstate.New(sqlstate.LimitExceeded, "requested length too large")
 			}
 			if n <= int64(len(r)) || len(fill) == 0 {
@@ -211,10 +204,10 @@ func texts(m registry) {
 		}
 	}
 	for name, left := range map[string]bool{"lpad": true, "rpad": false} {
-		m.add(name, "text integer", "text", pad(left))
-		m.add(name, "text integer text", "text", pad(left))
+		m.Add(name, "text integer", "text", pad(left))
+		m.Add(name, "text integer text", "text", pad(left))
 	}
-	m.add("split_part", "text text integer", "text", func(_ *env, a []any) (any, error) {
+	m.Add("split_part", "text text integer", "text", func(_ *Env, a []any) (any, error) {
 		n := a[2].(int64)
 		if n == 0 {
 			return nil, sqlstate.New(sqlstate.InvalidParameter, "field position must not be zero")
@@ -231,21 +224,21 @@ func texts(m registry) {
 		}
 		return parts[n-1], nil
 	})
-	m.add("chr", "integer", "text", func(_ *env, a []any) (any, error) {
+	m.Add("chr", "integer", "text", func(_ *Env, a []any) (any, error) {
 		if n := a[0].(int64); n > 0 && utf8.ValidRune(rune(n)) {
 			return string(rune(n)), nil
 		}
 		return nil, sqlstate.New(sqlstate.LimitExceeded, "requested character %d is not possible", a[0])
 	})
-	m.add("ascii", "text", "integer", func(_ *env, a []any) (any, error) {
+	m.Add("ascii", "text", "integer", func(_ *Env, a []any) (any, error) {
 		if a[0].(string) == "" {
 			return int64(0), nil
 		}
 		r, _ := utf8.DecodeRuneInString(a[0].(string))
 		return int64(r), nil
 	})
-	joined := func(separator bool) function {
-		return func(_ *env, a []any) (any, error) {
+	joined := func(separator bool) Function {
+		return func(_ *Env, a []any) (any, error) {
 			between := ""
 			if separator {
 				if a[0] == nil {
@@ -261,17 +254,17 @@ func texts(m registry) {
 					size += len(v.(string)) + len(between)
 				}
 			}
-			if err := short(size); err != nil {
+			if err := Short(size); err != nil {
 				return nil, err
 			}
 			return strings.Join(parts, between), nil
 		}
 	}
-	for _, f := range []*overload{m.add("concat", "anytext ...", "text", joined(false)), m.add("concat_ws", "text anytext ...", "text", joined(true))} {
-		f.lenient, f.shown = true, true
+	for _, f := range []*Overload{m.Add("concat", "anytext ...", "text", joined(false)), m.Add("concat_ws", "text anytext ...", "text", joined(true))} {
+		f.Lenient, f.Shown = true, true
 	}
 	for name, fold := range map[string]bool{"like_escape": false, "ilike_escape": true} {
-		m.add(name, "text text text", "boolean", func(_ *env, a []any) (any, error) {
+		m.Add(name, "text text text", "boolean", func(_ *Env, a []any) (any, error) {
 			escape := []rune(a[2].(string))
 			if len(escape) > 1 {
 				return nil, sqlstate.New(sqlstate.BadEscape, "invalid escape string")
@@ -279,7 +272,7 @@ func texts(m registry) {
 			return matches(a[0].(string), a[1].(string), append(escape, 0)[0], fold)
 		})
 	}
-	m.add("encode", "bytea text", "text", func(_ *env, a []any) (any, error) {
+	m.Add("encode", "bytea text", "text", func(_ *Env, a []any) (any, error) {
 		switch a[1] {
 		case "hex":
 			return hex.EncodeToString(a[0].([]byte)), nil
@@ -289,7 +282,7 @@ func texts(m registry) {
 		}
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "encoding %q is not supported", a[1])
 	})
-	m.add("decode", "text text", "bytea", func(_ *env, a []any) (any, error) {
+	m.Add("decode", "text text", "bytea", func(_ *Env, a []any) (any, error) {
 		switch a[1] {
 		case "hex":
 			return types.Parse(types.Of(types.Bytea), `\x`+a[0].(string))
@@ -304,10 +297,10 @@ func texts(m registry) {
 	})
 }
 
-// maxValue bounds what a function makes, in bytes or characters.
-const maxValue = 64 << 20
+// MaxValue bounds what a function makes, in bytes or characters.
+const MaxValue = 64 << 20
 
-func mapASCII(s string, from, to byte, by int) string {
+func MapASCII(s string, from, to byte, by int) string {
 	b := []byte(s)
 	for i, c := range b {
 		if c >= from && c <= to {
@@ -338,8 +331,8 @@ func substring(s string, from, length int64) (any, error) {
 	return string(r[first-1 : last-1]), nil
 }
 
-// quoteName writes a name so that it is read as it is.
-func quoteName(s string) string {
+// QuoteName writes a name so that it is read as it is.
+func QuoteName(s string) string {
 	if syntax.Reserved(s) {
 		return `"` + s + `"`
 	}
@@ -349,7 +342,7 @@ func quoteName(s string) string {
 // quoteLiteral writes a text so that it is read as it is.
 func quoteLiteral(s string) string {
 	if strings.Contains(s, `\`) {
-		return "E" + literalOf(strings.ReplaceAll(s, `\`, `\\`))
+		return "E'" + strings.NewReplacer(`\`, `\\`, "'", "''").Replace(s) + "'"
 	}
-	return literalOf(s)
+	return "'" + strings.ReplaceAll(s, "'", "''") + "'"
 }

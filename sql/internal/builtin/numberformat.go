@@ -1,4 +1,4 @@
-package sql
+package builtin
 
 import (
 	"graven/sql/internal/pgfmt"
@@ -6,9 +6,9 @@ import (
 )
 
 // numberTexts are the functions that write and read numbers by a pattern.
-func numberTexts(m registry) {
+func numberTexts(m Registry) {
 	add := func(t string, write func(f *pgfmt.NumberFormat, v any) (string, error)) {
-		m.add("to_char", t+" text", "text", func(_ *env, a []any) (any, error) {
+		m.Add("to_char", t+" text", "text", func(_ *Env, a []any) (any, error) {
 			f, err := pgfmt.ParseNumberFormat(a[1].(string))
 			if err != nil {
 				return nil, err
@@ -26,7 +26,7 @@ func numberTexts(m registry) {
 	})
 	add("real", func(f *pgfmt.NumberFormat, v any) (string, error) { return f.Float(v.(float64), 6) })
 	add("float8", func(f *pgfmt.NumberFormat, v any) (string, error) { return f.Float(v.(float64), 15) })
-	m.add("to_number", "text text", "numeric", func(_ *env, a []any) (any, error) {
+	m.Add("to_number", "text text", "numeric", func(_ *Env, a []any) (any, error) {
 		f, err := pgfmt.ParseNumberFormat(a[1].(string))
 		if err != nil || a[1] == "" {
 			return nil, err

@@ -1,4 +1,4 @@
-package sql
+package builtin
 
 import (
 	"regexp"
@@ -8,9 +8,9 @@ import (
 )
 
 // regexps are functions of regular expressions, with options or without.
-func regexps(m registry) {
+func regexps(m Registry) {
 	add := func(name, ret string, do func(re *regexp.Regexp, text string) (any, error)) {
-		f := func(_ *env, a []any) (any, error) {
+		f := func(_ *Env, a []any) (any, error) {
 			re, all, err := expression(a[0].(string), a[1].(string), a[2:]...)
 			if err != nil {
 				return nil, err
@@ -20,8 +20,8 @@ func regexps(m registry) {
 			}
 			return do(re, a[0].(string))
 		}
-		m.add(name, "text text", ret, f)
-		m.add(name, "text text text", ret, f)
+		m.Add(name, "text text", ret, f)
+		m.Add(name, "text text text", ret, f)
 	}
 	add("regexp_match", "text[]", func(re *regexp.Regexp, text string) (any, error) {
 		at := re.FindStringSubmatchIndex(text)
@@ -35,16 +35,16 @@ func regexps(m registry) {
 }
 
 // regexpSets are those that return rows.
-func regexpSets(m registry) {
+func regexpSets(m Registry) {
 	for _, args := range []string{"text text", "text text text"} {
-		m.add("regexp_matches", args, "text[]", func(_ *env, a []any) (any, error) {
+		m.Add("regexp_matches", args, "text[]", func(_ *Env, a []any) (any, error) {
 			text := a[0].(string)
 			re, all, err := expression(text, a[1].(string), a[2:]...)
 			if err != nil {
 				return nil, err
 			}
 			found, err := fits(re, text, all)
-			return rowsOf(func(yield func([]any) bool) {
+			return Rows(func(yield func([]any) bool) {
 				for _, at := range found {
 					if !yield([]any{captured(text, at)}) {
 						return
@@ -52,7 +52,7 @@ func regexpSets(m registry) {
 				}
 			}), err
 		})
-		m.add("regexp_split_to_table", args, "text", func(_ *env, a []any) (any, error) {
+		m.Add("regexp_split_to_table", args, "text", func(_ *Env, a []any) (any, error) {
 			re, all, err := expression(a[0].(string), a[1].(string), a[2:]...)
 			if err != nil {
 				return nil, err
@@ -61,13 +61,13 @@ func regexpSets(m registry) {
 				return nil, sqlstate.New(sqlstate.InvalidParameter, "regexp_split_to_table() does not support the \"global\" option")
 			}
 			list, err := between(re, a[0].(string))
-			return each(list), err
+			return Each(list), err
 		})
-		m.add("string_to_table", args, "text", func(_ *env, a []any) (any, error) {
+		m.Add("string_to_table", args, "text", func(_ *Env, a []any) (any, error) {
 			list, err := split(nil, a)
 			parts, _ := list.([]any)
-			return each(parts), err
-		}).lenient = true
+			return Each(parts), err
+		}).Lenient = true
 	}
 }
 
@@ -91,7 +91,7 @@ func expression(text, pattern string, options ...any) (re *regexp.Regexp, all bo
 			}
 		}
 	}
-	re, err = compile(flags, pattern, text)
+	re, err = Compile(flags, pattern, text)
 	return re, all, err
 }
 
@@ -99,7 +99,7 @@ func expression(text, pattern string, options ...any) (re *regexp.Regexp, all bo
 func fits(re *regexp.Regexp, text string, all bool) ([][]int, error) {
 	limit := 1
 	if all {
-		limit = maxValue / (24 + 16*(1+re.NumSubexp())) // each place takes so many bytes
+		limit = MaxValue / (24 + 16*(1+re.NumSubexp())) // each place takes so many bytes
 	}
 	found := re.FindAllStringSubmatchIndex(text, limit)
 	if all && len(found) == limit {

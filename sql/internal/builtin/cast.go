@@ -1,0 +1,204 @@
+package builtin
+
+import (
+	"encoding/json"
+	"math"
+
+	"graven/sql/sqlstate"
+	"graven/sql/types"
+)
+
+// How far a conversion may go: by itself, into a column, or because it was asked for.
+const (
+	Implicitly = iota
+	Assigned
+	Explicitly
+)
+
+// Rank orders the types of numbers: the lower becomes the higher one.
+func Rank(k types.Kind) int {
+	switch k {
+	case types.Int2:
+		return 1
+	case types.Int4, types.OID, types.Regclass, types.Regtype, types.Regproc, types.Regnamespace, types.Regrole:
+		return 2
+	case types.Int8:
+		return 3
+	case types.Numeric:
+		return 4
+	case types.Float4:
+		return 5
+	case types.Float8:
+		return 6
+	}
+	return 0
+}
+
+// Converts reports whether a type becomes another one, and how willingly.
+func Converts(from, to types.Type, how int) bool {
+	if from.Plain() == to.Plain() || from.Kind == types.Unknown {
+		return true
+	}
+	if from.Array || to.Array {
+		return from.Array && to.Array && Converts(from.Elem(), to.Elem(), how) || how >= Assigned && (to.IsText() || how == Explicitly && from.IsText())
+	}
+	f, t := from.Kind, to.Kind
+	switch {
+	case from.IsText() && to.IsText():
+		return true
+	case Rank(f) > 0 && Rank(t) > 0:
+		return how >= Assigned || Rank(f) <= Rank(t)
+	case to.IsText():
+		return how >= Assigned
+	case from.IsText():
+		return how == Explicitly
+	case f == types.Date && (t == types.Timestamp || t == types.TimestampTZ), f == types.Timestamp && t == types.TimestampTZ:
+		return true
+	case t == types.Date && (f == types.Timestamp || f == types.TimestampTZ), f == types.TimestampTZ && t == types.Timestamp:
+		return how >= Assigned
+	case t == types.Time64 && (f == types.Timestamp || f == types.TimestampTZ):
+		return how >= Assigned
+	case f == types.Bool && t == types.Int4, f == types.Int4 && t == types.Bool:
+		return how == Explicitly
+	case (f == types.JSON || f == types.JSONB) && (t == types.JSON || t == types.JSONB):
+		return how >= Assigned
+	case f == types.JSONB && (Rank(t) > 0 || t == types.Bool):
+		return how == Explicitly
+	}
+	return false
+}
+
+// Convert gives a value another type.
+func Convert(v any, from, to types.Type, how int) (any, error) {
+	if from.Array && to.Array {
+		list, size := []any{}, 0
+		for _, e := range v.([]any) {
+			var err error
+			if e != nil {
+				if e, err = Convert(e, from.Elem(), to.Elem(), how); err != nil {
+					return nil, err
+				}
+			}
+			if list, err = types.Append(list, e, &size); err != nil {
+				return nil, err
+			}
+		}
+		return list, nil
+	}
+	switch {
+	case to.IsText():
+		text := types.Format(from, v)
+		if from.IsText() {
+			text = v.(string)
+		}
+		if from.Kind == types.Bool && !from.Array {
+			text = map[bool]string{true: "true", false: "false"}[v.(bool)]
+		}
+		if how == Explicitly && to.Mod > 0 { // it is cut then
+			if runes := []rune(text); len(runes) > int(to.Mod-1) {
+				text = string(runes[:to.Mod-1])
+			}
+		}
+		return types.Fit(to, text)
+	case from.IsText(), from.Kind == types.JSON && to.Kind == types.JSONB:
+		return types.Parse(to, v.(string))
+	case from.Kind == types.JSONB:
+		return ofDocument(types.ReadJSON(v.(string)), to)
+	}
+	switch x := v.(type) {
+	case bool:
+		if x {
+			return int64(1), nil
+		}
+		return int64(0), nil
+	case int64:
+		return convertInt(x, from, to)
+	case float64:
+		return convertFloat(x, from, to)
+	case types.Decimal:
+		switch {
+		case to.Kind == types.Numeric:
+			return x.Fit(to)
+		case to.Kind == types.Float4, to.Kind == types.Float8:
+			return types.Parse(to, x.String())
+		}
+		n, ok := x.Int()
+		if !ok {
+			return nil, sqlstate.New(sqlstate.OutOfRange, "%s out of range", to.Plain())
+		}
+		return types.FitInt(to, n)
+	}
+	return v, nil
+}
+
+// ofDocument makes a number or a truth of a document that is one.
+func ofDocument(v any, to types.Type) (any, error) {
+	kind := "null"
+	switch x := v.(type) {
+	case bool:
+		if kind = "boolean"; to.Kind == types.Bool {
+			return x, nil
+		}
+	case json.Number:
+		if kind = "numeric"; to.Kind != types.Bool {
+			d, err := types.ParseDecimal(x.String())
+			if err != nil {
+				return nil, err
+			}
+			return Convert(d, types.Of(types.Numeric), to, Explicitly)
+		}
+	case string:
+		kind = "string"
+	case []any:
+		kind = "array"
+	case map[string]any:
+		kind = "object"
+	}
+	return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot cast jsonb %s to type %s", kind, to.Plain())
+}
+
+func convertInt(x int64, from, to types.Type) (any, error) {
+	v, err := wholeAs(x, from, to)
+	if m, is := v.(int64); is && to.Mod > 0 {
+		return types.FitTime(to, m), err
+	}
+	return v, err
+}
+
+func wholeAs(x int64, from, to types.Type) (any, error) {
+	switch {
+	case to.Kind == types.Bool:
+		return x != 0, nil
+	case from.Kind == types.Date:
+		return types.MidnightOf(x), nil
+	case to.Kind == types.Date:
+		return types.DateOf(x), nil
+	case to.Kind == types.Time64:
+		return x - types.MidnightOf(types.DateOf(x)), nil
+	case from.Kind == types.Timestamp, from.Kind == types.TimestampTZ:
+		return x, nil
+	case to.Kind == types.Numeric:
+		return types.DecimalOf(x).Fit(to)
+	case to.Kind == types.Float4, to.Kind == types.Float8:
+		return types.FitFloat(to, float64(x))
+	}
+	return types.FitInt(to, x)
+}
+
+func convertFloat(x float64, from, to types.Type) (any, error) {
+	if to.Kind == types.Numeric {
+		d, err := types.DecimalOfFloat(from, x)
+		if err != nil {
+			return nil, err
+		}
+		return d.Fit(to)
+	}
+	if to.Kind == types.Float4 || to.Kind == types.Float8 {
+		return types.FitFloat(to, x)
+	}
+	r := math.RoundToEven(x)
+	if math.IsNaN(r) || r < -9223372036854775808 || r >= 9223372036854775808 {
+		return nil, sqlstate.New(sqlstate.OutOfRange, "%s out of range", to.Plain())
+	}
+	return types.FitInt(to, int64(r))
+}

@@ -1,0 +1,72 @@
+package builtin
+
+import (
+	"slices"
+	"strings"
+
+	"graven/sql/types"
+)
+
+// Overload is one of the functions that share a name.
+type Overload struct {
+	Args    []types.Type // of kind Unknown: whatever it is
+	AsText  []bool       // whatever it is, as text
+	Shown   bool         // as text means as it is shown: a boolean is t then, and not true
+	More    bool         // the last may be there any number of times, also none
+	Ret     types.Type   // of kind Unknown: that of the first argument
+	Do      Function
+	Lenient bool
+	Wild    bool
+	Beside  string  // its name, if it does something for the session that calls it
+	Columns []Field // of a function that returns rows; nil: one that has its name
+}
+
+// Field is a column of the rows that a function returns.
+type Field struct {
+	Name string
+	Type types.Type
+}
+
+// Registry are functions by name. A signature is written as the names of types, with "any" for whatever comes,
+// "anytext" or "anytext[]" for that as text, and "..." behind a last one that may be repeated.
+type Registry map[string][]*Overload
+
+func TypeNamed(name string) types.Type {
+	switch name {
+	case "int2vector":
+		return types.Int2Vector
+	case "oidvector":
+		return types.OIDVector
+	}
+	text, array := strings.CutSuffix(name, "[]")
+	t, ok := types.Named(text)
+	if !ok && text != "any" && text != "anytext" {
+		panic("sql: no type " + name)
+	}
+	t.Array = array
+	return t
+}
+
+func (r Registry) Add(name, args, ret string, do Function) *Overload {
+	f := &Overload{Do: do}
+	if slices.Contains(besides, name) || strings.Contains(name, "_advisory_") {
+		f.Beside = name
+	}
+	for _, a := range strings.Fields(args) {
+		if a == "..." {
+			f.More = true
+			continue
+		}
+		f.Args, f.AsText = append(f.Args, TypeNamed(a)), append(f.AsText, strings.HasPrefix(a, "anytext"))
+	}
+	f.Ret = TypeNamed(ret)
+	r[name] = append(r[name], f)
+	return f
+}
+
+func (f *Overload) Arg(i int) (types.Type, bool) {
+	i = min(i, len(f.Args)-1)
+	return f.Args[i], f.AsText[i]
+}
+// besides are functions that do something for the session that calls them. A cursor's is another one.
+var besides = []string{"nextval", "setval", "set_config"}
