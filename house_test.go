@@ -64,14 +64,17 @@ var floors = map[string][]string{
 	"graven/cluster/groups": {"graven/internal/fsx", "graven/internal/wal", "graven/record"},
 	"graven/cluster/mesh":   {"graven/textfile"},
 	// So does SQL: what it is made of knows nothing of the ledger.
-	"graven/reads":        {"graven", "graven/merkle", "graven/proof", "graven/record"},
-	"graven/sql":          {"graven", "graven/internal/cache", "graven/record", "graven/sql/engine", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
-	"graven/sql/sqlstate": {},
-	"graven/sql/types":    {"graven/sql/sqlstate"},
-	"graven/sql/syntax":   {"graven/sql/sqlstate", "graven/sql/types"},
-	"graven/sql/engine":   {},
-	"graven/sql/proven":   {"graven/proof", "graven/record", "graven/sql/types"}, // all that who verifies rows needs
-	"graven/sql/wire":     {"graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/reads":                {"graven", "graven/merkle", "graven/proof", "graven/record"},
+	"graven/sql/internal/pgfmt":   {"graven/sql/sqlstate", "graven/sql/types"},
+	"graven/sql/internal/builtin": {"graven/sql/engine", "graven/sql/internal/pgfmt", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/sql/internal/tables":  {"graven", "graven/internal/cache", "graven/record", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/sql":                  {"graven", "graven/record", "graven/sql/internal/builtin", "graven/sql/internal/pgfmt", "graven/sql/internal/tables", "graven/sql/engine", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/sql/sqlstate":         {},
+	"graven/sql/types":            {"graven/sql/sqlstate"},
+	"graven/sql/syntax":           {"graven/sql/sqlstate", "graven/sql/types"},
+	"graven/sql/engine":           {},
+	"graven/sql/proven":           {"graven/proof", "graven/record", "graven/sql/types"}, // all that who verifies rows needs
+	"graven/sql/wire":             {"graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// A client needs none of the engine.
 	"graven/client": {"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved"},
 	// Unless it wants to ask in SQL what is proven.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -15,16 +16,16 @@ func (d *definer) alter(st *syntax.Alter) error {
 	if err := ours(st.Table); err != nil {
 		return d.session.unless(st.IfExists, err)
 	}
-	old := d.catalog.tables[st.Table.Name]
+	old := d.catalog.Tables[st.Table.Name]
 	if old == nil {
-		_, there := d.catalog.relationOID(st.Table.Name)
+		_, there := relationOID(d.catalog, st.Table.Name)
 		owned := !slices.ContainsFunc(st.Changes, func(c syntax.Change) bool { return c.What != "" }) // by another, which means nothing
 		if there && owned {
 			return nil
 		}
 		return d.session.unless(st.IfExists, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", st.Table))
 	}
-	t := old.clone()
+	t := old.Clone()
 	// What goes goes first, and then come the new columns, in whatever order they are written.
 	order := map[string]int{"drop column": -2, "drop constraint": -2, "drop default": -2, "drop not null": -2, "add column": -1}
 	changes := slices.Clone(st.Changes)
@@ -38,21 +39,21 @@ func (d *definer) alter(st *syntax.Alter) error {
 		return err
 	}
 	if t.Name != old.Name {
-		if err := d.forget(tablePrefix, old.Name); err != nil {
+		if err := d.forget(tables.TablePrefix, old.Name); err != nil {
 			return err
 		}
 	}
-	return d.save(tablePrefix, t.Name, t)
+	return d.save(tables.TablePrefix, t.Name, t)
 }
 
-func (d *definer) change(t *table, c syntax.Change) error {
-	column := t.column(c.Column)
+func (d *definer) change(t *tables.Table, c syntax.Change) error {
+	column := t.Column(c.Column)
 	if column == nil && c.Column != "" && c.What != "drop constraint" && c.What != "rename constraint" && c.What != "validate" {
 		return d.session.unless(c.Optional && c.What == "drop column", sqlstate.New(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", c.Column, t.Name))
 	}
 	switch c.What {
 	case "add column":
-		if c.Optional && t.column(c.Def.Name) != nil {
+		if c.Optional && t.Column(c.Def.Name) != nil {
 			return d.session.unless(true, sqlstate.New(sqlstate.DuplicateColumn, "column %q of relation %q already exists", c.Def.Name, t.Name))
 		}
 		if err := d.newColumn(t, c); err != nil {
@@ -76,7 +77,7 @@ func (d *definer) change(t *table, c syntax.Change) error {
 		if !column.NotNull {
 			return sqlstate.New(sqlstate.NotInState, "column %q of relation %q must be declared NOT NULL before identity can be added", column.Name, t.Name)
 		}
-		for _, q := range sorted(d.catalog.sequences) { // of a serial that it was: it stays, by itself
+		for _, q := range sorted(d.catalog.Sequences) { // of a serial that it was: it stays, by itself
 			if q.Table == t.Number && q.Column == column.Number {
 				if err := d.own(*q, syntax.Sequenced{OwnerNone: true}); err != nil {
 					return err
@@ -97,7 +98,7 @@ func (d *definer) change(t *table, c syntax.Change) error {
 		}
 		column.Computed = ""
 	case "rename column":
-		if t.column(c.To) != nil {
+		if t.Column(c.To) != nil {
 			return sqlstate.New(sqlstate.DuplicateColumn, "column %q of relation %q already exists", c.To, t.Name)
 		}
 		if err := d.unread(t.Name); err != nil {
@@ -145,7 +146,7 @@ func (d *definer) rename(st *syntax.Rename) error {
 	if err := ours(st.Name); err != nil {
 		return d.session.unless(st.IfExists, err)
 	}
-	t, v := d.indexNamed(st.Name.Name), d.catalog.views[st.Name.Name]
+	t, v := d.indexNamed(st.Name.Name), d.catalog.Views[st.Name.Name]
 	if st.Kind == "index" && t == nil || st.Kind == "view" && v == nil {
 		return d.session.unless(st.IfExists, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", st.Name))
 	}
@@ -158,22 +159,22 @@ func (d *definer) rename(st *syntax.Rename) error {
 		}
 		other := *v
 		other.Name = st.To
-		return errors.Join(d.forget(viewPrefix, v.Name), d.save(viewPrefix, st.To, &other))
+		return errors.Join(d.forget(tables.ViewPrefix, v.Name), d.save(tables.ViewPrefix, st.To, &other))
 	}
-	t = t.clone()
-	if t.hasRule(st.Name.Name) {
-		return errors.Join(d.renameRule(t, st.Name.Name, st.To), d.save(tablePrefix, t.Name, t))
+	t = t.Clone()
+	if t.HasRule(st.Name.Name) {
+		return errors.Join(d.renameRule(t, st.Name.Name, st.To), d.save(tables.TablePrefix, t.Name, t))
 	}
-	x := &t.Indexes[slices.IndexFunc(t.Indexes, func(x index) bool { return x.Name == st.Name.Name })]
+	x := &t.Indexes[slices.IndexFunc(t.Indexes, func(x tables.Index) bool { return x.Name == st.Name.Name })]
 	x.Name, x.Shown = st.To, false
-	x.Shown = t.hides(*x)
-	return d.save(tablePrefix, t.Name, t)
+	x.Shown = t.Hides(*x)
+	return d.save(tables.TablePrefix, t.Name, t)
 }
 
 // newColumn adds a column. Rows that are there stay as they are: the definition says what they have there.
-func (d *definer) newColumn(t *table, c syntax.Change) error {
-	was := t.clone()
-	if err := t.addColumn(c.Def); err != nil {
+func (d *definer) newColumn(t *tables.Table, c syntax.Change) error {
+	was := t.Clone()
+	if err := addColumn(t, c.Def); err != nil {
 		return err
 	}
 	added := &t.Columns[len(t.Columns)-1]
@@ -197,22 +198,22 @@ func (d *definer) newColumn(t *table, c syntax.Change) error {
 			return err
 		}
 		if v != nil {
-			text := storedText(added.typ, v)
+			text := tables.StoredText(added.Typ, v)
 			added.Missing = &text
 		}
 	}
 	return d.recheck(t)
 }
 
-func (d *definer) dropColumn(t *table, column *column, c syntax.Change) error {
+func (d *definer) dropColumn(t *tables.Table, column *tables.Column, c syntax.Change) error {
 	uses := func(list []int) bool { return slices.Contains(list, column.Number) }
 	if err := d.dropReaders(t.Name, c.Cascade, nil); err != nil {
 		return err
 	}
-	if o := t.computedFrom(column); o != nil {
+	if o := computedFrom(t, column); o != nil {
 		return sqlstate.New(sqlstate.DependentObjects, "cannot drop column %s of table %s because column %s is computed from it", column.Name, t.Name, o.Name)
 	}
-	t.dropForeign(func(f foreignKey) bool { return uses(f.Columns) })
+	t.DropForeign(func(f tables.ForeignKey) bool { return uses(f.Columns) })
 	if uses(t.Primary) {
 		if err := d.dropPrimary(t, c.Cascade); err != nil {
 			return err
@@ -221,9 +222,9 @@ func (d *definer) dropColumn(t *table, column *column, c syntax.Change) error {
 	if err := d.dropSequences(t, column.Number); err != nil {
 		return err
 	}
-	t.Indexes = slices.DeleteFunc(t.Indexes, func(x index) bool { return uses(x.Columns) })
-	t.Checks = slices.DeleteFunc(t.Checks, func(k check) bool { return slices.Contains(columnsIn(k.Expr), column.Name) })
-	i := t.place(column.Number)
+	t.Indexes = slices.DeleteFunc(t.Indexes, func(x tables.Index) bool { return uses(x.Columns) })
+	t.Checks = slices.DeleteFunc(t.Checks, func(k tables.Check) bool { return slices.Contains(columnsIn(k.Expr), column.Name) })
+	i := t.Place(column.Number)
 	t.Columns = slices.Delete(t.Columns, i, i+1)
 	return d.afterDrop(t, c.Cascade)
 }
@@ -281,7 +282,7 @@ func hasQuery(text string) (found bool) {
 
 // afterDrop gives the foreign keys of a table indexes in place of those that are gone. Foreign keys that named a key
 // which is gone go with it, if they are to; else needed will refuse.
-func (d *definer) afterDrop(t *table, cascade bool) error {
+func (d *definer) afterDrop(t *tables.Table, cascade bool) error {
 	before := len(t.Indexes)
 	if err := d.supported(t, cascade); err != nil {
 		return err
@@ -290,16 +291,16 @@ func (d *definer) afterDrop(t *table, cascade bool) error {
 }
 
 // supported is afterDrop without the entries of the new indexes.
-func (d *definer) supported(t *table, cascade bool) error {
+func (d *definer) supported(t *tables.Table, cascade bool) error {
 	if cascade {
-		lost := func(f foreignKey) bool { return f.Table == t.Name && !t.isKey(f.Refs) }
-		for _, o := range sorted(d.catalog.tables) {
+		lost := func(f tables.ForeignKey) bool { return f.Table == t.Name && !t.IsKey(f.Refs) }
+		for _, o := range sorted(d.catalog.Tables) {
 			if o.Name == t.Name || !slices.ContainsFunc(o.Foreign, lost) {
 				continue
 			}
-			c := o.clone()
+			c := o.Clone()
 			d.fall(c, lost)
-			if err := d.save(tablePrefix, c.Name, c); err != nil {
+			if err := d.save(tables.TablePrefix, c.Name, c); err != nil {
 				return err
 			}
 		}
@@ -312,7 +313,7 @@ func (d *definer) supported(t *table, cascade bool) error {
 }
 
 // fillFrom makes the entries of the indexes from one on.
-func (d *definer) fillFrom(t *table, first int) error {
+func (d *definer) fillFrom(t *tables.Table, first int) error {
 	for i := first; i < len(t.Indexes); i++ {
 		if err := d.fill(t, &t.Indexes[i]); err != nil {
 			return err
@@ -322,18 +323,18 @@ func (d *definer) fillFrom(t *table, first int) error {
 }
 
 // renamedTable gives a table another name, also where others refer to it.
-func (d *definer) renamedTable(t *table, to string) error {
-	for _, o := range d.catalog.tables {
-		if o.Name == t.Name || !slices.ContainsFunc(o.Foreign, func(f foreignKey) bool { return f.Table == t.Name }) {
+func (d *definer) renamedTable(t *tables.Table, to string) error {
+	for _, o := range d.catalog.Tables {
+		if o.Name == t.Name || !slices.ContainsFunc(o.Foreign, func(f tables.ForeignKey) bool { return f.Table == t.Name }) {
 			continue
 		}
-		c := o.clone()
+		c := o.Clone()
 		for i := range c.Foreign {
 			if c.Foreign[i].Table == t.Name {
 				c.Foreign[i].Table = to
 			}
 		}
-		if err := d.save(tablePrefix, c.Name, c); err != nil {
+		if err := d.save(tables.TablePrefix, c.Name, c); err != nil {
 			return err
 		}
 	}
@@ -347,14 +348,14 @@ func (d *definer) renamedTable(t *table, to string) error {
 }
 
 // recheck holds all rows against the rules of a changed definition.
-func (d *definer) recheck(t *table) error {
+func (d *definer) recheck(t *tables.Table) error {
 	b := d.session.binder(d.catalog, "")
-	r, err := b.tableRules(t.validated())
+	r, err := b.tableRules(t.Validated())
 	if err != nil {
 		return err
 	}
 	var rows [][]any
-	err = d.reader.each(t, func(_ []byte, row []any) error {
+	err = d.reader.Each(t, func(_ []byte, row []any) error {
 		if rows = append(rows, row); len(rows) < 1000 {
 			return nil
 		}
@@ -365,24 +366,17 @@ func (d *definer) recheck(t *table) error {
 	return errors.Join(err, r.check(d.writer, rows), r.close(d.session.conn))
 }
 
-func (d *definer) hold(t *table, rows [][]any) error {
+func (d *definer) hold(t *tables.Table, rows [][]any) error {
 	b := d.session.binder(d.catalog, "")
-	r, err := b.tableRules(t.validated())
+	r, err := b.tableRules(t.Validated())
 	if err != nil {
 		return err
 	}
 	return errors.Join(r.check(d.writer, rows), r.close(d.session.conn))
 }
 
-// validated is a table without the checks that its rows may break.
-func (t *table) validated() *table {
-	c := t.clone()
-	c.Checks = slices.DeleteFunc(c.Checks, func(k check) bool { return k.NotValid })
-	return c
-}
-
 // validate holds all rows against a rule that was NOT VALID.
-func (d *definer) validate(t *table, name string) error {
+func (d *definer) validate(t *tables.Table, name string) error {
 	for i := range t.Checks {
 		if k := &t.Checks[i]; k.Name == name {
 			k.NotValid = false
@@ -395,19 +389,19 @@ func (d *definer) validate(t *table, name string) error {
 			return d.referAll(t, *f)
 		}
 	}
-	if t.hasRule(name) {
+	if t.HasRule(name) {
 		return sqlstate.New(sqlstate.WrongObjectType, "constraint %q of relation %q is not a foreign key or check constraint", name, t.Name)
 	}
 	return sqlstate.New(sqlstate.UndefinedObject, "constraint %q of relation %q does not exist", name, t.Name)
 }
 
 // referAll holds all rows against a foreign key.
-func (d *definer) referAll(t *table, f foreignKey) error {
-	return d.reader.each(t, func(key []byte, row []any) error { return d.refers(touched{table: t, key: key, now: row}, f) })
+func (d *definer) referAll(t *tables.Table, f tables.ForeignKey) error {
+	return d.reader.Each(t, func(key []byte, row []any) error { return d.refers(touched{table: t, key: key, now: row}, f) })
 }
 
-func (d *definer) newRule(t *table, k syntax.Constraint) error {
-	before, was := len(t.Indexes), t.clone()
+func (d *definer) newRule(t *tables.Table, k syntax.Constraint) error {
+	before, was := len(t.Indexes), t.Clone()
 	if err := d.addRule(t, k); err != nil {
 		return err
 	}
@@ -426,13 +420,13 @@ func (d *definer) newRule(t *table, k syntax.Constraint) error {
 	return d.recheck(t)
 }
 
-func (d *definer) renameRule(t *table, from, to string) error {
+func (d *definer) renameRule(t *tables.Table, from, to string) error {
 	switch {
-	case !t.hasRule(from):
+	case !t.HasRule(from):
 		return sqlstate.New(sqlstate.UndefinedObject, "constraint %q of relation %q does not exist", from, t.Name)
-	case t.hasIndex(from) && d.free(to) != nil:
+	case t.HasIndex(from) && d.free(to) != nil:
 		return sqlstate.New(sqlstate.DuplicateTable, "relation %q already exists", to)
-	case t.hasRule(to):
+	case t.HasRule(to):
 		return sqlstate.New(sqlstate.DuplicateObject, "constraint %q for relation %q already exists", to, t.Name)
 	}
 	if t.PrimaryName == from {
@@ -450,7 +444,7 @@ func (d *definer) renameRule(t *table, from, to string) error {
 	}
 	for i := range t.Foreign {
 		if f := &t.Foreign[i]; f.Name == from {
-			j := slices.IndexFunc(t.Indexes, func(x index) bool { return x.madeFor(*f) })
+			j := slices.IndexFunc(t.Indexes, func(x tables.Index) bool { return x.MadeFor(*f) })
 			if f.Name = to; j >= 0 {
 				t.Indexes[j].Name = d.hiddenName(t, to)
 			}
@@ -459,15 +453,15 @@ func (d *definer) renameRule(t *table, from, to string) error {
 	return nil
 }
 
-func (d *definer) dropRule(t *table, c syntax.Change) error {
-	if !t.hasRule(c.Column) {
+func (d *definer) dropRule(t *tables.Table, c syntax.Change) error {
+	if !t.HasRule(c.Column) {
 		return d.session.unless(c.Optional, sqlstate.New(sqlstate.UndefinedObject, "constraint %q of relation %q does not exist", c.Column, t.Name))
 	}
 	if t.PrimaryName == c.Column {
 		return d.dropPrimary(t, c.Cascade)
 	}
-	t.Indexes = slices.DeleteFunc(t.Indexes, func(x index) bool { return x.Name == c.Column && x.Rule })
-	t.Checks = slices.DeleteFunc(t.Checks, func(k check) bool { return k.Name == c.Column })
-	t.dropForeign(func(f foreignKey) bool { return f.Name == c.Column })
+	t.Indexes = slices.DeleteFunc(t.Indexes, func(x tables.Index) bool { return x.Name == c.Column && x.Rule })
+	t.Checks = slices.DeleteFunc(t.Checks, func(k tables.Check) bool { return k.Name == c.Column })
+	t.DropForeign(func(f tables.ForeignKey) bool { return f.Name == c.Column })
 	return d.afterDrop(t, c.Cascade)
 }

@@ -8,6 +8,7 @@ import (
 
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -18,7 +19,7 @@ type binder struct {
 	session *Session
 	env     *builtin.Env
 	text    string // of the statement, for the places of errors
-	catalog *catalog
+	catalog *tables.Catalog
 	params  []types.Type // of kind Unknown: not known yet
 	args    []any        // their values; nil: they come later
 
@@ -32,12 +33,12 @@ type binder struct {
 	around    moment           // what tables are read at that say nothing themselves
 	late      bool             // constants that cannot be converted are an error when they are needed, not before
 
-	reads map[string]*table // what is read, by the engine's name; nil: nobody asks
+	reads map[string]*tables.Table // what is read, by the engine's name; nil: nobody asks
 	names map[string]string
 }
 
 // binder gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.
-func (s *Session) binder(c *catalog, text string) *binder {
+func (s *Session) binder(c *tables.Catalog, text string) *binder {
 	return &binder{session: s, env: s.env(), text: text, catalog: c, calls: map[string]int64{}}
 }
 

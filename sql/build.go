@@ -3,35 +3,25 @@ package sql
 import (
 	"bytes"
 	"context"
-	"errors"
 	"slices"
 
-	"graven/record"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
-
-// errMany: a statement changes more keys than one transaction may.
-var errMany = errors.New("the transaction changes too many keys")
-
-func tooMany() error {
-	e := sqlstate.New(sqlstate.LimitExceeded, "a transaction can change at most %d keys; each row counts as one, plus one for each index", record.MaxOps)
-	e.Hint, e.Cause = "Split the work into several transactions. DROP TABLE works on a table of any size.", errMany
-	return e
-}
 
 // buildIndex makes an index of a table that has more rows than a transaction can take, or that others write all the
 // time: in many transactions, while they go on. Until it has all rows they only keep it up, and nobody finds rows by it.
 func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error {
 	var number int64
-	var made index
+	var made tables.Index
 	commit := s.commit
 	err := s.step(ctx, commit, func(d *definer) error {
-		before := d.catalog.tables[st.Table.Name]
+		before := d.catalog.Tables[st.Table.Name]
 		if err := d.createIndex(st, true); err != nil {
 			return err
 		}
-		if t := d.catalog.tables[st.Table.Name]; len(t.Indexes) > len(before.Indexes) { // else there is one, and that will do
+		if t := d.catalog.Tables[st.Table.Name]; len(t.Indexes) > len(before.Indexes) { // else there is one, and that will do
 			number, made = t.Number, t.Indexes[len(t.Indexes)-1]
 		}
 		return nil
@@ -40,13 +30,13 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 		return err
 	}
 	// change does something with the index, if it is still there.
-	change := func(ctx context.Context, do func(d *definer, t *table, x *index) error) error {
+	change := func(ctx context.Context, do func(d *definer, t *tables.Table, x *tables.Index) error) error {
 		return s.step(ctx, commit, func(d *definer) error {
-			t := d.catalog.tableNumbered(number)
+			t := d.catalog.TableNumbered(number)
 			i := -1
 			if t != nil {
-				t = t.clone()
-				i = slices.IndexFunc(t.Indexes, func(x index) bool { return x.Number == made.Number })
+				t = t.Clone()
+				i = slices.IndexFunc(t.Indexes, func(x tables.Index) bool { return x.Number == made.Number })
 			}
 			if i < 0 {
 				return sqlstate.New(sqlstate.UndefinedObject, "index %q was dropped while it was being built", made.Name)
@@ -58,7 +48,7 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 	for done := false; !done && err == nil; {
 		var next []byte
 		some := 20_000
-		err = change(ctx, func(d *definer, t *table, x *index) (err error) {
+		err = change(ctx, func(d *definer, t *tables.Table, x *tables.Index) (err error) {
 			some = max(some/2, 50) // fewer if others have changed one of them meanwhile
 			next, done, err = d.fillSome(t, x, from, some)
 			return err
@@ -66,23 +56,23 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 		from = next
 	}
 	if err == nil {
-		err = change(ctx, func(d *definer, t *table, x *index) error {
+		err = change(ctx, func(d *definer, t *tables.Table, x *tables.Index) error {
 			x.Building = false
-			return d.save(tablePrefix, t.Name, t)
+			return d.save(tables.TablePrefix, t.Name, t)
 		})
 	}
 	if err != nil {
 		commit = s.submit // a wait for claims may be what has failed
-		_ = change(context.WithoutCancel(ctx), func(d *definer, t *table, x *index) error {
-			t.Indexes = slices.DeleteFunc(t.Indexes, func(o index) bool { return o.Number == x.Number })
-			return d.save(tablePrefix, t.Name, t)
+		_ = change(context.WithoutCancel(ctx), func(d *definer, t *tables.Table, x *tables.Index) error {
+			t.Indexes = slices.DeleteFunc(t.Indexes, func(o tables.Index) bool { return o.Number == x.Number })
+			return d.save(tables.TablePrefix, t.Name, t)
 		})
 	}
 	return err
 }
 
 // step commits a change of the catalogue, or of what belongs to it, by itself. Who was in the way is waited for.
-func (s *Session) step(ctx context.Context, commit func(context.Context, *reader) error, do func(d *definer) error) error {
+func (s *Session) step(ctx context.Context, commit func(context.Context, *tables.Reader) error, do func(d *definer) error) error {
 	return s.Retry(func() error {
 		r, err := s.reader(true)
 		if err != nil {
@@ -101,41 +91,41 @@ func (s *Session) step(ctx context.Context, commit func(context.Context, *reader
 
 // fillSome makes the entries of some rows, from a key on. next is where to go on. Only a change of these rows is in its
 // way: others that come belong to whoever writes them.
-func (d *definer) fillSome(t *table, x *index, from []byte, some int) (next []byte, done bool, err error) {
+func (d *definer) fillSome(t *tables.Table, x *tables.Index, from []byte, some int) (next []byte, done bool, err error) {
 	if from == nil {
-		from = t.rowPrefix(0)
+		from = t.RowPrefix(0)
 	}
 	n := 0
-	rows := &reader{view: d.reader.view}
-	for it, err := range rows.scan(from, after(t.rowPrefix(0)), false) {
+	rows := &tables.Reader{View: d.reader.View}
+	for it, err := range rows.Scan(from, tables.After(t.RowPrefix(0)), false) {
 		if err != nil {
 			return nil, false, err
 		}
 		if n++; n > some {
-			return slices.Clone(it.key), false, nil
+			return slices.Clone(it.Key), false, nil
 		}
-		d.reader.points[string(it.key)] = it.entry.Seq
-		text, err := d.reader.text(it)
+		d.reader.Points[string(it.Key)] = it.Entry.Seq
+		text, err := d.reader.Text(it)
 		if err != nil {
 			return nil, false, err
 		}
-		row, err := t.values(text)
+		row, err := t.Values(text)
 		if err != nil {
 			return nil, false, err
 		}
-		at, id, err := t.indexKey(x, row, it.key)
+		at, id, err := t.IndexKey(x, row, it.Key)
 		if err != nil {
 			return nil, false, err
 		}
-		old, there, err := d.reader.get(at)
+		old, there, err := d.reader.Get(at)
 		if err == nil && there {
 			var was []byte
-			if was, err = d.reader.text(old); err == nil && !bytes.Equal(was, id) {
-				err = t.duplicated(x, row)
+			if was, err = d.reader.Text(old); err == nil && !bytes.Equal(was, id) {
+				err = t.Duplicated(x, row)
 			}
 		}
 		if err == nil && !there {
-			err = d.reader.put(at, id, false)
+			err = d.reader.Put(at, id, false)
 		}
 		if err != nil {
 			return nil, false, err

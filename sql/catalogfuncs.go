@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -95,15 +96,15 @@ func catalogFunctions(m builtin.Registry) {
 			if err != nil {
 				return nil, err
 			}
-			for _, t := range c.tables {
-				for _, x := range t.allIndexes() {
-					if t.indexOID(x.Number) != a[0].(int64) {
+			for _, t := range c.Tables {
+				for _, x := range t.AllIndexes() {
+					if indexOID(t, x.Number) != a[0].(int64) {
 						continue
 					}
 					if len(a) > 1 && a[1].(int64) > 0 && a[1].(int64) <= int64(len(x.Columns)) {
-						return builtin.QuoteName(t.columnNames(x.Columns)[a[1].(int64)-1]), nil
+						return builtin.QuoteName(t.ColumnNames(x.Columns)[a[1].(int64)-1]), nil
 					}
-					return t.indexText(x), nil
+					return indexText(t, x), nil
 				}
 			}
 			return nil, nil
@@ -115,15 +116,15 @@ func catalogFunctions(m builtin.Registry) {
 			if err != nil {
 				return nil, err
 			}
-			return c.constraintText(a[0].(int64)), nil
+			return constraintText(c, a[0].(int64)), nil
 		})
 		m.Add("pg_get_viewdef", args, "text", func(e *builtin.Env, a []any) (any, error) {
 			c, err := sessionOf(e).catalogNow()
 			if err != nil {
 				return nil, err
 			}
-			for _, v := range c.views {
-				if v.oid() != a[0].(int64) {
+			for _, v := range c.Views {
+				if viewOID(v) != a[0].(int64) {
 					continue
 				}
 				query := syntax.Plain(v.Query) // older programs kept comments
@@ -174,16 +175,16 @@ func catalogFunctions(m builtin.Registry) {
 }
 
 // constraintText writes a constraint as it would stand in a CREATE TABLE.
-func (c *catalog) constraintText(oid int64) any {
-	list := c.constraints()
+func constraintText(c *tables.Catalog, oid int64) any {
+	list := constraintsOf(c)
 	n := firstOID - 1 - oid
 	if n < 0 || n >= int64(len(list)) {
 		return nil
 	}
 	k := list[n]
-	columns := func(t *table, numbers []int) string {
+	columns := func(t *tables.Table, numbers []int) string {
 		var names []string
-		for _, name := range t.columnNames(numbers) {
+		for _, name := range t.ColumnNames(numbers) {
 			names = append(names, builtin.QuoteName(name))
 		}
 		return "(" + strings.Join(names, ", ") + ")"

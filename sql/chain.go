@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"graven/sql/engine"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -115,16 +116,16 @@ func (b *binder) kept(o *chained, names []string, at int) (err error) {
 	if o.change.columns == nil {
 		return nil
 	}
-	t, f := &table{}, &fixed{rows: func() ([][]any, error) { return o.rows, nil }}
+	t, f := &tables.Table{}, &fixed{rows: func() ([][]any, error) { return o.rows, nil }}
 	o.columns = []*attribute{}
 	for i, c := range o.change.columns {
-		t.Columns, f.types = append(t.Columns, column{typ: c.Type}), append(f.types, c.Type)
+		t.Columns, f.types = append(t.Columns, tables.Column{Typ: c.Type}), append(f.types, c.Type)
 		o.columns = append(o.columns, &attribute{name: c.Name, typ: c.Type, text: "c" + itoa(i+1), table: c.Table, place: c.Place})
 	}
 	if o.columns, err = b.renamed(o.columns, names, at, o.name); err != nil {
 		return err
 	}
-	o.text, o.number, err = b.session.conn.Table(t.declaration(), f)
+	o.text, o.number, err = b.session.conn.Table(declaration(t), f)
 	return err
 }
 

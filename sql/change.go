@@ -9,6 +9,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -18,7 +19,7 @@ import (
 type change struct {
 	verb    string
 	chain   *chain // what stands before it; nil: nothing does
-	table   *table
+	table   *tables.Table
 	alias   string
 	source  *plan     // finds the rows that change, or gives the new ones
 	rows    [][]*node // an INSERT of values that need no engine: these instead
@@ -36,7 +37,7 @@ type change struct {
 
 // conflict is ON CONFLICT: what happens with a row that is there already.
 type conflict struct {
-	index   *index // nil: whichever
+	index   *tables.Index // nil: whichever
 	primary bool
 	update  *plan // gives the values of targets, of the old row and the new one; nil: nothing happens
 	asks    bool  // there are queries in it
@@ -77,14 +78,14 @@ func (b *binder) change(st syntax.Statement) (*change, error) {
 }
 
 // target finds the table that is to be changed.
-func (b *binder) target(name syntax.Name) (*table, error) {
+func (b *binder) target(name syntax.Name) (*tables.Table, error) {
 	if name.Schema != "" && name.Schema != "public" {
 		return nil, b.wrong(name.At, sqlstate.InsufficientPrivilege, "schema %q cannot be written", name.Schema)
 	}
-	if b.catalog.views[name.Name] != nil {
+	if b.catalog.Views[name.Name] != nil {
 		return nil, b.wrong(name.At, sqlstate.FeatureNotSupported, "changing view %q is not supported; change its table", name.Name)
 	}
-	t := b.catalog.tables[name.Name]
+	t := b.catalog.Tables[name.Name]
 	if t == nil {
 		return nil, b.wrong(name.At, sqlstate.UndefinedTable, "relation %q does not exist", name)
 	}
@@ -99,17 +100,17 @@ func (b *binder) sub() *binder {
 }
 
 // memory makes a relation of rows in memory.
-func (b *binder) memory(t *table, alias string, s *scope, rows func() [][]any) (string, error) {
+func (b *binder) memory(t *tables.Table, alias string, s *scope, rows func() [][]any) (string, error) {
 	f := &fixed{rows: func() ([][]any, error) { return rows(), nil }}
 	for _, c := range t.Columns {
-		f.types = append(f.types, c.typ)
+		f.types = append(f.types, c.Typ)
 	}
-	name, number, err := b.session.conn.Table(t.declaration(), f)
+	name, number, err := b.session.conn.Table(declaration(t), f)
 	if err != nil {
 		return "", err
 	}
 	b.numbers = append(b.numbers, number)
-	columns := t.attributes()
+	columns := attributesOf(t)
 	return b.named(s, name, columns[:len(t.Columns)], alias, nil, 0)
 }
 
@@ -124,7 +125,7 @@ func (b *binder) returningPlan(c *change, items []syntax.Item) error {
 	wide.Columns = slices.Clone(wide.Columns)
 	for _, o := range c.others {
 		for _, a := range o.columns {
-			wide.Columns = append(wide.Columns, column{Name: a.name, typ: a.typ})
+			wide.Columns = append(wide.Columns, tables.Column{Name: a.name, Typ: a.typ})
 		}
 	}
 	from, err := r.memory(&wide, c.alias, s, func() [][]any { return c.given })
@@ -202,7 +203,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 	if err == nil && s.txn == nil {
 		err = s.confirm(ctx, written, s.commit(ctx, r))
 	}
-	if x, is := p.parsed.Statement.(*syntax.CreateIndex); is && s.txn == nil && (errors.Is(err, errMany) || lost(err)) {
+	if x, is := p.parsed.Statement.(*syntax.CreateIndex); is && s.txn == nil && (errors.Is(err, tables.ErrMany) || lost(err)) {
 		s.statement = nil // it has many positions
 		return tag, s.confirm(ctx, written, s.buildIndex(ctx, x))
 	}
@@ -223,10 +224,10 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 }
 
 // run changes rows. What RETURNING gives back comes when all is done.
-func (c *change) run(ctx context.Context, s *Session, r *reader, p *Prepared, args []any) (tag string, out [][]any, err error) {
+func (c *change) run(ctx context.Context, s *Session, r *tables.Reader, p *Prepared, args []any) (tag string, out [][]any, err error) {
 	w := &writer{ctx: ctx, session: s, reader: r, catalog: p.catalog}
 	if c.chain != nil || c.looks || c.conflict != nil && c.conflict.asks {
-		w.before = maps.Clone(r.writes)
+		w.before = maps.Clone(r.Writes)
 	}
 	n := 0
 	if c.chain != nil {
@@ -278,11 +279,11 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 
 // find runs a query of the statement. It sees what was there before the statement.
 func (w *writer) find(by *plan, p *Prepared, args []any, give func(row []any) error) error {
-	if r, after := w.reader, w.reader.writes; w.before != nil {
+	if r, after := w.reader, w.reader.Writes; w.before != nil {
 		counted(w.before, after)
-		r.writes, r.sorted = w.before, nil
-		r.changes++
-		defer func() { counted(after, w.before); r.writes, r.sorted = after, nil; r.changes++ }()
+		r.Writes, r.Sorted = w.before, nil
+		r.Changes++
+		defer func() { counted(after, w.before); r.Writes, r.Sorted = after, nil; r.Changes++ }()
 	}
 	return w.findNow(by, p, args, give)
 }
@@ -294,5 +295,5 @@ func (w *writer) findNow(by *plan, p *Prepared, args []any, give func(row []any)
 
 // changed reports whether the statement has changed a key already, as far as it looks back.
 func (w *writer) changed(key []byte) bool {
-	return w.before != nil && w.reader.writes[string(key)] != w.before[string(key)]
+	return w.before != nil && w.reader.Writes[string(key)] != w.before[string(key)]
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
 
@@ -20,20 +21,20 @@ func checkFunctions(m builtin.Registry) {
 		if err != nil {
 			return nil, err
 		}
-		t := c.tables[ownName(a[0].(string))]
+		t := c.Tables[ownName(a[0].(string))]
 		if t == nil {
 			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 		}
-		return r.check(t)
+		return checkTable(r, t)
 	}).Wild = true
 }
 
-// check reads all rows of a table and all entries of its indexes, and counts the rows. Each must be under the key that
+// checkTable reads all rows of a table and all entries of its indexes, and counts the rows. Each must be under the key that
 // its values make, and have its entry in each index; then as many entries as rows are all that there may be.
-func (r *reader) check(t *table) (rows int64, err error) {
-	err = r.each(t, func(key []byte, row []any) error {
+func checkTable(r *tables.Reader, t *tables.Table) (rows int64, err error) {
+	err = r.Each(t, func(key []byte, row []any) error {
 		rows++
-		if err := t.belongs(key, row); err != nil {
+		if err := t.Belongs(key, row); err != nil {
 			return err
 		}
 		for i := range t.Indexes {
@@ -41,18 +42,18 @@ func (r *reader) check(t *table) (rows int64, err error) {
 			if x.Building {
 				continue
 			}
-			at, want, err := t.indexKey(x, row, key)
+			at, want, err := t.IndexKey(x, row, key)
 			if err != nil {
 				return err
 			}
-			it, there, err := r.get(at)
+			it, there, err := r.Get(at)
 			if err != nil {
 				return err
 			}
 			if !there {
 				return sqlstate.New(sqlstate.IndexCorrupted, "index %q of table %q has no entry at %q for the row at %q", x.Name, t.Name, at, key)
 			}
-			if has, err := r.text(it); err != nil {
+			if has, err := r.Text(it); err != nil {
 				return err
 			} else if !bytes.Equal(has, want) {
 				return sqlstate.New(sqlstate.IndexCorrupted, "index %q of table %q has %q at %q, but the row at %q requires %q", x.Name, t.Name, has, at, key, want)
@@ -67,8 +68,8 @@ func (r *reader) check(t *table) (rows int64, err error) {
 		if x.Building {
 			continue
 		}
-		entries, prefix := int64(0), t.rowPrefix(x.Number)
-		for _, err := range r.scan(prefix, after(prefix), false) {
+		entries, prefix := int64(0), t.RowPrefix(x.Number)
+		for _, err := range r.Scan(prefix, tables.After(prefix), false) {
 			if err != nil {
 				return 0, err
 			}
@@ -79,26 +80,4 @@ func (r *reader) check(t *table) (rows int64, err error) {
 		}
 	}
 	return rows, nil
-}
-
-// each calls do for all rows of a table, which it must not change.
-func (r *reader) each(t *table, do func(key []byte, row []any) error) error {
-	prefix := t.rowPrefix(0)
-	for it, err := range r.scan(prefix, after(prefix), false) {
-		if err != nil {
-			return err
-		}
-		text, err := r.text(it)
-		if err != nil {
-			return err
-		}
-		row, err := t.values(text)
-		if err == nil {
-			err = do(it.key, row)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

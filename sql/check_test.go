@@ -5,6 +5,7 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
 
@@ -14,14 +15,14 @@ func TestCheck(t *testing.T) {
 	k.must("CREATE TABLE a (id int PRIMARY KEY, x int, y text UNIQUE); CREATE INDEX ON a (x); INSERT INTO a VALUES (1, 5, 'one'), (2, 5, NULL), (3, NULL, 'three'); CREATE TABLE b (x int); CREATE INDEX ON b (x); INSERT INTO b VALUES (1), (1)")
 	k.wants("3|2|2", "SELECT graven_check('a'), graven_check('public.b'), (SELECT count(*) FROM a WHERE x = 5)")
 	k.fails(sqlstate.UndefinedTable, "SELECT graven_check('c')")
-	c, err := readCatalog(newReader(Vault{k.vault}.View(), false))
+	c, err := tables.ReadCatalog(tables.NewReader(Vault{k.vault}.View(), false))
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := c.tables["a"]
-	key := func(row []any) []byte { k, _ := a.rowKey(row, nil); return k }
+	a := c.Tables["a"]
+	key := func(row []any) []byte { k, _ := a.RowKey(row, nil); return k }
 	entry := func(i int, row []any) (string, string) {
-		at, text, err := a.indexKey(&a.Indexes[i], row, key(row))
+		at, text, err := a.IndexKey(&a.Indexes[i], row, key(row))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -42,7 +43,7 @@ func (s *Session) CopyIn(st *syntax.Copy) (*CopyIn, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := c.tables[st.Table.Name]
+	t := c.Tables[st.Table.Name]
 	if t == nil {
 		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", st.Table)
 	}
@@ -61,7 +62,7 @@ func (s *Session) CopyIn(st *syntax.Copy) (*CopyIn, error) {
 	if err != nil {
 		return nil, err
 	}
-	parse := types.Parse
+	parse := s.ParseValue
 	if st.Binary {
 		parse = func(t types.Type, text string) (any, error) { return types.ParseBinary(t, []byte(text)) }
 	}
@@ -97,7 +98,7 @@ func (c *CopyIn) Rows() int { return c.rows }
 // Told is an error, with what it has left.
 func (c *CopyIn) Told(err error) error {
 	var said *sqlstate.Error
-	many := errors.Is(err, errMany)
+	many := errors.Is(err, tables.ErrMany)
 	if !errors.As(err, &said) || !many && (!c.parts || c.rows == 0) {
 		return err
 	}

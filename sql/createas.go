@@ -34,7 +34,7 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 	if err != nil {
 		return "", err
 	}
-	if st.IfNotExists && (c.tables[st.Name.Name] != nil || c.views[st.Name.Name] != nil) {
+	if st.IfNotExists && (c.Tables[st.Name.Name] != nil || c.Views[st.Name.Name] != nil) {
 		return "CREATE TABLE AS", s.unless(true, exists(st.Name.Name))
 	}
 	b := s.binder(c, p.parsed.Text)

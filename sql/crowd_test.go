@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -100,15 +101,15 @@ func TestUniqueWhileMade(t *testing.T) {
 		done <- err
 	}()
 	for there := false; !there; time.Sleep(time.Millisecond) { // until row 1 has its entry
-		r := newReader(k.db.view(), false)
-		c, err := readCatalog(r)
+		r := tables.NewReader(k.db.view(), false)
+		c, err := tables.ReadCatalog(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if a := c.tables["a"]; len(a.Indexes) > 0 {
-			key, _, err := a.indexKey(&a.Indexes[0], []any{int64(1), int64(1), int64(1)}, a.rowPrefix(0))
+		if a := c.Tables["a"]; len(a.Indexes) > 0 {
+			key, _, err := a.IndexKey(&a.Indexes[0], []any{int64(1), int64(1), int64(1)}, a.RowPrefix(0))
 			if err == nil {
-				_, there, err = r.get(key)
+				_, there, err = r.Get(key)
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -192,7 +193,7 @@ func TestSessionForgets(t *testing.T) {
 	for range 300 {
 		k.must("SELECT * FROM a WHERE x = 'x'")
 	}
-	if n := len(k.txn.reader.ranges); n > 100 {
+	if n := len(k.txn.reader.Ranges); n > 100 {
 		t.Errorf("the transaction has noted %d ranges, all the same", n)
 	}
 	k.must("ROLLBACK; CREATE TABLE c (x text); INSERT INTO c VALUES (''); BEGIN; SAVEPOINT s; RELEASE s")
@@ -203,7 +204,7 @@ func TestSessionForgets(t *testing.T) {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	if m.HeapAlloc > 300<<20 {
-		t.Errorf("one row of 4 MB was written, and %d MB are kept; counted are %d", m.HeapAlloc>>20, k.txn.reader.size>>20)
+		t.Errorf("one row of 4 MB was written, and %d MB are kept; counted are %d", m.HeapAlloc>>20, k.txn.reader.Size>>20)
 	}
 	k.must("SAVEPOINT s")
 	for i := range 100 {

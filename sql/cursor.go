@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -55,7 +56,7 @@ func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, arg
 		return err
 	}
 	r := *s.txn.reader
-	r.writes, r.sorted, r.undo, r.marked = maps.Clone(r.writes), nil, nil, false
+	r.Writes, r.Sorted, r.Undo, r.Marked = maps.Clone(r.Writes), nil, nil, false
 	own.txn = &transaction{reader: &r, began: s.txn.began, readOnly: true, catalog: s.txn.catalog}
 	own.configured, own.numbers, own.indirect, own.may = s.configured, s.numbers, s.indirect, s.may
 	c := &portal{session: own, args: args, savepoint: len(s.txn.savepoints)}
@@ -387,7 +388,7 @@ func (p *Prepared) preparePortal() error {
 	return nil
 }
 
-func cursorRows(s *Session, _ *catalog, _ columnsOf) (rows [][]any) {
+func cursorRows(s *Session, _ *tables.Catalog, _ columnsOf) (rows [][]any) {
 	if s.txn == nil {
 		return nil
 	}
@@ -399,7 +400,7 @@ func cursorRows(s *Session, _ *catalog, _ columnsOf) (rows [][]any) {
 	return rows
 }
 
-func preparedRows(s *Session, _ *catalog, _ columnsOf) (rows [][]any) {
+func preparedRows(s *Session, _ *tables.Catalog, _ columnsOf) (rows [][]any) {
 	for _, name := range slices.Sorted(maps.Keys(s.statements)) {
 		kinds := []any{}
 		for _, t := range s.statements[name].params {

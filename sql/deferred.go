@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -29,7 +30,7 @@ type owed struct {
 const maxOwed = 1 << 20
 
 // defers reports whether a foreign key is looked at when the transaction ends, and not when the statement does.
-func (s *Session) defers(f foreignKey) bool {
+func (s *Session) defers(f tables.ForeignKey) bool {
 	if s.txn == nil || f.Deferrable == "" {
 		return false
 	}
@@ -43,14 +44,14 @@ func (s *Session) defers(f foreignKey) bool {
 }
 
 // owe puts off a foreign key of a table. Its values stand in some columns of a row of one of the two tables.
-func (w *writer) owe(child *table, f foreignKey, of *table, columns []int, row []any, gone bool) error {
+func (w *writer) owe(child *tables.Table, f tables.ForeignKey, of *tables.Table, columns []int, row []any, gone bool) error {
 	t := w.session.txn
 	if len(t.owed) == maxOwed {
 		return sqlstate.New(sqlstate.LimitExceeded, "more than %d rows have deferred constraint checks; run SET CONSTRAINTS ALL IMMEDIATE to check them now", maxOwed)
 	}
-	o := owed{child: child.Number, parent: w.catalog.tables[f.Table].Number, columns: f.Columns, refs: f.Refs, gone: gone}
+	o := owed{child: child.Number, parent: w.catalog.Tables[f.Table].Number, columns: f.Columns, refs: f.Refs, gone: gone}
 	for _, n := range columns {
-		o.values = append(o.values, row[of.place(n)])
+		o.values = append(o.values, row[of.Place(n)])
 	}
 	t.owed = append(t.owed, o)
 	return nil
@@ -85,11 +86,11 @@ func (s *Session) settle(ctx context.Context, all bool) error {
 
 // look holds values against a foreign key, unless that may still wait. The tables are as they are by now.
 func (w *writer) look(o owed, all bool) (waits bool, err error) {
-	child, parent := w.catalog.tableNumbered(o.child), w.catalog.tableNumbered(o.parent)
+	child, parent := w.catalog.TableNumbered(o.child), w.catalog.TableNumbered(o.parent)
 	if child == nil || parent == nil {
 		return false, nil
 	}
-	i := slices.IndexFunc(child.Foreign, func(f foreignKey) bool {
+	i := slices.IndexFunc(child.Foreign, func(f tables.ForeignKey) bool {
 		return f.Table == parent.Name && slices.Equal(f.Columns, o.columns) && slices.Equal(f.Refs, o.refs)
 	})
 	if i < 0 || !all && w.session.defers(child.Foreign[i]) {
@@ -98,23 +99,23 @@ func (w *writer) look(o owed, all bool) (waits bool, err error) {
 	f := child.Foreign[i]
 	a, g := touched{table: child, now: make([]any, len(child.Columns))}, touched{table: parent, before: make([]any, len(parent.Columns))}
 	for i, v := range o.values {
-		a.now[child.place(f.Columns[i])], g.before[parent.place(f.Refs[i])] = v, v
+		a.now[child.Place(f.Columns[i])], g.before[parent.Place(f.Refs[i])] = v, v
 	}
 	wrong := a.half(f)
-	if wrong == nil && child.anyNull(f.Columns, a.now) {
+	if wrong == nil && child.AnyNull(f.Columns, a.now) {
 		return false, nil
 	}
-	for _, t := range []*table{child, parent} {
+	for _, t := range []*tables.Table{child, parent} {
 		if err := w.uses(t); err != nil {
 			return false, err
 		}
 	}
 	if wrong == nil {
-		key, err := parent.keyOf(f.Refs, g.before)
+		key, err := parent.KeyOf(f.Refs, g.before)
 		if err != nil {
 			return false, err
 		}
-		if there, err := w.reader.holds(key); err != nil || there {
+		if there, err := w.reader.Holds(key); err != nil || there {
 			return false, err
 		}
 		if wrong = a.lost(f); o.gone {
@@ -140,7 +141,7 @@ func (s *Session) setConstraints(ctx context.Context, st *syntax.SetConstraints)
 	named := maps.Clone(s.txn.named)
 	for _, n := range st.Names {
 		found, can := false, true
-		for _, k := range c.constraints() {
+		for _, k := range constraintsOf(c) {
 			if k.name == n.Name {
 				found, can = true, can && k.deferrable != ""
 			}

@@ -9,6 +9,7 @@ import (
 
 	"graven/record"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -17,12 +18,12 @@ import (
 // definer changes the catalogue in a transaction. The documents that it writes are copies: others may read the old.
 type definer struct {
 	*writer
-	counters counters
+	counters tables.Counters
 	fallen   []string // what has gone with something else
 }
 
 // define runs a statement about tables.
-func (s *Session) define(ctx context.Context, r *reader, st syntax.Statement) (tag string, err error) {
+func (s *Session) define(ctx context.Context, r *tables.Reader, st syntax.Statement) (tag string, err error) {
 	d, end, err := s.definer(ctx, r)
 	if err != nil {
 		return "", err
@@ -56,37 +57,37 @@ func (s *Session) define(ctx context.Context, r *reader, st syntax.Statement) (t
 }
 
 // definer begins to change the catalogue that a reader sees; end says that it is done.
-func (s *Session) definer(ctx context.Context, r *reader) (d *definer, end func(), err error) {
+func (s *Session) definer(ctx context.Context, r *tables.Reader) (d *definer, end func(), err error) {
 	end = func() { s.defining = nil }
 	c, err := s.catalogOf(r)
 	if err != nil {
 		return nil, end, err
 	}
 	own := *c // what the statement has done is seen by what it does next
-	own.tables, own.views, own.sequences = maps.Clone(c.tables), maps.Clone(c.views), maps.Clone(c.sequences)
+	own.Tables, own.Views, own.Sequences = maps.Clone(c.Tables), maps.Clone(c.Views), maps.Clone(c.Sequences)
 	s.defining = &own
-	return &definer{writer: &writer{ctx: ctx, session: s, reader: r, catalog: &own}, counters: c.counters}, end, nil
+	return &definer{writer: &writer{ctx: ctx, session: s, reader: r, catalog: &own}, counters: c.Counters}, end, nil
 }
 
 // save writes the document of a table or view, and that the catalogue is another one.
 func (d *definer) save(prefix, name string, doc any) error {
-	if t, is := doc.(*table); is && t.known() != nil {
-		return t.known()
+	if t, is := doc.(*tables.Table); is && t.Known() != nil {
+		return t.Known()
 	}
 	text, err := json.Marshal(doc)
 	if err != nil {
 		return err
 	}
-	if err := d.reader.put(docKey(prefix, name), canonical(text), false); err != nil {
+	if err := d.reader.Put(tables.DocKey(prefix, name), canonical(text), false); err != nil {
 		return err
 	}
 	switch doc := doc.(type) {
-	case *table:
-		d.catalog.tables[name] = doc
-	case *view:
-		d.catalog.views[name] = doc
-	case *sequence:
-		d.catalog.sequences[name] = doc
+	case *tables.Table:
+		d.catalog.Tables[name] = doc
+	case *tables.ViewDef:
+		d.catalog.Views[name] = doc
+	case *tables.Sequence:
+		d.catalog.Sequences[name] = doc
 	}
 	return d.changed()
 }
@@ -113,23 +114,23 @@ func canonical(text []byte) (out []byte) {
 
 // needed refuses a definition without what foreign keys rest on: each wants an index that begins with its columns,
 // and a unique one over those that it names. was is the name that others know the table by.
-func (d *definer) needed(t *table, was string) error {
-	wrong := func(f foreignKey, of string) error {
+func (d *definer) needed(t *tables.Table, was string) error {
+	wrong := func(f tables.ForeignKey, of string) error {
 		e := sqlstate.New(sqlstate.DependentObjects, "cannot change this definition because foreign key %s of table %s depends on it", f.Name, of)
 		e.Hint = "Drop the foreign key first, or create another index on the same columns."
 		return e
 	}
 	for _, f := range t.Foreign {
-		if !t.supports(f) {
+		if !t.Supports(f) {
 			return wrong(f, t.Name)
 		}
 	}
-	for _, o := range d.catalog.tables {
+	for _, o := range d.catalog.Tables {
 		if o.Name == was {
 			o = t
 		}
 		for _, f := range o.Foreign {
-			if (f.Table == was || f.Table == t.Name) && !t.isKey(f.Refs) {
+			if (f.Table == was || f.Table == t.Name) && !t.IsKey(f.Refs) {
 				return wrong(f, o.Name)
 			}
 		}
@@ -138,16 +139,16 @@ func (d *definer) needed(t *table, was string) error {
 }
 
 func (d *definer) forget(prefix, name string) error {
-	if err := d.reader.put(docKey(prefix, name), nil, true); err != nil {
+	if err := d.reader.Put(tables.DocKey(prefix, name), nil, true); err != nil {
 		return err
 	}
 	switch prefix {
-	case tablePrefix:
-		delete(d.catalog.tables, name)
-	case viewPrefix:
-		delete(d.catalog.views, name)
-	case sequencePrefix:
-		delete(d.catalog.sequences, name)
+	case tables.TablePrefix:
+		delete(d.catalog.Tables, name)
+	case tables.ViewPrefix:
+		delete(d.catalog.Views, name)
+	case tables.SequencePrefix:
+		delete(d.catalog.Sequences, name)
 	}
 	return d.changed()
 }
@@ -155,26 +156,26 @@ func (d *definer) forget(prefix, name string) error {
 // changed writes the document that all others share. Its key is read first, so two who change the catalogue at once
 // are in each other's way.
 func (d *definer) changed() error {
-	if _, _, err := d.reader.get([]byte(catalogKey)); err != nil {
+	if _, _, err := d.reader.Get([]byte(tables.CatalogKey)); err != nil {
 		return err
 	}
-	d.counters.V = format
+	d.counters.V = tables.Format
 	text, err := json.Marshal(d.counters)
 	if err != nil {
 		return err
 	}
-	return d.reader.put([]byte(catalogKey), text, false)
+	return d.reader.Put([]byte(tables.CatalogKey), text, false)
 }
 
 // free refuses a name that a table, an index or a view has.
 func (d *definer) free(name string) error {
-	_, isTable := d.catalog.tables[name]
-	_, isView := d.catalog.views[name]
-	if isTable || isView || d.catalog.sequences[name] != nil {
+	_, isTable := d.catalog.Tables[name]
+	_, isView := d.catalog.Views[name]
+	if isTable || isView || d.catalog.Sequences[name] != nil {
 		return exists(name)
 	}
-	for _, t := range d.catalog.tables {
-		if t.hasIndex(name) {
+	for _, t := range d.catalog.Tables {
+		if t.HasIndex(name) {
 			return exists(name)
 		}
 	}
@@ -186,9 +187,9 @@ func exists(name string) error {
 }
 
 // indexNamed finds the table that has an index of that name, unless it is hidden.
-func (d *definer) indexNamed(name string) *table {
-	for _, t := range d.catalog.tables {
-		if slices.ContainsFunc(t.allIndexes(), func(x index) bool { return x.Name == name }) {
+func (d *definer) indexNamed(name string) *tables.Table {
+	for _, t := range d.catalog.Tables {
+		if slices.ContainsFunc(t.AllIndexes(), func(x tables.Index) bool { return x.Name == name }) {
 			return t
 		}
 	}
@@ -217,7 +218,7 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 		return sqlstate.New(sqlstate.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
 	d.counters.Last++
-	t := &table{Number: d.counters.Last, Name: st.Name.Name}
+	t := &tables.Table{Number: d.counters.Last, Name: st.Name.Name}
 	for _, c := range st.Columns {
 		if c.Like != nil {
 			if err := d.like(t, c.Like); err != nil {
@@ -225,7 +226,7 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 			}
 			continue
 		}
-		if err := t.addColumn(c); err != nil {
+		if err := addColumn(t, c); err != nil {
 			return err
 		}
 		if err := d.numbered(t, &t.Columns[len(t.Columns)-1], &c); err != nil {
@@ -241,28 +242,28 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 	if err := d.verify(t); err != nil {
 		return err
 	}
-	return d.save(tablePrefix, t.Name, t)
+	return d.save(tables.TablePrefix, t.Name, t)
 }
 
 // like gives a new table the columns of another one, or of a view, and what else is wanted of it.
-func (d *definer) like(t *table, l *syntax.Like) error {
+func (d *definer) like(t *tables.Table, l *syntax.Like) error {
 	if err := ours(l.Table); err != nil {
 		return err
 	}
-	if v := d.catalog.views[l.Table.Name]; v != nil {
+	if v := d.catalog.Views[l.Table.Name]; v != nil {
 		for _, a := range d.session.viewColumns(d.catalog, v) {
-			if err := t.addColumn(syntax.ColumnDef{Name: a.name, Type: a.typ}); err != nil {
+			if err := addColumn(t, syntax.ColumnDef{Name: a.name, Type: a.typ}); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	from := d.catalog.tables[l.Table.Name]
+	from := d.catalog.Tables[l.Table.Name]
 	if from == nil {
 		return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", l.Table)
 	}
 	for _, c := range from.Columns {
-		def := syntax.ColumnDef{Name: c.Name, Type: c.typ, NotNull: c.NotNull}
+		def := syntax.ColumnDef{Name: c.Name, Type: c.Typ, NotNull: c.NotNull}
 		if l.Including["defaults"] {
 			def.Default = c.Default
 		}
@@ -270,10 +271,10 @@ func (d *definer) like(t *table, l *syntax.Like) error {
 			def.Computed = c.Computed
 		}
 		if l.Including["identity"] && c.Identity != "" {
-			q := d.catalog.sequenceOf(from, c.Number)
+			q := d.catalog.SequenceOf(from, c.Number)
 			def.Identity, def.Sequence = c.Identity, syntax.Sequenced{Start: &q.Start, Increment: &q.Increment, Min: &q.Min, Max: &q.Max}
 		}
-		if err := t.addColumn(def); err != nil {
+		if err := addColumn(t, def); err != nil {
 			return err
 		}
 		if err := d.numbered(t, &t.Columns[len(t.Columns)-1], &def); err != nil {
@@ -287,11 +288,11 @@ func (d *definer) like(t *table, l *syntax.Like) error {
 			}
 		}
 	}
-	for _, x := range from.allIndexes() {
+	for _, x := range from.AllIndexes() {
 		if !l.Including["indexes"] {
 			break
 		}
-		k := syntax.Constraint{Kind: map[bool]string{true: "primary", false: "unique"}[x.Number == 0], Columns: from.columnNames(x.Columns)}
+		k := syntax.Constraint{Kind: map[bool]string{true: "primary", false: "unique"}[x.Number == 0], Columns: from.ColumnNames(x.Columns)}
 		if !x.Rule {
 			k.Name = d.indexName(t.Name, k.Columns)
 		}
@@ -317,16 +318,16 @@ func (d *definer) indexName(table string, columns []string) string {
 }
 
 // addColumn adds a column. Its member in the documents of rows has a name that no column has had.
-func (t *table) addColumn(def syntax.ColumnDef) error {
-	if t.column(def.Name) != nil || def.Name == rowID {
+func addColumn(t *tables.Table, def syntax.ColumnDef) error {
+	if t.Column(def.Name) != nil || def.Name == rowID {
 		return sqlstate.New(sqlstate.DuplicateColumn, "column %q of relation %q already exists", def.Name, t.Name)
 	}
 	if def.Type.Kind == types.Unknown || def.Type.Kind == types.IntervalKind || def.Type.Kind > types.JSONB {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a column of type %s is not supported", def.Type)
 	}
 	t.Last++
-	c := column{
-		Number: t.Last, Name: def.Name, Member: def.Name, Type: def.Type.String(), NotNull: def.NotNull, Default: def.Default, Identity: def.Identity, Computed: def.Computed, typ: def.Type,
+	c := tables.Column{
+		Number: t.Last, Name: def.Name, Member: def.Name, Type: def.Type.String(), NotNull: def.NotNull, Default: def.Default, Identity: def.Identity, Computed: def.Computed, Typ: def.Type,
 	}
 	if slices.Contains(t.Members, c.Member) {
 		c.Member += "#" + itoa(c.Number)
@@ -337,8 +338,8 @@ func (t *table) addColumn(def syntax.ColumnDef) error {
 }
 
 // addRule adds a constraint to a definition.
-func (d *definer) addRule(t *table, k syntax.Constraint) error {
-	columns, err := t.numbersOf(k.Columns)
+func (d *definer) addRule(t *tables.Table, k syntax.Constraint) error {
+	columns, err := t.NumbersOf(k.Columns)
 	if err != nil && k.Kind != "check" {
 		return err
 	}
@@ -346,18 +347,18 @@ func (d *definer) addRule(t *table, k syntax.Constraint) error {
 	if name == "" {
 		name = d.constraintName(t, k)
 	}
-	if t.hasRule(name) {
+	if t.HasRule(name) {
 		return sqlstate.New(sqlstate.DuplicateObject, "constraint %q for relation %q already exists", name, t.Name)
 	}
 	if k.Kind == "check" {
-		t.Checks = append(t.Checks, check{name, k.Check, k.NotValid})
+		t.Checks = append(t.Checks, tables.Check{Name: name, Expr: k.Check, NotValid: k.NotValid})
 		return nil
 	}
-	if k.Kind != "foreign" && (t.hasIndex(name) || d.free(name) != nil) {
+	if k.Kind != "foreign" && (t.HasIndex(name) || d.free(name) != nil) {
 		return sqlstate.New(sqlstate.DuplicateTable, "relation %q already exists", name)
 	}
 	for _, n := range columns {
-		if _, err := types.AppendKey(nil, t.byNumber(n).typ, sample(t.byNumber(n).typ)); err != nil {
+		if _, err := types.AppendKey(nil, t.ByNumber(n).Typ, sample(t.ByNumber(n).Typ)); err != nil {
 			return err
 		}
 	}
@@ -368,11 +369,11 @@ func (d *definer) addRule(t *table, k syntax.Constraint) error {
 		}
 		t.Primary, t.PrimaryName = columns, name
 		for _, n := range columns {
-			t.byNumber(n).NotNull = true
+			t.ByNumber(n).NotNull = true
 		}
 	case "unique":
 		t.Last++
-		t.Indexes = append(t.Indexes, index{Number: t.Last, Name: name, Columns: columns, Unique: true, Rule: true})
+		t.Indexes = append(t.Indexes, tables.Index{Number: t.Last, Name: name, Columns: columns, Unique: true, Rule: true})
 	case "foreign":
 		return d.addForeign(t, name, columns, k)
 	}
@@ -392,19 +393,8 @@ func sample(t types.Type) any {
 	return nil
 }
 
-func (t *table) hasIndex(name string) bool {
-	return t.PrimaryName == name || slices.ContainsFunc(t.Indexes, func(x index) bool { return x.Name == name })
-}
-
-// hasRule reports whether a table has a constraint of that name.
-func (t *table) hasRule(name string) bool {
-	return t.PrimaryName == name || slices.ContainsFunc(t.Indexes, func(x index) bool { return x.Name == name && x.Rule }) ||
-		slices.ContainsFunc(t.Checks, func(k check) bool { return k.Name == name }) ||
-		slices.ContainsFunc(t.Foreign, func(f foreignKey) bool { return f.Name == name })
-}
-
 // constraintName makes the name that PostgreSQL would give.
-func (d *definer) constraintName(t *table, k syntax.Constraint) string {
+func (d *definer) constraintName(t *tables.Table, k syntax.Constraint) string {
 	base := t.Name
 	if k.Kind == "check" {
 		if k.Columns = columnsIn(k.Check); len(k.Columns) > 1 {
@@ -416,19 +406,14 @@ func (d *definer) constraintName(t *table, k syntax.Constraint) string {
 	}
 	base += map[string]string{"primary": "_pkey", "unique": "_key", "check": "_check", "foreign": "_fkey"}[k.Kind]
 	name := base
-	for n := 1; t.hasRule(name) || k.Kind != "check" && k.Kind != "foreign" && (t.hasIndex(name) || d.free(name) != nil); n++ {
+	for n := 1; t.HasRule(name) || k.Kind != "check" && k.Kind != "foreign" && (t.HasIndex(name) || d.free(name) != nil); n++ {
 		name = base + itoa(n)
 	}
 	return name
 }
 
-// isKey reports whether no two rows have the same values in some columns.
-func (t *table) isKey(columns []int) bool {
-	return sameSet(t.Primary, columns) || slices.ContainsFunc(t.Indexes, func(x index) bool { return x.Unique && !x.Building && sameSet(x.Columns, columns) })
-}
-
 // verify reads the expressions of a definition.
-func (d *definer) verify(t *table) error {
+func (d *definer) verify(t *tables.Table) error {
 	for _, c := range t.Columns {
 		if c.Default != "" && columnsIn(c.Default) != nil {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot use column reference in DEFAULT expression")
@@ -440,8 +425,8 @@ func (d *definer) verify(t *table) error {
 		}
 	}
 	c := *d.catalog
-	c.tables = maps.Clone(c.tables)
-	c.tables[t.Name] = t
+	c.Tables = maps.Clone(c.Tables)
+	c.Tables[t.Name] = t
 	b := d.session.binder(&c, "")
 	r, err := b.tableRules(t)
 	if err != nil {
@@ -455,7 +440,7 @@ func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
 	if err := ours(st.Table); err != nil {
 		return err
 	}
-	old := d.catalog.tables[st.Table.Name]
+	old := d.catalog.Tables[st.Table.Name]
 	if old == nil {
 		return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", st.Table)
 	}
@@ -463,17 +448,17 @@ func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
 	if name == "" {
 		name = d.indexName(old.Name, st.Columns)
 	}
-	t := old.clone()
+	t := old.Clone()
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Name == name && t.hides(*x) { // nobody knows that it has the name
+		if x := &t.Indexes[i]; x.Name == name && t.Hides(*x) { // nobody knows that it has the name
 			for n := 1; d.free(x.Name) != nil; n++ {
 				x.Name = name + itoa(n)
 			}
-			d.catalog.tables[t.Name] = t
+			d.catalog.Tables[t.Name] = t
 		}
 	}
 	if err := d.free(name); err != nil {
-		if t := d.indexNamed(name); t != nil && slices.ContainsFunc(t.Indexes, func(x index) bool { return x.Name == name && x.Building }) {
+		if t := d.indexNamed(name); t != nil && slices.ContainsFunc(t.Indexes, func(x tables.Index) bool { return x.Name == name && x.Building }) {
 			e := sqlstate.New(sqlstate.NotInState, "index %q is not completely built", name)
 			e.Hint = "Another session is building it, or the build was interrupted. If it was interrupted, use DROP INDEX and create the index again."
 			return e
@@ -485,43 +470,29 @@ func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
 	}
 	x := &t.Indexes[len(t.Indexes)-1]
 	x.Unique, x.Rule, x.Building = st.Unique, false, later
-	x.Shown = t.hides(*x)
+	x.Shown = t.Hides(*x)
 	if !later {
 		if err := d.fill(t, x); err != nil {
 			return err
 		}
 	}
-	return d.save(tablePrefix, t.Name, t)
-}
-
-// clone copies a definition, so that it can be changed.
-func (t *table) clone() *table {
-	c := *t
-	c.Columns, c.Indexes, c.Checks, c.Foreign = slices.Clone(t.Columns), slices.Clone(t.Indexes), slices.Clone(t.Checks), slices.Clone(t.Foreign)
-	c.Primary, c.Members = slices.Clone(t.Primary), slices.Clone(t.Members)
-	return &c
-}
-
-func (t *table) duplicated(x *index, row []any) error {
-	e := sqlstate.New(sqlstate.UniqueViolation, "could not create unique index %q", x.Name).Of(t.Name, x.Name)
-	e.Detail = "Key " + t.keyText(x.Columns, row) + " is duplicated."
-	return e
+	return d.save(tables.TablePrefix, t.Name, t)
 }
 
 // fill makes the entries of a new index.
-func (d *definer) fill(t *table, x *index) error {
-	return d.reader.each(t, func(key []byte, row []any) error {
-		at, text, err := t.indexKey(x, row, key)
+func (d *definer) fill(t *tables.Table, x *tables.Index) error {
+	return d.reader.Each(t, func(key []byte, row []any) error {
+		at, text, err := t.IndexKey(x, row, key)
 		if err != nil {
 			return err
 		}
-		if _, there, err := d.reader.get(at); err != nil || there {
+		if _, there, err := d.reader.Get(at); err != nil || there {
 			if err != nil {
 				return err
 			}
-			return t.duplicated(x, row)
+			return t.Duplicated(x, row)
 		}
-		return d.reader.put(at, text, false)
+		return d.reader.Put(at, text, false)
 	})
 }
 
@@ -529,7 +500,7 @@ func (d *definer) createView(st *syntax.CreateView) error {
 	if err := ours(st.Name); err != nil {
 		return err
 	}
-	if err := d.free(st.Name.Name); err != nil && (!st.OrReplace || d.catalog.views[st.Name.Name] == nil) {
+	if err := d.free(st.Name.Name); err != nil && (!st.OrReplace || d.catalog.Views[st.Name.Name] == nil) {
 		return err
 	}
 	if takesNumbers(st.Query) { // who reads it must not have to be allowed to write
@@ -558,7 +529,7 @@ func (d *definer) createView(st *syntax.CreateView) error {
 		text = "SELECT " + strings.Join(names, ", ") + " FROM (" + text + "\n) AS " + builtin.QuoteName(st.Name.Name)
 	}
 	d.counters.Last++
-	return d.save(viewPrefix, st.Name.Name, &view{Name: st.Name.Name, Number: d.counters.Last, Columns: st.Columns, Query: text})
+	return d.save(tables.ViewPrefix, st.Name.Name, &tables.ViewDef{Name: st.Name.Name, Number: d.counters.Last, Columns: st.Columns, Query: text})
 }
 
 // allColumns reports whether a query gives all columns of something, without naming them.

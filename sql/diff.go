@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"graven"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
 
@@ -14,7 +15,7 @@ type side struct {
 	era  era // its table is nil if there was none then
 }
 
-func (x side) entries(s span) iter.Seq2[graven.Entry, error] {
+func (x side) entries(s tables.Span) iter.Seq2[graven.Entry, error] {
 	if x.era.table == nil { // what a dropped table had is still there
 		return func(func(graven.Entry, error) bool) {}
 	}
@@ -27,7 +28,7 @@ func (x side) changed(e graven.Entry, sign string) *pastRow {
 }
 
 // text is the row as a document of the table has it.
-func (v *pastRow) text(t *table) ([]byte, error) {
+func (v *pastRow) text(t *tables.Table) ([]byte, error) {
 	row := make([]any, len(t.Columns))
 	for i := range row {
 		var err error
@@ -35,11 +36,11 @@ func (v *pastRow) text(t *table) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return t.encodeRow(row), nil
+	return t.EncodeRow(row), nil
 }
 
 // diff yields the rows of a span that are not the same at two positions. What is the same version in both is not read.
-func (p *pastRows) diff(both [2]side, s span) versions {
+func (p *pastRows) diff(both [2]side, s tables.Span) versions {
 	return func(yield func(*pastRow, error) bool) {
 		nextOld, stopOld := iter.Pull2(both[0].entries(s))
 		defer stopOld()
@@ -108,8 +109,8 @@ func (p *pastRows) unlike(rows versions) versions {
 			if err == nil {
 				text, err = v.text(p.table)
 			}
-			if size += len(text) + 100; err == nil && size > maxWrites {
-				err = sqlstate.New(sqlstate.LimitExceeded, "the rows to compare exceed %d bytes; compare fewer rows at a time", maxWrites)
+			if size += len(text) + 100; err == nil && size > tables.MaxWrites {
+				err = sqlstate.New(sqlstate.LimitExceeded, "the rows to compare exceed %d bytes; compare fewer rows at a time", tables.MaxWrites)
 			}
 			if err != nil {
 				yield(nil, err)

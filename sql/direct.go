@@ -7,6 +7,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -42,7 +43,7 @@ func (b *binder) direct(q *syntax.Query) *direct {
 	if !ok || ref.AsOf != nil || ref.Columns != nil || ref.Name.Schema != "" && ref.Name.Schema != "public" {
 		return nil
 	}
-	t := b.catalog.tables[ref.Name.Name]
+	t := b.catalog.Tables[ref.Name.Name]
 	if t == nil {
 		return nil
 	}
@@ -159,7 +160,7 @@ func (b *binder) test(d *direct, op string, x, y syntax.Expr, s *scope) bool {
 		l, r, op = r, l, turned[op]
 	}
 	i := placeOf(l)
-	if i < 0 || !r.settled() || r.wild || d.source.table.Columns[i].typ.Array || l.typ.Kind >= types.IntervalKind {
+	if i < 0 || !r.settled() || r.wild || d.source.table.Columns[i].Typ.Array || l.typ.Kind >= types.IntervalKind {
 		return false
 	}
 	d.tests = append(d.tests, test{i, op, r})
@@ -175,7 +176,7 @@ func (d *direct) choose(order []engine.Order) bool {
 	t := d.source.table
 	best := engine.Choice{Cost: 1e18}
 	ordered := engine.Choice{Cost: 1e18}
-	for _, x := range append([]index{{Columns: t.Primary, Unique: true}}, t.Indexes...) {
+	for _, x := range append([]tables.Index{{Columns: t.Primary, Unique: true}}, t.Indexes...) {
 		if x.Building {
 			continue
 		}
@@ -184,7 +185,7 @@ func (d *direct) choose(order []engine.Order) bool {
 			best = c
 		}
 		a := parseAccess(c.Plan)
-		ok, reverse := t.inOrder(x.Columns, a.equal, order)
+		ok, reverse := indexOrder(t, x.Columns, a.equal, order)
 		c.Uses = c.Uses[:len(c.Uses)-len(a.hashes)] // nothing is read twice here
 		if a.reverse, a.hashes = reverse, nil; ok && c.Cost < ordered.Cost {
 			c.Plan = a.String()
@@ -195,14 +196,14 @@ func (d *direct) choose(order []engine.Order) bool {
 	return ordered.Cost <= best.Cost || ordered.Cost < 1e18 && d.limit != nil && len(d.tests) == 0
 }
 
-// inOrder reports whether an index gives rows in an order, as PostgreSQL has it: NULL is the greatest value in both.
-func (t *table) inOrder(columns []int, equal int, order []engine.Order) (ok, reverse bool) {
+// indexOrder reports whether an index gives rows in an order, as PostgreSQL has it: NULL is the greatest value in both.
+func indexOrder(t *tables.Table, columns []int, equal int, order []engine.Order) (ok, reverse bool) {
 	at := 0
 	for _, o := range order {
 		if slices.Contains(columns[:equal], t.Columns[o.Column].Number) {
 			continue // it has one value
 		}
-		if equal+at >= len(columns) || t.place(columns[equal+at]) != o.Column || at > 0 && o.Desc != reverse {
+		if equal+at >= len(columns) || t.Place(columns[equal+at]) != o.Column || at > 0 && o.Desc != reverse {
 			return false, false
 		}
 		at, reverse = at+1, o.Desc
@@ -225,7 +226,7 @@ func bound(n *node, e *builtin.Env, args []any, word, code string) (int64, error
 	return v.(int64), nil
 }
 
-func (d *direct) run(ctx context.Context, s *Session, r *reader, args []any, give func(row []any) error) error {
+func (d *direct) run(ctx context.Context, s *Session, r *tables.Reader, args []any, give func(row []any) error) error {
 	s.readers = append(s.readers[:0], r)
 	e := s.env()
 	limit, err := bound(d.limit, e, args, "LIMIT", sqlstate.BadLimit)
@@ -248,7 +249,7 @@ func (d *direct) run(ctx context.Context, s *Session, r *reader, args []any, giv
 	t := d.source.table
 	known := make([]driver.Value, len(d.uses))
 	for i, n := range d.uses {
-		known[i] = toEngine(t.Columns[d.tests[n].column].typ, values[n])
+		known[i] = toEngine(t.Columns[d.tests[n].column].Typ, values[n])
 	}
 	found, err := d.source.Scan(d.plan, known)
 	if err != nil {
@@ -295,12 +296,12 @@ next:
 // value is that of a column in the row that the cursor has loaded.
 func (c *cursor) value(i int) (any, error) {
 	m := c.members[i]
-	if !m.there {
+	if !m.There {
 		return nil, nil
 	}
-	t := c.source.table.Columns[i].typ
+	t := c.source.table.Columns[i].Typ
 	if t.IsText() || !t.Array && (t.Kind == types.JSON || t.Kind == types.JSONB) {
-		return m.text, nil
+		return m.Text, nil
 	}
-	return types.Parse(t, m.text)
+	return types.Parse(t, m.Text)
 }

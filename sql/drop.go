@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -20,7 +21,7 @@ func (d *definer) drop(st *syntax.Drop) error {
 		if slices.ContainsFunc(st.Names[:i], func(o syntax.Name) bool { return o.Name == n.Name }) {
 			continue
 		}
-		t, v := d.catalog.tables[n.Name], d.catalog.views[n.Name]
+		t, v := d.catalog.Tables[n.Name], d.catalog.Views[n.Name]
 		switch {
 		case st.Kind == "table" && t != nil:
 			if err := d.dropTable(t, st.Cascade, st.Names); err != nil {
@@ -30,12 +31,12 @@ func (d *definer) drop(st *syntax.Drop) error {
 			if err := d.dropReaders(v.Name, st.Cascade, st.Names); err != nil {
 				return err
 			}
-			if err := d.forget(viewPrefix, v.Name); err != nil {
+			if err := d.forget(tables.ViewPrefix, v.Name); err != nil {
 				return err
 			}
-		case st.Kind == "sequence" && d.catalog.sequences[n.Name] != nil:
-			q := d.catalog.sequences[n.Name]
-			if err := errors.Join(d.spared(q), d.forget(sequencePrefix, q.Name)); err != nil {
+		case st.Kind == "sequence" && d.catalog.Sequences[n.Name] != nil:
+			q := d.catalog.Sequences[n.Name]
+			if err := errors.Join(d.spared(q), d.forget(tables.SequencePrefix, q.Name)); err != nil {
 				return err
 			}
 		case st.Kind == "index" && d.indexNamed(n.Name) != nil:
@@ -55,8 +56,8 @@ func (d *definer) drop(st *syntax.Drop) error {
 }
 
 // readers are the views that read a table or a view.
-func (d *definer) readers(name string) (list []*view) {
-	for _, v := range sorted(d.catalog.views) {
+func (d *definer) readers(name string) (list []*tables.ViewDef) {
+	for _, v := range sorted(d.catalog.Views) {
 		q, err := syntax.Parse(v.Query)
 		if err == nil && len(q) == 1 && v.Name != name && (mentions(q[0].Statement.(*syntax.Query), name) || recalls(q[0].Statement.(*syntax.Query), name)) {
 			list = append(list, v)
@@ -78,7 +79,7 @@ func (d *definer) unread(name string) error {
 // dropReaders sees to views that read what goes. Those that the statement names itself go by themselves.
 func (d *definer) dropReaders(name string, cascade bool, also []syntax.Name) error {
 	for _, v := range d.readers(name) {
-		if d.catalog.views[v.Name] == nil || slices.ContainsFunc(also, func(n syntax.Name) bool { return n.Name == v.Name }) {
+		if d.catalog.Views[v.Name] == nil || slices.ContainsFunc(also, func(n syntax.Name) bool { return n.Name == v.Name }) {
 			continue
 		}
 		if !cascade {
@@ -90,7 +91,7 @@ func (d *definer) dropReaders(name string, cascade bool, also []syntax.Name) err
 		if err := d.dropReaders(v.Name, true, also); err != nil {
 			return err
 		}
-		if err := d.forget(viewPrefix, v.Name); err != nil {
+		if err := d.forget(tables.ViewPrefix, v.Name); err != nil {
 			return err
 		}
 	}
@@ -98,13 +99,13 @@ func (d *definer) dropReaders(name string, cascade bool, also []syntax.Name) err
 }
 
 // dropTable ends a table. Its rows stay as they are: nothing names them any more but the past.
-func (d *definer) dropTable(t *table, cascade bool, also []syntax.Name) error {
+func (d *definer) dropTable(t *tables.Table, cascade bool, also []syntax.Name) error {
 	if err := d.dropReaders(t.Name, cascade, nil); err != nil {
 		return err
 	}
-	refers := func(f foreignKey) bool { return f.Table == t.Name }
+	refers := func(f tables.ForeignKey) bool { return f.Table == t.Name }
 	for _, l := range d.linksTo(t.Name) {
-		o := d.catalog.tables[l.table.Name]
+		o := d.catalog.Tables[l.table.Name]
 		if o == t || !slices.ContainsFunc(o.Foreign, refers) || slices.ContainsFunc(also, func(n syntax.Name) bool { return n.Name == o.Name }) {
 			continue
 		}
@@ -113,28 +114,28 @@ func (d *definer) dropTable(t *table, cascade bool, also []syntax.Name) error {
 			e.Detail, e.Hint = "a foreign key of table "+o.Name+" depends on it", "Use DROP ... CASCADE to drop the dependent objects too."
 			return e
 		}
-		c := o.clone()
+		c := o.Clone()
 		d.fall(c, refers)
-		if err := d.save(tablePrefix, c.Name, c); err != nil {
+		if err := d.save(tables.TablePrefix, c.Name, c); err != nil {
 			return err
 		}
 	}
-	return errors.Join(d.dropSequences(t, 0), d.forget(tablePrefix, t.Name))
+	return errors.Join(d.dropSequences(t, 0), d.forget(tables.TablePrefix, t.Name))
 }
 
 // fall takes foreign keys away that go with something else.
-func (d *definer) fall(t *table, gone func(f foreignKey) bool) {
+func (d *definer) fall(t *tables.Table, gone func(f tables.ForeignKey) bool) {
 	for _, f := range t.Foreign {
 		if gone(f) {
 			d.fallen = append(d.fallen, "constraint "+f.Name+" on table "+t.Name)
 		}
 	}
-	t.dropForeign(gone)
+	t.DropForeign(gone)
 }
 
-func (d *definer) dropIndex(old *table, name string) error {
-	t := old.clone()
-	i := slices.IndexFunc(t.Indexes, func(x index) bool { return x.Name == name })
+func (d *definer) dropIndex(old *tables.Table, name string) error {
+	t := old.Clone()
+	i := slices.IndexFunc(t.Indexes, func(x tables.Index) bool { return x.Name == name })
 	if i < 0 || t.Indexes[i].Rule {
 		return sqlstate.New(sqlstate.DependentObjects, "cannot drop index %s because constraint %s on table %s requires it", name, name, t.Name)
 	}
@@ -145,50 +146,5 @@ func (d *definer) dropIndex(old *table, name string) error {
 	if err := d.needed(t, t.Name); err != nil {
 		return err
 	}
-	return d.save(tablePrefix, t.Name, t)
-}
-
-// truncate deletes all rows of tables. Their history stays.
-func (d *definer) truncate(st *syntax.Truncate) error {
-	var list []*table
-	for _, n := range st.Tables {
-		if err := ours(n); err != nil {
-			return err
-		}
-		t := d.catalog.tables[n.Name]
-		if t == nil {
-			return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", n)
-		}
-		list = append(list, t)
-	}
-	for i := 0; i < len(list); i++ { // it grows
-		for _, o := range sorted(d.catalog.tables) {
-			if slices.Contains(list, o) || !slices.ContainsFunc(o.Foreign, func(f foreignKey) bool { return f.Table == list[i].Name }) {
-				continue
-			}
-			if !st.Cascade {
-				e := sqlstate.New(sqlstate.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint")
-				e.Detail, e.Hint = "Table "+o.Name+" references "+list[i].Name+".", "Truncate table "+o.Name+" at the same time, or use TRUNCATE ... CASCADE."
-				return e
-			}
-			d.session.tell("NOTICE", sqlstate.New(sqlstate.Success, "truncate cascades to table %q", o.Name))
-			list = append(list, o)
-		}
-	}
-	for _, t := range list {
-		if err := d.uses(t); err != nil {
-			return err
-		}
-		if err := d.reader.each(t, func(key []byte, row []any) error { return d.remove(t, key, row, nil) }); err != nil {
-			return err
-		}
-		for _, q := range d.catalog.sequences {
-			if st.Restart && q.Table == t.Number {
-				if err := q.restart(d.reader); err != nil {
-					return err
-				}
-			}
-		}
-	}
-	return nil // whatever refers to these rows has gone with them
+	return d.save(tables.TablePrefix, t.Name, t)
 }

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"graven/sql/internal/tables"
 	"strings"
 )
 
@@ -139,11 +140,11 @@ pg_catalog.pg_user_mapping: oid oid, umuser oid, umserver oid, umoptions text[]
 pg_catalog.pg_user_mappings: umid oid, srvid oid, srvname name, umuser oid, usename name, umoptions text[]`
 
 // withEmpty adds them to the others.
-func withEmpty(tables map[string]*systemTable) map[string]*systemTable {
+func withEmpty(all map[string]*systemTable) map[string]*systemTable {
 	for _, line := range strings.Split(strings.ReplaceAll(emptyTables, "\n  ", " "), "\n") {
 		name, columns, _ := strings.Cut(line, ": ")
 		schema, name, _ := strings.Cut(name, ".")
-		tables[name] = &systemTable{schema, columns, func(*Session, *catalog, columnsOf) [][]any { return nil }}
+		all[name] = &systemTable{schema, columns, func(*Session, *tables.Catalog, columnsOf) [][]any { return nil }}
 	}
-	return tables
+	return all
 }

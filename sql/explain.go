@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
@@ -14,13 +15,13 @@ import (
 // explained is a plan that is shown, and not run.
 type explained struct {
 	*plan
-	reads map[string]*table // by the names that the engine has for them
+	reads map[string]*tables.Table // by the names that the engine has for them
 	names map[string]string
 }
 
 // explain asks the engine how it would run a query.
 func (b *binder) explain(q *syntax.Query) (*explained, error) {
-	b.reads, b.names = map[string]*table{}, map[string]string{}
+	b.reads, b.names = map[string]*tables.Table{}, map[string]string{}
 	text, _, err := b.query(q, nil)
 	if err != nil {
 		return nil, err
@@ -81,12 +82,12 @@ func (x *explained) step(text string) string {
 		return words[0] + " " + name
 	}
 	a := parseAccess(plan)
-	by, columns := "the primary key", t.columnsOf(a.index)
-	if i := slices.IndexFunc(t.Indexes, func(x index) bool { return x.Number == a.index }); i >= 0 {
+	by, columns := "the primary key", t.ColumnsOf(a.index)
+	if i := slices.IndexFunc(t.Indexes, func(x tables.Index) bool { return x.Number == a.index }); i >= 0 {
 		by = "index " + t.Indexes[i].Name
 	}
 	var limits []string
-	for i, column := range t.columnNames(columns) {
+	for i, column := range t.ColumnNames(columns) {
 		switch {
 		case i < a.equal:
 			limits = append(limits, column+" =")
@@ -100,7 +101,7 @@ func (x *explained) step(text string) string {
 	}
 	hashed := ""
 	if len(a.hashes) > 0 {
-		hashed = ", hashed by " + strings.Join(t.columnNames(a.hashes), ", ")
+		hashed = ", hashed by " + strings.Join(t.ColumnNames(a.hashes), ", ")
 	}
 	if limits == nil {
 		return "all rows of " + name + map[bool]string{true: " in the order of " + by}[a.index > 0] + hashed

@@ -6,6 +6,7 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/sql/internal/tables"
 	"graven/sql/proven"
 	"graven/sql/sqlstate"
 )
@@ -49,7 +50,7 @@ func (k *kit) forge(key, text string) {
 	} else {
 		tx.Put([]byte(key), graven.Bytes([]byte(text)), graven.PutOptions{})
 	}
-	catalog := []byte(catalogKey) // by which sessions see that there is something new
+	catalog := []byte(tables.CatalogKey) // by which sessions see that there is something new
 	tx.Put(catalog, graven.Bytes([]byte(k.document(catalog))), graven.PutOptions{})
 	if _, err := k.vault.Commit(k.t.Context(), tx); err != nil {
 		k.t.Fatal(err)
@@ -68,7 +69,7 @@ func TestNoCommentInDumps(t *testing.T) {
 	k.must("CREATE TABLE a (t int DEFAULT 7 -- note\n, u int GENERATED ALWAYS AS (t + 1) STORED, CHECK (t > 0) --\n)")
 	k.must("CREATE VIEW v AS SELECT t FROM a --\n;")
 	look()
-	k.rewritten(docKey(viewPrefix, "v"), "FROM a", "FROM a --")
+	k.rewritten(tables.DocKey(tables.ViewPrefix, "v"), "FROM a", "FROM a --")
 	k.rewritten(proven.TableKey("a"), `"7"`, `"7 -- note"`)
 	k.rewritten(proven.TableKey("a"), "(t + 1)", "(t + 1) /**/")
 	k.rewritten(proven.TableKey("a"), "0)", "0) --")
@@ -102,7 +103,7 @@ func TestOneAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := string(c.tables["t"].rowPrefix(0)) + "a1 "
+	key := string(c.Tables["t"].RowPrefix(0)) + "a1 "
 	for what, text := range map[string]string{
 		"a row that another key has too": `{"id":"2","x":"two"}`,
 		"a row of another key":           `{"id":"3","x":"two"}`,

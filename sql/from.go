@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -149,7 +150,7 @@ func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
 	}
 	if t, ok := systemTables[f.Name.Name]; ok && t.schema == f.Name.Schema || ok && f.Name.Schema == "" && t.schema == "pg_catalog" {
 		if at.slot == 0 {
-			b.depends(catalogKey)
+			b.depends(tables.CatalogKey)
 		}
 		defer b.then(at)()
 		text, columns, err := b.systemTable(t)
@@ -166,14 +167,14 @@ func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
 		return b.named(s, text, columns, alias, f.Columns, f.Name.At)
 	}
 	ours := f.Name.Schema == "" || f.Name.Schema == "public"
-	if v := at.catalog.views[f.Name.Name]; v != nil && ours {
+	if v := at.catalog.Views[f.Name.Name]; v != nil && ours {
 		if at.slot == 0 {
-			b.depends(string(docKey(viewPrefix, v.Name)))
+			b.depends(string(tables.DocKey(tables.ViewPrefix, v.Name)))
 		}
 		defer b.then(at)()
 		return b.view(v, f, alias, s)
 	}
-	t := at.catalog.tables[f.Name.Name]
+	t := at.catalog.Tables[f.Name.Name]
 	if t == nil || !ours {
 		text, columns, err := b.pastTable(f, at)
 		if err == nil && text == "" {
@@ -187,21 +188,21 @@ func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
 			return "", err
 		}
 		text, err = b.named(s, text, columns, alias, f.Columns, f.Name.At)
-		return b.explains(text, at.catalog.tables[strings.TrimSuffix(f.Name.Name, "_history")]), err
+		return b.explains(text, at.catalog.Tables[strings.TrimSuffix(f.Name.Name, "_history")]), err
 	}
 	if at.slot == 0 {
-		b.depends(string(docKey(tablePrefix, t.Name)))
+		b.depends(string(tables.DocKey(tables.TablePrefix, t.Name)))
 	}
 	text, err := b.ledgerTable(t, at.slot)
 	if err != nil {
 		return "", err
 	}
-	text, err = b.named(s, text, t.attributes(), alias, f.Columns, f.Name.At)
+	text, err = b.named(s, text, attributesOf(t), alias, f.Columns, f.Name.At)
 	return b.explains(text, t), err
 }
 
 // explains notes for EXPLAIN by which table's keys a relation is found.
-func (b *binder) explains(text string, t *table) string {
+func (b *binder) explains(text string, t *tables.Table) string {
 	if b.reads != nil {
 		b.reads[text[strings.LastIndexByte(text, ' ')+1:]] = t
 	}
@@ -215,10 +216,10 @@ func (b *binder) depends(key string) {
 	}
 }
 
-// attributes are the columns of a table as a query sees them. Behind them stands the key of the row, hidden.
-func (t *table) attributes() (columns []*attribute) {
+// attributesOf are the columns of a table as a query sees them. Behind them stands the key of the row, hidden.
+func attributesOf(t *tables.Table) (columns []*attribute) {
 	for i, c := range t.Columns {
-		columns = append(columns, &attribute{name: c.Name, typ: c.typ, text: "c" + itoa(i+1), notNull: c.NotNull, key: slices.Contains(t.Primary, c.Number), table: t.oid(), place: i + 1})
+		columns = append(columns, &attribute{name: c.Name, typ: c.Typ, text: "c" + itoa(i+1), notNull: c.NotNull, key: slices.Contains(t.Primary, c.Number), table: tableOID(t), place: i + 1})
 	}
 	return append(columns, &attribute{name: rowID, typ: types.Of(types.Text), text: "k", hidden: true})
 }
@@ -227,7 +228,7 @@ func (t *table) attributes() (columns []*attribute) {
 const rowID = "graven_key"
 
 // view writes a view's query in place of its name. Its tables are read at the position that the view is.
-func (b *binder) view(v *view, f *syntax.TableRef, alias string, s *scope) (string, error) {
+func (b *binder) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *scope) (string, error) {
 	if b.depth++; b.depth > 50 {
 		return "", b.wrong(f.Name.At, sqlstate.TooComplex, "view %q refers to itself", v.Name)
 	}

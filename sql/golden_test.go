@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/proof"
 	"graven/record"
+	"graven/sql/internal/tables"
 	"graven/sql/proven"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -179,16 +180,16 @@ func (s *steady) Read(p []byte) (int, error) {
 }
 
 func (k *kit) space() (list []goldenEntry) {
-	r := newReader(Vault{k.vault}.View(), false)
-	for it, err := range r.scan(nil, nil, false) {
+	r := tables.NewReader(Vault{k.vault}.View(), false)
+	for it, err := range r.Scan(nil, nil, false) {
 		if err != nil {
 			k.t.Fatal(err)
 		}
-		text, err := r.text(it)
+		text, err := r.Text(it)
 		if err != nil {
 			k.t.Fatal(err)
 		}
-		list = append(list, goldenEntry{string(it.key), string(text)})
+		list = append(list, goldenEntry{string(it.Key), string(text)})
 	}
 	return list
 }

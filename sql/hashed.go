@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"graven/sql/engine"
+	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
 
@@ -13,11 +14,11 @@ import (
 // with one value after the other, and without an index each time all of them would be read. So the second time that a
 // statement reads a range, its rows are hashed into these.
 type hashed struct {
-	reader   *reader
+	reader   *tables.Reader
 	changes  int // that the transaction had made
 	plan     string
 	from, to []byte
-	rows     map[string][]item // by the values, as they stand in keys; nil: it was read once, and nothing is hashed yet
+	rows     map[string][]tables.Item // by the values, as they stand in keys; nil: it was read once, and nothing is hashed yet
 	tooMany  bool
 }
 
@@ -31,7 +32,7 @@ func (s *source) hashable(c *engine.Choice, q engine.Question) (columns []int) {
 			continue
 		}
 		column := s.table.Columns[l.Column]
-		if t := column.typ; t.Array || t.Kind == types.JSON || t.Kind == types.JSONB || slices.Contains(columns, column.Number) {
+		if t := column.Typ; t.Array || t.Kind == types.JSON || t.Kind == types.JSONB || slices.Contains(columns, column.Number) {
 			continue
 		}
 		columns, c.Uses, c.Rows = append(columns, column.Number), append(c.Uses, i), max(c.Rows/64, 1)
@@ -41,7 +42,7 @@ func (s *source) hashable(c *engine.Choice, q engine.Question) (columns []int) {
 
 // hash finds the rows of a range that have known values in some columns; false: it is read for the first time, or has too
 // many rows, and a cursor does it.
-func (s *source) hash(want *hashed, columns []int, known []driver.Value, all func() *cursor) (rows []item, ok bool, err error) {
+func (s *source) hash(want *hashed, columns []int, known []driver.Value, all func() *cursor) (rows []tables.Item, ok bool, err error) {
 	now := s.hashed
 	if now == nil || now.reader != want.reader || now.changes != want.changes || now.plan != want.plan || !bytes.Equal(now.from, want.from) || !bytes.Equal(now.to, want.to) {
 		s.hashed = want
@@ -53,18 +54,18 @@ func (s *source) hash(want *hashed, columns []int, known []driver.Value, all fun
 			return nil, false, err
 		}
 	}
-	key, err := s.table.hashKey(columns, func(i int) (driver.Value, error) { return known[i], nil })
+	key, err := hashKey(s.table, columns, func(i int) (driver.Value, error) { return known[i], nil })
 	return now.rows[key], !now.tooMany, err
 }
 
-func (t *table) hashKey(columns []int, value func(i int) (driver.Value, error)) (string, error) {
+func hashKey(t *tables.Table, columns []int, value func(i int) (driver.Value, error)) (string, error) {
 	var key []byte
 	for i, n := range columns {
 		v, err := value(i)
 		if err != nil {
 			return "", err
 		}
-		typ := t.byNumber(n).typ
+		typ := t.ByNumber(n).Typ
 		if key, err = types.AppendKey(key, typ, fromEngine(typ, v)); err != nil {
 			return "", err
 		}
@@ -72,9 +73,9 @@ func (t *table) hashKey(columns []int, value func(i int) (driver.Value, error)) 
 	return string(key), nil
 }
 
-func (x *hashed) fill(t *table, columns []int, c *cursor) error {
+func (x *hashed) fill(t *tables.Table, columns []int, c *cursor) error {
 	defer c.stop()
-	rows := map[string][]item{}
+	rows := map[string][]tables.Item{}
 	for n := range maxHashed + 1 {
 		there, err := c.Next()
 		if err != nil {
@@ -85,7 +86,7 @@ func (x *hashed) fill(t *table, columns []int, c *cursor) error {
 			return nil
 		}
 		x.tooMany = n == maxHashed
-		key, err := t.hashKey(columns, func(i int) (driver.Value, error) { return c.Column(t.place(columns[i])) })
+		key, err := hashKey(t, columns, func(i int) (driver.Value, error) { return c.Column(t.Place(columns[i])) })
 		if err != nil {
 			return err
 		}
@@ -94,10 +95,10 @@ func (x *hashed) fill(t *table, columns []int, c *cursor) error {
 	return nil
 }
 
-func inTurn(rows []item) func() (item, error, bool) {
-	return func() (item, error, bool) {
+func inTurn(rows []tables.Item) func() (tables.Item, error, bool) {
+	return func() (tables.Item, error, bool) {
 		if len(rows) == 0 {
-			return item{}, nil, false
+			return tables.Item{}, nil, false
 		}
 		it := rows[0]
 		rows = rows[1:]

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"strings"
 
+	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
 
@@ -15,13 +16,13 @@ type facts map[string]any
 type infoTable struct {
 	columns         string
 	catalog, schema []string
-	rows            func(s *Session, c *catalog, of columnsOf) []facts
+	rows            func(s *Session, c *tables.Catalog, of columnsOf) []facts
 }
 
 // withSchema adds the tables of information_schema to those of pg_catalog.
-func withSchema(info map[string]infoTable, tables map[string]*systemTable) map[string]*systemTable {
+func withSchema(info map[string]infoTable, all map[string]*systemTable) map[string]*systemTable {
 	for name, t := range info {
-		tables[name] = &systemTable{"information_schema", t.columns, func(s *Session, c *catalog, of columnsOf) (rows [][]any) {
+		all[name] = &systemTable{"information_schema", t.columns, func(s *Session, c *tables.Catalog, of columnsOf) (rows [][]any) {
 			for _, f := range t.rows(s, c, of) {
 				for _, column := range t.catalog {
 					f[column] = s.db.opts.Name
@@ -39,7 +40,7 @@ func withSchema(info map[string]infoTable, tables map[string]*systemTable) map[s
 			return rows
 		}}
 	}
-	return tables
+	return all
 }
 
 var (
@@ -55,7 +56,7 @@ var informationSchema = map[string]infoTable{
 		"catalog_name name, schema_name name, schema_owner name, default_character_set_catalog name, default_character_set_schema name, default_character_set_name name, sql_path varchar",
 		[]string{"catalog_name"},
 		nil,
-		func(s *Session, _ *catalog, _ columnsOf) (rows []facts) {
+		func(s *Session, _ *tables.Catalog, _ columnsOf) (rows []facts) {
 			for _, name := range []string{"information_schema", "pg_catalog", "public"} {
 				rows = append(rows, facts{"schema_name": name, "schema_owner": s.actor})
 			}
@@ -66,11 +67,11 @@ var informationSchema = map[string]infoTable{
 		tableNames + `table_type varchar, self_referencing_column_name name, reference_generation varchar, user_defined_type_catalog name, user_defined_type_schema name,
 		user_defined_type_name name, is_insertable_into varchar, is_typed varchar, commit_action varchar`,
 		ofTable, inPublic,
-		func(_ *Session, c *catalog, _ columnsOf) (rows []facts) {
-			for _, t := range sorted(c.tables) {
+		func(_ *Session, c *tables.Catalog, _ columnsOf) (rows []facts) {
+			for _, t := range sorted(c.Tables) {
 				rows = append(rows, facts{"table_name": t.Name, "table_type": "BASE TABLE", "is_insertable_into": "YES", "is_typed": "NO"})
 			}
-			for _, v := range sorted(c.views) {
+			for _, v := range sorted(c.Views) {
 				rows = append(rows, facts{"table_name": v.Name, "table_type": "VIEW", "is_insertable_into": "NO", "is_typed": "NO"})
 			}
 			return rows
@@ -80,8 +81,8 @@ var informationSchema = map[string]infoTable{
 		tableNames + `view_definition varchar, check_option varchar, is_updatable varchar, is_insertable_into varchar, is_trigger_updatable varchar, is_trigger_deletable varchar,
 		is_trigger_insertable_into varchar`,
 		ofTable, inPublic,
-		func(_ *Session, c *catalog, _ columnsOf) (rows []facts) {
-			for _, v := range sorted(c.views) {
+		func(_ *Session, c *tables.Catalog, _ columnsOf) (rows []facts) {
+			for _, v := range sorted(c.Views) {
 				rows = append(rows, facts{
 					"table_name": v.Name, "view_definition": v.Query + ";", "check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO",
 					"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
@@ -103,8 +104,8 @@ var informationSchema = map[string]infoTable{
 	"table_constraints": {
 		constraints + tableNames + "constraint_type varchar, is_deferrable varchar, initially_deferred varchar, enforced varchar, nulls_distinct varchar",
 		ofTable, inPublic,
-		func(_ *Session, c *catalog, _ columnsOf) (rows []facts) {
-			for _, k := range c.constraints() {
+		func(_ *Session, c *tables.Catalog, _ columnsOf) (rows []facts) {
+			for _, k := range constraintsOf(c) {
 				f := facts{"constraint_name": k.name, "table_name": k.table.Name, "constraint_type": k.kind, "is_deferrable": yes[k.deferrable != ""], "initially_deferred": yes[k.deferrable == "deferred"], "enforced": "YES"}
 				if k.kind == "UNIQUE" {
 					f["nulls_distinct"] = "YES"
@@ -117,9 +118,9 @@ var informationSchema = map[string]infoTable{
 	"key_column_usage": {
 		constraints + tableNames + "column_name name, ordinal_position integer, position_in_unique_constraint integer",
 		ofTable, inPublic,
-		func(_ *Session, c *catalog, _ columnsOf) (rows []facts) {
-			for _, k := range c.constraints() {
-				for i, column := range k.table.columnNames(k.columns) {
+		func(_ *Session, c *tables.Catalog, _ columnsOf) (rows []facts) {
+			for _, k := range constraintsOf(c) {
+				for i, column := range k.table.ColumnNames(k.columns) {
 					f := facts{"constraint_name": k.name, "table_name": k.table.Name, "column_name": column, "ordinal_position": int64(i + 1)}
 					if k.refs != nil {
 						f["position_in_unique_constraint"] = int64(i + 1)
@@ -133,13 +134,13 @@ var informationSchema = map[string]infoTable{
 	"constraint_column_usage": {
 		tableNames + "column_name name, " + strings.TrimSuffix(constraints, ", "),
 		ofTable, inPublic,
-		func(_ *Session, c *catalog, _ columnsOf) (rows []facts) {
-			for _, k := range c.constraints() {
+		func(_ *Session, c *tables.Catalog, _ columnsOf) (rows []facts) {
+			for _, k := range constraintsOf(c) {
 				t, columns := k.table, k.columns
 				if k.refs != nil {
 					t, columns = k.refs.table, k.refs.columns
 				}
-				for _, column := range t.columnNames(columns) {
+				for _, column := range t.ColumnNames(columns) {
 					rows = append(rows, facts{"constraint_name": k.name, "table_name": t.Name, "column_name": column})
 				}
 			}
@@ -150,8 +151,8 @@ var informationSchema = map[string]infoTable{
 		constraints + `unique_constraint_catalog name, unique_constraint_schema name, unique_constraint_name name, match_option varchar, update_rule varchar, delete_rule varchar`,
 		[]string{"constraint_catalog", "unique_constraint_catalog"},
 		[]string{"constraint_schema", "unique_constraint_schema"},
-		func(_ *Session, c *catalog, _ columnsOf) (rows []facts) {
-			for _, k := range c.constraints() {
+		func(_ *Session, c *tables.Catalog, _ columnsOf) (rows []facts) {
+			for _, k := range constraintsOf(c) {
 				if k.refs != nil {
 					rows = append(rows, facts{
 						"constraint_name": k.name, "unique_constraint_name": k.refs.name, "match_option": map[string]string{"": "NONE", "full": "FULL"}[k.match],
@@ -165,8 +166,8 @@ var informationSchema = map[string]infoTable{
 	"check_constraints": {
 		constraints + "check_clause varchar",
 		ofTable, inPublic,
-		func(_ *Session, c *catalog, _ columnsOf) (rows []facts) {
-			for _, k := range c.constraints() {
+		func(_ *Session, c *tables.Catalog, _ columnsOf) (rows []facts) {
+			for _, k := range constraintsOf(c) {
 				if k.kind == "CHECK" {
 					rows = append(rows, facts{"constraint_name": k.name, "check_clause": k.check})
 				}
@@ -177,11 +178,11 @@ var informationSchema = map[string]infoTable{
 	"sequences": {
 		`sequence_catalog name, sequence_schema name, sequence_name name, data_type varchar, numeric_precision integer, numeric_precision_radix integer, numeric_scale integer,
 		start_value varchar, minimum_value varchar, maximum_value varchar, increment varchar, cycle_option varchar`,
-		nil, nil, func(_ *Session, c *catalog, _ columnsOf) (rows []facts) {
-			for _, q := range sorted(c.sequences) {
-				f := q.facts()
+		nil, nil, func(_ *Session, c *tables.Catalog, _ columnsOf) (rows []facts) {
+			for _, q := range sorted(c.Sequences) {
+				f := sequenceFacts(q)
 				f["sequence_name"], f["data_type"], f["cycle_option"] = q.Name, q.Type, "NO"
-				f["numeric_precision"], f["numeric_precision_radix"], f["numeric_scale"] = int64(8*q.typ().Size()), int64(2), int64(0)
+				f["numeric_precision"], f["numeric_precision_radix"], f["numeric_scale"] = int64(8*q.Typ().Size()), int64(2), int64(0)
 				rows = append(rows, f)
 			}
 			return rows
@@ -193,7 +194,7 @@ var informationSchema = map[string]infoTable{
 type constraint struct {
 	name     string
 	kind     string // as the standard calls it
-	table    *table
+	table    *tables.Table
 	columns  []int
 	index    int // its number, of a key
 	check    string
@@ -205,16 +206,16 @@ type constraint struct {
 	notValid          bool
 }
 
-// constraints are those of all tables.
-func (c *catalog) constraints() (list []constraint) {
+// constraintsOf are those of all tables.
+func constraintsOf(c *tables.Catalog) (list []constraint) {
 	rule := func(action string) string {
 		if action == "" {
 			return "NO ACTION"
 		}
 		return strings.ToUpper(action)
 	}
-	for _, t := range sorted(c.tables) {
-		for _, x := range t.allIndexes() {
+	for _, t := range sorted(c.Tables) {
+		for _, x := range t.AllIndexes() {
 			if x.Rule {
 				list = append(list, constraint{name: x.Name, kind: map[bool]string{true: "PRIMARY KEY", false: "UNIQUE"}[x.Number == 0], table: t, columns: x.Columns, index: x.Number})
 			}
@@ -223,10 +224,10 @@ func (c *catalog) constraints() (list []constraint) {
 			list = append(list, constraint{name: k.Name, kind: "CHECK", table: t, check: k.Expr, notValid: k.NotValid})
 		}
 		for _, f := range t.Foreign {
-			p := c.tables[f.Table]
+			p := c.Tables[f.Table]
 			refs := &constraint{table: p, columns: f.Refs}
-			for _, x := range p.allIndexes() {
-				if x.Unique && sameSet(x.Columns, f.Refs) {
+			for _, x := range p.AllIndexes() {
+				if x.Unique && tables.SameSet(x.Columns, f.Refs) {
 					refs.name, refs.index = x.Name, x.Number
 					break
 				}
@@ -237,20 +238,8 @@ func (c *catalog) constraints() (list []constraint) {
 	return list
 }
 
-// sameSet reports whether two lists have the same columns, in whatever order.
-func sameSet(a, b []int) bool {
-	in := map[int]bool{}
-	for _, n := range a {
-		in[n] = true
-	}
-	for _, n := range b {
-		delete(in, n)
-	}
-	return len(a) == len(b) && len(in) == 0
-}
-
 // columnFacts are the rows of information_schema.columns.
-func columnFacts(_ *Session, c *catalog, of columnsOf) (rows []facts) {
+func columnFacts(_ *Session, c *tables.Catalog, of columnsOf) (rows []facts) {
 	add := func(table string, i int, name string, t types.Type) facts {
 		f := facts{
 			"table_name": table, "column_name": name, "ordinal_position": int64(i + 1), "dtd_identifier": itoa(i + 1), "is_nullable": "YES",
@@ -265,25 +254,25 @@ func columnFacts(_ *Session, c *catalog, of columnsOf) (rows []facts) {
 		rows = append(rows, f)
 		return f
 	}
-	for _, t := range sorted(c.tables) {
+	for _, t := range sorted(c.Tables) {
 		for i, a := range t.Columns {
-			f := add(t.Name, i, a.Name, a.typ)
+			f := add(t.Name, i, a.Name, a.Typ)
 			f["is_nullable"] = yes[!a.NotNull]
 			if a.Default != "" {
-				f["column_default"] = a.defaultText()
+				f["column_default"] = defaultText(&a)
 			}
 			if a.Computed != "" {
 				f["is_generated"], f["generation_expression"] = "ALWAYS", a.Computed
 			}
 			if a.Identity != "" {
 				f["is_identity"], f["identity_generation"] = "YES", strings.ToUpper(a.Identity)
-				for name, value := range c.sequenceOf(t, a.Number).facts() {
+				for name, value := range sequenceFacts(c.SequenceOf(t, a.Number)) {
 					f["identity_"+strings.TrimSuffix(name, "_value")] = value
 				}
 			}
 		}
 	}
-	for _, v := range sorted(c.views) {
+	for _, v := range sorted(c.Views) {
 		for i, a := range of(v) {
 			add(v.Name, i, a.name, a.typ)["is_updatable"] = "NO"
 		}

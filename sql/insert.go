@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -24,12 +25,12 @@ func (b *binder) insert(st *syntax.Insert) (*change, error) {
 		c.alias = t.Name
 	}
 	names := st.Columns
-	numbers, err := t.numbersOf(names)
+	numbers, err := t.NumbersOf(names)
 	if err != nil {
 		return nil, b.at(err, st.Table.At)
 	}
 	for _, n := range numbers {
-		c.targets = append(c.targets, t.place(n))
+		c.targets = append(c.targets, t.Place(n))
 	}
 	if names == nil {
 		for i := range t.Columns {
@@ -47,7 +48,7 @@ func (b *binder) insert(st *syntax.Insert) (*change, error) {
 		given := func(row []*node) bool { return row[i] != nil }
 		if k := &t.Columns[at]; (k.Identity == "always" && !st.Overriding || k.Computed != "") && (c.source != nil || slices.ContainsFunc(c.rows, given)) {
 			e := b.wrong(st.Table.At, generatedAlways, "cannot insert a non-DEFAULT value into column %q", k.Name)
-			if e.Detail = k.always(); k.Identity != "" {
+			if e.Detail = k.Always(); k.Identity != "" {
 				e.Hint = "Use OVERRIDING SYSTEM VALUE to override."
 			}
 			return nil, e
@@ -62,14 +63,6 @@ func (b *binder) insert(st *syntax.Insert) (*change, error) {
 		}
 	}
 	return c, b.returningPlan(c, st.Returning)
-}
-
-// always says why a column takes no value.
-func (c *column) always() string {
-	if c.Identity != "" {
-		return "Column \"" + c.Name + "\" is an identity column defined as GENERATED ALWAYS."
-	}
-	return "Column \"" + c.Name + "\" is a generated column."
 }
 
 // newRows checks where the new rows come from.
@@ -182,23 +175,23 @@ func (b *binder) computedValues(c *change, v *syntax.Values) error {
 }
 
 // assign converts a value to the type of a column.
-func (b *binder) assign(n *node, c *column, how int) (*node, error) {
-	if n.typ.Kind != types.Unknown && !builtin.Converts(n.typ, c.typ, how) {
-		err := b.wrong(n.at, sqlstate.DatatypeMismatch, "column %q is of type %s but expression is of type %s", c.Name, c.typ.Plain(), n.typ.Plain())
+func (b *binder) assign(n *node, c *tables.Column, how int) (*node, error) {
+	if n.typ.Kind != types.Unknown && !builtin.Converts(n.typ, c.Typ, how) {
+		err := b.wrong(n.at, sqlstate.DatatypeMismatch, "column %q is of type %s but expression is of type %s", c.Name, c.Typ.Plain(), n.typ.Plain())
 		err.Hint = "You will need to rewrite or cast the expression."
 		return nil, err
 	}
-	return b.cast(n, c.typ, how)
+	return b.cast(n, c.Typ, how)
 }
 
 // insert makes new rows.
 func (c *change) insert(w *writer, p *Prepared, args []any) (done [][]any, err error) {
 	var rows [][]any
-	var size held
+	var size tables.Held
 	add := func(values []any, given []*node) error {
 		row, err := c.rules.filled(w, c.targets, values, given)
 		if rows = append(rows, row); err == nil {
-			err = size.add(row)
+			err = size.Add(row)
 		}
 		return err
 	}
@@ -270,19 +263,19 @@ func (b *binder) onConflict(c *change, st *syntax.Conflict) error {
 	c.conflict = k
 	switch {
 	case st.Constraint != "":
-		i := slices.IndexFunc(t.Indexes, func(x index) bool { return x.Name == st.Constraint && x.Rule })
+		i := slices.IndexFunc(t.Indexes, func(x tables.Index) bool { return x.Name == st.Constraint && x.Rule })
 		if k.primary = st.Constraint == t.PrimaryName; i >= 0 {
 			k.index = &t.Indexes[i]
 		} else if !k.primary {
 			return b.wrong(st.At, sqlstate.UndefinedObject, "constraint %q for table %q does not exist", st.Constraint, t.Name)
 		}
 	case st.Columns != nil:
-		numbers, err := t.numbersOf(st.Columns)
+		numbers, err := t.NumbersOf(st.Columns)
 		if err != nil {
 			return b.at(err, st.At)
 		}
-		i := slices.IndexFunc(t.Indexes, func(x index) bool { return x.Unique && !x.Building && sameSet(x.Columns, numbers) })
-		if k.primary = len(t.Primary) > 0 && sameSet(t.Primary, numbers); i >= 0 && !k.primary {
+		i := slices.IndexFunc(t.Indexes, func(x tables.Index) bool { return x.Unique && !x.Building && tables.SameSet(x.Columns, numbers) })
+		if k.primary = len(t.Primary) > 0 && tables.SameSet(t.Primary, numbers); i >= 0 && !k.primary {
 			k.index = &t.Indexes[i]
 		} else if !k.primary {
 			return b.wrong(st.At, sqlstate.BadColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
@@ -323,9 +316,9 @@ func (b *binder) onConflict(c *change, st *syntax.Conflict) error {
 }
 
 // find looks for the row that is in the way of a new one.
-func (k *conflict) find(w *writer, t *table, row []any) (old []any, key []byte, err error) {
+func (k *conflict) find(w *writer, t *tables.Table, row []any) (old []any, key []byte, err error) {
 	if k.primary || k.index == nil && len(t.Primary) > 0 {
-		if key, err = t.rowKey(row, nil); err != nil {
+		if key, err = t.RowKey(row, nil); err != nil {
 			return nil, nil, err
 		}
 		if old, err = w.row(t, key); old != nil || err != nil {
@@ -334,25 +327,25 @@ func (k *conflict) find(w *writer, t *table, row []any) (old []any, key []byte, 
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		if !x.Unique || k.primary || k.index != nil && k.index != x || t.anyNull(x.Columns, row) {
+		if !x.Unique || k.primary || k.index != nil && k.index != x || t.AnyNull(x.Columns, row) {
 			continue
 		}
-		at, err := t.appendValues(t.rowPrefix(x.Number), x.Columns, row)
+		at, err := t.AppendValues(t.RowPrefix(x.Number), x.Columns, row)
 		if err != nil {
 			return nil, nil, err
 		}
-		it, there, err := w.reader.get(at)
+		it, there, err := w.reader.Get(at)
 		if err != nil || !there {
 			if err != nil {
 				return nil, nil, err
 			}
 			continue
 		}
-		id, err := w.reader.text(it)
+		id, err := w.reader.Text(it)
 		if err != nil {
 			return nil, nil, err
 		}
-		key = append(t.rowPrefix(0), id...)
+		key = append(t.RowPrefix(0), id...)
 		old, err = w.row(t, key)
 		return old, key, err
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
 
@@ -140,20 +141,20 @@ func TestReadableAgain(t *testing.T) {
 func TestNewerTable(t *testing.T) {
 	k := newKit(t)
 	k.must("CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1)")
-	r := newReader(Vault{k.vault}.View(), true)
-	key := docKey(tablePrefix, "a")
-	it, _, err := r.get(key)
+	r := tables.NewReader(Vault{k.vault}.View(), true)
+	key := tables.DocKey(tables.TablePrefix, "a")
+	it, _, err := r.Get(key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := r.text(it)
+	text, err := r.Text(it)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.put(key, []byte(strings.Replace(string(text), `"last":`, `"limit":5,"last":`, 1)), false); err != nil {
+	if err := r.Put(key, []byte(strings.Replace(string(text), `"last":`, `"limit":5,"last":`, 1)), false); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.put([]byte(catalogKey), []byte(`{"v":1,"last":2}`), false); err != nil {
+	if err := r.Put([]byte(tables.CatalogKey), []byte(`{"v":1,"last":2}`), false); err != nil {
 		t.Fatal(err)
 	}
 	if err := k.commit(t.Context(), r); err != nil {

@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/record"
 	"graven/sql/engine"
+	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
 
@@ -20,7 +21,7 @@ type ledgerTable struct {
 	columns []Column
 	need    Need
 	// rows yields the rows whose first column lies between two values, in the order of that column; nil: no bound.
-	rows func(r *reader, from, to any, reverse bool) iter.Seq2[[]cell, error]
+	rows func(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, error]
 	id   int // the place of a column in which no two rows are the same
 }
 
@@ -60,7 +61,7 @@ func asText(b []byte) any {
 }
 
 // userKeys are the keys that programs write without SQL.
-func userKeys(r *reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
+func userKeys(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
 	q := graven.Query{Reverse: reverse}
 	if text, ok := from.(string); ok {
 		q.From = []byte(text)
@@ -68,19 +69,19 @@ func userKeys(r *reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
 	if text, ok := to.(string); ok {
 		q.To = append([]byte(text), 0)
 	}
-	if r.watched {
-		r.users = append(r.users, span{q.From, q.To})
+	if r.Watched {
+		r.Users = append(r.Users, tables.Span{From: q.From, To: q.To})
 	}
-	w := r.view.In(record.SpaceUser)
+	w := r.View.In(record.SpaceUser)
 	return func(yield func([]cell, error) bool) {
 		for e, err := range w.List(q) {
 			if err != nil {
-				yield(nil, ledgerError(err))
+				yield(nil, tables.LedgerError(err))
 				return
 			}
 			value := func() ([]byte, error) {
 				b, err := w.Bytes(e)
-				return b, ledgerError(err)
+				return b, tables.LedgerError(err)
 			}
 			row := []cell{
 				is(asText(e.Key)), func() (any, error) { b, err := value(); return asText(b), err }, is(e.Type), is(int64(e.Size)), is(int64(e.N)), is(int64(e.Seq)),
@@ -94,8 +95,8 @@ func userKeys(r *reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
 }
 
 // logLines are the records of the log.
-func logLines(r *reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
-	first, last := int64(0), int64(r.view.Seq())
+func logLines(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
+	first, last := int64(0), int64(r.View.Seq())
 	if n, ok := from.(int64); ok {
 		first = max(first, n)
 	}
@@ -108,7 +109,7 @@ func logLines(r *reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
 			if reverse {
 				seq = last - i
 			}
-			rec, line, err := recordAt(r.view, uint64(seq))
+			rec, line, err := recordAt(r.View, uint64(seq))
 			if err != nil {
 				yield(nil, err)
 				return

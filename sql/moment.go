@@ -6,16 +6,17 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
 
 // moment is a position that tables are read at.
 type moment struct {
-	slot    int      // of the session's readers; 0: the present
-	catalog *catalog // the tables of that time
-	view    View     // nil: it is the present, or nobody can say before the statement runs
-	chain   *chain   // what stands before the statement; nil: nothing does
+	slot    int             // of the session's readers; 0: the present
+	catalog *tables.Catalog // the tables of that time
+	view    View            // nil: it is the present, or nobody can say before the statement runs
+	chain   *chain          // what stands before the statement; nil: nothing does
 }
 
 // then makes tables that say nothing themselves be read at a moment, until the function that it returns is called.
@@ -34,7 +35,7 @@ func (s *Session) then(text string) (View, error) {
 		if err != nil {
 			return nil, err
 		}
-		w = now.view
+		w = now.View
 	}
 	at, err := position(w, text)
 	if err != nil || at.Seq() < w.Seq() {
@@ -67,11 +68,11 @@ func writtenAt(w View, seq uint64) (time.Time, error) {
 func recordAt(w View, seq uint64) (*record.Record, []byte, error) {
 	line, err := w.Record(seq)
 	if err != nil {
-		return nil, nil, ledgerError(err)
+		return nil, nil, tables.LedgerError(err)
 	}
 	rec, err := record.Parse(line)
 	if err != nil {
-		return nil, nil, ledgerError(errors.Join(graven.ErrDamaged, err))
+		return nil, nil, tables.LedgerError(errors.Join(graven.ErrDamaged, err))
 	}
 	return rec, line, nil
 }

@@ -1,6 +1,10 @@
 package sql
 
-import "context"
+import (
+	"context"
+
+	"graven/sql/internal/tables"
+)
 
 // Need is what somebody must be allowed to, for a statement.
 type Need int
@@ -19,5 +23,5 @@ func (s *Session) allowed(what Need) error {
 	if s.may == nil {
 		return nil
 	}
-	return ledgerError(s.may(s.ctx, what))
+	return tables.LedgerError(s.may(s.ctx, what))
 }

@@ -10,6 +10,7 @@ import (
 
 	"graven/record"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -35,7 +36,7 @@ type counter struct {
 	since uint64 // the record that has the sequence's document
 }
 
-func (db *DB) counter(ctx context.Context, q *sequence) (*counter, error) {
+func (db *DB) counter(ctx context.Context, q *tables.Sequence) (*counter, error) {
 	db.mu.Lock()
 	n := db.counters[q.Number]
 	if n == nil {
@@ -52,7 +53,7 @@ func (db *DB) counter(ctx context.Context, q *sequence) (*counter, error) {
 }
 
 // nextNumber gives the next number of a sequence.
-func (s *Session) nextNumber(ctx context.Context, q *sequence) (int64, error) {
+func (s *Session) nextNumber(ctx context.Context, q *tables.Sequence) (int64, error) {
 	next, err := s.take(ctx, q)
 	if err == nil {
 		s.numbers[q.Number], s.numbers[0] = next, q.Number // for currval and lastval
@@ -60,12 +61,12 @@ func (s *Session) nextNumber(ctx context.Context, q *sequence) (int64, error) {
 	return next, err
 }
 
-func (s *Session) take(ctx context.Context, q *sequence) (int64, error) {
+func (s *Session) take(ctx context.Context, q *tables.Sequence) (int64, error) {
 	if s.readsOnly() {
 		return 0, sqlstate.New(sqlstate.ReadOnlyTransaction, "cannot execute nextval() in a read-only transaction")
 	}
 	if r := s.countsIn(q); r != nil {
-		next, _, err := q.take(r, 1)
+		next, _, err := q.Take(r, 1)
 		return next, err
 	}
 	n, err := s.db.counter(ctx, q)
@@ -73,13 +74,13 @@ func (s *Session) take(ctx context.Context, q *sequence) (int64, error) {
 		return 0, err
 	}
 	defer func() { <-n.turn }()
-	e, err := s.db.view().In(record.SpaceSQL).Get(q.key())
+	e, err := s.db.view().In(record.SpaceSQL).Get(q.Key())
 	if n.left == 0 || err != nil || e.Seq != n.since {
 		n.left = 0
 		var left int64
-		if err := s.count(ctx, q, func(r *reader, now *sequence, since uint64) (err error) {
+		if err := s.count(ctx, q, func(r *tables.Reader, now *tables.Sequence, since uint64) (err error) {
 			n.step, n.since = now.Increment, since
-			n.next, left, err = now.take(r, most)
+			n.next, left, err = now.Take(r, most)
 			return err
 		}); err != nil {
 			return 0, err
@@ -92,16 +93,16 @@ func (s *Session) take(ctx context.Context, q *sequence) (int64, error) {
 }
 
 // setNumber says which number was given last, or with called false which is the next.
-func (s *Session) setNumber(ctx context.Context, q *sequence, to int64, called bool) error {
+func (s *Session) setNumber(ctx context.Context, q *tables.Sequence, to int64, called bool) error {
 	if s.readsOnly() {
 		return sqlstate.New(sqlstate.ReadOnlyTransaction, "cannot execute setval() in a read-only transaction")
 	}
-	set := func(r *reader, now *sequence, _ uint64) error {
+	set := func(r *tables.Reader, now *tables.Sequence, _ uint64) error {
 		last := to
 		if !called {
 			last -= now.Increment
 		}
-		return errors.Join(now.renew(r), now.save(r, last))
+		return errors.Join(now.Renew(r), now.Save(r, last))
 	}
 	if r := s.countsIn(q); r != nil {
 		return set(r, q, 0)
@@ -110,30 +111,30 @@ func (s *Session) setNumber(ctx context.Context, q *sequence, to int64, called b
 }
 
 // countsIn is the reader of a transaction that has written the sequence's document; nil: it has not.
-func (s *Session) countsIn(q *sequence) *reader {
+func (s *Session) countsIn(q *tables.Sequence) *tables.Reader {
 	r := s.statement
 	if s.txn != nil {
 		r = s.txn.reader
 	}
-	if r == nil || r.writes[string(q.key())] == nil {
+	if r == nil || r.Writes[string(q.Key())] == nil {
 		return nil
 	}
 	return r
 }
 
 // count changes a counter in a transaction of its own. The sequence is what it is now: the session may know an older one.
-func (s *Session) count(ctx context.Context, q *sequence, change func(r *reader, now *sequence, since uint64) error) error {
+func (s *Session) count(ctx context.Context, q *tables.Sequence, change func(r *tables.Reader, now *tables.Sequence, since uint64) error) error {
 	if err := s.allowed(ToWrite); err != nil {
 		return err
 	}
 	defer func(was uint64) { s.written = was }(s.written) // that is about what clients write
 	for tries := 0; ; tries++ {
-		r := newReader(s.db.view(), true)
-		it, there, err := r.get(q.key())
-		now := &sequence{}
+		r := tables.NewReader(s.db.view(), true)
+		it, there, err := r.Get(q.Key())
+		now := &tables.Sequence{}
 		if err == nil && there {
 			var text []byte
-			if text, err = r.text(it); err == nil {
+			if text, err = r.Text(it); err == nil {
 				err = json.Unmarshal(text, now)
 			}
 		}
@@ -141,7 +142,7 @@ func (s *Session) count(ctx context.Context, q *sequence, change func(r *reader,
 			err = sqlstate.New(sqlstate.SerializationFailure, "sequence %q was concurrently dropped or renamed", q.Name)
 		}
 		if err == nil {
-			err = change(r, now, it.entry.Seq)
+			err = change(r, now, it.Entry.Seq)
 		}
 		if err != nil {
 			return err
@@ -152,100 +153,43 @@ func (s *Session) count(ctx context.Context, q *sequence, change func(r *reader,
 	}
 }
 
-// take takes up to n numbers from the counter, and says how many those are.
-func (q *sequence) take(r *reader, n int64) (first, taken int64, err error) {
-	it, there, err := r.get(q.counterKey())
-	first = q.Start
-	up, ended := q.Increment > 0, false
-	if err == nil && there {
-		var text []byte
-		var last int64
-		if text, err = r.text(it); err == nil {
-			err = json.Unmarshal(text, &last)
-		}
-		first = last + q.Increment
-		ended = (first > last) != up // it went around
-	}
-	switch {
-	case err != nil:
-		return 0, 0, err
-	case up && (ended || first > q.Max):
-		return 0, 0, sqlstate.New(sqlstate.SequenceLimit, "nextval: reached maximum value of sequence %q (%d)", q.Name, q.Max)
-	case !up && (ended || first < q.Min):
-		return 0, 0, sqlstate.New(sqlstate.SequenceLimit, "nextval: reached minimum value of sequence %q (%d)", q.Name, q.Min)
-	}
-	first = min(max(first, q.Min), q.Max) // the bounds may be others than when it was set
-	room := uint64(q.Max-first) / uint64(q.Increment)
-	if !up {
-		room = uint64(first-q.Min) / uint64(-q.Increment)
-	}
-	taken = 1 + int64(min(room, uint64(n-1)))
-	return first, taken, q.save(r, first+(taken-1)*q.Increment)
-}
-
-// save writes the last number that was taken.
-func (q *sequence) save(r *reader, last int64) error {
-	was := r.changes
-	err := r.put(q.counterKey(), fmt.Append(nil, last), false)
-	r.changes = was // no table has it: what was made of their rows still holds
-	return err
-}
-
 // counted gives writes the counters of others. Queries in RETURNING do not see what their statement has written, but
 // the numbers that it has taken are gone, as those that they take are.
-func counted(to, from map[string]*write) {
+func counted(to, from map[string]*tables.Write) {
 	for key, w := range from {
-		if strings.HasPrefix(key, counterPrefix) {
+		if strings.HasPrefix(key, tables.CounterPrefix) {
 			to[key] = w
 		}
 	}
 }
 
-// renew writes the sequence's document again, as it is: numbers that were taken before are not to be given any more.
-func (q *sequence) renew(r *reader) error {
-	it, _, err := r.get(q.key())
-	if err != nil {
-		return err
-	}
-	text, err := r.text(it)
-	if err != nil {
-		return err
-	}
-	return r.put(q.key(), text, false)
-}
-
 // giveBack takes back what is left of a lot, if nobody has taken another one since: then the sequence goes on behind the
 // last number that was given.
-func (q *sequence) giveBack(w *writer) error {
+func giveBack(q *tables.Sequence, w *writer) error {
 	n, err := w.session.db.counter(w.ctx, q)
 	if err != nil {
 		return err
 	}
 	defer func() { <-n.turn }()
-	doc, _, err := w.reader.get(q.key())
-	if err != nil || n.left == 0 || doc.own != nil || doc.entry.Seq != n.since {
+	doc, _, err := w.reader.Get(q.Key())
+	if err != nil || n.left == 0 || doc.Own != nil || doc.Entry.Seq != n.since {
 		return err
 	}
-	it, there, err := w.reader.get(q.counterKey())
+	it, there, err := w.reader.Get(q.CounterKey())
 	if err != nil || !there {
 		return err
 	}
-	text, err := w.reader.text(it)
+	text, err := w.reader.Text(it)
 	if err != nil || string(text) != fmt.Sprint(n.next+(n.left-1)*n.step) {
 		return err
 	}
 	n.left = 0
-	return q.save(w.reader, n.next-n.step)
-}
-
-// restart lets a sequence begin anew, when the transaction is committed.
-func (q *sequence) restart(r *reader) error {
-	return errors.Join(q.renew(r), r.put(q.counterKey(), nil, true))
+	return q.Save(w.reader, n.next-n.step)
 }
 
 // sequenceFunctions take numbers: what they do is not undone.
 func sequenceFunctions(m builtin.Registry) {
-	named := func(e *builtin.Env, name any) (*sequence, error) {
+	named := func(e *builtin.Env, name any) (*tables.Sequence, error) {
 		c, err := sessionOf(e).catalogNow()
 		if err != nil {
 			return nil, err
@@ -256,7 +200,7 @@ func sequenceFunctions(m builtin.Registry) {
 				return nil, err
 			}
 		}
-		q := c.sequenceNumbered(oid.(int64))
+		q := sequenceWithOID(c, oid.(int64))
 		if q == nil {
 			return nil, sqlstate.New(sqlstate.WrongObjectType, "%v is not a sequence", name)
 		}
@@ -307,15 +251,15 @@ func sequenceFunctions(m builtin.Registry) {
 		if err != nil {
 			return nil, err
 		}
-		t := c.tables[ownName(a[0].(string))]
+		t := c.Tables[ownName(a[0].(string))]
 		if t == nil {
 			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 		}
-		column := t.column(a[1].(string))
+		column := t.Column(a[1].(string))
 		if column == nil {
 			return nil, sqlstate.New(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", a[1], t.Name)
 		}
-		if q := c.sequenceOf(t, column.Number); q != nil {
+		if q := c.SequenceOf(t, column.Number); q != nil {
 			return "public." + builtin.QuoteName(q.Name), nil
 		}
 		return nil, nil

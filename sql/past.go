@@ -1,9 +1,9 @@
 package sql
 
 import (
-	"slices"
 	"strings"
 
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -13,7 +13,7 @@ import (
 // orders_history where no other table has that name. text is "" if the name is none of that kind.
 func (b *binder) pastTable(f *syntax.TableRef, at moment) (text string, columns []*attribute, err error) {
 	name, ok := strings.CutSuffix(f.Name.Name, "_history")
-	t := at.catalog.tables[name]
+	t := at.catalog.Tables[name]
 	if !ok || t == nil || f.Name.Schema != "" && f.Name.Schema != "graven" {
 		return "", nil, nil
 	}
@@ -23,14 +23,14 @@ func (b *binder) pastTable(f *syntax.TableRef, at moment) (text string, columns 
 		if err != nil {
 			return "", nil, err
 		}
-		w = r.view
+		w = r.View
 	}
 	eras, keyed, err := b.session.eras(t, w)
 	if err != nil {
 		return "", nil, err
 	}
 	p := &pastRows{session: b.session, table: t, own: historyColumns, last: true, keyed: keyed}
-	p.rows = func(s span) versions { return p.history(b.session.readers[at.slot], eras, s) }
+	p.rows = func(s tables.Span) versions { return p.history(b.session.readers[at.slot], eras, s) }
 	return b.past(p)
 }
 
@@ -51,21 +51,21 @@ func (b *binder) diffTable(f *syntax.FuncRef) (text string, columns []*attribute
 		return "", nil, nil
 	}
 	var at [2]moment
-	var sides [2]*table
+	var sides [2]*tables.Table
 	for i, x := range f.Call.Args {
 		if at[i], err = b.position(&syntax.TableRef{Name: syntax.Name{Name: name, At: f.Call.At}, AsOf: x}); err != nil {
 			return "", nil, err
 		}
-		sides[i] = at[i].catalog.tables[name]
+		sides[i] = at[i].catalog.Tables[name]
 	}
 	t := sides[1]
 	switch {
 	case t == nil && sides[0] == nil:
 		return "", nil, b.wrong(f.Call.At, sqlstate.UndefinedTable, "relation %q does not exist at the requested position", name)
 	case t == nil: // it was dropped, or had another name
-		t, sides[1] = sides[0], at[1].catalog.tableNumbered(sides[0].Number)
+		t, sides[1] = sides[0], at[1].catalog.TableNumbered(sides[0].Number)
 	case sides[0] == nil:
-		sides[0] = at[0].catalog.tableNumbered(t.Number)
+		sides[0] = at[0].catalog.TableNumbered(t.Number)
 	case sides[0].Number != t.Number:
 		return "", nil, b.wrong(f.Call.At, sqlstate.FeatureNotSupported, "table %q was dropped and recreated between the two positions", name)
 	}
@@ -73,13 +73,13 @@ func (b *binder) diffTable(f *syntax.FuncRef) (text string, columns []*attribute
 		t = sides[1]
 	}
 	p := &pastRows{session: b.session, table: t, own: []Column{{Name: "change", Type: types.Of(types.Text)}}}
-	p.keyed = sides[0] == nil || sides[1] == nil || t.sameKeys(sides[0])
-	p.rows = func(s span) versions {
+	p.keyed = sides[0] == nil || sides[1] == nil || t.SameKeys(sides[0])
+	p.rows = func(s tables.Span) versions {
 		var both [2]side
 		for i, was := range sides {
-			both[i] = side{view: b.session.readers[at[i].slot].view}
+			both[i] = side{view: b.session.readers[at[i].slot].View}
 			if was != nil {
-				both[i].era = t.formerly(was, t, 0)
+				both[i].era = formerly(t, was, t, 0)
 			}
 		}
 		if !p.keyed || t.Primary == nil {
@@ -88,11 +88,6 @@ func (b *binder) diffTable(f *syntax.FuncRef) (text string, columns []*attribute
 		return p.diff(both, s)
 	}
 	return b.past(p)
-}
-
-// sameKeys reports whether a row has the same key under another definition of its table.
-func (t *table) sameKeys(o *table) bool {
-	return slices.Equal(t.Primary, o.Primary) && !slices.ContainsFunc(t.Primary, func(n int) bool { return t.byNumber(n).Member != o.byNumber(n).Member })
 }
 
 // past is how the engine names a table of old rows. The ledger's own columns go by two names: with graven_ before it
@@ -113,10 +108,10 @@ func (b *binder) past(p *pastRows) (text string, columns []*attribute, err error
 		for _, c := range p.own {
 			a := add(c.Name, c.Type)
 			long := *a
-			for long.name = "graven_" + c.Name; p.table.column(long.name) != nil; {
+			for long.name = "graven_" + c.Name; p.table.Column(long.name) != nil; {
 				long.name = "graven_" + long.name
 			}
-			if p.table.column(c.Name) != nil {
+			if p.table.Column(c.Name) != nil {
 				a.name = long.name
 				continue
 			}
@@ -128,7 +123,7 @@ func (b *binder) past(p *pastRows) (text string, columns []*attribute, err error
 		own()
 	}
 	for _, c := range p.table.Columns {
-		add(c.Name, c.typ)
+		add(c.Name, c.Typ)
 	}
 	if p.last {
 		own()

@@ -10,6 +10,7 @@ import (
 	"graven/record"
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -31,7 +32,7 @@ type Prepared struct {
 	given   []types.Type // of parameters, as the client has said
 
 	// What follows is made anew when the catalogue changes.
-	catalog *catalog
+	catalog *tables.Catalog
 	tidied  int             // what the session had tidied then
 	defined map[string]bool // keys of definitions that it hangs on
 	params  []types.Type
@@ -350,9 +351,9 @@ func (p *Prepared) try(ctx context.Context, args []any, give func(row []any) err
 	if err := p.prepare(); err != nil {
 		return "", err
 	}
-	if s.statement.watched {
+	if s.statement.Watched {
 		for key := range p.defined {
-			if _, _, err := s.statement.get([]byte(key)); err != nil {
+			if _, _, err := s.statement.Get([]byte(key)); err != nil {
 				return "", err
 			}
 		}
@@ -453,7 +454,7 @@ func (p *Prepared) queryBy(ctx context.Context, by *plan, args []any, give func(
 }
 
 // run runs a plan with a reader for the present.
-func (s *Session) run(ctx context.Context, p *plan, now *reader, kinds []types.Type, args []any, give func(row []any) error) (err error) {
+func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []types.Type, args []any, give func(row []any) error) (err error) {
 	s.readers = append(s.readers[:0], now)
 	for _, n := range p.slots {
 		at, err := n.eval(s.env(), args)
@@ -467,7 +468,7 @@ func (s *Session) run(ctx context.Context, p *plan, now *reader, kinds []types.T
 		if err != nil {
 			return err
 		}
-		s.readers = append(s.readers, now.at(w))
+		s.readers = append(s.readers, now.At(w))
 	}
 	in := make([]any, len(args))
 	for i, a := range args {
@@ -535,13 +536,13 @@ func (b *binder) position(f *syntax.TableRef) (m moment, err error) {
 }
 
 // ledgerTable is how the engine names a table that it reads from the ledger.
-func (b *binder) ledgerTable(t *table, slot int) (string, error) {
+func (b *binder) ledgerTable(t *tables.Table, slot int) (string, error) {
 	s := b.session
 	key := tableAt{t, slot}
 	if name := s.tables[key]; name != "" {
 		return name, nil
 	}
-	name, number, err := s.conn.Table(t.declaration(), &source{session: s, table: t, slot: slot})
+	name, number, err := s.conn.Table(declaration(t), &source{session: s, table: t, slot: slot})
 	if err == nil {
 		s.tables[key], s.numbered = name, append(s.numbered, number)
 	}

@@ -9,6 +9,7 @@ import (
 	"graven"
 	"graven/record"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/proven"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -43,17 +44,17 @@ func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string)
 	if err != nil {
 		return nil, err
 	}
-	w := r.view
+	w := r.View
 	if at != "" {
 		if w, err = s.then(at); err != nil {
 			return nil, err
 		}
 	}
-	c, err := s.catalogOf(newReader(w, false))
+	c, err := s.catalogOf(tables.NewReader(w, false))
 	if err != nil {
 		return nil, err
 	}
-	t := c.tables[ownName(a[0].(string))]
+	t := c.Tables[ownName(a[0].(string))]
 	if t == nil {
 		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 	}
@@ -65,7 +66,7 @@ func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string)
 		return nil, sqlstate.New(sqlstate.InvalidParameter, "the primary key of table %q has %d columns, and %d values were given", t.Name, len(t.Primary), len(parts))
 	}
 	query := fmt.Sprintf("SELECT * FROM %s AS OF SYSTEM TIME %d WHERE ", builtin.QuoteName(t.Name), w.Seq())
-	for i, name := range t.columnNames(t.Primary) {
+	for i, name := range t.ColumnNames(t.Primary) {
 		if parts[i] == nil {
 			return nil, nil
 		}
@@ -98,7 +99,7 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := here.view // what the session sees, but for what it has changed and not committed
+	w := here.View // what the session sees, but for what it has changed and not committed
 	if at != "" {
 		if w, err = s.then(at); err != nil {
 			return nil, err
@@ -108,13 +109,13 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 	if w, err = committed(s.db.view(), w); err != nil {
 		return nil, err
 	}
-	r := newReader(w, true)
+	r := tables.NewReader(w, true)
 	in.txn = &transaction{reader: r, readOnly: true, began: s.began()}
 	c, err := s.catalogOf(r)
 	if err != nil {
 		return nil, err
 	}
-	t := c.tables[table]
+	t := c.Tables[table]
 	if t == nil {
 		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", table)
 	}
@@ -128,14 +129,14 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 	if s.rows += in.rows; err != nil {
 		return nil, err
 	}
-	from, to, err := t.readRange(r)
+	from, to, err := readRange(t, r)
 	if err != nil {
 		return nil, err
 	}
-	if err := unchanged(newReader(asked, false), r, from, to); err != nil {
+	if err := unchanged(tables.NewReader(asked, false), r, from, to); err != nil {
 		return nil, err
 	}
-	return t.proveRange(r, from, to, n)
+	return proveRange(t, r, from, to, n)
 }
 
 // committed is the position of the commit that a record is part of. What the log has signed is what the vault was after
@@ -150,7 +151,7 @@ func committed(newest, at View) (View, error) {
 			return at, nil
 		} else if is {
 			w, err := newest.At(seq)
-			return w, ledgerError(err)
+			return w, tables.LedgerError(err)
 		}
 	}
 	return at, nil
@@ -158,21 +159,21 @@ func committed(newest, at View) (View, error) {
 
 // unchanged refuses to prove rows that another transaction of the same commit has changed after the position that was
 // asked for.
-func unchanged(asked, proven *reader, from, to []byte) error {
-	if asked.view.Seq() == proven.view.Seq() {
+func unchanged(asked, proven *tables.Reader, from, to []byte) error {
+	if asked.View.Seq() == proven.View.Seq() {
 		return nil
 	}
 	var versions [2][]uint64
-	for i, r := range []*reader{asked, proven} {
-		for it, err := range (&reader{view: r.view}).scan(from, to, false) {
+	for i, r := range []*tables.Reader{asked, proven} {
+		for it, err := range (&tables.Reader{View: r.View}).Scan(from, to, false) {
 			if err != nil {
 				return err
 			}
-			versions[i] = append(versions[i], it.entry.Seq)
+			versions[i] = append(versions[i], it.Entry.Seq)
 		}
 	}
 	if !slices.Equal(versions[0], versions[1]) {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "record %d was committed in a group with later records that changed these rows; the log has signed only their state at record %d", asked.view.Seq(), proven.view.Seq())
+		return sqlstate.New(sqlstate.FeatureNotSupported, "record %d was committed in a group with later records that changed these rows; the log has signed only their state at record %d", asked.View.Seq(), proven.View.Seq())
 	}
 	return nil
 }
@@ -206,22 +207,22 @@ func provable(list []syntax.Parsed) (table, at string, err error) {
 }
 
 // readRange is the range of rows that a query has read.
-func (t *table) readRange(r *reader) (from, to []byte, err error) {
-	prefix := t.rowPrefix(0)
-	for _, s := range r.ranges {
-		if !slices.Equal(s.from[:min(len(s.from), len(prefix))], prefix) || from != nil {
+func readRange(t *tables.Table, r *tables.Reader) (from, to []byte, err error) {
+	prefix := t.RowPrefix(0)
+	for _, s := range r.Ranges {
+		if !slices.Equal(s.From[:min(len(s.From), len(prefix))], prefix) || from != nil {
 			return nil, nil, errManyRanges
 		}
-		from, to = s.from, s.to
+		from, to = s.From, s.To
 	}
-	for key := range r.points {
+	for key := range r.Points {
 		if len(key) <= len(prefix) || key[:len(prefix)] != string(prefix) {
 			continue
 		}
 		if from != nil {
 			return nil, nil, errManyRanges
 		}
-		from, to = []byte(key), after([]byte(key))
+		from, to = []byte(key), tables.After([]byte(key))
 	}
 	if from == nil { // no key can fit, or the table's own end was asked for
 		return nil, nil, errManyRanges
@@ -232,14 +233,14 @@ func (t *table) readRange(r *reader) (from, to []byte, err error) {
 var errManyRanges = sqlstate.New(sqlstate.FeatureNotSupported, "only a query that reads one range of the table's primary key can be proven; select all rows, one key, or the keys between two bounds")
 
 // proveRange proves all rows of a range. wanted is how many the query has given.
-func (t *table) proveRange(r *reader, from, to []byte, wanted int) (any, error) {
-	r.watched = false
+func proveRange(t *tables.Table, r *tables.Reader, from, to []byte, wanted int) (any, error) {
+	r.Watched = false
 	var rows [][]byte
-	for it, err := range r.scan(from, to, false) {
+	for it, err := range r.Scan(from, to, false) {
 		if err != nil {
 			return nil, err
 		}
-		text, err := r.text(it)
+		text, err := r.Text(it)
 		if err != nil {
 			return nil, err
 		}
@@ -248,22 +249,22 @@ func (t *table) proveRange(r *reader, from, to []byte, wanted int) (any, error) 
 	if len(rows) != wanted {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "the query filters out %d of the %d rows in the range that it reads, and that filter cannot be proven; use only conditions on the primary key", len(rows)-wanted, len(rows))
 	}
-	key := docKey(tablePrefix, t.Name)
-	it, _, err := r.get(key)
+	key := tables.DocKey(tables.TablePrefix, t.Name)
+	it, _, err := r.Get(key)
 	if err != nil {
 		return nil, err
 	}
-	table, err := r.text(it)
+	table, err := r.Text(it)
 	if err != nil {
 		return nil, err
 	}
-	schema, err := r.view.ProveList(graven.Query{From: key, To: after(key)})
+	schema, err := r.View.ProveList(graven.Query{From: key, To: tables.After(key)})
 	if err != nil {
-		return nil, ledgerError(err)
+		return nil, tables.LedgerError(err)
 	}
-	list, err := r.view.ProveList(graven.Query{From: from, To: to})
+	list, err := r.View.ProveList(graven.Query{From: from, To: to})
 	if err != nil {
-		return nil, ledgerError(err)
+		return nil, tables.LedgerError(err)
 	}
 	return string(proven.Make(table, rows, schema, list)), nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/proof"
+	"graven/sql/internal/tables"
 	"graven/sql/proven"
 	"graven/sql/sqlstate"
 )
@@ -86,7 +87,7 @@ func inOneLine(list [][]*string) string {
 	return strings.Join(rows, "|")
 }
 
-func (k *kit) table(name string) *table {
+func (k *kit) table(name string) *tables.Table {
 	r, err := k.reader(false)
 	if err != nil {
 		k.t.Fatal(err)
@@ -95,7 +96,7 @@ func (k *kit) table(name string) *table {
 	if err != nil {
 		k.t.Fatal(err)
 	}
-	return c.tables[name]
+	return c.Tables[name]
 }
 
 // TestForgedRows changes a proven answer in every line and byte: nothing of it is believed.
@@ -133,15 +134,15 @@ func TestForgedRows(t *testing.T) {
 	at := bytes.Index(file, []byte("\nrows "))
 	lies["two moments"] = append(bytes.Clone(file[:at]), later[bytes.Index(later, []byte("\nrows ")):]...)
 	// True, and no answer: that no key lies between one and itself.
-	r := newReader(Vault{k.vault}.View(), false)
-	it, _, err := r.get(docKey(tablePrefix, "orders"))
+	r := tables.NewReader(Vault{k.vault}.View(), false)
+	it, _, err := r.Get(tables.DocKey(tables.TablePrefix, "orders"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	table, err1 := r.text(it)
-	schema, err2 := r.view.ProveList(graven.Query{From: it.key, To: after(it.key)})
+	table, err1 := r.Text(it)
+	schema, err2 := r.View.ProveList(graven.Query{From: it.Key, To: tables.After(it.Key)})
 	rows := proven.RowPrefix(k.table("orders").Number)
-	none, err3 := r.view.ProveList(graven.Query{From: rows, To: rows})
+	none, err3 := r.View.ProveList(graven.Query{From: rows, To: rows})
 	if err := errors.Join(err1, err2, err3); err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +175,7 @@ func TestProveBeforeAndAfter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := unchanged(newReader(old, false), newReader(k.db.view(), false), []byte("a"), []byte("b")); sqlstate.Of(err) != sqlstate.FeatureNotSupported {
+	if err := unchanged(tables.NewReader(old, false), tables.NewReader(k.db.view(), false), []byte("a"), []byte("b")); sqlstate.Of(err) != sqlstate.FeatureNotSupported {
 		t.Errorf("the row has changed between: %v", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"graven/internal/tally"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
 
@@ -197,11 +198,11 @@ func (s *series) compare(k *kit, o *oracle) string {
 
 // entries says where the indexes of the ledger are not what its rows make them.
 func (k *kit) entries() string {
-	r := newReader(Vault{k.vault}.View(), false)
-	c, err := readCatalog(r)
-	for _, t := range c.tables {
+	r := tables.NewReader(Vault{k.vault}.View(), false)
+	c, err := tables.ReadCatalog(r)
+	for _, t := range c.Tables {
 		if err == nil {
-			_, err = r.check(t)
+			_, err = checkTable(r, t)
 		}
 	}
 	if err != nil {

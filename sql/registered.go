@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -16,7 +17,7 @@ import (
 // namespaces are the schemas by their numbers.
 var namespaces = map[int64]string{catalogOID: "pg_catalog", publicOID: "public", schemaOID: "information_schema"}
 
-func (s *Session) catalogNow() (*catalog, error) {
+func (s *Session) catalogNow() (*tables.Catalog, error) {
 	r, err := s.reader(false)
 	if err != nil {
 		return nil, err
@@ -48,7 +49,7 @@ func (s *Session) registered(kind types.Kind, name string) (any, error) {
 	}
 	switch kind {
 	case types.Regclass:
-		if oid, found := c.relationOID(ownName(name)); found {
+		if oid, found := relationOID(c, ownName(name)); found {
 			return oid, nil
 		}
 		if t := systemTables[short]; t != nil && (n.Schema == t.schema || n.Schema == "") {
@@ -128,7 +129,7 @@ func (s *Session) nameOf(kind types.Kind, oid int64) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if name, found := c.relationName(oid); found {
+		if name, found := relationName(c, oid); found {
 			return builtin.QuoteName(name), nil
 		}
 	case types.Regtype:

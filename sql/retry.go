@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
 
@@ -43,7 +44,7 @@ const claimLife = 10 * time.Second
 // claim is what a session wants others to leave alone until it has committed, as its last try has shown.
 type claim struct {
 	owner  *Session
-	reads  readSet
+	reads  tables.ReadSet
 	writes []string
 	ended  <-chan struct{}
 }
@@ -65,9 +66,8 @@ func (c *claims) place(s *Session) int {
 
 // claim claims what a try has read; a claim that the session has keeps its place and its end. Then it waits for those
 // who were first and will change any of that: until they have, another try is in vain.
-func (s *Session) claim(ctx context.Context, r *reader) error {
-	ranges, _ := r.condensed(r.writes)
-	reads, writes := readSet{ranges, r.points}, r.own(nil, nil, false)
+func (s *Session) claim(ctx context.Context, r *tables.Reader) error {
+	reads, writes := r.ReadSet(), r.Own(nil, nil, false)
 	c := &s.db.claims
 	c.mu.Lock()
 	i := c.place(s)
@@ -77,7 +77,7 @@ func (s *Session) claim(ctx context.Context, r *reader) error {
 	}
 	c.list[i].reads, c.list[i].writes = reads, writes
 	c.mu.Unlock()
-	return s.giveWay(ctx, func(o claim) bool { return reads.meets(slices.Values(o.writes)) })
+	return s.giveWay(ctx, func(o claim) bool { return reads.Meets(slices.Values(o.writes)) })
 }
 
 // unclaim lets those go on who wait for the session.

@@ -6,6 +6,7 @@ import (
 
 	"graven/record"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -13,13 +14,13 @@ import (
 
 // rewrite writes all rows of a table anew, for a definition in which they have other keys or values. change makes them
 // what they become.
-func (d *definer) rewrite(was, t *table, change func(rows [][]any) error) error {
+func (d *definer) rewrite(was, t *tables.Table, change func(rows [][]any) error) error {
 	var keys [][]byte
 	var before, rows [][]any
-	if err := d.reader.each(was, func(key []byte, row []any) error {
+	if err := d.reader.Each(was, func(key []byte, row []any) error {
 		keys, before, rows = append(keys, slices.Clone(key)), append(before, row), append(rows, slices.Clone(row))
 		if len(rows) > record.MaxOps {
-			return tooMany()
+			return tables.TooMany()
 		}
 		return nil
 	}); err != nil {
@@ -39,7 +40,7 @@ func (d *definer) rewrite(was, t *table, change func(rows [][]any) error) error 
 	for i, key := range keys {
 		if len(was.Primary) > 0 || len(t.Primary) > 0 {
 			var err error
-			if key, err = t.rowKey(rows[i], d.session.db.newID); err != nil {
+			if key, err = t.RowKey(rows[i], d.session.db.newID); err != nil {
 				return err
 			}
 		}
@@ -52,7 +53,7 @@ func (d *definer) rewrite(was, t *table, change func(rows [][]any) error) error 
 }
 
 // computed is the value that an expression has for each row of a table, as a column of a type.
-func (d *definer) computed(t *table, rows [][]any, expr string, as *column) (values []any, err error) {
+func (d *definer) computed(t *tables.Table, rows [][]any, expr string, as *tables.Column) (values []any, err error) {
 	b := d.session.binder(d.catalog, "")
 	s := &scope{noAggs: "transform expressions", noWindows: "transform expressions"}
 	from, err := b.memory(t, t.Name, s, func() [][]any { return rows })
@@ -94,7 +95,7 @@ func widens(from, to types.Type) bool {
 }
 
 // retype gives a column another type.
-func (d *definer) retype(t *table, column *column, c syntax.Change) error {
+func (d *definer) retype(t *tables.Table, column *tables.Column, c syntax.Change) error {
 	to := c.Def.Type
 	if column.Default != "" {
 		n, err := d.session.binder(d.catalog, "").defaultValue(column.Default)
@@ -102,20 +103,20 @@ func (d *definer) retype(t *table, column *column, c syntax.Change) error {
 			return err
 		}
 		if n.typ.Kind == types.Unknown { // a quoted literal is one of the type that the column had
-			column.Default = "(" + syntax.Plain(column.Default) + ")::" + column.typ.Plain().String()
+			column.Default = "(" + syntax.Plain(column.Default) + ")::" + column.Typ.Plain().String()
 		}
 	}
 	uses := func(what string) error {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of column %q: %s", column.Name, what)
 	}
-	if o := t.computedFrom(column); o != nil {
+	if o := computedFrom(t, column); o != nil {
 		return uses("generated column " + o.Name + " uses it")
 	}
 	if d.dropReaders(t.Name, false, nil) != nil {
 		return uses("a view reads the table")
 	}
-	if c.Def.Computed == "" && widens(column.typ, to) {
-		column.Type, column.typ = to.String(), to
+	if c.Def.Computed == "" && widens(column.Typ, to) {
+		column.Type, column.Typ = to.String(), to
 		return nil
 	}
 	for _, k := range t.Checks {
@@ -123,22 +124,22 @@ func (d *definer) retype(t *table, column *column, c syntax.Change) error {
 			return uses("check constraint " + k.Name + " compares it with a quoted value of the current type; drop the constraint first")
 		}
 	}
-	for _, o := range d.catalog.tables {
+	for _, o := range d.catalog.Tables {
 		for _, f := range o.Foreign {
 			if o.Number == t.Number && slices.Contains(f.Columns, column.Number) || f.Table == t.Name && slices.Contains(f.Refs, column.Number) {
 				return uses("foreign key " + f.Name + " of table " + o.Name + " depends on it; drop the foreign key first")
 			}
 		}
 	}
-	was, at := t.clone(), t.place(column.Number)
+	was, at := t.Clone(), t.Place(column.Number)
 	old := was.Columns[at]
-	if c.Def.Computed == "" && !builtin.Converts(old.typ, to, builtin.Assigned) {
+	if c.Def.Computed == "" && !builtin.Converts(old.Typ, to, builtin.Assigned) {
 		e := sqlstate.New(sqlstate.DatatypeMismatch, "column %q cannot be cast automatically to type %s", column.Name, to)
 		e.Hint = "You might need to specify \"USING " + builtin.QuoteName(column.Name) + "::" + to.String() + "\"."
 		return e
 	}
-	column.Type, column.typ, column.Missing = to.String(), to, nil
-	t.member(column)
+	column.Type, column.Typ, column.Missing = to.String(), to, nil
+	t.RenewMember(column)
 	return d.rewrite(was, t, func(rows [][]any) error {
 		if c.Def.Computed != "" {
 			values, err := d.computed(was, rows, c.Def.Computed, column)
@@ -152,7 +153,7 @@ func (d *definer) retype(t *table, column *column, c syntax.Change) error {
 				continue
 			}
 			var err error
-			if row[at], err = builtin.Convert(row[at], old.typ, to, builtin.Assigned); err != nil {
+			if row[at], err = builtin.Convert(row[at], old.Typ, to, builtin.Assigned); err != nil {
 				return err
 			}
 		}
@@ -161,7 +162,7 @@ func (d *definer) retype(t *table, column *column, c syntax.Change) error {
 }
 
 // computedFrom finds a column that is computed from another one; nil: none is.
-func (t *table) computedFrom(c *column) *column {
+func computedFrom(t *tables.Table, c *tables.Column) *tables.Column {
 	for i := range t.Columns {
 		if slices.Contains(columnsIn(t.Columns[i].Computed), c.Name) {
 			return &t.Columns[i]
@@ -171,7 +172,7 @@ func (t *table) computedFrom(c *column) *column {
 }
 
 // varies reports whether the rows of a table do not all get the same value in a new column.
-func (d *definer) varies(c *column) (bool, error) {
+func (d *definer) varies(c *tables.Column) (bool, error) {
 	if c.Identity != "" || c.Computed != "" {
 		return true, nil
 	}
@@ -181,7 +182,7 @@ func (d *definer) varies(c *column) (bool, error) {
 }
 
 // filledAnew gives each row its own value in a new column, the last one.
-func (d *definer) filledAnew(was, t *table) error {
+func (d *definer) filledAnew(was, t *tables.Table) error {
 	return d.rewrite(was, t, func(rows [][]any) error {
 		b := d.session.binder(d.catalog, "")
 		r, err := b.tableRules(t)
@@ -203,8 +204,8 @@ func (d *definer) filledAnew(was, t *table) error {
 }
 
 // dropPrimary takes the primary key away: its columns stay as they are.
-func (d *definer) dropPrimary(t *table, cascade bool) error {
-	was := t.clone()
+func (d *definer) dropPrimary(t *tables.Table, cascade bool) error {
+	was := t.Clone()
 	t.Primary, t.PrimaryName = nil, ""
 	if err := errors.Join(d.supported(t, cascade), d.needed(t, was.Name)); err != nil {
 		return err
@@ -212,17 +213,8 @@ func (d *definer) dropPrimary(t *table, cascade bool) error {
 	return d.rekey(was, t)
 }
 
-// member gives a column a name in the documents of rows that no other has had.
-func (t *table) member(c *column) {
-	c.Member = c.Name
-	for n := c.Number; slices.Contains(t.Members, c.Member); n++ {
-		c.Member = c.Name + "#" + itoa(n)
-	}
-	t.Members = append(t.Members, c.Member)
-}
-
 // rekey writes the rows under the table's new primary key, or without one.
-func (d *definer) rekey(was, t *table) error {
+func (d *definer) rekey(was, t *tables.Table) error {
 	return d.rewrite(was, t, func([][]any) error { return nil })
 }
 

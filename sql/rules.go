@@ -2,12 +2,12 @@ package sql
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -15,7 +15,7 @@ import (
 
 // rules are what a table wants of its rows by themselves: values for columns that get none, and conditions.
 type rules struct {
-	table    *table
+	table    *tables.Table
 	defaults []*node // by column; nil: none
 	computed *plan   // gives the values of the columns in places for each row; nil: none is computed
 	places   []int
@@ -28,7 +28,7 @@ func (r *rules) close(c *engine.Conn) error {
 }
 
 // tableRules reads the rules of a table.
-func (b *binder) tableRules(t *table) (*rules, error) {
+func (b *binder) tableRules(t *tables.Table) (*rules, error) {
 	r := &rules{table: t, defaults: make([]*node, len(t.Columns))}
 	late := b.sub()
 	late.late = true
@@ -95,7 +95,7 @@ func (b *binder) computedColumns(r *rules) error {
 			}
 		}
 		for _, name := range columnsIn(c.Computed) {
-			if o := t.column(name); o != nil && o.Computed != "" {
+			if o := t.Column(name); o != nil && o.Computed != "" {
 				return sqlstate.New(sqlstate.InvalidDefinition, "cannot use generated column %q in column generation expression", name)
 			}
 		}
@@ -149,7 +149,7 @@ func (r *rules) filled(w *writer, targets []int, values []any, given []*node) ([
 		switch {
 		case set[i]:
 		case c.Identity != "":
-			row[i], err = w.session.nextNumber(w.ctx, w.catalog.sequenceOf(r.table, c.Number))
+			row[i], err = w.session.nextNumber(w.ctx, w.catalog.SequenceOf(r.table, c.Number))
 		case r.defaults[i] != nil:
 			row[i], err = r.defaults[i].eval(w.session.env(), nil)
 		}
@@ -179,11 +179,11 @@ func (r *rules) check(w *writer, rows [][]any) error {
 		for i, c := range r.table.Columns {
 			if row[i] == nil && (c.NotNull || slices.Contains(r.table.Primary, c.Number)) {
 				err := sqlstate.New(sqlstate.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", c.Name, r.table.Name)
-				err.Table, err.Column, err.Detail = r.table.Name, c.Name, "Failing row contains "+r.table.show(row)+"."
+				err.Table, err.Column, err.Detail = r.table.Name, c.Name, "Failing row contains "+r.table.Show(row)+"."
 				return err
 			}
-			if !readable(c.typ, row[i]) {
-				return sqlstate.New(sqlstate.DatetimeOverflow, "%s out of range in column %q", c.typ.Plain(), c.Name)
+			if !readable(c.Typ, row[i]) {
+				return sqlstate.New(sqlstate.DatetimeOverflow, "%s out of range in column %q", c.Typ.Plain(), c.Name)
 			}
 		}
 	}
@@ -196,7 +196,7 @@ func (r *rules) check(w *writer, rows [][]any) error {
 		for i, t := range truths {
 			if t == false {
 				err := sqlstate.New(sqlstate.CheckViolation, "new row for relation %q violates check constraint %q", r.table.Name, r.table.Checks[i].Name).Of(r.table.Name, r.table.Checks[i].Name)
-				err.Detail = "Failing row contains " + r.table.show(rows[n]) + "."
+				err.Detail = "Failing row contains " + r.table.Show(rows[n]) + "."
 				return err
 			}
 		}
@@ -212,15 +212,4 @@ func readable(t types.Type, v any) bool {
 	}
 	_, err := types.Parse(t, types.Format(t, v))
 	return err == nil
-}
-
-// show writes a row as PostgreSQL does in errors.
-func (t *table) show(row []any) string {
-	parts := make([]string, len(row))
-	for i, v := range row {
-		if parts[i] = "null"; v != nil {
-			parts[i] = fmt.Sprintf("%.64s", types.Format(t.Columns[i].typ, v))
-		}
-	}
-	return "(" + strings.Join(parts, ", ") + ")"
 }

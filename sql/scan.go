@@ -3,7 +3,6 @@ package sql
 import (
 	"bytes"
 	"database/sql/driver"
-	"encoding/binary"
 	"fmt"
 	"hash/maphash"
 	"slices"
@@ -11,16 +10,15 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/cache"
-	"graven/record"
 	"graven/sql/engine"
+	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
 
 // source lets the engine read a table: its rows, by the primary key or an index.
 type source struct {
 	session *Session
-	table   *table
+	table   *tables.Table
 	slot    int // of the session's readers: the present, or an older position
 	hashed  *hashed
 }
@@ -59,19 +57,6 @@ func parseAccess(text string) (a access) {
 	return a
 }
 
-// columnsOf are the columns that an index sorts by.
-func (t *table) columnsOf(index int) []int {
-	if index == 0 {
-		return t.Primary
-	}
-	for _, x := range t.Indexes {
-		if x.Number == index {
-			return x.Columns
-		}
-	}
-	return nil
-}
-
 // guess is how many rows a table is thought to have: what matters is that an index is better than none.
 const guess = 1 << 20
 
@@ -90,7 +75,7 @@ func (s *source) Choose(q engine.Question) engine.Choice {
 }
 
 func (s *source) choose(index int, columns []int, unique bool, q engine.Question) engine.Choice {
-	a, c := s.table.way(index, columns, unique, q)
+	a, c := accessFor(s.table, index, columns, unique, q)
 	read := c.Rows
 	if !c.Unique {
 		a.hashes = s.hashable(&c, q)
@@ -110,14 +95,14 @@ func (s *source) choose(index int, columns []int, unique bool, q engine.Question
 	return c
 }
 
-// way is how an index finds rows of which something is known.
-func (t *table) way(index int, columns []int, unique bool, q engine.Question) (a access, c engine.Choice) {
+// accessFor is how an index finds rows of which something is known.
+func accessFor(t *tables.Table, index int, columns []int, unique bool, q engine.Question) (a access, c engine.Choice) {
 	a.index, c.Rows = index, guess
 	limit := func(column int, ops ...string) int {
 		return slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == column && slices.Contains(ops, l.Op) })
 	}
 	for _, n := range columns {
-		i := limit(t.place(n), "=", "is", "is null")
+		i := limit(t.Place(n), "=", "is", "is null")
 		if i < 0 {
 			break
 		}
@@ -129,7 +114,7 @@ func (t *table) way(index int, columns []int, unique bool, q engine.Question) (a
 	case a.equal == len(columns) && a.equal > 0 && unique:
 		c.Rows, c.Unique = 1, !slices.ContainsFunc(c.Uses, func(i int) bool { return q.Limits[i].Op != "=" })
 	case a.equal < len(columns):
-		next := t.place(columns[a.equal])
+		next := t.Place(columns[a.equal])
 		for _, side := range []struct {
 			to  *string
 			ops []string
@@ -149,7 +134,7 @@ func (t *table) way(index int, columns []int, unique bool, q engine.Question) (a
 func (s *source) ordered(columns []int, equal int, bound bool, order []engine.Order) (ordered, reverse bool) {
 	for i, o := range order {
 		at := equal + i
-		if at >= len(columns) || s.table.place(columns[at]) != o.Column || !s.table.Columns[o.Column].NotNull && (i > 0 || !bound) || i > 0 && o.Desc != reverse {
+		if at >= len(columns) || s.table.Place(columns[at]) != o.Column || !s.table.Columns[o.Column].NotNull && (i > 0 || !bound) || i > 0 && o.Desc != reverse {
 			return false, false
 		}
 		reverse = o.Desc
@@ -160,25 +145,25 @@ func (s *source) ordered(columns []int, equal int, bound bool, order []engine.Or
 // Scan implements [engine.Table].
 func (s *source) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
 	a, r := parseAccess(plan), s.session.readers[s.slot]
-	columns := s.table.columnsOf(a.index)
+	columns := s.table.ColumnsOf(a.index)
 	c := &cursor{source: s, reader: r, index: a.index, skip: len(columns)}
-	equal, keys, err := s.table.span(a, args)
+	equal, keys, err := keySpan(s.table, a, args)
 	if err != nil {
 		return nil, err
 	}
-	from, to := keys.from, keys.to
+	from, to := keys.From, keys.To
 	if bytes.Compare(from, to) >= 0 {
-		c.next, c.stop = func() (item, error, bool) { return item{}, nil, false }, func() {}
+		c.next, c.stop = func() (tables.Item, error, bool) { return tables.Item{}, nil, false }, func() {}
 		return c, nil
 	}
-	if a.equal == len(columns) && a.equal > 0 && (a.index == 0 || s.table.unique(a.index)) {
+	if a.equal == len(columns) && a.equal > 0 && (a.index == 0 || s.table.Unique(a.index)) {
 		return c.single(equal)
 	}
 	known := args[len(args)-len(a.hashes):]
 	if len(a.hashes) > 0 {
 		here := *c // another cursor, which reads them all
-		rows, ok, err := s.hash(&hashed{reader: r, changes: r.changes, plan: plan, from: from, to: to}, a.hashes, known, func() *cursor {
-			here.next, here.stop = r.walk(from, to, a.reverse, here.announce())
+		rows, ok, err := s.hash(&hashed{reader: r, changes: r.Changes, plan: plan, from: from, to: to}, a.hashes, known, func() *cursor {
+			here.next, here.stop = r.Walk(from, to, a.reverse, here.announce())
 			return &here
 		})
 		if ok || err != nil {
@@ -186,30 +171,30 @@ func (s *source) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
 			return c, err
 		}
 	}
-	c.next, c.stop = r.walk(from, to, a.reverse, c.announce())
+	c.next, c.stop = r.Walk(from, to, a.reverse, c.announce())
 	return c, nil
 }
 
-// span is the range of keys that an access reads: they begin with equal, which is made of the values that are known.
-func (t *table) span(a access, args []driver.Value) (equal []byte, s span, err error) {
-	columns := t.columnsOf(a.index)
-	equal = t.rowPrefix(a.index)
+// keySpan is the range of keys that an access reads: they begin with equal, which is made of the values that are known.
+func keySpan(t *tables.Table, a access, args []driver.Value) (equal []byte, s tables.Span, err error) {
+	columns := t.ColumnsOf(a.index)
+	equal = t.RowPrefix(a.index)
 	add := func(key []byte, n int, arg driver.Value) ([]byte, error) {
-		return types.AppendKey(key, t.byNumber(n).typ, fromEngine(t.byNumber(n).typ, arg))
+		return types.AppendKey(key, t.ByNumber(n).Typ, fromEngine(t.ByNumber(n).Typ, arg))
 	}
 	for i := range a.equal {
 		if equal, err = add(equal, columns[i], args[i]); err != nil {
 			return nil, s, err
 		}
 	}
-	if len(equal) > maxKey { // no row has such a key
-		return equal, span{equal, equal}, nil
+	if len(equal) > tables.MaxKey { // no row has such a key
+		return equal, tables.Span{From: equal, To: equal}, nil
 	}
-	s, args = span{equal, after(equal)}, args[a.equal:]
+	s, args = tables.Span{From: equal, To: tables.After(equal)}, args[a.equal:]
 	for _, x := range []struct {
 		op string
 		to *[]byte
-	}{{a.low, &s.from}, {a.high, &s.to}} {
+	}{{a.low, &s.From}, {a.high, &s.To}} {
 		if x.op == "" {
 			continue
 		}
@@ -221,45 +206,41 @@ func (t *table) span(a access, args []driver.Value) (equal []byte, s span, err e
 		case args[0] == nil: // nothing is above or below NULL
 			key = equal
 		case x.op == ">" || x.op == "<=":
-			key = after(key)
+			key = tables.After(key)
 		}
 		*x.to, args = key, args[1:]
 	}
 	return equal, s, nil
 }
 
-func (t *table) unique(number int) bool {
-	return slices.ContainsFunc(t.Indexes, func(x index) bool { return x.Number == number && x.Unique })
-}
-
 // cursor is a way through the rows. A row's document is read when a column is asked for.
 type cursor struct {
 	source *source
-	reader *reader
+	reader *tables.Reader
 	index  int
 	skip   int    // how many values of an index's key stand before the row's id
 	rows   []byte // what the keys of rows begin with; nil: nobody has asked
-	next   func() (item, error, bool)
+	next   func() (tables.Item, error, bool)
 	stop   func()
 
-	at      item
+	at      tables.Item
 	loaded  bool
-	members []member // of the row, if it is loaded
+	members []tables.Member // of the row, if it is loaded
 }
 
 // single finds one row, or one entry of a unique index, without a scan: so nobody who writes beside it is in the way.
 // Entries with NULL have longer keys, and are found by one.
 func (c *cursor) single(key []byte) (engine.Cursor, error) {
-	it, there, err := c.reader.get(key)
+	it, there, err := c.reader.Get(key)
 	if err != nil {
 		return nil, err
 	}
 	if !there && c.index != 0 && bytes.Contains(key, []byte(" ~ ")) {
-		c.next, c.stop = c.reader.walk(key, after(key), false, nil)
+		c.next, c.stop = c.reader.Walk(key, tables.After(key), false, nil)
 		return c, nil
 	}
 	c.stop = func() {}
-	c.next = func() (item, error, bool) {
+	c.next = func() (tables.Item, error, bool) {
 		found := there
 		there = false
 		return it, nil, found
@@ -289,71 +270,19 @@ func (c *cursor) load() error {
 			return err
 		}
 		var there bool
-		if it, there, err = c.reader.get(key); err != nil || !there {
-			return fmt.Errorf("index entry %q refers to row %q, which does not exist: %w", c.at.key, key, err)
+		if it, there, err = c.reader.Get(key); err != nil || !there {
+			return fmt.Errorf("index entry %q refers to row %q, which does not exist: %w", c.at.Key, key, err)
 		}
 	}
 	var err error
-	c.members, err = c.reader.row(c.source.table, it)
+	c.members, err = c.reader.Row(c.source.table, it)
 	c.loaded = err == nil
 	return err
 }
 
-// decoded are rows of all databases of this process as they were read. What a row says follows from its hash and its
-// table's definition, so none of them ever gets old.
-var decoded = cache.New[rowOf, rowAt](64<<20, func(r rowOf) uint64 { return binary.BigEndian.Uint64(r.value[:]) })
-
-type rowOf struct {
-	table *table
-	value record.ID
-}
-
-// rowAt is a row that belongs under a key.
-type rowAt struct {
-	members []member
-	key     string // empty: the table has no primary key
-}
-
-// row reads the members of a row. They are shared: nobody changes them.
-func (r *reader) row(t *table, it item) ([]member, error) {
-	of := rowOf{t, it.entry.Value}
-	if it.own == nil {
-		if row, ok := decoded.Get(of); ok && (row.key == "" || row.key == string(it.key)) {
-			return row.members, nil
-		}
-	}
-	text, err := r.text(it)
-	if err != nil {
-		return nil, err
-	}
-	row, err := t.decodeRow(text)
-	if err != nil || it.own != nil {
-		return row, err
-	}
-	at := rowAt{members: row}
-	if len(t.Primary) > 0 {
-		values := make([]any, len(row))
-		for _, n := range t.Primary {
-			if i := t.place(n); row[i].there {
-				values[i], err = types.Parse(t.Columns[i].typ, row[i].text)
-			}
-			if err != nil {
-				return nil, err
-			}
-		}
-		if err := t.belongs(it.key, values); err != nil {
-			return nil, err
-		}
-		at.key = string(it.key)
-	}
-	const books = 200 // what the cache itself takes for one
-	decoded.Put(of, at, int64(len(text)+24*len(row)+len(at.key)+books))
-	return row, nil
-}
-
 // announce tells a view that is far away which rows the entries of an index name.
 func (c *cursor) announce() func([]graven.Entry) error {
-	far, ok := c.reader.view.(ahead)
+	far, ok := c.reader.View.(tables.Ahead)
 	if !ok || c.index == 0 {
 		return nil
 	}
@@ -361,7 +290,7 @@ func (c *cursor) announce() func([]graven.Entry) error {
 		keys := make([][]byte, len(list))
 		for i, e := range list {
 			var err error
-			if keys[i], err = c.rowKey(item{key: e.Key, entry: e}); err != nil {
+			if keys[i], err = c.rowKey(tables.Item{Key: e.Key, Entry: e}); err != nil {
 				return err
 			}
 		}
@@ -371,20 +300,20 @@ func (c *cursor) announce() func([]graven.Entry) error {
 }
 
 // rowKey is the key of the row that an entry is of.
-func (c *cursor) rowKey(it item) ([]byte, error) {
+func (c *cursor) rowKey(it tables.Item) ([]byte, error) {
 	if c.index == 0 {
-		return it.key, nil
+		return it.Key, nil
 	}
 	if c.rows == nil {
-		c.rows = c.source.table.rowPrefix(0)
+		c.rows = c.source.table.RowPrefix(0)
 	}
-	id := it.key
+	id := it.Key
 	for range c.skip + 2 {
 		_, id, _ = bytes.Cut(id, []byte(" "))
 	}
 	if len(id) == 0 { // it is unique: the id is its value
 		var err error
-		if id, err = c.reader.text(it); err != nil {
+		if id, err = c.reader.Text(it); err != nil {
 			return nil, err
 		}
 	}
@@ -403,14 +332,14 @@ func (c *cursor) Column(i int) (driver.Value, error) {
 		}
 	}
 	m := c.members[i]
-	if !m.there {
+	if !m.There {
 		return nil, nil
 	}
-	t := c.source.table.Columns[i].typ
+	t := c.source.table.Columns[i].Typ
 	if !t.Array && (t.IsText() || t.Kind == types.Numeric || t.Kind == types.JSONB || t.Kind == types.JSON) {
-		return m.text, nil
+		return m.Text, nil
 	}
-	v, err := types.Parse(t, m.text)
+	v, err := types.Parse(t, m.Text)
 	if err != nil {
 		return nil, err
 	}

@@ -8,66 +8,24 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
-// sequence gives numbers that nobody else gets.
-type sequence struct {
-	Number    int64  `json:"sequence"`
-	Name      string `json:"name"`
-	Type      string `json:"type"`
-	Start     int64  `json:"start,string"`
-	Increment int64  `json:"increment,string"`
-	Min       int64  `json:"min,string"`
-	Max       int64  `json:"max,string"`
-	// Table and Column are the numbers of the column that it is for, and goes with; 0: none.
-	Table  int64 `json:"table,omitempty"`
-	Column int   `json:"column,omitempty"`
-}
-
-func (q *sequence) key() []byte { return docKey(sequencePrefix, q.Name) }
-
-func (q *sequence) counterKey() []byte { return fmt.Appendf(nil, "%s%d ", counterPrefix, q.Number) }
-
-// sequenceOf finds the sequence of a column; nil: it has none.
-func (c *catalog) sequenceOf(t *table, column int) *sequence {
-	for _, q := range c.sequences {
-		if q.Table == t.Number && q.Column == column {
+func sequenceWithOID(c *tables.Catalog, oid int64) *tables.Sequence {
+	for _, q := range c.Sequences {
+		if sequenceOID(q) == oid {
 			return q
 		}
 	}
 	return nil
 }
 
-func (c *catalog) sequenceNumbered(oid int64) *sequence {
-	for _, q := range c.sequences {
-		if q.oid() == oid {
-			return q
-		}
-	}
-	return nil
-}
-
-func (q *sequence) typ() types.Type {
-	t, _ := types.Named(q.Type)
-	return t
-}
-
-// facts are what information_schema says of a sequence.
-func (q *sequence) facts() facts {
+// sequenceFacts are what information_schema says of a sequence.
+func sequenceFacts(q *tables.Sequence) facts {
 	return facts{"start_value": fmt.Sprint(q.Start), "minimum_value": fmt.Sprint(q.Min), "maximum_value": fmt.Sprint(q.Max), "increment": fmt.Sprint(q.Increment)}
-}
-
-// tableNumbered finds a table; nil: there is none.
-func (c *catalog) tableNumbered(n int64) *table {
-	for _, t := range c.tables {
-		if t.Number == n {
-			return t
-		}
-	}
-	return nil
 }
 
 // mostOf is the greatest number of a type.
@@ -75,14 +33,14 @@ func mostOf(t types.Type) int64 {
 	return map[types.Kind]int64{types.Int2: math.MaxInt16, types.Int4: math.MaxInt32, types.Int8: math.MaxInt64}[t.Kind]
 }
 
-// define gives a sequence what a statement says.
-func (q *sequence) define(o *syntax.Sequenced) error {
+// defineSequence gives a sequence what a statement says.
+func defineSequence(q *tables.Sequence, o *syntax.Sequenced) error {
 	wrong := func(format string, args ...any) error {
 		return sqlstate.New(sqlstate.InvalidParameter, format, args...)
 	}
 	t := types.Of(types.Int8)
 	if q.Type != "" {
-		t = q.typ()
+		t = q.Typ()
 	}
 	if o.Type.Kind != types.Unknown {
 		t = o.Type
@@ -102,7 +60,7 @@ func (q *sequence) define(o *syntax.Sequenced) error {
 		return wrong("INCREMENT must not be zero")
 	}
 	up := q.Increment > 0
-	was := mostOf(q.typ())
+	was := mostOf(q.Typ())
 	retyped := q.Type != "" && q.Type != t.String()
 	q.Type = t.String()
 	if fresh || o.NoMin || retyped && q.Min == -was-1 {
@@ -133,7 +91,7 @@ func (q *sequence) define(o *syntax.Sequenced) error {
 }
 
 // newSequence makes the sequence of a column, or one that stands alone (t is nil).
-func (d *definer) newSequence(name string, t *table, column int, o *syntax.Sequenced) (*sequence, error) {
+func (d *definer) newSequence(name string, t *tables.Table, column int, o *syntax.Sequenced) (*tables.Sequence, error) {
 	if o.Name != nil {
 		name = o.Name.Name
 	}
@@ -147,36 +105,36 @@ func (d *definer) newSequence(name string, t *table, column int, o *syntax.Seque
 		return nil, err
 	}
 	d.counters.Last++
-	q := &sequence{Number: d.counters.Last, Name: name}
+	q := &tables.Sequence{Number: d.counters.Last, Name: name}
 	if t != nil {
 		q.Table, q.Column = t.Number, column
 	}
-	if err := q.define(o); err != nil {
+	if err := defineSequence(q, o); err != nil {
 		return nil, err
 	}
 	delete(d.session.numbers, q.Number)
 	// A transaction that was undone may have had this number, and older programs left its counter.
-	if _, err := d.reader.view.Get(q.counterKey()); err == nil {
-		if err := d.reader.put(q.counterKey(), nil, true); err != nil {
+	if _, err := d.reader.View.Get(q.CounterKey()); err == nil {
+		if err := d.reader.Put(q.CounterKey(), nil, true); err != nil {
 			return nil, err
 		}
 	}
-	return q, d.save(sequencePrefix, name, q)
+	return q, d.save(tables.SequencePrefix, name, q)
 }
 
 // numbered gives a new column its sequence, if it wants one.
-func (d *definer) numbered(t *table, c *column, def *syntax.ColumnDef) error {
+func (d *definer) numbered(t *tables.Table, c *tables.Column, def *syntax.ColumnDef) error {
 	if !def.Serial && def.Identity == "" {
 		return nil
 	}
-	if !c.typ.IsInteger() || c.typ.Array {
+	if !c.Typ.IsInteger() || c.Typ.Array {
 		return sqlstate.New(sqlstate.InvalidParameter, "identity column type must be smallint, integer, or bigint")
 	}
 	if c.Default != "" {
 		return sqlstate.New(sqlstate.Syntax, "both default and identity specified for column %q of table %q", c.Name, t.Name)
 	}
 	if def.Sequence.Type.Kind == types.Unknown {
-		def.Sequence.Type = c.typ.Plain()
+		def.Sequence.Type = c.Typ.Plain()
 	}
 	q, err := d.newSequence(t.Name+"_"+c.Name+"_seq", t, c.Number, &def.Sequence)
 	if err == nil && def.Serial {
@@ -189,7 +147,7 @@ func (d *definer) sequence(st *syntax.Sequence) error {
 	if err := ours(st.Name); err != nil {
 		return d.session.unless(st.IfThere && st.Alter, err)
 	}
-	q := d.catalog.sequences[st.Name.Name]
+	q := d.catalog.Sequences[st.Name.Name]
 	if !st.Alter {
 		err := d.free(st.Name.Name)
 		if err != nil {
@@ -209,13 +167,13 @@ func (d *definer) sequence(st *syntax.Sequence) error {
 			return err
 		}
 		changed.Name = st.To
-		return errors.Join(d.forget(sequencePrefix, q.Name), d.save(sequencePrefix, st.To, &changed))
+		return errors.Join(d.forget(tables.SequencePrefix, q.Name), d.save(tables.SequencePrefix, st.To, &changed))
 	}
-	if err := changed.define(&st.Sequenced); err != nil {
+	if err := defineSequence(&changed, &st.Sequenced); err != nil {
 		return err
 	}
 	if d.session.txn == nil { // in a transaction others may need the numbers before it ends
-		if err := q.giveBack(d.writer); err != nil {
+		if err := giveBack(q, d.writer); err != nil {
 			return err
 		}
 	}
@@ -223,16 +181,16 @@ func (d *definer) sequence(st *syntax.Sequence) error {
 		if *to < changed.Min || *to > changed.Max {
 			return sqlstate.New(sqlstate.InvalidParameter, "RESTART value (%d) is not between MINVALUE (%d) and MAXVALUE (%d)", *to, changed.Min, changed.Max)
 		}
-		if err := changed.save(d.reader, *to-changed.Increment); err != nil {
+		if err := changed.Save(d.reader, *to-changed.Increment); err != nil {
 			return err
 		}
 	} else if st.Sequenced.Restart {
-		if err := changed.restart(d.reader); err != nil {
+		if err := changed.Restart(d.reader); err != nil {
 			return err
 		}
 	} else if changed.Start != q.Start { // what comes next stays
-		if _, there, err := d.reader.get(q.counterKey()); err != nil || !there {
-			if err = errors.Join(err, changed.save(d.reader, q.Start-changed.Increment)); err != nil {
+		if _, there, err := d.reader.Get(q.CounterKey()); err != nil || !there {
+			if err = errors.Join(err, changed.Save(d.reader, q.Start-changed.Increment)); err != nil {
 				return err
 			}
 		}
@@ -241,9 +199,9 @@ func (d *definer) sequence(st *syntax.Sequence) error {
 }
 
 // own saves a sequence with the column that it belongs to from now on.
-func (d *definer) own(q sequence, o syntax.Sequenced) error {
-	if t := d.catalog.tableNumbered(q.Table); t != nil && (o.OwnerNone || o.Owner != nil) {
-		if c := t.byNumber(q.Column); c != nil && c.Identity != "" {
+func (d *definer) own(q tables.Sequence, o syntax.Sequenced) error {
+	if t := d.catalog.TableNumbered(q.Table); t != nil && (o.OwnerNone || o.Owner != nil) {
+		if c := t.ByNumber(q.Column); c != nil && c.Identity != "" {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot change ownership of identity sequence %q, of column %q of table %q", q.Name, c.Name, t.Name)
 		}
 	}
@@ -251,11 +209,11 @@ func (d *definer) own(q sequence, o syntax.Sequenced) error {
 		q.Table, q.Column = 0, 0
 	}
 	if o.Owner != nil {
-		t := d.catalog.tables[o.Owner.Schema]
+		t := d.catalog.Tables[o.Owner.Schema]
 		if t == nil {
 			return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", o.Owner.Schema)
 		}
-		c := t.column(o.Owner.Name)
+		c := t.Column(o.Owner.Name)
 		if c == nil {
 			return sqlstate.New(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", o.Owner.Name, t.Name)
 		}
@@ -264,12 +222,12 @@ func (d *definer) own(q sequence, o syntax.Sequenced) error {
 		}
 		q.Table, q.Column = t.Number, c.Number
 	}
-	return d.save(sequencePrefix, q.Name, &q)
+	return d.save(tables.SequencePrefix, q.Name, &q)
 }
 
 // spared refuses to take a sequence away, or its name, that a column needs.
-func (d *definer) spared(q *sequence) error {
-	for _, t := range d.catalog.tables {
+func (d *definer) spared(q *tables.Sequence) error {
+	for _, t := range d.catalog.Tables {
 		for _, c := range t.Columns {
 			if c.Identity != "" && q.Table == t.Number && q.Column == c.Number || slices.Contains(sequencesIn(c.Default), q.Name) {
 				e := sqlstate.New(sqlstate.DependentObjects, "cannot drop or rename sequence %s because column %s of table %s depends on it", q.Name, c.Name, t.Name)
@@ -309,10 +267,10 @@ func ownName(text string) string {
 }
 
 // dropSequences lets go of those of a column, or with 0 of a whole table.
-func (d *definer) dropSequences(t *table, column int) error {
-	for _, q := range sorted(d.catalog.sequences) {
+func (d *definer) dropSequences(t *tables.Table, column int) error {
+	for _, q := range sorted(d.catalog.Sequences) {
 		if q.Table == t.Number && (column == 0 || q.Column == column) {
-			for _, o := range sorted(d.catalog.tables) {
+			for _, o := range sorted(d.catalog.Tables) {
 				for _, c := range o.Columns {
 					if o.Number != t.Number && slices.Contains(sequencesIn(c.Default), q.Name) {
 						e := sqlstate.New(sqlstate.DependentObjects, "cannot drop sequence %s of table %s because column %s of table %s depends on it", q.Name, t.Name, c.Name, o.Name)
@@ -321,7 +279,7 @@ func (d *definer) dropSequences(t *table, column int) error {
 					}
 				}
 			}
-			if err := d.forget(sequencePrefix, q.Name); err != nil {
+			if err := d.forget(tables.SequencePrefix, q.Name); err != nil {
 				return err
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
 
@@ -59,8 +60,8 @@ func TestUndoneSequence(t *testing.T) {
 func TestOldCounter(t *testing.T) {
 	k := newKit(t)
 	k.must("CREATE TABLE a (n int)")
-	r := newReader(k.db.view(), true)
-	if err := errors.Join((&sequence{Number: 2}).save(r, 32), k.commit(t.Context(), r)); err != nil {
+	r := tables.NewReader(k.db.view(), true)
+	if err := errors.Join((&tables.Sequence{Number: 2}).Save(r, 32), k.commit(t.Context(), r)); err != nil {
 		t.Fatal(err)
 	}
 	k.must("CREATE SEQUENCE s")

@@ -8,13 +8,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"graven"
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -54,13 +54,13 @@ type DB struct {
 	// prove is proveRows: a function that runs a query, and so cannot be named where functions are.
 	prove func(s *Session, ctx context.Context, text string) (any, error)
 
-	seen     atomic.Pointer[seen]
+	memo     tables.Memo
 	locks    locks
 	claims   claims
 	mu       sync.Mutex
-	catalogs map[uint64]*catalog // guarded by mu: by the record that changed them last
-	counters map[int64]*counter  // guarded by mu: numbers of sequences that were taken, by theirs
-	newest   uint64              // guarded by mu: what the last id of a row began with
+	catalogs map[uint64]*tables.Catalog // guarded by mu: by the record that changed them last
+	counters map[int64]*counter         // guarded by mu: numbers of sequences that were taken, by theirs
+	newest   uint64                     // guarded by mu: what the last id of a row began with
 }
 
 // engines: what SQLite is told stays for the life of the process, so it is told once.
@@ -75,7 +75,7 @@ func Open(l Ledger, o Options) (*DB, error) {
 		o.Name = "main"
 	}
 	return &DB{
-		ledger: l, engine: e, opts: o, prove: (*Session).proveRows, catalogs: map[uint64]*catalog{}, counters: map[int64]*counter{},
+		ledger: l, engine: e, opts: o, prove: (*Session).proveRows, catalogs: map[uint64]*tables.Catalog{}, counters: map[int64]*counter{},
 		claims: claims{life: claimLife},
 		locks:  locks{held: map[lockName]*lock{}, counts: map[string]int{}, waiting: map[*Session]lockName{}},
 	}, err
@@ -118,8 +118,8 @@ type Session struct {
 	first configured // what it began with
 
 	txn        *transaction       // nil: none was begun
-	statement  *reader            // of the statement that runs outside of a transaction; nil: none does
-	readers    []*reader          // what the statement that runs reads: the present, then older positions
+	statement  *tables.Reader     // of the statement that runs outside of a transaction; nil: none does
+	readers    []*tables.Reader   // what the statement that runs reads: the present, then older positions
 	tables     map[tableAt]string // tables that the engine knows, by their names there
 	numbered   []int64            // and their numbers
 	tidied     int                // how often it has forgotten them
@@ -131,7 +131,7 @@ type Session struct {
 	ctx        context.Context    // of the statement that runs
 	indirect   bool               // tests: the engine runs all queries
 	may        func(ctx context.Context, what Need) error
-	defining   *catalog             // that a statement is changing; nil: none is
+	defining   *tables.Catalog      // that a statement is changing; nil: none is
 	written    uint64               // the last record that it has written
 	numbers    map[int64]int64      // that it took last, by sequence; 0: of whichever
 	made       made                 // by functions, for the value that is computed
@@ -142,19 +142,19 @@ type Session struct {
 
 // tableAt is a table as it is read at one of the session's positions.
 type tableAt struct {
-	table *table
+	table *tables.Table
 	slot  int
 }
 
 // transaction is what lies between BEGIN and COMMIT.
 type transaction struct {
-	reader     *reader
+	reader     *tables.Reader
 	began      time.Time
 	failed     bool // a statement has, and nothing goes any more but its end
 	readOnly   bool
 	implicit   bool // nobody has said BEGIN: it ends with the message
 	savepoints []savepoint
-	catalog    *catalog // nil: as the ledger has it
+	catalog    *tables.Catalog // nil: as the ledger has it
 	before     configured
 	asked      bool // there was a statement that reads or writes
 	cursors    map[string]*portal
@@ -223,7 +223,7 @@ func (s *Session) tick() error {
 }
 
 // reader is what statements read now: the position of the transaction, or of the statement that runs, or the newest.
-func (s *Session) reader(watched bool) (*reader, error) {
+func (s *Session) reader(watched bool) (*tables.Reader, error) {
 	if s.txn != nil {
 		return s.txn.reader, nil
 	}
@@ -238,25 +238,25 @@ func (s *Session) reader(watched bool) (*reader, error) {
 		}
 		watched = false
 	}
-	return newReader(w, watched), nil
+	return tables.NewReader(w, watched), nil
 }
 
 // catalogOf is the catalogue that a reader sees.
-func (s *Session) catalogOf(r *reader) (*catalog, error) {
+func (s *Session) catalogOf(r *tables.Reader) (*tables.Catalog, error) {
 	if s.defining != nil {
 		return s.defining, nil
 	}
 	if s.txn != nil && r == s.txn.reader && s.txn.catalog != nil {
 		return s.txn.catalog, nil
 	}
-	return s.catalogAt(r.view)
+	return s.catalogAt(r.View)
 }
 
 // catalogAt is the catalogue as the ledger has it at a view of its space.
-func (s *Session) catalogAt(w View) (*catalog, error) {
-	e, err := w.Get([]byte(catalogKey))
+func (s *Session) catalogAt(w View) (*tables.Catalog, error) {
+	e, err := w.Get([]byte(tables.CatalogKey))
 	if err != nil && !errors.Is(err, graven.ErrNotFound) {
-		return nil, ledgerError(err)
+		return nil, tables.LedgerError(err)
 	}
 	s.db.mu.Lock()
 	c := s.db.catalogs[e.Seq]
@@ -264,7 +264,7 @@ func (s *Session) catalogAt(w View) (*catalog, error) {
 	if c != nil {
 		return c, nil
 	}
-	if c, err = readCatalog(&reader{view: w}); err != nil {
+	if c, err = tables.ReadCatalog(&tables.Reader{View: w}); err != nil {
 		return nil, err
 	}
 	s.db.mu.Lock()
@@ -287,7 +287,7 @@ func position(w View, text string) (View, error) {
 		if errors.Is(err, graven.ErrFuture) {
 			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: the newest record is %d", text, w.Seq())
 		}
-		return at, ledgerError(err)
+		return at, tables.LedgerError(err)
 	}
 	t, err := types.Parse(types.Of(types.TimestampTZ), text)
 	if err != nil {
@@ -300,7 +300,7 @@ func position(w View, text string) (View, error) {
 			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF %s: the vault begins at %s", momentText(end), momentText(first))
 		}
 	}
-	return at, ledgerError(err)
+	return at, tables.LedgerError(err)
 }
 
 // control runs what begins and ends transactions, and settings. false: it is another statement.
@@ -338,8 +338,8 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 			return "", true, sqlstate.New(sqlstate.NoTransaction, "SAVEPOINT can only be used in transaction blocks")
 		}
 		r := s.txn.reader
-		r.marked = true
-		s.txn.savepoints = append(s.txn.savepoints, savepoint{st.Name, len(r.undo), s.configured, s.txn.readOnly, len(s.locked), s.txn.waiting})
+		r.Marked = true
+		s.txn.savepoints = append(s.txn.savepoints, savepoint{st.Name, len(r.Undo), s.configured, s.txn.readOnly, len(s.locked), s.txn.waiting})
 		return "SAVEPOINT", true, nil
 	case *syntax.Release:
 		if s.txn == nil {
@@ -351,8 +351,8 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 		}
 		s.txn.readOnly = s.txn.savepoints[i].readOnly
 		if s.txn.savepoints = s.txn.savepoints[:i]; i == 0 {
-			s.txn.reader.forget(0)
-			s.txn.reader.marked = false
+			s.txn.reader.Forget(0)
+			s.txn.reader.Marked = false
 		}
 		for _, c := range s.txn.cursors {
 			c.savepoint = min(c.savepoint, i)
@@ -375,7 +375,7 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 			if err != nil {
 				return "", true, err
 			}
-			v, ok = strconv.FormatUint(r.view.Seq(), 10), true
+			v, ok = strconv.FormatUint(r.View.Seq(), 10), true
 		case "graven.record": // the last one that this session has written; 0: none
 			v, ok = strconv.FormatUint(s.written, 10), true
 		}
@@ -450,7 +450,7 @@ func (s *Session) rollbackTo(name string) error {
 		return sqlstate.New(sqlstate.BadSavepoint, "savepoint %q does not exist", name)
 	}
 	t := s.txn
-	t.reader.back(t.savepoints[i].at)
+	t.reader.Back(t.savepoints[i].at)
 	s.configured, t.readOnly, t.waiting = t.savepoints[i].configured, t.savepoints[i].readOnly, t.savepoints[i].waiting
 	t.savepoints, t.failed = t.savepoints[:i+1], false
 	t.closeCursors(i)
@@ -493,7 +493,7 @@ func (s *Session) confirm(ctx context.Context, since uint64, err error) error {
 	if err != nil || s.written == since || s.db.opts.Confirm == nil {
 		return err
 	}
-	return ledgerError(s.db.opts.Confirm(ctx, s.written))
+	return tables.LedgerError(s.db.opts.Confirm(ctx, s.written))
 }
 
 // Begin begins the transaction that several statements of one message are, unless there is one. End ends it.
@@ -553,7 +553,7 @@ func (s *Session) Implicit() bool { return s.txn != nil && s.txn.implicit }
 
 // Writing reports whether there is something to commit.
 func (s *Session) Writing() bool {
-	return s.txn != nil && !s.txn.failed && len(s.txn.reader.writes) > 0
+	return s.txn != nil && !s.txn.failed && len(s.txn.reader.Writes) > 0
 }
 
 // Setting returns a setting; "" if there is none of that name.
@@ -565,9 +565,9 @@ func (s *Session) refresh() (err error) {
 		return nil
 	}
 	s.txn.catalog = nil
-	for key := range s.txn.reader.writes {
+	for key := range s.txn.reader.Writes {
 		if strings.HasPrefix(key, "/") {
-			s.txn.catalog, err = readCatalog(&reader{view: s.txn.reader.view, writes: s.txn.reader.writes})
+			s.txn.catalog, err = tables.ReadCatalog(&tables.Reader{View: s.txn.reader.View, Writes: s.txn.reader.Writes})
 			return err
 		}
 	}

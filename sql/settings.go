@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -73,50 +74,21 @@ func (c *configured) put(name, value string, local bool) {
 
 // setting finds one; false: there is none of that name.
 func (s *Session) setting(name string) (string, bool) {
-	if name == "transaction_read_only" {
-		return map[bool]string{true: "on", false: "off"}[s.readsOnly()], true
+	if v, ok := s.transactionSetting(name); ok {
+		return v, true
 	}
 	v, ok := s.settings[name]
 	return v, ok
 }
 
-// readsOnly reports whether a statement may write nothing now.
-func (s *Session) readsOnly() bool {
-	if s.txn != nil {
-		return s.txn.readOnly || s.db.opts.ReadOnly
-	}
-	return s.db.opts.ReadOnly || s.settings["graven.as_of"] != "" || s.settings["default_transaction_read_only"] == "on"
-}
-
-// access says whether the transaction may write: "read only", "read write", or "" for as it is. Without a transaction it
-// means nothing; PostgreSQL warns.
-func (s *Session) access(mode string) error {
-	t := s.txn
-	if t == nil || mode == "" || t.readOnly == (mode == "read only") {
-		return nil
-	}
-	switch {
-	case mode == "read only":
-	case !t.reader.watched:
-		return sqlstate.New(sqlstate.ReadOnlyTransaction, "a transaction that reads the past cannot write")
-	case len(t.savepoints) > 0:
-		return sqlstate.New(sqlstate.ActiveTransaction, "cannot set transaction read-write mode inside a read-only transaction")
-	case t.asked:
-		return sqlstate.New(sqlstate.ActiveTransaction, "transaction read-write mode must be set before any query")
-	}
-	t.readOnly = mode == "read only"
-	return nil
-}
-
 // set is SET, and RESET.
 func (s *Session) set(st *syntax.Set) error {
+	if done, err := s.setTransaction(st); done {
+		return err
+	}
 	old, ok := s.settings[st.Name]
 	value := st.Value
 	switch {
-	case st.Name == "transaction": // all are serializable, so whatever else is wished holds
-		return s.access(value)
-	case st.Name == "transaction_snapshot":
-		return s.readAt(value)
 	case st.Name == "all" && st.Default:
 		for name := range s.settings {
 			if !slices.Contains(toldSettings, name) {
@@ -154,35 +126,12 @@ func (s *Session) set(st *syntax.Set) error {
 		return sqlstate.New(sqlstate.LimitExceeded, "parameter %.80q: a session can have at most 1,000 parameters, of at most 64 KiB each", st.Name)
 	}
 	if t := s.txn; t != nil && len(t.savepoints) > 0 {
-		if t.kept += 160*len(s.settings) + len(value); t.kept > maxWrites {
+		if t.kept += 160*len(s.settings) + len(value); t.kept > tables.MaxWrites {
 			return sqlstate.New(sqlstate.LimitExceeded, "the transaction changes too many settings after savepoints")
 		}
 	}
 	s.put(st.Name, value, st.Local || st.Name == "transaction_isolation")
 	return nil
-}
-
-// readAt lets a transaction that has done nothing yet read what another one reads: the snapshot is a position of the
-// ledger.
-func (s *Session) readAt(snapshot string) error {
-	t := s.txn
-	if t == nil {
-		return sqlstate.New(sqlstate.NoTransaction, "SET TRANSACTION SNAPSHOT can only be used in transaction blocks")
-	}
-	if !t.reader.watched {
-		return sqlstate.New(sqlstate.ActiveTransaction, "the transaction reads the past: graven.as_of is set")
-	}
-	if t.asked || len(t.savepoints) > 0 {
-		return sqlstate.New(sqlstate.ActiveTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
-	}
-	if strings.Trim(snapshot, "0123456789") != "" || snapshot == "" {
-		return sqlstate.New(sqlstate.InvalidParameter, "invalid snapshot identifier: %.80q", snapshot)
-	}
-	w, err := position(s.db.view(), snapshot)
-	if err == nil {
-		t.reader, t.catalog = newReader(w, true), nil
-	}
-	return err
 }
 
 // Units of sizes in kB, and of times in milliseconds.

@@ -7,6 +7,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
@@ -15,11 +16,11 @@ import (
 type systemTable struct {
 	schema  string
 	columns string // names with their types, separated by commas
-	rows    func(s *Session, c *catalog, of columnsOf) [][]any
+	rows    func(s *Session, c *tables.Catalog, of columnsOf) [][]any
 }
 
 // columnsOf tells the columns of a view.
-type columnsOf func(v *view) []*attribute
+type columnsOf func(v *tables.ViewDef) []*attribute
 
 // Numbers of schemas and of the one role, as clients of PostgreSQL expect them.
 const (
@@ -36,24 +37,15 @@ const (
 // publicText is what is said of the schema public.
 const publicText = "standard public schema"
 
-func (t *table) oid() int64           { return firstOID + t.Number*4096 }
-func (v *view) oid() int64            { return firstOID + v.Number*4096 }
-func (q *sequence) oid() int64        { return firstOID + q.Number*4096 }
-func (t *table) indexOID(n int) int64 { return t.oid() + 2048 + int64(n) }
+func tableOID(t *tables.Table) int64        { return firstOID + t.Number*4096 }
+func viewOID(v *tables.ViewDef) int64       { return firstOID + v.Number*4096 }
+func sequenceOID(q *tables.Sequence) int64  { return firstOID + q.Number*4096 }
+func indexOID(t *tables.Table, n int) int64 { return tableOID(t) + 2048 + int64(n) }
 
 // sorted are tables and views by name.
 func sorted[V any](m map[string]V) (list []V) {
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		list = append(list, m[name])
-	}
-	return list
-}
-
-// allIndexes are the indexes of a table that clients see, with that of its primary key.
-func (t *table) allIndexes() []index {
-	list := slices.DeleteFunc(slices.Clone(t.Indexes), t.hides)
-	if len(t.Primary) > 0 {
-		list = append([]index{{Name: t.PrimaryName, Columns: t.Primary, Unique: true, Rule: true}}, list...)
 	}
 	return list
 }
@@ -67,7 +59,7 @@ func ints(list []int) []any {
 }
 
 var systemTables = withEmpty(withSchema(informationSchema, map[string]*systemTable{
-	"pg_namespace": {"pg_catalog", "oid oid, nspname name, nspowner oid, nspacl text[]", func(*Session, *catalog, columnsOf) [][]any {
+	"pg_namespace": {"pg_catalog", "oid oid, nspname name, nspowner oid, nspacl text[]", func(*Session, *tables.Catalog, columnsOf) [][]any {
 		return [][]any{{catalogOID, "pg_catalog", ownerOID, nil}, {publicOID, "public", publicOwner, nil}, {schemaOID, "information_schema", ownerOID, nil}}
 	}},
 	"pg_class": {"pg_catalog", `oid oid, relname name, relnamespace oid, reltype oid, reloftype oid, relowner oid, relam oid, reltablespace oid, relpages integer, reltuples real,
@@ -77,11 +69,11 @@ var systemTables = withEmpty(withSchema(informationSchema, map[string]*systemTab
 	"pg_attribute": {"pg_catalog", `attrelid oid, attname name, atttypid oid, attstattarget integer, attlen smallint, attnum smallint, attndims integer, atttypmod integer, attbyval boolean, attstorage "char",
 		attcompression "char", attnotnull boolean, atthasdef boolean, atthasmissing boolean, attidentity "char", attgenerated "char", attisdropped boolean, attislocal boolean, attinhcount integer, attcollation oid,
 		attacl text[], attoptions text[], attfdwoptions text[], attalign "char", attcacheoff integer, attmissingval text`, attributes},
-	"pg_attrdef": {"pg_catalog", "oid oid, adrelid oid, adnum smallint, adbin text", func(_ *Session, c *catalog, _ columnsOf) (rows [][]any) {
-		for _, t := range sorted(c.tables) {
+	"pg_attrdef": {"pg_catalog", "oid oid, adrelid oid, adnum smallint, adbin text", func(_ *Session, c *tables.Catalog, _ columnsOf) (rows [][]any) {
+		for _, t := range sorted(c.Tables) {
 			for i, a := range t.Columns {
 				if a.Default+a.Computed != "" {
-					rows = append(rows, []any{t.defaultOID(i), t.oid(), int64(i + 1), a.defaultText()})
+					rows = append(rows, []any{defaultOID(t, i), tableOID(t), int64(i + 1), defaultText(&a)})
 				}
 			}
 		}
@@ -95,37 +87,37 @@ var systemTables = withEmpty(withSchema(informationSchema, map[string]*systemTab
 	"pg_constraint": {"pg_catalog", `oid oid, conname name, connamespace oid, contype "char", condeferrable boolean, condeferred boolean, convalidated boolean, conrelid oid, contypid oid, conindid oid, conparentid oid,
 		confrelid oid, confupdtype "char", confdeltype "char", confmatchtype "char", conislocal boolean, coninhcount integer, connoinherit boolean, conkey smallint[], confkey smallint[], conbin text,
 		conpfeqop oid[], conppeqop oid[], conffeqop oid[], confdelsetcols smallint[], conexclop oid[]`, constraintRows},
-	"pg_sequence": {"pg_catalog", "seqrelid oid, seqtypid oid, seqstart bigint, seqincrement bigint, seqmax bigint, seqmin bigint, seqcache bigint, seqcycle boolean", func(_ *Session, c *catalog, _ columnsOf) (rows [][]any) {
-		for _, q := range sorted(c.sequences) {
-			rows = append(rows, []any{q.oid(), int64(q.typ().OID()), q.Start, q.Increment, q.Max, q.Min, int64(1), false})
+	"pg_sequence": {"pg_catalog", "seqrelid oid, seqtypid oid, seqstart bigint, seqincrement bigint, seqmax bigint, seqmin bigint, seqcache bigint, seqcycle boolean", func(_ *Session, c *tables.Catalog, _ columnsOf) (rows [][]any) {
+		for _, q := range sorted(c.Sequences) {
+			rows = append(rows, []any{sequenceOID(q), int64(q.Typ().OID()), q.Start, q.Increment, q.Max, q.Min, int64(1), false})
 		}
 		return rows
 	}},
 	"pg_sequences": {"pg_catalog", `schemaname name, sequencename name, sequenceowner name, data_type regtype, start_value bigint, min_value bigint, max_value bigint, increment_by bigint, cycle boolean,
-		cache_size bigint, last_value bigint`, func(s *Session, c *catalog, _ columnsOf) (rows [][]any) {
-		for _, q := range sorted(c.sequences) {
-			rows = append(rows, []any{"public", q.Name, s.actor, int64(q.typ().OID()), q.Start, q.Min, q.Max, q.Increment, false, int64(1), nil})
+		cache_size bigint, last_value bigint`, func(s *Session, c *tables.Catalog, _ columnsOf) (rows [][]any) {
+		for _, q := range sorted(c.Sequences) {
+			rows = append(rows, []any{"public", q.Name, s.actor, int64(q.Typ().OID()), q.Start, q.Min, q.Max, q.Increment, false, int64(1), nil})
 		}
 		return rows
 	}},
 	"pg_depend":  {"pg_catalog", `classid oid, objid oid, objsubid integer, refclassid oid, refobjid oid, refobjsubid integer, deptype "char"`, dependRows},
 	"pg_rewrite": {"pg_catalog", `oid oid, rulename name, ev_class oid, ev_type "char", ev_enabled "char", is_instead boolean, ev_qual text, ev_action text`, rewriteRows},
-	"pg_description": {"pg_catalog", "objoid oid, classoid oid, objsubid integer, description text", func(*Session, *catalog, columnsOf) [][]any {
+	"pg_description": {"pg_catalog", "objoid oid, classoid oid, objsubid integer, description text", func(*Session, *tables.Catalog, columnsOf) [][]any {
 		return [][]any{{publicOID, schemas, int64(0), publicText}}
 	}},
 	"pg_cursors":             {"pg_catalog", "name text, statement text, is_holdable boolean, is_binary boolean, is_scrollable boolean, creation_time timestamptz", cursorRows},
 	"pg_prepared_statements": {"pg_catalog", "name text, statement text, prepare_time timestamptz, parameter_types text[], from_sql boolean, generic_plans bigint, custom_plans bigint", preparedRows},
-	"pg_am": {"pg_catalog", `oid oid, amname name, amhandler regproc, amtype "char"`, func(*Session, *catalog, columnsOf) [][]any {
+	"pg_am": {"pg_catalog", `oid oid, amname name, amhandler regproc, amtype "char"`, func(*Session, *tables.Catalog, columnsOf) [][]any {
 		return [][]any{{int64(2), "heap", int64(3), "t"}, {int64(403), "btree", int64(330), "i"}}
 	}},
-	"pg_database": {"pg_catalog", `oid oid, datname name, datdba oid, encoding integer, datlocprovider "char", datistemplate boolean, datallowconn boolean, datconnlimit integer, dattablespace oid, datcollate text, datctype text, daticulocale text, datcollversion text, datacl text[], datfrozenxid oid, datminmxid oid`, func(s *Session, _ *catalog, _ columnsOf) [][]any {
+	"pg_database": {"pg_catalog", `oid oid, datname name, datdba oid, encoding integer, datlocprovider "char", datistemplate boolean, datallowconn boolean, datconnlimit integer, dattablespace oid, datcollate text, datctype text, daticulocale text, datcollversion text, datacl text[], datfrozenxid oid, datminmxid oid`, func(s *Session, _ *tables.Catalog, _ columnsOf) [][]any {
 		return [][]any{{int64(5), s.db.opts.Name, ownerOID, int64(6), "c", false, true, int64(-1), int64(1663), "C", "C", nil, nil, nil}}
 	}},
-	"pg_roles": {"pg_catalog", "oid oid, rolname name, rolsuper boolean, rolinherit boolean, rolcreaterole boolean, rolcreatedb boolean, rolcanlogin boolean, rolreplication boolean, rolconnlimit integer, rolvaliduntil timestamptz, rolbypassrls boolean, rolpassword text, rolconfig text[]", func(s *Session, _ *catalog, _ columnsOf) [][]any {
+	"pg_roles": {"pg_catalog", "oid oid, rolname name, rolsuper boolean, rolinherit boolean, rolcreaterole boolean, rolcreatedb boolean, rolcanlogin boolean, rolreplication boolean, rolconnlimit integer, rolvaliduntil timestamptz, rolbypassrls boolean, rolpassword text, rolconfig text[]", func(s *Session, _ *tables.Catalog, _ columnsOf) [][]any {
 		return [][]any{{ownerOID, s.actor, false, true, false, false, true, false, int64(-1), nil, false, nil}, {publicOwner, "pg_database_owner", false, true, false, false, false, false, int64(-1), nil, false, nil}}
 	}},
 	"pg_settings": {"pg_catalog", `name text, setting text, unit text, category text, short_desc text, context text, vartype text, source text, boot_val text, reset_val text, extra_desc text,
-		min_val text, max_val text, enumvals text[], sourcefile text, sourceline integer, pending_restart boolean`, func(s *Session, _ *catalog, _ columnsOf) (rows [][]any) {
+		min_val text, max_val text, enumvals text[], sourcefile text, sourceline integer, pending_restart boolean`, func(s *Session, _ *tables.Catalog, _ columnsOf) (rows [][]any) {
 		for _, name := range slices.Sorted(maps.Keys(s.settings)) {
 			first, kind := defaults[name], "string"
 			if first == "on" || first == "off" {
@@ -135,43 +127,43 @@ var systemTables = withEmpty(withSchema(informationSchema, map[string]*systemTab
 		}
 		return rows
 	}},
-	"pg_tablespace": {"pg_catalog", "oid oid, spcname name, spcowner oid, spcacl text[], spcoptions text[]", func(*Session, *catalog, columnsOf) [][]any {
+	"pg_tablespace": {"pg_catalog", "oid oid, spcname name, spcowner oid, spcacl text[], spcoptions text[]", func(*Session, *tables.Catalog, columnsOf) [][]any {
 		return [][]any{{int64(1663), "pg_default", ownerOID, nil, nil}, {int64(1664), "pg_global", ownerOID, nil, nil}}
 	}},
-	"pg_user": {"pg_catalog", "usename name, usesysid oid, usecreatedb boolean, usesuper boolean, userepl boolean, usebypassrls boolean, passwd text, valuntil timestamptz, useconfig text[]", func(s *Session, _ *catalog, _ columnsOf) [][]any {
+	"pg_user": {"pg_catalog", "usename name, usesysid oid, usecreatedb boolean, usesuper boolean, userepl boolean, usebypassrls boolean, passwd text, valuntil timestamptz, useconfig text[]", func(s *Session, _ *tables.Catalog, _ columnsOf) [][]any {
 		return [][]any{{s.actor, ownerOID, false, false, false, false, "********", nil, nil}}
 	}},
-	"pg_stat_gssapi": {"pg_catalog", "pid integer, gss_authenticated boolean, principal text, encrypted boolean", func(*Session, *catalog, columnsOf) [][]any {
+	"pg_stat_gssapi": {"pg_catalog", "pid integer, gss_authenticated boolean, principal text, encrypted boolean", func(*Session, *tables.Catalog, columnsOf) [][]any {
 		return [][]any{{int64(0), false, nil, false}} // as pg_backend_pid has it
 	}},
-	"pg_collation": {"pg_catalog", `oid oid, collname name, collnamespace oid, collowner oid, collprovider "char", collisdeterministic boolean, collencoding integer, collcollate text, collctype text, colliculocale text, collversion text`, func(*Session, *catalog, columnsOf) [][]any {
+	"pg_collation": {"pg_catalog", `oid oid, collname name, collnamespace oid, collowner oid, collprovider "char", collisdeterministic boolean, collencoding integer, collcollate text, collctype text, colliculocale text, collversion text`, func(*Session, *tables.Catalog, columnsOf) [][]any {
 		return [][]any{{int64(100), "default", catalogOID, ownerOID, "d", true, int64(-1), nil, nil, nil}, {int64(950), "C", catalogOID, ownerOID, "c", true, int64(-1), "C", "C", nil}}
 	}},
-	"pg_tables": {"pg_catalog", "schemaname name, tablename name, tableowner name, tablespace name, hasindexes boolean, hasrules boolean, hastriggers boolean, rowsecurity boolean", func(s *Session, c *catalog, _ columnsOf) (rows [][]any) {
-		for _, t := range sorted(c.tables) {
-			rows = append(rows, []any{"public", t.Name, s.actor, nil, len(t.allIndexes()) > 0, false, false, false})
+	"pg_tables": {"pg_catalog", "schemaname name, tablename name, tableowner name, tablespace name, hasindexes boolean, hasrules boolean, hastriggers boolean, rowsecurity boolean", func(s *Session, c *tables.Catalog, _ columnsOf) (rows [][]any) {
+		for _, t := range sorted(c.Tables) {
+			rows = append(rows, []any{"public", t.Name, s.actor, nil, len(t.AllIndexes()) > 0, false, false, false})
 		}
 		return rows
 	}},
-	"pg_views": {"pg_catalog", "schemaname name, viewname name, viewowner name, definition text", func(s *Session, c *catalog, _ columnsOf) (rows [][]any) {
-		for _, v := range sorted(c.views) {
+	"pg_views": {"pg_catalog", "schemaname name, viewname name, viewowner name, definition text", func(s *Session, c *tables.Catalog, _ columnsOf) (rows [][]any) {
+		for _, v := range sorted(c.Views) {
 			rows = append(rows, []any{"public", v.Name, s.actor, v.Query})
 		}
 		return rows
 	}},
-	"pg_indexes": {"pg_catalog", "schemaname name, tablename name, indexname name, tablespace name, indexdef text", func(_ *Session, c *catalog, _ columnsOf) (rows [][]any) {
-		for _, t := range sorted(c.tables) {
-			for _, x := range t.allIndexes() {
-				rows = append(rows, []any{"public", t.Name, x.Name, nil, t.indexText(x)})
+	"pg_indexes": {"pg_catalog", "schemaname name, tablename name, indexname name, tablespace name, indexdef text", func(_ *Session, c *tables.Catalog, _ columnsOf) (rows [][]any) {
+		for _, t := range sorted(c.Tables) {
+			for _, x := range t.AllIndexes() {
+				rows = append(rows, []any{"public", t.Name, x.Name, nil, indexText(t, x)})
 			}
 		}
 		return rows
 	}},
 }))
 
-func classes(_ *Session, c *catalog, of columnsOf) (rows [][]any) {
+func classes(_ *Session, c *tables.Catalog, of columnsOf) (rows [][]any) {
 	referenced := map[string]bool{} // there are triggers then in PostgreSQL, and clients look for foreign keys
-	for _, t := range c.tables {
+	for _, t := range c.Tables {
 		for _, f := range t.Foreign {
 			referenced[f.Table], referenced[t.Name] = true, true
 		}
@@ -186,45 +178,45 @@ func classes(_ *Session, c *catalog, of columnsOf) (rows [][]any) {
 			kind == "v", referenced[name], false, false, false, true, identity, false, nil, nil, nil, oid, int64(0), int64(0), int64(0), int64(0),
 		})
 	}
-	for _, t := range sorted(c.tables) {
-		add(t.oid(), t.Name, "r", 2, len(t.Columns), len(t.Checks), len(t.allIndexes()) > 0)
-		for _, x := range t.allIndexes() {
-			add(t.indexOID(x.Number), x.Name, "i", 403, len(x.Columns), 0, false)
+	for _, t := range sorted(c.Tables) {
+		add(tableOID(t), t.Name, "r", 2, len(t.Columns), len(t.Checks), len(t.AllIndexes()) > 0)
+		for _, x := range t.AllIndexes() {
+			add(indexOID(t, x.Number), x.Name, "i", 403, len(x.Columns), 0, false)
 		}
 	}
-	for _, q := range sorted(c.sequences) {
-		add(q.oid(), q.Name, "S", 0, 3, 0, false)
+	for _, q := range sorted(c.Sequences) {
+		add(sequenceOID(q), q.Name, "S", 0, 3, 0, false)
 	}
-	for _, v := range sorted(c.views) {
+	for _, v := range sorted(c.Views) {
 		n := 0
 		if of != nil {
 			n = len(of(v))
 		}
-		add(v.oid(), v.Name, "v", 0, n, 0, false)
+		add(viewOID(v), v.Name, "v", 0, n, 0, false)
 	}
 	return rows
 }
 
-func attributes(_ *Session, c *catalog, of columnsOf) (rows [][]any) {
+func attributes(_ *Session, c *tables.Catalog, of columnsOf) (rows [][]any) {
 	add := func(rel int64, i int, name string, t types.Type, notNull, hasDefault bool, identity, computed string) {
 		rows = append(rows, []any{
 			rel, name, int64(t.OID()), int64(-1), int64(t.Size()), int64(i + 1), int64(map[bool]int{true: 1}[t.Array]), int64(t.Modifier()), byValue(t), storage(t), "",
 			notNull, hasDefault, false, identity, computed, false, true, int64(0), collation(t), nil, nil, nil, alignment(t), int64(-1), nil,
 		})
 	}
-	for _, t := range sorted(c.tables) {
+	for _, t := range sorted(c.Tables) {
 		for i, a := range t.Columns {
-			add(t.oid(), i, a.Name, a.typ, a.NotNull, a.Default+a.Computed != "", map[string]string{"always": "a", "by default": "d"}[a.Identity], map[bool]string{true: "s"}[a.Computed != ""])
+			add(tableOID(t), i, a.Name, a.Typ, a.NotNull, a.Default+a.Computed != "", map[string]string{"always": "a", "by default": "d"}[a.Identity], map[bool]string{true: "s"}[a.Computed != ""])
 		}
-		for _, x := range t.allIndexes() {
+		for _, x := range t.AllIndexes() {
 			for i, n := range x.Columns {
-				add(t.indexOID(x.Number), i, t.byNumber(n).Name, t.byNumber(n).typ, false, false, "", "")
+				add(indexOID(t, x.Number), i, t.ByNumber(n).Name, t.ByNumber(n).Typ, false, false, "", "")
 			}
 		}
 	}
-	for _, v := range sorted(c.views) {
+	for _, v := range sorted(c.Views) {
 		for i, a := range of(v) {
-			add(v.oid(), i, a.name, a.typ, false, false, "", "")
+			add(viewOID(v), i, a.name, a.typ, false, false, "", "")
 		}
 	}
 	return rows
@@ -242,7 +234,7 @@ func collation(t types.Type) int64 {
 }
 
 // defaultText is what a column gets by itself, as PostgreSQL writes it: literals have their type behind them.
-func (a *column) defaultText() string {
+func defaultText(a *tables.Column) string {
 	if a.Computed != "" {
 		return a.Computed
 	}
@@ -251,7 +243,7 @@ func (a *column) defaultText() string {
 	}
 	x, err := syntax.ParseExpr(a.Default)
 	if c, ok := x.(*syntax.Const); err == nil && ok && c.Kind == syntax.StringConst {
-		return a.Default + "::" + a.typ.Plain().String()
+		return a.Default + "::" + a.Typ.Plain().String()
 	}
 	return a.Default
 }
@@ -302,7 +294,7 @@ func typeLabel(t types.Type) string {
 	return name
 }
 
-func typeRows(*Session, *catalog, columnsOf) (rows [][]any) {
+func typeRows(*Session, *tables.Catalog, columnsOf) (rows [][]any) {
 	for _, t := range types.All() {
 		array := types.ArrayOf(t)
 		kind := "b"
@@ -324,53 +316,46 @@ func typeRows(*Session, *catalog, columnsOf) (rows [][]any) {
 	return rows
 }
 
-func (t *table) places(numbers []int) (list []int) {
-	for _, n := range numbers {
-		list = append(list, t.place(n)+1)
-	}
-	return list
-}
-
-func indexRows(_ *Session, c *catalog, _ columnsOf) (rows [][]any) {
-	for _, t := range sorted(c.tables) {
-		for _, x := range t.allIndexes() {
+func indexRows(_ *Session, c *tables.Catalog, _ columnsOf) (rows [][]any) {
+	for _, t := range sorted(c.Tables) {
+		for _, x := range t.AllIndexes() {
 			zeros := ints(make([]int, len(x.Columns)))
 			n := int64(len(x.Columns))
 			rows = append(rows, []any{
-				t.indexOID(x.Number), t.oid(), n, n, x.Unique, false, x.Number == 0, false, true, false, !x.Building, false, true, true, false,
-				ints(t.places(x.Columns)), zeros, zeros, zeros, nil, nil,
+				indexOID(t, x.Number), tableOID(t), n, n, x.Unique, false, x.Number == 0, false, true, false, !x.Building, false, true, true, false,
+				ints(t.Places(x.Columns)), zeros, zeros, zeros, nil, nil,
 			})
 		}
 	}
 	return rows
 }
 
-func constraintRows(_ *Session, c *catalog, _ columnsOf) (rows [][]any) {
+func constraintRows(_ *Session, c *tables.Catalog, _ columnsOf) (rows [][]any) {
 	kinds := map[string]string{"PRIMARY KEY": "p", "UNIQUE": "u", "CHECK": "c", "FOREIGN KEY": "f"}
 	actions := map[string]string{"": " ", "NO ACTION": "a", "RESTRICT": "r", "CASCADE": "c", "SET NULL": "n", "SET DEFAULT": "d"}
-	for n, k := range c.constraints() {
+	for n, k := range constraintsOf(c) {
 		t := k.table
 		var index, other int64
 		var refs, bin any
-		columns := ints(t.places(k.columns))
+		columns := ints(t.Places(k.columns))
 		switch k.kind {
 		case "CHECK":
-			bin, columns = k.check, t.checked(k.check)
+			bin, columns = k.check, checkedColumns(t, k.check)
 		case "FOREIGN KEY":
-			index, other, refs = k.refs.table.indexOID(k.refs.index), k.refs.table.oid(), ints(k.refs.table.places(k.refs.columns))
+			index, other, refs = indexOID(k.refs.table, k.refs.index), tableOID(k.refs.table), ints(k.refs.table.Places(k.refs.columns))
 		default:
-			index = t.indexOID(k.index)
+			index = indexOID(t, k.index)
 		}
 		rows = append(rows, []any{
-			firstOID - int64(n) - 1, k.name, publicOID, kinds[k.kind], k.deferrable != "", k.deferrable == "deferred", !k.notValid, t.oid(), int64(0), index, int64(0), other, actions[k.onUpdate], actions[k.onDelete], map[string]string{"": "s", "full": "f"}[k.match], true, int64(0), true,
+			firstOID - int64(n) - 1, k.name, publicOID, kinds[k.kind], k.deferrable != "", k.deferrable == "deferred", !k.notValid, tableOID(t), int64(0), index, int64(0), other, actions[k.onUpdate], actions[k.onDelete], map[string]string{"": "s", "full": "f"}[k.match], true, int64(0), true,
 			columns, refs, bin,
 		})
 	}
 	return rows
 }
 
-// checked are the columns that a CHECK looks at.
-func (t *table) checked(text string) (list []any) {
+// checkedColumns are the columns that a CHECK looks at.
+func checkedColumns(t *tables.Table, text string) (list []any) {
 	names := columnsIn(text)
 	for i, c := range t.Columns {
 		if slices.Contains(names, c.Name) {
@@ -381,7 +366,7 @@ func (t *table) checked(text string) (list []any) {
 }
 
 // viewColumns finds out what a view has; nothing if its query does not hold any more.
-func (s *Session) viewColumns(c *catalog, v *view) []*attribute {
+func (s *Session) viewColumns(c *tables.Catalog, v *tables.ViewDef) []*attribute {
 	b := s.binder(c, "")
 	list, err := Parse("SELECT * FROM " + builtin.QuoteName(v.Name))
 	if err != nil {
@@ -407,7 +392,7 @@ func (b *binder) systemTable(t *systemTable) (string, []*attribute, error) {
 	shown := len(columns)
 	columns, r.types = append(columns, Column{Name: "tableoid", Type: types.Of(types.OID)}), append(r.types, types.Of(types.OID))
 	r.make = func() [][]any {
-		rows := t.rows(s, c, func(v *view) []*attribute { return s.viewColumns(c, v) })
+		rows := t.rows(s, c, func(v *tables.ViewDef) []*attribute { return s.viewColumns(c, v) })
 		if name == "pg_class" {
 			rows = append(rows, systemClasses()...)
 		}
@@ -456,29 +441,29 @@ func (b *binder) known(columns []Column, t engine.Table) (text string, as []*att
 }
 
 // indexText writes the statement that makes an index.
-func (t *table) indexText(x index) string {
+func indexText(t *tables.Table, x tables.Index) string {
 	var names []string
-	for _, n := range t.columnNames(x.Columns) {
+	for _, n := range t.ColumnNames(x.Columns) {
 		names = append(names, builtin.QuoteName(n))
 	}
 	return "CREATE " + map[bool]string{true: "UNIQUE "}[x.Unique] + "INDEX " + builtin.QuoteName(x.Name) + " ON public." + builtin.QuoteName(t.Name) + " USING btree (" + strings.Join(names, ", ") + ")"
 }
 
 // relationOID is the number of a table, a view or an index.
-func (c *catalog) relationOID(name string) (int64, bool) {
-	if t := c.tables[name]; t != nil {
-		return t.oid(), true
+func relationOID(c *tables.Catalog, name string) (int64, bool) {
+	if t := c.Tables[name]; t != nil {
+		return tableOID(t), true
 	}
-	if v := c.views[name]; v != nil {
-		return v.oid(), true
+	if v := c.Views[name]; v != nil {
+		return viewOID(v), true
 	}
-	if q := c.sequences[name]; q != nil {
-		return q.oid(), true
+	if q := c.Sequences[name]; q != nil {
+		return sequenceOID(q), true
 	}
-	for _, t := range c.tables {
-		for _, x := range t.allIndexes() {
+	for _, t := range c.Tables {
+		for _, x := range t.AllIndexes() {
 			if x.Name == name {
-				return t.indexOID(x.Number), true
+				return indexOID(t, x.Number), true
 			}
 		}
 	}
@@ -486,26 +471,26 @@ func (c *catalog) relationOID(name string) (int64, bool) {
 }
 
 // relationName is the way back.
-func (c *catalog) relationName(oid int64) (string, bool) {
-	for _, t := range c.tables {
-		if oid < t.oid() || oid >= t.oid()+4096 {
+func relationName(c *tables.Catalog, oid int64) (string, bool) {
+	for _, t := range c.Tables {
+		if oid < tableOID(t) || oid >= tableOID(t)+4096 {
 			continue
 		}
-		if oid == t.oid() {
+		if oid == tableOID(t) {
 			return t.Name, true
 		}
-		for _, x := range t.allIndexes() {
-			if t.indexOID(x.Number) == oid {
+		for _, x := range t.AllIndexes() {
+			if indexOID(t, x.Number) == oid {
 				return x.Name, true
 			}
 		}
 	}
-	for _, v := range c.views {
-		if v.oid() == oid {
+	for _, v := range c.Views {
+		if viewOID(v) == oid {
 			return v.Name, true
 		}
 	}
-	if q := c.sequenceNumbered(oid); q != nil {
+	if q := sequenceWithOID(c, oid); q != nil {
 		return q.Name, true
 	}
 	return "", false

@@ -3,6 +3,7 @@ package sql
 import (
 	"slices"
 
+	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 )
 
@@ -17,43 +18,43 @@ const (
 	schemas     = int64(2615) // pg_namespace
 )
 
-func (v *view) ruleOID() int64          { return v.oid() + 1 }
-func (t *table) defaultOID(i int) int64 { return t.oid() + 1024 + int64(i) }
+func ruleOID(v *tables.ViewDef) int64         { return viewOID(v) + 1 }
+func defaultOID(t *tables.Table, i int) int64 { return tableOID(t) + 1024 + int64(i) }
 
-func dependRows(_ *Session, c *catalog, _ columnsOf) (rows [][]any) {
-	for _, q := range sorted(c.sequences) { // of columns
-		if t := c.tableNumbered(q.Table); t != nil {
-			how := map[bool]string{true: "a", false: "i"}[t.byNumber(q.Column).Identity == ""]
-			rows = append(rows, []any{relations, q.oid(), int64(0), relations, t.oid(), int64(t.place(q.Column) + 1), how})
+func dependRows(_ *Session, c *tables.Catalog, _ columnsOf) (rows [][]any) {
+	for _, q := range sorted(c.Sequences) { // of columns
+		if t := c.TableNumbered(q.Table); t != nil {
+			how := map[bool]string{true: "a", false: "i"}[t.ByNumber(q.Column).Identity == ""]
+			rows = append(rows, []any{relations, sequenceOID(q), int64(0), relations, tableOID(t), int64(t.Place(q.Column) + 1), how})
 		}
 	}
-	for _, t := range sorted(c.tables) {
+	for _, t := range sorted(c.Tables) {
 		for i, a := range t.Columns {
 			if a.Default+a.Computed == "" {
 				continue
 			}
-			rows = append(rows, []any{defaultsOID, t.defaultOID(i), int64(0), relations, t.oid(), int64(i + 1), "a"})
+			rows = append(rows, []any{defaultsOID, defaultOID(t, i), int64(0), relations, tableOID(t), int64(i + 1), "a"})
 			for _, name := range sequencesIn(a.Default) {
-				if q := c.sequences[name]; q != nil {
-					rows = append(rows, []any{defaultsOID, t.defaultOID(i), int64(0), relations, q.oid(), int64(0), "n"})
+				if q := c.Sequences[name]; q != nil {
+					rows = append(rows, []any{defaultsOID, defaultOID(t, i), int64(0), relations, sequenceOID(q), int64(0), "n"})
 				}
 			}
 		}
 	}
-	for _, v := range sorted(c.views) {
-		rows = append(rows, []any{rewrites, v.ruleOID(), int64(0), relations, v.oid(), int64(0), "i"})
-		for _, oid := range v.reads(c) {
-			rows = append(rows, []any{rewrites, v.ruleOID(), int64(0), relations, oid, int64(0), "n"})
+	for _, v := range sorted(c.Views) {
+		rows = append(rows, []any{rewrites, ruleOID(v), int64(0), relations, viewOID(v), int64(0), "i"})
+		for _, oid := range viewReads(v, c) {
+			rows = append(rows, []any{rewrites, ruleOID(v), int64(0), relations, oid, int64(0), "n"})
 		}
-		for _, oid := range v.rests(c) {
-			rows = append(rows, []any{rewrites, v.ruleOID(), int64(0), rulesOID, oid, int64(0), "n"})
+		for _, oid := range viewRests(v, c) {
+			rows = append(rows, []any{rewrites, ruleOID(v), int64(0), rulesOID, oid, int64(0), "n"})
 		}
 	}
 	return rows
 }
 
-// within visits all that stands in a view's query.
-func (v *view) within(visit func(x any)) {
+// withinView visits all that stands in a view's query.
+func withinView(v *tables.ViewDef, visit func(x any)) {
 	list, err := syntax.Parse(v.Query)
 	if err != nil || len(list) != 1 {
 		return
@@ -64,11 +65,11 @@ func (v *view) within(visit func(x any)) {
 	})
 }
 
-// reads are the numbers of the tables, views and sequences in a view's query.
-func (v *view) reads(c *catalog) (list []int64) {
-	v.within(func(x any) {
+// viewReads are the numbers of the tables, views and sequences in a view's query.
+func viewReads(v *tables.ViewDef, c *tables.Catalog) (list []int64) {
+	withinView(v, func(x any) {
 		if t, is := x.(*syntax.TableRef); is {
-			if oid, found := c.relationOID(t.Name.Name); found && oid != v.oid() && !slices.Contains(list, oid) {
+			if oid, found := relationOID(c, t.Name.Name); found && oid != viewOID(v) && !slices.Contains(list, oid) {
 				list = append(list, oid)
 			}
 		}
@@ -76,9 +77,9 @@ func (v *view) reads(c *catalog) (list []int64) {
 	return list
 }
 
-// rests are the numbers of the primary keys by which a view may group: without them PostgreSQL does not take its query.
-func (v *view) rests(c *catalog) (list []int64) {
-	v.within(func(x any) {
+// viewRests are the numbers of the primary keys by which a view may group: without them PostgreSQL does not take its query.
+func viewRests(v *tables.ViewDef, c *tables.Catalog) (list []int64) {
+	withinView(v, func(x any) {
 		sel, is := x.(*syntax.Select)
 		if !is || sel.Group == nil {
 			return
@@ -89,7 +90,7 @@ func (v *view) rests(c *catalog) (list []int64) {
 				if !is {
 					return true
 				}
-				for n, k := range c.constraints() {
+				for n, k := range constraintsOf(c) {
 					if oid := firstOID - int64(n) - 1; k.kind == "PRIMARY KEY" && k.table.Name == t.Name.Name && !slices.Contains(list, oid) {
 						list = append(list, oid)
 					}
@@ -101,9 +102,9 @@ func (v *view) rests(c *catalog) (list []int64) {
 	return list
 }
 
-func rewriteRows(_ *Session, c *catalog, _ columnsOf) (rows [][]any) {
-	for _, v := range sorted(c.views) {
-		rows = append(rows, []any{v.ruleOID(), "_RETURN", v.oid(), "1", "O", true, nil, nil})
+func rewriteRows(_ *Session, c *tables.Catalog, _ columnsOf) (rows [][]any) {
+	for _, v := range sorted(c.Views) {
+		rows = append(rows, []any{ruleOID(v), "_RETURN", viewOID(v), "1", "O", true, nil, nil})
 	}
 	return rows
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -42,7 +43,7 @@ func toolFunctions(m builtin.Registry) {
 		if err != nil {
 			return nil, err
 		}
-		return strconv.FormatUint(r.view.Seq(), 10), nil
+		return strconv.FormatUint(r.View.Seq(), 10), nil
 	}).Wild = true
 	m.Add("name_letter", "name integer", `"char"`, func(_ *builtin.Env, a []any) (any, error) {
 		if at := a[1].(int64); at >= 0 && at < int64(len(a[0].(string))) {
@@ -98,7 +99,7 @@ func toolSets(m builtin.Registry) {
 		if err != nil {
 			return nil, err
 		}
-		q := c.sequences[a[0].(string)]
+		q := c.Sequences[a[0].(string)]
 		if q == nil {
 			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 		}
@@ -114,7 +115,7 @@ func (b *binder) states(list []syntax.From, s *scope) []syntax.From {
 	list = slices.Clone(list)
 	for i, f := range list {
 		t, is := f.(*syntax.TableRef)
-		if !is || b.catalog.sequences[t.Name.Name] == nil || t.Name.Schema != "" && t.Name.Schema != "public" || t.AsOf != nil || slices.ContainsFunc(s.with, func(w *common) bool { return w.name == t.Name.Name }) {
+		if !is || b.catalog.Sequences[t.Name.Name] == nil || t.Name.Schema != "" && t.Name.Schema != "public" || t.AsOf != nil || slices.ContainsFunc(s.with, func(w *common) bool { return w.name == t.Name.Name }) {
 			continue
 		}
 		call := &syntax.Call{Name: syntax.Name{Name: "sequence_state"}, Args: []syntax.Expr{&syntax.Const{Kind: syntax.StringConst, Text: t.Name.Name}}, At: t.Name.At}
@@ -128,7 +129,7 @@ func (b *binder) states(list []syntax.From, s *scope) []syntax.From {
 }
 
 // state tells the number that a sequence has given last, and whether it was given, or is to be the next one.
-func (s *Session) state(q *sequence) (last int64, called bool, err error) {
+func (s *Session) state(q *tables.Sequence) (last int64, called bool, err error) {
 	defer func() {
 		if called = last != q.Start-q.Increment && last >= q.Min && last <= q.Max; !called {
 			last += q.Increment
@@ -141,17 +142,17 @@ func (s *Session) state(q *sequence) (last int64, called bool, err error) {
 			return 0, false, err
 		}
 		defer func() { <-n.turn }()
-		r = newReader(s.db.ledger.View(), false)
-		doc, _, err := r.get(q.key())
-		if err != nil || n.left > 0 && doc.entry.Seq == n.since { // others of the lot are still to come
+		r = tables.NewReader(s.db.ledger.View(), false)
+		doc, _, err := r.Get(q.Key())
+		if err != nil || n.left > 0 && doc.Entry.Seq == n.since { // others of the lot are still to come
 			return n.next - n.step, false, err
 		}
 	}
-	it, there, err := r.get(q.counterKey())
+	it, there, err := r.Get(q.CounterKey())
 	if err != nil || !there {
 		return q.Start - q.Increment, false, err
 	}
-	text, err := r.text(it)
+	text, err := r.Text(it)
 	if err == nil {
 		err = json.Unmarshal(text, &last)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -98,14 +99,14 @@ func (b *binder) update(st *syntax.Update) (*change, error) {
 }
 
 // assignments writes the new values of a SET.
-func (b *binder) assignments(t *table, list []syntax.Assign, s *scope) (text string, columns []*attribute, targets []int, err error) {
+func (b *binder) assignments(t *tables.Table, list []syntax.Assign, s *scope) (text string, columns []*attribute, targets []int, err error) {
 	var texts []string
 	for _, a := range list {
-		column := t.column(a.Column)
+		column := t.Column(a.Column)
 		if column == nil {
 			return "", nil, nil, b.wrong(a.At, sqlstate.UndefinedColumn, "column %q of relation %q does not exist", a.Column, t.Name)
 		}
-		at := t.place(column.Number)
+		at := t.Place(column.Number)
 		if slices.Contains(targets, at) {
 			return "", nil, nil, b.wrong(a.At, sqlstate.Syntax, "multiple assignments to same column %q", a.Column)
 		}
@@ -118,7 +119,7 @@ func (b *binder) assignments(t *table, list []syntax.Assign, s *scope) (text str
 			continue // it is computed anyway
 		case column.Identity == "always", column.Computed != "":
 			e := b.wrong(a.At, generatedAlways, "column %q can only be updated to DEFAULT", column.Name)
-			e.Detail = column.always()
+			e.Detail = column.Always()
 			return "", nil, nil, e
 		case is:
 			value = &syntax.Const{Kind: syntax.NullConst}
@@ -150,7 +151,7 @@ type changing struct {
 // all collects the rows that were found, each once.
 func (c *change) all(w *writer, p *Prepared, args []any) (list []changing, err error) {
 	seen := map[string]bool{}
-	var size held
+	var size tables.Held
 	n := len(c.table.Columns)
 	err = w.find(c.source, p, args, func(row []any) error {
 		key := row[0].(string)
@@ -165,7 +166,7 @@ func (c *change) all(w *writer, p *Prepared, args []any) (list []changing, err e
 		}
 		one.beside = slices.Clone(row[n+1+len(c.targets):])
 		list = append(list, one)
-		return size.add(row)
+		return size.Add(row)
 	})
 	// What another change of the same statement has done with a row stays.
 	return slices.DeleteFunc(list, func(one changing) bool { return w.changed(one.key) }), err

@@ -13,6 +13,7 @@ import (
 	"graven/record"
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -21,11 +22,11 @@ import (
 // wanted none.
 type pastRows struct {
 	session *Session
-	table   *table
+	table   *tables.Table
 	own     []Column // what is said of a version
 	last    bool     // that stands behind the columns of the table, and not before them
 	keyed   bool     // all versions have the keys that the table's primary key gives them
-	rows    func(span) versions
+	rows    func(tables.Span) versions
 }
 
 type versions = iter.Seq2[*pastRow, error]
@@ -52,13 +53,13 @@ func (p *pastRows) Choose(q engine.Question) engine.Choice {
 			q.Limits[i].Column -= len(p.own)
 		}
 	}
-	a, c := p.table.way(0, p.table.Primary, true, q)
+	a, c := accessFor(p.table, 0, p.table.Primary, true, q)
 	return engine.Choice{Plan: a.String(), Uses: c.Uses, Rows: 4 * c.Rows, Cost: 16 * float64(c.Rows)}
 }
 
 // Scan implements [engine.Table].
 func (p *pastRows) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
-	_, s, err := p.table.span(parseAccess(plan), args)
+	_, s, err := keySpan(p.table, parseAccess(plan), args)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func (c *pastCursor) Column(i int) (driver.Value, error) {
 		return toEngine(p.own[own].Type, v), err
 	}
 	v, err := c.at.value(p.table, i)
-	return toEngine(p.table.Columns[i].typ, v), err
+	return toEngine(p.table.Columns[i].Typ, v), err
 }
 
 // ID implements [engine.Cursor].
@@ -106,22 +107,22 @@ func (c *pastCursor) ID() (int64, error) {
 func (c *pastCursor) Close() { c.stop() }
 
 // value is what a column had, as the table has it now.
-func (v *pastRow) value(t *table, i int) (any, error) {
+func (v *pastRow) value(t *tables.Table, i int) (any, error) {
 	if v.row == nil {
 		text, err := v.view.Bytes(v.entry)
 		if err != nil {
-			return nil, ledgerError(err)
+			return nil, tables.LedgerError(err)
 		}
-		row, err := v.era.table.values(text)
+		row, err := v.era.table.Values(text)
 		if err == nil && v.era.keyed {
-			err = v.era.table.belongs(v.entry.Key, row)
+			err = v.era.table.Belongs(v.entry.Key, row)
 		}
 		if err != nil {
 			return nil, err
 		}
 		v.row = row
 	}
-	x, was, is := v.row[i], v.era.table.Columns[i].typ, t.Columns[i].typ
+	x, was, is := v.row[i], v.era.table.Columns[i].Typ, t.Columns[i].Typ
 	if x == nil || v.era.table.Columns[i].Member == t.Columns[i].Member {
 		return x, nil
 	}
@@ -137,22 +138,22 @@ func (v *pastRow) value(t *table, i int) (any, error) {
 // era is a time in which a table's columns had the same types.
 type era struct {
 	since uint64
-	table *table // with the columns of the present; those that had another type then are as they were
-	keyed bool   // rows had the keys that the table gives them
+	table *tables.Table // with the columns of the present; those that had another type then are as they were
+	keyed bool          // rows had the keys that the table gives them
 }
 
 // formerly is how rows that were written under an older definition are read. next is how those of the definition behind it
 // are: what a column has in rows from before it was there, that one says.
-func (t *table) formerly(o, next *table, since uint64) era {
-	e := era{since, t, t.sameKeys(o)}
+func formerly(t *tables.Table, o, next *tables.Table, since uint64) era {
+	e := era{since, t, t.SameKeys(o)}
 	for i, c := range t.Columns {
-		was := o.byNumber(c.Number)
+		was := o.ByNumber(c.Number)
 		if was == nil {
 			was = &next.Columns[i]
 		}
 		if was.Member != c.Member {
 			if e.table == t {
-				e.table = t.clone()
+				e.table = t.Clone()
 			}
 			e.table.Columns[i] = *was
 		}
@@ -162,7 +163,7 @@ func (t *table) formerly(o, next *table, since uint64) era {
 
 // eras finds how a table was defined before, the newest first. keyed: its rows have always had the keys that they would
 // have now; a primary key that comes, goes or gets another type writes them anew.
-func (s *Session) eras(t *table, w View) (list []era, keyed bool, err error) {
+func (s *Session) eras(t *tables.Table, w View) (list []era, keyed bool, err error) {
 	keyed = true
 	next := t
 	for {
@@ -170,48 +171,48 @@ func (s *Session) eras(t *table, w View) (list []era, keyed bool, err error) {
 		if err != nil {
 			return nil, false, err
 		}
-		now, first := c.tableNumbered(t.Number), uint64(0)
+		now, first := c.TableNumbered(t.Number), uint64(0)
 		if now == nil {
 			break
 		}
-		for v, err := range w.History(docKey(tablePrefix, now.Name)) {
+		for v, err := range w.History(tables.DocKey(tables.TablePrefix, now.Name)) {
 			if errors.Is(err, graven.ErrNotFound) || err == nil && !v.Live {
 				break
 			}
 			if err != nil {
-				return nil, false, ledgerError(err)
+				return nil, false, tables.LedgerError(err)
 			}
 			text, err := w.Bytes(v)
 			if err != nil {
-				return nil, false, ledgerError(err)
+				return nil, false, tables.LedgerError(err)
 			}
-			was, err := readTable(text)
+			was, err := tables.ReadTable(text)
 			if err != nil {
 				return nil, false, err
 			}
 			if was.Number != t.Number {
 				break
 			}
-			first, keyed = v.Seq, keyed && t.sameKeys(was)
-			list = append(list, t.formerly(was, next, v.Seq))
+			first, keyed = v.Seq, keyed && t.SameKeys(was)
+			list = append(list, formerly(t, was, next, v.Seq))
 			next = list[len(list)-1].table
 		}
 		if w, err = w.At(first - 1); err != nil { // it may have had another name
-			return nil, false, ledgerError(err)
+			return nil, false, tables.LedgerError(err)
 		}
 	}
 	return append(list, era{table: next}), keyed, nil
 }
 
 // entries yields the keys of a span, some at a time, so that nothing waits for who reads them.
-func entries(w View, s span, deleted bool) iter.Seq2[graven.Entry, error] {
+func entries(w View, s tables.Span, deleted bool) iter.Seq2[graven.Entry, error] {
 	return func(yield func(graven.Entry, error) bool) {
-		q := graven.Query{From: s.from, To: s.to, Deleted: deleted, Limit: 256}
-		for more := bytes.Compare(s.from, s.to) < 0; more; {
+		q := graven.Query{From: s.From, To: s.To, Deleted: deleted, Limit: 256}
+		for more := bytes.Compare(s.From, s.To) < 0; more; {
 			var some []graven.Entry
 			for e, err := range w.List(q) {
 				if err != nil {
-					yield(e, ledgerError(err))
+					yield(e, tables.LedgerError(err))
 					return
 				}
 				some = append(some, e)
@@ -229,16 +230,16 @@ func entries(w View, s span, deleted bool) iter.Seq2[graven.Entry, error] {
 }
 
 // history yields all versions of the rows of a span, each row's from the first on. What went is shown with its delete.
-func (p *pastRows) history(r *reader, eras []era, s span) versions {
-	if r.watched {
-		r.read(s.from, s.to)
+func (p *pastRows) history(r *tables.Reader, eras []era, s tables.Span) versions {
+	if r.Watched {
+		r.Read(s.From, s.To)
 	}
 	lines := map[uint64]*record.Record{}
 	return func(yield func(*pastRow, error) bool) {
-		for e, err := range entries(r.view, s, true) {
+		for e, err := range entries(r.View, s, true) {
 			list := []graven.Entry{e}
 			if err == nil && (e.N > 1 || !e.Live) {
-				list, err = p.all(r.view, e.Key)
+				list, err = p.all(r.View, e.Key)
 			}
 			if err == nil {
 				err = p.session.tick()
@@ -257,7 +258,7 @@ func (p *pastRows) history(r *reader, eras []era, s span) versions {
 					operation = "insert"
 				}
 				at := slices.IndexFunc(eras, func(x era) bool { return x.since <= shown.Seq })
-				if !yield(&pastRow{view: r.view, entry: shown, seq: e.Seq, era: eras[at], own: func(i int) (any, error) { return said(r.view, lines, e, operation, i) }}, nil) {
+				if !yield(&pastRow{view: r.View, entry: shown, seq: e.Seq, era: eras[at], own: func(i int) (any, error) { return said(r.View, lines, e, operation, i) }}, nil) {
 					return
 				}
 			}
@@ -269,7 +270,7 @@ func (p *pastRows) history(r *reader, eras []era, s span) versions {
 func (p *pastRows) all(w View, key []byte) (list []graven.Entry, err error) {
 	for v, err := range w.History(key) {
 		if err != nil {
-			return nil, ledgerError(err)
+			return nil, tables.LedgerError(err)
 		}
 		if err := p.session.tick(); err != nil {
 			return nil, err

@@ -17,7 +17,6 @@ import (
 	"graven/client"
 	"graven/client/sqlview"
 	"graven/sql"
-	"graven/sql/types"
 )
 
 func (a *app) sqlCommand() *cobra.Command {
@@ -171,7 +170,7 @@ func (a *app) oneStatement(ctx context.Context, s sqlSession, st sql.Statement) 
 		out := make([]*string, len(row))
 		for i, v := range row {
 			if v != nil {
-				text := types.Format(columns[i].Type, v)
+				text := s.FormatValue(columns[i].Type, v)
 				out[i] = &text
 			}
 		}

@@ -113,10 +113,7 @@ func (p *parser) tail(q *Query) {
 				panic(wrongAt(p.text, sign.at, sqlstate.Syntax, "WITH TIES cannot be specified without ORDER BY clause"))
 			}
 		case p.is("for update"), p.is("for share"), p.is("for no"), p.is("for key"):
-			// Nothing is locked here: who writes what another one has changed meanwhile is told so.
-			for p.peek().kind == word {
-				p.next()
-			}
+			q.Locks = append(q.Locks, p.locking())
 		default:
 			return
 		}

@@ -18,7 +18,6 @@ import (
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
-	"graven/sql/types"
 )
 
 // conn is a client's connection.
@@ -384,7 +383,7 @@ func (c *conn) once(st syntax.Parsed) error {
 	c.describe(p.Columns(), nil)
 	ctx, end := c.running()
 	defer end()
-	tag, err := p.Run(ctx, nil, func(row []any) error { return c.give(&pgproto3.DataRow{Values: values(p.Columns(), nil, row)}) })
+	tag, err := p.Run(ctx, nil, func(row []any) error { return c.give(&pgproto3.DataRow{Values: c.values(p.Columns(), nil, row)}) })
 	if err != nil {
 		return err
 	}
@@ -408,82 +407,4 @@ func (c *conn) sent(values ...[]byte) error {
 	}
 	c.waiting = 0
 	return c.out.Flush()
-}
-
-// may refuses what the client may not do, or not any more.
-func (c *conn) may(st syntax.Statement) error {
-	if err := allowed(c.ctx, c.session, c.allowed, st); err != nil || c.reads == nil {
-		return err
-	}
-	switch st.(type) {
-	case *syntax.Set, *syntax.Begin, *syntax.Commit, *syntax.Rollback, *syntax.Discard:
-		return nil // so he can say what it is for
-	}
-	if err := c.reads(c.ctx, c.session.Setting("graven.purpose")); err != nil {
-		return sqlstate.New(sqlstate.InsufficientPrivilege, "%v", err)
-	}
-	return nil
-}
-
-// allowed refuses a statement that the user of a session may not run.
-func allowed(ctx context.Context, s *sql.Session, may func(ctx context.Context, what sql.Need) error, st syntax.Statement) error {
-	if e, named := st.(*syntax.Execute); named {
-		st = s.Named(e.Name)
-	}
-	writes := st != nil && sql.Writes(syntax.Parsed{Statement: st})
-	if _, ends := st.(*syntax.Commit); ends {
-		writes = s.Writing()
-	}
-	what := sql.ToRead
-	if writes {
-		what = sql.ToWrite
-	}
-	if err := may(ctx, what); err != nil {
-		return sqlstate.New(sqlstate.InsufficientPrivilege, "permission denied: %v", err)
-	}
-	return nil
-}
-
-// describe tells what columns rows have; nothing if there are no rows. Rows may have no columns.
-func (c *conn) describe(columns []sql.Column, formats []int16) bool {
-	if columns == nil {
-		return false
-	}
-	d := &pgproto3.RowDescription{}
-	for i, a := range columns {
-		d.Fields = append(d.Fields, pgproto3.FieldDescription{
-			Name: []byte(a.Name), DataTypeOID: a.Type.OID(), DataTypeSize: a.Type.Size(), TypeModifier: a.Type.Modifier(), Format: format(formats, i),
-			TableOID: uint32(a.Table), TableAttributeNumber: uint16(a.Place),
-		})
-	}
-	c.out.Send(d)
-	return true
-}
-
-// format is 0 for text and 1 for binary. One that is given stands for all.
-func format(formats []int16, i int) int16 {
-	switch {
-	case len(formats) == 0:
-		return 0
-	case len(formats) == 1:
-		return formats[0]
-	case i < len(formats):
-		return formats[i]
-	}
-	return 0
-}
-
-// values writes a row as it goes over the wire.
-func values(columns []sql.Column, formats []int16, row []any) [][]byte {
-	out := make([][]byte, len(row))
-	for i, v := range row {
-		switch {
-		case v == nil:
-		case format(formats, i) == 1:
-			out[i] = types.AppendBinary([]byte{}, columns[i].Type, v)
-		default:
-			out[i] = append([]byte{}, types.Format(columns[i].Type, v)...)
-		}
-	}
-	return out
 }

@@ -54,7 +54,7 @@ func (c *conn) copyOut(st *syntax.Copy) error {
 	}
 	ctx, end := c.running()
 	defer end()
-	tag, err := p.Run(ctx, nil, func(row []any) error { return sendText(line(st, names, values(columns, formats, row))) })
+	tag, err := p.Run(ctx, nil, func(row []any) error { return sendText(line(st, names, c.values(columns, formats, row))) })
 	if err != nil {
 		return err
 	}

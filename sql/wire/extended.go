@@ -204,7 +204,7 @@ func (c *conn) bind(m *pgproto3.Bind) error {
 			case bytes.IndexByte(b, 0) >= 0 || !utf8.Valid(b):
 				err = sqlstate.New(sqlstate.BadBytes, "invalid byte sequence for encoding \"UTF8\" in parameter $%d", i+1)
 			default:
-				v, err = types.Parse(kinds[i], string(b))
+				v, err = c.session.ParseValue(kinds[i], string(b))
 			}
 			if err != nil {
 				return err
@@ -341,7 +341,7 @@ func (c *conn) stream(name string, o *portal, most int) error {
 		most = -1
 	}
 	n, err := c.session.More(ctx, name, most, func(row []any) error {
-		return c.give(&pgproto3.DataRow{Values: values(o.of.Columns(), o.formats, row)})
+		return c.give(&pgproto3.DataRow{Values: c.values(o.of.Columns(), o.formats, row)})
 	})
 	switch {
 	case err != nil:
@@ -401,7 +401,7 @@ func (c *conn) run(o *portal, most int) error {
 	kept := 0
 	var err error
 	o.tag, err = o.of.Run(ctx, o.args, func(row []any) error {
-		m := &pgproto3.DataRow{Values: values(o.of.Columns(), o.formats, row)}
+		m := &pgproto3.DataRow{Values: c.values(o.of.Columns(), o.formats, row)}
 		if most > 0 {
 			text, err := m.Encode(nil)
 			o.rows = append(o.rows, text)

@@ -5,7 +5,6 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"graven/sql"
 	"graven/sql/sqlstate"
 )
 
@@ -100,20 +99,4 @@ func (c *conn) turn(ctx context.Context, stop func()) {
 	if err := c.user.pace.Wait(ctx); err != nil {
 		stop()
 	}
-}
-
-type mayKey struct{}
-
-// withRights lets [MayWrite] know who is asked.
-func withRights(ctx context.Context, may func(ctx context.Context, what sql.Need) error) context.Context {
-	return context.WithValue(ctx, mayKey{}, may)
-}
-
-// MayWrite asks once more whether the user for whom a statement runs may write. A ledger does so right before it commits:
-// what was allowed when a long statement began may not be so any more.
-func MayWrite(ctx context.Context) error {
-	if may, ok := ctx.Value(mayKey{}).(func(ctx context.Context, what sql.Need) error); ok {
-		return may(ctx, sql.ToWrite)
-	}
-	return nil
 }

@@ -120,36 +120,9 @@ func (c *conn) login(start *pgproto3.StartupMessage) error {
 	}
 	c.session.Notify = c.notify
 	c.out.Send(&pgproto3.AuthenticationOk{})
-	for _, name := range []string{"server_version", "server_encoding", "client_encoding", "DateStyle", "IntervalStyle", "TimeZone", "integer_datetimes", "standard_conforming_strings", "is_superuser"} {
-		c.out.Send(&pgproto3.ParameterStatus{Name: name, Value: c.session.Setting(lower(name))})
-	}
+	c.reportSettings()
 	c.out.Send(&pgproto3.ParameterStatus{Name: "session_authorization", Value: user})
 	c.out.Send(&pgproto3.BackendKeyData{ProcessID: c.number, SecretKey: c.secret})
-	return nil
-}
-
-// configure takes the settings that a client begins with. Those that programs send by habit count as far as they can.
-func (c *conn) configure(given map[string]string) error {
-	for name, value := range given {
-		if name != "user" && name != "database" && name != "options" && name != "replication" {
-			_ = c.session.Configure(name, value)
-		}
-	}
-	words := strings.Fields(given["options"])
-	for i := 0; i < len(words); i++ {
-		word := strings.TrimPrefix(strings.TrimPrefix(words[i], "-c"), "--")
-		if word == "" && i+1 < len(words) {
-			i++
-			word = words[i]
-		}
-		name, value, ok := strings.Cut(word, "=")
-		if !ok {
-			return sqlstate.New(sqlstate.Syntax, "options %.200q: expected -c name=value", given["options"])
-		}
-		if err := c.session.Configure(strings.ReplaceAll(name, "-", "_"), value); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 

@@ -68,5 +68,6 @@ func (f *Overload) Arg(i int) (types.Type, bool) {
 	i = min(i, len(f.Args)-1)
 	return f.Args[i], f.AsText[i]
 }
+
 // besides are functions that do something for the session that calls them. A cursor's is another one.
 var besides = []string{"nextval", "setval", "set_config"}

@@ -1,4 +1,4 @@
-package sql
+package tables
 
 import (
 	"bytes"
@@ -12,8 +12,8 @@ import (
 // A row is a document: {"id":"1","name":"pears"}. Its members are the texts that PostgreSQL shows; what is NULL
 // is left out. Its key has the values of the primary key.
 
-// encodeRow writes the document of a row, whose values stand in the order of the table's columns.
-func (t *table) encodeRow(values []any) []byte {
+// EncodeRow writes the document of a row, whose values stand in the order of the table's columns.
+func (t *Table) EncodeRow(values []any) []byte {
 	b := []byte{'{'}
 	for i, c := range t.Columns {
 		if values[i] == nil && c.Missing == nil {
@@ -26,33 +26,33 @@ func (t *table) encodeRow(values []any) []byte {
 		if values[i] == nil {
 			b = append(b, "null"...) // or it would be taken for a row from before the column
 		} else {
-			b = record.AppendString(b, storedText(c.typ, values[i]))
+			b = record.AppendString(b, StoredText(c.Typ, values[i]))
 		}
 	}
 	return append(b, '}')
 }
 
-// storedText is a value as documents have it: as it is shown, but for the spaces behind character(n).
-func storedText(t types.Type, v any) string {
+// StoredText is a value as documents have it: as it is shown, but for the spaces behind character(n).
+func StoredText(t types.Type, v any) string {
 	if t.IsText() {
 		return v.(string)
 	}
 	return types.Format(t, v)
 }
 
-// member is a value of a row as it stands in its document.
-type member struct {
-	text  string
-	there bool
+// Member is a value of a row as it stands in its document.
+type Member struct {
+	Text  string
+	There bool
 	said  bool // the document itself has it
 }
 
 // decodeRow finds the members of a document, in the order of the table's columns.
-func (t *table) decodeRow(text []byte) ([]member, error) {
-	row := make([]member, len(t.Columns))
+func (t *Table) decodeRow(text []byte) ([]Member, error) {
+	row := make([]Member, len(t.Columns))
 	for i, c := range t.Columns {
 		if c.Missing != nil {
-			row[i] = member{text: *c.Missing, there: true}
+			row[i] = Member{Text: *c.Missing, There: true}
 		}
 	}
 	s := scanner{text: string(text)}
@@ -71,9 +71,9 @@ func (t *table) decodeRow(text []byte) ([]member, error) {
 				break
 			}
 		}
-		m := member{there: !s.null(), said: true}
-		if m.there {
-			m.text = s.str()
+		m := Member{There: !s.null(), said: true}
+		if m.There {
+			m.Text = s.str()
 		}
 		if at >= 0 { // else the column was dropped
 			s.failed = s.failed || row[at].said // of two values other readers might take the other one
@@ -152,10 +152,10 @@ func (s *scanner) escape() rune {
 	return rune(high<<4 | low)
 }
 
-// rowKey is the key of a row with these values, in the order of the table's columns. A table without a primary
+// RowKey is the key of a row with these values, in the order of the table's columns. A table without a primary
 // key has ids, which whoever inserts a row draws.
-func (t *table) rowKey(values []any, id func() (types.UUID, error)) ([]byte, error) {
-	key := t.rowPrefix(0)
+func (t *Table) RowKey(values []any, id func() (types.UUID, error)) ([]byte, error) {
+	key := t.RowPrefix(0)
 	if len(t.Primary) == 0 {
 		u, err := id()
 		if err != nil {
@@ -163,56 +163,56 @@ func (t *table) rowKey(values []any, id func() (types.UUID, error)) ([]byte, err
 		}
 		return types.AppendKey(key, types.Of(types.UUIDs), u)
 	}
-	return t.appendValues(key, t.Primary, values)
+	return t.AppendValues(key, t.Primary, values)
 }
 
-// belongs refuses a row that stands under the key of another one: it would be found by one value, and have another.
-func (t *table) belongs(key []byte, values []any) error {
+// Belongs refuses a row that stands under the key of another one: it would be found by one value, and have another.
+func (t *Table) Belongs(key []byte, values []any) error {
 	if len(t.Primary) == 0 { // rows do not tell their ids
 		return nil
 	}
-	if want, err := t.rowKey(values, nil); err != nil || !bytes.Equal(want, key) {
+	if want, err := t.RowKey(values, nil); err != nil || !bytes.Equal(want, key) {
 		return sqlstate.New(sqlstate.DataCorrupted, "the row at %q of table %q has values that belong at %q", key, t.Name, want)
 	}
 	return nil
 }
 
-// maxKey is the longest key that the ledger takes.
-const maxKey = 1024
+// MaxKey is the longest key that the ledger takes.
+const MaxKey = 1024
 
-func (t *table) appendValues(key []byte, numbers []int, values []any) (_ []byte, err error) {
+func (t *Table) AppendValues(key []byte, numbers []int, values []any) (_ []byte, err error) {
 	for _, n := range numbers {
-		i := t.place(n)
-		if key, err = types.AppendKey(key, t.Columns[i].typ, values[i]); err != nil {
+		i := t.Place(n)
+		if key, err = types.AppendKey(key, t.Columns[i].Typ, values[i]); err != nil {
 			return nil, err
 		}
 	}
-	if len(key) > maxKey {
-		return nil, sqlstate.New(sqlstate.LimitExceeded, "a key of table %q has %d bytes; the limit is %d", t.Name, len(key), maxKey)
+	if len(key) > MaxKey {
+		return nil, sqlstate.New(sqlstate.LimitExceeded, "a key of table %q has %d bytes; the limit is %d", t.Name, len(key), MaxKey)
 	}
 	return key, nil
 }
 
-// indexKey is the key of a row's entry in an index. Of a unique one the value is the row's id; elsewhere, and
+// IndexKey is the key of a row's entry in an index. Of a unique one the value is the row's id; elsewhere, and
 // where a value is NULL, the id ends the key, and the entry is empty.
-func (t *table) indexKey(x *index, values []any, row []byte) (key, text []byte, err error) {
-	key, err = t.appendValues(t.rowPrefix(x.Number), x.Columns, values)
+func (t *Table) IndexKey(x *Index, values []any, row []byte) (key, text []byte, err error) {
+	key, err = t.AppendValues(t.RowPrefix(x.Number), x.Columns, values)
 	if err != nil {
 		return nil, nil, err
 	}
-	id := row[len(t.rowPrefix(0)):]
-	if x.Unique && !t.anyNull(x.Columns, values) {
+	id := row[len(t.RowPrefix(0)):]
+	if x.Unique && !t.AnyNull(x.Columns, values) {
 		return key, id, nil
 	}
-	if key = append(key, id...); len(key) > maxKey {
-		return nil, nil, sqlstate.New(sqlstate.LimitExceeded, "a key of index %q has %d bytes; the limit is %d", x.Name, len(key), maxKey)
+	if key = append(key, id...); len(key) > MaxKey {
+		return nil, nil, sqlstate.New(sqlstate.LimitExceeded, "a key of index %q has %d bytes; the limit is %d", x.Name, len(key), MaxKey)
 	}
 	return key, []byte{}, nil
 }
 
-func (t *table) anyNull(numbers []int, values []any) bool {
+func (t *Table) AnyNull(numbers []int, values []any) bool {
 	for _, n := range numbers {
-		if values[t.place(n)] == nil {
+		if values[t.Place(n)] == nil {
 			return true
 		}
 	}

@@ -1,0 +1,289 @@
+package tables
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"graven/sql/proven"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// The catalogue is in the ledger, beside the rows: a document for each table and view, in the transaction that
+// made or changed it. So an older position has the tables of its time. docs/format.md draws the keys.
+
+const (
+	CatalogKey     = "/catalog" // the document that is written whenever any other of them is
+	TablePrefix    = "/table "
+	ViewPrefix     = "/view "
+	SequencePrefix = "/sequence "
+	CounterPrefix  = "/counter " // of a sequence
+)
+
+// Table is what the ledger says of a table.
+type Table struct {
+	Number      int64        `json:"table"`
+	Name        string       `json:"name"`
+	Columns     []Column     `json:"columns"`
+	Primary     []int        `json:"primary,omitempty"` // numbers of columns; none: rows have ids of their own
+	PrimaryName string       `json:"primaryName,omitempty"`
+	Indexes     []Index      `json:"indexes,omitempty"`
+	Checks      []Check      `json:"checks,omitempty"`
+	Foreign     []ForeignKey `json:"foreign,omitempty"`
+	Last        int          `json:"last"`    // the greatest number that a column or an index has had
+	Members     []string     `json:"members"` // all names that members of rows have had
+
+	newer bool // a later program gave it rules that this one does not know
+}
+
+// Column is a column of a table.
+type Column struct {
+	Number   int     `json:"column"`
+	Name     string  `json:"name"`
+	Member   string  `json:"member"` // its name in the documents of rows, for ever
+	Type     string  `json:"type"`
+	NotNull  bool    `json:"notNull,omitempty"`
+	Default  string  `json:"default,omitempty"`  // an expression
+	Identity string  `json:"identity,omitempty"` // always, by default
+	Computed string  `json:"computed,omitempty"` // an expression of the row's other columns, whose value it has
+	Missing  *string `json:"missing,omitempty"`  // its value in rows from before it was there
+
+	Typ types.Type `json:"-"` // of Type
+}
+
+// Index finds rows by some columns.
+type Index struct {
+	Number  int    `json:"index"`
+	Name    string `json:"name"`
+	Columns []int  `json:"columns"`
+	Unique  bool   `json:"unique,omitempty"`
+	Rule    bool   `json:"rule,omitempty"` // it is there for a UNIQUE
+	// Building: it has not all rows yet, and nobody reads it.
+	Building bool `json:"building,omitempty"`
+	// Shown: it has the name of one that was made for a foreign key, and is somebody's own. See madeFor.
+	Shown bool `json:"shown,omitempty"`
+}
+
+// Check is a condition that all rows fulfil.
+type Check struct {
+	Name     string `json:"name"`
+	Expr     string `json:"check"`
+	NotValid bool   `json:"notValid,omitempty"` // rows from before it was there may break it
+}
+
+// ForeignKey says that the values of some columns are those of a row of another table.
+type ForeignKey struct {
+	Name     string `json:"name"`
+	Columns  []int  `json:"columns"`
+	Table    string `json:"references"`
+	Refs     []int  `json:"refs"`
+	OnDelete string `json:"onDelete,omitempty"`
+	OnUpdate string `json:"onUpdate,omitempty"`
+	Match    string `json:"match,omitempty"`    // full: all of the columns are NULL, or none is
+	NotValid bool   `json:"notValid,omitempty"` // as that of a check
+	// Deferrable: it may be looked at when a transaction ends, and says whether it is (deferred) or not (immediate)
+	// unless SET CONSTRAINTS has said another thing.
+	Deferrable string `json:"deferrable,omitempty"`
+}
+
+// ViewDef is a query with a name.
+type ViewDef struct {
+	Name    string   `json:"name"`
+	Number  int64    `json:"view"`
+	Columns []string `json:"columns,omitempty"`
+	Query   string   `json:"query"`
+}
+
+// Counters is the document at catalogKey.
+type Counters struct {
+	V    int   `json:"v"`    // of this format: see format
+	Last int64 `json:"last"` // the greatest number that a table, a view or a sequence has had
+}
+
+// Format is the version of all that stands in the space of SQL.
+const Format = 1
+
+// Catalog is all that the ledger says of tables at one position. It is never changed.
+type Catalog struct {
+	Counters
+	Tables    map[string]*Table
+	Views     map[string]*ViewDef
+	Sequences map[string]*Sequence
+}
+
+func (t *Table) ByNumber(n int) *Column {
+	for i := range t.Columns {
+		if t.Columns[i].Number == n {
+			return &t.Columns[i]
+		}
+	}
+	return nil
+}
+
+func (t *Table) Column(name string) *Column {
+	for i := range t.Columns {
+		if t.Columns[i].Name == name {
+			return &t.Columns[i]
+		}
+	}
+	return nil
+}
+
+// Place is where a column stands among those of the table.
+func (t *Table) Place(n int) int {
+	return slices.IndexFunc(t.Columns, func(c Column) bool { return c.Number == n })
+}
+
+// ColumnNames are the names of columns by their numbers.
+func (t *Table) ColumnNames(numbers []int) (names []string) {
+	for _, n := range numbers {
+		names = append(names, t.ByNumber(n).Name)
+	}
+	return names
+}
+
+// NumbersOf finds columns by their names.
+func (t *Table) NumbersOf(names []string) (numbers []int, err error) {
+	for _, name := range names {
+		c := t.Column(name)
+		if c == nil {
+			return nil, sqlstate.New(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", name, t.Name)
+		}
+		if slices.Contains(numbers, c.Number) {
+			return nil, sqlstate.New(sqlstate.DuplicateColumn, "column %q appears twice", name)
+		}
+		numbers = append(numbers, c.Number)
+	}
+	return numbers, nil
+}
+
+// Known refuses to change a table, or its rows, where that might break a rule.
+func (t *Table) Known() error {
+	if t.newer {
+		return sqlstate.New(sqlstate.FeatureNotSupported, "table %q has rules that this version of graven does not know, so it is read-only", t.Name)
+	}
+	return nil
+}
+
+// ReadTable reads the document of a table.
+func ReadTable(text []byte) (*Table, error) {
+	t := &Table{}
+	strict := json.NewDecoder(bytes.NewReader(text))
+	strict.DisallowUnknownFields()
+	t.newer = strict.Decode(&Table{}) != nil
+	if err := json.Unmarshal(text, t); err != nil {
+		return nil, sqlstate.New(sqlstate.DataCorrupted, "a table definition cannot be read: %v", err)
+	}
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		x, err := syntax.ParseExpr("null::" + c.Type)
+		cast, ok := x.(*syntax.Cast)
+		if err != nil || !ok {
+			return nil, sqlstate.New(sqlstate.DataCorrupted, "column %q of table %q has type %q: %v", c.Name, t.Name, c.Type, err)
+		}
+		c.Typ = cast.Type
+	}
+	return t, nil
+}
+
+// ReadCatalog reads the catalogue at the position of a reader.
+func ReadCatalog(r *Reader) (*Catalog, error) {
+	c := &Catalog{Tables: map[string]*Table{}, Views: map[string]*ViewDef{}, Sequences: map[string]*Sequence{}}
+	taken := map[any]bool{} // names and numbers
+	// Whoever holds the vault could write definitions of which one reader takes the one, and the next one another.
+	alone := func(key, prefix, name string, number int64) error {
+		if key != string(DocKey(prefix, name)) || taken[name] || taken[number] {
+			return sqlstate.New(sqlstate.DataCorrupted, "the name %q does not match the key, or another object has that name or the number %d", name, number)
+		}
+		taken[name], taken[number] = true, true
+		return nil
+	}
+	for it, err := range r.Scan([]byte("/"), []byte("0"), false) {
+		if err != nil {
+			return nil, err
+		}
+		text, err := r.Text(it)
+		if err != nil {
+			return nil, err
+		}
+		key := string(it.Key)
+		if strings.HasPrefix(key, CounterPrefix) {
+			continue
+		}
+		if err := proven.CheckDefinition(text); err != nil {
+			return nil, sqlstate.New(sqlstate.DataCorrupted, "the definition at %q: %v", key, err)
+		}
+		switch {
+		case key == CatalogKey:
+			if err = json.Unmarshal(text, &c.Counters); err == nil && c.V != Format {
+				err = sqlstate.New(sqlstate.FeatureNotSupported, "the tables have format version %d, but this version of graven supports version %d", c.V, Format)
+			}
+		case strings.HasPrefix(key, TablePrefix):
+			var t *Table
+			if t, err = ReadTable(text); err == nil {
+				c.Tables[t.Name], err = t, alone(key, TablePrefix, t.Name, t.Number)
+			}
+		case strings.HasPrefix(key, ViewPrefix):
+			v := &ViewDef{}
+			if err = json.Unmarshal(text, v); err == nil {
+				c.Views[v.Name], err = v, alone(key, ViewPrefix, v.Name, v.Number)
+			}
+		case strings.HasPrefix(key, SequencePrefix):
+			q := &Sequence{}
+			if err = json.Unmarshal(text, q); err == nil {
+				c.Sequences[q.Name], err = q, alone(key, SequencePrefix, q.Name, q.Number)
+			}
+		}
+		if err != nil {
+			return nil, fmt.Errorf("key %q of the catalogue: %w", key, err)
+		}
+	}
+	return c, nil
+}
+
+// DocKey is the key of a table's or a view's document.
+func DocKey(prefix, name string) []byte {
+	key, _ := types.AppendKey([]byte(prefix), types.Of(types.Text), name)
+	return key
+}
+
+// RowPrefix begins the keys of a table's rows (index 0), or of the entries of one of its indexes.
+func (t *Table) RowPrefix(index int) []byte {
+	key, _ := types.AppendKey(nil, types.Of(types.Int8), t.Number)
+	key, _ = types.AppendKey(key, types.Of(types.Int8), int64(index))
+	return key
+}
+
+// After is the least key that is behind all which begin with a prefix.
+func After(prefix []byte) []byte {
+	next := slices.Clone(prefix)
+	next[len(next)-1]++ // a key's parts end with a space
+	return next
+}
+
+// Always says why a column takes no value.
+func (c *Column) Always() string {
+	if c.Identity != "" {
+		return "Column \"" + c.Name + "\" is an identity column defined as GENERATED ALWAYS."
+	}
+	return "Column \"" + c.Name + "\" is a generated column."
+}
+
+// SameKeys reports whether a row has the same key under another definition of its table.
+func (t *Table) SameKeys(o *Table) bool {
+	return slices.Equal(t.Primary, o.Primary) && !slices.ContainsFunc(t.Primary, func(n int) bool { return t.ByNumber(n).Member != o.ByNumber(n).Member })
+}
+
+// RenewMember gives a column a name in the documents of rows that no other has had.
+func (t *Table) RenewMember(c *Column) {
+	c.Member = c.Name
+	for n := c.Number; slices.Contains(t.Members, c.Member); n++ {
+		c.Member = c.Name + "#" + strconv.Itoa(n)
+	}
+	t.Members = append(t.Members, c.Member)
+}

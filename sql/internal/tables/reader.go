@@ -1,0 +1,376 @@
+package tables
+
+import (
+	"bytes"
+	"errors"
+	"iter"
+	"slices"
+	"sort"
+
+	"graven"
+	"graven/record"
+	"graven/sql/sqlstate"
+)
+
+// Reader reads the keys of SQL at one position of the ledger, with what a transaction has changed on top. What
+// the transaction has read is noted: when it commits, none of that may have changed.
+type Reader struct {
+	View View // of the space
+
+	Writes map[string]*Write
+	Sorted []string // the keys of writes in order; nil: they must be sorted again
+	Size   int      // of writes, in bytes
+	Undo   []undone // what writes were before, since the first savepoint
+	Marked bool     // there is one
+	undoes int      // size of undo, in bytes
+
+	Changes int // how often writes has changed
+
+	Watched bool // what is read is noted
+	*notes
+}
+
+// Write is a key's new value.
+type Write struct {
+	Text    []byte
+	Deleted bool
+	fresh   bool // the ledger had no such key
+}
+
+// undone is what a key had before it was written.
+type undone struct {
+	key string
+	old *Write // nil: nothing of ours
+}
+
+// MaxWrites bounds what a transaction keeps until its end, in bytes. The ledger takes less of it, but may say so late.
+const MaxWrites = 256 << 20
+
+// Held counts rows that are to be written, about, in bytes.
+type Held int
+
+func (h *Held) Add(row []any) error {
+	for _, v := range row {
+		*h += 32
+		switch v := v.(type) {
+		case string:
+			*h += Held(len(v))
+		case []byte:
+			*h += Held(len(v))
+		case []any:
+			_ = h.Add(v)
+		}
+	}
+	if *h > MaxWrites {
+		return tooMuch
+	}
+	return nil
+}
+
+var tooMuch = sqlstate.New(sqlstate.LimitExceeded, "the transaction would write more than %d bytes; split it into smaller transactions", MaxWrites)
+
+// sizeOf is about what a write takes.
+func sizeOf(key string, w *Write) int {
+	if w == nil {
+		return 0
+	}
+	return len(key) + len(w.Text) + 128
+}
+
+// set changes a key, or with nil takes back that it was written.
+func (r *Reader) set(key string, w *Write) {
+	r.Changes++
+	r.Size += sizeOf(key, w) - sizeOf(key, r.Writes[key])
+	if w == nil {
+		delete(r.Writes, key)
+	} else {
+		r.Writes[key] = w
+	}
+}
+
+// Back undoes all writes from the one with that number on.
+func (r *Reader) Back(to int) {
+	for i := len(r.Undo) - 1; i >= to; i-- {
+		r.set(r.Undo[i].key, r.Undo[i].old)
+	}
+	r.Forget(to)
+	r.Sorted = nil
+}
+
+// Forget lets go of what was kept to undo writes, from one on.
+func (r *Reader) Forget(from int) {
+	for _, u := range r.Undo[from:] {
+		r.undoes -= sizeOf(u.key, u.old)
+	}
+	clear(r.Undo[from:])
+	r.Undo = r.Undo[:from]
+}
+
+// Item is a key that has a value.
+type Item struct {
+	Key   []byte
+	Entry graven.Entry
+	Own   *Write // nil: the ledger has it
+}
+
+func NewReader(v View, watched bool) *Reader {
+	return &Reader{View: v.In(record.SpaceSQL), Writes: map[string]*Write{}, Watched: watched, notes: &notes{Points: map[string]uint64{}, present: map[string]bool{}}}
+}
+
+// At is a reader for an older position. If it is the present after all, what is read there is noted too.
+func (r *Reader) At(w View) *Reader {
+	old := NewReader(w, r.Watched && w.Seq() == r.View.Seq())
+	if old.Watched {
+		old.notes = r.notes
+	}
+	return old
+}
+
+// Get finds a key; false: it is absent.
+func (r *Reader) Get(key []byte) (Item, bool, error) {
+	if w := r.Writes[string(key)]; w != nil {
+		return Item{Key: key, Own: w}, !w.Deleted, nil
+	}
+	e, err := r.View.Get(key)
+	there := err == nil
+	if errors.Is(err, graven.ErrNotFound) {
+		err = nil
+	}
+	if err != nil {
+		return Item{}, false, LedgerError(err)
+	}
+	if r.Watched {
+		r.Points[string(key)] = e.Seq
+	}
+	return Item{Key: key, Entry: e}, there, nil
+}
+
+// Text reads the value of an item.
+func (r *Reader) Text(it Item) ([]byte, error) {
+	if it.Own != nil {
+		return it.Own.Text, nil
+	}
+	b, err := r.View.Bytes(it.Entry)
+	return b, LedgerError(err)
+}
+
+// Scan yields the keys from one up to another one, or backwards.
+func (r *Reader) Scan(from, to []byte, reverse bool) iter.Seq2[Item, error] {
+	if r.Watched {
+		r.Read(from, to)
+	}
+	theirs := func(yield func(Item, error) bool) {
+		for e, err := range r.View.List(graven.Query{From: from, To: to, Reverse: reverse}) {
+			if !yield(Item{Key: e.Key, Entry: e}, LedgerError(err)) {
+				return
+			}
+		}
+	}
+	ours := r.Own(from, to, reverse)
+	if len(ours) == 0 {
+		return theirs
+	}
+	return func(yield func(Item, error) bool) {
+		give := func() bool {
+			w := r.Writes[ours[0]]
+			it := Item{Key: []byte(ours[0]), Own: w}
+			ours = ours[1:]
+			return w.Deleted || yield(it, nil)
+		}
+		for it, err := range theirs {
+			if err != nil {
+				yield(it, err)
+				return
+			}
+			for len(ours) > 0 && (bytes.Compare([]byte(ours[0]), it.Key) < 0) != reverse && ours[0] != string(it.Key) {
+				if !give() {
+					return
+				}
+			}
+			if len(ours) > 0 && ours[0] == string(it.Key) {
+				if !give() {
+					return
+				}
+				continue
+			}
+			if !yield(it, nil) {
+				return
+			}
+		}
+		for len(ours) > 0 {
+			if !give() {
+				return
+			}
+		}
+	}
+}
+
+// Walk is scan for who asks for one key after the other. came hears of the entries of the ledger some time before they
+// are given; it may be nil.
+func (r *Reader) Walk(from, to []byte, reverse bool, came func([]graven.Entry) error) (next func() (Item, error, bool), stop func()) {
+	if len(r.Own(from, to, reverse)) > 0 {
+		return iter.Pull2(r.Scan(from, to, reverse))
+	}
+	if r.Watched {
+		r.Read(from, to)
+	}
+	q := graven.Query{From: from, To: to, Reverse: reverse, Limit: 256} // as many as the index looks up at a time
+	var ahead []graven.Entry
+	at, more := 0, true
+	return func() (Item, error, bool) {
+		if at == len(ahead) && more {
+			at, ahead = 0, ahead[:0]
+			for e, err := range r.View.List(q) {
+				if err != nil {
+					return Item{}, LedgerError(err), true
+				}
+				ahead = append(ahead, e)
+			}
+			if came != nil {
+				if err := came(ahead); err != nil {
+					return Item{}, err, true
+				}
+			}
+			if more = len(ahead) == q.Limit; more {
+				if last := ahead[len(ahead)-1].Key; reverse {
+					q.To = last
+				} else {
+					q.From = append(slices.Clone(last), 0)
+				}
+			}
+		}
+		if at == len(ahead) {
+			return Item{}, nil, false
+		}
+		at++
+		return Item{Key: ahead[at-1].Key, Entry: ahead[at-1]}, nil, true
+	}, func() {}
+}
+
+// Own are the keys of a range that the transaction has written.
+func (r *Reader) Own(from, to []byte, reverse bool) []string {
+	if len(r.Writes) == 0 {
+		return nil
+	}
+	if r.Sorted == nil {
+		for key := range r.Writes {
+			r.Sorted = append(r.Sorted, key)
+		}
+		slices.Sort(r.Sorted)
+	}
+	i, j := sort.SearchStrings(r.Sorted, string(from)), len(r.Sorted)
+	if len(to) > 0 {
+		j = sort.SearchStrings(r.Sorted, string(to))
+	}
+	list := slices.Clone(r.Sorted[i:max(i, j)])
+	if reverse {
+		slices.Reverse(list)
+	}
+	return list
+}
+
+// Put gives a key a value; text nil and deleted: it takes it away.
+func (r *Reader) Put(key, text []byte, deleted bool) error {
+	if r.Size+r.undoes > MaxWrites {
+		return tooMuch
+	}
+	old := r.Writes[string(key)]
+	if r.Marked {
+		r.Undo = append(r.Undo, undone{string(key), old})
+		r.undoes += sizeOf(string(key), old)
+	}
+	if old == nil {
+		_, there, err := r.Get(key)
+		if err != nil {
+			return err
+		}
+		if len(r.Writes) >= record.MaxOps {
+			return TooMany()
+		}
+		old = &Write{fresh: !there}
+		r.Sorted = nil
+	}
+	r.set(string(key), &Write{Text: text, Deleted: deleted, fresh: old.fresh})
+	return nil
+}
+
+// Transaction makes what the ledger is to commit: all writes, on condition that nothing changed which was read.
+func (r *Reader) Transaction(stage func(text []byte) (graven.Content, error)) (*graven.Tx, error) {
+	tx := &graven.Tx{}
+	keys := slices.DeleteFunc(r.Own(nil, nil, false), func(key string) bool {
+		w := r.Writes[key]
+		return w.Deleted && w.fresh // it came and went
+	})
+	if len(keys) == 0 {
+		return tx, nil
+	}
+	r.require(tx, r.View.Seq(), r.Writes)
+	tx.In(record.SpaceSQL)
+	for _, key := range keys {
+		w := r.Writes[key]
+		cond := condition(r.Points[key])
+		if _, read := r.Points[key]; !read {
+			cond = nil
+		}
+		if w.Deleted {
+			tx.Delete([]byte(key), graven.DeleteOptions{If: cond})
+			continue
+		}
+		c, err := stage(w.Text)
+		if err != nil {
+			return nil, LedgerError(err)
+		}
+		tx.Put([]byte(key), c, graven.PutOptions{If: cond})
+	}
+	return tx, nil
+}
+
+func condition(seq uint64) *record.Cond {
+	if seq == 0 {
+		return &record.Cond{Kind: record.Absent}
+	}
+	return &record.Cond{Kind: record.AtSeq, Seq: seq}
+}
+
+// LedgerError gives an error of the ledger the code that a client of SQL knows.
+func LedgerError(err error) error {
+	var code string
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, new(*sqlstate.Error)):
+		return err
+	case errors.Is(err, graven.ErrConflict):
+		e := sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
+		e.Detail, e.Hint, e.Cause = err.Error(), "The transaction might succeed if retried.", err
+		return e
+	case errors.Is(err, graven.ErrDamaged):
+		code = sqlstate.DataCorrupted
+	case errors.Is(err, graven.ErrFull):
+		code = sqlstate.DiskFull
+	case errors.Is(err, graven.ErrDenied):
+		code = sqlstate.InsufficientPrivilege
+	case errors.Is(err, graven.ErrReadOnly):
+		code = sqlstate.ReadOnlyTransaction
+	case errors.Is(err, graven.ErrUnknown):
+		code = sqlstate.Unknown
+	case errors.Is(err, graven.ErrLimit):
+		code = sqlstate.LimitExceeded
+	case errors.Is(err, graven.ErrClosed):
+		code = sqlstate.Shutdown
+	default:
+		code = sqlstate.Internal
+	}
+	e := sqlstate.New(code, "%v", err)
+	e.Cause = err
+	return e
+}
+
+// ErrMany: a statement changes more keys than one transaction may.
+var ErrMany = errors.New("the transaction changes too many keys")
+
+func TooMany() error {
+	e := sqlstate.New(sqlstate.LimitExceeded, "a transaction can change at most %d keys; each row counts as one, plus one for each index", record.MaxOps)
+	e.Hint, e.Cause = "Split the work into several transactions. DROP TABLE works on a table of any size.", ErrMany
+	return e
+}

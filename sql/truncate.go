@@ -1,0 +1,53 @@
+package sql
+
+import (
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"slices"
+)
+
+// truncate deletes all rows of tables. Their history stays.
+func (d *definer) truncate(st *syntax.Truncate) error {
+	var list []*tables.Table
+	for _, n := range st.Tables {
+		if err := ours(n); err != nil {
+			return err
+		}
+		t := d.catalog.Tables[n.Name]
+		if t == nil {
+			return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", n)
+		}
+		list = append(list, t)
+	}
+	for i := 0; i < len(list); i++ { // it grows
+		for _, o := range sorted(d.catalog.Tables) {
+			if slices.Contains(list, o) || !slices.ContainsFunc(o.Foreign, func(f tables.ForeignKey) bool { return f.Table == list[i].Name }) {
+				continue
+			}
+			if !st.Cascade {
+				e := sqlstate.New(sqlstate.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint")
+				e.Detail, e.Hint = "Table "+o.Name+" references "+list[i].Name+".", "Truncate table "+o.Name+" at the same time, or use TRUNCATE ... CASCADE."
+				return e
+			}
+			d.session.tell("NOTICE", sqlstate.New(sqlstate.Success, "truncate cascades to table %q", o.Name))
+			list = append(list, o)
+		}
+	}
+	for _, t := range list {
+		if err := d.uses(t); err != nil {
+			return err
+		}
+		if err := d.reader.Each(t, func(key []byte, row []any) error { return d.remove(t, key, row, nil) }); err != nil {
+			return err
+		}
+		for _, q := range d.catalog.Sequences {
+			if st.Restart && q.Table == t.Number {
+				if err := q.Restart(d.reader); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil // whatever refers to these rows has gone with them
+}
