@@ -63,10 +63,9 @@ func (s *Session) definer(ctx context.Context, r *tables.Reader) (d *definer, en
 	if err != nil {
 		return nil, end, err
 	}
-	own := *c // what the statement has done is seen by what it does next
-	own.Tables, own.Views, own.Sequences = maps.Clone(c.Tables), maps.Clone(c.Views), maps.Clone(c.Sequences)
-	s.defining = &own
-	return &definer{writer: &writer{ctx: ctx, session: s, reader: r, catalog: &own}, counters: c.Counters}, end, nil
+	own := c.Clone() // what the statement has done is seen by what it does next
+	s.defining = own
+	return &definer{writer: &writer{ctx: ctx, session: s, reader: r, catalog: own}, counters: c.Counters}, end, nil
 }
 
 // save writes the document of a table or view, and that the catalogue is another one.
@@ -81,14 +80,8 @@ func (d *definer) save(prefix, name string, doc any) error {
 	if err := d.reader.Put(tables.DocKey(prefix, name), canonical(text), false); err != nil {
 		return err
 	}
-	switch doc := doc.(type) {
-	case *tables.Table:
-		d.catalog.Tables[name] = doc
-	case *tables.ViewDef:
-		d.catalog.Views[name] = doc
-	case *tables.Sequence:
-		d.catalog.Sequences[name] = doc
-	}
+	d.catalog.Add(doc)
+	d.counters.V = max(d.counters.V, tables.VersionOf(doc, text))
 	return d.changed()
 }
 
@@ -142,14 +135,7 @@ func (d *definer) forget(prefix, name string) error {
 	if err := d.reader.Put(tables.DocKey(prefix, name), nil, true); err != nil {
 		return err
 	}
-	switch prefix {
-	case tables.TablePrefix:
-		delete(d.catalog.Tables, name)
-	case tables.ViewPrefix:
-		delete(d.catalog.Views, name)
-	case tables.SequencePrefix:
-		delete(d.catalog.Sequences, name)
-	}
+	d.catalog.Remove(prefix, name)
 	return d.changed()
 }
 
@@ -159,7 +145,7 @@ func (d *definer) changed() error {
 	if _, _, err := d.reader.Get([]byte(tables.CatalogKey)); err != nil {
 		return err
 	}
-	d.counters.V = tables.Format
+	d.counters.V = max(d.counters.V, 1)
 	text, err := json.Marshal(d.counters)
 	if err != nil {
 		return err

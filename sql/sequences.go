@@ -107,7 +107,7 @@ func (d *definer) newSequence(name string, t *tables.Table, column int, o *synta
 	d.counters.Last++
 	q := &tables.Sequence{Number: d.counters.Last, Name: name}
 	if t != nil {
-		q.Table, q.Column = t.Number, column
+		q.Table, q.Column = t.Identity(), column
 	}
 	if err := defineSequence(q, o); err != nil {
 		return nil, err
@@ -220,7 +220,7 @@ func (d *definer) own(q tables.Sequence, o syntax.Sequenced) error {
 		if c.Identity != "" {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "column %q of table %q is an identity column, and already has a sequence", c.Name, t.Name)
 		}
-		q.Table, q.Column = t.Number, c.Number
+		q.Table, q.Column = t.Identity(), c.Number
 	}
 	return d.save(tables.SequencePrefix, q.Name, &q)
 }
@@ -229,7 +229,7 @@ func (d *definer) own(q tables.Sequence, o syntax.Sequenced) error {
 func (d *definer) spared(q *tables.Sequence) error {
 	for _, t := range d.catalog.Tables {
 		for _, c := range t.Columns {
-			if c.Identity != "" && q.Table == t.Number && q.Column == c.Number || slices.Contains(sequencesIn(c.Default), q.Name) {
+			if c.Identity != "" && q.Table == t.Identity() && q.Column == c.Number || slices.Contains(sequencesIn(c.Default), q.Name) {
 				e := sqlstate.New(sqlstate.DependentObjects, "cannot drop or rename sequence %s because column %s of table %s depends on it", q.Name, c.Name, t.Name)
 				e.Hint = "Drop the column's default first."
 				return e
@@ -269,10 +269,10 @@ func ownName(text string) string {
 // dropSequences lets go of those of a column, or with 0 of a whole table.
 func (d *definer) dropSequences(t *tables.Table, column int) error {
 	for _, q := range sorted(d.catalog.Sequences) {
-		if q.Table == t.Number && (column == 0 || q.Column == column) {
+		if q.Table == t.Identity() && (column == 0 || q.Column == column) {
 			for _, o := range sorted(d.catalog.Tables) {
 				for _, c := range o.Columns {
-					if o.Number != t.Number && slices.Contains(sequencesIn(c.Default), q.Name) {
+					if o.Identity() != t.Identity() && slices.Contains(sequencesIn(c.Default), q.Name) {
 						e := sqlstate.New(sqlstate.DependentObjects, "cannot drop sequence %s of table %s because column %s of table %s depends on it", q.Name, t.Name, c.Name, o.Name)
 						e.Hint = "Drop that column's default first."
 						return e

@@ -39,6 +39,8 @@ func Parse(t Type, s string) (any, error) {
 		return parseBytes(s)
 	case UUIDs:
 		return parseUUID(s)
+	case Enum:
+		return parseEnum(t, s)
 	case Date, Timestamp, TimestampTZ, Time64:
 		return parseTime(t, s)
 	case IntervalKind:

@@ -61,6 +61,8 @@ const (
 	Regrole
 	Void
 	Record
+	Enum       // a type of a user, with a [Definition]
+	Unresolved // a name in a statement that is no built-in type; the catalogue says what it means
 )
 
 // Type is a kind with its modifier. Types compare with ==.
@@ -70,6 +72,8 @@ type Type struct {
 	// Mod is the length of a Varchar, precision<<16|scale of a Numeric, or how many digits stand behind the seconds of a
 	// time, plus 1; 0: none is given. Of an array it is that of the elements.
 	Mod int32
+	// Def is the definition of an Enum, or the name of an Unresolved type. Other kinds have none.
+	Def *Definition
 }
 
 // Lists of numbers as catalogues have them: arrays that are shown without braces.
@@ -82,13 +86,13 @@ var (
 func Of(k Kind) Type { return Type{Kind: k} }
 
 // Plain is the type without its modifier.
-func (t Type) Plain() Type { return Type{Kind: t.Kind, Array: t.Array} }
+func (t Type) Plain() Type { return Type{Kind: t.Kind, Array: t.Array, Def: t.Def} }
 
 // Elem is the type of an array's elements.
-func (t Type) Elem() Type { return Type{Kind: t.Kind, Mod: t.Mod} }
+func (t Type) Elem() Type { return Type{Kind: t.Kind, Mod: t.Mod, Def: t.Def} }
 
 // ArrayOf is the type of arrays of t.
-func ArrayOf(t Type) Type { return Type{Kind: t.Kind, Array: true, Mod: t.Mod} }
+func ArrayOf(t Type) Type { return Type{Kind: t.Kind, Array: true, Mod: t.Mod, Def: t.Def} }
 
 // kinds say how PostgreSQL numbers and names them.
 var kinds = [...]struct {
@@ -127,6 +131,8 @@ var kinds = [...]struct {
 	Regrole:      {"regrole", 4096, 4097, 4, 'N'},
 	Void:         {"void", 2278, 0, 4, 'P'},
 	Record:       {"record", 2249, 2287, -1, 'P'},
+	Enum:         {"anyenum", 3500, 0, -1, 'E'},
+	Unresolved:   {"unknown", 705, 0, -2, 'X'},
 }
 
 // shorter names, as they may stand in statements.
@@ -142,7 +148,7 @@ func Named(name string) (Type, bool) {
 		return Of(k), true
 	}
 	for k, x := range kinds {
-		if x.name == name && Kind(k) != Unknown {
+		if x.name == name && Kind(k) != Unknown && !Kind(k).defined() {
 			return Of(Kind(k)), true
 		}
 	}
@@ -152,6 +158,9 @@ func Named(name string) (Type, bool) {
 // ByOID finds a type by its number; false: this program does not have it.
 func ByOID(oid uint32) (Type, bool) {
 	for k, x := range kinds {
+		if Kind(k).defined() {
+			continue
+		}
 		switch oid {
 		case x.oid:
 			return Of(Kind(k)), true
@@ -167,7 +176,9 @@ func ByOID(oid uint32) (Type, bool) {
 // All lists the types that this program has, arrays left out.
 func All() (list []Type) {
 	for k := range kinds {
-		list = append(list, Of(Kind(k)))
+		if !Kind(k).defined() {
+			list = append(list, Of(Kind(k)))
+		}
 	}
 	return list
 }
@@ -180,7 +191,12 @@ func (t Type) OID() uint32 {
 	case OIDVector:
 		return 30
 	}
-	if t.Array {
+	switch {
+	case t.Kind == Enum && t.Array:
+		return t.Def.OID + 1
+	case t.Kind == Enum:
+		return t.Def.OID
+	case t.Array:
 		return kinds[t.Kind].array
 	}
 	return kinds[t.Kind].oid
@@ -238,6 +254,9 @@ func (t Type) String() string {
 		return "oidvector"
 	}
 	text := kinds[t.Kind].name
+	if t.Def != nil {
+		text = t.Def.String()
+	}
 	if t.Mod != 0 {
 		switch t.Kind {
 		case Varchar, Padded:

@@ -3,14 +3,10 @@ package tables
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
-	"graven/sql/proven"
 	"graven/sql/sqlstate"
-	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
@@ -38,6 +34,13 @@ type Table struct {
 	Last        int          `json:"last"`    // the greatest number that a column or an index has had
 	Members     []string     `json:"members"` // all names that members of rows have had
 
+	// Earlier are the numbers that the table had before TRUNCATE or a rewrite, the oldest first.
+	Earlier        []int64  `json:"earlier,omitempty"`
+	AppendOnly     bool     `json:"appendOnly,omitempty"`
+	Options        []string `json:"options,omitempty"` // PostgreSQL's storage parameters, as name=value; they have no effect
+	Comment        string   `json:"comment,omitempty"`
+	PrimaryComment string   `json:"primaryComment,omitempty"`
+
 	newer bool // a later program gave it rules that this one does not know
 }
 
@@ -52,6 +55,9 @@ type Column struct {
 	Identity string  `json:"identity,omitempty"` // always, by default
 	Computed string  `json:"computed,omitempty"` // an expression of the row's other columns, whose value it has
 	Missing  *string `json:"missing,omitempty"`  // its value in rows from before it was there
+	Enum     string  `json:"enum,omitempty"`     // the catalogue name of its enum; Type is text or text[] then
+	Domain   string  `json:"domain,omitempty"`   // the catalogue name of its domain; Type is the base type then
+	Comment  string  `json:"comment,omitempty"`
 
 	Typ types.Type `json:"-"` // of Type
 }
@@ -67,13 +73,36 @@ type Index struct {
 	Building bool `json:"building,omitempty"`
 	// Shown: it has the name of one that was made for a foreign key, and is somebody's own. See madeFor.
 	Shown bool `json:"shown,omitempty"`
+
+	// Keys are the keys as the statement gave them, if Columns does not say it all. An index that is partial, is on an
+	// expression or is Unbuilt has Keys and no Columns.
+	Keys        []Key    `json:"keys,omitempty"`
+	Where       string   `json:"where,omitempty"`   // only rows for which this expression is true have an entry
+	Include     []int    `json:"include,omitempty"` // numbers of columns; they are not stored in the entries
+	Method      string   `json:"method,omitempty"`  // empty for btree
+	Unbuilt     bool     `json:"unbuilt,omitempty"` // it is only recorded, and has no entries
+	Options     []string `json:"options,omitempty"` // as those of a table
+	Comment     string   `json:"comment,omitempty"`
+	RuleComment string   `json:"ruleComment,omitempty"` // the comment on its UNIQUE constraint
 }
+
+// Key is one key of an index.
+type Key struct {
+	Expr  string `json:"key"`             // a column's name, or another expression
+	Class string `json:"class,omitempty"` // the operator class
+	Order string `json:"order,omitempty"` // "desc", "nulls first" or "desc nulls last"; entries are always ascending
+}
+
+// Computed reports whether the index's entries follow from expressions, and not just from Columns.
+func (x *Index) Computed() bool { return len(x.Columns) == 0 && len(x.Keys) > 0 }
 
 // Check is a condition that all rows fulfil.
 type Check struct {
 	Name     string `json:"name"`
 	Expr     string `json:"check"`
 	NotValid bool   `json:"notValid,omitempty"` // rows from before it was there may break it
+	Comment  string `json:"comment,omitempty"`
+	Domain   string `json:"-"` // the domain that the check comes from, if any
 }
 
 // ForeignKey says that the values of some columns are those of a row of another table.
@@ -89,6 +118,7 @@ type ForeignKey struct {
 	// Deferrable: it may be looked at when a transaction ends, and says whether it is (deferred) or not (immediate)
 	// unless SET CONSTRAINTS has said another thing.
 	Deferrable string `json:"deferrable,omitempty"`
+	Comment    string `json:"comment,omitempty"`
 }
 
 // ViewDef is a query with a name.
@@ -97,16 +127,20 @@ type ViewDef struct {
 	Number  int64    `json:"view"`
 	Columns []string `json:"columns,omitempty"`
 	Query   string   `json:"query"`
+	Comment string   `json:"comment,omitempty"`
+	// ColumnComments are by the position of the column, and may be fewer than the columns.
+	ColumnComments []string `json:"columnComments,omitempty"`
 }
 
 // Counters is the document at catalogKey.
 type Counters struct {
-	V    int   `json:"v"`    // of this format: see format
-	Last int64 `json:"last"` // the greatest number that a table, a view or a sequence has had
+	V        int   `json:"v"`                  // of this format: see format
+	Last     int64 `json:"last"`               // the greatest number that a table, a view or a sequence has had
+	NoPublic bool  `json:"noPublic,omitempty"` // the schema public was dropped
 }
 
-// Format is the version of all that stands in the space of SQL.
-const Format = 1
+// Format is the newest version of the format of the SQL key space. A vault stays at version 1 until a definition needs more.
+const Format = 2
 
 // Catalog is all that the ledger says of tables at one position. It is never changed.
 type Catalog struct {
@@ -114,6 +148,11 @@ type Catalog struct {
 	Tables    map[string]*Table
 	Views     map[string]*ViewDef
 	Sequences map[string]*Sequence
+
+	Schemas    map[string]*Schema
+	Enums      map[string]*Enum
+	Domains    map[string]*Domain
+	Extensions map[string]*Extension
 }
 
 func (t *Table) ByNumber(n int) *Column {
@@ -181,69 +220,12 @@ func ReadTable(text []byte) (*Table, error) {
 	}
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		x, err := syntax.ParseExpr("null::" + c.Type)
-		cast, ok := x.(*syntax.Cast)
-		if err != nil || !ok {
+		var err error
+		if c.Typ, err = readType(c.Type); err != nil {
 			return nil, sqlstate.New(sqlstate.DataCorrupted, "column %q of table %q has type %q: %v", c.Name, t.Name, c.Type, err)
 		}
-		c.Typ = cast.Type
 	}
 	return t, nil
-}
-
-// ReadCatalog reads the catalogue at the position of a reader.
-func ReadCatalog(r *Reader) (*Catalog, error) {
-	c := &Catalog{Tables: map[string]*Table{}, Views: map[string]*ViewDef{}, Sequences: map[string]*Sequence{}}
-	taken := map[any]bool{} // names and numbers
-	// Whoever holds the vault could write definitions of which one reader takes the one, and the next one another.
-	alone := func(key, prefix, name string, number int64) error {
-		if key != string(DocKey(prefix, name)) || taken[name] || taken[number] {
-			return sqlstate.New(sqlstate.DataCorrupted, "the name %q does not match the key, or another object has that name or the number %d", name, number)
-		}
-		taken[name], taken[number] = true, true
-		return nil
-	}
-	for it, err := range r.Scan([]byte("/"), []byte("0"), false) {
-		if err != nil {
-			return nil, err
-		}
-		text, err := r.Text(it)
-		if err != nil {
-			return nil, err
-		}
-		key := string(it.Key)
-		if strings.HasPrefix(key, CounterPrefix) {
-			continue
-		}
-		if err := proven.CheckDefinition(text); err != nil {
-			return nil, sqlstate.New(sqlstate.DataCorrupted, "the definition at %q: %v", key, err)
-		}
-		switch {
-		case key == CatalogKey:
-			if err = json.Unmarshal(text, &c.Counters); err == nil && c.V != Format {
-				err = sqlstate.New(sqlstate.FeatureNotSupported, "the tables have format version %d, but this version of graven supports version %d", c.V, Format)
-			}
-		case strings.HasPrefix(key, TablePrefix):
-			var t *Table
-			if t, err = ReadTable(text); err == nil {
-				c.Tables[t.Name], err = t, alone(key, TablePrefix, t.Name, t.Number)
-			}
-		case strings.HasPrefix(key, ViewPrefix):
-			v := &ViewDef{}
-			if err = json.Unmarshal(text, v); err == nil {
-				c.Views[v.Name], err = v, alone(key, ViewPrefix, v.Name, v.Number)
-			}
-		case strings.HasPrefix(key, SequencePrefix):
-			q := &Sequence{}
-			if err = json.Unmarshal(text, q); err == nil {
-				c.Sequences[q.Name], err = q, alone(key, SequencePrefix, q.Name, q.Number)
-			}
-		}
-		if err != nil {
-			return nil, fmt.Errorf("key %q of the catalogue: %w", key, err)
-		}
-	}
-	return c, nil
 }
 
 // DocKey is the key of a table's or a view's document.

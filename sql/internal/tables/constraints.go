@@ -34,6 +34,7 @@ func (t *Table) Clone() *Table {
 	c := *t
 	c.Columns, c.Indexes, c.Checks, c.Foreign = slices.Clone(t.Columns), slices.Clone(t.Indexes), slices.Clone(t.Checks), slices.Clone(t.Foreign)
 	c.Primary, c.Members = slices.Clone(t.Primary), slices.Clone(t.Members)
+	c.Earlier = slices.Clone(t.Earlier)
 	return &c
 }
 

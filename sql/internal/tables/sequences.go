@@ -19,8 +19,9 @@ type Sequence struct {
 	Min       int64  `json:"min,string"`
 	Max       int64  `json:"max,string"`
 	// Table and Column are the numbers of the column that it is for, and goes with; 0: none.
-	Table  int64 `json:"table,omitempty"`
-	Column int   `json:"column,omitempty"`
+	Table   int64  `json:"table,omitempty"`
+	Column  int    `json:"column,omitempty"`
+	Comment string `json:"comment,omitempty"`
 }
 
 func (q *Sequence) Key() []byte { return DocKey(SequencePrefix, q.Name) }
@@ -30,7 +31,7 @@ func (q *Sequence) CounterKey() []byte { return fmt.Appendf(nil, "%s%d ", Counte
 // SequenceOf finds the sequence of a column; nil: it has none.
 func (c *Catalog) SequenceOf(t *Table, column int) *Sequence {
 	for _, q := range c.Sequences {
-		if q.Table == t.Number && q.Column == column {
+		if q.Table == t.Identity() && q.Column == column {
 			return q
 		}
 	}
@@ -42,10 +43,10 @@ func (q *Sequence) Typ() types.Type {
 	return t
 }
 
-// TableNumbered finds a table; nil: there is none.
+// TableNumbered finds a table by its number or its identity; nil: there is none.
 func (c *Catalog) TableNumbered(n int64) *Table {
 	for _, t := range c.Tables {
-		if t.Number == n {
+		if t.Number == n || t.Identity() == n {
 			return t
 		}
 	}
