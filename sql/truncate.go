@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// truncate deletes all rows of tables. Their history stays.
+// truncate deletes all rows of tables by giving each a new number. Their history stays.
 func (d *definer) truncate(st *syntax.Truncate) error {
 	var list []*tables.Table
 	for _, n := range st.Tables {
@@ -18,7 +18,9 @@ func (d *definer) truncate(st *syntax.Truncate) error {
 		if t == nil {
 			return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", n)
 		}
-		list = append(list, t)
+		if !slices.Contains(list, t) {
+			list = append(list, t)
+		}
 	}
 	for i := 0; i < len(list); i++ { // it grows
 		for _, o := range sorted(d.catalog.Tables) {
@@ -38,11 +40,15 @@ func (d *definer) truncate(st *syntax.Truncate) error {
 		if err := d.uses(t); err != nil {
 			return err
 		}
-		if err := d.reader.Each(t, func(key []byte, row []any) error { return d.remove(t, key, row, nil) }); err != nil {
+		t = t.Clone()
+		if err := d.renumber(t); err != nil {
+			return err
+		}
+		if err := d.save(tables.TablePrefix, t.Name, t); err != nil {
 			return err
 		}
 		for _, q := range d.catalog.Sequences {
-			if st.Restart && q.Table == t.Number {
+			if st.Restart && q.Table == t.Identity() {
 				if err := q.Restart(d.reader); err != nil {
 					return err
 				}
