@@ -35,6 +35,8 @@ type binder struct {
 
 	reads map[string]*tables.Table // what is read, by the engine's name; nil: nobody asks
 	names map[string]string
+
+	budget budget
 }
 
 // binder gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.
@@ -151,7 +153,7 @@ func (b *binder) expr(x syntax.Expr, s *scope) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.shown(n), nil
+	return s.shown(n), spend(b, n, bytesPerNode+2*len(n.key))
 }
 
 func (b *binder) check(x syntax.Expr, s *scope) (*node, error) {

@@ -13,6 +13,7 @@ var ErrMemory = errors.New("out of memory: the statement's values need more memo
 type Room struct {
 	most  int64
 	taken atomic.Int64
+	held  held
 }
 
 // Change lets somebody who has some bytes have another number of them; false: there are not so many left.
@@ -20,15 +21,21 @@ func (r *Room) Change(has, wants int64) bool {
 	if has == wants {
 		return true
 	}
+	missing := r.take(has, wants)
+	return missing == 0 || r.reclaim(missing) && r.take(has, wants) == 0
+}
+
+// take makes the change, or returns how many bytes are missing for it.
+func (r *Room) take(has, wants int64) (missing int64) {
 	taken := r.taken.Add(wants - has)
 	if wants > has && wants > r.most-taken {
 		r.taken.Add(has - wants)
-		return false
+		return wants - (r.most - taken)
 	}
-	return true
+	return 0
 }
 
-// maxMemory bounds what functions and aggregates of all statements keep at a time.
+// maxMemory bounds what the syntax trees, plans, functions and aggregates of all statements keep at a time.
 const maxMemory = 512 << 20
 
 // CountedBy is in how large steps memory is counted: smaller things cost nothing.

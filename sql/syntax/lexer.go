@@ -384,3 +384,24 @@ func (l *lexer) operator(t token) token {
 	}
 	return t
 }
+
+// Tokens counts the tokens of a text without keeping them, so that a caller can estimate the memory that [Parse] will
+// need. It stops at the first error, and at the number of tokens at which Parse gives up.
+func Tokens(text string) (n int) {
+	for l := (&lexer{text: text}); n <= maxTokens; {
+		n++
+		if t, err := l.next(); err != nil || t.kind == end {
+			break
+		}
+	}
+	return n
+}
+
+// tokenSpace is the capacity to allocate for the tokens of a text. A long text is counted first, since a slice that
+// grows leaves several times its size as garbage.
+func tokenSpace(text string) int {
+	if len(text) > 256<<10 {
+		return Tokens(text)
+	}
+	return len(text)/4 + 4
+}
