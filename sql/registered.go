@@ -157,19 +157,109 @@ func (s *Session) nameOf(kind types.Kind, oid int64) (string, error) {
 
 // named gives a query's numbers of things their names, for who shows them.
 func (s *Session) named(columns []Column, give func(row []any) error) func(row []any) error {
-	if !slices.ContainsFunc(columns, func(c Column) bool { return c.Type.IsRegistered() }) {
+	if !slices.ContainsFunc(columns, func(c Column) bool { return c.Type.Elem().IsRegistered() }) {
 		return give
 	}
-	return func(row []any) error {
+	return func(row []any) (err error) {
 		for i, c := range columns {
-			if n, is := row[i].(int64); is && c.Type.IsRegistered() {
-				name, err := s.nameOf(c.Type.Kind, n)
-				if err != nil {
+			if c.Type.Elem().IsRegistered() {
+				if row[i], err = s.withNames(c.Type.Kind, row[i]); err != nil {
 					return err
 				}
-				row[i] = types.Registered{Number: n, Name: name}
 			}
 		}
 		return give(row)
 	}
+}
+
+// registeredCast converts between names and the reg* types. It returns nil for any other conversion.
+func (b *binder) registeredCast(n *node, to types.Type, how int) (*node, error) {
+	from := n.typ
+	var convert func(s *Session, v any) (any, error)
+	switch literal := n.isConst && from.Kind == types.Unknown && n.value != nil; {
+	case to.Elem().IsRegistered() && (literal || from.IsText() && builtin.Converts(from, to, how)):
+		convert = func(s *Session, v any) (any, error) {
+			if !to.Array {
+				return s.registered(to.Kind, v.(string))
+			}
+			names, err := types.Parse(types.ArrayOf(types.Of(types.Text)), v.(string))
+			if err != nil {
+				return nil, err
+			}
+			return s.numbersOf(to.Kind, names)
+		}
+		if literal {
+			b.depends(tables.CatalogKey)
+			v, err := convert(b.session, n.value)
+			if err != nil {
+				return nil, b.at(err, n.at)
+			}
+			return constant(to, v), nil
+		}
+	case to.Array && to.Elem().IsRegistered() && from.Array && from.Elem().IsText() && how == builtin.Explicitly:
+		convert = func(s *Session, v any) (any, error) { return s.numbersOf(to.Kind, v) }
+	case from.Elem().IsRegistered() && to.Elem().IsText() && builtin.Converts(from, to, how):
+		convert = func(s *Session, v any) (any, error) {
+			named, err := s.withNames(from.Kind, v)
+			if err != nil {
+				return nil, err
+			}
+			return builtin.Convert(types.Format(from, named), types.Of(types.Text), to, how)
+		}
+	default:
+		return nil, nil
+	}
+	m := apply("registered", to, func(e *builtin.Env, a []any) (any, error) { return convert(sessionOf(e), a[0]) }, n)
+	m.at = n.at
+	return m, nil
+}
+
+// numbersOf replaces the names in a value of a reg* type, or in an array of one, with object identifiers.
+func (s *Session) numbersOf(kind types.Kind, v any) (any, error) {
+	return eachElement(v, func(v any) (any, error) {
+		if name, is := v.(string); is {
+			return s.registered(kind, name)
+		}
+		return v, nil
+	})
+}
+
+// withNames is the reverse of numbersOf.
+func (s *Session) withNames(kind types.Kind, v any) (any, error) {
+	return eachElement(v, func(v any) (any, error) {
+		n, is := v.(int64)
+		if !is {
+			return v, nil
+		}
+		name, err := s.nameOf(kind, n)
+		return types.Registered{Number: n, Name: name}, err
+	})
+}
+
+// eachElement converts the elements of an array, or a value that is no array.
+func eachElement(v any, convert func(any) (any, error)) (_ any, err error) {
+	list, is := v.([]any)
+	if !is {
+		return convert(v)
+	}
+	list = slices.Clone(list)
+	for i := range list {
+		if list[i], err = convert(list[i]); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// registeredArgs looks up the arguments that were given as names for parameters of a reg* type.
+func (s *Session) registeredArgs(params []types.Type, args []any) (_ []any, err error) {
+	for i, t := range params {
+		if t.Elem().IsRegistered() && i < len(args) {
+			args = slices.Clone(args)
+			if args[i], err = s.numbersOf(t.Kind, args[i]); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return args, nil
 }
