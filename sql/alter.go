@@ -11,6 +11,46 @@ import (
 	"graven/sql/syntax"
 )
 
+// alteration is an ALTER TABLE in progress. Its subcommands change only the definition. The rows are checked or
+// rewritten afterwards, all at once, so each USING expression sees the row as it was before the statement.
+type alteration struct {
+	*definer
+	was   *tables.Table  // the definition before the statement
+	using map[int]string // by column number: the expression over was that gives each row its new value
+	fresh []int          // the numbers of new columns in which each row gets a value of its own
+	typed []int          // the numbers of the columns that have an ALTER TYPE subcommand
+}
+
+// alterPasses is the order in which PostgreSQL runs subcommands, whatever their order in the statement.
+var alterPasses = map[string]int{
+	"drop column": -6, "drop constraint": -6, "drop default": -6, "drop not null": -6, "drop identity": -6, "drop expression": -6,
+	"type": -5, "add column": -4, "set not null": -3, "adopt index": -2, "add key": -2,
+	"add constraint": -1, "set default": -1, "identity": -1,
+}
+
+// inPasses returns the subcommands in the order in which they run. The constraints of a new column become
+// subcommands of their own.
+func inPasses(t *tables.Table, written []syntax.Change) (list []syntax.Change) {
+	for _, c := range written {
+		list = append(list, c)
+		dropped := func(o syntax.Change) bool { return o.What == "drop column" && o.Column == c.Def.Name }
+		if c.Optional && t.Column(c.Def.Name) != nil && !slices.ContainsFunc(written, dropped) {
+			continue
+		}
+		for i := range c.Rules {
+			list = append(list, syntax.Change{What: "add constraint", Constraint: &c.Rules[i]})
+		}
+	}
+	pass := func(c syntax.Change) int {
+		if c.What == "add constraint" && (c.Constraint.Kind == "primary" || c.Constraint.Kind == "unique") {
+			return alterPasses["add key"]
+		}
+		return alterPasses[c.What]
+	}
+	slices.SortStableFunc(list, func(a, b syntax.Change) int { return pass(a) - pass(b) })
+	return list
+}
+
 // alter changes the definition of a table.
 func (d *definer) alter(st *syntax.Alter) error {
 	if err := ours(st.Table); err != nil {
@@ -18,24 +58,18 @@ func (d *definer) alter(st *syntax.Alter) error {
 	}
 	old := d.catalog.Tables[st.Table.Name]
 	if old == nil {
-		_, there := relationOID(d.catalog, st.Table.Name)
-		owned := !slices.ContainsFunc(st.Changes, func(c syntax.Change) bool { return c.What != "" }) // by another, which means nothing
-		if there && owned {
-			return nil
-		}
-		return d.session.unless(st.IfExists, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", st.Table))
+		return d.alterOther(st)
 	}
-	t := old.Clone()
-	// What goes goes first, and then come the new columns, in whatever order they are written.
-	order := map[string]int{"drop column": -2, "drop constraint": -2, "drop default": -2, "drop not null": -2, "add column": -1}
-	changes := slices.Clone(st.Changes)
-	slices.SortStableFunc(changes, func(a, b syntax.Change) int { return order[a.What] - order[b.What] })
-	for _, c := range changes {
-		if err := d.change(t, c); err != nil {
+	t, a := old.Clone(), &alteration{definer: d, was: old, using: map[int]string{}}
+	for _, c := range inPasses(old, st.Changes) {
+		if err := a.change(t, c); err != nil {
 			return err
 		}
 	}
 	if err := errors.Join(d.needed(t, old.Name), d.verify(t)); err != nil {
+		return err
+	}
+	if err := a.keyTypes(t); err != nil {
 		return err
 	}
 	if t.Name != old.Name {
@@ -43,10 +77,10 @@ func (d *definer) alter(st *syntax.Alter) error {
 			return err
 		}
 	}
-	return d.save(tables.TablePrefix, t.Name, t)
+	return a.finish(t)
 }
 
-func (d *definer) change(t *tables.Table, c syntax.Change) error {
+func (d *alteration) change(t *tables.Table, c syntax.Change) error {
 	column := t.Column(c.Column)
 	if column == nil && c.Column != "" && c.What != "drop constraint" && c.What != "rename constraint" && c.What != "validate" {
 		return d.session.unless(c.Optional && c.What == "drop column", sqlstate.New(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", c.Column, t.Name))
@@ -56,14 +90,7 @@ func (d *definer) change(t *tables.Table, c syntax.Change) error {
 		if c.Optional && t.Column(c.Def.Name) != nil {
 			return d.session.unless(true, sqlstate.New(sqlstate.DuplicateColumn, "column %q of relation %q already exists", c.Def.Name, t.Name))
 		}
-		if err := d.newColumn(t, c); err != nil {
-			return err
-		}
-		for _, k := range c.Rules {
-			if err := d.newRule(t, k); err != nil {
-				return err
-			}
-		}
+		return d.newColumn(t, c)
 	case "rename constraint":
 		return d.renameRule(t, c.Column, c.To)
 	case "drop column":
@@ -71,14 +98,17 @@ func (d *definer) change(t *tables.Table, c syntax.Change) error {
 	case "type":
 		return d.retype(t, column, c)
 	case "identity":
-		if column.Identity != "" || column.Default != "" {
+		if c.Def.Identity == "" {
+			return sqlstate.New(sqlstate.Syntax, "column %q cannot become a generated column; add a new column instead", column.Name)
+		}
+		if column.Identity != "" || column.Default != "" || column.Computed != "" {
 			return sqlstate.New(sqlstate.NotInState, "column %q of relation %q already has a default or is an identity column", column.Name, t.Name)
 		}
 		if !column.NotNull {
 			return sqlstate.New(sqlstate.NotInState, "column %q of relation %q must be declared NOT NULL before identity can be added", column.Name, t.Name)
 		}
 		for _, q := range sorted(d.catalog.Sequences) { // of a serial that it was: it stays, by itself
-			if q.Table == t.Number && q.Column == column.Number {
+			if q.Table == t.Identity() && q.Column == column.Number {
 				if err := d.own(*q, syntax.Sequenced{OwnerNone: true}); err != nil {
 					return err
 				}
@@ -101,9 +131,10 @@ func (d *definer) change(t *tables.Table, c syntax.Change) error {
 		if t.Column(c.To) != nil {
 			return sqlstate.New(sqlstate.DuplicateColumn, "column %q of relation %q already exists", c.To, t.Name)
 		}
-		if err := d.unread(t.Name); err != nil {
+		if err := d.viewsAllowRename(t, column, c.To); err != nil {
 			return err
 		}
+		renameInIndexes(t, column.Name, c.To)
 		for i := range t.Checks {
 			t.Checks[i].Expr = renamedIn(t.Checks[i].Expr, column.Name, c.To)
 		}
@@ -119,24 +150,29 @@ func (d *definer) change(t *tables.Table, c syntax.Change) error {
 			return err
 		}
 		return d.renamedTable(t, c.To)
-	case "set default":
+	case "set default", "drop default":
+		if column.Identity != "" || column.Computed != "" {
+			return automatic(t, column)
+		}
 		column.Default = c.Def.Default
-	case "drop default":
-		column.Default = ""
 	case "drop not null":
+		if column.Identity != "" {
+			return automatic(t, column)
+		}
 		if slices.Contains(t.Primary, column.Number) {
 			return sqlstate.New(sqlstate.BadTableDefinition, "column %q is in a primary key", column.Name)
 		}
 		column.NotNull = false
 	case "set not null":
 		column.NotNull = true
-		return d.recheck(t)
 	case "add constraint":
-		return d.newRule(t, *c.Constraint)
+		return d.addRule(t, *c.Constraint)
 	case "drop constraint":
 		return d.dropRule(t, c)
 	case "validate":
 		return d.validate(t, c.Column)
+	default:
+		return d.otherChange(t, column, c)
 	}
 	return nil
 }
@@ -169,64 +205,6 @@ func (d *definer) rename(st *syntax.Rename) error {
 	x.Name, x.Shown = st.To, false
 	x.Shown = t.Hides(*x)
 	return d.save(tables.TablePrefix, t.Name, t)
-}
-
-// newColumn adds a column. Rows that are there stay as they are: the definition says what they have there.
-func (d *definer) newColumn(t *tables.Table, c syntax.Change) error {
-	was := t.Clone()
-	if err := addColumn(t, c.Def); err != nil {
-		return err
-	}
-	added := &t.Columns[len(t.Columns)-1]
-	if err := d.numbered(t, added, &c.Def); err != nil {
-		return err
-	}
-	if added.Default != "" || added.Identity != "" || added.Computed != "" {
-		if varies, err := d.varies(added); err != nil || varies {
-			return errors.Join(err, onlyIf(varies, func() error { return d.filledAnew(was, t) }))
-		}
-		b := d.session.binder(d.catalog, "")
-		n, err := b.defaultValue(added.Default)
-		if err == nil {
-			n, err = b.assign(n, added, builtin.Assigned)
-		}
-		if err != nil {
-			return err
-		}
-		v, err := n.eval(b.env, nil)
-		if err != nil {
-			return err
-		}
-		if v != nil {
-			text := tables.StoredText(added.Typ, v)
-			added.Missing = &text
-		}
-	}
-	return d.recheck(t)
-}
-
-func (d *definer) dropColumn(t *tables.Table, column *tables.Column, c syntax.Change) error {
-	uses := func(list []int) bool { return slices.Contains(list, column.Number) }
-	if err := d.dropReaders(t.Name, c.Cascade, nil); err != nil {
-		return err
-	}
-	if o := computedFrom(t, column); o != nil {
-		return sqlstate.New(sqlstate.DependentObjects, "cannot drop column %s of table %s because column %s is computed from it", column.Name, t.Name, o.Name)
-	}
-	t.DropForeign(func(f tables.ForeignKey) bool { return uses(f.Columns) })
-	if uses(t.Primary) {
-		if err := d.dropPrimary(t, c.Cascade); err != nil {
-			return err
-		}
-	}
-	if err := d.dropSequences(t, column.Number); err != nil {
-		return err
-	}
-	t.Indexes = slices.DeleteFunc(t.Indexes, func(x tables.Index) bool { return uses(x.Columns) })
-	t.Checks = slices.DeleteFunc(t.Checks, func(k tables.Check) bool { return slices.Contains(columnsIn(k.Expr), column.Name) })
-	i := t.Place(column.Number)
-	t.Columns = slices.Delete(t.Columns, i, i+1)
-	return d.afterDrop(t, c.Cascade)
 }
 
 // columnsIn are the names of the columns in an expression, each once.
@@ -347,77 +325,24 @@ func (d *definer) renamedTable(t *tables.Table, to string) error {
 	return nil
 }
 
-// recheck holds all rows against the rules of a changed definition.
-func (d *definer) recheck(t *tables.Table) error {
-	b := d.session.binder(d.catalog, "")
-	r, err := b.tableRules(t.Validated())
-	if err != nil {
-		return err
-	}
-	var rows [][]any
-	err = d.reader.Each(t, func(_ []byte, row []any) error {
-		if rows = append(rows, row); len(rows) < 1000 {
-			return nil
-		}
-		some := rows
-		rows = nil
-		return r.check(d.writer, some)
-	})
-	return errors.Join(err, r.check(d.writer, rows), r.close(d.session.conn))
-}
-
-func (d *definer) hold(t *tables.Table, rows [][]any) error {
-	b := d.session.binder(d.catalog, "")
-	r, err := b.tableRules(t.Validated())
-	if err != nil {
-		return err
-	}
-	return errors.Join(r.check(d.writer, rows), r.close(d.session.conn))
-}
-
-// validate holds all rows against a rule that was NOT VALID.
+// validate marks a constraint as valid. The rows are checked when the statement finishes.
 func (d *definer) validate(t *tables.Table, name string) error {
 	for i := range t.Checks {
 		if k := &t.Checks[i]; k.Name == name {
 			k.NotValid = false
-			return d.recheck(t)
+			return nil
 		}
 	}
 	for i := range t.Foreign {
 		if f := &t.Foreign[i]; f.Name == name {
 			f.NotValid = false
-			return d.referAll(t, *f)
+			return nil
 		}
 	}
 	if t.HasRule(name) {
 		return sqlstate.New(sqlstate.WrongObjectType, "constraint %q of relation %q is not a foreign key or check constraint", name, t.Name)
 	}
 	return sqlstate.New(sqlstate.UndefinedObject, "constraint %q of relation %q does not exist", name, t.Name)
-}
-
-// referAll holds all rows against a foreign key.
-func (d *definer) referAll(t *tables.Table, f tables.ForeignKey) error {
-	return d.reader.Each(t, func(key []byte, row []any) error { return d.refers(touched{table: t, key: key, now: row}, f) })
-}
-
-func (d *definer) newRule(t *tables.Table, k syntax.Constraint) error {
-	before, was := len(t.Indexes), t.Clone()
-	if err := d.addRule(t, k); err != nil {
-		return err
-	}
-	if k.Kind == "primary" {
-		return d.rekey(was, t)
-	}
-	if err := d.fillFrom(t, before); err != nil {
-		return err
-	}
-	if k.NotValid {
-		return nil
-	}
-	if k.Kind == "foreign" {
-		return d.referAll(t, t.Foreign[len(t.Foreign)-1])
-	}
-	return d.recheck(t)
 }
 
 func (d *definer) renameRule(t *tables.Table, from, to string) error {
@@ -463,5 +388,11 @@ func (d *definer) dropRule(t *tables.Table, c syntax.Change) error {
 	t.Indexes = slices.DeleteFunc(t.Indexes, func(x tables.Index) bool { return x.Name == c.Column && x.Rule })
 	t.Checks = slices.DeleteFunc(t.Checks, func(k tables.Check) bool { return k.Name == c.Column })
 	t.DropForeign(func(f tables.ForeignKey) bool { return f.Name == c.Column })
-	return d.afterDrop(t, c.Cascade)
+	return d.supported(t, c.Cascade)
+}
+
+// dropPrimary takes the primary key away: its columns stay as they are.
+func (d *definer) dropPrimary(t *tables.Table, cascade bool) error {
+	t.Primary, t.PrimaryName, t.PrimaryComment = nil, "", ""
+	return errors.Join(d.supported(t, cascade), d.needed(t, t.Name))
 }
