@@ -150,9 +150,17 @@ func (b *binder) returningPlan(c *change, items []syntax.Item) error {
 		c.columns = append(c.columns, Column{Name: a.name, Type: a.typ})
 	}
 	c.looks = strings.Contains(text, "SELECT ")
-	c.returning, err = r.plan("SELECT "+text+" FROM "+from, columns)
+	c.returning, err = r.plan("SELECT "+orNull(text)+" FROM "+from, columns)
 	b.params, b.relations = r.params, r.relations
 	return err
+}
+
+// orNull is a select list for the engine, which does not accept an empty one.
+func orNull(items string) string {
+	if items == "" {
+		return "NULL"
+	}
+	return items
 }
 
 // list writes the columns of a result over relations that are known.
@@ -260,6 +268,10 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 	}
 	if err := w.uses(c.table); err != nil {
 		return 0, nil, err
+	}
+	if p.feed != nil {
+		n, err = p.feed(c, w)
+		return n, nil, err
 	}
 	var done [][]any
 	switch c.verb {

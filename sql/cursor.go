@@ -26,10 +26,14 @@ type portal struct {
 	cancel    context.CancelFunc
 	ended     bool // there are no more rows
 	failed    error
-	savepoint int // how many there were when it was made
+	savepoint int  // how many there were when it was made; outlived: its transaction has committed
+	hold      bool // it was declared WITH HOLD
 }
 
-// maxCursors bounds how many a transaction has: each has an engine of its own.
+// outlived is the savepoint of a cursor that no rollback closes.
+const outlived = -1
+
+// maxCursors bounds how many a session has: each has an engine of its own.
 const maxCursors = 20
 
 // errClosed ends a query whose rows nobody wants any more.
@@ -38,28 +42,43 @@ var errClosed = errors.New("the cursor is closed")
 // declare makes a cursor. kinds are the types of its parameters.
 func (s *Session) declare(st *syntax.Declare, kinds []types.Type, args []any) error {
 	switch {
-	case s.txn == nil:
+	case s.txn == nil && !st.Hold:
 		return sqlstate.New(sqlstate.NoTransaction, "DECLARE CURSOR can only be used in transaction blocks")
-	case s.txn.cursors[st.Name] != nil:
+	case s.cursors[st.Name] != nil:
 		return sqlstate.New("42P03", "cursor %q already exists", st.Name)
+	case st.Hold && st.Query.Statement.(*syntax.Query).Locks != nil:
+		return sqlstate.New(sqlstate.FeatureNotSupported, "DECLARE CURSOR WITH HOLD ... FOR UPDATE is not supported")
 	}
-	return s.open(st.Name, st.Query, kinds, args)
+	if err := s.open(st.Name, st.Query, kinds, args); err != nil {
+		return err
+	}
+	if s.cursors[st.Name].hold = st.Hold; s.txn == nil {
+		s.holdCursors()
+	}
+	return nil
 }
 
 // open begins a query whose rows are to come when they are asked for.
 func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, args []any) (err error) {
-	if len(s.txn.cursors) >= maxCursors {
-		return sqlstate.New(sqlstate.LimitExceeded, "a transaction can have at most %d cursors", maxCursors)
+	if len(s.cursors) >= maxCursors {
+		return sqlstate.New(sqlstate.LimitExceeded, "a session can have at most %d cursors", maxCursors)
+	}
+	now, err := s.reader(false)
+	if err != nil {
+		return err
 	}
 	own, err := s.db.Session(s.actor)
 	if err != nil {
 		return err
 	}
-	r := *s.txn.reader
+	r := *now
 	r.Writes, r.Sorted, r.Undo, r.Marked = maps.Clone(r.Writes), nil, nil, false
-	own.txn = &transaction{reader: &r, began: s.txn.began, readOnly: true, catalog: s.txn.catalog}
+	own.txn = &transaction{reader: &r, began: s.began(), readOnly: true}
 	own.configured, own.numbers, own.indirect, own.may = s.configured, s.numbers, s.indirect, s.may
-	c := &portal{session: own, args: args, savepoint: len(s.txn.savepoints)}
+	c := &portal{session: own, args: args}
+	if s.txn != nil {
+		own.txn.catalog, c.savepoint = s.txn.catalog, len(s.txn.savepoints)
+	}
 	if c.query, err = own.Prepare(query, kinds); err != nil {
 		return errors.Join(err, own.Close())
 	}
@@ -83,10 +102,10 @@ func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, arg
 			yield(nil, err)
 		}
 	})
-	if s.txn.cursors == nil {
-		s.txn.cursors = map[string]*portal{}
+	if s.cursors == nil {
+		s.cursors = map[string]*portal{}
 	}
-	s.txn.cursors[name] = c
+	s.cursors[name] = c
 	return nil
 }
 
@@ -121,7 +140,7 @@ func (s *Session) More(ctx context.Context, name string, n int, give func(row []
 func (s *Session) EndStream(name string) {
 	if c, err := s.cursorNamed(streamed(name)); err == nil {
 		c.close()
-		delete(s.txn.cursors, streamed(name))
+		delete(s.cursors, streamed(name))
 	}
 }
 
@@ -133,10 +152,10 @@ func (c *portal) close() {
 
 // Cursor tells the columns of a cursor; false: there is none of that name.
 func (s *Session) Cursor(name string) (columns []Column, found bool) {
-	if s.txn == nil || s.txn.cursors[name] == nil {
+	if s.cursors[name] == nil {
 		return nil, false
 	}
-	return s.txn.cursors[name].query.Columns(), true
+	return s.cursors[name].query.Columns(), true
 }
 
 // Meant is the query that a statement stands for: that of the cursor which FETCH reads, or the one which EXECUTE runs. Empty:
@@ -170,10 +189,10 @@ func Asked(text string, kinds []types.Type, args []any) string {
 
 // cursorNamed finds one, or says that there is none.
 func (s *Session) cursorNamed(name string) (*portal, error) {
-	if s.txn == nil || s.txn.cursors[name] == nil {
+	if s.cursors[name] == nil {
 		return nil, sqlstate.New(sqlstate.NoCursor, "cursor %q does not exist", name)
 	}
-	return s.txn.cursors[name], nil
+	return s.cursors[name], nil
 }
 
 // fetch gives the next rows of a cursor.
@@ -212,11 +231,21 @@ func (s *Session) advance(ctx context.Context, c *portal, most int64, give func(
 }
 
 // closeCursors closes those that were made behind so many savepoints.
-func (t *transaction) closeCursors(behind int) {
-	for name, c := range t.cursors {
+func (s *Session) closeCursors(behind int) {
+	for name, c := range s.cursors {
 		if c.savepoint > behind {
 			c.close()
-			delete(t.cursors, name)
+			delete(s.cursors, name)
+		}
+	}
+}
+
+// holdCursors keeps the cursors WITH HOLD of a transaction that has committed. Their rows need not be stored,
+// because the position that they read never changes.
+func (s *Session) holdCursors() {
+	for _, c := range s.cursors {
+		if c.hold {
+			c.savepoint, c.session.txn.reader.Watched = outlived, false
 		}
 	}
 }
@@ -224,9 +253,7 @@ func (t *transaction) closeCursors(behind int) {
 // closeCursor is CLOSE.
 func (s *Session) closeCursor(name string) (string, error) {
 	if name == "" {
-		if s.txn != nil {
-			s.txn.closeCursors(-1)
-		}
+		s.closeCursors(outlived - 1)
 		return "CLOSE CURSOR ALL", nil
 	}
 	c, err := s.cursorNamed(name)
@@ -234,7 +261,7 @@ func (s *Session) closeCursor(name string) (string, error) {
 		return "", err
 	}
 	c.close()
-	delete(s.txn.cursors, name)
+	delete(s.cursors, name)
 	return "CLOSE CURSOR", nil
 }
 
@@ -389,12 +416,9 @@ func (p *Prepared) preparePortal() error {
 }
 
 func cursorRows(s *Session, _ *tables.Catalog, _ columnsOf) (rows [][]any) {
-	if s.txn == nil {
-		return nil
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.txn.cursors)) {
-		if !strings.HasPrefix(name, streamed("")) {
-			rows = append(rows, []any{name, s.txn.cursors[name].query.parsed.Text, false, false, false, types.Moment(s.txn.began)})
+	for _, name := range slices.Sorted(maps.Keys(s.cursors)) {
+		if c := s.cursors[name]; !strings.HasPrefix(name, streamed("")) {
+			rows = append(rows, []any{name, c.query.parsed.Text, c.hold, false, false, types.Moment(c.session.began())})
 		}
 	}
 	return rows

@@ -28,7 +28,7 @@ func TestCursor(t *testing.T) {
 	k.must("CLOSE c; SAVEPOINT s; DECLARE c CURSOR FOR SELECT count(*) FROM a; ROLLBACK TO s")
 	k.fails(sqlstate.NoCursor, "FETCH c")
 	k.must("ROLLBACK TO s; CLOSE ALL; COMMIT")
-	for _, text := range []string{"DECLARE c SCROLL CURSOR FOR SELECT 1", "DECLARE c CURSOR WITH HOLD FOR SELECT 1", "FETCH PRIOR FROM c", "FETCH -1 FROM c", "DECLARE c CURSOR FOR SELECT pg_advisory_lock(1)"} {
+	for _, text := range []string{"DECLARE c SCROLL CURSOR FOR SELECT 1", "DECLARE c CURSOR WITH HOLD FOR SELECT 1 FROM a FOR UPDATE", "FETCH PRIOR FROM c", "FETCH -1 FROM c", "DECLARE c CURSOR FOR SELECT pg_advisory_lock(1)"} {
 		k.must("BEGIN")
 		k.fails(sqlstate.FeatureNotSupported, text)
 		k.must("ROLLBACK")

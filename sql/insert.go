@@ -45,8 +45,7 @@ func (b *binder) insert(st *syntax.Insert) (*change, error) {
 		c.targets, c.rows = nil, [][]*node{{}}
 	}
 	for i, at := range c.targets {
-		given := func(row []*node) bool { return row[i] != nil }
-		if k := &t.Columns[at]; (k.Identity == "always" && !st.Overriding || k.Computed != "") && (c.source != nil || slices.ContainsFunc(c.rows, given)) {
+		if k := &t.Columns[at]; (k.Identity == "always" && !st.Overriding || k.Computed != "") && !allDefault(st.Query, i) {
 			e := b.wrong(st.Table.At, generatedAlways, "cannot insert a non-DEFAULT value into column %q", k.Name)
 			if e.Detail = k.Always(); k.Identity != "" {
 				e.Hint = "Use OVERRIDING SYSTEM VALUE to override."
@@ -63,6 +62,15 @@ func (b *binder) insert(st *syntax.Insert) (*change, error) {
 		}
 	}
 	return c, b.returningPlan(c, st.Returning)
+}
+
+// allDefault reports whether a query is a VALUES that has DEFAULT at one place of every row.
+func allDefault(q *syntax.Query, place int) bool {
+	v, ok := q.Body.(*syntax.Values)
+	return ok && !slices.ContainsFunc(v.Rows, func(row []syntax.Expr) bool {
+		_, is := row[place].(*syntax.Default)
+		return !is
+	})
 }
 
 // newRows checks where the new rows come from.
@@ -105,7 +113,7 @@ func (b *binder) newRows(c *change, st *syntax.Insert) error {
 		}
 		items += b.emit(n)
 	}
-	c.source, err = b.plan("SELECT "+items+" FROM ("+text+")", columns)
+	c.source, err = b.plan("SELECT "+orNull(items)+" FROM ("+text+")", columns)
 	return err
 }
 
@@ -118,6 +126,8 @@ func (b *binder) newValues(c *change, v *syntax.Values, count func(int) error) e
 		if len(row) != len(c.targets) {
 			return b.wrong(v.At, sqlstate.Syntax, "VALUES lists must all be the same length")
 		}
+	}
+	for _, row := range v.Rows {
 		var out []*node
 		for i, x := range row {
 			column := &c.table.Columns[c.targets[i]]
@@ -151,14 +161,8 @@ func (b *binder) computedValues(c *change, v *syntax.Values) error {
 		items := ""
 		columns = nil
 		for j, x := range row {
-			if d, is := x.(*syntax.Default); is {
-				return b.wrong(d.At, sqlstate.FeatureNotSupported, "DEFAULT together with a subquery in VALUES is not supported")
-			}
-			n, err := b.expr(x, &scope{noAggs: "VALUES", noWindows: "VALUES"})
+			n, err := b.columnValue(c.table, &c.table.Columns[c.targets[j]], x, &scope{noAggs: "VALUES", noWindows: "VALUES"})
 			if err != nil {
-				return err
-			}
-			if n, err = b.assign(n, &c.table.Columns[c.targets[j]], builtin.Assigned); err != nil {
 				return err
 			}
 			if j > 0 {
@@ -167,10 +171,10 @@ func (b *binder) computedValues(c *change, v *syntax.Values) error {
 			items += b.emit(n)
 			columns = append(columns, &attribute{typ: n.typ})
 		}
-		texts = append(texts, "SELECT "+items)
+		texts = append(texts, "("+items+")")
 	}
 	var err error
-	c.source, err = b.plan(strings.Join(texts, " UNION ALL "), columns)
+	c.source, err = b.plan("VALUES "+strings.Join(texts, ","), columns)
 	return err
 }
 
@@ -310,7 +314,7 @@ func (b *binder) onConflict(c *change, st *syntax.Conflict) error {
 	}
 	k.targets = targets
 	k.asks = strings.Contains(items+where, "SELECT ")
-	k.update, err = r.plan("SELECT "+items+" FROM "+old+" JOIN "+fresh+where, columns)
+	k.update, err = r.plan("SELECT "+orNull(items)+" FROM "+old+" JOIN "+fresh+where, columns)
 	b.params, b.relations = r.params, r.relations
 	return err
 }

@@ -30,6 +30,8 @@ type Prepared struct {
 	session *Session
 	parsed  syntax.Parsed
 	given   []types.Type // of parameters, as the client has said
+	// feed, if set, inserts a batch of a COPY in place of the statement's one row, and returns the number of rows.
+	feed func(c *change, w *writer) (int, error)
 
 	// What follows is made anew when the catalogue changes.
 	catalog *tables.Catalog
@@ -94,7 +96,7 @@ func takesNumbers(q *syntax.Query) (found bool) {
 }
 
 // Parse reads statements that are separated by semicolons; prepare each by itself.
-func Parse(text string) ([]syntax.Parsed, error) { return syntax.Parse(text) }
+func Parse(text string) ([]syntax.Parsed, error) { return parseCounted(text) }
 
 // Prepare checks a statement. given are the types of its parameters as far as the client knows them.
 func (s *Session) Prepare(st syntax.Parsed, given []types.Type) (*Prepared, error) {
@@ -316,6 +318,9 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 		}
 	}()
 	defer caught(&err)
+	if args, err = s.registeredArgs(p.params, args); err != nil {
+		return "", err
+	}
 	if tag, done, err := s.control(ctx, p.parsed.Statement, give); done {
 		return tag, err
 	}

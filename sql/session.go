@@ -138,6 +138,7 @@ type Session struct {
 	hashing    []*source            // tables whose rows the statement has hashed
 	later      *writer              // of a COPY: it looks at foreign keys when all rows are in; nil: there is none
 	statements map[string]*Prepared // that PREPARE has named
+	cursors    map[string]*portal
 }
 
 // tableAt is a table as it is read at one of the session's positions.
@@ -157,8 +158,7 @@ type transaction struct {
 	catalog    *tables.Catalog // nil: as the ledger has it
 	before     configured
 	asked      bool // there was a statement that reads or writes
-	cursors    map[string]*portal
-	kept       int // bytes of settings that savepoints keep, about
+	kept       int  // bytes of settings that savepoints keep, about
 	waiting
 }
 
@@ -183,9 +183,7 @@ func (db *DB) Session(actor string) (*Session, error) {
 
 // Close ends the session. A transaction that was not committed never happened.
 func (s *Session) Close() error {
-	if s.txn != nil {
-		s.txn.closeCursors(-1)
-	}
+	s.closeCursors(outlived - 1)
 	s.forgetStatements()
 	s.db.locks.endTransaction(s)
 	s.db.locks.freeAll(s)
@@ -354,7 +352,7 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 			s.txn.reader.Forget(0)
 			s.txn.reader.Marked = false
 		}
-		for _, c := range s.txn.cursors {
+		for _, c := range s.cursors {
 			c.savepoint = min(c.savepoint, i)
 		}
 		return "RELEASE", true, nil
@@ -394,6 +392,7 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 				return "", true, sqlstate.New(sqlstate.ActiveTransaction, "DISCARD ALL cannot run inside a transaction block")
 			}
 			s.configured = s.first
+			s.closeCursors(outlived - 1)
 			s.forgetStatements()
 			s.db.locks.freeAll(s)
 		}
@@ -453,7 +452,7 @@ func (s *Session) rollbackTo(name string) error {
 	t.reader.Back(t.savepoints[i].at)
 	s.configured, t.readOnly, t.waiting = t.savepoints[i].configured, t.savepoints[i].readOnly, t.savepoints[i].waiting
 	t.savepoints, t.failed = t.savepoints[:i+1], false
-	t.closeCursors(i)
+	s.closeCursors(i)
 	s.db.locks.back(s, t.savepoints[i].locked)
 	return s.refresh()
 }
@@ -474,7 +473,6 @@ func (s *Session) end(ctx context.Context) (err error) {
 		return nil
 	}
 	written := s.written
-	t.closeCursors(-1)
 	if !t.failed {
 		err = s.settle(ctx, true)
 	}
@@ -483,7 +481,10 @@ func (s *Session) end(ctx context.Context) (err error) {
 	}
 	if t.failed || err != nil {
 		s.configured = t.before
+	} else {
+		s.holdCursors()
 	}
+	s.closeCursors(outlived)
 	s.settings = s.lasting
 	return s.confirm(ctx, written, err)
 }

@@ -8,6 +8,7 @@ import (
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
+	"graven/sql/types"
 )
 
 // found writes the query that finds the rows to change: their keys, their values, and then more.
@@ -48,7 +49,9 @@ func (b *binder) found(c *change, with *syntax.Query, name syntax.Name, alias st
 		if err != nil {
 			return err
 		}
-		items, columns = append(items, text), append(columns, list...)
+		if len(list) > 0 { // generated columns get no value here
+			items, columns = append(items, text), append(columns, list...)
+		}
 	}
 	if returning {
 		shown := 0
@@ -101,44 +104,54 @@ func (b *binder) update(st *syntax.Update) (*change, error) {
 // assignments writes the new values of a SET.
 func (b *binder) assignments(t *tables.Table, list []syntax.Assign, s *scope) (text string, columns []*attribute, targets []int, err error) {
 	var texts []string
-	for _, a := range list {
+	for i, a := range list {
 		column := t.Column(a.Column)
 		if column == nil {
 			return "", nil, nil, b.wrong(a.At, sqlstate.UndefinedColumn, "column %q of relation %q does not exist", a.Column, t.Name)
 		}
 		at := t.Place(column.Number)
-		if slices.Contains(targets, at) {
+		if slices.ContainsFunc(list[:i], func(o syntax.Assign) bool { return o.Column == a.Column }) {
 			return "", nil, nil, b.wrong(a.At, sqlstate.Syntax, "multiple assignments to same column %q", a.Column)
 		}
 		value := a.Value
 		_, is := value.(*syntax.Default)
 		switch {
-		case is && column.Identity != "":
-			return "", nil, nil, b.wrong(a.At, sqlstate.FeatureNotSupported, "setting identity column %q to DEFAULT in an UPDATE is not supported", column.Name)
 		case is && column.Computed != "":
 			continue // it is computed anyway
-		case column.Identity == "always", column.Computed != "":
+		case !is && (column.Identity == "always" || column.Computed != ""):
 			e := b.wrong(a.At, generatedAlways, "column %q can only be updated to DEFAULT", column.Name)
 			e.Detail = column.Always()
 			return "", nil, nil, e
-		case is:
-			value = &syntax.Const{Kind: syntax.NullConst}
-			if column.Default != "" {
-				if value, err = syntax.ParseExpr(column.Default); err != nil {
-					return "", nil, nil, err
-				}
-			}
 		}
-		n, err := b.expr(value, s)
+		n, err := b.columnValue(t, column, value, s)
 		if err != nil {
-			return "", nil, nil, err
-		}
-		if n, err = b.assign(n, column, builtin.Assigned); err != nil {
 			return "", nil, nil, err
 		}
 		targets, texts, columns = append(targets, at), append(texts, b.emit(n)), append(columns, &attribute{typ: n.typ})
 	}
 	return strings.Join(texts, ","), columns, targets, nil
+}
+
+// columnValue checks a value for a column, which may be DEFAULT.
+func (b *binder) columnValue(t *tables.Table, column *tables.Column, x syntax.Expr, s *scope) (n *node, err error) {
+	switch _, is := x.(*syntax.Default); {
+	case !is:
+		n, err = b.expr(x, s)
+	case column.Identity != "":
+		q := b.catalog.SequenceOf(t, column.Number)
+		n = apply("identity "+q.Name, types.Of(types.Int8), func(e *builtin.Env, _ []any) (any, error) {
+			return sessionOf(e).nextNumber(sessionOf(e).ctx, q)
+		})
+		n.wild = true
+	case column.Default != "":
+		n, err = b.defaultValue(column.Default)
+	default:
+		n, err = b.expr(&syntax.Const{Kind: syntax.NullConst}, s)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b.assign(n, column, builtin.Assigned)
 }
 
 // changing is a row that was found.

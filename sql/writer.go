@@ -265,7 +265,7 @@ func (w *writer) linksTo(name string) (list []link) {
 			}
 		}
 	}
-	slices.SortStableFunc(list, func(a, b link) int { return int(a.table.Number - b.table.Number) })
+	slices.SortStableFunc(list, func(a, b link) int { return int(a.table.Identity() - b.table.Identity()) })
 	return list
 }
 

@@ -12,6 +12,7 @@ type (
 	Declare struct {
 		Name  string
 		Query Parsed
+		Hold  bool // WITH HOLD: the cursor stays open after its transaction commits
 	}
 	// Fetch gives the next rows of a cursor; Move leaves them out.
 	Fetch struct {
@@ -107,10 +108,9 @@ func (p *parser) declare() Statement {
 			p.fail(t)
 		}
 	}
-	if t := p.peek(); p.takes("with hold") {
-		p.refuse(t.at, "a cursor WITH HOLD")
+	if s.Hold = p.takes("with hold"); !s.Hold {
+		p.takes("without hold")
 	}
-	p.takes("without hold")
 	p.want("for")
 	s.Query = p.inner(func() Statement { return p.query() })
 	return s

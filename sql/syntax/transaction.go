@@ -62,6 +62,11 @@ func (p *parser) session() Statement {
 			p.next()
 		}
 		return c
+	case p.takes("unlisten"): // LISTEN is refused, so there is never a channel to leave
+		if !p.takes("*") {
+			p.name()
+		}
+		return &Chore{"UNLISTEN"}
 	case p.takes("savepoint"):
 		return &Savepoint{p.name()}
 	case p.takes("release"):
