@@ -119,6 +119,9 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 	if t == nil {
 		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", table)
 	}
+	if err := s.mayProve(c, t); err != nil {
+		return nil, err
+	}
 	p, err := in.Prepare(list[0], nil)
 	if err != nil {
 		return nil, err

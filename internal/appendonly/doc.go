@@ -1,0 +1,26 @@
+// Package appendonly is the rule for append-only SQL tables. The committer, replicas, mirrors, check and the
+// auditor all apply it. It works on the ops of a transaction and on table definitions (docs/format.md §19),
+// and does no I/O of its own.
+//
+// # Model
+//
+// A table is protected from the record after the one that writes "appendOnly":true into its definition.
+// A [Set] holds the protected tables at one position of a log. [Set.Apply] judges the next transaction, and
+// returns the set after it or a [*Breach].
+//
+// # Invariants
+//
+//   - A Set never changes, so whoever takes back a transaction can return to the earlier one.
+//   - A protected table never leaves the set.
+//   - A row of a protected table is never replaced or deleted, and its definition changes only in ways that
+//     leave every stored value as it reads now.
+//
+// # Example
+//
+//	var set appendonly.Set
+//	for _, tx := range log {
+//		if set, err = set.Apply(tx.Ops, tx); err != nil { // tx implements Source
+//			return err
+//		}
+//	}
+package appendonly
