@@ -78,7 +78,7 @@ func (v *Vault) encodePolicy(doc record.Policy, after uint64) (*request, error) 
 		return nil, &LimitError{Field: "policy", Value: uint64(len(text)), Limit: maxPolicy}
 	}
 	for _, f := range own.Features {
-		if !slices.Contains(knownFeatures, f) {
+		if !knowsFeature(f) {
 			return nil, fmt.Errorf("%w: policy: this program does not support feature %q, and a feature cannot be removed once it is enabled", ErrInvalid, f)
 		}
 	}
@@ -191,7 +191,7 @@ func (v *Vault) readPolicy(id record.ID, p *policy) (*policy, error) {
 	p.Policy = *doc
 	_ = p.parseKeys() // who has a key that is none cannot sign with it
 	for _, f := range doc.Features {
-		if !slices.Contains(knownFeatures, f) {
+		if !knowsFeature(f) {
 			v.lack(fmt.Sprintf("the vault's ledger uses %s, which this program does not support", f))
 		}
 	}
