@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"graven/record"
+	"graven/sql/internal/copyfmt"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -19,9 +21,17 @@ type CopyIn struct {
 	table   string
 	columns []string
 	types   []types.Type
-	parse   func(t types.Type, text string) (any, error)
+	format  copyfmt.Options
+	filter  *copyFilter // nil: there is no WHERE
 	parts   bool
+	batch   int // rows in a batch
 	rows    int // so many are in
+
+	orphans    []copyOrphan
+	orphanSize tables.Held
+
+	failedLine   int
+	failedColumn string
 }
 
 // CopyRow is a row as it came.
@@ -30,43 +40,62 @@ type CopyRow struct {
 	Line   int       // the last of its lines, from 1; in the binary format which row it is
 	Text   string    // all of it; empty in the binary format
 	Err    error     // why it cannot be read; nil: it can
+	// Default marks the columns that get their default instead of a value; nil: none does.
+	Default []bool
 }
 
+// A batch of a COPY is one statement, and in a COPY in parts one transaction. It ends after so many
+// rows or bytes.
+const (
+	copyBatchRows  = 5000
+	copyBatchBytes = 4 << 20
+)
+
 // CopyIn checks a COPY FROM.
-func (s *Session) CopyIn(st *syntax.Copy) (*CopyIn, error) {
+func (s *Session) CopyIn(st *syntax.Copy) (in *CopyIn, err error) {
+	defer caught(&err)
+	b, err := s.copyBinder(st)
+	if err != nil {
+		return nil, err
+	}
+	t, err := b.copyTable(st)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.mayTable(b.catalog, t, ActionInsert); err != nil {
+		return nil, err
+	}
+	c := &CopyIn{session: s, table: st.Table.Name, parts: s.txn == nil && s.settings["graven.copy_in_parts"] == "on"}
+	c.batch = max(1, min(copyBatchRows, record.MaxOps*9/10/(1+len(t.Indexes))))
+	if c.columns, err = copyColumns(t, st.Columns); err != nil {
+		return nil, err
+	}
+	if c.format, err = s.copyOptions(st, t, c.columns); err != nil {
+		return nil, err
+	}
+	if s.readsOnly() && !strings.HasPrefix(t.Name, tables.Temp+".") {
+		return nil, sqlstate.New(sqlstate.ReadOnlyTransaction, "cannot execute COPY FROM in a read-only transaction")
+	}
+	// Rows carry no transaction numbers here, so FREEZE has nothing to do but to check its condition.
+	if st.Freeze && (s.txn == nil || s.txn.reader.Writes[string(tables.DocKey(tables.TablePrefix, t.Name))] == nil) {
+		return nil, sqlstate.New(sqlstate.NotInState, "cannot perform COPY FREEZE because the table was not created or truncated in the current subtransaction")
+	}
 	row := &syntax.Values{Rows: [][]syntax.Expr{{}}}
-	r, err := s.reader(false)
-	if err != nil {
-		return nil, err
-	}
-	c, err := s.catalogOf(r)
-	if err != nil {
-		return nil, err
-	}
-	t := c.Tables[st.Table.Name]
-	if t == nil {
-		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", st.Table)
-	}
-	columns := st.Columns
-	if columns == nil {
-		for _, k := range t.Columns {
-			if k.Computed == "" {
-				columns = append(columns, k.Name)
-			}
-		}
-	}
-	for i := range columns {
+	for i := range c.columns {
 		row.Rows[0] = append(row.Rows[0], &syntax.Param{N: i + 1})
 	}
-	p, err := s.Prepare(syntax.Parsed{Statement: &syntax.Insert{Table: st.Table, Columns: columns, Query: &syntax.Query{Body: row}, Overriding: true}, Params: len(columns)}, nil)
-	if err != nil {
+	insert := &syntax.Insert{Table: st.Table, Columns: c.columns, Query: &syntax.Query{Body: row}, Overriding: true}
+	if c.insert, err = s.Prepare(syntax.Parsed{Statement: insert, Params: len(c.columns)}, nil); err != nil {
 		return nil, err
 	}
-	parse := s.ParseValue
-	if st.Binary {
-		parse = func(t types.Type, text string) (any, error) { return types.ParseBinary(t, []byte(text)) }
+	c.types = c.insert.Params()
+	if st.Where != nil {
+		c.filter = &copyFilter{condition: st.Where, alias: st.Table.Name}
+		if err := c.filter.bind(b, t); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
 	}
-	return &CopyIn{session: s, insert: p, table: t.Name, columns: columns, types: p.Params(), parse: parse, parts: s.txn == nil && s.settings["graven.copy_in_parts"] == "on"}, nil
+	return c, nil
 }
 
 // Columns are the names of the columns that a row has values for.
@@ -76,21 +105,49 @@ func (c *CopyIn) Columns() []string { return c.columns }
 // can be any number, and after an error those that came before stay.
 func (c *CopyIn) InParts() bool { return c.parts }
 
+// BatchRows is a number of rows that, with their index entries, one transaction can always take.
+func (c *CopyIn) BatchRows() int { return c.batch }
+
 // Run inserts rows, all or none, or some at a time; it can be called again with others. A nil is NULL. The tag has the
 // number of all.
 func (c *CopyIn) Run(ctx context.Context, rows []CopyRow) (tag string, err error) {
-	some := len(rows) + 1
+	all := make([]copyRow, len(rows))
+	for i, row := range rows {
+		all[i] = copyRow{CopyRow: row, start: row.Line}
+	}
 	if c.parts {
-		some = 5000
-	}
-	for part := range slices.Chunk(rows, some) {
-		if err := c.session.atomically(ctx, func() error { return c.some(ctx, part) }); err != nil {
-			return "", err
+		for part := range slices.Chunk(all, c.batch) {
+			if err := c.commitPart(ctx, part); err != nil {
+				return "", err
+			}
 		}
-		c.rows += len(part)
+		return c.tag(), nil
 	}
-	return "COPY " + itoa(c.rows), nil
+	n := 0
+	if err := c.session.atomically(ctx, func() (err error) { n, err = c.insertBatch(ctx, all, true); return err }); err != nil {
+		return "", err
+	}
+	c.rows += n
+	return c.tag(), nil
 }
+
+// commitPart inserts rows in a transaction of their own, which is tried again after a conflict.
+func (c *CopyIn) commitPart(ctx context.Context, rows []copyRow) error {
+	s, n := c.session, 0
+	err := s.Retry(func() error {
+		return s.atomically(ctx, func() (err error) { n, err = c.insertBatch(ctx, rows, true); return err })
+	})
+	if err == nil {
+		c.rows += n
+	}
+	return err
+}
+
+func (c *CopyIn) tag() string { return "COPY " + itoa(c.rows) }
+
+// Failed returns where in the data the last error was: the line on which the row starts, and the
+// column. The line is 0 and the column is empty if the error is not about one.
+func (c *CopyIn) Failed() (line int, column string) { return c.failedLine, c.failedColumn }
 
 // Rows is how many are in. Unless it is a COPY in parts, they go again when the transaction fails.
 func (c *CopyIn) Rows() int { return c.rows }
@@ -111,50 +168,18 @@ func (c *CopyIn) Told(err error) error {
 	return &with
 }
 
-// some inserts rows, in a transaction. What they refer to may come behind them.
-func (c *CopyIn) some(ctx context.Context, rows []CopyRow) (err error) {
-	s := c.session
-	s.later = &writer{ctx: ctx, session: s, reader: s.txn.reader}
-	for _, row := range rows {
-		if err = c.one(ctx, row); err != nil {
-			break
-		}
-	}
-	later := s.later
-	if s.later = nil; err == nil && later.catalog != nil {
-		err = later.references()
-	}
-	return err
-}
-
-func (c *CopyIn) one(ctx context.Context, row CopyRow) (err error) {
-	if row.Err != nil {
-		return c.where(row.Err, row, "", row.Text)
-	}
-	args := make([]any, len(row.Values))
-	for i, text := range row.Values {
-		if text == nil {
-			continue
-		}
-		if args[i], err = c.parse(c.types[i], *text); err != nil {
-			return c.where(err, row, ", column "+c.columns[i], *text)
-		}
-	}
-	_, err = c.insert.Run(ctx, args, func([]any) error { return nil })
-	if sqlstate.Of(err) == sqlstate.UniqueViolation { // PostgreSQL has forgotten the text by then
-		return c.where(err, row, "", "")
-	}
-	return c.where(err, row, "", row.Text)
-}
-
 // where is an error with the place in the COPY that it is about.
-func (c *CopyIn) where(err error, row CopyRow, column, text string) error {
+func (c *CopyIn) where(err error, row *copyRow, column, text string) error {
 	var said *sqlstate.Error
-	if !errors.As(err, &said) {
+	if !errors.As(err, &said) || row.Line == 0 { // the header of binary data has no line
 		return err
 	}
 	with := *said
-	with.Where = "COPY " + c.table + ", line " + itoa(row.Line) + column
+	with.Where = "COPY " + c.table + ", line " + itoa(row.Line)
+	if column != "" {
+		with.Where += ", column " + column
+	}
+	c.failedLine, c.failedColumn = row.start, column
 	if text != "" && row.Text != "" {
 		const most = 100
 		if len(text) > most {
@@ -166,4 +191,6 @@ func (c *CopyIn) where(err error, row CopyRow, column, text string) error {
 }
 
 // Close ends the COPY.
-func (c *CopyIn) Close() error { return c.insert.Close() }
+func (c *CopyIn) Close() error {
+	return errors.Join(c.filter.close(c.session), c.insert.Close())
+}

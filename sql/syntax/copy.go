@@ -1,8 +1,10 @@
 package syntax
 
 import (
+	"slices"
+	"unicode/utf8"
+
 	"graven/sql/sqlstate"
-	"strings"
 )
 
 // Copy moves rows between a table, or a query, and the client.
@@ -21,126 +23,85 @@ type Copy struct {
 	// ForceQuote are columns of CSV that are always in quotes; "*": all.
 	ForceQuote []string
 	Null       *string
+
+	Change       Statement // an INSERT, UPDATE or DELETE with RETURNING, in place of Query; nil: there is none
+	Where        Expr      // selects the rows that COPY FROM inserts; nil: all
+	ForceNull    []string  // columns of CSV in which the NULL string is NULL even in quotes
+	ForceNotNull []string  // columns of CSV in which the NULL string is text
+	Encoding     *string   // of the data; nil: the client's
+	Freeze       bool
 }
 
 // copy reads COPY table|(query) FROM STDIN|TO STDOUT with its options.
 func (p *parser) copy() Statement {
-	s := &Copy{Delimiter: "\t"}
-	if p.is("binary") && p.ahead(1).kind == word && !p.is("binary from") && !p.is("binary to") {
-		p.next()
-		s.Binary = true
+	s := &Copy{}
+	var options []copyOption
+	if at := p.peek().at; p.takes("binary") {
+		options = append(options, copyOption{name: "format", at: at, value: &token{kind: word, text: "binary"}})
 	}
-	if p.takes("(") {
-		s.Query = p.query()
-		p.want(")")
+	if len(options) == 0 && p.takes("(") {
+		p.copySource(s)
+		p.want(") to")
 	} else {
 		s.Table = p.qualified()
 		if p.is("(") {
 			s.Columns = p.names()
 		}
-	}
-	if at := p.peek().at; p.takes("from") {
-		s.From = true
-		if !p.takes("stdin") {
-			p.refuse(at, "COPY FROM a file or a program on the server")
+		if s.From = p.takes("from"); !s.From {
+			p.want("to")
 		}
+	}
+	p.copyFile(s.From)
+	if at := p.peek().at; s.Table.Name != "" && (p.takes("using delimiters") || p.takes("delimiters")) {
+		options = append(options, copyOption{name: "delimiter", at: at, value: p.copyString()})
+	}
+	if p.takes("with"); p.is("(") {
+		options = append(options, p.copyOptions()...)
 	} else {
-		p.want("to")
-		if !p.takes("stdout") {
-			p.refuse(at, "COPY TO a file or a program on the server")
+		options = append(options, p.oldCopyOptions()...)
+	}
+	if at := p.peek().at; s.Table.Name != "" && p.takes("where") {
+		if s.Where = p.expr(); !s.From {
+			panic(wrongAt(p.text, at, sqlstate.Syntax, "WHERE clause not allowed with COPY TO"))
 		}
 	}
-	p.takes("with")
-	parentheses := p.takes("(")
-	delimiter := false
-	for p.peek().kind == word {
-		t := p.next()
-		switch t.text {
-		case "format":
-			switch f := p.next(); f.text {
-			case "csv":
-				s.CSV = true
-			case "binary":
-				s.Binary = true
-			case "text":
-			default:
-				p.refuse(f.at, "COPY in format "+f.text)
-			}
-		case "csv":
-			s.CSV = true
-		case "binary":
-			s.Binary = true
-		case "header":
-			if s.Match = p.takes("match"); s.Match {
-				s.Header = true
-			} else {
-				s.Header = p.switched()
-			}
-		case "freeze":
-			p.switched() // rows are not stamped by transactions here, so there is nothing to freeze
-		case "quote", "escape":
-			p.takes("as")
-			sign := p.next()
-			if sign.kind != literal || len(sign.text) != 1 {
-				panic(wrongAt(p.text, sign.at, sqlstate.FeatureNotSupported, "COPY %s must be a single one-byte character", t.text))
-			}
-			if t.text == "quote" {
-				s.Quote = sign.text
-			} else {
-				s.Escape = sign.text
-			}
-		case "force_quote", "force":
-			if t.text == "force" && !p.takes("quote") {
-				p.refuse(t.at, "COPY with FORCE "+strings.ToUpper(p.peek().text))
-			}
-			switch {
-			case p.takes("*"):
-				s.ForceQuote = []string{"*"}
-			case p.is("("):
-				s.ForceQuote = p.names()
-			default:
-				s.ForceQuote = []string{p.name()}
-			}
-		case "delimiter":
-			p.takes("as")
-			s.Delimiter, delimiter = p.next().text, true
-		case "null":
-			p.takes("as")
-			text := p.next().text
-			s.Null = &text
-		case "encoding":
-			if e := p.next(); !strings.EqualFold(e.text, "utf8") && !strings.EqualFold(e.text, "utf-8") {
-				p.refuse(e.at, "encoding "+e.text)
-			}
-		default:
-			p.refuse(t.at, "COPY with "+t.text)
-		}
-		p.takes(",")
-	}
-	if parentheses {
-		p.want(")")
-	}
-	if s.CSV && !delimiter {
-		s.Delimiter = ","
-	}
-	if !s.CSV && s.Quote+s.Escape != "" || s.ForceQuote != nil && (!s.CSV || s.From) {
-		panic(sqlstate.New(sqlstate.FeatureNotSupported, "COPY quote, escape and force_quote require CSV format, and force_quote requires COPY TO"))
-	}
-	if s.Quote == "" {
-		s.Quote = `"`
-	}
-	if s.Escape == "" {
-		s.Escape = s.Quote
-	}
-	switch {
-	case s.Binary && (s.CSV || delimiter || s.Null != nil || s.Header):
-		panic(sqlstate.New(sqlstate.Syntax, "COPY in binary format cannot have DELIMITER, NULL or HEADER"))
-	case len(s.Delimiter) != 1:
-		panic(sqlstate.New(sqlstate.FeatureNotSupported, "COPY delimiter must be a single one-byte character"))
-	case strings.ContainsAny(s.Delimiter, "\r\n") || !s.CSV && strings.Contains("\\.abcdefghijklmnopqrstuvwxyz0123456789", s.Delimiter) || s.CSV && s.Delimiter == s.Quote:
-		panic(sqlstate.New(sqlstate.InvalidParameter, "COPY delimiter cannot be %q", s.Delimiter))
-	}
+	p.applyCopyOptions(s, options)
 	return s
+}
+
+// copySource reads the statement in the parentheses of COPY (…) TO.
+func (p *parser) copySource(s *Copy) {
+	defer p.deeper()()
+	first := p.peek()
+	if !slices.ContainsFunc([]string{"select", "values", "table", "with", "(", "insert", "update", "delete", "merge"}, p.is) {
+		p.fail(first)
+	}
+	switch st := p.statement().(type) {
+	case *Query:
+		s.Query = st
+	case *CreateTableAs:
+		p.refuse(first.at, "COPY (SELECT INTO)")
+	default:
+		s.Change = st
+	}
+}
+
+// copyFile reads where the data is. As in PostgreSQL, STDIN and STDOUT both mean the client.
+func (p *parser) copyFile(from bool) {
+	t := p.peek()
+	if p.takes("stdin") || p.takes("stdout") {
+		return
+	}
+	p.takes("program")
+	p.copyString()
+	direction := "TO"
+	if from {
+		direction = "FROM"
+	}
+	err := sqlstate.New(sqlstate.FeatureNotSupported, "COPY %s a file or a program on the server is not supported", direction)
+	err.At = utf8.RuneCountInString(p.text[:t.at]) + 1
+	err.Hint = `For a file on your machine, write \copy instead of COPY, in psql or graven sql.`
+	panic(err)
 }
 
 // switched reads what may stand behind an option that is on or off.
@@ -159,6 +120,9 @@ func (p *parser) switched() bool {
 func (s *Copy) Selection() Parsed {
 	if s.Query != nil {
 		return Parsed{Statement: s.Query}
+	}
+	if s.Change != nil {
+		return Parsed{Statement: s.Change}
 	}
 	sel := &Select{From: []From{&TableRef{Name: s.Table}}}
 	for _, name := range s.Columns {

@@ -96,14 +96,23 @@ func (c *conn) running() (context.Context, func()) {
 
 // interruptible makes a context that ends when the time is up, or the client cancels or hangs up.
 func (c *conn) interruptible() (ctx context.Context, stop, end func()) {
-	limit := cmp.Or(c.session.Timeout(), c.server.opts.Timeout, 1<<63-1) // nearly for ever
-	ctx, stop = context.WithTimeout(c.ctx, limit)
-	c.mu.Lock()
-	c.stop = stop
-	c.mu.Unlock()
-	unwatch := c.watched(stop)
+	ctx, stop = context.WithTimeout(c.ctx, cmp.Or(c.session.Timeout(), c.server.opts.Timeout, forever))
+	release, unwatch := c.cancellable(stop), c.watched(stop, maxMessage)
 	return ctx, stop, func() {
 		unwatch()
+		release()
+	}
+}
+
+// forever is the time limit of a statement that has none.
+const forever time.Duration = 1<<63 - 1
+
+// cancellable lets a cancel request call stop, until end is called. end calls stop too.
+func (c *conn) cancellable(stop func()) (end func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stop = stop
+	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.stop = nil
@@ -184,6 +193,9 @@ func (c *conn) ready() {
 func (c *conn) fail(err error, severity string) {
 	if errors.Is(err, errGone) || c.dismissed {
 		return
+	}
+	if c.session != nil {
+		err = c.session.Redact(err)
 	}
 	e := (*sqlstate.Error)(nil)
 	if !errors.As(err, &e) {

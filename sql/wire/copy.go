@@ -1,8 +1,8 @@
 package wire
 
 import (
-	"bytes"
-	"strings"
+	"context"
+	"io"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
@@ -23,154 +23,113 @@ func (c *conn) copy(st *syntax.Copy) error {
 }
 
 func (c *conn) copyOut(st *syntax.Copy) error {
-	p, err := c.session.Prepare(st.Selection(), nil)
-	if err != nil {
-		return err
-	}
-	defer p.Close()
-	columns := p.Columns()
-	overall, codes, formats := copyFormat(st, len(columns))
-	c.out.Send(&pgproto3.CopyOutResponse{OverallFormat: overall, ColumnFormatCodes: codes})
-	before := "" // what stands in one message with the first row: some clients want each row in one of its own
-	if st.Binary {
-		before = binaryHeader
-	}
-	sendText := func(text []byte) error {
-		if before != "" {
-			text, before = append([]byte(before), text...), ""
-		}
-		c.out.Send(&pgproto3.CopyData{Data: text})
-		return c.sent(text)
-	}
-	var names []string
-	var header [][]byte
-	for _, a := range columns {
-		names, header = append(names, a.Name), append(header, []byte(a.Name))
-	}
-	if st.Header {
-		if err := sendText(line(st, nil, header)); err != nil {
+	if st.Change != nil {
+		if err := c.may(st.Change); err != nil {
 			return err
 		}
 	}
+	out, err := c.session.CopyOut(st)
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	overall, codes := copyFormat(st, len(out.Columns()))
+	c.out.Send(&pgproto3.CopyOutResponse{OverallFormat: overall, ColumnFormatCodes: codes})
 	ctx, end := c.running()
 	defer end()
-	tag, err := p.Run(ctx, nil, func(row []any) error { return sendText(line(st, names, c.values(columns, formats, row))) })
+	tag, err := out.Run(ctx, func(data []byte) error {
+		c.out.Send(&pgproto3.CopyData{Data: data})
+		return c.sent(data)
+	})
 	if err != nil {
 		return err
 	}
-	if st.Binary {
-		if err := sendText([]byte(binaryEnd)); err != nil {
-			return err
-		}
-	}
 	c.out.Send(&pgproto3.CopyDone{})
-	c.out.Send(&pgproto3.CommandComplete{CommandTag: []byte(strings.Replace(tag, "SELECT", "COPY", 1))})
+	c.out.Send(&pgproto3.CommandComplete{CommandTag: []byte(tag)})
 	return nil
 }
 
 // copyFormat is what both sides are told about the format.
-func copyFormat(st *syntax.Copy, columns int) (overall byte, codes []uint16, formats []int16) {
+func copyFormat(st *syntax.Copy, columns int) (overall byte, codes []uint16) {
 	codes = make([]uint16, columns)
 	if !st.Binary {
-		return 0, codes, nil
+		return 0, codes
 	}
 	for i := range codes {
 		codes[i] = 1
 	}
-	return 1, codes, []int16{1}
+	return 1, codes
 }
 
-// maxCopy bounds what one COPY brings, in bytes: all of it is one transaction of the ledger.
-const maxCopy = 64 << 20
-
-// copyPart is how many bytes of a COPY in parts are taken at a time.
-const copyPart = 4 << 20
+// copyAhead is how many bytes are read ahead while a COPY waits for a batch. Then the client has to wait.
+const copyAhead = 1 << 20
 
 // copyIn takes rows from the client. They are one transaction, or with graven.copy_in_parts many.
-func (c *conn) copyIn(st *syntax.Copy) (err error) {
+func (c *conn) copyIn(st *syntax.Copy) error {
 	in, err := c.session.CopyIn(st)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	overall, codes, _ := copyFormat(st, len(in.Columns()))
+	overall, codes := copyFormat(st, len(in.Columns()))
 	c.out.Send(&pgproto3.CopyInResponse{OverallFormat: overall, ColumnFormatCodes: codes})
 	if err := c.out.Flush(); err != nil {
 		return err
 	}
-	var text bytes.Buffer
-	lines := 0 // so many were taken
 	kept := c.kept
-	defer func() { c.kept, err = kept, in.Told(err) }()
-	for done, over := false, false; !done; c.kept = kept + text.Len() {
-		msg, err := c.receive()
+	defer func() { c.kept = kept }()
+	data := &copyData{c: c}
+	control := sql.CopyControl{Check: func() error {
+		c.kept = kept + len(data.rest) // the batch has taken the other data that was counted
+		return c.may(st)               // once more: the rows may have been long in coming
+	}}
+	// statement_timeout limits the whole COPY. The server's default limits each batch, so that a COPY can have any size.
+	limit := c.session.Timeout()
+	if limit == 0 {
+		limit, control.BatchTimeout = forever, c.server.opts.Timeout
+	}
+	ctx, stop := context.WithTimeout(c.ctx, limit)
+	defer c.cancellable(stop)()
+	c.turn(ctx, stop)
+	control.Waiting = func() func() { return c.watched(stop, copyAhead) }
+	tag, err := in.Load(ctx, data, control)
+	if err != nil {
+		return in.Told(err)
+	}
+	c.out.Send(&pgproto3.CommandComplete{CommandTag: []byte(tag)})
+	return nil
+}
+
+// copyData reads the data in the client's CopyData messages, until CopyDone.
+type copyData struct {
+	c    *conn
+	rest []byte // of the last message
+}
+
+// Read implements [io.Reader].
+func (d *copyData) Read(p []byte) (int, error) {
+	for len(d.rest) == 0 {
+		msg, err := d.c.receive()
+		if err == io.EOF { // in the middle of a message: this is not the end of the data
+			err = errGone
+		}
 		if err != nil {
-			return err
+			return 0, err
 		}
 		switch m := msg.(type) {
 		case *pgproto3.CopyData:
-			if !over {
-				text.Write(m.Data)
-			}
+			d.rest = m.Data
+			d.c.kept += len(m.Data)
 		case *pgproto3.CopyDone:
-			done = true
+			return 0, io.EOF
 		case *pgproto3.CopyFail:
-			return sqlstate.New(sqlstate.Canceled, "COPY from stdin failed: %s", m.Message)
+			return 0, sqlstate.New(sqlstate.Canceled, "COPY from stdin failed: %s", m.Message)
 		case *pgproto3.Flush, *pgproto3.Sync:
 		default:
-			return sqlstate.New(sqlstate.ProtocolViolation, "unexpected message of type %T during COPY", msg)
-		}
-		if text.Len() > maxCopy {
-			return sqlstate.New(sqlstate.LimitExceeded, "the COPY data exceeds %d bytes; split it, or use the text format with SET graven.copy_in_parts = on", maxCopy)
-		}
-		if done || !in.InParts() || st.CSV || st.Binary || text.Len() < copyPart {
-			continue
-		}
-		whole := wholeRows(text.Bytes())
-		if len(whole) == 0 {
-			continue
-		}
-		if _, err := c.insertCopied(st, in, string(whole), lines); err != nil {
-			return err
-		}
-		lines += bytes.Count(whole, []byte("\n"))
-		if over = ended(whole); over {
-			text.Reset()
-		}
-		text.Next(len(whole))
-		next := *st
-		next.Header, st = false, &next
-	}
-	tag, err := c.insertCopied(st, in, text.String(), lines)
-	if err == nil {
-		c.out.Send(&pgproto3.CommandComplete{CommandTag: []byte(tag)})
-	}
-	return err
-}
-
-// wholeRows are the rows of a text that have come to their ends. A newline behind a backslash is in a value.
-func wholeRows(text []byte) []byte {
-	for end := len(text); ; {
-		if end = bytes.LastIndexByte(text[:end], '\n'); end < 0 {
-			return nil
-		}
-		if (end-len(bytes.TrimRight(text[:end], `\`)))%2 == 0 {
-			return text[:end+1]
+			return 0, sqlstate.New(sqlstate.ProtocolViolation, "unexpected message of type %T during COPY", msg)
 		}
 	}
-}
-
-// ended reports whether there is the line that ends a COPY.
-func ended(text []byte) bool {
-	return bytes.HasPrefix(text, []byte("\\.\n")) || bytes.Contains(text, []byte("\n\\.\n")) || bytes.Contains(text, []byte("\n\\.\r\n"))
-}
-
-func (c *conn) insertCopied(st *syntax.Copy, in *sql.CopyIn, text string, lines int) (tag string, err error) {
-	rows := fields(st, text, in.Columns(), lines)
-	if err := c.may(st); err != nil { // once more: the rows may have been long in coming
-		return "", err
-	}
-	ctx, end := c.running()
-	defer end()
-	return in.Run(ctx, rows)
+	n := copy(p, d.rest)
+	d.rest = d.rest[n:]
+	return n, nil
 }

@@ -15,6 +15,11 @@ import (
 	"graven/sql/sqlstate"
 )
 
+const (
+	binaryHeader = "PGCOPY\n\xff\r\n\x00" + "\x00\x00\x00\x00" + "\x00\x00\x00\x00"
+	binaryEnd    = "\xff\xff"
+)
+
 // TestCopyBinary brings values of all types by pgx's CopyFrom, and takes them out again.
 func TestCopyBinary(t *testing.T) {
 	c := connect(t, listen(t), "admin", secret)
@@ -107,8 +112,8 @@ func TestCopyFormats(t *testing.T) {
 		{"", "a\\tb\t\\N\n\\x41\\102\\q\t\\\\N\n", [][]any{{"a\tb", nil}, {"ABq", `\N`}}},
 		{"", "a\tb\\\nc\n\\.\nwhat is behind it", [][]any{{"a", "b\nc"}}},
 		{"(DELIMITER '|', NULL '-', HEADER)", "t|u\na\\|b|-\n", [][]any{{"a|b", nil}}},
-		{"(FORMAT csv)", "\"\",\n\"a,\"\"b\",\"line\nline\"\r\n \"x\" ,\\.\n", [][]any{{"", nil}, {`a,"b`, "line\nline"}, {" x ", `\.`}}},
-		{"(FORMAT csv, DELIMITER ';', NULL 'x', HEADER true, FREEZE)", "t;u\nx;\"x\"\n;a,b", [][]any{{nil, "x"}, {"", "a,b"}}},
+		{"(FORMAT csv)", "\"\",\n\"a,\"\"b\",\"line\nline\"\n \"x\" ,\\.\n", [][]any{{"", nil}, {`a,"b`, "line\nline"}, {" x ", `\.`}}},
+		{"(FORMAT csv, DELIMITER ';', NULL 'x', HEADER true, FREEZE false)", "t;u\nx;\"x\"\n;a,b", [][]any{{nil, "x"}, {"", "a,b"}}},
 		{"(FORMAT csv, QUOTE '''', ESCAPE '\\', HEADER match)", "t,u\n'a\\'b\\\\,',\"\n", [][]any{{`a'b\,`, `"`}}},
 		{"(FORMAT binary)", binaryHeader + "\x00\x02\x00\x00\x00\x01a\xff\xff\xff\xff" + binaryEnd, [][]any{{"a", nil}}},
 	} {
@@ -125,7 +130,7 @@ func TestCopyFormats(t *testing.T) {
 				t.Errorf("%s %q gives %q, wanted %q", test.options, in, got, test.want)
 			}
 			var out bytes.Buffer
-			if _, err := c.PgConn().CopyTo(t.Context(), &out, "COPY a TO STDOUT "+strings.Replace(test.options, ", FREEZE", "", 1)); err != nil {
+			if _, err := c.PgConn().CopyTo(t.Context(), &out, "COPY a TO STDOUT "+strings.Replace(test.options, " match", "", 1)); err != nil {
 				t.Error(err)
 			}
 			in = out.String()
@@ -135,7 +140,7 @@ func TestCopyFormats(t *testing.T) {
 	if _, err := c.PgConn().CopyTo(t.Context(), &out, "COPY (SELECT 1 AS a, 'x' AS b, NULL AS c) TO STDOUT (FORMAT csv, FORCE_QUOTE (b, c), HEADER)"); err != nil || out.String() != "a,b,c\n1,\"x\",\n" {
 		t.Errorf("%q, %v", out.String(), err)
 	}
-	for _, test := range [][2]string{{"(FORMAT csv)", "\"a,b\n"}, {"", "a\tb\\"}, {"", "a\n"}, {"", "a\tb\tc\n"}, {"(HEADER match)", "t\tx\na\tb\n"}} {
+	for _, test := range [][2]string{{"(FORMAT csv)", "\"a,b\n"}, {"", "a\tb\\"}, {"(FORMAT csv)", "a,b\nc,d\r\n"}, {"", "a\n"}, {"", "a\tb\tc\n"}, {"(HEADER match)", "t\tx\na\tb\n"}} {
 		if _, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(test[1]), "COPY a FROM STDIN "+test[0]); codeOf(err) != sqlstate.BadCopy {
 			t.Errorf("%s %q: %v", test[0], test[1], err)
 		}

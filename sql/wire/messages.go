@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -128,10 +129,6 @@ func (c *conn) receive() (pgproto3.FrontendMessage, error) {
 		c.next = nil
 		return m, nil
 	}
-	if c.early.flood != nil {
-		c.lost = true
-		return nil, c.early.flood
-	}
 	if err := c.count(c.kept); err != nil { // mostly less than before
 		return nil, err
 	}
@@ -183,9 +180,8 @@ const watchAfter = time.Second
 
 // early is what a client has sent while a statement ran: that it is read is the only way to see that he has gone.
 type early struct {
-	c     *conn
-	text  bytes.Buffer
-	flood error // he has sent too much
+	c    *conn
+	text bytes.Buffer
 }
 
 // Read implements [io.Reader].
@@ -200,20 +196,15 @@ func (e *early) Read(p []byte) (int, error) {
 	return n, errors.Join(err, e.c.server.hold(e.c, -n))
 }
 
-// listen reads until the client goes, sends too much, or the deadline for reading has come: then the error is nil.
-func (e *early) listen() error {
+// listen reads until the client goes, or the deadline for reading has come: then the error is nil. It stops reading
+// when it holds limit bytes, or all the memory that the user may have, so that the client has to wait. From then on
+// it probes the connection, until ended is closed.
+func (e *early) listen(limit int, ended <-chan struct{}) error {
 	b := make([]byte, 16<<10)
-	for {
+	for e.text.Len() < limit && e.c.server.hold(e.c, len(b)) == nil {
 		n, err := e.c.raw.Read(b)
-		if n > 0 {
-			if e.flood = e.c.server.hold(e.c, n); e.flood == nil && e.text.Len()+n > maxMessage {
-				e.flood = sqlstate.New(sqlstate.LimitExceeded, "more than %d bytes arrived while a statement was running; wait for responses before sending more", maxMessage)
-			}
-			if e.flood != nil {
-				return e.flood
-			}
-			e.text.Write(b[:n])
-		}
+		e.text.Write(b[:n])
+		_ = e.c.server.hold(e.c, n-len(b)) // giving back never fails
 		var late net.Error
 		if errors.As(err, &late) && late.Timeout() {
 			return nil
@@ -222,6 +213,30 @@ func (e *early) listen() error {
 			return err
 		}
 	}
+	for {
+		if err := probe(e.c.raw); err != nil {
+			return err
+		}
+		select {
+		case <-ended:
+			return nil
+		case <-time.After(watchAfter):
+		}
+	}
+}
+
+// probe returns an error if the operating system knows that a connection is broken. A write of no bytes sends
+// nothing, but fails after a reset, and after TCP's keepalive has got no answer.
+func probe(c net.Conn) error {
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn()
+	}
+	switch c.LocalAddr().(type) {
+	case *net.TCPAddr, *net.UnixAddr:
+		_, err := c.Write(nil)
+		return err
+	}
+	return nil // on other connections, an empty write may wait for a reader
 }
 
 // hear begins to read from the connection as it is now.
@@ -231,16 +246,18 @@ func (c *conn) hear() {
 }
 
 // watched calls stop if the client hangs up, until end is called. Nothing may be read meanwhile.
-func (c *conn) watched(stop func()) (end func()) {
-	done := make(chan struct{})
+// At most about limit bytes are read ahead.
+func (c *conn) watched(stop func(), limit int) (end func()) {
+	done, ended := make(chan struct{}), make(chan struct{})
 	watch := time.AfterFunc(watchAfter, func() {
 		defer close(done)
-		if err := c.early.listen(); err != nil {
+		if err := c.early.listen(limit, ended); err != nil {
 			stop()
 		}
 	})
 	return func() {
 		if !watch.Stop() {
+			close(ended)
 			_ = c.raw.SetReadDeadline(time.Unix(1, 0))
 			<-done
 			_ = c.raw.SetReadDeadline(time.Time{})
