@@ -64,6 +64,9 @@ func (c *change) moves() bool {
 
 // change checks a statement that changes rows; nil: it is none.
 func (b *binder) change(st syntax.Statement) (*change, error) {
+	if err := b.mayChange(st); err != nil {
+		return nil, err
+	}
 	switch st := st.(type) {
 	case *syntax.Insert:
 		return b.insert(st)
@@ -248,10 +251,6 @@ func (c *change) run(ctx context.Context, s *Session, r *tables.Reader, p *Prepa
 	}
 	if tag = c.verb + " " + itoa(n); c.verb == "INSERT" {
 		tag = "INSERT 0 " + itoa(n)
-	}
-	if later := s.later; later != nil {
-		later.catalog, later.added = w.catalog, append(later.added, w.added...)
-		return tag, out, nil
 	}
 	return tag, out, w.references()
 }

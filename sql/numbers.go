@@ -54,6 +54,9 @@ func (db *DB) counter(ctx context.Context, q *tables.Sequence) (*counter, error)
 
 // nextNumber gives the next number of a sequence.
 func (s *Session) nextNumber(ctx context.Context, q *tables.Sequence) (int64, error) {
+	if err := s.mayAdvance(q); err != nil {
+		return 0, err
+	}
 	next, err := s.take(ctx, q)
 	if err == nil {
 		s.numbers[q.Number], s.numbers[0] = next, q.Number // for currval and lastval
@@ -94,6 +97,9 @@ func (s *Session) take(ctx context.Context, q *tables.Sequence) (int64, error) {
 
 // setNumber says which number was given last, or with called false which is the next.
 func (s *Session) setNumber(ctx context.Context, q *tables.Sequence, to int64, called bool) error {
+	if err := s.maySetNumber(q); err != nil {
+		return err
+	}
 	if s.readsOnly() {
 		return sqlstate.New(sqlstate.ReadOnlyTransaction, "cannot execute setval() in a read-only transaction")
 	}

@@ -80,7 +80,7 @@ func Writes(st Statement) bool {
 	case *syntax.Prepare:
 		return Writes(s.Of)
 	case *syntax.Copy:
-		return s.From || s.Query != nil && takesNumbers(s.Query)
+		return s.From || s.Change != nil || s.Query != nil && takesNumbers(s.Query)
 	}
 	return true
 }

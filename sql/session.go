@@ -130,13 +130,12 @@ type Session struct {
 	endClaim   context.CancelFunc // nil: it has no claim
 	ctx        context.Context    // of the statement that runs
 	indirect   bool               // tests: the engine runs all queries
-	may        func(ctx context.Context, what Need) error
+	may        guard
 	defining   *tables.Catalog      // that a statement is changing; nil: none is
 	written    uint64               // the last record that it has written
 	numbers    map[int64]int64      // that it took last, by sequence; 0: of whichever
 	made       made                 // by functions, for the value that is computed
 	hashing    []*source            // tables whose rows the statement has hashed
-	later      *writer              // of a COPY: it looks at foreign keys when all rows are in; nil: there is none
 	statements map[string]*Prepared // that PREPARE has named
 	cursors    map[string]*portal
 }
