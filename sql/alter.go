@@ -3,7 +3,6 @@ package sql
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
@@ -53,12 +52,12 @@ func inPasses(t *tables.Table, written []syntax.Change) (list []syntax.Change) {
 
 // alter changes the definition of a table.
 func (d *definer) alter(st *syntax.Alter) error {
-	if err := ours(st.Table); err != nil {
-		return d.session.unless(st.IfExists, err)
-	}
 	old := d.catalog.Tables[st.Table.Name]
 	if old == nil {
-		return d.alterOther(st)
+		if !slices.ContainsFunc(st.Changes, func(c syntax.Change) bool { return c.What != "" }) { // OWNER TO has no effect
+			return nil
+		}
+		return sqlstate.New(sqlstate.FeatureNotSupported, "%q is not a table, so ALTER TABLE can only rename it", st.Table.Name)
 	}
 	t, a := old.Clone(), &alteration{definer: d, was: old, using: map[int]string{}}
 	for _, c := range inPasses(old, st.Changes) {
@@ -94,6 +93,9 @@ func (d *alteration) change(t *tables.Table, c syntax.Change) error {
 	case "rename constraint":
 		return d.renameRule(t, c.Column, c.To)
 	case "drop column":
+		if err := onlyGrows(t, "drop a column of"); err != nil {
+			return err
+		}
 		return d.dropColumn(t, column, c)
 	case "type":
 		return d.retype(t, column, c)
@@ -149,6 +151,9 @@ func (d *alteration) change(t *tables.Table, c syntax.Change) error {
 		if err := d.unread(t.Name); err != nil {
 			return err
 		}
+		if d.catalog.HasType(c.To) {
+			return typeExists(d.catalog.Local(c.To))
+		}
 		return d.renamedTable(t, c.To)
 	case "set default", "drop default":
 		if column.Identity != "" || column.Computed != "" {
@@ -169,42 +174,16 @@ func (d *alteration) change(t *tables.Table, c syntax.Change) error {
 		return d.addRule(t, *c.Constraint)
 	case "drop constraint":
 		return d.dropRule(t, c)
+	case "set options":
+		return d.setOptions(t, c.Options)
+	case "reset options":
+		return resetOptions(t, c.Options)
 	case "validate":
 		return d.validate(t, c.Column)
 	default:
 		return d.otherChange(t, column, c)
 	}
 	return nil
-}
-
-// rename gives an index or a view another name.
-func (d *definer) rename(st *syntax.Rename) error {
-	if err := ours(st.Name); err != nil {
-		return d.session.unless(st.IfExists, err)
-	}
-	t, v := d.indexNamed(st.Name.Name), d.catalog.Views[st.Name.Name]
-	if st.Kind == "index" && t == nil || st.Kind == "view" && v == nil {
-		return d.session.unless(st.IfExists, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", st.Name))
-	}
-	if err := d.free(st.To); err != nil {
-		return err
-	}
-	if st.Kind == "view" {
-		if err := d.unread(v.Name); err != nil {
-			return err
-		}
-		other := *v
-		other.Name = st.To
-		return errors.Join(d.forget(tables.ViewPrefix, v.Name), d.save(tables.ViewPrefix, st.To, &other))
-	}
-	t = t.Clone()
-	if t.HasRule(st.Name.Name) {
-		return errors.Join(d.renameRule(t, st.Name.Name, st.To), d.save(tables.TablePrefix, t.Name, t))
-	}
-	x := &t.Indexes[slices.IndexFunc(t.Indexes, func(x tables.Index) bool { return x.Name == st.Name.Name })]
-	x.Name, x.Shown = st.To, false
-	x.Shown = t.Hides(*x)
-	return d.save(tables.TablePrefix, t.Name, t)
 }
 
 // columnsIn are the names of the columns in an expression, each once.
@@ -232,8 +211,8 @@ func renamedIn(text, from, to string) string {
 	syntax.Walk(x, func(x any) bool {
 		if c, is := x.(*syntax.Column); is && c.Name.Name == from {
 			at := c.Name.At - len("select ") // behind which it was parsed
-			if c.Name.Schema != "" {         // the table
-				at += strings.IndexByte(text[at:], '.') + 1
+			if c.Name.Schema != "" {         // the table, and maybe its schema
+				at = syntax.LastNamePart(text, at)
 			}
 			places = append(places, at)
 		}
@@ -241,11 +220,7 @@ func renamedIn(text, from, to string) string {
 	})
 	slices.Sort(places)
 	for _, at := range slices.Backward(places) {
-		n := len(from)
-		if text[at] == '"' {
-			n += 2 + strings.Count(from, `"`)
-		}
-		text = text[:at] + builtin.QuoteName(to) + text[at+n:]
+		text = text[:at] + builtin.QuoteName(to) + text[syntax.NameEnd(text, at):]
 	}
 	return text
 }
@@ -349,7 +324,7 @@ func (d *definer) renameRule(t *tables.Table, from, to string) error {
 	switch {
 	case !t.HasRule(from):
 		return sqlstate.New(sqlstate.UndefinedObject, "constraint %q of relation %q does not exist", from, t.Name)
-	case t.HasIndex(from) && d.free(to) != nil:
+	case t.HasIndex(from) && d.freeIndex(t, to) != nil:
 		return sqlstate.New(sqlstate.DuplicateTable, "relation %q already exists", to)
 	case t.HasRule(to):
 		return sqlstate.New(sqlstate.DuplicateObject, "constraint %q for relation %q already exists", to, t.Name)
@@ -394,5 +369,6 @@ func (d *definer) dropRule(t *tables.Table, c syntax.Change) error {
 // dropPrimary takes the primary key away: its columns stay as they are.
 func (d *definer) dropPrimary(t *tables.Table, cascade bool) error {
 	t.Primary, t.PrimaryName, t.PrimaryComment = nil, "", ""
+	t.PrimaryIndexComment, t.PrimaryInclude, t.PrimaryOptions = "", nil, nil
 	return errors.Join(d.supported(t, cascade), d.needed(t, t.Name))
 }

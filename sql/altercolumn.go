@@ -78,7 +78,7 @@ func (d *alteration) dropColumn(t *tables.Table, column *tables.Column, c syntax
 		return err
 	}
 	t.DropForeign(func(f tables.ForeignKey) bool { return slices.Contains(f.Columns, number) })
-	if slices.Contains(t.Primary, number) {
+	if slices.Contains(t.Primary, number) || slices.Contains(t.PrimaryInclude, number) {
 		if err := d.dropPrimary(t, c.Cascade); err != nil {
 			return err
 		}
@@ -158,7 +158,7 @@ func (d *alteration) retype(t *tables.Table, column *tables.Column, c syntax.Cha
 		d.using[column.Number], column.Missing = using, nil
 	}
 	d.typed = append(d.typed, column.Number)
-	column.SetType(to, "")
+	column.SetType(to, c.Def.Domain)
 	return nil
 }
 

@@ -8,24 +8,6 @@ import (
 	"graven/sql/syntax"
 )
 
-// alterOther runs ALTER TABLE on a name that is no table. PostgreSQL accepts some subcommands for any relation.
-func (d *definer) alterOther(st *syntax.Alter) error {
-	name, first := st.Table.Name, st.Changes[0]
-	switch {
-	case !d.catalog.HasRelation(name):
-		return d.session.unless(st.IfExists, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", st.Table))
-	case !slices.ContainsFunc(st.Changes, func(c syntax.Change) bool { return c.What != "" }): // OWNER TO means nothing
-		return nil
-	case len(st.Changes) > 1 || first.What != "rename":
-		return sqlstate.New(sqlstate.FeatureNotSupported, "%q is not a table, so ALTER TABLE can only rename it", name)
-	case d.catalog.Sequences[name] != nil:
-		return d.sequence(&syntax.Sequence{Name: st.Table, Alter: true, To: first.To})
-	case d.catalog.Views[name] != nil:
-		return d.rename(&syntax.Rename{Kind: "view", Name: st.Table, To: first.To})
-	}
-	return d.rename(&syntax.Rename{Kind: "index", Name: st.Table, To: first.To})
-}
-
 // otherChange runs the subcommands of syntax.otherChange, except for ALTER TYPE. Those about PostgreSQL's planner
 // and physical storage are checked and have no effect.
 func (d *alteration) otherChange(t *tables.Table, column *tables.Column, c syntax.Change) error {

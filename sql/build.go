@@ -17,6 +17,11 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 	var made tables.Index
 	commit := s.commit
 	err := s.step(ctx, commit, func(d *definer) error {
+		resolved, err := s.resolve(d.catalog, st)
+		if err != nil {
+			return err
+		}
+		st := resolved.(*syntax.CreateIndex)
 		before := d.catalog.Tables[st.Table.Name]
 		if err := d.createIndex(st, true); err != nil {
 			return err
@@ -26,7 +31,7 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 		}
 		return nil
 	})
-	if err != nil || made.Name == "" {
+	if err != nil || !made.Building {
 		return err
 	}
 	// change does something with the index, if it is still there.
@@ -113,15 +118,18 @@ func (d *definer) fillSome(t *tables.Table, x *tables.Index, from []byte, some i
 		if err != nil {
 			return nil, false, err
 		}
-		at, id, err := t.IndexKey(x, row, it.Key)
+		at, id, err := d.session.entry(d.catalog, t, x, row, it.Key)
 		if err != nil {
 			return nil, false, err
+		}
+		if at == nil {
+			continue
 		}
 		old, there, err := d.reader.Get(at)
 		if err == nil && there {
 			var was []byte
 			if was, err = d.reader.Text(old); err == nil && !bytes.Equal(was, id) {
-				err = t.Duplicated(x, row)
+				err = d.session.duplicate(d.catalog, t, x, row, true)
 			}
 		}
 		if err == nil && !there {

@@ -10,6 +10,8 @@ import (
 func (b *binder) cast(n *node, to types.Type, how int) (*node, error) {
 	from := n.typ
 	switch {
+	case to.Kind == types.Unresolved:
+		return b.castToUserType(n, to, how)
 	case n.param > 0 && from.Kind == types.Unknown:
 		if b.params[n.param-1].Kind == types.Unknown {
 			b.params[n.param-1] = to.Plain()

@@ -82,13 +82,14 @@ func (b *binder) change(st syntax.Statement) (*change, error) {
 
 // target finds the table that is to be changed.
 func (b *binder) target(name syntax.Name) (*tables.Table, error) {
-	if name.Schema != "" && name.Schema != "public" {
+	if slices.Contains(systemSchemas, name.Schema) {
 		return nil, b.wrong(name.At, sqlstate.InsufficientPrivilege, "schema %q cannot be written", name.Schema)
 	}
-	if b.catalog.Views[name.Name] != nil {
+	full := b.session.relationName(b.catalog, name)
+	if b.catalog.Views[full] != nil {
 		return nil, b.wrong(name.At, sqlstate.FeatureNotSupported, "changing view %q is not supported; change its table", name.Name)
 	}
-	t := b.catalog.Tables[name.Name]
+	t := b.catalog.Tables[full]
 	if t == nil {
 		return nil, b.wrong(name.At, sqlstate.UndefinedTable, "relation %q does not exist", name)
 	}

@@ -21,17 +21,21 @@ func checkFunctions(m builtin.Registry) {
 		if err != nil {
 			return nil, err
 		}
-		t := c.Tables[ownName(a[0].(string))]
+		t := c.Tables[sessionOf(e).relationNamed(c, a[0].(string))]
 		if t == nil {
 			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 		}
-		return checkTable(r, t)
+		if err := sessionOf(e).mayTable(c, t, ActionSelect); err != nil {
+			return nil, err
+		}
+		return sessionOf(e).checkTable(r, c, t)
 	}).Wild = true
 }
 
 // checkTable reads all rows of a table and all entries of its indexes, and counts the rows. Each must be under the key that
 // its values make, and have its entry in each index; then as many entries as rows are all that there may be.
-func checkTable(r *tables.Reader, t *tables.Table) (rows int64, err error) {
+func (s *Session) checkTable(r *tables.Reader, c *tables.Catalog, t *tables.Table) (rows int64, err error) {
+	indexed := make([]int64, len(t.Indexes)) // rows that have an entry
 	err = r.Each(t, func(key []byte, row []any) error {
 		rows++
 		if err := t.Belongs(key, row); err != nil {
@@ -42,10 +46,14 @@ func checkTable(r *tables.Reader, t *tables.Table) (rows int64, err error) {
 			if x.Building {
 				continue
 			}
-			at, want, err := t.IndexKey(x, row, key)
+			at, want, err := s.entry(c, t, x, row, key)
 			if err != nil {
 				return err
 			}
+			if at == nil {
+				continue
+			}
+			indexed[i]++
 			it, there, err := r.Get(at)
 			if err != nil {
 				return err
@@ -64,7 +72,7 @@ func checkTable(r *tables.Reader, t *tables.Table) (rows int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	for _, x := range t.Indexes {
+	for i, x := range t.Indexes {
 		if x.Building {
 			continue
 		}
@@ -75,8 +83,8 @@ func checkTable(r *tables.Reader, t *tables.Table) (rows int64, err error) {
 			}
 			entries++
 		}
-		if entries != rows {
-			return 0, sqlstate.New(sqlstate.IndexCorrupted, "index %q of table %q has %d entries for %d rows", x.Name, t.Name, entries, rows)
+		if entries != indexed[i] {
+			return 0, sqlstate.New(sqlstate.IndexCorrupted, "index %q of table %q has %d entries for %d rows", x.Name, t.Name, entries, indexed[i])
 		}
 	}
 	return rows, nil

@@ -34,7 +34,11 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 	if err != nil {
 		return "", err
 	}
-	if st.IfNotExists && (c.Tables[st.Name.Name] != nil || c.Views[st.Name.Name] != nil) {
+	names, name := &resolver{session: s, catalog: c}, st.Name
+	if names.fresh(&name, st.Temporary); names.err != nil {
+		return "", names.err
+	}
+	if st.IfNotExists && c.HasRelation(name.Name) {
 		return "CREATE TABLE AS", s.unless(true, exists(st.Name.Name))
 	}
 	b := s.binder(c, p.parsed.Text)
@@ -46,7 +50,8 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 	if len(st.Columns) > len(columns) {
 		return "", b.wrong(st.Name.At, sqlstate.Syntax, "too many column names were specified")
 	}
-	create := &syntax.CreateTable{Name: st.Name}
+	name.Schema, name.Name = c.Split(name.Name)
+	create := &syntax.CreateTable{Name: name, Options: st.Options, OnCommit: st.OnCommit}
 	for i, a := range columns {
 		if i < len(st.Columns) {
 			a.name = st.Columns[i]
@@ -55,7 +60,7 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 	}
 	steps := []syntax.Statement{create}
 	if !st.Empty {
-		steps = append(steps, &syntax.Insert{Table: st.Name, Query: st.Query})
+		steps = append(steps, &syntax.Insert{Table: name, Query: st.Query})
 	}
 	for _, step := range steps {
 		one, err := s.Prepare(syntax.Parsed{Statement: step, Text: p.parsed.Text}, nil)

@@ -3,12 +3,12 @@ package sql
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 
 	"graven/record"
-	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -29,6 +29,16 @@ func (s *Session) define(ctx context.Context, r *tables.Reader, st syntax.Statem
 		return "", err
 	}
 	defer end()
+	if err := d.mayDefine(st); err != nil {
+		return "", err
+	}
+	st, err = s.resolve(d.catalog, st)
+	if errors.Is(err, errSkipped) {
+		return skippedTag(st), nil
+	}
+	if err != nil {
+		return "", err
+	}
 	switch st := st.(type) {
 	case *syntax.CreateTable:
 		tag, err = "CREATE TABLE", d.createTable(st)
@@ -43,9 +53,25 @@ func (s *Session) define(ctx context.Context, r *tables.Reader, st syntax.Statem
 	case *syntax.Sequence:
 		tag, err = map[bool]string{false: "CREATE SEQUENCE", true: "ALTER SEQUENCE"}[st.Alter], d.sequence(st)
 	case *syntax.Rename:
-		tag, err = "ALTER "+strings.ToUpper(st.Kind), d.rename(st)
+		tag, err = "ALTER "+strings.ToUpper(st.Kind), d.renameRelation(st)
 	case *syntax.Truncate:
 		tag, err = "TRUNCATE TABLE", d.truncate(st)
+	case *syntax.CreateSchema:
+		tag, err = "CREATE SCHEMA", d.createSchema(st)
+	case *syntax.CreateEnum:
+		tag, err = "CREATE TYPE", d.createEnum(st)
+	case *syntax.AlterEnum:
+		tag, err = "ALTER TYPE", d.alterEnum(st)
+	case *syntax.CreateDomain:
+		tag, err = "CREATE DOMAIN", d.createDomain(st)
+	case *syntax.AlterDomain:
+		tag, err = "ALTER DOMAIN", d.alterDomain(st)
+	case *syntax.CreateExtension:
+		tag, err = "CREATE EXTENSION", d.createExtension(st)
+	case *syntax.Move:
+		tag, err = "ALTER "+strings.ToUpper(st.Kind), d.move(st)
+	case *syntax.Comment:
+		tag, err = "COMMENT", d.comment(st)
 	default:
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "this statement is not supported")
 	}
@@ -153,16 +179,22 @@ func (d *definer) changed() error {
 	return d.reader.Put([]byte(tables.CatalogKey), text, false)
 }
 
-// free refuses a name that a table, an index or a view has.
+// number returns the number for a new definition with a catalogue name.
+func (d *definer) number(string) int64 {
+	d.counters.Last++
+	return d.counters.Last
+}
+
+// free refuses a catalogue name that a table, a view, a sequence or an index has.
 func (d *definer) free(name string) error {
-	_, isTable := d.catalog.Tables[name]
-	_, isView := d.catalog.Views[name]
-	if isTable || isView || d.catalog.Sequences[name] != nil {
-		return exists(name)
+	c := d.catalog
+	schema, local := c.Split(name)
+	if c.Tables[name] != nil || c.Views[name] != nil || c.Sequences[name] != nil {
+		return exists(local)
 	}
-	for _, t := range d.catalog.Tables {
-		if t.HasIndex(name) {
-			return exists(name)
+	for _, t := range c.Tables {
+		if t.HasIndex(local) && c.SchemaOf(t.Name) == schema {
+			return exists(local)
 		}
 	}
 	return nil
@@ -172,39 +204,20 @@ func exists(name string) error {
 	return sqlstate.New(sqlstate.DuplicateTable, "relation %q already exists", name)
 }
 
-// indexNamed finds the table that has an index of that name, unless it is hidden.
-func (d *definer) indexNamed(name string) *tables.Table {
-	for _, t := range d.catalog.Tables {
-		if slices.ContainsFunc(t.AllIndexes(), func(x tables.Index) bool { return x.Name == name }) {
-			return t
-		}
-	}
-	return nil
-}
-
-// ours refuses a name in another schema: there is none that could be written.
-func ours(name syntax.Name) error {
-	if name.Schema == "" || name.Schema == "public" {
-		return nil
-	}
-	return sqlstate.New(sqlstate.NoSchema, "schema %q does not exist, or cannot be written", name.Schema)
-}
-
 // maxColumns is how many columns a table may have.
 const maxColumns = 1600
 
 func (d *definer) createTable(st *syntax.CreateTable) error {
-	if err := ours(st.Name); err != nil {
-		return err
-	}
 	if err := d.free(st.Name.Name); err != nil {
 		return d.session.unless(st.IfNotExists, err)
 	}
 	if len(st.Columns) > maxColumns {
 		return sqlstate.New(sqlstate.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
-	d.counters.Last++
-	t := &tables.Table{Number: d.counters.Last, Name: st.Name.Name}
+	if d.catalog.HasType(st.Name.Name) {
+		return typeExists(d.catalog.Local(st.Name.Name))
+	}
+	t := &tables.Table{Number: d.number(st.Name.Name), Name: st.Name.Name}
 	for _, c := range st.Columns {
 		if c.Like != nil {
 			if err := d.like(t, c.Like); err != nil {
@@ -219,7 +232,7 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 			return err
 		}
 	}
-	for _, k := range st.Constraints {
+	for _, k := range inCreationOrder(st.Constraints) {
 		k.NotValid = false // there are no rows
 		if err := d.addRule(t, k); err != nil {
 			return err
@@ -228,14 +241,21 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 	if err := d.verify(t); err != nil {
 		return err
 	}
+	if err := d.setOptions(t, st.Options); err != nil {
+		return err
+	}
 	return d.save(tables.TablePrefix, t.Name, t)
+}
+
+// inCreationOrder returns constraints with the foreign keys last, since they may refer to the table's own keys.
+func inCreationOrder(list []syntax.Constraint) []syntax.Constraint {
+	foreign := func(k syntax.Constraint) bool { return k.Kind == "foreign" }
+	other := func(k syntax.Constraint) bool { return !foreign(k) }
+	return append(slices.DeleteFunc(slices.Clone(list), foreign), slices.DeleteFunc(slices.Clone(list), other)...)
 }
 
 // like gives a new table the columns of another one, or of a view, and what else is wanted of it.
 func (d *definer) like(t *tables.Table, l *syntax.Like) error {
-	if err := ours(l.Table); err != nil {
-		return err
-	}
 	if v := d.catalog.Views[l.Table.Name]; v != nil {
 		for _, a := range d.session.viewColumns(d.catalog, v) {
 			if err := addColumn(t, syntax.ColumnDef{Name: a.name, Type: a.typ}); err != nil {
@@ -249,7 +269,7 @@ func (d *definer) like(t *tables.Table, l *syntax.Like) error {
 		return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", l.Table)
 	}
 	for _, c := range from.Columns {
-		def := syntax.ColumnDef{Name: c.Name, Type: c.Typ, NotNull: c.NotNull}
+		def := syntax.ColumnDef{Name: c.Name, Type: c.Typ, Domain: c.Domain, NotNull: c.NotNull}
 		if l.Including["defaults"] {
 			def.Default = c.Default
 		}
@@ -266,6 +286,9 @@ func (d *definer) like(t *tables.Table, l *syntax.Like) error {
 		if err := d.numbered(t, &t.Columns[len(t.Columns)-1], &def); err != nil {
 			return err
 		}
+		if l.Including["comments"] {
+			t.Columns[len(t.Columns)-1].Comment = c.Comment
+		}
 	}
 	if l.Including["constraints"] {
 		for _, k := range from.Checks {
@@ -274,33 +297,10 @@ func (d *definer) like(t *tables.Table, l *syntax.Like) error {
 			}
 		}
 	}
-	for _, x := range from.AllIndexes() {
-		if !l.Including["indexes"] {
-			break
-		}
-		k := syntax.Constraint{Kind: map[bool]string{true: "primary", false: "unique"}[x.Number == 0], Columns: from.ColumnNames(x.Columns)}
-		if !x.Rule {
-			k.Name = d.indexName(t.Name, k.Columns)
-		}
-		if err := d.addRule(t, k); err != nil {
-			return err
-		}
-		if !x.Rule {
-			last := &t.Indexes[len(t.Indexes)-1]
-			last.Unique, last.Rule = x.Unique, false
-		}
+	if l.Including["indexes"] {
+		return d.likeIndexes(t, from)
 	}
 	return nil
-}
-
-// indexName makes the name that PostgreSQL gives an index.
-func (d *definer) indexName(table string, columns []string) string {
-	base := table + "_" + strings.Join(columns, "_") + "_idx"
-	name := base
-	for n := 1; d.free(name) != nil; n++ {
-		name = base + itoa(n)
-	}
-	return name
 }
 
 // addColumn adds a column. Its member in the documents of rows has a name that no column has had.
@@ -308,13 +308,14 @@ func addColumn(t *tables.Table, def syntax.ColumnDef) error {
 	if t.Column(def.Name) != nil || def.Name == rowID {
 		return sqlstate.New(sqlstate.DuplicateColumn, "column %q of relation %q already exists", def.Name, t.Name)
 	}
-	if def.Type.Kind == types.Unknown || def.Type.Kind == types.IntervalKind || def.Type.Kind > types.JSONB {
+	if def.Type.Kind == types.Unknown || def.Type.Kind == types.IntervalKind || def.Type.Kind > types.JSONB && def.Type.Kind != types.Enum {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a column of type %s is not supported", def.Type)
 	}
 	t.Last++
 	c := tables.Column{
-		Number: t.Last, Name: def.Name, Member: def.Name, Type: def.Type.String(), NotNull: def.NotNull, Default: def.Default, Identity: def.Identity, Computed: def.Computed, Typ: def.Type,
+		Number: t.Last, Name: def.Name, Member: def.Name, NotNull: def.NotNull, Default: def.Default, Identity: def.Identity, Computed: def.Computed,
 	}
+	c.SetType(def.Type, def.Domain)
 	if slices.Contains(t.Members, c.Member) {
 		c.Member += "#" + itoa(c.Number)
 	}
@@ -340,7 +341,7 @@ func (d *definer) addRule(t *tables.Table, k syntax.Constraint) error {
 		t.Checks = append(t.Checks, tables.Check{Name: name, Expr: k.Check, NotValid: k.NotValid})
 		return nil
 	}
-	if k.Kind != "foreign" && (t.HasIndex(name) || d.free(name) != nil) {
+	if k.Kind != "foreign" && (t.HasIndex(name) || d.freeIndex(t, name) != nil) {
 		return sqlstate.New(sqlstate.DuplicateTable, "relation %q already exists", name)
 	}
 	for _, n := range columns {
@@ -348,18 +349,26 @@ func (d *definer) addRule(t *tables.Table, k syntax.Constraint) error {
 			return err
 		}
 	}
+	include, err := columnNumbers(t, k.Include)
+	if err != nil {
+		return err
+	}
+	options, err := tables.SetOptions(nil, "btree", k.Options)
+	if err != nil {
+		return err
+	}
 	switch k.Kind {
 	case "primary":
 		if t.Primary != nil {
 			return sqlstate.New(sqlstate.BadTableDefinition, "multiple primary keys for table %q are not allowed", t.Name)
 		}
-		t.Primary, t.PrimaryName = columns, name
+		t.Primary, t.PrimaryName, t.PrimaryInclude, t.PrimaryOptions = columns, name, include, options
 		for _, n := range columns {
 			t.ByNumber(n).NotNull = true
 		}
 	case "unique":
 		t.Last++
-		t.Indexes = append(t.Indexes, tables.Index{Number: t.Last, Name: name, Columns: columns, Unique: true, Rule: true})
+		t.Indexes = append(t.Indexes, tables.Index{Number: t.Last, Name: name, Columns: columns, Unique: true, Rule: true, Include: include, Options: options})
 	case "foreign":
 		return d.addForeign(t, name, columns, k)
 	}
@@ -371,6 +380,9 @@ func sample(t types.Type) any {
 	if t.Array {
 		return []any{}
 	}
+	if t.Kind == types.Enum {
+		return ""
+	}
 	for _, text := range []string{"", "0", "f", "2000-01-01", "1 day", "{}", "00000000000000000000000000000000"} {
 		if v, err := types.Parse(t, text); err == nil {
 			return v
@@ -381,21 +393,18 @@ func sample(t types.Type) any {
 
 // constraintName makes the name that PostgreSQL would give.
 func (d *definer) constraintName(t *tables.Table, k syntax.Constraint) string {
-	base := t.Name
 	if k.Kind == "check" {
 		if k.Columns = columnsIn(k.Check); len(k.Columns) > 1 {
 			k.Columns = nil
 		}
 	}
-	if k.Kind != "primary" && len(k.Columns) > 0 {
-		base += "_" + strings.Join(k.Columns, "_")
+	if k.Kind == "primary" {
+		k.Columns, k.Include = nil, nil
 	}
-	base += map[string]string{"primary": "_pkey", "unique": "_key", "check": "_check", "foreign": "_fkey"}[k.Kind]
-	name := base
-	for n := 1; t.HasRule(name) || k.Kind != "check" && k.Kind != "foreign" && (t.HasIndex(name) || d.free(name) != nil); n++ {
-		name = base + itoa(n)
-	}
-	return name
+	label := map[string]string{"primary": "pkey", "unique": "key", "check": "check", "foreign": "fkey"}[k.Kind]
+	return chooseName(d.catalog.Local(t.Name), strings.Join(slices.Concat(k.Columns, k.Include), "_"), label, func(name string) bool {
+		return t.HasRule(name) || k.Kind != "check" && k.Kind != "foreign" && (t.HasIndex(name) || d.freeIndex(t, name) != nil)
+	})
 }
 
 // verify reads the expressions of a definition.
@@ -410,6 +419,13 @@ func (d *definer) verify(t *tables.Table) error {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in check constraint")
 		}
 	}
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Computed() {
+			if _, err := d.session.compileIndex(d.catalog, t, x); err != nil {
+				return err
+			}
+		}
+	}
 	c := *d.catalog
 	c.Tables = maps.Clone(c.Tables)
 	c.Tables[t.Name] = t
@@ -421,110 +437,19 @@ func (d *definer) verify(t *tables.Table) error {
 	return r.close(d.session.conn)
 }
 
-// createIndex adds an index. later: its entries are made afterwards.
-func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
-	if err := ours(st.Table); err != nil {
-		return err
-	}
-	old := d.catalog.Tables[st.Table.Name]
-	if old == nil {
-		return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", st.Table)
-	}
-	name := st.Name
-	if name == "" {
-		name = d.indexName(old.Name, st.Columns)
-	}
-	t := old.Clone()
-	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Name == name && t.Hides(*x) { // nobody knows that it has the name
-			for n := 1; d.free(x.Name) != nil; n++ {
-				x.Name = name + itoa(n)
-			}
-			d.catalog.Tables[t.Name] = t
-		}
-	}
-	if err := d.free(name); err != nil {
-		if t := d.indexNamed(name); t != nil && slices.ContainsFunc(t.Indexes, func(x tables.Index) bool { return x.Name == name && x.Building }) {
-			e := sqlstate.New(sqlstate.NotInState, "index %q is not completely built", name)
-			e.Hint = "Another session is building it, or the build was interrupted. If it was interrupted, use DROP INDEX and create the index again."
-			return e
-		}
-		return d.session.unless(st.IfNotExists, err)
-	}
-	if err := d.addRule(t, syntax.Constraint{Name: name, Kind: "unique", Columns: st.Columns}); err != nil {
-		return err
-	}
-	x := &t.Indexes[len(t.Indexes)-1]
-	x.Unique, x.Rule, x.Building = st.Unique, false, later
-	x.Shown = t.Hides(*x)
-	if !later {
-		if err := d.fill(t, x); err != nil {
-			return err
-		}
-	}
-	return d.save(tables.TablePrefix, t.Name, t)
-}
-
 // fill makes the entries of a new index.
 func (d *definer) fill(t *tables.Table, x *tables.Index) error {
 	return d.reader.Each(t, func(key []byte, row []any) error {
-		at, text, err := t.IndexKey(x, row, key)
-		if err != nil {
+		at, text, err := d.session.entry(d.catalog, t, x, row, key)
+		if err != nil || at == nil {
 			return err
 		}
 		if _, there, err := d.reader.Get(at); err != nil || there {
 			if err != nil {
 				return err
 			}
-			return t.Duplicated(x, row)
+			return d.session.duplicate(d.catalog, t, x, row, true)
 		}
 		return d.reader.Put(at, text, false)
 	})
-}
-
-func (d *definer) createView(st *syntax.CreateView) error {
-	if err := ours(st.Name); err != nil {
-		return err
-	}
-	if err := d.free(st.Name.Name); err != nil && (!st.OrReplace || d.catalog.Views[st.Name.Name] == nil) {
-		return err
-	}
-	if takesNumbers(st.Query) { // who reads it must not have to be allowed to write
-		return sqlstate.New(sqlstate.FeatureNotSupported, "a view that calls nextval or setval is not supported")
-	}
-	b := d.session.binder(d.catalog, st.Text)
-	_, columns, err := b.query(st.Query, nil)
-	if err != nil {
-		return err
-	}
-	if len(b.params) > 0 {
-		return sqlstate.New(sqlstate.UndefinedParameter, "there is no parameter $1")
-	}
-	if _, err := b.renamed(columns, st.Columns, 0, st.Name.Name); err != nil {
-		return err
-	}
-	if err := d.session.conn.Forget(b.numbers); err != nil {
-		return err
-	}
-	text := st.Text
-	if allColumns(st.Query) { // those of now, whatever the tables get
-		var names []string
-		for _, c := range columns {
-			names = append(names, builtin.QuoteName(c.name))
-		}
-		text = "SELECT " + strings.Join(names, ", ") + " FROM (" + text + "\n) AS " + builtin.QuoteName(st.Name.Name)
-	}
-	d.counters.Last++
-	return d.save(tables.ViewPrefix, st.Name.Name, &tables.ViewDef{Name: st.Name.Name, Number: d.counters.Last, Columns: st.Columns, Query: text})
-}
-
-// allColumns reports whether a query gives all columns of something, without naming them.
-func allColumns(q *syntax.Query) bool {
-	switch body := q.Body.(type) {
-	case *syntax.Select:
-		return slices.ContainsFunc(body.Items, func(it syntax.Item) bool { return it.Star })
-	case *syntax.SetOp:
-		return allColumns(body.Left) || allColumns(body.Right)
-	}
-	return false
 }

@@ -40,10 +40,10 @@ func (b *binder) direct(q *syntax.Query) *direct {
 		return nil
 	}
 	ref, ok := sel.From[0].(*syntax.TableRef)
-	if !ok || ref.AsOf != nil || ref.Columns != nil || ref.Name.Schema != "" && ref.Name.Schema != "public" {
+	if !ok || ref.AsOf != nil || ref.Columns != nil || systemTables[ref.Name.Name] != nil {
 		return nil
 	}
-	t := b.catalog.Tables[ref.Name.Name]
+	t := b.catalog.Tables[b.session.relationName(b.catalog, ref.Name)]
 	if t == nil {
 		return nil
 	}
@@ -177,7 +177,7 @@ func (d *direct) choose(order []engine.Order) bool {
 	best := engine.Choice{Cost: 1e18}
 	ordered := engine.Choice{Cost: 1e18}
 	for _, x := range append([]tables.Index{{Columns: t.Primary, Unique: true}}, t.Indexes...) {
-		if x.Building {
+		if x.Building || x.Computed() {
 			continue
 		}
 		c := d.source.choose(x.Number, x.Columns, x.Unique, q)
@@ -203,7 +203,7 @@ func indexOrder(t *tables.Table, columns []int, equal int, order []engine.Order)
 		if slices.Contains(columns[:equal], t.Columns[o.Column].Number) {
 			continue // it has one value
 		}
-		if equal+at >= len(columns) || t.Place(columns[equal+at]) != o.Column || at > 0 && o.Desc != reverse {
+		if equal+at >= len(columns) || t.Place(columns[equal+at]) != o.Column || t.Columns[o.Column].Typ.Kind == types.Enum || at > 0 && o.Desc != reverse {
 			return false, false
 		}
 		at, reverse = at+1, o.Desc

@@ -9,61 +9,89 @@ import (
 	"graven/sql/syntax"
 )
 
-// drop ends tables, views, indexes and sequences.
+// drop runs DROP.
 func (d *definer) drop(st *syntax.Drop) error {
-	for i, n := range st.Names {
-		if err := ours(n); err != nil {
-			if err = d.session.unless(st.IfExists, err); err != nil {
-				return err
-			}
-			continue
+	var names []syntax.Name
+	for _, n := range st.Names {
+		name, err := d.dropTarget(st.Kind, n)
+		if sqlstate.Of(err) == sqlstate.WrongObjectType {
+			return err
 		}
-		if slices.ContainsFunc(st.Names[:i], func(o syntax.Name) bool { return o.Name == n.Name }) {
-			continue
+		if err == nil {
+			names = append(names, syntax.Name{Name: name})
+		} else if err := d.session.unless(st.IfExists, err); err != nil {
+			return err
 		}
-		t, v := d.catalog.Tables[n.Name], d.catalog.Views[n.Name]
-		switch {
-		case st.Kind == "table" && t != nil:
-			if err := d.dropTable(t, st.Cascade, st.Names); err != nil {
-				return err
-			}
-		case st.Kind == "view" && v != nil:
-			if err := d.dropReaders(v.Name, st.Cascade, st.Names); err != nil {
-				return err
-			}
-			if err := d.forget(tables.ViewPrefix, v.Name); err != nil {
-				return err
-			}
-		case st.Kind == "sequence" && d.catalog.Sequences[n.Name] != nil:
-			q := d.catalog.Sequences[n.Name]
-			if err := errors.Join(d.spared(q), d.forget(tables.SequencePrefix, q.Name)); err != nil {
-				return err
-			}
-		case st.Kind == "index" && d.indexNamed(n.Name) != nil:
-			if err := d.dropIndex(d.indexNamed(n.Name), n.Name); err != nil {
-				return err
-			}
-		case t != nil || v != nil || d.indexNamed(n.Name) != nil:
-			return sqlstate.New(sqlstate.WrongObjectType, "%q is not %s", n.Name, map[string]string{"table": "a table", "view": "a view", "index": "an index", "sequence": "a sequence"}[st.Kind])
-		default:
-			code := map[bool]string{true: sqlstate.UndefinedObject, false: sqlstate.UndefinedTable}[st.Kind == "index"]
-			if err := d.session.unless(st.IfExists, sqlstate.New(code, "%s %q does not exist", st.Kind, n.Name)); err != nil {
-				return err
-			}
+	}
+	for _, n := range names {
+		if err := d.dropNamed(st.Kind, n.Name, st.Cascade, names); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// readers are the views that read a table or a view.
-func (d *definer) readers(name string) (list []*tables.ViewDef) {
-	for _, v := range sorted(d.catalog.Views) {
-		q, err := syntax.Parse(v.Query)
-		if err == nil && len(q) == 1 && v.Name != name && (mentions(q[0].Statement.(*syntax.Query), name) || recalls(q[0].Statement.(*syntax.Query), name)) {
-			list = append(list, v)
-		}
+// dropTarget returns the catalogue name of what DROP names, if that exists and is of the right kind.
+func (d *definer) dropTarget(kind string, n syntax.Name) (name string, err error) {
+	c := d.catalog
+	if err := noSchema(c, n.Schema); err != nil {
+		return "", err
 	}
-	return list
+	missing, found, fits := sqlstate.UndefinedObject, false, true
+	switch kind {
+	case "schema":
+		return n.Name, noSchema(c, n.Name)
+	case "extension":
+		name, found = n.Name, c.Extensions[n.Name] != nil || n.Name == plpgsql
+	case "type", "domain":
+		if name = d.session.typeName(c, n.Schema, n.Name); name == "" {
+			return "", sqlstate.New(missing, "type %q does not exist", n)
+		}
+		found, fits = true, kind == "type" || c.Domains[name] != nil
+	case "table", "view", "sequence", "index":
+		if name = d.session.relationName(c, n); kind != "index" {
+			missing = sqlstate.UndefinedTable
+		}
+		found = name != ""
+		fits = map[string]bool{"table": c.Tables[name] != nil, "view": c.Views[name] != nil, "sequence": c.Sequences[name] != nil, "index": c.IndexOwner(name) != nil}[kind]
+	}
+	switch {
+	case !found:
+		return "", sqlstate.New(missing, "%s %q does not exist", kind, n.Name)
+	case !fits && kind == "index":
+		return "", sqlstate.New(sqlstate.WrongObjectType, "%q is not an index", n.Name)
+	case !fits:
+		return "", sqlstate.New(sqlstate.WrongObjectType, "%q is not a %s", n.Name, kind)
+	}
+	return name, nil
+}
+
+// dropNamed drops an object, unless it has already gone with another one. also are all that the statement drops.
+func (d *definer) dropNamed(kind, name string, cascade bool, also []syntax.Name) error {
+	switch c := d.catalog; {
+	case kind == "table" && c.Tables[name] != nil:
+		return d.dropTable(c.Tables[name], cascade, also)
+	case kind == "view" && c.Views[name] != nil:
+		return d.dropView(c.Views[name], cascade, also)
+	case kind == "sequence" && c.Sequences[name] != nil:
+		return d.dropSequence(c.Sequences[name], cascade)
+	case kind == "index" && c.IndexOwner(name) != nil:
+		return d.dropIndex(c.IndexOwner(name), c.Local(name))
+	case (kind == "type" || kind == "domain") && c.HasType(name):
+		return d.dropType(name, cascade)
+	case kind == "schema" && noSchema(c, name) == nil:
+		return d.dropSchema(name, cascade)
+	case kind == "extension" && c.Extensions[name] != nil:
+		return d.forget(tables.ExtensionPrefix, name)
+	}
+	return nil
+}
+
+func (d *definer) dropView(v *tables.ViewDef, cascade bool, also []syntax.Name) error {
+	if err := d.dropReaders(v.Name, cascade, also); err != nil {
+		return err
+	}
+	return d.forget(tables.ViewPrefix, v.Name)
 }
 
 // unread refuses to give other names to what views read: their queries are text.
@@ -100,7 +128,10 @@ func (d *definer) dropReaders(name string, cascade bool, also []syntax.Name) err
 
 // dropTable ends a table. Its rows stay as they are: nothing names them any more but the past.
 func (d *definer) dropTable(t *tables.Table, cascade bool, also []syntax.Name) error {
-	if err := d.dropReaders(t.Name, cascade, nil); err != nil {
+	if err := onlyGrows(t, "drop"); err != nil {
+		return err
+	}
+	if err := d.dropReaders(t.Name, cascade, also); err != nil {
 		return err
 	}
 	refers := func(f tables.ForeignKey) bool { return f.Table == t.Name }

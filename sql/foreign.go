@@ -8,9 +8,6 @@ import (
 )
 
 func (d *definer) addForeign(t *tables.Table, name string, columns []int, k syntax.Constraint) error {
-	if err := ours(k.Foreign); err != nil {
-		return err
-	}
 	parent := d.catalog.Tables[k.Foreign.Name]
 	if k.Foreign.Name == t.Name {
 		parent = t
@@ -33,7 +30,7 @@ func (d *definer) addForeign(t *tables.Table, name string, columns []int, k synt
 	}
 	for i, n := range columns {
 		a, b := t.ByNumber(n).Typ, parent.ByNumber(refs[i]).Typ
-		if a.Plain() == b.Plain() || a.IsInteger() && b.IsInteger() || a.IsText() && b.IsText() {
+		if a.Plain().Same(b.Plain()) || a.IsInteger() && b.IsInteger() || a.IsText() && b.IsText() {
 			continue
 		}
 		if builtin.Converts(a, b, builtin.Implicitly) || builtin.Converts(b, a, builtin.Implicitly) { // their keys are spelled in two ways
@@ -77,7 +74,7 @@ func (d *definer) support(t *tables.Table, f tables.ForeignKey) {
 // hiddenName makes a name for the index of a foreign key.
 func (d *definer) hiddenName(t *tables.Table, foreign string) string {
 	name := foreign + "_idx"
-	for n := 1; t.HasIndex(name) || d.free(name) != nil; n++ {
+	for n := 1; t.HasIndex(name) || d.freeIndex(t, name) != nil; n++ {
 		name = foreign + "_idx" + itoa(n)
 	}
 	return name

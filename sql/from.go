@@ -166,7 +166,18 @@ func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
 		}
 		return b.named(s, text, columns, alias, f.Columns, f.Name.At)
 	}
-	ours := f.Name.Schema == "" || f.Name.Schema == "public"
+	missing := func(n syntax.Name) error {
+		e := b.wrong(n.At, sqlstate.UndefinedTable, "relation %q does not exist", n)
+		if at.view != nil {
+			e.Message += " at record " + strconv.FormatUint(at.view.Seq(), 10)
+		}
+		return e
+	}
+	written := f.Name
+	if f = b.catalogRef(f, at.catalog); f == nil {
+		return "", missing(written)
+	}
+	ours := f.Name.Schema == ""
 	if v := at.catalog.Views[f.Name.Name]; v != nil && ours {
 		if at.slot == 0 {
 			b.depends(string(tables.DocKey(tables.ViewPrefix, v.Name)))
@@ -178,11 +189,7 @@ func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
 	if t == nil || !ours {
 		text, columns, err := b.pastTable(f, at)
 		if err == nil && text == "" {
-			e := b.wrong(f.Name.At, sqlstate.UndefinedTable, "relation %q does not exist", f.Name)
-			if at.view != nil {
-				e.Message += " at record " + strconv.FormatUint(at.view.Seq(), 10)
-			}
-			err = e
+			err = missing(written)
 		}
 		if err != nil {
 			return "", err
@@ -233,6 +240,7 @@ func (b *binder) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *sc
 		return "", b.wrong(f.Name.At, sqlstate.TooComplex, "view %q refers to itself", v.Name)
 	}
 	defer func() { b.depth-- }()
+	defer b.session.storedNames()()
 	list, err := syntax.Parse(v.Query)
 	if err != nil || len(list) != 1 {
 		return "", sqlstate.New(sqlstate.DataCorrupted, "the query of view %q cannot be read: %v", v.Name, err)

@@ -22,7 +22,7 @@ func (b *binder) insert(st *syntax.Insert) (*change, error) {
 	}
 	c := &change{verb: "INSERT", table: t, alias: st.Alias}
 	if c.alias == "" {
-		c.alias = t.Name
+		c.alias = st.Table.Name
 	}
 	names := st.Columns
 	numbers, err := t.NumbersOf(names)
@@ -273,22 +273,29 @@ func (b *binder) onConflict(c *change, st *syntax.Conflict) error {
 		} else if !k.primary {
 			return b.wrong(st.At, sqlstate.UndefinedObject, "constraint %q for table %q does not exist", st.Constraint, t.Name)
 		}
-	case st.Columns != nil:
+	case st.Columns != nil || st.Keys != nil:
 		numbers, err := t.NumbersOf(st.Columns)
 		if err != nil {
 			return b.at(err, st.At)
 		}
-		i := slices.IndexFunc(t.Indexes, func(x tables.Index) bool { return x.Unique && !x.Building && tables.SameSet(x.Columns, numbers) })
+		i := slices.IndexFunc(t.Indexes, func(x tables.Index) bool {
+			return x.Unique && !x.Building && !x.Computed() && tables.SameSet(x.Columns, numbers)
+		})
 		if k.primary = len(t.Primary) > 0 && tables.SameSet(t.Primary, numbers); i >= 0 && !k.primary {
 			k.index = &t.Indexes[i]
 		} else if !k.primary {
-			return b.wrong(st.At, sqlstate.BadColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+			if k.index, err = b.computedArbiter(t, st); err != nil {
+				return err
+			}
 		}
 	case st.Update != nil:
 		return b.wrong(st.At, sqlstate.Syntax, "ON CONFLICT DO UPDATE requires inference specification or constraint name")
 	}
 	if st.Update == nil {
 		return nil
+	}
+	if err := onlyGrows(t, "update"); err != nil {
+		return err
 	}
 	r := b.sub()
 	s := &scope{noAggs: "ON CONFLICT", noWindows: "ON CONFLICT"}
@@ -334,9 +341,12 @@ func (k *conflict) find(w *writer, t *tables.Table, row []any) (old []any, key [
 		if !x.Unique || k.primary || k.index != nil && k.index != x || t.AnyNull(x.Columns, row) {
 			continue
 		}
-		at, err := t.AppendValues(t.RowPrefix(x.Number), x.Columns, row)
+		at, err := w.session.uniqueKey(w.catalog, t, x, row)
 		if err != nil {
 			return nil, nil, err
+		}
+		if at == nil {
+			continue
 		}
 		it, there, err := w.reader.Get(at)
 		if err != nil || !there {

@@ -186,6 +186,9 @@ func (b *binder) closure(n *node, leaves *[]*node) func(in []any) (any, error) {
 
 // toEngine converts a value to what the engine has: see package engine.
 func toEngine(t types.Type, v any) any {
+	if t.Kind == types.Enum {
+		t, v = types.Type{Kind: types.Int4, Array: t.Array}, enumToEngine(t, v)
+	}
 	switch x := v.(type) {
 	case bool:
 		if x {
@@ -202,6 +205,9 @@ func toEngine(t types.Type, v any) any {
 
 // fromEngine is the way back.
 func fromEngine(t types.Type, v any) any {
+	if t.Kind == types.Enum {
+		return enumFromEngine(t, fromEngine(types.Type{Kind: types.Int4, Array: t.Array}, v))
+	}
 	switch x := v.(type) {
 	case nil:
 		return nil

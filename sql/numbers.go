@@ -257,7 +257,7 @@ func sequenceFunctions(m builtin.Registry) {
 		if err != nil {
 			return nil, err
 		}
-		t := c.Tables[ownName(a[0].(string))]
+		t := c.Tables[sessionOf(e).relationNamed(c, a[0].(string))]
 		if t == nil {
 			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 		}
@@ -266,7 +266,7 @@ func sequenceFunctions(m builtin.Registry) {
 			return nil, sqlstate.New(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", a[1], t.Name)
 		}
 		if q := c.SequenceOf(t, column.Number); q != nil {
-			return "public." + builtin.QuoteName(q.Name), nil
+			return builtin.QuoteName(c.SchemaOf(q.Name)) + "." + builtin.QuoteName(c.Local(q.Name)), nil
 		}
 		return nil, nil
 	})

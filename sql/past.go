@@ -56,7 +56,8 @@ func (b *binder) diffTable(f *syntax.FuncRef) (text string, columns []*attribute
 		if at[i], err = b.position(&syntax.TableRef{Name: syntax.Name{Name: name, At: f.Call.At}, AsOf: x}); err != nil {
 			return "", nil, err
 		}
-		sides[i] = at[i].catalog.Tables[name]
+		full, _ := b.session.readName(at[i].catalog, f.Call.Name, "_diff")
+		sides[i] = at[i].catalog.Tables[strings.TrimSuffix(full, "_diff")]
 	}
 	t := sides[1]
 	switch {
@@ -131,18 +132,4 @@ func (b *binder) past(p *pastRows) (text string, columns []*attribute, err error
 	text, number, err := b.session.conn.Table(strings.Join(declared, ","), p)
 	b.numbers = append(b.numbers, number)
 	return text, append(columns, always...), err
-}
-
-// recalls reports whether a query reads the history of a table, or its difference.
-func recalls(q *syntax.Query, name string) (found bool) {
-	syntax.Walk(q, func(x any) bool {
-		switch x := x.(type) {
-		case *syntax.TableRef:
-			found = found || x.Name.Name == name+"_history"
-		case *syntax.Call:
-			found = found || x.Name.Name == name+"_diff"
-		}
-		return true
-	})
-	return found
 }

@@ -35,6 +35,7 @@ type Prepared struct {
 
 	// What follows is made anew when the catalogue changes.
 	catalog *tables.Catalog
+	path    string          // the search path then
 	tidied  int             // what the session had tidied then
 	defined map[string]bool // keys of definitions that it hangs on
 	params  []types.Type
@@ -185,7 +186,7 @@ func (p *Prepared) prepare() (err error) {
 	if err != nil {
 		return err
 	}
-	if p.catalog == c && p.tidied == s.tidied {
+	if p.catalog == c && p.path == s.settings["search_path"] && p.tidied == s.tidied {
 		return nil
 	}
 	p.catalog = nil // until all is made anew
@@ -203,6 +204,11 @@ func (p *Prepared) prepare() (err error) {
 	b := s.binder(c, p.parsed.Text)
 	b.defined, b.beside = map[string]bool{}, &p.beside
 	b.params = append(make([]types.Type, 0, p.parsed.Params), p.given...)
+	for i, t := range b.params {
+		if b.params[i], err = s.currentType(c, t); err != nil {
+			return err
+		}
+	}
 	for len(b.params) < p.parsed.Params {
 		b.params = append(b.params, types.Type{})
 	}
@@ -236,6 +242,7 @@ func (p *Prepared) prepare() (err error) {
 			p.params[i] = types.Of(types.Text)
 		}
 	}
+	p.path = s.settings["search_path"]
 	p.given = p.params // the client sends them so, whatever becomes of the tables
 	return nil
 }
@@ -305,6 +312,9 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 			t.hashed = nil
 		}
 		s.hashing = s.hashing[:0]
+		if closed := s.programs.release(s.conn); err == nil {
+			err = closed
+		}
 	}()
 	if err := s.aborted(p.parsed.Statement); err != nil {
 		return "", err
@@ -363,7 +373,7 @@ func (p *Prepared) try(ctx context.Context, args []any, give func(row []any) err
 			}
 		}
 	}
-	if !slices.EqualFunc(described, p.columns, func(a, b Column) bool { return a.Name == b.Name && a.Type == b.Type }) {
+	if !slices.EqualFunc(described, p.columns, func(a, b Column) bool { return a.Name == b.Name && a.Type.Same(b.Type) }) {
 		p.columns, p.catalog = described, nil
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "cached plan must not change result type")
 	}

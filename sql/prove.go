@@ -54,7 +54,7 @@ func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string)
 	if err != nil {
 		return nil, err
 	}
-	t := c.Tables[ownName(a[0].(string))]
+	t := c.Tables[s.relationNamed(c, a[0].(string))]
 	if t == nil {
 		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 	}
@@ -65,7 +65,7 @@ func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string)
 	if len(parts) != len(t.Primary) || len(parts) == 0 {
 		return nil, sqlstate.New(sqlstate.InvalidParameter, "the primary key of table %q has %d columns, and %d values were given", t.Name, len(t.Primary), len(parts))
 	}
-	query := fmt.Sprintf("SELECT * FROM %s AS OF SYSTEM TIME %d WHERE ", builtin.QuoteName(t.Name), w.Seq())
+	query := fmt.Sprintf("SELECT * FROM %s AS OF SYSTEM TIME %d WHERE ", builtin.QuoteName(c.SchemaOf(t.Name))+"."+builtin.QuoteName(c.Local(t.Name)), w.Seq())
 	for i, name := range t.ColumnNames(t.Primary) {
 		if parts[i] == nil {
 			return nil, nil

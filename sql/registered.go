@@ -49,7 +49,7 @@ func (s *Session) registered(kind types.Kind, name string) (any, error) {
 	}
 	switch kind {
 	case types.Regclass:
-		if oid, found := relationOID(c, ownName(name)); found {
+		if oid, found := relationOID(c, s.relationName(c, n)); found {
 			return oid, nil
 		}
 		if t := systemTables[short]; t != nil && (n.Schema == t.schema || n.Schema == "") {

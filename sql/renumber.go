@@ -15,9 +15,11 @@ func (d *definer) renumber(t *tables.Table) error {
 	if err := t.Known(); err != nil {
 		return err
 	}
+	if err := onlyGrows(t, "remove or rewrite the rows of"); err != nil {
+		return err
+	}
 	rows := t.RowPrefix(0)
 	d.reader.Read(rows, tables.After(rows))
-	d.counters.Last++
-	t.Earlier, t.Number = append(slices.Clone(t.Earlier), t.Number), d.counters.Last
+	t.Earlier, t.Number = append(slices.Clone(t.Earlier), t.Number), d.number(t.Name)
 	return nil
 }

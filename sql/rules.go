@@ -7,6 +7,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -29,6 +30,7 @@ func (r *rules) close(c *engine.Conn) error {
 
 // tableRules reads the rules of a table.
 func (b *binder) tableRules(t *tables.Table) (*rules, error) {
+	t = withDomains(b.catalog, t)
 	r := &rules{table: t, defaults: make([]*node, len(t.Columns))}
 	late := b.sub()
 	late.late = true
@@ -54,7 +56,7 @@ func (b *binder) tableRules(t *tables.Table) (*rules, error) {
 	}
 	in := b.sub()
 	s := &scope{noAggs: "check constraints", noWindows: "check constraints"}
-	from, err := in.memory(t, t.Name, s, func() [][]any { return r.rows })
+	from, err := in.memory(t, b.catalog.Local(t.Name), s, func() [][]any { return r.rows })
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +92,7 @@ func (b *binder) computedColumns(r *rules) error {
 		}
 		var err error
 		if from == "" {
-			if from, err = in.memory(t, t.Name, s, func() [][]any { return r.rows }); err != nil {
+			if from, err = in.memory(t, b.catalog.Local(t.Name), s, func() [][]any { return r.rows }); err != nil {
 				return err
 			}
 		}
@@ -121,6 +123,13 @@ func (b *binder) computedColumns(r *rules) error {
 
 // standing checks an expression of the catalogue.
 func (b *binder) standing(text string, s *scope) (*node, error) {
+	defer b.session.storedNames()()
+	if strings.Contains(text, "val(") { // release 0.1.0 stored nextval('s') without a cast, which would follow the search path
+		var err error
+		if text, err = b.session.storedText(b.catalog, text, refs.Expression); err != nil {
+			return nil, err
+		}
+	}
 	x, err := syntax.ParseExpr(text)
 	if err != nil {
 		return nil, err
@@ -194,6 +203,9 @@ func (r *rules) check(w *writer, rows [][]any) error {
 	n := 0
 	return w.session.run(w.ctx, r.checks, w.reader, nil, nil, func(truths []any) error {
 		for i, t := range truths {
+			if k := r.table.Checks[i]; t == false && k.Domain != "" {
+				return domainViolated(k.Domain, k.Name)
+			}
 			if t == false {
 				err := sqlstate.New(sqlstate.CheckViolation, "new row for relation %q violates check constraint %q", r.table.Name, r.table.Checks[i].Name).Of(r.table.Name, r.table.Checks[i].Name)
 				err.Detail = "Failing row contains " + r.table.Show(rows[n]) + "."

@@ -64,7 +64,7 @@ const guess = 1 << 20
 func (s *source) Choose(q engine.Question) engine.Choice {
 	best := s.choose(0, s.table.Primary, true, q)
 	for _, x := range s.table.Indexes {
-		if x.Building {
+		if x.Building || x.Computed() {
 			continue
 		}
 		if c := s.choose(x.Number, x.Columns, x.Unique, q); c.Cost < best.Cost {
@@ -113,7 +113,7 @@ func accessFor(t *tables.Table, index int, columns []int, unique bool, q engine.
 	switch {
 	case a.equal == len(columns) && a.equal > 0 && unique:
 		c.Rows, c.Unique = 1, !slices.ContainsFunc(c.Uses, func(i int) bool { return q.Limits[i].Op != "=" })
-	case a.equal < len(columns):
+	case a.equal < len(columns) && t.ByNumber(columns[a.equal]).Typ.Kind != types.Enum: // keys have labels, in the order of text
 		next := t.Place(columns[a.equal])
 		for _, side := range []struct {
 			to  *string
@@ -134,7 +134,7 @@ func accessFor(t *tables.Table, index int, columns []int, unique bool, q engine.
 func (s *source) ordered(columns []int, equal int, bound bool, order []engine.Order) (ordered, reverse bool) {
 	for i, o := range order {
 		at := equal + i
-		if at >= len(columns) || s.table.Place(columns[at]) != o.Column || !s.table.Columns[o.Column].NotNull && (i > 0 || !bound) || i > 0 && o.Desc != reverse {
+		if at >= len(columns) || s.table.Place(columns[at]) != o.Column || s.table.Columns[o.Column].Typ.Kind == types.Enum || !s.table.Columns[o.Column].NotNull && (i > 0 || !bound) || i > 0 && o.Desc != reverse {
 			return false, false
 		}
 		reverse = o.Desc

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/sql/internal/builtin"
+	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -95,17 +95,10 @@ func (d *definer) newSequence(name string, t *tables.Table, column int, o *synta
 	if o.Name != nil {
 		name = o.Name.Name
 	}
-	if t != nil && o.Name == nil {
-		base := name
-		for n := 1; d.free(name) != nil; n++ {
-			name = base + itoa(n)
-		}
-	}
 	if err := d.free(name); err != nil {
 		return nil, err
 	}
-	d.counters.Last++
-	q := &tables.Sequence{Number: d.counters.Last, Name: name}
+	q := &tables.Sequence{Number: d.number(name), Name: name}
 	if t != nil {
 		q.Table, q.Column = t.Identity(), column
 	}
@@ -136,17 +129,15 @@ func (d *definer) numbered(t *tables.Table, c *tables.Column, def *syntax.Column
 	if def.Sequence.Type.Kind == types.Unknown {
 		def.Sequence.Type = c.Typ.Plain()
 	}
-	q, err := d.newSequence(t.Name+"_"+c.Name+"_seq", t, c.Number, &def.Sequence)
+	name := chooseName(d.catalog.Local(t.Name), c.Name, "seq", func(name string) bool { return d.freeIndex(t, name) != nil })
+	q, err := d.newSequence(d.catalog.Beside(t.Name, name), t, c.Number, &def.Sequence)
 	if err == nil && def.Serial {
-		c.Default = "nextval('" + strings.ReplaceAll(builtin.QuoteName(q.Name), "'", "''") + "'::regclass)"
+		c.Default = "nextval('" + strings.ReplaceAll(quotedName(d.catalog, q.Name), "'", "''") + "'::regclass)"
 	}
 	return err
 }
 
 func (d *definer) sequence(st *syntax.Sequence) error {
-	if err := ours(st.Name); err != nil {
-		return d.session.unless(st.IfThere && st.Alter, err)
-	}
 	q := d.catalog.Sequences[st.Name.Name]
 	if !st.Alter {
 		err := d.free(st.Name.Name)
@@ -159,16 +150,9 @@ func (d *definer) sequence(st *syntax.Sequence) error {
 		return d.own(*q, st.Sequenced)
 	}
 	if q == nil {
-		return d.session.unless(st.IfThere, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", st.Name))
+		return sqlstate.New(sqlstate.WrongObjectType, "%q is not a sequence", st.Name)
 	}
 	changed := *q
-	if st.To != "" {
-		if err := errors.Join(d.free(st.To), d.spared(q)); err != nil {
-			return err
-		}
-		changed.Name = st.To
-		return errors.Join(d.forget(tables.SequencePrefix, q.Name), d.save(tables.SequencePrefix, st.To, &changed))
-	}
 	if err := defineSequence(&changed, &st.Sequenced); err != nil {
 		return err
 	}
@@ -225,47 +209,6 @@ func (d *definer) own(q tables.Sequence, o syntax.Sequenced) error {
 	return d.save(tables.SequencePrefix, q.Name, &q)
 }
 
-// spared refuses to take a sequence away, or its name, that a column needs.
-func (d *definer) spared(q *tables.Sequence) error {
-	for _, t := range d.catalog.Tables {
-		for _, c := range t.Columns {
-			if c.Identity != "" && q.Table == t.Identity() && q.Column == c.Number || slices.Contains(sequencesIn(c.Default), q.Name) {
-				e := sqlstate.New(sqlstate.DependentObjects, "cannot drop or rename sequence %s because column %s of table %s depends on it", q.Name, c.Name, t.Name)
-				e.Hint = "Drop the column's default first."
-				return e
-			}
-		}
-	}
-	return nil
-}
-
-// sequencesIn are the names of the sequences that an expression takes numbers from.
-func sequencesIn(text string) (names []string) {
-	if !strings.Contains(text, "nextval") {
-		return nil
-	}
-	x, err := syntax.ParseExpr(text)
-	if err != nil {
-		return nil
-	}
-	syntax.Walk(x, func(x any) bool {
-		if c, is := x.(*syntax.Const); is && c.Kind == syntax.StringConst {
-			names = append(names, ownName(c.Text))
-		}
-		return true
-	})
-	return names
-}
-
-// ownName finds the name of a table, a view or a sequence in a text such as 'public."Orders"'; empty: it names none.
-func ownName(text string) string {
-	n, err := syntax.ParseName(text)
-	if err != nil || n.Schema != "" && n.Schema != "public" {
-		return ""
-	}
-	return n.Name
-}
-
 // dropSequences lets go of those of a column, or with 0 of a whole table.
 func (d *definer) dropSequences(t *tables.Table, column int) error {
 	for _, q := range sorted(d.catalog.Sequences) {
@@ -285,4 +228,25 @@ func (d *definer) dropSequences(t *tables.Table, column int) error {
 		}
 	}
 	return nil
+}
+
+// dropSequence drops a sequence by itself.
+func (d *definer) dropSequence(q *tables.Sequence, cascade bool) error {
+	if t := d.catalog.TableNumbered(q.Table); t != nil && t.ByNumber(q.Column) != nil && t.ByNumber(q.Column).Identity != "" {
+		return sqlstate.New(sqlstate.DependentObjects, "cannot drop sequence %s because column %s of table %s requires it", q.Name, t.ByNumber(q.Column).Name, t.Name)
+	}
+	if err := d.dropUsers(object{name: q.Name}, "sequence "+q.Name, cascade); err != nil {
+		return err
+	}
+	return d.forget(tables.SequencePrefix, q.Name)
+}
+
+// sequencesIn are the catalogue names of the relations that strings in a stored expression name, as that of nextval does.
+func sequencesIn(text string) (names []string) {
+	for _, r := range refs.Find(text, refs.Expression) {
+		if r.Kind == refs.Regclass {
+			names = append(names, tables.Join(r.Schema, r.Name))
+		}
+	}
+	return names
 }

@@ -131,11 +131,13 @@ type Session struct {
 	ctx        context.Context    // of the statement that runs
 	indirect   bool               // tests: the engine runs all queries
 	may        guard
-	defining   *tables.Catalog      // that a statement is changing; nil: none is
-	written    uint64               // the last record that it has written
-	numbers    map[int64]int64      // that it took last, by sequence; 0: of whichever
-	made       made                 // by functions, for the value that is computed
-	hashing    []*source            // tables whose rows the statement has hashed
+	defining   *tables.Catalog // that a statement is changing; nil: none is
+	written    uint64          // the last record that it has written
+	numbers    map[int64]int64 // that it took last, by sequence; 0: of whichever
+	made       made            // by functions, for the value that is computed
+	hashing    []*source       // tables whose rows the statement has hashed
+	naming     naming
+	programs   programs
 	statements map[string]*Prepared // that PREPARE has named
 	cursors    map[string]*portal
 }

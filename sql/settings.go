@@ -107,6 +107,10 @@ func (s *Session) set(st *syntax.Set) error {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "parameter %q can only be %s here", st.Name, old)
 		}
 		return nil
+	case st.Name == "search_path":
+		if _, err := tables.ParsePath(value, s.actor); err != nil {
+			return err
+		}
 	case st.Name == "graven.as_of" && value != "":
 		if s.txn != nil {
 			return sqlstate.New(sqlstate.ActiveTransaction, "graven.as_of cannot be set in a transaction")

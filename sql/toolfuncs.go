@@ -115,10 +115,10 @@ func (b *binder) states(list []syntax.From, s *scope) []syntax.From {
 	list = slices.Clone(list)
 	for i, f := range list {
 		t, is := f.(*syntax.TableRef)
-		if !is || b.catalog.Sequences[t.Name.Name] == nil || t.Name.Schema != "" && t.Name.Schema != "public" || t.AsOf != nil || slices.ContainsFunc(s.with, func(w *common) bool { return w.name == t.Name.Name }) {
+		if !is || b.catalog.Sequences[b.session.relationName(b.catalog, t.Name)] == nil || t.AsOf != nil || slices.ContainsFunc(s.with, func(w *common) bool { return w.name == t.Name.Name }) {
 			continue
 		}
-		call := &syntax.Call{Name: syntax.Name{Name: "sequence_state"}, Args: []syntax.Expr{&syntax.Const{Kind: syntax.StringConst, Text: t.Name.Name}}, At: t.Name.At}
+		call := &syntax.Call{Name: syntax.Name{Name: "sequence_state"}, Args: []syntax.Expr{&syntax.Const{Kind: syntax.StringConst, Text: b.session.relationName(b.catalog, t.Name)}}, At: t.Name.At}
 		alias := t.Alias
 		if alias == "" {
 			alias = t.Name.Name

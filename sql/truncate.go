@@ -1,22 +1,20 @@
 package sql
 
 import (
+	"slices"
+
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
-	"slices"
 )
 
 // truncate deletes all rows of tables by giving each a new number. Their history stays.
 func (d *definer) truncate(st *syntax.Truncate) error {
 	var list []*tables.Table
 	for _, n := range st.Tables {
-		if err := ours(n); err != nil {
-			return err
-		}
 		t := d.catalog.Tables[n.Name]
 		if t == nil {
-			return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", n)
+			return sqlstate.New(sqlstate.WrongObjectType, "%q is not a table", n)
 		}
 		if !slices.Contains(list, t) {
 			list = append(list, t)

@@ -13,6 +13,9 @@ import (
 
 // found writes the query that finds the rows to change: their keys, their values, and then more.
 func (b *binder) found(c *change, with *syntax.Query, name syntax.Name, alias string, others []syntax.From, where syntax.Expr, returning bool, more func(s *scope) (string, []*attribute, error)) error {
+	if err := onlyGrows(c.table, map[string]string{"UPDATE": "update", "DELETE": "delete from"}[c.verb]); err != nil {
+		return err
+	}
 	c.alias = alias
 	if alias == "" {
 		c.alias = name.Name

@@ -77,13 +77,16 @@ func (w *writer) place(t *tables.Table, key []byte, before, row []any) error {
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		at, text, err := t.IndexKey(x, row, key)
+		at, text, err := w.session.entry(w.catalog, t, x, row, key)
 		if err != nil {
 			return err
 		}
+		if at == nil {
+			continue
+		}
 		if x.Unique && len(text) > 0 {
 			if _, there, err := w.reader.Get(at); err != nil || there {
-				return errors.Join(err, onlyIf(there, func() error { return t.Taken(x.Name, x.Columns, row) }))
+				return errors.Join(err, onlyIf(there, func() error { return w.session.duplicate(w.catalog, t, x, row, false) }))
 			}
 		}
 		if err := w.reader.Put(at, text, false); err != nil {
@@ -114,11 +117,17 @@ func (w *writer) replace(t *tables.Table, key []byte, before, now []any) error {
 
 // remove takes a row away with its entries. now is what it becomes; nil: nothing.
 func (w *writer) remove(t *tables.Table, key []byte, before, now []any) error {
+	if err := onlyGrows(t, "change or delete a row of"); err != nil {
+		return err
+	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		at, id, err := t.IndexKey(x, before, key)
+		at, id, err := w.session.entry(w.catalog, t, x, before, key)
 		if err != nil {
 			return err
+		}
+		if at == nil {
+			continue
 		}
 		if x.Building && x.Unique {
 			if mine, err := w.has(at, id); err != nil || !mine {

@@ -24,7 +24,10 @@ func (p *parser) insert() Statement {
 		c := &Conflict{At: at}
 		switch {
 		case p.is("("):
-			c.Columns = p.names()
+			c.Keys = p.indexKeys()
+			if c.Columns = plainColumns(c.Keys); p.takes("where") {
+				c.IndexWhere = p.source(p.expr)
+			}
 		case p.takes("on constraint"):
 			c.Constraint = p.name()
 		}

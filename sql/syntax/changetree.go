@@ -15,7 +15,9 @@ type (
 	}
 	// Conflict is what happens to a row that is there already.
 	Conflict struct {
-		Columns    []string // empty: any
+		Columns    []string // empty: any, unless there are Keys
+		Keys       []IndexKey
+		IndexWhere string // the condition of a partial index, as it was written
 		Constraint string
 		Update     []Assign // none: nothing happens
 		Where      Expr

@@ -14,19 +14,30 @@ func (p *parser) create() Statement {
 	at := p.peek().at
 	replace := p.takes("or replace")
 	unique := p.takes("unique")
+	temporary := slices.ContainsFunc([]string{"temp", "temporary", "local temp", "local temporary", "global temp", "global temporary"}, p.takes)
+	if !temporary && !p.takes("unlogged") { // every table is logged; that is never less than was asked for
+		if s := p.createObject(); s != nil {
+			return s
+		}
+	}
 	switch {
-	case p.is("temp"), p.is("temporary"), p.is("unlogged"):
-		p.refuse(at, "a temporary or unlogged table")
-	case p.takes("table"):
-		return p.createTable()
 	case p.takes("index"):
 		return p.createIndex(unique, at)
+	case unique:
+		p.fail(p.peek())
+	case p.takes("table"):
+		return p.createTable(temporary)
 	case p.takes("sequence"):
-		return p.sequence(false)
+		s := p.sequence(false)
+		s.Temporary = temporary
+		return s
 	case p.takes("view"):
-		v := &CreateView{Name: p.qualified(), OrReplace: replace}
+		v := &CreateView{Name: p.qualified(), OrReplace: replace, Temporary: temporary}
 		if p.is("(") {
 			v.Columns = p.names()
+		}
+		if p.is("with") {
+			p.refuse(p.peek().at, "a view with options")
 		}
 		p.want("as")
 		from := p.peek().at
@@ -35,52 +46,21 @@ func (p *parser) create() Statement {
 		return v
 	}
 	p.roles("CREATE")
-	p.refuse(at, "CREATE "+strings.ToUpper(p.peek().text))
+	p.refuseObject("CREATE")
 	return nil
 }
 
-func (p *parser) createIndex(unique bool, at int) Statement {
-	s := &CreateIndex{Unique: unique, At: at, Concurrently: p.takes("concurrently")}
-	s.IfNotExists = p.takes("if not exists")
-	if !p.is("on") {
-		s.Name = p.name()
-	}
-	p.want("on")
-	s.Table = p.qualified()
-	if p.takes("using") && !p.takes("btree") {
-		p.refuse(p.peek().at, "an index other than btree")
-	}
-	p.want("(")
-	for {
-		if t := p.peek(); t.text == "(" || p.ahead(1).text == "(" {
-			p.refuse(t.at, "an index on an expression")
-		}
-		s.Columns = append(s.Columns, p.name())
-		_ = p.takes("asc") || p.takes("desc") // it is read both ways
-		_ = p.takes("nulls first") || p.takes("nulls last")
-		if !p.takes(",") {
-			break
-		}
-	}
-	p.want(")")
-	p.storage()
-	if p.is("where") || p.is("include") {
-		p.refuse(p.peek().at, "an index with "+strings.ToUpper(p.peek().text))
-	}
-	return s
-}
-
-func (p *parser) createTable() Statement {
-	s := &CreateTable{IfNotExists: p.takes("if not exists")}
+func (p *parser) createTable(temporary bool) Statement {
+	s := &CreateTable{IfNotExists: p.takes("if not exists"), Temporary: temporary}
 	s.Name = p.qualified()
-	if p.is("as") || p.is("(") && (p.ahead(2).text == "," || p.ahead(2).text == ")") {
-		return p.createTableAs(s)
-	}
 	if p.is("of") || p.is("partition") {
 		p.refuse(p.peek().at, "CREATE TABLE "+strings.ToUpper(p.peek().text))
 	}
+	if !p.is("(") || !p.is("( )") && (p.ahead(2).text == "," || p.ahead(2).text == ")") {
+		return p.createTableAs(s)
+	}
 	p.want("(")
-	for !p.is(")") {
+	for more := !p.is(")"); more; more = p.takes(",") {
 		if at := p.peek().at; p.takes("like") {
 			s.Columns = append(s.Columns, ColumnDef{Like: p.like(), At: at})
 		} else if c := p.tableConstraint(); c != nil {
@@ -89,42 +69,25 @@ func (p *parser) createTable() Statement {
 			def, rules := p.columnDef()
 			s.Columns, s.Constraints = append(s.Columns, def), append(s.Constraints, rules...)
 		}
-		if !p.takes(",") {
-			break
-		}
 	}
 	p.want(")")
-	p.storage()
-	if t := p.peek(); t.kind == word {
-		p.refuse(t.at, "CREATE TABLE with "+strings.ToUpper(t.text))
-	}
+	s.Options, s.OnCommit = p.tableDetails()
 	return s
 }
 
 // createTableAs reads the rest of CREATE TABLE name [(columns)] AS query.
 func (p *parser) createTableAs(t *CreateTable) Statement {
-	s := &CreateTableAs{Name: t.Name, IfNotExists: t.IfNotExists}
+	s := &CreateTableAs{Name: t.Name, IfNotExists: t.IfNotExists, Temporary: t.Temporary}
 	if p.is("(") {
 		s.Columns = p.names()
 	}
+	s.Options, s.OnCommit = p.tableDetails()
 	p.want("as")
 	s.Query = p.query()
 	if s.Empty = p.takes("with no data"); !s.Empty {
 		p.takes("with data")
 	}
 	return s
-}
-
-// storage reads WITH (fillfactor = 90) and its like, which say how PostgreSQL is to store something.
-func (p *parser) storage() {
-	if !p.is("with (") {
-		return
-	}
-	for p.next(); !p.takes(")"); p.next() {
-		if p.peek().kind == end {
-			p.fail(p.peek())
-		}
-	}
 }
 
 // source reads an expression and returns its text.
@@ -148,6 +111,13 @@ func (p *parser) columnDef() (c ColumnDef, rules []Constraint) {
 	default:
 		c.Type = p.typeName()
 	}
+	rules = p.columnRules(&c)
+	return c, rules
+}
+
+// columnRules reads what follows the type of a column or a domain.
+func (p *parser) columnRules(c *ColumnDef) (rules []Constraint) {
+	nullable := false
 	for {
 		name := ""
 		at := p.peek().at
@@ -159,27 +129,34 @@ func (p *parser) columnDef() (c ColumnDef, rules []Constraint) {
 		case p.takes("not null"):
 			c.NotNull = true
 		case p.takes("null"):
+			nullable = true
 		case p.takes("default"):
+			if c.Default != "" {
+				panic(wrongAt(p.text, at, sqlstate.Syntax, "multiple default values specified for column %q", c.Name))
+			}
 			c.Default = p.source(func() Expr { return p.above(bindIn + 1) })
 		case p.is("generated"):
-			p.generated(&c)
+			p.generated(c)
 		case p.takes("primary key"):
 			rule.Kind = "primary"
+			rule.Include, rule.Options = p.indexDetails()
 		case p.takes("unique"):
 			rule.Kind = "unique"
+			rule.Include, rule.Options = p.indexDetails()
 		case p.is("check"):
 			p.check(&rule)
 		case p.takes("references"):
 			p.references(&rule)
 		case p.takes("collate"):
-			if n := p.qualified(); n.Name != "C" && n.Name != "default" {
-				p.refuse(at, "a collation other than C")
-			}
+			p.collation(at)
 		default:
 			if name != "" {
 				p.fail(p.peek())
 			}
-			return c, rules
+			if nullable && c.NotNull {
+				panic(wrongAt(p.text, c.At, sqlstate.Syntax, "conflicting NULL/NOT NULL declarations for column %q", c.Name))
+			}
+			return rules
 		}
 		if rule.Kind != "" {
 			p.timing(&rule)
@@ -291,17 +268,19 @@ func (p *parser) tableConstraint() *Constraint {
 	switch {
 	case p.takes("primary key"):
 		c.Kind, c.Columns = "primary", p.names()
-		p.storage()
-	case p.is("unique") && p.ahead(1).text == "(":
+		c.Include, c.Options = p.indexDetails()
+	case p.is("unique (") || p.is("unique nulls"):
 		p.next()
+		p.nullsDistinct()
 		c.Kind, c.Columns = "unique", p.names()
+		c.Include, c.Options = p.indexDetails()
 	case p.is("check ("):
 		p.check(c)
 	case p.takes("foreign key"):
 		c.Columns = p.names()
 		p.want("references")
 		p.references(c)
-	case p.is("exclude"):
+	case p.is("exclude (") || p.is("exclude using"):
 		p.refuse(c.At, strings.ToUpper(p.peek().text)+" in a table")
 	default:
 		if c.Name != "" {
@@ -335,12 +314,14 @@ func (p *parser) like() *Like {
 }
 
 func (p *parser) drop() Statement {
-	at := p.peek().at
 	p.roles("DROP")
-	s := &Drop{Kind: p.next().text}
-	if s.Kind != "table" && s.Kind != "index" && s.Kind != "view" && s.Kind != "sequence" {
-		p.refuse(at, "DROP "+strings.ToUpper(s.Kind))
+	if s := p.dropStoredCode(); s != nil {
+		return s
 	}
+	if !slices.ContainsFunc([]string{"table", "index", "view", "sequence", "schema", "type", "domain", "extension"}, p.is) {
+		p.refuseObject("DROP")
+	}
+	s := &Drop{Kind: p.next().text}
 	s.Concurrently = s.Kind == "index" && p.takes("concurrently")
 	s.IfExists = p.takes("if exists")
 	for {
@@ -356,6 +337,9 @@ func (p *parser) drop() Statement {
 
 func (p *parser) alter() Statement {
 	at := p.peek().at
+	if s := p.alterObject(); s != nil {
+		return s
+	}
 	if p.takes("sequence") {
 		return p.sequence(true)
 	}
@@ -371,7 +355,7 @@ func (p *parser) alter() Statement {
 	}
 	if !p.takes("table") {
 		p.roles("ALTER")
-		p.refuse(at, "ALTER "+strings.ToUpper(p.peek().text))
+		p.refuseObject("ALTER")
 	}
 	s := &Alter{IfExists: p.takes("if exists")}
 	p.takes("only")
@@ -386,7 +370,14 @@ func (p *parser) alter() Statement {
 
 func (p *parser) tableChange() Change {
 	c := Change{At: p.peek().at}
+	if p.otherChange(&c) {
+		return c
+	}
 	switch {
+	case p.is("set ("), p.is("reset ("):
+		c.What = p.next().text + " options"
+		c.Options = p.options()
+		return c
 	case p.takes("add"):
 		if k := p.tableConstraint(); k != nil {
 			c.What, c.Constraint = "add constraint", k
@@ -411,7 +402,7 @@ func (p *parser) tableChange() Change {
 		c.What, c.Optional = "drop column", p.takes("if exists")
 		c.Column = p.name()
 	case p.takes("owner to"):
-		p.name()
+		p.label()
 		return c
 	case p.takes("rename to"):
 		c.What, c.To = "rename", p.name()
@@ -434,11 +425,6 @@ func (p *parser) tableChange() Change {
 			c.What = "set not null"
 		case p.takes("drop not null"):
 			c.What = "drop not null"
-		case p.takes("type"), p.takes("set data type"):
-			c.What, c.Def.Type = "type", p.typeName()
-			if p.takes("using") {
-				c.Def.Computed = p.source(p.expr)
-			}
 		case p.takes("add"):
 			c.What = "identity"
 			p.generated(&c.Def)

@@ -10,6 +10,9 @@ type (
 		IfNotExists bool
 		Columns     []ColumnDef
 		Constraints []Constraint
+		Options     []Option
+		Temporary   bool
+		OnCommit    string // of a temporary table: drop, delete rows, or empty to keep them
 	}
 	// Like stands for the columns of another table.
 	Like struct {
@@ -24,6 +27,9 @@ type (
 		Columns     []string
 		Query       *Query
 		Empty       bool // WITH NO DATA
+		Options     []Option
+		Temporary   bool
+		OnCommit    string // as in CreateTable
 	}
 	// ColumnDef is a column of a new table.
 	ColumnDef struct {
@@ -36,6 +42,7 @@ type (
 		Sequence Sequenced
 		Computed string // the expression whose value it always has; empty: none
 		Like     *Like  // in place of all else; nil: it is one column
+		Domain   string // set by whoever resolves Type, if it named a domain
 		At       int
 	}
 	// Constraint is a rule for rows.
@@ -51,14 +58,21 @@ type (
 		Match    string // full, or empty
 		// Deferrable: a foreign key can be looked at when the transaction ends; deferred: it is, immediate: it is not yet.
 		Deferrable string
-		NotValid   bool // rows that are there may break it
+		NotValid   bool     // rows that are there may break it
+		Include    []string // of a primary key or a unique constraint
+		Options    []Option // likewise
 		At         int
 	}
 	// CreateIndex is CREATE INDEX.
 	CreateIndex struct {
 		Name        string
 		Table       Name
-		Columns     []string
+		Columns     []string // nil if a key is an expression
+		Keys        []IndexKey
+		Method      string // empty: btree
+		Include     []string
+		Options     []Option
+		Where       string // as it was written; empty: all rows
 		Unique      bool
 		IfNotExists bool
 		// Concurrently: it cannot stand in a transaction. Large tables get their indexes while others write, anyway.
@@ -72,8 +86,9 @@ type (
 		Text      string // of the query
 		Query     *Query
 		OrReplace bool
+		Temporary bool
 	}
-	// Drop is DROP TABLE, INDEX or VIEW.
+	// Drop is DROP of a table, index, view, sequence, schema, type, domain or extension.
 	Drop struct {
 		Kind         string
 		Names        []Name
@@ -103,6 +118,7 @@ type (
 		Def        ColumnDef
 		Constraint *Constraint
 		Rules      []Constraint // of a new column
+		Options    []Option     // of set options and reset options
 		Optional   bool         // IF EXISTS, IF NOT EXISTS
 		Cascade    bool
 		At         int

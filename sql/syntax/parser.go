@@ -31,7 +31,7 @@ func Parse(text string) (list []Parsed, err error) {
 	if strings.Contains(text, "\x00") || !utf8.ValidString(text) {
 		return nil, sqlstate.New(sqlstate.BadBytes, "invalid byte sequence for encoding \"UTF8\" in a statement")
 	}
-	p := &parser{text: text}
+	p := &parser{text: text, tokens: make([]token, 0, tokenSpace(text))}
 	l := &lexer{text: text}
 	for {
 		t, err := l.next()
@@ -45,10 +45,12 @@ func Parse(text string) (list []Parsed, err error) {
 			break
 		}
 	}
+	first := 0 // the token that the statement begins with
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
 		case *sqlstate.Error:
+			p.hintDialect(r, first)
 			list, err = nil, r
 		default:
 			panic(r)
@@ -61,7 +63,7 @@ func Parse(text string) (list []Parsed, err error) {
 			return list, nil
 		}
 		from := p.peek().at
-		p.params = 0
+		p.params, first = 0, p.at
 		s := p.statement()
 		if t := p.peek(); t.kind != end && !p.is(";") {
 			p.fail(t)
@@ -155,12 +157,17 @@ func (p *parser) taller() {
 // is reports whether the next tokens are these words, operators or marks, which stand in one string with spaces
 // between them.
 func (p *parser) is(what string) bool {
-	for i, w := range strings.Split(what, " ") {
-		if t := p.ahead(i); t.text != w || t.kind != word && t.kind != operator && t.kind != punctuation {
+	for i := 0; ; i++ {
+		t := &p.tokens[min(p.at+i, len(p.tokens)-1)]
+		rest, ok := strings.CutPrefix(what, t.text)
+		if !ok || t.kind != word && t.kind != operator && t.kind != punctuation || rest != "" && rest[0] != ' ' {
 			return false
 		}
+		if rest == "" {
+			return true
+		}
+		what = rest[1:]
 	}
-	return true
 }
 
 // takes is is, and goes on behind them if so.
@@ -174,7 +181,7 @@ func (p *parser) takes(what string) bool {
 
 // want goes on behind what must be there.
 func (p *parser) want(what string) {
-	for _, w := range strings.Split(what, " ") {
+	for w := range strings.SplitSeq(what, " ") {
 		if !p.takes(w) {
 			p.fail(p.peek())
 		}
@@ -312,6 +319,8 @@ func (p *parser) statement() Statement {
 		return p.drop()
 	case p.takes("alter"):
 		return p.alter()
+	case p.takes("comment"):
+		return p.comment()
 	case p.takes("copy"):
 		return p.copy()
 	case p.takes("explain"):
@@ -323,7 +332,7 @@ func (p *parser) statement() Statement {
 	if s := p.portal(); s != nil {
 		return s
 	}
-	if t.kind == word && slices.Contains(strings.Fields("comment grant revoke listen notify unlisten merge call do refresh security import reassign load"), t.text) {
+	if t.kind == word && slices.Contains(strings.Fields("grant revoke listen notify unlisten merge call do refresh security import reassign load"), t.text) {
 		p.refuse(t.at, strings.ToUpper(t.text))
 	}
 	p.fail(t)

@@ -13,25 +13,27 @@ type Sequence struct {
 	Alter     bool
 	IfThere   bool // IF NOT EXISTS, or IF EXISTS
 	To        string
+	Temporary bool
 	Sequenced Sequenced
 }
 
 // Sequenced are the options of a sequence. nil: nothing is said.
 type Sequenced struct {
-	Name      *Name // of that of an identity column
-	Type      types.Type
-	Start     *int64
-	Increment *int64
-	Min, Max  *int64
-	NoMin     bool
-	NoMax     bool
-	Restart   bool
-	RestartAt *int64
-	Owner     *Name // table in Schema, column in Name
-	OwnerNone bool
+	Name        *Name // of that of an identity column
+	Type        types.Type
+	Start       *int64
+	Increment   *int64
+	Min, Max    *int64
+	NoMin       bool
+	NoMax       bool
+	Restart     bool
+	RestartAt   *int64
+	Owner       *Name // table in Schema, column in Name
+	OwnerNone   bool
+	OwnerSchema string // of the table in Owner
 }
 
-func (p *parser) sequence(alter bool) Statement {
+func (p *parser) sequence(alter bool) *Sequence {
 	s := &Sequence{Alter: alter}
 	if alter {
 		s.IfThere = p.takes("if exists")
@@ -100,11 +102,8 @@ func (p *parser) sequenced() (o Sequenced) {
 		case p.takes("owned by none"):
 			o.OwnerNone = true
 		case p.takes("owned by"):
-			n := p.qualified()
-			if n.Schema == "" {
-				p.fail(p.peek())
-			}
-			o.Owner = &n
+			table, column := p.columnName()
+			o.Owner, o.OwnerSchema = &Name{Schema: table.Name, Name: column, At: table.At}, table.Schema
 		default:
 			return o
 		}

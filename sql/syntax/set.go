@@ -62,6 +62,9 @@ func (p *parser) set() Statement {
 			p.at--
 			p.fail(t)
 		}
+		if s.Name == "search_path" {
+			t.text = pathEntry(t.text)
+		}
 		values = append(values, sign+t.text)
 		if !p.takes(",") {
 			break

@@ -33,11 +33,13 @@ func (p *parser) typeName() types.Type {
 		_ = p.takes("without time zone")
 	}
 	t, ok := types.Named(name)
-	if !ok {
+	if n.Schema != "" && n.Schema != "pg_catalog" && n.Schema != "information_schema" {
+		t = UserType(n)
+	} else if !ok {
 		if strings.Contains(" money bit varbit box point line inet cidr macaddr xml tsvector tsquery timetz bpchar hstore ", " "+name+" ") {
 			p.refuse(at, "type "+name)
 		}
-		panic(wrongAt(p.text, at, sqlstate.UndefinedObject, "type %q does not exist", n))
+		t = UserType(n)
 	}
 	if (name == "char" || name == "character") && !p.is("(") {
 		t.Mod = 2 // one

@@ -1,7 +1,6 @@
 package types
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -29,15 +28,12 @@ func EnumOf(oid uint32, schema, name string, labels []string) Type {
 	return Type{Kind: Enum, Def: d}
 }
 
-// Compare orders two labels. Text that is no label sorts after all labels.
-func (d *Definition) Compare(a, b string) int {
-	place := func(label string) int {
-		if i, ok := d.places[label]; ok {
-			return i
-		}
-		return len(d.Labels)
+// Position returns the index of a label in Labels, or -1 for text that is no label.
+func (d *Definition) Position(label string) int {
+	if i, ok := d.places[label]; ok {
+		return i
 	}
-	return cmp.Or(cmp.Compare(place(a), place(b)), strings.Compare(a, b))
+	return -1
 }
 
 // String returns the name of the type as SQL spells it, with its schema unless that is public.

@@ -299,6 +299,9 @@ func Format(t Type, v any) string {
 
 // Cmp compares two values of one type, neither of which is nil.
 func Cmp(t Type, a, b any) int {
+	if t.Kind == Enum && !t.Array {
+		return t.Def.Position(a.(string)) - t.Def.Position(b.(string))
+	}
 	if t.Array {
 		x, y := a.([]any), b.([]any)
 		for i := range min(len(x), len(y)) {

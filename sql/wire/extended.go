@@ -147,7 +147,7 @@ func (c *conn) parse(m *pgproto3.Parse) error {
 			if oid == 0 || oid == types.Of(types.Unknown).OID() {
 				continue
 			}
-			t, ok := types.ByOID(oid)
+			t, ok := c.session.TypeByOID(oid)
 			if !ok {
 				return sqlstate.New(sqlstate.UndefinedObject, "parameter $%d has type OID %d, which this server does not support", i+1, oid)
 			}

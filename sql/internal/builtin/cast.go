@@ -44,6 +44,8 @@ func Converts(from, to types.Type, how int) bool {
 	}
 	f, t := from.Kind, to.Kind
 	switch {
+	case f == types.Enum && t == types.Enum: // two definitions of one type; labels are only ever added
+		return from.Same(to) && (how >= Assigned || len(from.Def.Labels) <= len(to.Def.Labels))
 	case from.IsText() && to.IsText():
 		return true
 	case Rank(f) > 0 && Rank(t) > 0:
@@ -100,7 +102,7 @@ func Convert(v any, from, to types.Type, how int) (any, error) {
 			}
 		}
 		return types.Fit(to, text)
-	case from.IsText(), from.Kind == types.JSON && to.Kind == types.JSONB:
+	case from.IsText(), from.Kind == types.Enum, from.Kind == types.JSON && to.Kind == types.JSONB:
 		return types.Parse(to, v.(string))
 	case from.Kind == types.JSONB:
 		return ofDocument(types.ReadJSON(v.(string)), to)

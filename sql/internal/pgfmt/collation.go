@@ -12,6 +12,8 @@ import (
 // Collate says how the engine compares values of a type that it has as strings; empty: as such.
 func Collate(t types.Type) string {
 	switch {
+	case t.Kind == types.Enum: // the engine has the positions of the labels
+		return Collate(types.Type{Kind: types.Int4, Array: t.Array})
 	case t.Kind == types.Numeric && !t.Array:
 		return " COLLATE numeric"
 	case t.Array, t.Kind == types.IntervalKind, t.Kind == types.JSONB:

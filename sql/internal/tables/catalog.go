@@ -35,11 +35,14 @@ type Table struct {
 	Members     []string     `json:"members"` // all names that members of rows have had
 
 	// Earlier are the numbers that the table had before TRUNCATE or a rewrite, the oldest first.
-	Earlier        []int64  `json:"earlier,omitempty"`
-	AppendOnly     bool     `json:"appendOnly,omitempty"`
-	Options        []string `json:"options,omitempty"` // PostgreSQL's storage parameters, as name=value; they have no effect
-	Comment        string   `json:"comment,omitempty"`
-	PrimaryComment string   `json:"primaryComment,omitempty"`
+	Earlier             []int64  `json:"earlier,omitempty"`
+	AppendOnly          bool     `json:"appendOnly,omitempty"`
+	Options             []string `json:"options,omitempty"` // PostgreSQL's storage parameters, as name=value; they have no effect
+	Comment             string   `json:"comment,omitempty"`
+	PrimaryComment      string   `json:"primaryComment,omitempty"`
+	PrimaryIndexComment string   `json:"primaryIndexComment,omitempty"`
+	PrimaryInclude      []int    `json:"primaryInclude,omitempty"` // as Include of an index
+	PrimaryOptions      []string `json:"primaryOptions,omitempty"`
 
 	newer bool // a later program gave it rules that this one does not know
 }
@@ -66,7 +69,7 @@ type Column struct {
 type Index struct {
 	Number  int    `json:"index"`
 	Name    string `json:"name"`
-	Columns []int  `json:"columns"`
+	Columns []int  `json:"columns,omitempty"`
 	Unique  bool   `json:"unique,omitempty"`
 	Rule    bool   `json:"rule,omitempty"` // it is there for a UNIQUE
 	// Building: it has not all rows yet, and nobody reads it.
@@ -134,9 +137,10 @@ type ViewDef struct {
 
 // Counters is the document at catalogKey.
 type Counters struct {
-	V        int   `json:"v"`                  // of this format: see format
-	Last     int64 `json:"last"`               // the greatest number that a table, a view or a sequence has had
-	NoPublic bool  `json:"noPublic,omitempty"` // the schema public was dropped
+	V             int     `json:"v"`                       // of this format: see format
+	Last          int64   `json:"last"`                    // the greatest number that a table, a view or a sequence has had
+	NoPublic      bool    `json:"noPublic,omitempty"`      // the schema public was dropped
+	PublicComment *string `json:"publicComment,omitempty"` // nil: the standard comment
 }
 
 // Format is the newest version of the format of the SQL key space. A vault stays at version 1 until a definition needs more.

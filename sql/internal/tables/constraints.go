@@ -1,9 +1,10 @@
 package tables
 
 import (
-	"graven/sql/sqlstate"
 	"slices"
 	"strings"
+
+	"graven/sql/sqlstate"
 )
 
 // Validated is a table without the checks that its rows may break.
@@ -88,7 +89,10 @@ func SameSet(a, b []int) bool {
 func (t *Table) AllIndexes() []Index {
 	list := slices.DeleteFunc(slices.Clone(t.Indexes), t.Hides)
 	if len(t.Primary) > 0 {
-		list = append([]Index{{Name: t.PrimaryName, Columns: t.Primary, Unique: true, Rule: true}}, list...)
+		list = append([]Index{{
+			Name: t.PrimaryName, Columns: t.Primary, Unique: true, Rule: true,
+			Include: t.PrimaryInclude, Options: t.PrimaryOptions, Comment: t.PrimaryIndexComment, RuleComment: t.PrimaryComment,
+		}}, list...)
 	}
 	return list
 }

@@ -1,0 +1,212 @@
+package sql
+
+import (
+	"errors"
+	"slices"
+
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// maxLabel is the length of the longest enum label, in bytes.
+const maxLabel = 63
+
+// newTypeName returns the catalogue name for a new enum or domain.
+func (d *definer) newTypeName(n syntax.Name) (string, error) {
+	name, err := d.session.newName(d.catalog, n)
+	if err != nil {
+		return "", err
+	}
+	return name, d.freeType(name)
+}
+
+// freeType refuses the name of a type, and that of a table or view, which PostgreSQL gives to the type of its rows.
+func (d *definer) freeType(name string) error {
+	if d.catalog.SchemaOf(name) == tables.Temp {
+		return sqlstate.New(sqlstate.FeatureNotSupported, "a temporary type is not supported")
+	}
+	if d.catalog.HasType(name) || d.catalog.Tables[name] != nil || d.catalog.Views[name] != nil {
+		return typeExists(d.catalog.Local(name))
+	}
+	return nil
+}
+
+func typeExists(name string) error {
+	return sqlstate.New(sqlstate.DuplicateObject, "type %q already exists", name)
+}
+
+func checkLabel(label string) error {
+	if len(label) > maxLabel {
+		e := sqlstate.New(sqlstate.BadName, "invalid enum label %.200q", label)
+		e.Detail = "Labels must be 63 bytes or less."
+		return e
+	}
+	return nil
+}
+
+func (d *definer) createEnum(st *syntax.CreateEnum) error {
+	name, err := d.newTypeName(st.Name)
+	if err != nil {
+		return err
+	}
+	seen := map[string]bool{}
+	for _, label := range st.Labels {
+		if err := checkLabel(label); err != nil {
+			return err
+		}
+		if seen[label] {
+			return sqlstate.New(sqlstate.UniqueViolation, "enum label %q is given more than once", label)
+		}
+		seen[label] = true
+	}
+	return d.saveEnum(tables.Enum{Number: d.number(name), Name: name, Labels: st.Labels})
+}
+
+func (d *definer) saveEnum(e tables.Enum) error {
+	d.catalog.Define(&e)
+	return d.save(tables.EnumPrefix, e.Name, &e)
+}
+
+func (d *definer) alterEnum(st *syntax.AlterEnum) error {
+	t, domain, err := d.session.userType(d.catalog, syntax.UserType(st.Name))
+	if err != nil {
+		return err
+	}
+	if domain != nil {
+		return sqlstate.New(sqlstate.WrongObjectType, "%s is not an enum", domain.Name)
+	}
+	e := *d.catalog.Enums[tables.Join(t.Def.Schema, t.Def.Name)]
+	if err := checkLabel(st.Label); err != nil {
+		return err
+	}
+	at := len(e.Labels)
+	for _, other := range []*string{st.From, st.Before, st.After} {
+		if other == nil {
+			continue
+		}
+		if at = slices.Index(e.Labels, *other); at < 0 {
+			return sqlstate.New(sqlstate.InvalidParameter, "%q is not an existing enum label", *other)
+		}
+	}
+	if slices.Contains(e.Labels, st.Label) {
+		return d.session.unless(st.IfNotExists, sqlstate.New(sqlstate.DuplicateObject, "enum label %q already exists", st.Label))
+	}
+	e.Labels = slices.Clone(e.Labels)
+	switch {
+	case st.From != nil:
+		if err := d.unusedEnum(e.Name); err != nil {
+			return err
+		}
+		e.Labels[at] = st.Label
+	case st.After != nil:
+		e.Labels = slices.Insert(e.Labels, at+1, st.Label)
+	default:
+		e.Labels = slices.Insert(e.Labels, at, st.Label)
+	}
+	return d.saveEnum(e)
+}
+
+// unusedEnum refuses to rename a label of an enum that is in use: rows and expressions hold labels as text.
+func (d *definer) unusedEnum(name string) error {
+	err := d.dropUsers(object{name: name, isType: true}, "type "+name, false)
+	var used *sqlstate.Error
+	if !errors.As(err, &used) || used.Code != sqlstate.DependentObjects {
+		return err
+	}
+	e := sqlstate.New(sqlstate.FeatureNotSupported, "renaming a value of enum %s is not supported while the type is in use, because rows hold the label itself", name)
+	e.Detail, e.Hint = used.Detail, "Add the new value with ALTER TYPE … ADD VALUE, and update the rows."
+	return e
+}
+
+// renameType gives an enum or a domain another catalogue name.
+func (d *definer) renameType(name, to string) error {
+	if err := d.freeType(to); err != nil {
+		return err
+	}
+	if err := d.renameEverywhere(object{name: name, isType: true}, to); err != nil {
+		return err
+	}
+	if old := d.catalog.Enums[name]; old != nil {
+		e := *old
+		e.Name = to
+		return errors.Join(d.forget(tables.EnumPrefix, name), d.saveEnum(e), d.reload())
+	}
+	m := cloneDomain(d.catalog.Domains[name])
+	m.Name = to
+	return errors.Join(d.forget(tables.DomainPrefix, name), d.save(tables.DomainPrefix, to, m))
+}
+
+// reload reads the statement's catalogue again, so that columns have the types that were changed.
+func (d *definer) reload() error {
+	c, err := tables.ReadCatalog(&tables.Reader{View: d.reader.View, Writes: d.reader.Writes})
+	if err == nil {
+		*d.catalog = *c
+	}
+	return err
+}
+
+// dropType drops an enum or a domain.
+func (d *definer) dropType(name string, cascade bool) error {
+	if err := d.dropUsers(object{name: name, isType: true}, "type "+name, cascade); err != nil {
+		return err
+	}
+	if d.catalog.Enums[name] != nil {
+		return d.forget(tables.EnumPrefix, name)
+	}
+	return d.forget(tables.DomainPrefix, name)
+}
+
+// enumToEngine converts a label, or an array of labels, to positions. The engine then sorts them in the enum's order.
+func enumToEngine(t types.Type, v any) any {
+	switch v := v.(type) {
+	case string:
+		return int64(t.Def.Position(v))
+	case []any:
+		positions := make([]any, len(v))
+		for i, label := range v {
+			positions[i] = enumToEngine(t, label)
+		}
+		return positions
+	}
+	return v
+}
+
+// enumFromEngine converts positions back to labels.
+func enumFromEngine(t types.Type, v any) any {
+	switch v := v.(type) {
+	case int64:
+		return t.Def.Labels[v]
+	case []any:
+		for i, position := range v {
+			v[i] = enumFromEngine(t, position)
+		}
+	}
+	return v
+}
+
+// currentType returns the type of a parameter as a catalogue defines it: an enum may have new labels by now.
+func (s *Session) currentType(c *tables.Catalog, t types.Type) (types.Type, error) {
+	if t.Kind != types.Enum {
+		t, _, err := s.userType(c, t)
+		return t, err
+	}
+	now, ok := c.TypeByOID(int64(t.OID()))
+	if !ok {
+		return t, sqlstate.New(sqlstate.UndefinedObject, "type %s does not exist", t)
+	}
+	return now, nil
+}
+
+// TypeByOID returns the type that a client names by its number, also an enum or a domain. For a domain it returns the base type.
+func (s *Session) TypeByOID(oid uint32) (types.Type, bool) {
+	if t, ok := types.ByOID(oid); ok {
+		return t, true
+	}
+	c, err := s.catalogNow()
+	if err != nil {
+		return types.Type{}, false
+	}
+	return c.TypeByOID(int64(oid))
+}

@@ -1,0 +1,102 @@
+package sql
+
+import (
+	"slices"
+
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+// conjuncts splits a condition at its top-level ANDs.
+func conjuncts(x syntax.Expr) []syntax.Expr {
+	if and, ok := x.(*syntax.Binary); ok && and.Op == "and" {
+		return append(conjuncts(and.L), conjuncts(and.R)...)
+	}
+	if x == nil {
+		return nil
+	}
+	return []syntax.Expr{x}
+}
+
+// meanings binds stored text and returns a key for each expression in it, which is equal for equal expressions.
+// If split is true, the text is a condition, and each of its conjuncts gets a key.
+func (b *binder) meanings(text string, split bool, s *scope) (keys []string, err error) {
+	if text == "" {
+		return nil, nil
+	}
+	defer b.session.storedNames()()
+	x, err := syntax.ParseExpr(text)
+	if err != nil {
+		return nil, err
+	}
+	syntax.Walk(x, func(x any) bool {
+		if c, ok := x.(*syntax.Column); ok {
+			c.Schema = "" // there is one table, which may have an alias here
+		}
+		return true
+	})
+	list := []syntax.Expr{x}
+	if split {
+		list = conjuncts(x)
+	}
+	nodes, err := b.exprs(list, s)
+	for _, n := range nodes {
+		keys = append(keys, n.key)
+	}
+	return keys, err
+}
+
+// indexMeaning is the keys of an index and the conjuncts of its condition, as [binder.meanings] returns them.
+type indexMeaning struct{ keys, conditions []string }
+
+func (b *binder) indexMeaning(keys []tables.Key, where string, s *scope) (m indexMeaning, err error) {
+	for _, k := range keys {
+		one, err := b.meanings(k.Expr, false, s)
+		if err != nil {
+			return m, err
+		}
+		m.keys = append(m.keys, one...)
+	}
+	m.conditions, err = b.meanings(where, true, s)
+	return m, err
+}
+
+func subset(some, all []string) bool {
+	return !slices.ContainsFunc(some, func(key string) bool { return !slices.Contains(all, key) })
+}
+
+// computedArbiter finds the partial or expression index that ON CONFLICT (…) WHERE … means.
+func (b *binder) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables.Index, error) {
+	s := &scope{noAggs: "index expressions", noWindows: "index expressions"}
+	if _, err := b.named(s, "t", attributesOf(t), "", nil, st.At); err != nil {
+		return nil, err
+	}
+	r := &resolver{session: b.session, catalog: b.catalog}
+	keys, where := make([]tables.Key, len(st.Keys)), st.IndexWhere
+	for i, k := range st.Keys {
+		keys[i].Expr = k.Expr
+		r.expression(&keys[i].Expr)
+	}
+	if r.expression(&where); r.err != nil {
+		return nil, r.err
+	}
+	given, err := b.indexMeaning(keys, where, s)
+	if err != nil {
+		return nil, err
+	}
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		if !x.Unique || !x.Computed() || x.Building {
+			continue
+		}
+		m, err := b.indexMeaning(x.Keys, x.Where, s)
+		if err != nil {
+			return nil, err
+		}
+		if subset(m.keys, given.keys) && subset(given.keys, m.keys) && subset(m.conditions, given.conditions) {
+			return x, nil
+		}
+	}
+	return nil, b.wrong(st.At, sqlstate.BadColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+}

@@ -1,0 +1,171 @@
+package sql
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"graven/sql/engine"
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// A rowProgram computes stored expressions from the values of one row. The columns are bound as parameters, so it
+// needs no table in the engine, and can run while another statement does.
+type rowProgram struct {
+	binder *binder
+	nodes  []*node
+	inputs []int // the place in the row of each parameter
+
+	prepared map[*node]*engine.Stmt // by the first node that each computes; see [programs]
+}
+
+// programs is what the row programs of a session hold in the engine. They hold it until the statement ends.
+type programs struct {
+	open    []*rowProgram
+	indexes map[*tables.Index]*indexProgram
+}
+
+func (ps *programs) keep(x *tables.Index, p *indexProgram) {
+	if ps.indexes == nil {
+		ps.indexes = map[*tables.Index]*indexProgram{}
+	}
+	ps.indexes[x] = p
+}
+
+// release closes what the programs have prepared. A program that runs again prepares it again.
+func (ps *programs) release(c *engine.Conn) error {
+	var errs []error
+	for _, p := range ps.open {
+		for _, stmt := range p.prepared {
+			errs = append(errs, stmt.Close())
+		}
+		errs = append(errs, c.Forget(p.binder.numbers))
+		p.prepared, p.binder = nil, p.binder.sub()
+	}
+	*ps = programs{}
+	return errors.Join(errs...)
+}
+
+// rowProgram binds expressions over the columns of a table.
+func (b *binder) rowProgram(t *tables.Table, texts []string) (*rowProgram, error) {
+	defer b.session.storedNames()()
+	p := &rowProgram{binder: b.session.binder(b.catalog, "")}
+	s := &scope{merged: map[string]*node{}, noAggs: "index expressions", noWindows: "index expressions"}
+	for _, text := range texts {
+		x, err := syntax.ParseExpr(text)
+		if err != nil {
+			return nil, err
+		}
+		if hasQuery(text) {
+			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in index expression")
+		}
+		syntax.Walk(x, func(x any) bool {
+			if c, ok := x.(*syntax.Column); ok {
+				p.declare(s, t, c)
+			}
+			return true
+		})
+		n, err := p.binder.expr(x, s)
+		if err != nil {
+			return nil, err
+		}
+		p.nodes = append(p.nodes, n)
+	}
+	return p, nil
+}
+
+// declare makes a column a parameter.
+func (p *rowProgram) declare(s *scope, t *tables.Table, c *syntax.Column) {
+	if c.Schema == p.binder.catalog.Local(t.Name) {
+		c.Schema = ""
+	}
+	at := slices.IndexFunc(t.Columns, func(k tables.Column) bool { return k.Name == c.Name.Name })
+	if at < 0 || s.merged[c.Name.Name] != nil {
+		return
+	}
+	p.inputs = append(p.inputs, at)
+	p.binder.params = append(p.binder.params, t.Columns[at].Typ)
+	s.merged[c.Name.Name] = &node{typ: t.Columns[at].Typ, param: len(p.inputs), key: "column " + builtin.QuoteName(c.Name.Name)}
+}
+
+// run returns the value of each expression for a row.
+func (p *rowProgram) run(row []any) ([]any, error) { return p.values(p.nodes, row) }
+
+// values computes some of the program's expressions.
+func (p *rowProgram) values(nodes []*node, row []any) (out []any, err error) {
+	args := make([]any, len(p.inputs))
+	for i, at := range p.inputs {
+		args[i] = row[at]
+	}
+	if slices.ContainsFunc(nodes, func(n *node) bool { return !n.settled() }) {
+		return p.inEngine(nodes, args)
+	}
+	out = make([]any, len(nodes))
+	for i, n := range nodes {
+		if out[i], err = n.eval(p.binder.env, args); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// inEngine computes expressions with comparisons or CASE in them, which only the engine can.
+func (p *rowProgram) inEngine(nodes []*node, args []any) (out []any, err error) {
+	b := p.binder
+	stmt, err := p.statement(nodes)
+	if err != nil {
+		return nil, err
+	}
+	for i, t := range b.params {
+		args[i] = toEngine(t, args[i])
+	}
+	rows, err := stmt.Run(b.session.ctx, args)
+	if err != nil {
+		return nil, engineError(err, "")
+	}
+	defer func() { err = errors.Join(err, rows.Close()) }()
+	row, err := rows.Next()
+	if err != nil {
+		return nil, engineError(err, "")
+	}
+	for i, n := range nodes {
+		out = append(out, fromEngine(n.typ, row[i]))
+	}
+	return out, nil
+}
+
+func (p *rowProgram) statement(nodes []*node) (*engine.Stmt, error) {
+	if stmt := p.prepared[nodes[0]]; stmt != nil {
+		return stmt, nil
+	}
+	s := p.binder.session
+	if p.prepared == nil {
+		p.prepared, s.programs.open = map[*node]*engine.Stmt{}, append(s.programs.open, p)
+	}
+	texts := make([]string, len(nodes))
+	for i, n := range nodes {
+		texts[i] = p.binder.emit(n)
+	}
+	text := "SELECT " + strings.Join(texts, ",")
+	stmt, err := s.conn.Prepare(text)
+	if err != nil {
+		return nil, engineError(err, text)
+	}
+	p.prepared[nodes[0]] = stmt
+	return stmt, nil
+}
+
+// immutable reports whether an expression gives the same value for a row whenever and wherever it is computed.
+func (p *rowProgram) immutable(i int) bool { return !p.nodes[i].wild }
+
+// typeOf returns the type of an expression's values.
+func (p *rowProgram) typeOf(i int) types.Type {
+	if t := p.nodes[i].typ; t.Kind != types.Unknown {
+		return t
+	}
+	return types.Of(types.Text)
+}

@@ -1,0 +1,96 @@
+package sql
+
+import (
+	"slices"
+	"strings"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/refs"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+func (d *definer) createView(st *syntax.CreateView) error {
+	text, err := d.session.storedText(d.catalog, st.Text, refs.Query)
+	if err != nil {
+		return err
+	}
+	n, temporary := st.Name, st.Temporary || readsTemporary(text, refs.Query)
+	r := &resolver{session: d.session, catalog: d.catalog}
+	if r.fresh(&n, temporary); r.err != nil {
+		return r.err
+	}
+	if temporary && !st.Temporary && st.Name.Schema == "" {
+		d.session.tell("NOTICE", sqlstate.New(sqlstate.Success, "view %q will be a temporary view", st.Name.Name))
+	}
+	old := d.catalog.Views[n.Name]
+	if err := d.free(n.Name); err != nil && (!st.OrReplace || old == nil) {
+		return err
+	}
+	if d.catalog.HasType(n.Name) {
+		return typeExists(st.Name.Name)
+	}
+	if takesNumbers(st.Query) { // who reads it must not have to be allowed to write
+		return sqlstate.New(sqlstate.FeatureNotSupported, "a view that calls nextval or setval is not supported")
+	}
+	b := d.session.binder(d.catalog, st.Text)
+	_, columns, err := b.query(st.Query, nil)
+	if err != nil {
+		return err
+	}
+	if len(b.params) > 0 {
+		return sqlstate.New(sqlstate.UndefinedParameter, "there is no parameter $1")
+	}
+	named, err := b.renamed(columns, st.Columns, 0, st.Name.Name)
+	if err != nil {
+		return err
+	}
+	if err := d.session.conn.Forget(b.numbers); err != nil {
+		return err
+	}
+	if allColumns(st.Query) { // those of now, whatever the tables get
+		var names []string
+		for _, c := range columns {
+			names = append(names, builtin.QuoteName(c.name))
+		}
+		text = "SELECT " + strings.Join(names, ", ") + " FROM (" + text + "\n) AS " + builtin.QuoteName(st.Name.Name)
+	}
+	v := tables.ViewDef{Name: n.Name}
+	if old == nil {
+		v.Number = d.number(n.Name)
+	} else {
+		v = *old
+		if err := replaces(d.session.viewColumns(d.catalog, old), named); err != nil {
+			return err
+		}
+	}
+	v.Columns, v.Query = st.Columns, text
+	return d.save(tables.ViewPrefix, v.Name, &v)
+}
+
+// replaces refuses a new query for a view unless it begins with the view's present columns.
+func replaces(old, columns []*attribute) error {
+	for i, c := range old {
+		switch {
+		case i >= len(columns):
+			return sqlstate.New(sqlstate.BadTableDefinition, "cannot drop columns from view")
+		case columns[i].name != c.name:
+			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change name of view column %q to %q", c.name, columns[i].name)
+		case !columns[i].typ.Same(c.typ):
+			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change data type of view column %q from %s to %s", c.name, c.typ, columns[i].typ)
+		}
+	}
+	return nil
+}
+
+// allColumns reports whether a query gives all columns of something, without naming them.
+func allColumns(q *syntax.Query) bool {
+	switch body := q.Body.(type) {
+	case *syntax.Select:
+		return slices.ContainsFunc(body.Items, func(it syntax.Item) bool { return it.Star })
+	case *syntax.SetOp:
+		return allColumns(body.Left) || allColumns(body.Right)
+	}
+	return false
+}
