@@ -109,6 +109,6 @@ func (b *binder) quantify(op string, all bool, l, r *node, at int) (*node, error
 		}), one, r), nil
 	}
 	return apply(op+which, types.Of(types.Bool), builtin.AnyOf(all, func(_ *builtin.Env, x, y any) (bool, error) {
-		return holds(op, cmp(t, x, y)), nil
+		return holds(op, compareValues(t, x, y)), nil
 	}), one, r), nil
 }

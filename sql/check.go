@@ -28,7 +28,7 @@ func checkFunctions(m builtin.Registry) {
 		if err := sessionOf(e).mayTable(c, t, ActionSelect); err != nil {
 			return nil, err
 		}
-		return sessionOf(e).checkTable(r, c, t)
+		return sessionOf(e).db.check(sessionOf(e), r, c, t)
 	}).Wild = true
 }
 

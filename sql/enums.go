@@ -199,6 +199,20 @@ func (s *Session) currentType(c *tables.Catalog, t types.Type) (types.Type, erro
 	return now, nil
 }
 
+// currentTypes returns types with the labels that their enums have now. If that is unknown, it returns them unchanged.
+func (s *Session) currentTypes(list []types.Type) []types.Type {
+	if !slices.ContainsFunc(list, func(t types.Type) bool { return t.Kind == types.Enum }) {
+		return list
+	}
+	list = slices.Clone(list)
+	for i, t := range list {
+		if now, ok := s.TypeByOID(t.OID()); ok && t.Kind == types.Enum {
+			list[i] = now
+		}
+	}
+	return list
+}
+
 // TypeByOID returns the type that a client names by its number, also an enum or a domain. For a domain it returns the base type.
 func (s *Session) TypeByOID(oid uint32) (types.Type, bool) {
 	if t, ok := types.ByOID(oid); ok {

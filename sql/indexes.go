@@ -100,7 +100,8 @@ func (d *definer) indexOf(t *tables.Table, st *syntax.CreateIndex) (x tables.Ind
 			}
 		}
 	}
-	if st.Columns != nil && x.Where == "" && !x.Unbuilt {
+	distinct := len(slices.Compact(slices.Sorted(slices.Values(st.Columns)))) == len(st.Columns)
+	if st.Columns != nil && distinct && x.Where == "" && !x.Unbuilt {
 		if x.Columns, err = columnNumbers(t, st.Columns); plain {
 			x.Keys = nil
 		}

@@ -66,13 +66,13 @@ func (b *binder) compare(op string, l, r *node, at int) (*node, error) {
 			}
 			return nil, nil
 		}
-		return holds(op, cmp(t, args[0], args[1])), nil
+		return holds(op, compareValues(t, args[0], args[1])), nil
 	}, l, r)
 	n.lenient = true
 	return n, nil
 }
 
-func cmp(t types.Type, a, b any) int {
+func compareValues(t types.Type, a, b any) int {
 	if t.Kind == types.JSONB && !t.Array {
 		if builtin.SameJSON(types.ReadJSON(a.(string)), types.ReadJSON(b.(string))) {
 			return 0

@@ -46,7 +46,11 @@ func newOracle(t testing.TB) *oracle {
 	}
 	t.Cleanup(func() { _ = conn.Close(context.Background()) })
 	o.conn = conn
-	if _, err := o.run("DROP SCHEMA IF EXISTS public CASCADE; CREATE SCHEMA public"); err != nil {
+	schemas, err := o.run("SELECT quote_ident(nspname) FROM pg_namespace WHERE nspname !~ '^(pg_|information_schema$|public$)'")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := o.run("DROP SCHEMA IF EXISTS " + strings.Join(append(schemas, "public"), ", ") + " CASCADE; CREATE SCHEMA public"); err != nil {
 		t.Fatal(err)
 	}
 	return o
@@ -147,6 +151,9 @@ func differs(k *kit, o *oracle, text string) string {
 	}
 	theirs, theirErr := o.run(text)
 	if codeOf(err) == sqlstate.FeatureNotSupported {
+		if testing.Verbose() && theirErr == nil {
+			k.t.Logf("refused: %s: %v", text, err)
+		}
 		return ""
 	}
 	if !wholeOrder.MatchString(text) {
@@ -188,30 +195,35 @@ func TestOracle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if os.Getenv("GRAVEN_POSTGRES") == "" {
+		t.Setenv("GRAVEN_POSTGRES", startPostgres(t))
+	}
 	n := 0
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		k, o := newKit(t), newOracle(t)
-		var told []string
-		k.Notify = func(severity string, n *sqlstate.Error) {
-			told = append(told, notice(severity, n.Code, n.Message, n.Detail))
-		}
-		for _, one := range strings.Split(string(text), ";\n") {
-			if one = strings.TrimSpace(one); one == "" {
-				continue
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".sql"), func(t *testing.T) {
+			k, o := newKit(t), newOracle(t)
+			var told []string
+			k.Notify = func(severity string, n *sqlstate.Error) {
+				told = append(told, notice(severity, n.Code, n.Message, n.Detail))
 			}
-			n++
-			told, o.told = nil, nil
-			if d := differs(k, o, one); d != "" {
-				t.Error(d)
+			for _, one := range strings.Split(string(text), ";\n") {
+				if one = strings.TrimSpace(one); one == "" {
+					continue
+				}
+				n++
+				told, o.told = nil, nil
+				if d := differs(k, o, one); d != "" {
+					t.Error(d)
+				}
+				if !slices.Equal(told, o.told) {
+					t.Errorf("%s\n  tells  %q\n  wanted %q", one, told, o.told)
+				}
 			}
-			if !slices.Equal(told, o.told) {
-				t.Errorf("%s\n  tells  %q\n  wanted %q", one, told, o.told)
-			}
-		}
+		})
 	}
 	if n < 100 {
 		t.Errorf("only %d statements were there", n)

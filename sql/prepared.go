@@ -144,7 +144,7 @@ func caught(err *error) {
 }
 
 // Params are the types of the statement's parameters.
-func (p *Prepared) Params() []types.Type { return p.params }
+func (p *Prepared) Params() []types.Type { return p.session.currentTypes(p.params) }
 
 // Columns are what it gives back; nil: it gives no rows.
 func (p *Prepared) Columns() []Column { return p.columns }

@@ -181,7 +181,10 @@ func (b *binder) mayLockIn(x any, locks []syntax.Locking, all bool) (err error) 
 }
 
 // grantedName returns the catalogue name that a name in a statement stands for.
-func (s *Session) grantedName(_ *tables.Catalog, name syntax.Name) string {
+func (s *Session) grantedName(c *tables.Catalog, name syntax.Name) string {
+	if found := s.relationName(c, name); found != "" {
+		return found
+	}
 	return tables.Join(name.Schema, name.Name)
 }
 

@@ -77,7 +77,11 @@ func (k *definitionRights) require(kind, name string, actions Action) {
 func (k *definitionRights) name(n syntax.Name) string { return k.session.grantedName(k.catalog, n) }
 
 // newName returns the catalogue name of a relation that is being created.
-func (k *definitionRights) newName(n syntax.Name) string { return tables.Join(n.Schema, n.Name) }
+func (k *definitionRights) newName(n syntax.Name) string {
+	name, err := k.session.newName(k.catalog, n)
+	k.refuse(err)
+	return name
+}
 
 // own requires ddl on a relation, and reports whether the user has it. An index or a sequence is also covered by
 // ddl on its table.

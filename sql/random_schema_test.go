@@ -202,7 +202,7 @@ func (k *kit) entries() string {
 	c, err := tables.ReadCatalog(r)
 	for _, t := range c.Tables {
 		if err == nil {
-			_, err = checkTable(r, t)
+			_, err = k.checkTable(r, c, t)
 		}
 	}
 	if err != nil {

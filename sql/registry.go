@@ -108,7 +108,10 @@ func (b *binder) applied(name string, f *builtin.Overload, args []*node) (*node,
 
 // function checks the call of a scalar function.
 func (b *binder) function(name string, args []*node, at int) (*node, error) {
-	f := pick(functions[name], args)
+	if n, err := b.enumFunction(name, args); n != nil || err != nil {
+		return n, err
+	}
+	f := pick(overloads(functions, name, args), args)
 	if f == nil {
 		return nil, b.noFunction(name, args, at)
 	}

@@ -29,6 +29,11 @@ func (d *definer) renameRelation(st *syntax.Rename) error {
 		other.Name = st.To
 		return errors.Join(d.forget(tables.ViewPrefix, name), d.save(tables.ViewPrefix, st.To, &other))
 	case q != nil:
+		if d.session.txn == nil { // as in ALTER SEQUENCE
+			if err := giveBack(q, d.writer); err != nil {
+				return err
+			}
+		}
 		other := *q
 		other.Name = st.To
 		return errors.Join(d.renameEverywhere(object{name: name}, st.To), d.forget(tables.SequencePrefix, name), d.save(tables.SequencePrefix, st.To, &other))

@@ -53,6 +53,8 @@ type DB struct {
 	opts   Options
 	// prove is proveRows: a function that runs a query, and so cannot be named where functions are.
 	prove func(s *Session, ctx context.Context, text string) (any, error)
+	// check is checkTable, for the same reason.
+	check func(s *Session, r *tables.Reader, c *tables.Catalog, t *tables.Table) (int64, error)
 
 	memo     tables.Memo
 	locks    locks
@@ -75,7 +77,7 @@ func Open(l Ledger, o Options) (*DB, error) {
 		o.Name = "main"
 	}
 	return &DB{
-		ledger: l, engine: e, opts: o, prove: (*Session).proveRows, catalogs: map[uint64]*tables.Catalog{}, counters: map[int64]*counter{},
+		ledger: l, engine: e, opts: o, prove: (*Session).proveRows, check: (*Session).checkTable, catalogs: map[uint64]*tables.Catalog{}, counters: map[int64]*counter{},
 		claims: claims{life: claimLife},
 		locks:  locks{held: map[lockName]*lock{}, counts: map[string]int{}, waiting: map[*Session]lockName{}},
 	}, err

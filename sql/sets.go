@@ -85,7 +85,7 @@ func (b *binder) recordCall(f *syntax.FuncRef, is, many bool, s *scope) ([]*setC
 
 // setCall finds the function.
 func (b *binder) setCall(name string, args []*node, at int) (*setCall, error) {
-	f := pick(setFunctions[name], args)
+	f := pick(overloads(setFunctions, name, args), args)
 	if f == nil {
 		return nil, b.noFunction(name, args, at)
 	}

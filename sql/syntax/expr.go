@@ -329,6 +329,10 @@ func (p *parser) primary() Expr {
 			return &Cast{&Const{StringConst, s.text, s.at}, typ, t.at}
 		}
 	}
+	if s := p.peek(); s.kind == literal { // mood 'happy'
+		p.next()
+		return &Cast{&Const{StringConst, s.text, s.at}, UserType(n), t.at}
+	}
 	return &Column{n}
 }
 
