@@ -360,6 +360,9 @@ func (r *replayer) tx(line []byte, seq uint64, tx *record.Tx) error {
 			return fmt.Errorf("%w: record %d was committed although policy %d did not allow it: %v", ErrDamaged, seq, p.number, err)
 		}
 	}
+	if v.tip.tables, err = r.replayTables(seq, ops, chain, v.tip.tables); err != nil {
+		return err
+	}
 	return v.applyOps(r.edit, seq, ops, digestsOf(lines), chain, r.touched)
 }
 

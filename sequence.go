@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -34,6 +35,8 @@ type tip struct {
 
 	authority *authority // likewise, and for the next checkpoint
 	witnesses *Witnesses // of the next checkpoint; nil: there never were any
+
+	tables *protectedTables // the append-only SQL tables before the next record; nil: not read yet
 
 	run      run    // that the next record belongs to
 	versions uint64 // of keys, since genesis
@@ -170,15 +173,20 @@ func (v *Vault) sequence(g *group, r *request) error {
 	if err := v.tip.policy.allowsOnce(r.ops, chain); err != nil {
 		return err
 	}
-	full, size := opLines(r, chain)
+	tables, err := v.sequenceTables(g, r, chain, v.tip.tables)
+	if err != nil {
+		return err
+	}
+	full, joined := opLines(r, chain)
+	size := len(joined)
 	tx := &record.Tx{Actor: r.actor, ID: r.id, Class: r.class, Req: r.req, Sig: r.sig}
 	digests := digestsOf(full)
 	var wide, inline []byte
 	if uint64(size) > v.genesis.OpLines {
-		wide = joinLines(full, size)
+		wide = joined
 		tx.Wide = &record.Wide{Lines: record.IDOf(wide), Size: uint64(size), Count: uint64(len(full)), Root: merkle.RootOf(digests)}
 	} else {
-		inline = joinLines(full, size)
+		inline = joined
 	}
 	mark := v.markOf(g)
 	for i := range r.contents {
@@ -201,10 +209,11 @@ func (v *Vault) sequence(g *group, r *request) error {
 		v.mention(g, classLog, block.Artifact{ID: tx.Wide.Lines, Bytes: wide}, 0)
 	}
 	for i := range r.contents {
-		if c := &r.contents[i]; c.bytes != nil {
+		if c := &r.contents[i]; c.bytes != nil && !r.contents.repeats(i) {
 			v.mention(g, v.className(r.class), block.Artifact{ID: c.id, Bytes: c.bytes}, r.lookedFor(i))
 		}
 	}
+	v.tip.tables = tables
 	v.tip.run.ops += uint64(len(r.ops))
 	v.tip.run.bytes += uint64(size)
 	if err := v.applyOps(g.edit, seq, r.ops, digests, chain, &g.touched); err != nil {
@@ -274,8 +283,13 @@ type link struct {
 // a key has none. For edit see newest.
 func (v *Vault) links(ops []record.Op, seq uint64, edit *state.Edit) ([]link, error) {
 	chain := make([]link, len(ops))
+	gaps := newGapFinder(edit, ops)
 	for i := range ops {
 		if !ops[i].Kind.WritesKey() {
+			continue
+		}
+		if gaps.unwritten(&ops[i]) {
+			chain[i] = link{n: 1}
 			continue
 		}
 		l, err := v.linkOf(ops[i].StoredKey(), seq, edit)
@@ -318,18 +332,28 @@ func (v *Vault) linkOf(key []byte, seq uint64, edit *state.Edit) (link, error) {
 // through here. A replay passes over what segments hold already, and has no edit
 // where the state's pages hold it.
 func (v *Vault) applyOps(edit *state.Edit, seq uint64, ops []record.Op, digests []merkle.Hash, chain []link, touched *[][]byte) error {
-	for i := range ops {
+	bulk := bulkApplier{vault: v, edit: edit, seq: seq, touched: touched}
+	if touched != nil {
+		*touched = slices.Grow(*touched, len(ops))
+	}
+	for i, counted := 0, 0; i < len(ops); i++ {
+		if i >= counted {
+			n := newKeys(ops[i:], chain[i:])
+			if counted = i + n; n >= minBulk {
+				if err := bulk.apply(i, ops[i:counted], digests[i:counted]); err != nil {
+					return err
+				}
+				i = counted - 1
+				continue
+			}
+		}
 		op := &ops[i]
 		if !op.Kind.WritesKey() {
 			continue
 		}
 		key := op.StoredKey()
 		if seq >= v.indexed {
-			ver := index.Version{
-				Seq: seq, N: chain[i].n, Prev: chain[i].prev, Skip: chain[i].skip, Op: uint32(i), Live: op.Kind == record.OpPut,
-				Size: op.Size, Value: op.Value, Chunks: op.Chunks, Type: op.Type,
-			}
-			if err := v.index.Add(key, ver); err != nil {
+			if err := v.index.Add(key, versionOf(op, i, seq, chain[i])); err != nil {
 				return fmt.Errorf("%w: %w", ErrDamaged, err)
 			}
 			v.tip.versions++
@@ -341,8 +365,7 @@ func (v *Vault) applyOps(edit *state.Edit, seq uint64, ops []record.Op, digests 
 			continue
 		}
 		if err := putVersion(edit, op, seq, chain[i], digests[i]); err != nil {
-			v.condemn(err)
-			return v.wayOut(fmt.Errorf("%w: record %d op %d: %w", ErrDamaged, seq, i, err))
+			return v.putFailed(seq, i, err)
 		}
 	}
 	return nil
@@ -430,6 +453,7 @@ func (v *Vault) deletesExist(r *request, edit *state.Edit) error {
 // conditions checks what a transaction demands of the vault as it was before
 // its record, seq. The committer asks, and every check again. For edit see newest.
 func (v *Vault) conditions(ops []record.Op, seq uint64, edit *state.Edit) error {
+	gaps := newGapFinder(edit, ops)
 	for i := range ops {
 		op := &ops[i]
 		if op.Kind == record.OpIf && op.If == nil {
@@ -446,7 +470,7 @@ func (v *Vault) conditions(ops []record.Op, seq uint64, edit *state.Edit) error 
 			}
 			continue
 		}
-		if op.If == nil {
+		if op.If == nil || op.If.Kind == record.Absent && gaps.unwritten(op) {
 			continue
 		}
 		last, _, ok, err := v.newest(edit, op.StoredKey(), seq-1)
@@ -518,12 +542,4 @@ func spaceEnd(space byte) []byte {
 		return nil
 	}
 	return []byte{space + 1}
-}
-
-func joinLines(lines [][]byte, size int) []byte {
-	out := make([]byte, 0, size)
-	for _, l := range lines {
-		out = append(append(out, l...), '\n')
-	}
-	return out
 }

@@ -82,6 +82,12 @@ func (r *request) takeContents() error {
 // contents are the values of a transaction's ops.
 type contents []Content
 
+// repeats reports whether value i travels with the transaction and equals the one before it,
+// as the empty values of an SQL index do.
+func (c contents) repeats(i int) bool {
+	return i > 0 && c[i].id == c[i-1].id && c[i].bytes != nil && c[i-1].bytes != nil
+}
+
 // release lets the staged ones go: their transaction is durable, or refused.
 func (c contents) release(durable bool) {
 	for i := range c {
@@ -134,6 +140,7 @@ type Tx struct {
 	contents contents // of ops[i]; the zero Content for deletes and conditions
 	absentOK []bool   // of ops[i]: a delete may meet an absent key
 	space    *byte    // of the keys of what is added next; nil: users'
+	keys     []byte   // see keep
 }
 
 // PutOptions are the optional parts of a put.
@@ -170,7 +177,7 @@ func (t *Tx) spaceNow() byte {
 
 // Put sets key to the value c.
 func (t *Tx) Put(key []byte, c Content, o PutOptions) {
-	t.add(valueOp(record.Op{Kind: record.OpPut, Space: t.spaceNow(), Key: bytes.Clone(key), Type: o.Type, If: o.If}, c), c, false)
+	t.add(valueOp(record.Op{Kind: record.OpPut, Space: t.spaceNow(), Key: t.keep(key), Type: o.Type, If: o.If}, c), c, false)
 }
 
 // Append records the value c without a key.
@@ -180,7 +187,7 @@ func (t *Tx) Append(c Content, mediaType string) {
 
 // Delete ends the life of key. Its history stays.
 func (t *Tx) Delete(key []byte, o DeleteOptions) {
-	t.add(record.Op{Kind: record.OpDelete, Space: t.spaceNow(), Key: bytes.Clone(key), If: o.If}, Content{}, o.AllowAbsent)
+	t.add(record.Op{Kind: record.OpDelete, Space: t.spaceNow(), Key: t.keep(key), If: o.If}, Content{}, o.AllowAbsent)
 }
 
 // Require makes the transaction depend on a key that it does not write: c must
@@ -277,8 +284,12 @@ func (v *Vault) encode(tx *Tx) (*request, error) {
 	}
 	digest := record.NewReq(r.actor, r.id, r.class, len(r.ops))
 	r.lines = make([][]byte, len(r.ops))
-	const line = 256 // bytes that most take
-	buf := make([]byte, 0, line*min(len(r.ops), 4096))
+	const line = 160 // bytes that most take besides their key
+	room := 0
+	for i := range r.ops {
+		room += line + len(r.ops[i].Key)
+	}
+	buf := make([]byte, 0, min(room, MaxInline))
 	for i := range r.ops {
 		start := len(buf)
 		var err error
@@ -403,15 +414,21 @@ func (v *Vault) checkLimits(r *request) error {
 }
 
 // opLines gives the full op lines of a request for the links that the committer
-// found, and what they come to with their newlines.
-func opLines(r *request, chain []link) (full [][]byte, size int) {
-	full = make([][]byte, len(r.lines))
+// found, and the same bytes joined, each line with its newline.
+func opLines(r *request, chain []link) (full [][]byte, joined []byte) {
+	room := 0
 	for i, line := range r.lines {
-		if l := chain[i]; r.ops[i].Kind.WritesKey() {
-			line = record.FinishOp(make([]byte, 0, len(line)+48), line, l.prev, l.skip, l.n)
+		room += len(line) + len(`,"prev":0,"skip":0,"n":1`+"\n")
+		if chain[i].n > 1 {
+			room += 3 * 19 // more digits, at most
 		}
-		full[i] = line
-		size += len(line) + 1
 	}
-	return full, size
+	full, joined = make([][]byte, len(r.lines)), make([]byte, 0, room)
+	for i, line := range r.lines {
+		start, l := len(joined), chain[i]
+		joined = record.FinishOp(joined, line, l.prev, l.skip, l.n)
+		full[i] = joined[start:len(joined):len(joined)]
+		joined = append(joined, '\n')
+	}
+	return full, joined
 }

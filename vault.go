@@ -374,7 +374,7 @@ func (v *Vault) heal(r *request) error {
 	r.absent = make([]bool, len(r.contents))
 	for i := range r.contents {
 		c := &r.contents[i]
-		if c.bytes == nil {
+		if c.bytes == nil || r.contents.repeats(i) {
 			continue
 		}
 		ref, ok, err := v.blocks.Lookup(v.className(r.class), c.id)

@@ -188,7 +188,7 @@ func (w *View) Get(key []byte) (Entry, error) {
 		return Entry{}, w.vault.damaged(err)
 	}
 	if !ok {
-		return Entry{}, fmt.Errorf("key %s: %w", keyText(key), ErrNotFound)
+		return Entry{}, &absentError{stored}
 	}
 	if !ver.Live {
 		return Entry{}, fmt.Errorf("key %s: %w: it was deleted by record %d", keyText(key), ErrNotFound, ver.Seq)

@@ -1,6 +1,10 @@
 package record
 
-import "strconv"
+import (
+	"bytes"
+	"sort"
+	"strconv"
+)
 
 // fewOps is the number of ops up to which pairs are compared directly; above
 // it a table of keys is made.
@@ -27,7 +31,42 @@ func verifyOps(ops []Op) *FieldError {
 	if len(ops) <= fewOps {
 		return verifyFew(ops)
 	}
+	if distinctInOrder(ops) {
+		return nil
+	}
 	return verifyMany(ops)
+}
+
+// distinctInOrder is a quick proof that no key occurs twice. It succeeds if a few conditions
+// are followed by puts and deletes in ascending order of their keys, as in a bulk load.
+func distinctInOrder(ops []Op) bool {
+	n := 0
+	for n < len(ops) && ops[n].Kind == OpIf {
+		n++
+	}
+	conditions, writes := ops[:n], ops[n:]
+	if n > fewOps || verifyFew(conditions) != nil {
+		return false
+	}
+	for i := range writes {
+		if !writes[i].Kind.WritesKey() || i > 0 && compareKeys(&writes[i-1], &writes[i]) >= 0 {
+			return false
+		}
+	}
+	for i := range conditions {
+		c := &conditions[i]
+		if _, found := sort.Find(len(writes), func(k int) int { return compareKeys(c, &writes[k]) }); found {
+			return false
+		}
+	}
+	return true
+}
+
+func compareKeys(a, b *Op) int {
+	if a.Space != b.Space {
+		return int(a.Space) - int(b.Space)
+	}
+	return bytes.Compare(a.Key, b.Key)
 }
 
 // verifyMany looks for duplicates with a table of stored keys, which are parts

@@ -205,7 +205,11 @@ func (e *Edit) put(c *child, l *Leaf) error {
 		}
 		balance(c, n)
 	case *pair:
-		*c = e.putPair(t, l)
+		if c.dirty() && t.b.key < string(l.Key) {
+			*c = e.appendToPair(t, l)
+		} else {
+			*c = e.putPair(t, l)
+		}
 	case *leaf:
 		*c = e.putLeaf(t, l)
 	case *stub:

@@ -124,7 +124,9 @@ func (d *decoder) back(seq uint64) uint64 {
 	return seq - n
 }
 
-func parseVersion(seq uint64, value []byte) (Version, error) {
+// parseVersion reads the value of a row of `keys`. If the row has a place, it is stored in
+// place, or in new memory if that is nil. A class name that place already has is reused.
+func parseVersion(seq uint64, value []byte, place *ValuePlace) (Version, error) {
 	if len(value) == 0 || value[0]&^flagsKnown != 0 || seq == 0 {
 		return Version{}, errors.New("a version of a key")
 	}
@@ -143,10 +145,15 @@ func parseVersion(seq uint64, value []byte) (Version, error) {
 		v.Chunks = &id
 	}
 	if flags&flagPlace != 0 {
-		p := ValuePlace{Number: d.uvarint(), Offset: int64(d.uvarint())}
-		p.Class = string(d.piece())
-		d.bad = d.bad || p.Offset < 0 || noValue
-		v.Place = &p
+		if place == nil {
+			place = new(ValuePlace)
+		}
+		place.Number, place.Offset = d.uvarint(), int64(d.uvarint())
+		if class := d.piece(); string(class) != place.Class {
+			place.Class = string(class)
+		}
+		d.bad = d.bad || place.Offset < 0 || noValue
+		v.Place = place
 	}
 	v.Type = string(d.rest)
 	if d.bad || uint64(v.Op) != op || (flags&flagType != 0) != (v.Type != "") || (flags&flagValue != 0) == noValue {

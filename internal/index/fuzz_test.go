@@ -27,7 +27,7 @@ func FuzzRow(f *testing.F) {
 	f.Add(seqKey(rowGrid, "", 256), uint64(0), []byte{0, 1})
 	f.Fuzz(func(t *testing.T, key []byte, seq uint64, value []byte) {
 		row := segment.Row{Key: key, Seq: seq, Value: value}
-		if v, err := parseVersion(seq, value); err == nil {
+		if v, err := parseVersion(seq, value, nil); err == nil {
 			if again, err := appendVersion(nil, &v); err != nil || !bytes.Equal(again, value) {
 				t.Fatalf("%x becomes %x, %v", value, again, err)
 			}

@@ -25,6 +25,22 @@ func (x *Index) Add(key []byte, v Version) error {
 	return nil
 }
 
+// AddAll is [Index.Add] for each item in turn, and returns how many it added. It is much
+// faster for the first versions of ascending keys that one record wrote.
+func (x *Index) AddAll(items []Item) (int, error) {
+	to := x.set.Load().last().to
+	n := 0
+	for n < len(items) && items[n].Version.Seq >= to {
+		n++
+	}
+	added, err := x.memory.addAll(items[:n])
+	x.versions.Add(uint64(added))
+	if err == nil && n < len(items) {
+		err = x.Add(items[n].Key, items[n].Version) // which says why it is refused
+	}
+	return added, err
+}
+
 // Cut takes back the versions of key at or above seq: the group that held them
 // was refused before its first byte.
 func (x *Index) Cut(key []byte, seq uint64) {
@@ -99,8 +115,11 @@ func (s *set) at(key []byte, pos uint64) (Version, bool, error) {
 }
 
 // version reads a row of keys.
-func (f *file) version(row segment.Row) (Version, error) {
-	v, err := parseVersion(row.Seq, row.Value)
+func (f *file) version(row segment.Row) (Version, error) { return f.versionIn(row, nil) }
+
+// versionIn is version with memory for the place; see parseVersion.
+func (f *file) versionIn(row segment.Row, place *ValuePlace) (Version, error) {
+	v, err := parseVersion(row.Seq, row.Value, place)
 	if err == nil && v.Place != nil && f.Header().Version < 2 {
 		err = errors.New("a row without a value location, which format version 1 does not support")
 	}

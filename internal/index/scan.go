@@ -22,6 +22,7 @@ func (x *Index) Scan(from, to []byte, pos uint64, reverse bool, fn func(Item) bo
 		var err error
 		if items, more, err = s.batch(); x.again(err) {
 			s.close()
+			s.looked = false
 			s.set = nil // where it stands is kept in from and to
 			items, more, err = s.batch()
 		}
@@ -46,6 +47,44 @@ type scan struct {
 
 	set     *set    // whose segments sources read; nil at first
 	sources sources // a heap; each stands on a key that is left to scan
+
+	// What the last look at memory found and is left to scan; see table.scan. Versions at or
+	// before pos do not change, so it stays true when a Seal moves them to a segment.
+	looked bool
+	fresh  []Item
+	last   []byte
+
+	items []Item // of the batch before; their memory is reused
+	room  itemRoom
+}
+
+// itemRoom allocates the keys and places of items many at a time. Its chunks grow with the
+// scan, so a short scan wastes little.
+type itemRoom struct {
+	count  int // items so far
+	keys   []byte
+	places []ValuePlace
+	class  string // of the last place
+}
+
+// item returns the item that a source stands on.
+func (r *itemRoom) item(s *source) (Item, error) {
+	r.count++
+	chunk := min(r.count, batch)
+	if len(r.places) == 0 {
+		r.places = make([]ValuePlace, chunk)
+	}
+	if cap(r.keys)-len(r.keys) < len(s.key) {
+		r.keys = make([]byte, 0, chunk*len(s.key))
+	}
+	r.places[0].Class = r.class
+	v, err := s.f.versionIn(segment.Row{Key: s.key, Seq: s.row.Seq, Value: s.row.Value}, &r.places[0])
+	if v.Place != nil {
+		r.class, r.places = v.Place.Class, r.places[1:]
+	}
+	from := len(r.keys)
+	r.keys = append(r.keys, s.key...)
+	return Item{Key: r.keys[from:len(r.keys):len(r.keys)], Version: v}, err
 }
 
 func (s *scan) close() {
@@ -57,7 +96,11 @@ func (s *scan) close() {
 // batch returns the next items: all that are left up to the last key that memory
 // had in one look, but no more than batch.
 func (s *scan) batch() (items []Item, more bool, err error) {
-	fresh, last := s.x.memory.scan(s.from, s.to, s.pos, s.reverse)
+	if !s.looked {
+		s.fresh, s.last = s.x.memory.scan(s.from, s.to, s.pos, s.reverse)
+	}
+	fresh, last := s.fresh, s.last
+	s.looked, items = false, s.items[:0]
 	// Segments after memory: see At. They are mostly those of the batch before.
 	if s.set == nil || s.set != s.x.set.Load() {
 		if err := s.open(); err != nil {
@@ -71,6 +114,7 @@ func (s *scan) batch() (items []Item, more bool, err error) {
 		}
 		if last != nil && len(fresh) == 0 && (old == nil || s.compare(old.key, last) > 0) {
 			s.leave(last)
+			s.items = items
 			return items, true, nil
 		}
 		if old == nil && len(fresh) == 0 {
@@ -79,7 +123,7 @@ func (s *scan) batch() (items []Item, more bool, err error) {
 		var item Item
 		if old == nil || len(fresh) > 0 && s.compare(fresh[0].Key, old.key) <= 0 {
 			item, fresh = fresh[0], fresh[1:]
-		} else if item, err = old.item(); err != nil {
+		} else if item, err = s.room.item(old); err != nil {
 			return nil, false, err
 		}
 		items = append(items, item)
@@ -88,6 +132,7 @@ func (s *scan) batch() (items []Item, more bool, err error) {
 		}
 	}
 	s.leave(items[len(items)-1].Key)
+	s.looked, s.fresh, s.items = true, fresh, items
 	return items, true, nil
 }
 
@@ -161,11 +206,6 @@ type source struct {
 	row segment.Row // the version of it; its Key may be another by now
 	// Of a reverse source: the iterator has left the key, to the row before if more.
 	left, more bool
-}
-
-func (s *source) item() (Item, error) {
-	v, err := s.f.version(segment.Row{Key: s.key, Seq: s.row.Seq, Value: s.row.Value})
-	return Item{Key: bytes.Clone(s.key), Version: v}, err
 }
 
 func (s *source) start() bool {

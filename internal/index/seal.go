@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"math/bits"
 	"slices"
 
 	"graven/internal/fsx"
@@ -173,26 +174,63 @@ func (run *Run) idRows() []segment.Row {
 
 // sortedRows puts rows in order; of equal ones the first stays.
 func sortedRows(list []segment.Row, table string) rows {
-	slices.SortStableFunc(list, func(a, b segment.Row) int {
-		return cmp.Or(bytes.Compare(a.Key, b.Key), cmp.Compare(b.Seq, a.Seq))
+	order := slices.CompactFunc(orderOf(list), func(a, b ranked) bool {
+		return a.head == b.head && list[a.at].Seq == list[b.at].Seq && bytes.Equal(list[a.at].Key, list[b.at].Key)
 	})
-	list = slices.CompactFunc(list, func(a, b segment.Row) bool { return a.Seq == b.Seq && bytes.Equal(a.Key, b.Key) })
 	filter := segment.Filter{Prefix: filterPrefix(table)}
 	keys := uint64(0)
-	for i := range list {
-		if i == 0 || !bytes.Equal(filter.Part(list[i].Key), filter.Part(list[i-1].Key)) {
+	for i, r := range order {
+		if i == 0 || !bytes.Equal(filter.Part(list[r.at].Key), filter.Part(list[order[i-1].at].Key)) {
 			keys++
 		}
 	}
 	return rows{keys: keys, each: func() iter.Seq2[segment.Row, error] {
 		return func(yield func(segment.Row, error) bool) {
-			for _, row := range list {
-				if !yield(row, nil) {
+			for _, r := range order {
+				if !yield(list[r.at], nil) {
 					return
 				}
 			}
 		}
 	}}
+}
+
+// ranked is the number of a row, with the first bytes of its key.
+type ranked struct {
+	head uint64
+	at   int
+}
+
+// orderOf returns the stable order of rows. Most keys are hashes, so it first distributes them
+// over buckets by their first bits, which leaves only a few rows to sort in each.
+func orderOf(list []segment.Row) []ranked {
+	width := bits.Len(uint(len(list) / 4))
+	ends := make([]int, 1<<width+1)
+	for i := range list {
+		ends[headOf(list[i].Key)>>(64-width)+1]++
+	}
+	for b := 1; b < len(ends); b++ {
+		ends[b] += ends[b-1]
+	}
+	order := make([]ranked, len(list))
+	for i := range list {
+		head := headOf(list[i].Key)
+		next := &ends[head>>(64-width)]
+		order[*next] = ranked{head, i}
+		*next++
+	}
+	from := 0
+	for _, to := range ends {
+		slices.SortFunc(order[from:to], func(a, b ranked) int {
+			if a.head != b.head {
+				return cmp.Compare(a.head, b.head)
+			}
+			x, y := &list[a.at], &list[b.at]
+			return cmp.Or(bytes.Compare(x.Key, y.Key), cmp.Compare(y.Seq, x.Seq), cmp.Compare(a.at, b.at))
+		})
+		from = to
+	}
+	return order
 }
 
 // make writes the files of a segment and opens them: h says which, but for what is the

@@ -66,6 +66,7 @@ type table struct {
 	mu    sync.RWMutex // guards what follows, and through it every entry; never held over I/O
 	tree  *btree.BTreeG[item]
 	byKey map[string]*entry // the same entries
+	spans spans             // first versions of keys; later versions of these keys are in the tree
 }
 
 // item is an entry in the order of keys. Most are told apart by their first bytes, which
@@ -75,10 +76,13 @@ type item struct {
 	*entry
 }
 
-func itemOf(e *entry) item {
-	var first [8]byte
-	copy(first[:], e.key)
-	return item{binary.BigEndian.Uint64(first[:]), e}
+func itemOf(e *entry) item { return item{headOf(e.key), e} }
+
+// headOf returns the first 8 bytes of a key as a number, which orders as the keys do.
+func headOf(key []byte) uint64 {
+	var head [8]byte
+	copy(head[:], key)
+	return binary.BigEndian.Uint64(head[:])
 }
 
 func (a item) less(b item) bool {
@@ -96,21 +100,37 @@ func newTable() *table {
 func (t *table) add(key []byte, v Version) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	e := t.byKey[string(key)]
-	if e == nil {
-		e = &entry{key: bytes.Clone(key), versions: []Version{v}}
-		t.tree.ReplaceOrInsert(itemOf(e))
-		t.byKey[string(key)] = e
+	return t.addToTree(key, v)
+}
+
+// addToTree is add for a caller that holds mu.
+func (t *table) addToTree(key []byte, v Version) error {
+	if e := t.byKey[string(key)]; e != nil {
+		if err := follows(key, &e.versions[len(e.versions)-1], &v); err != nil {
+			return err
+		}
+		e.versions = append(e.versions, v)
 		return nil
 	}
-	last := e.versions[len(e.versions)-1]
+	if last, ok := t.spans.at(key, newestSeq); ok {
+		if err := follows(key, &last, &v); err != nil {
+			return err
+		}
+	}
+	e := &entry{key: bytes.Clone(key), versions: []Version{v}}
+	t.tree.ReplaceOrInsert(itemOf(e))
+	t.byKey[string(key)] = e
+	return nil
+}
+
+// follows refuses a version that cannot be the next one after last.
+func follows(key []byte, last, v *Version) error {
 	if v.Seq <= last.Seq {
 		return fmt.Errorf("index: key %q has a version at seq %d; another at seq %d cannot follow", key, last.Seq, v.Seq)
 	}
 	if want := last.N + 1; v.N != want {
 		return fmt.Errorf("index: key %q at seq %d: version number %d, expected %d", key, v.Seq, v.N, want)
 	}
-	e.versions = append(e.versions, v)
 	return nil
 }
 
@@ -118,11 +138,16 @@ func (t *table) add(key []byte, v Version) error {
 func (t *table) cut(key []byte, seq uint64) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	n := 0
+	if p, ok := t.spans.find(key); ok && t.spans[p.at].seq >= seq {
+		t.spans = t.spans.remove(p)
+		n++
+	}
 	e := t.byKey[string(key)]
 	if e == nil {
-		return 0
+		return n
 	}
-	n := len(e.versions)
+	n += len(e.versions)
 	for len(e.versions) > 0 && e.versions[len(e.versions)-1].Seq >= seq {
 		e.versions = e.versions[:len(e.versions)-1]
 	}
@@ -142,24 +167,27 @@ func (t *table) drop(e *entry) {
 func (t *table) at(key []byte, pos uint64) (Version, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	e := t.byKey[string(key)]
-	if e == nil {
-		return Version{}, false
+	if e := t.byKey[string(key)]; e != nil {
+		if v, ok := e.at(pos); ok {
+			return v, true
+		}
 	}
-	return e.at(pos)
+	return t.spans.at(key, pos)
 }
 
 // history returns the versions of key at or before pos, the newest first, at most max.
 func (t *table) history(key []byte, pos uint64, max int) []Version {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	e := t.byKey[string(key)]
-	if e == nil {
-		return nil
+	var list []Version
+	if e := t.byKey[string(key)]; e != nil {
+		n := e.upTo(pos)
+		list = slices.Clone(e.versions[n-min(n, max) : n])
+		slices.Reverse(list)
 	}
-	n := e.upTo(pos)
-	list := slices.Clone(e.versions[n-min(n, max) : n])
-	slices.Reverse(list)
+	if v, ok := t.spans.at(key, pos); ok && len(list) < max {
+		list = append(list, v)
+	}
 	return list
 }
 
@@ -174,8 +202,8 @@ type Item struct {
 const batch = 256
 
 // scan returns items of the first keys of [from, to), or, if reverse, of the
-// last ones, that have a version at or before pos. It looks at up to batch keys:
-// if there may be more, last is the last that it looked at.
+// last ones, that have a version at or before pos. It looks at up to batch keys
+// of the tree and of the spans: if there may be more, the items are complete up to last.
 func (t *table) scan(from, to []byte, pos uint64, reverse bool) (items []Item, last []byte) {
 	seen := 0
 	visit := func(e *entry) bool {
@@ -194,9 +222,10 @@ func (t *table) scan(from, to []byte, pos uint64, reverse bool) (items []Item, l
 		t.ascend(from, to, visit)
 	}
 	if seen < batch {
-		return items, nil
+		last = nil
 	}
-	return items, last
+	firsts, firstsLast := t.spans.scan(from, to, pos, reverse)
+	return mergeItems(items, last, firsts, firstsLast, reverse)
 }
 
 func (t *table) ascend(from, to []byte, visit func(*entry) bool) {
@@ -253,6 +282,10 @@ func after(key []byte) []byte { return append(append(make([]byte, 0, len(key)+1)
 
 // purge lets go of the versions below to, which a segment has now.
 func (t *table) purge(to uint64) {
+	// Spans first: a first version must not outlast the later ones, or it would pass for the newest.
+	t.mu.Lock()
+	t.spans = slices.DeleteFunc(t.spans, func(s span) bool { return s.seq < to })
+	t.mu.Unlock()
 	var old []*entry
 	t.each(func(e *entry) bool {
 		if e.versions[0].Seq < to {
@@ -278,14 +311,28 @@ func (t *table) purge(to uint64) {
 
 // count returns how many versions there are in [from, to), and of how many keys.
 func (t *table) count(from, to uint64) (keys, versions uint64) {
+	firsts := t.spansOf(from, to)
+	for i := range firsts {
+		keys += uint64(len(firsts[i].firsts))
+	}
+	versions = keys
 	t.each(func(e *entry) bool {
 		if n := e.upTo(to-1) - e.below(from); n > 0 {
-			keys++
+			if _, counted := firsts.find(e.key); !counted {
+				keys++
+			}
 			versions += uint64(n)
 		}
 		return true
 	})
 	return keys, versions
+}
+
+// spansOf returns the spans of the records [from, to).
+func (t *table) spansOf(from, to uint64) spans {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.spans.between(from, to)
 }
 
 // below returns how many versions are before seq.
@@ -302,10 +349,25 @@ func (e *entry) below(seq uint64) int {
 func (t *table) rows(from, to uint64, places map[record.ID]*ValuePlace) segment.Rows {
 	return func() iter.Seq2[segment.Row, error] {
 		return func(yield func(segment.Row, error) bool) {
+			firsts, p := t.spansOf(from, to), spot{}
+			var value []byte
+			// before yields the rows of spans whose keys are less than key; nil: all that are left.
+			before := func(key []byte) bool {
+				for ; p.at < len(firsts) && (key == nil || bytes.Compare(firsts.key(p), key) < 0); p = firsts.next(p) {
+					v := firsts[p.at].version(p.i)
+					v.Place = places[v.Value]
+					var err error
+					value, err = appendVersion(value[:0], &v)
+					if !yield(segment.Row{Key: firsts.key(p), Seq: v.Seq, Value: value}, err) || err != nil {
+						return false
+					}
+				}
+				return true
+			}
 			for lower := []byte{}; lower != nil; {
 				list, next, err := t.someRows(lower, from, to, places)
 				for _, row := range list {
-					if !yield(row, nil) {
+					if !before(row.Key) || !yield(row, nil) {
 						return
 					}
 				}
@@ -315,6 +377,7 @@ func (t *table) rows(from, to uint64, places map[record.ID]*ValuePlace) segment.
 				}
 				lower = next
 			}
+			before(nil)
 		}
 	}
 }

@@ -1,0 +1,72 @@
+package block
+
+import (
+	"slices"
+
+	"graven/record"
+)
+
+// Wanted is an artifact for [Store.ReadEach]. The zero value names none.
+type Wanted struct {
+	Ref Ref
+	ID  record.ID
+}
+
+// Resolve returns the Ref of a Place.
+func (s *Store) Resolve(p Place) (Ref, error) { return s.resolve(p) }
+
+const (
+	maxStretch = 256 << 10 // bytes that one read takes for several artifacts
+	maxGap     = 2 << 10   // bytes between two artifacts that are cheaper to read than to skip
+)
+
+// ReadEach calls fn for each wanted artifact in turn, and stops at the first error of fn.
+// Artifacts that follow each other closely in a file are fetched with one read.
+//
+// If ok is true, b has been hashed and is valid until fn returns. If not, the artifact is
+// empty, large, or not intact at that place. [Store.Read] then finds it or reports the damage.
+func (s *Store) ReadEach(list []Wanted, fn func(i int, b []byte, ok bool) error) error {
+	var buf []byte
+	for i := 0; i < len(list); {
+		n, size := stretch(list[i:])
+		start := list[i].Ref
+		buf = slices.Grow(buf[:0], size)[:size]
+		read := size > 0 && s.readStretch(start, buf)
+		for end := i + n; i < end; i++ {
+			var b []byte
+			w := &list[i]
+			if read {
+				b = buf[w.Ref.off-start.off:][:w.Ref.size:w.Ref.size]
+			}
+			if err := fn(i, b, read && record.IDOf(b) == w.ID); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// stretch returns how many artifacts at the start of a list one read covers, at least one, and
+// the length of that read. A length of 0 means that the first one is not to be read this way.
+func stretch(list []Wanted) (n, size int) {
+	start := list[0].Ref
+	end := start.off
+	for ; n < len(list); n++ {
+		r := list[n].Ref
+		if r.size == 0 || r.file != start.file || r.off < end || r.off-end > maxGap || r.off+r.Size()-start.off > maxStretch {
+			break
+		}
+		end = r.off + r.Size()
+	}
+	return max(n, 1), int(end - start.off)
+}
+
+// readStretch fills b from where an artifact begins, and reports whether it could.
+func (s *Store) readStretch(start Ref, b []byte) bool {
+	h, err := s.files.open(s.source(start.file))
+	if err != nil {
+		return false
+	}
+	defer s.files.release(h)
+	return readFull(h, b, start.off) == nil
+}
