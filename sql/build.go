@@ -13,6 +13,10 @@ import (
 // buildIndex makes an index of a table that has more rows than a transaction can take, or that others write all the
 // time: in many transactions, while they go on. Until it has all rows they only keep it up, and nobody finds rows by it.
 func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error {
+	return s.buildIndexWithin(ctx, st, usualBuildLimits())
+}
+
+func (s *Session) buildIndexWithin(ctx context.Context, st *syntax.CreateIndex, limits buildLimits) error {
 	var number int64
 	var made tables.Index
 	commit := s.commit
@@ -27,7 +31,7 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 			return err
 		}
 		if t := d.catalog.Tables[st.Table.Name]; len(t.Indexes) > len(before.Indexes) { // else there is one, and that will do
-			number, made = t.Number, t.Indexes[len(t.Indexes)-1]
+			number, made = t.Identity(), t.Indexes[len(t.Indexes)-1]
 		}
 		return nil
 	})
@@ -49,11 +53,23 @@ func (s *Session) buildIndex(ctx context.Context, st *syntax.CreateIndex) error 
 			return do(d, t, &t.Indexes[i])
 		})
 	}
-	var from []byte
+	began := s.written
+	var from, busy []byte // rows before busy were changed while their entries were being written in order
 	for done := false; !done && err == nil; {
 		var next []byte
 		some := 20_000
 		err = change(ctx, func(d *definer, t *tables.Table, x *tables.Index) (err error) {
+			if prefix := t.RowPrefix(0); !bytes.HasPrefix(from, prefix) { // at first, or TRUNCATE or ALTER has moved the rows
+				from, busy = prefix, nil
+			}
+			if bytes.Compare(from, busy) >= 0 {
+				var filled bool
+				if next, filled, err = d.fillSorted(ctx, t, x, from, began, limits); filled || err != nil {
+					done = bytes.Equal(next, tables.After(t.RowPrefix(0)))
+					return err
+				}
+				busy = next
+			}
 			some = max(some/2, 50) // fewer if others have changed one of them meanwhile
 			next, done, err = d.fillSome(t, x, from, some)
 			return err
@@ -97,9 +113,6 @@ func (s *Session) step(ctx context.Context, commit func(context.Context, *tables
 // fillSome makes the entries of some rows, from a key on. next is where to go on. Only a change of these rows is in its
 // way: others that come belong to whoever writes them.
 func (d *definer) fillSome(t *tables.Table, x *tables.Index, from []byte, some int) (next []byte, done bool, err error) {
-	if from == nil {
-		from = t.RowPrefix(0)
-	}
 	n := 0
 	rows := &tables.Reader{View: d.reader.View}
 	for it, err := range rows.Scan(from, tables.After(t.RowPrefix(0)), false) {

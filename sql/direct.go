@@ -24,6 +24,7 @@ type direct struct {
 	items  []int // places of the columns
 	limit  *node // nil: all
 	offset *node
+	totals []total // in place of items: the query gives one row, see directtotals.go
 }
 
 // test compares a column with a value that is known before the first row.
@@ -54,6 +55,9 @@ func (b *binder) direct(q *syntax.Query) *direct {
 	}
 	if !b.tests(d, sel.Where, s) {
 		return nil
+	}
+	if b.totals(d, q, sel.Items, s) {
+		return d
 	}
 	names := map[string]int{}
 	for _, it := range sel.Items {
@@ -243,13 +247,16 @@ func (d *direct) run(ctx context.Context, s *Session, r *tables.Reader, args []a
 			return err
 		}
 	}
-	if slices.Contains(values, nil) || limit == 0 {
-		return nil // nothing compares with NULL
-	}
 	t := d.source.table
 	known := make([]driver.Value, len(d.uses))
 	for i, n := range d.uses {
 		known[i] = toEngine(t.Columns[d.tests[n].column].Typ, values[n])
+	}
+	if d.totals != nil {
+		return d.runTotals(r, values, known, give)
+	}
+	if slices.Contains(values, nil) || limit == 0 {
+		return nil // nothing compares with NULL
 	}
 	found, err := d.source.Scan(d.plan, known)
 	if err != nil {
@@ -295,11 +302,14 @@ next:
 
 // value is that of a column in the row that the cursor has loaded.
 func (c *cursor) value(i int) (any, error) {
-	m := c.members[i]
+	return memberValue(c.source.table.Columns[i].Typ, c.members[i])
+}
+
+// memberValue is the value of a member of a row.
+func memberValue(t types.Type, m tables.Member) (any, error) {
 	if !m.There {
 		return nil, nil
 	}
-	t := c.source.table.Columns[i].Typ
 	if t.IsText() || !t.Array && (t.Kind == types.JSON || t.Kind == types.JSONB) {
 		return m.Text, nil
 	}

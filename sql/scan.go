@@ -226,6 +226,12 @@ type cursor struct {
 	at      tables.Item
 	loaded  bool
 	members []tables.Member // of the row, if it is loaded
+
+	// A scan of the table itself reads rows ahead. Each slice begins with the row after at.
+	coming []graven.Entry
+	ahead  [][]tables.Member
+	early  []tables.Member // of at, if it was read ahead
+	loads  int             // rows that were loaded so far
 }
 
 // single finds one row, or one entry of a unique index, without a scan: so nobody who writes beside it is in the way.
@@ -257,12 +263,35 @@ func (c *cursor) Next() (bool, error) {
 	if err := c.source.session.tick(); err != nil {
 		return false, err
 	}
-	c.at, c.loaded = it, false
+	c.at, c.loaded, c.early = it, false, nil
+	if len(c.coming) == 0 || it.Own != nil || !bytes.Equal(c.coming[0].Key, it.Key) {
+		c.coming, c.ahead = nil, nil
+		return true, nil
+	}
+	c.coming = c.coming[1:]
+	if len(c.ahead) > 0 {
+		c.early, c.ahead = c.ahead[0], c.ahead[1:]
+	}
 	return true, nil
 }
 
+const (
+	aheadFrom      = 8       // rows after which a scan reads ahead, by as many rows as it has loaded
+	rememberedRows = 1 << 17 // rows after which a scan would only push its own first rows out of the cache
+)
+
 // load reads the row that the cursor is at.
 func (c *cursor) load() error {
+	if c.loads++; c.early != nil {
+		c.members, c.loaded = c.early, true
+		return nil
+	}
+	if c.loads >= aheadFrom && len(c.coming) > 0 {
+		if c.members, c.loaded = c.source.table.Remembered(&c.at); c.loaded {
+			return nil
+		}
+		c.ahead = c.reader.RowsAhead(c.source.table, c.coming[:min(len(c.coming), c.loads)], c.loads < rememberedRows)
+	}
 	it := c.at
 	if c.index != 0 {
 		key, err := c.rowKey(c.at)
@@ -280,10 +309,14 @@ func (c *cursor) load() error {
 	return err
 }
 
-// announce tells a view that is far away which rows the entries of an index name.
+// announce tells a view that is far away which rows the entries of an index name. In a scan of the table itself it
+// notes the rows that come next.
 func (c *cursor) announce() func([]graven.Entry) error {
+	if c.index == 0 {
+		return func(list []graven.Entry) error { c.coming = list; return nil }
+	}
 	far, ok := c.reader.View.(tables.Ahead)
-	if !ok || c.index == 0 {
+	if !ok {
 		return nil
 	}
 	return func(list []graven.Entry) error {
@@ -331,11 +364,14 @@ func (c *cursor) Column(i int) (driver.Value, error) {
 			return nil, err
 		}
 	}
-	m := c.members[i]
+	return engineValue(c.source.table.Columns[i].Typ, c.members[i])
+}
+
+// engineValue is a member of a row as the engine has it.
+func engineValue(t types.Type, m tables.Member) (driver.Value, error) {
 	if !m.There {
 		return nil, nil
 	}
-	t := c.source.table.Columns[i].Typ
 	if !t.Array && (t.IsText() || t.Kind == types.Numeric || t.Kind == types.JSONB || t.Kind == types.JSON) {
 		return m.Text, nil
 	}

@@ -14,8 +14,10 @@ import (
 
 // EncodeRow writes the document of a row, whose values stand in the order of the table's columns.
 func (t *Table) EncodeRow(values []any) []byte {
-	b := []byte{'{'}
-	for i, c := range t.Columns {
+	var room [256]byte // most rows fit, and are then allocated once, with their exact size
+	b := append(room[:0], '{')
+	for i := range t.Columns {
+		c := &t.Columns[i]
 		if values[i] == nil && c.Missing == nil {
 			continue
 		}
@@ -29,7 +31,7 @@ func (t *Table) EncodeRow(values []any) []byte {
 			b = record.AppendString(b, StoredText(c.Typ, values[i]))
 		}
 	}
-	return append(b, '}')
+	return bytes.Clone(append(b, '}'))
 }
 
 // StoredText is a value as documents have it: as it is shown, but for the spaces behind character(n).
@@ -50,9 +52,18 @@ type Member struct {
 // decodeRow finds the members of a document, in the order of the table's columns.
 func (t *Table) decodeRow(text []byte) ([]Member, error) {
 	row := make([]Member, len(t.Columns))
-	for i, c := range t.Columns {
-		if c.Missing != nil {
-			row[i] = Member{Text: *c.Missing, There: true}
+	if err := t.decodeInto(row, text); err != nil {
+		return nil, err
+	}
+	return row, nil
+}
+
+// decodeInto is decodeRow into a slice with a member for each column.
+func (t *Table) decodeInto(row []Member, text []byte) error {
+	clear(row)
+	for i := range t.Columns {
+		if missing := t.Columns[i].Missing; missing != nil {
+			row[i] = Member{Text: *missing, There: true}
 		}
 	}
 	s := scanner{text: string(text)}
@@ -66,7 +77,11 @@ func (t *Table) decodeRow(text []byte) ([]Member, error) {
 		s.want(':')
 		at := -1
 		for i := range t.Columns {
-			if j := (next + i) % len(t.Columns); t.Columns[j].Member == name {
+			j := next + i
+			if j >= len(t.Columns) {
+				j -= len(t.Columns)
+			}
+			if t.Columns[j].Member == name {
 				at, next = j, j+1
 				break
 			}
@@ -81,9 +96,9 @@ func (t *Table) decodeRow(text []byte) ([]Member, error) {
 		}
 	}
 	if s.failed || s.at != len(text) {
-		return nil, sqlstate.New(sqlstate.DataCorrupted, "a row of table %q cannot be read: %.80q", t.Name, text)
+		return sqlstate.New(sqlstate.DataCorrupted, "a row of table %q cannot be read: %.80q", t.Name, text)
 	}
-	return row, nil
+	return nil
 }
 
 // scanner reads a flat document of strings.
@@ -196,11 +211,15 @@ func (t *Table) AppendValues(key []byte, numbers []int, values []any) (_ []byte,
 // IndexKey is the key of a row's entry in an index. Of a unique one the value is the row's id; elsewhere, and
 // where a value is NULL, the id ends the key, and the entry is empty.
 func (t *Table) IndexKey(x *Index, values []any, row []byte) (key, text []byte, err error) {
-	key, err = t.AppendValues(t.RowPrefix(x.Number), x.Columns, values)
+	return t.appendIndexKey(t.RowPrefix(x.Number), x, values, row[len(t.RowPrefix(0)):])
+}
+
+// appendIndexKey is IndexKey for a caller that has the prefix of the index and the id of the row.
+func (t *Table) appendIndexKey(prefix []byte, x *Index, values []any, id []byte) (key, text []byte, err error) {
+	key, err = t.AppendValues(prefix, x.Columns, values)
 	if err != nil {
 		return nil, nil, err
 	}
-	id := row[len(t.RowPrefix(0)):]
 	if x.Unique && !t.AnyNull(x.Columns, values) {
 		return key, id, nil
 	}

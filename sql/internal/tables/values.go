@@ -4,13 +4,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+
 	"graven"
 	"graven/internal/cache"
 	"graven/record"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
-	"slices"
-	"strings"
 )
 
 // Values reads the document of a row.
@@ -138,11 +139,8 @@ type rowAt struct {
 
 // Row reads the members of a row. They are shared: nobody changes them.
 func (r *Reader) Row(t *Table, it Item) ([]Member, error) {
-	of := rowOf{t, it.Entry.Value}
-	if it.Own == nil {
-		if row, ok := decoded.Get(of); ok && (row.key == "" || row.key == string(it.Key)) {
-			return row.members, nil
-		}
+	if row, ok := t.Remembered(&it); ok {
+		return row, nil
 	}
 	text, err := r.Text(it)
 	if err != nil {
@@ -152,25 +150,30 @@ func (r *Reader) Row(t *Table, it Item) ([]Member, error) {
 	if err != nil || it.Own != nil {
 		return row, err
 	}
+	if err := t.newKeyCheck().belongs(it.Key, row); err != nil {
+		return nil, err
+	}
+	t.remember(it.Key, &it.Entry, row)
+	return row, nil
+}
+
+// Remembered is [Reader.Row] for a row that was read recently; false: it must be read.
+func (t *Table) Remembered(it *Item) ([]Member, bool) {
+	if it.Own != nil {
+		return nil, false
+	}
+	row, ok := decoded.Get(rowOf{t, it.Entry.Value})
+	return row.members, ok && (row.key == "" || row.key == string(it.Key))
+}
+
+// remember keeps a row that was checked.
+func (t *Table) remember(key []byte, e *graven.Entry, row []Member) {
 	at := rowAt{members: row}
 	if len(t.Primary) > 0 {
-		values := make([]any, len(row))
-		for _, n := range t.Primary {
-			if i := t.Place(n); row[i].There {
-				values[i], err = types.Parse(t.Columns[i].Typ, row[i].Text)
-			}
-			if err != nil {
-				return nil, err
-			}
-		}
-		if err := t.Belongs(it.Key, values); err != nil {
-			return nil, err
-		}
-		at.key = string(it.Key)
+		at.key = string(key)
 	}
 	const books = 200 // what the cache itself takes for one
-	decoded.Put(of, at, int64(len(text)+24*len(row)+len(at.key)+books))
-	return row, nil
+	decoded.Put(rowOf{t, e.Value}, at, int64(e.Size)+int64(24*len(row)+len(at.key)+books))
 }
 
 // Each calls do for all rows of a table, which it must not change.

@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"errors"
 	"iter"
 	"sync"
 	"sync/atomic"
@@ -47,14 +48,19 @@ type stored struct {
 // Stored returns a view of a vault of this process as a [View].
 func Stored(w *graven.View) View { return stored{View: w} }
 
-// A Memo remembers the lookups at the newest position of one vault. The zero value is ready, and safe for concurrent use.
-type Memo struct{ seen atomic.Pointer[seen] }
+// A Memo remembers the lookups at the newest position of one vault, and columns of its tables. The zero value is
+// ready, and safe for concurrent use.
+type Memo struct {
+	Columns Columns
+	seen    atomic.Pointer[seen]
+}
 
 // seen are keys of SQL as they were found at one position: until somebody writes, none is looked up twice.
 type seen struct {
 	seq  uint64
 	mu   sync.RWMutex
 	keys map[string]graven.Entry // guarded by mu
+	gaps gaps                    // guarded by mu
 }
 
 // Wrap returns a view of the same position that remembers its lookups.
@@ -82,11 +88,18 @@ func (w stored) Get(key []byte) (graven.Entry, error) {
 	}
 	w.seen.mu.RLock()
 	e, there := w.seen.keys[string(key)]
+	absent := !there && w.seen.gaps.has(key)
 	w.seen.mu.RUnlock()
 	if there {
 		return e, nil
 	}
+	if absent {
+		return e, graven.ErrNotFound
+	}
 	e, err := w.View.Get(key)
+	if errors.Is(err, graven.ErrNotFound) {
+		w.seen.absent(w.View, key)
+	}
 	if err == nil {
 		const most = 1 << 16
 		w.seen.mu.Lock()

@@ -1,0 +1,254 @@
+package sql
+
+import (
+	"database/sql/driver"
+	"slices"
+	"strings"
+
+	"graven/sql/engine"
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// total is count, sum, avg, min or max of a column, in a direct query without GROUP BY. Sums and
+// averages use the engine's own aggregate functions, and get the same values in the same order.
+type total struct {
+	column int // its place; -1 for count(*)
+	typ    types.Type
+	begin  func() accumulator
+}
+
+// accumulator is the part of [engine.Aggregate] that a query without windows needs.
+type accumulator interface {
+	Add(args []driver.Value) error
+	Value() (driver.Value, error)
+}
+
+// totals plans a query whose items are all totals. It reports false if the query is of another
+// kind, or if an index serves it better than a scan of the table.
+func (b *binder) totals(d *direct, q *syntax.Query, items []syntax.Item, s *scope) bool {
+	if len(items) == 0 || q.Order != nil || q.Limit != nil || q.Offset != nil {
+		return false
+	}
+	var list []total
+	for _, it := range items {
+		call, is := it.Expr.(*syntax.Call)
+		if !is || len(items) == 1 && (call.Name.Name == "min" || call.Name.Name == "max") { // the engine reads one end of an index
+			return false
+		}
+		t, ok := b.total(d.source.table, call, s)
+		if !ok {
+			return false
+		}
+		list = append(list, t)
+	}
+	if !d.choose(nil) || parseAccess(d.plan).index != 0 {
+		return false
+	}
+	d.totals = list
+	return true
+}
+
+// total plans one call. The binder chooses the aggregate function, as it does for the engine.
+func (b *binder) total(t *tables.Table, call *syntax.Call, s *scope) (total, bool) {
+	name, count := call.Name.Name, func() accumulator { return new(valueCount) }
+	if !slices.Contains([]string{"count", "sum", "avg", "min", "max"}, name) || call.Distinct || call.Over != nil || call.Filter != nil || call.Order != nil {
+		return total{}, false
+	}
+	if call.Star || len(call.Args) != 1 {
+		return total{-1, types.Of(types.Int8), count}, call.Star && name == "count"
+	}
+	place := b.place(call.Args[0], s)
+	if place < 0 {
+		return total{}, false
+	}
+	arg, err := b.expr(call.Args[0], s)
+	if err != nil {
+		return total{}, false
+	}
+	text, typ, err := b.aggregateText(call, name, []*node{arg})
+	function, _, _ := strings.Cut(text, "(")
+	if err != nil || text != function+"("+b.ordered(arg)+")" { // it converts the argument first
+		return total{}, false
+	}
+	switch column, begin := &t.Columns[place], builtin.Aggregates[function]; {
+	case function == "count":
+		return total{place, typ, count}, true
+	case function == "min" || function == "max":
+		return total{place, typ, func() accumulator { return &extreme{greatest: function == "max"} }}, ordersPlainly(column)
+	case begin != nil:
+		_, keeps := begin().(engine.Keeper) // then the engine must count its memory
+		return total{place, typ, func() accumulator { return begin() }}, !keeps
+	}
+	return total{}, false
+}
+
+// ordersPlainly reports whether the engine has the values of a column as integers or as text
+// that is compared byte by byte.
+func ordersPlainly(c *tables.Column) bool {
+	plain := []types.Kind{types.Date, types.Timestamp, types.TimestampTZ, types.Text, types.Varchar}
+	return !c.Typ.Array && c.Enum == "" && (c.Typ.IsInteger() || slices.Contains(plain, c.Typ.Kind))
+}
+
+// valueCount counts the values that are not NULL.
+type valueCount int64
+
+func (c *valueCount) Add(args []driver.Value) error {
+	if args[0] != nil {
+		*c++
+	}
+	return nil
+}
+
+func (c *valueCount) Value() (driver.Value, error) { return int64(*c), nil }
+
+// extreme is the least or the greatest value of a column that ordersPlainly accepts.
+type extreme struct {
+	greatest bool
+	value    driver.Value
+}
+
+func (e *extreme) Add(args []driver.Value) error {
+	better := e.value == nil
+	switch v := args[0].(type) {
+	case int64:
+		better = better || (v > e.value.(int64)) == e.greatest
+	case string:
+		better = better || (v > e.value.(string)) == e.greatest
+	}
+	if better {
+		e.value = args[0]
+	}
+	return nil
+}
+
+func (e *extreme) Value() (driver.Value, error) { return e.value, nil }
+
+// totalling is one run of a query of totals.
+type totalling struct {
+	*direct
+	values []any // of the tests
+	sums   []accumulator
+	arg    []driver.Value
+}
+
+// runTotals gives the one row of a query of totals. known are the values that its plan uses.
+func (d *direct) runTotals(r *tables.Reader, values []any, known []driver.Value, give func(row []any) error) error {
+	run := &totalling{direct: d, values: values, arg: make([]driver.Value, 1)}
+	for _, t := range d.totals {
+		run.sums = append(run.sums, t.begin())
+	}
+	if !slices.Contains(values, nil) { // nothing compares with NULL
+		if err := run.scan(r, known); err != nil {
+			return err
+		}
+	}
+	row := make([]any, len(d.totals))
+	for i, t := range d.totals {
+		v, err := run.sums[i].Value()
+		if err != nil {
+			return err
+		}
+		row[i] = fromEngine(t.typ, v)
+	}
+	return give(row)
+}
+
+// scan adds all rows: column by column where the ledger alone has them, otherwise through a cursor.
+func (t *totalling) scan(r *tables.Reader, known []driver.Value) error {
+	table, s, a := t.source.table, t.source.session, parseAccess(t.plan)
+	_, keys, err := keySpan(table, a, known)
+	if err != nil {
+		return err
+	}
+	w, local := r.Local(keys)
+	if single := a.equal > 0 && a.equal == len(table.Primary); single || !local || string(keys.From) >= string(keys.To) {
+		return t.scanRows(known)
+	}
+	if r.Watched {
+		r.Read(keys.From, keys.To)
+	}
+	for chunk, err := range s.db.memo.Columns.Chunks(w, table, keys, t.places()) {
+		if err != nil {
+			return err
+		}
+		at := 0
+		column := func(place int) (any, tables.Member) { return chunk.Vectors[place].At(at) }
+		for ; at < chunk.Rows; at++ {
+			if err := s.tick(); err != nil {
+				return err
+			}
+			if err := t.add(column); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *totalling) scanRows(known []driver.Value) error {
+	found, err := t.source.Scan(t.plan, known)
+	if err != nil {
+		return err
+	}
+	defer found.Close()
+	c, reads := found.(*cursor), len(t.places()) > 0
+	column := func(place int) (any, tables.Member) { return nil, c.members[place] }
+	for {
+		there, err := c.Next()
+		if err == nil && there && reads {
+			err = c.load()
+		}
+		if err != nil || !there {
+			return err
+		}
+		if err := t.add(column); err != nil {
+			return err
+		}
+	}
+}
+
+// places are those of the columns that the query reads.
+func (t *totalling) places() (list []int) {
+	for _, x := range t.tests {
+		list = append(list, x.column)
+	}
+	for _, x := range t.totals {
+		if x.column >= 0 {
+			list = append(list, x.column)
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// add adds a row if it passes the tests. column gives its values as [tables.Vector.At] does.
+func (t *totalling) add(column func(place int) (any, tables.Member)) (err error) {
+	columns := t.source.table.Columns
+	for i, x := range t.tests {
+		v, m := column(x.column)
+		if v == nil {
+			if v, err = memberValue(columns[x.column].Typ, m); err != nil {
+				return err
+			}
+		}
+		if v == nil || !holds(x.op, types.Cmp(x.value.typ, v, t.values[i])) {
+			return nil
+		}
+	}
+	for i := range t.totals {
+		if place := t.totals[i].column; place < 0 {
+			t.arg[0] = true
+		} else if v, m := column(place); v != nil {
+			t.arg[0] = toEngine(columns[place].Typ, v)
+		} else if t.arg[0], err = engineValue(columns[place].Typ, m); err != nil {
+			return err
+		}
+		if err := t.sums[i].Add(t.arg); err != nil {
+			return err
+		}
+	}
+	return nil
+}

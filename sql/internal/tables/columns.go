@@ -1,0 +1,207 @@
+package tables
+
+import (
+	"bytes"
+	"iter"
+	"slices"
+	"sync"
+
+	"graven"
+)
+
+// Chunk is some columns of all rows in a range of keys. It does not change.
+type Chunk struct {
+	Rows    int
+	Vectors []*Vector // by the place of the column; nil for one that was not read
+
+	keys Span
+	seq  uint64 // the position at which it was read
+}
+
+func (c *Chunk) has(places []int) bool {
+	return !slices.ContainsFunc(places, func(i int) bool { return c.Vectors[i] == nil })
+}
+
+func (c *Chunk) size() int {
+	n := 160 + len(c.keys.To) + 8*len(c.Vectors)
+	for _, v := range c.Vectors {
+		if v != nil {
+			n += v.size()
+		}
+	}
+	return n
+}
+
+// Columns reads tables column by column, and keeps what it has read of whole tables, up to a
+// bound. The zero value is ready, and safe for concurrent use.
+//
+// The values of a chunk were hashed when it was read. It is used at a later position only after
+// the ledger's index has confirmed that no key in its range was put or deleted since. A commit
+// makes the same test for a range that a transaction has read.
+type Columns struct {
+	// ChunkRows and MaxBytes replace the defaults if they are not 0. Tests set them before use.
+	ChunkRows, MaxBytes int
+
+	mu     sync.Mutex
+	tables []*keptTable // guarded by mu; the most recently used is the last
+}
+
+const (
+	defaultChunkRows = 4096
+	defaultMaxBytes  = 64 << 20
+	maxKeptTables    = 256
+)
+
+// keptTable is what is kept of one definition of a table. It does not change.
+type keptTable struct {
+	table  *Table
+	seq    uint64   // each chunk is valid from its own seq up to this one
+	chunks []*Chunk // from the first key on without a gap, but perhaps not to the last key
+	size   int
+}
+
+// Chunks yields the columns at some places for the rows of a range, in key order. An error is
+// the last that it yields.
+func (c *Columns) Chunks(w *graven.View, t *Table, keys Span, places []int) iter.Seq2[*Chunk, error] {
+	if prefix := t.RowPrefix(0); !bytes.Equal(keys.From, prefix) || !bytes.Equal(keys.To, After(prefix)) {
+		return c.read(w, t, keys, places)
+	}
+	return func(yield func(*Chunk, error) bool) {
+		now, full := &keptTable{table: t, seq: w.Seq()}, false
+		for chunk, err := range c.refresh(w, c.find(t), keys, places) {
+			if !yield(chunk, err) || err != nil {
+				return
+			}
+			if full = full || now.size+chunk.size() > c.maxBytes(); !full {
+				now.chunks, now.size = append(now.chunks, chunk), now.size+chunk.size()
+			}
+		}
+		c.keep(now)
+	}
+}
+
+// refresh yields the kept chunks that are valid in a view, and reads the ranges between them.
+func (c *Columns) refresh(w *graven.View, old *keptTable, keys Span, places []int) iter.Seq2[*Chunk, error] {
+	return func(yield func(*Chunk, error) bool) {
+		from, wanted := keys.From, old.with(places, c.maxBytes())
+		readTo := func(to []byte) bool {
+			if bytes.Equal(from, to) {
+				return true
+			}
+			for chunk, err := range c.read(w, old.table, Span{from, to}, wanted) {
+				if !yield(chunk, err) || err != nil {
+					return false
+				}
+			}
+			return true
+		}
+		joined := false
+		for _, chunk := range old.chunks {
+			if !chunk.has(places) || chunk.seq > w.Seq() {
+				continue
+			}
+			// A small chunk after a range that is read anyway joins it, or chunks would only ever split.
+			if joined = !joined && chunk.Rows < c.chunkRows()/4 && !bytes.Equal(from, chunk.keys.From); joined {
+				continue
+			}
+			changed, err := w.Changed(chunk.keys.From, chunk.keys.To, old.seq)
+			if err != nil {
+				yield(nil, LedgerError(err))
+				return
+			}
+			if changed {
+				continue
+			}
+			if !readTo(chunk.keys.From) || !yield(chunk, nil) {
+				return
+			}
+			from = chunk.keys.To
+		}
+		readTo(keys.To)
+	}
+}
+
+// with adds the columns that are kept to some places, so that queries of different columns do
+// not displace each other. It adds none if the table already takes much of the bound.
+func (k *keptTable) with(places []int, maxBytes int) []int {
+	all := slices.Clone(places)
+	if len(k.chunks) == 0 || k.size > maxBytes/2 {
+		return all
+	}
+	for i, v := range k.chunks[0].Vectors {
+		if v != nil && !slices.Contains(all, i) {
+			all = append(all, i)
+		}
+	}
+	return all
+}
+
+// read reads a range from the ledger.
+func (c *Columns) read(w *graven.View, t *Table, keys Span, places []int) iter.Seq2[*Chunk, error] {
+	return InBatches(w, keys, c.chunkRows(), func(b Batch) (*Chunk, error) {
+		chunk := &Chunk{Rows: len(b.Entries), Vectors: make([]*Vector, len(t.Columns)), keys: b.Span, seq: w.Seq()}
+		if len(places) == 0 { // the keys tell how many rows there are
+			return chunk, nil
+		}
+		builders := make([]*vectorBuilder, len(places))
+		for k, place := range places {
+			builders[k] = newVectorBuilder(t.Columns[place].Typ, chunk.Rows)
+		}
+		err := t.EachRow(w, b.Entries, func(i int, row []Member) error {
+			for k, place := range places {
+				if err := builders[k].set(i, row[place]); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		for k, place := range places {
+			chunk.Vectors[place] = builders[k].finish()
+		}
+		return chunk, err
+	})
+}
+
+func (c *Columns) chunkRows() int {
+	if c.ChunkRows > 0 {
+		return c.ChunkRows
+	}
+	return defaultChunkRows
+}
+
+func (c *Columns) maxBytes() int {
+	if c.MaxBytes > 0 {
+		return c.MaxBytes
+	}
+	return defaultMaxBytes
+}
+
+// find returns what is kept of a table, which may be nothing.
+func (c *Columns) find(t *Table) *keptTable {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, k := range c.tables {
+		if k.table == t {
+			return k
+		}
+	}
+	return &keptTable{table: t}
+}
+
+// keep stores the chunks of a table, unless those of a later position are there. The tables
+// that were not used for the longest time make room.
+func (c *Columns) keep(now *keptTable) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if slices.ContainsFunc(c.tables, func(k *keptTable) bool { return k.table == now.table && k.seq > now.seq }) {
+		return
+	}
+	c.tables = append(slices.DeleteFunc(c.tables, func(k *keptTable) bool { return k.table == now.table }), now)
+	size := 0
+	for i, k := range slices.Backward(c.tables) {
+		if size += k.size; size > c.maxBytes() || len(c.tables)-i > maxKeptTables {
+			c.tables = slices.Delete(c.tables, 0, i+1)
+			return
+		}
+	}
+}
