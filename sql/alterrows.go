@@ -4,6 +4,9 @@ import (
 	"errors"
 	"slices"
 
+	"graven"
+	"graven/record"
+	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
@@ -15,7 +18,13 @@ func (d *alteration) rewrites(t *tables.Table) bool {
 
 // finish saves the new definition and makes the rows agree with it. It reads them only if they might not.
 func (d *alteration) finish(t *tables.Table) (err error) {
-	if d.rewrites(t) {
+	rewrite := d.rewrites(t)
+	if !rewrite {
+		if rewrite, err = d.tooManyEntries(t); err != nil {
+			return err
+		}
+	}
+	if rewrite {
 		err = d.rewrite(t)
 	} else {
 		err = d.keepRows(t)
@@ -31,6 +40,28 @@ func (d *alteration) finish(t *tables.Table) (err error) {
 		}
 	}
 	return nil
+}
+
+// tooManyEntries reports whether the entries of the new indexes would not fit into one record. The table must then be
+// rewritten, because only writes under a new number can span many records.
+func (d *alteration) tooManyEntries(t *tables.Table) (bool, error) {
+	const budget = record.MaxOps / 2 // the rest is for the other statements of the transaction
+	indexes := 0
+	for _, x := range t.Indexes {
+		if x.Number > d.was.Last {
+			indexes++
+		}
+	}
+	if indexes == 0 || t.AppendOnly {
+		return false, nil
+	}
+	entries, rows := len(d.reader.Writes), lineage.AllRows(d.was)
+	for _, err := range d.reader.View.List(graven.Query{From: rows.From, To: rows.To, Limit: budget}) {
+		if entries += indexes; entries >= budget || err != nil {
+			return true, tables.LedgerError(err)
+		}
+	}
+	return false, nil
 }
 
 // keepRows saves a definition under which the stored rows stay as they are.

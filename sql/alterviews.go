@@ -71,7 +71,10 @@ func (d *definer) dropViewsOf(t *tables.Table, column string, cascade bool) erro
 			continue
 		}
 		d.fallen = append(d.fallen, "view "+v.Name)
-		if err := firstOf(d.dropReaders(v.Name, true, nil), d.forget(tables.ViewPrefix, v.Name)); err != nil {
+		if err := d.dropReaders(v.Name, true, nil); err != nil {
+			return err
+		}
+		if err := d.forget(tables.ViewPrefix, v.Name); err != nil {
 			return err
 		}
 	}

@@ -37,14 +37,14 @@ func (s *Session) then(text string) (View, error) {
 		}
 		w = now.View
 	}
-	at, err := position(w, text)
+	at, err := s.positionOf(w, text)
 	if err != nil || at.Seq() < w.Seq() {
 		return at, err
 	}
 	if _, err := types.Parse(types.Of(types.Int8), text); err == nil {
 		return at, nil
 	}
-	v, err := types.Parse(types.Of(types.TimestampTZ), text)
+	v, err := s.ParseValue(types.Of(types.TimestampTZ), text)
 	if err != nil || !types.Time(v.(int64)).After(s.db.opts.Now()) {
 		return at, err
 	}
@@ -53,6 +53,39 @@ func (s *Session) then(text string) (View, error) {
 		err = sqlstate.New(sqlstate.InvalidParameter, "AS OF %s: that time is in the future", types.Format(types.Of(types.TimestampTZ), v))
 	}
 	return at, err
+}
+
+// positionOf finds what the ledger was at a time, or right after a record. A time is the whole microsecond that it names:
+// records have more digits than SQL shows, and who asks for the time that he sees wants the record.
+//
+// A time without an offset is in the session's time zone, and a date is the start of that day.
+func (s *Session) positionOf(w View, text string) (View, error) {
+	if n, err := types.Parse(types.Of(types.Int8), text); err == nil {
+		if n.(int64) < 0 {
+			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: expected 0 or more", text)
+		}
+		at, err := w.At(uint64(n.(int64)))
+		if errors.Is(err, graven.ErrFuture) {
+			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: the newest record is %d", text, w.Seq())
+		}
+		return at, tables.LedgerError(err)
+	}
+	t, err := s.ParseValue(types.Of(types.TimestampTZ), text)
+	if err != nil {
+		return nil, err
+	}
+	end := types.Time(t.(int64)).Add(time.Microsecond - 1)
+	at, err := w.AtTime(end)
+	if err != nil {
+		if first, e := writtenAt(w, 0); e == nil && first.After(end) {
+			refused := sqlstate.New(sqlstate.InvalidParameter, "AS OF %s: the vault begins at %s", momentText(end), momentText(first))
+			if _, err := time.Parse(time.DateOnly, text); err == nil {
+				refused.Hint = "In AS OF, a date means the start of that day. To include the day, name the next one or give a time."
+			}
+			return nil, refused
+		}
+	}
+	return at, tables.LedgerError(err)
 }
 
 // writtenAt is the time of a record.

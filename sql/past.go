@@ -3,6 +3,8 @@ package sql
 import (
 	"strings"
 
+	"graven/record"
+	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -25,12 +27,23 @@ func (b *binder) pastTable(f *syntax.TableRef, at moment) (text string, columns 
 		}
 		w = r.View
 	}
-	eras, keyed, err := b.session.eras(t, w)
+	l, err := lineage.Read(w, t, b.session.catalogAt)
 	if err != nil {
 		return "", nil, err
 	}
-	p := &pastRows{session: b.session, table: t, own: historyColumns, last: true, keyed: keyed}
-	p.rows = func(s tables.Span) versions { return p.history(b.session.readers[at.slot], eras, s) }
+	if at.slot == 0 { // TRUNCATE changes the history without writing a row
+		b.depends(string(tables.DocKey(tables.TablePrefix, t.Name)))
+	}
+	s := b.session
+	p := &pastRows{table: l.Table, own: historyColumns, last: true, keyed: l.Keyed}
+	p.rows = func(span tables.Span) (versions, describer) {
+		r := s.readers[at.slot]
+		if r.Watched {
+			r.Read(span.From, span.To)
+		}
+		lines := map[uint64]*record.Record{}
+		return l.History(r.View, span, s.tick), func(v *lineage.Version, i int) (any, error) { return said(r.View, lines, v, i) }
+	}
 	return b.past(p)
 }
 
@@ -59,41 +72,56 @@ func (b *binder) diffTable(f *syntax.FuncRef) (text string, columns []*attribute
 		full, _ := b.session.readName(at[i].catalog, f.Call.Name, "_diff")
 		sides[i] = at[i].catalog.Tables[strings.TrimSuffix(full, "_diff")]
 	}
-	t := sides[1]
 	switch {
-	case t == nil && sides[0] == nil:
+	case sides[0] == nil && sides[1] == nil:
 		return "", nil, b.wrong(f.Call.At, sqlstate.UndefinedTable, "relation %q does not exist at the requested position", name)
-	case t == nil: // it was dropped, or had another name
-		t, sides[1] = sides[0], at[1].catalog.TableNumbered(sides[0].Number)
+	case sides[1] == nil: // it was dropped, or had another name
+		sides[1] = at[1].catalog.TableNumbered(sides[0].Identity())
 	case sides[0] == nil:
-		sides[0] = at[0].catalog.TableNumbered(t.Number)
-	case sides[0].Number != t.Number:
+		sides[0] = at[0].catalog.TableNumbered(sides[1].Identity())
+	case sides[0].Identity() != sides[1].Identity():
 		return "", nil, b.wrong(f.Call.At, sqlstate.FeatureNotSupported, "table %q was dropped and recreated between the two positions", name)
 	}
-	if sides[1] != nil {
-		t = sides[1]
+	s := b.session
+	var typesOf *tables.Table
+	if !b.slots[at[0].slot-1].isConst && sides[0] != nil {
+		if typesOf, err = b.everyType(sides[0].Identity()); err != nil {
+			return "", nil, err
+		}
 	}
-	p := &pastRows{session: b.session, table: t, own: []Column{{Name: "change", Type: types.Of(types.Text)}}}
-	p.keyed = sides[0] == nil || sides[1] == nil || t.SameKeys(sides[0])
-	p.rows = func(s tables.Span) versions {
-		var both [2]side
-		for i, was := range sides {
-			both[i] = side{view: b.session.readers[at[i].slot].View}
-			if was != nil {
-				both[i].era = formerly(t, was, t, 0)
-			}
-		}
-		if !p.keyed || t.Primary == nil {
-			return p.unlike(p.diff(both, s))
-		}
-		return p.diff(both, s)
+	d, err := lineage.Compare(lineage.Side{View: at[0].view, Table: sides[0]}, sides[1], typesOf, s.catalogAt)
+	if err != nil {
+		return "", nil, err
+	}
+	p := &pastRows{table: d.Table, own: []Column{{Name: "change", Type: types.Of(types.Text)}}, keyed: d.Keyed}
+	p.rows = func(span tables.Span) (versions, describer) {
+		rows := d.Rows(s.readers[at[0].slot].View, s.readers[at[1].slot].View, span, s.tick)
+		return rows, func(v *lineage.Version, _ int) (any, error) { return string(v.Operation), nil }
 	}
 	return b.past(p)
+}
+
+// everyType returns a table's columns with types that hold all of its versions, or nil if it no longer exists. A
+// statement must announce its result types before it knows a position that a parameter or now() gives.
+func (b *binder) everyType(identity int64) (*tables.Table, error) {
+	t := b.catalog.TableNumbered(identity)
+	r, err := b.session.reader(false)
+	if t == nil || err != nil {
+		return nil, err
+	}
+	l, err := lineage.Read(r.View, t, b.session.catalogAt)
+	if err != nil {
+		return nil, err
+	}
+	return l.Table, nil
 }
 
 // past is how the engine names a table of old rows. The ledger's own columns go by two names: with graven_ before it
 // always, and without it unless the table has such a column.
 func (b *binder) past(p *pastRows) (text string, columns []*attribute, err error) {
+	if err := b.maySelect(p.table); err != nil {
+		return "", nil, err
+	}
 	var declared []string
 	add := func(name string, t types.Type) *attribute {
 		a := &attribute{name: name, typ: t, text: "c" + itoa(len(declared)+1)}

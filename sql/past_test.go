@@ -189,16 +189,16 @@ func TestOtherKeys(t *testing.T) {
 	one := itoa(int(k.written))
 	k.must("ALTER TABLE a ADD PRIMARY KEY (id)")
 	two := itoa(int(k.written))
-	k.wants("insert|007\ndelete|007\ninsert|007", "SELECT operation, n FROM a_history WHERE id = 1 ORDER BY seq, operation")
+	k.wants("insert|007", "SELECT operation, n FROM a_history WHERE id = 1 ORDER BY seq, operation")
 	k.wants("0", "SELECT count(*) FROM a_diff("+one+", "+two+")")
 	k.must("ALTER TABLE a RENAME TO b; UPDATE b SET n = '9' WHERE id = 2; ALTER TABLE b ALTER COLUMN n TYPE int USING n::int")
-	k.wants("-|2|8\n+|2|9", "SELECT * FROM b_diff("+two+", now()) ORDER BY n")
+	k.wants("-|1|007\n+|1|7\n-|2|8\n+|2|9", "SELECT * FROM b_diff("+two+", now()) ORDER BY n")
 	k.wants("+|1|007\n-|1|7\n+|2|8\n-|2|9", "SELECT * FROM b_diff(now(), "+two+") ORDER BY n") // as the texts that they were
-	k.wants("7\n7\n7\n7", "SELECT n FROM b_history WHERE id = 1")
+	k.wants("007\n7", "SELECT n FROM b_history WHERE id = 1")
 	k.wants("007", "SELECT n FROM a_history AS OF SYSTEM TIME "+one+" WHERE id = 1")
 	k.must("INSERT INTO b VALUES (3, 3); ALTER TABLE b ALTER COLUMN n TYPE text USING 'x' || n; ALTER TABLE b ALTER COLUMN n TYPE int USING id")
 	k.wants("2", "SELECT count(*) FROM b_history WHERE operation = 'insert' AND seq > "+two+" AND id = 3 OR id = 3 AND version = 2")
-	k.fails(sqlstate.BadText, "SELECT n FROM b_history WHERE id = 3")
+	k.wants("3\nx3\n3", "SELECT n FROM b_history WHERE id = 3")
 }
 
 // TestTwoMeanings: what the ledger has to say of a table can be asked for, whatever names its columns and others have.

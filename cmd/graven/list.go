@@ -13,7 +13,7 @@ import (
 )
 
 func atFlag(cmd *cobra.Command, at *string) {
-	cmd.Flags().StringVar(at, "at", "", "use the state at this point: a seq, a time, a date (its end in UTC) or an age (2h)")
+	cmd.Flags().StringVar(at, "at", "", "use the state at this point: a seq, a time, a date (its end in UTC, while AS OF in SQL takes its start) or an age (2h)")
 }
 
 // listed is an entry as JSON.

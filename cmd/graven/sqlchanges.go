@@ -118,6 +118,45 @@ func (t *tableReader) tolerate(err error) error {
 	return nil
 }
 
+// opChange is a change in SQL with the op that stands for it.
+type opChange struct {
+	*changes.Change
+	op *record.Op
+}
+
+// withRows yields the outline of a transaction, each change of a table followed by the rows that it implies. Such a
+// row has no op in the record, so it gets one that describes its stored version.
+func (t *tableReader) withRows(outline []changes.Change, ops []record.Op) iter.Seq2[opChange, error] {
+	return func(yield func(opChange, error) bool) {
+		for i := range outline {
+			if !yield(opChange{&outline[i], &ops[outline[i].Op]}, nil) {
+				return
+			}
+			for c, err := range t.Rows(&outline[i]) {
+				if err != nil && t.tolerate(err) == nil {
+					break
+				}
+				op := &record.Op{Kind: record.OpDelete, Space: record.SpaceSQL, Key: c.Key}
+				if e := c.After; e != nil {
+					op.Kind, op.Value, op.Size = record.OpPut, e.Value, e.Size
+				}
+				if !yield(opChange{&c, op}, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// uncommittedRows reports whether ops that change nothing in SQL write rows all the same. A large transaction does so
+// before it commits.
+func uncommittedRows(ops []record.Op) bool {
+	return slices.ContainsFunc(ops, func(op record.Op) bool {
+		parts := bytes.SplitN(op.Key, []byte(" "), 3)
+		return op.Kind.WritesKey() && len(parts) == 3 && op.Key[0] != '/' && string(parts[1]) == "a0"
+	})
+}
+
 // storedKey is the key of a change as log and show print keys of other spaces.
 func storedKey(c *changes.Change) string {
 	return keyOf(&record.Op{Space: record.SpaceSQL, Key: c.Key})

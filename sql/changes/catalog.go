@@ -3,10 +3,12 @@ package changes
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"graven"
 	"graven/record"
@@ -35,7 +37,9 @@ const catalogKey = "/catalog"
 // catalog holds the definitions that were in force in the records from first to last.
 type catalog struct {
 	first, last uint64                // first is 0 if the vault had no tables yet
-	byNumber    map[int64]*definition // tables, views and sequences share one series of numbers
+	byNumber    map[int64]*definition // all objects share one series of numbers; a table is under its first number
+	tables      map[int64]*definition // by the number that their rows have now
+	reserved    int64                 // the greatest number that has been given out
 	unknown     []graven.Entry        // documents that could not be decoded
 }
 
@@ -64,7 +68,7 @@ func (d *Decoder) catalogAt(at uint64) (*catalog, error) {
 			return c, nil
 		}
 	}
-	c := &catalog{first: first, last: at, byNumber: map[int64]*definition{}}
+	c := &catalog{first: first, last: at, byNumber: map[int64]*definition{}, tables: map[int64]*definition{}}
 	if first > 0 {
 		if err := d.load(c); err != nil {
 			return nil, err
@@ -87,6 +91,11 @@ func (d *Decoder) load(c *catalog) error {
 		if err != nil {
 			return err
 		}
+		if string(e.Key) == catalogKey {
+			if c.reserved, err = d.readReserved(e); err != nil {
+				return err
+			}
+		}
 		if isBookkeeping(e.Key) {
 			continue
 		}
@@ -97,13 +106,41 @@ func (d *Decoder) load(c *catalog) error {
 				return err
 			}
 		}
-		if def == nil || c.byNumber[def.number] != nil {
+		if def == nil || c.byNumber[def.identity()] != nil || c.tables[def.number] != nil {
 			c.unknown = append(c.unknown, e)
 			continue
 		}
-		c.byNumber[def.number] = def
+		if c.byNumber[def.identity()] = def; def.object == Table {
+			c.tables[def.number] = def
+		}
 	}
+	c.findSchemas()
 	return nil
+}
+
+// readReserved returns the member "last" of the catalogue's own document, or 0 if it cannot be decoded.
+func (d *Decoder) readReserved(e graven.Entry) (int64, error) {
+	if e.Size > MaxDocument {
+		return 0, nil
+	}
+	text, err := d.source.Bytes(e)
+	var doc struct{ Last int64 }
+	if err != nil || json.Unmarshal(text, &doc) != nil {
+		return 0, err
+	}
+	return doc.Last, nil
+}
+
+// findSchemas tells each definition whether its name begins with that of a schema.
+func (c *catalog) findSchemas() {
+	schemas := map[string]bool{}
+	for _, def := range c.byNumber {
+		schemas[def.Name] = schemas[def.Name] || def.object == Schema
+	}
+	for _, def := range c.byNumber {
+		schema, _, dotted := strings.Cut(def.Name, ".")
+		def.qualified = dotted && schemas[schema]
+	}
 }
 
 // isBookkeeping reports whether a key is the catalogue's version or the counter of a sequence.
@@ -111,7 +148,7 @@ func isBookkeeping(key []byte) bool {
 	return string(key) == catalogKey || bytes.HasPrefix(key, []byte("/counter "))
 }
 
-// table returns the definition of the table with this number, or nil.
+// table returns the definition of the table with this first number, or nil.
 func (c *catalog) table(number int64) *definition {
 	if def := c.byNumber[number]; def != nil && def.object == Table {
 		return def

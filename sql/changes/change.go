@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"cmp"
 	"strings"
 
 	"graven"
@@ -16,6 +17,12 @@ const (
 	Table    Object = "table"
 	View     Object = "view"
 	Sequence Object = "sequence"
+
+	Schema    Object = "schema"
+	Enum      Object = "enum"
+	Domain    Object = "domain"
+	Extension Object = "extension"
+
 	// Unknown is a key in the space of SQL that could not be decoded.
 	Unknown Object = "unknown"
 )
@@ -35,6 +42,11 @@ const (
 	Alter  Action = "alter"
 	Rename Action = "rename" // the definition may have changed in other ways too
 	Drop   Action = "drop"
+
+	// These three replace all rows of a table whose definition stays the same. [Decoder.Rows] lists the rows.
+	Truncate Action = "truncate" // it has no rows afterwards
+	Load     Action = "load"     // it had no rows before
+	Rewrite  Action = "rewrite"  // it has rows before and after
 )
 
 // A Field is the value of one column.
@@ -74,6 +86,7 @@ type Change struct {
 	Before, After *graven.Entry
 
 	prev     uint64      // the record that wrote the row's previous version, until that is looked up
+	bulk     uint64      // the record of a change whose rows only [Decoder.Rows] finds; else 0
 	was, now *definition // of the changed object, or of the row's table
 }
 
@@ -83,13 +96,13 @@ func (c *Change) Subject() string {
 	case Unknown:
 		return ""
 	case Row:
-		return proven.Quote(c.Name) + " (" + c.RowKey() + ")"
+		return c.now.quoted(c.Name) + " (" + c.RowKey() + ")"
 	}
 	kind := strings.ToUpper(string(c.Object)) + " "
 	if c.Action == Rename {
-		return kind + proven.Quote(c.OldName) + " TO " + proven.Quote(c.Name)
+		return kind + c.was.quoted(c.OldName) + " TO " + c.now.quoted(c.Name)
 	}
-	return kind + proven.Quote(c.Name)
+	return kind + cmp.Or(c.now, c.was).quoted(c.Name)
 }
 
 // RowKey returns a row's primary key as text, such as id=7, item='pears'. It is empty for other changes.

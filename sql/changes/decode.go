@@ -16,7 +16,24 @@ import (
 
 // Transaction describes what the ops of record seq changed in SQL: definitions first, tables before
 // other objects, and then rows in the order of the ops. It reads nothing if no op writes to SQL.
+//
+// The list ends with the rows that [Decoder.Rows] finds, which may be all rows of a table. To keep them out of
+// memory, use [Decoder.Outline].
 func (d *Decoder) Transaction(seq uint64, ops []record.Op) ([]Change, error) {
+	list, err := d.Outline(seq, ops)
+	for _, table := range list {
+		for c, err := range d.Rows(&table) {
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, c)
+		}
+	}
+	return list, err
+}
+
+// Outline is [Decoder.Transaction] without the rows of [Decoder.Rows]. Its cost does not depend on the size of tables.
+func (d *Decoder) Outline(seq uint64, ops []record.Op) ([]Change, error) {
 	if seq == 0 || !slices.ContainsFunc(ops, func(op record.Op) bool { return writesSQL(&op) }) {
 		return nil, nil
 	}
@@ -41,24 +58,18 @@ func (d *Decoder) Transaction(seq uint64, ops []record.Op) ([]Change, error) {
 			delete(definitionKeys, string(e.Key))
 		}
 	}
-	var rows []Change
-	opOf := map[string]int{}
-	for i := range ops {
-		switch op := &ops[i]; {
-		case !writesSQL(op), isBookkeeping(op.Key):
-		case definitionKeys[string(op.Key)]:
-			opOf[string(op.Key)] = i
-		default:
-			if c, isData := decodeOp(seq, op, before, after); isData {
-				c.Op = i
-				rows = append(rows, c)
-			}
-		}
-	}
 	var tables, altered, others []Change
+	bulk := map[int64]bool{} // the numbers whose ops do not say what happened to the rows
 	for _, n := range numbers(before, after) {
 		c, changed := compare(before.byNumber[n], after.byNumber[n])
-		c.Op = opOf[string(c.Key)]
+		if err := d.markBulk(&c, seq, before); err != nil {
+			return nil, err
+		}
+		for _, def := range []*definition{c.was, c.now} {
+			if c.bulk != 0 && def != nil {
+				bulk[def.number] = true
+			}
+		}
 		switch {
 		case !changed:
 		case c.Object != Table:
@@ -69,13 +80,32 @@ func (d *Decoder) Transaction(seq uint64, ops []record.Op) ([]Change, error) {
 			tables = append(tables, c)
 		}
 	}
-	return slices.Concat(tables, altered, others, rows), nil
+	list := slices.Concat(tables, altered, others)
+	var rows []Change
+	opOf := map[string]int{}
+	for i := range ops {
+		switch op := &ops[i]; {
+		case !writesSQL(op), isBookkeeping(op.Key):
+		case definitionKeys[string(op.Key)]:
+			opOf[string(op.Key)] = i
+		default:
+			if c, isData := decodeOp(seq, op, before, after, bulk); isData {
+				c.Op = i
+				rows = append(rows, c)
+			}
+		}
+	}
+	for i := range list {
+		list[i].Op = opOf[string(list[i].Key)]
+	}
+	return append(list, rows...), nil
 }
 
 func writesSQL(op *record.Op) bool { return op.Kind.WritesKey() && op.Space == record.SpaceSQL }
 
-// decodeOp describes a put or delete of a row. For an index entry, isData is false.
-func decodeOp(seq uint64, op *record.Op, before, after *catalog) (c Change, isData bool) {
+// decodeOp describes a put or delete of a row. isData is false for an index entry, for a row under one of the numbers
+// in bulk, and for a row under a number that was given out but is not that of a table.
+func decodeOp(seq uint64, op *record.Op, before, after *catalog, bulk map[int64]bool) (c Change, isData bool) {
 	c = Change{Action: Delete, Key: op.Key, prev: op.Prev}
 	if op.Kind == record.OpPut {
 		c.Action = Write
@@ -85,10 +115,11 @@ func decodeOp(seq uint64, op *record.Op, before, after *catalog) (c Change, isDa
 		c.After = &graven.Entry{Key: op.Key, Seq: seq, N: op.N, Prev: op.Prev, Live: true, Value: op.Value, Size: op.Size, Type: op.Type, Chunks: op.Chunks}
 	}
 	table, index, ok := splitKey(op.Key)
-	if ok && index != 0 {
+	was, now := before.tables[table], after.tables[table]
+	if ok && (index != 0 || bulk[table] || was == nil && now == nil && table <= after.reserved) {
 		return c, false
 	}
-	c.name(before.table(table), after.table(table))
+	c.name(was, now)
 	return c, true
 }
 
@@ -175,17 +206,11 @@ func (d *Decoder) Diff(from, to uint64, table string) iter.Seq2[Change, error] {
 			if table != "" && !c.Concerns(table) {
 				continue
 			}
-			if changed && !yield(c, nil) {
+			if changed && !c.onlyRenumbered() && !yield(c, nil) {
 				return
 			}
-			was, now := before.table(n), after.table(n)
-			for row, err := range graven.Diff(d.rows(from, was), d.rows(to, now)) {
-				if err != nil {
-					yield(Change{}, err)
-					return
-				}
-				c := changeOf(row)
-				if c.name(was, now); !yield(c, nil) {
+			for c, err := range d.changedRows(from, to, before.table(n), after.table(n)) {
+				if !yield(c, err) || err != nil {
 					return
 				}
 			}

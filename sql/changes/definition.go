@@ -2,6 +2,7 @@ package changes
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,19 +17,41 @@ import (
 // MaxDocument is the size in bytes of the largest row or definition that a [Decoder] reads.
 const MaxDocument = 16 << 20
 
-// definition is the document of a table, a view or a sequence.
+// definition is the document of a table, a view, a sequence, a schema, a type or an extension.
 type definition struct {
 	document
 	object Object
 	number int64
 	entry  graven.Entry
 	rows   proven.Definition // of a table
+
+	qualified bool // its name begins with that of a schema
 }
 
-// document has the members of all three kinds of definition (docs/format.md, section 19.3).
+// identity returns the number that the object was created with.
+func (d *definition) identity() int64 {
+	if d.object == Table && len(d.Earlier) > 0 {
+		return d.Earlier[0]
+	}
+	return d.number
+}
+
+// quoted returns a name of the object as SQL writes it. d may be nil.
+func (d *definition) quoted(name string) string {
+	if schema, local, dotted := strings.Cut(name, "."); dotted && d != nil && d.qualified {
+		return proven.Quote(schema) + "." + proven.Quote(local)
+	}
+	return proven.Quote(name)
+}
+
+// document has the members of all kinds of definition (docs/format.md, section 19.3).
 type document struct {
-	Name                  string
-	Table, View, Sequence int64
+	Name    string
+	Comment string
+
+	Earlier    []int64
+	AppendOnly bool
+	Options    []string
 
 	Columns []column
 	Primary []int
@@ -36,6 +59,10 @@ type document struct {
 		Name             string
 		Columns          []int
 		Unique, Building bool
+
+		Keys          []struct{ Key, Class, Order string }
+		Include       []int
+		Where, Method string
 	}
 	Checks []struct {
 		Name, Check string
@@ -50,12 +77,18 @@ type document struct {
 	Query string
 
 	Type, Start, Increment, Min, Max string
+
+	Labels  []string
+	Default string
+	NotNull bool
 }
 
 type column struct {
 	Column                                  int
 	Name, Type, Default, Identity, Computed string
 	NotNull                                 bool
+	Enum, Domain, Comment                   string
+	Missing                                 *string
 }
 
 // UnmarshalJSON also accepts a bare name, which is how a view lists its columns.
@@ -65,6 +98,14 @@ func (c *column) UnmarshalJSON(text []byte) error {
 	}
 	type plain column
 	return json.Unmarshal(text, (*plain)(c))
+}
+
+// typeName returns the column's type as it was declared.
+func (c *column) typeName() string {
+	if c.Domain == "" && c.Enum != "" {
+		return c.Enum + strings.TrimPrefix(c.Type, "text")
+	}
+	return cmp.Or(c.Domain, c.Type)
 }
 
 func (c *column) field(value *string) Field {
@@ -88,7 +129,11 @@ func (d *Decoder) readDefinition(e graven.Entry) (*definition, error) {
 	}
 	word, _, _ := strings.Cut(string(e.Key[1:]), " ")
 	def.object = Object(word)
-	def.number = map[Object]int64{Table: def.Table, View: def.View, Sequence: def.Sequence}[def.object]
+	var members map[Object]json.RawMessage // the one that is named after the kind of object holds its number
+	if !slices.Contains([]Object{Table, View, Sequence, Schema, Enum, Domain, Extension}, def.object) ||
+		json.Unmarshal(text, &members) != nil || json.Unmarshal(members[def.object], &def.number) != nil {
+		return nil, nil
+	}
 	if def.object == Table {
 		def.rows, err = proven.ReadDefinition(text)
 	}
@@ -135,17 +180,26 @@ func (d *definition) lines() []string {
 	if d == nil {
 		return nil
 	}
-	lines := []string{string(d.object) + " " + proven.Quote(d.Name)}
+	lines := []string{string(d.object) + " " + d.quoted(d.Name)}
 	add := func(parts ...string) { lines = append(lines, strings.Join(parts, "")) }
 	for _, c := range d.Columns {
-		add("column ", proven.Quote(c.Name), clause(" ", c.Type), flag(" NOT NULL", c.NotNull), clause(" DEFAULT ", c.Default),
-			clause(" IDENTITY ", c.Identity), clause(" GENERATED AS ", c.Computed))
+		add("column ", proven.Quote(c.Name), clause(" ", c.typeName()), flag(" NOT NULL", c.NotNull), clause(" DEFAULT ", c.Default),
+			clause(" IDENTITY ", c.Identity), clause(" GENERATED AS ", c.Computed), clause(" COMMENT ", c.Comment))
 	}
 	if len(d.Primary) > 0 {
 		add("primary key ", d.names(d.Primary))
 	}
 	for _, x := range d.Indexes {
-		add(flag("unique ", x.Unique), "index ", proven.Quote(x.Name), " ", d.names(x.Columns), flag(", being built", x.Building))
+		keys := d.names(x.Columns)
+		if len(x.Keys) > 0 {
+			var parts []string
+			for _, k := range x.Keys {
+				parts = append(parts, k.Key+clause(" ", k.Class)+clause(" ", strings.ToUpper(k.Order)))
+			}
+			keys = "(" + strings.Join(parts, ", ") + ")"
+		}
+		add(flag("unique ", x.Unique), "index ", proven.Quote(x.Name), clause(" USING ", x.Method), " ", keys,
+			flag(" INCLUDE "+d.names(x.Include), len(x.Include) > 0), clause(" WHERE ", x.Where), flag(", being built", x.Building))
 	}
 	for _, c := range d.Checks {
 		add("check ", proven.Quote(c.Name), " (", c.Check, ")", flag(" NOT VALID", c.NotValid))
@@ -159,6 +213,20 @@ func (d *definition) lines() []string {
 		add("query ", d.Query)
 	case Sequence:
 		add("type ", d.Type, " START ", d.Start, " INCREMENT ", d.Increment, " MINVALUE ", d.Min, " MAXVALUE ", d.Max)
+	case Domain:
+		add("type ", d.Type, flag(" NOT NULL", d.NotNull), clause(" DEFAULT ", d.Default))
+	}
+	for _, label := range d.Labels {
+		add("label ", Field{Value: &label}.Literal())
+	}
+	for _, option := range d.Options {
+		add("option ", option)
+	}
+	if d.AppendOnly {
+		add("option append_only=on")
+	}
+	if d.Comment != "" {
+		add("comment ", d.Comment)
 	}
 	return lines
 }

@@ -5,8 +5,11 @@
 // [Decoder] reads that catalogue from a [Source] and describes one transaction ([Decoder.Transaction])
 // or the difference between two positions ([Decoder.Diff]) as a list of [Change] values.
 //
-// Tables are identified by number, never by name, so changes stay correct across renames and after a
-// table was dropped. Index entries, sequence counters and the catalogue's version follow from the
+// Tables are identified by their first number, never by name, so changes stay correct across renames and after a
+// table was dropped. A row that a rewrite only carried to the table's new number has not changed. A row that a large
+// transaction wrote early belongs to the record that published the number, and to none if no record did.
+//
+// Index entries, sequence counters and the catalogue's version follow from the
 // changes and are not reported. A key or document that cannot be decoded is reported as an [Unknown]
 // change: nothing that SQL could read as data is hidden.
 //

@@ -17,7 +17,7 @@
 // To list all versions of a table's rows:
 //
 //	l, err := lineage.Read(view, table, catalogAt)
-//	for v, err := range l.History(view, l.Everything(), tick) {
-//		values, err := v.Values(view, l.Table)
+//	for v, err := range l.History(view, lineage.AllRows(l.Table), tick) {
+//		first, err := v.Value(&l.Table.Columns[0])
 //	}
 package lineage

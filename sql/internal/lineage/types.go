@@ -1,6 +1,10 @@
 package lineage
 
-import "graven/sql/types"
+import (
+	"slices"
+
+	"graven/sql/types"
+)
 
 // integerDigits returns the number of decimal digits of the largest value of an integer kind, and 0 for other kinds.
 func integerDigits(k types.Kind) int32 {
@@ -22,8 +26,8 @@ func precisionAndScale(t types.Type) (precision, scale int32) {
 // Widens reports whether every value of one type is also a value of another, and has the same text in a stored row.
 // Such a change of a column's type needs to read no rows, unless the column is in a key and not [SameKeys].
 func Widens(from, to types.Type) bool {
-	if from.Same(to) {
-		return true
+	if from.Same(to) { // a label of an enum may have been renamed
+		return from == to || !slices.ContainsFunc(from.Def.Labels, func(label string) bool { return !slices.Contains(to.Def.Labels, label) })
 	}
 	if from.Array != to.Array {
 		return false
@@ -72,7 +76,7 @@ func Holding(present, other types.Type) types.Type {
 		return types.ArrayOf(Holding(present.Elem(), other.Elem()))
 	case present.Array || other.Array:
 		return types.Of(types.Text)
-	case Widens(present, other):
+	case Widens(present, other) && other.Kind != types.Enum:
 		return other
 	}
 	exact := func(t types.Type) bool { return t.Kind == types.Numeric || integerDigits(t.Kind) > 0 }

@@ -1,0 +1,218 @@
+package lineage
+
+import (
+	"bytes"
+	"errors"
+	"iter"
+
+	"graven"
+	"graven/sql/internal/tables"
+	"graven/sql/types"
+)
+
+// A Side is a table at one of two positions that are compared. Table is nil if it did not exist there.
+type Side struct {
+	View  tables.View
+	Table *tables.Table
+}
+
+// A Difference compares a table at two positions.
+type Difference struct {
+	// Table has the columns at the second position, or at the first if the table does not exist at the second. Each
+	// has a type that holds its values at both.
+	Table *tables.Table
+	// Keyed is as in [Lineage].
+	Keyed bool
+
+	from, to *tables.Table
+	catalogs Catalogs
+}
+
+// Compare prepares the comparison of two definitions of a table, of which one may be nil. from.View may be nil if the
+// position is not known yet. Columns that typesOf has begin with the types that they have there; it may be nil.
+func Compare(from Side, to, typesOf *tables.Table, catalogs Catalogs) (*Difference, error) {
+	d := &Difference{from: from.Table, to: to, catalogs: catalogs}
+	if to == nil {
+		to = from.Table
+	}
+	d.Table = to.Clone()
+	if typesOf != nil {
+		widen(d.Table, typesOf)
+	}
+	if from.Table != nil && from.View != nil && !fits(d.Table, from.Table) {
+		if used, err := hasRows(from.View, from.Table, false); err != nil {
+			return nil, err
+		} else if used {
+			widen(d.Table, from.Table)
+		}
+	}
+	d.Keyed = sameKeys(d.Table, to) && (from.Table == nil || sameKeys(to, from.Table))
+	return d, nil
+}
+
+// Rows yields the rows in a span of [Difference.Table] that exist at one position, and at the other do not exist or
+// have other values. tick is as in [Lineage.History].
+func (d *Difference) Rows(from, to tables.View, s tables.Span, tick func() error) iter.Seq2[*Version, error] {
+	return sequence(func(emit func(Version) error) error {
+		c := &comparison{Difference: d, sides: [2]Side{{from, d.from}, {to, d.to}}, span: s, tick: tick}
+		if err := c.findAdded(); err != nil {
+			return err
+		}
+		if d.from == nil || d.to == nil || d.Keyed && len(d.Table.Primary) > 0 {
+			return c.unequal(func(_ int, v *Version) error { return emit(*v) })
+		}
+		// The ids of rows mean nothing here, so a row that is on both sides under different ids has not changed.
+		var bags [2]Bag[struct{}]
+		pass := func(do func(side int, v *Version, f Fingerprint) error) error {
+			return c.unequal(func(side int, v *Version) error {
+				f, err := c.fingerprint(v)
+				if err != nil {
+					return err
+				}
+				return do(side, v, f)
+			})
+		}
+		if err := pass(func(side int, _ *Version, f Fingerprint) error { return bags[side].Add(f, struct{}{}) }); err != nil {
+			return err
+		}
+		c.tick = func() error { return nil } // the same rows again
+		return pass(func(side int, v *Version, f Fingerprint) error {
+			if _, found := bags[1-side].Take(f); found {
+				return nil
+			}
+			return emit(*v)
+		})
+	})
+}
+
+// comparison is one run of [Difference.Rows].
+type comparison struct {
+	*Difference
+	sides [2]Side
+	span  tables.Span
+	tick  func() error
+	added map[int]era // by column number: when a column that only the later side has was added
+}
+
+// findAdded finds the definitions that added the columns which the first side does not have yet.
+func (c *comparison) findAdded() error {
+	var eras []era
+	c.added = map[int]era{}
+	for _, column := range c.Table.Columns {
+		if c.from == nil || c.from.ByNumber(column.Number) != nil || column.Number <= c.from.Last {
+			continue
+		}
+		if eras == nil {
+			var err error
+			if eras, err = readEras(c.sides[1].View, c.to.Identity(), c.catalogs); err != nil {
+				return err
+			}
+		}
+		c.added[column.Number] = era{table: c.to} // until an earlier one is found
+		for _, e := range eras {
+			if e.table.ByNumber(column.Number) != nil {
+				c.added[column.Number] = e
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// addedDefault returns the default that a column was added with, if the version was still current then.
+func (c *comparison) addedDefault(v *Version, column *tables.Column) (*string, error) {
+	e := c.added[column.Number]
+	if e.since == 0 || e.table.Number != v.table.Number {
+		return nil, nil
+	}
+	first := e.table.ByNumber(column.Number)
+	if first.Missing == nil || Holding(column.Typ, first.Typ) != column.Typ {
+		return nil, nil
+	}
+	w, err := e.end.At(e.since)
+	if err != nil {
+		return nil, tables.LedgerError(err)
+	}
+	then, err := w.Get(v.Entry.Key)
+	if errors.Is(err, graven.ErrNotFound) || err == nil && then.Seq != v.Entry.Seq {
+		return nil, nil
+	}
+	return first.Missing, tables.LedgerError(err)
+}
+
+// unequal calls do for each row that the other side does not have with the same id and the same values.
+func (c *comparison) unequal(do func(side int, v *Version) error) error {
+	var all []*listing
+	for i, s := range c.sides {
+		if s.Table != nil { // the rows of a dropped table are still in the ledger
+			all = append(all, newListing(i, s.View, Under(s.Table, c.span), false))
+		}
+	}
+	layout := len(all) == 2 && sameLayout(c.from, c.to)
+	return merge(all, func(hits []hit) error {
+		if err := c.tick(); err != nil {
+			return err
+		}
+		if len(hits) == 2 {
+			a, b := hits[0].entry, hits[1].entry
+			if a.Seq == b.Seq && bytes.Equal(a.Key, b.Key) || layout && a.Value == b.Value {
+				return nil
+			}
+		}
+		var versions [2]Version
+		for _, h := range hits {
+			s := c.sides[h.source]
+			versions[h.source] = Version{
+				Operation: [2]Operation{Removed, Added}[h.source], Seq: h.entry.Seq, Entry: h.entry, view: s.View, table: s.Table, absent: c.addedDefault,
+			}
+		}
+		if len(hits) == 2 {
+			before, err1 := c.fingerprint(&versions[0])
+			after, err2 := c.fingerprint(&versions[1])
+			if err := errors.Join(err1, err2); err != nil || before == after {
+				return err
+			}
+		}
+		for _, h := range hits {
+			if err := do(h.source, &versions[h.source]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// fingerprint identifies the values of a row that count in the comparison. A column that was added between the
+// positions counts as having had its default before. One that was dropped between them does not count. Values of a
+// column whose type has changed are compared in the type that holds both, so 1.5 equals 1.50.
+func (c *comparison) fingerprint(v *Version) (Fingerprint, error) {
+	if err := v.read(); err != nil {
+		return Fingerprint{}, err
+	}
+	texts := make([]*string, len(c.Table.Columns))
+	for i := range c.Table.Columns {
+		column := &c.Table.Columns[i]
+		before, after := c.from.ByNumber(column.Number), c.to.ByNumber(column.Number)
+		e, added := c.added[column.Number]
+		text, has := v.stored(column.Number)
+		switch {
+		case added && !has:
+			texts[i] = e.table.ByNumber(column.Number).Missing
+		case before == nil && !added:
+		case before == nil || before.Typ.Same(after.Typ) || text == nil:
+			texts[i] = text
+		default:
+			value, err := v.Value(column)
+			if err != nil {
+				return Fingerprint{}, err
+			}
+			*text = tables.StoredText(column.Typ, value)
+			if _, ok := value.(types.Decimal); ok {
+				key, _ := types.AppendKey(nil, column.Typ, value) // every number has a key, and equal numbers the same one
+				*text = string(key)
+			}
+			texts[i] = text
+		}
+	}
+	return FingerprintOf(texts), nil
+}

@@ -1,0 +1,191 @@
+package lineage
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"slices"
+	"sort"
+
+	"graven"
+	"graven/sql/internal/tables"
+)
+
+// Catalogs returns the catalogue at the position of a view.
+type Catalogs func(tables.View) (*tables.Catalog, error)
+
+// An era is the time in which one definition of a table was in force.
+type era struct {
+	since uint64
+	table *tables.Table
+	end   tables.View // its last position
+}
+
+// A stage is the time in which a table had one number: the records from since up to, but not including, until.
+type stage struct {
+	eras         []era // the oldest first
+	since, until uint64
+}
+
+func (s *stage) first() *tables.Table { return s.eras[0].table }
+func (s *stage) last() *tables.Table  { return s.eras[len(s.eras)-1].table }
+
+// before returns the definition that was in force just before a record.
+func (s *stage) before(seq uint64) *tables.Table {
+	i := sort.Search(len(s.eras), func(i int) bool { return s.eras[i].since >= seq })
+	return s.eras[max(i-1, 0)].table
+}
+
+// A Lineage is the sequence of definitions that a table has had. It does not change, and is safe for concurrent use.
+type Lineage struct {
+	// Table has the table's present columns, each with a type that holds all of its versions.
+	Table *tables.Table
+	// Keyed reports whether all versions have the keys that Table gives them. If not, only a span of all rows can
+	// be asked for.
+	Keyed bool
+
+	stages []stage
+}
+
+// Read returns the lineage of t up to the position of w, which is a view of the SQL space. t may have changes that
+// are not committed yet.
+func Read(w tables.View, t *tables.Table, catalogs Catalogs) (*Lineage, error) {
+	eras, err := readEras(w, t.Identity(), catalogs)
+	if err != nil {
+		return nil, err
+	}
+	l := &Lineage{Table: t.Clone(), Keyed: true}
+	for _, e := range slices.Backward(eras) {
+		if fits(l.Table, e.table) && sameKeys(t, e.table) {
+			continue
+		}
+		if used, err := hasRows(e.end, e.table, true); err != nil {
+			return nil, err
+		} else if used { // migrations often change tables that are still empty
+			widen(l.Table, e.table)
+			l.Keyed = l.Keyed && sameKeys(t, e.table)
+		}
+	}
+	l.Keyed = l.Keyed && sameKeys(t, l.Table)
+	for _, e := range eras {
+		if n := len(l.stages); n == 0 || l.stages[n-1].last().Number != e.table.Number {
+			if n > 0 {
+				l.stages[n-1].until = e.since
+			}
+			l.stages = append(l.stages, stage{since: e.since, until: math.MaxUint64})
+		}
+		s := &l.stages[len(l.stages)-1]
+		s.eras = append(s.eras, e)
+	}
+	return l, nil
+}
+
+// readEras returns the committed definitions of a table, the oldest first.
+func readEras(w tables.View, identity int64, catalogs Catalogs) (list []era, err error) {
+	for {
+		c, err := catalogs(w)
+		if err != nil {
+			return nil, err
+		}
+		named, known := c.TableNumbered(identity), len(list)
+		if named == nil {
+			break
+		}
+		var versions []graven.Entry
+		for v, err := range w.History(tables.DocKey(tables.TablePrefix, named.Name)) {
+			if errors.Is(err, graven.ErrNotFound) || err == nil && !v.Live {
+				break
+			}
+			if err != nil {
+				return nil, tables.LedgerError(err)
+			}
+			versions = append(versions, v)
+		}
+		for _, v := range versions {
+			t, err := readTable(w, v, catalogs)
+			if err != nil {
+				return nil, err
+			}
+			if t.Identity() != identity { // another table had the name before
+				break
+			}
+			list = append(list, era{v.Seq, t, w})
+			if w, err = w.At(v.Seq - 1); err != nil {
+				return nil, tables.LedgerError(err)
+			}
+		}
+		if len(list) == known {
+			break
+		}
+	}
+	slices.Reverse(list)
+	return list, nil
+}
+
+// readTable reads the definition that is in force at w.
+func readTable(w tables.View, e graven.Entry, catalogs Catalogs) (*tables.Table, error) {
+	text, err := w.Bytes(e)
+	if err != nil {
+		return nil, tables.LedgerError(err)
+	}
+	t, err := tables.ReadTable(text)
+	if err != nil || !slices.ContainsFunc(t.Columns, func(c tables.Column) bool { return c.Enum != "" }) {
+		return t, err
+	}
+	c, err := catalogs(w) // it has the labels of that time
+	if err != nil || c.Tables[t.Name] == nil {
+		return t, err
+	}
+	return c.Tables[t.Name], nil
+}
+
+// hasRows reports whether there is a row under the number of t. With deleted, one that was deleted counts too.
+func hasRows(w tables.View, t *tables.Table, deleted bool) (bool, error) {
+	s := AllRows(t)
+	for _, err := range w.List(graven.Query{From: s.From, To: s.To, Deleted: deleted, Limit: 1}) {
+		return err == nil, tables.LedgerError(err)
+	}
+	return false, nil
+}
+
+// fits reports whether the columns of t hold all values that they could have under another definition.
+func fits(t, other *tables.Table) bool {
+	return !slices.ContainsFunc(t.Columns, func(c tables.Column) bool {
+		o := other.ByNumber(c.Number)
+		return o != nil && Holding(c.Typ, o.Typ) != c.Typ
+	})
+}
+
+// widen changes the types of t so that it fits another definition.
+func widen(t, other *tables.Table) {
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if o := other.ByNumber(c.Number); o != nil {
+			c.Typ = Holding(c.Typ, o.Typ)
+		}
+	}
+}
+
+// sameKeys reports whether two definitions spell the key of a row alike, apart from the table's number.
+func sameKeys(a, b *tables.Table) bool {
+	return slices.Equal(a.Primary, b.Primary) && !slices.ContainsFunc(a.Primary, func(n int) bool {
+		x, y := a.ByNumber(n), b.ByNumber(n)
+		return x == nil || y == nil || !SameKeys(x.Typ, y.Typ)
+	})
+}
+
+// AllRows returns the span of all rows of a table.
+func AllRows(t *tables.Table) tables.Span {
+	prefix := t.RowPrefix(0)
+	return tables.Span{From: prefix, To: tables.After(prefix)}
+}
+
+// RowID returns the part of a row's key that stays the same when the table gets a new number.
+func RowID(key []byte) []byte { return key[bytes.IndexByte(key, ' ')+1:] }
+
+// Under returns a span of rows as it is under the number of t.
+func Under(t *tables.Table, s tables.Span) tables.Span {
+	prefix := t.RowPrefix(0)
+	number := prefix[:bytes.IndexByte(prefix, ' ')+1]
+	return tables.Span{From: slices.Concat(number, RowID(s.From)), To: slices.Concat(number, RowID(s.To))}
+}

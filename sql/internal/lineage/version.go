@@ -1,0 +1,122 @@
+package lineage
+
+import (
+	"graven"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/types"
+)
+
+// Operation says what made a version, or on which side of a difference it is.
+type Operation string
+
+// The operations of a history, and the two sides of a difference.
+const (
+	Insert Operation = "insert"
+	Update Operation = "update"
+	Delete Operation = "delete"
+
+	Removed Operation = "-"
+	Added   Operation = "+"
+)
+
+// A Version is one state of a row.
+type Version struct {
+	Operation Operation
+	// N counts the versions of the row from 1. It is 0 in a difference.
+	N uint64
+	// Seq is the record that made the version visible.
+	Seq uint64
+	// Entry holds the values. For a delete, these are the values that the row had last.
+	Entry graven.Entry
+
+	view  tables.View
+	table *tables.Table // the definition that Entry is read with
+	row   []any         // by the columns of table; nil until it is read
+	// absent returns the text of a column that table does not have. If absent or its result is nil, the column is NULL.
+	absent func(*Version, *tables.Column) (*string, error)
+}
+
+func (v *Version) read() error {
+	if v.row != nil {
+		return nil
+	}
+	text, err := v.view.Bytes(v.Entry)
+	if err != nil {
+		return tables.LedgerError(err)
+	}
+	row, err := v.table.Values(text)
+	if err == nil {
+		err = v.table.Belongs(v.Entry.Key, row)
+	}
+	if err == nil {
+		v.row = row
+	}
+	return err
+}
+
+// Value returns what the version has in a column of [Lineage.Table] or [Difference.Table], in that column's type.
+func (v *Version) Value(c *tables.Column) (any, error) {
+	if err := v.read(); err != nil {
+		return nil, err
+	}
+	var text string
+	switch i := v.table.Place(c.Number); {
+	case i < 0 && v.absent != nil:
+		missing, err := v.absent(v, c)
+		if missing == nil || err != nil {
+			return nil, err
+		}
+		text = *missing
+	case i < 0 || v.row[i] == nil:
+		return nil, nil
+	case v.table.Columns[i].Typ.Plain().Same(c.Typ.Plain()):
+		return v.row[i], nil
+	default:
+		text = tables.StoredText(v.table.Columns[i].Typ, v.row[i])
+	}
+	value, err := types.Parse(c.Typ.Plain(), text)
+	if err != nil {
+		e := sqlstate.New(sqlstate.Of(err), "the value of column %q at record %d cannot be shown as %s: %v", c.Name, v.Seq, c.Typ, err)
+		e.Hint = "Read the table AS OF SYSTEM TIME that record."
+		return nil, e
+	}
+	return value, nil
+}
+
+// stored returns the text that the version stores for a column, or nil for NULL. The version must have been read.
+// ok is false if its definition has no such column.
+func (v *Version) stored(column int) (text *string, ok bool) {
+	i := v.table.Place(column)
+	if i < 0 || v.row[i] == nil {
+		return nil, i >= 0
+	}
+	s := tables.StoredText(v.table.Columns[i].Typ, v.row[i])
+	return &s, true
+}
+
+// fingerprint identifies the stored values that the version has, or would have, under a later definition.
+func (v *Version) fingerprint(later *tables.Table) (Fingerprint, error) {
+	if err := v.read(); err != nil {
+		return Fingerprint{}, err
+	}
+	texts := make([]*string, len(later.Columns))
+	for i, c := range later.Columns {
+		var ok bool
+		if texts[i], ok = v.stored(c.Number); !ok {
+			texts[i] = c.Missing
+		}
+	}
+	return FingerprintOf(texts), nil
+}
+
+// sameLayout reports whether equal documents have the same values under two definitions.
+func sameLayout(earlier, later *tables.Table) bool {
+	for _, c := range later.Columns {
+		o := earlier.ByNumber(c.Number)
+		if o != nil && (o.Member != c.Member || (o.Missing == nil) != (c.Missing == nil) || o.Missing != nil && *o.Missing != *c.Missing) {
+			return false
+		}
+	}
+	return true
+}
