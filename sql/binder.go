@@ -7,7 +7,6 @@ import (
 	"unicode/utf8"
 
 	"graven/sql/internal/builtin"
-	"graven/sql/internal/pgfmt"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -36,7 +35,11 @@ type binder struct {
 	reads map[string]*tables.Table // what is read, by the engine's name; nil: nobody asks
 	names map[string]string
 
-	budget budget
+	locked *lockedRows // what the statement's locking clauses require; nil: they are ignored
+
+	budget    budget
+	volatiles int // calls of volatile functions so far
+	registers int // in use around the expression that is checked, see once
 }
 
 // binder gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.
@@ -91,8 +94,13 @@ type scope struct {
 	nullable bool                   // a join may put NULL in place of rows that are bound here
 	mentions func(name string) bool // whether the query has that name alone; nil: nobody knows
 
-	beside *scope   // what stands before a join in the same FROM, see aside
-	sets   *setList // nil: there can be no functions here that return rows
+	beside *scope // what stands before a join in the same FROM, see aside
+	sets   bool   // set-returning functions are allowed here
+
+	steps     *steps     // of the SELECT; nil: this is another kind of scope
+	ordered   bool       // the SELECT has an ORDER BY
+	filter    bool       // in a WHERE or ON condition
+	recursion *recursion // the query whose recursive term the SELECT is; nil: none
 }
 
 // visible is a column of a FROM: that of a table, or what USING and NATURAL have made of two.
@@ -158,13 +166,15 @@ func (b *binder) expr(x syntax.Expr, s *scope) (*node, error) {
 
 func (b *binder) check(x syntax.Expr, s *scope) (*node, error) {
 	switch x := x.(type) {
+	case checked:
+		return x.node, nil
 	case *syntax.Const:
 		return b.constant(x)
 	case *syntax.Param:
 		for len(b.params) < x.N {
 			b.params = append(b.params, types.Type{})
 		}
-		return &node{typ: b.params[x.N-1], param: x.N, key: "$" + string(rune(x.N)), at: x.At}, nil
+		return &node{typ: b.params[x.N-1], param: x.N, key: "$" + itoa(x.N), at: x.At}, nil
 	case *syntax.Column:
 		return b.column(x.Name, s)
 	case *syntax.Unary:
@@ -184,11 +194,7 @@ func (b *binder) check(x syntax.Expr, s *scope) (*node, error) {
 	case *syntax.Quantified:
 		return b.quantified(x, s)
 	case *syntax.Exists:
-		text, _, err := b.query(x.Query, s)
-		if err != nil {
-			return nil, err
-		}
-		return native(types.Of(types.Bool), "EXISTS ("+text+")"), nil
+		return b.exists(x.Query, s)
 	case *syntax.Scalar:
 		return b.scalar(x.Query, s, x.At)
 	case *syntax.ArrayQuery:
@@ -335,150 +341,21 @@ func (b *binder) between(x *syntax.Between, s *scope) (*node, error) {
 	return b.expr(inside, s)
 }
 
-func (b *binder) in(x *syntax.In, s *scope) (*node, error) {
-	not := map[bool]string{true: "NOT "}[x.Not]
-	if x.Query != nil {
-		return b.inQuery(x, s, not)
-	}
-	if l, ok := x.X.(*syntax.Row); ok {
-		return b.rowIn(x, l, s)
-	}
-	n, err := b.expr(x.X, s)
-	if err != nil {
-		return nil, err
-	}
-	list, err := b.exprs(x.List, s)
-	if err != nil {
-		return nil, err
-	}
-	t, err := b.common("IN", append([]*node{n}, list...)...)
-	if err != nil {
-		return nil, err
-	}
-	if err := pgfmt.Comparable(t); err != nil {
-		return nil, b.at(err, x.At)
-	}
-	if n, err = b.cast(n, t.Plain(), builtin.Implicitly); err != nil {
-		return nil, err
-	}
-	var texts []string
-	for i := range list {
-		if list[i], err = b.cast(list[i], t.Plain(), builtin.Implicitly); err != nil {
-			return nil, err
-		}
-		texts = append(texts, b.emit(list[i]))
-	}
-	return native(types.Of(types.Bool), "("+b.ordered(n)+" "+not+"IN ("+strings.Join(texts, ",")+"))", append(list, n)...), nil
-}
-
-func (b *binder) inQuery(x *syntax.In, s *scope, not string) (*node, error) {
-	left := []syntax.Expr{x.X}
-	if r, ok := x.X.(*syntax.Row); ok {
-		left = r.List
-	}
-	nodes, err := b.exprs(left, s)
-	if err != nil {
-		return nil, err
-	}
-	text, columns, err := b.query(x.Query, s)
-	if err != nil {
-		return nil, err
-	}
-	if len(columns) != len(nodes) {
-		return nil, b.wrong(x.At, sqlstate.Syntax, "subquery has %d columns, expected %d", len(columns), len(nodes))
-	}
-	var lefts, rights []string
-	name := b.relationName()
-	for i, n := range nodes {
-		c := native(columns[i].typ, name+"."+columns[i].text)
-		l, r, err := b.match("=", n, c, x.At)
-		if err != nil {
-			return nil, err
-		}
-		if err := pgfmt.Comparable(l.typ); err != nil {
-			return nil, b.at(err, x.At)
-		}
-		nodes[i] = l
-		lefts, rights = append(lefts, b.ordered(l)), append(rights, b.ordered(r))
-	}
-	l := strings.Join(lefts, ",")
-	if len(lefts) > 1 {
-		l = "(" + l + ")"
-	}
-	return native(types.Of(types.Bool), "("+l+" "+not+"IN (SELECT "+strings.Join(rights, ",")+" FROM ("+text+") AS "+name+"))", nodes...), nil
-}
-
-func (b *binder) quantified(x *syntax.Quantified, s *scope) (*node, error) {
-	if x.Query != nil {
-		if x.Op == "=" && !x.All || x.Op == "<>" && x.All {
-			return b.in(&syntax.In{X: x.L, Query: x.Query, Not: x.All, At: x.At}, s)
-		}
-		return b.quantifiedQuery(x, s)
-	}
-	l, err := b.expr(x.L, s)
-	if err != nil {
-		return nil, err
-	}
-	r, err := b.expr(x.R, s)
-	if err != nil {
-		return nil, err
-	}
-	return b.quantify(x.Op, x.All, l, r, x.At)
-}
-
-// quantifiedQuery is x < ANY (query): true, false and unknown are the greatest, least and NULL among the answers.
-func (b *binder) quantifiedQuery(x *syntax.Quantified, s *scope) (*node, error) {
-	if _, ok := x.L.(*syntax.Row); ok {
-		return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "this comparison of a row with a query is not supported")
-	}
-	l, err := b.expr(x.L, s)
-	if err != nil {
-		return nil, err
-	}
-	text, columns, err := b.query(x.Query, s)
-	if err != nil {
-		return nil, err
-	}
-	if len(columns) != 1 {
-		return nil, b.wrong(x.At, sqlstate.Syntax, "subquery must return only one column")
-	}
-	name := b.relationName()
-	one, err := b.binary(x.Op, l, native(columns[0].typ, name+"."+columns[0].text), x.At)
-	if err != nil {
-		return nil, err
-	}
-	function, empty, decided := "max", "0", "1"
-	if x.All {
-		function, empty, decided = "min", "1", "0"
-	}
-	c := b.emit(one)
-	return native(types.Of(types.Bool), "(SELECT CASE WHEN count(*) = 0 THEN "+empty+" WHEN "+function+"("+c+") = "+decided+" THEN "+decided+
-		" WHEN count(*) > count("+c+") THEN NULL ELSE "+function+"("+c+") END FROM ("+text+") AS "+name+")", l), nil
-}
-
-// scalar is a query whose one value is used. More rows than one are an error.
-func (b *binder) scalar(q *syntax.Query, s *scope, at int) (*node, error) {
-	text, columns, err := b.query(q, s)
-	if err != nil {
-		return nil, err
-	}
-	if len(columns) != 1 {
-		return nil, b.wrong(at, sqlstate.Syntax, "subquery must return only one column")
-	}
-	return native(columns[0].typ, "(SELECT single("+columns[0].text+") FROM ("+text+"))"), nil
-}
-
 func (b *binder) arrayQuery(x *syntax.ArrayQuery, s *scope) (*node, error) {
-	text, columns, err := b.query(x.Query, s)
+	q, err := b.subquery(x.Query, s)
 	if err != nil {
 		return nil, err
 	}
-	if len(columns) != 1 || columns[0].typ.Array {
+	text, columns := q.text, q.columns
+	if len(columns) != 1 {
 		return nil, b.wrong(x.At, sqlstate.Syntax, "subquery must return only one column")
+	}
+	if columns[0].typ.Array {
+		return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "arrays of more than one dimension are not supported")
 	}
 	t := types.ArrayOf(columns[0].typ.Plain())
 	element := b.asArray(native(columns[0].typ, columns[0].text))
-	n := native(t, "(SELECT coalesce(collect("+b.emit(element)+"),'{}') FROM ("+text+"))")
+	n := q.in(t, "(SELECT coalesce(collect("+b.emit(element)+"),'{}') FROM ("+text+"))")
 	return n, nil
 }
 
@@ -545,11 +422,27 @@ func (b *binder) subscript(x *syntax.Subscript, s *scope) (*node, error) {
 
 // cases is CASE. The engine computes only what is chosen.
 func (b *binder) cases(x *syntax.Case, s *scope) (*node, error) {
+	s = s.withoutSets()
+	if _, row := x.X.(*syntax.Row); x.X == nil || row {
+		return b.branches(x, x.X, s)
+	}
+	n, err := b.expr(x.X, s)
+	if err == nil && n.isConst {
+		n, err = b.typed(n)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b.once(n, func(n *node) (*node, error) { return b.branches(x, checked{n}, s) })
+}
+
+// branches writes the WHEN and ELSE of a CASE. operand is what each WHEN is compared with; nil: they are conditions.
+func (b *binder) branches(x *syntax.Case, operand syntax.Expr, s *scope) (*node, error) {
 	var conds, values []*node
 	for _, w := range x.When {
 		cond := w.If
-		if x.X != nil {
-			cond = &syntax.Binary{Op: "=", L: x.X, R: w.If, At: x.At}
+		if operand != nil {
+			cond = &syntax.Binary{Op: "=", L: operand, R: w.If, At: x.At}
 		}
 		c, err := b.expr(cond, s)
 		if err != nil {
@@ -576,16 +469,24 @@ func (b *binder) cases(x *syntax.Case, s *scope) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := "CASE"
+	var text strings.Builder
 	for i := range values {
 		if values[i], err = b.cast(values[i], t, builtin.Implicitly); err != nil {
 			return nil, err
 		}
 		if i < len(conds) {
-			text += " WHEN " + b.emit(conds[i]) + " THEN " + b.emit(values[i])
+			text.WriteString(" WHEN " + b.emit(conds[i]) + " THEN " + b.emit(values[i]))
 		}
 	}
-	return native(t, "("+text+" ELSE "+b.emit(values[len(conds)])+" END)", append(conds, values...)...), nil
+	return native(t, "(CASE"+text.String()+" ELSE "+b.emit(values[len(conds)])+" END)", append(conds, values...)...), nil
+}
+
+// typed gives a literal or a parameter without a type the type text.
+func (b *binder) typed(n *node) (*node, error) {
+	if n.typ.Kind != types.Unknown {
+		return n, nil
+	}
+	return b.cast(n, types.Of(types.Text), builtin.Implicitly)
 }
 
 func (b *binder) relationName() string {

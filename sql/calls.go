@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 
@@ -28,12 +27,14 @@ func (b *binder) call(x *syntax.Call, s *scope) (*node, error) {
 		return b.aggregate(x, s)
 	case name == "grouping":
 		return b.grouping(x, s)
-	case setFunctions[name] != nil:
-		return b.setItem(x, s)
-	case windowFunctions[name] != nil && x.Over != nil:
-		return b.windowFunction(x, s)
+	case windowFunctions[name] != nil:
+		return b.windowCall(x, s)
 	case x.Over != nil, x.Filter != nil, x.Distinct, x.Order != nil, x.Star:
 		return nil, b.wrong(x.At, sqlstate.WrongObjectType, "%s is not an aggregate or window function", name)
+	case setFunctions[name] != nil:
+		return b.setItem(x, s)
+	case name == "coalesce":
+		s = s.withoutSets()
 	}
 	in := x.Args
 	if x.Names != nil {
@@ -55,6 +56,9 @@ func (b *binder) call(x *syntax.Call, s *scope) (*node, error) {
 			return constant(types.Of(types.Regtype), int64(args[0].typ.Plain().OID())), nil
 		}
 	case "coalesce", "greatest", "least":
+		if len(args) == 0 {
+			return nil, b.wrong(x.At, sqlstate.Syntax, "%s requires at least one argument", strings.ToUpper(name))
+		}
 		return b.choose(name, args, x.At)
 	case "nullif":
 		if len(args) != 2 {
@@ -63,20 +67,29 @@ func (b *binder) call(x *syntax.Call, s *scope) (*node, error) {
 		if args[0].typ.Kind == types.Record {
 			return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "NULLIF of rows is not supported")
 		}
-		same, err := b.compare("=", args[0], args[1], x.At)
-		if err != nil {
+		return b.once(args[0], func(value *node) (*node, error) { return b.nullIf(value, args[1], x.At) })
+	}
+	n, err := b.function(name, args, x.At)
+	if err == nil && n.wild && isVolatile(name) {
+		n.volatile = true
+		b.volatiles++
+	}
+	return n, err
+}
+
+// nullIf is NULLIF. Its type is that of the left operand of the = operator that compares the two.
+func (b *binder) nullIf(value, other *node, at int) (*node, error) {
+	same, err := b.leftToRight("=", value, other, at)
+	if err != nil {
+		return nil, err
+	}
+	from, to := value.typ, other.typ
+	if from.Kind == types.Unknown || from.IsInteger() && to.IsNumber() && !to.IsInteger() || from.Kind == types.Numeric && to.IsNumber() {
+		if value, _, err = b.match("=", value, other, at); err != nil {
 			return nil, err
 		}
-		t := args[0].typ
-		if t.Kind == types.Unknown {
-			if args[0], err = b.cast(args[0], types.Of(types.Text), builtin.Implicitly); err != nil {
-				return nil, err
-			}
-			t = args[0].typ
-		}
-		return native(t, "(CASE WHEN "+b.emit(same)+" THEN NULL ELSE "+b.emit(args[0])+" END)", args...), nil
 	}
-	return b.function(name, args, x.At)
+	return native(value.typ, "(CASE WHEN "+b.emit(same)+" THEN NULL ELSE "+b.emit(value)+" END)", value, other), nil
 }
 
 // choose is COALESCE, GREATEST or LEAST.
@@ -135,90 +148,6 @@ func hasAggregate(x any) bool {
 	return found
 }
 
-// aggregate checks an aggregate, over groups or over a window.
-func (b *binder) aggregate(x *syntax.Call, s *scope) (*node, error) {
-	name := x.Name.Name
-	within := *s
-	if x.Over == nil {
-		within.inside, within.noWindows = true, "the arguments of an aggregate"
-	}
-	if x.Over != nil && x.Distinct {
-		return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "DISTINCT is not supported for window functions")
-	}
-	in, direct := x.Args, []syntax.Expr(nil)
-	if x.Within || builtin.Ordered[name] {
-		switch {
-		case !x.Within:
-			return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "function %s requires WITHIN GROUP", name)
-		case !builtin.Ordered[name]:
-			return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "function %s cannot have WITHIN GROUP", name)
-		case x.Over != nil, x.Distinct:
-			return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "OVER and DISTINCT are not supported for ordered-set aggregate %s", name)
-		}
-		in, direct = []syntax.Expr{x.Order[0].Expr}, x.Args
-	}
-	args, err := b.exprs(in, &within)
-	if err != nil {
-		return nil, err
-	}
-	if all := native(types.Type{}, "", args...); x.Over == nil {
-		switch {
-		case all.far && all.cols == nil:
-			return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "an aggregate over columns of an outer query is not supported")
-		case s.inside:
-			return nil, b.wrong(x.At, sqlstate.Grouping, "aggregate function calls cannot be nested")
-		case s.noAggs != "":
-			return nil, b.wrong(x.At, sqlstate.Grouping, "aggregate functions are not allowed in %s", s.noAggs)
-		}
-	}
-	text, t, err := b.aggregateText(x, name, args)
-	if err != nil {
-		return nil, err
-	}
-	by := x.Order
-	if x.Distinct && by == nil && strings.HasSuffix(name, "_agg") && pgfmt.Comparable(args[0].typ) == nil { // to find equal ones, PostgreSQL sorts
-		by = []syntax.Order{{Expr: x.Args[0]}}
-	}
-	if by != nil {
-		order, nodes, err := b.orderWithin(by, &within)
-		if err != nil {
-			return nil, err
-		}
-		if x.Distinct && slices.ContainsFunc(nodes, func(n *node) bool { return !slices.ContainsFunc(args, func(a *node) bool { return a.key == n.key }) }) {
-			return nil, b.wrong(x.At, sqlstate.BadColumnReference, "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list")
-		}
-		text = strings.TrimSuffix(text, ")") + " ORDER BY " + order + ")"
-	}
-	var filter []string
-	if s.groupings != nil && x.Over == nil {
-		filter = append(filter, s.groupings.here)
-	}
-	if x.Filter != nil {
-		f, err := b.expr(x.Filter, &within)
-		if err != nil {
-			return nil, err
-		}
-		if f, err = b.boolean(f, "FILTER"); err != nil {
-			return nil, err
-		}
-		filter = append(filter, b.emit(f))
-	}
-	if filter != nil {
-		text += " FILTER (WHERE " + strings.Join(filter, " AND ") + ")"
-	}
-	if x.Over != nil {
-		over, nodes, err := b.over(x.Over, s, x.At)
-		if err != nil {
-			return nil, err
-		}
-		return b.statistic(x, native(t, text+over, append(nodes, args...)...), direct, s)
-	}
-	if name == "string_agg" && x.Distinct {
-		return joined(native(t, text), args[1]), nil
-	}
-	return b.statistic(x, native(t, text), direct, s)
-}
-
 // joined makes one text of an array of them.
 func joined(list, delimiter *node) *node {
 	n := apply("string_agg", types.Of(types.Text), func(_ *builtin.Env, a []any) (any, error) {
@@ -272,6 +201,9 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 	}
 	switch name {
 	case "count":
+		if x.Distinct && a.typ.Kind == types.JSON {
+			return "", bigint, b.at(pgfmt.Comparable(a.typ), x.At)
+		}
 		return of("count", a), bigint, nil
 	case "min", "max":
 		if pgfmt.Comparable(a.typ) != nil || !a.typ.Array && (a.typ.Kind == types.Bool || a.typ.Kind == types.UUIDs || a.typ.Kind == types.JSONB) {
@@ -287,6 +219,13 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		}
 		return of(map[bool]string{true: "max", false: "min"}[name == "bool_or"], a), a.typ, nil
 	case "string_agg":
+		if a.typ == types.Of(types.Bytea) && !x.Distinct {
+			d, err := b.cast(args[1], a.typ, builtin.Implicitly)
+			if err != nil {
+				return none()
+			}
+			return "join_strings(" + b.emit(a) + "," + b.emit(d) + ")", a.typ, nil
+		}
 		d, err := b.cast(args[1], types.Of(types.Text), builtin.Implicitly)
 		if err != nil || !a.typ.IsText() {
 			return none()
@@ -297,12 +236,12 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		if x.Distinct { // the engine knows DISTINCT of one argument: the delimiter comes later
 			return "collect(DISTINCT " + b.ordered(b.asArray(a)) + ")", types.ArrayOf(types.Of(types.Text)), nil
 		}
-		return "group_concat(" + b.emit(a) + "," + b.emit(d) + ")", types.Of(types.Text), nil
+		return "join_strings(" + b.emit(a) + "," + b.emit(d) + ")", types.Of(types.Text), nil
 	case "json_agg", "jsonb_agg", "json_object_agg", "jsonb_object_agg":
 		return b.gatherText(name, distinct, args)
 	case "array_agg":
 		if a.typ.Array {
-			return none()
+			return "", bigint, b.wrong(x.At, sqlstate.FeatureNotSupported, "array_agg of arrays is not supported: arrays have one dimension")
 		}
 		return "collect(" + distinct + b.ordered(b.asArray(a)) + ")", types.ArrayOf(a.typ.Plain()), nil
 	}
@@ -340,30 +279,13 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		if name == "avg" {
 			return of("avg_float", a), float, nil
 		}
-		return of("sum_float", a), a.typ, nil
+		return of("sum_real", a), a.typ, nil
 	case a.typ.Kind == types.Float8:
 		return of(name+"_float", a), float, nil
 	case name == "sum" && a.typ.IsInteger() && a.typ.Kind != types.Int8:
 		return of("sum_int", a), bigint, nil
 	}
 	return of(name+"_numeric", a), numeric, nil
-}
-
-// orderWithin writes an order of expressions.
-func (b *binder) orderWithin(list []syntax.Order, s *scope) (text string, nodes []*node, err error) {
-	var texts []string
-	for _, o := range list {
-		n, err := b.expr(o.Expr, s)
-		if err != nil {
-			return "", nil, err
-		}
-		text, err := b.orderText(n, o)
-		if err != nil {
-			return "", nil, err
-		}
-		texts, nodes = append(texts, text), append(nodes, n)
-	}
-	return strings.Join(texts, ","), nodes, nil
 }
 
 // orderText writes one thing to order by. PostgreSQL takes NULL for the greatest value, the engine for the least.
@@ -390,103 +312,4 @@ func direction(o syntax.Order, n *node) string {
 		return text + " NULLS LAST"
 	}
 	return text + " NULLS FIRST"
-}
-
-// windowFunctions are those that need a window, with the type of what they give; Unknown: that of their argument.
-var windowFunctions = map[string]*types.Type{
-	"row_number": ptr(types.Int8), "rank": ptr(types.Int8), "dense_rank": ptr(types.Int8), "ntile": ptr(types.Int4),
-	"percent_rank": ptr(types.Float8), "cume_dist": ptr(types.Float8),
-	"lag": ptr(types.Unknown), "lead": ptr(types.Unknown), "first_value": ptr(types.Unknown), "last_value": ptr(types.Unknown), "nth_value": ptr(types.Unknown),
-}
-
-func ptr(k types.Kind) *types.Type {
-	t := types.Of(k)
-	return &t
-}
-
-func (b *binder) windowFunction(x *syntax.Call, s *scope) (*node, error) {
-	args, err := b.exprs(x.Args, s)
-	if err != nil {
-		return nil, err
-	}
-	t := *windowFunctions[x.Name.Name]
-	var texts []string
-	for i, a := range args {
-		switch {
-		case i == 0 && t.Kind == types.Unknown:
-			if a.typ.Kind == types.Unknown {
-				a, err = b.cast(a, types.Of(types.Text), builtin.Implicitly)
-			}
-			t = a.typ
-		case i == 2:
-			a, err = b.cast(a, t, builtin.Implicitly)
-		default:
-			a, err = b.cast(a, types.Of(types.Int4), builtin.Implicitly)
-		}
-		if err != nil {
-			return nil, err
-		}
-		texts = append(texts, b.emit(a))
-	}
-	over, nodes, err := b.over(x.Over, s, x.At)
-	if err != nil {
-		return nil, err
-	}
-	return native(t, x.Name.Name+"("+strings.Join(texts, ",")+")"+over, append(nodes, args...)...), nil
-}
-
-// over writes the window of a function.
-func (b *binder) over(w *syntax.Window, s *scope, at int) (text string, nodes []*node, err error) {
-	if s.noWindows != "" || s.noAggs != "" {
-		return "", nil, b.wrong(at, sqlstate.Windowing, "window functions are not allowed in %s", s.noWindows+s.noAggs)
-	}
-	if w.Name != "" {
-		i := slices.IndexFunc(s.windows, func(o syntax.Window) bool { return o.Name == w.Name })
-		if i < 0 {
-			return "", nil, b.wrong(at, sqlstate.UndefinedObject, "window %q does not exist", w.Name)
-		}
-		base := s.windows[i]
-		w = &syntax.Window{Partition: base.Partition, Order: append(slices.Clone(base.Order), w.Order...), Frame: base.Frame + w.Frame, Offsets: append(slices.Clone(base.Offsets), w.Offsets...)}
-	}
-	within := *s
-	within.noWindows = "window definitions"
-	var parts []string
-	if w.Partition != nil {
-		if nodes, err = b.exprs(w.Partition, &within); err != nil {
-			return "", nil, err
-		}
-		var texts []string
-		for _, n := range nodes {
-			if err := pgfmt.Comparable(n.typ); err != nil {
-				return "", nil, b.at(err, n.at)
-			}
-			texts = append(texts, b.ordered(n))
-		}
-		parts = append(parts, "PARTITION BY "+strings.Join(texts, ","))
-	}
-	for i, o := range w.Order {
-		n, err := b.expr(o.Expr, &within)
-		if err != nil {
-			return "", nil, err
-		}
-		if n.typ == types.Of(types.Date) && w.Offsets != nil { // an interval is added to it
-			if n, err = b.cast(n, types.Of(types.Timestamp), builtin.Implicitly); err != nil {
-				return "", nil, err
-			}
-		}
-		one, err := b.orderText(n, o)
-		if err != nil {
-			return "", nil, err
-		}
-		parts = append(parts, map[bool]string{true: "ORDER BY ", false: ", "}[i == 0]+one)
-		nodes = append(nodes, n)
-	}
-	if w.Frame != "" {
-		text, err := b.frame(w, nodes[len(w.Partition):], &within, at)
-		if err != nil {
-			return "", nil, err
-		}
-		parts = append(parts, text)
-	}
-	return " OVER (" + strings.Join(parts, " ") + ")", nodes, nil
 }

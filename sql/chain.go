@@ -60,9 +60,13 @@ func (s *chain) moves() bool {
 func (b *binder) chain(st *syntax.Chain) (*change, error) {
 	s := &chain{}
 	b.around.chain = s
-	for _, c := range st.With.With {
-		if s.find(c.Name) != nil {
-			return nil, b.wrong(c.At, sqlstate.DuplicateAlias, "WITH query name %q specified more than once", c.Name)
+	list, err := b.inReadingOrder(st.With)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range list {
+		if c.Change != nil && st.With.Recursive && slices.ContainsFunc(syntax.Reads(c.Change), func(r syntax.Read) bool { return r.Table.Name.Name == c.Name }) {
+			return nil, b.wrong(c.At, sqlstate.BadRecursion, "recursive query %q must not contain data-modifying statements", c.Name)
 		}
 		o := &chained{common: common{name: c.Name}}
 		what, names := c.Change, c.Columns

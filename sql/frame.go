@@ -46,7 +46,7 @@ func (b *binder) frame(w *syntax.Window, order []*node, s *scope, at int) (strin
 		to = end()
 	}
 	switch {
-	case from < 0, to < 0, len(words) > 0 && words[0] != "exclude":
+	case from < 0, to < 0, !slices.Contains([]string{"", "exclude current row", "exclude group", "exclude ties", "exclude no others"}, strings.Join(words, " ")):
 		return "", b.wrong(at, sqlstate.Syntax, "syntax error in a window frame")
 	case from == 4, to == 0, from > to:
 		return wrong("a window frame cannot end before it begins")
@@ -64,7 +64,7 @@ func (b *binder) frame(w *syntax.Window, order []*node, s *scope, at int) (strin
 		if n.cols != nil || n.far {
 			return "", b.wrong(at, sqlstate.BadColumnReference, "argument of %s must not contain variables", strings.ToUpper(mode))
 		}
-		key := types.Of(types.Int8)
+		key := rowCount
 		if mode == "range" {
 			key = order[0].typ.Plain()
 		}
@@ -80,6 +80,9 @@ func (b *binder) frame(w *syntax.Window, order []*node, s *scope, at int) (strin
 func (n *node) known() bool {
 	return n.isConst || n.do != nil && !n.wild && !slices.ContainsFunc(n.args, func(a *node) bool { return !a.known() })
 }
+
+// rowCount stands for the type of the sort key where a frame counts rows or groups.
+var rowCount = types.Type{Kind: types.Int8, Mod: 1}
 
 // offset makes a distance in a window frame a number that the engine can add to what it orders by.
 func (b *binder) offset(n *node, key types.Type, at int) (*node, error) {
@@ -108,7 +111,9 @@ func (b *binder) offset(n *node, key types.Type, at int) (*node, error) {
 	case nil:
 		return nil, b.wrong(at, sqlstate.NullNotAllowed, "frame offset must not be null")
 	case int64:
-		negative = x < 0
+		if negative = x < 0; key == rowCount { // the engine adds to it without a check
+			v = min(x, 1<<50)
+		}
 	case float64:
 		negative = x < 0
 	case types.Interval:

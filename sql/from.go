@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -74,11 +75,11 @@ func (b *binder) relation(f syntax.From, s *scope) (string, error) {
 		if f.Lateral {
 			return b.lateral(f, s)
 		}
-		text, columns, err := b.query(f.Query, s.outside())
+		q, err := b.subquery(f.Query, s.outside())
 		if err != nil {
 			return "", err
 		}
-		return b.named(s, "("+text+")", columns, f.Alias, f.Columns, f.At)
+		return b.named(s, "("+q.text+")", q.columns, f.Alias, f.Columns, f.At)
 	case *syntax.FuncRef:
 		return b.funcRef(f, s)
 	case *syntax.Join:
@@ -130,25 +131,19 @@ func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
 	if alias == "" {
 		alias = f.Name.Name
 	}
-	if f.Name.Schema == "" {
-		for at := s; at != nil; at = at.outer {
-			if i := slices.IndexFunc(at.with, func(w *common) bool { return w.name == f.Name.Name }); i >= 0 {
-				w := at.with[i]
-				return b.named(s, w.text, w.columns, alias, f.Columns, f.Name.At)
-			}
-		}
-		if w := b.around.chain.find(f.Name.Name); w != nil {
-			if w.change.columns == nil {
-				return "", b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", w.name)
-			}
-			return b.named(s, w.text, w.columns, alias, f.Columns, f.Name.At)
-		}
+	if w, err := b.commonTable(f, s); err != nil {
+		return "", err
+	} else if w != nil {
+		return b.named(s, w.text, w.columns, alias, f.Columns, f.Name.At)
 	}
 	at, err := b.position(f)
 	if err != nil {
 		return "", err
 	}
 	if t, ok := systemTables[f.Name.Name]; ok && t.schema == f.Name.Schema || ok && f.Name.Schema == "" && t.schema == "pg_catalog" {
+		if f.AsOf != nil && presentOnly(t.name()) {
+			return "", b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF is not supported on %s, which shows the present state of the server", t.name())
+		}
 		if at.slot == 0 {
 			b.depends(tables.CatalogKey)
 		}
@@ -200,12 +195,20 @@ func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
 	if at.slot == 0 {
 		b.depends(string(tables.DocKey(tables.TablePrefix, t.Name)))
 	}
+	if err := b.mayRead(t, s); err != nil {
+		return "", err
+	}
 	text, err := b.ledgerTable(t, at.slot)
 	if err != nil {
 		return "", err
 	}
 	text, err = b.named(s, text, attributesOf(t), alias, f.Columns, f.Name.At)
 	return b.explains(text, t), err
+}
+
+// presentOnly reports whether a system table shows something that the catalogue of a past position does not have.
+func presentOnly(name string) bool {
+	return strings.HasPrefix(name, "pg_stat") || slices.Contains([]string{"pg_settings", "pg_cursors", "pg_prepared_statements", "pg_locks", "pg_sequences", "pg_database", "pg_timezone_names"}, name)
 }
 
 // explains notes for EXPLAIN by which table's keys a relation is found.
@@ -241,14 +244,20 @@ func (b *binder) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *sc
 	}
 	defer func() { b.depth-- }()
 	defer b.session.storedNames()()
+	leave, err := b.enterView(v)
+	if err != nil {
+		return "", err
+	}
+	defer leave()
 	list, err := syntax.Parse(v.Query)
 	if err != nil || len(list) != 1 {
 		return "", sqlstate.New(sqlstate.DataCorrupted, "the query of view %q cannot be read: %v", v.Name, err)
 	}
-	text, columns, err := b.query(list[0].Statement.(*syntax.Query), nil)
+	q, err := b.subquery(list[0].Statement.(*syntax.Query), nil)
 	if err != nil {
 		return "", err
 	}
+	text, columns := q.text, q.columns
 	if columns, err = b.renamed(columns, v.Columns, f.Name.At, v.Name); err != nil {
 		return "", err
 	}
@@ -363,8 +372,24 @@ func (b *binder) joinCondition(j *syntax.Join, l, r, both *scope) (string, error
 			return "", err
 		}
 		conditions = append(conditions, b.emit(same))
+		if a.typ.Plain() != c.typ.Plain() { // the merged column has the common type
+			t, err := b.common("JOIN/USING", a, c)
+			if err == nil {
+				a, err = b.cast(a, t, builtin.Implicitly)
+			}
+			if err == nil {
+				c, err = b.cast(c, t, builtin.Implicitly)
+			}
+			if err != nil {
+				return "", err
+			}
+		}
 		one := a
 		switch j.Kind {
+		case "inner":
+			if a.do != nil {
+				one = c
+			}
 		case "right":
 			one = c
 		case "full":
@@ -420,6 +445,13 @@ func (b *binder) funcRef(f *syntax.FuncRef, s *scope) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	for _, c := range calls {
+		for i, a := range c.args {
+			if a.volatile && a.cols == nil && !a.far { // as a subquery it is evaluated once, not for each row of a join
+				c.args[i] = native(a.typ, "(SELECT "+b.emit(a)+")")
+			}
+		}
+	}
 	text, columns, err := b.set(calls, f.Ordinal)
 	if err != nil {
 		return "", err
@@ -428,7 +460,9 @@ func (b *binder) funcRef(f *syntax.FuncRef, s *scope) (string, error) {
 	if single && columns[0].name == name {
 		columns[0].name = alias
 	}
-	text, err = b.named(s, text, columns, alias, f.Columns, at)
+	if text, err = b.named(s, text, columns, alias, f.Columns, at); err != nil {
+		return "", err
+	}
 	s.relations[len(s.relations)-1].scalar = single && !f.Ordinal && f.Types == nil
-	return text, err
+	return text, nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/layers"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -15,12 +16,17 @@ type group struct {
 	*node
 	shown *node // what stands for it behind GROUP BY
 	all   bool  // it is in every grouping set
+
+	// item is the output column that it is; -1: none. Two output columns are different groups even if they are equal
+	// expressions, and one can be NULL in a grouping set where the other is not.
+	item    int
+	written syntax.Expr // how it is written, if its key cannot tell what is equal to it; otherwise nil
 }
 
 // groupings are the grouping sets of a query. The engine has none: so each row goes into the groups of all sets, which
 // have numbers, and what is not in a set is NULL there.
 //
-//	FROM (numbers of sets) AS set LEFT JOIN (tables JOIN (SELECT 1) AS here) ON condition WHERE here OR set IN (…)
+//	FROM (numbers of sets) AS set LEFT JOIN (SELECT …, 1 AS here FROM tables WHERE condition) WHERE here OR set IN (…)
 //
 // Where there are no rows, the set () has a group nevertheless: aggregates count only what is here.
 type groupings struct {
@@ -101,15 +107,9 @@ func (b *binder) allSets(sel *syntax.Select) ([][]syntax.Expr, error) {
 
 // groupBy finds out whether the query has groups, and writes them.
 func (b *binder) groupBy(sel *syntax.Select, items []output, order []syntax.Order, s *scope) (string, error) {
-	grouped := sel.Group != nil || sel.Having != nil
-	for _, it := range items {
-		grouped = grouped || hasAggregate(it.Expr)
-	}
-	for _, o := range order {
-		grouped = grouped || hasAggregate(o.Expr)
-	}
 	if sel.Group == nil {
-		s.grouped = grouped
+		s.grouped = sel.Having != nil || s.aggregates(&syntax.Select{Items: sel.Items, DistinctOn: sel.DistinctOn, Windows: sel.Windows}) ||
+			slices.ContainsFunc(order, func(o syntax.Order) bool { return s.aggregates(o.Expr) })
 		return "", nil
 	}
 	sets, err := b.allSets(sel)
@@ -123,16 +123,8 @@ func (b *binder) groupBy(sel *syntax.Select, items []output, order []syntax.Orde
 	for i, set := range sets {
 		for _, x := range set {
 			if _, ok := known[x]; !ok {
-				n, err := b.groupItem(x, items, &in)
-				if err != nil {
+				if known[x], err = b.addGroup(x, items, s, &in); err != nil {
 					return "", err
-				}
-				if err := pgfmt.Comparable(n.typ); err != nil {
-					return "", b.at(err, n.at)
-				}
-				if known[x] = slices.IndexFunc(s.groups, func(g group) bool { return g.key == n.key }); known[x] < 0 {
-					known[x] = len(s.groups)
-					s.groups = append(s.groups, group{node: n})
 				}
 			}
 			if !slices.Contains(numbers[i], known[x]) {
@@ -148,17 +140,18 @@ func (b *binder) groupBy(sel *syntax.Select, items []output, order []syntax.Orde
 	s.grouped = true
 	var texts []string
 	if len(numbers) > 1 || len(s.groups) == 0 {
-		s.groupings = &groupings{sets: numbers, set: b.relationName() + ".c1", here: b.relationName() + ".c1"}
+		s.groupings = &groupings{sets: numbers, set: s.steps.ref(), here: s.steps.ref()}
 		texts = append(texts, s.groupings.set)
 	}
 	for i := range s.groups {
 		g := &s.groups[i]
-		same := *g.node
+		same := *b.computed(s.steps, &s.steps.groupInputs, g.node)
+		same.key = g.key
 		g.shown, g.all = &same, true
 		if s.groupings != nil {
 			in := s.groupings.with(i)
 			if g.all = len(in) == len(numbers); !g.all {
-				g.shown = native(g.typ, "(CASE WHEN "+s.groupings.set+" IN ("+strings.Join(in, ",")+") THEN "+b.emit(g.node)+" END)")
+				g.shown = native(g.typ, "(CASE WHEN "+s.groupings.set+" IN ("+strings.Join(in, ",")+") THEN "+b.emit(&same)+" END)")
 				g.shown.key, g.shown.at = g.key, g.at
 			}
 		}
@@ -173,6 +166,63 @@ func (b *binder) groupBy(sel *syntax.Select, items []output, order []syntax.Orde
 	return " GROUP BY " + strings.Join(texts, ","), nil
 }
 
+// addGroup returns the index of the group that something in GROUP BY stands for. in is the scope of GROUP BY.
+func (b *binder) addGroup(x syntax.Expr, items []output, s, in *scope) (int, error) {
+	item, err := b.groupItem(x, items, s)
+	if err != nil {
+		return 0, err
+	}
+	if i := slices.IndexFunc(s.groups, func(g group) bool { return item >= 0 && g.item == item }); i >= 0 {
+		return i, nil
+	}
+	var n *node
+	if item >= 0 {
+		x, n = items[item].Expr, items[item].node
+	}
+	g := group{node: n, item: item}
+	if n == nil {
+		if g.node, err = b.expr(x, in); err != nil {
+			return 0, err
+		}
+		if g.volatile || contains(x, func(x any) bool { _, is := x.(*syntax.Query); return is }) {
+			g.written = x
+		}
+	}
+	if g.node, err = b.typed(g.node); err != nil {
+		return 0, err
+	}
+	if err := pgfmt.Comparable(g.typ); err != nil {
+		return 0, b.at(err, g.at)
+	}
+	i := slices.IndexFunc(s.groups, func(o group) bool { return o.key == g.key && (o.item < 0 || item < 0) })
+	if i < 0 {
+		s.groups = append(s.groups, g)
+		return len(s.groups) - 1, nil
+	}
+	s.groups[i].item = max(s.groups[i].item, item)
+	return i, nil
+}
+
+// contains reports whether is holds for a part of an expression.
+func contains(x syntax.Expr, is func(x any) bool) (found bool) {
+	syntax.Walk(x, func(x any) bool {
+		found = found || is(x)
+		return !found
+	})
+	return found
+}
+
+// group returns the group that an expression is equal to; nil: none. Of several it is the first in the select list.
+// Constants are equal to none, as in PostgreSQL.
+func (s *scope) group(n *node) (found *group) {
+	for i := range s.groups {
+		if g := &s.groups[i]; g.key == n.key && (found == nil || g.item < found.item) && !n.isConst {
+			found = g
+		}
+	}
+	return found
+}
+
 // with are the numbers of the sets that a group is in.
 func (g *groupings) with(group int) (numbers []string) {
 	for i, set := range g.sets {
@@ -183,10 +233,10 @@ func (g *groupings) with(group int) (numbers []string) {
 	return numbers
 }
 
-// spread lets each row come once for each set.
-func (g *groupings) spread(from, where string) (string, string) {
+// spread lets each row come once for each set. name is for the table of their numbers.
+func (g *groupings) spread(stack *layers.Stack, name string) {
 	if g == nil {
-		return from, where
+		return
 	}
 	var numbers, empty []string
 	for i, set := range g.sets {
@@ -195,58 +245,52 @@ func (g *groupings) spread(from, where string) (string, string) {
 			empty = append(empty, itoa(i))
 		}
 	}
-	name := func(column string) string { return strings.TrimSuffix(column, ".c1") }
-	tables := "(SELECT 1 AS c1) AS " + name(g.here)
-	if from != "" {
-		tables = "(" + strings.TrimPrefix(from, " FROM ") + " JOIN " + tables + ")"
-	}
-	on := "1"
-	if where != "" {
-		on = strings.TrimPrefix(where, " WHERE ")
-	}
-	return " FROM (WITH v(c1) AS (VALUES " + strings.Join(numbers, ",") + ") SELECT * FROM v) AS " + name(g.set) + " LEFT JOIN " + tables + " ON " + on,
-		" WHERE (" + g.here + " OR " + g.set + " IN (" + strings.Join(empty, ",") + "))"
+	stack.Define(g.here, "1")
+	stack.Fence()
+	stack.Define(g.set, name+".c1")
+	stack.Join("(WITH v(c1) AS (VALUES "+strings.Join(numbers, ",")+") SELECT * FROM v) AS "+name+" LEFT JOIN ", " ON 1")
+	stack.Clause(" WHERE (" + g.here + " OR " + g.set + " IN (" + strings.Join(empty, ",") + "))")
 }
 
 // shown is what stands for an expression in a query with groups.
 func (s *scope) shown(n *node) *node {
 	if n != nil && s.grouped && !s.inside {
-		if i := slices.IndexFunc(s.groups, func(g group) bool { return g.key == n.key }); i >= 0 {
-			return s.groups[i].shown
+		if g := s.group(n); g != nil {
+			return g.shown
 		}
 	}
 	return n
 }
 
-// asGroup finds an expression among the groups before what is in it is taken for groups; nil: it is none. Queries are
-// never among them.
+// asGroup finds an expression among the groups before what is in it is taken for groups; nil: it is none.
 func (b *binder) asGroup(x syntax.Expr, s *scope) (*node, error) {
-	if s.groupings == nil || !s.grouped || s.inside {
+	if !s.grouped || s.inside {
 		return nil, nil
 	}
-	query := false
-	syntax.Walk(x, func(x any) bool {
-		_, is := x.(*syntax.Query)
-		query = query || is
-		return !query
-	})
-	if query {
+	if i := slices.IndexFunc(s.groups, func(g group) bool { return g.written != nil && syntax.Same(g.written, x) }); i >= 0 {
+		return s.groups[i].shown, nil
+	}
+	if s.groupings == nil || contains(x, func(x any) bool {
+		_, query := x.(*syntax.Query)
+		c, call := x.(*syntax.Call)
+		return query || call && (c.Over != nil || aggregateNames[c.Name.Name] || c.Name.Name == "grouping")
+	}) {
 		return nil, nil
 	}
-	in := *s
+	in, sets := *s, s.steps.sets
 	in.grouped = false
 	n, err := b.check(x, &in)
-	if err != nil {
+	if s.steps.sets = sets; err != nil {
 		return nil, nil // it is wrong in any case, and whoever checks it next says why
 	}
-	i := slices.IndexFunc(s.groups, func(g group) bool { return g.key == n.key })
-	if i < 0 {
+	g := s.group(n)
+	if g == nil {
 		return nil, nil
 	}
-	if g := s.groups[i]; !g.all && len(g.cols) == 0 && s.noWindows == "HAVING" { // there PostgreSQL takes it for a constant
+	if !g.all && len(g.cols) == 0 && s.noWindows == "HAVING" { // there PostgreSQL takes it for a constant
 		return nil, b.wrong(n.at, sqlstate.FeatureNotSupported, "a grouping expression without columns is not supported in HAVING")
 	}
-	return s.groups[i].shown, nil
+	return g.shown, nil
 }
 
 // grouping is a number whose bits say which of its arguments are not in the grouping set of a row.
@@ -254,6 +298,7 @@ func (b *binder) grouping(x *syntax.Call, s *scope) (*node, error) {
 	if len(x.Args) > 31 {
 		return nil, b.wrong(x.At, sqlstate.TooManyArguments, "GROUPING must have fewer than 32 arguments")
 	}
+	s = s.owner(x)
 	in := *s
 	in.grouped = false
 	var groups []int
@@ -262,7 +307,7 @@ func (b *binder) grouping(x *syntax.Call, s *scope) (*node, error) {
 		if err != nil {
 			return nil, err
 		}
-		i := slices.IndexFunc(s.groups, func(g group) bool { return g.key == n.key })
+		i := slices.IndexFunc(s.groups, func(g group) bool { return g.key == n.key || g.written != nil && syntax.Same(g.written, a) })
 		if i < 0 || !s.grouped || s.inside {
 			return nil, b.wrong(x.At, sqlstate.Grouping, "arguments to GROUPING must be grouping expressions of the associated query level")
 		}

@@ -24,21 +24,27 @@ func (s *scope) aside() *scope {
 // lateral writes a query that may use the tables before it. The engine has none such, but an argument of a table may
 // hold a query that does: it packs all rows into one value, and the table unpacks them.
 func (b *binder) lateral(f *syntax.SubQuery, s *scope) (string, error) {
-	query, columns, err := b.query(f.Query, s.aside())
+	q, err := b.subquery(f.Query, s.aside())
 	if err != nil {
 		return "", err
 	}
 	var packed []string
-	unpack := &setCall{do: func(_ *builtin.Env, a []any) (any, error) { return builtin.Unpacked(a[0].([]byte)), nil }}
-	columns = copied(columns, func(a *attribute) string {
-		packed = append(packed, a.text)
-		unpack.columns = append(unpack.columns, builtin.Field{Name: a.name, Type: a.typ})
-		return "c" + itoa(len(packed))
-	})
-	unpack.args = []*node{native(types.Of(types.Bytea), "(SELECT pack("+strings.Join(packed, ",")+") FROM ("+query+"))")}
-	text, _, err := b.set([]*setCall{unpack}, false)
+	copied(q.columns, func(a *attribute) string { packed = append(packed, a.text); return "" })
+	text, columns, err := b.unpacked(q.columns, native(types.Of(types.Bytea), "(SELECT pack("+strings.Join(packed, ",")+") FROM ("+q.text+"))"))
 	if err != nil {
 		return "", err
 	}
 	return b.named(s, text, columns, f.Alias, f.Columns, f.At)
+}
+
+// unpacked writes a table of the rows that the aggregate pack has made one value of. Each column is followed by its
+// fields there.
+func (b *binder) unpacked(columns []*attribute, packed *node) (string, []*attribute, error) {
+	unpack := &setCall{args: []*node{packed}, do: func(_ *builtin.Env, a []any) (any, error) { return builtin.Unpacked(a[0].([]byte)), nil }}
+	columns = copied(columns, func(a *attribute) string {
+		unpack.columns = append(unpack.columns, builtin.Field{Name: a.name}) // without a type: the values are the engine's already
+		return "c" + itoa(len(unpack.columns))
+	})
+	text, _, err := b.set([]*setCall{unpack}, false)
+	return text, columns, err
 }

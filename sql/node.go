@@ -38,10 +38,19 @@ type node struct {
 	far     bool         // there are columns of a query around that one in it
 	fields  []*attribute // of a row: what it is made of
 	at      int          // in the statement, for errors
+
+	volatile  bool    // it must be evaluated exactly once for each row, see volatile.go
+	single    bool    // a scalar subquery that is volatile, but runs only once
+	lookup    bool    // a column compared with the result of such a query: an index may be searched for that
+	conjuncts []*node // of a volatile AND
 }
 
 func constant(t types.Type, v any) *node {
-	return &node{typ: t, isConst: true, value: v, key: fmt.Sprintf("%v:%q", t, types.Format(t, v)) + map[bool]string{true: "null"}[v == nil]}
+	if v == nil {
+		return &node{typ: t, isConst: true, key: t.String() + ":null"}
+	}
+	text := types.Format(t, v)
+	return &node{typ: t, isConst: true, value: v, key: t.String() + ":" + strconv.Itoa(len(text)) + ":" + text}
 }
 
 // maxText bounds an expression as the engine reads it, in bytes. NULLIF and its like have a part of theirs twice, so
@@ -55,7 +64,7 @@ func native(t types.Type, text string, over ...*node) *node {
 	}
 	n := &node{typ: t, text: text, key: text}
 	for _, o := range over {
-		n.cols, n.far = append(n.cols, o.cols...), n.far || o.far
+		n.cols, n.far, n.volatile = append(n.cols, o.cols...), n.far || o.far, n.volatile || o.volatile
 	}
 	return n
 }
@@ -67,7 +76,7 @@ func apply(name string, t types.Type, do builtin.Function, args ...*node) *node 
 	for i, a := range args {
 		keys[i] = a.typ.String() + " " + a.key
 		n.cols = append(n.cols, a.cols...)
-		n.wild, n.far = n.wild || a.wild, n.far || a.far
+		n.wild, n.far, n.volatile = n.wild || a.wild, n.far || a.far, n.volatile || a.volatile
 	}
 	n.key = name + ":" + t.String() + "(" + strings.Join(keys, ",") + ")"
 	return n
@@ -91,19 +100,45 @@ func (n *node) settle(e *builtin.Env, params []any) (any, error) {
 	case n.param > 0:
 		return params[n.param-1], nil
 	}
+	if n.foldsToNull() {
+		return nil, nil
+	}
 	args, before := make([]any, len(n.args)), sessionOf(e).made.bytes
 	for i, a := range n.args {
 		v, err := a.settle(e, params)
 		if err != nil {
 			return nil, err
 		}
-		if v == nil && !n.lenient {
-			return nil, nil
-		}
 		args[i] = v
+	}
+	if !n.lenient && hasNull(args) {
+		return nil, nil
 	}
 	v, err := n.do(e, args)
 	return sessionOf(e).keep(before, v, err)
+}
+
+// foldsToNull reports whether a call has the constant NULL where that makes its result NULL. PostgreSQL evaluates none
+// of the other arguments then. If a NULL is found only while the statement runs, it evaluates all of them.
+func (n *node) foldsToNull() bool {
+	return n.isConst && n.value == nil || n.do != nil && !n.lenient && slices.ContainsFunc(n.args, func(a *node) bool { return a.isConst && a.value == nil })
+}
+
+func hasNull(values []any) bool {
+	for _, v := range values {
+		if v == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// isColumn reports whether a node is just a column of its query.
+func (n *node) isColumn() bool { return len(n.cols) == 1 && n.text == n.cols[0].text }
+
+// hasVolatileLeaf reports whether the engine evaluates something volatile for a call.
+func (n *node) hasVolatileLeaf() bool {
+	return n.volatile && (n.do == nil || slices.ContainsFunc(n.args, (*node).hasVolatileLeaf))
 }
 
 // emit writes a node as the engine reads it.
@@ -118,7 +153,11 @@ func (b *binder) emit(n *node) string {
 	}
 	var leaves []*node
 	run := b.closure(n, &leaves)
-	number, known := b.calls[n.key]
+	key := n.key // a grouping expression has the same key whether it is computed here or is a leaf
+	for _, l := range leaves {
+		key += "\x00" + l.key
+	}
+	number, known := b.calls[key]
 	if !known {
 		s, kinds, t := b.session, make([]types.Type, len(leaves)), n.typ
 		for i, l := range leaves {
@@ -139,7 +178,7 @@ func (b *binder) emit(n *node) string {
 			}
 			return toEngine(t, v), nil
 		})
-		b.calls[n.key] = number
+		b.calls[key] = number
 		b.numbers = append(b.numbers, number)
 	}
 	text := "x(" + strconv.FormatInt(number, 10)
@@ -155,33 +194,45 @@ func (b *binder) emit(n *node) string {
 // closure puts functions that lie in each other together. What the engine has to give them is appended to leaves.
 func (b *binder) closure(n *node, leaves *[]*node) func(in []any) (any, error) {
 	switch {
-	case n.isConst:
+	case n.isConst, n.foldsToNull():
 		return func([]any) (any, error) { return n.value, nil }
 	case n.do == nil:
-		i := slices.IndexFunc(*leaves, func(l *node) bool { return l.key == n.key })
-		if i < 0 {
-			i = len(*leaves)
-			*leaves = append(*leaves, n)
-		}
-		return func(in []any) (any, error) { return in[i], nil }
+		return leaf(n, leaves)
 	}
-	args := make([]func([]any) (any, error), len(n.args))
+	args, inOrder := make([]func([]any) (any, error), len(n.args)), n.hasVolatileLeaf()
 	for i, a := range n.args {
-		args[i] = b.closure(a, leaves)
+		if inOrder && a.volatile { // the engine evaluates all leaves first, so it must evaluate the others too
+			args[i] = leaf(a, leaves)
+		} else {
+			args[i] = b.closure(a, leaves)
+		}
 	}
 	e, do, lenient := b.env, n.do, n.lenient
 	return func(in []any) (any, error) {
 		values, before := make([]any, len(args)), sessionOf(e).made.bytes
 		for i, a := range args {
 			v, err := a(in)
-			if err != nil || v == nil && !lenient {
+			if err != nil {
 				return nil, err
 			}
 			values[i] = v
 		}
+		if !lenient && hasNull(values) {
+			return nil, nil
+		}
 		v, err := do(e, values)
 		return sessionOf(e).keep(before, v, err)
 	}
+}
+
+// leaf makes a node an argument that the engine evaluates. Equal ones share an argument unless they are volatile.
+func leaf(n *node, leaves *[]*node) func(in []any) (any, error) {
+	i := slices.IndexFunc(*leaves, func(l *node) bool { return l.key == n.key && !n.volatile })
+	if i < 0 {
+		i = len(*leaves)
+		*leaves = append(*leaves, n)
+	}
+	return func(in []any) (any, error) { return in[i], nil }
 }
 
 // toEngine converts a value to what the engine has: see package engine.
@@ -268,14 +319,23 @@ func literalOf(v any) string {
 }
 
 // ordered is a node's text where values are compared: numbers with their scale stand as strings.
-func (b *binder) ordered(n *node) string { return b.emit(n) + pgfmt.Collate(n.typ) }
+func (b *binder) ordered(n *node) string { return b.emit(n) + collated(n.typ) }
+
+// collated says how the engine compares values of a type. Text needs it too: the engine would otherwise use the
+// collation of a number that is compared somewhere inside the expression.
+func collated(t types.Type) string {
+	if c := pgfmt.Collate(t); c != "" || !t.IsText() {
+		return c
+	}
+	return " COLLATE BINARY"
+}
 
 // term is ordered for GROUP BY and ORDER BY. There the engine takes a whole number for that of a column, also one that
 // it has computed itself, as of (x AND false).
 func (b *binder) term(n *node) string {
 	text := b.emit(n)
-	if len(n.cols) != 1 || n.text != n.cols[0].text {
+	if !n.isColumn() {
 		text = "coalesce(" + text + ",NULL)"
 	}
-	return text + pgfmt.Collate(n.typ)
+	return text + collated(n.typ)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/layers"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -13,17 +14,24 @@ import (
 
 // query writes a query for the engine. Its columns are called c1, c2 and so on there.
 func (b *binder) query(q *syntax.Query, outer *scope) (text string, columns []*attribute, err error) {
+	q = unwrapped(q)
+	if err := b.mayLock(q); err != nil {
+		return "", nil, err
+	}
+	if q.Locks != nil {
+		return b.locking(q, outer)
+	}
 	s := &scope{outer: outer}
 	with, err := b.with(q, s)
 	if err != nil {
 		return "", nil, err
 	}
-	limit, offset, far, err := b.limits(q, outer)
+	limit, offset, far, err := b.limits(q, s.outside())
 	if err != nil {
 		return "", nil, err
 	}
 	s.placed = q.Ties || far // the engine wants to know a LIMIT before the first row
-	cut := ""
+	cut, calls := "", b.volatiles
 	if q.Limit != nil || q.Offset != nil {
 		cut = " LIMIT " + limit
 	}
@@ -35,11 +43,19 @@ func (b *binder) query(q *syntax.Query, outer *scope) (text string, columns []*a
 	case *syntax.Select:
 		text, columns, err = b.selection(sel, q.Order, s)
 	case *syntax.Query:
+		if q.With != nil && unwrapped(body).With != nil {
+			return "", nil, b.wrong(body.At, sqlstate.Syntax, "multiple WITH clauses not allowed")
+		}
 		text, columns, err = b.query(body, s)
+		text = "SELECT * FROM (" + text + ")" // it may begin with WITH
 	case *syntax.Values:
 		text, columns, err = b.values(body, s)
 	case *syntax.SetOp:
 		text, columns, err = b.combined(body, s)
+	}
+	// PostgreSQL computes the rows that OFFSET skips, and sorts by the values that it returns.
+	if b.volatiles != calls && (q.Offset != nil || s.placed || !isSelect && q.Order != nil) {
+		text = fenced(text)
 	}
 	switch {
 	case err != nil:
@@ -64,7 +80,7 @@ func places(order string) string {
 // cut does what LIMIT and OFFSET do, by the places of the rows. With ties it ends behind those that are equal to the
 // last one.
 func (b *binder) cut(q *syntax.Query, text string, columns []*attribute, limit, offset string) (string, error) {
-	if sel, ok := q.Body.(*syntax.Select); !ok || sel.Distinct || sel.DistinctOn != nil {
+	if sel, ok := q.Body.(*syntax.Select); !ok || sel.Distinct {
 		order, err := b.outputOrder(q.Order, columns)
 		if err != nil {
 			return "", err
@@ -75,7 +91,7 @@ func (b *binder) cut(q *syntax.Query, text string, columns []*attribute, limit, 
 	if q.Ties {
 		where = limit + ">0 AND place>" + offset + " AND tied<=" + limit + "+" + offset
 	}
-	return "SELECT " + strings.Join(names(columns), ",") + " FROM (" + text + ") WHERE " + where + " ORDER BY place", nil
+	return "SELECT " + columnList(names(columns)) + " FROM (" + text + ") WHERE " + where + " ORDER BY place", nil
 }
 
 // names are what the engine calls columns, and the fields of those that are rows.
@@ -87,38 +103,6 @@ func names(columns []*attribute) (out []string) {
 		copied(c.fields, func(f *attribute) string { out = append(out, f.text); return "" })
 	}
 	return out
-}
-
-// with writes the queries of a WITH, and makes their names known.
-func (b *binder) with(q *syntax.Query, s *scope) (string, error) {
-	var texts []string
-	for _, c := range q.With {
-		if slices.ContainsFunc(s.with, func(o *common) bool { return o.name == c.Name }) {
-			return "", b.wrong(c.At, sqlstate.DuplicateAlias, "WITH query name %q specified more than once", c.Name)
-		}
-		b.relations++
-		w := &common{name: c.Name, text: "w" + itoa(b.relations)}
-		text := ""
-		var columns []*attribute
-		var err error
-		if op, ok := c.Query.Body.(*syntax.SetOp); ok && q.Recursive && mentions(op.Right, c.Name) {
-			text, err = b.recursive(w, op, c, s)
-		} else {
-			text, columns, err = b.query(c.Query, s)
-			if err == nil {
-				w.columns, err = b.renamed(columns, c.Columns, c.At, c.Name)
-			}
-			s.with = append(s.with, w)
-		}
-		if err != nil {
-			return "", err
-		}
-		texts = append(texts, w.text+"("+strings.Join(names(w.columns), ",")+") AS ("+text+")")
-	}
-	if texts == nil {
-		return "", nil
-	}
-	return "WITH RECURSIVE " + strings.Join(texts, ",") + " ", nil
 }
 
 func numbered(prefix string, n int) (names []string) {
@@ -136,34 +120,6 @@ func mentions(q *syntax.Query, name string) (found bool) {
 		return true
 	})
 	return found
-}
-
-// recursive writes a query that reads itself: what it has is said by the part that does not.
-func (b *binder) recursive(w *common, op *syntax.SetOp, c syntax.CTE, s *scope) (string, error) {
-	if op.Op != "union" {
-		return "", b.wrong(c.At, sqlstate.BadRecursion, "recursive query %q does not have the form non-recursive-term UNION [ALL] recursive-term", c.Name)
-	}
-	left, columns, err := b.query(op.Left, s)
-	if err != nil {
-		return "", err
-	}
-	if w.columns, err = b.renamed(columns, c.Columns, c.At, c.Name); err != nil {
-		return "", err
-	}
-	s.with = append(s.with, w)
-	right, theirs, err := b.query(op.Right, s)
-	if err != nil {
-		return "", err
-	}
-	if len(theirs) != len(columns) {
-		return "", b.wrong(c.At, sqlstate.Syntax, "each UNION query must have the same number of columns")
-	}
-	for i := range theirs {
-		if theirs[i].typ.Plain() != columns[i].typ.Plain() && !(theirs[i].typ.IsInteger() && columns[i].typ.IsInteger() && builtin.Rank(theirs[i].typ.Kind) <= builtin.Rank(columns[i].typ.Kind)) {
-			return "", b.wrong(c.At, sqlstate.DatatypeMismatch, "recursive query %q column %d has type %s in non-recursive term but type %s overall", c.Name, i+1, columns[i].typ.Plain(), theirs[i].typ.Plain())
-		}
-	}
-	return left + map[bool]string{true: " UNION ALL ", false: " UNION "}[op.All] + right, nil
 }
 
 // renamed gives columns the names of a list, which may be shorter.
@@ -184,6 +140,7 @@ func (b *binder) renamed(columns []*attribute, names []string, at int, what stri
 // limits writes the numbers of LIMIT and OFFSET. far: there is a column of a query around in them.
 func (b *binder) limits(q *syntax.Query, s *scope) (limit, offset string, far bool, err error) {
 	limit, offset = "-1", "0"
+	volatile := false
 	for _, l := range []struct {
 		x    syntax.Expr
 		word string
@@ -193,14 +150,18 @@ func (b *binder) limits(q *syntax.Query, s *scope) (limit, offset string, far bo
 		if l.x == nil {
 			continue
 		}
+		relations := b.relations
 		n, err := b.expr(l.x, &scope{outer: s, noAggs: l.word, noWindows: l.word})
 		if err != nil {
 			return "", "", false, err
 		}
-		if n, err = b.cast(n, types.Of(types.Int8), builtin.Implicitly); err != nil {
+		if !n.typ.IsNumber() && n.typ.Kind != types.Unknown {
+			return "", "", false, b.wrong(n.at, sqlstate.DatatypeMismatch, "argument of %s must be type bigint, not type %s", l.word, n.typ.Plain())
+		}
+		if n, err = b.cast(n, types.Of(types.Int8), builtin.Assigned); err != nil {
 			return "", "", false, err
 		}
-		far = far || n.far
+		far, volatile = far || layers.Uses(b.emit(n), 1, relations), volatile || n.volatile
 		n = apply(l.word+map[bool]string{true: " WITH TIES"}[q.Ties], types.Of(types.Int8), func(_ *builtin.Env, a []any) (any, error) {
 			switch {
 			case a[0] == nil && l.word == "LIMIT" && q.Ties:
@@ -217,6 +178,9 @@ func (b *binder) limits(q *syntax.Query, s *scope) (limit, offset string, far bo
 		n.lenient = true
 		*l.to = b.emit(n)
 	}
+	if volatile && (far || q.Ties) {
+		return "", "", false, b.wrong(q.At, sqlstate.FeatureNotSupported, "a volatile LIMIT or OFFSET is not supported together with WITH TIES or a column of an outer query")
+	}
 	return limit, offset, far, nil
 }
 
@@ -224,7 +188,7 @@ func (b *binder) limits(q *syntax.Query, s *scope) (limit, offset string, far bo
 func (b *binder) outputOrder(list []syntax.Order, columns []*attribute) (string, error) {
 	var texts []string
 	for _, o := range list {
-		i, err := b.output(o.Expr, columns)
+		i, err := b.output(o.Expr, columns, func(int, int) bool { return false })
 		if err != nil {
 			return "", err
 		}
@@ -243,8 +207,9 @@ func (b *binder) outputOrder(list []syntax.Order, columns []*attribute) (string,
 	return " ORDER BY " + strings.Join(texts, ","), nil
 }
 
-// output finds the column of the result that an expression names or numbers; -1: none.
-func (b *binder) output(x syntax.Expr, columns []*attribute) (int, error) {
+// output finds the column of the result that an expression names or numbers; -1: none. Several columns may have the
+// name if same says that they are the same expression.
+func (b *binder) output(x syntax.Expr, columns []*attribute, same func(i, j int) bool) (int, error) {
 	switch x := x.(type) {
 	case *syntax.Const:
 		if x.Kind == syntax.NumberConst {
@@ -255,17 +220,19 @@ func (b *binder) output(x syntax.Expr, columns []*attribute) (int, error) {
 			}
 			return int(n) - 1, nil
 		}
+		return -1, b.wrong(x.At, sqlstate.Syntax, "non-integer constant in ORDER BY")
 	case *syntax.Column:
 		if x.Schema != "" {
 			return -1, nil
 		}
 		found := -1
 		for i, c := range columns {
-			if c.name == x.Name.Name {
-				if found >= 0 {
-					return -1, b.wrong(x.At, sqlstate.AmbiguousColumn, "ORDER BY %q is ambiguous", x.Name.Name)
-				}
+			switch {
+			case c.name != x.Name.Name:
+			case found < 0:
 				found = i
+			case !same(found, i):
+				return -1, b.wrong(x.At, sqlstate.AmbiguousColumn, "ORDER BY %q is ambiguous", x.Name.Name)
 			}
 		}
 		return found, nil
@@ -275,11 +242,14 @@ func (b *binder) output(x syntax.Expr, columns []*attribute) (int, error) {
 
 // values writes the rows of a VALUES.
 func (b *binder) values(v *syntax.Values, s *scope) (string, []*attribute, error) {
+	if slices.ContainsFunc(v.Rows, func(r []syntax.Expr) bool { return len(r) != len(v.Rows[0]) }) {
+		return "", nil, b.wrong(v.At, sqlstate.Syntax, "VALUES lists must all be the same length")
+	}
+	if text, columns, err := b.literalRows(v); text != "" || err != nil {
+		return text, columns, err
+	}
 	rows := make([][]*node, len(v.Rows))
 	for i, r := range v.Rows {
-		if len(r) != len(v.Rows[0]) {
-			return "", nil, b.wrong(v.At, sqlstate.Syntax, "VALUES lists must all be the same length")
-		}
 		var err error
 		if rows[i], err = b.exprs(r, &scope{outer: s, noAggs: "VALUES", noWindows: "VALUES"}); err != nil {
 			return "", nil, err
@@ -323,14 +293,15 @@ func loosely(a *attribute) int {
 
 // combined writes a UNION, INTERSECT or EXCEPT.
 func (b *binder) combined(op *syntax.SetOp, s *scope) (string, []*attribute, error) {
-	left, lc, err := b.query(op.Left, s)
+	first, err := b.subquery(op.Left, s)
 	if err != nil {
 		return "", nil, err
 	}
-	right, rc, err := b.query(op.Right, s)
+	second, err := b.subquery(op.Right, s)
 	if err != nil {
 		return "", nil, err
 	}
+	left, lc, right, rc := first.text, first.columns, second.text, second.columns
 	word := strings.ToUpper(op.Op)
 	if len(lc) != len(rc) {
 		return "", nil, b.wrong(op.At, sqlstate.Syntax, "each %s query must have the same number of columns", word)
@@ -366,6 +337,9 @@ func (b *binder) combined(op *syntax.SetOp, s *scope) (string, []*attribute, err
 		columns = append(columns, c)
 		ls, rs = append(ls, b.ordered(l)+" AS "+c.text), append(rs, b.ordered(r)+" AS "+c.text)
 	}
+	if columns == nil { // the engine requires a column
+		ls, rs = []string{"NULL AS c1"}, []string{"NULL AS c1"}
+	}
 	switch {
 	case op.All && op.Op == "union":
 		word += " ALL"
@@ -377,7 +351,7 @@ func (b *binder) combined(op *syntax.SetOp, s *scope) (string, []*attribute, err
 			}
 			return append(list, "row_number() OVER (PARTITION BY "+strings.Join(same, ",")+")")
 		}
-		return "SELECT " + strings.Join(numbered("c", len(columns)), ",") + " FROM (SELECT " + strings.Join(nth(ls), ",") + " FROM (" + left + ") " + word +
+		return "SELECT " + columnList(numbered("c", len(columns))) + " FROM (SELECT " + strings.Join(nth(ls), ",") + " FROM (" + left + ") " + word +
 			" SELECT " + strings.Join(nth(rs), ",") + " FROM (" + right + "))", columns, nil
 	}
 	return "SELECT " + strings.Join(ls, ",") + " FROM (" + left + ") " + word + " SELECT " + strings.Join(rs, ",") + " FROM (" + right + ")", columns, nil

@@ -150,13 +150,8 @@ func TestRandomQueries(t *testing.T) {
 		}
 		both("CREATE INDEX ON " + name + " (i); CREATE INDEX ON " + name + " (s, n)")
 	}
-	wrong := 0
-	for range n {
-		if d := differs(k, o, g.query()); d != "" {
-			t.Error(d)
-			if wrong++; wrong == 8 {
-				break
-			}
-		}
+	for _, text := range g.stepTables() {
+		both(text)
 	}
+	compareKinds(t, k, o, g, n)
 }

@@ -39,7 +39,9 @@ func (b *binder) rowValue(columns []*node, names []string, here *node) (*node, e
 		}
 		return types.FormatRow(kinds, a[1:]), nil
 	}, append([]*node{here}, columns...)...)
-	row.lenient, row.fields = true, fields
+	if row.lenient = true; !row.volatile { // each use of a field would evaluate it again
+		row.fields = fields
+	}
 	return row, nil
 }
 
@@ -185,16 +187,30 @@ func (b *binder) binaryExpr(x *syntax.Binary, s *scope) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.typ.Kind == types.Record && (r.typ.Kind == types.Record || r.isConst && r.value == nil) {
+	switch {
+	case x.Op == "and" || x.Op == "or":
+		return b.logical(x.Op, l, r, s, x.At)
+	case l.typ.Kind == types.Record && (r.typ.Kind == types.Record || r.isConst && r.value == nil):
 		return b.records(x.Op, l, r, x.At)
 	}
-	return b.binary(x.Op, l, r, x.At)
+	lookup := x.Op == "=" && l.isColumn() && r.single && s.filter
+	if engineOps[x.Op] != "" && !lookup {
+		return b.leftToRight(x.Op, l, r, x.At)
+	}
+	n, err := b.binary(x.Op, l, r, x.At)
+	if err == nil && lookup {
+		n.lookup = true
+	}
+	return n, err
 }
 
 // rows compares two rows that are written down.
 func (b *binder) rows(op string, l, r []syntax.Expr, s *scope, at int) (*node, error) {
 	if len(l) != len(r) {
 		return nil, b.wrong(at, sqlstate.Syntax, "unequal number of entries in row expressions")
+	}
+	if len(l) == 0 {
+		return nil, b.wrong(at, sqlstate.FeatureNotSupported, "cannot compare rows of zero length")
 	}
 	switch op {
 	case "=", "<>":
@@ -230,7 +246,7 @@ func (b *binder) pairs(op, and string, l, r []syntax.Expr, s *scope, at int) (n 
 		}
 		if n == nil {
 			n = one
-		} else if n, err = b.binary(and, n, one, at); err != nil {
+		} else if n, err = b.logical(and, n, one, s, at); err != nil {
 			return nil, err
 		}
 	}
@@ -256,9 +272,13 @@ func (b *binder) vectors(op string, l, r []*node, at int) (*node, error) {
 
 // rowQuery compares a row with the one that a query gives.
 func (b *binder) rowQuery(op string, l *syntax.Row, r *syntax.Scalar, s *scope, at int) (*node, error) {
-	text, columns, err := b.query(r.Query, s)
+	q, err := b.subquery(r.Query, s)
 	if err != nil {
 		return nil, err
+	}
+	text, columns := q.text, q.columns
+	if q.constant { // the comparison runs again for each outer row, and the query must not
+		text = "WITH m AS MATERIALIZED (" + text + ") SELECT * FROM m"
 	}
 	if len(columns) != len(l.List) {
 		return nil, b.wrong(at, sqlstate.Syntax, "subquery has %d columns, expected %d", len(columns), len(l.List))
@@ -266,6 +286,9 @@ func (b *binder) rowQuery(op string, l *syntax.Row, r *syntax.Scalar, s *scope, 
 	list, err := b.exprs(l.List, s)
 	if err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(list, func(n *node) bool { return n.volatile }) {
+		return nil, b.wrong(at, sqlstate.FeatureNotSupported, "comparing a row that calls a volatile function with a subquery is not supported")
 	}
 	name := b.relationName()
 	var n *node
@@ -297,7 +320,7 @@ func (b *binder) rowQuery(op string, l *syntax.Row, r *syntax.Scalar, s *scope, 
 	if err != nil {
 		return nil, err
 	}
-	return native(types.Of(types.Bool), "(SELECT single("+b.emit(n)+") FROM ("+text+") AS "+name+")", list...), nil
+	return q.in(types.Of(types.Bool), "(SELECT single("+b.emit(n)+") FROM ("+text+") AS "+name+")", list...), nil
 }
 
 // records compares rows that are values. In these NULL is like NULL.
@@ -333,7 +356,8 @@ func (b *binder) records(op string, l, r *node, at int) (*node, error) {
 }
 
 // rowIn is (a, b) IN ((1, 2), (3, 4)).
-func (b *binder) rowIn(x *syntax.In, l *syntax.Row, s *scope) (n *node, err error) {
+func (b *binder) rowIn(x *syntax.In, l *syntax.Row, s *scope) (*node, error) {
+	var parts []*node
 	for _, e := range x.List {
 		r, ok := e.(*syntax.Row)
 		if !ok {
@@ -343,14 +367,7 @@ func (b *binder) rowIn(x *syntax.In, l *syntax.Row, s *scope) (n *node, err erro
 		if err != nil {
 			return nil, err
 		}
-		if n == nil {
-			n = one
-		} else if n, err = b.binary("or", n, one, x.At); err != nil {
-			return nil, err
-		}
+		parts = append(parts, one)
 	}
-	if x.Not {
-		return b.unary("not", n, x.At)
-	}
-	return n, nil
+	return b.anyOf(parts, x, s)
 }

@@ -1,11 +1,9 @@
 package sql
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
-	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -27,87 +25,43 @@ func (b *binder) selection(sel *syntax.Select, order []syntax.Order, s *scope) (
 		})
 		return found
 	}
-	from, err := b.from(b.states(sel.From, s), s)
-	if err != nil {
+	if err := b.namedWindows(sel); err != nil {
 		return "", nil, err
 	}
-	where := ""
+	st := &steps{name: b.relationName()}
+	st.first = b.relations + 1
+	var err error
+	if st.from, err = b.from(b.states(sel.From, s), s); err != nil {
+		return "", nil, err
+	}
+	st.last, s.steps, s.ordered = b.relations, st, order != nil
 	if sel.Where != nil {
 		n, err := b.condition(sel.Where, s, "WHERE")
 		b.compared(sel.Where, s)
 		if err != nil {
 			return "", nil, err
 		}
-		where = " WHERE " + b.emit(n)
+		st.where = " WHERE " + b.emit(n)
 	}
-	items, err := b.expand(sel.Items, s)
-	if err != nil {
+	s.sets = true
+	r := &result{distinct: sel.Distinct}
+	if r.items, err = b.expand(sel.Items, s); err != nil {
 		return "", nil, err
 	}
-	group, err := b.groupBy(sel, items, order, s)
-	if err != nil {
+	if st.group, err = b.groupBy(sel, r.items, order, s); err != nil {
 		return "", nil, err
 	}
-	from, where = s.groupings.spread(from, where)
-	if !s.grouped {
-		s.sets = &setList{relation: b.relationName()}
-	}
-	var nodes []*node
-	var columns []*attribute
-	var texts, members []string
-	for i, it := range items {
-		n := s.shown(it.node)
-		if n == nil {
-			if n, err = b.expr(it.Expr, s); err != nil {
-				return "", nil, err
-			}
-		}
-		loose := n.typ.Kind == types.Unknown && n.isConst
-		if n.typ.Kind == types.Unknown {
-			if n, err = b.cast(n, types.Of(types.Text), builtin.Implicitly); err != nil {
-				return "", nil, err
-			}
-		}
-		if err := b.grouped(n, s); err != nil {
+	for i := range r.items {
+		if err := b.outputColumn(r, i, s); err != nil {
 			return "", nil, err
 		}
-		c := &attribute{name: it.name(), typ: n.typ, text: "c" + itoa(i+1), loose: loose}
-		if len(n.cols) == 1 && n.text == n.cols[0].text {
-			c.table, c.place = n.cols[0].table, n.cols[0].place
+		if err := pgfmt.Comparable(r.nodes[i].typ); err != nil && sel.Distinct {
+			return "", nil, b.at(err, sel.At)
 		}
-		nodes, columns = append(nodes, n), append(columns, c)
-		text := b.emit(n)
-		if sel.Distinct {
-			if err := pgfmt.Comparable(n.typ); err != nil {
-				return "", nil, b.at(err, sel.At)
-			}
-			text = b.ordered(n)
-		}
-		if i == 0 && sel.Group == nil && sel.Having != nil { // the engine wants to see an aggregate
-			text = "iif(count(*)<0,0," + text + ")"
-		}
-		texts = append(texts, text+" AS "+c.text)
-		c.fields = copied(n.fields, func(f *attribute) string { // behind all columns
-			members = append(members, f.text+" AS f"+itoa(len(members)+1))
-			return "f" + itoa(len(members))
-		})
 	}
-	texts = append(texts, members...)
-	if texts == nil {
-		texts = []string{"NULL"}
-	}
-	if l := s.sets; l != nil && l.calls != nil {
-		text, _, err := b.set(l.calls, false)
-		if err != nil {
-			return "", nil, err
-		}
-		from += map[bool]string{true: " FROM ", false: " JOIN "}[from == ""] + text + " AS " + l.relation
-	}
-	s.sets = nil
-	having := ""
 	if sel.Having != nil {
 		in := *s
-		in.noWindows = "HAVING"
+		in.noWindows, in.sets = "HAVING", false
 		n, err := b.condition(sel.Having, &in, "")
 		if err != nil {
 			return "", nil, err
@@ -115,24 +69,44 @@ func (b *binder) selection(sel *syntax.Select, order []syntax.Order, s *scope) (
 		if err := b.grouped(n, s); err != nil {
 			return "", nil, err
 		}
-		having = " HAVING " + b.emit(n)
+		st.having = b.emit(n)
 	}
-	if sel.DistinctOn != nil {
-		first, err := b.distinctOn(order, sel, nodes, columns, s)
-		if err != nil {
-			return "", nil, err
-		}
-		return "SELECT " + strings.Join(names(columns), ",") + " FROM (SELECT " + strings.Join(texts, ",") + first + from + where + group + having + ") WHERE nth=1 ORDER BY place", columns, nil
-	}
-	ordered, err := b.orderBy(order, sel, nodes, columns, s)
-	if err != nil {
+	if err := b.sortKeys(sel, order, r, s); err != nil {
 		return "", nil, err
 	}
-	if s.placed && !sel.Distinct {
-		texts[len(texts)-1] += places(ordered)
-		ordered = ""
+	for i, n := range r.nodes {
+		r.nodes[i] = st.windowKey(n)
 	}
-	return "SELECT " + map[bool]string{true: "DISTINCT "}[sel.Distinct] + strings.Join(texts, ",") + from + where + group + having + ordered, columns, nil
+	text, err := b.write(r, s, sel.At)
+	return text, r.columns, err
+}
+
+// outputColumn checks item i of a select list, and appends it to the result.
+func (b *binder) outputColumn(r *result, i int, s *scope) (err error) {
+	it := r.items[i]
+	n := s.shown(it.node)
+	if g := slices.IndexFunc(s.groups, func(g group) bool { return g.item == i }); g >= 0 {
+		n = s.groups[g].shown
+	} else if n == nil {
+		if n, err = b.expr(it.Expr, s); err != nil {
+			return err
+		}
+	}
+	loose := n.typ.Kind == types.Unknown && n.isConst
+	if s.recursion != nil {
+		n, err = s.recursion.fit(b, i, n, loose)
+	} else {
+		n, err = b.typed(n)
+	}
+	if err != nil {
+		return err
+	}
+	c := &attribute{name: it.name(), typ: n.typ, text: "c" + itoa(i+1), loose: loose}
+	if n.isColumn() {
+		c.table, c.place = n.cols[0].table, n.cols[0].place
+	}
+	r.nodes, r.columns = append(r.nodes, n), append(r.columns, c)
+	return b.grouped(n, s)
 }
 
 // compared notes columns that cannot be NULL in the rows that a condition lets through, since it compares them. An index
@@ -169,14 +143,17 @@ func (b *binder) condition(x syntax.Expr, s *scope, where string) (*node, error)
 	in := s
 	if where != "" {
 		same := *s
-		same.noAggs, same.noWindows = where, where
+		same.noAggs, same.noWindows, same.sets, same.filter = where, where, false, true
 		in = &same
 	}
 	n, err := b.expr(x, in)
 	if err != nil {
 		return nil, err
 	}
-	return b.boolean(n, strings.TrimSpace(where+map[bool]string{true: "HAVING"}[where == ""]))
+	if n, err = b.boolean(n, strings.TrimSpace(where+map[bool]string{true: "HAVING"}[where == ""])); err == nil && n.volatile && where != "" {
+		n = b.guarded(n, s)
+	}
+	return n, err
 }
 
 // item is a column of a result: an expression, or a column that * stands for.
@@ -284,37 +261,38 @@ func (b *binder) expand(items []syntax.Item, s *scope) (out []output, err error)
 	return out, nil
 }
 
-// groupItem is an expression to group by, the number of a column of the result, or its name if no table has that.
-func (b *binder) groupItem(x syntax.Expr, items []output, s *scope) (*node, error) {
-	of := func(i int) (*node, error) {
-		if items[i].node != nil {
-			return items[i].node, nil
-		}
-		return b.expr(items[i].Expr, s)
-	}
+// groupItem finds the output column that something in GROUP BY means: by its number, by its name if no table has that,
+// or by being written alike. It returns -1 if there is none.
+func (b *binder) groupItem(x syntax.Expr, items []output, s *scope) (int, error) {
 	switch x := x.(type) {
 	case *syntax.Const:
 		if x.Kind == syntax.NumberConst {
 			v, err := types.Parse(types.Of(types.Int8), x.Text)
 			if n, _ := v.(int64); err == nil && n >= 1 && n <= int64(len(items)) {
-				return of(int(n) - 1)
+				return int(n) - 1, nil
 			}
-			return nil, b.wrong(x.At, sqlstate.BadColumnReference, "GROUP BY position %s is not in select list", x.Text)
+			return -1, b.wrong(x.At, sqlstate.BadColumnReference, "GROUP BY position %s is not in select list", x.Text)
 		}
-		return nil, b.wrong(x.At, sqlstate.Syntax, "non-integer constant in GROUP BY")
+		return -1, b.wrong(x.At, sqlstate.Syntax, "non-integer constant in GROUP BY")
 	case *syntax.Column:
-		n, err := b.expr(x, s)
-		if err == nil || x.Schema != "" {
-			return n, err
+		if x.Schema != "" || slices.ContainsFunc(s.columns, func(c visible) bool { return c.name == x.Name.Name }) {
+			break
 		}
-		for i := range items {
-			if items[i].Alias == x.Name.Name {
-				return of(i)
+		found := -1
+		for i, it := range items {
+			switch {
+			case it.name() != x.Name.Name:
+			case found < 0:
+				found = i
+			case !syntax.Same(items[found].Expr, it.Expr):
+				return -1, b.wrong(x.At, sqlstate.AmbiguousColumn, "GROUP BY %q is ambiguous", x.Name.Name)
 			}
 		}
-		return nil, err
+		if found >= 0 {
+			return found, nil
+		}
 	}
-	return b.expr(x, s)
+	return slices.IndexFunc(items, func(it output) bool { return it.node == nil && syntax.Same(it.Expr, x) }), nil
 }
 
 // grouped refuses columns that have many values in a group.
@@ -336,89 +314,4 @@ func (b *binder) grouped(n *node, s *scope) error {
 		return b.wrong(n.at, sqlstate.Grouping, "column %q must appear in the GROUP BY clause or be used in an aggregate function", table+c.name)
 	}
 	return nil
-}
-
-// distinctOn numbers the rows: each has a place among all, and is the nth of those that are equal in what DISTINCT ON
-// names.
-func (b *binder) distinctOn(order []syntax.Order, sel *syntax.Select, nodes []*node, columns []*attribute, s *scope) (string, error) {
-	find := func(x syntax.Expr) (*node, error) {
-		i, err := b.output(x, columns)
-		switch {
-		case err != nil:
-			return nil, err
-		case i >= 0:
-			return nodes[i], nil
-		}
-		return b.expr(x, s)
-	}
-	var equal, ordered []string
-	for _, x := range sel.DistinctOn {
-		n, err := find(x)
-		if err != nil {
-			return "", err
-		}
-		if err := errors.Join(b.grouped(n, s), pgfmt.Comparable(n.typ)); err != nil {
-			return "", b.at(err, n.at)
-		}
-		equal = append(equal, b.term(n))
-	}
-	for i, o := range order {
-		n, err := find(o.Expr)
-		if err != nil {
-			return "", err
-		}
-		if i < len(equal) && !slices.Contains(equal, b.term(n)) {
-			return "", b.wrong(sel.At, sqlstate.BadColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions")
-		}
-		text, err := b.orderText(n, o)
-		if err != nil {
-			return "", err
-		}
-		ordered = append(ordered, text)
-	}
-	by := ""
-	if ordered != nil {
-		by = "ORDER BY " + strings.Join(ordered, ",")
-	}
-	return ",row_number() OVER (PARTITION BY " + strings.Join(equal, ",") + " " + by + ") AS nth,row_number() OVER (" + by + ") AS place", nil
-}
-
-// orderBy writes the order of a SELECT: by a column of the result, by its name or number, or by an expression.
-func (b *binder) orderBy(list []syntax.Order, sel *syntax.Select, nodes []*node, columns []*attribute, s *scope) (string, error) {
-	var texts []string
-	for _, o := range list {
-		i, err := b.output(o.Expr, columns)
-		if err != nil {
-			return "", err
-		}
-		var n *node
-		if i >= 0 {
-			n = nodes[i]
-		} else if n, err = b.expr(o.Expr, s); err != nil {
-			return "", err
-		}
-		if err := b.grouped(n, s); err != nil {
-			return "", err
-		}
-		if sel.Distinct && i < 0 {
-			if i = slices.IndexFunc(nodes, func(m *node) bool { return m.key == n.key }); i < 0 {
-				return "", b.wrong(n.at, sqlstate.BadColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list")
-			}
-		}
-		if n.isConst {
-			continue
-		}
-		text, err := b.orderText(n, o)
-		if err != nil {
-			return "", err
-		}
-		if i >= 0 && n.text == "" && !s.placed || sel.Distinct { // by its number: the engine need not compute it again
-			text = itoa(i+1) + pgfmt.Collate(n.typ) + direction(o, n)
-		}
-		texts = append(texts, text)
-	}
-	if texts == nil {
-		return "", nil
-	}
-	return " ORDER BY " + strings.Join(texts, ","), nil
 }

@@ -97,51 +97,6 @@ func (b *binder) setCall(name string, args []*node, at int) (*setCall, error) {
 	return &setCall{args, f.Do, columns, f.Lenient}, err
 }
 
-// setList are the functions of a select list that return rows. They go on together until the last has no more.
-type setList struct {
-	relation string
-	calls    []*setCall
-	columns  int
-}
-
-// setItem is a function that returns rows where a value stands.
-func (b *binder) setItem(x *syntax.Call, s *scope) (*node, error) {
-	if s.sets == nil {
-		return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "set-returning functions are not supported here; use %s in FROM", x.Name)
-	}
-	within := *s
-	within.sets = nil
-	args, err := b.exprs(x.Args, &within)
-	if err != nil {
-		return nil, err
-	}
-	c, err := b.setCall(x.Name.Name, args, x.At)
-	if err != nil {
-		return nil, err
-	}
-	l := s.sets
-	l.calls = append(l.calls, c)
-	var columns []*node
-	var fields []*attribute
-	for _, column := range c.columns {
-		l.columns++
-		n := native(column.Type, l.relation+".c"+itoa(l.columns))
-		columns, fields = append(columns, n), append(fields, &attribute{name: column.Name, typ: column.Type, text: n.text})
-	}
-	if len(columns) == 1 {
-		return columns[0], nil
-	}
-	var kinds []types.Type
-	for _, column := range c.columns {
-		kinds = append(kinds, column.Type)
-	}
-	row := apply(x.Name.Name, types.Of(types.Record), func(_ *builtin.Env, a []any) (any, error) {
-		return types.FormatRow(kinds, a), nil
-	}, columns...)
-	row.lenient, row.fields = true, fields
-	return row, nil
-}
-
 // set writes calls as a table of the engine.
 func (b *binder) set(calls []*setCall, ordinal bool) (text string, columns []*attribute, err error) {
 	t := &setTable{session: b.session, calls: calls}

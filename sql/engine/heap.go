@@ -8,10 +8,10 @@ import (
 	sqlite3 "modernc.org/sqlite/lib"
 )
 
-// maxHeap bounds what SQLite keeps of all statements: values of rows, and what it has of them in parts.
+// maxHeap bounds what SQLite keeps of all statements: their programs, values of rows, and what it has of them in parts.
 const maxHeap = 1 << 30
 
-// heap is the memory of SQLite: its own, but large pieces are counted (https://www.sqlite.org/malloc.html).
+// heap is the memory of SQLite: its own, but all pieces are counted (https://www.sqlite.org/malloc.html).
 type heap struct {
 	Room
 	before allocator
@@ -52,29 +52,38 @@ func swap[F any](f uintptr, before *F, ours F) uintptr {
 	return forC(ours)
 }
 
-// counted is what a piece of memory counts.
-func counted(n int32) int64 {
-	if n < CountedBy {
-		return 0
-	}
-	return int64(n)
-}
-
 func (h *heap) get(tls *libc.TLS, n int32) uintptr {
-	if !h.Change(0, counted(n)) {
+	if !h.Change(0, int64(n)) {
 		return 0
 	}
-	return h.before.get(tls, n)
+	p := h.before.get(tls, n)
+	h.settle(tls, p, n, 0)
+	return p
 }
 
 func (h *heap) change(tls *libc.TLS, p uintptr, n int32) uintptr {
-	if !h.Change(counted(h.before.size(tls, p)), counted(n)) {
+	old := h.before.size(tls, p)
+	if !h.Change(int64(old), int64(n)) {
 		return 0
 	}
-	return h.before.change(tls, p, n)
+	p = h.before.change(tls, p, n)
+	h.settle(tls, p, n, old)
+	return p
+}
+
+// settle corrects the n bytes that were counted for a piece to the size that free will give back. If there is no new
+// piece, that is the size of the old one.
+func (h *heap) settle(tls *libc.TLS, p uintptr, n, old int32) {
+	size := old
+	if p != 0 {
+		size = h.before.size(tls, p)
+	}
+	if size != n {
+		h.taken.Add(int64(size) - int64(n))
+	}
 }
 
 func (h *heap) free(tls *libc.TLS, p uintptr) {
-	h.Change(counted(h.before.size(tls, p)), 0)
+	h.Change(int64(h.before.size(tls, p)), 0)
 	h.before.free(tls, p)
 }

@@ -10,6 +10,8 @@ import (
 
 	"modernc.org/sqlite"
 	sqlite3 "modernc.org/sqlite/lib"
+
+	"graven/sql/sqlstate"
 )
 
 // ErrLimit is in errors about a statement or value that is too much for the engine.
@@ -50,6 +52,9 @@ var tooMuch = []string{
 	"too big", "too large", "too many", "too deep", "parser stack overflow", "at most", "out of memory", "must be between ?1 and",
 }
 
+// beyondEngine are parts of what SQLite says when it cannot plan a query that is valid in PostgreSQL.
+var beyondEngine = []string{"no query solution", "references tables to its right", "no such column", "misuse of", "circular reference", "recursive "}
+
 // limited marks an error that is about a limit.
 func limited(err error) error {
 	if e := (*sqlite.Error)(nil); errors.As(err, &e) {
@@ -66,6 +71,13 @@ func limited(err error) error {
 	for _, words := range tooMuch {
 		if strings.Contains(err.Error(), words) {
 			return fmt.Errorf("%w: %w", ErrLimit, err)
+		}
+	}
+	for _, words := range beyondEngine {
+		if strings.Contains(err.Error(), words) {
+			e := sqlstate.New(sqlstate.FeatureNotSupported, "a query of this form is not supported by the engine")
+			e.Detail, e.Hint, e.Cause = err.Error(), "Move the innermost subquery or join into a WITH query.", err
+			return e
 		}
 	}
 	return err

@@ -1,7 +1,9 @@
 package syntax
 
 import (
+	"strconv"
 	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"graven/sql/sqlstate"
@@ -53,7 +55,11 @@ func (l *lexer) next() (token, error) {
 		l.at++
 		t.kind = literal
 		return l.literal(t, true)
-	case (c == 'u' || c == 'U' || c == 'b' || c == 'B' || c == 'x' || c == 'X' || c == 'n' || c == 'N') && (strings.HasPrefix(rest[1:], "'") || strings.HasPrefix(rest[1:], "&'")):
+	case (c == 'n' || c == 'N') && strings.HasPrefix(rest[1:], "'"): // N'text' is nchar 'text'
+		l.at++
+		t.kind, t.text = word, "nchar"
+		return t, nil
+	case (c == 'u' || c == 'U' || c == 'b' || c == 'B' || c == 'x' || c == 'X') && (strings.HasPrefix(rest[1:], "'") || strings.HasPrefix(rest[1:], "&'")):
 		return t, wrongAt(l.text, l.at, sqlstate.FeatureNotSupported, "a string that begins with %s is not supported", rest[:2])
 	case c == '"':
 		t.kind = quoted
@@ -235,6 +241,9 @@ func (l *lexer) literal(t token, escapes bool) (token, error) {
 		after := l.at
 		if err := l.skip(); err != nil || l.at == len(l.text) || l.text[l.at] != '\'' || !strings.Contains(l.text[after:l.at], "\n") {
 			l.at, t.text = after, strings.Join(parts, "")
+			if escapes && (!utf8.ValidString(t.text) || strings.Contains(t.text, "\x00")) {
+				return t, wrongAt(l.text, t.at, sqlstate.BadBytes, "invalid byte sequence for encoding \"UTF8\" in a string")
+			}
 			return t, nil
 		}
 	}
@@ -268,9 +277,19 @@ func (l *lexer) escaped(s string) (text string, n int, err error) {
 				r = r*base + digitOf(s[i+1])
 				i, digits = i+1, digits+1
 			}
+			if most > 3 && digits == most && utf16.IsSurrogate(r) {
+				low, size := lowSurrogate(s[i+1:])
+				if r, i = utf16.DecodeRune(r, low), i+size; r == utf8.RuneError {
+					return "", 0, l.wrong(l.at+i, "invalid Unicode surrogate pair")
+				}
+			}
 			switch {
-			case digits == 0 || most > 3 && digits != most, r == 0:
-				return "", 0, l.wrong(l.at+i, "invalid escape in a string")
+			case most > 3 && digits != most:
+				return "", 0, wrongAt(l.text, l.at+i, sqlstate.BadEscape, "invalid Unicode escape: expected \\uXXXX or \\UXXXXXXXX")
+			case most > 3 && (r <= 0 || r > utf8.MaxRune):
+				return "", 0, l.wrong(l.at+i, "invalid Unicode escape value")
+			case digits == 0:
+				b.WriteByte('x')
 			case most > 3:
 				b.WriteRune(r)
 			default:
@@ -279,6 +298,18 @@ func (l *lexer) escaped(s string) (text string, n int, err error) {
 		}
 	}
 	return "", 0, nil
+}
+
+// lowSurrogate reads the Unicode escape at the start of s, and returns its length; 0: there is none.
+func lowSurrogate(s string) (r rune, size int) {
+	if size = map[string]int{`\u`: 6, `\U`: 10}[s[:min(2, len(s))]]; size == 0 || len(s) < size {
+		return 0, 0
+	}
+	n, err := strconv.ParseUint(s[2:size], 16, 31)
+	if err != nil {
+		return 0, 0
+	}
+	return rune(n), size
 }
 
 func unescape(c byte) byte {

@@ -2,6 +2,7 @@ package syntax
 
 import (
 	"slices"
+	"strings"
 
 	"graven/sql/sqlstate"
 )
@@ -28,7 +29,9 @@ func (p *parser) with(q *Query, changes bool) {
 			c.Columns = p.names()
 		}
 		p.want("as")
-		_ = p.takes("materialized") || p.takes("not materialized")
+		if c.Materialized = p.takes("materialized"); !c.Materialized {
+			p.takes("not materialized")
+		}
 		p.want("(")
 		switch at := p.peek().at; {
 		case p.is("insert"), p.is("update"), p.is("delete"):
@@ -39,6 +42,9 @@ func (p *parser) with(q *Query, changes bool) {
 			c.Query = p.query()
 		}
 		p.want(")")
+		if t := p.peek(); p.is("search") || p.is("cycle") {
+			p.refuse(t.at, strings.ToUpper(t.text)+" in a recursive query")
+		}
 		if q.With = append(q.With, c); !p.takes(",") {
 			return
 		}
@@ -64,16 +70,25 @@ func (p *parser) changeWith() Statement {
 	switch {
 	case p.takes("insert"):
 		s := p.insert().(*Insert)
+		if readAfterChange(s, before.With) || s.Query != nil && s.Query.With != nil {
+			return &Chain{before, s}
+		}
 		if s.Query != nil {
-			s.Query.With, s.Query.Recursive = append(before.With, s.Query.With...), before.Recursive || s.Query.Recursive
+			s.Query.With, s.Query.Recursive = before.With, before.Recursive
 		}
 		return s
 	case p.takes("update"):
 		s := p.update().(*Update)
+		if readAfterChange(s, before.With) {
+			return &Chain{before, s}
+		}
 		s.With = before
 		return s
 	case p.takes("delete"):
 		s := p.delete().(*Delete)
+		if readAfterChange(s, before.With) {
+			return &Chain{before, s}
+		}
 		s.With = before
 		return s
 	}
@@ -88,6 +103,8 @@ func (p *parser) tail(q *Query) {
 	}
 	for {
 		switch {
+		case q.Limit != nil && (p.is("limit") || p.is("fetch")), q.Offset != nil && p.is("offset"):
+			p.fail(p.peek())
 		case p.takes("limit"):
 			if !p.takes("all") {
 				q.Limit = p.expr()
@@ -224,7 +241,7 @@ func (p *parser) selection(at int) *Select {
 	} else {
 		p.takes("all")
 	}
-	if t := p.peek(); t.kind != end && !p.is("from") && !p.is(")") && !p.is(";") && !p.is("where") && !p.is("union") {
+	if t := p.peek(); t.kind != end && !p.is("from") && !p.is(")") && !p.is(";") && !p.is("where") && !p.is("union") && !p.is("intersect") && !p.is("except") {
 		s.Items = p.items()
 	}
 	if p.takes("into") {
@@ -380,7 +397,9 @@ func (p *parser) table() From {
 		if p.is("select") || p.is("with") || p.is("values") || p.is("(") && p.queryAhead() || p.is("table") {
 			s := &SubQuery{At: t.at, Lateral: lateral, Query: p.query()}
 			p.want(")")
+			p.noAsOf("a subquery")
 			s.Alias, s.Columns = p.alias()
+			p.noAsOf("a subquery")
 			if s.Alias == "" {
 				panic(wrongAt(p.text, t.at, sqlstate.Syntax, "subquery in FROM must have an alias"))
 			}
@@ -393,24 +412,33 @@ func (p *parser) table() From {
 			p.at--
 			p.fail(p.peek())
 		}
+		p.noAsOf("a join")
 		if j.Alias == "" {
 			j.Alias, j.Columns = p.alias()
 		}
+		p.noAsOf("a join")
 		return j
+	}
+	if p.is("rows from (") {
+		p.refuse(t.at, "ROWS FROM")
 	}
 	p.takes("only")
 	name := p.qualified()
 	if p.takes("(") {
 		f := &FuncRef{Call: p.call(name)}
 		f.Ordinal = p.takes("with ordinality")
+		p.noAsOf("a function")
 		p.definedAs(f)
+		p.noAsOf("a function")
 		return f
 	}
 	p.takes("*")
 	r := &TableRef{Name: name}
 	p.asOf(r)
 	r.Alias, r.Columns = p.alias()
-	p.asOf(r)
+	if r.AsOf == nil {
+		p.asOf(r)
+	}
 	if p.takes("tablesample") {
 		return p.sample(r, t.at)
 	}
@@ -479,12 +507,20 @@ func (p *parser) asOf(r *TableRef) {
 	}
 }
 
+// noAsOf refuses AS OF after something that is not the name of a table or view.
+func (p *parser) noAsOf(what string) {
+	if p.is("for system_time as of") || p.is("as of system time") {
+		panic(wrongAt(p.text, p.peek().at, sqlstate.FeatureNotSupported, "AS OF is not supported on %s; put it after the name of each table or view", what))
+	}
+}
+
 // window reads (PARTITION BY … ORDER BY … frame).
 func (p *parser) window() *Window {
 	w := &Window{}
 	p.want("(")
 	if t := p.peek(); t.kind == quoted || t.kind == word && !reserved[t.text] && t.text != "partition" && t.text != "rows" && t.text != "range" && t.text != "groups" {
 		w.Name = p.name()
+		w.Base = w.Name
 	}
 	if p.takes("partition by") {
 		w.Partition = p.exprs()

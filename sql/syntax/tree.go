@@ -39,6 +39,8 @@ type CTE struct {
 	Query   *Query
 	Change  Statement // stands in place of the query in a Chain: *Insert, *Update or *Delete; nil: the query does
 	At      int
+	// Materialized is AS MATERIALIZED: conditions of the queries that read it are not moved into it.
+	Materialized bool
 }
 
 // Body is a *Select, a *Values or a *SetOp.
@@ -263,6 +265,7 @@ type Window struct {
 	Order     []Order
 	Frame     string // its words, with ? for each of Offsets; empty: the usual one
 	Offsets   []Expr
+	Base      string // the window that is named first in the parentheses, which this one extends
 }
 
 // ConstKind is the kind of a literal.

@@ -2,6 +2,9 @@ package builtin
 
 import (
 	"database/sql/driver"
+	"errors"
+	"math"
+	"slices"
 	"strings"
 
 	"graven/sql/engine"
@@ -10,10 +13,12 @@ import (
 )
 
 // Aggregates are those that the engine has not, or has with another meaning.
-var Aggregates = map[string]func() engine.Aggregate{
+var Aggregates = withMoving(map[string]func() engine.Aggregate{
 	"sum_int":      func() engine.Aggregate { return &sumInt{} },
 	"sum_numeric":  func() engine.Aggregate { return &sumNumeric{} },
 	"avg_numeric":  func() engine.Aggregate { return &sumNumeric{average: true} },
+	"sum_real":     func() engine.Aggregate { return &sumFloat{single: true} },
+	"join_strings": func() engine.Aggregate { return &stringAgg{} },
 	"sum_float":    func() engine.Aggregate { return &sumFloat{} },
 	"avg_float":    func() engine.Aggregate { return &sumFloat{average: true} },
 	"sum_interval": func() engine.Aggregate { return &sumInterval{} },
@@ -26,7 +31,7 @@ var Aggregates = map[string]func() engine.Aggregate{
 	"jsonb_agg":        gathering(false, true),
 	"json_object_agg":  gathering(true, false),
 	"jsonb_object_agg": gathering(true, true),
-}
+})
 
 // sumInt adds whole numbers up to a bigint.
 type sumInt struct {
@@ -67,6 +72,13 @@ type sumNumeric struct {
 	n       int64
 	sum     types.Decimal
 	small   int64 // a part of the sum that is still a small whole number
+	scales  []scaleCount
+}
+
+// scaleCount says how many values of a sum have a scale. The sum has the greatest scale among the values still in it.
+type scaleCount struct {
+	scale int
+	n     int64
 }
 
 func (s *sumNumeric) add(v driver.Value, sign int64) (err error) {
@@ -86,6 +98,11 @@ func (s *sumNumeric) add(v driver.Value, sign int64) (err error) {
 		if d, err = types.ParseDecimal(x); err != nil {
 			return err
 		}
+		i := slices.IndexFunc(s.scales, func(c scaleCount) bool { return c.scale == d.Scale() })
+		if i < 0 {
+			i, s.scales = len(s.scales), append(s.scales, scaleCount{scale: d.Scale()})
+		}
+		s.scales[i].n += sign
 		if sign < 0 {
 			d = d.Neg()
 		}
@@ -104,22 +121,34 @@ func (s *sumNumeric) Value() (driver.Value, error) {
 	if s.n == 0 {
 		return nil, nil
 	}
-	sum, err := s.sum.Add(types.DecimalOf(s.small))
+	scale := 0
+	for _, c := range s.scales {
+		if c.n > 0 {
+			scale = max(scale, c.scale)
+		}
+	}
+	sum, err := s.sum.Round(scale).Add(types.DecimalOf(s.small))
 	if err == nil && s.average {
 		sum, err = sum.Div(types.DecimalOf(s.n))
 	}
 	return sum.String(), err
 }
 
+// errRemove is returned by aggregates that a moving frame must use through their [Moving] variant.
+var errRemove = errors.New("this aggregate cannot remove a row")
+
+// sumFloat adds floating-point numbers in the order in which they come.
 type sumFloat struct {
 	average bool
+	single  bool // each sum is rounded to a real
 	n       int64
 	sum     float64
+	squares float64 // of the deviations from the mean; PostgreSQL's average fails if this overflows
 }
 
-func (s *sumFloat) add(v driver.Value, sign int64) error {
+func (s *sumFloat) Add(args []driver.Value) error {
 	var f float64
-	switch x := v.(type) {
+	switch x := args[0].(type) {
 	case int64:
 		f = float64(x)
 	case float64:
@@ -127,16 +156,29 @@ func (s *sumFloat) add(v driver.Value, sign int64) error {
 	default:
 		return nil
 	}
-	sum, err := Finite(s.sum+float64(sign)*f, s.sum, f)
-	if err != nil {
-		return err
+	sum := s.sum + f
+	switch s.n++; {
+	case s.single && s.n > 1:
+		sum = float64(float32(sum))
+	case s.n == 1 && !s.average:
+		sum = f // which may be -0
+	case s.average && s.n > 1 && !math.IsInf(sum, 0):
+		n := float64(s.n)
+		d := f*n - sum
+		if s.squares += d * d / (n * (n - 1)); math.IsInf(s.squares, 0) {
+			sum = s.squares
+		}
 	}
-	s.n, s.sum = s.n+sign, sum.(float64)
+	if math.IsInf(sum, 0) || math.IsNaN(sum) {
+		if _, err := Finite(sum, s.sum, f); err != nil {
+			return err
+		}
+	}
+	s.sum = sum
 	return nil
 }
 
-func (s *sumFloat) Add(args []driver.Value) error    { return s.add(args[0], 1) }
-func (s *sumFloat) Remove(args []driver.Value) error { return s.add(args[0], -1) }
+func (s *sumFloat) Remove([]driver.Value) error { return errRemove }
 
 func (s *sumFloat) Value() (driver.Value, error) {
 	switch {
@@ -185,14 +227,52 @@ func (c *collect) Add(args []driver.Value) error {
 
 func (c *collect) Kept() int { return c.size }
 
-func (c *collect) Remove([]driver.Value) error {
-	c.parts = c.parts[1:]
-	return nil
-}
+func (c *collect) Remove([]driver.Value) error { return errRemove }
 
 func (c *collect) Value() (driver.Value, error) {
 	if c.parts == nil {
 		return nil, nil
 	}
 	return "{" + strings.Join(c.parts, ",") + "}", nil
+}
+
+// stringAgg joins texts or byte strings. Each but the first comes after its delimiter.
+type stringAgg struct {
+	all          []byte
+	some, binary bool
+}
+
+func (s *stringAgg) Add(args []driver.Value) error {
+	if args[0] == nil {
+		return nil
+	}
+	if s.some {
+		s.append(args[1])
+	}
+	s.some = true
+	s.append(args[0])
+	return Short(len(s.all))
+}
+
+func (s *stringAgg) append(v driver.Value) {
+	switch x := v.(type) {
+	case string:
+		s.all = append(s.all, x...)
+	case []byte:
+		s.all, s.binary = append(s.all, x...), true
+	}
+}
+
+func (s *stringAgg) Kept() int { return len(s.all) }
+
+func (s *stringAgg) Remove([]driver.Value) error { return errRemove }
+
+func (s *stringAgg) Value() (driver.Value, error) {
+	switch {
+	case !s.some:
+		return nil, nil
+	case s.binary:
+		return s.all, nil
+	}
+	return string(s.all), nil
 }

@@ -85,7 +85,9 @@ func spread(sample, root bool) func(t types.Type, values, direct []any) (any, er
 		var sum, squares float64 // Youngs and Cramer: as PostgreSQL does it
 		for i, v := range values {
 			x, n := v.(float64), float64(i+1)
-			sum += x
+			if sum += x; math.IsInf(x, 0) {
+				return Finite(math.NaN())
+			}
 			if i > 0 {
 				d := x*n - sum
 				squares += d * d / (n * (n - 1))
@@ -95,7 +97,10 @@ func spread(sample, root bool) func(t types.Type, values, direct []any) (any, er
 		if root {
 			v = math.Sqrt(v)
 		}
-		return Finite(v, squares)
+		if math.IsInf(sum, 0) {
+			v = sum
+		}
+		return Finite(v)
 	}
 }
 

@@ -1,0 +1,155 @@
+package sql
+
+import (
+	"slices"
+	"strings"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/layers"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// listedSet is a set-returning function outside FROM. The functions of one step and one depth run in lockstep until
+// the last has no more rows.
+type listedSet struct {
+	call   *setCall
+	key    string
+	refs   []string     // for its columns
+	inner  []*listedSet // in its arguments
+	joined bool
+}
+
+// depth is how many levels of functions that are not joined yet lie in the arguments.
+func (l *listedSet) depth() (n int) {
+	for _, inner := range l.inner {
+		if !inner.joined {
+			n = max(n, inner.depth()+1)
+		}
+	}
+	return n
+}
+
+// setItem checks a set-returning function where a value is expected.
+func (b *binder) setItem(x *syntax.Call, s *scope) (*node, error) {
+	if !s.sets {
+		return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "set-returning functions are not allowed here; use %s in FROM", x.Name)
+	}
+	args, err := b.exprs(x.Args, s)
+	if err != nil {
+		return nil, err
+	}
+	c, err := b.setCall(x.Name.Name, args, x.At)
+	if err != nil {
+		return nil, err
+	}
+	st, all := s.steps, apply(x.Name.Name, types.Type{}, nil, c.args...)
+	i := slices.IndexFunc(st.sets, func(l *listedSet) bool { return l.key == all.key })
+	if i < 0 || all.volatile {
+		l := &listedSet{call: c, key: all.key}
+		for _, a := range c.args {
+			l.inner = append(l.inner, st.setsIn(b.emit(a))...)
+		}
+		for range c.columns {
+			l.refs = append(l.refs, st.ref())
+		}
+		i, st.sets = len(st.sets), append(st.sets, l)
+	}
+	var columns []*node
+	var fields []*attribute
+	var kinds []types.Type
+	for j, column := range c.columns {
+		n := native(column.Type, st.sets[i].refs[j])
+		n.cols, n.far, n.at = all.cols, all.far, x.At
+		columns, kinds = append(columns, n), append(kinds, column.Type)
+		fields = append(fields, &attribute{name: column.Name, typ: column.Type, text: n.text})
+	}
+	if len(columns) == 1 {
+		return columns[0], nil
+	}
+	row := apply(x.Name.Name, types.Of(types.Record), func(_ *builtin.Env, a []any) (any, error) {
+		return types.FormatRow(kinds, a), nil
+	}, columns...)
+	row.lenient, row.fields = true, fields
+	return row, nil
+}
+
+// setsIn returns the functions that a text needs and that are not joined yet.
+func (st *steps) setsIn(text string) (found []*listedSet) {
+	if st.sets == nil {
+		return nil
+	}
+	var add func(l *listedSet)
+	add = func(l *listedSet) {
+		if l.joined || slices.Contains(found, l) {
+			return
+		}
+		found = append(found, l)
+		for _, inner := range l.inner {
+			add(inner)
+		}
+	}
+	for r := range layers.Refs(text) {
+		if i := slices.IndexFunc(st.sets, func(l *listedSet) bool { return slices.Contains(l.refs, r.Text) }); i >= 0 {
+			add(st.sets[i])
+		}
+	}
+	return found
+}
+
+// setsLeft returns the functions that are not joined yet.
+func (st *steps) setsLeft() (left []*listedSet) {
+	for _, l := range st.sets {
+		if !l.joined {
+			left = append(left, l)
+		}
+	}
+	return left
+}
+
+// joinSets multiplies the rows by those of the functions, the innermost functions first.
+func (b *binder) joinSets(stack *layers.Stack, st *steps, list []*listedSet) error {
+	for len(list) > 0 {
+		var now, later []*listedSet
+		var calls []*setCall
+		for _, l := range list {
+			if l.depth() == 0 {
+				now, calls = append(now, l), append(calls, l.call)
+			} else {
+				later = append(later, l)
+			}
+		}
+		text, _, err := b.set(calls, false)
+		if err != nil {
+			return err
+		}
+		// The engine ignores the order of a subquery in a join, and would repeat a volatile condition or argument.
+		if b.volatiles > 0 || strings.Contains(st.from, " ORDER BY ") {
+			stack.Fence()
+		} else {
+			stack.Push()
+		}
+		name, column := b.relationName(), 0
+		stack.Join("", " CROSS JOIN "+text+" AS "+name)
+		for _, l := range now {
+			l.joined = true
+			for _, ref := range l.refs {
+				column++
+				stack.Define(ref, name+".c"+itoa(column))
+			}
+		}
+		list = later
+	}
+	return nil
+}
+
+// withoutSets returns a scope in which set-returning functions are refused.
+func (s *scope) withoutSets() *scope {
+	if !s.sets {
+		return s
+	}
+	in := *s
+	in.sets = false
+	return &in
+}

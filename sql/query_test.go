@@ -1,0 +1,104 @@
+package sql
+
+import (
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+// TestQueriesAreAnswered complements TestOracle, which accepts a refusal.
+func TestQueriesAreAnswered(t *testing.T) {
+	text, err := os.ReadFile("testdata/oracle-query.sql")
+	if err != nil {
+		t.Fatal(err)
+	}
+	k := newKit(t)
+	for one := range strings.SplitSeq(string(text), ";\n") {
+		if _, _, err := run(k.Session, one); codeOf(err) == sqlstate.FeatureNotSupported || codeOf(err) == sqlstate.Internal {
+			t.Errorf("%s\n%v", one, err)
+		}
+	}
+}
+
+func TestAsOfIsNeverIgnored(t *testing.T) {
+	k := newKit(t)
+	k.must("CREATE TABLE stock (id int PRIMARY KEY); INSERT INTO stock VALUES (1)")
+	then := " AS OF SYSTEM TIME " + k.must("SHOW graven.position")[0]
+	k.must("INSERT INTO stock VALUES (2); CREATE TABLE later (id int)")
+	for _, text := range []string{
+		"WITH s AS (SELECT * FROM stock) SELECT * FROM s" + then,
+		"WITH s AS (DELETE FROM stock RETURNING *) SELECT * FROM s" + then,
+		"SELECT * FROM (SELECT * FROM stock)" + then + " s",
+		"SELECT * FROM (SELECT * FROM stock) s" + then,
+		"SELECT * FROM (stock a JOIN stock b USING (id))" + then,
+		"SELECT * FROM generate_series(1, 2) FOR SYSTEM_TIME AS OF 1",
+		"SELECT * FROM generate_series(1, 2) g" + then,
+		"SELECT * FROM pg_settings" + then,
+	} {
+		k.fails(sqlstate.FeatureNotSupported, text)
+	}
+	k.fails(sqlstate.Syntax, "SELECT * FROM stock"+then+" s"+then)
+	k.wants("1", "WITH s AS (SELECT * FROM stock"+then+") SELECT * FROM s")
+	k.wants("stock", "SELECT tablename FROM pg_tables"+then+" WHERE schemaname = 'public'")
+}
+
+func TestLongLists(t *testing.T) {
+	k := newKit(t)
+	k.must("CREATE TABLE t (id int PRIMARY KEY, n numeric, d date); INSERT INTO t SELECT g, g / 2.0, date '2026-01-01' + g FROM generate_series(1, 50) g")
+	list := func(item string) string {
+		var items []string
+		for i := range longList {
+			items = append(items, strings.ReplaceAll(item, "#", itoa(i+48)))
+		}
+		return strings.Join(items, ",")
+	}
+	k.wants("48\n49\n50", "SELECT id FROM t WHERE id IN ("+list("#")+") ORDER BY id")
+	if k.rows > 3 {
+		t.Errorf("%d rows were read, expected a search by the primary key", k.rows)
+	}
+	k.wants("3", "SELECT id FROM t WHERE n IN (1.50,"+list("'#'")+")")
+	k.wants("0", "SELECT count(*) FROM t WHERE id NOT IN (NULL,"+list("#")+")")
+	k.wants("47", "SELECT count(*) FROM t WHERE id NOT IN ("+list("#::bigint")+")")
+	k.wants("1", "SELECT id FROM t WHERE d IN ('2026-01-02',"+list("'1#-01-01'")[strings.Index(list("'1#-01-01'"), "'1100"):]+","+list("NULL")+")")
+	k.wants("3", "SELECT count(*) FROM t WHERE (id, 1) IN ("+list("(#,1)")+","+list("(#,2)")+","+list("(#,3)")+")")
+	k.wants("48|x48\n49|x49\n50|x50", "SELECT a, b FROM t JOIN (VALUES (0.5, NULL),"+list("(#,'x#')")+") v(a, b) ON a = id ORDER BY a")
+	k.fails(sqlstate.BadText, "SELECT 1 IN ('x',"+list("#")+")")
+}
+
+// TestMemoryOfParsingAndPlanning: trees and plans count for as long as they are kept, and no longer.
+func TestMemoryOfParsingAndPlanning(t *testing.T) {
+	k := newKit(t)
+	memory := &k.db.engine.Memory
+	var taken []int64
+	for _, size := range []int64{256 << 20, 128 << 20, 64 << 20, 32 << 20, 16 << 20} { // others leave 16 MiB
+		if !memory.Change(0, size) {
+			t.Fatalf("%d bytes are not available", size)
+		}
+		taken = append(taken, size)
+	}
+	defer func() {
+		for _, size := range taken {
+			memory.Change(size, 0)
+		}
+	}()
+	k.fails(sqlstate.OutOfMemory, "SELECT 1 IN (0"+strings.Repeat(",1", 100_000)+")")
+	k.fails(sqlstate.OutOfMemory, "SELECT 1 IN (0"+strings.Repeat(",1+1", 10_000)+")")
+	k.fails(sqlstate.OutOfMemory, "SELECT "+strings.Repeat("(", 30)+"true"+strings.Repeat(" BETWEEN false AND true)", 30))
+	text := "SELECT 1 IN (0" + strings.Repeat(",1", 30_000) + ")"
+	var kept [][]syntax.Parsed
+	var err error
+	for err == nil && len(kept) < 10 {
+		var list []syntax.Parsed
+		list, err = Parse(text)
+		kept = append(kept, list)
+	}
+	if sqlstate.Of(err) != sqlstate.OutOfMemory {
+		t.Errorf("keeping %d trees ends with %v", len(kept), err)
+	}
+	runtime.KeepAlive(kept)
+	k.wants("t", text)
+}

@@ -1,0 +1,158 @@
+package sql
+
+import (
+	"slices"
+	"strings"
+
+	"graven/sql/internal/layers"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+// with writes the queries of a WITH, and makes their names known.
+func (b *binder) with(q *syntax.Query, s *scope) (string, error) {
+	texts, err := b.commonTables(q, s)
+	if err != nil || texts == nil {
+		return "", err
+	}
+	return "WITH RECURSIVE " + strings.Join(texts, ",") + " ", nil
+}
+
+// commonTables returns the definitions that the engine needs for the queries of a WITH.
+func (b *binder) commonTables(q *syntax.Query, s *scope) (texts []string, err error) {
+	list, err := b.inReadingOrder(q)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range list {
+		relations, calls := b.relations, b.volatiles
+		b.relations++
+		w := &common{name: c.Name, text: "w" + itoa(b.relations)}
+		var text string
+		var before []string
+		recursive := q.Recursive && readsOf(c.Query, c.Name) != nil
+		if recursive {
+			before, text, err = b.recursive(w, c, s)
+		} else if text, w.columns, err = b.query(c.Query, s); err == nil {
+			w.columns, err = b.renamed(w.columns, c.Columns, c.At, c.Name)
+		}
+		if err != nil {
+			return nil, err
+		}
+		s.with = append(s.with, w)
+		how := ""
+		if volatile := b.volatiles != calls; volatile || c.Materialized && !recursive {
+			direct := readOnce(q, c.Name)
+			correlated := layers.Uses(strings.Join(before, ",")+","+text, 1, relations)
+			switch {
+			case volatile && correlated && !direct: // the engine would compute it again for each reader
+				return nil, b.wrong(c.At, sqlstate.FeatureNotSupported, "WITH query %q calls a volatile function and uses a column of an outer query, so it can be read only once, directly in FROM", c.Name)
+			case !direct || !correlated && s.nested():
+				how = "MATERIALIZED "
+			case !recursive: // only the rows that are asked for are computed
+				text = "SELECT * FROM (" + text + ")" + layers.Barrier
+			}
+		}
+		texts = append(append(texts, before...), w.text+" AS "+how+"("+text+")")
+	}
+	return texts, nil
+}
+
+// nested reports whether the query of a scope may run once for each row of another query.
+func (s *scope) nested() bool {
+	for at := s.outer; at != nil; at = at.outer {
+		if at.relations != nil || at.steps != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// inReadingOrder sorts the queries of a WITH so that each comes after those that it reads. Only with RECURSIVE can a
+// query read a later one.
+func (b *binder) inReadingOrder(q *syntax.Query) (sorted []syntax.CTE, err error) {
+	index := map[string]int{}
+	for i, c := range q.With {
+		if _, twice := index[c.Name]; twice {
+			return nil, b.wrong(c.At, sqlstate.DuplicateAlias, "WITH query name %q specified more than once", c.Name)
+		}
+		index[c.Name] = i
+	}
+	if !q.Recursive {
+		return q.With, nil
+	}
+	const started, done = 1, 2
+	state := make([]int, len(q.With))
+	var visit func(i int) error
+	visit = func(i int) error {
+		c := q.With[i]
+		switch state[i] {
+		case started:
+			return b.wrong(c.At, sqlstate.FeatureNotSupported, "mutual recursion between WITH items is not implemented")
+		case done:
+			return nil
+		}
+		state[i] = started
+		for _, r := range syntax.Reads(c.Statement()) {
+			if j, ok := index[r.Table.Name.Name]; ok && j != i {
+				if err := visit(j); err != nil {
+					return err
+				}
+			}
+		}
+		state[i], sorted = done, append(sorted, c)
+		return nil
+	}
+	for i := range q.With {
+		if err := visit(i); err != nil {
+			return nil, err
+		}
+	}
+	return sorted, nil
+}
+
+// readsOf returns the places where a query reads a name that it does not define itself.
+func readsOf(q *syntax.Query, name string) (found []syntax.Read) {
+	for _, r := range syntax.Reads(q) {
+		if r.Table.Name.Name == name {
+			found = append(found, r)
+		}
+	}
+	return found
+}
+
+// readOnce reports whether a query of q's WITH has one reader, which is in the FROM clause of q itself.
+func readOnce(q *syntax.Query, name string) bool {
+	rest := *q
+	rest.With = nil
+	reads := readsOf(&rest, name)
+	others := slices.ContainsFunc(q.With, func(c syntax.CTE) bool { return c.Name != name && readsOf(c.Query, name) != nil })
+	return len(reads) == 1 && !others && syntax.Body(reads[0].In) == q.Body
+}
+
+// commonTable finds the WITH query that a name in FROM means; nil: it means none.
+func (b *binder) commonTable(f *syntax.TableRef, s *scope) (w *common, err error) {
+	if f.Name.Schema != "" {
+		return nil, nil
+	}
+	for at := s; at != nil && w == nil; at = at.outer {
+		if i := slices.IndexFunc(at.with, func(w *common) bool { return w.name == f.Name.Name }); i >= 0 {
+			w = at.with[i]
+		}
+	}
+	if w == nil {
+		part := b.around.chain.find(f.Name.Name)
+		if part == nil {
+			return nil, nil
+		}
+		if w = &part.common; part.change.columns == nil {
+			return nil, b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", w.name)
+		}
+	}
+	if f.AsOf != nil {
+		err := b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF is not supported on WITH query %q", w.name)
+		err.Hint = "Put AS OF after each table inside the WITH query."
+		return nil, err
+	}
+	return w, nil
+}
