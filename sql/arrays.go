@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgfmt"
 	"graven/sql/types"
 )
 
@@ -13,18 +14,14 @@ func (b *binder) appendElement(l, r *node, at int) (*node, error) {
 	if r.typ.Array {
 		array, one = r, l
 	}
-	one, err := b.cast(one, array.typ.Elem(), builtin.Implicitly)
+	one, err := b.cast(one, array.typ.Plain().Elem(), builtin.Implicitly)
 	if err != nil {
 		return nil, b.noOperator("||", l, r, at)
 	}
-	before := r.typ.Array
-	n := apply(map[bool]string{true: "prepend", false: "append"}[before], array.typ, func(_ *builtin.Env, a []any) (any, error) {
-		list, _ := a[0].([]any)
-		if before {
-			return append([]any{a[1]}, list...), nil
-		}
-		return append(slices.Clone(list), a[1]), nil
-	}, array, one)
+	n := apply("append", array.typ.Plain(), builtin.AppendElement, array, one)
+	if r.typ.Array {
+		n = apply("prepend", array.typ.Plain(), builtin.PrependElement, one, array)
+	}
 	n.lenient = true
 	return n, nil
 }
@@ -42,24 +39,17 @@ func (b *binder) arrays(op string, l, r *node, at int) (*node, error) {
 		return nil, err
 	}
 	has := func(p *builtin.Patience, list []any, v any) bool {
-		return v != nil && slices.ContainsFunc(list, func(e any) bool { return p.Ended() || e != nil && types.Cmp(t.Elem(), e, v) == 0 })
+		return v != nil && slices.ContainsFunc(list, func(e any) bool { return p.Ended() || e != nil && pgfmt.Order(t.Elem(), e, v) == 0 })
 	}
 	all := func(e *builtin.Env, list, in []any) (any, error) {
 		p := &builtin.Patience{Ctx: e.Context()}
-		return !slices.ContainsFunc(list, func(v any) bool { return !has(p, in, v) }), p.Err
+		in = types.Elements(in)
+		return !slices.ContainsFunc(types.Elements(list), func(v any) bool { return !has(p, in, v) }), p.Err
 	}
 	boolean := types.Of(types.Bool)
 	switch op {
 	case "||":
-		n := apply(op, t, func(_ *builtin.Env, a []any) (any, error) {
-			switch {
-			case a[0] == nil:
-				return a[1], nil
-			case a[1] == nil:
-				return a[0], nil
-			}
-			return append(slices.Clone(a[0].([]any)), a[1].([]any)...), nil
-		}, l, r)
+		n := apply(op, t, builtin.Concatenate, l, r)
 		n.lenient = true
 		return n, nil
 	case "@>":
@@ -69,7 +59,8 @@ func (b *binder) arrays(op string, l, r *node, at int) (*node, error) {
 	case "&&":
 		return apply(op, boolean, func(e *builtin.Env, a []any) (any, error) {
 			p := &builtin.Patience{Ctx: e.Context()}
-			return slices.ContainsFunc(a[0].([]any), func(v any) bool { return has(p, a[1].([]any), v) }), p.Err
+			in := types.Elements(a[1].([]any))
+			return slices.ContainsFunc(types.Elements(a[0].([]any)), func(v any) bool { return has(p, in, v) }), p.Err
 		}, l, r), nil
 	}
 	return nil, b.noOperator(op, l, r, at)
@@ -98,17 +89,21 @@ func (b *binder) quantify(op string, all bool, l, r *node, at int) (*node, error
 		return nil, err
 	}
 	t, which := one.typ, map[bool]string{true: " all", false: " any"}[all]
+	fits := func(_ *builtin.Env, x, y any) (bool, error) { return holds(op, pgfmt.Order(t, x, y)), nil }
 	if engineOps[op] == "" || op == "is distinct from" {
 		f := pick(builtin.Operators[op], []*node{one, one})
 		if f == nil {
 			return nil, b.noOperator(op, l, r, at)
 		}
-		return apply(op+which, types.Of(types.Bool), builtin.AnyOf(all, func(e *builtin.Env, x, y any) (bool, error) {
+		if f.Ret != types.Of(types.Bool) {
+			return nil, b.wrong(at, "42809", "op ANY/ALL (array) requires operator to yield boolean")
+		}
+		fits = func(e *builtin.Env, x, y any) (bool, error) {
 			v, err := f.Do(e, []any{x, y})
 			return v == true, err
-		}), one, r), nil
+		}
 	}
-	return apply(op+which, types.Of(types.Bool), builtin.AnyOf(all, func(_ *builtin.Env, x, y any) (bool, error) {
-		return holds(op, compareValues(t, x, y)), nil
-	}), one, r), nil
+	n := apply(op+which, types.Of(types.Bool), builtin.AnyOf(all, fits), one, r)
+	n.lenient = true
+	return n, nil
 }

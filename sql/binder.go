@@ -2,7 +2,6 @@ package sql
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -365,59 +364,6 @@ func (b *binder) asArray(n *node) *node {
 	one := apply("one", t, func(_ *builtin.Env, a []any) (any, error) { return []any{a[0]}, nil }, n)
 	one.lenient = true
 	return one
-}
-
-func (b *binder) array(x *syntax.Array, s *scope) (*node, error) {
-	list, err := b.exprs(x.List, s)
-	if err != nil {
-		return nil, err
-	}
-	t, err := b.common("ARRAY", list...)
-	if err != nil {
-		return nil, err
-	}
-	for i := range list {
-		if list[i], err = b.cast(list[i], t.Plain(), builtin.Implicitly); err != nil {
-			return nil, err
-		}
-	}
-	n := apply("array", types.ArrayOf(t.Plain()), func(_ *builtin.Env, a []any) (any, error) { return slices.Clone(a), nil }, list...)
-	n.lenient = true
-	return n, nil
-}
-
-func (b *binder) subscript(x *syntax.Subscript, s *scope) (*node, error) {
-	n, err := b.expr(x.X, s)
-	if err != nil {
-		return nil, err
-	}
-	i, err := b.expr(x.I, s)
-	if err != nil {
-		return nil, err
-	}
-	if n.typ.Kind == types.JSONB && !n.typ.Array {
-		return b.operate("->", n, i, x.At)
-	}
-	if n.typ.Kind == types.Name && !n.typ.Array { // its letters, from 0
-		return b.function("name_letter", []*node{n, i}, x.At)
-	}
-	if !n.typ.Array {
-		return nil, b.wrong(x.At, sqlstate.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", n.typ)
-	}
-	first := int64(1)
-	if n.typ == types.Int2Vector || n.typ == types.OIDVector {
-		first = 0
-	}
-	if i, err = b.cast(i, types.Of(types.Int4), builtin.Implicitly); err != nil {
-		return nil, err
-	}
-	return apply("subscript", n.typ.Elem(), func(_ *builtin.Env, a []any) (any, error) {
-		list, at := a[0].([]any), a[1].(int64)-first
-		if at < 0 || at >= int64(len(list)) {
-			return nil, nil
-		}
-		return list[at], nil
-	}, n, i), nil
 }
 
 // cases is CASE. The engine computes only what is chosen.

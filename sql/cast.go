@@ -1,7 +1,11 @@
 package sql
 
 import (
+	"strings"
+	"unicode/utf8"
+
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/datetime"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -9,9 +13,16 @@ import (
 // cast gives a node another type.
 func (b *binder) cast(n *node, to types.Type, how int) (*node, error) {
 	from := n.typ
-	switch {
-	case to.Kind == types.Unresolved:
+	if to.Kind == types.Unresolved {
 		return b.castToUserType(n, to, how)
+	}
+	if from.Kind != types.Unknown && from.Plain() != to.Plain() && builtin.IsStableCast(from, to) {
+		b.env.Uses("cast from " + from.Plain().String() + " to " + to.Plain().String())
+	}
+	if m, err := b.registeredCast(n, to, how); m != nil || err != nil {
+		return m, err
+	}
+	switch {
 	case n.param > 0 && from.Kind == types.Unknown:
 		if b.params[n.param-1].Kind == types.Unknown {
 			b.params[n.param-1] = to.Plain()
@@ -21,27 +32,19 @@ func (b *binder) cast(n *node, to types.Type, how int) (*node, error) {
 	case n.isConst && n.value == nil:
 		return constant(to, nil), nil
 	case n.isConst && from.Kind == types.Unknown:
-		v, err := types.Parse(to, n.value.(string))
+		v, err := b.literal(to, n.value.(string), n.at)
 		if (to.Kind == types.Varchar || to.Kind == types.Padded) && how == builtin.Explicitly && !to.Array {
 			v, err = builtin.Convert(n.value, types.Of(types.Text), to, how) // it is cut
 		}
-		if to.IsRegistered() {
-			v, err = b.session.registered(to.Kind, n.value.(string))
+		if text := n.value.(string); to == types.Of(types.Padded) && how == builtin.Explicitly && strings.HasSuffix(text, " ") {
+			to.Mod = int32(utf8.RuneCountInString(text)) + 1 // only the type can remember the spaces
 		}
 		if err != nil {
 			return nil, b.at(err, n.at)
 		}
 		return constant(to, v), nil
-	case from == to:
+	case from == to, to == types.Of(types.Padded) && from.Plain() == to && how == builtin.Explicitly:
 		return n, nil
-	case from.IsRegistered() && to.IsText() && how == builtin.Explicitly:
-		m := apply("name", to, func(e *builtin.Env, a []any) (any, error) { return sessionOf(e).nameOf(from.Kind, a[0].(int64)) }, n)
-		m.at = n.at
-		return m, nil
-	case from.IsText() && !n.isConst && to.IsRegistered() && how == builtin.Explicitly:
-		m := apply("registered", to, func(e *builtin.Env, a []any) (any, error) { return sessionOf(e).registered(to.Kind, a[0].(string)) }, n)
-		m.at = n.at
-		return m, nil
 	case !builtin.Converts(from, to, how):
 		return nil, b.wrong(n.at, sqlstate.CannotCoerce, "cannot cast type %s to %s", from.Plain(), to.Plain())
 	case from.Plain() == to.Plain() && to.Mod == 0:
@@ -54,9 +57,9 @@ func (b *binder) cast(n *node, to types.Type, how int) (*node, error) {
 		same.typ = to
 		return &same, nil
 	}
-	do := func(_ *builtin.Env, args []any) (any, error) { return builtin.Convert(args[0], from, to, how) }
-	if n.isConst {
-		v, err := do(nil, []any{n.value})
+	do := func(e *builtin.Env, args []any) (any, error) { return e.Convert(args[0], from, to, how) }
+	if n.isConst && !dependsOnSettings(from, to) {
+		v, err := do(b.env, []any{n.value})
 		if err == nil {
 			return constant(to, v), nil
 		}
@@ -67,6 +70,11 @@ func (b *binder) cast(n *node, to types.Type, how int) (*node, error) {
 	m := apply("cast"+itoa(how), to, do, n)
 	m.at = n.at
 	return m, nil
+}
+
+// dependsOnSettings reports whether a cast must wait until the statement runs, when the time zone or the date style may be another.
+func dependsOnSettings(from, to types.Type) bool {
+	return builtin.IsStableCast(from, to) && (datetime.AffectsInput(from) || datetime.AffectsInput(to))
 }
 
 // common finds the type that several expressions become in a CASE, a UNION, or an IN.

@@ -2,14 +2,18 @@ package sql
 
 import (
 	"context"
+	"io"
+	"slices"
 	"time"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/datetime"
+	"graven/sql/types"
 )
 
 // functions are the scalar functions by name: the built-in ones, and those that read or change the session.
 var functions = func() builtin.Registry {
-	m := builtin.Scalars()
+	m := builtin.Registry{}
 	proofFunctions(m)
 	checkFunctions(m)
 	toolFunctions(m)
@@ -17,8 +21,19 @@ var functions = func() builtin.Registry {
 	lockFunctions(m)
 	sequenceFunctions(m)
 	registeredFunctions(m)
-	return m
+	all, pure := builtin.Scalars(), builtin.Registry{}
+	builtin.MoreTexts(pure)
+	for name, list := range m {
+		for _, f := range list {
+			f.Stable = pure[name] == nil && !slices.Contains(immutableHostFunctions, name)
+		}
+		all[name] = append(all[name], list...)
+	}
+	return all
 }()
+
+// immutableHostFunctions are the functions of this package that depend on neither the session nor the catalogue.
+var immutableHostFunctions = []string{"initcap", "name_letter", "pg_size_pretty", "similar_to"}
 
 // setFunctions are the functions that return rows, by name.
 var setFunctions = func() builtin.Registry {
@@ -34,6 +49,22 @@ func (h host) Context() context.Context { return h.session.ctx }
 func (h host) Began() time.Time         { return h.session.began() }
 func (h host) Now() time.Time           { return h.session.db.opts.Now() }
 func (h host) Random() (float64, error) { return h.session.db.random() }
+
+func (h host) Started() time.Time                       { return h.session.start }
+func (h host) SessionZone() datetime.Zone               { return h.session.zone() }
+func (h host) SessionStyle(t types.Type) datetime.Style { return h.session.style(t) }
+
+func (h host) ReadRandom(b []byte) error {
+	_, err := io.ReadFull(h.session.db.opts.Rand, b)
+	return err
+}
+
+func (h host) WithNames(t types.Type, v any) (any, error) {
+	if !t.Elem().IsRegistered() {
+		return v, nil
+	}
+	return h.session.withNames(t.Kind, v)
+}
 
 // env returns the environment in which the session calls functions.
 func (s *Session) env() *builtin.Env { return &builtin.Env{Host: host{s}} }

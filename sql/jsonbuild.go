@@ -21,9 +21,28 @@ func (b *binder) document(a *node) (*node, error) {
 	if from.Kind == types.Record {
 		return b.rowDocument(a)
 	}
-	n := apply("to_json", types.Of(types.JSON), func(_ *builtin.Env, v []any) (any, error) { return builtin.ToJSON(from, v[0]), nil }, a)
+	n := apply("to_json", types.Of(types.JSON), func(e *builtin.Env, v []any) (any, error) {
+		named, err := e.WithNames(from, v[0])
+		if err != nil {
+			return nil, err
+		}
+		return builtin.ToJSON(e, from, named), nil
+	}, a)
 	n.lenient = true
 	return n, nil
+}
+
+// memberName makes a value the name of a member. Dates are in ISO 8601 there, as they are in values.
+func (b *binder) memberName(a *node) (*node, error) {
+	switch t := a.typ; {
+	case t.Array || t.Kind == types.JSON || t.Kind == types.JSONB || t.Kind == types.Record:
+		return nil, b.wrong(a.at, sqlstate.InvalidParameter, "key value must be scalar, not array, composite, or json")
+	case t.Kind == types.Date || t.Kind == types.Timestamp || t.Kind == types.TimestampTZ:
+		return apply("member", types.Of(types.Text), func(e *builtin.Env, v []any) (any, error) { return e.Style(t).JSON(t.Kind, v[0].(int64)), nil }, a), nil
+	case t.Kind == types.Inet || t.Kind == types.Padded:
+		return shown(a), nil
+	}
+	return b.cast(a, types.Of(types.Text), builtin.Assigned)
 }
 
 // rowDocument makes a row an object.
@@ -57,6 +76,7 @@ func (b *binder) rowDocument(a *node) (*node, error) {
 
 // makeJSON is one of jsonMakers.
 func (b *binder) makeJSON(name string, args []*node, at int) (*node, error) {
+	b.env.Uses(name)
 	t, finish := builtin.DocumentType(name)
 	object := strings.HasSuffix(name, "_object")
 	if name == "row_to_json" && len(args) == 2 {
@@ -74,7 +94,7 @@ func (b *binder) makeJSON(name string, args []*node, at int) (*node, error) {
 	for i, a := range args {
 		var err error
 		if object && i%2 == 0 {
-			a, err = b.cast(a, types.Of(types.Text), builtin.Assigned)
+			a, err = b.memberName(a)
 		} else {
 			a, err = b.document(a)
 		}
@@ -126,7 +146,7 @@ func (b *binder) gatherText(name, distinct string, args []*node) (string, types.
 		var err error
 		structured := false
 		if i < len(args)-1 {
-			a, err = b.cast(a, types.Of(types.Text), builtin.Assigned)
+			a, err = b.memberName(a)
 		} else {
 			structured = name == "json_agg" && (a.typ.Array || a.typ.Kind == types.Record)
 			if a, err = b.document(a); err == nil && structured {

@@ -66,20 +66,10 @@ func (b *binder) compare(op string, l, r *node, at int) (*node, error) {
 			}
 			return nil, nil
 		}
-		return holds(op, compareValues(t, args[0], args[1])), nil
+		return holds(op, pgfmt.Order(t, args[0], args[1])), nil
 	}, l, r)
 	n.lenient = true
 	return n, nil
-}
-
-func compareValues(t types.Type, a, b any) int {
-	if t.Kind == types.JSONB && !t.Array {
-		if builtin.SameJSON(types.ReadJSON(a.(string)), types.ReadJSON(b.(string))) {
-			return 0
-		}
-		return 1
-	}
-	return types.Cmp(t, a, b)
 }
 
 func holds(op string, c int) bool {
@@ -208,7 +198,12 @@ func (b *binder) unary(op string, x *node, at int) (*node, error) {
 		}
 		return native(types.Of(types.Bool), "(NOT "+b.emit(x)+")", x), nil
 	case "+":
-		return x, nil
+		if x.typ.Kind == types.Unknown {
+			return b.cast(x, types.Of(types.Float8), builtin.Implicitly)
+		}
+		if x.typ.IsNumber() {
+			return x, nil
+		}
 	case "-":
 		if x.typ.Kind == types.Unknown {
 			var err error

@@ -56,7 +56,13 @@ func pick(list []*builtin.Overload, args []*node) *builtin.Overload {
 
 // shown is the text that a client would read.
 func shown(n *node) *node {
-	return apply("show", types.Of(types.Text), func(_ *builtin.Env, v []any) (any, error) { return types.Format(n.typ, v[0]), nil }, n)
+	return apply("show", types.Of(types.Text), func(e *builtin.Env, v []any) (any, error) {
+		named, err := e.WithNames(n.typ, v[0])
+		if err != nil {
+			return nil, err
+		}
+		return e.Format(n.typ, named), nil
+	}, n)
 }
 
 // converted makes arguments what a function wants.
@@ -96,6 +102,9 @@ func (b *binder) applied(name string, f *builtin.Overload, args []*node) (*node,
 	in, err := b.converted(f, args)
 	if err != nil {
 		return nil, err
+	}
+	if f.Stable || f.Wild || f.Shown {
+		b.env.Uses(name)
 	}
 	t := f.Ret
 	if t.Kind == types.Unknown {

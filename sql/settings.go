@@ -19,7 +19,7 @@ import (
 // much memory to take, and what to write into its own log. As there, the first value says what a setting takes: on or
 // off, a size, or a number.
 var defaults = map[string]string{
-	"application_name": "", "bytea_output": "hex", "client_encoding": "UTF8", "client_min_messages": "notice", "datestyle": "ISO, MDY",
+	"application_name": "", "bytea_output": "hex", "client_encoding": "UTF8", "client_min_messages": "notice", "datestyle": defaultDateStyle,
 	"default_transaction_isolation": "serializable", "default_transaction_read_only": "off", "extra_float_digits": "1", "graven.as_of": "", "graven.copy_in_parts": "off",
 	"integer_datetimes": "on", "intervalstyle": "postgres", "is_superuser": "off", "lc_collate": "C", "lc_ctype": "C", "max_identifier_length": "63", "max_index_keys": "32",
 	"row_security": "on", "search_path": `"$user", public`, "server_encoding": "UTF8", "server_version": version, "server_version_num": "150000",
@@ -38,20 +38,17 @@ var defaults = map[string]string{
 	"enable_hashagg": "on", "enable_hashjoin": "on", "enable_mergejoin": "on", "enable_nestloop": "on", "enable_material": "on", "enable_memoize": "on", "enable_gathermerge": "on",
 	"enable_parallel_append": "on", "enable_parallel_hash": "on", "enable_partition_pruning": "on", "enable_partitionwise_join": "off", "enable_partitionwise_aggregate": "off",
 	"debug_print_plan": "off", "log_statement": "none", "log_duration": "off", "log_min_duration_statement": "-1", "log_min_messages": "warning", "track_activities": "on", "track_counts": "on",
+	"default_with_oids": "off", "role": "none", "timezone_abbreviations": "Default", "xmlbinary": "base64", "default_text_search_config": "pg_catalog.english", "restrict_nonsystem_relation_kind": "",
+	"force_parallel_mode": "off", "parallel_leader_participation": "on", "enable_async_append": "on", "jit_above_cost": "100000", "jit_inline_above_cost": "500000", "jit_optimize_above_cost": "500000",
+	"log_error_verbosity": "default", "log_min_error_statement": "error", "log_lock_waits": "off", "track_io_timing": "off", "deadlock_timeout": "1s", "client_connection_check_interval": "0",
+	"tcp_keepalives_count": "0", "tcp_keepalives_idle": "0", "tcp_keepalives_interval": "0", "tcp_user_timeout": "0",
 }
 
 // version is what clients are told.
 const version = "15.0 (Graven)"
 
-// fixedSettings have values that work; others would mean something that is not there.
-var fixedSettings = map[string][]string{
-	"client_encoding": {"utf8", "utf-8", "unicode"}, "timezone": {"utc", "gmt", "etc/utc", "z", "0"}, "standard_conforming_strings": {"on", "true"},
-	"bytea_output": {"hex"}, "intervalstyle": {"postgres"}, "datestyle": {"iso", "iso, mdy", "iso, dmy", "iso, ymd"}, "transform_null_equals": {"off", "false"}, "array_nulls": {"on", "true"},
-	"session_replication_role": {"origin", "local"},
-}
-
 // toldSettings can only be read.
-var toldSettings = strings.Fields("server_version server_version_num server_encoding integer_datetimes max_identifier_length max_index_keys lc_collate lc_ctype in_hot_standby")
+var toldSettings = strings.Fields("server_version server_version_num server_encoding integer_datetimes max_identifier_length max_index_keys lc_collate lc_ctype in_hot_standby is_superuser event_source graven.position graven.record")
 
 // configured is what SET has said. Its maps are never changed, only replaced: so a transaction that is undone finds
 // those of its beginning again.
@@ -78,6 +75,9 @@ func (s *Session) setting(name string) (string, bool) {
 		return v, true
 	}
 	v, ok := s.settings[name]
+	if name == "session_authorization" {
+		v = s.actor
+	}
 	return v, ok
 }
 
@@ -86,7 +86,7 @@ func (s *Session) set(st *syntax.Set) error {
 	if done, err := s.setTransaction(st); done {
 		return err
 	}
-	old, ok := s.settings[st.Name]
+	_, ok := s.settings[st.Name]
 	value := st.Value
 	switch {
 	case st.Name == "all" && st.Default:
@@ -96,17 +96,12 @@ func (s *Session) set(st *syntax.Set) error {
 			}
 		}
 		return nil
-	case !ok && !strings.Contains(st.Name, "."):
-		return sqlstate.New(sqlstate.UndefinedObject, "unrecognized configuration parameter %q", st.Name)
 	case slices.Contains(toldSettings, st.Name):
 		return sqlstate.New("55P02", "parameter %q cannot be changed", st.Name)
+	case !ok && (!strings.Contains(st.Name, ".") || strings.HasPrefix(st.Name, "graven.") && !slices.Contains(gravenSettings, st.Name)):
+		return sqlstate.New(sqlstate.UndefinedObject, "unrecognized configuration parameter %q", st.Name)
 	case st.Default:
 		value = s.first.settings[st.Name]
-	case fixedSettings[st.Name] != nil:
-		if !slices.Contains(fixedSettings[st.Name], strings.ToLower(value)) {
-			return sqlstate.New(sqlstate.FeatureNotSupported, "parameter %q can only be %s here", st.Name, old)
-		}
-		return nil
 	case st.Name == "search_path":
 		if _, err := tables.ParsePath(value, s.actor); err != nil {
 			return err
@@ -119,9 +114,11 @@ func (s *Session) set(st *syntax.Set) error {
 			return err
 		}
 	}
-	value, err := settled(st.Name, value)
-	if err != nil {
-		return err
+	if !st.Default {
+		var err error
+		if value, err = s.checkedValue(st.Name, value); err != nil {
+			return err
+		}
 	}
 	if st.Name == "transaction_read_only" {
 		return s.access(map[string]string{"on": "read only", "off": "read write"}[value])
@@ -155,8 +152,6 @@ func settled(name, value string) (string, error) {
 	first := defaults[name]
 	units := amounts
 	switch _, number := strconv.ParseFloat(first, 64); {
-	case name == "synchronous_commit", name == "constraint_exclusion", name == "backslash_quote": // they have more than two values
-		return value, nil
 	case first == "on" || first == "off":
 		v, err := types.Parse(types.Of(types.Bool), value)
 		if err != nil {
@@ -224,7 +219,8 @@ func (s *Session) Configure(name, value string) error {
 // showAll tells all settings.
 func (s *Session) showAll(give func(row []any) error) error {
 	for _, name := range slices.Sorted(maps.Keys(s.settings)) {
-		if err := give([]any{name, s.settings[name], ""}); err != nil {
+		value, _ := s.setting(name)
+		if err := give([]any{name, value, ""}); err != nil {
 			return err
 		}
 	}

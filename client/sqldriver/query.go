@@ -292,7 +292,7 @@ func (c *conn) ask(ctx context.Context, st sql.Statement, args []driver.NamedVal
 	if err != nil {
 		return nil, err
 	}
-	in, err := parameters(p.Params(), args)
+	in, err := parameters(c.session, p.Params(), args)
 	if err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
@@ -315,7 +315,7 @@ func (c *conn) ask(ctx context.Context, st sql.Statement, args []driver.NamedVal
 }
 
 // parameters makes values of the types that a statement wants, as pgx would for a server.
-func parameters(kinds []types.Type, args []driver.NamedValue) ([]any, error) {
+func parameters(s *sql.Session, kinds []types.Type, args []driver.NamedValue) ([]any, error) {
 	if len(args) != len(kinds) {
 		return nil, fmt.Errorf("sqldriver: the statement has %d parameters, but %d were given", len(kinds), len(args))
 	}
@@ -324,7 +324,7 @@ func parameters(kinds []types.Type, args []driver.NamedValue) ([]any, error) {
 	for i, a := range args {
 		text, err := m.Encode(kinds[i].OID(), pgtype.TextFormatCode, a.Value, nil)
 		if err == nil && text != nil {
-			out[i], err = types.Parse(kinds[i], string(text))
+			out[i], err = s.ParseValue(kinds[i], string(text))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("sqldriver: parameter $%d: %w", i+1, err)
@@ -349,7 +349,7 @@ func (r *rows) values(row []any) ([]driver.Value, error) {
 		if row[i] == nil {
 			continue
 		}
-		text := types.Format(c.Type, row[i])
+		text := r.conn.session.FormatISO(c.Type, row[i])
 		out[i] = text
 		if t, ok := r.codecs.TypeForOID(c.Type.OID()); ok {
 			var err error

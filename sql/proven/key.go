@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/netip"
 	"strconv"
 	"strings"
 
@@ -17,6 +18,9 @@ func (c column) typeOf() (types.Type, error) {
 	name := c.kind
 	if i, j := strings.Index(name, "("), strings.Index(name, ")"); i >= 0 && j > i {
 		name = name[:i] + name[j+1:]
+	}
+	if strings.HasPrefix(name, "interval ") { // its fields mean nothing either
+		name = "interval"
 	}
 	t, known := types.Named(name)
 	if !known {
@@ -188,6 +192,10 @@ func textOf(t types.Type, key string) (string, error) {
 		return types.Format(t, math.Float64frombits(bits)), nil
 	case types.Numeric:
 		return decimalOf(key)
+	case types.IntervalKind:
+		return intervalOf(key)
+	case types.Inet, types.CIDR:
+		return networkOf(key)
 	case types.Bytea:
 		return `\x` + key, nil
 	case types.Timestamp:
@@ -196,6 +204,38 @@ func textOf(t types.Type, key string) (string, error) {
 		return strings.Replace(key, "T", " ", 1) + "+00", nil
 	}
 	return key, nil
+}
+
+// intervalOf reads a number of seconds as days and the rest.
+func intervalOf(key string) (string, error) {
+	text, err := decimalOf(key)
+	if err != nil {
+		return "", err
+	}
+	seconds, err := types.ParseDecimal(text)
+	if err != nil {
+		return "", err
+	}
+	day := types.DecimalOf(86400)
+	rest, _ := seconds.Mod(day) // none of these can fail for a number of at most 1,000 digits
+	whole, _ := seconds.Sub(rest)
+	days, _ := whole.Div(day)
+	return days.Round(0).String() + " days " + rest.String() + " seconds", nil
+}
+
+// networkOf reads family/network/length/address.
+func networkOf(key string) (string, error) {
+	parts := strings.Split(key, "/")
+	if len(parts) != 4 {
+		return "", errKey
+	}
+	raw, err1 := hex.DecodeString(parts[3])
+	bits, err2 := strconv.Atoi(parts[2])
+	address, ok := netip.AddrFromSlice(raw)
+	if err1 != nil || err2 != nil || !ok {
+		return "", errKey
+	}
+	return address.String() + "/" + strconv.Itoa(bits), nil
 }
 
 func wholeOf(key string) (string, error) {

@@ -21,6 +21,7 @@ const (
 	bindSum
 	bindProduct
 	bindPower
+	bindZone // AT TIME ZONE
 	bindSign
 	bindCast
 )
@@ -80,7 +81,7 @@ func (p *parser) postfix(x Expr) Expr {
 		t := p.peek()
 		switch {
 		case p.takes("::"):
-			x = &Cast{x, p.typeName(), t.at}
+			x = castOf(x, p.typeName(), t.at)
 		case p.takes("."):
 			if p.takes("*") {
 				return &Field{x, "*", t.at}
@@ -92,36 +93,10 @@ func (p *parser) postfix(x Expr) Expr {
 			if c := p.qualified(); c.Name != "C" && c.Name != "default" && c.Name != "POSIX" && c.Name != "ucs_basic" {
 				p.refuse(t.at, "a collation other than C")
 			}
-		case p.takes("at time zone"):
-			x = &Call{Name: Name{Name: "timezone", At: t.at}, Args: []Expr{p.above(bindSum), x}, At: t.at}
 		default:
 			return x
 		}
 	}
-}
-
-// subscript reads i] or a:b], behind the bracket. A limit that is not there is the farthest one.
-func (p *parser) subscript(x Expr, at int) Expr {
-	var low, high Expr = &Const{NumberConst, "-2147483648", at}, &Const{NumberConst, "2147483647", at}
-	if !p.is(":") {
-		low = p.expr()
-	}
-	if !p.takes(":") {
-		p.want("]")
-		return &Subscript{x, low, at}
-	}
-	if !p.is("]") {
-		high = p.expr()
-	}
-	p.want("]")
-	name := Name{Name: "array", At: at}
-	switch x := x.(type) {
-	case *Column:
-		name.Name = x.Name.Name
-	case *Call:
-		name.Name = x.Name.Name
-	}
-	return &Call{Name: name, Args: []Expr{x, low, high}, Slice: true, At: at}
 }
 
 // infix reads an operator that binds closely enough, with what stands behind it; nil: there is none.
@@ -182,6 +157,10 @@ func (p *parser) infixWord(x Expr, least int) Expr {
 		if least <= bindAnd {
 			p.next()
 			return &Binary{"and", x, p.above(bindAnd + 1), t.at}
+		}
+	case "at":
+		if least <= bindZone && p.takes("at time zone") {
+			return &Call{Name: Name{Name: "timezone", At: t.at}, Args: []Expr{p.above(bindZone + 1), x}, At: t.at}
 		}
 	case "isnull", "notnull":
 		if least <= bindIs {
@@ -311,9 +290,8 @@ func (p *parser) primary() Expr {
 	if t.kind != quoted && (t.kind != word || reserved[t.text]) {
 		p.fail(t)
 	}
-	if (p.is("timestamp with") || p.is("timestamp without")) && p.ahead(4).kind == literal { // TIMESTAMP WITH TIME ZONE '2026-01-01'
-		typ, s := p.typeName(), p.next()
-		return &Cast{&Const{StringConst, s.text, s.at}, typ, t.at}
+	if x := p.typedLiteral(); x != nil {
+		return x
 	}
 	if p.ahead(1).text == "." && p.ahead(2).text == "*" && p.ahead(2).kind == operator {
 		p.next()
@@ -321,13 +299,10 @@ func (p *parser) primary() Expr {
 	}
 	n := p.qualified()
 	if p.takes("(") {
-		return p.over(p.call(n))
-	}
-	if n.Schema == "" && p.peek().kind == literal && t.kind == word { // DATE '2026-01-01'
-		if typ, ok := types.Named(n.Name); ok {
-			s := p.next()
-			return &Cast{&Const{StringConst, s.text, s.at}, typ, t.at}
+		if n.Name == "gen_random_uuid" || strings.HasPrefix(n.Name, "uuid_") { // extensions put these into any schema
+			n.Schema = ""
 		}
+		return p.over(p.call(n))
 	}
 	if s := p.peek(); s.kind == literal { // mood 'happy'
 		p.next()
@@ -367,19 +342,24 @@ func (p *parser) keyword(t token) Expr {
 		return p.cases(t)
 	case "default":
 		return &Default{t.at}
-	case "current_timestamp", "current_date", "localtimestamp", "current_user", "session_user", "current_role", "user", "current_catalog", "current_schema":
+	case "current_timestamp", "current_date", "localtimestamp", "localtime", "current_user", "session_user", "current_role", "user", "current_catalog", "current_schema":
 		now := &Call{Name: Name{Name: t.text, At: t.at}, At: t.at}
 		if p.takes("( )") {
 			return now
 		}
 		kind := types.Of(types.TimestampTZ)
-		if t.text == "localtimestamp" {
+		switch t.text {
+		case "localtimestamp":
 			kind = types.Of(types.Timestamp)
+		case "localtime":
+			kind = types.Of(types.Time64)
 		}
 		if kind.Mod = p.digits(); kind.Mod > 0 {
 			return &Cast{X: now, Type: kind, At: t.at}
 		}
 		return now
+	case "current_time":
+		p.refuse(t.at, "current_time, which has type time with time zone,")
 	case "exists":
 		if p.takes("(") {
 			q := p.query()
@@ -387,13 +367,8 @@ func (p *parser) keyword(t token) Expr {
 			return &Exists{q}
 		}
 	case "array":
-		if p.takes("[") {
-			a := &Array{At: t.at}
-			if !p.is("]") {
-				a.List = p.exprs()
-			}
-			p.want("]")
-			return a
+		if p.is("[") {
+			return p.array(t.at)
 		}
 		p.want("(")
 		q := p.query()
@@ -409,25 +384,9 @@ func (p *parser) keyword(t token) Expr {
 		p.want("(")
 		x := p.expr()
 		p.want("as")
-		c := &Cast{x, p.typeName(), t.at}
+		c := castOf(x, p.typeName(), t.at)
 		p.want(")")
 		return c
-	case "interval":
-		if s := p.peek(); s.kind == literal {
-			p.next()
-			text := s.text
-			if u := p.peek(); u.kind == word && strings.Contains(" year month day hour minute second ", " "+u.text+" ") {
-				p.next()
-				text += " " + u.text
-			}
-			return &Cast{&Const{StringConst, text, s.at}, types.Of(types.IntervalKind), t.at}
-		}
-	case "double":
-		if p.is("precision") && p.ahead(1).kind == literal {
-			p.next()
-			s := p.next()
-			return &Cast{&Const{StringConst, s.text, s.at}, types.Of(types.Float8), t.at}
-		}
 	case "extract", "substring", "position", "trim", "overlay":
 		if p.is("(") {
 			return p.spelledOut(t)

@@ -1,6 +1,11 @@
 package syntax
 
-import "strings"
+import (
+	"strings"
+
+	"graven/sql/internal/datetime"
+	"graven/sql/sqlstate"
+)
 
 // Set gives a setting a value; Value "" with Default is the usual one. "transaction" is the one that runs, and has
 // the Access of a Begin.
@@ -9,6 +14,8 @@ type Set struct {
 	Value   string
 	Default bool
 	Local   bool
+	// Isolation is the level in SET TRANSACTION or SET SESSION CHARACTERISTICS. It is empty if none is named.
+	Isolation string
 }
 
 // Show tells a setting.
@@ -28,7 +35,7 @@ func (p *parser) setting() string {
 	for p.takes(".") {
 		name += "." + p.label()
 	}
-	return name
+	return strings.ToLower(name) // even in quotes
 }
 
 func (p *parser) set() Statement {
@@ -41,9 +48,30 @@ func (p *parser) set() Statement {
 	if p.setTransaction(s) {
 		return s
 	}
-	s.Name = p.setting()
-	if s.Name != "timezone" || p.is("to") || p.is("=") {
-		if !p.takes("to") {
+	assigned := p.ahead(1).text == "=" || p.ahead(1).text == "to" || p.ahead(1).text == "."
+	switch {
+	case p.takes("time zone"):
+		s.Name = "timezone"
+		if p.is("interval") {
+			s.Value = p.zoneInterval()
+			return s
+		}
+		if s.Default = p.takes("local"); s.Default {
+			return s
+		}
+		_ = p.takes("to") || p.takes("=")
+	case p.takes("xml option"):
+		s.Name = "xmloption"
+	case p.takes("session authorization"):
+		s.Name = "session_authorization"
+	case !assigned && p.takes("names"):
+		s.Name = "client_encoding"
+	case !assigned && p.takes("role"):
+		s.Name = "role"
+	case !assigned && p.takes("schema"):
+		s.Name = "search_path"
+	default:
+		if s.Name = p.setting(); !p.takes("to") {
 			p.want("=")
 		}
 	}
@@ -56,6 +84,8 @@ func (p *parser) set() Statement {
 		sign := ""
 		if p.takes("-") {
 			sign = "-"
+		} else {
+			p.takes("+")
 		}
 		t := p.next()
 		if t.kind != word && t.kind != literal && t.kind != number && t.kind != quoted {
@@ -70,6 +100,26 @@ func (p *parser) set() Statement {
 			break
 		}
 	}
+	if len(values) > 1 && !strings.Contains(" datestyle search_path temp_tablespaces restrict_nonsystem_relation_kind ", " "+s.Name+" ") {
+		panic(sqlstate.New(sqlstate.InvalidParameter, "SET %s takes only one argument", s.Name))
+	}
 	s.Value = strings.Join(values, ", ")
 	return s
+}
+
+// zoneInterval reads the interval of SET TIME ZONE, and returns it without its qualifier, as in INTERVAL '02:00:00'.
+func (p *parser) zoneInterval() string {
+	at := p.peek()
+	cast, ok := p.typedLiteral().(*Cast)
+	if !ok {
+		p.fail(p.ahead(1))
+	}
+	if fields := cast.Type.IntervalFields(); fields != "" && fields != "hour" && fields != "minute" && fields != "hour to minute" {
+		panic(wrongAt(p.text, at.at, sqlstate.Syntax, "time zone interval must be HOUR or HOUR TO MINUTE"))
+	}
+	v, err := datetime.Style{}.Parse(cast.Type, cast.X.(*Const).Text)
+	if err != nil {
+		panic(err)
+	}
+	return "INTERVAL '" + datetime.Pin(cast.Type, v) + "'"
 }

@@ -1,15 +1,11 @@
 package types
 
-import (
-	"strings"
+import "strings"
 
-	"graven/sql/sqlstate"
-)
-
-// formatArray writes an array as {a,"b c",NULL}.
-func formatArray(t Type, list []any) string {
+// FormatArray writes an array as {a,"b c",NULL}, and calls format for the text of each element.
+func FormatArray(t Type, list []any, format func(t Type, v any) string) string {
 	if t == Int2Vector || t == OIDVector {
-		return strings.ReplaceAll(strings.Trim(formatArray(t.Plain(), list), "{}"), ",", " ")
+		return strings.ReplaceAll(strings.Trim(FormatArray(t.Plain(), list, format), "{}"), ",", " ")
 	}
 	var b strings.Builder
 	b.WriteByte('{')
@@ -21,7 +17,11 @@ func formatArray(t Type, list []any) string {
 			b.WriteString("NULL")
 			continue
 		}
-		text := Format(t.Elem(), v)
+		if inner, nested := v.([]any); nested {
+			b.WriteString(FormatArray(t, inner, format))
+			continue
+		}
+		text := format(t.Elem(), v)
 		if text != "" && !strings.EqualFold(text, "NULL") && !strings.ContainsAny(text, "{},\"\\ \t\n\r\v\f") {
 			b.WriteString(text)
 			continue
@@ -84,79 +84,4 @@ func fieldsOf(row string) (fields []*string) {
 		fields = append(fields, &text)
 	}
 	return fields
-}
-
-// blanks may stand around an element of an array, and mean nothing.
-const blanks = " \t\n\r\v\f"
-
-// parseArray reads an array of one dimension.
-func parseArray(t Type, s string) (any, error) {
-	wrong := sqlstate.New(sqlstate.BadText, "malformed array literal: %.60q", s)
-	text := strings.Trim(s, blanks)
-	if len(text) < 2 || text[0] != '{' || text[len(text)-1] != '}' {
-		return nil, wrong
-	}
-	text = text[1 : len(text)-1]
-	list := []any{}
-	if strings.Trim(text, blanks) == "" {
-		return list, nil
-	}
-	for at, size := 0, 0; ; {
-		var word strings.Builder
-		quoted, ended := false, false
-		for ; at < len(text) && !ended; at++ {
-			switch c := text[at]; c {
-			case '"':
-				quoted = true
-				for at++; at < len(text) && text[at] != '"'; at++ {
-					if text[at] == '\\' {
-						at++
-					}
-					if at < len(text) {
-						word.WriteByte(text[at])
-					}
-				}
-				if at >= len(text) {
-					return nil, wrong
-				}
-			case ',':
-				ended = true
-			case '{', '}':
-				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "arrays of arrays are not supported: %.60q", s)
-			case '\\':
-				at++
-				if at < len(text) {
-					word.WriteByte(text[at])
-				}
-			default:
-				if (quoted || word.Len() == 0) && strings.IndexByte(blanks, c) >= 0 {
-					continue
-				}
-				word.WriteByte(c)
-			}
-		}
-		one := word.String()
-		if !quoted {
-			one = strings.Trim(one, blanks)
-			if one == "" {
-				return nil, wrong
-			}
-		}
-		var v any
-		var err error
-		if quoted || !strings.EqualFold(one, "NULL") {
-			if v, err = Parse(t.Elem(), one); err != nil {
-				return nil, err
-			}
-		}
-		if list, err = Append(list, v, &size); err != nil {
-			return nil, err
-		}
-		if !ended {
-			return list, nil
-		}
-		if at >= len(text) {
-			return nil, wrong // a comma and nothing behind it
-		}
-	}
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"math/big"
+	"net/netip"
+	"slices"
 	"strings"
 
 	"graven/sql/sqlstate"
@@ -41,6 +43,8 @@ func AppendBinary(dst []byte, t Type, v any) []byte {
 		return append(dst, x[:]...)
 	case []byte:
 		return append(dst, x...)
+	case netip.Prefix:
+		return appendBinaryNetwork(dst, t, x)
 	case Interval:
 		dst = binary.BigEndian.AppendUint64(dst, uint64(x.Micros))
 		dst = binary.BigEndian.AppendUint32(dst, uint32(x.Days))
@@ -107,7 +111,9 @@ func appendBinaryArray(dst []byte, t Type, list []any) []byte {
 		put(t.Elem().OID())
 		return dst
 	}
-	put(1)
+	lengths := Dimensions(list)
+	list = Elements(list)
+	put(uint32(len(lengths)))
 	nulls := uint32(0)
 	for _, v := range list {
 		if v == nil {
@@ -116,8 +122,10 @@ func appendBinaryArray(dst []byte, t Type, list []any) []byte {
 	}
 	put(nulls)
 	put(t.Elem().OID())
-	put(uint32(len(list)))
-	put(1)
+	for _, n := range lengths {
+		put(uint32(n))
+		put(1)
+	}
 	for _, v := range list {
 		if v == nil {
 			put(math.MaxUint32)
@@ -213,6 +221,8 @@ func ParseBinary(t Type, b []byte) (any, error) {
 		return append([]byte{}, b...), nil
 	case UUIDs:
 		return UUID(b), nil
+	case Inet, CIDR:
+		return parseBinaryNetwork(t, b, wrong)
 	case IntervalKind:
 		return Interval{int64(int32(binary.BigEndian.Uint32(b[12:]))), int64(int32(binary.BigEndian.Uint32(b[8:]))), int64(binary.BigEndian.Uint64(b))}, nil
 	case JSONB:
@@ -261,7 +271,7 @@ func parseBinaryArray(t Type, b []byte, wrong error) (any, error) {
 	dims, ok1 := next()
 	_, ok2 := next()
 	elem, ok3 := next()
-	if !ok1 || !ok2 || !ok3 || dims > 1 || dims == 0 && len(b) > 0 {
+	if !ok1 || !ok2 || !ok3 || dims > MaxDimensions || dims == 0 && len(b) > 0 {
 		return nil, wrong
 	}
 	if elem != t.Elem().OID() {
@@ -271,10 +281,18 @@ func parseBinaryArray(t Type, b []byte, wrong error) (any, error) {
 	if dims == 0 {
 		return list, nil
 	}
-	n, ok1 := next()
-	_, ok2 = next()
-	if !ok1 || !ok2 || int64(n) > int64(len(b))/4 {
-		return nil, wrong
+	var lengths []int
+	n := int64(1)
+	for range dims {
+		length, ok1 := next()
+		first, ok2 := next()
+		if n *= int64(length); !ok1 || !ok2 || n > int64(len(b))/4 {
+			return nil, wrong
+		}
+		if first > 1 { // some drivers send 0 for an ordinary list
+			return nil, otherLowerBound()
+		}
+		lengths = append(lengths, int(length))
 	}
 	for range n {
 		size, ok := next()
@@ -293,6 +311,13 @@ func parseBinaryArray(t Type, b []byte, wrong error) (any, error) {
 	}
 	if len(b) > 0 {
 		return nil, wrong
+	}
+	for i := len(lengths) - 1; i > 0 && n > 0; i-- {
+		var outer []any
+		for inner := range slices.Chunk(list, lengths[i]) {
+			outer = append(outer, inner)
+		}
+		list = outer
 	}
 	return list, nil
 }

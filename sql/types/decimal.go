@@ -29,7 +29,7 @@ func DecimalOf(n int64) Decimal { return Decimal{coef: big.NewInt(n)} }
 
 // ParseDecimal reads a number such as -12.50 or 1e3.
 func ParseDecimal(s string) (Decimal, error) {
-	text := strings.TrimSpace(s)
+	text := strings.Trim(s, blanks)
 	mantissa, exp := text, 0
 	if i := strings.IndexAny(text, "eE"); i >= 0 {
 		n, err := strconv.Atoi(text[i+1:])
@@ -41,6 +41,9 @@ func ParseDecimal(s string) (Decimal, error) {
 	whole, frac, _ := strings.Cut(mantissa, ".")
 	digits := strings.TrimLeft(whole, "+-") + frac
 	if digits == "" || len(whole)-len(strings.TrimLeft(whole, "+-")) > 1 || strings.Trim(digits, "0123456789") != "" {
+		if word := strings.ToLower(strings.TrimLeft(text, "+-")); word == "nan" || word == "inf" || word == "infinity" {
+			return Decimal{}, sqlstate.New(sqlstate.FeatureNotSupported, "the numeric value %s is not supported", text)
+		}
 		return Decimal{}, bad(Of(Numeric), s)
 	}
 	if digits = strings.TrimLeft(digits, "0"); len(digits) > maxWhole+maxScale {

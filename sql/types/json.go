@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf16"
 
 	"graven/sql/sqlstate"
 )
@@ -36,7 +37,7 @@ func writeJSON(b *strings.Builder, v any) error {
 		b.WriteString(d.String())
 	case string:
 		if strings.Contains(x, "\x00") {
-			return sqlstate.New(sqlstate.BadText, "\\u0000 cannot be converted to text")
+			return sqlstate.New("22P05", "\\u0000 cannot be converted to text")
 		}
 		WriteJSONString(b, x)
 	case []any:
@@ -111,4 +112,32 @@ func ReadJSON(s string) any {
 	var v any
 	_ = dec.Decode(&v) // a value of this type was checked when it was read
 	return v
+}
+
+// CheckJSONEscapes refuses valid JSON with an escape that stands for no text: \u0000, or half of a surrogate pair.
+// Package json would silently decode the latter as U+FFFD.
+func CheckJSONEscapes(s string) error {
+	unit := func(s string) rune {
+		if len(s) < 6 || s[:2] != `\u` {
+			return -1
+		}
+		n, _ := strconv.ParseUint(s[2:6], 16, 16)
+		return rune(n)
+	}
+	for {
+		at := strings.IndexByte(s, '\\')
+		if at < 0 || at+1 == len(s) {
+			return nil
+		}
+		switch r := unit(s[at:]); {
+		case r == 0:
+			return sqlstate.New("22P05", "unsupported Unicode escape sequence: \\u0000 cannot be converted to text")
+		case !utf16.IsSurrogate(r):
+			s = s[at+2:]
+		case utf16.DecodeRune(r, unit(s[at+6:])) > 0xffff:
+			s = s[at+12:]
+		default:
+			return sqlstate.New(sqlstate.BadText, "invalid input syntax for type json: %s is half of a Unicode surrogate pair", s[at:at+6])
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
+	"net/netip"
 	"strconv"
 	"strings"
 
@@ -40,6 +41,10 @@ func AppendKey(key []byte, t Type, v any) ([]byte, error) {
 		key = appendDecimal(key, x)
 	case UUID:
 		key = append(key, x.String()...)
+	case Interval:
+		key = appendIntervalKey(key, x)
+	case netip.Prefix:
+		key = appendNetworkKey(key, x)
 	case []byte:
 		key = hex.AppendEncode(key, x)
 	case string:

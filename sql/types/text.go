@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"net/netip"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -20,7 +21,7 @@ type UUID [16]byte
 // Parse reads a value as a client writes it. Text that is no value of the type is an error with a code.
 func Parse(t Type, s string) (any, error) {
 	if t.Array {
-		return parseArray(t, s)
+		return ParseArray(t, s, Parse)
 	}
 	switch t.Kind {
 	case Bool:
@@ -44,7 +45,13 @@ func Parse(t Type, s string) (any, error) {
 	case Date, Timestamp, TimestampTZ, Time64:
 		return parseTime(t, s)
 	case IntervalKind:
-		return ParseInterval(s)
+		i, err := ParseInterval(s)
+		if err != nil {
+			return nil, err
+		}
+		return FitInterval(t, i.(Interval))
+	case Inet, CIDR:
+		return parseNetwork(t, s)
 	case JSON, JSONB:
 		return parseJSON(t, s)
 	}
@@ -77,7 +84,7 @@ func Fit(t Type, s string) (any, error) {
 }
 
 func parseBool(s string) (any, error) {
-	word := strings.ToLower(strings.TrimSpace(s))
+	word := strings.ToLower(strings.Trim(s, blanks))
 	for _, w := range []struct {
 		text  string
 		least int // letters that must be there
@@ -112,7 +119,7 @@ func FitInt(t Type, n int64) (any, error) {
 }
 
 func parseInt(t Type, s string) (any, error) {
-	n, err := strconv.ParseInt(strings.TrimSpace(s), 10, 64)
+	n, err := strconv.ParseInt(strings.Trim(s, blanks), 10, 64)
 	least, most := bounds(t)
 	if errorsIsRange(err) || err == nil && (n < least || n > most) {
 		return nil, sqlstate.New(sqlstate.OutOfRange, "value %q is out of range for type %s", s, t.Plain())
@@ -141,7 +148,7 @@ func FitFloat(t Type, f float64) (any, error) {
 }
 
 func parseFloat(t Type, s string) (any, error) {
-	text := strings.TrimSpace(s)
+	text := strings.Trim(s, blanks)
 	if strings.ContainsAny(text, "xXpP_") {
 		return nil, bad(t, s)
 	}
@@ -165,9 +172,12 @@ func parseFloat(t Type, s string) (any, error) {
 
 func parseBytes(s string) (any, error) {
 	if text, ok := strings.CutPrefix(s, `\x`); ok {
-		b, err := hex.DecodeString(strings.Join(strings.Fields(text), ""))
-		if err != nil {
-			return nil, sqlstate.New(sqlstate.BadText, "invalid hexadecimal data in %.40q", s)
+		b := make([]byte, 0, len(text)/2)
+		for pairs := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ' ' || r == '\n' || r == '\t' || r == '\r' }) {
+			var err error
+			if b, err = hex.AppendDecode(b, []byte(pairs)); err != nil {
+				return nil, sqlstate.New(sqlstate.InvalidParameter, "invalid hexadecimal data in %.40q", s)
+			}
 		}
 		return b, nil
 	}
@@ -191,10 +201,24 @@ func parseBytes(s string) (any, error) {
 	return append([]byte{}, b...), nil
 }
 
+// parseUUID reads 32 digits, which may be in braces. A hyphen may follow each group of four but the last.
 func parseUUID(s string) (any, error) {
-	text := strings.ReplaceAll(strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(s), "{"), "}"), "-", "")
+	text := s
+	if len(s) > 1 && s[0] == '{' && s[len(s)-1] == '}' {
+		text = s[1 : len(s)-1]
+	}
 	var u UUID
-	if n, err := hex.Decode(u[:], []byte(text[:min(len(text), 32)])); err != nil || n != 16 || len(text) != 32 {
+	for i := 0; i < len(u); i += 2 {
+		if i > 0 {
+			text = strings.TrimPrefix(text, "-")
+		}
+		n, err := strconv.ParseUint(text[:min(4, len(text))], 16, 16)
+		if err != nil || len(text) < 4 {
+			return nil, bad(Of(UUIDs), s)
+		}
+		u[i], u[i+1], text = byte(n>>8), byte(n), text[4:]
+	}
+	if text != "" {
 		return nil, bad(Of(UUIDs), s)
 	}
 	return u, nil
@@ -229,6 +253,9 @@ func parseJSON(t Type, s string) (any, error) {
 	if t.Kind == JSON {
 		return s, nil
 	}
+	if err := CheckJSONEscapes(s); err != nil {
+		return nil, err
+	}
 	return FormatJSON(v)
 }
 
@@ -259,7 +286,7 @@ func Format(t Type, v any) string {
 		return ""
 	}
 	if t.Array {
-		return formatArray(t, v.([]any))
+		return FormatArray(t, v.([]any), Format)
 	}
 	switch x := v.(type) {
 	case Registered:
@@ -293,6 +320,8 @@ func Format(t Type, v any) string {
 		return x.String()
 	case Interval:
 		return x.String()
+	case netip.Prefix:
+		return formatNetwork(t, x)
 	}
 	panic("types: a value has no known type")
 }
@@ -303,21 +332,7 @@ func Cmp(t Type, a, b any) int {
 		return t.Def.Position(a.(string)) - t.Def.Position(b.(string))
 	}
 	if t.Array {
-		x, y := a.([]any), b.([]any)
-		for i := range min(len(x), len(y)) {
-			switch {
-			case x[i] == nil && y[i] == nil:
-				continue
-			case x[i] == nil:
-				return 1
-			case y[i] == nil:
-				return -1
-			}
-			if c := Cmp(t.Elem(), x[i], y[i]); c != 0 {
-				return c
-			}
-		}
-		return len(x) - len(y)
+		return CompareArrays(a.([]any), b.([]any), func(x, y any) int { return Cmp(t.Elem(), x, y) })
 	}
 	switch x := a.(type) {
 	case bool:
@@ -334,7 +349,9 @@ func Cmp(t Type, a, b any) int {
 		y := b.(UUID)
 		return bytes.Compare(x[:], y[:])
 	case Interval:
-		return order(x.span(), b.(Interval).span())
+		return compareIntervals(x, b.(Interval))
+	case netip.Prefix:
+		return compareNetworks(x, b.(netip.Prefix))
 	case string:
 		return strings.Compare(x, b.(string))
 	}

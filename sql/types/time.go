@@ -229,9 +229,6 @@ type Interval struct {
 	Micros       int64
 }
 
-// span is what intervals compare by: 30 days a month, 24 hours a day.
-func (i Interval) span() int64 { return (i.Months*30+i.Days)*day + i.Micros }
-
 // units of intervals, by their names, to which an s may be added.
 var units = []struct {
 	names string
@@ -299,9 +296,9 @@ func ParseInterval(s string) (any, error) {
 		if strings.Contains(words[i], ":") {
 			text, negative := strings.CutPrefix(words[i], "-")
 			hours, rest, _ := strings.Cut(strings.TrimPrefix(text, "+"), ":") // there may be more than a day has
-			n, err1 := strconv.ParseUint(hours, 10, 31)
+			n, err1 := strconv.ParseUint(hours, 10, 32)
 			micros, _, err2 := parseClock("00:" + rest)
-			if err1 != nil || err2 != nil {
+			if err1 != nil || err2 != nil || n*uint64(3600*second)+uint64(micros) > math.MaxInt64+uint64(boolInt(negative)) {
 				return nil, wrong
 			}
 			micros += int64(n) * 60 * 60 * second
@@ -332,13 +329,13 @@ func ParseInterval(s string) (any, error) {
 			most = math.MaxInt64 / 2 / is.Micros
 		}
 		whole, ok := n.Trunc(0).Int()
-		if !ok || whole > most || whole < -most {
+		if !ok || whole > most || whole < -most-1 {
 			return nil, sqlstate.New("22015", "interval field value out of range: %q", s)
 		}
 		rest, _ := n.Sub(n.Trunc(0))
 		sum = sum.Add(Interval{whole * is.Months, whole * is.Days, whole * is.Micros}).Add(partOf(rest, is))
 	}
-	if max(sum.Months, -sum.Months, sum.Days, -sum.Days) > math.MaxInt32 {
+	if max(sum.Months, -sum.Months-1, sum.Days, -sum.Days-1) > math.MaxInt32 {
 		return nil, sqlstate.New(sqlstate.DatetimeOverflow, "interval out of range: %q", s)
 	}
 	if ago {
@@ -367,8 +364,9 @@ func (i Interval) String() string {
 	add(i.Months%12, "mon")
 	add(i.Days, "day")
 	if i.Micros != 0 || len(parts) == 0 {
-		m, sign := i.Micros, ""
-		if m < 0 {
+		const second = uint64(second)
+		m, sign := uint64(i.Micros), ""
+		if i.Micros < 0 {
 			m, sign = -m, "-"
 		} else if len(parts) > 0 && strings.HasPrefix(parts[len(parts)-1], "-") {
 			sign = "+"
@@ -392,15 +390,25 @@ func (i Interval) Add(o Interval) Interval {
 
 // Shift moves a moment by an interval: first the months, of which the shorter keep their last day.
 func Shift(micros int64, i Interval) (any, error) {
+	const mostYears = 2 * mostYear // a longer step cannot end in range, and could overflow
+	if max(i.Months, -i.Months) > mostYears*12 || max(i.Days, -i.Days) > mostYears*366 || i.Micros > mostYears*366*day || i.Micros < -mostYears*366*day {
+		return nil, errTimestamp()
+	}
 	t := Time(micros)
 	if i.Months != 0 {
 		first := time.Date(t.Year(), t.Month()+time.Month(i.Months), 1, 0, 0, 0, 0, time.UTC)
 		last := first.AddDate(0, 1, -1).Day()
 		t = time.Date(first.Year(), first.Month(), min(t.Day(), last), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), time.UTC)
 	}
-	m := Moment(t) + i.Days*day + i.Micros
-	if y := Time(m).Year(); y < leastYear || y > mostYear {
-		return nil, sqlstate.New(sqlstate.DatetimeOverflow, "timestamp out of range")
-	}
-	return m, nil
+	return FitTimestamp(Moment(t) + i.Days*day + i.Micros)
 }
+
+// FitTimestamp refuses a timestamp outside the years 1 to 9999.
+func FitTimestamp(micros int64) (any, error) {
+	if micros < firstDay*day || micros >= (lastDay+1)*day {
+		return nil, errTimestamp()
+	}
+	return micros, nil
+}
+
+func errTimestamp() error { return sqlstate.New(sqlstate.DatetimeOverflow, "timestamp out of range") }

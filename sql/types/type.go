@@ -13,7 +13,8 @@
 //	Date                          int64, days since 2000-01-01
 //	Timestamp, TimestampTZ        int64, microseconds since 2000-01-01 00:00 UTC
 //	Interval                      Interval
-//	an array of any of these      []any
+//	Inet, CIDR                    netip.Prefix
+//	an array of any of these      []any; with several dimensions, of []any
 //
 // Whoever has a value knows its type: from the table, or because the statement was checked before it ran.
 // All functions are pure and may be called from any number of goroutines.
@@ -63,6 +64,8 @@ const (
 	Record
 	Enum       // a type of a user, with a [Definition]
 	Unresolved // a name in a statement that is no built-in type; the catalogue says what it means
+	Inet
+	CIDR
 )
 
 // Type is a kind with its modifier. Types compare with ==.
@@ -133,12 +136,14 @@ var kinds = [...]struct {
 	Record:       {"record", 2249, 2287, -1, 'P'},
 	Enum:         {"anyenum", 3500, 0, -1, 'E'},
 	Unresolved:   {"unknown", 705, 0, -2, 'X'},
+	Inet:         {"inet", 869, 1041, -1, 'I'},
+	CIDR:         {"cidr", 650, 651, -1, 'I'},
 }
 
 // shorter names, as they may stand in statements.
 var names = map[string]Kind{
 	"bool": Bool, "int2": Int2, "int4": Int4, "int": Int4, "int8": Int8, "float8": Float8, "float4": Float4, "float": Float8,
-	"decimal": Numeric, "dec": Numeric, "varchar": Varchar, "char": Padded, "timestamptz": TimestampTZ, "timestamp": Timestamp, "time": Time64,
+	"decimal": Numeric, "dec": Numeric, "varchar": Varchar, "char": Padded, "bpchar": Padded, "timestamptz": TimestampTZ, "timestamp": Timestamp, "time": Time64,
 	"regprocedure": Regproc, "regoperator": Regproc, "regoper": Regproc,
 }
 
@@ -242,7 +247,7 @@ func (t Type) WithModifier(n int64) Type {
 
 // hasDigits reports whether the modifier says how many digits stand behind seconds.
 func (t Type) hasDigits() bool {
-	return t.Kind == Timestamp || t.Kind == TimestampTZ || t.Kind == Time64
+	return t.Kind == Timestamp || t.Kind == TimestampTZ || t.Kind == Time64 || t.Kind == IntervalKind
 }
 
 // String is the type's full name, with its modifier.
@@ -263,6 +268,8 @@ func (t Type) String() string {
 			text += "(" + strconv.Itoa(int(t.Mod-1)) + ")"
 		case Numeric:
 			text += "(" + strconv.Itoa(int(t.Mod-1)>>16) + "," + strconv.Itoa(int(t.Mod-1)&0xffff) + ")"
+		case IntervalKind:
+			text += t.intervalSuffix()
 		case Timestamp, TimestampTZ, Time64:
 			word, zone, _ := strings.Cut(text, " ")
 			text = word + "(" + strconv.Itoa(int(t.Mod-1)) + ") " + zone
@@ -272,6 +279,15 @@ func (t Type) String() string {
 		text += "[]"
 	}
 	return text
+}
+
+// Declared is the type as a column definition must spell it. It differs from String for character without a length,
+// which would mean character(1) there.
+func (t Type) Declared() string {
+	if t.Kind == Padded && t.Mod == 0 {
+		return strings.Replace(t.String(), "character", "bpchar", 1)
+	}
+	return t.String()
 }
 
 // IsText reports whether values are strings that compare as such.

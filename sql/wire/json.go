@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 	"unicode/utf8"
 
 	"graven/sql"
@@ -96,7 +97,7 @@ func AnswerJSON(ctx context.Context, db *sql.DB, actor string, may func(ctx cont
 		err = s.Retry(try)
 	}
 	if err != nil {
-		return nil, err
+		return nil, s.Redact(err)
 	}
 	if list {
 		return answers, nil
@@ -119,6 +120,11 @@ func readRequests(body []byte) (requests []Request, list bool, err error) {
 	if err == nil {
 		if _, behind := in.Token(); !errors.Is(behind, io.EOF) {
 			err = errors.New("there is extra data after the JSON value")
+		}
+	}
+	if err == nil { // package json has replaced such an escape by U+FFFD, so that two different strings would be stored as one
+		if bad := types.CheckJSONEscapes(strings.ReplaceAll(string(body), `u0000`, `u0001`)); bad != nil { // NUL is refused where it is used
+			err = errors.New("a string has half of a Unicode surrogate pair")
 		}
 	}
 	return requests, list, err
@@ -236,7 +242,7 @@ func (a *answerer) run(ctx context.Context, st step, alone bool, out *Answer) er
 	}
 	values := make([]any, len(st.args))
 	for i, raw := range st.args {
-		if values[i], err = fromJSON(kinds[i], raw); err != nil {
+		if values[i], err = fromJSON(a.session, kinds[i], raw); err != nil {
 			return err
 		}
 	}
@@ -254,7 +260,7 @@ func (a *answerer) run(ctx context.Context, st step, alone bool, out *Answer) er
 		line := make([]json.RawMessage, len(row))
 		for i, v := range row {
 			t := p.Columns()[i].Type
-			line[i] = toJSON(t, v)
+			line[i] = toJSON(a.session, t, v)
 			a.size += len(line[i])
 			if (t.Kind == types.JSON || t.Kind == types.JSONB) && !json.Valid(line[i]) {
 				return sqlstate.New(sqlstate.TooComplex, "a JSON value in the result is nested too deeply")
@@ -277,7 +283,7 @@ func returning(st sql.Statement, p *sql.Prepared) bool {
 }
 
 // fromJSON makes a parameter of what a request has for it.
-func fromJSON(t types.Type, raw json.RawMessage) (any, error) {
+func fromJSON(s *sql.Session, t types.Type, raw json.RawMessage) (any, error) {
 	var text string
 	switch first := raw[0]; {
 	case string(raw) == "null":
@@ -292,7 +298,7 @@ func fromJSON(t types.Type, raw json.RawMessage) (any, error) {
 		list := make([]any, len(parts))
 		for i, part := range parts {
 			var err error
-			if list[i], err = fromJSON(t.Elem(), part); err != nil {
+			if list[i], err = fromJSON(s, t.Elem(), part); err != nil {
 				return nil, err
 			}
 		}
@@ -306,11 +312,11 @@ func fromJSON(t types.Type, raw json.RawMessage) (any, error) {
 	default:
 		text = string(raw) // a number, true or false
 	}
-	return types.Parse(t, text)
+	return s.ParseValue(t, text)
 }
 
 // toJSON writes a value: numbers as numbers, and what JSON has no word for as PostgreSQL shows it.
-func toJSON(t types.Type, v any) json.RawMessage {
+func toJSON(s *sql.Session, t types.Type, v any) json.RawMessage {
 	switch v := v.(type) {
 	case nil:
 		return json.RawMessage("null")
@@ -320,18 +326,18 @@ func toJSON(t types.Type, v any) json.RawMessage {
 			if i > 0 {
 				out = append(out, ',')
 			}
-			out = append(out, toJSON(t.Elem(), part)...)
+			out = append(out, toJSON(s, t.Elem(), part)...)
 		}
 		return append(out, ']')
 	case bool:
 		return json.RawMessage(map[bool]string{true: "true", false: "false"}[v])
 	case float64:
 		if !math.IsNaN(v) && !math.IsInf(v, 0) {
-			return json.RawMessage(types.Format(t, v))
+			return json.RawMessage(s.FormatValue(t, v))
 		}
 	}
-	text := types.Format(t, v)
-	if t.IsInteger() || t.Kind == types.Numeric || t.Kind == types.JSON || t.Kind == types.JSONB {
+	text := s.FormatValue(t, v)
+	if t.IsInteger() && !t.IsRegistered() || t.Kind == types.Numeric || t.Kind == types.JSON || t.Kind == types.JSONB {
 		return json.RawMessage(text)
 	}
 	out, _ := json.Marshal(text) // a string always has one

@@ -3,7 +3,9 @@ package builtin
 import (
 	"encoding/json"
 	"math"
+	"net/netip"
 
+	"graven/sql/internal/datetime"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -53,13 +55,17 @@ func Converts(from, to types.Type, how int) bool {
 	case to.IsText():
 		return how >= Assigned
 	case from.IsText():
-		return how == Explicitly
+		return how == Explicitly || t == types.Regclass
 	case f == types.Date && (t == types.Timestamp || t == types.TimestampTZ), f == types.Timestamp && t == types.TimestampTZ:
 		return true
 	case t == types.Date && (f == types.Timestamp || f == types.TimestampTZ), f == types.TimestampTZ && t == types.Timestamp:
 		return how >= Assigned
 	case t == types.Time64 && (f == types.Timestamp || f == types.TimestampTZ):
 		return how >= Assigned
+	case f == types.Time64 && t == types.IntervalKind, f == types.IntervalKind && t == types.Time64, f == types.Inet && t == types.CIDR:
+		return how >= Assigned
+	case f == types.CIDR && t == types.Inet:
+		return true
 	case f == types.Bool && t == types.Int4, f == types.Int4 && t == types.Bool:
 		return how == Explicitly
 	case (f == types.JSON || f == types.JSONB) && (t == types.JSON || t == types.JSONB):
@@ -70,26 +76,36 @@ func Converts(from, to types.Type, how int) bool {
 	return false
 }
 
-// Convert gives a value another type.
-func Convert(v any, from, to types.Type, how int) (any, error) {
+// IsStableCast reports whether the result of a cast can depend on the session or the catalogue.
+func IsStableCast(from, to types.Type) bool {
 	if from.Array && to.Array {
-		list, size := []any{}, 0
-		for _, e := range v.([]any) {
-			var err error
-			if e != nil {
-				if e, err = Convert(e, from.Elem(), to.Elem(), how); err != nil {
-					return nil, err
-				}
-			}
-			if list, err = types.Append(list, e, &size); err != nil {
-				return nil, err
-			}
-		}
-		return list, nil
+		from, to = from.Elem(), to.Elem()
+	}
+	switch {
+	case from.IsText() && !to.IsText():
+		return to.Array || datetime.AffectsInput(to) || to.IsRegistered() || to.Kind == types.Enum
+	case to.IsText() && !from.IsText():
+		return from.Array || datetime.AffectsInput(from) && from.Kind != types.Time64 || from.IsRegistered() || from.Kind == types.Enum || from.Kind == types.Record
+	}
+	return (from.Kind == types.TimestampTZ) != (to.Kind == types.TimestampTZ)
+}
+
+// Convert gives a value another type, in UTC and ISO.
+func Convert(v any, from, to types.Type, how int) (any, error) {
+	return (&Env{Fixed: true}).Convert(v, from, to, how)
+}
+
+// Convert gives a value another type, with the session's settings.
+func (e *Env) Convert(v any, from, to types.Type, how int) (any, error) {
+	if from.Array && to.Array {
+		return types.MapArray(v.([]any), func(v any) (any, error) { return e.Convert(v, from.Elem(), to.Elem(), how) })
 	}
 	switch {
 	case to.IsText():
-		text := types.Format(from, v)
+		text := e.Format(from, v)
+		if p, ok := v.(netip.Prefix); ok { // the cast always writes the length of the mask
+			text = types.Format(types.Of(types.CIDR), p)
+		}
 		if from.IsText() {
 			text = v.(string)
 		}
@@ -103,7 +119,7 @@ func Convert(v any, from, to types.Type, how int) (any, error) {
 		}
 		return types.Fit(to, text)
 	case from.IsText(), from.Kind == types.Enum, from.Kind == types.JSON && to.Kind == types.JSONB:
-		return types.Parse(to, v.(string))
+		return e.Parse(to, v.(string))
 	case from.Kind == types.JSONB:
 		return ofDocument(types.ReadJSON(v.(string)), to)
 	}
@@ -114,7 +130,19 @@ func Convert(v any, from, to types.Type, how int) (any, error) {
 		}
 		return int64(0), nil
 	case int64:
-		return convertInt(x, from, to)
+		if datetime.AffectsInput(from) {
+			return convertTime(e, x, from, to)
+		}
+		return convertInt(x, to)
+	case types.Interval:
+		if to.Kind == types.Time64 {
+			return types.FitTime(to, (x.Micros%dayMicros+dayMicros)%dayMicros), nil
+		}
+		return types.FitInterval(to, x)
+	case netip.Prefix:
+		if to.Kind == types.CIDR {
+			return x.Masked(), nil
+		}
 	case float64:
 		return convertFloat(x, from, to)
 	case types.Decimal:
@@ -159,30 +187,40 @@ func ofDocument(v any, to types.Type) (any, error) {
 	return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot cast jsonb %s to type %s", kind, to.Plain())
 }
 
-func convertInt(x int64, from, to types.Type) (any, error) {
-	v, err := wholeAs(x, from, to)
-	if m, is := v.(int64); is && to.Mod > 0 {
-		return types.FitTime(to, m), err
+func convertTime(e *Env, x int64, from, to types.Type) (any, error) {
+	if from.Kind == types.Date {
+		x = types.MidnightOf(x)
 	}
-	return v, err
+	switch {
+	case from.Kind == to.Kind:
+	case from.Kind == types.TimestampTZ:
+		x = e.Zone().Local(x)
+	case to.Kind == types.TimestampTZ:
+		x = e.Zone().Instant(x)
+	}
+	switch {
+	case to.Kind == types.Date:
+		return types.FitDate(types.DateOf(x))
+	case to.Kind == types.IntervalKind:
+		return types.FitInterval(to, types.Interval{Micros: x})
+	case from.Kind == types.Time64:
+		return types.FitTime(to, x), nil
+	case to.Kind == types.Time64:
+		return types.FitTime(to, x-types.MidnightOf(types.DateOf(x))), nil
+	}
+	return types.FitTimestamp(types.FitTime(to, x))
 }
 
-func wholeAs(x int64, from, to types.Type) (any, error) {
+func convertInt(x int64, to types.Type) (any, error) {
 	switch {
 	case to.Kind == types.Bool:
 		return x != 0, nil
-	case from.Kind == types.Date:
-		return types.MidnightOf(x), nil
-	case to.Kind == types.Date:
-		return types.DateOf(x), nil
-	case to.Kind == types.Time64:
-		return x - types.MidnightOf(types.DateOf(x)), nil
-	case from.Kind == types.Timestamp, from.Kind == types.TimestampTZ:
-		return x, nil
 	case to.Kind == types.Numeric:
 		return types.DecimalOf(x).Fit(to)
-	case to.Kind == types.Float4, to.Kind == types.Float8:
-		return types.FitFloat(to, float64(x))
+	case to.Kind == types.Float4:
+		return float64(float32(x)), nil
+	case to.Kind == types.Float8:
+		return float64(x), nil
 	}
 	return types.FitInt(to, x)
 }

@@ -26,6 +26,14 @@ func Scalars() Registry {
 	texts(m)
 	times(m)
 	documents(m)
+	networkFunctions(m)
+	uuidFunctions(m)
+	arraySizes(m)
+	for _, t := range types.All() {
+		if types.ArrayOf(t).OID() != 0 {
+			ArrayFunctions(m, t)
+		}
+	}
 	return m
 }
 
@@ -38,6 +46,7 @@ func numbers(m Registry) {
 			}
 			return types.FitInt(typ, -a[0].(int64))
 		})
+		m.Add("~", t, t, func(_ *Env, a []any) (any, error) { return ^a[0].(int64), nil })
 		m.Add("abs", t, t, func(_ *Env, a []any) (any, error) {
 			if a[0].(int64) == math.MinInt64 {
 				return nil, sqlstate.New(sqlstate.OutOfRange, "bigint out of range")
@@ -86,13 +95,16 @@ func numbers(m Registry) {
 	powerFunctions(m)
 	m.Add("sign", "float8", "float8", func(_ *Env, a []any) (any, error) { return float64(types.Cmp(types.Of(types.Float8), a[0], 0.0)), nil })
 	exact("sign", func(d types.Decimal) types.Decimal { return types.DecimalOf(int64(d.Sign())) })
-	for op, name := range map[string]string{"%": "mod", "/": "div"} {
-		for _, f := range Operators[op] {
-			if f.Ret.IsInteger() || op == "%" {
-				m[name] = append(m[name], f)
-			}
+	m["mod"] = Operators["%"]
+	m.Add("div", "numeric numeric", "numeric", func(_ *Env, a []any) (any, error) {
+		rest, err := a[0].(types.Decimal).Mod(a[1].(types.Decimal))
+		if err != nil {
+			return nil, err
 		}
-	}
+		multiple, _ := a[0].(types.Decimal).Sub(rest) // it is nearer to zero than the dividend
+		quotient, err := multiple.Div(a[1].(types.Decimal))
+		return quotient.Round(0), err
+	})
 	m.Add("random", "", "float8", func(e *Env, _ []any) (any, error) { return e.Random() }).Wild = true
 }
 
@@ -278,6 +290,9 @@ func texts(m Registry) {
 			return hex.EncodeToString(a[0].([]byte)), nil
 		case "base64": // in lines of 76
 			lines := slices.Collect(slices.Chunk([]byte(base64.StdEncoding.EncodeToString(a[0].([]byte))), 76))
+			if n := len(lines); n > 0 && len(lines[n-1]) == 76 && lines[n-1][75] != '=' { // a full line always ends
+				lines = append(lines, nil)
+			}
 			return string(bytes.Join(lines, []byte("\n"))), nil
 		}
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "encoding %q is not supported", a[1])

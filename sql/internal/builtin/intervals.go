@@ -26,6 +26,10 @@ func intervalOperators(m Registry) {
 	m.Add("/", "interval float8", "interval", func(_ *Env, a []any) (any, error) { return divided(a[0].(types.Interval), a[1].(float64)) })
 }
 
+func errIntervalRange() error {
+	return sqlstate.New(sqlstate.DatetimeOverflow, "interval out of range")
+}
+
 func divided(i types.Interval, by float64) (any, error) {
 	if by == 0 {
 		return nil, sqlstate.New(sqlstate.DivisionByZero, "division by zero")
@@ -44,13 +48,13 @@ func scaled(i types.Interval, change func(n float64) float64) (any, error) {
 	days += whole + math.Trunc(more)
 	micros := math.RoundToEven(change(float64(i.Micros)) + (seconds-whole*86400)*1e6)
 	if !(math.Abs(months) <= math.MaxInt32 && math.Abs(days) <= math.MaxInt32 && math.Abs(micros) < math.MaxInt64) {
-		return nil, sqlstate.New(sqlstate.DatetimeOverflow, "interval out of range")
+		return nil, errIntervalRange()
 	}
 	return types.Interval{Months: int64(months), Days: int64(days), Micros: int64(micros)}, nil
 }
 
 func intervals(m Registry) {
-	m.Add("negate", "interval", "interval", func(_ *Env, a []any) (any, error) { return a[0].(types.Interval).Neg(), nil })
+	m.Add("negate", "interval", "interval", func(_ *Env, a []any) (any, error) { return types.Interval{}.Minus(a[0].(types.Interval)) })
 	for n := range len(IntervalParts) + 1 {
 		args := slices.Repeat([]string{"integer"}, n)
 		if n == len(IntervalParts) {
@@ -59,10 +63,12 @@ func intervals(m Registry) {
 		m.Add("make_interval", strings.Join(args, " "), "interval", makeInterval)
 	}
 	m.Add("date_trunc", "text interval", "interval", func(_ *Env, a []any) (any, error) {
-		return truncatedInterval(strings.ToLower(a[0].(string)), a[1].(types.Interval))
+		return truncatedInterval(unitName(a[0].(string)), a[1].(types.Interval))
 	})
 	justify := func(name string, hours, days bool) {
-		m.Add(name, "interval", "interval", func(_ *Env, a []any) (any, error) { return justified(a[0].(types.Interval), hours, days), nil })
+		m.Add(name, "interval", "interval", func(_ *Env, a []any) (any, error) {
+			return types.FitInterval(types.Of(types.IntervalKind), justified(a[0].(types.Interval), hours, days))
+		})
 	}
 	justify("justify_hours", true, false)
 	justify("justify_days", false, true)
@@ -77,11 +83,19 @@ func makeInterval(_ *Env, a []any) (any, error) {
 	for i, v := range a[:min(len(a), len(n))] {
 		n[i] = v.(int64)
 	}
-	i := types.Interval{Months: n[0]*12 + n[1], Days: n[2]*7 + n[3], Micros: n[4]*3600e6 + n[5]*60e6}
+	hours, ok := multiply(n[4], 3600e6)
+	seconds := 0.0
 	if len(a) > len(n) {
-		i.Micros += int64(math.RoundToEven(a[6].(float64) * 1e6))
+		seconds = math.RoundToEven(a[6].(float64) * 1e6)
 	}
-	return i, nil
+	if !ok || math.Abs(seconds) >= math.MaxInt64 {
+		return nil, errIntervalRange()
+	}
+	i, err := types.Interval{Months: n[0]*12 + n[1], Days: n[2]*7 + n[3], Micros: hours}.Plus(types.Interval{Micros: n[5] * 60e6})
+	if err != nil {
+		return nil, err
+	}
+	return i.(types.Interval).Plus(types.Interval{Micros: int64(seconds)})
 }
 
 // truncatedInterval leaves out what is less than a unit.
@@ -96,10 +110,8 @@ func truncatedInterval(name string, i types.Interval) (any, error) {
 	case micros[name] > 0:
 		i.Micros -= i.Micros % micros[name]
 		return i, nil
-	case name == "week":
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "unit %q not supported for type interval", name)
 	}
-	return nil, sqlstate.New(sqlstate.InvalidParameter, "unit %q not recognized for type interval", name)
+	return nil, badUnit(name, types.IntervalKind, false)
 }
 
 // justified makes days of 24 hours, and months of 30 days, and gives all of them the same sign.
@@ -114,7 +126,9 @@ func justified(i types.Interval, hours, days bool) types.Interval {
 		}
 	}
 	if hours && days { // the sign of the months counts for the hours too
-		all := i.Days*dayMicros + i.Micros
+		days := i.Days + i.Micros/dayMicros
+		all := days%monthDays*dayMicros + i.Micros%dayMicros
+		i.Months += days / monthDays
 		carry(&i.Months, &all, monthDays*dayMicros)
 		i.Days, i.Micros = all/dayMicros, all%dayMicros
 		return i
@@ -144,11 +158,14 @@ func (s *sumInterval) add(v driver.Value, sign int64) error {
 	if err != nil {
 		return err
 	}
-	one := i.(types.Interval)
+	change := s.sum.Plus
 	if sign < 0 {
-		one = one.Neg()
+		change = s.sum.Minus
 	}
-	s.n, s.sum = s.n+sign, s.sum.Add(one)
+	if i, err = change(i.(types.Interval)); err != nil {
+		return err
+	}
+	s.n, s.sum = s.n+sign, i.(types.Interval)
 	return nil
 }
 

@@ -29,6 +29,12 @@ func jsonOperators(m Registry) {
 		m.Add("#>", t+" text[]", t, func(_ *Env, a []any) (any, error) { return part(a[0].(string), steps(a[1])...) })
 		m.Add("#>>", t+" text[]", "text", func(_ *Env, a []any) (any, error) { return documentText(part(a[0].(string), steps(a[1])...)) })
 	}
+	m.Add("[]", "jsonb text", "jsonb", func(_ *Env, a []any) (any, error) { // a subscript is a step of a path
+		if part := within(a[0].(string), step(a[1].(string))); part != "" {
+			return part, nil
+		}
+		return nil, nil
+	})
 	m.Add("@>", "jsonb jsonb", "boolean", func(e *Env, a []any) (any, error) {
 		p := &Patience{Ctx: e.Context()}
 		return p.contains(types.ReadJSON(a[0].(string)), types.ReadJSON(a[1].(string)), true), p.Err

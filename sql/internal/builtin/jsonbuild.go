@@ -16,27 +16,25 @@ var JSONMakers = map[string]bool{
 }
 
 // ToJSON writes a value as a document: numbers, booleans and documents as such, the rest as strings.
-func ToJSON(t types.Type, v any) string {
+func ToJSON(e *Env, t types.Type, v any) string {
 	if v == nil {
 		return "null"
 	}
-	if t.Array {
+	if list, ok := v.([]any); ok {
 		var parts []string
-		for _, e := range v.([]any) {
-			parts = append(parts, ToJSON(t.Elem(), e))
+		for _, element := range list {
+			parts = append(parts, ToJSON(e, t.Elem(), element))
 		}
 		return "[" + strings.Join(parts, ",") + "]"
 	}
-	text := types.Format(t, v)
+	text := e.Format(t, v)
 	switch {
 	case t.Kind == types.Bool:
 		return map[string]string{"t": "true", "f": "false"}[text]
-	case t.IsNumber() && !strings.HasSuffix(text, "Infinity"), t.Kind == types.JSON, t.Kind == types.JSONB:
+	case t.IsNumber() && t.Kind != types.OID && !t.IsRegistered() && !strings.HasSuffix(text, "Infinity"), t.Kind == types.JSON, t.Kind == types.JSONB:
 		return text
-	case t.Kind == types.Timestamp:
-		text = strings.Replace(text, " ", "T", 1)
-	case t.Kind == types.TimestampTZ:
-		text = strings.Replace(strings.Replace(text, " ", "T", 1), "+00", "+00:00", 1)
+	case t.Kind == types.Date, t.Kind == types.Timestamp, t.Kind == types.TimestampTZ:
+		text = e.Style(t).JSON(t.Kind, v.(int64))
 	}
 	var b strings.Builder
 	types.WriteJSONString(&b, text)
@@ -46,7 +44,7 @@ func ToJSON(t types.Type, v any) string {
 // DocumentType is json or jsonb, as the name of a function says, and what its text becomes.
 func DocumentType(name string) (types.Type, func(text string) (any, error)) {
 	if strings.Contains(name, "jsonb") {
-		return types.Of(types.JSONB), func(text string) (any, error) { return types.FormatJSON(types.ReadJSON(text)) }
+		return types.Of(types.JSONB), func(text string) (any, error) { return types.Parse(types.Of(types.JSONB), text) }
 	}
 	return types.Of(types.JSON), func(text string) (any, error) { return text, nil }
 }
@@ -96,7 +94,7 @@ func (g *gather) Value() (driver.Value, error) {
 		text = "{ " + strings.Join(g.parts, ", ") + " }"
 	}
 	if g.binary {
-		return types.FormatJSON(types.ReadJSON(text))
+		return types.Parse(types.Of(types.JSONB), text)
 	}
 	return text, nil
 }

@@ -282,6 +282,14 @@ var RecordFunctions = map[string]bool{"json_to_record": false, "jsonb_to_record"
 
 // Records are the rows that such a function makes.
 func Records(doc string, many bool, columns []Field) (any, error) {
+	return RecordsIn(&Env{Fixed: true}, doc, many, columns)
+}
+
+// RecordsIn is Records with the session's settings.
+func RecordsIn(e *Env, doc string, many bool, columns []Field) (any, error) {
+	if err := types.CheckJSONEscapes(doc); err != nil {
+		return nil, err
+	}
 	list := []piece{{value: doc}}
 	if many {
 		var kind json.Delim
@@ -302,7 +310,7 @@ func Records(doc string, many bool, columns []Field) (any, error) {
 				continue
 			}
 			var err error
-			if rows[i][at], err = fromDocument(columns[at].Type, m.value); err != nil {
+			if rows[i][at], err = fromDocument(e, columns[at].Type, m.value); err != nil {
 				return nil, err
 			}
 		}
@@ -311,7 +319,7 @@ func Records(doc string, many bool, columns []Field) (any, error) {
 }
 
 // fromDocument makes a value of a type of a part of a document.
-func fromDocument(t types.Type, doc string) (any, error) {
+func fromDocument(e *Env, t types.Type, doc string) (any, error) {
 	text, notNull := unquoted(doc).(string)
 	switch {
 	case !notNull:
@@ -324,7 +332,7 @@ func fromDocument(t types.Type, doc string) (any, error) {
 				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "arrays of arrays are not supported")
 			}
 			var err error
-			if values[i], err = fromDocument(t.Elem(), m.value); err != nil {
+			if values[i], err = fromDocument(e, t.Elem(), m.value); err != nil {
 				return nil, err
 			}
 		}
@@ -332,5 +340,5 @@ func fromDocument(t types.Type, doc string) (any, error) {
 	case t == types.Of(types.JSON) || t == types.Of(types.JSONB):
 		return types.Parse(t, doc)
 	}
-	return types.Parse(t, text)
+	return e.Parse(t, text)
 }

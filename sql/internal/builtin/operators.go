@@ -34,6 +34,7 @@ var Operators = func() map[string][]*Overload {
 			return
 		}
 		for _, t := range []string{"real", "float8"} {
+			typ := TypeNamed(t)
 			m.Add(op, t+" "+t, t, func(_ *Env, a []any) (any, error) {
 				x, y := a[0].(float64), a[1].(float64)
 				if y == 0 && op == "/" {
@@ -43,7 +44,10 @@ var Operators = func() map[string][]*Overload {
 				if err != nil {
 					return nil, err
 				}
-				return types.FitFloat(TypeNamed(t), z.(float64))
+				if z == 0.0 && x != 0 && (op == "*" && y != 0 || op == "/" && !math.IsInf(y, 0)) {
+					return nil, errUnderflow()
+				}
+				return types.FitFloat(typ, z.(float64))
 			})
 		}
 	}
@@ -69,23 +73,12 @@ var Operators = func() map[string][]*Overload {
 	m.Add("-", "date integer", "date", func(_ *Env, a []any) (any, error) { return types.FitDate(a[0].(int64) - a[1].(int64)) })
 	m.Add("-", "date date", "integer", func(_ *Env, a []any) (any, error) { return a[0].(int64) - a[1].(int64), nil })
 	for _, t := range []string{"timestamptz", "timestamp"} {
-		m.Add("+", t+" interval", t, func(_ *Env, a []any) (any, error) { return types.Shift(a[0].(int64), a[1].(types.Interval)) })
-		m.Add("+", "interval "+t, t, func(_ *Env, a []any) (any, error) { return types.Shift(a[1].(int64), a[0].(types.Interval)) })
-		m.Add("-", t+" interval", t, func(_ *Env, a []any) (any, error) {
-			return types.Shift(a[0].(int64), a[1].(types.Interval).Neg())
-		})
 		m.Add("-", t+" "+t, "interval", func(_ *Env, a []any) (any, error) {
 			d := a[0].(int64) - a[1].(int64)
-			const day = 86400_000_000
-			return types.Interval{Days: d / day, Micros: d % day}, nil
+			return types.Interval{Days: d / dayMicros, Micros: d % dayMicros}, nil
 		})
 	}
-	m.Add("+", "date interval", "timestamp", func(_ *Env, a []any) (any, error) {
-		return types.Shift(types.MidnightOf(a[0].(int64)), a[1].(types.Interval))
-	})
-	m.Add("-", "date interval", "timestamp", func(_ *Env, a []any) (any, error) {
-		return types.Shift(types.MidnightOf(a[0].(int64)), a[1].(types.Interval).Neg())
-	})
+	shiftOperators(m)
 	clock := func(sign int64) Function {
 		return func(_ *Env, a []any) (any, error) {
 			const day = 86400_000_000
@@ -97,13 +90,14 @@ var Operators = func() map[string][]*Overload {
 	m.Add("-", "time time", "interval", func(_ *Env, a []any) (any, error) {
 		return types.Interval{Micros: a[0].(int64) - a[1].(int64)}, nil
 	})
-	m.Add("+", "date time", "timestamp", func(_ *Env, a []any) (any, error) { return types.MidnightOf(a[0].(int64)) + a[1].(int64), nil })
-	m.Add("+", "interval interval", "interval", func(_ *Env, a []any) (any, error) {
-		return a[0].(types.Interval).Add(a[1].(types.Interval)), nil
-	})
-	m.Add("-", "interval interval", "interval", func(_ *Env, a []any) (any, error) {
-		return a[0].(types.Interval).Add(a[1].(types.Interval).Neg()), nil
-	})
+	m.Add("+", "interval time", "time", swapped(clock(1)))
+	dateAndTime := func(_ *Env, a []any) (any, error) {
+		return types.FitTimestamp(types.MidnightOf(a[0].(int64)) + a[1].(int64))
+	}
+	m.Add("+", "date time", "timestamp", dateAndTime)
+	m.Add("+", "time date", "timestamp", swapped(dateAndTime))
+	m.Add("+", "interval interval", "interval", func(_ *Env, a []any) (any, error) { return a[0].(types.Interval).Plus(a[1].(types.Interval)) })
+	m.Add("-", "interval interval", "interval", func(_ *Env, a []any) (any, error) { return a[0].(types.Interval).Minus(a[1].(types.Interval)) })
 	intervalOperators(m)
 
 	join := func(_ *Env, a []any) (any, error) {
@@ -150,12 +144,18 @@ var Operators = func() map[string][]*Overload {
 		})
 	}
 	for op, bit := range map[string]func(a, b int64) int64{"&": func(a, b int64) int64 { return a & b }, "|": func(a, b int64) int64 { return a | b }, "#": func(a, b int64) int64 { return a ^ b }} {
-		for _, t := range []string{"integer", "bigint"} {
+		for _, t := range []string{"smallint", "integer", "bigint"} {
 			m.Add(op, t+" "+t, t, func(_ *Env, a []any) (any, error) { return bit(a[0].(int64), a[1].(int64)), nil })
 		}
 	}
-	m.Add("<<", "bigint integer", "bigint", func(_ *Env, a []any) (any, error) { return a[0].(int64) << uint(a[1].(int64)&63), nil })
-	m.Add(">>", "bigint integer", "bigint", func(_ *Env, a []any) (any, error) { return a[0].(int64) >> uint(a[1].(int64)&63), nil })
+	for t, bits := range map[string]int64{"smallint": 16, "integer": 32, "bigint": 64} {
+		count := func(v any) int64 { return v.(int64) & (max(bits, 32) - 1) }
+		m.Add("<<", t+" integer", t, func(_ *Env, a []any) (any, error) { // bits that are shifted out are lost, as in PostgreSQL
+			return a[0].(int64) << count(a[1]) << (64 - bits) >> (64 - bits), nil
+		})
+		m.Add(">>", t+" integer", t, func(_ *Env, a []any) (any, error) { return a[0].(int64) >> count(a[1]), nil })
+	}
+	networkOperators(m)
 	jsonOperators(m)
 	return m
 }()
@@ -184,6 +184,8 @@ func Finite(z float64, from ...float64) (any, error) {
 	return z, nil
 }
 
+func errUnderflow() error { return sqlstate.New(sqlstate.OutOfRange, "value out of range: underflow") }
+
 func power(_ *Env, a []any) (any, error) {
 	x, y := a[0].(float64), a[1].(float64)
 	if x == 0 && y < 0 {
@@ -192,13 +194,20 @@ func power(_ *Env, a []any) (any, error) {
 	if x < 0 && y != math.Trunc(y) {
 		return nil, sqlstate.New(sqlstate.BadPower, "a negative number raised to a non-integer power yields a complex result")
 	}
-	return Finite(math.Pow(x, y), x, y)
+	z := math.Pow(x, y)
+	if z == 0 && x != 0 && !math.IsInf(x, 0) && !math.IsInf(y, 0) {
+		return nil, errUnderflow()
+	}
+	return Finite(z, x, y)
 }
 
 // matches reports whether text fits a pattern of LIKE.
 func matches(text, pattern string, escape rune, fold bool) (bool, error) {
-	if fold {
-		text, pattern = strings.ToLower(text), strings.ToLower(pattern)
+	lower := func(r rune) rune { // with C collation only the letters of ASCII have another case
+		if fold && r >= 'A' && r <= 'Z' {
+			return r + 'a' - 'A'
+		}
+		return r
 	}
 	type part struct {
 		r   rune
@@ -230,7 +239,7 @@ func matches(text, pattern string, escape rune, fold bool) (bool, error) {
 		case j < len(parts) && parts[j].any == '%':
 			star, mark = j, i
 			j++
-		case j < len(parts) && (parts[j].any == '_' || parts[j].any == 0 && parts[j].r == in[i]):
+		case j < len(parts) && (parts[j].any == '_' || parts[j].any == 0 && lower(parts[j].r) == lower(in[i])):
 			i, j = i+1, j+1
 		case star >= 0:
 			mark++
@@ -255,10 +264,16 @@ func Compile(flags, pattern, text string) (*regexp.Regexp, error) {
 	if len(pattern) > 32<<10 {
 		return nil, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: it has more than 32 KiB")
 	}
-	pattern = "(?s)" + flags + pattern
+	pattern, longest, err := translateRegexp(pattern, flags != "")
+	if err != nil {
+		return nil, err
+	}
 	re, err := regexp.Compile(pattern)
 	if err != nil {
 		return nil, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: %.300v", err)
+	}
+	if longest {
+		re.Longest()
 	}
 	// Each letter may take a step for each instruction. These are about as many as the pattern has letters, unless it counts.
 	if len(text) > 64<<10 || 4*len(text)*len(pattern) > maxSteps || len(text) > 100 && strings.Contains(pattern, "{") {

@@ -24,7 +24,12 @@ func powerFunctions(m Registry) {
 		}
 		m.Add(name, "numeric", "numeric", func(_ *Env, a []any) (any, error) { return exact(a[0].(types.Decimal)) })
 	}
-	one("exp", func(x float64) (any, error) { return Finite(math.Exp(x), x) }, exp)
+	one("exp", func(x float64) (any, error) {
+		if math.Exp(x) == 0 && !math.IsInf(x, 0) {
+			return nil, errUnderflow()
+		}
+		return Finite(math.Exp(x), x)
+	}, exp)
 	one("sqrt", func(x float64) (any, error) {
 		if x < 0 {
 			return nil, badRoot

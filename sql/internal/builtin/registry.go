@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
 
@@ -17,6 +18,7 @@ type Overload struct {
 	Do      Function
 	Lenient bool
 	Wild    bool
+	Stable  bool    // the result can depend on the session or the catalogue, so it is not immutable
 	Beside  string  // its name, if it does something for the session that calls it
 	Columns []Field // of a function that returns rows; nil: one that has its name
 }
@@ -59,9 +61,39 @@ func (r Registry) Add(name, args, ret string, do Function) *Overload {
 		}
 		f.Args, f.AsText = append(f.Args, TypeNamed(a)), append(f.AsText, strings.HasPrefix(a, "anytext"))
 	}
+	if slices.ContainsFunc(f.Args, func(t types.Type) bool { return t.Array }) {
+		f.Do = flatOnly(name, do)
+	}
+	if slices.Contains(f.Args, types.Of(types.JSON)) && name != "json_typeof" && name != "json_array_length" {
+		f.Do = decodable(f.Do)
+	}
 	f.Ret = TypeNamed(ret)
 	r[name] = append(r[name], f)
 	return f
+}
+
+// flatOnly makes a function refuse arrays of several dimensions.
+func flatOnly(name string, do Function) Function {
+	return func(e *Env, a []any) (any, error) {
+		for _, v := range a {
+			if list, ok := v.([]any); ok && types.IsNested(list) {
+				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "%s is not supported for multidimensional arrays", name)
+			}
+		}
+		return do(e, a)
+	}
+}
+
+// decodable makes a function refuse a json document, its first argument, whose strings cannot be decoded.
+func decodable(do Function) Function {
+	return func(e *Env, a []any) (any, error) {
+		if doc, ok := a[0].(string); ok {
+			if err := types.CheckJSONEscapes(doc); err != nil {
+				return nil, err
+			}
+		}
+		return do(e, a)
+	}
 }
 
 func (f *Overload) Arg(i int) (types.Type, bool) {

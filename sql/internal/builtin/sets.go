@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math"
 
+	"graven/sql/internal/datetime"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -20,16 +21,19 @@ func Sets() Registry {
 		m.Add("generate_series", t+" "+t+" "+t, t, func(_ *Env, a []any) (any, error) { return count(a[0].(int64), a[1].(int64), a[2].(int64)) })
 	}
 	for _, t := range []string{"timestamptz", "timestamp"} {
-		m.Add("generate_series", t+" "+t+" interval", t, func(_ *Env, a []any) (any, error) {
+		m.Add("generate_series", t+" "+t+" interval", t, func(e *Env, a []any) (any, error) {
 			from, to, step := a[0].(int64), a[1].(int64), a[2].(types.Interval)
-			next, err := types.Shift(from, step)
-			if err != nil || next == from {
+			direction := types.Cmp(types.Of(types.IntervalKind), step, types.Interval{})
+			if direction == 0 {
 				return nil, sqlstate.New(sqlstate.InvalidParameter, "step size cannot equal zero")
 			}
-			up := next.(int64) > from
+			zone := datetime.Zone{}
+			if t == "timestamptz" {
+				zone = e.Zone()
+			}
 			return Rows(func(yield func([]any) bool) {
-				for at := from; at <= to == up || at == to; {
-					next, err := types.Shift(at, step)
+				for at := from; at <= to == (direction > 0) || at == to; {
+					next, err := zone.Shift(at, step)
 					if !yield([]any{at}) || err != nil {
 						return
 					}
@@ -62,13 +66,10 @@ func Sets() Registry {
 		}
 		list := []types.Type{types.ArrayOf(t)}
 		m["unnest"] = append(m["unnest"], &Overload{Args: list, AsText: []bool{false}, Ret: t, Do: func(_ *Env, a []any) (any, error) {
-			return Each(a[0].([]any)), nil
+			return Each(types.Elements(a[0].([]any))), nil
 		}})
 		m["generate_subscripts"] = append(m["generate_subscripts"], &Overload{Args: append(list, types.Of(types.Int4)), AsText: []bool{false, false}, Ret: types.Of(types.Int4), Do: func(_ *Env, a []any) (any, error) {
-			if a[1] != int64(1) {
-				return Each(nil), nil
-			}
-			return count(1, int64(len(a[0].([]any))), 1)
+			return count(1, lengthIn(a[0].([]any), a[1].(int64)), 1)
 		}})
 	}
 	documentSets(m)

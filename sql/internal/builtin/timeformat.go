@@ -10,16 +10,26 @@ func timeTexts(m Registry) {
 	add := func(t string, of func(v any) *pgfmt.Clock) {
 		m.Add("to_char", t+" text", "text", func(_ *Env, a []any) (any, error) { return of(a[0]).Write(a[1].(string)) })
 	}
-	add("timestamptz", func(v any) *pgfmt.Clock { return pgfmt.ClockOf(types.Time(v.(int64)), "UTC") })
-	add("timestamp", func(v any) *pgfmt.Clock { return pgfmt.ClockOf(types.Time(v.(int64)), "") })
+	m.Add("to_char", "timestamptz text", "text", func(e *Env, a []any) (any, error) {
+		offset, abbrev := e.Zone().At(a[0].(int64))
+		local, err := types.FitTimestamp(a[0].(int64) + offset)
+		if err != nil {
+			return nil, err
+		}
+		return pgfmt.ClockOf(types.Time(local.(int64)), abbrev, offset).Write(a[1].(string))
+	})
+	add("timestamp", func(v any) *pgfmt.Clock { return pgfmt.ClockOf(types.Time(v.(int64)), "", 0) })
 	add("interval", func(v any) *pgfmt.Clock { return pgfmt.ClockOfInterval(v.(types.Interval)) })
 	add("time", func(v any) *pgfmt.Clock { return pgfmt.ClockOfInterval(types.Interval{Micros: v.(int64)}) })
-	m.Add("to_timestamp", "text text", "timestamptz", func(_ *Env, a []any) (any, error) {
+	m.Add("to_timestamp", "text text", "timestamptz", func(e *Env, a []any) (any, error) {
 		at, offset, err := pgfmt.ReadTime(a[0].(string), a[1].(string))
 		if err != nil {
 			return nil, err
 		}
-		return types.Shift(at, types.Interval{Micros: -offset})
+		if offset == pgfmt.NoOffset {
+			return types.FitTimestamp(e.Zone().Instant(at))
+		}
+		return types.FitTimestamp(at - offset)
 	})
 	m.Add("to_date", "text text", "date", func(_ *Env, a []any) (any, error) {
 		at, _, err := pgfmt.ReadTime(a[0].(string), a[1].(string))

@@ -16,7 +16,7 @@ func Collate(t types.Type) string {
 		return Collate(types.Type{Kind: types.Int4, Array: t.Array})
 	case t.Kind == types.Numeric && !t.Array:
 		return " COLLATE numeric"
-	case t.Array, t.Kind == types.IntervalKind, t.Kind == types.JSONB:
+	case t.Array, t.Kind == types.IntervalKind, t.Kind == types.JSONB, t.Kind == types.Inet, t.Kind == types.CIDR:
 		return " COLLATE c" + strconv.Itoa(int(t.Plain().OID()))
 	}
 	return ""
@@ -52,22 +52,7 @@ func Order(t types.Type, a, b any) int {
 	if !t.Array {
 		return orderJSON(types.ReadJSON(a.(string)), types.ReadJSON(b.(string)), true)
 	}
-	x, y := a.([]any), b.([]any)
-	for i := range min(len(x), len(y)) {
-		c := 0
-		switch {
-		case x[i] != nil && y[i] != nil:
-			c = Order(t.Elem(), x[i], y[i])
-		case x[i] != nil:
-			c = -1
-		case y[i] != nil:
-			c = 1
-		}
-		if c != 0 {
-			return c
-		}
-	}
-	return len(x) - len(y)
+	return types.CompareArrays(a.([]any), b.([]any), func(x, y any) int { return Order(t.Elem(), x, y) })
 }
 
 // orderJSON compares documents as PostgreSQL does: null, strings, numbers, booleans, arrays, objects; then by how many

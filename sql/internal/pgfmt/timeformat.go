@@ -71,11 +71,13 @@ type Clock struct {
 
 	date   time.Time // the moment
 	zone   string    // its name; empty: the type has none
+	offset int       // of the zone, in minutes east of UTC
 	length bool      // it is an interval
 }
 
-func ClockOf(t time.Time, zone string) *Clock {
-	return &Clock{t.Year(), int(t.Month()), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond() / 1000, t, zone, false}
+// ClockOf takes a local time apart. zone is the abbreviation of its zone, and offset is in microseconds east of UTC.
+func ClockOf(t time.Time, zone string, offset int64) *Clock {
+	return &Clock{t.Year(), int(t.Month()), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond() / 1000, t, zone, int(offset / 60e6), false}
 }
 
 func ClockOfInterval(i types.Interval) *Clock {
@@ -176,9 +178,13 @@ func (c *Clock) word(key string) (text string, width int) {
 	case "TZ":
 		return c.zone, 0
 	case "TZH", "OF":
-		return "+00", 0
+		text = fmt.Sprintf("%s%02d", map[bool]string{true: "-", false: "+"}[c.offset < 0], max(c.offset, -c.offset)/60)
+		if minutes, _ := c.word("TZM"); key == "OF" && minutes != "00" {
+			text += ":" + minutes
+		}
+		return text, 0
 	case "TZM":
-		return "00", 0
+		return fmt.Sprintf("%02d", max(c.offset, -c.offset)%60), 0
 	case "Y,YYY":
 		return fmt.Sprintf("%d,%03d", c.year/1000, c.year%1000), 0
 	}
@@ -214,7 +220,7 @@ func (c *Clock) Write(pattern string) (any, error) {
 			}
 			switch {
 			case p.bare && p.key == "OF":
-				text = "+0"
+				text = text[:1] + strings.TrimPrefix(text[1:], "0")
 			case p.th != "" && p.key == "Y,YYY":
 				text += ordinal(text, p.th == "TH")
 			}
@@ -247,6 +253,9 @@ var timeFields = map[string]string{
 	"FF3": "microsecond", "FF4": "microsecond", "FF5": "microsecond", "FF6": "microsecond", "TZH": "zone hour", "TZM": "zone minute",
 }
 
+// NoOffset is what [ReadTime] returns for the offset of a time without a zone.
+const NoOffset = math.MinInt64
+
 // timeReader is how far a time was read.
 type timeReader struct {
 	all, text string // the text, and what of it is still to come
@@ -255,7 +264,7 @@ type timeReader struct {
 	west      bool // of Greenwich
 }
 
-// ReadTime reads a time by a pattern, and the offset of its zone. Signs between the numbers may be others than in the
+// ReadTime reads a time by a pattern, and the offset of its zone, which is [NoOffset] if the text has none. Signs between the numbers may be others than in the
 // pattern, and there may be more spaces.
 func ReadTime(text, pattern string) (at, offset int64, err error) {
 	r := &timeReader{all: text, text: text, fields: map[string]int{}}
@@ -469,11 +478,15 @@ func (r *timeReader) time() (at, offset int64, err error) {
 	}
 	micros := f["millisecond"]*1000 + f["microsecond"]
 	t := time.Date(year, time.Month(month), day, hour, f["minute"], f["second"], micros*1000, time.UTC)
-	if *ClockOf(t, "") != (Clock{year, month, day, hour, f["minute"], f["second"], micros, t, "", false}) {
+	if *ClockOf(t, "", 0) != (Clock{year, month, day, hour, f["minute"], f["second"], micros, t, "", 0, false}) {
 		return 0, 0, wrong
 	}
 	if h, m := f["zone hour"], f["zone minute"]; h < 0 || h > 15 || m < 0 || m > 59 {
 		return 0, 0, sqlstate.New("22009", "time zone displacement out of range: %q", r.all)
+	}
+	_, hasHour := f["zone hour"]
+	if _, hasMinute := f["zone minute"]; !hasHour && !hasMinute {
+		return types.Moment(t), NoOffset, nil
 	}
 	offset = int64(f["zone hour"]*60+f["zone minute"]) * 60e6
 	if r.west {

@@ -1,0 +1,146 @@
+package sql
+
+import (
+	"slices"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// array is ARRAY[…]. Elements that are arrays give it another dimension.
+func (b *binder) array(x *syntax.Array, s *scope) (*node, error) {
+	list, err := b.exprs(x.List, s)
+	if err != nil {
+		return nil, err
+	}
+	t, err := b.common("ARRAY", list...)
+	if err != nil {
+		return nil, err
+	}
+	if t.Kind != types.Padded { // only the type knows how many spaces to show
+		t = t.Plain()
+	}
+	for i := range list {
+		if list[i], err = b.cast(list[i], t.Plain(), builtin.Implicitly); err != nil {
+			return nil, err
+		}
+	}
+	do := func(_ *builtin.Env, a []any) (any, error) { return slices.Clone(a), nil }
+	if t.Array {
+		do = builtin.Stack
+	}
+	n := apply("array", types.ArrayOf(t), do, list...)
+	n.lenient = true
+	return n, nil
+}
+
+// subscript is x[i], or x[i][j] for an array of several dimensions.
+func (b *binder) subscript(x *syntax.Subscript, s *scope) (*node, error) {
+	exprs := []syntax.Expr{x.X, x.I}
+	for inner, ok := x.X.(*syntax.Subscript); ok; inner, ok = inner.X.(*syntax.Subscript) {
+		exprs = append([]syntax.Expr{inner.X, inner.I}, exprs[1:]...)
+	}
+	args, err := b.exprs(exprs, s)
+	if err != nil {
+		return nil, err
+	}
+	n, subscripts := args[0], args[1:]
+	if n.typ.Array {
+		count := len(subscripts)
+		if n.typ.Kind == types.JSONB || n.typ.Kind == types.Name { // (x[1])['a']: the others apply to the element
+			count = 1
+		}
+		if n, err = b.element(n, subscripts[:count]); err != nil {
+			return nil, err
+		}
+		subscripts = subscripts[count:]
+	}
+	for _, i := range subscripts {
+		switch {
+		case n.typ.Kind == types.Name: // its letters, from 0
+			n, err = b.function("name_letter", []*node{n, i}, x.At)
+		case n.typ.Kind != types.JSONB:
+			err = b.wrong(x.At, sqlstate.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", n.typ)
+		case i.typ.Kind != types.Unknown && !i.typ.IsText() && !builtin.Converts(i.typ, types.Of(types.Int4), builtin.Implicitly):
+			err = b.wrong(x.At, sqlstate.DatatypeMismatch, "subscript type %s is not supported", i.typ.Plain())
+		default:
+			if i, err = b.cast(i, types.Of(types.Text), builtin.Assigned); err == nil {
+				n, err = b.operate("[]", n, i, x.At)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return n, nil
+}
+
+// subscripted returns an array with its subscripts as integers, and the subscript of its first element. The lists of
+// numbers in catalogues begin with 0, other arrays with 1.
+func (b *binder) subscripted(array *node, subscripts []*node) (args []*node, first int64, err error) {
+	args = []*node{array}
+	for _, i := range subscripts {
+		if !builtin.Converts(i.typ, types.Of(types.Int4), builtin.Assigned) {
+			return nil, 0, b.wrong(i.at, sqlstate.DatatypeMismatch, "array subscript must have type integer")
+		}
+		if i, err = b.cast(i, types.Of(types.Int4), builtin.Assigned); err != nil {
+			return nil, 0, err
+		}
+		args = append(args, i)
+	}
+	if array.typ == types.Int2Vector || array.typ == types.OIDVector {
+		return args, 0, nil
+	}
+	return args, 1, nil
+}
+
+// element is NULL unless there is one subscript for each dimension, and all are in range.
+func (b *binder) element(array *node, subscripts []*node) (*node, error) {
+	args, first, err := b.subscripted(array, subscripts)
+	if err != nil {
+		return nil, err
+	}
+	return apply("subscript", array.typ.Elem(), func(_ *builtin.Env, a []any) (any, error) {
+		v := a[0]
+		for _, i := range a[1:] {
+			list, _ := v.([]any)
+			at := i.(int64) - first
+			if at < 0 || at >= int64(len(list)) {
+				return nil, nil
+			}
+			v = list[at]
+		}
+		if _, nested := v.([]any); nested {
+			return nil, nil
+		}
+		return v, nil
+	}, args...), nil
+}
+
+// slice is x[a:b], with a pair of bounds for each dimension that is cut.
+func (b *binder) slice(x *syntax.Call, s *scope) (*node, error) {
+	args, err := b.exprs(x.Args, s)
+	if err != nil {
+		return nil, err
+	}
+	t := args[0].typ
+	if !t.Array {
+		return nil, b.wrong(x.At, sqlstate.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", t)
+	}
+	args, first, err := b.subscripted(args[0], args[1:])
+	if err != nil {
+		return nil, err
+	}
+	if t.Kind != types.Padded {
+		t = t.Plain()
+	}
+	return apply("slice", t, func(_ *builtin.Env, a []any) (any, error) {
+		var bounds []int64
+		for _, v := range a[1:] {
+			bounds = append(bounds, v.(int64)+1-first)
+		}
+		return builtin.Slice(a[0].([]any), bounds), nil
+	}, args...), nil
+}
