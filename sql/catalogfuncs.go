@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
-	"graven/sql/internal/tables"
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -19,33 +19,17 @@ func catalogFunctions(m builtin.Registry) {
 	builtin.MoreTexts(m)
 	builtin.WholeNumbers(m)
 	fixedText("version", "PostgreSQL "+version)
-	m.Add("current_schema", "", "name", func(*builtin.Env, []any) (any, error) { return "public", nil })
-	m.Add("current_schemas", "boolean", "name[]", func(_ *builtin.Env, a []any) (any, error) {
-		if a[0] == true {
-			return []any{"pg_catalog", "public"}, nil
-		}
-		return []any{"public"}, nil
-	})
 	for _, name := range []string{"current_user", "session_user", "current_role", "user"} {
 		m.Add(name, "", "name", func(e *builtin.Env, _ []any) (any, error) { return sessionOf(e).actor, nil })
 	}
 	for _, name := range []string{"current_database", "current_catalog"} {
 		m.Add(name, "", "name", func(e *builtin.Env, _ []any) (any, error) { return sessionOf(e).db.opts.Name, nil })
 	}
-	m.Add("pg_table_is_visible", "oid", "boolean", func(_ *builtin.Env, a []any) (any, error) {
-		_, visible, found := systemNamed(a[0].(int64))
-		return visible || !found, nil
-	})
-	for _, name := range []string{"pg_type_is_visible", "pg_function_is_visible", "pg_collation_is_visible"} {
+	for _, name := range []string{"pg_function_is_visible", "pg_collation_is_visible"} {
 		m.Add(name, "oid", "boolean", func(*builtin.Env, []any) (any, error) { return true, nil })
 	}
-	for _, args := range []string{"text text", "oid text", "text text text", "name oid text"} {
-		for _, name := range []string{"has_table_privilege", "has_any_column_privilege", "has_schema_privilege", "has_database_privilege"} {
-			m.Add(name, args, "boolean", func(*builtin.Env, []any) (any, error) { return true, nil })
-		}
-	}
 	m.Add("pg_get_userbyid", "oid", "name", func(e *builtin.Env, a []any) (any, error) {
-		if a[0] == publicOwner {
+		if a[0] == pgcatalog.DatabaseOwnerOID {
 			return "pg_database_owner", nil
 		}
 		return sessionOf(e).actor, nil
@@ -54,7 +38,7 @@ func catalogFunctions(m builtin.Registry) {
 	m.Add("pg_backend_pid", "", "integer", func(*builtin.Env, []any) (any, error) { return int64(0), nil })
 	m.Add("pg_is_in_recovery", "", "boolean", func(*builtin.Env, []any) (any, error) { return false, nil })
 	for name, args := range map[string]string{
-		"col_description": "oid integer", "shobj_description": "oid text", "pg_get_statisticsobjdef_columns": "oid",
+		"shobj_description": "oid text", "pg_get_statisticsobjdef_columns": "oid",
 		"pg_get_partkeydef": "oid", "pg_get_function_result": "oid", "pg_get_function_arguments": "oid", "pg_get_triggerdef": "oid boolean", "pg_tablespace_location": "oid",
 	} {
 		m.Add(name, args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
@@ -74,72 +58,8 @@ func catalogFunctions(m builtin.Registry) {
 	m.Add("pg_database_size", "oid", "bigint", func(*builtin.Env, []any) (any, error) { return nil, nil })
 	m.Add("pg_partition_ancestors", "regclass", "regclass", func(_ *builtin.Env, a []any) (any, error) { return a[0], nil })
 	m.Add("pg_relation_is_publishable", "regclass", "boolean", func(*builtin.Env, []any) (any, error) { return false, nil })
-	m.Add("format_type", "oid integer", "text", func(_ *builtin.Env, a []any) (any, error) {
-		if a[0] == nil {
-			return nil, nil
-		}
-		t, ok := types.ByOID(uint32(a[0].(int64)))
-		if !ok {
-			return "???", nil
-		}
-		if a[1] != nil {
-			t = t.WithModifier(a[1].(int64))
-		}
-		return t.String(), nil
-	}).Lenient = true
-	for _, args := range []string{"text oid", "text oid boolean"} {
-		m.Add("pg_get_expr", args, "text", func(_ *builtin.Env, a []any) (any, error) { return syntax.Plain(a[0].(string)), nil })
-	}
-	for _, args := range []string{"oid", "oid integer boolean"} {
-		m.Add("pg_get_indexdef", args, "text", func(e *builtin.Env, a []any) (any, error) {
-			c, err := sessionOf(e).catalogNow()
-			if err != nil {
-				return nil, err
-			}
-			for _, t := range c.Tables {
-				for _, x := range t.AllIndexes() {
-					if indexOID(t, x.Number) != a[0].(int64) {
-						continue
-					}
-					if len(a) > 1 && a[1].(int64) > 0 && a[1].(int64) <= int64(len(x.Columns)) {
-						return builtin.QuoteName(t.ColumnNames(x.Columns)[a[1].(int64)-1]), nil
-					}
-					return indexText(t, x), nil
-				}
-			}
-			return nil, nil
-		})
-	}
-	for _, args := range []string{"oid", "oid boolean"} {
-		m.Add("pg_get_constraintdef", args, "text", func(e *builtin.Env, a []any) (any, error) {
-			c, err := sessionOf(e).catalogNow()
-			if err != nil {
-				return nil, err
-			}
-			return constraintText(c, a[0].(int64)), nil
-		})
-		m.Add("pg_get_viewdef", args, "text", func(e *builtin.Env, a []any) (any, error) {
-			c, err := sessionOf(e).catalogNow()
-			if err != nil {
-				return nil, err
-			}
-			for _, v := range c.Views {
-				if viewOID(v) != a[0].(int64) {
-					continue
-				}
-				query := syntax.Plain(v.Query) // older programs kept comments
-				if v.Columns == nil {
-					return query + ";", nil
-				}
-				var names []string
-				for _, name := range v.Columns {
-					names = append(names, builtin.QuoteName(name))
-				}
-				return "SELECT * FROM (" + query + ") AS " + builtin.QuoteName(v.Name) + "(" + strings.Join(names, ", ") + ");", nil
-			}
-			return nil, nil
-		})
-	}
+	objectFunctions(m)
+	privilegeFunctions(m)
 	setting := func(e *builtin.Env, a []any) (any, error) {
 		v, ok := sessionOf(e).setting(strings.ToLower(a[0].(string)))
 		if !ok && (len(a) == 1 || a[1] == false) {
@@ -172,39 +92,4 @@ func catalogFunctions(m builtin.Registry) {
 			}
 		}
 	}
-}
-
-// constraintText writes a constraint as it would stand in a CREATE TABLE.
-func constraintText(c *tables.Catalog, oid int64) any {
-	list := constraintsOf(c)
-	n := firstOID - 1 - oid
-	if n < 0 || n >= int64(len(list)) {
-		return nil
-	}
-	k := list[n]
-	columns := func(t *tables.Table, numbers []int) string {
-		var names []string
-		for _, name := range t.ColumnNames(numbers) {
-			names = append(names, builtin.QuoteName(name))
-		}
-		return "(" + strings.Join(names, ", ") + ")"
-	}
-	notValid := map[bool]string{true: " NOT VALID"}[k.notValid]
-	switch k.kind {
-	case "CHECK":
-		return "CHECK " + syntax.Plain(k.check) + notValid
-	case "FOREIGN KEY":
-		text := "FOREIGN KEY " + columns(k.table, k.columns) + " REFERENCES " + builtin.QuoteName(k.refs.table.Name) + columns(k.refs.table, k.refs.columns)
-		if k.match == "full" {
-			text += " MATCH FULL"
-		}
-		if k.onUpdate != "NO ACTION" {
-			text += " ON UPDATE " + k.onUpdate
-		}
-		if k.onDelete != "NO ACTION" {
-			text += " ON DELETE " + k.onDelete
-		}
-		return text + map[string]string{"immediate": " DEFERRABLE", "deferred": " DEFERRABLE INITIALLY DEFERRED"}[k.deferrable] + notValid
-	}
-	return k.kind + " " + columns(k.table, k.columns)
 }

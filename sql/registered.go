@@ -1,11 +1,12 @@
 package sql
 
 import (
-	"maps"
+	"errors"
 	"slices"
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -13,9 +14,6 @@ import (
 )
 
 // Things that have names have numbers too, and types for those: 'orders'::regclass is a number, and is shown as orders.
-
-// namespaces are the schemas by their numbers.
-var namespaces = map[int64]string{catalogOID: "pg_catalog", publicOID: "public", schemaOID: "information_schema"}
 
 func (s *Session) catalogNow() (*tables.Catalog, error) {
 	r, err := s.reader(false)
@@ -27,55 +25,13 @@ func (s *Session) catalogNow() (*tables.Catalog, error) {
 
 // registered finds the number of what has a name: 'orders'::regclass.
 func (s *Session) registered(kind types.Kind, name string) (any, error) {
+	if name == "-" {
+		return int64(0), nil
+	}
 	if n, err := types.Parse(types.Of(types.OID), name); err == nil {
 		return n, nil
 	}
-	if kind == types.Regtype { // it may have several words
-		element, array := strings.CutSuffix(strings.TrimPrefix(name, "pg_catalog."), "[]")
-		if t, ok := types.Named(strings.Trim(element, `"`)); ok {
-			t.Array = array
-			return int64(t.OID()), nil
-		}
-		return nil, sqlstate.New(sqlstate.UndefinedObject, "type %q does not exist", name)
-	}
-	n, err := syntax.ParseName(name)
-	if err != nil {
-		return nil, err
-	}
-	short := n.Name
-	c, err := s.catalogNow()
-	if err != nil {
-		return nil, err
-	}
-	switch kind {
-	case types.Regclass:
-		if oid, found := relationOID(c, s.relationName(c, n)); found {
-			return oid, nil
-		}
-		if t := systemTables[short]; t != nil && (n.Schema == t.schema || n.Schema == "") {
-			return systemNumbers[short], nil
-		}
-		if n.Schema != "" && !slices.Contains(slices.Collect(maps.Values(namespaces)), n.Schema) {
-			return nil, sqlstate.New(sqlstate.NoSchema, "schema %q does not exist", n.Schema)
-		}
-		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", name)
-	case types.Regnamespace:
-		for oid, n := range namespaces {
-			if n == short {
-				return oid, nil
-			}
-		}
-		return nil, sqlstate.New(sqlstate.NoSchema, "schema %q does not exist", name)
-	case types.Regrole:
-		if short == s.actor {
-			return ownerOID, nil
-		}
-		return nil, sqlstate.New(sqlstate.UndefinedObject, "role %q does not exist", name)
-	}
-	if short == "array_in" { // by which clients tell types that are arrays
-		return arrayIn, nil
-	}
-	return nil, sqlstate.New(sqlstate.UndefinedFunction, "function %q does not exist", name)
+	return s.registeredAs(kind, name)
 }
 
 // registeredFunctions find the number of what has a name, or NULL if there is nothing with it.
@@ -94,65 +50,122 @@ func registeredFunctions(m builtin.Registry) {
 	}
 }
 
-// registeredAs is registered for a name alone: a number is none, and its schema must be there.
+// registeredAs is registered for a name alone: digits are no number here.
 func (s *Session) registeredAs(kind types.Kind, name string) (any, error) {
-	if kind == types.Regtype {
-		return s.registered(kind, name)
-	}
-	parts, err := builtin.NameParts(name)
+	c, err := s.catalogNow()
 	if err != nil {
-		if strings.ContainsAny(name, ` "`) || strings.Contains("."+name+".", "..") {
-			return nil, sqlstate.New(sqlstate.BadName, "invalid name syntax")
-		}
-		return nil, nil
+		return nil, err
 	}
-	list := parts.([]any)
-	if len(list) > 1 {
-		if _, err := s.registered(types.Regnamespace, list[0].(string)); err != nil {
-			return nil, err
+	if kind == types.Regtype {
+		return s.typeOID(c, name)
+	}
+	if kind == types.Regproc {
+		name, _, _ = strings.Cut(name, "(") // A regprocedure also lists the argument types.
+	}
+	n, err := syntax.ParseName(name)
+	if err != nil {
+		return nil, err
+	}
+	if kind != types.Regclass && kind != types.Regproc && n.Schema != "" {
+		return nil, sqlstate.New(sqlstate.BadName, "invalid name syntax")
+	}
+	if err := noSchema(c, n.Schema); err != nil {
+		return nil, err
+	}
+	switch kind {
+	case types.Regclass:
+		t := systemTables[n.Name]
+		if t != nil && (n.Schema == t.Schema || n.Schema == "" && t.Schema == "pg_catalog") {
+			return t.OID, nil
+		}
+		if oid, found := pgcatalog.RelationOID(c, s.relationName(c, n)); found {
+			return oid, nil
+		}
+		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", n)
+	case types.Regnamespace:
+		if oid, found := s.system(c).SchemaOID(n.Name); found {
+			return oid, nil
+		}
+		return nil, sqlstate.New(sqlstate.NoSchema, "schema %q does not exist", n.Name)
+	case types.Regrole:
+		if oid, found := map[string]int64{"pg_database_owner": pgcatalog.DatabaseOwnerOID, s.actor: pgcatalog.UserOID}[n.Name]; found {
+			return oid, nil
+		}
+		return nil, sqlstate.New(sqlstate.UndefinedObject, "role %q does not exist", n.Name)
+	}
+	if oid, found := pgcatalog.FunctionOID(n.Name); found {
+		return oid, nil
+	}
+	return nil, sqlstate.New(sqlstate.UndefinedFunction, "function %q does not exist in pg_proc, which lists only the input and output functions of types", name)
+}
+
+// typeOID finds a type by any spelling that a cast accepts, or by its name in pg_type.
+func (s *Session) typeOID(c *tables.Catalog, name string) (any, error) {
+	if n, err := syntax.ParseName(name); err == nil && (n.Schema == "" || n.Schema == "pg_catalog") && !strings.EqualFold(strings.TrimSpace(name), "char") {
+		if t, found := pgcatalog.BuiltinType(n.Name); found {
+			return int64(t.OID()), nil
 		}
 	}
-	return s.registered(kind, list[len(list)-1].(string))
+	x, err := syntax.ParseExpr("null::" + name)
+	if e := (*sqlstate.Error)(nil); errors.As(err, &e) {
+		if e.At = 0; e.Code == sqlstate.FeatureNotSupported { // PostgreSQL has the type, but this database does not.
+			e.Code = sqlstate.UndefinedObject
+		}
+		return nil, e
+	}
+	cast, is := x.(*syntax.Cast)
+	if !is {
+		return nil, sqlstate.New(sqlstate.Syntax, "invalid type name %q", name)
+	}
+	t := cast.Type
+	if t.Kind != types.Unresolved {
+		return int64(t.Plain().OID()), nil
+	}
+	if err := noSchema(c, t.Def.Schema); err != nil {
+		return nil, err
+	}
+	oid, found := s.system(c).UserTypeOID(s.typeName(c, t.Def.Schema, t.Def.Name))
+	if element, is := strings.CutPrefix(t.Def.Name, "_"); is && !found && !t.Array {
+		oid, found = s.system(c).UserTypeOID(s.typeName(c, t.Def.Schema, element))
+		t.Array = true
+	}
+	switch {
+	case !found:
+		return nil, sqlstate.New(sqlstate.UndefinedObject, "type %q does not exist", name)
+	case t.Array:
+		oid++
+	}
+	return oid, nil
 }
 
 // nameOf is the way back. What has no name is shown as its number.
 func (s *Session) nameOf(kind types.Kind, oid int64) (string, error) {
-	number := types.Format(types.Of(types.OID), oid)
+	c, err := s.catalogNow()
+	if err != nil {
+		return "", err
+	}
+	name := ""
 	switch kind {
 	case types.Regclass:
-		if name, visible, found := systemNamed(oid); visible {
-			return name, nil
-		} else if found {
-			return "information_schema." + name, nil
-		}
-		c, err := s.catalogNow()
-		if err != nil {
-			return "", err
-		}
-		if name, found := relationName(c, oid); found {
-			return builtin.QuoteName(name), nil
-		}
+		name, _, _ = s.system(c).RelationName(oid)
 	case types.Regtype:
-		if t, ok := types.ByOID(uint32(oid)); ok {
-			return t.String(), nil
-		}
+		name, _ = s.system(c).FormatType(oid, nil)
 	case types.Regnamespace:
-		if name, ok := namespaces[oid]; ok {
-			return name, nil
+		if schema, found := s.system(c).SchemaName(oid); found {
+			name = builtin.QuoteName(schema)
 		}
 	case types.Regrole:
-		if oid == ownerOID {
-			return builtin.QuoteName(s.actor), nil
-		}
+		name = map[int64]string{pgcatalog.UserOID: builtin.QuoteName(s.actor), pgcatalog.DatabaseOwnerOID: "pg_database_owner"}[oid]
 	case types.Regproc:
-		if oid == arrayIn {
-			return "array_in", nil
-		}
+		name = pgcatalog.FunctionName(oid)
 	}
-	if oid == 0 {
+	switch {
+	case name != "":
+		return name, nil
+	case oid == 0:
 		return "-", nil
 	}
-	return number, nil
+	return types.Format(types.Of(types.OID), oid), nil
 }
 
 // named gives a query's numbers of things their names, for who shows them.

@@ -28,14 +28,6 @@ func toolFunctions(m builtin.Registry) {
 		}
 		return int64(-1), nil
 	})
-	for _, args := range []string{"oid", "oid text"} {
-		m.Add("obj_description", args, "text", func(_ *builtin.Env, a []any) (any, error) {
-			if a[0] == publicOID {
-				return publicText, nil
-			}
-			return nil, nil
-		})
-	}
 	m.Add("pg_get_function_sqlbody", "oid", "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
 	m.Add("acldefault", `"char" oid`, "text[]", func(*builtin.Env, []any) (any, error) { return nil, nil }) // there are no roles that could have rights
 	m.Add("pg_export_snapshot", "", "text", func(e *builtin.Env, _ []any) (any, error) {
@@ -102,6 +94,9 @@ func toolSets(m builtin.Registry) {
 		q := c.Sequences[a[0].(string)]
 		if q == nil {
 			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
+		}
+		if err := sessionOf(e).maySeeNumber(q); err != nil {
+			return nil, err
 		}
 		last, called, err := sessionOf(e).state(q)
 		return builtin.Rows(func(yield func([]any) bool) { yield([]any{last, int64(0), called}) }), err

@@ -1,0 +1,200 @@
+package pgcatalog
+
+import (
+	"maps"
+	"strconv"
+	"strings"
+
+	"graven/sql/internal/tables"
+	"graven/sql/types"
+)
+
+// This file has the rows of information_schema that describe schemas, relations, columns and types.
+
+func schemaFacts(c *Catalog) (rows []facts) {
+	for _, n := range c.namespaces() {
+		owner := c.User()
+		if n.owner == DatabaseOwnerOID {
+			owner = "pg_database_owner"
+		}
+		rows = append(rows, facts{"catalog_name": c.Database(), "schema_name": n.name, "schema_owner": owner})
+	}
+	return rows
+}
+
+func tableFacts(c *Catalog) (rows []facts) {
+	add := func(name, kind string, insertable bool) {
+		if c.SchemaOf(name) == tables.Temp {
+			kind = "LOCAL TEMPORARY"
+		}
+		rows = append(rows, c.named(facts{"table_type": kind, "is_insertable_into": yes(insertable), "is_typed": "NO"}, "table", name))
+	}
+	for _, t := range sorted(c.Tables) {
+		add(t.Name, "BASE TABLE", true)
+	}
+	for _, v := range sorted(c.Views) {
+		add(v.Name, "VIEW", false)
+	}
+	return rows
+}
+
+func viewFacts(c *Catalog) (rows []facts) {
+	for _, v := range sorted(c.Views) {
+		rows = append(rows, c.named(facts{
+			"view_definition": c.ViewDef(tables.OID(v.Number)), "check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO",
+			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
+		}, "table", v.Name))
+	}
+	return rows
+}
+
+func viewTableFacts(c *Catalog) (rows []facts) {
+	for _, v := range sorted(c.Views) {
+		relations, _ := c.Uses(v.Query, true)
+		for _, name := range relations {
+			if c.Tables[name] != nil || c.Views[name] != nil {
+				rows = append(rows, c.named(c.named(facts{}, "view", v.Name), "table", name))
+			}
+		}
+	}
+	return rows
+}
+
+// typeFacts describes a type in the columns that several views share.
+func (c *Catalog) typeFacts(t types.Type) facts {
+	f := facts{"data_type": t.Plain().String(), "udt_catalog": c.Database(), "udt_schema": "pg_catalog", "udt_name": TypeLabel(t)}
+	if t.Kind == types.Enum {
+		f["data_type"], f["udt_schema"] = "USER-DEFINED", c.schemaName(tables.Join(t.Def.Schema, t.Def.Name))
+	}
+	if t.Array {
+		f["data_type"] = "ARRAY"
+	} else {
+		maps.Copy(f, sizes(t))
+	}
+	return f
+}
+
+// eachColumn visits the columns of all tables and views. Positions count from 1.
+func (c *Catalog) eachColumn(visit func(r relation, position int, a *tables.Column)) {
+	for _, r := range c.relations() {
+		if r.kind == "r" || r.kind == "v" {
+			for i, a := range c.columnsOf(r) {
+				visit(r, i+1, &a)
+			}
+		}
+	}
+}
+
+func columnFacts(c *Catalog) (rows []facts) {
+	c.eachColumn(func(r relation, position int, a *tables.Column) {
+		f, notNull := c.named(c.typeFacts(a.Typ), "table", r.name), a.NotNull
+		if d := c.Domains[a.Domain]; d != nil {
+			f, notNull = c.named(f, "domain", d.Name), notNull || d.NotNull
+		}
+		maps.Copy(f, facts{
+			"column_name": a.Name, "ordinal_position": int64(position), "dtd_identifier": strconv.Itoa(position), "is_nullable": yes(!notNull),
+			"is_self_referencing": "NO", "is_identity": yes(a.Identity != ""), "identity_cycle": "NO", "is_generated": "NEVER", "is_updatable": yes(r.kind == "r"),
+		})
+		switch text := c.storedDefault(a); {
+		case a.Computed != "":
+			f["is_generated"], f["generation_expression"] = "ALWAYS", c.Spell(text, r.table, false)
+		case text != "":
+			f["column_default"] = c.Spell(text, r.table, false)
+		case a.Identity != "":
+			q := c.SequenceOf(r.table, a.Number)
+			f["identity_generation"] = strings.ToUpper(a.Identity)
+			f["identity_start"], f["identity_increment"], f["identity_minimum"], f["identity_maximum"] = digits(q.Start), digits(q.Increment), digits(q.Min), digits(q.Max)
+		}
+		rows = append(rows, f)
+	})
+	return rows
+}
+
+func digits(n int64) string { return strconv.FormatInt(n, 10) }
+
+func domainColumnFacts(c *Catalog) (rows []facts) {
+	c.eachColumn(func(r relation, _ int, a *tables.Column) {
+		if a.Domain != "" {
+			rows = append(rows, c.named(c.named(facts{"column_name": a.Name}, "table", r.name), "domain", a.Domain))
+		}
+	})
+	return rows
+}
+
+// elementFacts describes the elements of array columns. PostgreSQL gives no lengths or precisions here.
+func elementFacts(c *Catalog) (rows []facts) {
+	c.eachColumn(func(r relation, position int, a *tables.Column) {
+		if !a.Typ.Array || a.Domain != "" {
+			return
+		}
+		f := c.typeFacts(a.Typ.Elem())
+		maps.DeleteFunc(f, func(name string, _ any) bool { return name != "data_type" && !strings.HasPrefix(name, "udt_") })
+		f["object_type"], f["collection_type_identifier"], f["dtd_identifier"] = "TABLE", strconv.Itoa(position), "a"+strconv.Itoa(position)
+		rows = append(rows, c.named(f, "object", r.name))
+	})
+	return rows
+}
+
+func domainFacts(c *Catalog) (rows []facts) {
+	for _, d := range sorted(c.Domains) {
+		f := c.named(c.typeFacts(d.Typ), "domain", d.Name)
+		f["dtd_identifier"] = "1"
+		if d.Default != "" {
+			f["domain_default"] = c.Spell(withType(d.Default, d.Typ), nil, false)
+		}
+		rows = append(rows, f)
+	}
+	return rows
+}
+
+// sequenceFacts leaves out the sequences of identity columns, as the standard requires.
+func sequenceFacts(c *Catalog) (rows []facts) {
+	for _, q := range sorted(c.Sequences) {
+		if t := c.TableNumbered(q.Table); t != nil && t.ByNumber(q.Column).Identity != "" {
+			continue
+		}
+		f := c.named(c.typeFacts(q.Typ()), "sequence", q.Name)
+		f["start_value"], f["increment"], f["minimum_value"], f["maximum_value"], f["cycle_option"] = digits(q.Start), digits(q.Increment), digits(q.Min), digits(q.Max), "NO"
+		rows = append(rows, f)
+	}
+	return rows
+}
+
+// sizes are what information_schema tells of how much a type holds.
+func sizes(t types.Type) facts {
+	number := func(precision, radix int64, scale any) facts {
+		return facts{"numeric_precision": precision, "numeric_precision_radix": radix, "numeric_scale": scale}
+	}
+	switch t.Kind {
+	case types.Int2:
+		return number(16, 2, int64(0))
+	case types.Int4:
+		return number(32, 2, int64(0))
+	case types.Int8:
+		return number(64, 2, int64(0))
+	case types.Float4:
+		return number(24, 2, nil)
+	case types.Float8:
+		return number(53, 2, nil)
+	case types.Numeric:
+		if t.Mod > 0 {
+			return number(int64(t.Mod-1)>>16, 10, int64(t.Mod-1)&0xffff)
+		}
+		return facts{"numeric_precision_radix": int64(10)}
+	case types.Varchar, types.Padded:
+		if t.Mod > 0 {
+			return facts{"character_maximum_length": int64(t.Mod - 1), "character_octet_length": 4 * int64(t.Mod-1)}
+		}
+		return facts{"character_octet_length": int64(1 << 30)}
+	case types.Text:
+		return facts{"character_octet_length": int64(1 << 30)}
+	case types.Date:
+		return facts{"datetime_precision": int64(0)}
+	case types.Time64, types.Timestamp, types.TimestampTZ, types.IntervalKind:
+		if t.Mod > 0 {
+			return facts{"datetime_precision": int64(t.Mod - 1)}
+		}
+		return facts{"datetime_precision": int64(6)}
+	}
+	return nil
+}

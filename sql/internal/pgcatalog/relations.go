@@ -1,0 +1,280 @@
+package pgcatalog
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// relation is a table, an index, a sequence or a view.
+type relation struct {
+	oid     int64
+	name    string // the catalogue name
+	kind    string // as in pg_class.relkind
+	comment string
+	table   *tables.Table // also the table of an index
+	index   *tables.Index
+	view    *tables.ViewDef
+}
+
+// relationsOf returns a table and its indexes.
+func (c *Catalog) relationsOf(t *tables.Table) []relation {
+	list := []relation{{oid: TableOID(t), name: t.Name, kind: "r", comment: t.Comment, table: t}}
+	for _, x := range t.AllIndexes() {
+		list = append(list, relation{oid: indexOID(t, x.Number), name: c.Beside(t.Name, x.Name), kind: "i", comment: x.Comment, table: t, index: &x})
+	}
+	return list
+}
+
+func viewRelation(v *tables.ViewDef) relation {
+	return relation{oid: tables.OID(v.Number), name: v.Name, kind: "v", comment: v.Comment, view: v}
+}
+
+func sequenceRelation(q *tables.Sequence) relation {
+	return relation{oid: tables.OID(q.Number), name: q.Name, kind: "S", comment: q.Comment}
+}
+
+func (c *Catalog) relations() (list []relation) {
+	for _, t := range sorted(c.Tables) {
+		list = append(list, c.relationsOf(t)...)
+	}
+	for _, q := range sorted(c.Sequences) {
+		list = append(list, sequenceRelation(q))
+	}
+	for _, v := range sorted(c.Views) {
+		list = append(list, viewRelation(v))
+	}
+	return list
+}
+
+// tableOwning returns the table that has an identifier, or whose index, constraint or default has it, or nil.
+func (c *Catalog) tableOwning(oid int64) *tables.Table {
+	for _, t := range c.Tables {
+		if TableOID(t) == ownerOf(oid) {
+			return t
+		}
+	}
+	return nil
+}
+
+func (c *Catalog) relation(oid int64) (relation, bool) {
+	if t := c.tableOwning(oid); t != nil {
+		for _, r := range c.relationsOf(t) {
+			if r.oid == oid {
+				return r, true
+			}
+		}
+	}
+	for _, q := range c.Sequences {
+		if tables.OID(q.Number) == oid {
+			return sequenceRelation(q), true
+		}
+	}
+	for _, v := range c.Views {
+		if tables.OID(v.Number) == oid {
+			return viewRelation(v), true
+		}
+	}
+	return relation{}, false
+}
+
+// RelationOID returns the identifier of the table, view, sequence or index with a catalogue name.
+func RelationOID(c *tables.Catalog, name string) (int64, bool) {
+	if t := c.Tables[name]; t != nil {
+		return TableOID(t), true
+	}
+	if v := c.Views[name]; v != nil {
+		return tables.OID(v.Number), true
+	}
+	if q := c.Sequences[name]; q != nil {
+		return tables.OID(q.Number), true
+	}
+	if t := c.IndexOwner(name); t != nil {
+		for _, x := range t.AllIndexes() {
+			if x.Name == c.Local(name) {
+				return indexOID(t, x.Number), true
+			}
+		}
+	}
+	return 0, false
+}
+
+// RelationName returns the text of a regclass, and whether the search path finds the relation.
+func (c *Catalog) RelationName(oid int64) (name string, visible, found bool) {
+	if t := systemTableWith(oid); t != nil {
+		visible = t.Schema == "pg_catalog" || c.SchemaVisible(t.Schema)
+		return when(!visible, t.Schema+".") + t.Name, visible, true
+	}
+	r, found := c.relation(oid)
+	if !found {
+		return "", false, false
+	}
+	visible = c.RelationVisible(r.name)
+	return c.spelled(r.name, visible), visible, true
+}
+
+// columnsOf returns the columns of a relation. Those of a view or an index have only a name, a type and a comment.
+func (c *Catalog) columnsOf(r relation) []tables.Column {
+	switch r.kind {
+	case "r":
+		return r.table.Columns
+	case "i":
+		return c.indexColumns(r.table, r.index)
+	case "v":
+		columns := c.ViewColumns(r.view)
+		for i := range min(len(columns), len(r.view.ColumnComments)) {
+			columns[i].Comment = r.view.ColumnComments[i]
+		}
+		return columns
+	}
+	return []tables.Column{
+		{Name: "last_value", Typ: types.Of(types.Int8), NotNull: true},
+		{Name: "log_cnt", Typ: types.Of(types.Int8), NotNull: true},
+		{Name: "is_called", Typ: types.Of(types.Bool), NotNull: true},
+	}
+}
+
+// classRow is a row of pg_class.
+type classRow struct {
+	oid, namespace, method int64
+	name, kind             string
+	columns, checks        int
+	indexed, linked, temp  bool
+	options                []string
+}
+
+func (r classRow) values() []any {
+	persistence, identity := "p", "n"
+	if r.temp {
+		persistence = "t"
+	}
+	if r.kind == "r" && r.namespace != catalogOID {
+		identity = "d"
+	}
+	const zero = int64(0)
+	return []any{
+		r.oid, r.name, r.namespace, zero, zero, UserOID, r.method, zero, zero, -1.0, zero, r.indexed, false, persistence, r.kind, int64(r.columns), int64(r.checks),
+		r.kind == "v", r.linked, false, false, false, true, identity, false, nil, textArray(r.options), nil, r.oid, zero, zero, zero, zero,
+	}
+}
+
+// linkedTables returns the tables at either end of a foreign key. They have triggers in PostgreSQL, and clients
+// look for foreign keys only where relhastriggers is set.
+func (c *Catalog) linkedTables() map[string]bool {
+	linked := map[string]bool{}
+	for _, t := range c.Tables {
+		for _, f := range t.Foreign {
+			linked[f.Table], linked[t.Name] = true, true
+		}
+	}
+	return linked
+}
+
+func classRows(c *Catalog) (rows [][]any) {
+	linked := c.linkedTables()
+	for _, r := range c.relations() {
+		row := classRow{oid: r.oid, namespace: c.namespaceOf(r.name), name: c.Local(r.name), kind: r.kind, linked: linked[r.name]}
+		row.temp, row.columns = row.namespace == tempOID, len(c.columnsOf(r))
+		switch r.kind {
+		case "r":
+			row.method, row.checks, row.indexed, row.options = heapOID, len(r.table.Checks), len(r.table.AllIndexes()) > 0, r.table.Options
+			if r.table.AppendOnly {
+				row.options = append(slices.Clone(row.options), "append_only=on")
+			}
+		case "i":
+			row.method, row.options = methodOf(r.index).oid, r.index.Options
+		}
+		rows = append(rows, row.values())
+	}
+	for _, name := range slices.Sorted(maps.Keys(systemTables)) {
+		t := systemTables[name]
+		row := classRow{oid: t.OID, namespace: catalogOID, name: name, kind: "r", columns: len(t.Columns)}
+		if t.Schema == "information_schema" {
+			row.namespace = schemaOID
+		}
+		if row.namespace == schemaOID || strings.HasPrefix(name, "pg_stat_") || strings.HasSuffix(name, "s") && knownOIDs[name] == 0 {
+			row.kind = "v"
+		}
+		rows = append(rows, row.values())
+	}
+	return rows
+}
+
+func attributeRows(c *Catalog) (rows [][]any) {
+	identities := map[string]string{"always": "a", "by default": "d"}
+	for _, r := range c.relations() {
+		for i, a := range c.columnsOf(r) {
+			t, dimensions := a.Typ, int64(0)
+			oid, modifier := c.typeOfColumn(&a)
+			if t.Array && a.Domain == "" && r.kind == "r" {
+				dimensions = 1
+			}
+			rows = append(rows, []any{
+				r.oid, a.Name, oid, int64(-1), size(t), int64(i + 1), dimensions, modifier, byValue(t), storage(t), "",
+				a.NotNull, c.storedDefault(&a) != "", false, identities[a.Identity], when(a.Computed != "", "s"), false, true, int64(0), collation(t), nil, nil, nil, alignment(t), int64(-1),
+			})
+		}
+	}
+	return rows
+}
+
+// storedDefault returns the default or the generation expression of a column for pg_attrdef.adbin, or "".
+func (c *Catalog) storedDefault(a *tables.Column) string {
+	text := withType(a.Default+a.Computed, a.Typ)
+	if strings.EqualFold(a.Default, "null") && a.Typ.Mod == 0 && a.Domain == "" {
+		return "" // PostgreSQL does not record it.
+	}
+	return text
+}
+
+// withType adds a cast to an expression that is only a literal, so that it can be spelled without its column.
+func withType(text string, t types.Type) string {
+	if !strings.ContainsAny(text, "'$") && !strings.EqualFold(text, "null") {
+		return text
+	}
+	x, _ := syntax.ParseExpr(text)
+	if literal, is := x.(*syntax.Const); !is || literal.Kind != syntax.StringConst && literal.Kind != syntax.NullConst {
+		return text
+	}
+	return syntax.Plain(text) + "::" + builtinName(t.Plain())
+}
+
+func defaultRows(c *Catalog) (rows [][]any) {
+	for _, t := range sorted(c.Tables) {
+		for i := range t.Columns {
+			if text := c.storedDefault(&t.Columns[i]); text != "" {
+				rows = append(rows, []any{defaultOID(t, i), TableOID(t), int64(i + 1), text})
+			}
+		}
+	}
+	return rows
+}
+
+// Expr is pg_get_expr. The catalogue columns that PostgreSQL fills with trees hold SQL text here.
+func (c *Catalog) Expr(stored string, relation int64, pretty bool) string {
+	return c.Spell(stored, c.tableOwning(relation), pretty)
+}
+
+// ViewDef is pg_get_viewdef. It returns "" for an identifier of no view.
+func (c *Catalog) ViewDef(oid int64) string {
+	r, _ := c.relation(oid)
+	if r.view == nil {
+		return ""
+	}
+	query := c.Qualified(syntax.Plain(r.view.Query)) // Plain removes the comments that older versions stored.
+	if r.view.Columns == nil {
+		return query + ";"
+	}
+	return "SELECT * FROM (" + query + ") AS " + builtin.QuoteName(c.Local(r.name)) + "(" + quoteAll(r.view.Columns) + ");"
+}
+
+// CatalogName returns the catalogue name of a user's relation.
+func (c *Catalog) CatalogName(oid int64) (string, bool) {
+	r, found := c.relation(oid)
+	return r.name, found
+}

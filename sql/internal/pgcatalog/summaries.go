@@ -1,0 +1,54 @@
+package pgcatalog
+
+import "graven/sql/internal/tables"
+
+// This file has the views of pg_catalog that list objects by name.
+
+func tableSummaries(c *Catalog) (rows [][]any) {
+	linked := c.linkedTables()
+	for _, t := range sorted(c.Tables) {
+		rows = append(rows, []any{c.schemaName(t.Name), c.Local(t.Name), c.User(), nil, len(t.AllIndexes()) > 0, false, linked[t.Name], false})
+	}
+	return rows
+}
+
+func viewSummaries(c *Catalog) (rows [][]any) {
+	for _, v := range sorted(c.Views) {
+		rows = append(rows, []any{c.schemaName(v.Name), c.Local(v.Name), c.User(), c.ViewDef(tables.OID(v.Number))})
+	}
+	return rows
+}
+
+func indexSummaries(c *Catalog) (rows [][]any) {
+	for _, t := range sorted(c.Tables) {
+		for _, x := range t.AllIndexes() {
+			rows = append(rows, []any{c.schemaName(t.Name), c.Local(t.Name), x.Name, nil, c.indexDef(t, &x, false)})
+		}
+	}
+	return rows
+}
+
+func sequenceRows(c *Catalog) (rows [][]any) {
+	for _, q := range sorted(c.Sequences) {
+		rows = append(rows, []any{tables.OID(q.Number), int64(q.Typ().OID()), q.Start, q.Increment, q.Max, q.Min, int64(1), false})
+	}
+	return rows
+}
+
+// tableStatistics lists the tables. Graven keeps no statistics, so every counter is NULL.
+func tableStatistics(c *Catalog) (rows [][]any) {
+	for _, t := range sorted(c.Tables) {
+		rows = append(rows, []any{TableOID(t), c.schemaName(t.Name), c.Local(t.Name)})
+	}
+	return rows
+}
+
+// indexStatistics is tableStatistics for indexes.
+func indexStatistics(c *Catalog) (rows [][]any) {
+	for _, t := range sorted(c.Tables) {
+		for _, x := range t.AllIndexes() {
+			rows = append(rows, []any{TableOID(t), indexOID(t, x.Number), c.schemaName(t.Name), c.Local(t.Name), x.Name})
+		}
+	}
+	return rows
+}

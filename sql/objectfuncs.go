@@ -1,0 +1,148 @@
+package sql
+
+import (
+	"strings"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgcatalog"
+	"graven/sql/sqlstate"
+	"graven/sql/types"
+)
+
+// inspecting makes a function that reads the session's catalogue.
+func inspecting(do func(s *Session, c *pgcatalog.Catalog, a []any) (any, error)) builtin.Function {
+	return func(e *builtin.Env, a []any) (any, error) {
+		c, err := sessionOf(e).catalogNow()
+		if err != nil {
+			return nil, err
+		}
+		return do(sessionOf(e), sessionOf(e).system(c), a)
+	}
+}
+
+// ifFound returns a value, or NULL for an object that does not exist.
+func ifFound[V any](v V, found bool) (any, error) {
+	if !found {
+		return nil, nil
+	}
+	return v, nil
+}
+
+// objectFunctions describe the objects of the catalogue.
+func objectFunctions(m builtin.Registry) {
+	// describe adds a function that returns NULL for an empty text. Its last argument may be the flag "pretty".
+	describe := func(name string, signatures []string, do func(c *pgcatalog.Catalog, a []any, pretty bool) string) {
+		for _, args := range signatures {
+			m.Add(name, args, "text", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+				text := do(c, a, a[len(a)-1] == true)
+				return ifFound(text, text != "")
+			}))
+		}
+	}
+	describe("pg_get_expr", []string{"text oid", "text oid boolean"}, func(c *pgcatalog.Catalog, a []any, pretty bool) string {
+		return c.Expr(a[0].(string), a[1].(int64), pretty)
+	})
+	describe("pg_get_constraintdef", []string{"oid", "oid boolean"}, func(c *pgcatalog.Catalog, a []any, pretty bool) string {
+		return c.ConstraintDef(a[0].(int64), pretty)
+	})
+	describe("pg_get_viewdef", []string{"oid", "oid boolean", "oid integer"}, func(c *pgcatalog.Catalog, a []any, _ bool) string {
+		return c.ViewDef(a[0].(int64))
+	})
+	describe("obj_description", []string{"oid", "oid text"}, func(c *pgcatalog.Catalog, a []any, _ bool) string {
+		table, _ := a[len(a)-1].(string)
+		return c.Comment(a[0].(int64), table)
+	})
+	describe("col_description", []string{"oid integer"}, func(c *pgcatalog.Catalog, a []any, _ bool) string {
+		return c.ColumnComment(a[0].(int64), a[1].(int64))
+	})
+	for _, args := range []string{"text", "text boolean"} {
+		m.Add("pg_get_viewdef", args, "text", inspecting(func(s *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+			oid, err := s.registered(types.Regclass, a[0].(string))
+			if err != nil {
+				return nil, err
+			}
+			text := c.ViewDef(oid.(int64))
+			return ifFound(text, text != "")
+		}))
+	}
+	for _, args := range []string{"oid", "oid integer boolean"} {
+		m.Add("pg_get_indexdef", args, "text", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+			a = append(a[:len(a):len(a)], int64(0), false)
+			return ifFound(c.IndexDef(a[0].(int64), a[1].(int64), a[2].(bool)))
+		}))
+	}
+	m.Add("format_type", "oid integer", "text", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+		oid, given := a[0].(int64)
+		if name, found := c.FormatType(oid, a[1]); found || !given {
+			return ifFound(name, given)
+		} else if oid == 0 {
+			return "-", nil
+		}
+		return "???", nil
+	})).Lenient = true
+	m.Add("pg_table_is_visible", "oid", "boolean", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+		_, visible, found := c.RelationName(a[0].(int64))
+		return ifFound(visible, found)
+	}))
+	m.Add("pg_type_is_visible", "oid", "boolean", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+		return ifFound(c.IsTypeVisible(a[0].(int64)))
+	}))
+	schemaFunctions(m)
+}
+
+func schemaFunctions(m builtin.Registry) {
+	m.Add("current_schema", "", "name", inspecting(func(s *Session, c *pgcatalog.Catalog, _ []any) (any, error) {
+		path := c.CurrentSchemas(s.searchPath(c.Catalog), false)
+		return append(path, nil)[0], nil
+	}))
+	m.Add("current_schemas", "boolean", "name[]", inspecting(func(s *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+		return c.CurrentSchemas(s.searchPath(c.Catalog), a[0].(bool)), nil
+	}))
+	m.Add("pg_my_temp_schema", "", "oid", inspecting(func(_ *Session, c *pgcatalog.Catalog, _ []any) (any, error) {
+		oid, _ := c.SchemaOID(pgcatalog.TempSchema)
+		return oid, nil
+	}))
+	// A session sees no temporary schema but its own.
+	m.Add("pg_is_other_temp_schema", "oid", "boolean", func(*builtin.Env, []any) (any, error) { return false, nil })
+}
+
+// privilegeFunctions answer for the session's user, who is the only one in pg_roles that can log in.
+func privilegeFunctions(m builtin.Registry) {
+	// onRelation answers for a relation at a position among the arguments, counted from the end.
+	onRelation := func(fromEnd int) builtin.Function {
+		return inspecting(func(s *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+			oid, err := s.numbersOf(types.Regclass, a[len(a)-fromEnd])
+			if err != nil {
+				return nil, err
+			}
+			privileges := strings.ReplaceAll(strings.ToLower(a[len(a)-1].(string)), "usage", "select")
+			if name, found := c.CatalogName(oid.(int64)); found {
+				return s.hasPrivilege(c.Catalog, name, privileges), nil
+			}
+			_, _, isSystem := c.RelationName(oid.(int64))
+			return ifFound(strings.Contains(privileges, "select"), isSystem)
+		})
+	}
+	always := func(*builtin.Env, []any) (any, error) { return true, nil }
+	for _, user := range []string{"", "name ", "oid "} {
+		for _, object := range []string{"text ", "oid "} {
+			for _, name := range []string{"has_table_privilege", "has_any_column_privilege", "has_sequence_privilege"} {
+				m.Add(name, user+object+"text", "boolean", onRelation(2))
+			}
+			for _, column := range []string{"text ", "smallint "} {
+				m.Add("has_column_privilege", user+object+column+"text", "boolean", onRelation(3))
+			}
+			for _, name := range []string{"has_database_privilege", "has_type_privilege", "has_function_privilege", "pg_has_role"} {
+				m.Add(name, user+object+"text", "boolean", always)
+			}
+			m.Add("has_schema_privilege", user+object+"text", "boolean", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+				if name, is := a[len(a)-2].(string); is {
+					if _, found := c.SchemaOID(name); !found {
+						return nil, sqlstate.New(sqlstate.NoSchema, "schema %q does not exist", name)
+					}
+				}
+				return true, nil
+			}))
+		}
+	}
+}

@@ -1,0 +1,51 @@
+\d
+\d accounts
+\d+ books.entries
+\d "Odd Name".*
+\d by_pattern
+\d by_sum
+\d books.numbers
+\dt *.accounts
+\di books.*
+\ds *.*
+\dT
+\dT books.*
+\dD+ *.c[eo]*
+\dn
+\dd books.*
+\dx p*crypto
+\dx uuid*
+SET search_path = books, public \; SELECT current_schema(), current_schemas(true), 'accounts'::regclass, 'public.accounts'::regclass, 'state'::regtype, '"Odd Name"."Mixed Case"'::regclass
+SET search_path = '' \; SELECT current_schema(), current_schemas(false), to_regclass('accounts'), to_regtype('side'), 'public.side[]'::regtype, 'public._cents'::regtype
+CREATE TEMP TABLE accounts (a serial PRIMARY KEY) \; SELECT oid::regclass, relkind, relpersistence, pg_table_is_visible(oid), relnamespace = pg_my_temp_schema() AS temp FROM pg_class WHERE relname ~ '^accounts' ORDER BY relname, 3
+SELECT '"pg_catalog"."int4"'::regtype, 'CHAR'::regtype, '"char"'::regtype, 'varchar(3)[]'::regtype, '_int4'::regtype, 'timestamp(3) with time zone'::regtype, '{int,books.code}'::regtype[], 0::regtype
+SELECT to_regclass('nothing.here'), to_regtype('nothing.here'), to_regnamespace('"Odd Name"'), to_regclass('books.entries_pkey'), ARRAY['accounts']::text[]::regclass[]::text[], 'in ' || 'accounts'::regclass
+SELECT format_type(1042, -1), format_type(1042, NULL), format_type(1014, 7), format_type(0, NULL), format_type(99999999, NULL), format_type('books.code'::regtype, -1), format_type(NULL, 1)
+SELECT typname, typtype, typcategory, typlen, typbyval, typalign, typstorage, typinput, typoutput, typreceive, typsend, typelem::regtype, typarray::regtype, typbasetype::regtype, typtypmod, typnotnull, typdefault, typcollation, pg_type_is_visible(oid) FROM pg_type WHERE typname ~ '^_?(side|state|cents|code|a_side|int8|text|numeric|uuid|jsonb|inet|interval|name|bool)$' ORDER BY 1
+SELECT enumtypid::regtype::text AS type, enumlabel, enumsortorder FROM pg_enum ORDER BY 1, 3
+SELECT oid::regclass::text AS name, relkind, relnatts, relchecks, relhasindex, relhastriggers, reloptions, relam, obj_description(oid, 'pg_class') FROM pg_class WHERE relnamespace IN (SELECT oid FROM pg_namespace WHERE nspname IN ('public', 'books', 'Odd Name')) ORDER BY 1
+SELECT attrelid::regclass::text AS name, attnum, attname, format_type(atttypid, atttypmod), attnotnull, atthasdef, attidentity, attgenerated, col_description(attrelid, attnum) FROM pg_attribute WHERE attnum > 0 AND attrelid IN (SELECT oid FROM pg_class WHERE relnamespace IN (SELECT oid FROM pg_namespace WHERE nspname IN ('public', 'books', 'Odd Name'))) AND attrelid::regclass::text !~ '^by_(doc|tags)' ORDER BY 1, 2
+SELECT adrelid::regclass::text AS name, adnum, pg_get_expr(adbin, adrelid), pg_get_expr(adbin, adrelid, true) FROM pg_attrdef ORDER BY 1, 2
+SELECT indexrelid::regclass::text AS name, indnatts, indnkeyatts, indkey, indoption, indcollation, indclass, pg_get_expr(indexprs, indrelid), pg_get_expr(indpred, indrelid), pg_get_indexdef(indexrelid), pg_get_indexdef(indexrelid, 0, true), pg_get_indexdef(indexrelid, 1, false), pg_get_indexdef(indexrelid, 6, true) FROM pg_index WHERE indrelid IN (SELECT oid FROM pg_class WHERE relnamespace IN (SELECT oid FROM pg_namespace WHERE nspname IN ('public', 'books', 'Odd Name'))) ORDER BY 1
+SELECT conname, connamespace::regnamespace, contype, conrelid::regclass, contypid::regtype, conindid::regclass, confrelid::regclass, confdeltype, confmatchtype, connoinherit, conkey, confkey, pg_get_constraintdef(oid), pg_get_constraintdef(oid, true), obj_description(oid, 'pg_constraint') FROM pg_constraint WHERE connamespace IN (SELECT oid FROM pg_namespace WHERE nspname IN ('public', 'books', 'Odd Name')) ORDER BY 1
+SELECT obj_description('side'::regtype, 'pg_type'), obj_description('books'::regnamespace), obj_description('accounts'::regclass, 'pg_type'), pg_get_serial_sequence('books.entries', 'id')
+SELECT schemaname, sequencename, data_type, start_value, last_value FROM pg_sequences ORDER BY 1, 2
+SELECT schemaname, tablename, hasindexes, hastriggers FROM pg_tables WHERE schemaname IN ('public', 'books', 'Odd Name') ORDER BY 1, 2
+SELECT * FROM pg_indexes WHERE schemaname IN ('public', 'books', 'Odd Name') ORDER BY 1, 2, 3
+SELECT relid::regclass, schemaname, relname FROM pg_statio_all_tables WHERE schemaname IN ('public', 'books', 'Odd Name') ORDER BY 2, 3
+SELECT name, default_version, installed_version FROM pg_available_extensions WHERE name IN ('pgcrypto', 'uuid-ossp') ORDER BY 1
+SELECT has_table_privilege('books.entries', 'select'), has_column_privilege('accounts', 'id', 'update'), has_schema_privilege('books', 'usage'), has_table_privilege(1, 'select')
+SELECT * FROM information_schema.schemata WHERE schema_name IN ('public', 'books', 'Odd Name') ORDER BY 2
+SELECT * FROM information_schema.tables WHERE table_schema IN ('public', 'books', 'Odd Name') ORDER BY 2, 3
+SELECT * FROM information_schema.columns WHERE table_schema IN ('public', 'books', 'Odd Name') ORDER BY 2, 3, 5
+SELECT * FROM information_schema.domains WHERE domain_schema IN ('public', 'books', 'Odd Name') ORDER BY 2, 3
+SELECT * FROM information_schema.domain_constraints WHERE domain_schema IN ('public', 'books', 'Odd Name') ORDER BY 2, 3
+SELECT * FROM information_schema.column_domain_usage WHERE domain_schema IN ('public', 'books', 'Odd Name') ORDER BY 2, 3
+SELECT * FROM information_schema.element_types WHERE object_schema IN ('public', 'books', 'Odd Name') AND object_type = 'TABLE' ORDER BY 2, 3, 5
+SELECT * FROM information_schema.sequences ORDER BY 2, 3
+SELECT * FROM information_schema.table_constraints WHERE table_schema IN ('public', 'books', 'Odd Name') AND constraint_name !~ 'not_null$' ORDER BY 2, 3
+SELECT constraint_schema, check_clause FROM information_schema.check_constraints WHERE constraint_schema IN ('public', 'books', 'Odd Name') ORDER BY 1, 2
+SELECT * FROM information_schema.key_column_usage WHERE table_schema IN ('public', 'books', 'Odd Name') ORDER BY 2, 3, 8
+SELECT * FROM information_schema.constraint_column_usage WHERE table_schema IN ('public', 'books', 'Odd Name') ORDER BY 6, 7, 4
+SELECT * FROM information_schema.constraint_table_usage WHERE table_schema IN ('public', 'books', 'Odd Name') ORDER BY 5, 6
+SELECT * FROM information_schema.referential_constraints ORDER BY 2, 3
