@@ -18,6 +18,7 @@ import (
 //	    audit.json             see kept
 //	    checkpoint             the newest that was accepted; package client keeps more beside it
 //	    state/NNNNNNNN.pages   the replayed state; its position says how far the replay has come
+//	    tables.json            see savedTables
 //	    finding/               see Finding
 const (
 	lockFile       = "lock"
@@ -26,11 +27,13 @@ const (
 	checkpointFile = "checkpoint"
 	handoverFile   = "checkpoint.handover"
 	stateFolder    = "state"
+	tablesFile     = "tables.json"
 	findingFolder  = "finding"
 )
 
 var rules = fsx.Rules{
 	{Pattern: logsFolder + "/*/" + keptFile, Verbs: fsx.Replace},
+	{Pattern: logsFolder + "/*/" + tablesFile, Verbs: fsx.Replace},
 	{Pattern: logsFolder + "/*/" + checkpointFile, Verbs: fsx.Replace},
 	{Pattern: logsFolder + "/*/" + stateFolder + "/*", Verbs: fsx.Publish | fsx.Discard},
 	{Pattern: logsFolder + "/*/" + findingFolder, Verbs: fsx.Publish},

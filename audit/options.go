@@ -100,7 +100,7 @@ type Report struct {
 	Records  uint64 // replayed or proven
 	Samples  uint64 // records that were picked and found good
 	Values   uint64 // read and found good
-	Withheld uint64 // values of grants, which only who manages the vault may read
+	Withheld uint64 // values that the token may not read: those of grants, and with a weak token definitions of tables
 
 	// Err is nil, or a [*Finding], or why the round was not finished.
 	Err error

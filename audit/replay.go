@@ -54,7 +54,7 @@ type replayer struct {
 }
 
 func (p *replayer) run(ctx context.Context) error {
-	err := p.resume()
+	err := p.resume(ctx)
 	for err == nil && p.Checked < p.Size {
 		if err = p.step(ctx); err == nil && (p.state.Weight() > p.o.Memory/2/int64(p.o.Workers) || p.due()) {
 			err = p.write()
@@ -70,10 +70,11 @@ func (p *replayer) run(ctx context.Context) error {
 }
 
 // resume goes on from the newest pages. All else that it takes, the log has under its checkpoint.
-func (p *replayer) resume() (err error) {
+func (p *replayer) resume(ctx context.Context) (err error) {
 	set, ok := p.store.Before(p.Size)
-	if p.Checked, p.stored = set.Position, set.Position; !ok || p.Checked == p.Size {
-		return nil
+	p.Checked, p.stored = set.Position, set.Position
+	if err := p.catchUpTables(ctx, p.Checked); err != nil || !ok || p.Checked == p.Size {
+		return err
 	}
 	if p.state, err = p.store.Map(set); err != nil {
 		return fmt.Errorf("%w: %v", errState, err)
@@ -115,6 +116,9 @@ func (p *replayer) step(ctx context.Context) (err error) {
 		return err
 	case err != nil:
 		return fmt.Errorf("%w: %v", errState, err)
+	}
+	if err := p.watchTables(ctx, p.Checked, t.Group); err != nil {
+		return err
 	}
 	for _, g := range t.Group {
 		if err := p.authority(ctx, g.Line); err != nil {

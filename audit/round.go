@@ -35,6 +35,8 @@ type round struct {
 	handover  []byte       // leads to that key; nil: it is the first
 	tree      *tree        // under note
 	published []byte       // the checkpoint that everybody gets, with its cosignatures; nil: not asked for
+
+	tables tableWatch
 }
 
 func (a *Auditor) round(ctx context.Context, t *target) Report {
@@ -43,7 +45,7 @@ func (a *Auditor) round(ctx context.Context, t *target) Report {
 		return r.Report
 	}
 	err := r.check(ctx)
-	if err = errors.Join(err, r.keep()); err == nil {
+	if err = errors.Join(err, r.keep(), r.saveTables()); err == nil {
 		return r.Report
 	}
 	if f := r.judge(err); f != nil {
@@ -82,6 +84,11 @@ func (r *round) check(ctx context.Context) (err error) {
 		return err
 	}
 	r.Origin, r.Size = r.tree.head.Origin, r.tree.head.Size
+	if r.o.Depth != Probe {
+		if err := r.readTables(); err != nil {
+			return err
+		}
+	}
 	switch r.o.Depth {
 	case Replay:
 		err = r.replay(ctx)
@@ -191,6 +198,9 @@ func (r *round) transitions(ctx context.Context) error {
 	if f, err := record.ParseFrame([]byte(r.kept.Commit)); err == nil { // else from the beginning
 		last, r.Checked = []byte(r.kept.Commit), f.Seq+1
 	}
+	if err := r.catchUpTables(ctx, r.Checked); err != nil {
+		return err
+	}
 	for r.Checked < r.Size {
 		p, err := r.client.Prove(ctx, fmt.Sprint("transition:", r.Checked), client.ProveOptions{})
 		if err != nil {
@@ -205,6 +215,13 @@ func (r *round) transitions(ctx context.Context) error {
 					return err
 				}
 			}
+		}
+		group, err := proof.TransitionGroup(p.File)
+		if err == nil {
+			err = r.watchTables(ctx, r.Checked, group)
+		}
+		if err != nil {
+			return err
 		}
 		n := p.Claim().(proof.Transition).Records // NextCommit has seen that it is one
 		r.kept.Commit, r.Checked, r.Records = string(last), r.Checked+n, r.Records+n

@@ -95,6 +95,13 @@ func (p TransitionProof) Encode() []byte {
 	return appendEnd(out, p.Path, p.Checkpoint)
 }
 
+// TransitionGroup returns the records in a transition proof, with the op lines of wide transactions. It verifies
+// nothing: pass a file that [Verifier.Verify] has accepted. Errors wrap [ErrFormat] or [ErrUnknownVersion].
+func TransitionGroup(file []byte) ([]GroupRecord, error) {
+	p, err := parseTransition(file)
+	return p.Group, err
+}
+
 func parseTransition(file []byte) (p TransitionProof, err error) {
 	r := lineReader{rest: file}
 	if err := r.header(keyHeader); err != nil {

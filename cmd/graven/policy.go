@@ -46,12 +46,13 @@ type policyChange struct {
 	others, reads, purpose            string
 	once, again                       []string
 	propose                           string
+	appendOnly                        bool
 }
 
 func (a *app) policySetCommand() *cobra.Command {
 	var c policyChange
 	cmd := &cobra.Command{
-		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--propose FILE]",
+		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--propose FILE]",
 		Short: "Change the vault policy",
 		Long: "Change the vault policy. One command can make several changes.\n\n" +
 			"--key gives an actor a verifier key (Ed25519 or ML-DSA-44, as printed by \"graven keygen\"). From then\n" +
@@ -64,13 +65,17 @@ func (a *app) policySetCommand() *cobra.Command {
 			"purpose.\n\n" +
 			"--once makes keys that begin with PREFIX write-once: they cannot be overwritten or deleted.\n" +
 			"--not-once removes that rule. --class adds a retention class.\n\n" +
+			"--once does not cover SQL tables. To protect a table, create it WITH (append_only = on). The vault\n" +
+			"then adds the rule for such tables to its policy. --append-only-tables adds the rule in advance,\n" +
+			"which is needed if the authority's keys are held elsewhere. That rule can never be removed, and\n" +
+			"Graven 0.1.0 opens a vault that has it read-only.\n\n" +
 			"--propose writes the change to a file instead of applying it, so that authority keys held elsewhere\n" +
 			"can sign it; see \"graven authority\".",
 		Example: "  graven keygen alice --out alice.skey >alice.vkey\n  graven policy set --key alice=@alice.vkey --others refuse\n" +
 			"  graven put notes/today notes.txt --actor alice --sign alice.skey",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" {
+			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly {
 				return usage("no change was given; usage: %s", cmd.UseLine())
 			}
 			if err := refuseEmpty(cmd, "propose", "others", "reads", "purpose"); err != nil {
@@ -86,8 +91,9 @@ func (a *app) policySetCommand() *cobra.Command {
 	f.StringArrayVar(&c.classes, "class", nil, "add a retention class")
 	f.StringVar(&c.others, "others", "", "whether actors that are not listed may write: allow or refuse")
 	f.StringVar(&c.reads, "reads", "", "how reads are recorded: "+strings.Join(record.ReadModes, ", ")+", or off")
-	f.StringArrayVar(&c.once, "once", nil, "make keys with this prefix write-once")
+	f.StringArrayVar(&c.once, "once", nil, "make keys with this prefix write-once; this does not cover SQL tables")
 	f.StringArrayVar(&c.again, "not-once", nil, "remove the write-once rule for this key prefix")
+	f.BoolVar(&c.appendOnly, "append-only-tables", false, "allow append-only SQL tables, and enforce them permanently")
 	f.StringVar(&c.propose, "propose", "", "write the change to this file instead of applying it")
 	f.StringVar(&c.purpose, "purpose", "", "whether reads must state a purpose: wanted (they must) or free")
 	return cmd
@@ -100,10 +106,15 @@ func (a *app) showPolicy(ctx context.Context) error {
 		if err != nil { // it says nothing that this program knows
 			return fmt.Errorf("policy %d: %w: a newer version of Graven wrote it", number, graven.ErrUnsupported)
 		}
+		tables, err := v.AppendOnlyTables()
+		if err != nil {
+			return err
+		}
 		out := struct {
 			Number uint64          `json:"number"`
 			Policy json.RawMessage `json:"policy"`
-		}{number, text}
+			Tables []string        `json:"appendOnlyTables,omitempty"`
+		}{number, text, tables}
 		return a.print(out, func(w io.Writer) {
 			fmt.Fprintf(w, "policy     %d\n", number)
 			for i := range doc.Actors {
@@ -119,6 +130,12 @@ func (a *app) showPolicy(ctx context.Context) error {
 			fmt.Fprintf(w, "classes    %s\n", strings.Join(doc.Classes, " "))
 			for _, prefix := range doc.Once {
 				fmt.Fprintf(w, "once       %q: keys with this prefix are write-once\n", prefix)
+			}
+			for _, name := range tables {
+				fmt.Fprintf(w, "table      %s  append-only\n", oneLine(name))
+			}
+			if len(tables) == 0 && slices.Contains(doc.Features, graven.FeatureAppendOnly) {
+				fmt.Fprintln(w, "tables     may be append-only; none is yet")
 			}
 			fmt.Fprintf(w, "reads      %s\n", cmp.Or(doc.Reads, "not recorded")+map[bool]string{true: ", with their purpose"}[doc.Purpose])
 		})
@@ -163,6 +180,9 @@ func (a *app) setPolicy(ctx context.Context, c policyChange) error {
 		}
 		if string(before) == string(after) {
 			return usage("policy %d already has these settings; nothing was written", number)
+		}
+		if len(c.once) > 0 {
+			a.talk("note: --once does not cover SQL tables; to protect one, run ALTER TABLE name SET (append_only = on)")
 		}
 		if c.propose != "" {
 			p, err := v.ProposePolicy(doc, number)
@@ -252,6 +272,9 @@ func (a *app) amend(ctx context.Context, doc *record.Policy, c policyChange) err
 		if i, there := slices.BinarySearch(doc.Once, prefix); !there {
 			doc.Once = slices.Insert(doc.Once, i, prefix)
 		}
+	}
+	if i, there := slices.BinarySearch(doc.Features, graven.FeatureAppendOnly); c.appendOnly && !there {
+		doc.Features = slices.Insert(doc.Features, i, graven.FeatureAppendOnly)
 	}
 	if c.others != "" {
 		doc.Refuse = c.others == "refuse"
