@@ -284,6 +284,8 @@ func (d *desk) may(a action, prefix []byte) (*graven.Vault, error) {
 		return d.open, nil
 	case !live:
 		return nil, fmt.Errorf("%w: the grant to %q in vault %q expired at %s", graven.ErrDenied, g.Actor, d.open.Name(), g.Expires.Format(time.RFC3339))
+	case len(g.Roles) == 0 && len(g.Tables) > 0:
+		return nil, fmt.Errorf("%w: the grant to %q in vault %q covers only SQL tables; connect with a PostgreSQL client, or send statements to /sql/%s", graven.ErrDenied, g.Actor, d.open.Name(), d.open.Name())
 	case !can:
 		wanted := slices.DeleteFunc(slices.Clone(Roles), func(role string) bool {
 			return !slices.Contains(roles[role], a) || a == prove && g.Prefix != "" && role != "prove"

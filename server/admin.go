@@ -71,6 +71,9 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 		return nil, invalid("grant.seq is %d, but the server assigns it; leave it out", m.GetSeq())
 	}
 	g := Grant{Credential: m.GetCredential(), Actor: m.GetActor(), Roles: slices.Clone(m.GetRoles()), Prefix: m.GetPrefix()}
+	for _, t := range m.GetTables() {
+		g.Tables = append(g.Tables, TableGrant{Table: t.GetTable(), Actions: t.GetActions()})
+	}
 	if t := m.GetExpires(); t != nil {
 		if g.Expires = t.AsTime(); t.CheckValid() != nil || !g.Expires.After(l.s.now()) {
 			return nil, invalid("grant.expires: expected a time in the future")
@@ -89,7 +92,11 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 }
 
 func grantOf(g Grant) *ledgerpb.Grant {
-	return &ledgerpb.Grant{Credential: g.Credential, Actor: g.Actor, Roles: g.Roles, Prefix: g.Prefix, Expires: timeOf(g.Expires), Seq: g.Seq}
+	m := &ledgerpb.Grant{Credential: g.Credential, Actor: g.Actor, Roles: g.Roles, Prefix: g.Prefix, Expires: timeOf(g.Expires), Seq: g.Seq}
+	for _, t := range canonicalTables(g.Tables) {
+		m.Tables = append(m.Tables, &ledgerpb.TableGrant{Table: t.Table, Actions: t.Actions})
+	}
+	return m
 }
 
 func (l *administration) ListGrants(ctx context.Context, r *connect.Request[ledgerpb.ListGrantsRequest]) (*connect.Response[ledgerpb.ListGrantsResponse], error) {

@@ -34,6 +34,8 @@ type Grant struct {
 	Expires time.Time `json:"expires,omitzero"`
 	// Seq is the record that granted it.
 	Seq uint64 `json:"-"`
+	// Tables gives rights on single SQL tables, in addition to the roles. With it, Roles may be empty.
+	Tables []TableGrant `json:"tables,omitempty"`
 }
 
 const grantPrefix = "grant/"
@@ -59,14 +61,16 @@ func (g *Grant) check() error {
 		return invalid("actor %q: expected a name that is not empty and not reserved for the server's own token", g.Actor)
 	case len(g.Actor) > record.MaxName || !utf8.ValidString(g.Actor):
 		return invalid("actor of %d bytes: expected valid UTF-8 of at most %d bytes", len(g.Actor), record.MaxName)
-	case len(g.Roles) == 0 || len(g.Roles) > len(Roles):
+	case len(g.Roles) == 0 && g.Prefix != "" && len(g.Tables) > 0:
+		return invalid("prefix %q: a prefix limits roles and not tables, but the grant has no roles", g.Prefix)
+	case len(g.Roles) == 0 && len(g.Tables) == 0 || len(g.Roles) > len(Roles):
 		return invalid("roles: got %d, expected one or more of %s, each at most once", len(g.Roles), strings.Join(Roles, ", "))
 	case len(g.Prefix) > record.MaxKey:
 		return invalid("prefix of %d bytes: expected at most %d", len(g.Prefix), record.MaxKey)
 	case !utf8.ValidString(g.Prefix):
 		return invalid("prefix %q: expected UTF-8", g.Prefix)
 	}
-	return nil
+	return g.checkTables()
 }
 
 // checkCredential refuses what nobody can show.
@@ -95,7 +99,7 @@ func (g *Grant) text() []byte {
 		}
 		dst = record.AppendString(dst, role)
 	}
-	dst = append(dst, ']')
+	dst = appendTables(append(dst, ']'), g.Tables)
 	if g.Prefix != "" {
 		dst = record.AppendString(append(dst, `,"prefix":`...), g.Prefix)
 	}
@@ -123,7 +127,7 @@ func isCertificateName(s string) bool {
 func parseGrant(e graven.Entry, doc []byte) (g Grant, err error) {
 	g.Credential, g.Seq = strings.TrimPrefix(string(e.Key), grantPrefix), e.Seq
 	if err = json.Unmarshal(doc, &g); err == nil {
-		g.Expires = g.Expires.UTC().Truncate(time.Second)
+		g.Expires, g.Tables = g.Expires.UTC().Truncate(time.Second), canonicalTables(g.Tables)
 		if again := g.text(); !bytes.Equal(again, doc) {
 			err = fmt.Errorf("%.200q is not in canonical form: expected %s", doc, again)
 		}
@@ -189,9 +193,12 @@ func Grants(v *graven.Vault) (list []Grant, err error) {
 
 // Put writes a grant into a vault, in the place of what the credential was granted before.
 func (g Grant) Put(ctx context.Context, v *graven.Vault, by string) (seq uint64, err error) {
-	g.Expires = g.Expires.UTC().Truncate(time.Second)
+	g.Expires, g.Tables = g.Expires.UTC().Truncate(time.Second), canonicalTables(g.Tables)
 	if err := g.check(); err != nil {
 		return 0, err
+	}
+	if size := len(g.text()); size > maxGrant {
+		return 0, invalid("grant of %d bytes: expected at most %d; name a schema's tables as SCHEMA.*, or use several grants", size, maxGrant)
 	}
 	tx := &graven.Tx{Actor: by}
 	tx.In(record.SpaceSystem)

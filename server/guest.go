@@ -126,13 +126,18 @@ func (g *Guest) Enter(ctx context.Context, writes bool) (v *graven.Vault, actor 
 		return nil, "", err
 	}
 	d.tells = g.body == nil
+	v, err = d.enter(writes)
+	return v, d.actor(), err
+}
+
+// enter returns the vault if the caller may read all of it, and write it if writes is set.
+func (d *desk) enter(writes bool) (*graven.Vault, error) {
 	if writes {
 		if _, err := d.vault(write, nil); err != nil {
-			return nil, "", err
+			return nil, err
 		}
 	}
-	v, err = d.vault(read, nil)
-	return v, d.actor(), err
+	return d.vault(read, nil)
 }
 
 // Audit refuses a guest who may not see the records of the log.

@@ -2,8 +2,12 @@ package sql
 
 import (
 	"context"
+	"errors"
+	"maps"
 
 	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
 )
 
 // Need is what somebody must be allowed to, for a statement.
@@ -52,21 +56,87 @@ func (e *RestrictedError) Writes() bool {
 	return false
 }
 
-// guard is what a session asks about its user's rights.
-type guard = func(ctx context.Context, what Need) error
+func (e *RestrictedError) equal(o *RestrictedError) bool {
+	return e == o || e != nil && o != nil && e.Keys == o.Keys && e.Proofs == o.Proofs && maps.Equal(e.Tables, o.Tables)
+}
+
+// guard is nil for a session whose user may do everything. The sessions of its cursors and proofs share it.
+type guard = *userRights
+
+type userRights struct {
+	ask    func(ctx context.Context, what Need) error
+	rights *RestrictedError // as of the last Admit; nil if the user is not restricted
+	lifted int              // above 0 while a query is bound whose tables the user needs no rights on
+}
 
 // Guard says who is asked whether the session's user may still do something; without one he may do all.
-func (s *Session) Guard(may func(ctx context.Context, what Need) error) { s.may = may }
+func (s *Session) Guard(may func(ctx context.Context, what Need) error) {
+	if s.may = nil; may != nil {
+		s.may = &userRights{ask: may}
+	}
+}
 
+// Admit asks the guard whether the user may run a statement. Call it before preparing the statement, and before
+// each run. If the guard answers with a [*RestrictedError], those rights apply until the next call: Prepare and
+// Run then refuse whatever they do not cover, also in statements that were prepared earlier.
+func (s *Session) Admit(ctx context.Context, st syntax.Statement) error {
+	if s.may == nil {
+		return nil
+	}
+	if e, named := st.(*syntax.Execute); named {
+		st = s.Named(e.Name)
+	}
+	writes := st != nil && Writes(syntax.Parsed{Statement: st})
+	if _, ends := st.(*syntax.Commit); ends {
+		writes = s.Writing()
+	}
+	what := ToRead
+	if writes {
+		what = ToWrite
+	}
+	var rights *RestrictedError
+	if err := s.may.ask(ctx, what); err != nil && !errors.As(err, &rights) {
+		return sqlstate.New(sqlstate.InsufficientPrivilege, "permission denied: %v", err)
+	}
+	if !rights.equal(s.may.rights) {
+		s.may.rights = rights
+		s.tidied++ // rights are checked when a statement is bound, so all statements must be bound again
+	}
+	if rights != nil && st != nil && !checksRights(st) {
+		return errUnrestrictedOnly()
+	}
+	return nil
+}
+
+// allowed asks the guard about the entire vault, while a statement runs.
 func (s *Session) allowed(what Need) error {
 	if s.may == nil {
 		return nil
 	}
-	return tables.LedgerError(s.may(s.ctx, what))
+	err := s.may.ask(s.ctx, what)
+	var rights *RestrictedError
+	switch {
+	case !errors.As(err, &rights):
+		return tables.LedgerError(err)
+	case what == ToRead && rights.Keys, what == ToWrite && rights.Writes():
+		return nil
+	}
+	return sqlstate.New(sqlstate.InsufficientPrivilege, "permission denied: %v", err)
 }
 
 // rights returns the rights to check against, or nil if there is nothing to check.
-func (s *Session) rights() *RestrictedError { return nil }
+func (s *Session) rights() *RestrictedError {
+	if s.may == nil || s.may.lifted > 0 {
+		return nil
+	}
+	return s.may.rights
+}
 
 // unchecked suspends the checks of table rights until resume is called. Use it only while binding a query.
-func (s *Session) unchecked() (resume func()) { return func() {} }
+func (s *Session) unchecked() (resume func()) {
+	if s.may == nil {
+		return func() {}
+	}
+	s.may.lifted++
+	return func() { s.may.lifted-- }
+}

@@ -169,7 +169,7 @@ func (b *binder) mayLockIn(x any, locks []syntax.Locking, all bool) (err error) 
 		if !named(x.Alias) && (x.Alias != "" || !named(x.Name.Name)) {
 			return nil
 		}
-		name := b.session.grantedName(b.catalog, x.Name)
+		name := b.session.relationName(b.catalog, x.Name)
 		if t := b.catalog.Tables[name]; t != nil {
 			return b.session.mayTable(b.catalog, t, ActionUpdate)
 		}
@@ -178,14 +178,6 @@ func (b *binder) mayLockIn(x any, locks []syntax.Locking, all bool) (err error) 
 		}
 	}
 	return err
-}
-
-// grantedName returns the catalogue name that a name in a statement stands for.
-func (s *Session) grantedName(c *tables.Catalog, name syntax.Name) string {
-	if found := s.relationName(c, name); found != "" {
-		return found
-	}
-	return tables.Join(name.Schema, name.Name)
 }
 
 // maySequence refuses a user who has none of some actions on a sequence, and none on the table that owns it.
@@ -199,22 +191,13 @@ func (s *Session) maySequence(q *tables.Sequence, own, ofTable Action) error {
 		return err
 	}
 	needs := own.names(" or ") + " on " + q.Name
-	if t := owningTable(c, q); t != nil {
+	if t := c.TableNumbered(q.Table); t != nil {
 		if rights.on(c, t.Name)&ofTable != 0 {
 			return nil
 		}
 		needs += ", or of " + ofTable.names(" or ") + " on " + t.Name
 	}
 	return permissionDenied("sequence", c.Local(q.Name), needs)
-}
-
-func owningTable(c *tables.Catalog, q *tables.Sequence) *tables.Table {
-	for _, t := range c.Tables {
-		if t.Identity() == q.Table {
-			return t
-		}
-	}
-	return nil
 }
 
 // mayAdvance checks nextval. Whoever may write a table's rows may use its serial and identity columns.

@@ -94,7 +94,7 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 		return nil, err
 	}
 	defer in.Close()
-	in.may = s.may
+	in.may, in.configured = s.may, s.configured
 	here, err := s.reader(false)
 	if err != nil {
 		return nil, err
@@ -115,9 +115,12 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := c.Tables[table]
+	t := c.Tables[s.relationName(c, table)]
 	if t == nil {
 		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", table)
+	}
+	if c.SchemaOf(t.Name) == tables.Temp {
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "temporary table %q is not in the ledger, so its rows cannot be proven", table)
 	}
 	if err := s.mayProve(c, t); err != nil {
 		return nil, err
@@ -182,31 +185,31 @@ func unchanged(asked, proven *tables.Reader, from, to []byte) error {
 }
 
 // provable finds the table of a query that reads one, and the position that it names.
-func provable(list []syntax.Parsed) (table, at string, err error) {
+func provable(list []syntax.Parsed) (table syntax.Name, at string, err error) {
 	wrong := sqlstate.New(sqlstate.FeatureNotSupported, "only SELECT * FROM one table can be proven, with conditions on its primary key")
 	if len(list) != 1 {
-		return "", "", wrong
+		return table, "", wrong
 	}
 	q, ok := list[0].Statement.(*syntax.Query)
 	if !ok || q.With != nil || q.Limit != nil || q.Offset != nil || q.Order != nil {
-		return "", "", wrong
+		return table, "", wrong
 	}
 	sel, ok := q.Body.(*syntax.Select)
 	if !ok || len(sel.From) != 1 || len(sel.Items) != 1 || !sel.Items[0].Star || sel.Group != nil || sel.Distinct || sel.DistinctOn != nil || sel.Having != nil {
-		return "", "", wrong
+		return table, "", wrong
 	}
 	f, ok := sel.From[0].(*syntax.TableRef)
 	if !ok {
-		return "", "", wrong
+		return table, "", wrong
 	}
 	if f.AsOf != nil {
 		c, ok := f.AsOf.(*syntax.Const)
 		if !ok {
-			return "", "", wrong
+			return table, "", wrong
 		}
 		at, f.AsOf = c.Text, nil // all of it is read there
 	}
-	return f.Name.Name, at, nil
+	return f.Name, at, nil
 }
 
 // readRange is the range of rows that a query has read.

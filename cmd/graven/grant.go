@@ -16,10 +16,10 @@ import (
 )
 
 func (a *app) grantCommand() *cobra.Command {
-	var roles []string
+	var roles, tables []string
 	var prefix, expires, cert, oidc string
 	cmd := &cobra.Command{
-		Use:   "grant ACTOR --role ROLE[,ROLE…] [--prefix PREFIX] [--expires AGE|TIME] | grant list | grant revoke CREDENTIAL",
+		Use:   "grant ACTOR [--role ROLE[,ROLE…]] [--table NAME=ACTION[,ACTION…]]… [--prefix PREFIX] [--expires AGE|TIME] | grant list | grant revoke CREDENTIAL",
 		Short: "Grant, list and revoke access through graven serve",
 		Long: "Grant ACTOR access to the vault through graven serve, and print the access token. The token is shown\n" +
 			"only once; the vault stores only its hash. With --cert or --oidc, the actor authenticates with a\n" +
@@ -32,13 +32,22 @@ func (a *app) grantCommand() *cobra.Command {
 			"  audit   read everything, change nothing\n" +
 			"  admin   do anything in this vault\n\n" +
 			"With --prefix, the roles apply only to keys with that prefix. A proof also reveals some other keys,\n" +
-			"so a grant with a prefix needs the prove role in addition to read to get proofs.",
+			"so a grant with a prefix needs the prove role in addition to read to get proofs.\n\n" +
+			"--table allows actions on one SQL table, view or sequence: select, insert, update, delete, ddl, or\n" +
+			"all of them. NAME is written as in SQL; SCHEMA.* stands for everything in a schema, and * for everything.\n" +
+			"The grant applies to whichever table has that name. In SQL, the role read allows select on all\n" +
+			"tables, append allows insert, and both together allow everything.",
 		Example: "  graven grant ci --role append,read --prefix build/ --expires 90d\n" +
+			"  graven grant shop --table orders=select,insert --table products=select\n" +
 			"  graven grant auditor --role audit --cert auditor.example.com\n" +
 			"  graven grant list\n  graven grant revoke token:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08",
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			g := server.Grant{Actor: argv[0], Roles: roles, Prefix: prefix}
+			var err error
+			if g.Tables, err = parseTableGrants(tables); err != nil {
+				return err
+			}
 			token := ""
 			switch {
 			case cert != "" && oidc != "":
@@ -55,14 +64,13 @@ func (a *app) grantCommand() *cobra.Command {
 				g.Credential = server.TokenCredential(token)
 			}
 			if expires != "" {
-				var err error
 				if g.Expires, err = parseExpiry(expires, time.Now()); err != nil {
 					return err
 				}
 			}
 			return a.withLedger(cmd.Context(), false, func(v ledger) error {
 				seq, err := v.Grant(cmd.Context(), g)
-				if len(roles) == 0 && errors.Is(err, graven.ErrInvalid) {
+				if len(roles)+len(tables) == 0 && errors.Is(err, graven.ErrInvalid) {
 					return &advisedError{err, "Choose what the actor may do with --role, for example: graven grant " + quote(oneLine(g.Actor)) + " --role read"}
 				}
 				if err != nil {
@@ -78,6 +86,7 @@ func (a *app) grantCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&roles, "role", nil, "roles to grant: "+strings.Join(server.Roles, ", "))
+	f.StringArrayVar(&tables, "table", nil, "allow actions on a SQL table: NAME=ACTION[,ACTION…], with "+strings.Join(server.TableActions(), ", ")+" or all")
 	f.StringVar(&prefix, "prefix", "", "limit the grant to keys with this prefix")
 	f.StringVar(&expires, "expires", "", "when the grant expires: a time, a date (end of that day, UTC) or a duration (30m, 2h, 90d)")
 	f.StringVar(&cert, "cert", "", "grant to the client certificate with this name: a host name, uri:…, dns:…, email:… or cn:…")
@@ -132,10 +141,18 @@ func (a *app) listGrants(ctx context.Context) error {
 			return err
 		}
 		slices.SortStableFunc(list, func(x, y server.Grant) int { return strings.Compare(x.Actor, y.Actor) })
-		l := a.listing("actor", "roles", "prefix", "expires", "credential", "seq")
+		columns := []string{"actor", "roles", "prefix", "expires", "credential", "seq"}
+		if slices.ContainsFunc(list, func(g server.Grant) bool { return len(g.Tables) > 0 }) {
+			columns = append(columns, "tables")
+		}
+		l := a.listing(columns...)
 		for _, g := range list {
 			item := map[string]any{"credential": g.Credential, "actor": g.Actor, "roles": g.Roles, "seq": g.Seq}
 			text := fmt.Sprintf("%s  %s", oneLine(g.Actor), strings.Join(g.Roles, ","))
+			if len(g.Tables) > 0 {
+				item["tables"], item["roles"] = g.Tables, append([]string{}, g.Roles...)
+				text = strings.TrimRight(text, " ") + "  " + oneLine(formatTableGrants(g.Tables))
+			}
 			if g.Prefix != "" {
 				item["prefix"] = g.Prefix
 				text += "  " + formatKey([]byte(g.Prefix)) + "…"
@@ -144,8 +161,8 @@ func (a *app) listGrants(ctx context.Context) error {
 				item["expires"] = formatTime(g.Expires)
 				text += "  until " + formatTime(g.Expires)
 			}
-			if err := l.print(item, func(w io.Writer) { fmt.Fprintf(w, "%s  %s\n", text, oneLine(g.Credential)) },
-				g.Actor, strings.Join(g.Roles, ","), g.Prefix, item["expires"], g.Credential, g.Seq); err != nil {
+			cells := []any{g.Actor, strings.Join(g.Roles, ","), g.Prefix, item["expires"], g.Credential, g.Seq, formatTableGrants(g.Tables)}
+			if err := l.print(item, func(w io.Writer) { fmt.Fprintf(w, "%s  %s\n", text, oneLine(g.Credential)) }, cells[:len(columns)]...); err != nil {
 				return err
 			}
 		}

@@ -157,7 +157,7 @@ func (ds *databases) answer(ctx context.Context, guest *server.Guest, body []byt
 // admit opens the database that a guest wants. may is asked before each statement.
 func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB, actor string, may func(context.Context, sql.Need) error, err error) {
 	name := guest.Vault()
-	v, actor, err := guest.Enter(ctx, false)
+	v, actor, _, err := guest.EnterTables(ctx, false)
 	if errors.Is(err, graven.ErrNoVault) {
 		return nil, "", nil, sqlstate.New(sqlstate.NoDatabase, "database %q does not exist: a database is a vault of this server", name)
 	}
@@ -181,12 +181,29 @@ func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB
 		if what == sql.ToAudit {
 			return guest.Audit(ctx)
 		}
-		v, _, err := guest.Enter(ctx, what == sql.ToWrite)
-		if err == nil {
-			d.vault.Store(v)
+		v, _, limits, err := guest.EnterTables(ctx, what == sql.ToWrite)
+		if err != nil {
+			return err
 		}
-		return err
+		if d.vault.Store(v); limits != nil {
+			return restriction(limits)
+		}
+		return nil
 	}, nil
+}
+
+// restriction translates a guest's limits for a SQL session, which enforces them.
+func restriction(limits *server.TableLimits) *sql.RestrictedError {
+	actions := map[string]sql.Action{
+		"select": sql.ActionSelect, "insert": sql.ActionInsert, "update": sql.ActionUpdate, "delete": sql.ActionDelete, "ddl": sql.ActionDDL,
+	}
+	rights := &sql.RestrictedError{Tables: make(map[string]sql.Action, len(limits.Tables)), Keys: limits.Keys, Proofs: limits.Proofs}
+	for _, t := range limits.Tables {
+		for _, name := range t.Actions {
+			rights.Tables[t.Table] |= actions[name]
+		}
+	}
+	return rights
 }
 
 // serve answers clients of PostgreSQL until end is called.

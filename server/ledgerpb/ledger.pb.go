@@ -21,13 +21,12 @@
 package ledgerpb
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -86,7 +85,7 @@ func (x HealthCheckResponse_ServingStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthCheckResponse_ServingStatus.Descriptor instead.
 func (HealthCheckResponse_ServingStatus) EnumDescriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54, 0}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55, 0}
 }
 
 type ListVaultsRequest struct {
@@ -3538,6 +3537,7 @@ type Grant struct {
 	Prefix        string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`   // only keys that begin with it
 	Expires       *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=expires,proto3" json:"expires,omitempty"` // none: it does not
 	Seq           uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`        // the record that granted it
+	Tables        []*TableGrant          `protobuf:"bytes,7,rep,name=tables,proto3" json:"tables,omitempty"`   // rights in SQL, in addition to the roles; with it, roles may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3614,6 +3614,66 @@ func (x *Grant) GetSeq() uint64 {
 	return 0
 }
 
+func (x *Grant) GetTables() []*TableGrant {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+// TableGrant allows actions on a SQL table, view or sequence.
+type TableGrant struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Table         string                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`     // orders, sales.orders, sales.* for a schema, or * for everything
+	Actions       []string               `protobuf:"bytes,2,rep,name=actions,proto3" json:"actions,omitempty"` // of select, insert, update, delete, ddl
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TableGrant) Reset() {
+	*x = TableGrant{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TableGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TableGrant) ProtoMessage() {}
+
+func (x *TableGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TableGrant.ProtoReflect.Descriptor instead.
+func (*TableGrant) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *TableGrant) GetTable() string {
+	if x != nil {
+		return x.Table
+	}
+	return ""
+}
+
+func (x *TableGrant) GetActions() []string {
+	if x != nil {
+		return x.Actions
+	}
+	return nil
+}
+
 type CreateGrantRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Vault string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
@@ -3625,7 +3685,7 @@ type CreateGrantRequest struct {
 
 func (x *CreateGrantRequest) Reset() {
 	*x = CreateGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3637,7 +3697,7 @@ func (x *CreateGrantRequest) String() string {
 func (*CreateGrantRequest) ProtoMessage() {}
 
 func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3650,7 +3710,7 @@ func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantRequest.ProtoReflect.Descriptor instead.
 func (*CreateGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateGrantRequest) GetVault() string {
@@ -3677,7 +3737,7 @@ type CreateGrantResponse struct {
 
 func (x *CreateGrantResponse) Reset() {
 	*x = CreateGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3689,7 +3749,7 @@ func (x *CreateGrantResponse) String() string {
 func (*CreateGrantResponse) ProtoMessage() {}
 
 func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3702,7 +3762,7 @@ func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantResponse.ProtoReflect.Descriptor instead.
 func (*CreateGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CreateGrantResponse) GetGrant() *Grant {
@@ -3728,7 +3788,7 @@ type ListGrantsRequest struct {
 
 func (x *ListGrantsRequest) Reset() {
 	*x = ListGrantsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3740,7 +3800,7 @@ func (x *ListGrantsRequest) String() string {
 func (*ListGrantsRequest) ProtoMessage() {}
 
 func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3753,7 +3813,7 @@ func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsRequest.ProtoReflect.Descriptor instead.
 func (*ListGrantsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListGrantsRequest) GetVault() string {
@@ -3772,7 +3832,7 @@ type ListGrantsResponse struct {
 
 func (x *ListGrantsResponse) Reset() {
 	*x = ListGrantsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3784,7 +3844,7 @@ func (x *ListGrantsResponse) String() string {
 func (*ListGrantsResponse) ProtoMessage() {}
 
 func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3797,7 +3857,7 @@ func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsResponse.ProtoReflect.Descriptor instead.
 func (*ListGrantsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListGrantsResponse) GetGrants() []*Grant {
@@ -3817,7 +3877,7 @@ type RevokeGrantRequest struct {
 
 func (x *RevokeGrantRequest) Reset() {
 	*x = RevokeGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3829,7 +3889,7 @@ func (x *RevokeGrantRequest) String() string {
 func (*RevokeGrantRequest) ProtoMessage() {}
 
 func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3842,7 +3902,7 @@ func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantRequest.ProtoReflect.Descriptor instead.
 func (*RevokeGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RevokeGrantRequest) GetVault() string {
@@ -3868,7 +3928,7 @@ type RevokeGrantResponse struct {
 
 func (x *RevokeGrantResponse) Reset() {
 	*x = RevokeGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3880,7 +3940,7 @@ func (x *RevokeGrantResponse) String() string {
 func (*RevokeGrantResponse) ProtoMessage() {}
 
 func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3893,7 +3953,7 @@ func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantResponse.ProtoReflect.Descriptor instead.
 func (*RevokeGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RevokeGrantResponse) GetSeq() uint64 {
@@ -3914,7 +3974,7 @@ type HealthCheckRequest struct {
 
 func (x *HealthCheckRequest) Reset() {
 	*x = HealthCheckRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3926,7 +3986,7 @@ func (x *HealthCheckRequest) String() string {
 func (*HealthCheckRequest) ProtoMessage() {}
 
 func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3939,7 +3999,7 @@ func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckRequest.ProtoReflect.Descriptor instead.
 func (*HealthCheckRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *HealthCheckRequest) GetService() string {
@@ -3959,7 +4019,7 @@ type HealthCheckResponse struct {
 
 func (x *HealthCheckResponse) Reset() {
 	*x = HealthCheckResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3971,7 +4031,7 @@ func (x *HealthCheckResponse) String() string {
 func (*HealthCheckResponse) ProtoMessage() {}
 
 func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3984,7 +4044,7 @@ func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckResponse.ProtoReflect.Descriptor instead.
 func (*HealthCheckResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *HealthCheckResponse) GetStatus() HealthCheckResponse_ServingStatus {
@@ -4253,7 +4313,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x13DropSnapshotRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"\x16\n" +
-	"\x14DropSnapshotResponse\"\xb3\x01\n" +
+	"\x14DropSnapshotResponse\"\xe2\x01\n" +
 	"\x05Grant\x12\x1e\n" +
 	"\n" +
 	"credential\x18\x01 \x01(\tR\n" +
@@ -4262,7 +4322,12 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05roles\x18\x03 \x03(\tR\x05roles\x12\x16\n" +
 	"\x06prefix\x18\x04 \x01(\tR\x06prefix\x124\n" +
 	"\aexpires\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x10\n" +
-	"\x03seq\x18\x06 \x01(\x04R\x03seq\"R\n" +
+	"\x03seq\x18\x06 \x01(\x04R\x03seq\x12-\n" +
+	"\x06tables\x18\a \x03(\v2\x15.graven.v1.TableGrantR\x06tables\"<\n" +
+	"\n" +
+	"TableGrant\x12\x14\n" +
+	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
+	"\aactions\x18\x02 \x03(\tR\aactions\"R\n" +
 	"\x12CreateGrantRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12&\n" +
 	"\x05grant\x18\x02 \x01(\v2\x10.graven.v1.GrantR\x05grant\"S\n" +
@@ -4327,7 +4392,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -4377,15 +4442,16 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*DropSnapshotRequest)(nil),            // 45: graven.v1.DropSnapshotRequest
 	(*DropSnapshotResponse)(nil),           // 46: graven.v1.DropSnapshotResponse
 	(*Grant)(nil),                          // 47: graven.v1.Grant
-	(*CreateGrantRequest)(nil),             // 48: graven.v1.CreateGrantRequest
-	(*CreateGrantResponse)(nil),            // 49: graven.v1.CreateGrantResponse
-	(*ListGrantsRequest)(nil),              // 50: graven.v1.ListGrantsRequest
-	(*ListGrantsResponse)(nil),             // 51: graven.v1.ListGrantsResponse
-	(*RevokeGrantRequest)(nil),             // 52: graven.v1.RevokeGrantRequest
-	(*RevokeGrantResponse)(nil),            // 53: graven.v1.RevokeGrantResponse
-	(*HealthCheckRequest)(nil),             // 54: graven.v1.HealthCheckRequest
-	(*HealthCheckResponse)(nil),            // 55: graven.v1.HealthCheckResponse
-	(*timestamppb.Timestamp)(nil),          // 56: google.protobuf.Timestamp
+	(*TableGrant)(nil),                     // 48: graven.v1.TableGrant
+	(*CreateGrantRequest)(nil),             // 49: graven.v1.CreateGrantRequest
+	(*CreateGrantResponse)(nil),            // 50: graven.v1.CreateGrantResponse
+	(*ListGrantsRequest)(nil),              // 51: graven.v1.ListGrantsRequest
+	(*ListGrantsResponse)(nil),             // 52: graven.v1.ListGrantsResponse
+	(*RevokeGrantRequest)(nil),             // 53: graven.v1.RevokeGrantRequest
+	(*RevokeGrantResponse)(nil),            // 54: graven.v1.RevokeGrantResponse
+	(*HealthCheckRequest)(nil),             // 55: graven.v1.HealthCheckRequest
+	(*HealthCheckResponse)(nil),            // 56: graven.v1.HealthCheckResponse
+	(*timestamppb.Timestamp)(nil),          // 57: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,  // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
@@ -4399,8 +4465,8 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12, // 8: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12, // 9: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12, // 10: graven.v1.Require.if:type_name -> graven.v1.Condition
-	56, // 11: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
-	56, // 12: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	57, // 11: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	57, // 12: graven.v1.At.time:type_name -> google.protobuf.Timestamp
 	15, // 13: graven.v1.GetRequest.at:type_name -> graven.v1.At
 	18, // 14: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
 	15, // 15: graven.v1.ListRequest.at:type_name -> graven.v1.At
@@ -4411,64 +4477,65 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	15, // 20: graven.v1.DiffRequest.from:type_name -> graven.v1.At
 	15, // 21: graven.v1.DiffRequest.to:type_name -> graven.v1.At
 	25, // 22: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	56, // 23: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
-	56, // 24: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	56, // 25: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	56, // 26: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
-	56, // 27: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	57, // 23: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	57, // 24: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	57, // 25: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	57, // 26: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	57, // 27: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
 	38, // 28: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
 	3,  // 29: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
 	38, // 30: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	56, // 31: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	47, // 32: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	47, // 33: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	47, // 34: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	0,  // 35: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	1,  // 36: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,  // 37: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,  // 38: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	16, // 39: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	19, // 40: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	21, // 41: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	26, // 42: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	28, // 43: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	23, // 44: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	30, // 45: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	32, // 46: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	34, // 47: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	36, // 48: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	39, // 49: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	41, // 50: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	43, // 51: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	45, // 52: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	48, // 53: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	50, // 54: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	52, // 55: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	2,  // 56: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14, // 57: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,  // 58: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	17, // 59: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	20, // 60: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	22, // 61: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	27, // 62: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	29, // 63: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	24, // 64: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	31, // 65: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	33, // 66: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	35, // 67: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	37, // 68: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	40, // 69: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	42, // 70: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	44, // 71: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	46, // 72: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	49, // 73: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	51, // 74: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	53, // 75: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	56, // [56:76] is the sub-list for method output_type
-	36, // [36:56] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	57, // 31: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	48, // 32: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	47, // 33: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	47, // 34: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	47, // 35: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	0,  // 36: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	1,  // 37: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,  // 38: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,  // 39: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	16, // 40: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	19, // 41: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	21, // 42: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	26, // 43: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	28, // 44: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	23, // 45: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	30, // 46: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	32, // 47: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	34, // 48: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	36, // 49: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	39, // 50: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	41, // 51: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	43, // 52: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	45, // 53: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	49, // 54: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	51, // 55: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	53, // 56: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	2,  // 57: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14, // 58: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,  // 59: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	17, // 60: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	20, // 61: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	22, // 62: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	27, // 63: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	29, // 64: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	24, // 65: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	31, // 66: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	33, // 67: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	35, // 68: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	37, // 69: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	40, // 70: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	42, // 71: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	44, // 72: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	46, // 73: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	50, // 74: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	52, // 75: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	54, // 76: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	57, // [57:77] is the sub-list for method output_type
+	37, // [37:57] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -4509,7 +4576,7 @@ func file_server_ledgerpb_ledger_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   55,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

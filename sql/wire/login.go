@@ -100,7 +100,7 @@ func (c *conn) login(start *pgproto3.StartupMessage) error {
 	if c.session, err = guest.DB.Session(guest.Actor); err != nil {
 		return err
 	}
-	c.ctx, c.allowed = withRights(c.ctx, guest.May), guest.May
+	c.ctx = withRights(c.ctx, guest.May)
 	unbound := c.ctx // the message that the credential has expired is shown too
 	c.unbind = c.expireWith(guest)
 	c.session.Guard(guest.May)

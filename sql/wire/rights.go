@@ -2,6 +2,8 @@ package wire
 
 import (
 	"context"
+	"errors"
+
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -9,7 +11,7 @@ import (
 
 // may refuses what the client may not do, or not any more.
 func (c *conn) may(st syntax.Statement) error {
-	if err := allowed(c.ctx, c.session, c.allowed, st); err != nil || c.reads == nil {
+	if err := c.session.Admit(c.ctx, st); err != nil || c.reads == nil {
 		return err
 	}
 	switch st.(type) {
@@ -23,22 +25,8 @@ func (c *conn) may(st syntax.Statement) error {
 }
 
 // allowed refuses a statement that the user of a session may not run.
-func allowed(ctx context.Context, s *sql.Session, may func(ctx context.Context, what sql.Need) error, st syntax.Statement) error {
-	if e, named := st.(*syntax.Execute); named {
-		st = s.Named(e.Name)
-	}
-	writes := st != nil && sql.Writes(syntax.Parsed{Statement: st})
-	if _, ends := st.(*syntax.Commit); ends {
-		writes = s.Writing()
-	}
-	what := sql.ToRead
-	if writes {
-		what = sql.ToWrite
-	}
-	if err := may(ctx, what); err != nil {
-		return sqlstate.New(sqlstate.InsufficientPrivilege, "permission denied: %v", err)
-	}
-	return nil
+func allowed(ctx context.Context, s *sql.Session, _ func(ctx context.Context, what sql.Need) error, st syntax.Statement) error {
+	return s.Admit(ctx, st)
 }
 
 // withRights lets [MayWrite] know who is asked.
@@ -52,7 +40,14 @@ type mayKey struct{}
 // what was allowed when a long statement began may not be so any more.
 func MayWrite(ctx context.Context) error {
 	if may, ok := ctx.Value(mayKey{}).(func(ctx context.Context, what sql.Need) error); ok {
-		return may(ctx, sql.ToWrite)
+		err := may(ctx, sql.ToWrite)
+		if rights := (*sql.RestrictedError)(nil); errors.As(err, &rights) {
+			if rights.Writes() { // each statement was checked against the user's rights on its tables
+				return nil
+			}
+			return sqlstate.New(sqlstate.InsufficientPrivilege, "permission denied: the grant allows no changes")
+		}
+		return err
 	}
 	return nil
 }

@@ -1,0 +1,130 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"graven"
+	"graven/reads"
+	"graven/record"
+)
+
+// TableGrant allows actions on a SQL table, view or sequence. It applies to whichever has the name at the time.
+type TableGrant struct {
+	// Table is a name as the catalogue has it: "orders" in the schema public, "sales.orders" in another. "sales.*"
+	// stands for everything in a schema, and "*" for everything.
+	Table string `json:"table"`
+	// Actions are some of [TableActions]. None implies another.
+	Actions []string `json:"actions"`
+}
+
+// TableActions returns the actions that a [TableGrant] can allow, in the order in which a grant stores them.
+func TableActions() []string { return []string{"select", "insert", "update", "delete", "ddl"} }
+
+// canonicalTables returns the stored form of a list: one entry for each name, sorted by name, with each action once.
+func canonicalTables(list []TableGrant) (sorted []TableGrant) {
+	actions := map[string][]string{}
+	for _, t := range list {
+		actions[t.Table] = append(actions[t.Table], t.Actions...)
+	}
+	for _, name := range slices.Sorted(maps.Keys(actions)) {
+		slices.SortFunc(actions[name], func(a, b string) int { return slices.Index(TableActions(), a) - slices.Index(TableActions(), b) })
+		sorted = append(sorted, TableGrant{name, slices.Compact(actions[name])})
+	}
+	return sorted
+}
+
+func (g *Grant) checkTables() error {
+	for _, t := range g.Tables {
+		if t.Table == "" || len(t.Table) > record.MaxKey || !utf8.ValidString(t.Table) {
+			return invalid("table %.100q: expected a name of 1 to %d bytes of UTF-8", t.Table, record.MaxKey)
+		}
+		known := strings.Join(TableActions(), ", ")
+		if len(t.Actions) == 0 {
+			return invalid("table %q has no actions: expected one or more of %s", t.Table, known)
+		}
+		for _, action := range t.Actions {
+			if !slices.Contains(TableActions(), action) {
+				return invalid("action %.100q on table %q: expected one of %s", action, t.Table, known)
+			}
+		}
+	}
+	return nil
+}
+
+// appendTables appends the member "tables" of a stored grant, if there is one.
+func appendTables(dst []byte, list []TableGrant) []byte {
+	if len(list) == 0 {
+		return dst
+	}
+	dst = append(dst, `,"tables":[`...)
+	for i, t := range list {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(record.AppendString(append(dst, `{"table":`...), t.Table), `,"actions":[`...)
+		for j, action := range t.Actions {
+			if j > 0 {
+				dst = append(dst, ',')
+			}
+			dst = record.AppendString(dst, action)
+		}
+		dst = append(dst, "]}"...)
+	}
+	return append(dst, ']')
+}
+
+// TableLimits are what a guest may do in SQL who has no right to the entire vault.
+type TableLimits struct {
+	// Tables has the grant's own entries, and an entry "*" for what its roles allow. A name may occur twice.
+	Tables []TableGrant
+	// Keys allows reading all keys of users.
+	Keys bool
+	// Proofs allows proofs, although they reveal the keys next to their subject.
+	Proofs bool
+}
+
+// EnterTables is [Guest.Enter] for SQL. It also admits a guest who has rights on tables, or the role append
+// without the role read. For such a guest it returns limits, whatever writes says, and the caller must enforce
+// them on every statement.
+func (g *Guest) EnterTables(ctx context.Context, writes bool) (v *graven.Vault, actor string, limits *TableLimits, err error) {
+	d, err := g.desk(ctx)
+	if err != nil {
+		return nil, "", nil, err
+	}
+	d.tells = g.body == nil
+	if limits = d.tableLimits(); limits == nil {
+		v, err = d.enter(writes)
+		return v, d.actor(), nil, err
+	}
+	if err := d.owe(); err != nil {
+		return nil, "", nil, err
+	}
+	return d.open, d.actor(), limits, nil
+}
+
+// tableLimits returns the caller's limits in SQL, or nil if the roles alone decide.
+func (d *desk) tableLimits() *TableLimits {
+	g := &d.grant
+	if _, readLedger := reads.Of(d.open.Name()); d.who.root || readLedger || !g.live(d.now) {
+		return nil
+	}
+	everywhere := func(a action) bool {
+		return g.Prefix == "" && slices.ContainsFunc(g.Roles, func(role string) bool { return slices.Contains(roles[role], a) })
+	}
+	mayRead, mayWrite := everywhere(read), everywhere(write)
+	if mayRead && mayWrite || len(g.Tables) == 0 && !mayWrite {
+		return nil
+	}
+	limits := &TableLimits{Tables: slices.Clone(g.Tables), Keys: mayRead, Proofs: mayRead || slices.Contains(g.Roles, "prove")}
+	if mayRead {
+		limits.Tables = append(limits.Tables, TableGrant{"*", []string{"select"}})
+	}
+	if mayWrite {
+		limits.Tables = append(limits.Tables, TableGrant{"*", []string{"insert"}})
+	}
+	return limits
+}
