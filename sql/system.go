@@ -22,6 +22,8 @@ type systemTable struct {
 	schema string
 }
 
+func (t *systemTable) name() string { return t.Name }
+
 // systemTables are those tables by name.
 var systemTables = func() map[string]*systemTable {
 	m := map[string]*systemTable{}
