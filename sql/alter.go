@@ -60,6 +60,11 @@ func (d *definer) alter(st *syntax.Alter) error {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "%q is not a table, so ALTER TABLE can only rename it", st.Table.Name)
 	}
 	t, a := old.Clone(), &alteration{definer: d, was: old, using: map[int]string{}}
+	for _, c := range st.Changes {
+		if err := a.checkConversion(c); err != nil {
+			return err
+		}
+	}
 	for _, c := range inPasses(old, st.Changes) {
 		if err := a.change(t, c); err != nil {
 			return err

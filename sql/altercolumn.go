@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"graven/internal/appendonly"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
@@ -136,16 +137,39 @@ func computedFrom(t *tables.Table, c *tables.Column) *tables.Column {
 	return nil
 }
 
+// checkConversion checks that ALTER COLUMN TYPE can compute values of the new type. As in PostgreSQL, this comes before
+// any subcommand runs. It does nothing for other subcommands.
+func (d *alteration) checkConversion(c syntax.Change) error {
+	column, to, using := d.was.Column(c.Column), c.Def.Type, c.Def.Computed
+	switch {
+	case c.What != "type" || column == nil:
+		return nil
+	case hasQuery(using):
+		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in transform expression")
+	case using != "":
+		b, s, _, err := d.overOldRows(nil)
+		if err != nil {
+			return err
+		}
+		n, err := b.standing(using, s)
+		if err == nil && n.typ.Kind != types.Unknown && !builtin.Converts(n.typ, to, builtin.Assigned) {
+			e := sqlstate.New(sqlstate.DatatypeMismatch, "result of USING clause for column %q cannot be cast automatically to type %s", column.Name, to)
+			e.Hint, err = "You might need to add an explicit cast.", e
+		}
+		return errors.Join(err, d.session.conn.Forget(b.numbers))
+	case !builtin.Converts(column.Typ, to, builtin.Assigned):
+		e := sqlstate.New(sqlstate.DatatypeMismatch, "column %q cannot be cast automatically to type %s", column.Name, to)
+		e.Hint = "You might need to specify \"USING " + builtin.QuoteName(column.Name) + "::" + to.String() + "\"."
+		return e
+	}
+	return nil
+}
+
 // retype gives a column another type.
 func (d *alteration) retype(t *tables.Table, column *tables.Column, c syntax.Change) error {
 	from, to, using := column.Typ, c.Def.Type, c.Def.Computed
 	if err := d.mayRetype(t, column, c); err != nil {
 		return err
-	}
-	if using == "" && !builtin.Converts(from, to, builtin.Assigned) {
-		e := sqlstate.New(sqlstate.DatatypeMismatch, "column %q cannot be cast automatically to type %s", column.Name, to)
-		e.Hint = "You might need to specify \"USING " + builtin.QuoteName(column.Name) + "::" + to.String() + "\"."
-		return e
 	}
 	if err := errors.Join(d.retypeDefault(column, to), d.retypeSequence(t, column, to)); err != nil {
 		return err
@@ -154,11 +178,16 @@ func (d *alteration) retype(t *tables.Table, column *tables.Column, c syntax.Cha
 		using = builtin.QuoteName(column.Name)
 	}
 	indexed := slices.Contains(t.Primary, column.Number) || slices.ContainsFunc(t.Indexes, func(x tables.Index) bool { return indexReads(x, column) })
-	if !onlyWidens(using, column, to) || indexed && !lineage.SameKeys(from, to) {
+	computed := slices.ContainsFunc(t.Indexes, func(x tables.Index) bool { return x.Computed() && !x.Unbuilt && indexReads(x, column) })
+	if !onlyWidens(using, column, to) || indexed && !lineage.SameKeys(from, to) || computed && !sameMeaning(from, to) {
 		d.using[column.Number], column.Missing = using, nil
 	}
 	d.typed = append(d.typed, column.Number)
+	stored := column.Type
 	column.SetType(to, c.Def.Domain)
+	if !appendonly.Widens(stored, column.Type, slices.Contains(t.Primary, column.Number)) {
+		return onlyGrows(t, "change the type of column "+builtin.QuoteName(column.Name)+" to "+to.String()+" in")
+	}
 	return nil
 }
 
@@ -191,9 +220,6 @@ func (d *alteration) mayRetype(t *tables.Table, column *tables.Column, c syntax.
 	}
 	if slices.Contains(d.typed, column.Number) {
 		return refused("the statement changes it twice")
-	}
-	if hasQuery(c.Def.Computed) {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in transform expression")
 	}
 	if column.Computed != "" && c.Def.Computed != "" {
 		return sqlstate.New(sqlstate.BadTableDefinition, "cannot specify USING when altering type of generated column")
@@ -299,6 +325,13 @@ func (d *alteration) keyTypes(t *tables.Table) error {
 				return sqlstate.New(sqlstate.FeatureNotSupported, "foreign key constraint %q from type %s to type %s is not supported; drop the foreign key first", l.key.Name, a, b)
 			default:
 				return sqlstate.New(sqlstate.DatatypeMismatch, "foreign key constraint %q cannot be implemented: columns are of types %s and %s", l.key.Name, a, b)
+			}
+		}
+	}
+	for _, x := range t.Indexes {
+		if x.Computed() && slices.ContainsFunc(d.typed, func(n int) bool { return indexReads(x, t.ByNumber(n)) }) {
+			if _, err := d.session.compileIndex(d.catalog, t, &x); err != nil {
+				return err
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func (d *alteration) rewrites(t *tables.Table) bool {
 func (d *alteration) finish(t *tables.Table) (err error) {
 	rewrite := d.rewrites(t)
 	if !rewrite {
-		if rewrite, err = d.tooManyEntries(t); err != nil {
+		if rewrite, err = d.tooManyEntries(d.was, t); err != nil {
 			return err
 		}
 	}
@@ -42,20 +42,20 @@ func (d *alteration) finish(t *tables.Table) (err error) {
 	return nil
 }
 
-// tooManyEntries reports whether the entries of the new indexes would not fit into one record. The table must then be
+// tooManyEntries reports whether the entries of the indexes that t has added to was would not fit into one record. The table must then be
 // rewritten, because only writes under a new number can span many records.
-func (d *alteration) tooManyEntries(t *tables.Table) (bool, error) {
+func (d *definer) tooManyEntries(was, t *tables.Table) (bool, error) {
 	const budget = record.MaxOps / 2 // the rest is for the other statements of the transaction
 	indexes := 0
 	for _, x := range t.Indexes {
-		if x.Number > d.was.Last {
+		if x.Number > was.Last && !x.Unbuilt {
 			indexes++
 		}
 	}
 	if indexes == 0 || t.AppendOnly {
 		return false, nil
 	}
-	entries, rows := len(d.reader.Writes), lineage.AllRows(d.was)
+	entries, rows := len(d.reader.Writes), lineage.AllRows(was)
 	for _, err := range d.reader.View.List(graven.Query{From: rows.From, To: rows.To, Limit: budget}) {
 		if entries += indexes; entries >= budget || err != nil {
 			return true, tables.LedgerError(err)

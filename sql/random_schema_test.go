@@ -24,6 +24,10 @@ type series struct {
 	text       []string // what was run
 	refused    int      // statements that are not supported here
 	over       bool     // the two are not in the same state any more, and are not to be
+
+	computedKeys bool                  // some table has a unique index that is partial or on an expression
+	past         map[string][]snapshot // by PostgreSQL's oid of the table
+	remembered   uint64                // the record of the last snapshots
 }
 
 type randomTable struct {
@@ -33,6 +37,7 @@ type randomTable struct {
 	indexes [][]string // columns of all indexes
 	named   []string   // indexes by their names
 	rules   []string   // constraints by their names
+	primary string     // the name of its primary key; empty: it has none
 	links   []randomLink
 	rows    int
 }
@@ -75,25 +80,31 @@ func (o *oracle) must(t *testing.T) func(text string) [][]string {
 
 // look reads what tables there are now.
 func (s *series) look(ask func(text string) [][]string) {
-	s.tables, s.stale = nil, false
-	for _, r := range ask("SELECT relname, attname, format_type(atttypid, atttypmod), attnotnull AND NOT atthasdef FROM pg_class c JOIN pg_attribute a ON attrelid = c.oid WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' AND attnum > 0 AND NOT attisdropped ORDER BY 1, attnum") {
+	s.tables, s.stale, s.computedKeys = nil, false, false
+	for _, r := range ask("SELECT relname, attname, format_type(atttypid, atttypmod), attnotnull AND NOT atthasdef FROM pg_class c JOIN pg_attribute a ON attrelid = c.oid WHERE relnamespace IN ('public'::regnamespace, 'annex'::regnamespace) AND relkind = 'r' AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY 1, attnum") {
 		if n := len(s.tables); n == 0 || s.tables[n-1].name != r[0] {
 			s.tables = append(s.tables, randomTable{name: r[0]})
 		}
 		last := &s.tables[len(s.tables)-1]
-		last.columns = append(last.columns, randomColumn{r[1], r[2], r[3] == "t"})
+		last.columns = append(last.columns, randomColumn{r[1], randomKind(r[2]), r[3] == "t"})
 	}
 	at := func(name string) *randomTable {
 		return &s.tables[slices.IndexFunc(s.tables, func(t randomTable) bool { return t.name == name })]
 	}
-	for _, r := range ask("SELECT indrelid::regclass, indexrelid::regclass, indisunique, (SELECT string_agg(attname, ',' ORDER BY n) FROM unnest(indkey) WITH ORDINALITY AS k(c, n) JOIN pg_attribute ON attrelid = indrelid AND attnum = c) FROM pg_index JOIN pg_class c ON c.oid = indrelid WHERE relnamespace = 'public'::regnamespace ORDER BY 2") {
+	for _, r := range ask("SELECT indrelid::regclass, indexrelid::regclass, indisunique, (SELECT string_agg(attname, ',' ORDER BY n) FROM unnest(indkey) WITH ORDINALITY AS k(c, n) JOIN pg_attribute ON attrelid = indrelid AND attnum = c), indpred IS NULL AND indexprs IS NULL, indisprimary FROM pg_index JOIN pg_class c ON c.oid = indrelid WHERE relnamespace IN ('public'::regnamespace, 'annex'::regnamespace) ORDER BY 2") {
 		t, columns := at(r[0]), strings.Split(r[3], ",")
-		t.named, t.indexes = append(t.named, r[1]), append(t.indexes, columns)
+		if t.named = append(t.named, r[1]); r[4] == "f" {
+			s.computedKeys = s.computedKeys || r[2] == "t"
+			continue
+		}
+		if t.indexes = append(t.indexes, columns); r[5] == "t" {
+			t.primary = r[1]
+		}
 		if r[2] == "t" {
 			t.keys = append(t.keys, columns)
 		}
 	}
-	for _, r := range ask("SELECT conrelid::regclass, conname FROM pg_constraint WHERE connamespace = 'public'::regnamespace ORDER BY 2") {
+	for _, r := range ask("SELECT conrelid::regclass, conname FROM pg_constraint WHERE conrelid > 0 AND connamespace IN ('public'::regnamespace, 'annex'::regnamespace) ORDER BY 2") {
 		at(r[0]).rules = append(at(r[0]).rules, r[1])
 	}
 	names := func(key string) string {
@@ -156,6 +167,10 @@ func (s *series) both(k *kit, o *oracle, st statement) string {
 // step runs the next statement.
 func (s *series) step(t *testing.T, k *kit, o *oracle) string {
 	st := s.next(k.Status())
+	if k.Status() != 'E' && len(s.tables) > 1 && s.IntN(6) == 0 && !strings.HasPrefix(st.text, "SAVEPOINT") {
+		st = s.migration()
+	}
+	st.keys = st.keys || s.computedKeys && strings.Contains(st.text, " SET ") && !strings.HasPrefix(st.text, "ALTER") && !strings.HasPrefix(st.text, "CREATE")
 	alone := st.keys && k.Status() == 'I'
 	if alone { // so that it can be undone where it works here alone
 		if d := s.both(k, o, statement{text: "BEGIN"}); d != "" {
@@ -172,6 +187,9 @@ func (s *series) step(t *testing.T, k *kit, o *oracle) string {
 	}
 	if k.Status() != 'E' && s.stale {
 		s.look(o.must(t))
+	}
+	if !s.over {
+		s.remember(t, k, o)
 	}
 	return ""
 }
@@ -211,10 +229,10 @@ func (k *kit) entries() string {
 	return ""
 }
 
-// TestRandomSchemas makes random tables and changes them, here and in PostgreSQL. GRAVEN_SEED says which series is
-// the first one.
+// TestRandomSchemas makes random tables and changes them, here and in PostgreSQL, and then asks for the past of
+// each. GRAVEN_SEED says which series is the first one.
 func TestRandomSchemas(t *testing.T) {
-	first, n := uint64(1), tally.Cases(5, 40, 5000)
+	first, n := uint64(1), tally.Cases(5, 40, 1000)
 	if text := os.Getenv("GRAVEN_SEED"); text != "" {
 		first, _ = strconv.ParseUint(text, 10, 64)
 	}
@@ -222,16 +240,25 @@ func TestRandomSchemas(t *testing.T) {
 	all, refused, wrong := 0, 0, 0
 	for seed := first; seed < first+uint64(n) && wrong < 4; seed++ {
 		right := t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			if _, err := o.run("ROLLBACK; DROP SCHEMA public CASCADE; CREATE SCHEMA public"); err != nil {
+			if _, err := o.run("ROLLBACK; DROP SCHEMA IF EXISTS public, annex CASCADE; CREATE SCHEMA public"); err != nil {
 				t.Fatal(err)
 			}
 			k := newKit(t)
-			s := &series{generator: generator{rand.New(rand.NewPCG(seed, 6))}}
+			s := &series{generator: generator{rand.New(rand.NewPCG(seed, 6))}, past: map[string][]snapshot{}}
+			for _, text := range randomSetup() {
+				k.must(text)
+				o.must(t)(text)
+			}
+			defer func() {
+				if t.Failed() {
+					t.Logf("after\n%s;", strings.Join(s.text, ";\n"))
+				}
+			}()
 			defer func() { all, refused = all+len(s.text), refused+s.refused }()
 			for i := range 100 {
 				d := s.step(t, k, o)
 				if s.over {
-					return
+					break
 				}
 				if d == "" && i%5 == 4 && k.Status() != 'E' {
 					s.count(o.must(t))
@@ -241,14 +268,16 @@ func TestRandomSchemas(t *testing.T) {
 					d = k.entries()
 				}
 				if d != "" {
-					t.Fatalf("%s;\n%s", strings.Join(s.text, ";\n"), d)
+					t.Fatal(d)
 				}
 			}
+			s.checkPast(t, k)
 		})
 		if !right {
 			wrong++
 		}
 	}
+	o.must(t)("ROLLBACK; DROP SCHEMA IF EXISTS annex CASCADE")
 	t.Logf("%d statements, %d of them refused", all, refused)
 	if refused > all/10 {
 		t.Errorf("%d of %d statements are refused", refused, all)

@@ -7,8 +7,6 @@ import (
 
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
-	"graven/sql/sqlstate"
-	"graven/sql/types"
 )
 
 // A batch of rows ends at one of these limits, so that the memory for a pass over a table does not depend on its size.
@@ -146,15 +144,20 @@ func (d *alteration) rewrite(t *tables.Table) (err error) {
 	})
 }
 
+// overOldRows prepares the binding of USING expressions, which see the columns as they were before the statement.
+func (d *alteration) overOldRows(rows func() [][]any) (b *binder, s *scope, from string, err error) {
+	b, s = d.session.binder(d.catalog, ""), &scope{noAggs: "transform expressions", noWindows: "transform expressions"}
+	from, err = b.memory(d.was, d.catalog.Local(d.was.Name), s, rows)
+	return b, s, from, err
+}
+
 // transformation plans the query that computes the values of all retyped columns from a batch of old rows. It also
 // returns the places of these columns in t. The plan is nil if there are none.
 func (d *alteration) transformation(t *tables.Table, rows func() [][]any) (p *plan, places []int, err error) {
 	if len(d.typed) == 0 {
 		return nil, nil, nil
 	}
-	b := d.session.binder(d.catalog, "")
-	s := &scope{noAggs: "transform expressions", noWindows: "transform expressions"}
-	from, err := b.memory(d.was, d.catalog.Local(d.was.Name), s, rows)
+	b, s, from, err := d.overOldRows(rows)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -168,11 +171,6 @@ func (d *alteration) transformation(t *tables.Table, rows func() [][]any) (p *pl
 		n, err := b.standing(expr, s)
 		if err != nil {
 			return nil, nil, err
-		}
-		if n.typ.Kind != types.Unknown && !builtin.Converts(n.typ, c.Typ, how) {
-			e := sqlstate.New(sqlstate.DatatypeMismatch, "result of USING clause for column %q cannot be cast automatically to type %s", c.Name, c.Typ)
-			e.Hint = "You might need to add an explicit cast."
-			return nil, nil, e
 		}
 		if n, err = b.cast(n, c.Typ, how); err != nil {
 			return nil, nil, err

@@ -29,6 +29,7 @@ func (p *parser) otherChange(c *Change) bool {
 		p.want("alter constraint")
 		c.What, c.Constraint = "alter constraint", &Constraint{Name: p.name(), Kind: "foreign", At: c.At}
 		p.timing(c.Constraint)
+		c.Constraint.Kind = "" // the catalogue says which kind it is
 	case p.takes("alter"):
 		p.takes("column")
 		c.Column = p.name()

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
-	"strconv"
 
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -258,18 +257,4 @@ func (c *Column) Always() string {
 		return "Column \"" + c.Name + "\" is an identity column defined as GENERATED ALWAYS."
 	}
 	return "Column \"" + c.Name + "\" is a generated column."
-}
-
-// SameKeys reports whether a row has the same key under another definition of its table.
-func (t *Table) SameKeys(o *Table) bool {
-	return slices.Equal(t.Primary, o.Primary) && !slices.ContainsFunc(t.Primary, func(n int) bool { return t.ByNumber(n).Member != o.ByNumber(n).Member })
-}
-
-// RenewMember gives a column a name in the documents of rows that no other has had.
-func (t *Table) RenewMember(c *Column) {
-	c.Member = c.Name
-	for n := c.Number; slices.Contains(t.Members, c.Member); n++ {
-		c.Member = c.Name + "#" + strconv.Itoa(n)
-	}
-	t.Members = append(t.Members, c.Member)
 }
