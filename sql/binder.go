@@ -55,6 +55,8 @@ type relation struct {
 	outer   bool         // a join may have put NULL in place of its rows
 	here    string       // a column that is NULL then, and only then; empty: there is none
 	scalar  bool         // its name stands for its one column, not for a row
+
+	rowNames []string // of the fields of its whole row, which a list of aliases does not change for a table; nil: its columns'
 }
 
 // attribute is a column of a relation.

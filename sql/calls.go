@@ -30,6 +30,9 @@ func (b *binder) call(x *syntax.Call, s *scope) (*node, error) {
 	case windowFunctions[name] != nil:
 		return b.windowCall(x, s)
 	case x.Over != nil, x.Filter != nil, x.Distinct, x.Order != nil, x.Star:
+		if functions[name] == nil && setFunctions[name] == nil {
+			return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "aggregate or window function %s does not exist", name)
+		}
 		return nil, b.wrong(x.At, sqlstate.WrongObjectType, "%s is not an aggregate or window function", name)
 	case setFunctions[name] != nil:
 		return b.setItem(x, s)
@@ -248,6 +251,9 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 	if builtin.Ordered[name] && name != "percentile_cont" {
 		if pgfmt.Comparable(a.typ) != nil {
 			return none()
+		}
+		if a.typ.Array {
+			return "", bigint, b.wrong(x.At, sqlstate.FeatureNotSupported, "%s of arrays is not supported", name)
 		}
 		return "collect(" + b.ordered(b.asArray(a)) + ")", types.ArrayOf(a.typ.Plain()), nil
 	}

@@ -94,12 +94,18 @@ func (s *scope) outside() *scope { return &scope{outer: s.outer, with: s.with} }
 // named gives what text stands for a name in the engine, and makes its columns known. Those of the given ones say how
 // they are called behind the point.
 func (b *binder) named(s *scope, text string, columns []*attribute, alias string, names []string, at int) (string, error) {
+	var rowNames []string
+	if names != nil && columns != nil && columns[len(columns)-1].name == rowID {
+		for _, c := range columns {
+			rowNames = append(rowNames, c.name)
+		}
+	}
 	columns, err := b.renamed(columns, names, at, alias)
 	if err != nil {
 		return "", err
 	}
 	name := b.relationName()
-	r := &relation{name: alias, columns: columns}
+	r := &relation{name: alias, columns: columns, rowNames: rowNames}
 	switch call := strings.HasSuffix(text, ")") && text[0] != '('; {
 	case call:
 		r.here = name + ".here"

@@ -124,8 +124,12 @@ func mentions(q *syntax.Query, name string) (found bool) {
 
 // renamed gives columns the names of a list, which may be shorter.
 func (b *binder) renamed(columns []*attribute, names []string, at int, what string) (out []*attribute, err error) {
-	if len(names) > len(columns) {
-		return nil, b.wrong(at, sqlstate.BadColumnReference, "table %q has %d columns available but %d columns specified", what, len(columns), len(names))
+	available := len(columns)
+	for available > 0 && columns[available-1].hidden {
+		available--
+	}
+	if len(names) > available {
+		return nil, b.wrong(at, sqlstate.BadColumnReference, "table %q has %d columns available but %d columns specified", what, available, len(names))
 	}
 	for i, c := range columns {
 		same := *c

@@ -22,6 +22,7 @@ var queryKinds = []queryKind{
 	{"general", 6, func(g generator) []string { return []string{g.query()} }},
 	{"volatile", 3, generator.volatileQuery},
 	{"windows", 3, generator.windowQuery},
+	{"nested", 3, generator.nestedQuery},
 	{"grouping", 1, generator.groupingQuery},
 	{"with", 2, generator.withQuery},
 	{"arrays", 2, generator.arrayQuery},

@@ -1,6 +1,9 @@
 package sql
 
 import (
+	"math"
+	"strings"
+
 	"graven/sql/internal/builtin"
 	"graven/sql/types"
 )
@@ -22,11 +25,16 @@ func regression(name string, list *node) *node {
 	if name == "regr_count" {
 		t = types.Of(types.Int8)
 	}
+	onlyX, onlyY := name == "regr_avgx" || name == "regr_sxx", name == "regr_avgy" || name == "regr_syy"
 	n := apply(name, t, func(_ *builtin.Env, a []any) (any, error) {
 		var p builtin.Pairs
+		infinite := false
 		values, _ := a[0].([]any)
 		for ; len(values) > 0; values = values[2:] { // Youngs and Cramer: as PostgreSQL does it
 			y, x := values[0].(float64), values[1].(float64)
+			if math.IsInf(x, 0) && !onlyY || math.IsInf(y, 0) && !onlyX {
+				infinite = true
+			}
 			p.N, p.X, p.Y = p.N+1, p.X+x, p.Y+y
 			if p.N > 1 {
 				dx, dy, scale := x*p.N-p.X, y*p.N-p.Y, 1/(p.N*(p.N-1))
@@ -39,6 +47,10 @@ func regression(name string, list *node) *node {
 			return nil, nil
 		case name == "regr_count":
 			return int64(v), nil
+		case infinite && strings.HasPrefix(name, "regr_avg"):
+			return builtin.Finite(v, v)
+		case infinite:
+			v = math.NaN()
 		}
 		return builtin.Finite(v)
 	}, list)

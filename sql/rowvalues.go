@@ -58,6 +58,9 @@ func (b *binder) wholeRow(name syntax.Name, s *scope) (*node, error) {
 			columns, names = append(columns, c.node(name.At)), append(names, c.name)
 		}
 	}
+	if r.rowNames != nil {
+		names = r.rowNames
+	}
 	if r.scalar {
 		return b.seen(columns[0], of, s)
 	}
@@ -117,6 +120,11 @@ func (n *node) part(f *attribute) *node {
 // field is a column of a row.
 func (b *binder) field(x *syntax.Field, s *scope) (*node, error) {
 	n, err := b.expr(x.X, s)
+	if c, ok := x.X.(*syntax.Column); ok && x.Name == "*" && c.Schema == "" && (err != nil || n.fields == nil) {
+		if row, rowErr := b.wholeRow(c.Name, s); row != nil || rowErr != nil { // a column has the name of its table
+			n, err = row, rowErr
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -28,20 +28,43 @@ func (b *binder) statistic(x *syntax.Call, list *node, direct []syntax.Expr, s *
 	if err != nil {
 		return nil, err
 	}
-	for i := range args {
-		if args[i], err = b.cast(args[i], types.Of(types.Float8), builtin.Implicitly); err != nil {
+	t, fraction := list.typ.Elem(), types.Of(types.Float8)
+	returns := t
+	if args != nil {
+		if args[0].typ.Array { // one result for each fraction
+			returns, fraction = list.typ, types.ArrayOf(fraction)
+		}
+		if args[0], err = b.cast(args[0], fraction, builtin.Implicitly); err != nil {
 			return nil, err
 		}
 	}
-	t := list.typ.Elem()
-	return apply(name, t, func(_ *builtin.Env, a []any) (any, error) {
-		if len(a) > 1 && !(a[1].(float64) >= 0 && a[1].(float64) <= 1) {
-			return nil, sqlstate.New(sqlstate.OutOfRange, "percentile value %v is not between 0 and 1", a[1])
+	one := func(values, direct []any) (any, error) {
+		if len(direct) > 0 && !(direct[0].(float64) >= 0 && direct[0].(float64) <= 1) {
+			return nil, sqlstate.New(sqlstate.OutOfRange, "percentile value %v is not between 0 and 1", direct[0])
 		}
-		values := slices.DeleteFunc(slices.Clone(a[0].([]any)), func(v any) bool { return v == nil })
 		if len(values) == 0 {
 			return nil, nil
 		}
-		return do(t, values, a[1:])
+		return do(t, values, direct)
+	}
+	return apply(name, returns, func(_ *builtin.Env, a []any) (any, error) {
+		values := slices.DeleteFunc(slices.Clone(a[0].([]any)), func(v any) bool { return v == nil })
+		if !fraction.Array {
+			return one(values, a[1:])
+		}
+		if len(values) == 0 {
+			return nil, nil
+		}
+		results := slices.Clone(a[1].([]any))
+		for i, f := range results {
+			if f == nil {
+				continue
+			}
+			var err error
+			if results[i], err = one(values, []any{f}); err != nil {
+				return nil, err
+			}
+		}
+		return results, nil
 	}, append([]*node{list}, args...)...), nil
 }

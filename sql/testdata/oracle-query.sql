@@ -124,3 +124,8 @@ SELECT E'\U00110000';
 SELECT E'\u12';
 SELECT E'\xC3';
 SELECT E'\000';
+SELECT percentile_disc(ARRAY[0, 0.5, NULL]) WITHIN GROUP (ORDER BY s), percentile_cont(ARRAY[0.25, 1]) WITHIN GROUP (ORDER BY id) FROM t;
+SELECT row_to_json(q.*) FROM generate_series(1, 2) WITH ORDINALITY q;
+SELECT row_to_json(q) FROM t q(a, b) WHERE a = 2;
+SELECT * FROM t q(a, b, c, d, e, f, g, h);
+SELECT nosuch(*) FROM t;
