@@ -162,7 +162,7 @@ func (b *binder) expr(x syntax.Expr, s *scope) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.shown(n), spend(b, n, bytesPerNode+2*len(n.key))
+	return s.shown(n), spend(b, n, n.size())
 }
 
 func (b *binder) check(x syntax.Expr, s *scope) (*node, error) {

@@ -13,6 +13,7 @@ const (
 	bytesPerToken    = 32  // while the statement is parsed
 	treeBytesOfToken = 48  // for as long as the syntax tree is kept
 	bytesPerNode     = 512 // for a checked expression and the engine's program for it, without its text
+	bytesPerConstant = 160
 )
 
 // errStatementMemory is returned when a statement does not fit in the memory that all sessions share.
@@ -31,7 +32,10 @@ func parseCounted(text string) ([]syntax.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	tokens := int64(syntax.Tokens(text))
+	tokens := int64(len(text) / 2)
+	if len(text) > 256<<10 { // counting takes time, but a long text may be one literal
+		tokens = int64(syntax.Tokens(text))
+	}
 	taken, tree := tokens*(bytesPerToken+treeBytesOfToken), tokens*treeBytesOfToken
 	if !e.Memory.Change(0, taken) {
 		return nil, errStatementMemory()
@@ -56,6 +60,14 @@ type budget struct {
 	counted int64 // against the engine's memory
 	pending int64 // too little to count yet
 	owners  []any // keeps all that was counted alive while the binder is
+}
+
+// size estimates the memory of a checked expression without its operands.
+func (n *node) size() int {
+	if n.isConst {
+		return bytesPerConstant + len(n.key)
+	}
+	return bytesPerNode + 2*len(n.key)
 }
 
 // spend counts bytes that were allocated for a statement. They are counted in steps of [engine.CountedBy], each for

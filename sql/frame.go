@@ -55,7 +55,7 @@ func (b *binder) frame(w *syntax.Window, order []*node, s *scope, at int) (strin
 	case mode == "range" && w.Offsets != nil && len(order) != 1:
 		return wrong("RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column")
 	}
-	text := w.Frame
+	text, rest := "", w.Frame
 	for _, x := range w.Offsets {
 		n, err := b.expr(x, s)
 		if err != nil {
@@ -71,9 +71,10 @@ func (b *binder) frame(w *syntax.Window, order []*node, s *scope, at int) (strin
 		if n, err = b.offset(n, key, at); err != nil {
 			return "", err
 		}
-		text = strings.Replace(text, "?", b.emit(n), 1)
+		before, after, _ := strings.Cut(rest, "?")
+		text, rest = text+before+b.emit(n), after
 	}
-	return text, nil
+	return text + rest, nil
 }
 
 // known reports whether a node has a value before anything runs.
@@ -89,7 +90,9 @@ func (b *binder) offset(n *node, key types.Type, at int) (*node, error) {
 	of := types.Of(types.Int8)
 	switch {
 	case key.Kind == types.Timestamp || key.Kind == types.TimestampTZ:
-		of = types.Of(types.IntervalKind)
+		if of = types.Of(types.IntervalKind); n.typ.Kind != types.Unknown && n.typ.Plain() != of {
+			return nil, b.wrong(at, sqlstate.FeatureNotSupported, "a frame offset of type %s is not supported for dates and times; use an interval", n.typ.Plain())
+		}
 	case key.Kind == types.Float8:
 		of = key
 	case !key.IsInteger() || !n.typ.IsInteger() && n.typ.Kind != types.Unknown:
@@ -98,6 +101,9 @@ func (b *binder) offset(n *node, key types.Type, at int) (*node, error) {
 	n, err := b.cast(n, of, builtin.Implicitly)
 	if err != nil {
 		return nil, err
+	}
+	if n.param > 0 && of.Kind == types.Int8 { // the engine checks its value
+		return n, nil
 	}
 	if !n.known() {
 		return nil, b.wrong(at, sqlstate.FeatureNotSupported, "a frame offset has to be a constant")
@@ -119,6 +125,9 @@ func (b *binder) offset(n *node, key types.Type, at int) (*node, error) {
 	case types.Interval:
 		if x.Months != 0 {
 			return nil, b.wrong(at, sqlstate.FeatureNotSupported, "a frame offset of months is not supported")
+		}
+		if x.Days != 0 && key.Kind == types.TimestampTZ && !b.env.Zone().IsFixed() {
+			return nil, b.wrong(at, sqlstate.FeatureNotSupported, "a frame offset of days is not supported for timestamptz in time zone %s, where days differ in length; write it in hours", b.env.Zone().Name())
 		}
 		const day = 24 * 60 * 60 * 1_000_000
 		micros := x.Days*day + x.Micros

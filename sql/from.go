@@ -259,6 +259,7 @@ func (b *binder) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *sc
 	if err != nil || len(list) != 1 {
 		return "", sqlstate.New(sqlstate.DataCorrupted, "the query of view %q cannot be read: %v", v.Name, err)
 	}
+	defer b.readStored(false)()
 	q, err := b.subquery(list[0].Statement.(*syntax.Query), nil)
 	if err != nil {
 		return "", err

@@ -68,8 +68,8 @@ func (b *binder) setItem(x *syntax.Call, s *scope) (*node, error) {
 	if len(columns) == 1 {
 		return columns[0], nil
 	}
-	row := apply(x.Name.Name, types.Of(types.Record), func(_ *builtin.Env, a []any) (any, error) {
-		return types.FormatRow(kinds, a), nil
+	row := apply(x.Name.Name, types.Of(types.Record), func(e *builtin.Env, a []any) (any, error) {
+		return e.FormatRow(kinds, a), nil
 	}, columns...)
 	row.lenient, row.fields = true, fields
 	return row, nil

@@ -85,13 +85,19 @@ func TestMemoryOfParsingAndPlanning(t *testing.T) {
 			memory.Change(size, 0)
 		}
 	}()
-	k.fails(sqlstate.OutOfMemory, "SELECT 1 IN (0"+strings.Repeat(",1", 100_000)+")")
-	k.fails(sqlstate.OutOfMemory, "SELECT 1 IN (0"+strings.Repeat(",1+1", 10_000)+")")
-	k.fails(sqlstate.OutOfMemory, "SELECT "+strings.Repeat("(", 30)+"true"+strings.Repeat(" BETWEEN false AND true)", 30))
+	for _, text := range []string{
+		"SELECT 1 IN (0" + strings.Repeat(",1", 150_000) + ")",
+		"SELECT 1 IN (0" + strings.Repeat(",1+1", 15_000) + ")",
+		"SELECT " + strings.Repeat("(", 30) + "true" + strings.Repeat(" BETWEEN false AND true)", 30),
+	} {
+		if _, _, err := run(k.Session, text); codeOf(err) != sqlstate.OutOfMemory {
+			t.Errorf("%.40s… ends with %v", text, err)
+		}
+	}
 	text := "SELECT 1 IN (0" + strings.Repeat(",1", 30_000) + ")"
 	var kept [][]syntax.Parsed
 	var err error
-	for err == nil && len(kept) < 10 {
+	for err == nil && len(kept) < 20 {
 		var list []syntax.Parsed
 		list, err = Parse(text)
 		kept = append(kept, list)
@@ -100,5 +106,33 @@ func TestMemoryOfParsingAndPlanning(t *testing.T) {
 		t.Errorf("keeping %d trees ends with %v", len(kept), err)
 	}
 	runtime.KeepAlive(kept)
-	k.wants("t", text)
+	k.must(text)
+}
+
+func TestFrameOffsetAsParameter(t *testing.T) {
+	k := newKit(t)
+	const text = "SELECT sum(g) OVER (ORDER BY g ROWS BETWEEN $1 PRECEDING AND $2::int FOLLOWING) FROM generate_series(1, 3) g"
+	k.wants("1\n3\n5", text, "1", "0")
+	k.wants("3\n6\n6", text, "9223372036854775807", "1")
+	k.fails(sqlstate.BadFrame, text, "-1", "0")
+}
+
+func BenchmarkPrepareInsertOf250Rows(b *testing.B) {
+	k := newKit(b)
+	k.must("CREATE TABLE t (id bigint PRIMARY KEY, name text, price numeric(8,2))")
+	text := "INSERT INTO t VALUES (0, '', 0)" + strings.Repeat(", (123456, 'a name of some length', 12.50)", 249)
+	b.ReportAllocs()
+	for b.Loop() {
+		list, err := Parse(text)
+		if err != nil {
+			b.Fatal(err)
+		}
+		p, err := k.Prepare(list[0], nil)
+		if err != nil {
+			b.Fatal(err)
+		}
+		if err := p.Close(); err != nil {
+			b.Fatal(err)
+		}
+	}
 }

@@ -28,6 +28,7 @@ var queryKinds = []queryKind{
 	{"arrays", 2, generator.arrayQuery},
 	{"overflow", 1, generator.overflowQuery},
 	{"case", 1, generator.caseQuery},
+	{"time", 1, generator.timeQuery},
 }
 
 // maxRefused is the percentage of each kind that may be refused. A refusal is never a wrong answer, so without a bound

@@ -33,11 +33,11 @@ func (b *binder) rowValue(columns []*node, names []string, here *node) (*node, e
 	if here == nil {
 		here = constant(types.Of(types.Bool), true)
 	}
-	row := apply("row", types.Of(types.Record), func(_ *builtin.Env, a []any) (any, error) {
+	row := apply("row", types.Of(types.Record), func(e *builtin.Env, a []any) (any, error) {
 		if a[0] == nil {
 			return nil, nil
 		}
-		return types.FormatRow(kinds, a[1:]), nil
+		return e.FormatRow(kinds, a[1:]), nil
 	}, append([]*node{here}, columns...)...)
 	if row.lenient = true; !row.volatile { // each use of a field would evaluate it again
 		row.fields = fields

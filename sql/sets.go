@@ -79,7 +79,9 @@ func (b *binder) recordCall(f *syntax.FuncRef, is, many bool, s *scope) ([]*setC
 	for i, t := range f.Types {
 		c.columns = append(c.columns, builtin.Field{Name: f.Columns[i], Type: t})
 	}
-	c.do = func(_ *builtin.Env, a []any) (any, error) { return builtin.Records(a[0].(string), many, c.columns) }
+	c.do = func(e *builtin.Env, a []any) (any, error) {
+		return builtin.RecordsIn(e, a[0].(string), many, c.columns)
+	}
 	return []*setCall{c}, nil
 }
 

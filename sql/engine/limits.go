@@ -73,6 +73,9 @@ func limited(err error) error {
 			return fmt.Errorf("%w: %w", ErrLimit, err)
 		}
 	}
+	if strings.Contains(err.Error(), "offset must be a non-negative") {
+		return sqlstate.New(sqlstate.BadFrame, "frame offset must not be negative or null")
+	}
 	for _, words := range beyondEngine {
 		if strings.Contains(err.Error(), words) {
 			e := sqlstate.New(sqlstate.FeatureNotSupported, "a query of this form is not supported by the engine")

@@ -70,7 +70,7 @@ func (p *parser) changeWith() Statement {
 	switch {
 	case p.takes("insert"):
 		s := p.insert().(*Insert)
-		if readAfterChange(s, before.With) || s.Query != nil && s.Query.With != nil {
+		if readAfterChange(s, before.With) || s.Query != nil && (s.Query.With != nil || isValues(s.Query)) {
 			return &Chain{before, s}
 		}
 		if s.Query != nil {
@@ -94,6 +94,11 @@ func (p *parser) changeWith() Statement {
 	}
 	p.at = from
 	return nil
+}
+
+func isValues(q *Query) bool {
+	_, is := q.Body.(*Values)
+	return is
 }
 
 // tail reads ORDER BY, LIMIT, OFFSET and FETCH.
@@ -213,9 +218,9 @@ func (p *parser) operand() Body {
 		return q
 	case p.takes("values"):
 		v := &Values{At: t.at}
-		for {
+		for width := 1; ; width = len(v.Rows[0]) {
 			p.want("(")
-			v.Rows = append(v.Rows, p.exprs())
+			v.Rows = append(v.Rows, p.row(width))
 			p.want(")")
 			if !p.takes(",") {
 				return v
@@ -490,14 +495,51 @@ func (p *parser) sample(r *TableRef, at int) From {
 	return s
 }
 
-// queryAhead reports whether parentheses that follow hold a query and not a join.
+// queryAhead reports whether the parentheses that follow begin a query, and not a join or an expression whose first
+// operand is a query, as in ((SELECT 1) + 1).
 func (p *parser) queryAhead() bool {
+	is := func(n int, mark string) bool { return p.ahead(n).kind == punctuation && p.ahead(n).text == mark }
 	n := 0
-	for p.ahead(n).text == "(" && p.ahead(n).kind == punctuation {
+	for is(n, "(") {
 		n++
 	}
-	t := p.ahead(n)
-	return t.kind == word && (t.text == "select" || t.text == "with" || t.text == "values" || t.text == "table")
+	if t := p.ahead(n); t.kind != word || t.text != "select" && t.text != "with" && t.text != "values" && t.text != "table" {
+		return false
+	}
+	for open, depth := n, n; open > 0 && p.ahead(n).kind != end; n++ { // open counts the leading parentheses that are left
+		if is(n, "(") {
+			depth++
+		}
+		if !is(n, ")") {
+			continue
+		}
+		if depth--; depth < open {
+			open = depth
+			if t := p.ahead(n + 1); !is(n+1, ")") && (t.kind != word || !afterQuery[t.text]) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// afterQuery are the words with which a query continues after a part of it in parentheses.
+var afterQuery = wordSet("union intersect except order limit offset fetch for")
+
+// row reads the expressions of one row of VALUES. A literal alone need not go through all levels of operators.
+func (p *parser) row(width int) []Expr {
+	list := make([]Expr, 0, width)
+	for {
+		t, after := p.peek(), p.ahead(1)
+		if alone := after.kind == punctuation && (after.text == "," || after.text == ")"); alone && (t.kind == number || t.kind == literal || t.kind == param) {
+			list = append(list, p.primary())
+		} else {
+			list = append(list, p.expr())
+		}
+		if !p.takes(",") {
+			return list
+		}
+	}
 }
 
 // asOf reads FOR SYSTEM_TIME AS OF X, or AS OF SYSTEM TIME X.

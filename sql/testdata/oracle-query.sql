@@ -129,3 +129,6 @@ SELECT row_to_json(q.*) FROM generate_series(1, 2) WITH ORDINALITY q;
 SELECT row_to_json(q) FROM t q(a, b) WHERE a = 2;
 SELECT * FROM t q(a, b, c, d, e, f, g, h);
 SELECT nosuch(*) FROM t;
+SELECT (((SELECT 1) + 1)), ((SELECT 1), 2) = (1, 2), 1 IN ((SELECT 1), 2), 1 IN ((SELECT 2) UNION (SELECT 1)), (((SELECT 3)) LIMIT 1);
+SELECT * FROM (((SELECT 1 AS a) q JOIN ((SELECT 1 AS a) UNION SELECT 2) u USING (a)) CROSS JOIN (SELECT 3) v);
+WITH w AS (SELECT 20 AS k) INSERT INTO t (id, g, n) VALUES ((SELECT k FROM w), NULL, '1.5') RETURNING id, n;
