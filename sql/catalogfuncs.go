@@ -72,13 +72,19 @@ func catalogFunctions(m builtin.Registry) {
 	}
 	m.Add("current_setting", "text", "text", setting).Wild = true
 	m.Add("current_setting", "text boolean", "text", setting).Wild = true
-	m.Add("set_config", "text text boolean", "text", func(e *builtin.Env, a []any) (any, error) {
+	set := m.Add("set_config", "text text boolean", "text", func(e *builtin.Env, a []any) (any, error) {
+		if a[0] == nil {
+			return nil, sqlstate.New(sqlstate.NullNotAllowed, "SET requires parameter name")
+		}
 		name := strings.ToLower(a[0].(string))
-		if err := sessionOf(e).set(&syntax.Set{Name: name, Value: a[1].(string), Local: a[2].(bool)}); err != nil {
+		value, given := a[1].(string)
+		if err := sessionOf(e).set(&syntax.Set{Name: name, Value: value, Default: !given, Local: a[2] == true}); err != nil {
 			return nil, err
 		}
-		return sessionOf(e).settings[name], nil
-	}).Wild = true
+		value, _ = sessionOf(e).setting(name)
+		return value, nil
+	})
+	set.Wild, set.Lenient = true, true
 
 	// Clients send the numbers of objects as bigint, too.
 	number := types.Of(types.OID)

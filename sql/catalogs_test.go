@@ -51,7 +51,7 @@ func compareLines(t *testing.T, what, ours, theirs string) {
 		}
 		return lines
 	}
-	t.Errorf("%s differs, if only in order\n  only Graven:\n%s  only PostgreSQL:\n%s", what, missing(ours, theirs), missing(theirs, ours))
+	t.Errorf("%s differs\n  only Graven:\n%s  only PostgreSQL:\n%s", what, missing(ours, theirs), missing(theirs, ours))
 }
 
 func script(t *testing.T, name string) string {
@@ -74,8 +74,11 @@ func TestCatalogs(t *testing.T) {
 	psql(t, ours, script(t, "catalog-schema.sql"))
 	psql(t, theirs, script(t, "catalog-schema.sql"))
 
-	for question := range strings.Lines(script(t, "catalog-questions.sql")) {
-		compareLines(t, question, psql(t, ours, question), psql(t, theirs, question))
+	questions := strings.Split(strings.TrimSpace(script(t, "catalog-questions.sql")), "\n")
+	all := "BEGIN;\n" + strings.Join(questions, "\n;ROLLBACK;\n\\echo ====\nBEGIN;\n")
+	ourAnswers, theirAnswers := strings.Split(psql(t, ours, all), "===="), strings.Split(psql(t, theirs, all), "====")
+	for i, question := range questions {
+		compareLines(t, question, ourAnswers[i], theirAnswers[i])
 	}
 	compareLines(t, "the dump", dump(t, ours), dump(t, theirs))
 

@@ -40,7 +40,7 @@ type (
 
 func tableOID(t *tables.Table) int64       { return pgcatalog.TableOID(t) }
 func sequenceOID(q *tables.Sequence) int64 { return tables.OID(q.Number) }
-func typeLabel(t types.Type) string        { return pgcatalog.TypeLabel(t) }
+func typeLabel(t types.Type) string        { return pgcatalog.TypeLabel(t.Elem()) }
 
 // constraint is a constraint as SET CONSTRAINTS sees it.
 type constraint struct{ name, deferrable string }
@@ -208,6 +208,9 @@ func (h catalogSession) settingRows() (rows [][]any) {
 			kind = "bool"
 		}
 		value, _ := h.session.setting(name)
+		if mixed := map[string]string{"timezone": "TimeZone", "datestyle": "DateStyle", "intervalstyle": "IntervalStyle"}[name]; mixed != "" {
+			name = mixed
+		}
 		rows = append(rows, []any{name, value, nil, "", "", "user", kind, "session", first, first})
 	}
 	return rows

@@ -23,7 +23,7 @@ CREATE TABLE books.entries (
   CONSTRAINT in_range CHECK (amount BETWEEN 1 AND 1000 OR state = 'closed')
 );
 CREATE TABLE "Odd Name"."Mixed Case" ("Key" int PRIMARY KEY, "order" bigint REFERENCES books.entries, "user" serial);
-CREATE TABLE books.accounts (id int);
+CREATE TABLE books.accounts (id int, wait interval day to second(2), stay interval DEFAULT '1 day', ip inet DEFAULT '::1');
 CREATE UNIQUE INDEX by_name ON accounts (lower(name)) WHERE active AND note IS NULL;
 CREATE INDEX by_pattern ON accounts (name varchar_pattern_ops, note text_ops, seen DESC, made NULLS FIRST, due DESC NULLS LAST) INCLUDE (price);
 CREATE INDEX by_sum ON accounts ((small + large), (doc ->> 'a'), coalesce(note, ''), id) WITH (fillfactor = 80);

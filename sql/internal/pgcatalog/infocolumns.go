@@ -190,7 +190,13 @@ func sizes(t types.Type) facts {
 		return facts{"character_octet_length": int64(1 << 30)}
 	case types.Date:
 		return facts{"datetime_precision": int64(0)}
-	case types.Time64, types.Timestamp, types.TimestampTZ, types.IntervalKind:
+	case types.IntervalKind:
+		f := facts{"datetime_precision": min(int64(t.Modifier())&0xffff, 6)}
+		if t.IntervalFields() != "" {
+			f["interval_type"] = strings.ToUpper(strings.TrimPrefix(t.String(), "interval "))
+		}
+		return f
+	case types.Time64, types.Timestamp, types.TimestampTZ:
 		if t.Mod > 0 {
 			return facts{"datetime_precision": int64(t.Mod - 1)}
 		}

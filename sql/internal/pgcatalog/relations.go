@@ -241,7 +241,7 @@ func withType(text string, t types.Type) string {
 	if literal, is := x.(*syntax.Const); !is || literal.Kind != syntax.StringConst && literal.Kind != syntax.NullConst {
 		return text
 	}
-	return syntax.Plain(text) + "::" + builtinName(t.Plain())
+	return syntax.Plain(text) + "::" + t.Plain().Declared()
 }
 
 func defaultRows(c *Catalog) (rows [][]any) {

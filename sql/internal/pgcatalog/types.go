@@ -51,18 +51,10 @@ func BuiltinType(label string) (types.Type, bool) {
 	return types.Type{}, false
 }
 
-// builtinName spells a type so that it is read back with the same modifier: character alone would mean character(1).
-func builtinName(t types.Type) string {
-	if t.Kind == types.Padded && t.Mod == 0 {
-		return "bpchar" + when(t.Array, "[]")
-	}
-	return t.String()
-}
-
 // TypeName spells a type as the session would write it.
 func (c *Catalog) TypeName(t types.Type) string {
 	if t.Kind != types.Enum {
-		return builtinName(t)
+		return t.Declared()
 	}
 	return c.UserTypeName(tables.Join(t.Def.Schema, t.Def.Name)) + when(t.Array, "[]")
 }
@@ -119,7 +111,7 @@ func builtinWith(oid int64) (types.Type, bool) {
 func (c *Catalog) FormatType(oid int64, modifier any) (string, bool) {
 	if t, ok := builtinWith(oid); ok {
 		if n, given := modifier.(int64); given && t.Mod == 0 {
-			return builtinName(t.WithModifier(n)), true
+			return t.WithModifier(n).Declared(), true
 		}
 		return t.String(), true
 	}
@@ -256,7 +248,7 @@ type typeRow struct {
 func (c *Catalog) typeValues(r typeRow) []any {
 	const zero = int64(0)
 	t, subscripts := r.typ, zero
-	if r.elem != 0 {
+	if r.elem != 0 && t.Array {
 		subscripts = arraySubscripts
 	}
 	base, modifier, dimensions, notNull := zero, int64(-1), zero, false
@@ -302,6 +294,9 @@ func typeRows(c *Catalog) (rows [][]any) {
 			r.elem = int64(types.Of(t.Kind).OID())
 		} else {
 			r.array = int64(types.ArrayOf(t).OID())
+		}
+		if t == types.Of(types.Name) {
+			r.elem = int64(types.Of(types.Char).OID())
 		}
 		rows = append(rows, c.typeValues(r))
 	}
