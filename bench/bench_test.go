@@ -37,7 +37,8 @@ func TestClaims(t *testing.T) {
 		"pebble":          stores,
 		"graven-sql":      {"sql"},
 		"immudb-sql":      {"sql"},
-		"postgres":        {"sql"},
+		"postgres":        {"sql", "bulk"},
+		"graven-sql-node": {"sql", "bulk"},
 		"raw":             append([]string{"machine", "append"}, stores...),
 	}
 	for _, k := range kinds() {

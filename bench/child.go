@@ -133,8 +133,10 @@ func child(text string, out io.Writer) error {
 
 // peakMemory is the most physical memory that this process ever had, in MB (10^6
 // bytes): VmHWM, see proc_pid_status(5). Unlike ru_maxrss it starts anew with exec.
-func peakMemory() (float64, error) {
-	const file = "/proc/self/status"
+func peakMemory() (float64, error) { return peakMemoryIn("/proc/self/status") }
+
+// peakMemoryIn is peakMemory for the process that a status file describes.
+func peakMemoryIn(file string) (float64, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return 0, err

@@ -28,6 +28,8 @@
 //   - verify: a proof made and checked, in the loaded store (wide transactions) and
 //     in one of transactions with a single entry
 //   - list: 100 keys in a row, without and with the proof that none is missing
+//   - sql: single statements of one connection, on a table of n rows with an index
+//   - bulk: a table of n rows loaded by COPY and by INSERT, summed and indexed
 //   - open: after a clean end, and after a process was killed while it had the
 //     store open with n/10 entries more
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -100,6 +101,18 @@ type Relational interface {
 	Do(ctx context.Context, text string, args ...any) (rows int, err error)
 }
 
+// BulkLoader is a server that speaks PostgreSQL's protocol, asked over one connection.
+type BulkLoader interface {
+	Peer
+	// Answer runs a statement, and returns the values of its first row, separated by spaces.
+	Answer(ctx context.Context, text string) (string, error)
+	// Copy runs a COPY FROM STDIN.
+	Copy(ctx context.Context, text string, rows io.Reader) error
+	// PeakMemory is the server's peak resident memory in MB. It is not known of a server whose
+	// processes share memory.
+	PeakMemory() (mb float64, known bool, err error)
+}
+
 // Appender is a peer that takes records without a key.
 type Appender interface {
 	Peer
@@ -184,6 +197,7 @@ func kinds() []kind {
 		kindOf("pebble", "github.com/cockroachdb/pebble/v2", openPebble),
 		kindOf("raw", "", openRaw),
 		kindOf("graven-sql", "", openGravenSQL),
+		kindOf("graven-sql-node", "", openGravenSQLNode),
 		kindOf("postgres", "", openPostgres),
 	}, rivalServers()...)
 }

@@ -83,7 +83,7 @@ func openGravenSQL(ctx context.Context, dir string) (*pgPeer, error) {
 }
 
 // openPostgres runs the PostgreSQL of this machine, as a user who is not root, which it demands.
-func openPostgres(ctx context.Context, dir string) (*pgPeer, error) {
+func openPostgres(ctx context.Context, dir string) (*sqlServer, error) {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if len(found) == 0 {
 		return nil, errors.New("there is no PostgreSQL here: install the package postgresql")
@@ -132,5 +132,9 @@ func openPostgres(ctx context.Context, dir string) (*pgPeer, error) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	return dialPostgres(ctx, address, processes{server}.Close)
+	conn, err := dialPostgres(ctx, address, processes{server}.Close)
+	if err != nil {
+		return nil, err
+	}
+	return &sqlServer{pgPeer: conn}, nil
 }

@@ -48,6 +48,7 @@ func workloads() []workload {
 		}},
 		{"list", can[Lister], []part{{loaded: true, measure: lists}}},
 		{"sql", can[Relational], []part{{measure: relational}}},
+		{"bulk", can[BulkLoader], []part{{measure: bulkCopy}, {measure: bulkInsert}}},
 		{"open", can[Store], []part{
 			{label: "after a close", loaded: true, equal: true, measure: reopen(lastLoaded)},
 			{loaded: true, killed: true, measure: hold},
