@@ -190,6 +190,11 @@ func TestRights(t *testing.T) {
 			somebody{role + " of yesterday", r.grant(t, server.Grant{Actor: "a " + role, Roles: []string{role}, Expires: time.Now().Add(-time.Hour)}), "", false, false},
 		)
 	}
+	everyTable := []server.TableGrant{{Table: "*", Actions: server.TableActions()}} // gives nothing outside SQL
+	all = append(all,
+		somebody{"rights on tables", r.grant(t, server.Grant{Actor: "an app", Tables: everyTable}), "", false, true},
+		somebody{"append with rights on tables", r.grant(t, server.Grant{Actor: "an app", Roles: []string{"append"}, Tables: everyTable}), "append", false, true},
+	)
 	gone := r.grant(t, server.Grant{Actor: "gone", Roles: []string{"admin"}})
 	if _, err := server.Revoke(t.Context(), r.vault, "a test", server.TokenCredential(gone)); err != nil {
 		t.Fatal(err)

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/internal/forgetest"
+	"graven/local"
+)
+
+func TestDocsAppendOnly(t *testing.T) { docsPlay(t, "docs/append-only.md", 6) }
+
+// TestForgedAppendOnlyTable runs check and audit on a forged log for each kind of breach.
+func TestForgedAppendOnlyTable(t *testing.T) {
+	for _, c := range forgetest.Vectors(t, "../..") {
+		if c.Breach == "" || testing.Short() && c.Name != "change a row" {
+			continue
+		}
+		t.Run(c.Name, func(t *testing.T) {
+			dir, last := filepath.Join(t.TempDir(), "store"), len(c.Transactions)-1
+			store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			v, err := store.Vault(t.Context(), "main")
+			for i := 0; i < last && err == nil; i++ {
+				_, err = v.Commit(t.Context(), forgetest.Tx(c.Transactions[i]))
+			}
+			if closed := store.Close(); err != nil || closed != nil {
+				t.Fatal(err, closed)
+			}
+			forgetest.Forge(t, dir, c.Transactions[last])
+
+			reports := func(token string, args ...string) {
+				t.Helper()
+				cmd := command(t, dir, args...)
+				cmd.Env = append(cmd.Env, "GRAVEN_TOKEN="+token)
+				out, _ := cmd.CombinedOutput()
+				if code := cmd.ProcessState.ExitCode(); code != 1 || !strings.Contains(string(out), c.Breach) {
+					t.Errorf("graven %s exits with %d:\n%s", args[0], code, out)
+				}
+			}
+			reports("", "check")
+			s := newTableServer(t, dir)
+			reports(s.adminToken, "audit", s.web, "--dir", t.TempDir(), "--vkey", s.vault.VKeys()[0], "--once")
+		})
+	}
+}
