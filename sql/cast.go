@@ -33,11 +33,16 @@ func (b *binder) cast(n *node, to types.Type, how int) (*node, error) {
 		return constant(to, nil), nil
 	case n.isConst && from.Kind == types.Unknown:
 		v, err := b.literal(to, n.value.(string), n.at)
-		if (to.Kind == types.Varchar || to.Kind == types.Padded) && how == builtin.Explicitly && !to.Array {
-			v, err = builtin.Convert(n.value, types.Of(types.Text), to, how) // it is cut
-		}
 		if text := n.value.(string); to == types.Of(types.Padded) && how == builtin.Explicitly && strings.HasSuffix(text, " ") {
 			to.Mod = int32(utf8.RuneCountInString(text)) + 1 // only the type can remember the spaces
+		}
+		switch {
+		case to.IsText() && how != builtin.Implicitly && to.Kind != types.Text:
+			v, err = builtin.Convert(n.value, types.Of(types.Text), to, how) // it may be cut
+		case to.Array && to.Elem().IsText() && to.Mod > 0 && how == builtin.Explicitly:
+			if v, err = types.Parse(to.Plain(), n.value.(string)); err == nil {
+				v, err = builtin.Convert(v, to.Plain(), to, how)
+			}
 		}
 		if err != nil {
 			return nil, b.at(err, n.at)
@@ -51,7 +56,7 @@ func (b *binder) cast(n *node, to types.Type, how int) (*node, error) {
 		same := *n
 		same.typ = to
 		return &same, nil
-	case from.IsText() && to.IsText() && to.Mod == 0 && (to.Kind != types.Padded || from.Kind == types.Padded), to.Kind == types.JSON && from.Kind == types.JSONB, from.IsInteger() && to.IsInteger() && builtin.Rank(from.Kind) <= builtin.Rank(to.Kind),
+	case from.IsText() && to.IsText() && to.Mod == 0 && to.Kind != types.Char && (to.Kind != types.Padded || from.Kind == types.Padded), to.Kind == types.JSON && from.Kind == types.JSONB, from.IsInteger() && to.IsInteger() && builtin.Rank(from.Kind) <= builtin.Rank(to.Kind),
 		from == types.Of(types.Float4) && to == types.Of(types.Float8):
 		same := *n
 		same.typ = to

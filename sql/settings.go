@@ -198,6 +198,19 @@ func settled(name, value string) (string, error) {
 // Timeout is how long a statement may run; 0: as long as it likes.
 func (s *Session) Timeout() time.Duration { return s.span("statement_timeout") }
 
+// IdleLimit returns how long the session may now wait for its client's next statement, and the error that ends the
+// connection after that time. The limit is 0 if there is none.
+func (s *Session) IdleLimit() (time.Duration, error) {
+	name, code, what := "idle_session_timeout", "57P05", "idle-session"
+	if s.txn != nil {
+		name, code, what = "idle_in_transaction_session_timeout", "25P03", "idle-in-transaction"
+	}
+	if s.settings[name] == "0" {
+		return 0, nil
+	}
+	return s.span(name), sqlstate.New(code, "terminating connection due to %s timeout", what)
+}
+
 // span is a setting that is a time; 0: there is no bound.
 func (s *Session) span(name string) time.Duration {
 	for _, u := range spans {

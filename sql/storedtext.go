@@ -1,8 +1,13 @@
 package sql
 
 import (
+	"errors"
+	"strings"
+
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/datetime"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
@@ -16,28 +21,6 @@ func (b *binder) readStored(fixed bool) (restore func()) {
 	old := b.env
 	b.env = &builtin.Env{Host: old.Host, Stored: true, Fixed: fixed}
 	return func() { b.env = old }
-}
-
-// definedText is what the binder finds in a text that is about to be stored.
-type definedText struct{ builtin.Definition }
-
-// readDefined makes the binder read a new definition with the session's settings, and note what it finds. Use it
-// on a binder that reads nothing else, and cast the expression to its final type before using the result.
-func (b *binder) readDefined() *definedText {
-	d := &definedText{builtin.Definition{Pins: map[int]string{}}}
-	b.env = &builtin.Env{Host: b.env.Host, Definition: &d.Definition}
-	return d
-}
-
-// immutable reports whether the bound expression always gives the same result for the same row.
-func (d *definedText) immutable() bool { return d.Mutable == "" }
-
-// pinnedQuery returns a text that was read with [syntax.Parse], with its literals pinned.
-func (d *definedText) pinnedQuery(text string) string { return syntax.ReplaceLiterals(text, d.Pins, 0) }
-
-// pinnedExpr is pinnedQuery for a text that was read with [syntax.ParseExpr].
-func (d *definedText) pinnedExpr(text string) string {
-	return syntax.ReplaceLiterals(text, d.Pins, len("select "))
 }
 
 // literal reads the text of a quoted literal as a value of a type. at is its offset in the statement.
@@ -68,4 +51,138 @@ func (b *binder) literal(t types.Type, text string, at int) (any, error) {
 		}
 	}
 	return v, err
+}
+
+// inspect lets bind read a new definition with the session's settings, and returns what it found. Of bind's errors it
+// returns only those about values: the others are reported, in their context, when the definition is checked.
+func (s *Session) inspect(c *tables.Catalog, bind func(b *binder) error) (*builtin.Definition, error) {
+	defer s.storedNames()()
+	b := s.binder(c, "")
+	b.late, b.env.Definition = true, &builtin.Definition{Pins: map[int]string{}}
+	err := bind(b)
+	if !strings.HasPrefix(sqlstate.Of(err), "22") {
+		err = nil
+	}
+	return b.env.Definition, errors.Join(err, s.conn.Forget(b.numbers))
+}
+
+// pinQuery returns the stored text of a new view with its literals pinned.
+func (s *Session) pinQuery(c *tables.Catalog, text string) (string, error) {
+	d, err := s.inspect(c, func(b *binder) error {
+		list, err := syntax.Parse(text)
+		if err == nil {
+			_, _, err = b.query(list[0].Statement.(*syntax.Query), nil)
+		}
+		return err
+	})
+	return syntax.ReplaceLiterals(text, d.Pins, 0), err
+}
+
+// pinner pins the literals in the new expressions of one table or domain.
+type pinner struct {
+	session *Session
+	catalog *tables.Catalog
+	columns map[string]types.Type
+	err     error // the first one
+}
+
+// expression pins the literals of a text whose value gets a type, which is Unknown if any will do. If refusal is
+// not empty, it is the error message for an expression that is not immutable.
+func (p *pinner) expression(text *string, to types.Type, refusal string) {
+	if *text == "" || p.err != nil {
+		return
+	}
+	d, err := p.session.inspect(p.catalog, func(b *binder) error {
+		x, err := syntax.ParseExpr(*text)
+		if err != nil {
+			return err
+		}
+		s := &scope{merged: map[string]*node{}, noAggs: "definitions", noWindows: "definitions"}
+		syntax.Walk(x, func(x any) bool {
+			if c, ok := x.(*syntax.Column); ok && p.columns[c.Name.Name].Kind != types.Unknown {
+				c.Schema, s.merged[c.Name.Name] = "", native(p.columns[c.Name.Name], builtin.QuoteName(c.Name.Name))
+			}
+			return true
+		})
+		n, err := b.expr(x, s)
+		if err == nil && to.Kind != types.Unknown && (n.typ.Kind != types.Unknown || datetime.AffectsInput(to)) {
+			_, err = b.cast(n, to, builtin.Assigned)
+		}
+		return err
+	})
+	if *text, p.err = syntax.ReplaceLiterals(*text, d.Pins, len("select ")), err; err == nil && refusal != "" && d.Mutable != "" {
+		e := sqlstate.New(sqlstate.InvalidDefinition, "%s", refusal)
+		e.Detail = "The result of " + d.Mutable + " can depend on the session or the time."
+		p.err = e
+	}
+}
+
+// addTable makes the columns of an existing table known.
+func (p *pinner) addTable(name string) {
+	if t := p.catalog.Tables[name]; t != nil {
+		for _, c := range t.Columns {
+			p.columns[c.Name] = c.Typ
+		}
+	}
+}
+
+func (p *pinner) column(c *syntax.ColumnDef, t types.Type) {
+	p.expression(&c.Default, t, "")
+	p.expression(&c.Computed, t, "generation expression is not immutable")
+}
+
+func (p *pinner) checks(list []syntax.Constraint) {
+	for i := range list {
+		p.expression(&list[i].Check, types.Type{}, "")
+	}
+}
+
+// pinStatement pins the literals of a resolved statement in place. It refuses generated columns and indexes that are not immutable.
+func (s *Session) pinStatement(c *tables.Catalog, st syntax.Statement) error {
+	p := &pinner{session: s, catalog: c, columns: map[string]types.Type{}}
+	switch st := st.(type) {
+	case *syntax.CreateTable:
+		if st.IfNotExists && c.HasRelation(st.Name.Name) {
+			return nil
+		}
+		for _, column := range st.Columns {
+			if p.columns[column.Name] = column.Type; column.Like != nil {
+				p.addTable(column.Like.Table.Name)
+			}
+		}
+		for i := range st.Columns {
+			p.column(&st.Columns[i], st.Columns[i].Type)
+		}
+		p.checks(st.Constraints)
+	case *syntax.Alter:
+		p.addTable(st.Table.Name)
+		for i := range st.Changes {
+			change := &st.Changes[i]
+			name := change.Column
+			if change.Def.Name != "" {
+				name = change.Def.Name
+			}
+			if change.Def.Type.Kind != types.Unknown {
+				p.columns[name] = change.Def.Type
+			}
+			p.column(&change.Def, p.columns[name])
+			if p.checks(change.Rules); change.Constraint != nil {
+				p.expression(&change.Constraint.Check, types.Type{}, "")
+			}
+		}
+	case *syntax.CreateIndex:
+		p.addTable(st.Table.Name)
+		for i := range st.Keys {
+			p.expression(&st.Keys[i].Expr, types.Type{}, "functions in index expression must be marked IMMUTABLE")
+		}
+		p.expression(&st.Where, types.Type{}, "functions in index predicate must be marked IMMUTABLE")
+	}
+	return p.err
+}
+
+// pinDomainText pins the literals in the stored text of a new default or check of a domain.
+func (s *Session) pinDomainText(c *tables.Catalog, m *tables.Domain, text *string, isDefault bool) error {
+	p := &pinner{session: s, catalog: c, columns: map[string]types.Type{"value": m.Typ}}
+	p.expression(text, map[bool]types.Type{true: m.Typ}[isDefault], "")
+	return p.err
 }

@@ -158,7 +158,7 @@ func parseFloat(t Type, s string) (any, error) {
 	}
 	f, err := strconv.ParseFloat(text, bits)
 	digits, _, _ := strings.Cut(strings.ToLower(text), "e")
-	if errorsIsRange(err) || f == 0 && strings.ContainsAny(digits, "123456789") {
+	if errorsIsRange(err) || err == nil && f == 0 && strings.ContainsAny(digits, "123456789") {
 		return nil, sqlstate.New(sqlstate.OutOfRange, "%q is out of range for type %s", s, t)
 	}
 	if err != nil {

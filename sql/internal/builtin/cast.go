@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"math"
 	"net/netip"
+	"strconv"
+	"strings"
 
 	"graven/sql/internal/datetime"
 	"graven/sql/sqlstate"
@@ -117,6 +119,12 @@ func (e *Env) Convert(v any, from, to types.Type, how int) (any, error) {
 				text = string(runes[:to.Mod-1])
 			}
 		}
+		if to.Kind == types.Char {
+			return oneByte(text)
+		}
+		if to == types.Of(types.Padded) && how != Implicitly && strings.HasSuffix(text, " ") { // the spaces would be lost
+			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "a value with trailing spaces is not supported for type bpchar without a length; use character(n) or text")
+		}
 		return types.Fit(to, text)
 	case from.IsText(), from.Kind == types.Enum, from.Kind == types.JSON && to.Kind == types.JSONB:
 		return e.Parse(to, v.(string))
@@ -159,6 +167,20 @@ func (e *Env) Convert(v any, from, to types.Type, how int) (any, error) {
 		return types.FitInt(to, n)
 	}
 	return v, nil
+}
+
+// oneByte is the "char" of a text: its first byte, or the byte that it spells as \ooo.
+func oneByte(text string) (any, error) {
+	if n, err := strconv.ParseUint(strings.TrimPrefix(text, `\`), 8, 8); err == nil && len(text) == 4 && text[0] == '\\' {
+		text = string([]byte{byte(n)})
+	}
+	switch {
+	case text == "" || text[0] == 0:
+		return "", nil
+	case text[0] >= 0x80:
+		return `\` + strconv.FormatUint(uint64(text[0]), 8), nil
+	}
+	return text[:1], nil
 }
 
 // ofDocument makes a number or a truth of a document that is one.

@@ -58,7 +58,12 @@ func jsonOperators(m Registry) {
 		}
 		return changed(a[0].(string), []any{types.Format(types.Of(types.Int4), a[1])}, removal)
 	})
-	m.Add("#-", "jsonb text[]", "jsonb", func(_ *Env, a []any) (any, error) { return changed(a[0].(string), a[1].([]any), removal) })
+	m.Add("#-", "jsonb text[]", "jsonb", func(_ *Env, a []any) (any, error) {
+		if a[0] == "[]" { // the path is not looked at
+			return a[0], nil
+		}
+		return changed(a[0].(string), a[1].([]any), removal)
+	})
 }
 
 // hasName reports whether a document has a member of a name, or is that text, or an array with it.

@@ -264,7 +264,7 @@ func Compile(flags, pattern, text string) (*regexp.Regexp, error) {
 	if len(pattern) > 32<<10 {
 		return nil, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: it has more than 32 KiB")
 	}
-	pattern, longest, err := translateRegexp(pattern, flags != "")
+	pattern, prefers, err := translateRegexp(pattern, flags != "")
 	if err != nil {
 		return nil, err
 	}
@@ -272,7 +272,7 @@ func Compile(flags, pattern, text string) (*regexp.Regexp, error) {
 	if err != nil {
 		return nil, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: %.300v", err)
 	}
-	if longest {
+	if prefers == longestMatch {
 		re.Longest()
 	}
 	// Each letter may take a step for each instruction. These are about as many as the pattern has letters, unless it counts.

@@ -209,7 +209,9 @@ func exactPower(x, y types.Decimal) (any, error) {
 		return nil, zeroToMinus
 	case x.Sign() < 0 && !whole:
 		return nil, notReal
-	case x.Sign() == 0 && y.Sign() != 0:
+	case x.Sign() == 0 && y.Sign() == 0:
+		return types.DecimalOf(1).Round(decimals(0, x, y)), nil
+	case x.Sign() == 0:
 		return types.DecimalOf(0).Round(digitsThatCount), nil
 	}
 	size := x

@@ -91,7 +91,7 @@ func expression(text, pattern string, options ...any) (re *regexp.Regexp, all bo
 			}
 		}
 	}
-	re, err = Compile(flags, pattern, text)
+	re, err = compileToExtract(flags, pattern, text)
 	return re, all, err
 }
 

@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"errors"
+	"regexp"
 	"regexp/syntax"
 	"strings"
 	"unicode"
@@ -9,10 +10,30 @@ import (
 	"graven/sql/sqlstate"
 )
 
+// preference says which of the matches at one place wins.
+type preference uint8
+
+const (
+	longestMatch  preference = iota
+	shortestMatch            // all quantifiers are non-greedy, or the end of the match is fixed
+	mixedMatch               // the shortest, in spite of greedy quantifiers; package regexp cannot find it
+)
+
+// compileToExtract is [Compile] for a caller that uses the text of the match.
+func compileToExtract(flags, pattern, text string) (*regexp.Regexp, error) {
+	re, err := Compile(flags, pattern, text)
+	if err != nil || !strings.Contains(pattern, "?") {
+		return re, err
+	}
+	if _, prefers, _ := translateRegexp(pattern, false); prefers == mixedMatch {
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "a regular expression with a greedy quantifier after a leading non-greedy one is supported only if it ends with $")
+	}
+	return re, nil
+}
+
 // translateRegexp turns a regular expression of PostgreSQL into one for package regexp. With fold, it ignores the case
-// of ASCII letters only, as C collation does. longest says that the longest match must win, which it does in
-// PostgreSQL unless a quantifier is not greedy.
-func translateRegexp(pattern string, fold bool) (translated string, longest bool, err error) {
+// of ASCII letters only, as C collation does. It also returns which match PostgreSQL would prefer.
+func translateRegexp(pattern string, fold bool) (translated string, prefers preference, err error) {
 	unsupported := func(what string) error {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "%s in a regular expression is not supported", what)
 	}
@@ -20,7 +41,7 @@ func translateRegexp(pattern string, fold bool) (translated string, longest bool
 		pattern, fold = rest, true
 	}
 	if strings.HasPrefix(pattern, "***") || strings.Contains(pattern, "[[:<:]]") || strings.Contains(pattern, "[[:>:]]") || strings.Contains(pattern, "[[.") || strings.Contains(pattern, "[[=") {
-		return "", false, unsupported("a director, a word boundary in brackets or a collating element")
+		return "", 0, unsupported("a director, a word boundary in brackets or a collating element")
 	}
 	var b strings.Builder
 	b.WriteString("(?s)")
@@ -31,7 +52,7 @@ func translateRegexp(pattern string, fold bool) (translated string, longest bool
 		case c == '[' && !inClass, c == ']' && !strings.HasSuffix(pattern[:i], ":"):
 			inClass = c == '['
 		case c == '(' && !inClass && strings.HasPrefix(rest, "?") && !strings.HasPrefix(rest, "?:"):
-			return "", false, unsupported("lookaround or an embedded option")
+			return "", 0, unsupported("lookaround or an embedded option")
 		}
 		if c != '\\' || rest == "" {
 			b.WriteByte(c)
@@ -46,32 +67,41 @@ func translateRegexp(pattern string, fold bool) (translated string, longest bool
 			b.WriteString(`\x{` + rest[1:1+digits] + `}`)
 			i += digits
 		case strings.IndexByte("123456789mMc", rest[0]) >= 0:
-			return "", false, unsupported(`\` + rest[:1])
+			return "", 0, unsupported(`\` + rest[:1])
 		case strings.IndexByte("pPQEzCx", rest[0]) >= 0:
-			return "", false, sqlstate.New(sqlstate.BadRegexp, `invalid regular expression: invalid escape \ sequence`)
+			return "", 0, sqlstate.New(sqlstate.BadRegexp, `invalid regular expression: invalid escape \ sequence`)
 		default:
 			b.WriteString(pattern[i-1 : i+1])
 		}
 	}
 	tree, err := syntax.Parse(b.String(), syntax.Perl)
 	if e := (*syntax.Error)(nil); errors.As(err, &e) {
-		return "", false, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: %s: %.200q", e.Code, e.Expr)
+		return "", 0, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: %s: %.200q", e.Code, e.Expr)
 	}
-	longest = true
+	greedy, lazy := false, false
 	var visit func(re *syntax.Regexp)
 	visit = func(re *syntax.Regexp) {
+		if re.Op == syntax.OpStar || re.Op == syntax.OpPlus || re.Op == syntax.OpQuest || re.Op == syntax.OpRepeat && re.Min != re.Max {
+			isLazy := re.Flags&syntax.NonGreedy != 0
+			switch { // the first quantifier decides for the whole expression
+			case isLazy && !greedy && !lazy:
+				prefers = shortestMatch
+			case !isLazy && prefers == shortestMatch && !strings.HasSuffix(pattern, "$"):
+				prefers = mixedMatch
+			}
+			greedy, lazy = greedy || !isLazy, lazy || isLazy
+		}
 		for _, sub := range re.Sub {
 			visit(sub)
 		}
-		longest = longest && re.Flags&syntax.NonGreedy == 0
 		if fold {
 			foldASCII(re)
 		}
 	}
 	if visit(tree); fold {
-		return tree.String(), longest, nil
+		return tree.String(), prefers, nil
 	}
-	return b.String(), longest, nil
+	return b.String(), prefers, nil
 }
 
 // foldASCII makes a literal or a class match both cases of ASCII letters.

@@ -25,7 +25,7 @@ func MoreTexts(m Registry) {
 	m.Add("parse_ident", "text", "text[]", func(_ *Env, a []any) (any, error) { return NameParts(a[0].(string)) })
 
 	m.Add("substring", "text text", "text", func(_ *Env, a []any) (any, error) {
-		re, err := Compile("", a[1].(string), a[0].(string))
+		re, err := compileToExtract("", a[1].(string), a[0].(string))
 		if err != nil {
 			return nil, err
 		}
@@ -33,6 +33,9 @@ func MoreTexts(m Registry) {
 			return captured(a[0].(string), at)[0], nil
 		}
 		return nil, nil
+	})
+	m.Add("substring", "text text text", "text", func(*Env, []any) (any, error) {
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "substring with a SIMILAR pattern is not supported; use a regular expression")
 	})
 	m.Add("translate", "text text text", "text", func(_ *Env, a []any) (any, error) {
 		to, becomes := []rune(a[2].(string)), map[rune]rune{}

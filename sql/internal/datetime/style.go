@@ -1,14 +1,14 @@
 package datetime
 
 import (
-	"strconv"
+	"math"
 	"strings"
 	"time"
 
 	"graven/sql/types"
 )
 
-// Style holds the settings that decide how values are read and written. The zero value writes what [types.Format] writes.
+// Style holds the settings that decide how values are read and written. The zero value has the defaults, and UTC.
 type Style struct {
 	Zone      Zone
 	Dates     DateFormat
@@ -141,9 +141,8 @@ func (s Style) Format(t types.Type, v any) string {
 			return s.formatTime(t.Kind, x)
 		}
 	case float64:
-		if s.FewerDigits > 0 && x-x == 0 { // infinities have one spelling
-			digits := map[types.Kind]int{types.Float4: 6, types.Float8: 15}[t.Kind]
-			return strconv.FormatFloat(x, 'g', max(digits+1-s.FewerDigits, 1), 64)
+		if !math.IsInf(x, 0) {
+			return s.formatFloat(t, x)
 		}
 	case []byte:
 		if s.EscapeBytes {
