@@ -184,6 +184,9 @@ func (a *app) setPolicy(ctx context.Context, c policyChange) error {
 		if len(c.once) > 0 {
 			a.talk("note: --once does not cover SQL tables; to protect one, run ALTER TABLE name SET (append_only = on)")
 		}
+		if c.appendOnly {
+			a.talk("note: the rule for append-only tables cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
+		}
 		if c.propose != "" {
 			p, err := v.ProposePolicy(doc, number)
 			if err != nil {
