@@ -56,7 +56,8 @@ type relation struct {
 	here    string       // a column that is NULL then, and only then; empty: there is none
 	scalar  bool         // its name stands for its one column, not for a row
 
-	rowNames []string // of the fields of its whole row, which a list of aliases does not change for a table; nil: its columns'
+	rowNames []string      // of the fields of its whole row, which a list of aliases does not change for a table; nil: its columns'
+	indexed  *indexedTable // nil unless it is a table with a partial or expression index
 }
 
 // attribute is a column of a relation.

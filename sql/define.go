@@ -103,7 +103,11 @@ func (d *definer) save(prefix, name string, doc any) error {
 	if err != nil {
 		return err
 	}
-	if err := d.reader.Put(tables.DocKey(prefix, name), canonical(text), false); err != nil {
+	text = canonical(text)
+	if err := protectable(doc, text); err != nil {
+		return err
+	}
+	if err := d.reader.Put(tables.DocKey(prefix, name), text, false); err != nil {
 		return err
 	}
 	d.catalog.Add(doc)

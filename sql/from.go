@@ -209,6 +209,9 @@ func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
 		return "", err
 	}
 	text, err = b.named(s, text, attributesOf(t), alias, f.Columns, f.Name.At)
+	if err == nil {
+		noteIndexes(s, f, t, at.slot)
+	}
 	return b.explains(text, t), err
 }
 

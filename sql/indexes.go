@@ -50,6 +50,8 @@ func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
 	switch {
 	case x.Unbuilt:
 		d.session.tell("NOTICE", sqlstate.New(sqlstate.Success, "index %q is recorded but not built; queries return the same rows without it", x.Name))
+	case !later && d.tooLargeToFill(t):
+		return tables.TooMany() // the caller builds it in many transactions
 	case !later:
 		if err := d.fill(t, &t.Indexes[len(t.Indexes)-1]); err != nil {
 			return err

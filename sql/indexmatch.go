@@ -19,9 +19,9 @@ func conjuncts(x syntax.Expr) []syntax.Expr {
 	return []syntax.Expr{x}
 }
 
-// meanings binds stored text and returns a key for each expression in it, which is equal for equal expressions.
-// If split is true, the text is a condition, and each of its conjuncts gets a key.
-func (b *binder) meanings(text string, split bool, s *scope) (keys []string, err error) {
+// storedNodes binds stored text over one table. Equal expressions give nodes with equal keys.
+// If split is true, the text is a condition, and each of its conjuncts gives a node.
+func (b *binder) storedNodes(text string, split bool, s *scope) ([]*node, error) {
 	if text == "" {
 		return nil, nil
 	}
@@ -40,25 +40,32 @@ func (b *binder) meanings(text string, split bool, s *scope) (keys []string, err
 	if split {
 		list = conjuncts(x)
 	}
-	nodes, err := b.exprs(list, s)
+	return b.exprs(list, s)
+}
+
+func nodeKeys(nodes []*node) (keys []string) {
 	for _, n := range nodes {
 		keys = append(keys, n.key)
 	}
-	return keys, err
+	return keys
 }
 
-// indexMeaning is the keys of an index and the conjuncts of its condition, as [binder.meanings] returns them.
-type indexMeaning struct{ keys, conditions []string }
+// indexMeaning is an index as it is bound over a relation.
+type indexMeaning struct {
+	keys       []*node
+	conditions []string // the keys of the conjuncts of its WHERE
+}
 
 func (b *binder) indexMeaning(keys []tables.Key, where string, s *scope) (m indexMeaning, err error) {
 	for _, k := range keys {
-		one, err := b.meanings(k.Expr, false, s)
+		one, err := b.storedNodes(k.Expr, false, s)
 		if err != nil {
 			return m, err
 		}
 		m.keys = append(m.keys, one...)
 	}
-	m.conditions, err = b.meanings(where, true, s)
+	conditions, err := b.storedNodes(where, true, s)
+	m.conditions = nodeKeys(conditions)
 	return m, err
 }
 
@@ -94,7 +101,7 @@ func (b *binder) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables.
 		if err != nil {
 			return nil, err
 		}
-		if subset(m.keys, given.keys) && subset(given.keys, m.keys) && subset(m.conditions, given.conditions) {
+		if own, wanted := nodeKeys(m.keys), nodeKeys(given.keys); subset(own, wanted) && subset(wanted, own) && subset(m.conditions, given.conditions) {
 			return x, nil
 		}
 	}

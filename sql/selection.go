@@ -41,7 +41,11 @@ func (b *binder) selection(sel *syntax.Select, order []syntax.Order, s *scope) (
 		if err != nil {
 			return "", nil, err
 		}
-		st.where = " WHERE " + b.emit(n)
+		indexed, err := b.indexConditions(sel.Where, s)
+		if err != nil {
+			return "", nil, err
+		}
+		st.where = " WHERE " + b.emit(n) + indexed
 	}
 	s.sets = true
 	r := &result{distinct: sel.Distinct}

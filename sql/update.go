@@ -45,7 +45,11 @@ func (b *binder) found(c *change, with *syntax.Query, name syntax.Name, alias st
 		if err != nil {
 			return err
 		}
-		condition = " WHERE " + b.emit(n)
+		indexed, err := b.indexConditions(where, s)
+		if err != nil {
+			return err
+		}
+		condition = " WHERE " + b.emit(n) + indexed
 	}
 	if more != nil {
 		text, list, err := more(s)

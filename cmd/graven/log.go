@@ -192,6 +192,9 @@ func bookkeepingText(ops []record.Op) string {
 	if writes == 0 {
 		return ""
 	}
+	if uncommittedRows(ops) {
+		return fmt.Sprintf("part of a large SQL transaction, %s that count only when it commits", countOf(writes, "op"))
+	}
 	return fmt.Sprintf("SQL bookkeeping, %s on indexes and counters", countOf(writes, "op"))
 }
 
@@ -257,7 +260,7 @@ func (r *logRecord) readOps() ([]record.Op, error) {
 func (r *logRecord) sqlChanges(tables *tableReader) ([]changes.Change, error) {
 	ops, err := r.readOps()
 	if err == nil && r.changes == nil {
-		r.changes, err = tables.Transaction(r.Seq, ops)
+		r.changes, err = tables.Outline(r.Seq, ops)
 	}
 	return r.changes, err
 }

@@ -115,9 +115,12 @@ func (a *app) show(ctx context.Context, out *listing, r *logRecord, all bool) er
 // the number of ops that it left out.
 func (s *recordShower) each(ctx context.Context, fn func(shownOp) error) (hidden int, err error) {
 	shown := map[int]bool{}
-	for i := range s.changes {
-		c := &s.changes[i]
-		item := shownOp{number: c.Op, op: &s.ops[c.Op]}
+	for found, err := range s.tables.withRows(s.changes, s.ops) {
+		if err != nil {
+			return 0, err
+		}
+		c := found.Change
+		item := shownOp{number: c.Op, op: found.op}
 		if c.Object != changes.Unknown {
 			item.change = c
 			if item.before, item.after, err = s.tables.Detail(c); s.tables.tolerate(err) != nil {
