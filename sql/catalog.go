@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -13,8 +14,8 @@ func declaration(t *tables.Table) string {
 	var columns []string
 	for i, c := range t.Columns {
 		one := "c" + strconv.Itoa(i+1)
-		if c.Typ.Kind == types.Numeric && !c.Typ.Array {
-			one += " COLLATE numeric"
+		if k := c.Typ.Kind; !c.Typ.Array && (k == types.Numeric || k == types.IntervalKind || k == types.Inet || k == types.CIDR) {
+			one += pgfmt.Collate(c.Typ)
 		}
 		columns = append(columns, one)
 	}

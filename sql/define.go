@@ -104,8 +104,10 @@ func (d *definer) save(prefix, name string, doc any) error {
 		return err
 	}
 	text = canonical(text)
-	if err := protectable(doc, text); err != nil {
-		return err
+	// The vault does not look for the mark in a value that is stored in chunks.
+	if t, is := doc.(*tables.Table); is && t.AppendOnly && uint64(len(text)) > record.DefaultGenesis().ValueLimit {
+		return sqlstate.New(sqlstate.LimitExceeded, "the definition of append-only table %q has %d bytes, but the limit is %d; use fewer columns, or shorter comments and expressions",
+			t.Name, len(text), record.DefaultGenesis().ValueLimit)
 	}
 	if err := d.reader.Put(tables.DocKey(prefix, name), text, false); err != nil {
 		return err
@@ -312,7 +314,7 @@ func addColumn(t *tables.Table, def syntax.ColumnDef) error {
 	if t.Column(def.Name) != nil || def.Name == rowID {
 		return sqlstate.New(sqlstate.DuplicateColumn, "column %q of relation %q already exists", def.Name, t.Name)
 	}
-	if def.Type.Kind == types.Unknown || def.Type.Kind == types.IntervalKind || def.Type.Kind > types.JSONB && def.Type.Kind != types.Enum {
+	if k := def.Type.Kind; k == types.Unknown || k > types.JSONB && k != types.Enum && k != types.Inet && k != types.CIDR {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a column of type %s is not supported", def.Type)
 	}
 	t.Last++

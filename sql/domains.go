@@ -42,6 +42,9 @@ func (d *definer) createDomain(st *syntax.CreateDomain) error {
 	if m.Default, err = d.session.storedText(d.catalog, st.Def.Default, refs.Expression); err != nil {
 		return err
 	}
+	if err := d.session.pinDomainText(d.catalog, m, &m.Default, true); err != nil {
+		return err
+	}
 	for _, k := range st.Checks {
 		if err := d.addDomainCheck(m, k); err != nil {
 			return err
@@ -58,6 +61,9 @@ func (d *definer) addDomainCheck(m *tables.Domain, k syntax.Constraint) error {
 		return sqlstate.New(sqlstate.DuplicateObject, "constraint %q for domain %q already exists", k.Name, m.Name)
 	}
 	text, err := d.session.storedText(d.catalog, k.Check, refs.Expression)
+	if err == nil {
+		err = d.session.pinDomainText(d.catalog, m, &text, false)
+	}
 	m.Checks = append(m.Checks, tables.Check{Name: cmp.Or(k.Name, chooseName(d.catalog.Local(m.Name), "", "check", taken)), Expr: text})
 	return err
 }
@@ -100,6 +106,9 @@ func (d *definer) alterDomain(st *syntax.AlterDomain) error {
 	switch i := named(c.Column); {
 	case c.What == "set default", c.What == "drop default":
 		m.Default, err = d.session.storedText(d.catalog, c.Def.Default, refs.Expression)
+		if err == nil {
+			err = d.session.pinDomainText(d.catalog, m, &m.Default, true)
+		}
 	case c.What == "set not null", c.What == "drop not null":
 		m.NotNull = c.What == "set not null"
 	case c.What == "add constraint":

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -42,5 +43,5 @@ func (d *definer) createExtension(st *syntax.CreateExtension) error {
 	if notice != "" {
 		d.session.tell("NOTICE", sqlstate.New(sqlstate.Success, "%s", notice))
 	}
-	return d.save(tables.ExtensionPrefix, st.Name, &tables.Extension{Number: d.number(""), Name: st.Name, Schema: schema})
+	return d.save(tables.ExtensionPrefix, st.Name, &tables.Extension{Number: d.number(""), Name: st.Name, Schema: schema, Comment: pgcatalog.ExtensionComment(st.Name)})
 }

@@ -25,7 +25,9 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 	if x.Where != "" {
 		texts = append(texts, x.Where)
 	}
-	p, err := s.binder(c, "").rowProgram(t, texts)
+	b := s.binder(c, "")
+	b.readStored(true)
+	p, err := b.rowProgram(t, texts)
 	if err != nil {
 		return nil, err
 	}

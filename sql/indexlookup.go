@@ -82,7 +82,7 @@ func (b *binder) factsOf(where syntax.Expr, s *scope) (whereFacts, error) {
 		}
 		facts.holds = append(facts.holds, nodes[0].key)
 		for i, side := range nodes[1:] {
-			if other := nodes[2-i]; other.settled() && !other.wild {
+			if other := nodes[2-i]; other.settled() && !other.wild && !other.volatile {
 				facts.equals[side.key] = other
 			}
 		}

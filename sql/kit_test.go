@@ -75,7 +75,7 @@ func run(s *Session, text string, args ...string) (rows []string, tag string, er
 		tag, err = p.Run(s.ctx, in, func(row []any) error {
 			var parts []string
 			for i, v := range row {
-				text := types.Format(p.Columns()[i].Type, v)
+				text := s.FormatValue(p.Columns()[i].Type, v)
 				if v == nil {
 					text = `\N`
 				}

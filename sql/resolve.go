@@ -45,6 +45,9 @@ func (s *Session) resolve(c *tables.Catalog, st syntax.Statement) (syntax.Statem
 		}
 		st = &own
 	}
+	if r.err == nil {
+		r.err = s.pinStatement(c, st)
+	}
 	return st, r.err
 }
 

@@ -54,6 +54,7 @@ func (ps *programs) release(c *engine.Conn) error {
 func (b *binder) rowProgram(t *tables.Table, texts []string) (*rowProgram, error) {
 	defer b.session.storedNames()()
 	p := &rowProgram{binder: b.session.binder(b.catalog, "")}
+	p.binder.readStored(b.env.Fixed)
 	s := &scope{merged: map[string]*node{}, noAggs: "index expressions", noWindows: "index expressions"}
 	for _, text := range texts {
 		x, err := syntax.ParseExpr(text)
@@ -160,7 +161,7 @@ func (p *rowProgram) statement(nodes []*node) (*engine.Stmt, error) {
 }
 
 // immutable reports whether an expression gives the same value for a row whenever and wherever it is computed.
-func (p *rowProgram) immutable(i int) bool { return !p.nodes[i].wild }
+func (p *rowProgram) immutable(i int) bool { return !p.nodes[i].wild && !p.nodes[i].volatile }
 
 // typeOf returns the type of an expression's values.
 func (p *rowProgram) typeOf(i int) types.Type {

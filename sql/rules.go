@@ -34,6 +34,7 @@ func (b *binder) tableRules(t *tables.Table) (*rules, error) {
 	r := &rules{table: t, defaults: make([]*node, len(t.Columns))}
 	late := b.sub()
 	late.late = true
+	late.readStored(false)
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		if c.Default == "" {
@@ -55,6 +56,7 @@ func (b *binder) tableRules(t *tables.Table) (*rules, error) {
 		return r, err
 	}
 	in := b.sub()
+	in.readStored(false)
 	s := &scope{noAggs: "check constraints", noWindows: "check constraints"}
 	from, err := in.memory(t, b.catalog.Local(t.Name), s, func() [][]any { return r.rows })
 	if err != nil {
@@ -81,6 +83,7 @@ func (b *binder) tableRules(t *tables.Table) (*rules, error) {
 func (b *binder) computedColumns(r *rules) error {
 	t := r.table
 	in := b.sub()
+	in.readStored(true)
 	s := &scope{noAggs: "column generation expressions", noWindows: "column generation expressions"}
 	var texts []string
 	var columns []*attribute
@@ -105,7 +108,7 @@ func (b *binder) computedColumns(r *rules) error {
 		if err == nil {
 			n, err = in.assign(n, c, builtin.Assigned)
 		}
-		if err == nil && (n.wild || hasQuery(c.Computed)) {
+		if err == nil && (n.wild || n.volatile || hasQuery(c.Computed)) {
 			err = sqlstate.New(sqlstate.InvalidDefinition, "generation expression is not immutable")
 		}
 		if err != nil {

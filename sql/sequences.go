@@ -2,7 +2,6 @@ package sql
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -21,11 +20,6 @@ func sequenceWithOID(c *tables.Catalog, oid int64) *tables.Sequence {
 		}
 	}
 	return nil
-}
-
-// sequenceFacts are what information_schema says of a sequence.
-func sequenceFacts(q *tables.Sequence) facts {
-	return facts{"start_value": fmt.Sprint(q.Start), "minimum_value": fmt.Sprint(q.Min), "maximum_value": fmt.Sprint(q.Max), "increment": fmt.Sprint(q.Increment)}
 }
 
 // mostOf is the greatest number of a type.

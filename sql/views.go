@@ -13,6 +13,9 @@ import (
 
 func (d *definer) createView(st *syntax.CreateView) error {
 	text, err := d.session.storedText(d.catalog, st.Text, refs.Query)
+	if err == nil {
+		text, err = d.session.pinQuery(d.catalog, text)
+	}
 	if err != nil {
 		return err
 	}

@@ -257,14 +257,14 @@ func (r *remote) Grants() (list []server.Grant, err error) {
 		return nil, answered(err)
 	}
 	for _, m := range a.Msg.Grants {
-		list = append(list, server.Grant{Credential: m.Credential, Actor: m.Actor, Roles: slices.Clone(m.Roles), Prefix: m.Prefix, Expires: timeOf(m.Expires), Seq: m.Seq})
+		list = append(list, server.Grant{Credential: m.Credential, Actor: m.Actor, Roles: slices.Clone(m.Roles), Prefix: m.Prefix, Expires: timeOf(m.Expires), Seq: m.Seq, Tables: tableGrantsOf(m)})
 	}
 	return list, nil
 }
 
 // Grant implements [ledger].
 func (r *remote) Grant(ctx context.Context, g server.Grant) (uint64, error) {
-	m := &ledgerpb.Grant{Credential: g.Credential, Actor: g.Actor, Roles: g.Roles, Prefix: g.Prefix}
+	m := &ledgerpb.Grant{Credential: g.Credential, Actor: g.Actor, Roles: g.Roles, Prefix: g.Prefix, Tables: tableMessages(g.Tables)}
 	if !g.Expires.IsZero() {
 		m.Expires = timestamppb.New(g.Expires)
 	}
@@ -272,7 +272,7 @@ func (r *remote) Grant(ctx context.Context, g server.Grant) (uint64, error) {
 	if err != nil {
 		return 0, answered(err)
 	}
-	return a.Msg.Grant.GetSeq(), nil
+	return a.Msg.Grant.GetSeq(), tablesGranted(m, a.Msg.Grant)
 }
 
 // Revoke implements [ledger].

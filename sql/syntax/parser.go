@@ -323,6 +323,8 @@ func (p *parser) statement() Statement {
 		return p.comment()
 	case p.takes("copy"):
 		return p.copy()
+	case p.takes("do"):
+		return p.do()
 	case p.takes("explain"):
 		return p.explain()
 	}
@@ -332,7 +334,7 @@ func (p *parser) statement() Statement {
 	if s := p.portal(); s != nil {
 		return s
 	}
-	if t.kind == word && slices.Contains(strings.Fields("grant revoke listen notify unlisten merge call do refresh security import reassign load"), t.text) {
+	if t.kind == word && slices.Contains(strings.Fields("grant revoke listen notify unlisten merge call refresh security import reassign load"), t.text) {
 		p.refuse(t.at, strings.ToUpper(t.text))
 	}
 	p.fail(t)

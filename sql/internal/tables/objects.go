@@ -206,7 +206,7 @@ func (c *Column) SetType(t types.Type, domain string) {
 // StoredType returns the members "type" and "enum" of a definition.
 func StoredType(t types.Type) (name, enum string) {
 	if t.Kind != types.Enum {
-		return t.String(), ""
+		return t.Declared(), ""
 	}
 	return types.Type{Kind: types.Text, Array: t.Array}.String(), Join(t.Def.Schema, t.Def.Name)
 }
