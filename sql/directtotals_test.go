@@ -2,6 +2,7 @@ package sql
 
 import (
 	"context"
+	"database/sql/driver"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +10,8 @@ import (
 	"testing"
 
 	"graven/internal/tally"
+	"graven/sql/engine"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
 
@@ -108,7 +111,7 @@ func TestTotalsAgainstPostgres(t *testing.T) {
 		"CREATE TABLE totals (id int PRIMARY KEY, b bigint, f float8, r real, n numeric)",
 		"SELECT count(*), sum(id), avg(f), min(b), max(b) FROM totals",
 		"INSERT INTO totals VALUES (1, 9223372036854775807, 1e16, 16777216, 1.50), (2, 9223372036854775807, 1, 1, NULL), (3, NULL, 1, 1, 2), (4, -5, -1e16, 0.1, 1e-3)",
-		"SELECT count(*), count(b), sum(b), avg(b), sum(f), avg(f), avg(r), sum(n), avg(n), avg(id), min(b), max(id) FROM totals",
+		"SELECT count(*), count(b), sum(b), avg(b), sum(f), avg(f), sum(r), avg(r), sum(n), avg(n), avg(id), min(b), max(id) FROM totals",
 		"INSERT INTO totals (id, f) VALUES (5, 1.7e308), (6, 1.7e308)",
 		"SELECT sum(f) FROM totals",
 		"SELECT sum(f), count(n) FROM totals WHERE id < 6",
@@ -184,4 +187,27 @@ func TestInsertsBesideGaps(t *testing.T) {
 	k.fails(sqlstate.UniqueViolation, "INSERT INTO t SELECT i, i FROM generate_series(51, 160) i")
 	k.must("INSERT INTO t SELECT i, i FROM generate_series(1, 200) i ON CONFLICT DO NOTHING")
 	k.wants("200", "SELECT count(*) FROM t")
+}
+
+// The engine finds a row by its hidden key column with one lookup, and none of another table.
+func TestLookupByRowKey(t *testing.T) {
+	k := newKit(t)
+	k.must("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2); INSERT INTO u VALUES (1)")
+	k.readers = []*tables.Reader{tables.NewReader(k.db.view(), false)}
+	s := &source{session: k.Session, table: k.table("t")}
+	choice := s.Choose(engine.Question{Limits: []engine.Limit{{Column: 0, Op: ">"}, {Column: 1, Op: "="}}})
+	if !choice.Unique || !slices.Equal(choice.Uses, []int{1}) {
+		t.Fatalf("%+v", choice)
+	}
+	own, other := string(s.table.RowPrefix(0)), string(k.table("u").RowPrefix(0))
+	for key, want := range map[any]bool{own + "a2 ": true, own + "a3 ": false, other + "a1 ": false, nil: false} {
+		c, err := s.Scan(choice.Plan, []driver.Value{key})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if there, err := c.Next(); there != want || err != nil {
+			t.Errorf("%q: %v, %v", key, there, err)
+		}
+		c.Close()
+	}
 }

@@ -57,11 +57,17 @@ func parseAccess(text string) (a access) {
 	return a
 }
 
+// byRowKey stands in place of an index for a lookup by the hidden last column, which is the key of the row.
+const byRowKey = -1
+
 // guess is how many rows a table is thought to have: what matters is that an index is better than none.
 const guess = 1 << 20
 
 // Choose implements [engine.Table].
 func (s *source) Choose(q engine.Question) engine.Choice {
+	if i := slices.Index(q.Limits, engine.Limit{Column: len(s.table.Columns), Op: "="}); i >= 0 {
+		return engine.Choice{Plan: access{index: byRowKey}.String(), Uses: []int{i}, Unique: true, Rows: 1, Cost: 1}
+	}
 	best := s.choose(0, s.table.Primary, true, q)
 	for _, x := range s.table.Indexes {
 		if x.Building || x.Computed() {
@@ -145,6 +151,13 @@ func (s *source) ordered(columns []int, equal int, bound bool, order []engine.Or
 // Scan implements [engine.Table].
 func (s *source) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
 	a, r := parseAccess(plan), s.session.readers[s.slot]
+	if a.index == byRowKey {
+		c := &cursor{source: s, reader: r, next: inTurn(nil), stop: func() {}}
+		if key, _ := args[0].(string); strings.HasPrefix(key, string(s.table.RowPrefix(0))) && len(key) <= tables.MaxKey {
+			return c.single([]byte(key))
+		}
+		return c, nil
+	}
 	columns := s.table.ColumnsOf(a.index)
 	c := &cursor{source: s, reader: r, index: a.index, skip: len(columns)}
 	equal, keys, err := keySpan(s.table, a, args)

@@ -109,10 +109,12 @@ func (j *job[T]) run(work func(Batch) (T, error)) {
 // EachRow reads the rows of some entries with as few reads as possible, makes the checks of
 // [Reader.Row], and calls do for each. The slice of members is reused for the next row.
 func (t *Table) EachRow(w *graven.View, entries []graven.Entry, do func(i int, row []Member) error) error {
-	row, check := make([]Member, len(t.Columns)), t.newKeyCheck()
+	row, quick, check := make([]Member, len(t.Columns)), t.newQuickDecoder(), t.newKeyCheck()
 	return LedgerError(w.ReadValues(entries, func(i int, text []byte) error {
-		if err := t.decodeInto(row, text); err != nil {
-			return err
+		if !quick.decode(row, text) {
+			if err := t.decodeInto(row, text); err != nil {
+				return err
+			}
 		}
 		if err := check.belongs(entries[i].Key, row); err != nil {
 			return err
@@ -126,15 +128,25 @@ type keyCheck struct {
 	table  *Table
 	key    []byte // the table's prefix, with room for the rest
 	values []any
+	// If the primary key is one integer column, these are its place and its safeDigits.
+	place, digits int
 }
 
-func (t *Table) newKeyCheck() keyCheck {
-	return keyCheck{t, slices.Grow(t.RowPrefix(0), 64), make([]any, len(t.Columns))}
+func (t *Table) newKeyCheck() *keyCheck {
+	c := &keyCheck{table: t, key: slices.Grow(t.RowPrefix(0), 64), values: make([]any, len(t.Columns))}
+	if len(t.Primary) == 1 {
+		c.place = t.Place(t.Primary[0])
+		c.digits = safeDigits(t.Columns[c.place].Typ)
+	}
+	return c
 }
 
-func (c keyCheck) belongs(key []byte, row []Member) error {
+func (c *keyCheck) belongs(key []byte, row []Member) error {
 	t := c.table
 	if len(t.Primary) == 0 {
+		return nil
+	}
+	if id, ok := bytes.CutPrefix(key, c.key); ok && isNaturalKey(id, row[c.place].Text, c.digits) {
 		return nil
 	}
 	if err := t.ParseColumns(c.values, t.Primary, row); err != nil {
@@ -153,7 +165,9 @@ func (t *Table) ParseColumns(values []any, numbers []int, row []Member) (err err
 		if values[i] = nil; !row[i].There {
 			continue
 		}
-		if values[i], err = types.Parse(t.Columns[i].Typ, row[i].Text); err != nil {
+		if n, ok := quickNatural(row[i].Text, safeDigits(t.Columns[i].Typ)); ok {
+			values[i] = int64(n)
+		} else if values[i], err = types.Parse(t.Columns[i].Typ, row[i].Text); err != nil {
 			return sqlstate.New(sqlstate.DataCorrupted, "column %q of table %q: %v", t.Columns[i].Name, t.Name, err)
 		}
 	}

@@ -58,11 +58,12 @@ func (v *Vector) size() int { return 128 + cap(v.nulls) + 8*cap(v.words) + len(v
 type vectorBuilder struct {
 	vector Vector
 	typ    types.Type
+	digits int // see safeDigits
 	texts  strings.Builder
 }
 
 func newVectorBuilder(t types.Type, rows int) *vectorBuilder {
-	b := &vectorBuilder{vector: Vector{form: formOf(t)}, typ: t}
+	b := &vectorBuilder{vector: Vector{form: formOf(t)}, typ: t, digits: safeDigits(t)}
 	if b.vector.form == asText {
 		b.vector.ends = make([]int, rows+1)
 	} else {
@@ -83,6 +84,10 @@ func (b *vectorBuilder) set(i int, m Member) error {
 		return nil
 	}
 	if !m.There {
+		return nil
+	}
+	if n, ok := quickNatural(m.Text, b.digits); ok {
+		v.words[i] = n
 		return nil
 	}
 	value, err := types.Parse(b.typ, m.Text)
