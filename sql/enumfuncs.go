@@ -54,32 +54,24 @@ func enumRange(d *types.Definition, bounds []any) []any {
 	return labels
 }
 
-// elementwise are the functions of arrays whose text arguments and results are all elements, or arrays of them.
-var elementwise = []string{
-	"unnest", "generate_subscripts", "array_append", "array_prepend", "array_cat", "array_remove", "array_replace", "array_position", "array_positions",
-}
-
-// overloads returns the overloads of a function for some arguments. If one of them is an enum, and the function works on
-// the elements of any array, the result is the function's overloads for text with the enum in place of text.
+// overloads returns the overloads of a function for some arguments. The registries have the functions of arrays for
+// built-in types only, so those for an enum are made when it is an argument.
 func overloads(m builtin.Registry, name string, args []*node) []*builtin.Overload {
 	i := slices.IndexFunc(args, func(a *node) bool { return a.typ.Kind == types.Enum })
-	if i < 0 || !slices.Contains(elementwise, name) {
+	if i < 0 {
 		return m[name]
 	}
-	swap := func(t types.Type) types.Type {
-		if t.Kind == types.Text {
-			t.Kind, t.Def = types.Enum, args[i].typ.Def
+	element, own := args[i].typ.Elem(), builtin.Registry{}
+	builtin.ArrayFunctions(own, element)
+	for _, f := range m[name] {
+		if name != "unnest" && name != "generate_subscripts" || f.Args[0] != types.ArrayOf(types.Of(types.Text)) {
+			continue
 		}
-		return t
-	}
-	list := slices.Clone(m[name])
-	for j, f := range list {
-		own := *f
-		own.Args, own.Ret = slices.Clone(f.Args), swap(f.Ret)
-		for k, t := range own.Args {
-			own.Args[k] = swap(t)
+		other := *f
+		if other.Args = append([]types.Type{types.ArrayOf(element)}, f.Args[1:]...); name == "unnest" {
+			other.Ret = element
 		}
-		list[j] = &own
+		own[name] = append(own[name], &other)
 	}
-	return list
+	return append(own[name], m[name]...)
 }

@@ -162,10 +162,15 @@ func (s *Session) pinStatement(c *tables.Catalog, st syntax.Statement) error {
 			if change.Def.Name != "" {
 				name = change.Def.Name
 			}
+			if change.What == "type" {
+				p.expression(&change.Def.Computed, types.Type{}, "")
+			}
 			if change.Def.Type.Kind != types.Unknown {
 				p.columns[name] = change.Def.Type
 			}
-			p.column(&change.Def, p.columns[name])
+			if change.What != "type" { // USING is computed once, and need not be immutable
+				p.column(&change.Def, p.columns[name])
+			}
 			if p.checks(change.Rules); change.Constraint != nil {
 				p.expression(&change.Constraint.Check, types.Type{}, "")
 			}

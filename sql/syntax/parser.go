@@ -323,6 +323,8 @@ func (p *parser) statement() Statement {
 		return p.comment()
 	case p.takes("copy"):
 		return p.copy()
+	case p.is("show tables"), p.is("show databases"): // not settings: they get the hint for immudb's dialect
+		p.fail(p.ahead(1))
 	case p.takes("do"):
 		return p.do()
 	case p.takes("explain"):
