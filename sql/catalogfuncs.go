@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -32,19 +33,25 @@ func catalogFunctions(m builtin.Registry) {
 		if a[0] == pgcatalog.DatabaseOwnerOID {
 			return "pg_database_owner", nil
 		}
+		if a[0] != pgcatalog.UserOID {
+			return fmt.Sprintf("unknown (OID=%d)", a[0]), nil
+		}
 		return sessionOf(e).actor, nil
 	})
+	m.Add("pg_client_encoding", "", "name", func(*builtin.Env, []any) (any, error) { return "UTF8", nil })
 	m.Add("pg_encoding_to_char", "integer", "name", func(*builtin.Env, []any) (any, error) { return "UTF8", nil })
 	m.Add("pg_backend_pid", "", "integer", func(*builtin.Env, []any) (any, error) { return int64(0), nil })
 	m.Add("pg_is_in_recovery", "", "boolean", func(*builtin.Env, []any) (any, error) { return false, nil })
 	for name, args := range map[string]string{
 		"shobj_description": "oid text", "pg_get_statisticsobjdef_columns": "oid",
-		"pg_get_partkeydef": "oid", "pg_get_function_result": "oid", "pg_get_function_arguments": "oid", "pg_get_triggerdef": "oid boolean", "pg_tablespace_location": "oid",
+		"pg_get_partkeydef": "oid", "pg_get_function_result": "oid", "pg_get_function_arguments": "oid", "pg_tablespace_location": "oid",
+		"pg_get_function_identity_arguments": "oid", "pg_get_functiondef": "oid", "pg_get_statisticsobjdef": "oid",
 	} {
 		m.Add(name, args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
 	}
 	for _, args := range []string{"oid", "oid boolean"} {
 		m.Add("pg_get_ruledef", args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
+		m.Add("pg_get_triggerdef", args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
 	}
 	// How large something is, and how often it was read, is not known of parts of a vault.
 	for name, args := range map[string]string{

@@ -5,6 +5,7 @@ import (
 
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgcatalog"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -55,6 +56,9 @@ func objectFunctions(m builtin.Registry) {
 	describe("col_description", []string{"oid integer"}, func(c *pgcatalog.Catalog, a []any, _ bool) string {
 		return c.ColumnComment(a[0].(int64), a[1].(int64))
 	})
+	describe("pg_describe_object", []string{"oid oid integer"}, func(c *pgcatalog.Catalog, a []any, _ bool) string {
+		return c.Describe(a[0].(int64), a[1].(int64), a[2].(int64))
+	})
 	for _, args := range []string{"text", "text boolean"} {
 		m.Add("pg_get_viewdef", args, "text", inspecting(func(s *Session, c *pgcatalog.Catalog, a []any) (any, error) {
 			oid, err := s.registered(types.Regclass, a[0].(string))
@@ -87,7 +91,37 @@ func objectFunctions(m builtin.Registry) {
 	m.Add("pg_type_is_visible", "oid", "boolean", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
 		return ifFound(c.IsTypeVisible(a[0].(int64)))
 	}))
+	m.Add("pg_index_column_has_property", "regclass integer text", "boolean", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+		return c.IndexColumnProperty(a[0].(int64), a[1].(int64), a[2].(string)), nil
+	}))
+	m.Add("pg_sequence_last_value", "regclass", "bigint", inspecting(func(s *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+		name, _ := c.CatalogName(a[0].(int64))
+		if c.Sequences[name] == nil {
+			return nil, sqlstate.New(sqlstate.WrongObjectType, "%q is not a sequence", c.Local(name))
+		}
+		return s.lastValue(c.Sequences[name])
+	})).Wild = true
+	for name, column := range map[string]string{
+		"_pg_char_max_length": "character_maximum_length", "_pg_char_octet_length": "character_octet_length", "_pg_numeric_precision": "numeric_precision",
+		"_pg_numeric_precision_radix": "numeric_precision_radix", "_pg_numeric_scale": "numeric_scale", "_pg_datetime_precision": "datetime_precision",
+	} {
+		m.Add(name, "oid integer", "integer", func(_ *builtin.Env, a []any) (any, error) {
+			return pgcatalog.TypeSize(column, a[0].(int64), a[1].(int64)), nil
+		})
+	}
 	schemaFunctions(m)
+}
+
+// lastValue returns the number that a sequence gave last, or nil if it has given none.
+func (s *Session) lastValue(q *tables.Sequence) (any, error) {
+	if err := s.maySeeNumber(q); err != nil {
+		return nil, err
+	}
+	last, called, err := s.state(q)
+	if err != nil {
+		return nil, err
+	}
+	return ifFound(last, called)
 }
 
 func schemaFunctions(m builtin.Registry) {

@@ -219,12 +219,7 @@ func (h catalogSession) settingRows() (rows [][]any) {
 // sequenceRows are those of pg_sequences. last_value is NULL if no number was taken, or the user may not see it.
 func (h catalogSession) sequenceRows() (rows [][]any) {
 	for _, q := range sorted(h.catalog.Sequences) {
-		var lastValue any
-		if h.session.maySeeNumber(q) == nil {
-			if last, called, err := h.session.state(q); called && err == nil {
-				lastValue = last
-			}
-		}
+		lastValue, _ := h.session.lastValue(q)
 		schema, name := h.catalog.Split(q.Name)
 		if schema == tables.Temp {
 			schema = pgcatalog.TempSchema

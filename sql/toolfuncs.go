@@ -76,7 +76,7 @@ func toolFunctions(m builtin.Registry) {
 	m.Add("pg_sleep", "float8", "void", func(e *builtin.Env, a []any) (any, error) { return sleep(sessionOf(e).ctx, a[0].(float64)) }).Wild = true
 }
 
-// toolSets are functions that return rows of what is not here: options of foreign tables, and partitions.
+// toolSets are functions that return rows for PostgreSQL's tools. There are no partitions and no access lists.
 func toolSets(m builtin.Registry) {
 	none := func(*builtin.Env, []any) (any, error) { return builtin.Rows(func(func([]any) bool) {}), nil }
 	text, oid := types.Of(types.Text), types.Of(types.OID)
@@ -95,8 +95,26 @@ func toolSets(m builtin.Registry) {
 		last, called, err := sessionOf(e).state(q)
 		return builtin.Rows(func(yield func([]any) bool) { yield([]any{last, int64(0), called}) }), err
 	}).Columns = []builtin.Field{{Name: "last_value", Type: types.Of(types.Int8)}, {Name: "log_cnt", Type: types.Of(types.Int8)}, {Name: "is_called", Type: types.Of(types.Bool)}}
-	m.Add("pg_options_to_table", "text[]", "record", none).Columns = []builtin.Field{{Name: "option_name", Type: text}, {Name: "option_value", Type: text}}
+	m.Add("aclexplode", "text[]", "record", none).Columns = []builtin.Field{{Name: "grantor", Type: oid}, {Name: "grantee", Type: oid}, {Name: "privilege_type", Type: text}, {Name: "is_grantable", Type: types.Of(types.Bool)}}
+	m.Add("_pg_expandarray", "oid[]", "record", m["_pg_expandarray"][0].Do).Columns = []builtin.Field{{Name: "x", Type: oid}, {Name: "n", Type: types.Of(types.Int4)}}
+	m.Add("pg_options_to_table", "text[]", "record", optionRows).Columns = []builtin.Field{{Name: "option_name", Type: text}, {Name: "option_value", Type: text}}
 	m.Add("pg_partition_tree", "oid", "record", none).Columns = []builtin.Field{{Name: "relid", Type: oid}, {Name: "parentrelid", Type: oid}, {Name: "isleaf", Type: types.Of(types.Bool)}, {Name: "level", Type: types.Of(types.Int4)}}
+}
+
+// optionRows is pg_options_to_table, which splits each name=value.
+func optionRows(_ *builtin.Env, a []any) (any, error) {
+	return builtin.Rows(func(yield func([]any) bool) {
+		for _, option := range a[0].([]any) {
+			text, _ := option.(string)
+			row := []any{text, nil}
+			if name, value, found := strings.Cut(text, "="); found {
+				row = []any{name, value}
+			}
+			if !yield(row) {
+				return
+			}
+		}
+	}), nil
 }
 
 // states makes calls of sequence_state of the names of sequences in a FROM: SELECT last_value, is_called FROM orders_id_seq.

@@ -31,6 +31,8 @@ CREATE INDEX by_doc ON accounts USING gin (doc jsonb_path_ops);
 CREATE INDEX by_tags ON accounts USING gin (tags);
 CREATE INDEX by_seen ON accounts USING brin (seen);
 CREATE INDEX ON books.entries (account, state) WHERE state <> 'closed';
+CREATE EXTENSION pg_trgm;
+CREATE INDEX by_words ON books.entries USING gin (memo gin_trgm_ops);
 COMMENT ON SCHEMA books IS 'The books';
 COMMENT ON TABLE accounts IS 'Who''s who';
 COMMENT ON COLUMN books.entries.memo IS 'Free text';

@@ -85,3 +85,47 @@ func (c *Catalog) ColumnComment(oid, column int64) string {
 	}
 	return ""
 }
+
+// Describe is pg_describe_object for the objects that pg_depend refers to. It returns "" for any other.
+func (c *Catalog) Describe(table, oid, column int64) string {
+	switch table {
+	case knownOIDs["pg_class"]:
+		r, found := c.relation(oid)
+		if !found {
+			return ""
+		}
+		text := map[string]string{"r": "table ", "i": "index ", "S": "sequence ", "v": "view "}[r.kind] + c.spelled(r.name, c.RelationVisible(r.name))
+		if columns := c.columnsOf(r); column > 0 && column <= int64(len(columns)) {
+			return "column " + columns[column-1].Name + " of " + text
+		}
+		return when(column == 0, text)
+	case knownOIDs["pg_attrdef"]:
+		of := c.Describe(knownOIDs["pg_class"], ownerOf(oid), oid-ownerOf(oid)-1023)
+		return when(of != "", "default value for "+of)
+	case knownOIDs["pg_rewrite"]:
+		of := c.Describe(knownOIDs["pg_class"], oid-1, 0)
+		return when(of != "", "rule _RETURN on "+of)
+	case knownOIDs["pg_constraint"]:
+		k, found := c.constraint(oid)
+		return when(found, "constraint "+k.name+when(k.domain == nil, " on "+c.Describe(knownOIDs["pg_class"], ownerOf(oid), 0)))
+	case knownOIDs["pg_type"]:
+		name, found := c.FormatType(oid, nil)
+		return when(found, "type "+name)
+	case knownOIDs["pg_namespace"]:
+		name, found := c.SchemaName(oid)
+		return when(found, "schema "+name)
+	case knownOIDs["pg_extension"]:
+		for _, x := range c.Extensions {
+			if tables.OID(x.Number) == oid {
+				return "extension " + x.Name
+			}
+		}
+	case knownOIDs["pg_opclass"]:
+		for _, k := range operatorClasses {
+			if k.oid == oid {
+				return "operator class " + c.extensionPrefix(k.extension) + k.name + " for access method " + methodNames()[k.method]
+			}
+		}
+	}
+	return ""
+}

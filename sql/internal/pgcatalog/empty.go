@@ -42,6 +42,7 @@ pg_catalog.pg_event_trigger: oid oid, evtname name, evtevent name, evtowner oid,
 pg_catalog.pg_foreign_data_wrapper: oid oid, fdwname name, fdwowner oid, fdwhandler oid, fdwvalidator oid, fdwacl text[], fdwoptions text[]
 pg_catalog.pg_foreign_server: oid oid, srvname name, srvowner oid, srvfdw oid, srvtype text, srvversion text, srvacl text[], srvoptions text[]
 pg_catalog.pg_foreign_table: ftrelid oid, ftserver oid, ftoptions text[]
+pg_catalog.pg_group: groname name, grosysid oid, grolist oid[]
 pg_catalog.pg_inherits: inhrelid oid, inhparent oid, inhseqno integer, inhdetachpending boolean
 pg_catalog.pg_language: oid oid, lanname name, lanowner oid, lanispl boolean, lanpltrusted boolean, lanplcallfoid oid, laninline oid, lanvalidator oid, lanacl text[]
 pg_catalog.pg_locks: locktype text, database oid, relation oid, page integer, tuple smallint, virtualxid text, transactionid oid, classid oid, objid oid, objsubid smallint,

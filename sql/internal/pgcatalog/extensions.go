@@ -36,6 +36,14 @@ func availableExtensionRows(c *Catalog) (rows [][]any) {
 	return rows
 }
 
+func extensionVersionRows(c *Catalog) (rows [][]any) {
+	for _, name := range slices.Sorted(maps.Keys(extensions)) {
+		x := extensions[name]
+		rows = append(rows, []any{name, x.version, c.Extensions[name] != nil, true, true, true, nil, nil, x.comment})
+	}
+	return rows
+}
+
 // extensionPrefix returns the schema of an extension and a dot, unless the search path has that schema.
 func (c *Catalog) extensionPrefix(name string) string {
 	x := c.Extensions[name]

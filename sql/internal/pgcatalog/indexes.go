@@ -137,6 +137,26 @@ func (c *Catalog) indexDef(t *tables.Table, x *tables.Index, pretty bool) string
 	return text
 }
 
+// IndexColumnProperty is pg_index_column_has_property for the properties that say how a key is ordered.
+// It returns nil for any other property, and for a column that is no key.
+func (c *Catalog) IndexColumnProperty(oid, column int64, property string) any {
+	r, _ := c.relation(oid)
+	if r.index == nil {
+		return nil
+	}
+	keys := keysOf(r.table, r.index)
+	if column < 1 || column > int64(len(keys)) {
+		return nil
+	}
+	order := keys[column-1].Order
+	descending, nullsFirst := strings.HasPrefix(order, "desc"), order == "desc" || order == "nulls first"
+	has, known := map[string]bool{"orderable": true, "asc": !descending, "desc": descending, "nulls_first": nullsFirst, "nulls_last": !nullsFirst}[strings.ToLower(property)]
+	if !known {
+		return nil
+	}
+	return has && methodOf(r.index).name == "btree"
+}
+
 func includeText(t *tables.Table, x *tables.Index) string {
 	return when(len(x.Include) > 0, " INCLUDE ("+quoteAll(t.ColumnNames(x.Include))+")")
 }

@@ -35,6 +35,10 @@ func tableFacts(c *Catalog) (rows []facts) {
 	for _, v := range sorted(c.Views) {
 		add(v.Name, "VIEW", false)
 	}
+	for _, r := range systemRelations() {
+		add(r.name, map[string]string{"r": "BASE TABLE", "v": "VIEW"}[r.kind], false)
+		rows[len(rows)-1]["table_schema"] = r.system.Schema
+	}
 	return rows
 }
 
@@ -74,9 +78,9 @@ func (c *Catalog) typeFacts(t types.Type) facts {
 	return f
 }
 
-// eachColumn visits the columns of all tables and views. Positions count from 1.
-func (c *Catalog) eachColumn(visit func(r relation, position int, a *tables.Column)) {
-	for _, r := range c.relations() {
+// eachColumn visits the columns of the tables and views among relations. Positions count from 1.
+func (c *Catalog) eachColumn(relations []relation, visit func(r relation, position int, a *tables.Column)) {
+	for _, r := range relations {
 		if r.kind == "r" || r.kind == "v" {
 			for i, a := range c.columnsOf(r) {
 				visit(r, i+1, &a)
@@ -86,14 +90,17 @@ func (c *Catalog) eachColumn(visit func(r relation, position int, a *tables.Colu
 }
 
 func columnFacts(c *Catalog) (rows []facts) {
-	c.eachColumn(func(r relation, position int, a *tables.Column) {
+	c.eachColumn(append(c.relations(), systemRelations()...), func(r relation, position int, a *tables.Column) {
 		f, notNull := c.named(c.typeFacts(a.Typ), "table", r.name), a.NotNull
+		if r.system != nil {
+			f["table_schema"] = r.system.Schema
+		}
 		if d := c.Domains[a.Domain]; d != nil {
 			f, notNull = c.named(f, "domain", d.Name), notNull || d.NotNull
 		}
 		maps.Copy(f, facts{
 			"column_name": a.Name, "ordinal_position": int64(position), "dtd_identifier": strconv.Itoa(position), "is_nullable": yes(!notNull),
-			"is_self_referencing": "NO", "is_identity": yes(a.Identity != ""), "identity_cycle": "NO", "is_generated": "NEVER", "is_updatable": yes(r.kind == "r"),
+			"is_self_referencing": "NO", "is_identity": yes(a.Identity != ""), "identity_cycle": "NO", "is_generated": "NEVER", "is_updatable": yes(r.table != nil),
 		})
 		switch text := c.storedDefault(a); {
 		case a.Computed != "":
@@ -113,7 +120,7 @@ func columnFacts(c *Catalog) (rows []facts) {
 func digits(n int64) string { return strconv.FormatInt(n, 10) }
 
 func domainColumnFacts(c *Catalog) (rows []facts) {
-	c.eachColumn(func(r relation, _ int, a *tables.Column) {
+	c.eachColumn(c.relations(), func(r relation, _ int, a *tables.Column) {
 		if a.Domain != "" {
 			rows = append(rows, c.named(c.named(facts{"column_name": a.Name}, "table", r.name), "domain", a.Domain))
 		}
@@ -123,7 +130,7 @@ func domainColumnFacts(c *Catalog) (rows []facts) {
 
 // elementFacts describes the elements of array columns. PostgreSQL gives no lengths or precisions here.
 func elementFacts(c *Catalog) (rows []facts) {
-	c.eachColumn(func(r relation, position int, a *tables.Column) {
+	c.eachColumn(c.relations(), func(r relation, position int, a *tables.Column) {
 		if !a.Typ.Array || a.Domain != "" {
 			return
 		}
@@ -158,6 +165,29 @@ func sequenceFacts(c *Catalog) (rows []facts) {
 		rows = append(rows, f)
 	}
 	return rows
+}
+
+// TypeSize returns a column of information_schema.columns, such as numeric_scale, for a type and a modifier.
+func TypeSize(column string, oid, modifier int64) any {
+	t, ok := builtinWith(oid)
+	if !ok || t.Array {
+		return nil
+	}
+	return sizes(t.WithModifier(modifier))[column]
+}
+
+func collationFacts(c *Catalog) (rows []facts) {
+	for _, name := range []string{"default", "C", "POSIX"} {
+		rows = append(rows, facts{"collation_catalog": c.Database(), "collation_schema": "pg_catalog", "collation_name": name, "pad_attribute": "NO PAD"})
+	}
+	return rows
+}
+
+func characterSetFacts(c *Catalog) []facts {
+	return []facts{{
+		"character_set_name": "UTF8", "character_repertoire": "UCS", "form_of_use": "UTF8",
+		"default_collate_catalog": c.Database(), "default_collate_schema": "pg_catalog", "default_collate_name": "C",
+	}}
 }
 
 // sizes are what information_schema tells of how much a type holds.

@@ -74,6 +74,9 @@ func informationSchema() map[string]infoDefinition {
 		collation_schema name, collation_name name, numeric_precision integer, numeric_precision_radix integer, numeric_scale integer, datetime_precision integer, interval_type
 		varchar, interval_precision integer, domain_default varchar, udt_catalog name, udt_schema name, udt_name name, scope_catalog name, scope_schema name, scope_name name,
 		maximum_cardinality integer, dtd_identifier name`, elementFacts},
+		"collations": {"collation_catalog name, collation_schema name, collation_name name, pad_attribute varchar", collationFacts},
+		"character_sets": {`character_set_catalog name, character_set_schema name, character_set_name name, character_repertoire name, form_of_use name,
+		default_collate_catalog name, default_collate_schema name, default_collate_name name`, characterSetFacts},
 		"column_udt_usage":                {"udt_catalog name, udt_schema name, udt_name name, " + tableNames + "column_name name", columnFacts},
 		"information_schema_catalog_name": {"catalog_name name", func(c *Catalog) []facts { return []facts{{"catalog_name": c.Database()}} }},
 	}

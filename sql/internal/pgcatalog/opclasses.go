@@ -74,6 +74,14 @@ func methodOf(x *tables.Index) method {
 	return methods[max(slices.IndexFunc(methods, func(m method) bool { return m.name == x.Method }), 0)]
 }
 
+func methodNames() map[int64]string {
+	names := map[int64]string{}
+	for _, m := range methods {
+		names[m.oid] = m.name
+	}
+	return names
+}
+
 // classOf returns the operator class with a name, or without a name the default one for a type.
 func classOf(x *tables.Index, name string, t types.Type) operatorClass {
 	const anyArray, anyEnum, text, inet, cidr = 2277, 3500, 25, 869, 650

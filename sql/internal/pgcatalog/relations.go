@@ -1,7 +1,6 @@
 package pgcatalog
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -20,6 +19,7 @@ type relation struct {
 	table   *tables.Table // also the table of an index
 	index   *tables.Index
 	view    *tables.ViewDef
+	system *Table // its name is then not a catalogue name
 }
 
 // relationsOf returns a table and its indexes.
@@ -48,6 +48,18 @@ func (c *Catalog) relations() (list []relation) {
 	}
 	for _, v := range sorted(c.Views) {
 		list = append(list, viewRelation(v))
+	}
+	return list
+}
+
+// systemRelations returns the tables and views of pg_catalog and information_schema.
+func systemRelations() (list []relation) {
+	for _, t := range sorted(systemTables) {
+		r := relation{oid: t.OID, name: t.Name, kind: "r", system: t}
+		if t.Schema != "pg_catalog" || strings.HasPrefix(t.Name, "pg_stat_") || strings.HasSuffix(t.Name, "s") && knownOIDs[t.Name] == 0 {
+			r.kind = "v"
+		}
+		list = append(list, r)
 	}
 	return list
 }
@@ -120,6 +132,13 @@ func (c *Catalog) RelationName(oid int64) (name string, visible, found bool) {
 
 // columnsOf returns the columns of a relation. Those of a view or an index have only a name, a type and a comment.
 func (c *Catalog) columnsOf(r relation) []tables.Column {
+	if r.system != nil {
+		columns := make([]tables.Column, len(r.system.Columns))
+		for i, f := range r.system.Columns {
+			columns[i] = tables.Column{Name: f.Name, Typ: f.Type}
+		}
+		return columns
+	}
 	switch r.kind {
 	case "r":
 		return r.table.Columns
@@ -191,14 +210,10 @@ func classRows(c *Catalog) (rows [][]any) {
 		}
 		rows = append(rows, row.values())
 	}
-	for _, name := range slices.Sorted(maps.Keys(systemTables)) {
-		t := systemTables[name]
-		row := classRow{oid: t.OID, namespace: catalogOID, name: name, kind: "r", columns: len(t.Columns)}
-		if t.Schema == "information_schema" {
+	for _, r := range systemRelations() {
+		row := classRow{oid: r.oid, namespace: catalogOID, name: r.name, kind: r.kind, columns: len(r.system.Columns)}
+		if r.system.Schema == "information_schema" {
 			row.namespace = schemaOID
-		}
-		if row.namespace == schemaOID || strings.HasPrefix(name, "pg_stat_") || strings.HasSuffix(name, "s") && knownOIDs[name] == 0 {
-			row.kind = "v"
 		}
 		rows = append(rows, row.values())
 	}
@@ -207,7 +222,7 @@ func classRows(c *Catalog) (rows [][]any) {
 
 func attributeRows(c *Catalog) (rows [][]any) {
 	identities := map[string]string{"always": "a", "by default": "d"}
-	for _, r := range c.relations() {
+	for _, r := range append(c.relations(), systemRelations()...) {
 		for i, a := range c.columnsOf(r) {
 			t, dimensions := a.Typ, int64(0)
 			oid, modifier := c.typeOfColumn(&a)

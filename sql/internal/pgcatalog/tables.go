@@ -117,6 +117,7 @@ func catalogTables() map[string]definition {
 		prorettype oid, proargtypes oidvector, proallargtypes oid[], proargmodes text[], proargnames text[], proargdefaults text, protrftypes oid[], prosrc text, probin text,
 		prosqlbody text, proconfig text[], proacl text[]`, procedureRows},
 		"pg_extension":            {`oid oid, extname name, extowner oid, extnamespace oid, extrelocatable boolean, extversion text, extconfig oid[], extcondition text[]`, extensionRows},
+		"pg_available_extension_versions": {"name name, version text, installed boolean, superuser boolean, trusted boolean, relocatable boolean, schema name, requires name[], comment text", extensionVersionRows},
 		"pg_available_extensions": {`name name, default_version text, installed_version text, comment text`, availableExtensionRows},
 		"pg_stat_all_tables":      {tableCounters, tableStatistics},
 		"pg_stat_user_tables":     {tableCounters, tableStatistics},
