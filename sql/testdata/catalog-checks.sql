@@ -75,7 +75,7 @@ ALTER TABLE spelled ADD CONSTRAINT k072 CHECK (coalesce(n, 0) > 0);
 ALTER TABLE spelled ADD CONSTRAINT k073 CHECK (nullif(v, '') IS NULL);
 ALTER TABLE spelled ADD CONSTRAINT k074 CHECK (greatest(i, b, 1) > 0);
 ALTER TABLE spelled ADD CONSTRAINT k075 CHECK (concat(v, 'x', i) <> '');
-ALTER TABLE spelled ADD CONSTRAINT k076 CHECK (num_nonnulls(i, t) = 1);
+ALTER TABLE spelled ADD CONSTRAINT k076 CHECK (strpos(v, t) = 1);
 ALTER TABLE spelled ADD CONSTRAINT k077 CHECK (sqrt(i) > 1);
 ALTER TABLE spelled ADD CONSTRAINT k078 CHECK (trim(v) <> '');
 ALTER TABLE spelled ADD CONSTRAINT k079 CHECK (btrim(v) <> '');

@@ -8,7 +8,7 @@
 \dt *.accounts
 \di books.*
 \ds *.*
-\dT
+\dT *side
 \dT books.*
 \dD+ *.c[eo]*
 \dn
