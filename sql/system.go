@@ -33,10 +33,7 @@ var systemTables = func() map[string]*systemTable {
 	return m
 }()
 
-type (
-	columnsOf any
-	facts     map[string]any
-)
+type columnsOf any
 
 func tableOID(t *tables.Table) int64       { return pgcatalog.TableOID(t) }
 func sequenceOID(q *tables.Sequence) int64 { return tables.OID(q.Number) }
