@@ -3,7 +3,6 @@ package sql
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
@@ -25,6 +24,8 @@ type change struct {
 	rows    [][]*node // an INSERT of values that need no engine: these instead
 	targets []int     // places of the columns that get values, in the order of the source
 	rules   *rules
+	recheck *search // finds a row again that another transaction has changed; nil: the statement starts again
+	joined  int     // how many keys of other tables the source gives for that, behind the new values
 
 	conflict  *conflict
 	others    []*relation // tables of FROM or USING, whose columns the source gives behind all else, for returning
@@ -208,7 +209,10 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 	written := s.written
 	var out [][]any
 	if p.change == nil {
-		tag, err = s.define(ctx, r, p.parsed.Statement)
+		err = s.guarded(ctx, r, p.parsed.Statement, func() (err error) {
+			tag, err = s.define(ctx, r, p.parsed.Statement)
+			return err
+		})
 	} else {
 		tag, out, err = p.change.run(ctx, s, r, p, args)
 	}
@@ -239,7 +243,10 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 func (c *change) run(ctx context.Context, s *Session, r *tables.Reader, p *Prepared, args []any) (tag string, out [][]any, err error) {
 	w := &writer{ctx: ctx, session: s, reader: r, catalog: p.catalog}
 	if c.chain != nil || c.looks || c.conflict != nil && c.conflict.asks {
-		w.before = maps.Clone(r.Writes)
+		var done func()
+		w.before, done = r.Frozen(s.snapshot)
+		r.Held = true // changed compares the writes in memory
+		defer func() { r.Held = false; done() }()
 	}
 	n := 0
 	if c.chain != nil {
@@ -276,28 +283,30 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 	var done [][]any
 	switch c.verb {
 	case "INSERT":
-		done, err = c.insert(w, p, args)
+		n, done, err = c.insert(w, p, args)
 	case "UPDATE":
 		done, err = c.update(w, p, args)
+		n = len(done)
 	default:
 		done, err = c.delete(w, p, args)
+		n = len(done)
 	}
 	if err == nil && c.returning != nil && len(done) > 0 {
 		c.given = done
 		err = w.find(c.returning, p, args, give)
 	}
-	return len(done), out, err
+	return n, out, err
 }
 
 // find runs a query of the statement. It sees what was there before the statement.
 func (w *writer) find(by *plan, p *Prepared, args []any, give func(row []any) error) error {
-	if r, after := w.reader, w.reader.Writes; w.before != nil {
-		counted(w.before, after)
-		r.Writes, r.Sorted = w.before, nil
-		r.Changes++
-		defer func() { counted(after, w.before); r.Writes, r.Sorted = after, nil; r.Changes++ }()
+	r := w.before
+	if r == nil {
+		var done func()
+		r, done = w.reader.Frozen(w.session.snapshot)
+		defer done()
 	}
-	return w.findNow(by, p, args, give)
+	return w.session.run(w.ctx, by, r, p.params, args, give)
 }
 
 // findNow runs a query that reads no tables, or where nothing was changed yet.
@@ -307,5 +316,5 @@ func (w *writer) findNow(by *plan, p *Prepared, args []any, give func(row []any)
 
 // changed reports whether the statement has changed a key already, as far as it looks back.
 func (w *writer) changed(key []byte) bool {
-	return w.before != nil && w.reader.Writes[string(key)] != w.before[string(key)]
+	return w.before != nil && w.reader.Writes[string(key)] != w.before.Writes[string(key)]
 }

@@ -31,6 +31,9 @@ func (s *Session) commit(ctx context.Context, r *tables.Reader) error {
 // submit is commit without regard to claims.
 func (s *Session) submit(ctx context.Context, r *tables.Reader) error {
 	tx, err := r.Transaction(func(text []byte) (graven.Content, error) { return s.db.ledger.StageBytes(ctx, text, "") })
+	if r.Reserved() > 0 {
+		s.largeTries++
+	}
 	if err != nil || tx.Len() == 0 {
 		return err
 	}
@@ -56,6 +59,9 @@ func (s *Session) overtaken(r *tables.Reader, err error) error {
 	var c *graven.ConflictError
 	if !errors.As(err, &c) || !errors.As(told, &e) {
 		return told
+	}
+	if !s.db.opts.ReadCommitted {
+		e.Hint += " To make writers wait for each other at READ COMMITTED instead, start the server with --sql-read-committed."
 	}
 	quoted, _ := strconv.QuotedPrefix(c.Key) // of a range its beginning
 	key, _ := strconv.Unquote(quoted)

@@ -21,6 +21,7 @@ type portal struct {
 	session   *Session
 	query     *Prepared
 	args      []any
+	rows      [][]any // of a query that locks them
 	next      func() ([]any, error, bool)
 	stop      func()
 	cancel    context.CancelFunc
@@ -71,9 +72,8 @@ func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, arg
 	if err != nil {
 		return err
 	}
-	r := *now
-	r.Writes, r.Sorted, r.Undo, r.Marked = maps.Clone(r.Writes), nil, nil, false
-	own.txn = &transaction{reader: &r, began: s.began(), readOnly: true}
+	own.txn = &transaction{reader: now, began: s.began(), readOnly: true, level: s.level(), pinned: true}
+	own.lockless = true
 	own.configured, own.numbers, own.indirect, own.may = s.configured, s.numbers, s.indirect, s.may
 	c := &portal{session: own, args: args}
 	if s.txn != nil {
@@ -88,9 +88,18 @@ func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, arg
 	if len(args) < len(c.query.Params()) {
 		return errors.Join(sqlstate.New(sqlstate.UndefinedParameter, "there is no parameter $%d", len(args)+1), c.query.Close(), own.Close())
 	}
+	if err := s.fix(c, query, kinds); err != nil {
+		return errors.Join(err, c.query.Close(), own.Close())
+	}
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:gosec // close calls it
 	c.cancel = cancel
 	c.next, c.stop = iter.Pull2(func(yield func([]any, error) bool) {
+		if c.query.forRows {
+			for i := 0; i < len(c.rows) && yield(c.rows[i], nil); {
+				i++
+			}
+			return
+		}
 		wanted := true
 		_, err := c.query.Run(ctx, args, func(row []any) error {
 			if wanted = yield(row, nil); !wanted {
@@ -109,13 +118,41 @@ func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, arg
 	return nil
 }
 
+// fix takes the locks of a cursor's query for s, and fixes what the cursor reads. A query that locks rows runs at once.
+func (s *Session) fix(c *portal, query syntax.Parsed, kinds []types.Type) error {
+	if _, err := s.takeTableLocks(s.ctx, c.query.locks); err != nil {
+		return err
+	}
+	r, err := s.reader(false)
+	if err != nil {
+		return err
+	}
+	if s.txn != nil {
+		s.pin()
+		c.session.txn.catalog = s.txn.catalog
+	}
+	c.session.txn.reader, _ = r.Frozen(r.View)
+	if !c.query.forRows {
+		return nil
+	}
+	p, err := s.Prepare(query, kinds)
+	if err != nil {
+		return err
+	}
+	_, err = p.Run(s.ctx, c.args, func(row []any) error {
+		c.rows = append(c.rows, slices.Clone(row))
+		return nil
+	})
+	return errors.Join(err, p.Close())
+}
+
 // ErrEnough ends a statement whose other rows are not wanted. It fails nothing.
 var ErrEnough = errors.New("enough rows have been read")
 
 // Streams reports whether the rows of a statement can come when they are asked for: it is a query in a transaction.
 func (p *Prepared) Streams() bool {
 	_, is := p.parsed.Statement.(*syntax.Query)
-	return is && p.session.txn != nil && p.beside == ""
+	return is && p.session.txn != nil && p.beside == "" && !p.forRows
 }
 
 // streamed is what a cursor of the protocol is called here: SQL has no such names.
@@ -124,6 +161,7 @@ func streamed(name string) string { return "\x00" + name }
 // Stream begins to run a statement that streams, under a name. More gives its rows. It ends with the transaction.
 func (p *Prepared) Stream(name string, args []any) error {
 	p.session.EndStream(name)
+	p.session.ctx = context.Background() // the statement has run, so the transaction has its locks
 	return p.session.open(streamed(name), p.parsed, p.params, args)
 }
 

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -62,6 +63,18 @@ func (s *Session) settle(ctx context.Context, all bool) error {
 	if len(s.txn.owed) == 0 {
 		return nil
 	}
+	for range maxTries {
+		if err := s.settleOnce(ctx, all); !errors.Is(err, errStale) || !floats(s.level()) {
+			return err
+		}
+	}
+	return stale()
+}
+
+func (s *Session) settleOnce(ctx context.Context, all bool) error {
+	if err := s.resume(); err != nil {
+		return err
+	}
 	c, err := s.catalogOf(s.txn.reader)
 	if err != nil {
 		return err
@@ -115,14 +128,14 @@ func (w *writer) look(o owed, all bool) (waits bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if there, err := w.reader.Holds(key); err != nil || there {
+		if there, err := w.holds(parent, key); err != nil || there {
 			return false, err
 		}
 		if wrong = a.lost(f); o.gone {
 			wrong = g.referred(child, f)
 		}
 	}
-	if left, err := w.referring(g, child, f); err != nil || len(left) == 0 {
+	if left, err := w.referring(g, child, f, o.gone); err != nil || len(left) == 0 {
 		return false, err
 	}
 	return false, wrong

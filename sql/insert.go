@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -188,78 +189,6 @@ func (b *binder) assign(n *node, c *tables.Column, how int) (*node, error) {
 	return b.cast(n, c.Typ, how)
 }
 
-// insert makes new rows.
-func (c *change) insert(w *writer, p *Prepared, args []any) (done [][]any, err error) {
-	var rows [][]any
-	var size tables.Held
-	add := func(values []any, given []*node) error {
-		row, err := c.rules.filled(w, c.targets, values, given)
-		if rows = append(rows, row); err == nil {
-			err = size.Add(row)
-		}
-		return err
-	}
-	for _, list := range c.rows {
-		values := make([]any, len(list))
-		for i, n := range list {
-			if n == nil {
-				continue
-			}
-			if values[i], err = n.eval(w.session.env(), args); err != nil {
-				return nil, err
-			}
-		}
-		if err := add(values, list); err != nil {
-			return nil, err
-		}
-	}
-	if c.source != nil {
-		if err := w.find(c.source, p, args, func(row []any) error { return add(slices.Clone(row), nil) }); err != nil {
-			return nil, err
-		}
-	}
-	if err := c.rules.check(w, rows); err != nil {
-		return nil, err
-	}
-	mine := map[string]bool{} // keys of rows that this statement has made or changed
-	for _, row := range rows {
-		if c.conflict != nil {
-			old, key, err := c.conflict.find(w, c.table, row)
-			if err != nil {
-				return nil, err
-			}
-			if old != nil {
-				if (mine[string(key)] || w.changed(key)) && c.conflict.update != nil {
-					e := sqlstate.New(sqlstate.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time")
-					e.Hint = "Ensure that no rows proposed for insertion within the same command have duplicate constrained values."
-					return nil, e
-				}
-				after, err := c.conflict.resolve(w, c, p, args, old, row)
-				if err != nil || after == nil {
-					if err != nil {
-						return nil, err
-					}
-					continue
-				}
-				if err := w.replace(c.table, key, old, after); err != nil {
-					return nil, err
-				}
-				mine[string(w.newest())] = true
-				done = append(done, after)
-				continue
-			}
-		}
-		if err := w.add(c.table, row); err != nil {
-			return nil, err
-		}
-		if c.conflict != nil {
-			mine[string(w.newest())] = true
-		}
-		done = append(done, row)
-	}
-	return done, nil
-}
-
 // onConflict checks an ON CONFLICT.
 func (b *binder) onConflict(c *change, st *syntax.Conflict) error {
 	t := c.table
@@ -326,10 +255,13 @@ func (b *binder) onConflict(c *change, st *syntax.Conflict) error {
 	return err
 }
 
-// find looks for the row that is in the way of a new one.
+// find looks for the row that is in the way of a new one. It first waits for uncommitted writers of the same keys.
 func (k *conflict) find(w *writer, t *tables.Table, row []any) (old []any, key []byte, err error) {
 	if k.primary || k.index == nil && len(t.Primary) > 0 {
 		if key, err = t.RowKey(row, nil); err != nil {
+			return nil, nil, err
+		}
+		if _, err := w.lock(t, key, locks.Write); err != nil {
 			return nil, nil, err
 		}
 		if old, err = w.row(t, key); old != nil || err != nil {
@@ -347,6 +279,9 @@ func (k *conflict) find(w *writer, t *tables.Table, row []any) (old []any, key [
 		}
 		if at == nil {
 			continue
+		}
+		if _, err := w.lock(t, at, locks.Write); err != nil {
+			return nil, nil, err
 		}
 		it, there, err := w.reader.Get(at)
 		if err != nil || !there {

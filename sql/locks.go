@@ -2,193 +2,107 @@ package sql
 
 import (
 	"context"
-	"sync"
+	"errors"
+	"fmt"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/locks"
 	"graven/sql/sqlstate"
 )
 
-// locks are advisory ones: numbers that clients agree on, so that one of them does a thing while the others wait. They
-// guard nothing in the ledger. They hold among the sessions of one database in one process, and end with the session.
-type locks struct {
-	mu      sync.Mutex
-	held    map[lockName]*lock    // guarded by mu
-	counts  map[string]int        // guarded by mu: how many of them an actor has
-	waiting map[*Session]lockName // guarded by mu: what a session waits for
-}
-
-// maxLocks bounds the locks of a database: who ends a transaction looks through them.
+// maxLocks bounds the advisory locks of a database.
 const maxLocks = 10_000
 
 // shareOfLocks is the part of them that one actor may have: one of so many.
 const shareOfLocks = 4
 
-// lockName is a number, or a pair of them; the two kinds have nothing to do with each other.
-type lockName struct {
-	pair   bool
-	number int64
-}
+// maxHeldLocks bounds the memory for the locks of one transaction.
+const maxHeldLocks = 1 << 20
 
-type lock struct {
-	owner *Session
-	times [2]int        // how often it was taken for the session, and whether for the transaction
-	freed chan struct{} // closed when it is
-}
-
-// Until when a lock is held.
-const (
-	forSession = iota
-	forTransaction
-)
+// lockNotAvailable is the code for NOWAIT and lock_timeout.
+const lockNotAvailable = "55P03"
 
 // patience bounds a wait for another session by lock_timeout.
 func (s *Session) patience(ctx context.Context) (context.Context, context.CancelFunc) {
 	if d := s.span("lock_timeout"); d > 0 {
-		return context.WithTimeoutCause(ctx, d, sqlstate.New("55P03", "canceling statement due to lock timeout"))
+		return context.WithTimeoutCause(ctx, d, sqlstate.New(lockNotAvailable, "canceling statement due to lock timeout"))
 	}
 	return ctx, func() {}
 }
 
-// take takes a lock; false: another session has it, and wait is not set.
-func (l *locks) take(ctx context.Context, s *Session, name lockName, until int, wait bool) (bool, error) {
-	ctx, end := s.patience(ctx)
-	defer end()
+// lock takes a lock of any kind for the session.
+func (s *Session) lock(ctx context.Context, r locks.Request) (locks.Outcome, error) {
+	if s.owner.Mark() >= maxHeldLocks {
+		e := sqlstate.New(sqlstate.OutOfMemory, "the transaction holds %d locks, which is the limit", maxHeldLocks)
+		e.Hint = "Run LOCK TABLE ... IN EXCLUSIVE MODE first, which makes row locks unnecessary."
+		return locks.Busy, e
+	}
+	r.Waiting = func() (context.Context, context.CancelFunc) {
+		s.unclaim() // the holder may be waiting for that
+		return s.patience(ctx)
+	}
+	outcome, err := s.db.locks.Acquire(ctx, s.owner, r)
+	switch {
+	case err == nil:
+	case errors.Is(err, locks.ErrDeadlock):
+		e := sqlstate.New(sqlstate.Deadlock, "deadlock detected")
+		e.Detail = "This transaction waits for a lock whose holder waits for this transaction, directly or through others."
+		e.Hint, err = "Run the transaction again. Taking locks in the same order everywhere avoids deadlocks.", e
+	case errors.Is(err, locks.ErrLimit):
+		err = sqlstate.New(sqlstate.OutOfMemory, "the limit of %d advisory locks has been reached", maxLocks)
+	case errors.Is(err, locks.ErrGroupLimit):
+		err = sqlstate.New(sqlstate.OutOfMemory, "%q already holds %d advisory locks; release some", s.actor, maxLocks/shareOfLocks)
+	case ctx.Err() != nil && !errors.As(err, new(*sqlstate.Error)):
+		err = canceled(ctx)
+	}
+	return outcome, err
+}
+
+// unlock releases the locks that the transaction has taken since a mark.
+func (s *Session) unlock(mark int) {
+	if s.moved && s.owner.Mark() > mark {
+		s.db.moves.Add(1)
+	}
+	s.moved = s.moved && mark > 0
+	s.db.locks.Release(s.owner, mark)
+}
+
+// advisory names a lock by a number, or by a pair of them; the two kinds have nothing to do with each other. Advisory
+// locks guard nothing in the ledger. They hold among the sessions of one database in one process.
+func advisory(numbers []any) locks.Name {
+	return locks.Name{Kind: locks.Advisory, Key: fmt.Sprint(numbers...)}
+}
+
+func (s *Session) lockAdvisory(r locks.Request) (bool, error) {
 	if s.db.opts.ReadOnly {
 		return false, sqlstate.New(sqlstate.FeatureNotSupported, "advisory locks are not supported on a read-only database; take the lock on the server that accepts writes")
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for {
-		h := l.held[name]
-		if h == nil && len(l.held) >= maxLocks {
-			return false, sqlstate.New(sqlstate.OutOfMemory, "the limit of %d advisory locks has been reached", maxLocks)
-		}
-		if h == nil && l.counts[s.actor] >= maxLocks/shareOfLocks {
-			return false, sqlstate.New(sqlstate.OutOfMemory, "%q already holds %d advisory locks; release some", s.actor, maxLocks/shareOfLocks)
-		}
-		if h == nil {
-			h = &lock{owner: s, freed: make(chan struct{})}
-			l.held[name] = h
-			l.counts[s.actor]++
-		}
-		if h.owner == s {
-			if until == forSession {
-				h.times[forSession]++
-			} else if h.times[forTransaction] == 0 { // what takes it again has it no longer
-				h.times[forTransaction] = 1
-				s.locked = append(s.locked, name)
-			}
-			return true, nil
-		}
-		if !wait {
-			return false, nil
-		}
-		l.waiting[s] = name
-		for other := h.owner; ; {
-			next, waits := l.waiting[other]
-			if !waits || l.held[next] == nil {
-				break
-			}
-			if other = l.held[next].owner; other == s {
-				delete(l.waiting, s)
-				return false, sqlstate.New(sqlstate.Deadlock, "deadlock detected: two sessions wait for each other's advisory locks")
-			}
-		}
-		l.mu.Unlock()
-		s.unclaim() // the owner may be waiting for that
-		select {
-		case <-h.freed:
-		case <-ctx.Done():
-		}
-		l.mu.Lock()
-		delete(l.waiting, s)
-		if ctx.Err() != nil {
-			return false, context.Cause(ctx)
-		}
-	}
-}
-
-// free gives a lock back that was taken for the session; false: it has none.
-func (l *locks) free(s *Session, name lockName) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	h := l.held[name]
-	if h == nil || h.owner != s || h.times[forSession] == 0 {
-		return false
-	}
-	h.times[forSession]--
-	l.settle(name, h)
-	return true
-}
-
-// endTransaction gives back what was taken for a transaction.
-func (l *locks) endTransaction(s *Session) { l.back(s, 0) }
-
-// back gives back those that were taken for a transaction behind so many.
-func (l *locks) back(s *Session, to int) {
-	if len(s.locked) <= to {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, name := range s.locked[to:] {
-		h := l.held[name]
-		h.times[forTransaction] = 0
-		l.settle(name, h)
-	}
-	s.locked = s.locked[:to]
-}
-
-// freeAll gives back all that was taken for a session.
-func (l *locks) freeAll(s *Session) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for name, h := range l.held {
-		if h.owner == s && h.times[forSession] > 0 {
-			h.times[forSession] = 0
-			l.settle(name, h)
-		}
-	}
-}
-
-// settle lets go of a lock that nobody has any more. The caller holds mu.
-func (l *locks) settle(name lockName, h *lock) {
-	if h.times == [2]int{} {
-		delete(l.held, name)
-		if l.counts[h.owner.actor]--; l.counts[h.owner.actor] == 0 {
-			delete(l.counts, h.owner.actor)
-		}
-		close(h.freed)
-	}
+	outcome, err := s.lock(s.ctx, r)
+	return outcome != locks.Busy, err
 }
 
 func lockFunctions(m builtin.Registry) {
 	for _, args := range []string{"bigint", "integer integer"} {
-		named := func(a []any) lockName {
-			if len(a) == 2 {
-				return lockName{true, a[0].(int64)<<32 | a[1].(int64)&0xffffffff}
-			}
-			return lockName{false, a[0].(int64)}
-		}
-		for name, until := range map[string]int{"advisory_lock": forSession, "advisory_xact_lock": forTransaction} {
+		for name, lasting := range map[string]bool{"advisory_lock": true, "advisory_xact_lock": false} {
 			m.Add("pg_"+name, args, "void", func(e *builtin.Env, a []any) (any, error) {
-				_, err := sessionOf(e).db.locks.take(sessionOf(e).ctx, sessionOf(e), named(a), until, true)
+				_, err := sessionOf(e).lockAdvisory(locks.Request{Name: advisory(a), Mode: locks.Exclusive, Lasting: lasting})
 				return "", err
 			}).Wild = true
 			m.Add("pg_try_"+name, args, "boolean", func(e *builtin.Env, a []any) (any, error) {
-				return sessionOf(e).db.locks.take(sessionOf(e).ctx, sessionOf(e), named(a), until, false)
+				return sessionOf(e).lockAdvisory(locks.Request{Name: advisory(a), Mode: locks.Exclusive, Lasting: lasting, NoWait: true})
 			}).Wild = true
 		}
 		m.Add("pg_advisory_unlock", args, "boolean", func(e *builtin.Env, a []any) (any, error) {
-			had := sessionOf(e).db.locks.free(sessionOf(e), named(a))
+			s := sessionOf(e)
+			had := s.db.locks.Free(s.owner, advisory(a), locks.Exclusive)
 			if !had {
-				sessionOf(e).warn("01000", "you don't own a lock of type ExclusiveLock")
+				s.warn("01000", "you don't own a lock of type ExclusiveLock")
 			}
 			return had, nil
 		}).Wild = true
 	}
 	m.Add("pg_advisory_unlock_all", "", "void", func(e *builtin.Env, _ []any) (any, error) {
-		sessionOf(e).db.locks.freeAll(sessionOf(e))
+		sessionOf(e).db.locks.FreeAll(sessionOf(e).owner)
 		return "", nil
 	}).Wild = true
 }

@@ -110,10 +110,7 @@ func TestLocksGoBack(t *testing.T) {
 func (k *kit) untilLockIsAwaited() {
 	k.t.Helper()
 	for range 60_000 {
-		k.db.locks.mu.Lock()
-		n := len(k.db.locks.waiting)
-		k.db.locks.mu.Unlock()
-		if n > 0 {
+		if k.db.locks.Waiting() > 0 {
 			return
 		}
 		time.Sleep(time.Millisecond)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"graven/record"
 	"graven/sql/internal/builtin"
@@ -155,16 +154,6 @@ func (s *Session) count(ctx context.Context, q *tables.Sequence, change func(r *
 		}
 		if err = s.submit(ctx, r); !lost(err) || tries == 100 { // who has a claim may be waiting for this counter
 			return err
-		}
-	}
-}
-
-// counted gives writes the counters of others. Queries in RETURNING do not see what their statement has written, but
-// the numbers that it has taken are gone, as those that they take are.
-func counted(to, from map[string]*tables.Write) {
-	for key, w := range from {
-		if strings.HasPrefix(key, tables.CounterPrefix) {
-			to[key] = w
 		}
 	}
 }

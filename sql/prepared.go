@@ -41,10 +41,12 @@ type Prepared struct {
 	params  []types.Type
 	columns []Column
 	plan    *plan
-	beside  string     // a function in it, or in a view, that does something for the session; empty: there is none
-	direct  *direct    // runs in place of the plan; nil: the plan does
-	explain *explained // nil: it is to run
-	change  *change    // nil: it changes no rows
+	beside  string      // a function in it, or in a view, that does something for the session; empty: there is none
+	direct  *direct     // runs in place of the plan; nil: the plan does
+	explain *explained  // nil: it is to run
+	change  *change     // nil: it changes no rows
+	locks   []tableLock // that it takes before it runs
+	forRows bool        // it has a locking clause that locks rows
 }
 
 // plan is a query as the engine runs it.
@@ -203,6 +205,9 @@ func (p *Prepared) prepare() (err error) {
 	p.beside = ""
 	b := s.binder(c, p.parsed.Text)
 	b.defined, b.beside = map[string]bool{}, &p.beside
+	if _, explains := p.parsed.Statement.(*syntax.Explain); s.db.opts.ReadCommitted && !explains {
+		b.locked = &lockedRows{}
+	}
 	b.params = append(make([]types.Type, 0, p.parsed.Params), p.given...)
 	for i, t := range b.params {
 		if b.params[i], err = s.currentType(c, t); err != nil {
@@ -219,7 +224,7 @@ func (p *Prepared) prepare() (err error) {
 			return err
 		}
 		p.columns = resultColumns(columns)
-		if p.direct = b.sub().direct(st); p.direct != nil && !s.indirect {
+		if p.direct = b.sub().direct(st); p.direct != nil && !s.indirect && !b.locked.any() {
 			p.plan = &plan{numbers: b.numbers}
 		} else if p.plan, err = b.plan(text, columns); err != nil {
 			return err
@@ -236,6 +241,7 @@ func (p *Prepared) prepare() (err error) {
 			p.columns = p.change.columns
 		}
 	}
+	p.locks, p.forRows = b.tableLocks(p.change), b.locked.any()
 	p.params, p.catalog, p.defined, p.tidied = b.params, c, b.defined, s.tidied
 	for i, t := range p.params {
 		if t.Kind == types.Unknown {
@@ -306,7 +312,7 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 				s.configured = before
 			}
 			s.settings = s.lasting
-			s.db.locks.endTransaction(s)
+			s.unlock(0)
 		}
 		for _, t := range s.hashing {
 			t.hashed = nil
@@ -340,6 +346,9 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 	if st, ok := p.parsed.Statement.(*syntax.CreateTableAs); ok {
 		return p.createAs(ctx, st)
 	}
+	if st, ok := p.parsed.Statement.(*syntax.Do); ok {
+		return s.do(ctx, st)
+	}
 	if err := s.tidy(); err != nil {
 		return "", err
 	}
@@ -354,16 +363,11 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 	return tag, err
 }
 
-// try runs a statement that reads or writes tables, once.
-func (p *Prepared) try(ctx context.Context, args []any, give func(row []any) error) (tag string, err error) {
+// attempt runs a statement that reads or writes tables, once.
+func (p *Prepared) attempt(ctx context.Context, args []any, give func(row []any) error) (tag string, err error) {
 	s, described := p.session, p.columns
-	_, reads := p.parsed.Statement.(*syntax.Query)
-	defer func() { s.statement = nil }()
-	s.statement = nil
-	if s.statement, err = s.reader(!reads); err != nil { // one position for what tables are, and for their rows
-		return "", err
-	}
-	if err := p.prepare(); err != nil {
+	defer s.endStatement()
+	if err := p.start(ctx); err != nil {
 		return "", err
 	}
 	if s.statement.Watched {
@@ -429,6 +433,9 @@ func (p *Prepared) known(args []any) *binder {
 	s := p.session
 	b := s.binder(p.catalog, p.parsed.Text)
 	b.params, b.args = slices.Clone(p.params), append([]any{}, args...)
+	if p.forRows {
+		b.locked = &lockedRows{}
+	}
 	return b
 }
 
@@ -470,7 +477,8 @@ func (p *Prepared) queryBy(ctx context.Context, by *plan, args []any, give func(
 
 // run runs a plan with a reader for the present.
 func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []types.Type, args []any, give func(row []any) error) (err error) {
-	s.readers = append(s.readers[:0], now)
+	defer func(readers []*tables.Reader, outer arguments) { s.readers, s.arguments = readers, outer }(s.readers, s.arguments)
+	s.readers, s.arguments = []*tables.Reader{now}, arguments{kinds, args} // another plan may be running
 	for _, n := range p.slots {
 		at, err := n.eval(s.env(), args)
 		if err != nil {

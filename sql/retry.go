@@ -28,9 +28,10 @@ func (s *Session) Retry(try func() error) error {
 		s.insists = false
 		s.unclaim()
 	}()
+	s.largeTries = 0
 	for n := 1; ; n++ {
 		s.insists = plainTries <= n && n < plainTries+claimedTries
-		if err := try(); !lost(err) || n == maxTries {
+		if err := try(); !lost(err) || n == maxTries || s.largeTries >= plainTries { // each large try leaves its early writes in the ledger
 			return err
 		}
 	}

@@ -8,11 +8,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"graven"
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/locks"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -41,6 +43,9 @@ type Options struct {
 	ProofURL func(query string) string
 	// ReadOnly: nothing can be written. Advisory locks are refused, since others would not hear of them.
 	ReadOnly bool
+	// ReadCommitted gives transactions the isolation level that they ask for, and READ COMMITTED if they name none.
+	// Writers then lock rows and wait for each other. Without it, every transaction is serializable and none waits.
+	ReadCommitted bool
 	// Confirm is called when all of a transaction is durable, with its last record, before the client hears so. Its error is
 	// the client's, and undoes nothing. Numbers of sequences and steps of an index do not wait for it. It may be nil.
 	Confirm func(ctx context.Context, seq uint64) error
@@ -57,7 +62,9 @@ type DB struct {
 	check func(s *Session, r *tables.Reader, c *tables.Catalog, t *tables.Table) (int64, error)
 
 	memo     tables.Memo
-	locks    locks
+	locks    *locks.Manager
+	moves    atomic.Uint64 // commits that have changed a primary key, see Session.latest
+	limits   tables.Limits // of one record, except in tests
 	claims   claims
 	mu       sync.Mutex
 	catalogs map[uint64]*tables.Catalog // guarded by mu: by the record that changed them last
@@ -79,7 +86,7 @@ func Open(l Ledger, o Options) (*DB, error) {
 	return &DB{
 		ledger: l, engine: e, opts: o, prove: (*Session).proveRows, check: (*Session).checkTable, catalogs: map[uint64]*tables.Catalog{}, counters: map[int64]*counter{},
 		claims: claims{life: claimLife},
-		locks:  locks{held: map[lockName]*lock{}, counts: map[string]int{}, waiting: map[*Session]lockName{}},
+		locks:  locks.New(maxLocks, maxLocks/shareOfLocks), limits: tables.DefaultLimits(),
 	}, err
 }
 
@@ -118,6 +125,7 @@ type Session struct {
 	conn  *engine.Conn
 	configured
 	first configured // what it began with
+	isolated
 
 	txn        *transaction       // nil: none was begun
 	statement  *tables.Reader     // of the statement that runs outside of a transaction; nil: none does
@@ -127,7 +135,6 @@ type Session struct {
 	tidied     int                // how often it has forgotten them
 	rows       int64              // that the statement has looked at
 	start      time.Time          // of the statement, outside of a transaction
-	locked     []lockName         // that end with the transaction, in the order in which it took them
 	insists    bool               // if its commit loses, it claims what it has read
 	endClaim   context.CancelFunc // nil: it has no claim
 	ctx        context.Context    // of the statement that runs
@@ -160,14 +167,17 @@ type transaction struct {
 	savepoints []savepoint
 	catalog    *tables.Catalog // nil: as the ledger has it
 	before     configured
-	asked      bool // there was a statement that reads or writes
-	kept       int  // bytes of settings that savepoints keep, about
+	level      string // of isolation
+	pinned     bool   // its snapshot and its level are fixed
+	past       bool   // it reads the position of graven.as_of
+	asked      bool   // there was a statement that reads or writes
+	kept       int    // bytes of settings that savepoints keep, about
 	waiting
 }
 
 type savepoint struct {
 	name string
-	at   int // how many writes can be undone, and are older
+	at   int // the reader's mark
 	// What else it goes back to.
 	configured
 	readOnly bool
@@ -181,15 +191,24 @@ func (db *DB) Session(actor string) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Session{db: db, actor: actor, conn: conn, configured: configured{defaults, defaults}, first: configured{defaults, defaults}, tables: map[tableAt]string{}, numbers: map[int64]int64{}, ctx: context.Background()}, nil
+	s := &Session{db: db, actor: actor, conn: conn, configured: configured{defaults, defaults}, first: configured{defaults, defaults}, tables: map[tableAt]string{}, numbers: map[int64]int64{}, ctx: context.Background()}
+	s.owner = &locks.Owner{Group: actor}
+	if db.opts.ReadCommitted {
+		s.put(defaultIsolation, readCommitted, false)
+		s.first = s.configured
+	}
+	return s, nil
 }
 
 // Close ends the session. A transaction that was not committed never happened.
 func (s *Session) Close() error {
 	s.closeCursors(outlived - 1)
 	s.forgetStatements()
-	s.db.locks.endTransaction(s)
-	s.db.locks.freeAll(s)
+	if s.txn != nil {
+		s.txn.reader.Close()
+	}
+	s.unlock(0)
+	s.db.locks.FreeAll(s.owner)
 	return s.conn.Close()
 }
 
@@ -226,7 +245,7 @@ func (s *Session) tick() error {
 // reader is what statements read now: the position of the transaction, or of the statement that runs, or the newest.
 func (s *Session) reader(watched bool) (*tables.Reader, error) {
 	if s.txn != nil {
-		return s.txn.reader, nil
+		return s.txn.reader, s.resume()
 	}
 	if s.statement != nil {
 		return s.statement, nil
@@ -239,7 +258,9 @@ func (s *Session) reader(watched bool) (*tables.Reader, error) {
 		}
 		watched = false
 	}
-	return tables.NewReader(w, watched), nil
+	r := tables.NewReader(w, watched)
+	r.Outlet = outlet{s}
+	return r, nil
 }
 
 // catalogOf is the catalogue that a reader sees.
@@ -277,33 +298,6 @@ func (s *Session) catalogAt(w View) (*tables.Catalog, error) {
 	return c, nil
 }
 
-// position finds what the ledger was at a time, or right after a record. A time is the whole microsecond that it names:
-// records have more digits than SQL shows, and who asks for the time that he sees wants the record.
-func position(w View, text string) (View, error) {
-	if n, err := types.Parse(types.Of(types.Int8), text); err == nil {
-		if n.(int64) < 0 {
-			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: expected 0 or more", text)
-		}
-		at, err := w.At(uint64(n.(int64)))
-		if errors.Is(err, graven.ErrFuture) {
-			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: the newest record is %d", text, w.Seq())
-		}
-		return at, tables.LedgerError(err)
-	}
-	t, err := types.Parse(types.Of(types.TimestampTZ), text)
-	if err != nil {
-		return nil, err
-	}
-	end := types.Time(t.(int64)).Add(time.Microsecond - 1)
-	at, err := w.AtTime(end)
-	if err != nil {
-		if first, e := writtenAt(w, 0); e == nil && first.After(end) {
-			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF %s: the vault begins at %s", momentText(end), momentText(first))
-		}
-	}
-	return at, tables.LedgerError(err)
-}
-
 // control runs what begins and ends transactions, and settings. false: it is another statement.
 func (s *Session) control(ctx context.Context, st syntax.Statement, give func(row []any) error) (tag string, done bool, err error) {
 	switch st := st.(type) {
@@ -317,7 +311,7 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 			s.warn(sqlstate.ActiveTransaction, "there is already a transaction in progress")
 		}
 		s.txn.implicit = false
-		err := s.access(st.Access)
+		err := s.setModes(st.Isolation, st.Access)
 		if err != nil && fresh { // it never began
 			s.txn = nil
 		}
@@ -338,9 +332,7 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 		if s.txn == nil {
 			return "", true, sqlstate.New(sqlstate.NoTransaction, "SAVEPOINT can only be used in transaction blocks")
 		}
-		r := s.txn.reader
-		r.Marked = true
-		s.txn.savepoints = append(s.txn.savepoints, savepoint{st.Name, len(r.Undo), s.configured, s.txn.readOnly, len(s.locked), s.txn.waiting})
+		s.txn.savepoints = append(s.txn.savepoints, savepoint{st.Name, s.txn.reader.Mark(), s.configured, s.txn.readOnly, s.owner.Mark(), s.txn.waiting})
 		return "SAVEPOINT", true, nil
 	case *syntax.Release:
 		if s.txn == nil {
@@ -351,10 +343,8 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 			return "", true, sqlstate.New(sqlstate.BadSavepoint, "savepoint %q does not exist", st.Name)
 		}
 		s.txn.readOnly = s.txn.savepoints[i].readOnly
-		if s.txn.savepoints = s.txn.savepoints[:i]; i == 0 {
-			s.txn.reader.Forget(0)
-			s.txn.reader.Marked = false
-		}
+		s.txn.reader.Release(s.txn.savepoints[i].at)
+		s.txn.savepoints = s.txn.savepoints[:i]
 		for _, c := range s.cursors {
 			c.savepoint = min(c.savepoint, i)
 		}
@@ -385,8 +375,8 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 		}
 		return "SHOW", true, give([]any{v})
 	case *syntax.Chore:
-		if st.Tag == "LOCK TABLE" && s.txn == nil {
-			return "", true, sqlstate.New(sqlstate.NoTransaction, "LOCK TABLE can only be used in transaction blocks")
+		if st.Lock != nil {
+			return st.Tag, true, s.lockTables(ctx, st.Lock)
 		}
 		return st.Tag, true, nil
 	case *syntax.Discard:
@@ -397,7 +387,7 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 			s.configured = s.first
 			s.closeCursors(outlived - 1)
 			s.forgetStatements()
-			s.db.locks.freeAll(s)
+			s.db.locks.FreeAll(s.owner)
 		}
 		if st.What == "all" || st.What == "sequences" {
 			clear(s.numbers)
@@ -419,15 +409,15 @@ func (s *Session) endAnd(ctx context.Context, chain bool, verb string) error {
 	if !begun {
 		s.warn(sqlstate.NoTransaction, "there is no transaction in progress")
 	}
-	readOnly := begun && s.txn.readOnly
+	readOnly, level := begun && s.txn.readOnly, s.level()
 	if err := s.end(ctx); err != nil || !chain {
 		return err
 	}
-	s.db.locks.endTransaction(s)
+	s.unlock(0)
 	if err := s.begin(); err != nil {
 		return err
 	}
-	s.txn.readOnly = readOnly
+	s.txn.readOnly, s.txn.level = readOnly, level
 	return nil
 }
 
@@ -452,11 +442,13 @@ func (s *Session) rollbackTo(name string) error {
 		return sqlstate.New(sqlstate.BadSavepoint, "savepoint %q does not exist", name)
 	}
 	t := s.txn
-	t.reader.Back(t.savepoints[i].at)
+	if err := t.reader.Rewind(t.savepoints[i].at); err != nil {
+		return err
+	}
 	s.configured, t.readOnly, t.waiting = t.savepoints[i].configured, t.savepoints[i].readOnly, t.savepoints[i].waiting
 	t.savepoints, t.failed = t.savepoints[:i+1], false
 	s.closeCursors(i)
-	s.db.locks.back(s, t.savepoints[i].locked)
+	s.unlock(t.savepoints[i].locked)
 	return s.refresh()
 }
 
@@ -464,7 +456,9 @@ func (s *Session) rollbackTo(name string) error {
 func (s *Session) begin() error {
 	r, err := s.reader(true)
 	if err == nil {
-		s.txn = &transaction{reader: r, began: s.db.opts.Now(), readOnly: s.readsOnly(), before: s.configured}
+		s.txn = &transaction{reader: r, began: s.db.opts.Now(), readOnly: s.readsOnly(), before: s.configured, level: s.level(), past: !r.Watched}
+		s.txn.pinned = !s.locking()
+		s.snapshot = r.View
 	}
 	return err
 }
@@ -475,6 +469,7 @@ func (s *Session) end(ctx context.Context) (err error) {
 	if t == nil {
 		return nil
 	}
+	defer t.reader.Close()
 	written := s.written
 	if !t.failed {
 		err = s.settle(ctx, true)
@@ -518,7 +513,7 @@ func (s *Session) End(ctx context.Context) error {
 	if !s.Implicit() {
 		return nil
 	}
-	defer s.db.locks.endTransaction(s)
+	defer s.unlock(0)
 	return s.end(ctx)
 }
 
@@ -548,7 +543,7 @@ func (s *Session) Fail() {
 		if n := len(t.savepoints); n > 0 {
 			to = t.savepoints[n-1].locked
 		}
-		s.db.locks.back(s, to) // others need not wait until the client has said ROLLBACK
+		s.unlock(to) // others need not wait until the client has said ROLLBACK
 	}
 }
 
@@ -572,8 +567,11 @@ func (s *Session) refresh() (err error) {
 	for key := range s.txn.reader.Writes {
 		if strings.HasPrefix(key, "/") {
 			s.txn.catalog, err = tables.ReadCatalog(&tables.Reader{View: s.txn.reader.View, Writes: s.txn.reader.Writes})
-			return err
+			break
 		}
 	}
-	return nil
+	if err != nil {
+		return err
+	}
+	return s.skipReserved()
 }

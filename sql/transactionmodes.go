@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"strings"
@@ -24,7 +23,7 @@ func (s *Session) access(mode string) error {
 	}
 	switch {
 	case mode == "read only":
-	case !t.reader.Watched:
+	case t.past:
 		return sqlstate.New(sqlstate.ReadOnlyTransaction, "a transaction that reads the past cannot write")
 	case len(t.savepoints) > 0:
 		return sqlstate.New(sqlstate.ActiveTransaction, "cannot set transaction read-write mode inside a read-only transaction")
@@ -42,18 +41,23 @@ func (s *Session) readAt(snapshot string) error {
 	if t == nil {
 		return sqlstate.New(sqlstate.NoTransaction, "SET TRANSACTION SNAPSHOT can only be used in transaction blocks")
 	}
-	if !t.reader.Watched {
+	if t.past {
 		return sqlstate.New(sqlstate.ActiveTransaction, "the transaction reads the past: graven.as_of is set")
 	}
 	if t.asked || len(t.savepoints) > 0 {
 		return sqlstate.New(sqlstate.ActiveTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
 	}
+	if floats(t.level) {
+		return sqlstate.New(sqlstate.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
+	}
 	if strings.Trim(snapshot, "0123456789") != "" || snapshot == "" {
 		return sqlstate.New(sqlstate.InvalidParameter, "invalid snapshot identifier: %.80q", snapshot)
 	}
-	w, err := position(s.db.view(), snapshot)
+	w, err := s.positionOf(s.db.view(), snapshot)
 	if err == nil {
-		t.reader, t.catalog = tables.NewReader(w, true), nil
+		t.reader.Move(w)
+		t.catalog, s.snapshot = nil, t.reader.View
+		s.pin()
 	}
 	return err
 }
@@ -61,8 +65,14 @@ func (s *Session) readAt(snapshot string) error {
 // setTransaction runs a SET that changes the transaction. It returns false for any other setting.
 func (s *Session) setTransaction(st *syntax.Set) (done bool, err error) {
 	switch st.Name {
-	case "transaction": // all are serializable, so whatever else is wished holds
-		return true, s.access(st.Value)
+	case "transaction":
+		return true, s.setModes(st.Isolation, st.Value)
+	case "transaction_isolation", defaultIsolation:
+		return true, s.setIsolation(st)
+	case "default_transaction_read_only":
+		if st.Isolation != "" {
+			return false, s.setIsolation(&syntax.Set{Name: defaultIsolation, Value: st.Isolation, Local: st.Local})
+		}
 	case "transaction_snapshot":
 		return true, s.readAt(st.Value)
 	}
@@ -71,6 +81,9 @@ func (s *Session) setTransaction(st *syntax.Set) (done bool, err error) {
 
 // transactionSetting returns a setting whose value follows from the transaction.
 func (s *Session) transactionSetting(name string) (string, bool) {
+	if name == "transaction_isolation" {
+		return s.level(), true
+	}
 	if name == "transaction_read_only" {
 		return map[bool]string{true: "on", false: "off"}[s.readsOnly()], true
 	}

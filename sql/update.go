@@ -11,24 +11,30 @@ import (
 	"graven/sql/types"
 )
 
-// found writes the query that finds the rows to change: their keys, their values, and then more.
-func (b *binder) found(c *change, with *syntax.Query, name syntax.Name, alias string, others []syntax.From, where syntax.Expr, returning bool, more func(s *scope) (string, []*attribute, error)) error {
-	if err := onlyGrows(c.table, map[string]string{"UPDATE": "update", "DELETE": "delete from"}[c.verb]); err != nil {
-		return err
-	}
-	c.alias = alias
-	if alias == "" {
-		c.alias = name.Name
-	}
-	s := &scope{target: true}
+// search is the part of an UPDATE or DELETE that finds rows and computes their new values.
+type search struct {
+	with      *syntax.Query
+	from      []syntax.From // the table to change, then the others
+	where     syntax.Expr
+	set       []syntax.Assign
+	returning bool
+
+	binder  binder // as it was for the statement
+	sources []rowSource
+}
+
+// found writes the query that finds the rows to change: their keys, their values, and then more. pinned are queries
+// that stand for tables.
+func (b *binder) found(c *change, q *search, pinned []*common) error {
+	s := &scope{target: true, with: pinned}
 	before := ""
-	if with != nil {
+	if q.with != nil {
 		var err error
-		if before, err = b.with(with, s); err != nil {
+		if before, err = b.with(q.with, s); err != nil {
 			return err
 		}
 	}
-	from, err := b.from(append([]syntax.From{&syntax.TableRef{Name: name, Alias: c.alias}}, others...), s)
+	from, err := b.from(q.from, s)
 	if err != nil {
 		return err
 	}
@@ -40,27 +46,35 @@ func (b *binder) found(c *change, with *syntax.Query, name syntax.Name, alias st
 		items = append(items, a.text)
 	}
 	condition := ""
-	if where != nil {
-		n, err := b.condition(where, s, "WHERE")
+	if q.where != nil {
+		n, err := b.condition(q.where, s, "WHERE")
 		if err != nil {
 			return err
 		}
-		indexed, err := b.indexConditions(where, s)
+		indexed, err := b.indexConditions(q.where, s)
 		if err != nil {
 			return err
 		}
 		condition = " WHERE " + b.emit(n) + indexed
 	}
-	if more != nil {
-		text, list, err := more(s)
-		if err != nil {
+	if q.set != nil {
+		s.noAggs, s.noWindows = "UPDATE", "UPDATE"
+		text, list, targets, err := b.assignments(c.table, q.set, s)
+		if c.targets = targets; err != nil {
 			return err
 		}
 		if len(list) > 0 { // generated columns get no value here
 			items, columns = append(items, text), append(columns, list...)
 		}
 	}
-	if returning {
+	for i := 1; i < len(q.sources); i++ {
+		n, err := b.expr(q.sources[i].key(), s)
+		if err != nil {
+			return err
+		}
+		items, columns, c.joined = append(items, b.emit(n)), append(columns, &attribute{typ: n.typ}), i
+	}
+	if q.returning {
 		shown := 0
 		for _, r := range s.relations {
 			for _, a := range r.columns {
@@ -84,8 +98,29 @@ func (b *binder) found(c *change, with *syntax.Query, name syntax.Name, alias st
 			c.others = append(c.others, o)
 		}
 	}
-	c.source, err = b.plan(before+"SELECT "+strings.Join(items, ",")+from+condition, columns)
+	text := before + "SELECT " + strings.Join(items, ",") + from + condition
+	if q.sources != nil && repeatable(text) {
+		c.recheck = q
+	}
+	c.source, err = b.plan(text, columns)
 	return err
+}
+
+// searching checks how an UPDATE or DELETE finds its rows. q.from has only the other tables so far.
+func (b *binder) searching(c *change, name syntax.Name, alias string, q *search) error {
+	if err := onlyGrows(c.table, map[string]string{"UPDATE": "update", "DELETE": "delete from"}[c.verb]); err != nil {
+		return err
+	}
+	if c.alias = alias; alias == "" {
+		c.alias = name.Name
+	}
+	q.from = append([]syntax.From{&syntax.TableRef{Name: name, Alias: c.alias}}, q.from...)
+	if b.locked != nil {
+		if sources, plain := b.rowSources(q.from, q.with, nil); plain {
+			q.sources, q.binder = sources, *b
+		}
+	}
+	return b.found(c, q, nil)
 }
 
 // update checks an UPDATE.
@@ -95,11 +130,7 @@ func (b *binder) update(st *syntax.Update) (*change, error) {
 		return nil, err
 	}
 	c := &change{verb: "UPDATE", table: t}
-	if err := b.found(c, st.With, st.Table, st.Alias, st.From, st.Where, st.Returning != nil, func(s *scope) (text string, columns []*attribute, err error) {
-		s.noAggs, s.noWindows = "UPDATE", "UPDATE"
-		text, columns, c.targets, err = b.assignments(t, st.Set, s)
-		return text, columns, err
-	}); err != nil {
+	if err := b.searching(c, st.Table, st.Alias, &search{with: st.With, from: st.From, where: st.Where, set: st.Set, returning: st.Returning != nil}); err != nil {
 		return nil, err
 	}
 	if c.rules, err = b.tableRules(t); err != nil {
@@ -151,6 +182,7 @@ func (b *binder) columnValue(t *tables.Table, column *tables.Column, x syntax.Ex
 		})
 		n.wild = true
 	case column.Default != "":
+		defer b.readStored(false)()
 		n, err = b.defaultValue(column.Default)
 	default:
 		n, err = b.expr(&syntax.Const{Kind: syntax.NullConst}, s)
@@ -165,31 +197,41 @@ func (b *binder) columnValue(t *tables.Table, column *tables.Column, x syntax.Ex
 type changing struct {
 	key         []byte
 	before, now []any
+	joined      []any // the keys of the rows of the other tables
 	beside      []any // what the other tables have there
+}
+
+// changing takes a row of the source apart.
+func (c *change) changing(row []any) changing {
+	n := len(c.table.Columns)
+	one := changing{key: []byte(row[0].(string)), before: slices.Clone(row[1 : n+1])}
+	one.now = slices.Clone(one.before)
+	for i, at := range c.targets {
+		one.now[at] = row[n+1+i]
+	}
+	rest := slices.Clone(row[n+1+len(c.targets):])
+	one.joined, one.beside = rest[:c.joined], rest[c.joined:]
+	return one
 }
 
 // all collects the rows that were found, each once.
 func (c *change) all(w *writer, p *Prepared, args []any) (list []changing, err error) {
 	seen := map[string]bool{}
 	var size tables.Held
-	n := len(c.table.Columns)
 	err = w.find(c.source, p, args, func(row []any) error {
 		key := row[0].(string)
 		if seen[key] {
 			return nil
 		}
 		seen[key] = true
-		one := changing{key: []byte(key), before: slices.Clone(row[1 : n+1])}
-		one.now = slices.Clone(one.before)
-		for i, at := range c.targets {
-			one.now[at] = row[n+1+i]
-		}
-		one.beside = slices.Clone(row[n+1+len(c.targets):])
-		list = append(list, one)
+		list = append(list, c.changing(row))
 		return size.Add(row)
 	})
+	if err != nil {
+		return nil, err
+	}
 	// What another change of the same statement has done with a row stays.
-	return slices.DeleteFunc(list, func(one changing) bool { return w.changed(one.key) }), err
+	return c.lockAll(w, p, args, slices.DeleteFunc(list, func(one changing) bool { return w.changed(one.key) }))
 }
 
 func (c *change) update(w *writer, p *Prepared, args []any) (done [][]any, err error) {
@@ -227,7 +269,7 @@ func (b *binder) delete(st *syntax.Delete) (*change, error) {
 		return nil, err
 	}
 	c := &change{verb: "DELETE", table: t}
-	if err := b.found(c, st.With, st.Table, st.Alias, st.Using, st.Where, st.Returning != nil, nil); err != nil {
+	if err := b.searching(c, st.Table, st.Alias, &search{with: st.With, from: st.Using, where: st.Where, returning: st.Returning != nil}); err != nil {
 		return nil, err
 	}
 	return c, b.returningPlan(c, st.Returning)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -20,11 +21,14 @@ type writer struct {
 	session *Session
 	reader  *tables.Reader
 	catalog *tables.Catalog
-	before  map[string]*tables.Write // what was written before the statement, for queries in it; nil: they come before its changes
+	before  *tables.Reader // what there was before the statement, for queries in it; nil: they come before its changes
 
 	added []touched // rows whose foreign keys are to be looked at
 	gone  []touched // rows that others may refer to
 	rules map[*tables.Table]*rules
+
+	used    map[*tables.Table]*usage
+	renewed map[*tables.Table]*tables.Table // what makeSpace has made of a table
 }
 
 // touched is a row that was changed.
@@ -39,10 +43,19 @@ func (w *writer) uses(t *tables.Table) error {
 	if err := t.Known(); err != nil {
 		return err
 	}
-	_, there, err := w.reader.Get(tables.DocKey(tables.TablePrefix, t.Name))
+	u, err := w.enter(t, locks.RowShare)
+	if err != nil || u.noted {
+		return err
+	}
+	key := tables.DocKey(tables.TablePrefix, t.Name)
+	it, there, err := w.reader.Note(key)
+	if err == nil && it.Own == nil {
+		err = w.session.unchanged(key, w.reader.View)
+	}
 	if err == nil && !there {
 		return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", t.Name)
 	}
+	u.noted = err == nil
 	return err
 }
 
@@ -61,6 +74,10 @@ func (w *writer) row(t *tables.Table, key []byte) ([]any, error) {
 
 // add puts a new row.
 func (w *writer) add(t *tables.Table, row []any) error {
+	t, err := w.makeSpace(t)
+	if err != nil {
+		return err
+	}
 	key, err := t.RowKey(row, w.session.db.newID)
 	if err != nil {
 		return err
@@ -71,7 +88,7 @@ func (w *writer) add(t *tables.Table, row []any) error {
 // place writes a row and its entries under a key that must be free.
 func (w *writer) place(t *tables.Table, key []byte, before, row []any) error {
 	if len(t.Primary) > 0 {
-		if _, there, err := w.reader.Get(key); err != nil || there {
+		if there, err := w.taken(t, key); err != nil || there {
 			return errors.Join(err, onlyIf(there, func() error { return t.Taken(t.PrimaryName, t.Primary, row) }))
 		}
 	}
@@ -85,7 +102,7 @@ func (w *writer) place(t *tables.Table, key []byte, before, row []any) error {
 			continue
 		}
 		if x.Unique && len(text) > 0 {
-			if _, there, err := w.reader.Get(at); err != nil || there {
+			if there, err := w.taken(t, at); err != nil || there {
 				return errors.Join(err, onlyIf(there, func() error { return w.session.duplicate(w.catalog, t, x, row, false) }))
 			}
 		}
@@ -120,9 +137,18 @@ func (w *writer) remove(t *tables.Table, key []byte, before, now []any) error {
 	if err := onlyGrows(t, "change or delete a row of"); err != nil {
 		return err
 	}
+	if _, err := w.lock(t, key, changeMode(t, before, now)|locks.Write); err != nil {
+		return err
+	}
+	if now != nil && !t.Same(t.Primary, before, now) {
+		w.session.moved = true
+	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		at, id, err := w.session.entry(w.catalog, t, x, before, key)
+		if err == nil && x.Unique && len(id) > 0 {
+			_, err = w.lock(t, at, locks.Write)
+		}
 		if err != nil {
 			return err
 		}
@@ -224,12 +250,14 @@ func (w *writer) refers(a touched, f tables.ForeignKey) error {
 	if err != nil {
 		return err
 	}
-	there, err := w.reader.Holds(key)
+	there, err := w.holds(parent, key)
 	if err != nil || there {
 		return err
 	}
-	if last := w.reader.Writes[string(a.key)]; last != nil && (last.Deleted || !bytes.Equal(last.Text, a.table.EncodeRow(a.now))) {
-		return nil // a foreign key has changed the row since, and it is looked at as it is now
+	if w.reader.Writes[string(a.key)] != nil || w.reader.Owns(a.key) {
+		if same, err := w.has(a.key, a.table.EncodeRow(a.now)); err != nil || !same {
+			return err // a foreign key has changed the row since, and it is looked at as it is now
+		}
 	}
 	return a.lost(f)
 }
@@ -309,6 +337,9 @@ func (w *writer) follow(gone []touched) error {
 			for _, key := range keys {
 				c := found[string(key)]
 				if c == nil {
+					if _, _, err := w.reader.Note(key); err != nil {
+						return err
+					}
 					row, err := w.row(l.table, key)
 					if err != nil || row == nil {
 						return errors.Join(err, onlyIf(row == nil, func() error { return fmt.Errorf("an index of table %q names a row that is not there", l.table.Name) }))
@@ -358,7 +389,7 @@ func (w *writer) left(g touched, l link) (keys [][]byte, err error) {
 			return nil, err // another row has that key now
 		}
 	}
-	return w.referring(g, l.table, f)
+	return w.referring(g, l.table, f, true)
 }
 
 // foreignAction is what a foreign key wants when a row changes.
@@ -369,8 +400,9 @@ func foreignAction(f tables.ForeignKey, g touched) string {
 	return f.OnDelete
 }
 
-// referring are the keys of the rows of a table that refer to a row as it was.
-func (w *writer) referring(g touched, t *tables.Table, f tables.ForeignKey) (keys [][]byte, err error) {
+// referring are the keys of the rows of a table that refer to a row as it was. They are locked. With final, the
+// transaction depends on there being no others.
+func (w *writer) referring(g touched, t *tables.Table, f tables.ForeignKey, final bool) (keys [][]byte, err error) {
 	i := slices.IndexFunc(t.Indexes, func(x tables.Index) bool {
 		return !x.Building && len(x.Columns) >= len(f.Columns) && slices.Equal(x.Columns[:len(f.Columns)], f.Columns)
 	})
@@ -386,7 +418,31 @@ func (w *writer) referring(g touched, t *tables.Table, f tables.ForeignKey) (key
 	if err != nil {
 		return nil, err
 	}
-	c := &cursor{source: &source{table: t}, reader: w.reader, index: number, skip: len(columns)}
+	mode := locks.ForKeyShare
+	if action := foreignAction(f, g); action == "cascade" || action == "set null" || action == "set default" {
+		mode = locks.ForNoKeyUpdate
+	}
+	w.catchUp()
+	for seq := uint64(0); seq != w.reader.View.Seq(); { // a wait for one of them moves the reader
+		seq = w.reader.View.Seq()
+		if keys, err = w.rowKeys(t, number, len(columns), from); err != nil {
+			return nil, err
+		}
+		for _, key := range keys {
+			if _, err := w.lock(t, key, mode); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if final && w.reader.Exact {
+		w.reader.Read(from, tables.After(from))
+	}
+	return keys, nil
+}
+
+// rowKeys are the keys of the rows whose entries in an index of so many columns begin with a prefix.
+func (w *writer) rowKeys(t *tables.Table, index, columns int, from []byte) (keys [][]byte, err error) {
+	c := &cursor{source: &source{table: t}, reader: w.reader, index: index, skip: columns}
 	for it, err := range w.reader.Scan(from, tables.After(from), false) {
 		if err != nil {
 			return nil, err

@@ -75,7 +75,7 @@ func (c *conn) begin(ctx context.Context) (*tx, error) {
 	}
 	const most = 300 * time.Millisecond
 	for wait := 5 * time.Millisecond; ; wait *= 2 {
-		there, err := c.writer.Conn().Begin(ctx)
+		there, err := c.writer.Conn().BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.Serializable}) // proofs need one position
 		if err != nil {
 			if pgconn.SafeToRetry(err) {
 				return nil, driver.ErrBadConn

@@ -31,6 +31,7 @@ import (
 //	no-color = false
 //	signer-socket = "socket"  of the graven signer that has the vaults' signing keys
 //	passphrase-file = "pass"  opens the vaults' signing keys; new ones are encrypted with it
+//	sql-read-committed = true for serve: SQL transactions get the isolation level that they ask for
 //
 // Instead of a store:
 //
@@ -74,10 +75,12 @@ type config struct {
 	// SignerSocket is where a graven signer listens, for vaults whose keys are not in the store.
 	SignerSocket string `koanf:"signer-socket"`
 	NoColor      bool   `koanf:"no-color"`
+	// SQLReadCommitted is a flag of serve alone.
+	SQLReadCommitted bool `koanf:"sql-read-committed"`
 }
 
 // settings are the keys that may stand in a file.
-var settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket"}
+var settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket", "sql-read-committed"}
 
 const (
 	configFile   = "graven.toml"

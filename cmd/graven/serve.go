@@ -48,6 +48,7 @@ type serveOptions struct {
 	clusterListen string
 	sqlListen     string // empty: no SQL
 	sqlTimeout    time.Duration
+	readCommitted bool
 	url           string // as others reach the server; empty: what it listens on
 	store         graven.Options
 	cosign        cosign.Options
@@ -78,6 +79,7 @@ func (a *app) serveCommand() *cobra.Command {
 			for _, note := range o.idleFlags(cmd.Flags()) {
 				a.talk("note: %s", note)
 			}
+			o.readCommitted = a.conf.SQLReadCommitted
 			return a.serve(cmd.Context(), o)
 		},
 	}
@@ -101,6 +103,7 @@ func (a *app) serveCommand() *cobra.Command {
 	f.Int64Var(&o.store.CacheBytes, "cache-bytes", 0, "read cache size per vault, in bytes (default 128 MiB)")
 	f.StringVar(&o.sqlListen, "sql-listen", "", "address and port for PostgreSQL clients such as psql; each vault is a database")
 	f.DurationVar(&o.sqlTimeout, "sql-timeout", 0, "time limit for a SQL statement if its session sets no statement_timeout (0: no limit)")
+	f.Bool("sql-read-committed", false, "give SQL transactions the isolation level that they ask for, by default READ COMMITTED, instead of always SERIALIZABLE; see docs/sql-transactions.md")
 	f.DurationVar(&o.cosign.Timeout, "witness-timeout", 0, "how long a witness has to cosign a checkpoint; see graven witnesses (default 5s)")
 	f.StringVar(&o.url, "public-url", "", "external URL of this server, used for proof links and the console (default: the listen address)")
 	f.StringVar(&o.cluster, "cluster", "", "run as a cluster node with this ticket directory, creating the store if missing; see graven cluster")

@@ -58,7 +58,7 @@ func (a *app) serveTenants(ctx context.Context, o *serveOptions) error {
 		return err
 	}
 	s := &tenants.Supervisor{
-		Folder: o.tenants, Args: append(os.Args[1:], "--part"), Token: token, Listen: f, SQL: forSQL, Logger: a.logger(),
+		Folder: o.tenants, Args: append(os.Args[1:], "--sql-read-committed="+strconv.FormatBool(o.readCommitted), "--part"), Token: token, Listen: f, SQL: forSQL, Logger: a.logger(),
 		Changed: func(tenant string, l tenants.Level) { a.talk("%s: %v", tenant, l) },
 	}
 	if s.URL = strings.TrimSuffix(o.url, "/"); s.URL == "" {

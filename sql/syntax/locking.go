@@ -28,3 +28,37 @@ func (p *parser) locking() Locking {
 	}
 	return l
 }
+
+// TableLock is what LOCK TABLE asks for.
+type TableLock struct {
+	Tables []Name
+	Mode   string // in lower case, such as "access exclusive"
+	NoWait bool
+}
+
+func (p *parser) tableLock() *TableLock {
+	l := &TableLock{Mode: "access exclusive"}
+	p.takes("table")
+	for more := true; more; more = p.takes(",") {
+		p.takes("only")
+		l.Tables = append(l.Tables, p.qualified())
+		p.takes("*")
+	}
+	if p.takes("in") {
+		l.Mode = p.oneOf("access share", "row share", "row exclusive", "share update exclusive", "share row exclusive", "share", "exclusive", "access exclusive")
+		p.want("mode")
+	}
+	l.NoWait = p.takes("nowait")
+	return l
+}
+
+// oneOf reads the first of some phrases that follows, and fails if none does.
+func (p *parser) oneOf(phrases ...string) string {
+	for _, phrase := range phrases {
+		if p.takes(phrase) {
+			return phrase
+		}
+	}
+	p.fail(p.peek())
+	return ""
+}

@@ -30,7 +30,11 @@ type (
 	// Discard forgets what the session has: all, plans…
 	Discard struct{ What string }
 	// Chore is what other databases want to have done from time to time, or done early: here it means nothing.
-	Chore struct{ Tag string }
+	// LOCK TABLE is one too, and has Lock.
+	Chore struct {
+		Tag  string
+		Lock *TableLock
+	}
 )
 
 // session reads the statements about transactions and settings; nil: it is none.
@@ -50,11 +54,10 @@ func (p *parser) session() Statement {
 			return &Rollback{To: p.name()}
 		}
 		return &Rollback{Chain: p.chain()}
-	case p.takes("vacuum"), p.takes("analyze"), p.takes("checkpoint"), p.takes("lock"), p.takes("reindex"), p.takes("cluster"):
-		c := &Chore{strings.ToUpper(p.tokens[p.at-1].text)}
-		if c.Tag == "LOCK" {
-			c.Tag = "LOCK TABLE"
-		}
+	case p.takes("lock"):
+		return &Chore{Tag: "LOCK TABLE", Lock: p.tableLock()}
+	case p.takes("vacuum"), p.takes("analyze"), p.takes("checkpoint"), p.takes("reindex"), p.takes("cluster"):
+		c := &Chore{Tag: strings.ToUpper(p.tokens[p.at-1].text)}
 		if c.Tag == "REINDEX" && !p.is("(") && !slices.ContainsFunc([]string{"index", "table", "schema", "database", "system"}, p.is) {
 			p.fail(p.peek())
 		}
@@ -66,7 +69,7 @@ func (p *parser) session() Statement {
 		if !p.takes("*") {
 			p.name()
 		}
-		return &Chore{"UNLISTEN"}
+		return &Chore{Tag: "UNLISTEN"}
 	case p.takes("savepoint"):
 		return &Savepoint{p.name()}
 	case p.takes("release"):
@@ -96,10 +99,7 @@ func (p *parser) modes() (b Begin) {
 	for {
 		switch {
 		case p.takes("isolation level"):
-			b.Isolation = p.label()
-			if b.Isolation == "read" || b.Isolation == "repeatable" {
-				b.Isolation += " " + p.label()
-			}
+			b.Isolation = p.oneOf("serializable", "repeatable read", "read committed", "read uncommitted")
 		case p.takes("read only"):
 			b.Access = "read only"
 		case p.takes("read write"):
@@ -129,11 +129,14 @@ func (p *parser) setConstraints() Statement {
 func (p *parser) setTransaction(s *Set) bool {
 	switch {
 	case p.takes("session characteristics as transaction"):
-		s.Name = "default_transaction_read_only"
-		if access := p.modes().Access; access == "" {
-			s.Name = "transaction" // which level is asked for means nothing
-		} else {
-			s.Value = map[bool]string{true: "on", false: "off"}[access == "read only"]
+		switch b := p.modes(); {
+		case b.Access != "":
+			s.Name, s.Isolation = "default_transaction_read_only", b.Isolation
+			s.Value = map[bool]string{true: "on", false: "off"}[b.Access == "read only"]
+		case b.Isolation != "":
+			s.Name, s.Value = "default_transaction_isolation", b.Isolation
+		default:
+			s.Name = "transaction"
 		}
 	case p.takes("transaction snapshot"):
 		if s.Name, s.Value = "transaction_snapshot", p.next().text; p.tokens[p.at-1].kind != literal {
@@ -141,7 +144,8 @@ func (p *parser) setTransaction(s *Set) bool {
 			p.fail(p.peek())
 		}
 	case p.takes("transaction"):
-		s.Name, s.Value = "transaction", p.modes().Access
+		b := p.modes()
+		s.Name, s.Value, s.Isolation = "transaction", b.Access, b.Isolation
 	default:
 		return false
 	}

@@ -17,6 +17,12 @@ type notes struct {
 	Users   []Span          // ranges of users' keys
 	present map[string]bool // keys that must have a value, whichever
 
+	// Exact is set below the serializable level: each condition keeps the position at which it was read. See exact.go.
+	Exact bool
+	dated []datedSpan
+	noted []noted // what conditions were before, since the first mark
+	logs  bool    // there is a mark
+
 	tidy int // ranges: so many are left of those that were put together
 }
 
@@ -104,14 +110,18 @@ func (n *notes) require(tx *graven.Tx, since uint64, writes map[string]*Write) {
 	for _, key := range keys {
 		tx.Require([]byte(key), *condition(n.Points[key]))
 	}
+	n.requirePresent(tx, writes)
+	tx.In(record.SpaceUser)
+	for _, s := range merged(n.Users) {
+		tx.RequireUnchanged(s.From, s.To, since)
+	}
+}
+
+func (n *notes) requirePresent(tx *graven.Tx, writes map[string]*Write) {
 	for key := range n.present {
 		if _, read := n.Points[key]; !read && writes[key] == nil {
 			tx.Require([]byte(key), record.Cond{Kind: record.Present})
 		}
-	}
-	tx.In(record.SpaceUser)
-	for _, s := range merged(n.Users) {
-		tx.RequireUnchanged(s.From, s.To, since)
 	}
 }
 

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"iter"
 	"slices"
@@ -20,13 +21,25 @@ type Reader struct {
 	Writes map[string]*Write
 	Sorted []string // the keys of writes in order; nil: they must be sorted again
 	Size   int      // of writes, in bytes
-	Undo   []undone // what writes were before, since the first savepoint
-	Marked bool     // there is one
+	undo   []undone // what writes were before, since the first mark
 	undoes int      // size of undo, in bytes
+	marks  []mark
 
 	Changes int // how often writes has changed
+	sharers int // frozen readers that have the same Writes
+	copies  int // how often Writes was copied because of them
 
 	Watched bool // what is read is noted
+	// If set, Guard is called before a key is written, and GuardRange before a range is noted. They may move the reader.
+	Guard, GuardRange func(key []byte) error
+	refused           error // what GuardRange said
+
+	Outlet Outlet // nil: nothing is written early
+	Held   bool   // writes stay in memory for now
+	Large  int64  // the number of the last table that was too large to be renumbered
+	early  *early // nil: no number is reserved
+	retry  int    // the Size at which Put tries to relieve the transaction again
+
 	*notes
 }
 
@@ -35,12 +48,6 @@ type Write struct {
 	Text    []byte
 	Deleted bool
 	fresh   bool // the ledger had no such key
-}
-
-// undone is what a key had before it was written.
-type undone struct {
-	key string
-	old *Write // nil: nothing of ours
 }
 
 // MaxWrites bounds what a transaction keeps until its end, in bytes. The ledger takes less of it, but may say so late.
@@ -79,6 +86,7 @@ func sizeOf(key string, w *Write) int {
 
 // set changes a key, or with nil takes back that it was written.
 func (r *Reader) set(key string, w *Write) {
+	r.unshare(key)
 	r.Changes++
 	r.Size += sizeOf(key, w) - sizeOf(key, r.Writes[key])
 	if w == nil {
@@ -86,24 +94,6 @@ func (r *Reader) set(key string, w *Write) {
 	} else {
 		r.Writes[key] = w
 	}
-}
-
-// Back undoes all writes from the one with that number on.
-func (r *Reader) Back(to int) {
-	for i := len(r.Undo) - 1; i >= to; i-- {
-		r.set(r.Undo[i].key, r.Undo[i].old)
-	}
-	r.Forget(to)
-	r.Sorted = nil
-}
-
-// Forget lets go of what was kept to undo writes, from one on.
-func (r *Reader) Forget(from int) {
-	for _, u := range r.Undo[from:] {
-		r.undoes -= sizeOf(u.key, u.old)
-	}
-	clear(r.Undo[from:])
-	r.Undo = r.Undo[:from]
 }
 
 // Item is a key that has a value.
@@ -128,21 +118,26 @@ func (r *Reader) At(w View) *Reader {
 
 // Get finds a key; false: it is absent.
 func (r *Reader) Get(key []byte) (Item, bool, error) {
-	if w := r.Writes[string(key)]; w != nil {
-		return Item{Key: key, Own: w}, !w.Deleted, nil
-	}
-	e, err := r.View.Get(key)
-	there := err == nil
-	if errors.Is(err, graven.ErrNotFound) {
-		err = nil
-	}
-	if err != nil {
-		return Item{}, false, LedgerError(err)
-	}
 	if r.Watched {
-		r.Points[string(key)] = e.Seq
+		return r.Note(key)
 	}
-	return Item{Key: key, Entry: e}, there, nil
+	return r.Peek(key)
+}
+
+// Read notes that the transaction depends on a range. If GuardRange refuses, Refused and all later scans and writes say so.
+func (r *Reader) Read(from, to []byte) {
+	if r.GuardRange != nil && r.refused == nil {
+		r.refused = r.GuardRange(from)
+	}
+	if !r.Owns(from) {
+		r.notes.Read(from, to)
+	}
+}
+
+// Refused returns the refusal of GuardRange, if there was one, and forgets it.
+func (r *Reader) Refused() (err error) {
+	err, r.refused = r.refused, nil
+	return err
 }
 
 // Text reads the value of an item.
@@ -154,13 +149,18 @@ func (r *Reader) Text(it Item) ([]byte, error) {
 	return b, LedgerError(err)
 }
 
-// Scan yields the keys from one up to another one, or backwards.
+// Scan yields the keys from one up to another one, or backwards, as they are when it is called.
 func (r *Reader) Scan(from, to []byte, reverse bool) iter.Seq2[Item, error] {
 	if r.Watched {
 		r.Read(from, to)
 	}
+	view, refused := r.View, r.refused
 	theirs := func(yield func(Item, error) bool) {
-		for e, err := range r.View.List(graven.Query{From: from, To: to, Reverse: reverse}) {
+		if refused != nil {
+			yield(Item{}, refused)
+			return
+		}
+		for e, err := range view.List(graven.Query{From: from, To: to, Reverse: reverse}) {
 			if !yield(Item{Key: e.Key, Entry: e}, LedgerError(err)) {
 				return
 			}
@@ -170,11 +170,15 @@ func (r *Reader) Scan(from, to []byte, reverse bool) iter.Seq2[Item, error] {
 	if len(ours) == 0 {
 		return theirs
 	}
+	writes := make([]*Write, len(ours)) // early writes may leave r.Writes during the scan
+	for i, key := range ours {
+		writes[i] = r.Writes[key]
+	}
 	return func(yield func(Item, error) bool) {
 		give := func() bool {
-			w := r.Writes[ours[0]]
+			w := writes[0]
 			it := Item{Key: []byte(ours[0]), Own: w}
-			ours = ours[1:]
+			ours, writes = ours[1:], writes[1:]
 			return w.Deleted || yield(it, nil)
 		}
 		for it, err := range theirs {
@@ -216,11 +220,14 @@ func (r *Reader) Walk(from, to []byte, reverse bool, came func([]graven.Entry) e
 	}
 	q := graven.Query{From: from, To: to, Reverse: reverse, Limit: 256} // as many as the index looks up at a time
 	var ahead []graven.Entry
-	at, more := 0, true
+	at, more, view := 0, true, r.View
 	return func() (Item, error, bool) {
+		if r.refused != nil {
+			return Item{}, r.refused, true
+		}
 		if at == len(ahead) && more {
 			at, ahead = 0, ahead[:0]
-			for e, err := range r.View.List(q) {
+			for e, err := range view.List(q) {
 				if err != nil {
 					return Item{}, LedgerError(err), true
 				}
@@ -274,28 +281,45 @@ func (r *Reader) Put(key, text []byte, deleted bool) error {
 	if r.Size+r.undoes > MaxWrites {
 		return tooMuch
 	}
-	old := r.Writes[string(key)]
-	if r.Marked {
-		r.Undo = append(r.Undo, undone{string(key), old})
-		r.undoes += sizeOf(string(key), old)
-	}
-	if old == nil {
-		_, there, err := r.Get(key)
-		if err != nil {
+	if r.Guard != nil {
+		if err := cmp.Or(r.refused, r.Guard(key)); err != nil {
 			return err
+		}
+	}
+	if !r.Owns(key) && r.Crowded() && (r.Size >= r.retry || len(r.Writes) >= record.MaxOps) {
+		if err := r.Relieve(); err != nil {
+			return err
+		}
+	}
+	name := string(key)
+	if r.Owns(key) {
+		return r.putEarly(name, &Write{Text: text, Deleted: deleted})
+	}
+	old := r.Writes[name]
+	w := &Write{Text: text, Deleted: deleted, fresh: old != nil && old.fresh}
+	if old == nil {
+		seq, read := r.Points[name]
+		if w.fresh = seq == 0; !read {
+			_, there, err := r.Note(key)
+			if w.fresh = !there; err != nil {
+				return err
+			}
 		}
 		if len(r.Writes) >= record.MaxOps {
 			return TooMany()
 		}
-		old = &Write{fresh: !there}
 		r.Sorted = nil
 	}
-	r.set(string(key), &Write{Text: text, Deleted: deleted, fresh: old.fresh})
+	r.remember(name, old)
+	r.set(name, w)
 	return nil
 }
 
 // Transaction makes what the ledger is to commit: all writes, on condition that nothing changed which was read.
 func (r *Reader) Transaction(stage func(text []byte) (graven.Content, error)) (*graven.Tx, error) {
+	if err := r.finishEarly(); err != nil {
+		return nil, err
+	}
 	tx := &graven.Tx{}
 	keys := slices.DeleteFunc(r.Own(nil, nil, false), func(key string) bool {
 		w := r.Writes[key]
@@ -304,7 +328,12 @@ func (r *Reader) Transaction(stage func(text []byte) (graven.Content, error)) (*
 	if len(keys) == 0 {
 		return tx, nil
 	}
-	r.require(tx, r.View.Seq(), r.Writes)
+	tx.Grow(len(keys) + 8)
+	if r.Exact {
+		r.requireExactly(tx, r.View.Seq(), r.Writes)
+	} else {
+		r.require(tx, r.View.Seq(), r.Writes)
+	}
 	tx.In(record.SpaceSQL)
 	for _, key := range keys {
 		w := r.Writes[key]
@@ -371,6 +400,6 @@ var ErrMany = errors.New("the transaction changes too many keys")
 
 func TooMany() error {
 	e := sqlstate.New(sqlstate.LimitExceeded, "a transaction can change at most %d keys; each row counts as one, plus one for each index", record.MaxOps)
-	e.Hint, e.Cause = "Split the work into several transactions. DROP TABLE works on a table of any size.", ErrMany
+	e.Hint, e.Cause = "Split the work into several transactions. The limit does not apply to a table that is created or truncated in the same transaction.", ErrMany
 	return e
 }

@@ -1,0 +1,108 @@
+package tables
+
+import (
+	"maps"
+	"strings"
+)
+
+// undone is what a key had before it was written.
+type undone struct {
+	key string
+	old *Write // nil: nothing of ours
+}
+
+// mark is a state of a transaction to which it can return.
+type mark struct {
+	undo, noted, dated int  // the lengths of these lists
+	ahead              View // the position of the early writes; nil: there were none
+}
+
+// Mark remembers the state of the transaction. Marks nest, and the result is the depth of this one.
+func (r *Reader) Mark() int {
+	if r.Exact {
+		r.date(r.View.Seq())
+	}
+	r.logs = true
+	r.marks = append(r.marks, mark{len(r.undo), len(r.noted), len(r.dated), r.ahead()})
+	return len(r.marks) - 1
+}
+
+// Release forgets a mark and all later ones.
+func (r *Reader) Release(depth int) {
+	if r.marks = r.marks[:depth]; depth == 0 {
+		r.undo, r.undoes, r.noted, r.logs = nil, 0, nil, false
+	}
+}
+
+// Rewind undoes all writes since a mark, which stays. With Exact, it also undoes the conditions since then, because
+// the locks that protect them are released. After an error the transaction cannot commit.
+func (r *Reader) Rewind(depth int) error {
+	if err := r.land(0); err != nil {
+		return err
+	}
+	m := &r.marks[depth]
+	r.marks = r.marks[:depth+1]
+	for i := len(r.undo) - 1; i >= m.undo; i-- {
+		r.set(r.undo[i].key, r.undo[i].old)
+		r.undoes -= sizeOf(r.undo[i].key, r.undo[i].old)
+	}
+	clear(r.undo[m.undo:])
+	r.undo, r.Sorted = r.undo[:m.undo], nil
+	r.unnote(m.noted, m.dated)
+	return r.takeBack(m)
+}
+
+// remember lets Rewind restore a key.
+func (r *Reader) remember(key string, old *Write) {
+	if len(r.marks) > 0 {
+		r.undo = append(r.undo, undone{key, old})
+		r.undoes += sizeOf(key, old)
+	}
+}
+
+// compactUndo shortens the undo list after early writes have left memory. For such a key, Rewind needs only the
+// write that was in memory at the newest mark, if there was one.
+func (r *Reader) compactUndo() {
+	if len(r.marks) == 0 {
+		return
+	}
+	from := r.marks[len(r.marks)-1].undo
+	kept, seen := r.undo[:from], map[string]bool{}
+	for _, u := range r.undo[from:] {
+		if r.early.owns(u.key) && r.Writes[u.key] == nil {
+			first := !seen[u.key]
+			if seen[u.key] = true; !first || u.old == nil {
+				r.undoes -= sizeOf(u.key, u.old)
+				continue
+			}
+		}
+		kept = append(kept, u)
+	}
+	clear(r.undo[len(kept):])
+	r.undo = kept
+}
+
+// Frozen returns a reader that sees a position of the ledger and the transaction's writes so far, whatever is
+// written later. Its reads count as those of the transaction. Calling done saves the next write a copy of all writes.
+func (r *Reader) Frozen(at View) (frozen *Reader, done func()) {
+	frozen = &Reader{View: r.over(at), Writes: r.Writes, Sorted: r.Sorted, Size: r.Size, Changes: r.Changes, Watched: r.Watched, notes: r.notes}
+	r.sharers++
+	copies := r.copies
+	return frozen, func() {
+		if copies != r.copies {
+			return
+		}
+		if r.sharers--; r.Sorted == nil && len(frozen.Sorted) == len(r.Writes) {
+			r.Sorted = frozen.Sorted
+		}
+	}
+}
+
+// unshare copies the writes before a key changes that a frozen reader could see. Counters are exempt: a number that
+// was taken is gone for every query.
+func (r *Reader) unshare(key string) {
+	if r.sharers > 0 && !strings.HasPrefix(key, CounterPrefix) {
+		r.Writes, r.sharers = maps.Clone(r.Writes), 0
+		r.copies++
+	}
+}

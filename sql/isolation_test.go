@@ -1,0 +1,280 @@
+package sql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"graven"
+	"graven/record"
+	"graven/sql/sqlstate"
+)
+
+// reopened returns a kit for another DB over a ledger of the same vault, as another node would have.
+func (k *kit) reopened(l Ledger, readCommitted bool) *kit {
+	k.t.Helper()
+	o := k.db.opts
+	o.ReadCommitted = readCommitted
+	db, err := Open(l, o)
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	other := &kit{t: k.t, db: db, vault: k.vault}
+	other.Session = other.session("alice")
+	return other
+}
+
+func newLockingKit(t testing.TB) *kit {
+	k := newKit(t)
+	return k.reopened(Vault{k.vault}, true)
+}
+
+// stage is a database on which an interleaving runs.
+type stage struct {
+	connect func(name string) func(text string) (rows []string, tag string, err error)
+	blocked func() int // the number of sessions that wait for a lock
+}
+
+func outcome(rows []string, tag string, err error) string {
+	if err != nil {
+		return codeOf(err)
+	}
+	if len(rows) > 0 {
+		return strings.Join(rows, " ; ")
+	}
+	return tag
+}
+
+// play runs one scenario of testdata/isolation.txt.
+func (s stage) play(t *testing.T, steps string) {
+	type result struct {
+		text string
+		err  error
+	}
+	sessions, pending := map[string]func(string) ([]string, string, error){}, map[string]chan result{}
+	for line := range strings.Lines("S: CREATE TABLE test (id int PRIMARY KEY, value int); INSERT INTO test VALUES (1, 10), (2, 20)\n" + steps) {
+		name, rest, ok := strings.Cut(strings.TrimSpace(line), ":")
+		if !ok {
+			continue
+		}
+		text, want, _ := strings.Cut(rest, " => ")
+		if sessions[name] == nil {
+			sessions[name] = s.connect(name)
+		}
+		if ask, done := sessions[name], make(chan result, 1); text != "" {
+			pending[name] = done
+			go func() {
+				rows, tag, err := ask(text)
+				done <- result{outcome(rows, tag, err), err}
+			}()
+		}
+		for tries := 0; pending[name] != nil && (want != "waits" || s.blocked() < len(pending)); tries++ {
+			select {
+			case got := <-pending[name]:
+				if delete(pending, name); want == "" && got.err != nil || want != "" && got.text != want {
+					t.Fatalf("%sgives %s (%v)", line, got.text, got.err)
+				}
+			case <-time.After(time.Millisecond):
+				if tries == 30_000 {
+					t.Fatalf("%sdoes not end", line)
+				}
+			}
+		}
+	}
+}
+
+func TestIsolation(t *testing.T) {
+	text, err := os.ReadFile("testdata/isolation.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	each := func(t *testing.T, make func(t *testing.T, steps string) stage) {
+		for _, scenario := range strings.Split(string(text), "\n== ")[1:] {
+			name, steps, _ := strings.Cut(scenario, "\n")
+			t.Run(name, func(t *testing.T) { make(t, steps).play(t, steps) })
+		}
+	}
+	t.Run("graven", func(t *testing.T) {
+		each(t, func(t *testing.T, _ string) stage {
+			k := newLockingKit(t)
+			return stage{blocked: k.db.locks.Waiting, connect: func(name string) func(string) ([]string, string, error) {
+				s := k.session(name)
+				return func(text string) ([]string, string, error) { return run(s, text) }
+			}}
+		})
+	})
+	t.Run("postgres", func(t *testing.T) {
+		if testing.Short() {
+			t.Skip("skipped: -short")
+		}
+		if os.Getenv("GRAVEN_POSTGRES") == "" {
+			t.Setenv("GRAVEN_POSTGRES", startPostgres(t))
+		}
+		each(t, postgresStage)
+	})
+}
+
+func postgresStage(t *testing.T, steps string) stage {
+	admin := newOracle(t)
+	return stage{
+		blocked: func() (n int) {
+			rows, _ := admin.run("SELECT 1 FROM pg_stat_activity WHERE pg_blocking_pids(pid) <> '{}'")
+			return len(rows)
+		},
+		connect: func(name string) func(string) ([]string, string, error) {
+			patience := "1h" // only the session that is to lose a deadlock looks for one
+			for line := range strings.Lines(steps) {
+				if strings.HasPrefix(line, name+":") && strings.Contains(line, sqlstate.Deadlock) {
+					patience = "10ms"
+				}
+			}
+			conn, err := pgconn.Connect(t.Context(), "host="+os.Getenv("GRAVEN_POSTGRES")+" user=postgres dbname=postgres deadlock_timeout="+patience)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = conn.Close(context.Background()) })
+			return func(text string) (rows []string, tag string, err error) {
+				for one := range strings.SplitSeq(text, "; ") { // as run does
+					if rows, tag, err = (&oracle{conn: conn}).ask(one); err != nil {
+						break
+					}
+				}
+				return rows, tag, err
+			}
+		},
+	}
+}
+
+func TestSerializableByDefault(t *testing.T) {
+	k := newKit(t)
+	k.must("CREATE TABLE t (a int PRIMARY KEY, b int); INSERT INTO t VALUES (1, 1); SET default_transaction_isolation = 'read committed'")
+	k.wants("serializable", "SHOW default_transaction_isolation")
+	k.wants("serializable", "BEGIN; SELECT 1; SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SHOW transaction_isolation")
+	k.must("LOCK TABLE t; SELECT * FROM t FOR UPDATE; UPDATE t SET b = 2")
+	k.reopened(Vault{k.vault}, false).must("UPDATE t SET b = 3")
+	_, _, err := run(k.Session, "COMMIT")
+	if e, ok := errors.AsType[*sqlstate.Error](err); !ok || e.Code != sqlstate.SerializationFailure || !strings.Contains(e.Hint, "--sql-read-committed") {
+		t.Errorf("the conflict does not name the setting: %#v", err)
+	}
+}
+
+func TestWaitForRowIsCancelled(t *testing.T) {
+	k := newLockingKit(t)
+	k.must("CREATE TABLE t (a int PRIMARY KEY); INSERT INTO t VALUES (1); BEGIN; DELETE FROM t")
+	for _, text := range []string{"DELETE FROM t", "SELECT * FROM t FOR SHARE", "INSERT INTO t VALUES (1)", "DROP TABLE t"} {
+		other, done := k.session("bob"), make(chan error)
+		ctx, cancel := context.WithCancel(t.Context())
+		other.ctx = ctx
+		go func() {
+			_, _, err := run(other, text)
+			done <- err
+		}()
+		k.untilLockIsAwaited()
+		cancel()
+		if err := <-done; codeOf(err) != sqlstate.Canceled {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+// TestWriterWithoutLocks lets another node commit in the middle of a transaction at READ COMMITTED. The transaction
+// must fail where its locks would have made that node wait, and only there.
+func TestWriterWithoutLocks(t *testing.T) {
+	for _, c := range []struct{ ours, theirs, after, code string }{
+		{"UPDATE p SET n = n + 5 WHERE id = 1", "UPDATE p SET n = 50 WHERE id = 1", "UPDATE p SET n = n + 10", "40001"},
+		{"SELECT * FROM p WHERE id = 1 FOR UPDATE", "UPDATE p SET n = 50 WHERE id = 1", "UPDATE p SET n = 7 WHERE id = 1", "40001"},
+		{"INSERT INTO p VALUES (3, 3)", "INSERT INTO p VALUES (4, 3)", "", "40001"},
+		{"INSERT INTO c VALUES (1)", "DELETE FROM p WHERE id = 1", "", "40001"},
+		{"DELETE FROM p WHERE id = 1", "INSERT INTO c VALUES (1)", "DELETE FROM p WHERE id = 2", "40001"},
+		{"INSERT INTO p VALUES (3, 3)", "CREATE INDEX ON p (id, n)", "INSERT INTO p VALUES (4, 4)", "40001"},
+		{"CREATE INDEX ON p (id, n)", "INSERT INTO p VALUES (3, 3)", "", "40001"},
+		{"TRUNCATE c", "INSERT INTO c VALUES (1)", "", "40001"},
+		{"SELECT * FROM p; INSERT INTO c VALUES (1)", "UPDATE p SET n = n + 10", "", ""},
+		{"SAVEPOINT s; DELETE FROM p; ROLLBACK TO s", "INSERT INTO c VALUES (1); UPDATE p SET n = n + 10", "UPDATE p SET n = -n", ""},
+	} {
+		k := newLockingKit(t)
+		k.must("CREATE TABLE p (id int PRIMARY KEY, n int UNIQUE); CREATE TABLE c (p int REFERENCES p); INSERT INTO p VALUES (1, 1), (2, 2)")
+		k.must("BEGIN; " + c.ours)
+		k.reopened(Vault{k.vault}, false).must(c.theirs)
+		if _, _, err := run(k.Session, "SELECT count(*) FROM p; "+c.after+"; COMMIT"); codeOf(err) != c.code {
+			t.Errorf("%s beside %s: got %v, want code %q", c.ours, c.theirs, err, c.code)
+		}
+	}
+}
+
+// transfers runs concurrent transactions that keep the sum of all balances, and returns what is wrong afterwards.
+func transfers(t *testing.T, nodes []*kit, retried ...string) (wrong []string) {
+	nodes[0].must(`CREATE TABLE account (id int PRIMARY KEY, balance int NOT NULL); INSERT INTO account SELECT generate_series(0, 3), 0;
+		CREATE TABLE tag (name int PRIMARY KEY, uses int); CREATE TABLE entry (tag int REFERENCES tag ON DELETE CASCADE)`)
+	var all sync.WaitGroup
+	var mu sync.Mutex
+	for seed := range 4 {
+		s := nodes[seed%len(nodes)].session("bob")
+		all.Go(func() {
+			random := rand.New(rand.NewPCG(uint64(seed), 0))
+			for range 40 {
+				a, b := random.IntN(4), random.IntN(4)
+				_, _, err := run(s, "BEGIN")
+				if err == nil {
+					_, _, err = run(s, fmt.Sprintf([]string{
+						"UPDATE account SET balance = balance - 7 WHERE id = %d; UPDATE account SET balance = balance + 7 WHERE id = %d",
+						"UPDATE account SET balance = balance - 1 WHERE id = %d; UPDATE account SET balance = balance + 1 WHERE id IN (SELECT id FROM account WHERE id = %d FOR UPDATE)",
+						"INSERT INTO tag VALUES (%d, 1) ON CONFLICT (name) DO UPDATE SET uses = tag.uses + 1; INSERT INTO entry VALUES (%[1]d) -- %d\n",
+						"DELETE FROM tag WHERE name = %d AND uses > %d",
+					}[random.IntN(4)], a, b)+"; COMMIT")
+				}
+				if _, _, _ = run(s, "ROLLBACK"); err != nil && !strings.Contains(strings.Join(retried, " "), codeOf(err)) {
+					mu.Lock()
+					wrong = append(wrong, err.Error())
+					mu.Unlock()
+				}
+			}
+		})
+	}
+	all.Wait()
+	return append(wrong, nodes[0].must(`SELECT 'the sum is ' || sum(balance) FROM account HAVING sum(balance) <> 0
+		UNION ALL SELECT 'wrong uses of ' || name FROM tag WHERE uses <> (SELECT count(*) FROM entry WHERE tag = name)
+		UNION ALL SELECT 'an entry without ' || tag FROM entry WHERE tag NOT IN (SELECT name FROM tag)`)...)
+}
+
+func TestConcurrentInvariants(t *testing.T) {
+	k := newLockingKit(t)
+	if wrong := transfers(t, []*kit{k}, sqlstate.Deadlock); wrong != nil {
+		t.Errorf("one node: %q", wrong)
+	}
+	k = newLockingKit(t)
+	nodes := []*kit{k, k.reopened(Vault{k.vault}, true), k, k.reopened(Vault{k.vault}, false)}
+	if wrong := transfers(t, nodes, sqlstate.Deadlock, sqlstate.SerializationFailure, sqlstate.UniqueViolation); wrong != nil {
+		t.Errorf("three nodes: %q", wrong)
+	}
+}
+
+// TestLostUpdateIsNoticed plants a bug: the transaction's conditions follow the newest versions instead of those
+// that it has read. The invariant of TestConcurrentInvariants must break.
+func TestLostUpdateIsNoticed(t *testing.T) {
+	k := newLockingKit(t)
+	k.must("CREATE TABLE account (id int PRIMARY KEY, balance int); INSERT INTO account VALUES (1, 0), (2, 0), (3, 0)")
+	const transfer = "UPDATE account SET balance = balance + CASE id WHEN 1 THEN -1 ELSE 1 END WHERE id IN (1, $1)"
+	for _, planted := range []bool{false, true} {
+		k.must("BEGIN")
+		k.must(transfer, "2")
+		k.reopened(Vault{k.vault}, true).must(transfer, "3")
+		for key := range k.txn.reader.Points {
+			if e, err := k.vault.View().In(record.SpaceSQL).Get([]byte(key)); planted && !errors.Is(err, graven.ErrNotFound) {
+				k.txn.reader.Points[key] = e.Seq
+			}
+		}
+		_, _, _ = run(k.Session, "COMMIT")
+		if sum := k.must("SELECT sum(balance) FROM account")[0]; (sum != "0") != planted {
+			t.Errorf("planted %v: the sum is %s", planted, sum)
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package sql
+
+import (
+	"bytes"
+	"context"
+
+	"graven"
+	"graven/sql/internal/tables"
+)
+
+// outlet lets a transaction of a session write to the ledger before it commits.
+type outlet struct{ session *Session }
+
+func (o outlet) Context() context.Context { return o.session.ctx }
+func (o outlet) Limits() tables.Limits    { return o.session.db.limits }
+func (o outlet) Newest() View             { return o.session.db.view() }
+
+func (o outlet) Stage(ctx context.Context, value []byte) (graven.Content, error) {
+	return o.session.db.ledger.StageBytes(ctx, value, "")
+}
+
+func (o outlet) Commit(ctx context.Context, tx *graven.Tx) (uint64, error) {
+	tx.Actor = o.session.actor
+	receipt, err := o.session.db.ledger.Commit(ctx, tx)
+	if err != nil {
+		return 0, err
+	}
+	return receipt.Seq, nil
+}
+
+// skipReserved keeps a transaction from using a number again that it has reserved before ROLLBACK TO.
+func (s *Session) skipReserved() error {
+	reserved := s.txn.reader.Reserved()
+	if reserved == 0 {
+		return nil
+	}
+	c, err := s.txn.catalog, error(nil)
+	if c == nil {
+		c, err = s.catalogAt(s.txn.reader.View)
+	}
+	if err == nil && c.Last < reserved {
+		s.txn.catalog = c.Clone()
+		s.txn.catalog.Last = reserved
+	}
+	return err
+}
+
+// makeSpace returns the definition under which to insert a row into t. When the transaction is about to outgrow one
+// record and t is small, it gives t a new number, under which any number of rows can be written early.
+func (w *writer) makeSpace(t *tables.Table) (*tables.Table, error) {
+	r := w.reader
+	if renewed := w.renewed[t]; renewed != nil {
+		return renewed, nil
+	}
+	if !r.Crowded() || r.Held || r.Outlet == nil || r.Owns(t.RowPrefix(0)) || t.AppendOnly || temporary(tableKey(t)) || r.Large == t.Number {
+		return t, nil
+	}
+	if err := r.Relieve(); err != nil || r.Owns(t.RowPrefix(0)) {
+		return t, err
+	}
+	if small, err := w.small(t); err != nil || !small {
+		r.Large = t.Number
+		return t, err
+	}
+	s, renewed := w.session, t.Clone()
+	err := s.guarded(w.ctx, r, nil, func() error {
+		d, end, err := s.definer(w.ctx, r)
+		defer end()
+		if err != nil {
+			return err
+		}
+		if err := d.carry(renewed); err != nil {
+			return err
+		}
+		w.catalog = d.catalog
+		return r.Abandon(t)
+	})
+	if err != nil {
+		return nil, err
+	}
+	w.renewed = map[*tables.Table]*tables.Table{t: renewed}
+	for _, list := range [][]touched{w.added, w.gone} {
+		for i := range list {
+			if a := &list[i]; a.table == t {
+				a.table, a.key = renewed, append(renewed.RowPrefix(0), bytes.TrimPrefix(a.key, t.RowPrefix(0))...)
+			}
+		}
+	}
+	return renewed, s.refresh()
+}
+
+// small reports whether copying the committed rows of a table costs no more than what the transaction has written so far.
+func (w *writer) small(t *tables.Table) (bool, error) {
+	limits, rows, size := w.session.db.limits, 0, uint64(0)
+	for e, err := range w.reader.View.List(graven.Query{Prefix: t.RowPrefix(0)}) {
+		if rows, size = rows+1, size+e.Size; err != nil || rows > limits.Keys || size > uint64(limits.Bytes) {
+			return false, tables.LedgerError(err)
+		}
+	}
+	return true, nil
+}

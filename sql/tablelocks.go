@@ -1,0 +1,196 @@
+package sql
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"graven/sql/internal/locks"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+// tableLock is a lock on a table. It is named by the key of the table's definition, so it stays through TRUNCATE.
+type tableLock struct {
+	key  string
+	mode locks.Mode
+}
+
+func tableKey(t *tables.Table) string { return string(tables.DocKey(tables.TablePrefix, t.Name)) }
+
+// temporary reports whether a key is that of a definition in the session's own schema, which needs no lock.
+func temporary(key string) bool {
+	return strings.HasPrefix(key[strings.IndexByte(key, ' ')+1:], "'"+tables.Temp+".")
+}
+
+// tableLocks lists the locks that the statement needs which b has bound, in the order of their keys.
+func (b *binder) tableLocks(c *change) (list []tableLock) {
+	if b.locked == nil {
+		return nil
+	}
+	modes := map[string]locks.Mode{}
+	for key := range b.defined {
+		if strings.HasPrefix(key, tables.TablePrefix) {
+			modes[key] = locks.AccessShare
+		}
+	}
+	for _, t := range b.locked.tables {
+		modes[tableKey(t)] |= locks.RowShare
+	}
+	changes := []*change{c}
+	if c != nil && c.chain != nil {
+		for _, o := range c.chain.list {
+			changes = append(changes, o.change)
+		}
+	}
+	for _, c := range changes {
+		if c != nil && c.table != nil {
+			modes[tableKey(c.table)] |= locks.RowExclusive
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(modes)) {
+		list = append(list, tableLock{key, modes[key]})
+	}
+	return list
+}
+
+func (s *Session) lockTable(ctx context.Context, l tableLock, noWait bool) (locks.Outcome, error) {
+	if !s.locking() || temporary(l.key) {
+		return locks.Held, nil
+	}
+	return s.lock(ctx, locks.Request{Name: locks.Name{Kind: locks.Table, Key: l.key}, Mode: l.mode, NoWait: noWait})
+}
+
+// takeTableLocks reports whether one of the locks is new.
+func (s *Session) takeTableLocks(ctx context.Context, list []tableLock) (acquired bool, err error) {
+	for _, l := range list {
+		outcome, err := s.lockTable(ctx, l, false)
+		if err != nil {
+			return false, err
+		}
+		acquired = acquired || outcome == locks.Acquired
+	}
+	return acquired, nil
+}
+
+// lockTables runs LOCK TABLE. For a view, it locks the tables that the view reads.
+func (s *Session) lockTables(ctx context.Context, st *syntax.TableLock) error {
+	if s.txn == nil {
+		return sqlstate.New(sqlstate.NoTransaction, "LOCK TABLE can only be used in transaction blocks")
+	}
+	mode := map[string]locks.Mode{
+		"access share": locks.AccessShare, "row share": locks.RowShare, "row exclusive": locks.RowExclusive,
+		"share update exclusive": locks.ShareUpdateExclusive, "share": locks.Share, "share row exclusive": locks.ShareRowExclusive,
+		"exclusive": locks.Exclusive, "access exclusive": locks.AccessExclusive,
+	}[st.Mode]
+	c, err := s.catalogNow()
+	if err != nil {
+		return err
+	}
+	for _, name := range st.Tables {
+		b := s.binder(c, "")
+		b.defined, b.locked = map[string]bool{}, &lockedRows{}
+		_, err := b.from([]syntax.From{&syntax.TableRef{Name: name}}, &scope{})
+		if err = errors.Join(err, s.conn.Forget(b.numbers)); err != nil {
+			return err
+		}
+		for _, t := range sorted(c.Tables) {
+			if !b.defined[tableKey(t)] {
+				continue
+			}
+			if mode != locks.AccessShare {
+				if err := s.mayLock(c, t); err != nil {
+					return err
+				}
+			}
+			if outcome, err := s.lockTable(ctx, tableLock{tableKey(t), mode}, st.NoWait); err != nil {
+				return err
+			} else if outcome == locks.Busy {
+				return sqlstate.New(lockNotAvailable, "could not obtain lock on relation %q", c.Local(t.Name))
+			}
+		}
+	}
+	return nil
+}
+
+// mayLock refuses a lock that can block writers to a user who may not change the table's rows.
+func (s *Session) mayLock(c *tables.Catalog, t *tables.Table) error {
+	if !s.locking() {
+		return nil
+	}
+	if s.rights() == nil {
+		return s.allowed(ToWrite)
+	}
+	if s.mayTable(c, t, ActionDelete) == nil {
+		return nil
+	}
+	return s.mayTable(c, t, ActionUpdate)
+}
+
+// guarded runs something that changes definitions. Before that reads a table's rows or writes its definition, it waits
+// for the table's writers, and keeps new ones out until the transaction ends. Readers are not affected. All changes of
+// definitions write one key, so they also take turns with each other.
+func (s *Session) guarded(ctx context.Context, r *tables.Reader, st syntax.Statement, do func() error) error {
+	if !s.locking() {
+		return do()
+	}
+	c, err := s.catalogOf(r)
+	if err != nil {
+		return err
+	}
+	watched := r.Watched
+	r.Watched = true
+	r.Guard = func(key []byte) error {
+		if key[0] != '/' {
+			return nil
+		}
+		return s.lockDefinition(ctx, r, c, st, string(key))
+	}
+	r.GuardRange = func(from []byte) error {
+		for _, t := range c.Tables {
+			if prefix := t.RowPrefix(0); bytes.HasPrefix(from, prefix[:bytes.IndexByte(prefix, ' ')+1]) {
+				return s.lockDefinition(ctx, r, c, st, tableKey(t))
+			}
+		}
+		return nil
+	}
+	defer func() { r.Watched, r.Guard, r.GuardRange = watched, nil, nil }()
+	err = do()
+	if refused := r.Refused(); refused != nil {
+		return refused
+	}
+	return err
+}
+
+// lockDefinition takes the locks for a change of the definition at a key, and moves r past the commits that it has waited for.
+func (s *Session) lockDefinition(ctx context.Context, r *tables.Reader, c *tables.Catalog, st syntax.Statement, key string) error {
+	if temporary(key) || strings.HasPrefix(key, tables.CounterPrefix) {
+		return nil
+	}
+	acquired := false
+	if strings.HasPrefix(key, tables.TablePrefix) {
+		l := tableLock{key, locks.Exclusive}
+		switch st.(type) {
+		case *syntax.CreateIndex, *syntax.CreateTable: // they change no rows of a table that exists
+			if slices.ContainsFunc(sorted(c.Tables), func(t *tables.Table) bool { return tableKey(t) == key }) {
+				l.mode = locks.ShareRowExclusive
+			}
+		}
+		outcome, err := s.lockTable(ctx, l, false)
+		if acquired = outcome == locks.Acquired; err != nil {
+			return err
+		}
+	}
+	outcome, err := s.lockTable(ctx, tableLock{tables.CatalogKey, locks.Exclusive}, false)
+	if err == nil && outcome == locks.Acquired {
+		err = s.unchanged([]byte(tables.CatalogKey), s.db.view())
+	}
+	if err == nil && acquired && r.Exact {
+		r.Move(s.db.view())
+	}
+	return err
+}
