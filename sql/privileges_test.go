@@ -150,7 +150,7 @@ var privilegeCases = [][2]string{
 	{"q=ddl t=ddl", "CREATE SEQUENCE q OWNED BY t.v"},
 	{"s.*=ddl", "CREATE SCHEMA s; CREATE TYPE s.e AS ENUM ('a'); ALTER TYPE s.e ADD VALUE 'b'; DROP TYPE s.e; DROP SCHEMA s"},
 	{"*=ddl *=select", "ALTER DOMAIN small ADD CHECK (VALUE < 9)"},
-	{"*=ddl *=update", "ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'"},
+	{"public.*=ddl", "ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'"},
 	{"*=ddl", "DROP SCHEMA sales CASCADE"},
 }
 

@@ -56,11 +56,7 @@ func definitionCheck(st syntax.Statement) func(*definitionRights) {
 	case *syntax.CreateExtension:
 		return func(k *definitionRights) { k.createIn(st.Schema) }
 	case *syntax.AlterEnum:
-		return func(k *definitionRights) {
-			if k.own("type", st.Name); st.From != nil { // it rewrites the rows of every table that has the type
-				k.requireEverywhere(ActionDDL | ActionUpdate)
-			}
-		}
+		return func(k *definitionRights) { k.own("type", st.Name) }
 	case *syntax.AlterDomain: // it applies to the rows of every table that has the domain
 		return func(k *definitionRights) { k.requireEverywhere(ActionDDL | ActionSelect) }
 	}
