@@ -32,6 +32,8 @@ type databases struct {
 	rate    float64       // statements a second of each user; 0: any number
 	timeout time.Duration // of statements; 0: none
 
+	readCommitted bool // see sql.Options
+
 	mu   sync.Mutex
 	open map[string]*database // guarded by mu: by vault
 }
@@ -170,7 +172,7 @@ func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB
 	if d == nil {
 		d = &database{server: ds.server}
 		d.vault.Store(v)
-		if d.DB, err = sql.Open(d, sql.Options{Rand: rand.Reader, Now: time.Now, Name: name, Confirm: d.confirm, ProofURL: func(query string) string {
+		if d.DB, err = sql.Open(d, sql.Options{Rand: rand.Reader, Now: time.Now, Name: name, ReadCommitted: ds.readCommitted, Confirm: d.confirm, ProofURL: func(query string) string {
 			return ds.url + "/sql/" + url.PathEscape(name) + "/proof?" + url.Values{"query": {query}}.Encode()
 		}}); err != nil {
 			return nil, "", nil, err
