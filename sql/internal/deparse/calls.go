@@ -1,6 +1,7 @@
 package deparse
 
 import (
+	"slices"
 	"strings"
 
 	"graven/sql/syntax"
@@ -25,7 +26,11 @@ func (p *printer) call(x *syntax.Call, typ types.Type) term {
 	want := p.Parameters(name, x.Args)
 	texts := make([]string, len(args))
 	for i, a := range args {
-		if want != nil {
+		switch {
+		case a.typ.Kind == types.Padded && slices.Contains([]string{"length", "char_length", "character_length", "octet_length"}, name):
+		case a.typ.IsInteger() && typ == types.Of(types.Float8) && slices.Contains([]string{"sqrt", "cbrt", "exp", "ln", "log", "power"}, name):
+			args[i] = p.convert(a, typ)
+		case want != nil:
 			args[i] = p.argument(a, want[i])
 		}
 		texts[i] = args[i].text

@@ -46,7 +46,12 @@ func (p *printer) cast(t term, to types.Type, name string) term {
 	if !p.pretty || t.form != atom {
 		t.text = "(" + t.text + ")"
 	}
-	return term{text: t.text + "::" + name, typ: to}
+	cast := term{text: t.text + "::" + name, typ: to}
+	// PostgreSQL converts to and from strings without a function, and looks through such a cast at its operand.
+	if t.form != atom && (t.typ.IsText() || to.IsText()) && to.Mod == 0 && t.typ.Kind != types.Padded && t.typ.Kind != types.Bool {
+		cast.form = enclosed
+	}
+	return cast
 }
 
 // convert writes an implicit conversion. A target of the kind Unknown leaves the term as it is.

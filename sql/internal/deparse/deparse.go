@@ -81,11 +81,11 @@ type printer struct {
 type form int
 
 const (
-	atom       form = iota // a column, a constant, a call or a cast
-	operation              // an operator between or before its operands
-	test                   // IS NULL, IS TRUE, IS DISTINCT FROM
-	logic                  // AND, OR, NOT
-	quantified             // ANY, ALL
+	atom      form = iota // a column, a constant, a call or a cast
+	operation             // an operator between or before its operands
+	test                  // IS NULL, IS TRUE, IS DISTINCT FROM
+	logic                 // AND, OR, NOT
+	enclosed              // always in parentheses, as ANY and ALL are
 )
 
 // term is an expression that has been printed.

@@ -110,6 +110,8 @@ func (p *printer) binary(op string, left, right syntax.Expr) term {
 	switch {
 	case priority(op) > 0 && number(l) && number(r), l.typ.Array && r.literal != nil, r.typ.Array && l.literal != nil:
 		return p.compare(op, l, r)
+	case op == "^" && l.typ.IsInteger() && r.typ.IsInteger():
+		l, r = p.convert(l, types.Of(types.Float8)), p.convert(r, types.Of(types.Float8))
 	case op == "||" && !l.typ.Array && !r.typ.Array && (l.typ.IsText() || r.typ.IsText() || l.literal != nil && r.literal != nil):
 		for _, t := range []*term{&l, &r} {
 			if t.typ.IsText() || t.literal != nil {
@@ -199,5 +201,5 @@ func (p *printer) quantify(op string, all bool, subject, array term) term {
 		word = " ALL ("
 	}
 	array = p.convert(array, types.ArrayOf(right))
-	return p.compound(quantified, op, p.operand(p.convert(subject, left), quantified, op, true)+" "+op+word+p.operand(array, quantified, op, false)+")")
+	return p.compound(enclosed, op, p.operand(p.convert(subject, left), enclosed, op, true)+" "+op+word+p.operand(array, enclosed, op, false)+")")
 }
