@@ -20,6 +20,10 @@ func pick(list []*builtin.Overload, args []*node) *builtin.Overload {
 		for i, a := range args {
 			want, _ := f.Arg(i)
 			switch {
+			case want == types.Int2Vector || want == types.OIDVector: // before the overloads for ordinary arrays
+				if cost--; a.typ != want {
+					cost = least
+				}
 			case want.Kind == types.Unknown:
 				cost += 8
 				switch {
@@ -132,6 +136,9 @@ func (b *binder) function(name string, args []*node, at int) (*node, error) {
 }
 
 func (b *binder) noFunction(name string, args []*node, at int) error {
+	if builtin.IsMissing(name) {
+		return b.wrong(at, sqlstate.FeatureNotSupported, "function %s is not supported", name)
+	}
 	var list []string
 	for _, a := range args {
 		list = append(list, a.typ.Plain().String())

@@ -47,6 +47,14 @@ func (b *binder) subscript(x *syntax.Subscript, s *scope) (*node, error) {
 		return nil, err
 	}
 	n, subscripts := args[0], args[1:]
+	if c, ok := exprs[0].(*syntax.Cast); ok && (n.typ == types.Int2Vector.Plain() || n.typ == types.OIDVector.Plain()) {
+		if vector, err := b.expr(c.X, s); err == nil && vector.typ.Plain() == n.typ { // the cast keeps a vector's first subscript
+			n = vector
+		}
+	}
+	if n.typ.Array && len(subscripts) > types.MaxDimensions {
+		return nil, b.wrong(x.At, sqlstate.LimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", len(subscripts), types.MaxDimensions)
+	}
 	if n.typ.Array {
 		count := len(subscripts)
 		if n.typ.Kind == types.JSONB || n.typ.Kind == types.Name { // (x[1])['a']: the others apply to the element

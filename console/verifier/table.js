@@ -33,9 +33,38 @@ function unambiguous(value) {
 const nines = (digits) => digits.replace(/\d/g, (d) => 9 - d);
 const spellInteger = (n) => (n < 0 ? byte(0x5b - `${-n}`.length) + nines(`${-n}`) : byte(0x60 + `${n}`.length) + n);
 
+// The length of an interval in seconds, as a numeric. A month counts as 30 days.
+function secondsOf(text) {
+  const parts = /^(?:([+-]?\d{1,9}) years? ?)?(?:([+-]?\d{1,2}) mons? ?)?(?:([+-]?\d{1,10}) days? ?)?(?:([+-]?)(\d{2,10}):([0-5]\d):([0-5]\d)(?:\.(\d{1,6}))?)?$/.exec(text);
+  if (!text || !parts) return "";
+  const [years, months, days, , hours, minutes, seconds] = parts.slice(1).map((n, i) => BigInt(i === 3 ? 0 : (n ?? 0)));
+  const clock = ((hours * 60n + minutes) * 60n + seconds) * 1000000n + BigInt((parts[8] ?? "").padEnd(6, "0"));
+  const micros = ((years * 12n + months) * 30n + days) * 86400000000n + (parts[4] === "-" ? -clock : clock);
+  const digits = `${micros < 0n ? -micros : micros}`.padStart(7, "0");
+  return `${micros < 0n ? "-" : ""}${digits.slice(0, -6)}.${digits.slice(-6)}`;
+}
+
+// An inet or cidr as family/network/length/address.
+function spellNetwork(text) {
+  const [, address, length] = /^([0-9a-f:.]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
+  if (!address) return null;
+  const width = address.includes(":") ? 32 : 8;
+  const octets = (dotted) => dotted.split(".").map((n) => Number(n).toString(16).padStart(2, "0")).join("");
+  const groups = (part) => part.split(":").filter(Boolean).map((group) => (group.includes(".") ? octets(group) : group.padStart(4, "0"))).join("");
+  const [head, tail = "", extra] = address.split("::").map(groups);
+  const digits = address.includes("::") ? head.padEnd(width - tail.length, "0") + tail : head;
+  const bits = Number(length ?? width * 4);
+  if (extra !== undefined || digits.length !== width || !/^[0-9a-f]+$/.test(digits) || bits > width * 4) return null;
+  const host = BigInt(width * 4 - bits);
+  const network = ((BigInt(`0x${digits}`) >> host) << host).toString(16).padStart(width, "0");
+  return `${width === 8 ? 4 : 6}/${network}/${`${bits}`.padStart(3, "0")}/${digits}`;
+}
+
 // A value as keys have it; null if it cannot stand in one.
 export function spell(type, text) {
-  if (/^(text|character|character varying|name|"char")$/.test(type)) return "'" + rawOf(text).replace(/[\0-!]/g, (c) => "!" + byte(c.charCodeAt(0) + 0x40));
+  if (/^interval\b/.test(type)) return spell("numeric", secondsOf(text));
+  if (type === "inet" || type === "cidr") return spellNetwork(text);
+  if (/^(text|bpchar|character|character varying|name|"char")$/.test(type)) return "'" + rawOf(text).replace(/[\0-!]/g, (c) => "!" + byte(c.charCodeAt(0) + 0x40));
   if (/^(smallint|integer|bigint)$/.test(type)) {
     const number = /^\p{White_Space}*([+-]?\d{1,99})\p{White_Space}*$/u.exec(text);
     return number && spellInteger(BigInt(number[1]));

@@ -158,6 +158,15 @@ func (p *parser) infixWord(x Expr, least int) Expr {
 			p.next()
 			return &Binary{"and", x, p.above(bindAnd + 1), t.at}
 		}
+	case "overlaps":
+		if l, ok := x.(*Row); ok && p.ahead(1).text == "(" {
+			p.next()
+			r, ok := p.primary().(*Row)
+			if !ok || len(l.List) != 2 || len(r.List) != 2 {
+				panic(wrongAt(p.text, t.at, sqlstate.Syntax, "each side of OVERLAPS must have two values"))
+			}
+			return &Call{Name: Name{Name: "overlaps", At: t.at}, Args: slices.Concat(l.List, r.List), At: t.at}
+		}
 	case "at":
 		if least <= bindZone && p.takes("at time zone") {
 			return &Call{Name: Name{Name: "timezone", At: t.at}, Args: []Expr{p.above(bindZone + 1), x}, At: t.at}
@@ -490,6 +499,9 @@ func (p *parser) call(name Name) *Call {
 func (p *parser) arguments(c *Call) {
 	for {
 		t := p.peek()
+		if p.is("variadic") {
+			p.refuse(t.at, "VARIADIC")
+		}
 		if op := p.ahead(1); op.kind == operator && (op.text == "=>" || op.text == ":=") {
 			if c.Name.Name != "make_interval" {
 				p.refuse(t.at, "a named argument for function "+c.Name.Name)

@@ -207,11 +207,11 @@ func badValues() (list []badValue) {
 			{"integer[]", "an element of 3 bytes", 1, array(1, 0, 23, 1, 1, 3, []byte{1, 2, 3}), sqlstate.BadBinary},
 			{"integer[]", "elements of another type", 1, array(1, 0, 25, 1, 1, 4, []byte("1234")), sqlstate.DatatypeMismatch},
 			{"integer[]", "more behind its end", 1, array(1, 0, 23, 1, 1, 4, 7, 7), sqlstate.BadBinary},
-			{"text[]", "braces 100,000 deep", 0, []byte(strings.Repeat("{", 100_000) + strings.Repeat("}", 100_000)), sqlstate.FeatureNotSupported},
+			{"text[]", "braces 100,000 deep", 0, []byte(strings.Repeat("{", 100_000) + strings.Repeat("}", 100_000)), sqlstate.LimitExceeded},
 			{"text[]", "a quote without an end", 0, []byte(`{"a}`), sqlstate.BadText},
 			{"integer[]", "a megabyte of blanks before many elements", 0, []byte("{" + strings.Repeat(" ", 1<<20) + strings.Repeat("1,", 100_000) + "}"), sqlstate.BadText},
 			{"varchar(3)", "4 letters", 0, []byte("abcd"), ""}, // a cast cuts them off
-			{"bytea", "half a byte", 0, []byte(`\x123`), sqlstate.BadText},
+			{"bytea", "half a byte", 0, []byte(`\x123`), sqlstate.InvalidParameter},
 			{"numeric", "a million digits", 0, []byte(strings.Repeat("9", 1_000_000)), sqlstate.OutOfRange},
 			{"integer", "2^31", 0, []byte("2147483648"), sqlstate.OutOfRange},
 			{"interval", "a great many years", 0, []byte("99999999999999999999 years"), "22015"},

@@ -30,8 +30,8 @@ func badStatements() []badText {
 		{"a control character", "SELECT \x01", sqlstate.Syntax},
 		{"a NUL by an escape", `SELECT E'\x00'`, sqlstate.Syntax},
 		{"a NUL by an escape of four digits", `SELECT E'\u0000'`, sqlstate.Syntax},
-		{"half of a pair by an escape", `SELECT '"\ud800"'::jsonb`, ""}, // it becomes U+FFFD
-		{"a NUL in a document", `SELECT '"\u0000"'::jsonb`, sqlstate.BadText},
+		{"half of a pair by an escape", `SELECT '"\ud800"'::jsonb`, sqlstate.BadText},
+		{"a NUL in a document", `SELECT '"\u0000"'::jsonb`, "22P05"},
 		{"bytes by chr", "SELECT chr(0)", "54000"},
 		// nothing, and what does not end
 		{"nothing", "", ""},

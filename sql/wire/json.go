@@ -76,6 +76,11 @@ func AnswerJSON(ctx context.Context, db *sql.DB, actor string, may func(ctx cont
 	if err != nil {
 		return nil, sqlstate.New(sqlstate.Syntax, `the request must be {"sql": "…", "args": […]} or a list of such objects: %v`, err)
 	}
+	// Package json turns half of a surrogate pair into U+FFFD, so two different strings would be stored as one.
+	// NUL is left to the type that receives it.
+	if err := types.CheckJSONEscapes(strings.ReplaceAll(string(body), "u0000", "u0001")); err != nil {
+		return nil, err
+	}
 	steps, err := stepsOf(requests)
 	if err != nil {
 		return nil, err
@@ -86,7 +91,7 @@ func AnswerJSON(ctx context.Context, db *sql.DB, actor string, may func(ctx cont
 	}
 	defer s.Close() // what was committed is, whatever the engine says to the end
 	s.Guard(may)
-	a := answerer{session: s, may: may, keep: keep}
+	a := answerer{session: s, keep: keep}
 	ctx = withRights(ctx, may)
 	var answers []Answer
 	try := func() (err error) {
@@ -120,11 +125,6 @@ func readRequests(body []byte) (requests []Request, list bool, err error) {
 	if err == nil {
 		if _, behind := in.Token(); !errors.Is(behind, io.EOF) {
 			err = errors.New("there is extra data after the JSON value")
-		}
-	}
-	if err == nil { // package json has replaced such an escape by U+FFFD, so that two different strings would be stored as one
-		if bad := types.CheckJSONEscapes(strings.ReplaceAll(string(body), `u0000`, `u0001`)); bad != nil { // NUL is refused where it is used
-			err = errors.New("a string has half of a Unicode surrogate pair")
 		}
 	}
 	return requests, list, err
@@ -166,7 +166,6 @@ func stepsOf(requests []Request) (steps []step, err error) {
 
 type answerer struct {
 	session *sql.Session
-	may     func(ctx context.Context, what sql.Need) error
 	keep    func(bytes int) error
 	size    int  // of the values so far
 	kept    int  // of them: what there is room for
@@ -174,7 +173,7 @@ type answerer struct {
 }
 
 func (a *answerer) allowed(ctx context.Context, st syntax.Statement) error {
-	return allowed(ctx, a.session, a.may, st)
+	return a.session.Admit(ctx, st)
 }
 
 // room sees to it that the answer has room. Behind a commit it would be too late to say that there is none.

@@ -63,6 +63,26 @@ func arraySizes(m Registry) {
 	})
 }
 
+// vectorFunctions adds the functions that return a subscript for int2vector and oidvector, whose subscripts begin with 0.
+func vectorFunctions(m Registry) {
+	for _, t := range []types.Type{types.Int2Vector, types.OIDVector} {
+		own := Registry{}
+		arraySizes(own)
+		ArrayFunctions(own, t.Plain().Elem())
+		for _, name := range []string{"array_lower", "array_upper", "array_position"} {
+			f, ordinary := own[name][0], own[name][0].Do
+			f.Args[0], f.Do = t, func(e *Env, a []any) (any, error) {
+				v, err := ordinary(e, a)
+				if n, ok := v.(int64); ok {
+					return n - 1, nil
+				}
+				return v, err
+			}
+			m[name] = append(m[name], f)
+		}
+	}
+}
+
 func listOf(v any) []any {
 	list, _ := v.([]any)
 	return list

@@ -26,9 +26,11 @@ func Scalars() Registry {
 	texts(m)
 	times(m)
 	documents(m)
+	moreNumbers(m)
 	networkFunctions(m)
 	uuidFunctions(m)
 	arraySizes(m)
+	vectorFunctions(m)
 	for _, t := range types.All() {
 		if types.ArrayOf(t).OID() != 0 {
 			ArrayFunctions(m, t)
@@ -348,7 +350,7 @@ func substring(s string, from, length int64) (any, error) {
 
 // QuoteName writes a name so that it is read as it is.
 func QuoteName(s string) string {
-	if syntax.Reserved(s) {
+	if syntax.Reserved(s) || slices.Contains(quotedKeywords, s) {
 		return `"` + s + `"`
 	}
 	return proven.Quote(s)
@@ -361,3 +363,9 @@ func quoteLiteral(s string) string {
 	}
 	return "'" + strings.ReplaceAll(s, "'", "''") + "'"
 }
+
+// quotedKeywords are not reserved everywhere, but PostgreSQL quotes them as names.
+var quotedKeywords = strings.Fields(`authorization between bigint binary bit boolean char character coalesce collation concurrently cross current_schema dec decimal
+	exists extract float freeze full greatest grouping ilike inner inout int integer interval is isnull join least left like national natural nchar none normalize
+	notnull nullif numeric out outer overlaps overlay position precision real right row setof similar smallint substring tablesample time timestamp treat trim values
+	varchar verbose xmlattributes xmlconcat xmlelement xmlexists xmlforest xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable`)

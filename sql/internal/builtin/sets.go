@@ -72,6 +72,9 @@ func Sets() Registry {
 			return count(1, lengthIn(a[0].([]any), a[1].(int64)), 1)
 		}})
 	}
+	for _, t := range []string{"int2vector", "oidvector"} { // their subscripts begin with 0
+		m.Add("generate_subscripts", t+" integer", "integer", func(_ *Env, a []any) (any, error) { return count(0, lengthIn(a[0].([]any), a[1].(int64))-1, 1) })
+	}
 	documentSets(m)
 	regexpSets(m)
 	return m

@@ -14,6 +14,7 @@ func times(m Registry) {
 	present(m)
 	extracts(m)
 	zoneFunctions(m)
+	overlapFunctions(m)
 	m.Add("date_trunc", "text timestamp", "timestamp", func(_ *Env, a []any) (any, error) {
 		return truncatedIn(datetime.Zone{}, a[0].(string), a[1].(int64))
 	})

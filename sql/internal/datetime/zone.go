@@ -54,6 +54,11 @@ func (z Zone) At(instant int64) (offset int64, abbrev string) {
 	return int64(seconds) * Second, abbrev
 }
 
+// IsDST reports whether daylight saving time applies at an instant.
+func (z Zone) IsDST(instant int64) bool {
+	return z.rules != nil && types.Time(instant).In(z.rules).IsDST()
+}
+
 // Local returns what clocks in the zone show at an instant.
 func (z Zone) Local(instant int64) int64 {
 	offset, _ := z.At(instant)
