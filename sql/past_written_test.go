@@ -56,6 +56,26 @@ func TestHistoryAsWritten(t *testing.T) {
 	}
 }
 
+// TestAsOfInTimeZone: a time without an offset is in the session's zone, and a date is the start of its day.
+func TestAsOfInTimeZone(t *testing.T) {
+	k := newKit(t)
+	k.must("CREATE TABLE a (n int); INSERT INTO a VALUES (1); SET TIME ZONE 'Pacific/Kiritimati'")
+	local, day, _ := strings.Cut(k.must("SELECT time::timestamp, time::date FROM a_history")[0], "|")
+	k.wants("1", "SELECT n FROM a AS OF SYSTEM TIME '"+local+"'")
+	k.wants("1", "SELECT n FROM a AS OF SYSTEM TIME $1::timestamp", local)
+	k.fails(sqlstate.InvalidParameter, "SELECT n FROM a AS OF SYSTEM TIME '"+day+"'::date - 1") // before the vault began
+	k.must("SET TIME ZONE 'UTC'")
+	k.fails(sqlstate.InvalidParameter, "SELECT n FROM a AS OF SYSTEM TIME '"+local+"'") // 14 hours from now
+}
+
+// TestConversionInTimeZone: ALTER converts in the zone of its session, and the history does not depend on the reader's.
+func TestConversionInTimeZone(t *testing.T) {
+	k := newKit(t)
+	k.must("CREATE TABLE a (id int PRIMARY KEY, at timestamp); INSERT INTO a VALUES (1, '2026-01-02 12:00')")
+	k.must("SET TIME ZONE 'Europe/Berlin'; ALTER TABLE a ALTER at TYPE timestamptz; SET TIME ZONE 'Asia/Tokyo'")
+	k.wants("2026-01-02 12:00:00\n2026-01-02 11:00:00+00", "SELECT at FROM a_history")
+}
+
 // TestEmptyTableWidensNothing: a type that no row ever had does not show in the history.
 func TestEmptyTableWidensNothing(t *testing.T) {
 	k := newKit(t)

@@ -17,6 +17,7 @@ var samples = map[string][]string{
 	"text": {"a long text "}, "varchar": {"a long text "}, "varchar(2)": {"a "}, "varchar(5)": {"abcde"}, "char(2)": {"a"}, "char(5)": {"abcde"},
 	"date": {"2026-01-02"}, "time": {"03:04:05.123456"}, "time(0)": {"03:04:05"}, "timestamp": {"2026-01-02 03:04:05.123456"},
 	"timestamp(3)": {"2026-01-02 03:04:05.123"}, "timestamp(6)": {"2026-01-02 03:04:05.123456"}, "timestamptz": {"2026-01-02 03:04:05+00"},
+	"interval": {"1 mon 00:00:01.123456"}, "interval year": {"1 year"}, "interval(2)": {"00:00:01.12"}, "inet": {"10.0.0.1/8"}, "cidr": {"10.0.0.1/32"},
 	"json": {`{"b":1,"b":2}`}, "jsonb": {`{"b": 2}`}, "uuid": {"00000000-0000-4000-8000-000000000001"}, "boolean": {"t"}, "bytea": {`\x00`},
 	"integer[]": {"{1,NULL}"}, "bigint[]": {"{9223372036854775807}"}, "numeric[]": {"{1.5}"}, "text[]": {`{"a b"}`}, "varchar(2)[]": {"{ab}"},
 }

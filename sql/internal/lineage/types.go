@@ -49,6 +49,8 @@ func Widens(from, to types.Type) bool {
 		return from.Kind == types.JSONB && to.Kind == types.JSON
 	case from.Kind == types.Enum:
 		return false
+	case from.Kind == types.IntervalKind: // its modifier is no simple limit
+		return to.Mod == 0
 	case from.Kind == types.Numeric && from.Mod > 0 && to.Mod > 0:
 		_, before := precisionAndScale(from)
 		_, after := precisionAndScale(to)
@@ -86,6 +88,8 @@ func Holding(present, other types.Type) types.Type {
 		return t.Kind == types.Float4 || Widens(t, types.Of(types.Float8)) || t.Kind == types.Numeric && t.Mod > 0 && precision <= digits
 	}
 	switch {
+	case present.Kind == types.IntervalKind && other.Kind == types.IntervalKind:
+		return present.Plain()
 	case exact(present) && exact(other):
 		return types.Of(types.Numeric)
 	case fitsDouble(present) && fitsDouble(other):
