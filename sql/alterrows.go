@@ -18,6 +18,7 @@ func (d *alteration) rewrites(t *tables.Table) bool {
 
 // finish saves the new definition and makes the rows agree with it. It reads them only if they might not.
 func (d *alteration) finish(t *tables.Table) (err error) {
+	d.markSparse(t)
 	rewrite := d.rewrites(t)
 	if !rewrite {
 		if rewrite, err = d.tooManyEntries(d.was, t); err != nil {
@@ -48,7 +49,7 @@ func (d *definer) tooManyEntries(was, t *tables.Table) (bool, error) {
 	const budget = record.MaxOps / 2 // the rest is for the other statements of the transaction
 	indexes := 0
 	for _, x := range t.Indexes {
-		if x.Number > was.Last && !x.Unbuilt {
+		if x.Number > was.Last && !x.Unbuilt && !x.Sparse {
 			indexes++
 		}
 	}
@@ -75,7 +76,7 @@ func (d *alteration) keepRows(t *tables.Table) error {
 		}
 	}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Number > d.was.Last {
+		if x := &t.Indexes[i]; x.Number > d.was.Last && !x.Sparse {
 			if err := d.fill(t, x); err != nil {
 				return err
 			}

@@ -78,6 +78,9 @@ func (s *Session) indexProgram(c *tables.Catalog, t *tables.Table, x *tables.Ind
 
 // entry returns the key and the value of a row's entry in an index. The key is nil if the row has no entry.
 func (s *Session) entry(c *tables.Catalog, t *tables.Table, x *tables.Index, row []any, rowKey []byte) (key, text []byte, err error) {
+	if x.Sparse && t.AnyNull(x.Columns, row) {
+		return nil, nil, nil
+	}
 	if !x.Computed() {
 		return t.IndexKey(x, row, rowKey)
 	}

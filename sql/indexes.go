@@ -2,6 +2,7 @@ package sql
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -53,6 +54,11 @@ func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
 	case !later && d.tooLargeToFill(t):
 		return tables.TooMany() // the caller builds it in many transactions
 	case !later:
+		if d.session.txn != nil { // outside of a transaction, buildIndex takes over at the limit
+			if large, err := d.tooManyEntries(old, t); err != nil || large {
+				return errors.Join(err, onlyIf(err == nil, func() error { return d.carry(t) }))
+			}
+		}
 		if err := d.fill(t, &t.Indexes[len(t.Indexes)-1]); err != nil {
 			return err
 		}

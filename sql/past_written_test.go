@@ -261,13 +261,18 @@ func TestAlterWithoutRows(t *testing.T) {
 		"ALTER id TYPE integer", `ALTER id TYPE bigint USING "id"::bigint`, "ALTER s TYPE varchar(50)", "ALTER s TYPE text USING s", "ALTER c TYPE char(9)",
 		"ALTER c TYPE varchar(9)", "ALTER n TYPE numeric(12,2)", "ALTER n TYPE numeric", "ALTER at TYPE timestamp(3)", "ALTER at TYPE timestamp",
 		"ALTER i TYPE numeric", "ALTER i TYPE text", "ALTER list TYPE bigint[]", "ALTER c3 TYPE bigint",
-		"ALTER gone SET NOT NULL", "DROP gone", "RENAME id TO key", "ADD CHECK (key < 0) NOT VALID", "ADD UNIQUE USING INDEX a_n", "RENAME TO z",
+		"ADD parent smallint REFERENCES a", "ALTER gone SET NOT NULL", "DROP gone", "RENAME id TO key", "ADD CHECK (key > 1) NOT VALID", "ADD UNIQUE USING INDEX a_n", "RENAME TO z",
 	} {
 		if n := touches("ALTER TABLE a " + change); n > 0 {
 			t.Errorf("ALTER TABLE a %s reads or writes %d rows and index entries", change, n)
 		}
 	}
 	k.wants("7|7|x|7.00|2026-01-02 00:00:00|7|{7}|2|3", "SELECT key, s, c, n, at, i, list, c3, c5 FROM z WHERE key = 7 AND s = '7'")
+	k.must("UPDATE z SET parent = 1 WHERE key IN (2, 3); UPDATE z SET parent = NULL WHERE key = 3")
+	k.wants("49|1|49|50", "SELECT (SELECT count(*) FROM z WHERE parent IS NULL), (SELECT count(*) FROM z WHERE parent = 1), (SELECT count(*) FROM z WHERE parent IS NOT DISTINCT FROM NULL), graven_check('z')")
+	k.wants("1\n\\N", "SELECT parent FROM z ORDER BY parent LIMIT 2")
+	k.fails(sqlstate.ForeignKeyViolation, "BEGIN; DELETE FROM b; DELETE FROM z WHERE key = 1")
+	k.must("ROLLBACK")
 	if n := touches("ALTER TABLE z ALTER key TYPE int"); n < 100 {
 		t.Errorf("a rewrite reads and writes only %d rows, so the count misses some", n)
 	}

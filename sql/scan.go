@@ -5,6 +5,7 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"hash/maphash"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -82,6 +83,9 @@ func (s *source) Choose(q engine.Question) engine.Choice {
 
 func (s *source) choose(index int, columns []int, unique bool, q engine.Question) engine.Choice {
 	a, c := accessFor(s.table, index, columns, unique, q)
+	if missesNulls(s.table, index, c, q) {
+		return engine.Choice{Cost: math.MaxFloat64}
+	}
 	read := c.Rows
 	if !c.Unique {
 		a.hashes = s.hashable(&c, q)

@@ -75,6 +75,8 @@ type Index struct {
 	Building bool `json:"building,omitempty"`
 	// Shown: it has the name of one that was made for a foreign key, and is somebody's own. See madeFor.
 	Shown bool `json:"shown,omitempty"`
+	// Sparse: it has one column, and no entry for a row in which that column is NULL.
+	Sparse bool `json:"sparse,omitempty"`
 
 	// Keys are the keys as the statement gave them, if Columns does not say it all. An index that is partial, is on an
 	// expression or is Unbuilt has Keys and no Columns.
