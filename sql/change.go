@@ -199,7 +199,7 @@ func (b *binder) list(items []syntax.Item, s *scope) (text string, columns []*at
 // write runs a statement that changes the ledger.
 func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) error) (tag string, err error) {
 	s := p.session
-	if s.readsOnly() {
+	if s.readsOnly() && !p.change.onlyTemporary() {
 		return "", sqlstate.New(sqlstate.ReadOnlyTransaction, "cannot execute this statement in a read-only transaction")
 	}
 	r, err := s.reader(true)

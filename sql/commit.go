@@ -25,11 +25,19 @@ func (s *Session) commit(ctx context.Context, r *tables.Reader) error {
 	} else if err := s.claim(ctx, r); err != nil {
 		return err
 	}
+	if err == nil {
+		return s.onCommit(ctx)
+	}
 	return err
 }
 
 // submit is commit without regard to claims.
 func (s *Session) submit(ctx context.Context, r *tables.Reader) error {
+	return s.withTemporaries(r, func() error { return s.record(ctx, r) })
+}
+
+// record commits the permanent writes of a reader to the ledger.
+func (s *Session) record(ctx context.Context, r *tables.Reader) error {
 	tx, err := r.Transaction(func(text []byte) (graven.Content, error) { return s.db.ledger.StageBytes(ctx, text, "") })
 	if r.Reserved() > 0 {
 		s.largeTries++

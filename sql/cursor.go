@@ -74,6 +74,7 @@ func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, arg
 	}
 	own.txn = &transaction{reader: now, began: s.began(), readOnly: true, level: s.level(), pinned: true}
 	own.lockless = true
+	own.temporaries.changes = s.temporaries.changes // the reader has the temporary tables
 	own.configured, own.numbers, own.indirect, own.may = s.configured, s.numbers, s.indirect, s.may
 	c := &portal{session: own, args: args}
 	if s.txn != nil {

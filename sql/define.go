@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/record"
+	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -104,6 +105,11 @@ func (d *definer) save(prefix, name string, doc any) error {
 		return err
 	}
 	text = canonical(text)
+	if t, is := doc.(*tables.Table); is && !t.Temporary() && slices.ContainsFunc(expressionsOf(t.Clone()), func(x *string) bool {
+		return strings.Contains(*x, tables.Temp) && readsTemporary(*x, refs.Expression)
+	}) {
+		return sqlstate.New(sqlstate.FeatureNotSupported, "the permanent table %q cannot use a temporary object in an expression", t.Name)
+	}
 	// The vault does not look for the mark in a value that is stored in chunks.
 	if t, is := doc.(*tables.Table); is && t.AppendOnly && uint64(len(text)) > record.DefaultGenesis().ValueLimit {
 		return sqlstate.New(sqlstate.LimitExceeded, "the definition of append-only table %q has %d bytes, but the limit is %d; use fewer columns, or shorter comments and expressions",
@@ -112,7 +118,9 @@ func (d *definer) save(prefix, name string, doc any) error {
 	if err := d.reader.Put(tables.DocKey(prefix, name), text, false); err != nil {
 		return err
 	}
-	d.catalog.Add(doc)
+	if d.catalog.Add(doc); d.catalog.SchemaOf(name) == tables.Temp {
+		return d.changedTemporary()
+	}
 	d.counters.V = max(d.counters.V, tables.VersionOf(doc, text))
 	return d.changed()
 }
@@ -167,7 +175,9 @@ func (d *definer) forget(prefix, name string) error {
 	if err := d.reader.Put(tables.DocKey(prefix, name), nil, true); err != nil {
 		return err
 	}
-	d.catalog.Remove(prefix, name)
+	if d.catalog.Remove(prefix, name); d.catalog.SchemaOf(name) == tables.Temp {
+		return d.changedTemporary()
+	}
 	return d.changed()
 }
 
@@ -186,8 +196,13 @@ func (d *definer) changed() error {
 }
 
 // number returns the number for a new definition with a catalogue name.
-func (d *definer) number(string) int64 {
-	d.counters.Last++
+func (d *definer) number(name string) int64 {
+	if d.catalog.SchemaOf(name) == tables.Temp {
+		return d.temporaryNumber()
+	}
+	if d.counters.Last++; d.counters.Last == tables.FirstTemporary {
+		d.counters.Last = tables.LastTemporary + 1
+	}
 	return d.counters.Last
 }
 
@@ -223,7 +238,10 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 	if d.catalog.HasType(st.Name.Name) {
 		return typeExists(d.catalog.Local(st.Name.Name))
 	}
-	t := &tables.Table{Number: d.number(st.Name.Name), Name: st.Name.Name}
+	t := &tables.Table{Number: d.number(st.Name.Name), Name: st.Name.Name, OnCommit: st.OnCommit}
+	if t.OnCommit != "" && !t.Temporary() {
+		return sqlstate.New(sqlstate.BadTableDefinition, "ON COMMIT can only be used on temporary tables")
+	}
 	for _, c := range st.Columns {
 		if c.Like != nil {
 			if err := d.like(t, c.Like); err != nil {

@@ -99,6 +99,9 @@ func (x *explained) step(text string) string {
 			}
 		}
 	}
+	if a.index == byRowKey {
+		return "rows of " + name + " by a partial or expression index"
+	}
 	hashed := ""
 	if len(a.hashes) > 0 {
 		hashed = ", hashed by " + strings.Join(t.ColumnNames(a.hashes), ", ")

@@ -51,10 +51,10 @@ func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
 	switch {
 	case x.Unbuilt:
 		d.session.tell("NOTICE", sqlstate.New(sqlstate.Success, "index %q is recorded but not built; queries return the same rows without it", x.Name))
-	case !later && d.tooLargeToFill(t):
+	case !later && d.session.txn == nil && !t.Temporary() && d.tooLargeToFill(t):
 		return tables.TooMany() // the caller builds it in many transactions
 	case !later:
-		if d.session.txn != nil { // outside of a transaction, buildIndex takes over at the limit
+		if d.session.txn != nil && !t.Temporary() { // outside of a transaction, buildIndex takes over at the limit
 			if large, err := d.tooManyEntries(old, t); err != nil || large {
 				return errors.Join(err, onlyIf(err == nil, func() error { return d.carry(t) }))
 			}

@@ -133,7 +133,7 @@ func (b *binder) knownKeys(m indexMeaning, facts whereFacts) (values []*node) {
 	for _, condition := range m.conditions {
 		// An expression that equals something is not NULL, so WHERE need not say that.
 		if !slices.Contains(facts.holds, condition) && !slices.ContainsFunc(m.keys, func(k *node) bool {
-			return facts.equals[k.key] != nil && k.text != "" && condition == "("+k.text+" IS NOT NULL)"
+			return facts.equals[k.key] != nil && condition == "("+b.emit(k)+" IS NOT NULL)"
 		}) {
 			return nil
 		}

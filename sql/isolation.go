@@ -123,7 +123,7 @@ func (s *Session) resume() error {
 	}
 	was := s.snapshot
 	s.moves = s.db.moves.Load()
-	t.reader.Move(s.db.view())
+	t.reader.Move(s.view())
 	if s.snapshot = t.reader.View; t.catalog != nil && differ(was, s.snapshot, []byte(tables.CatalogKey)) {
 		return s.refresh()
 	}

@@ -52,7 +52,7 @@ func (w *writer) makeSpace(t *tables.Table) (*tables.Table, error) {
 	if renewed := w.renewed[t]; renewed != nil {
 		return renewed, nil
 	}
-	if !r.Crowded() || r.Held || r.Outlet == nil || r.Owns(t.RowPrefix(0)) || t.AppendOnly || temporary(tableKey(t)) || r.Large == t.Number {
+	if !r.Crowded() || r.Held || r.Outlet == nil || r.Owns(t.RowPrefix(0)) || t.AppendOnly || t.Temporary() || r.Large == t.Number {
 		return t, nil
 	}
 	if err := r.Relieve(); err != nil || r.Owns(t.RowPrefix(0)) {

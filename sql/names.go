@@ -181,7 +181,7 @@ func (s *Session) readName(c *tables.Catalog, n syntax.Name, suffix string) (nam
 	if name = s.relationName(c, of); name == "" && n.Schema == "graven" {
 		name = local // graven."books.orders_history" finds a table outside the search path
 	}
-	if c.Tables[name] == nil {
+	if t := c.Tables[name]; t == nil || t.Temporary() {
 		return "", false
 	}
 	return name + suffix, true

@@ -64,6 +64,9 @@ func (s *Session) nextNumber(ctx context.Context, q *tables.Sequence) (int64, er
 }
 
 func (s *Session) take(ctx context.Context, q *tables.Sequence) (int64, error) {
+	if q.Temporary() {
+		return s.takeTemporary(q)
+	}
 	if s.readsOnly() {
 		return 0, sqlstate.New(sqlstate.ReadOnlyTransaction, "cannot execute nextval() in a read-only transaction")
 	}
@@ -134,7 +137,7 @@ func (s *Session) count(ctx context.Context, q *tables.Sequence, change func(r *
 	}
 	defer func(was uint64) { s.written = was }(s.written) // that is about what clients write
 	for tries := 0; ; tries++ {
-		r := tables.NewReader(s.db.view(), true)
+		r := tables.NewReader(s.view(), true)
 		it, there, err := r.Get(q.Key())
 		now := &tables.Sequence{}
 		if err == nil && there {

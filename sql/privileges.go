@@ -69,7 +69,7 @@ func (a Action) names(separator string) string {
 
 // newestCatalog is the catalogue that grants are about, whichever position the session reads.
 func (s *Session) newestCatalog() (*tables.Catalog, error) {
-	return s.catalogAt(s.db.view().In(record.SpaceSQL))
+	return s.catalogAt(s.view().In(record.SpaceSQL))
 }
 
 // mayTable refuses a user who lacks one of some actions on a table of catalogue c, which may be an old one.

@@ -22,7 +22,7 @@ type usage struct {
 // alone reports whether the session has a table to itself, so that it needs no row locks.
 func (s *Session) alone(t *tables.Table) bool {
 	key := tableKey(t)
-	return !s.locking() || temporary(key) ||
+	return !s.locking() || tables.IsTemporary(key) ||
 		s.db.locks.Modes(s.owner, locks.Name{Kind: locks.Table, Key: key})&(locks.Exclusive|locks.AccessExclusive) != 0
 }
 
@@ -50,7 +50,7 @@ func (w *writer) enter(t *tables.Table, mode locks.Mode) (*usage, error) {
 // catchUp lets the writer see all commits so far, unless the transaction is serializable.
 func (w *writer) catchUp() {
 	if w.reader.Exact {
-		w.reader.Move(w.session.db.view())
+		w.reader.Move(w.session.view())
 	}
 }
 
@@ -172,7 +172,7 @@ func (s *Session) latest(ctx context.Context, l rowLock, alone bool, key []byte)
 			return rowGone, nil, err
 		}
 	}
-	if r.Writes[string(key)] != nil || r.Owns(key) || temporary(tableKey(l.table)) {
+	if r.Writes[string(key)] != nil || r.Owns(key) || l.table.Temporary() {
 		return rowSame, nil, nil
 	}
 	newest := &tables.Reader{View: s.db.view().In(record.SpaceSQL)}

@@ -127,28 +127,29 @@ type Session struct {
 	first configured // what it began with
 	isolated
 
-	txn        *transaction       // nil: none was begun
-	statement  *tables.Reader     // of the statement that runs outside of a transaction; nil: none does
-	readers    []*tables.Reader   // what the statement that runs reads: the present, then older positions
-	tables     map[tableAt]string // tables that the engine knows, by their names there
-	numbered   []int64            // and their numbers
-	tidied     int                // how often it has forgotten them
-	rows       int64              // that the statement has looked at
-	start      time.Time          // of the statement, outside of a transaction
-	insists    bool               // if its commit loses, it claims what it has read
-	endClaim   context.CancelFunc // nil: it has no claim
-	ctx        context.Context    // of the statement that runs
-	indirect   bool               // tests: the engine runs all queries
-	may        guard
-	defining   *tables.Catalog // that a statement is changing; nil: none is
-	written    uint64          // the last record that it has written
-	numbers    map[int64]int64 // that it took last, by sequence; 0: of whichever
-	made       made            // by functions, for the value that is computed
-	hashing    []*source       // tables whose rows the statement has hashed
-	naming     naming
-	programs   programs
-	statements map[string]*Prepared // that PREPARE has named
-	cursors    map[string]*portal
+	txn         *transaction       // nil: none was begun
+	statement   *tables.Reader     // of the statement that runs outside of a transaction; nil: none does
+	readers     []*tables.Reader   // what the statement that runs reads: the present, then older positions
+	tables      map[tableAt]string // tables that the engine knows, by their names there
+	numbered    []int64            // and their numbers
+	tidied      int                // how often it has forgotten them
+	rows        int64              // that the statement has looked at
+	start       time.Time          // of the statement, outside of a transaction
+	insists     bool               // if its commit loses, it claims what it has read
+	endClaim    context.CancelFunc // nil: it has no claim
+	ctx         context.Context    // of the statement that runs
+	indirect    bool               // tests: the engine runs all queries
+	may         guard
+	defining    *tables.Catalog // that a statement is changing; nil: none is
+	written     uint64          // the last record that it has written
+	numbers     map[int64]int64 // that it took last, by sequence; 0: of whichever
+	made        made            // by functions, for the value that is computed
+	hashing     []*source       // tables whose rows the statement has hashed
+	naming      naming
+	temporaries temporaries
+	programs    programs
+	statements  map[string]*Prepared // that PREPARE has named
+	cursors     map[string]*portal
 }
 
 // tableAt is a table as it is read at one of the session's positions.
@@ -202,6 +203,7 @@ func (db *DB) Session(actor string) (*Session, error) {
 
 // Close ends the session. A transaction that was not committed never happened.
 func (s *Session) Close() error {
+	s.forgetTemporaries()
 	s.closeCursors(outlived - 1)
 	s.forgetStatements()
 	if s.txn != nil {
@@ -250,7 +252,7 @@ func (s *Session) reader(watched bool) (*tables.Reader, error) {
 	if s.statement != nil {
 		return s.statement, nil
 	}
-	w := s.db.view()
+	w := s.view()
 	if text := s.settings["graven.as_of"]; text != "" {
 		var err error
 		if w, err = s.then(text); err != nil {
@@ -279,6 +281,9 @@ func (s *Session) catalogAt(w View) (*tables.Catalog, error) {
 	e, err := w.Get([]byte(tables.CatalogKey))
 	if err != nil && !errors.Is(err, graven.ErrNotFound) {
 		return nil, tables.LedgerError(err)
+	}
+	if c, err := s.catalogWithTemporaries(w, e.Seq); c != nil || err != nil {
+		return c, err
 	}
 	s.db.mu.Lock()
 	c := s.db.catalogs[e.Seq]
@@ -387,10 +392,14 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 			s.configured = s.first
 			s.closeCursors(outlived - 1)
 			s.forgetStatements()
+			s.forgetTemporaries()
 			s.db.locks.FreeAll(s.owner)
 		}
 		if st.What == "all" || st.What == "sequences" {
 			clear(s.numbers)
+		}
+		if st.What == "temp" || st.What == "temporary" {
+			return "DISCARD TEMP", true, s.discardTemporaries(ctx)
 		}
 		return "DISCARD " + strings.ToUpper(st.What), true, nil
 	}

@@ -22,11 +22,6 @@ type tableLock struct {
 
 func tableKey(t *tables.Table) string { return string(tables.DocKey(tables.TablePrefix, t.Name)) }
 
-// temporary reports whether a key is that of a definition in the session's own schema, which needs no lock.
-func temporary(key string) bool {
-	return strings.HasPrefix(key[strings.IndexByte(key, ' ')+1:], "'"+tables.Temp+".")
-}
-
 // tableLocks lists the locks that the statement needs which b has bound, in the order of their keys.
 func (b *binder) tableLocks(c *change) (list []tableLock) {
 	if b.locked == nil {
@@ -59,7 +54,7 @@ func (b *binder) tableLocks(c *change) (list []tableLock) {
 }
 
 func (s *Session) lockTable(ctx context.Context, l tableLock, noWait bool) (locks.Outcome, error) {
-	if !s.locking() || temporary(l.key) {
+	if !s.locking() || tables.IsTemporary(l.key) {
 		return locks.Held, nil
 	}
 	return s.lock(ctx, locks.Request{Name: locks.Name{Kind: locks.Table, Key: l.key}, Mode: l.mode, NoWait: noWait})
@@ -168,7 +163,7 @@ func (s *Session) guarded(ctx context.Context, r *tables.Reader, st syntax.State
 
 // lockDefinition takes the locks for a change of the definition at a key, and moves r past the commits that it has waited for.
 func (s *Session) lockDefinition(ctx context.Context, r *tables.Reader, c *tables.Catalog, st syntax.Statement, key string) error {
-	if temporary(key) || strings.HasPrefix(key, tables.CounterPrefix) {
+	if tables.IsTemporary(key) || strings.HasPrefix(key, tables.CounterPrefix) {
 		return nil
 	}
 	acquired := false
@@ -190,7 +185,7 @@ func (s *Session) lockDefinition(ctx context.Context, r *tables.Reader, c *table
 		err = s.unchanged([]byte(tables.CatalogKey), s.db.view())
 	}
 	if err == nil && acquired && r.Exact {
-		r.Move(s.db.view())
+		r.Move(s.view())
 	}
 	return err
 }

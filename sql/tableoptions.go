@@ -3,6 +3,8 @@ package sql
 import (
 	"slices"
 
+	"graven"
+
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -31,7 +33,7 @@ func (d *definer) setOptions(t *tables.Table, options []syntax.Option) (err erro
 		case o.Name == "oids" || on == t.AppendOnly:
 		case t.AppendOnly:
 			return onlyGrows(t, "switch off append_only for")
-		case d.catalog.SchemaOf(t.Name) == tables.Temp:
+		case t.Temporary():
 			return sqlstate.New(sqlstate.InvalidParameter, "a temporary table cannot be append-only, because it is not in the ledger")
 		default:
 			t.AppendOnly = true // the vault enforces the mark from this transaction on
@@ -56,6 +58,7 @@ func onlyGrows(t *tables.Table, action string) error {
 		return nil
 	}
 	e := sqlstate.New(sqlstate.InsufficientPrivilege, "cannot %s table %q, because it is append-only", action, t.Name)
+	e.Cause = graven.ErrDenied
 	e.Table, e.Hint = t.Name, "Its rows can never be changed or removed. Insert a row that corrects the earlier one."
 	return e
 }

@@ -250,11 +250,16 @@ func (p *parser) selection(at int) *Select {
 		s.Items = p.items()
 	}
 	if p.takes("into") {
-		if p.is("temp") || p.is("temporary") || p.is("unlogged") {
-			p.refuse(p.peek().at, "a table of this kind")
-		}
+		temporary := p.takes("temp") || p.takes("temporary")
+		p.takes("unlogged")
 		p.takes("table")
 		name := p.qualified()
+		if temporary && name.Schema != "" && name.Schema != "pg_temp" {
+			panic(wrongAt(p.text, name.At, sqlstate.BadTableDefinition, "cannot create temporary relation in non-temporary schema"))
+		}
+		if temporary {
+			name.Schema = "pg_temp"
+		}
 		s.Into = &name
 	}
 	if p.takes("from") {

@@ -35,6 +35,7 @@ type Table struct {
 
 	// Earlier are the numbers that the table had before TRUNCATE or a rewrite, the oldest first.
 	Earlier             []int64  `json:"earlier,omitempty"`
+	OnCommit            string   `json:"onCommit,omitempty"` // of a temporary table, as in syntax.CreateTable
 	AppendOnly          bool     `json:"appendOnly,omitempty"`
 	Options             []string `json:"options,omitempty"` // PostgreSQL's storage parameters, as name=value; they have no effect
 	Comment             string   `json:"comment,omitempty"`

@@ -72,7 +72,7 @@ func (r *Reader) Reserved() int64 {
 // Crowded reports whether the transaction is close to the limits of one record.
 func (r *Reader) Crowded() bool {
 	l := r.limits()
-	return len(r.Writes)+len(r.present) >= l.Keys || r.Size >= l.Bytes
+	return len(r.Writes)-r.temporary+len(r.present) >= l.Keys || r.Size >= l.Bytes
 }
 
 // counters returns the catalogue document that the transaction has written, or the zero value.

@@ -80,7 +80,7 @@ func (n *notes) unnote(keys, spans int) {
 // Depend makes the commit require that a key is still at the version of record seq, or absent if seq is 0. The first
 // version that was named for a key counts, because earlier writes may rest on it.
 func (r *Reader) Depend(key []byte, seq uint64) {
-	if _, known := r.Points[string(key)]; known || r.Owns(key) {
+	if _, known := r.Points[string(key)]; known || r.Owns(key) || IsTemporary(key) {
 		return
 	}
 	if r.Exact {
@@ -91,7 +91,7 @@ func (r *Reader) Depend(key []byte, seq uint64) {
 
 // Need makes the commit require that a key has some value.
 func (r *Reader) Need(key []byte) {
-	if r.present[string(key)] || r.Owns(key) {
+	if r.present[string(key)] || r.Owns(key) || IsTemporary(key) {
 		return
 	}
 	if r.Exact {

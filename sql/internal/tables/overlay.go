@@ -13,7 +13,7 @@ import (
 // numberRange is the table numbers from first to last.
 type numberRange struct{ first, last int64 }
 
-func (r numberRange) has(n int64) bool { return r.first <= n && n <= r.last }
+func (r numberRange) has(n int64) bool { return r.first <= n && n <= r.last && !temporaryNumber(n) }
 
 type numberRanges []numberRange
 

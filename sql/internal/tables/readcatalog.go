@@ -142,6 +142,9 @@ func (c *Catalog) link() error {
 	for _, t := range c.Tables {
 		for i := range t.Columns {
 			column := &t.Columns[i]
+			if t.Temporary() && !c.HasType(column.Enum) { // another session may have dropped the type
+				continue
+			}
 			if column.Domain != "" && c.Domains[column.Domain] == nil {
 				return sqlstate.New(sqlstate.DataCorrupted, "%q uses the domain %q, which does not exist", t.Name, column.Domain)
 			}

@@ -25,9 +25,10 @@ type Reader struct {
 	undoes int      // size of undo, in bytes
 	marks  []mark
 
-	Changes int // how often writes has changed
-	sharers int // frozen readers that have the same Writes
-	copies  int // how often Writes was copied because of them
+	temporary int // how many of Writes belong to temporary objects
+	Changes   int // how often writes has changed
+	sharers   int // frozen readers that have the same Writes
+	copies    int // how often Writes was copied because of them
 
 	Watched bool // what is read is noted
 	// If set, Guard is called before a key is written, and GuardRange before a range is noted. They may move the reader.
@@ -89,10 +90,14 @@ func (r *Reader) set(key string, w *Write) {
 	r.unshare(key)
 	r.Changes++
 	r.Size += sizeOf(key, w) - sizeOf(key, r.Writes[key])
+	before := len(r.Writes)
 	if w == nil {
 		delete(r.Writes, key)
 	} else {
 		r.Writes[key] = w
+	}
+	if IsTemporary(key) {
+		r.temporary += len(r.Writes) - before
 	}
 }
 
@@ -129,7 +134,7 @@ func (r *Reader) Read(from, to []byte) {
 	if r.GuardRange != nil && r.refused == nil {
 		r.refused = r.GuardRange(from)
 	}
-	if !r.Owns(from) {
+	if !r.Owns(from) && !IsTemporary(from) {
 		r.notes.Read(from, to)
 	}
 }
@@ -286,7 +291,7 @@ func (r *Reader) Put(key, text []byte, deleted bool) error {
 			return err
 		}
 	}
-	if !r.Owns(key) && r.Crowded() && (r.Size >= r.retry || len(r.Writes) >= record.MaxOps) {
+	if !r.Owns(key) && r.Crowded() && (r.Size >= r.retry || len(r.Writes)-r.temporary >= record.MaxOps) {
 		if err := r.Relieve(); err != nil {
 			return err
 		}
@@ -305,7 +310,7 @@ func (r *Reader) Put(key, text []byte, deleted bool) error {
 				return err
 			}
 		}
-		if len(r.Writes) >= record.MaxOps {
+		if len(r.Writes)-r.temporary >= record.MaxOps {
 			return TooMany()
 		}
 		r.Sorted = nil
@@ -323,7 +328,7 @@ func (r *Reader) Transaction(stage func(text []byte) (graven.Content, error)) (*
 	tx := &graven.Tx{}
 	keys := slices.DeleteFunc(r.Own(nil, nil, false), func(key string) bool {
 		w := r.Writes[key]
-		return w.Deleted && w.fresh // it came and went
+		return w.Deleted && w.fresh || IsTemporary(key) // it came and went, or it is not for the ledger
 	})
 	if len(keys) == 0 {
 		return tx, nil
