@@ -2,6 +2,7 @@ package sql
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -235,14 +236,22 @@ func (b *binder) constant(x *syntax.Const) (*node, error) {
 	case syntax.StringConst:
 		n = constant(types.Of(types.Unknown), x.Text)
 	default:
-		for _, k := range []types.Kind{types.Int4, types.Int8, types.Numeric} {
-			if v, err := types.Parse(types.Of(k), x.Text); err == nil {
-				n = constant(types.Of(k), v)
-				break
-			} else if k == types.Numeric {
+		kind := types.Numeric
+		var v any
+		if !strings.ContainsAny(x.Text, ".eE") {
+			if whole, err := strconv.ParseInt(x.Text, 10, 64); err == nil {
+				if kind, v = types.Int8, whole; whole == int64(int32(whole)) {
+					kind = types.Int4
+				}
+			}
+		}
+		if v == nil {
+			var err error
+			if v, err = types.Parse(types.Of(kind), x.Text); err != nil {
 				return nil, b.at(err, x.At)
 			}
 		}
+		n = constant(types.Of(kind), v)
 	}
 	n.at = x.At
 	return n, nil

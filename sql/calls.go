@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -87,7 +88,7 @@ func (b *binder) nullIf(value, other *node, at int) (*node, error) {
 		return nil, err
 	}
 	from, to := value.typ, other.typ
-	if from.Kind == types.Unknown || from.IsInteger() && to.IsNumber() && !to.IsInteger() || from.Kind == types.Numeric && to.IsNumber() {
+	if from.Kind == types.Unknown || from.Kind == types.Varchar || from.Kind == types.Padded && to.Kind == types.Text || from.IsInteger() && to.IsNumber() && !to.IsInteger() || from.Kind == types.Numeric && to.IsNumber() {
 		if value, _, err = b.match("=", value, other, at); err != nil {
 			return nil, err
 		}
@@ -117,10 +118,11 @@ func (b *binder) choose(name string, args []*node, at int) (*node, error) {
 	if err := pgfmt.Comparable(t); err != nil {
 		return nil, b.at(err, at)
 	}
+	sign := map[string]int{"greatest": 1, "least": -1}[name]
 	n := apply(name, t, func(_ *builtin.Env, a []any) (any, error) {
 		var best any
 		for _, v := range a {
-			if v != nil && (best == nil || (pgfmt.Order(t, v, best) > 0) == (name == "greatest")) {
+			if v != nil && (best == nil || pgfmt.Order(t, v, best)*sign > 0) {
 				best = v
 			}
 		}
@@ -191,7 +193,11 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 	of := func(function string, n *node) string { return function + "(" + distinct + b.ordered(n) + ")" }
 	if a.typ.Kind == types.Unknown {
 		var err error
-		if a, err = b.cast(a, types.Of(types.Text), builtin.Implicitly); err != nil {
+		kind := types.Text
+		if strings.HasPrefix(name, "bool_") || name == "every" {
+			kind = types.Bool
+		}
+		if a, err = b.cast(a, types.Of(kind), builtin.Implicitly); err != nil {
 			return "", bigint, err
 		}
 	}
@@ -206,6 +212,9 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 	case "count":
 		if x.Distinct && a.typ.Kind == types.JSON {
 			return "", bigint, b.at(pgfmt.Comparable(a.typ), x.At)
+		}
+		if x.Distinct && a.typ.Kind == types.Record && !equalAsText(a.fields) {
+			return "", bigint, b.wrong(x.At, sqlstate.FeatureNotSupported, "count(DISTINCT) is not supported for rows with fields whose equal values can be written differently, such as numeric without a scale; count the rows of a SELECT DISTINCT")
 		}
 		return of("count", a), bigint, nil
 	case "min", "max":
@@ -246,7 +255,14 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		if a.typ.Array {
 			return "", bigint, b.wrong(x.At, sqlstate.FeatureNotSupported, "array_agg of arrays is not supported: arrays have one dimension")
 		}
-		return "collect(" + distinct + b.ordered(b.asArray(a)) + ")", types.ArrayOf(a.typ.Plain()), nil
+		if x.Distinct && a.typ.Kind == types.Record {
+			return "", bigint, b.at(pgfmt.Comparable(a.typ), x.At)
+		}
+		element := a.typ.Plain()
+		if a.typ.Kind == types.Padded { // its length says how many spaces to show
+			element = a.typ
+		}
+		return "collect(" + distinct + b.ordered(b.asArray(a)) + ")", types.ArrayOf(element), nil
 	}
 	if builtin.Ordered[name] && name != "percentile_cont" {
 		if pgfmt.Comparable(a.typ) != nil {
@@ -259,6 +275,9 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 	}
 	if a.typ.Kind == types.IntervalKind && !a.typ.Array && (name == "sum" || name == "avg") {
 		return of(name+"_interval", a), a.typ, nil
+	}
+	if a.typ.Kind == types.IntervalKind && name == "percentile_cont" {
+		return "", bigint, b.wrong(x.At, sqlstate.FeatureNotSupported, "percentile_cont of intervals is not supported; use extract(epoch FROM …)")
 	}
 	if !a.typ.IsNumber() {
 		return none()
@@ -292,6 +311,19 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		return of("sum_int", a), bigint, nil
 	}
 	return of(name+"_numeric", a), numeric, nil
+}
+
+// equalAsText reports whether two rows with these fields are equal exactly if their texts are.
+func equalAsText(fields []*attribute) bool {
+	return fields != nil && !slices.ContainsFunc(fields, func(f *attribute) bool {
+		switch f.typ.Kind {
+		case types.Numeric:
+			return f.typ.Mod == 0
+		case types.Record:
+			return !equalAsText(f.fields)
+		}
+		return f.typ.Kind == types.JSON || f.typ.Kind == types.JSONB || f.typ.Kind == types.IntervalKind
+	})
 }
 
 // orderText writes one thing to order by. PostgreSQL takes NULL for the greatest value, the engine for the least.

@@ -216,7 +216,7 @@ func contains(x syntax.Expr, is func(x any) bool) (found bool) {
 // Constants are equal to none, as in PostgreSQL.
 func (s *scope) group(n *node) (found *group) {
 	for i := range s.groups {
-		if g := &s.groups[i]; g.key == n.key && (found == nil || g.item < found.item) && !n.isConst {
+		if g := &s.groups[i]; g.key == n.key && (found == nil || g.item < found.item) && !n.known() {
 			found = g
 		}
 	}

@@ -78,7 +78,7 @@ func (b *binder) inLiterals(n *node, x *syntax.In, not string) (*node, error) {
 		return nil, nil
 	}
 	t, values, err := b.literalColumn("IN", len(x.List), func(i int) syntax.Expr { return x.List[i] }, n)
-	if values == nil {
+	if values == nil || t.Kind == types.Float4 && n.typ.Kind != t.Kind { // the two are compared as double precision
 		return nil, err
 	}
 	if n, err = b.comparableAs(n, t, x.At); err != nil {

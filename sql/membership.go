@@ -33,7 +33,7 @@ func (b *binder) in(x *syntax.In, s *scope) (*node, error) {
 	}
 	t, err := b.common("IN", append([]*node{n}, list...)...)
 	volatile := slices.ContainsFunc(list, func(e *node) bool { return e.volatile || n.volatile && b.varies(e, s) })
-	if err != nil || volatile || n.typ.Kind == types.Float4 && (len(list) == 1 || slices.ContainsFunc(list, func(e *node) bool { return e.cols != nil })) {
+	if err != nil || volatile || t.Kind == types.Float4 {
 		return b.inByParts(n, list, x, s)
 	}
 	if n, err = b.comparableAs(n, t, x.At); err != nil {
@@ -111,7 +111,8 @@ func (b *binder) anyOf(parts []*node, x *syntax.In, s *scope) (n *node, err erro
 	return parts[0], nil
 }
 
-// exists is EXISTS. The engine may turn it into a join, and then evaluate the query's conditions another number of times.
+// exists is EXISTS. The engine simplifies a query directly inside it: it drops DISTINCT even before OFFSET, and may
+// turn it into a join, which evaluates its conditions another number of times.
 func (b *binder) exists(q *syntax.Query, s *scope) (*node, error) {
 	calls := b.volatiles
 	text, _, err := b.query(q, s)
@@ -119,7 +120,7 @@ func (b *binder) exists(q *syntax.Query, s *scope) (*node, error) {
 		return nil, err
 	}
 	sub := subquery{volatile: b.volatiles != calls}
-	if sub.volatile {
+	if sub.volatile || unwrapped(q).Offset != nil {
 		text = "SELECT 1 FROM (" + text + ")"
 	}
 	return sub.in(types.Of(types.Bool), "EXISTS ("+text+")"), nil

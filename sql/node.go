@@ -46,11 +46,27 @@ type node struct {
 }
 
 func constant(t types.Type, v any) *node {
-	if v == nil {
-		return &node{typ: t, isConst: true, key: t.String() + ":null"}
+	n := &node{typ: t, isConst: true, value: v}
+	var buffer [64]byte
+	key := append(append(buffer[:0], t.String()...), ':')
+	switch x := v.(type) { // long VALUES lists consist of the first kinds
+	case nil:
+		key = append(key, "null"...)
+	case int64:
+		key = strconv.AppendInt(key, x, 10)
+	case string:
+		key = append(append(strconv.AppendInt(key, int64(len(x)), 10), ':'), x...)
+	case types.Decimal:
+		if digits := x.Coefficient(); digits.IsInt64() {
+			key = strconv.AppendInt(append(strconv.AppendInt(key, digits.Int64(), 10), 'e'), -int64(x.Scale()), 10)
+		} else {
+			key = append(key, x.String()...)
+		}
+	default:
+		key = strconv.AppendQuote(key, types.Format(t, v))
 	}
-	text := types.Format(t, v)
-	return &node{typ: t, isConst: true, value: v, key: t.String() + ":" + strconv.Itoa(len(text)) + ":" + text}
+	n.key = string(key)
+	return n
 }
 
 // maxText bounds an expression as the engine reads it, in bytes. NULLIF and its like have a part of theirs twice, so

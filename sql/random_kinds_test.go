@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -87,9 +86,8 @@ func compareKinds(t *testing.T, k *kit, o *oracle, g generator, n int) {
 		refused, wrong, history := false, false, ""
 		for _, text := range kind.generate(g) {
 			d, err := compare(k, o, text)
-			var e *sqlstate.Error
 			switch {
-			case codeOf(err) == sqlstate.Internal, codeOf(err) == sqlstate.FeatureNotSupported && errors.As(err, &e) && e.Cause != nil:
+			case engineFailed(err):
 				d = text + "\n  the engine failed: " + err.Error()
 			case codeOf(err) == sqlstate.FeatureNotSupported:
 				if refused = true; count.refused < 3 {

@@ -10,6 +10,9 @@ import (
 	"graven/sql/types"
 )
 
+// maxOutputs is PostgreSQL's limit on the expressions that a SELECT returns, groups by or sorts by.
+const maxOutputs = 1664
+
 // selection writes a SELECT with its order.
 func (b *binder) selection(sel *syntax.Select, order []syntax.Order, s *scope) (string, []*attribute, error) {
 	if sel.Into != nil {
@@ -51,6 +54,9 @@ func (b *binder) selection(sel *syntax.Select, order []syntax.Order, s *scope) (
 	r := &result{distinct: sel.Distinct}
 	if r.items, err = b.expand(sel.Items, s); err != nil {
 		return "", nil, err
+	}
+	if max(len(r.items), len(order), len(sel.Group), len(sel.DistinctOn)) > maxOutputs {
+		return "", nil, b.wrong(sel.At, sqlstate.TooManyColumns, "target lists can have at most %d entries", maxOutputs)
 	}
 	if st.group, err = b.groupBy(sel, r.items, order, s); err != nil {
 		return "", nil, err

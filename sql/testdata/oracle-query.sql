@@ -132,3 +132,8 @@ SELECT nosuch(*) FROM t;
 SELECT (((SELECT 1) + 1)), ((SELECT 1), 2) = (1, 2), 1 IN ((SELECT 1), 2), 1 IN ((SELECT 2) UNION (SELECT 1)), (((SELECT 3)) LIMIT 1);
 SELECT * FROM (((SELECT 1 AS a) q JOIN ((SELECT 1 AS a) UNION SELECT 2) u USING (a)) CROSS JOIN (SELECT 3) v);
 WITH w AS (SELECT 20 AS k) INSERT INTO t (id, g, n) VALUES ((SELECT k FROM w), NULL, '1.5') RETURNING id, n;
+SELECT 1 + 1, 1 + 1 FROM t GROUP BY ROLLUP (1);
+SELECT EXISTS (SELECT DISTINCT id > 0 FROM t OFFSET 1);
+SELECT least(1.0, 1.00), greatest(1.0, 1.00), 0.1 IN (0.1::real, 2), 0.1::real IN (0.1), 0.1::real IN (0.1, 2), '1' IN (1, true);
+SELECT array_agg(s::char(3) ORDER BY id), bool_and(NULL), count(DISTINCT (g, s)) FROM t;
+SELECT 2147483647, 2147483648, -2147483648, 9223372036854775808, 1e3, 007, pg_typeof(-2147483648), pg_typeof(2147483648), pg_typeof(1e3);
