@@ -136,3 +136,38 @@ func BenchmarkPrepareInsertOf250Rows(b *testing.B) {
 		}
 	}
 }
+
+// TestLargeQueries: a query at the limits of the parser is answered, or refused as too complex.
+func TestLargeQueries(t *testing.T) {
+	k := newKit(t)
+	nested := func(n int, before, middle, after string) string {
+		return strings.Repeat(before, n) + middle + strings.Repeat(after, n)
+	}
+	var tables, parts []string
+	for i := range 70 {
+		tables = append(tables, "generate_series(1, 1) t"+itoa(i))
+	}
+	for i := range 1100 {
+		parts = append(parts, "g + "+itoa(i))
+	}
+	many := strings.Join(parts, ",")
+	for _, text := range []string{
+		nested(60, "SELECT a, random() FROM (", "SELECT 1 AS a", ") q ORDER BY a"),
+		nested(60, "SELECT DISTINCT ON (a) a, generate_series(1, 1), rank() OVER () FROM (", "SELECT 1 AS a", ") q GROUP BY ROLLUP (a) ORDER BY a"),
+		"SELECT " + nested(90, "(SELECT ", "random()", ")"),
+		"SELECT " + nested(150, "nullif(", "random()", ", 2)"),
+		"SELECT " + nested(150, "generate_series(1, ", "1", ")"),
+		"SELECT random()" + strings.Repeat(" UNION SELECT random()", 89),
+		"SELECT true" + strings.Repeat(" AND random() < 2", 400),
+		"SELECT true" + strings.Repeat(" AND 1 / g = 1", 800) + " FROM generate_series(1, 1) g",
+		"SELECT 1 FROM " + strings.Join(tables, ","),
+		"SELECT coalesce(" + many + "), concat(" + many + ") FROM generate_series(1, 1) g",
+		"SELECT * FROM generate_series(1, 1) g, LATERAL (SELECT " + many + ") l",
+		"SELECT " + many + "," + many + " FROM generate_series(1, 1) g",
+		"SELECT * FROM unnest(" + strings.Repeat("ARRAY[1],", 70) + "ARRAY[1])",
+	} {
+		if _, _, err := run(k.Session, text); err != nil && !strings.HasPrefix(codeOf(err), "54") {
+			t.Errorf("%.80s… ends with %.200v", text, err)
+		}
+	}
+}

@@ -113,7 +113,7 @@ func (b *binder) recursiveForm(q *syntax.Query, c syntax.CTE) (*syntax.SetOp, er
 // and requires a plain SELECT with the query itself directly in FROM.
 func byRow(q *syntax.Query, name string) bool {
 	sel, ok := q.Body.(*syntax.Select)
-	if !ok || q.With != nil || q.Order != nil || q.Limit != nil || q.Offset != nil || readsOf(q, name)[0].In != sel {
+	if !ok || q.With != nil || q.Order != nil || q.Limit != nil || q.Offset != nil || q.Locks != nil || readsOf(q, name)[0].In != sel {
 		return false
 	}
 	plain := !sel.Distinct && sel.DistinctOn == nil && sel.Group == nil && sel.Having == nil
