@@ -17,18 +17,13 @@ type listedSet struct {
 	call   *setCall
 	key    string
 	refs   []string     // for its columns
-	inner  []*listedSet // in its arguments
+	inner  []*listedSet // in its arguments, at any depth
 	joined bool
 }
 
-// depth is how many levels of functions that are not joined yet lie in the arguments.
-func (l *listedSet) depth() (n int) {
-	for _, inner := range l.inner {
-		if !inner.joined {
-			n = max(n, inner.depth()+1)
-		}
-	}
-	return n
+// ready reports whether all functions in the arguments are joined.
+func (l *listedSet) ready() bool {
+	return !slices.ContainsFunc(l.inner, func(inner *listedSet) bool { return !inner.joined })
 }
 
 // setItem checks a set-returning function where a value is expected.
@@ -51,8 +46,15 @@ func (b *binder) setItem(x *syntax.Call, s *scope) (*node, error) {
 		for _, a := range c.args {
 			l.inner = append(l.inner, st.setsIn(b.emit(a))...)
 		}
-		for range c.columns {
+		if len(st.sets) >= maxOutputs {
+			return nil, b.wrong(x.At, sqlstate.TooComplex, "a SELECT can call at most %d set-returning functions", maxOutputs)
+		}
+		if st.setOf == nil {
+			st.setOf = map[string]*listedSet{}
+		}
+		for j := range c.columns {
 			l.refs = append(l.refs, st.ref())
+			st.setOf[l.refs[j]] = l
 		}
 		i, st.sets = len(st.sets), append(st.sets, l)
 	}
@@ -76,26 +78,20 @@ func (b *binder) setItem(x *syntax.Call, s *scope) (*node, error) {
 }
 
 // setsIn returns the functions that a text needs and that are not joined yet.
-func (st *steps) setsIn(text string) (found []*listedSet) {
+func (st *steps) setsIn(text string) []*listedSet {
 	if st.sets == nil {
 		return nil
 	}
-	var add func(l *listedSet)
-	add = func(l *listedSet) {
-		if l.joined || slices.Contains(found, l) {
-			return
-		}
-		found = append(found, l)
-		for _, inner := range l.inner {
-			add(inner)
-		}
-	}
+	needed := map[*listedSet]bool{}
 	for r := range layers.Refs(text) {
-		if i := slices.IndexFunc(st.sets, func(l *listedSet) bool { return slices.Contains(l.refs, r.Text) }); i >= 0 {
-			add(st.sets[i])
+		if l := st.setOf[r.Text]; l != nil && !needed[l] {
+			needed[l] = true
+			for _, inner := range l.inner {
+				needed[inner] = true
+			}
 		}
 	}
-	return found
+	return slices.DeleteFunc(st.setsLeft(), func(l *listedSet) bool { return !needed[l] })
 }
 
 // setsLeft returns the functions that are not joined yet.
@@ -114,7 +110,7 @@ func (b *binder) joinSets(stack *layers.Stack, st *steps, list []*listedSet) err
 		var now, later []*listedSet
 		var calls []*setCall
 		for _, l := range list {
-			if l.depth() == 0 {
+			if l.ready() {
 				now, calls = append(now, l), append(calls, l.call)
 			} else {
 				later = append(later, l)

@@ -27,7 +27,8 @@ type steps struct {
 	windows      definitions
 	sets         []*listedSet
 
-	windowKeys map[string]*node // volatile PARTITION BY and ORDER BY expressions of windows, by key
+	setOf      map[string]*listedSet // by reference
+	windowKeys map[string]*node      // volatile PARTITION BY and ORDER BY expressions of windows, by key
 }
 
 // definitions are references, and the texts that they stand for.
@@ -201,7 +202,7 @@ func (b *binder) writeOrder(stack *layers.Stack, r *result, s *scope, at int) (s
 	if late != nil && s.placed && r.on != nil {
 		return "", b.wrong(at, sqlstate.FeatureNotSupported, "set-returning functions with DISTINCT ON are not supported together with WITH TIES or a correlated LIMIT")
 	}
-	if allEarly || r.order == nil || st.setsIn(strings.Join(keys, ",")) != nil {
+	if allEarly || r.order == nil || len(st.setsIn(strings.Join(keys, ","))) > 0 {
 		if err := b.joinSets(stack, st, late); err != nil {
 			return "", err
 		}

@@ -49,7 +49,7 @@ func (e *Engine) open() (raw driver.Conn, err error) {
 
 // tooMuch are parts of what SQLite says when a statement is beyond its limits.
 var tooMuch = []string{
-	"too big", "too large", "too many", "too deep", "parser stack overflow", "at most", "out of memory", "must be between ?1 and",
+	"too big", "too large", "too many", "too deep", "parser stack overflow", "Recursion limit", "at most", "out of memory", "must be between ?1 and",
 }
 
 // beyondEngine are parts of what SQLite says when it cannot plan a query that is valid in PostgreSQL.
