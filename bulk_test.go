@@ -175,3 +175,34 @@ func TestReadValuesOfDamage(t *testing.T) {
 		t.Errorf("with a second copy: %q, %v", got, err)
 	}
 }
+
+// A large transaction stores a known value only once, whether memory or a segment knows it, and
+// repairs a copy that has rotted.
+func TestBulkFindsKnownValues(t *testing.T) {
+	mem := fsx.NewMem()
+	s := newScript(t, mem, func(g *record.Genesis) { g.RunOps, g.BlockBytes = 50, 2000 })
+	values := func(prefix string, from, to int) *Tx {
+		tx := &Tx{}
+		for i := from; i < to; i++ {
+			tx.Put(fmt.Appendf(nil, "%s%03d", prefix, i), Bytes(fmt.Append(nil, "value ", i)), PutOptions{})
+		}
+		return tx
+	}
+	for from := 0; from < 180; from += 60 {
+		s.group(values("a", from, from+60))
+		if err := s.vault.settle(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.close()
+	s.reopen()
+	defer s.close()
+	s.group(values("a", 180, 185))
+	damageValue(t, s.vault, mem, "value 7")
+	damageValue(t, s.vault, mem, "value 182")
+	before := s.vault.Status().Artifacts
+	s.group(values("b", 0, 200))
+	if added, heals := s.vault.Status().Artifacts-before, s.vault.blocks.Heals(); added != 15+1 || heals != 2 { // one more has the op lines
+		t.Errorf("%d new artifacts, %d repairs", added, heals)
+	}
+}

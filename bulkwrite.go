@@ -39,6 +39,26 @@ func (t *Tx) keep(key []byte) []byte {
 	return t.keys[from:len(t.keys):len(t.keys)]
 }
 
+// markAbsent sets r.absent for most new values of a large transaction. It asks memory and each
+// filter about all values in turn, which is several times faster than a lookup for each value.
+func (v *Vault) markAbsent(r *request) {
+	if len(r.contents) < minBulk {
+		return
+	}
+	ids, at := make([]record.ID, 0, len(r.contents)), make([]int, 0, len(r.contents))
+	for i := range r.contents {
+		if c := &r.contents[i]; c.bytes != nil && !r.contents.repeats(i) {
+			ids, at = append(ids, c.id), append(at, i)
+		}
+	}
+	may := make([]bool, len(ids))
+	v.blocks.MarkInMemory(v.className(r.class), ids, may) // first: what leaves memory meanwhile is in the index
+	v.index.MarkArtifacts(ids, may)
+	for k, i := range at {
+		r.absent[i] = !may[k]
+	}
+}
+
 // gapFinder recognises keys that the state never had. It remembers one gap between two
 // neighbouring keys of the state, so the state must not change while it is in use.
 type gapFinder struct {

@@ -112,7 +112,9 @@ func (v *Vault) persist(g *group) error {
 	if v.shared == nil { // otherwise the cluster says when: see Settle
 		poke(v.dirty)
 	}
-	if view.state.Weight() >= v.opts.stateBytes {
+	// A bulk load ends runs faster than the timer settles them. The keeper starts early then, so
+	// that it works while the load continues, instead of relieve making the load wait.
+	if view.state.Weight() >= v.opts.stateBytes || g.ops >= bulkChunk && view.state.Puts() >= v.opts.statePuts {
 		poke(v.covered)
 	}
 	return nil

@@ -372,9 +372,10 @@ func (c Content) Discard() {
 func (v *Vault) heal(r *request) error {
 	r.forgotten = v.blocks.Forgotten()
 	r.absent = make([]bool, len(r.contents))
+	v.markAbsent(r)
 	for i := range r.contents {
 		c := &r.contents[i]
-		if c.bytes == nil || r.contents.repeats(i) {
+		if c.bytes == nil || r.absent[i] || r.contents.repeats(i) {
 			continue
 		}
 		ref, ok, err := v.blocks.Lookup(v.className(r.class), c.id)

@@ -54,6 +54,19 @@ func (s *Store) inMemory(class string, id record.ID) (Ref, bool) {
 	return s.lookupClass(class).artifacts.ref(id)
 }
 
+// MarkInMemory sets found[i] if Lookup finds ids[i] without the Finder.
+func (s *Store) MarkInMemory(class string, ids []record.ID, found []bool) {
+	const step = 256 // so that a writer does not wait long
+	for from := 0; from < len(ids); from += step {
+		s.mu.RLock()
+		artifacts := s.lookupClass(class).artifacts
+		for i := from; i < min(from+step, len(ids)); i++ {
+			found[i] = found[i] || artifacts.has(ids[i])
+		}
+		s.mu.RUnlock()
+	}
+}
+
 // LookupAny finds an artifact in any block of any class. The error is that of
 // Lookup.
 func (s *Store) LookupAny(id record.ID) (Ref, bool, error) {

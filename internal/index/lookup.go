@@ -44,6 +44,30 @@ func (x *Index) MayArtifact(id record.ID) bool {
 	return false
 }
 
+// MarkArtifacts sets may[i] if MayArtifact is true for ids[i]. It goes through one segment's
+// filters at a time, which then stay in the processor's cache.
+func (x *Index) MarkArtifacts(ids []record.ID, may []bool) {
+	s, err := x.acquire()
+	if err != nil {
+		for i := range may {
+			may[i] = true // Artifact says why
+		}
+		return
+	}
+	defer s.release()
+	hashes := make([]segment.Hash, len(ids))
+	for i := range ids {
+		hashes[i] = segment.HashOf(ids[i][:])
+	}
+	for _, g := range s.segs {
+		for i, h := range hashes {
+			if found, err := g.shards[shardOf(ids[i], x.opts.ShardBits)].May(h); found || err != nil {
+				may[i] = true
+			}
+		}
+	}
+}
+
 // errStopped says that nobody wants more.
 var errStopped = errors.New("index: stopped")
 

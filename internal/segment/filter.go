@@ -67,11 +67,10 @@ func mark(block []byte, h Hash) {
 
 // marked reports whether all of a key's bits are set in its block.
 func marked(block []byte, h Hash) bool {
-	_ = block[blockSize-1]
-	for i, salt := range salts {
-		if binary.LittleEndian.Uint32(block[4*i:])>>(uint32(h)*salt>>27)&1 == 0 {
-			return false
-		}
+	// Without branches: half of the bits are set, so the processor could not predict them.
+	words, all := (*[blockSize]byte)(block), uint32(1)
+	for i := range salts {
+		all &= binary.LittleEndian.Uint32(words[4*i:]) >> (uint32(h) * salts[i] >> 27)
 	}
-	return true
+	return all == 1
 }
