@@ -13,6 +13,7 @@ import (
 	"unicode/utf16"
 
 	"graven"
+	"graven/internal/sqlscript"
 	"graven/internal/steady"
 	"graven/record"
 )
@@ -162,7 +163,9 @@ func TestEndlessInput(t *testing.T) {
 		{"apply", "line 1: ", 0, false, same(`{"op":"if","since":0,"from":"` + kilobyte + kilobyte + `"}` + "\n")},
 		{"apply", "values inside", graven.MaxInline, true, same(`{"op":"append","text":"` + strings.Repeat(kilobyte, 100) + `"}` + "\n")},
 		{"apply", "op lines", graven.MaxInline * 21 / 20, true, func(i int) []byte { return fmt.Appendf(nil, absent, kilobyte, i) }},
-		{"sql", "has more than", maxScript, true, same(strings.Repeat("SELECT 1;\n", 100))},
+		{"sql", "tokens", 10 << 20, false, same(strings.Repeat("SELECT 1\n", 100))},
+		{"sql", "has more than", sqlscript.MaxStatement, true, same(kilobyte)},
+		{"sql", "has more than", sqlscript.MaxStatement, true, same("-- " + kilobyte + "\n")},
 	} {
 		if c.slow && testing.Short() {
 			continue

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -17,58 +16,48 @@ import (
 	"graven/client"
 	"graven/client/sqlview"
 	"graven/sql"
+	"graven/sql/sqlstate"
 )
 
 func (a *app) sqlCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "sql [STATEMENT]",
+	var file string
+	cmd := &cobra.Command{
+		Use:   "sql [STATEMENT | -f FILE]",
 		Short: "Query or change the vault's tables with SQL",
-		Long: "Run SQL statements, in the PostgreSQL dialect, on the vault's tables. Without STATEMENT, they are\n" +
+		Long: "Run SQL statements, in the PostgreSQL dialect, on the vault's tables. Without STATEMENT or -f, they are\n" +
 			"read from standard input; on a terminal you get an interactive prompt. Each statement is its own\n" +
-			"transaction unless you use BEGIN. docs/sql.md lists the supported SQL.\n\n" +
+			"transaction unless you use BEGIN, and the first error ends a script. docs/sql.md lists the supported SQL.\n\n" +
+			"COPY in STATEMENT reads standard input or writes standard output. In a script, the rows of COPY FROM\n" +
+			"STDIN follow the statement, as pg_dump writes them. \\copy reads or writes a file, as in psql.\n" +
+			"docs/load.md has examples. For a file from a spreadsheet, use \"graven load\".\n\n" +
 			"With --server, queries run on this machine, over rows that the server has proven. To change tables\n" +
 			"on a server, use psql or another PostgreSQL client; see \"graven serve --sql-listen\".",
 		Example: "  graven sql 'CREATE TABLE orders (id int PRIMARY KEY, name text)'\n" +
 			"  graven sql \"SELECT * FROM orders AS OF SYSTEM TIME '2026-11-21'\"\n" +
+			"  graven sql 'COPY orders FROM STDIN (FORMAT csv, HEADER)' < orders.csv\n" +
+			"  graven sql -f dump.sql\n" +
 			"  graven sql \"SELECT graven_prove('SELECT * FROM orders WHERE id < 10')\" > rows.proof",
 		Annotations: csvAnnotation(),
 		Args:        argsWithHint(cobra.MaximumNArgs(1), "Put the statement in quotes, for example: graven sql 'SELECT 1'"),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			text := strings.Join(argv, "")
-			if len(argv) == 0 && isTerminal(a.in) {
-				return a.withSQL(cmd.Context(), true, a.converse)
+			switch ctx, given := cmd.Context(), cmd.Flags().Changed("file"); {
+			case given && len(argv) > 0:
+				return usage("give either STATEMENT or -f FILE, not both")
+			case given && file == "":
+				return usage("--file is empty; give the name of a script, or - for standard input")
+			case len(argv) > 0:
+				return a.runArgument(ctx, argv[0])
+			case given:
+				return a.runFile(ctx, file)
+			case isTerminal(a.in):
+				return a.withSQL(ctx, true, a.converse)
+			default:
+				return a.runFile(ctx, "-")
 			}
-			if len(argv) == 0 {
-				var err error
-				if text, err = a.readScript(cmd.Context()); err != nil {
-					return err
-				}
-			}
-			script, err := parseScript(text, len(argv) == 0)
-			if err != nil {
-				return err
-			}
-			return a.sql(cmd.Context(), script)
 		},
 	}
-}
-
-func (a *app) sql(ctx context.Context, script *script) error {
-	writes := slices.ContainsFunc(script.statements, sql.Writes)
-	if a.conf.Server != "" && writes {
-		return usage("with --server, graven sql can only read; to change tables, use psql with the address given to graven serve --sql-listen")
-	}
-	return a.withSQL(ctx, writes, func(ctx context.Context, s sqlSession) error {
-		for i, st := range script.statements {
-			if err := a.oneStatement(ctx, s, st); err != nil {
-				return script.failed(i, err)
-			}
-		}
-		if writes && s.Status() != 'I' {
-			a.talk("note: the statements end inside a transaction, so its changes were rolled back; add COMMIT to keep them")
-		}
-		return nil
-	})
+	cmd.Flags().StringVarP(&file, "file", "f", "", "run the script in `FILE`; - is standard input")
+	return cmd
 }
 
 // sqlSession is a session of the vault here, or of a server's, which only reads.
@@ -89,6 +78,9 @@ func (a *app) withSQL(ctx context.Context, writes bool, do func(ctx context.Cont
 			return err
 		}
 		defer func() { err = errors.Join(err, s.Close()) }()
+		s.Notify = func(severity string, what *sqlstate.Error) {
+			a.talk("%s: %s", severity, oneLine(strings.TrimSuffix(what.Error(), " ("+what.Code+")")))
+		}
 		return do(ctx, sqlSession{s, server})
 	}
 	if a.conf.Server == "" {
@@ -110,68 +102,58 @@ func (a *app) withSQL(ctx context.Context, writes bool, do func(ctx context.Cont
 	return on(&sqlview.Ledger{Client: r.c, Context: ctx}, r.c)
 }
 
-// converse runs statements as they are typed. One that fails ends nothing.
-func (a *app) converse(ctx context.Context, s sqlSession) error {
-	lines := make(chan string)
-	go func() { // it may wait for a key when the command ends
-		defer close(lines)
-		for in := bufio.NewScanner(a.in); in.Scan(); {
-			lines <- in.Text()
-		}
-	}()
-	a.talk("End each statement with a semicolon. Type \\q or press Ctrl-D to quit.")
-	for text := ""; ; {
-		fmt.Fprint(a.err, a.conf.Vault+map[bool]string{true: "=> ", false: "-> "}[text == ""])
-		var line string
-		var more bool
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case line, more = <-lines:
-		}
-		if !more || text == "" && (line == `\q` || line == "exit" || line == "quit") {
-			return nil
-		}
-		if text += line + "\n"; !strings.HasSuffix(strings.TrimSpace(text), ";") {
-			continue
-		}
-		list, err := sql.Parse(text)
-		for _, st := range list {
-			if err == nil {
-				err = a.oneStatement(ctx, s, st)
-			}
-		}
-		if text = ""; err != nil {
-			a.talk("%v", err)
-		}
+// refresh lets the next statement see the server's newest state. A transaction stays where it began.
+func (s sqlSession) refresh(ctx context.Context) error {
+	if s.server == nil || s.Status() != 'I' {
+		return nil
 	}
+	if err := s.server.Update(ctx); err != nil {
+		return answered(err)
+	}
+	return nil
 }
 
-// oneStatement runs a statement and prints its rows: a table, or with --output json an object each. One value alone is
-// printed as it is: a proof, for a file.
+// A result is printed in blocks of so many rows or bytes. A result of one block appears whole or not at all.
+const (
+	resultRows  = 10_000
+	resultBytes = 8 << 20
+)
+
+// oneStatement runs a statement and prints its rows.
 func (a *app) oneStatement(ctx context.Context, s sqlSession, st sql.Statement) (err error) {
-	if s.server != nil && s.Status() == 'I' { // a transaction stays where it began
-		if err := s.server.Update(ctx); err != nil {
-			return answered(err)
-		}
+	if err := s.refresh(ctx); err != nil {
+		return err
 	}
 	p, err := s.Prepare(st, nil)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, p.Close()) }()
+	if len(p.Params()) > 0 {
+		return sqlstate.New(sqlstate.UndefinedParameter, "there is no parameter $1")
+	}
 	columns := p.Columns()
 	var names []string
 	for _, c := range columns {
 		names = append(names, c.Name)
 	}
 	var rows [][]*string
+	size, first := 0, true
 	tag, err := p.Run(ctx, nil, func(row []any) error {
+		if len(columns) == 0 {
+			return nil
+		}
+		if len(rows) == resultRows || size >= resultBytes {
+			if err := a.printResult(names, rows, first, false); err != nil {
+				return err
+			}
+			rows, size, first = rows[:0], 0, false
+		}
 		out := make([]*string, len(row))
 		for i, v := range row {
 			if v != nil {
 				text := s.FormatValue(columns[i].Type, v)
-				out[i] = &text
+				out[i], size = &text, size+len(text)
 			}
 		}
 		rows = append(rows, out)
@@ -184,24 +166,47 @@ func (a *app) oneStatement(ctx context.Context, s sqlSession, st sql.Statement) 
 		a.talk("%s", tag)
 		return nil
 	}
-	if a.csv() {
+	return a.printResult(names, rows, first, true)
+}
+
+// printResult prints a block of rows: a table, CSV, or with --output json an object each. One value alone is
+// printed as it is: a proof, for a file.
+func (a *app) printResult(names []string, rows [][]*string, first, last bool) error {
+	switch {
+	case a.csv() && first:
 		return a.printRowsCSV(names, rows)
-	}
-	if a.json() {
+	case a.csv():
+		l := a.listing(names...)
+		l.begun = true
+		return a.buffered(func() error {
+			cells := make([]any, len(names))
+			for _, row := range rows {
+				for i, v := range row {
+					cells[i] = v
+				}
+				if err := l.row(cells...); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	case a.json():
 		names = distinctNames(names)
-		for _, row := range rows {
-			one := map[string]any{}
-			for i, name := range names {
-				one[name] = row[i]
+		return a.buffered(func() error {
+			for _, row := range rows {
+				one := map[string]any{}
+				for i, name := range names {
+					one[name] = row[i]
+				}
+				if err := a.print(one, nil); err != nil {
+					return err
+				}
 			}
-			if err := a.print(one, nil); err != nil {
-				return err
-			}
-		}
-		return nil
+			return nil
+		})
 	}
 	return a.print(nil, func(w io.Writer) {
-		if len(rows) == 1 && len(names) == 1 && rows[0][0] != nil && strings.Contains(*rows[0][0], "\n") {
+		if first && last && len(rows) == 1 && len(names) == 1 && rows[0][0] != nil && strings.Contains(*rows[0][0], "\n") {
 			text := *rows[0][0]
 			if reachesTerminal(a.out) {
 				text = escapeText(text, "\t\n")
@@ -209,7 +214,13 @@ func (a *app) oneStatement(ctx context.Context, s sqlSession, st sql.Statement) 
 			fmt.Fprint(w, text)
 			return
 		}
-		printRows(w, names, rows)
+		var table strings.Builder
+		printRows(&table, names, rows)
+		text := table.String()
+		if !first {
+			_, text, _ = strings.Cut(text, "\n")
+		}
+		fmt.Fprint(w, text)
 	})
 }
 
