@@ -24,7 +24,7 @@ func (s *Scanner) untilSemicolon() error {
 			continue
 		}
 		prefixed := word == 1 && before|0x20 == 'e'
-		if word = 0; strings.IndexByte(`(),;'"$`, c) >= 0 {
+		if word = 0; strings.IndexByte(`(),;"`, c) >= 0 {
 			s.tokens++
 		}
 		switch {

@@ -33,7 +33,6 @@ type conn struct {
 
 	ctx      context.Context
 	session  *sql.Session
-	allowed  func(ctx context.Context, what sql.Need) error
 	reads    func(ctx context.Context, purpose string) error
 	expired  func() error // see expiry
 	unbind   func()       // nil until the client has logged in
@@ -47,7 +46,9 @@ type conn struct {
 	lost     bool                     // nothing more can be read
 	skipping bool                     // an error has come: nothing counts until a Sync
 
-	dismissed bool // a statement has failed with the fatal error that the credential has expired
+	reported  reported // the settings as the client last heard them
+	idle      bool     // ReadyForQuery was sent, and no message has come since
+	dismissed bool     // a statement has failed with the fatal error that the credential has expired
 
 	user *user // set when he has said who he is
 	held int   // guarded by server.mu: bytes that are counted for him
@@ -159,6 +160,10 @@ func (c *conn) serve(ctx context.Context) {
 	_ = c.raw.SetDeadline(time.Time{})
 	c.ready()
 	for c.out.Flush() == nil && !c.lost {
+		if err := c.awaitMessage(); err != nil {
+			c.end(err)
+			return
+		}
 		msg, err := c.receive()
 		if err != nil {
 			c.end(err)
@@ -168,6 +173,29 @@ func (c *conn) serve(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// awaitMessage returns an error if an idle client stays silent for longer than its session's idle timeout.
+// It leaves all other errors to receive.
+func (c *conn) awaitMessage() error {
+	idle := c.idle && c.next == nil
+	if c.idle = false; !idle {
+		return nil
+	}
+	limit, why := c.session.IdleLimit()
+	if limit <= 0 {
+		return nil
+	}
+	_ = c.raw.SetReadDeadline(time.Now().Add(limit))
+	defer func() { _ = c.raw.SetReadDeadline(time.Time{}) }()
+	if c.expiry() != nil {
+		return nil
+	}
+	_, err := c.in.Peek(1)
+	if late, ok := errors.AsType[net.Error](err); ok && late.Timeout() && c.expiry() == nil {
+		return why
+	}
+	return nil
 }
 
 // end tells the client why nothing more comes, if he is to hear it.
@@ -185,6 +213,8 @@ func (c *conn) end(err error) {
 // ready says that the next message may come.
 func (c *conn) ready() {
 	if !c.dismissed {
+		c.idle = true
+		c.reported.sendChanges(c)
 		c.out.Send(&pgproto3.ReadyForQuery{TxStatus: c.session.Status()})
 	}
 }
