@@ -7,3 +7,7 @@ CREATE TABLE pair (a int, b int, PRIMARY KEY (a, b));
 SELECT generate_subscripts(indkey, 1), array_lower(indkey, 1), array_upper(indkey, 1), array_position(indkey, 2::int2), indkey[0:0], (indkey::int2[])[0] FROM pg_index WHERE indrelid = 'pair'::regclass;
 SELECT generate_subscripts('{5,6}'::int2[], 1), array_lower('{5}'::int2[], 1), array_position('{5}'::oid[], 5::oid);
 SELECT num_nonnulls(1, NULL, 'a'), num_nulls(NULL), num_nulls(ARRAY[1], NULL::date);
+SELECT ' [1, 2] '::json -> 0, ' {"a": 1}'::json ->> 'a', ' "x" '::json #>> '{}', '1'::jsonb ->> 0, '1'::json -> 0, substr('abc', -2147483648), log(1000::float8), log(1e-308::float8), log(1e15::float8);
+SELECT length(round(1.5, 5000)::text), round(5e2999, -3000) = 1e3000, trunc(12.5, -2147483648);
+SELECT overlay('a' PLACING 'b' FROM 2147483647);
+SELECT chr(-1);

@@ -83,11 +83,12 @@ func numbers(m Registry) {
 	exact("ceiling", types.Decimal.Ceil)
 	exact("round", func(d types.Decimal) types.Decimal { return d.Round(0) })
 	exact("trunc", func(d types.Decimal) types.Decimal { return d.Trunc(0) })
+	places := func(v any) int { return int(max(min(v.(int64), 16383), -131073)) } // no numeric has digits beyond these
 	m.Add("round", "numeric integer", "numeric", func(_ *Env, a []any) (any, error) {
-		return a[0].(types.Decimal).Round(int(max(min(a[1].(int64), 2000), -2000))), nil
+		return a[0].(types.Decimal).Round(places(a[1])), nil
 	})
 	m.Add("trunc", "numeric integer", "numeric", func(_ *Env, a []any) (any, error) {
-		return a[0].(types.Decimal).Trunc(int(max(min(a[1].(int64), 2000), -2000))), nil
+		return a[0].(types.Decimal).Trunc(places(a[1])), nil
 	})
 	float("sin", math.Sin)
 	float("cos", math.Cos)
@@ -177,7 +178,7 @@ func texts(m Registry) {
 	})
 	m.Add("starts_with", "text text", "boolean", func(_ *Env, a []any) (any, error) { return strings.HasPrefix(a[0].(string), a[1].(string)), nil })
 	for _, name := range []string{"substr", "substring"} {
-		m.Add(name, "text integer", "text", func(_ *Env, a []any) (any, error) { return substring(a[0].(string), a[1].(int64), math.MaxInt32) })
+		m.Add(name, "text integer", "text", func(_ *Env, a []any) (any, error) { return substring(a[0].(string), max(a[1].(int64), 1), math.MaxInt32) })
 		m.Add(name, "text integer integer", "text", func(_ *Env, a []any) (any, error) { return substring(a[0].(string), a[1].(int64), a[2].(int64)) })
 	}
 	m.Add("left", "text integer", "text", func(_ *Env, a []any) (any, error) {
@@ -241,6 +242,9 @@ func texts(m Registry) {
 	m.Add("chr", "integer", "text", func(_ *Env, a []any) (any, error) {
 		if n := a[0].(int64); n > 0 && utf8.ValidRune(rune(n)) {
 			return string(rune(n)), nil
+		}
+		if a[0].(int64) < 0 {
+			return nil, sqlstate.New(sqlstate.InvalidParameter, "character number must be positive")
 		}
 		return nil, sqlstate.New(sqlstate.LimitExceeded, "requested character %d is not possible", a[0])
 	})

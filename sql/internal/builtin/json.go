@@ -15,6 +15,7 @@ import (
 func jsonOperators(m Registry) {
 	for _, t := range []string{"jsonb", "json"} { // of both a part is what stands there
 		part := func(text string, steps ...any) (any, error) {
+			text = strings.Trim(text, " \t\r\n") // a json keeps the white space around it
 			for _, step := range steps {
 				if text = within(text, step); text == "" {
 					return nil, nil
@@ -22,9 +23,16 @@ func jsonOperators(m Registry) {
 			}
 			return text, nil
 		}
+		member := func(a []any) (any, error) {
+			doc := a[0].(string)
+			if _, isIndex := a[1].(int64); isIndex && t == "jsonb" && doc[0] != '[' && doc[0] != '{' { // a scalar jsonb counts as an array of one
+				doc = "[" + doc + "]"
+			}
+			return part(doc, a[1])
+		}
 		for _, at := range []string{"text", "integer"} {
-			m.Add("->", t+" "+at, t, func(_ *Env, a []any) (any, error) { return part(a[0].(string), a[1]) })
-			m.Add("->>", t+" "+at, "text", func(_ *Env, a []any) (any, error) { return documentText(part(a[0].(string), a[1])) })
+			m.Add("->", t+" "+at, t, func(_ *Env, a []any) (any, error) { return member(a) })
+			m.Add("->>", t+" "+at, "text", func(_ *Env, a []any) (any, error) { return documentText(member(a)) })
 		}
 		m.Add("#>", t+" text[]", t, func(_ *Env, a []any) (any, error) { return part(a[0].(string), steps(a[1])...) })
 		m.Add("#>>", t+" text[]", "text", func(_ *Env, a []any) (any, error) { return documentText(part(a[0].(string), steps(a[1])...)) })

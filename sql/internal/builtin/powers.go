@@ -36,7 +36,7 @@ func powerFunctions(m Registry) {
 		}
 		return math.Sqrt(x), nil
 	}, root)
-	for name, do := range map[string]func(float64) float64{"ln": math.Log, "log": math.Log10, "log10": math.Log10} {
+	for name, do := range map[string]func(float64) float64{"ln": floatLn, "log": floatLog10, "log10": floatLog10} {
 		one(name, func(x float64) (any, error) {
 			if x <= 0 {
 				return nil, badLogarithm(x)
@@ -48,6 +48,31 @@ func powerFunctions(m Registry) {
 	for _, name := range []string{"power", "pow"} {
 		m[name] = append(m[name], Operators["^"]...)
 	}
+}
+
+// floatLn is math.Log, which is wrong for subnormal numbers on some processors.
+func floatLn(x float64) float64 {
+	if x < 0x1p-1022 {
+		return math.Log(x*0x1p64) - 64*math.Ln2
+	}
+	return math.Log(x)
+}
+
+// floatLog10 is exact for powers of ten, which math.Log10 is not.
+func floatLog10(x float64) float64 {
+	const (
+		log2High = 0x1.34413509f6p-2 // log10(2), cut so that its multiples are exact
+		log2Low  = math.Ln2/math.Ln10 - log2High
+	)
+	m, k := math.Frexp(x)
+	if k > 0 {
+		m, k = 2*m, k-1
+	}
+	y := float64(k)*log2Low + math.Log10E*math.Log(m) + float64(k)*log2High
+	if whole := math.Round(y); math.Abs(whole) <= 308 && math.Pow10(int(whole)) == x {
+		return whole
+	}
+	return y
 }
 
 // powerOperators are ^ between numbers of two types.

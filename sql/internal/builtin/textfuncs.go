@@ -211,11 +211,14 @@ func overlay(_ *Env, a []any) (any, error) {
 	if len(a) > 3 {
 		length = a[3].(int64)
 	}
+	if _, err := types.FitInt(types.Of(types.Int4), from+length); err != nil {
+		return nil, err
+	}
 	before, err := substring(a[0].(string), 1, from-1)
 	if err != nil {
 		return nil, err
 	}
-	behind, err := substring(a[0].(string), from+length, math.MaxInt32)
+	behind, err := substring(a[0].(string), max(from+length, 1), math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
