@@ -17,10 +17,19 @@ import (
 
 // checksRights reports whether a kind of statement is covered by these checks. Restricted users are refused all others.
 func checksRights(st syntax.Statement) bool {
-	switch st.(type) {
+	all := func(list []syntax.Statement) bool {
+		return !slices.ContainsFunc(list, func(st syntax.Statement) bool { return !checksRights(st) })
+	}
+	switch st := st.(type) {
+	case *syntax.Do: // each statement in it is prepared and checked by itself
+		return checksRights(st.Block)
+	case *syntax.Block:
+		return all(st.Statements) && !slices.ContainsFunc(st.Handlers, func(h syntax.Handler) bool { return !all(h.Statements) })
+	case *syntax.If:
+		return all(st.Then) && all(st.Else)
 	case *syntax.Begin, *syntax.Commit, *syntax.Rollback, *syntax.Savepoint, *syntax.Release, *syntax.SetConstraints,
 		*syntax.Set, *syntax.Show, *syntax.Discard, *syntax.Chore, *syntax.Fetch, *syntax.Close, *syntax.Deallocate:
-		return true // they touch no table
+		return true // they read no rows, and LOCK TABLE makes its own check
 	case *syntax.Query, *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Chain, *syntax.Copy, *syntax.Explain,
 		*syntax.Declare, *syntax.Prepare, *syntax.CreateTableAs:
 		return true // they are bound

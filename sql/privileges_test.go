@@ -55,13 +55,13 @@ func (r *restricted) grant(grants string) {
 
 // run runs statements as the protocol does.
 func (r *restricted) run(text string) (rows []string, err error) {
-	for one := range strings.SplitSeq(text, ";") {
-		list, err := Parse(one)
-		if err == nil {
-			err = r.Admit(context.Background(), list[0].Statement)
-		}
-		if err == nil {
-			rows, _, err = run(r.Session, one)
+	list, err := Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	for _, st := range list {
+		if err = r.Admit(context.Background(), st.Statement); err == nil {
+			rows, _, err = run(r.Session, st.Text)
 		}
 		if err != nil {
 			return nil, r.Redact(err)
@@ -125,6 +125,9 @@ var privilegeCases = [][2]string{
 	{"t=delete child=delete", "TRUNCATE t CASCADE"},
 	{"secret=delete secret=ddl", "TRUNCATE secret RESTART IDENTITY"},
 
+	{"t=insert secret=select", "DO $$ BEGIN IF EXISTS (SELECT FROM secret) THEN INSERT INTO t (id) VALUES (2); END IF; END $$"},
+	{"t=select", "LOCK TABLE t IN ACCESS SHARE MODE"},
+
 	{"tickets=insert", "SELECT nextval('tickets')"},
 	{"tickets=update", "SELECT setval('tickets', 5)"},
 	{"t=ddl", "SELECT setval('t_n_seq', 5)"},
@@ -156,7 +159,13 @@ var privilegeCases = [][2]string{
 
 // TestPrivileges runs each statement with the rights that it requires, and then without each of them.
 func TestPrivileges(t *testing.T) {
+	t.Run("serializable", func(t *testing.T) { checkPrivileges(t, false) })
+	t.Run("read committed", func(t *testing.T) { checkPrivileges(t, true) })
+}
+
+func checkPrivileges(t *testing.T, readCommitted bool) {
 	k := newKit(t)
+	k.db.opts.ReadCommitted = readCommitted
 	k.must(privilegeSchema)
 	position := k.must("SHOW graven.position")[0]
 	r := k.restricted("")

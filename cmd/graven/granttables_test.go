@@ -200,3 +200,27 @@ func TestParseTableGrants(t *testing.T) {
 		}
 	}
 }
+
+// A load that needs several records works with the right to insert alone, and can fill a new append-only table.
+func TestLargeCopyWithInsertOnly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it loads 240,000 rows")
+	}
+	s := newTableServer(t, filepath.Join(t.TempDir(), "store"))
+	s.request(s.adminToken, "/sql/main", "CREATE TABLE plain (id int PRIMARY KEY)")
+	c := s.connect(s.graven("grant", "loader", "--table", "*=insert"))
+	var rows strings.Builder
+	for i := range 120_000 {
+		fmt.Fprintln(&rows, i)
+	}
+	if _, err := c.CopyFrom(t.Context(), strings.NewReader(rows.String()), "COPY plain FROM STDIN"); err != nil {
+		t.Fatal(err)
+	}
+	s.request(s.adminToken, "/sql/main", "CREATE TABLE copied WITH (append_only = on) AS SELECT * FROM plain")
+	if said := s.request(s.adminToken, "/sql/main", "SELECT count(*) FROM copied"); !strings.Contains(said, "[[120000]]") {
+		t.Errorf("expected 120000 rows: %s", said)
+	}
+	if names, err := s.vault.AppendOnlyTables(); err != nil || len(names) != 1 {
+		t.Errorf("the protected tables are %q, %v", names, err)
+	}
+}
