@@ -65,7 +65,11 @@ func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string)
 	if len(parts) != len(t.Primary) || len(parts) == 0 {
 		return nil, sqlstate.New(sqlstate.InvalidParameter, "the primary key of table %q has %d columns, and %d values were given", t.Name, len(t.Primary), len(parts))
 	}
-	query := fmt.Sprintf("SELECT * FROM %s AS OF SYSTEM TIME %d WHERE ", builtin.QuoteName(c.SchemaOf(t.Name))+"."+builtin.QuoteName(c.Local(t.Name)), w.Seq())
+	table := builtin.QuoteName(c.Local(t.Name))
+	if len(c.Schemas) > 0 || c.SchemaOf(t.Name) != tables.Public || !s.relationVisible(c, t.Name) { // a link is opened under another search path
+		table = builtin.QuoteName(c.SchemaOf(t.Name)) + "." + table
+	}
+	query := fmt.Sprintf("SELECT * FROM %s AS OF SYSTEM TIME %d WHERE ", table, w.Seq())
 	for i, name := range t.ColumnNames(t.Primary) {
 		if parts[i] == nil {
 			return nil, nil
@@ -94,7 +98,7 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 		return nil, err
 	}
 	defer in.Close()
-	in.may, in.configured = s.may, s.configured
+	in.may, in.configured, in.lockless = s.may, s.configured, true
 	here, err := s.reader(false)
 	if err != nil {
 		return nil, err
@@ -110,7 +114,7 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 		return nil, err
 	}
 	r := tables.NewReader(w, true)
-	in.txn = &transaction{reader: r, readOnly: true, began: s.began()}
+	in.txn = &transaction{reader: r, readOnly: true, began: s.began(), level: serializable, pinned: true} // so it keeps r, and notes what it reads
 	c, err := s.catalogOf(r)
 	if err != nil {
 		return nil, err
