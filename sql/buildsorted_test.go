@@ -37,6 +37,11 @@ func (l *interrupted) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receip
 // buildInSteps builds an index in very small steps, and calls before ahead of each commit.
 func (k *kit) buildInSteps(text string, before func(commit int)) error {
 	k.t.Helper()
+	return k.buildWithin(buildLimits{sliceBytes: 2000, readRows: 16, commitRows: 40}, text, before)
+}
+
+func (k *kit) buildWithin(limits buildLimits, text string, before func(commit int)) error {
+	k.t.Helper()
 	db, err := Open(&interrupted{Vault: Vault{k.vault}, before: before}, Options{Rand: rand.Reader, Now: time.Now})
 	if err != nil {
 		k.t.Fatal(err)
@@ -51,7 +56,7 @@ func (k *kit) buildInSteps(text string, before func(commit int)) error {
 		k.t.Fatal(err)
 	}
 	s.ctx = k.t.Context()
-	return s.buildIndexWithin(s.ctx, list[0].Statement.(*syntax.CreateIndex), buildLimits{sliceBytes: 2000, readRows: 16, commitRows: 40})
+	return s.buildIndexWithin(s.ctx, list[0].Statement.(*syntax.CreateIndex), limits)
 }
 
 // entriesOf lists the keys, without their prefix, and the values of an index of the table t.

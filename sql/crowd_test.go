@@ -94,31 +94,26 @@ func (k *kit) many() {
 func TestUniqueWhileMade(t *testing.T) {
 	k := newKit(t)
 	k.many()
-	other := k.session("bob")
-	done := make(chan error, 1)
-	go func() {
-		_, _, err := run(other, "CREATE UNIQUE INDEX an ON a (n)")
-		done <- err
-	}()
-	for there := false; !there; time.Sleep(time.Millisecond) { // until row 1 has its entry
-		r := tables.NewReader(k.db.view(), false)
-		c, err := tables.ReadCatalog(r)
+	deleted := false
+	// The two rows are in different slices. Within one slice the duplicate is found before any entry is written.
+	err := k.buildWithin(buildLimits{sliceBytes: 1 << 20, readRows: 4096, commitRows: 8192}, "CREATE UNIQUE INDEX an ON a (n)", func(commit int) {
+		if deleted || commit == 1 {
+			return
+		}
+		a := k.table("a")
+		key, _, err := a.IndexKey(&a.Indexes[0], []any{int64(1), int64(1), int64(1)}, a.RowPrefix(0))
+		if err == nil {
+			_, deleted, err = tables.NewReader(k.db.view(), false).Get(key)
+		}
+		if deleted { // row 1 has its entry
+			_, _, err = run(k.Session, "DELETE FROM a WHERE id = 120000")
+		}
 		if err != nil {
-			t.Fatal(err)
+			t.Error(err)
 		}
-		if a := c.Tables["a"]; len(a.Indexes) > 0 {
-			key, _, err := a.IndexKey(&a.Indexes[0], []any{int64(1), int64(1), int64(1)}, a.RowPrefix(0))
-			if err == nil {
-				_, there, err = r.Get(key)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	k.must("DELETE FROM a WHERE id = 120000")
-	if err := <-done; err != nil {
-		t.Fatal(err)
+	})
+	if err != nil || !deleted {
+		t.Fatal(err, deleted)
 	}
 	k.wants("1", "SELECT id FROM a WHERE n = 1")
 	k.fails(sqlstate.UniqueViolation, "INSERT INTO a VALUES (-5, 1)")

@@ -163,12 +163,15 @@ func (t *totalling) scan(r *tables.Reader, known []driver.Value) error {
 	if err != nil {
 		return err
 	}
-	w, local := r.Local(keys)
-	if single := a.equal > 0 && a.equal == len(table.Primary); single || !local || string(keys.From) >= string(keys.To) {
+	if single := a.equal > 0 && a.equal == len(table.Primary); single || string(keys.From) >= string(keys.To) {
 		return t.scanRows(known)
 	}
 	if r.Watched {
-		r.Read(keys.From, keys.To)
+		r.Read(keys.From, keys.To) // which may wait for a lock, and then move the reader
+	}
+	w, local := r.Local(keys)
+	if !local {
+		return t.scanRows(known)
 	}
 	for chunk, err := range s.db.memo.Columns.Chunks(w, table, keys, t.places()) {
 		if err != nil {
