@@ -328,7 +328,7 @@ func (a *app) servedBy(ctx context.Context, o *serveOptions) (options server.Opt
 
 // newHandler answers requests from a store, also in SQL.
 func newHandler(ctx context.Context, store server.Store, options server.Options, o *serveOptions) (*server.Server, *databases, error) {
-	tables := &databases{open: map[string]*database{}, rate: o.rate, timeout: o.sqlTimeout}
+	tables := &databases{open: map[string]*database{}, rate: o.rate, timeout: o.sqlTimeout, readCommitted: o.readCommitted}
 	options.SQL, options.TrustedProxies = tables.answer, o.proxies
 	handler, err := server.New(store, options)
 	if err != nil {
