@@ -249,7 +249,7 @@ func (d *alteration) mayRetype(t *tables.Table, column *tables.Column, c syntax.
 // sameMeaning reports whether an expression means the same for columns of two types.
 func sameMeaning(a, b types.Type) bool {
 	varying := func(t types.Type) bool { return t.Kind == types.Text || t.Kind == types.Varchar }
-	return a.Plain().Same(b.Plain()) || a.Array == b.Array && (varying(a) && varying(b) || a.Elem().IsInteger() && b.Elem().IsInteger())
+	return a.Plain().Same(b.Plain()) || !a.Array && !b.Array && (varying(a) && varying(b) || a.IsInteger() && b.IsInteger())
 }
 
 // nothingOwed refuses to change a table for which deferred foreign key checks are waiting. They hold values of the

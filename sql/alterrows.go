@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"graven"
-	"graven/record"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -46,17 +45,20 @@ func (d *alteration) finish(t *tables.Table) (err error) {
 // tooManyEntries reports whether the entries of the indexes that t has added to was would not fit into one record. The table must then be
 // rewritten, because only writes under a new number can span many records.
 func (d *definer) tooManyEntries(was, t *tables.Table) (bool, error) {
-	const budget = record.MaxOps / 2 // the rest is for the other statements of the transaction
+	budget := d.session.db.limits.Keys / 2 // the rest is for the other statements of the transaction
 	indexes := 0
 	for _, x := range t.Indexes {
 		if x.Number > was.Last && !x.Unbuilt && !x.Sparse {
 			indexes++
 		}
 	}
-	if indexes == 0 || t.AppendOnly {
+	if indexes == 0 || t.AppendOnly || d.reader.Owns(t.RowPrefix(0)) {
 		return false, nil
 	}
 	entries, rows := len(d.reader.Writes), lineage.AllRows(was)
+	if entries += indexes * len(d.reader.Own(rows.From, rows.To, false)); entries >= budget {
+		return true, nil
+	}
 	for _, err := range d.reader.View.List(graven.Query{From: rows.From, To: rows.To, Limit: budget}) {
 		if entries += indexes; entries >= budget || err != nil {
 			return true, tables.LedgerError(err)
@@ -209,10 +211,10 @@ func (d *definer) storedRules(t *tables.Table, fresh []int) (*rules, error) {
 
 // referAll checks all rows against a foreign key.
 func (d *definer) referAll(t *tables.Table, f tables.ForeignKey) error {
-	return d.inBatches(t, func(keys [][]byte, rows [][]any) error {
-		for i, row := range rows {
-			a := touched{table: t, key: keys[i], now: row}
-			if err := d.refers(a, f); err != nil {
+	return d.inBatches(t, func(_ [][]byte, rows [][]any) error {
+		for _, row := range rows {
+			// Without its key, the row is checked even if its document does not have a new column yet.
+			if err := d.refers(touched{table: t, now: row}, f); err != nil {
 				return err
 			}
 		}

@@ -219,7 +219,7 @@ func TestTwoMeanings(t *testing.T) {
 	k.wants("1|1|insert", "SELECT id, version, operation FROM plain_history")
 	k.wants("1|1", "SELECT version, h.graven_version FROM plain_history AS h")
 	k.fails(sqlstate.UndefinedTable, "SELECT * FROM graven.acc")
-	k.fails(sqlstate.UndefinedTable, "SELECT * FROM public.plain_history")
+	k.wants("1", "SELECT id FROM public.plain_history") // as in any other schema
 }
 
 // TestComingAndGoing: tables that were dropped, renamed and made anew between two positions.

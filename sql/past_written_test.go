@@ -167,6 +167,20 @@ func TestRowsWrittenEarly(t *testing.T) {
 	k.wants("-|2\n+|5", "SELECT * FROM a_diff("+early+", "+published+")")
 }
 
+// TestHistoryOfLargeTransactions runs real transactions that span many records.
+func TestHistoryOfLargeTransactions(t *testing.T) {
+	k, _ := newKit(t).cramped(false)
+	const history = "SELECT seq, operation, count(*) FROM a_history GROUP BY 1, 2 ORDER BY 1, 2"
+	small := k.recorded("CREATE TABLE a (id int PRIMARY KEY, n numeric); INSERT INTO a VALUES (0, 0.4)")
+	k.must("BEGIN; INSERT INTO a SELECT i, i FROM generate_series(1000, 1200) AS i; ROLLBACK")
+	large := k.recorded("BEGIN; INSERT INTO a SELECT i, i FROM generate_series(1, 200) AS i; UPDATE a SET n = n + 1 WHERE id > 0; DELETE FROM a WHERE id > 150; COMMIT")
+	k.must("ALTER TABLE a ADD UNIQUE (n); BEGIN; CREATE INDEX ON a (n, id); COMMIT")
+	narrowed := k.recorded("ALTER TABLE a ALTER n TYPE int")
+	k.wants(small+"|insert|1\n"+large+"|insert|150\n"+narrowed+"|update|1", history)
+	k.wants("+|151\n-|1", "SELECT change, count(*) FROM a_diff("+small+", now()) GROUP BY 1 ORDER BY 1")
+	k.wants("151", "SELECT graven_check('a')")
+}
+
 // TestHistoryOfFirstRelease replays the records in which release 0.1.0 rewrote and truncated a table in place.
 func TestHistoryOfFirstRelease(t *testing.T) {
 	text, err := os.ReadFile("testdata/history-0.1.0.json")

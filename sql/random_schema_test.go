@@ -129,6 +129,9 @@ func (s *series) count(ask func(text string) [][]string) {
 	}
 }
 
+// typeErrors are the codes for a new type that a check, a foreign key or a waiting deferred check stands against.
+var typeErrors = []string{sqlstate.UndefinedFunction, sqlstate.DatatypeMismatch, "55006"}
+
 // both runs a statement here and there, and says how the answers differ.
 func (s *series) both(k *kit, o *oracle, st statement) string {
 	s.text = append(s.text, st.text)
@@ -155,6 +158,8 @@ func (s *series) both(k *kit, o *oracle, st statement) string {
 	case err == nil && (st.keys && theirCode == sqlstate.UniqueViolation || st.loop && theirCode == sqlstate.ForeignKeyViolation):
 		k.Fail()
 		return ""
+	case strings.Contains(st.text, " TYPE ") && slices.Contains(typeErrors, code) && slices.Contains(typeErrors, theirCode):
+		return "" // there are several reasons to refuse the new type, and each has found another one first
 	case code != theirCode && !(st.many && data(code) && data(theirCode)),
 		err == nil && (tag != theirTag || !slices.Equal(ours, theirs)):
 		return "ours:   " + tag + " " + show(ours, err) + "\ntheirs: " + theirTag + " " + show(theirs, theirErr)

@@ -148,3 +148,7 @@ SELECT * FROM joined;
 SELECT * FROM grouped;
 ALTER TABLE joined RENAME TO both_tables;
 SELECT * FROM both_tables;
+BEGIN;
+INSERT INTO w VALUES (1, 'in this transaction', 1);
+ALTER TABLE w ADD parent int DEFAULT 99 REFERENCES v;
+ROLLBACK;
