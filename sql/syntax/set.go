@@ -14,6 +14,7 @@ type Set struct {
 	Value   string
 	Default bool
 	Local   bool
+	Reset   bool // it was written as RESET, which is then its command tag
 	// Isolation is the level in SET TRANSACTION or SET SESSION CHARACTERISTICS. It is empty if none is named.
 	Isolation string
 }
