@@ -26,8 +26,10 @@ var floors = map[string][]string{
 	"graven/internal/fsx":   {},
 	"graven/rescue":         {},
 	// Readers for files as people save them, and for files that may change during a read.
-	"graven/textfile":        {},
-	"graven/internal/steady": {},
+	"graven/textfile":            {},
+	"graven/internal/appendonly": {"graven/record"},
+	"graven/internal/forgetest":  {"graven", "graven/internal/block", "graven/local", "graven/merkle", "graven/proof", "graven/record", "graven/state"},
+	"graven/internal/steady":     {},
 	// Nor does the verifier for browsers, which is JavaScript.
 	"graven/console/verifier": {},
 	// Nor does what a process does to itself.
@@ -54,6 +56,7 @@ var floors = map[string][]string{
 		"graven/internal/statestore", "graven/internal/tilestore", "graven/internal/wal",
 		"graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 		"graven/textfile",
+		"graven/internal/appendonly",
 	},
 	// The wings stand on the hall, not on each other.
 	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile"},
@@ -64,17 +67,26 @@ var floors = map[string][]string{
 	"graven/cluster/groups": {"graven/internal/fsx", "graven/internal/wal", "graven/record"},
 	"graven/cluster/mesh":   {"graven/textfile"},
 	// So does SQL: what it is made of knows nothing of the ledger.
-	"graven/reads":                {"graven", "graven/merkle", "graven/proof", "graven/record"},
-	"graven/sql/internal/pgfmt":   {"graven/sql/sqlstate", "graven/sql/types"},
-	"graven/sql/internal/builtin": {"graven/sql/engine", "graven/sql/internal/pgfmt", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
-	"graven/sql/internal/tables":  {"graven", "graven/internal/cache", "graven/record", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
-	"graven/sql":                  {"graven", "graven/record", "graven/sql/internal/builtin", "graven/sql/internal/pgfmt", "graven/sql/internal/tables", "graven/sql/engine", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
-	"graven/sql/sqlstate":         {},
-	"graven/sql/types":            {"graven/sql/sqlstate"},
-	"graven/sql/syntax":           {"graven/sql/sqlstate", "graven/sql/types"},
-	"graven/sql/engine":           {},
-	"graven/sql/proven":           {"graven/proof", "graven/record", "graven/sql/types"}, // all that who verifies rows needs
-	"graven/sql/wire":             {"graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/reads":                  {"graven", "graven/merkle", "graven/proof", "graven/record"},
+	"graven/sql/internal/pgfmt":     {"graven/sql/sqlstate", "graven/sql/types"},
+	"graven/sql/internal/builtin":   {"graven/sql/engine", "graven/sql/internal/pgfmt", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types", "graven/sql/internal/datetime"},
+	"graven/sql/internal/tables":    {"graven", "graven/internal/cache", "graven/record", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/sql/internal/copyfmt":   {"graven/sql/sqlstate"},
+	"graven/sql/internal/datetime":  {"graven/sql/sqlstate", "graven/sql/types"},
+	"graven/sql/internal/deparse":   {"graven/sql/internal/builtin", "graven/sql/syntax", "graven/sql/types"},
+	"graven/sql/internal/layers":    {},
+	"graven/sql/internal/lineage":   {"graven", "graven/sql/internal/tables", "graven/sql/sqlstate", "graven/sql/types"},
+	"graven/sql/internal/locks":     {},
+	"graven/sql/internal/pgcatalog": {"graven/sql/internal/builtin", "graven/sql/internal/tables", "graven/sql/syntax", "graven/sql/types"},
+	"graven/sql/internal/refs":      {"graven/sql/syntax", "graven/sql/types"},
+	"graven/sql/internal/temp":      {"graven", "graven/record", "graven/sql/internal/tables", "graven/sql/sqlstate"},
+	"graven/sql":                    {"graven", "graven/record", "graven/sql/internal/builtin", "graven/sql/internal/pgfmt", "graven/sql/internal/tables", "graven/sql/engine", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types", "graven/internal/appendonly", "graven/sql/internal/copyfmt", "graven/sql/internal/datetime", "graven/sql/internal/deparse", "graven/sql/internal/layers", "graven/sql/internal/lineage", "graven/sql/internal/locks", "graven/sql/internal/pgcatalog", "graven/sql/internal/refs", "graven/sql/internal/temp"},
+	"graven/sql/sqlstate":           {},
+	"graven/sql/types":              {"graven/sql/sqlstate"},
+	"graven/sql/syntax":             {"graven/sql/sqlstate", "graven/sql/types", "graven/sql/internal/datetime"},
+	"graven/sql/engine":             {"graven/sql/sqlstate"},
+	"graven/sql/proven":             {"graven/proof", "graven/record", "graven/sql/types"}, // all that who verifies rows needs
+	"graven/sql/wire":               {"graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// A client needs none of the engine.
 	"graven/client": {"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved"},
 	// Unless it wants to ask in SQL what is proven.
@@ -100,6 +112,7 @@ var floors = map[string][]string{
 	"graven/audit": {
 		"graven/client", "graven/internal/cache", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/internal/statestore",
 		"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/state", "graven/tlog",
+		"graven/internal/appendonly",
 	},
 	// The host, and the command on top.
 	"graven/local": {"graven", "graven/internal/fsx/osfs", "graven/proof", "graven/textfile"},
@@ -122,7 +135,7 @@ var floors = map[string][]string{
 	"graven/server/conditional":       {},
 	"graven/server/digest":            {},
 	"graven/server/idtoken":           {},
-	"graven/sql/changes":              {"graven", "graven/record", "graven/sql/proven", "graven/sql/types"},
+	"graven/sql/changes":              {"graven", "graven/record", "graven/sql/proven", "graven/sql/types", "graven/sql/internal/lineage"},
 	// What make dist runs.
 	"graven/packaging/tarball": {},
 	// For tests alone.
