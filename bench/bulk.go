@@ -72,10 +72,6 @@ func bulkCopy(ctx context.Context, t task) ([]metric, error) {
 		for id, x := range b.x {
 			fmt.Fprintf(&rows, "%d\t%d\tpart number %d\n", id, x, id)
 		}
-		// Any setting with a dot is valid in PostgreSQL, which ignores this one.
-		if _, err := p.Answer(ctx, "SET graven.copy_in_parts = on"); err != nil {
-			return nil, err
-		}
 		if _, err := p.Answer(ctx, createBulk); err != nil {
 			return nil, err
 		}
