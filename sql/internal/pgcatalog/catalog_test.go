@@ -12,9 +12,10 @@ import (
 // inPublic is a session whose search path is public, and which shows expressions as they are stored.
 type inPublic struct{}
 
-func (inPublic) User() string                                      { return "ada" }
-func (inPublic) Database() string                                  { return "main" }
-func (inPublic) RelationVisible(name string) bool                  { return !strings.Contains(name, ".") }
+func (inPublic) User() string     { return "ada" }
+func (inPublic) Database() string { return "main" }
+func (inPublic) RelationVisible(name string) bool { return !strings.Contains(name, ".") }
+
 func (inPublic) TypeVisible(name string) bool                      { return !strings.Contains(name, ".") }
 func (inPublic) SchemaVisible(name string) bool                    { return name == tables.Public }
 func (inPublic) ViewColumns(*tables.ViewDef) []tables.Column       { return nil }

@@ -19,7 +19,7 @@ type relation struct {
 	table   *tables.Table // also the table of an index
 	index   *tables.Index
 	view    *tables.ViewDef
-	system *Table // its name is then not a catalogue name
+	system  *Table // its name is then not a catalogue name
 }
 
 // relationsOf returns a table and its indexes.
