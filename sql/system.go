@@ -7,6 +7,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/datetime"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
@@ -192,6 +193,8 @@ func (h catalogSession) Rows(table string) [][]any {
 		return cursorRows(h.session, h.catalog, nil)
 	case "pg_prepared_statements":
 		return preparedRows(h.session, h.catalog, nil)
+	case "pg_timezone_names":
+		return zoneRows(types.Moment(h.session.began()))
 	case "pg_sequences":
 		return h.sequenceRows()
 	}
@@ -209,6 +212,17 @@ func (h catalogSession) settingRows() (rows [][]any) {
 			name = mixed
 		}
 		rows = append(rows, []any{name, value, nil, "", "", "user", kind, "session", first, first})
+	}
+	return rows
+}
+
+// zoneRows are those of pg_timezone_names at an instant.
+func zoneRows(instant int64) (rows [][]any) {
+	for _, name := range datetime.ZoneNames() {
+		if zone, found := datetime.LoadZone(name); found {
+			offset, abbreviation := zone.At(instant)
+			rows = append(rows, []any{name, abbreviation, types.Interval{Micros: offset}, zone.IsDST(instant)})
+		}
 	}
 	return rows
 }

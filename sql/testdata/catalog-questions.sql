@@ -57,3 +57,4 @@ SELECT pg_sequence_last_value('accounts_id_seq'), pg_sequence_last_value('"Odd N
 SELECT information_schema._pg_char_max_length(atttypid, atttypmod), information_schema._pg_numeric_scale(atttypid, atttypmod), information_schema._pg_datetime_precision(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'accounts'::regclass AND attnum > 0 ORDER BY attnum
 SELECT pg_describe_object(classid, objid, objsubid), pg_describe_object(refclassid, refobjid, refobjsubid), deptype FROM pg_depend WHERE refobjid IN ('books.numbers'::regclass, 'cents'::regtype, '"Odd Name"'::regnamespace) AND classid <> 'pg_constraint'::regclass ORDER BY 1
 SELECT a.attname FROM (SELECT indrelid, indkey, generate_subscripts(indkey, 1) AS n FROM pg_index WHERE indexrelid = 'named_once'::regclass) i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[i.n] ORDER BY i.n
+SELECT * FROM pg_timezone_names WHERE name IN ('Asia/Kolkata', 'Europe/Berlin', 'UTC') ORDER BY 1

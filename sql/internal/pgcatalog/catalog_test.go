@@ -12,8 +12,8 @@ import (
 // inPublic is a session whose search path is public, and which shows expressions as they are stored.
 type inPublic struct{}
 
-func (inPublic) User() string     { return "ada" }
-func (inPublic) Database() string { return "main" }
+func (inPublic) User() string                     { return "ada" }
+func (inPublic) Database() string                 { return "main" }
 func (inPublic) RelationVisible(name string) bool { return !strings.Contains(name, ".") }
 
 func (inPublic) TypeVisible(name string) bool                      { return !strings.Contains(name, ".") }

@@ -154,6 +154,7 @@ func catalogTables() map[string]definition {
 		}},
 		"pg_settings": {`name text, setting text, unit text, category text, short_desc text, context text, vartype text, source text, boot_val text, reset_val text, extra_desc text,
 		min_val text, max_val text, enumvals text[], sourcefile text, sourceline integer, pending_restart boolean`, nil},
+		"pg_timezone_names":      {"name text, abbrev text, utc_offset interval, is_dst boolean", nil},
 		"pg_cursors":             {"name text, statement text, is_holdable boolean, is_binary boolean, is_scrollable boolean, creation_time timestamptz", nil},
 		"pg_prepared_statements": {"name text, statement text, prepare_time timestamptz, parameter_types text[], from_sql boolean, generic_plans bigint, custom_plans bigint", nil},
 		"pg_sequences": {`schemaname name, sequencename name, sequenceowner name, data_type regtype, start_value bigint, min_value bigint, max_value bigint, increment_by bigint, cycle boolean,
