@@ -362,7 +362,7 @@ func (b *binder) arrayQuery(x *syntax.ArrayQuery, s *scope) (*node, error) {
 		return nil, b.wrong(x.At, sqlstate.Syntax, "subquery must return only one column")
 	}
 	if columns[0].typ.Array {
-		return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "arrays of more than one dimension are not supported")
+		return nil, b.wrong(x.At, sqlstate.FeatureNotSupported, "ARRAY of a subquery that returns arrays is not supported; use jsonb_agg")
 	}
 	t := types.ArrayOf(columns[0].typ.Plain())
 	element := b.asArray(native(columns[0].typ, columns[0].text))

@@ -253,7 +253,7 @@ func (b *binder) aggregateText(x *syntax.Call, name string, args []*node) (strin
 		return b.gatherText(name, distinct, args)
 	case "array_agg":
 		if a.typ.Array {
-			return "", bigint, b.wrong(x.At, sqlstate.FeatureNotSupported, "array_agg of arrays is not supported: arrays have one dimension")
+			return "", bigint, b.wrong(x.At, sqlstate.FeatureNotSupported, "array_agg of arrays is not supported; use jsonb_agg")
 		}
 		if x.Distinct && a.typ.Kind == types.Record {
 			return "", bigint, b.at(pgfmt.Comparable(a.typ), x.At)

@@ -109,6 +109,10 @@ func TestMemoryOfParsingAndPlanning(t *testing.T) {
 	k.must(text)
 }
 
+func TestPercentileOfNestedFractions(t *testing.T) {
+	newKit(t).fails(sqlstate.FeatureNotSupported, "SELECT percentile_disc(ARRAY[[0.5], [0.1]]) WITHIN GROUP (ORDER BY g) FROM generate_series(1, 3) g")
+}
+
 func TestFrameOffsetAsParameter(t *testing.T) {
 	k := newKit(t)
 	const text = "SELECT sum(g) OVER (ORDER BY g ROWS BETWEEN $1 PRECEDING AND $2::int FOLLOWING) FROM generate_series(1, 3) g"

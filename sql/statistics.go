@@ -55,6 +55,9 @@ func (b *binder) statistic(x *syntax.Call, list *node, direct []syntax.Expr, s *
 		if len(values) == 0 {
 			return nil, nil
 		}
+		if types.IsNested(a[1].([]any)) {
+			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "%s is not supported for an array of fractions with more than one dimension", name)
+		}
 		results := slices.Clone(a[1].([]any))
 		for i, f := range results {
 			if f == nil {
