@@ -60,9 +60,6 @@ func (e *RestrictedError) equal(o *RestrictedError) bool {
 	return e == o || e != nil && o != nil && e.Keys == o.Keys && e.Proofs == o.Proofs && maps.Equal(e.Tables, o.Tables)
 }
 
-// guard is nil for a session whose user may do everything. The sessions of its cursors and proofs share it.
-type guard = *userRights
-
 type userRights struct {
 	ask    func(ctx context.Context, what Need) error
 	rights *RestrictedError // as of the last Admit; nil if the user is not restricted

@@ -139,12 +139,12 @@ type Session struct {
 	endClaim    context.CancelFunc // nil: it has no claim
 	ctx         context.Context    // of the statement that runs
 	indirect    bool               // tests: the engine runs all queries
-	may         guard
-	defining    *tables.Catalog // that a statement is changing; nil: none is
-	written     uint64          // the last record that it has written
-	numbers     map[int64]int64 // that it took last, by sequence; 0: of whichever
-	made        made            // by functions, for the value that is computed
-	hashing     []*source       // tables whose rows the statement has hashed
+	may         *userRights        // nil if the user may do everything; the sessions of cursors and proofs share it
+	defining    *tables.Catalog    // that a statement is changing; nil: none is
+	written     uint64             // the last record that it has written
+	numbers     map[int64]int64    // that it took last, by sequence; 0: of whichever
+	made        made               // by functions, for the value that is computed
+	hashing     []*source          // tables whose rows the statement has hashed
 	naming      naming
 	temporaries temporaries
 	programs    programs

@@ -38,7 +38,7 @@ var supportedValues = map[string][]string{
 var cLocales = []string{"C", "POSIX", "C.UTF-8", "C.utf8", ""}
 
 // gravenSettings are the names with the prefix "graven." that have no default.
-var gravenSettings = []string{"graven.purpose", "graven.case"}
+var gravenSettings = []string{"graven.purpose", "graven.case", "graven.single_record"}
 
 func invalidSetting(name, value string) *sqlstate.Error {
 	return sqlstate.New(sqlstate.InvalidParameter, "invalid value for parameter %q: %.100q", name, value)

@@ -47,6 +47,7 @@ func New(o Options) (driver.Connector, error) {
 		if err != nil {
 			return nil, fmt.Errorf("sqldriver: Database: %w", err)
 		}
+		conf.RuntimeParams["graven.single_record"] = "on" // a write is proven from its one record
 		c.writes = stdlib.GetConnector(*conf)
 	}
 	return c, nil

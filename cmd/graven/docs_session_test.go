@@ -40,7 +40,7 @@ func docsPlay(t *testing.T, page string, least int) *docsSession {
 		var err error
 		if missing := docsMissing(c.text); missing != "" {
 			t.Run(fmt.Sprintf("line %d", c.line), func(t *testing.T) { t.Skipf("%s is not installed", missing) })
-		} else if c.text == "graven serve" {
+		} else if c.text == "graven serve" || strings.HasPrefix(c.text, "graven serve --sql-listen "+docsSQLAddress) {
 			err = s.serve(t, c)
 		} else {
 			err = s.run(t.Context(), c)
@@ -79,13 +79,18 @@ func (s *docsSession) compare(c docsCommand, got string) error {
 	return nil
 }
 
+// docsSQLAddress is where a page lets the server listen for PostgreSQL clients.
+const docsSQLAddress = "127.0.0.1:5432"
+
 // serve runs "graven serve" until the test ends, as in a terminal of its own.
 // The server listens on a free port. In the rest of the page, its address
 // replaces the default address, and its token replaces the word TOKEN.
 func (s *docsSession) serve(t *testing.T, c docsCommand) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, "graven", "serve", "--listen", "127.0.0.1:0")
+	args := strings.Fields(strings.Replace(c.text, docsSQLAddress, "127.0.0.1:0", 1))[1:]
+	last := map[bool]string{true: "sql", false: "web"}[len(args) > 1] // the line after which it is ready
+	cmd := exec.CommandContext(ctx, "graven", append(args, "--listen", "127.0.0.1:0")...)
 	cmd.Dir, cmd.Env, cmd.Stderr, cmd.WaitDelay = s.dir, s.env, t.Output(), time.Minute
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	stdout, err := cmd.StdoutPipe()
@@ -102,12 +107,13 @@ func (s *docsSession) serve(t *testing.T, c docsCommand) error {
 	})
 	var got strings.Builder
 	values := map[string]string{}
-	for lines := bufio.NewScanner(stdout); values["web"] == "" && lines.Scan(); {
+	for lines := bufio.NewScanner(stdout); (values["web"] == "" || values[last] == "") && lines.Scan(); {
 		fmt.Fprintln(&got, lines.Text())
 		name, value, _ := strings.Cut(lines.Text(), " ")
 		values[name] = strings.TrimSpace(value)
 	}
-	s.actuals = strings.NewReplacer("http://127.0.0.1:7410", values["url"], "=TOKEN", "="+values["token"], " TOKEN", " "+values["token"])
+	s.actuals = strings.NewReplacer("http://127.0.0.1:7410", values["url"], "=TOKEN", "="+values["token"], " TOKEN", " "+values["token"],
+		"postgres://admin@"+docsSQLAddress+"/main", values["sql"])
 	return s.compare(c, got.String())
 }
 

@@ -18,7 +18,7 @@ import (
 // The commands of the documentation are run as they stand there, so that a
 // page that has gone stale fails like any other code.
 //
-// In docs/proofs.md, docs/cluster.md, docs/sql.md, docs/reads.md, docs/tenants.md, docs/witness.md and docs/compliance.md these are the blocks that are fenced with
+// In docs/proofs.md, docs/cluster.md, docs/reads.md, docs/tenants.md, docs/witness.md and docs/compliance.md these are the blocks that are fenced with
 //
 //	```sh test             every command of it succeeds
 //	```sh test exits=1     the block ends with this code
@@ -213,7 +213,7 @@ func TestDocsProofs(t *testing.T) { docsTest(t, "docs/proofs.md") }
 
 func TestDocsServer(t *testing.T) { docsPlay(t, "docs/server.md", 15) }
 
-func TestDocsSQL(t *testing.T) { docsTest(t, "docs/sql.md") }
+func TestDocsSQL(t *testing.T) { docsPlay(t, "docs/sql.md", 12) }
 
 // TestDocsCluster gives the nodes addresses that are free.
 func TestDocsCluster(t *testing.T) {

@@ -53,20 +53,21 @@ var flagProbes = map[string]string{
 
 // unseenFlags have an effect that one short run does not show. Other tests cover them.
 var unseenFlags = map[string]string{
-	"no-color":        "needs a terminal",
-	"lock-wait":       "needs a locked store",
-	"signer-socket":   "needs a vault without its keys",
-	"trust-first-key": "needs a server that is not known",
-	"name":            "only changes a new key",
-	"check quick":     "needs a damaged value",
-	"diff sql":        "needs changes made in SQL",
-	"show all":        "needs changes made in SQL",
-	"capture env":     "is stored in a value, not in the log",
-	"grant prefix":    "is stored in a value, not in the log",
-	"policy set once": "is stored in a value, not in the log",
-	"new-region":      "needs a --region that is new",
-	"no-metadata":     "needs a tree with metadata",
-	"public-logs":     "needs a request to the server",
+	"sql-read-committed": "needs a SQL client",
+	"no-color":           "needs a terminal",
+	"lock-wait":          "needs a locked store",
+	"signer-socket":      "needs a vault without its keys",
+	"trust-first-key":    "needs a server that is not known",
+	"name":               "only changes a new key",
+	"check quick":        "needs a damaged value",
+	"diff sql":           "needs changes made in SQL",
+	"show all":           "needs changes made in SQL",
+	"capture env":        "is stored in a value, not in the log",
+	"grant prefix":       "is stored in a value, not in the log",
+	"policy set once":    "is stored in a value, not in the log",
+	"new-region":         "needs a --region that is new",
+	"no-metadata":        "needs a tree with metadata",
+	"public-logs":        "needs a request to the server",
 }
 
 // TestEveryFlagHasAnEffect runs each command with and without each of its flags. The flag must change

@@ -28,7 +28,7 @@ func badStatements() []badText {
 		{"a letter that is cut off", "SELECT 'é"[:len("SELECT 'é")-1], sqlstate.BadBytes},
 		{"a byte order mark", "\ufeffSELECT 1", sqlstate.Syntax},
 		{"a control character", "SELECT \x01", sqlstate.Syntax},
-		{"a NUL by an escape", `SELECT E'\x00'`, sqlstate.Syntax},
+		{"a NUL by an escape", `SELECT E'\x00'`, sqlstate.BadBytes},
 		{"a NUL by an escape of four digits", `SELECT E'\u0000'`, sqlstate.Syntax},
 		{"half of a pair by an escape", `SELECT '"\ud800"'::jsonb`, sqlstate.BadText},
 		{"a NUL in a document", `SELECT '"\u0000"'::jsonb`, "22P05"},

@@ -172,10 +172,6 @@ type answerer struct {
 	again   bool // it is a single statement, whose transaction was begun here
 }
 
-func (a *answerer) allowed(ctx context.Context, st syntax.Statement) error {
-	return a.session.Admit(ctx, st)
-}
-
 // room sees to it that the answer has room. Behind a commit it would be too late to say that there is none.
 func (a *answerer) room() error {
 	need := 2 * a.size // the values, and the text that is made of them
@@ -203,7 +199,7 @@ func (a *answerer) all(ctx context.Context, steps []step, requests int) (answers
 				return nil, err
 			}
 		}
-		if err := a.allowed(ctx, st.Statement.Statement); err != nil {
+		if err := a.session.Admit(ctx, st.Statement.Statement); err != nil {
 			return nil, err
 		}
 		if _, ends := st.Statement.Statement.(*syntax.Commit); ends {
@@ -219,7 +215,7 @@ func (a *answerer) all(ctx context.Context, steps []step, requests int) (answers
 		return nil, sqlstate.New(sqlstate.NoTransaction, "BEGIN without COMMIT: a transaction cannot outlive a request; nothing was changed")
 	}
 	if s.Writing() {
-		if err := a.allowed(ctx, &syntax.Commit{}); err != nil {
+		if err := a.session.Admit(ctx, &syntax.Commit{}); err != nil {
 			return nil, err
 		}
 	}

@@ -24,11 +24,6 @@ func (c *conn) may(st syntax.Statement) error {
 	return nil
 }
 
-// allowed refuses a statement that the user of a session may not run.
-func allowed(ctx context.Context, s *sql.Session, _ func(ctx context.Context, what sql.Need) error, st syntax.Statement) error {
-	return s.Admit(ctx, st)
-}
-
 // withRights lets [MayWrite] know who is asked.
 func withRights(ctx context.Context, may func(ctx context.Context, what sql.Need) error) context.Context {
 	return context.WithValue(ctx, mayKey{}, may)
