@@ -167,7 +167,10 @@ func TestCopyInParts(t *testing.T) {
 	}
 	const text = "COPY a FROM STDIN WITH (HEADER)"
 	var said *pgconn.PgError
-	if _, err := c.PgConn().CopyFrom(t.Context(), file(-1), text); !errors.As(err, &said) || said.Code != sqlstate.LimitExceeded {
+	if _, err := c.Exec(t.Context(), "CREATE TABLE kept (id int PRIMARY KEY, n text) WITH (append_only = on)"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.PgConn().CopyFrom(t.Context(), file(-1), "COPY kept FROM STDIN WITH (HEADER)"); !errors.As(err, &said) || said.Code != sqlstate.LimitExceeded {
 		t.Errorf("%d rows at once: %v", rows, err)
 	}
 	if _, err := c.Exec(t.Context(), "SET graven.copy_in_parts = on"); err != nil {
