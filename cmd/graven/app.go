@@ -123,7 +123,7 @@ func (a *app) root() *cobra.Command {
 		}
 	}
 	group("store", "Stores and vaults:", a.initCommand(), a.vaultCommand(), a.statusCommand(), a.keyCommand(), a.checkpointCommand(), a.policyCommand(), a.authorityCommand(), a.witnessesCommand(), a.keygenCommand())
-	group("values", "Values:", a.putCommand(), a.getCommand(), a.deleteCommand(), a.appendCommand(), a.applyCommand(), a.captureCommand(), a.listCommand(), a.historyCommand(), a.diffCommand(), a.findCommand(), a.sqlCommand())
+	group("values", "Values:", a.putCommand(), a.getCommand(), a.deleteCommand(), a.appendCommand(), a.applyCommand(), a.captureCommand(), a.listCommand(), a.historyCommand(), a.diffCommand(), a.findCommand(), a.sqlCommand(), a.loadCommand())
 	group("trees", "Directories of files:", a.importCommand(), a.exportCommand())
 	group("log", "The log:", a.logCommand(), a.showCommand())
 	group("trust", "Proofs and maintenance:", a.proveCommand(), a.verifyCommand(), a.checkCommand(), a.auditCommand(), a.rebuildCommand(), a.snapshotCommand(), a.readsCommand(), a.demoCommand())

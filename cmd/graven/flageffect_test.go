@@ -2,6 +2,8 @@ package main
 
 import (
 	"cmp"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +25,7 @@ var flagSamples = map[string][]string{
 	"put": {"a $D/value"}, "append": {"$D/value"}, "delete": {"a", "absent"}, "apply": {"$D/ops"}, "capture": {"run -- true"},
 	"get": {"a"}, "list": {""}, "history": {"a"}, "diff": {"--from 2"}, "find": {"$D/value"}, "log": {""}, "show": {"2"},
 	"sql": {"$SQL"}, "import": {"$D/tree --prefix tree/"}, "export": {"$D/new"},
+	"load": {"t $D/rows.csv --create"},
 
 	"prove": {"a"}, "verify": {"$D/proof --vkey @$D/log.vkey"}, "check": {""}, "rebuild": {""}, "reads": {""},
 	"snapshot": {""}, "snapshot list": {""}, "snapshot make": {""}, "snapshot drop": {"1"}, "snapshot verify": {""},
@@ -49,6 +52,7 @@ var flagSamples = map[string][]string{
 // flagProbes are values for flags on which the default value for their type has no effect.
 var flagProbes = map[string]string{
 	"output": "json", "vault": "other", "actor": "ann", "read-for": "audit", "read-case": "c17", "list from": "b",
+	"load null": "1",
 }
 
 // unseenFlags have an effect that one short run does not show. Other tests cover them.
@@ -68,6 +72,8 @@ var unseenFlags = map[string]string{
 	"new-region":         "needs a --region that is new",
 	"no-metadata":        "needs a tree with metadata",
 	"public-logs":        "needs a request to the server",
+	"load again":         "needs an earlier load",
+	"load resume":        "needs an earlier load",
 }
 
 // TestEveryFlagHasAnEffect runs each command with and without each of its flags. The flag must change
@@ -75,6 +81,7 @@ var unseenFlags = map[string]string{
 // change, so this also finds a row of flagUses that claims too much.
 func TestEveryFlagHasAnEffect(t *testing.T) {
 	fixture := newFlagFixture(t)
+	must(os.WriteFile(filepath.Join(string(fixture), "rows.csv"), []byte("id,name\n1, a\n"), 0o600))
 	for i, cmd := range runnableCommands() {
 		name := commandName(cmd)
 		use, _ := flagUseOf(cmd)

@@ -39,6 +39,7 @@ var flagUses = []flagUse{
 		"vault output", storeFlags + " actor sign", serverFlags,
 	},
 	{"grant, grant revoke", "vault output", storeFlags + " actor", serverFlags},
+	{"load", "vault output actor sign server" + storeFlags, "", ""}, // it refuses --server
 	{"log", "vault output actor", storeFlags, serverFlags},
 	{
 		"get, list, history, diff, find, show, export, prove, reads, status, key, checkpoint, grant list, " +

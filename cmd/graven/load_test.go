@@ -1,0 +1,158 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+const loadSample = "id,name,zip,price,born\n1,Müller,01234,12.50,2021-03-04\n2,\"plum, dried\",20095,-1234.56,2020-12-31\n3,\"a \"\"b\"\"\",80331,,1999-01-15\n"
+
+// TestLoadForms loads the same rows from every form, into a new table and into one that exists.
+func TestLoadForms(t *testing.T) {
+	const german = "ID;Name;ZIP;Price;Born;\n1;Müller;01234;12,50;04.03.2021;\n;;;;;\n2;plum, dried;20095;-1.234,56;31.12.2020;\n3;\"a \"\"b\"\"\";80331;;15.1.1999;\n"
+	forms := map[string]string{
+		"cr": strings.ReplaceAll(loadSample, "\n", "\r"), "german": german, "sep": "sep=;\r\n" + german, "1252": strings.ReplaceAll(german, "ü", "\xfc"),
+		"title": "Orders, all;;;;;\nPrinted on:;2021-03-04;;;;\n\n" + german, "utf-16": inputForms(loadSample)["utf-16le"], "mark": "\uFEFF" + loadSample,
+		"tsv":    "id\tname\tzip\tprice\tborn\n1\tMüller\t01234\t12.50\t3/4/2021\n2\tplum, dried\t20095\t-1,234.56\t12/31/2020\n3\ta \"b\"\t80331\t\t1/15/1999",
+		"padded": strings.ReplaceAll(strings.ReplaceAll(loadSample, ",", ", "), ",  ", ", "),
+		"jsonl": `{"id":1,"name":"M\u00fcller","zip":"01234","price":12.50,"born":"2021-03-04"}` + "\n\n" +
+			`{"born":"2020-12-31","id":2,"name":"plum, dried","zip":"20095","price":-1234.56}` + "\n" + `{"id":3,"name":"a \"b\"","zip":"80331","born":"1999-01-15"}`,
+	}
+	s := newScratchStore(t)
+	s.ok("", "sql", "CREATE TABLE old (born date, price numeric, zip text, name text, id int PRIMARY KEY)")
+	for form, text := range forms {
+		if testing.Short() && form != "title" && form != "jsonl" {
+			continue
+		}
+		s.wantRun(text, []string{"load", "new", "-", "--create"}, exitOK, "loaded 3 rows", "(id bigint, name text, zip text, price numeric, born date)")
+		s.wantRun(text, []string{"load", "old", "-"}, exitOK, "loaded 3 rows")
+		const rows = "(id, name, zip, price, born) TO STDOUT CSV HEADER;"
+		if got := s.ok("", "sql", "COPY new"+rows+"COPY old"+rows+"DROP TABLE new; TRUNCATE old"); got != loadSample+loadSample {
+			t.Errorf("%s gives\n%s", form, got)
+		}
+	}
+}
+
+func TestLoadQuestions(t *testing.T) {
+	s := newScratchStore(t)
+	s.ok("", "sql", "CREATE TABLE t (id int, day date, at timestamptz, n numeric, tags text[], note text DEFAULT 'none')")
+	for _, c := range []struct{ text, problem, flags, stored string }{
+		{"id,day\n1,03/04/2021\n", `line 2, column "day": "03/04/2021" is ambiguous; set --date-order dmy or --date-order mdy`, "--date-order dmy", "2021-04-03"},
+		{"id,day\n1,31/12/68\n", "--date-order", "--date-order dmy --first-year 1950", "1968-12-31"},
+		{"id,day\n1,31/12/68\n2,1/1/99\n", "--first-year", "--first-year 2000", "2068-12-31"},
+		{"id,day\n1,13/04/2021\n2,04/13/2021\n", "line 3, ", "", ""},
+		{"id,day\n1,44259\n", "format the column as dates", "", ""},
+		{"id,day\n1,2021-03-04 10:00\n", "would drop", "", ""},
+		{"id,at\n1,2021-07-04 10:00\n", "--time-zone", "--time-zone Europe/Berlin", "08:00:00+00"},
+		{"id;n\n1;1,234\n", "--decimal point or --decimal comma", "--decimal comma", "1.234"},
+		{"id;n\n1;1.234\n", "--decimal", "--decimal comma", "1234"},
+		{"id,n\n1,2\n2,n/a\n", `line 3, column "n"`, "--null n/a", `2,,,,,none`},
+		{"id,n\n1,2\n2,3\nTotal,5\n", "--last-line 3", "--last-line 3", "2,,,3"},
+		{"id,n\n,kg\n1,2\n2,3\n", "--first-line 3", "--first-line 3", "1,,,2"},
+		{"id,colour\n1,red\n", "--ignore", "--ignore colour", "1,,,,,none"},
+		{"1,2021-03-04\n", "--no-header", "--no-header", "1,2021-03-04"},
+		{"a,b\n1,x\n", "--columns", "--columns id,note", "1,,,,,x"},
+		{"id,note\n1,\xcf\xf0\xe8\xe2\xe5\xf2\n", "--encoding", "--encoding windows-1251", "Привет"},
+		{"id,note\n1,é\n2,\xe9\n", "line 3: ", "", ""},
+		{"id\tnote\n1\t\"a\" b\n", "--quote none", "--quote none", `"""a"" b"`},
+		{"id,note\n1,\"a\nb\"\n2\n", `line 4, column "note"`, "", ""},
+		{"id,note\n1,a,b\n", "line 2: the row has 3 values", "", ""},
+		{`{"id":1,"note":"\ud83d"}`, "half of a character", "", ""},
+		{`{"id":1,"id":2}`, "twice", "", ""},
+		{`{"id":1,"tags":["a\"",null],"x":1}` + "\n" + `{"note":null}`, `"x"`, "--ignore x", `1,,,,"{""a\"""",NULL}",none` + "\n,,,,,\n"},
+		{"// export\n{\"id\":1}", "line 1: expected one JSON object", "--first-line 2", "1,,,,,none"},
+		{`[{"id":1}]`, "jq", "", ""},
+		{"PK\x03\x04", "save the sheet as CSV", "", ""},
+		{"\n", "empty", "", ""},
+	} {
+		s.wantRun(c.text, []string{"load", "t", "-"}, exitUsage, c.problem)
+		if c.flags != "" && !testing.Short() {
+			s.wantRun(c.text, append([]string{"load", "t", "-"}, strings.Fields(c.flags)...), exitOK)
+			s.wantRun("", []string{"sql", "COPY t TO STDOUT CSV; TRUNCATE t"}, exitOK, c.stored)
+		}
+	}
+	for text, want := range map[string]string{
+		"price\n1,5\n2,25\n":                          "(price numeric)",
+		"Unit Price (€),,On?\n1.5,x,TRUE\n":           `(unit_price numeric, column_2 text, "on" boolean)`,
+		"phone,code,n\n123 456 789,12E3,1\n":          "(phone text, code text, n bigint)",
+		"name\nDoe, John\nRoe, Jane\n":                "--header-line",
+		"a,b;c\nd,e;f\n":                              "--delimiter",
+		"1,2\n3,4\n":                                  "--no-header",
+		`{"a":"7","b":{},"c":"2021-03-04T10:00:00Z"}`: "(a text, b jsonb, c timestamp with time zone)",
+	} {
+		if _, _, stderr := s.run(strings.NewReader(text), "load", "new", "-", "--create", "--dry-run"); !strings.Contains(stderr, want) {
+			t.Errorf("%q: expected %q in:\n%s", text, want, stderr)
+		}
+	}
+	s.wantRun("a\n1\n", []string{"load", "new", "-"}, exitUsage, "--create")
+	if code, _, stderr := runWords(t, "load", "t", "-", "--server", "http://127.0.0.1:1"); code != exitUsage || !strings.Contains(stderr, "cannot write through") {
+		t.Errorf("with --server: exit code %d: %s", code, stderr)
+	}
+}
+
+// TestLoadResumes uses a table without a key, in which nothing else would notice a doubled row.
+func TestLoadResumes(t *testing.T) {
+	s := newScratchStore(t)
+	s.ok("", "sql", "CREATE TABLE t (n int CHECK (n > 0))")
+	file := saveFile(t, "t.csv", "")
+	step := func(rows, flag string, code int, said, table string) {
+		t.Helper()
+		must(os.WriteFile(file, []byte("n\n"+strings.ReplaceAll(rows, " ", "\n")), 0o600))
+		s.wantRun("", append([]string{"load", "t", file, "--batch", "2"}, strings.Fields(flag)...), code, said)
+		if got := strings.Join(strings.Fields(s.ok("", "sql", "COPY (SELECT n FROM t ORDER BY n) TO STDOUT")), " "); got != table {
+			t.Fatalf("after %q the table has %q, expected %q", rows, got, table)
+		}
+	}
+	step("1 1 2 0 4", "", exitOther, "line 5: new row", "1 1")
+	step("1 1 2 0 4", "", exitOther, "2 of 5 rows are loaded", "1 1")
+	step("1 9 2 3 4", "", exitUsage, "--again", "1 1")
+	step("1 1 2 3 4", "", exitOK, "loaded 3 rows into t, after 2", "1 1 2 3 4")
+	step("1 1 2 3 4", "", exitOK, "already loaded", "1 1 2 3 4")
+	step("1 1 2 3 4 5", "", exitOK, "loaded 1 row ", "1 1 2 3 4 5")
+	s.wantRun("N\r\n1\r\n1\r\n2\r\n3\r\n4\r\n5\r\n", []string{"load", "t", "-"}, exitOK, "already loaded")
+	s.wantRun("n\n1\n1\n2\n3\n4\n5\n6\n", []string{"load", "t", "-"}, exitUsage, "--resume")
+	step("7 7 0", "--again", exitOther, "line 4", "1 1 2 3 4 5 7 7")
+	step("7 7 8", "", exitOK, "after 2", "1 1 2 3 4 5 7 7 8")
+	s.ok("", "sql", "DELETE FROM t WHERE n > 1")
+	step("7 7 8", "", exitUsage, "has only 2 now", "1 1")
+	s.ok("", "sql", "DELETE FROM t")
+	step("7 7 8", "", exitOK, "loaded 3 rows", "7 7 8")
+}
+
+// TestLoadKilled kills a load as soon as it has committed more rows, until it completes.
+func TestLoadKilled(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts several processes")
+	}
+	const rows = 3000
+	s := newScratchStore(t)
+	text := "n\n"
+	for i := range rows {
+		text += fmt.Sprintln(i)
+	}
+	words := []string{"load", "t", saveFile(t, "t.csv", text), "--create", "--batch", "10"}
+	count := func() string {
+		_, out, _ := s.run(nil, "sql", "-o", "csv", "SELECT count(*) AS a, count(DISTINCT n) AS b FROM t")
+		return out
+	}
+	for range 4 {
+		before := count()
+		cmd := command(t, s.dir, words...)
+		must(cmd.Start())
+		for tries := 0; tries < 300; tries++ {
+			if now := count(); now != before && now != "" {
+				break
+			}
+		}
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}
+	s.wantRun("", words, exitOK)
+	if got, want := count(), fmt.Sprintf("a,b\r\n%d,%[1]d\r\n", rows); got != want {
+		t.Errorf("got %q, expected %q", got, want)
+	}
+}
+
+func TestDocsLoad(t *testing.T) { docsPlay(t, "docs/load.md", 15) }

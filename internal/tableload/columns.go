@@ -1,0 +1,222 @@
+package tableload
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+
+	"graven/internal/tabular"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// column is a column of the table, and where its values are in the file.
+type column struct {
+	name      string
+	typ       types.Type // Unknown: it is still to be chosen from the values
+	typeText  string     // as --type gave it
+	generated bool
+
+	place      int // in the file
+	profile    *profile
+	convention int // of its numbers or dates, as package spelling numbers them
+}
+
+type table []*column
+
+// find returns the column that a name in a file means: the one with that name, or else the only one
+// that differs from it in nothing but case, spaces and punctuation.
+func (t table) find(name string) *column {
+	bare := func(s string) string { return strings.ReplaceAll(sqlName(s), "_", "") }
+	for _, form := range []func(string) string{func(s string) string { return s }, sqlName, bare} {
+		var found []*column
+		for _, c := range t {
+			if form(name) != "" && form(c.name) == form(name) {
+				found = append(found, c)
+			}
+		}
+		if len(found) == 1 {
+			return found[0]
+		}
+	}
+	return nil
+}
+
+func (t table) names() string {
+	var names []string
+	for _, c := range t {
+		names = append(names, c.name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// sqlName turns a heading into a name that needs no quotes: "Unit Price (€)" becomes unit_price.
+func sqlName(heading string) string {
+	words := strings.FieldsFunc(strings.ToLower(norm.NFC.String(heading)), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !unicode.IsMark(r) && r != '_'
+	})
+	name := strings.Join(words, "_")
+	const longest = 63 // bytes of a name in PostgreSQL
+	return strings.ToValidUTF8(name[:min(len(name), longest)], "")
+}
+
+func mistake(format string, args ...any) error { return tabular.Errorf(0, "", format, args...) }
+
+// describeTable returns the columns of the table, or nil if it is to be created.
+func (l *Load) describeTable() (table, error) {
+	result, err := l.resultOf("SELECT * FROM " + l.Table())
+	switch missing := err != nil && sqlstate.Of(err) == sqlstate.UndefinedTable; {
+	case missing && l.opts.Create:
+		return nil, nil
+	case missing:
+		return nil, mistake("table %s does not exist; set --create to create it from the file", l.Table())
+	case err != nil:
+		return nil, err
+	case l.opts.Create:
+		l.note("table %s exists, so its columns and types are used", l.Table())
+	}
+	in, err := l.session.CopyIn(&syntax.Copy{Table: l.table, From: true})
+	if err != nil {
+		return nil, err
+	}
+	t := table{}
+	for _, c := range result {
+		t = append(t, &column{name: c.Name, typ: c.Type, generated: !slices.Contains(in.Columns(), c.Name)})
+	}
+	return t, in.Close()
+}
+
+// fileColumns returns the file's columns under their headings, without the ignored ones and without
+// those that have neither a heading nor a value. profiles is nil before the file was read.
+func (l *Load) fileColumns(profiles []*profile, existing table) (list table, err error) {
+	headings := slices.Clone(l.file.Header)
+	switch given := l.opts.Columns; {
+	case given != nil && l.file.JSON:
+		return nil, mistake("--columns does not apply to JSON Lines, whose keys name the columns")
+	case len(given) > len(headings):
+		return nil, mistake("--columns has %d names, and the file has %d columns", len(given), len(headings))
+	case given != nil:
+		clear(headings)
+		copy(headings, given)
+	case l.opts.NoHeader:
+		stored := slices.DeleteFunc(slices.Clone(existing), func(c *column) bool { return c.generated })
+		for i := range min(len(stored), len(headings)) {
+			headings[i] = stored[i].name
+		}
+	}
+	for i, heading := range headings {
+		c := &column{name: heading, place: i, profile: &profile{}}
+		if profiles != nil {
+			c.profile = profiles[i]
+		}
+		if sqlName(heading) == "" && existing.find(heading) == nil {
+			if c.name = fmt.Sprint("column_", i+1); c.profile.values == 0 {
+				continue
+			}
+		}
+		list = append(list, c)
+	}
+	for _, name := range l.opts.Ignore {
+		ignored := list.find(name)
+		if ignored == nil && profiles != nil {
+			return nil, mistake("--ignore %q: the file has no such column; it has %s", name, list.names())
+		}
+		list = slices.DeleteFunc(list, func(c *column) bool { return c == ignored })
+	}
+	return list, nil
+}
+
+// matchColumns gives each column of the file its column in the table.
+func (l *Load) matchColumns(existing table, profiles []*profile) (table, error) {
+	list, err := l.fileColumns(profiles, existing)
+	if err != nil {
+		return nil, err
+	}
+	var matched table
+	headings := map[*column]string{}
+	for _, c := range list {
+		target := existing.find(c.name)
+		switch other, taken := headings[target]; {
+		case target == nil:
+			return nil, mistake("the file's column %q is not in table %s, which has %s; leave it out with --ignore, "+
+				"name the file's columns with --columns, or set --no-header if the first row is data", c.name, l.Table(), existing.names())
+		case taken:
+			return nil, mistake("the file's columns %q and %q both mean column %q; name the file's columns with --columns", other, c.name, target.name)
+		case !target.generated:
+			matched = append(matched, &column{name: target.name, typ: target.typ, place: c.place, profile: c.profile})
+		case profiles != nil:
+			l.note("column %q is generated, so its values in the file are not used", target.name)
+		}
+		headings[target] = c.name
+	}
+	if profiles == nil {
+		return nil, nil
+	}
+	if absent := table(slices.DeleteFunc(slices.Clone(existing), func(c *column) bool { return headings[c] != "" || c.generated })); len(absent) > 0 {
+		l.note("not in the file, and left to their defaults: %s", absent.names())
+	}
+	return sortedByName(matched)
+}
+
+// newColumns names the columns of a new table, and applies --type.
+func (l *Load) newColumns(profiles []*profile) (table, error) {
+	list, err := l.fileColumns(profiles, nil)
+	if err != nil {
+		return nil, err
+	}
+	headings := map[string]string{}
+	for _, c := range list {
+		name := sqlName(c.name)
+		if other, taken := headings[name]; taken {
+			return nil, mistake("the file's columns %q and %q would both be named %s; name the file's columns with --columns", other, c.name, name)
+		}
+		headings[name], c.name = c.name, name
+	}
+	for _, given := range l.opts.Types {
+		name, typeText, _ := strings.Cut(given, "=")
+		c := list.find(name)
+		if c == nil || typeText == "" {
+			return nil, mistake("--type %q: expected COLUMN=TYPE, with one of the columns %s", given, list.names())
+		}
+		result, err := l.resultOf("SELECT CAST(NULL AS " + typeText + ")")
+		if err != nil {
+			return nil, mistake("--type %q: %v", given, err)
+		}
+		c.typ, c.typeText = result[0].Type, typeText
+	}
+	return sortedByName(list)
+}
+
+// sortedByName puts columns in the order in which they are hashed.
+func sortedByName(list table) (table, error) {
+	if len(list) == 0 {
+		return nil, mistake("the file has no column to load")
+	}
+	slices.SortFunc(list, func(a, b *column) int { return cmp.Compare(a.name, b.name) })
+	return list, nil
+}
+
+// createStatement writes the CREATE TABLE for the columns, in the order of the file.
+func (l *Load) createStatement() (string, error) {
+	list := table(slices.SortedFunc(slices.Values(l.columns), func(a, b *column) int { return a.place - b.place }))
+	var parts, key []string
+	for _, c := range list {
+		parts = append(parts, quote(c.name)+" "+cmp.Or(c.typeText, c.typ.String()))
+	}
+	for _, name := range l.opts.Key {
+		c := list.find(name)
+		if c == nil {
+			return "", mistake("--key %q: the file has no such column; it has %s", name, list.names())
+		}
+		key = append(key, quote(c.name))
+	}
+	if key != nil {
+		parts = append(parts, "PRIMARY KEY ("+strings.Join(key, ", ")+")")
+	}
+	return "CREATE TABLE " + l.Table() + " (" + strings.Join(parts, ", ") + ")", nil
+}

@@ -1,0 +1,276 @@
+// Package tableload loads a CSV, TSV or JSON Lines file into an SQL table, and can resume.
+//
+// [Prepare] reads the whole file once and writes nothing. It matches the file's columns with the
+// table's, or designs a new table, and finds how each column spells its numbers and dates. A value
+// with two readings is an error that names the flag of graven load that settles it.
+//
+// [Load.Run] then commits the rows in batches. Each transaction also updates a row of the table
+// graven_loads with the number of rows loaded so far and a SHA-256 hash of their values. So the
+// position and the rows never disagree, whenever the process ends. A later load into the same table
+// skips the rows that have this hash. The hash is of values, not of bytes: the file may be corrected
+// after the last loaded row, or saved again in another form.
+//
+//	load, err := tableload.Prepare(ctx, session, data, tableload.Options{Table: "orders", Source: "/data/orders.csv"})
+//	result, err := load.Run(ctx)
+package tableload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"graven/internal/tabular"
+	"graven/sql"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+// Options of a load. Most are the flags of graven load.
+type Options struct {
+	tabular.Options
+	Table  string // as in SQL
+	Source string // the file's absolute path; empty: it has none
+
+	Create bool
+	Key    []string // the primary key of a new table
+	Types  []string // COLUMN=TYPE, for a new table
+
+	Columns []string // names for the file's columns, in place of its header
+	Ignore  []string // columns of the file that are not loaded
+
+	Nulls     []string // texts that mean NULL
+	Decimal   string   // point or comma
+	DateOrder string   // dmy, mdy or ymd
+	FirstYear int      // of the hundred that two-digit years are in
+	TimeZone  string   // of timestamps without an offset
+
+	Again  bool // load every row, whatever was loaded before
+	Resume bool // skip the rows that a completed load of another file has brought
+
+	BatchRows int                                 // 0: as many as a COPY takes
+	Note      func(text string)                   // hears what was detected; may be nil
+	Progress  func(what string, done, size int64) // in bytes of the file; may be nil
+}
+
+// Load is a load that was checked.
+type Load struct {
+	Create string // the statement that creates the table; empty: the table exists
+	Rows   int64  // in the file
+	Loaded int64  // of those: what earlier loads have committed
+
+	session  *sql.Session
+	opts     Options
+	table    syntax.Name
+	file     *tabular.File
+	size     int64
+	checksum uint32
+	columns  []*column // that are loaded
+	position position
+}
+
+// Prepare examines a file and the table. An error about the file or the options is a [*tabular.Error].
+func Prepare(ctx context.Context, s *sql.Session, data *io.SectionReader, o Options) (*Load, error) {
+	l := &Load{session: s, opts: o, size: data.Size()}
+	if err := l.checkOptions(); err != nil {
+		return nil, err
+	}
+	existing, err := l.describeTable()
+	if err != nil {
+		return nil, err
+	}
+	if existing != nil && o.Columns == nil {
+		o.Known = func(name string) bool { return existing.find(name) != nil }
+	}
+	if l.file, err = tabular.Open(data, o.Options); err != nil {
+		return nil, err
+	}
+	for _, text := range l.file.Notes {
+		l.note("%s", text)
+	}
+	if existing != nil && !l.file.JSON { // before the long part
+		if _, err := l.matchColumns(existing, nil); err != nil {
+			return nil, err
+		}
+	}
+	profiles, err := l.survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if existing != nil {
+		l.columns, err = l.matchColumns(existing, profiles)
+	} else {
+		l.columns, err = l.newColumns(profiles)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := l.settleSpellings(); err != nil {
+		return nil, err
+	}
+	if existing == nil {
+		if l.Create, err = l.createStatement(); err != nil {
+			return nil, err
+		}
+	}
+	return l, l.findPosition(ctx)
+}
+
+func (l *Load) note(format string, args ...any) {
+	if l.opts.Note != nil {
+		l.opts.Note(fmt.Sprintf(format, args...))
+	}
+}
+
+// each calls do for every row of the file, and returns the reader at its end.
+func (l *Load) each(ctx context.Context, what string, do func(row tabular.Row) error) (*tabular.Rows, error) {
+	rows := l.file.Rows()
+	for n := 0; ; n++ {
+		if n%256 == 0 {
+			if err := ctx.Err(); err != nil {
+				return nil, err
+			}
+			if l.opts.Progress != nil {
+				l.opts.Progress(what, rows.Offset(), l.size)
+			}
+		}
+		row, err := rows.Next()
+		if errors.Is(err, io.EOF) {
+			return rows, nil
+		}
+		if err == nil {
+			err = do(row)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// errChanged reports that two readings of the file differ.
+var errChanged = errors.New("the file changed while it was loaded; run the same command again when it is complete")
+
+// batchBytes ends a batch of wide rows early.
+const batchBytes = 4 << 20
+
+// Run loads the rows that are not loaded yet, and returns how many it has committed, also with an error.
+func (l *Load) Run(ctx context.Context) (committed int64, err error) {
+	if l.position.complete && l.Loaded == l.Rows {
+		return 0, nil
+	}
+	w := &batchWriter{load: l, hash: newRowHash()}
+	defer func() { committed, err = w.committed, errors.Join(err, w.close(ctx)) }()
+	if err := w.begin(ctx); err != nil {
+		return 0, err
+	}
+	size := 0
+	rows, err := l.each(ctx, "loading", func(row tabular.Row) error {
+		if len(w.batch) == w.limit || size >= batchBytes {
+			if err := w.commit(ctx, false); err != nil {
+				return err
+			}
+			size = 0
+			if err := l.exec(ctx, "BEGIN"); err != nil {
+				return err
+			}
+		}
+		converted, err := l.convert(row)
+		if err != nil {
+			return err
+		}
+		n := w.hash.add(l.columns, converted)
+		if w.hash.rows == l.Loaded && w.hash.sum() != l.position.digest {
+			return errChanged
+		}
+		if w.hash.rows > l.Loaded {
+			w.batch, size = append(w.batch, converted), size+n
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	if rows.Checksum() != l.checksum {
+		return 0, errChanged
+	}
+	return 0, w.commit(ctx, true)
+}
+
+// batchWriter commits rows together with the position after them.
+type batchWriter struct {
+	load      *Load
+	copy      *sql.CopyIn
+	limit     int
+	batch     []sql.CopyRow
+	hash      *rowHash
+	committed int64
+}
+
+// begin opens the first transaction. It creates the table there, so that an early error leaves none.
+func (w *batchWriter) begin(ctx context.Context) (err error) {
+	l := w.load
+	if err := l.exec(ctx, "BEGIN"); err != nil {
+		return err
+	}
+	if l.Create != "" {
+		if err := l.exec(ctx, l.Create); err != nil {
+			return err
+		}
+	}
+	if err := l.preparePositions(ctx); err != nil {
+		return err
+	}
+	st := &syntax.Copy{Table: l.table, From: true}
+	for _, c := range l.columns {
+		st.Columns = append(st.Columns, c.name)
+	}
+	if w.copy, err = l.session.CopyIn(st); err != nil {
+		return err
+	}
+	if w.limit = w.copy.BatchRows(); l.opts.BatchRows > 0 {
+		w.limit = min(w.limit, l.opts.BatchRows)
+	}
+	return nil
+}
+
+func (w *batchWriter) commit(ctx context.Context, complete bool) error {
+	l := w.load
+	if _, err := w.copy.Run(ctx, w.batch); err != nil {
+		line, column := w.copy.Failed()
+		bad, ok := errors.AsType[*sqlstate.Error](err)
+		if !ok || line == 0 {
+			return err
+		}
+		plain := *bad
+		if plain.Where = ""; column == "" {
+			column = bad.Column
+		}
+		return &RowError{tabular.Error{Line: line, Column: column, Err: &plain}}
+	}
+	if err := l.savePosition(ctx, w.hash, complete); err != nil {
+		return err
+	}
+	// A crash before this line leaves neither the rows nor the position, and one after it leaves both.
+	if err := l.exec(ctx, "COMMIT"); err != nil {
+		return err
+	}
+	w.committed += int64(len(w.batch))
+	w.batch = w.batch[:0]
+	return nil
+}
+
+func (w *batchWriter) close(ctx context.Context) (err error) {
+	if w.copy != nil {
+		err = w.copy.Close()
+	}
+	if w.load.session.Status() != 'I' {
+		err = errors.Join(err, w.load.exec(context.WithoutCancel(ctx), "ROLLBACK"))
+	}
+	return err
+}
+
+// RowError reports a row that the table has refused.
+type RowError struct{ at tabular.Error }
+
+func (e *RowError) Error() string { return e.at.Error() }
+func (e *RowError) Unwrap() error { return e.at.Err }

@@ -1,0 +1,177 @@
+package tableload
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"hash"
+	"slices"
+
+	"graven/internal/tabular"
+	"graven/sql"
+	"graven/sql/sqlstate"
+)
+
+const createPositions = `CREATE TABLE graven_loads (table_name text, load_number bigint, source text NOT NULL,
+	row_count bigint NOT NULL, digest text NOT NULL, complete boolean NOT NULL, PRIMARY KEY (table_name, load_number))`
+
+// digestVersion begins each digest. It changes when equal rows would get another hash.
+const digestVersion = "v1:"
+
+// position is one row of graven_loads, and what must be done before it is first saved.
+type position struct {
+	number   int64
+	source   string
+	rows     int64
+	digest   string
+	complete bool
+
+	noTable bool // graven_loads does not exist
+	forget  bool // the earlier loads of this table are gone
+}
+
+// rowHash hashes a sequence of rows. For each row it takes the name and the value of each column that
+// has a value, in the order of the names, each with its length in four bytes. Four zero bytes end the row.
+type rowHash struct {
+	state hash.Hash
+	rows  int64
+	buf   []byte
+}
+
+func newRowHash() *rowHash { return &rowHash{state: sha256.New()} }
+
+// add hashes a row, whose columns are sorted by name, and returns about how many bytes it has.
+func (h *rowHash) add(columns []*column, row sql.CopyRow) int {
+	h.buf = h.buf[:0]
+	for i, v := range row.Values {
+		if v != nil {
+			h.buf = append(binary.BigEndian.AppendUint32(h.buf, uint32(len(columns[i].name))), columns[i].name...)
+			h.buf = append(binary.BigEndian.AppendUint32(h.buf, uint32(len(*v))), *v...)
+		}
+	}
+	h.buf = append(h.buf, 0, 0, 0, 0)
+	h.state.Write(h.buf)
+	h.rows++
+	return len(h.buf)
+}
+
+func (h *rowHash) sum() string { return digestVersion + hex.EncodeToString(h.state.Sum(nil)) }
+
+// findPosition compares the file with the earlier loads of the table, and decides where to begin.
+func (l *Load) findPosition(ctx context.Context) error {
+	var earlier []position
+	err := l.query(ctx, func(row []any) {
+		p := position{}
+		p.number, _ = row[0].(int64)
+		p.source, _ = row[1].(string)
+		p.rows, _ = row[2].(int64)
+		p.digest, _ = row[3].(string)
+		p.complete, _ = row[4].(bool)
+		if l.position.number = p.number + 1; p.rows > 0 {
+			earlier = append(earlier, p)
+		}
+	}, "SELECT load_number, source, row_count, digest, complete FROM graven_loads WHERE table_name = $1 ORDER BY load_number", l.Table())
+	l.position.number = max(l.position.number, 1)
+	if l.position.noTable = err != nil && sqlstate.Of(err) == sqlstate.UndefinedTable; l.position.noTable {
+		return nil
+	} else if err != nil || len(earlier) == 0 {
+		return err
+	}
+	// A table that was dropped or emptied has nothing that could be doubled.
+	if n, err := l.countRows(ctx, 1); err != nil || n == 0 {
+		l.position.forget = true
+		return err
+	}
+	if l.opts.Again {
+		return nil
+	}
+	match, err := l.longestMatch(ctx, earlier)
+	if err != nil {
+		return err
+	}
+	for _, p := range slices.Backward(earlier) {
+		if p.source != l.opts.Source {
+			continue
+		}
+		// Standard input has no name, so other data on it is a change only if the last load did not finish.
+		if match.rows < l.Rows && p.digest != match.digest && (p.source != "" || !p.complete) {
+			return tabular.Errorf(0, "", "the file or the flags have changed: its first %d rows are not those that were loaded from it into %s; "+
+				"restore those rows and flags to resume, or set --again to add every row of the file", p.rows, l.Table())
+		}
+		break
+	}
+	if match.rows == 0 {
+		return nil
+	}
+	if match.complete && match.rows < l.Rows && (match.source != l.opts.Source || match.source == "") && !l.opts.Resume {
+		return tabular.Errorf(0, "", "the first %d rows equal those of an earlier load into %s; set --resume to skip them, or --again to add them again", match.rows, l.Table())
+	}
+	if n, err := l.countRows(ctx, match.rows); err != nil {
+		return err
+	} else if n < match.rows {
+		return tabular.Errorf(0, "", "%d rows of this file were loaded before, but %s has only %d now; empty the table, or set --again to add every row of the file", match.rows, l.Table(), n)
+	}
+	l.position, l.Loaded = match, match.rows
+	return nil
+}
+
+// countRows counts the table's rows, up to a limit.
+func (l *Load) countRows(ctx context.Context, limit int64) (n int64, err error) {
+	if l.Create != "" {
+		return 0, nil
+	}
+	err = l.query(ctx, func(row []any) { n = row[0].(int64) }, "SELECT count(*) FROM (SELECT 1 FROM "+l.Table()+" LIMIT $1) AS t", limit)
+	return n, err
+}
+
+// longestMatch returns the earlier load that has brought the most rows of the file's beginning. An
+// unfinished load of the same source comes first, because it may repeat a finished one on purpose.
+func (l *Load) longestMatch(ctx context.Context, earlier []position) (match position, err error) {
+	byRows, most := map[int64][]position{}, int64(0)
+	for _, p := range earlier {
+		byRows[p.rows], most = append(byRows[p.rows], p), max(most, p.rows)
+	}
+	h, enough := newRowHash(), errors.New("enough")
+	_, err = l.each(ctx, "comparing", func(row tabular.Row) error {
+		converted, err := l.convert(row)
+		if err != nil {
+			return err
+		}
+		h.add(l.columns, converted)
+		for _, p := range byRows[h.rows] {
+			if p.digest != h.sum() {
+				continue
+			}
+			if match = p; !p.complete && p.source == l.opts.Source {
+				return enough
+			}
+		}
+		if h.rows == most {
+			return enough
+		}
+		return nil
+	})
+	if errors.Is(err, enough) {
+		err = nil
+	}
+	return match, err
+}
+
+// preparePositions makes graven_loads ready, in the first transaction.
+func (l *Load) preparePositions(ctx context.Context) error {
+	switch {
+	case l.position.noTable:
+		return l.exec(ctx, createPositions)
+	case l.position.forget:
+		return l.exec(ctx, "DELETE FROM graven_loads WHERE table_name = $1", l.Table())
+	}
+	return nil
+}
+
+func (l *Load) savePosition(ctx context.Context, h *rowHash, complete bool) error {
+	return l.exec(ctx, `INSERT INTO graven_loads VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT (table_name, load_number)
+		DO UPDATE SET source = excluded.source, row_count = excluded.row_count, digest = excluded.digest, complete = excluded.complete`,
+		l.Table(), l.position.number, l.opts.Source, h.rows, h.sum(), complete)
+}

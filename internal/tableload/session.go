@@ -1,0 +1,61 @@
+package tableload
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"graven/sql"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+func (l *Load) prepare(text string) (*sql.Prepared, error) {
+	list, err := sql.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	if len(list) != 1 {
+		return nil, sqlstate.New(sqlstate.Syntax, "%q is not one statement", text)
+	}
+	return l.session.Prepare(list[0], nil)
+}
+
+// query runs a statement, and passes its rows to give.
+func (l *Load) query(ctx context.Context, give func(row []any), text string, args ...any) error {
+	p, err := l.prepare(text)
+	if err != nil {
+		return err
+	}
+	_, err = p.Run(ctx, args, func(row []any) error { give(row); return nil })
+	return errors.Join(err, p.Close())
+}
+
+func (l *Load) exec(ctx context.Context, text string, args ...any) error {
+	return l.query(ctx, func([]any) {}, text, args...)
+}
+
+// resultOf returns the columns that a query would have.
+func (l *Load) resultOf(text string) ([]sql.Column, error) {
+	p, err := l.prepare(text)
+	if err != nil {
+		return nil, err
+	}
+	return p.Columns(), p.Close()
+}
+
+// quote writes a name for SQL, in quotes unless it certainly needs none.
+func quote(name string) string {
+	if name != "" && name[0] > '9' && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") == "" && !syntax.Reserved(name) {
+		return name
+	}
+	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
+}
+
+// Table is the table's name as it is written in SQL.
+func (l *Load) Table() string {
+	if l.table.Schema == "" || l.table.Schema == "public" {
+		return quote(l.table.Name)
+	}
+	return quote(l.table.Schema) + "." + quote(l.table.Name)
+}

@@ -1,0 +1,278 @@
+// Package tabular reads the rows of CSV, TSV and JSON Lines files as spreadsheets and people save them.
+//
+// [Open] finds the encoding, the format, the delimiter and the header, and lists what it has found in
+// [File.Notes]. Each finding has an option that replaces it. If the file does not settle a question,
+// the error names the flag of graven load that does. The package does not interpret values.
+//
+// A file can be read any number of times. A reader holds one row, of at most 64 MiB.
+//
+//	file, err := tabular.Open(section, tabular.Options{})
+//	for rows := file.Rows(); ; {
+//		row, err := rows.Next() // io.EOF after the last row
+//		…
+//	}
+package tabular
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"hash"
+	"hash/crc32"
+	"io"
+	"regexp"
+	"strings"
+
+	"golang.org/x/text/encoding"
+)
+
+// maxRow limits the bytes of one row.
+const maxRow = 64 << 20
+
+// Options replace what [Open] would detect. The zero value detects everything.
+type Options struct {
+	Format    string // csv, tsv or jsonl
+	Encoding  string // a name of the WHATWG Encoding Standard
+	Delimiter string // one ASCII character, "tab" or "none"
+	Quote     string // one ASCII character, or "none"
+	Trim      bool   // remove white space around every value
+
+	HeaderLine int
+	NoHeader   bool
+	// FirstLine and LastLine limit the rows to those that start on these lines; 0: no limit.
+	FirstLine, LastLine int
+
+	// Known reports whether a name is that of a column which the caller expects; nil: none is expected.
+	Known func(name string) bool
+}
+
+// Error is a mistake in a file, or a question that the file leaves open.
+type Error struct {
+	Line   int    // 0: it is about the whole file
+	Column string // empty: it is about the whole line
+	Err    error
+}
+
+// Errorf returns an [*Error].
+func Errorf(line int, column, format string, args ...any) error {
+	return &Error{line, column, fmt.Errorf(format, args...)}
+}
+
+func (e *Error) Unwrap() error { return e.Err }
+
+func (e *Error) Error() string {
+	switch {
+	case e.Line == 0:
+		return e.Err.Error()
+	case e.Column == "":
+		return fmt.Sprintf("line %d: %v", e.Line, e.Err)
+	}
+	return fmt.Sprintf("line %d, column %q: %v", e.Line, e.Column, e.Err)
+}
+
+// Kind says how a cell was written.
+type Kind uint8
+
+// The kinds of cells. Those from Null on occur only in JSON.
+const (
+	Missing Kind = iota // a JSON object does not have the key
+	Plain
+	Quoted
+	Null
+	String
+	Number
+	Boolean
+	Nested // an object or an array; the text is its JSON
+)
+
+// Cell is one value.
+type Cell struct {
+	Text string
+	Kind Kind
+}
+
+// Row is one row that is not empty.
+type Row struct {
+	Line  int    // on which it starts
+	Cells []Cell // in the order of the header
+}
+
+// Cell returns the cell of a column. A JSON row may have fewer cells than later rows have keys.
+func (r Row) Cell(column int) Cell {
+	if column < len(r.Cells) {
+		return r.Cells[column]
+	}
+	return Cell{}
+}
+
+// File is a file whose layout is known.
+type File struct {
+	// Header has the names of the columns; a name may be empty. In JSON it grows as rows bring new keys.
+	Header    []string
+	JSON      bool
+	Delimiter byte     // 0: there is one column, or the file is JSON
+	Notes     []string // what was detected
+
+	data     *io.SectionReader
+	opts     Options
+	encoding encoding.Encoding // nil: UTF-8, or UTF-16 with a byte order mark
+	quote    byte              // 0: none
+	padded   bool              // a space follows each delimiter
+	above    int               // the last line that is not data
+	keys     map[string]int    // of JSON: places in Header
+}
+
+// looksLikeJSON matches an object, also after comment lines, which are then reported as errors.
+var looksLikeJSON = regexp.MustCompile(`^(?:(?://|#|/\*)[^\r\n]*\s+)*\{\s*["}]`)
+
+// Open examines a file.
+func Open(data *io.SectionReader, o Options) (*File, error) {
+	f := &File{data: data, opts: o, keys: map[string]int{}}
+	if err := f.findEncoding(); err != nil {
+		return nil, err
+	}
+	head, err := io.ReadAll(io.LimitReader(f.text(f.raw()), sampleBytes))
+	if err != nil {
+		return nil, err
+	}
+	start := strings.TrimSpace(string(head))
+	switch {
+	case o.Format != "" && o.Format != "csv" && o.Format != "tsv" && o.Format != "jsonl":
+		return nil, Errorf(0, "", "--format %q: expected csv, tsv or jsonl", o.Format)
+	case start == "":
+		return nil, Errorf(0, "", "the file is empty")
+	case strings.HasPrefix(start, "```"):
+		return nil, Errorf(0, "", "the file begins with a Markdown code fence; remove the lines with ```")
+	case o.Format != "csv" && strings.HasPrefix(start, "[") && strings.HasPrefix(strings.TrimSpace(start[1:]), "{"):
+		return nil, Errorf(0, "", "the file is one JSON array; convert it to one object a line, for example with jq -c '.[]'")
+	case o.Format == "jsonl" || o.Format == "" && looksLikeJSON.MatchString(start):
+		if o.Delimiter+o.Quote != "" || o.HeaderLine != 0 || o.NoHeader {
+			return nil, Errorf(0, "", "the file is JSON Lines, which has no delimiter, quote or header; remove those flags")
+		}
+		f.JSON = true
+		f.note("JSON Lines (--format)")
+		return f, nil
+	}
+	return f, f.findLayout(string(head))
+}
+
+func (f *File) note(format string, args ...any) {
+	f.Notes = append(f.Notes, fmt.Sprintf(format, args...))
+}
+
+func (f *File) raw() io.Reader { return io.NewSectionReader(f.data, 0, f.data.Size()) }
+
+// Rows reads a file from its first row to its last.
+type Rows struct {
+	Skipped int // empty rows so far
+
+	file   *File
+	source *tally
+	lines  *splitter
+}
+
+// tally counts and checksums what is read.
+type tally struct {
+	io.Reader
+	size int64
+	sum  hash.Hash32
+}
+
+func (t *tally) Read(p []byte) (int, error) {
+	n, err := t.Reader.Read(p)
+	t.size += int64(n)
+	t.sum.Write(p[:n])
+	return n, err
+}
+
+// Rows starts at the first row.
+func (f *File) Rows() *Rows {
+	source := &tally{Reader: f.raw(), sum: crc32.NewIEEE()}
+	in := bufio.NewReaderSize(f.text(source), 64<<10)
+	return &Rows{file: f, source: source, lines: &splitter{in: in, delimiter: f.Delimiter, quote: f.quote, padded: f.padded}}
+}
+
+// Offset is about how many bytes of the file were read.
+func (r *Rows) Offset() int64 { return r.source.size }
+
+// Checksum is that of the bytes read so far. It tells whether two readings saw the same file.
+func (r *Rows) Checksum() uint32 { return r.source.sum.Sum32() }
+
+// Next returns the next row, or [io.EOF].
+func (r *Rows) Next() (Row, error) {
+	f := r.file
+	for {
+		if last := f.opts.LastLine; last > 0 && r.lines.line >= last {
+			return Row{}, io.EOF
+		}
+		if skipped := r.lines.line < max(f.above, f.opts.FirstLine-1); skipped || f.JSON {
+			if f.JSON || r.lines.line < f.above {
+				line, err := r.lines.wholeLine()
+				if err != nil {
+					return Row{}, err
+				}
+				if skipped || strings.TrimSpace(line) == "" {
+					continue
+				}
+				return f.object(r.lines.line, line)
+			}
+			if _, err := r.lines.record(); err != nil { // as a record, because it may have line breaks
+				return Row{}, err
+			}
+			continue
+		}
+		row, err := r.lines.record()
+		if err != nil {
+			return row, err
+		}
+		if filled(row) > 0 || len(f.Header) == 1 && row.Cells[0].Kind == Quoted {
+			return row, f.fit(&row)
+		}
+		r.Skipped++
+	}
+}
+
+// fit checks that a row has the columns of the header. Empty cells without a name may be added or missing.
+func (f *File) fit(row *Row) error {
+	named := len(f.Header)
+	for named > 0 && f.Header[named-1] == "" && !f.opts.NoHeader {
+		named--
+	}
+	if len(row.Cells) < named {
+		return Errorf(row.Line, f.Header[len(row.Cells)], "the row has %d of %d values; complete it, or if it is a footer, end before it with --last-line %d",
+			len(row.Cells), named, row.Line-1)
+	}
+	if n := width(*row); n > len(f.Header) {
+		return Errorf(row.Line, "", "the row has %d values, and there are %d columns; put a value that contains %q in quotes, or set --delimiter",
+			n, len(f.Header), string(f.Delimiter))
+	}
+	for len(row.Cells) < len(f.Header) {
+		row.Cells = append(row.Cells, Cell{Kind: Plain})
+	}
+	row.Cells = row.Cells[:len(f.Header)]
+	for i := 0; f.opts.Trim && i < len(row.Cells); i++ {
+		row.Cells[i].Text = strings.TrimSpace(row.Cells[i].Text)
+	}
+	return nil
+}
+
+// filled counts the cells that are not blank.
+func filled(row Row) (n int) {
+	for _, c := range row.Cells {
+		if strings.TrimSpace(c.Text) != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// width counts the cells up to the last one that is not blank.
+func width(row Row) int {
+	n := len(row.Cells)
+	for n > 0 && strings.TrimSpace(row.Cells[n-1].Text) == "" {
+		n--
+	}
+	return n
+}
+
+func isEOF(err error) bool { return errors.Is(err, io.EOF) }
