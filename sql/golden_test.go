@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -147,27 +148,6 @@ func TestGoldenKeys(t *testing.T) {
 	}
 }
 
-var goldenStatements = []string{
-	`CREATE TABLE people (id int PRIMARY KEY, name text NOT NULL, height numeric(6,2), born date, seen timestamp(3) with time zone, mail varchar(40) UNIQUE, tags text[], extra jsonb, ok boolean DEFAULT true, initial text GENERATED ALWAYS AS (left(name, 1)) STORED)`,
-	`CREATE INDEX people_height ON people (height, name)`,
-	`INSERT INTO people (id, name, height, born, seen, mail, tags, extra, ok) VALUES (1, 'Ada', 1.60, '1815-12-10', '2026-01-02 03:04:05.25+00', 'ada@x.org', '{a,"b c",NULL,"null",""}', '{"bb": 1, "a": [1, 2.50]}', true), (-42, 'Bob!', NULL, NULL, NULL, NULL, NULL, NULL, NULL), (100, E'tab\tand "quotes" é\\', -12.50, '0001-01-01', NULL, 'z', '{}', 'null', false)`,
-	`ALTER TABLE people DROP COLUMN ok`,
-	`ALTER TABLE people ADD COLUMN rank smallint NOT NULL DEFAULT 7, ADD COLUMN note text DEFAULT ''`,
-	`CREATE INDEX ON people (rank)`,
-	`UPDATE people SET rank = 3, note = NULL WHERE id = 100`,
-	`CREATE TABLE logbook (what text, n real)`,
-	`INSERT INTO logbook VALUES ('one', 0.1), ('two', NULL), ('one', 0.1)`,
-	`CREATE INDEX ON logbook (n, what)`,
-	`CREATE VIEW tall (who) AS SELECT name FROM people WHERE height > 1`,
-	`CREATE TABLE gone (id serial PRIMARY KEY, x int)`,
-	`INSERT INTO gone (x) VALUES (1)`,
-	`DROP TABLE gone`,
-	`CREATE TABLE items (id bigint GENERATED ALWAYS AS IDENTITY (START WITH 10 INCREMENT BY 5) PRIMARY KEY, person int REFERENCES people ON DELETE CASCADE, n int CHECK (n > 0), m text)`,
-	`INSERT INTO items (person, n, m) VALUES (1, 5, '12'), (-42, 6, '007'), (NULL, 1, NULL)`,
-	`ALTER TABLE items ALTER COLUMN m TYPE int USING m::int`,
-	`ALTER TABLE items RENAME TO things`,
-}
-
 // steady gives the same bytes each time.
 type steady byte
 
@@ -195,7 +175,7 @@ func (k *kit) space() (list []goldenEntry) {
 }
 
 func (k *kit) tables(t *testing.T) (list []goldenTable) {
-	for _, name := range k.must(`SELECT relname FROM pg_class WHERE relkind = 'r' AND relnamespace = 'public'::regnamespace ORDER BY 1`) {
+	for _, name := range k.must(`SELECT oid::regclass::text FROM pg_class WHERE relkind = 'r' AND relnamespace::regnamespace::text IN ('public', 'books') ORDER BY 1`) {
 		one := goldenTable{Name: name}
 		parsed, err := Parse("SELECT * FROM " + name)
 		if err != nil {
@@ -229,26 +209,75 @@ func (k *kit) tables(t *testing.T) (list []goldenTable) {
 	return list
 }
 
+// goldenStatements2 use what version 2 of the format adds.
+var goldenStatements2 = []string{
+	`CREATE SCHEMA books`,
+	`COMMENT ON SCHEMA books IS 'accounts'`,
+	`CREATE EXTENSION pgcrypto`,
+	`CREATE TYPE books.side AS ENUM ('debit', 'credit')`,
+	`CREATE DOMAIN cents AS bigint NOT NULL DEFAULT 0 CHECK (VALUE >= 0)`,
+	`CREATE TABLE books.entry (id serial PRIMARY KEY, side books.side DEFAULT 'debit'::books.side, amount cents, memo text, doc jsonb) WITH (fillfactor = 90)`,
+	`CREATE UNIQUE INDEX ON books.entry (lower(memo)) WHERE amount > 0`,
+	`CREATE INDEX ON books.entry (side DESC, memo text_pattern_ops) INCLUDE (amount)`,
+	`CREATE INDEX ON books.entry USING gin (doc)`,
+	`COMMENT ON COLUMN books.entry.memo IS 'why'`,
+	`INSERT INTO books.entry (side, amount, memo) VALUES ('credit', 5, 'Rent'), (DEFAULT, DEFAULT, 'Rent')`,
+	`CREATE TABLE visits (ip inet PRIMARY KEY, net cidr, stay interval UNIQUE, grid int[], m text)`,
+	`INSERT INTO visits VALUES ('10.0.0.9', NULL, NULL, NULL, NULL)`,
+	`TRUNCATE visits`,
+	`INSERT INTO visits VALUES ('10.0.0.1/8', '10.0.0.0/8', '1 day 00:00:01.5', '{{1,2},{3,4}}', '007'), ('::1', NULL, NULL, NULL, NULL)`,
+	`ALTER TABLE visits ALTER m TYPE int USING m::int`,
+	`ALTER TABLE visits ADD COLUMN entry int REFERENCES books.entry`,
+	`UPDATE visits SET entry = 1 WHERE m = 7`,
+}
+
 // TestGoldenTables: these statements make these keys and values, and they mean these tables.
 func TestGoldenTables(t *testing.T) {
+	t.Run("version 1", func(t *testing.T) {
+		// The vector is what release 0.1.0 wrote. A rewrite is now stored as version 2, so only the statements before
+		// the first one are run, and they must still write what the vector has.
+		var want goldenTables
+		readGolden(t, "tables.json", &want)
+		if len(want.Entries) < 30 || len(want.Tables) != 3 {
+			t.Fatalf("there are %d entries and %d tables", len(want.Entries), len(want.Tables))
+		}
+		readsGolden(t, want)
+		const lastTable = "a6 " // the one that is rewritten
+		rest := func(list []goldenEntry) string {
+			return fmt.Sprint(slices.DeleteFunc(list, func(e goldenEntry) bool {
+				return strings.HasPrefix(e.Key, lastTable+"a0 ") || e.Key == "/table 'items " || e.Key == "/table 'things "
+			}))
+		}
+		if got, want := rest(writesGolden(t, want.Statements[:len(want.Statements)-2]).Entries), rest(want.Entries); got != want {
+			t.Errorf("written are\n%s\nwanted\n%s", got, want)
+		}
+	})
+	t.Run("version 2", func(t *testing.T) {
+		now := writesGolden(t, goldenStatements2)
+		if *update {
+			writeGolden(t, "tables2.json", now)
+		}
+		var want goldenTables
+		readGolden(t, "tables2.json", &want)
+		if got, want := fmt.Sprint(now.Entries), fmt.Sprint(want.Entries); got != want || len(now.Tables) != 2 {
+			t.Errorf("written are\n%s\nwanted\n%s", got, want)
+		}
+		readsGolden(t, want)
+	})
+}
+
+// writesGolden runs statements with a fixed clock and fixed randomness.
+func writesGolden(t *testing.T, statements []string) goldenTables {
 	k := newKit(t)
 	k.db.opts.Rand, k.db.opts.Now = new(steady), func() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) }
-	for _, text := range goldenStatements {
+	for _, text := range statements {
 		k.must(text)
 	}
-	now := goldenTables{goldenStatements, k.space(), k.tables(t)}
-	if *update {
-		writeGolden(t, "tables.json", now)
-	}
-	var want goldenTables
-	readGolden(t, "tables.json", &want)
-	if len(want.Entries) < 30 || len(want.Tables) != 3 {
-		t.Fatalf("there are %d entries and %d tables", len(want.Entries), len(want.Tables))
-	}
-	if got, want := fmt.Sprint(now.Entries), fmt.Sprint(want.Entries); got != want {
-		t.Errorf("written are\n%s\nwanted\n%s", got, want)
-	}
+	return goldenTables{statements, k.space(), k.tables(t)}
+}
 
+// readsGolden requires that the entries of a vector alone give its tables.
+func readsGolden(t *testing.T, want goldenTables) {
 	other := newKit(t) // who reads them alone
 	tx := &graven.Tx{}
 	tx.In(record.SpaceSQL)

@@ -99,7 +99,7 @@ export class Changes {
     const key = inSQL(op) && textOf(op.key);
     if (!key) return null;
     const previous = op.prev > 0 ? await this.#vault.sqlVersion(op.key, op.prev) : null;
-    const [, kind, spelled] = /^\/(table|view|sequence) (\S+) $/.exec(key) ?? [];
+    const [, kind, spelled] = /^\/(table|view|sequence|schema|enum|domain|extension) (\S+) $/.exec(key) ?? [];
     if (kind) return { text: await this.#definition(seq, op, previous, kind.toUpperCase(), keyText(spelled)) };
 
     const stem = key.split(' ', 2).join(' ');
@@ -125,7 +125,17 @@ export class Changes {
     const stem = [...(op.op === 'put' ? after : before).values()].find((table) => table.name === name)?.stem ?? '';
     const [was, now] = [before.get(stem), after.get(stem)];
     if (was && now && was.name !== now.name) return `RENAME TABLE ${quoteName(was.name)} TO ${quoteName(now.name)}`;
+    if (now && !was && previous && (await this.#renumbered({ ...op, seq }))) return `ALTER TABLE ${quoteName(name)} (truncated or rewritten)`;
     return `${now && !was ? 'CREATE' : action} TABLE ${quoteName(name)}`;
+  }
+
+  /**
+   * Whether a table's definition lists earlier numbers. TRUNCATE and a rewrite of all rows give a table a new one.
+   * @param {Version} version
+   */
+  async #renumbered(version) {
+    const text = textOf(await this.#vault.sqlValue(version)) ?? '';
+    return Boolean(orNull(() => JSON.parse(text).earlier));
   }
 
   /**
