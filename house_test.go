@@ -157,7 +157,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
+var hosts = []string{"graven/internal/forgetest", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}
@@ -232,6 +232,9 @@ func TestNoAmbientAuthority(t *testing.T) {
 		}
 		for _, i := range r.Imports {
 			for _, a := range ambient {
+				if i == "net/netip" {
+					continue // it only parses and formats addresses
+				}
 				if i == "unsafe" && r.ImportPath == "graven/sql/engine" {
 					continue // SQLite has no other way to hear how much memory and disk it may take
 				}
