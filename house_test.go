@@ -29,6 +29,10 @@ var floors = map[string][]string{
 	"graven/textfile":            {},
 	"graven/internal/appendonly": {"graven/record"},
 	"graven/internal/forgetest":  {"graven", "graven/internal/block", "graven/local", "graven/merkle", "graven/proof", "graven/record", "graven/state"},
+	"graven/internal/spelling":   {},
+	"graven/internal/sqlscript":  {"graven/sql/sqlstate", "graven/sql/syntax"},
+	"graven/internal/tableload":  {"graven/internal/spelling", "graven/internal/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/internal/tabular":    {"graven/internal/spelling", "graven/textfile"},
 	"graven/internal/steady":     {},
 	// Nor does the verifier for browsers, which is JavaScript.
 	"graven/console/verifier": {},
@@ -121,6 +125,7 @@ var floors = map[string][]string{
 		"graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/audit", "graven/console", "graven/mirror", "graven/transport",
 		"graven/internal/steady", "graven/sql/syntax", "graven/textfile",
 		"graven/internal/backupset", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/replace", "graven/internal/treemeta", "graven/proof/saved", "graven/sql/changes",
+		"graven/internal/sqlscript", "graven/internal/tableload", "graven/internal/tabular",
 	},
 	// Packages with one job, for the command, the server and the client.
 	"graven/internal/backupset":       {"graven", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/textfile"},
