@@ -58,6 +58,17 @@ func (w *writer) owe(child *tables.Table, f tables.ForeignKey, of *tables.Table,
 	return nil
 }
 
+// postpone puts off a foreign key of a row that was written. A large transaction keeps only the rows that break it now.
+// If it takes away a row that they refer to, that is put off in turn.
+func (w *writer) postpone(a touched, f tables.ForeignKey) error {
+	if w.reader.Reserved() > 0 {
+		if err := w.refers(a, f); sqlstate.Of(err) != sqlstate.ForeignKeyViolation {
+			return err
+		}
+	}
+	return w.owe(a.table, f, a.table, f.Columns, a.now, false)
+}
+
 // settle looks at what has waited: all of it, or what SET CONSTRAINTS does not let wait any longer.
 func (s *Session) settle(ctx context.Context, all bool) error {
 	if len(s.txn.owed) == 0 {

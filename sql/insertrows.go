@@ -135,7 +135,7 @@ func (k *conflict) lock(w *writer, t *tables.Table, row []any) (old []any, key [
 	}
 	for acquired := true; acquired; {
 		mark := s.owner.Mark()
-		if old, key, err = k.find(w, t, row); old == nil || !w.reader.Exact && !s.locking() {
+		if old, key, err = k.find(w, t, row); old == nil || !s.locking() {
 			return old, key, err
 		}
 		s.db.locks.Release(s.owner, mark) // the holder of the row may need them

@@ -114,7 +114,7 @@ func (s *Session) pin() {
 // resume brings the transaction's reader to the position that the next statement reads.
 func (s *Session) resume() error {
 	t := s.txn
-	if s.statement != nil || !s.locking() {
+	if s.statement != nil || t.past || !s.locking() {
 		return nil
 	}
 	if t.pinned && !floats(t.level) {
@@ -143,10 +143,8 @@ func differ(a, b View, key []byte) bool {
 
 // unchanged makes the statement start again if a definition has changed between its snapshot and a later position.
 func (s *Session) unchanged(key []byte, later View) error {
-	if s.statement != nil || s.txn != nil {
-		if s.locking() && differ(s.snapshot, later.In(record.SpaceSQL), key) {
-			return stale()
-		}
+	if (s.statement != nil || s.txn != nil) && s.locking() && differ(s.snapshot, later.In(record.SpaceSQL), key) {
+		return stale()
 	}
 	return nil
 }
@@ -170,6 +168,9 @@ func (p *Prepared) start(ctx context.Context) (err error) {
 			return err
 		}
 		again = again && s.db.ledger.View().Seq() != s.snapshot.Seq() // the previous holder may have committed
+	}
+	if s.settings[singleRecord] == "on" && s.statement.Reserved() == 0 {
+		s.statement.Outlet = nil
 	}
 	if s.txn != nil {
 		s.pin()

@@ -166,6 +166,14 @@ func TestSerializableByDefault(t *testing.T) {
 	}
 }
 
+// TestPositionPinsSnapshot covers client/sqldriver, which proves what a transaction reads at the position that it was shown.
+func TestPositionPinsSnapshot(t *testing.T) {
+	k := newLockingKit(t)
+	k.must("CREATE TABLE t (a int); BEGIN ISOLATION LEVEL SERIALIZABLE; SHOW graven.position")
+	k.reopened(Vault{k.vault}, true).must("INSERT INTO t VALUES (1)")
+	k.wants("0", "SELECT count(*) FROM t")
+}
+
 func TestWaitForRowIsCancelled(t *testing.T) {
 	k := newLockingKit(t)
 	k.must("CREATE TABLE t (a int PRIMARY KEY); INSERT INTO t VALUES (1); BEGIN; DELETE FROM t")

@@ -8,6 +8,9 @@ import (
 	"graven/sql/internal/tables"
 )
 
+// singleRecord is the setting of a client that proves its writes from the transaction's record, and so cannot use early writes.
+const singleRecord = "graven.single_record"
+
 // outlet lets a transaction of a session write to the ledger before it commits.
 type outlet struct{ session *Session }
 

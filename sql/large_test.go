@@ -101,6 +101,15 @@ func TestLargeTransactionKeepsConstraints(t *testing.T) {
 	})
 }
 
+func TestSingleRecord(t *testing.T) {
+	k, l := newKit(t).cramped(false)
+	k.put(singleRecord, "on", false)
+	k.must("CREATE TABLE t AS SELECT generate_series(1, 200)")
+	if n := l.records.Load(); n != 1 {
+		t.Errorf("the transaction has %d records", n)
+	}
+}
+
 // inherited kills a large transaction at one of its records, and returns how many rows later tables start with.
 func inherited(t *testing.T, killAt int64, plant func(*kit)) (rows string, finished bool) {
 	plain := newKit(t)

@@ -177,7 +177,8 @@ func (s *Session) latest(ctx context.Context, l rowLock, alone bool, key []byte)
 	}
 	newest := &tables.Reader{View: s.db.view().In(record.SpaceSQL)}
 	it, there, err := newest.Peek(key)
-	switch same := !differ(s.snapshot, newest.View, key) || there && l.mode == locks.ForKeyShare; {
+	same := there && l.mode == locks.ForKeyShare || !differ(s.snapshot, newest.View, key)
+	switch {
 	case err != nil:
 		return rowGone, nil, err
 	case !same && (!floats(s.level()) || !there && s.db.moves.Load() != s.moves):
@@ -191,7 +192,7 @@ func (s *Session) latest(ctx context.Context, l rowLock, alone bool, key []byte)
 	default:
 		r.Depend(key, it.Entry.Seq)
 	}
-	if l.mode == locks.ForKeyShare || !differ(s.snapshot, newest.View, key) {
+	if same {
 		return rowSame, nil, nil
 	}
 	row, err = (&writer{reader: newest}).row(l.table, key)

@@ -371,7 +371,9 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 			if err != nil {
 				return "", true, err
 			}
-			v, ok = strconv.FormatUint(r.View.Seq(), 10), true
+			if v, ok = strconv.FormatUint(r.View.Seq(), 10), true; s.txn != nil {
+				s.pin()
+			}
 		case "graven.record": // the last one that this session has written; 0: none
 			v, ok = strconv.FormatUint(s.written, 10), true
 		}
@@ -479,6 +481,7 @@ func (s *Session) end(ctx context.Context) (err error) {
 		return nil
 	}
 	defer t.reader.Close()
+	s.ctx = ctx // that of the last statement may have ended
 	written := s.written
 	if !t.failed {
 		err = s.settle(ctx, true)

@@ -214,7 +214,7 @@ func (w *writer) references() (err error) {
 			if !w.session.defers(f) {
 				err = w.refers(a, f)
 			} else if a.before == nil || a.asks(f) || a.half(f) != nil {
-				err = w.owe(a.table, f, a.table, f.Columns, a.now, false)
+				err = w.postpone(a, f)
 			}
 			if err != nil {
 				return err
