@@ -358,7 +358,7 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 		if s.txn == nil && (st.Local || st.Name == "transaction") {
 			s.warn(sqlstate.NoTransaction, map[bool]string{true: "SET LOCAL", false: "SET TRANSACTION"}[st.Local]+" can only be used in transaction blocks")
 		}
-		return "SET", true, s.set(st)
+		return map[bool]string{true: "RESET", false: "SET"}[st.Reset], true, s.set(st)
 	case *syntax.SetConstraints:
 		return "SET CONSTRAINTS", true, s.setConstraints(ctx, st)
 	case *syntax.Show:

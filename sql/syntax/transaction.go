@@ -82,7 +82,7 @@ func (p *parser) session() Statement {
 	case p.takes("set"):
 		return p.set()
 	case p.takes("reset"):
-		return &Set{Name: p.setting(), Default: true}
+		return &Set{Name: p.setting(), Default: true, Reset: true}
 	case p.takes("show"):
 		return &Show{p.setting()}
 	case p.takes("discard"):
