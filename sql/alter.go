@@ -70,7 +70,7 @@ func (d *definer) alter(st *syntax.Alter) error {
 			return err
 		}
 	}
-	if err := errors.Join(d.needed(t, old.Name), d.verify(t)); err != nil {
+	if err := errors.Join(d.needed(t, old.Name), a.unboundCheck(t, d.verify(t))); err != nil {
 		return err
 	}
 	if err := a.keyTypes(t); err != nil {

@@ -3,6 +3,7 @@ package sql
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"graven/internal/appendonly"
 	"graven/sql/internal/builtin"
@@ -243,7 +244,10 @@ func (d *alteration) mayRetype(t *tables.Table, column *tables.Column, c syntax.
 			return refused("index " + x.Name + " compares it with a quoted value of the current type; drop the index first")
 		}
 	}
-	return d.nothingOwed(t)
+	if d.owesCheck(t, column.Number) {
+		return refused("deferred foreign key checks are waiting for it; run SET CONSTRAINTS ALL IMMEDIATE first")
+	}
+	return nil
 }
 
 // sameMeaning reports whether an expression means the same for columns of two types.
@@ -252,16 +256,27 @@ func sameMeaning(a, b types.Type) bool {
 	return a.Plain().Same(b.Plain()) || !a.Array && !b.Array && (varying(a) && varying(b) || a.IsInteger() && b.IsInteger())
 }
 
-// nothingOwed refuses to change a table for which deferred foreign key checks are waiting. They hold values of the
-// present types.
-func (d *definer) nothingOwed(t *tables.Table) error {
-	if d.session.txn != nil && slices.ContainsFunc(d.session.txn.owed, func(o owed) bool { return o.child == t.Identity() || o.parent == t.Identity() }) {
-		const objectInUse = "55006"
-		e := sqlstate.New(objectInUse, "cannot ALTER TABLE %q because it has pending trigger events", t.Name)
-		e.Hint = "Run SET CONSTRAINTS ALL IMMEDIATE first."
-		return e
+// owesCheck reports whether a deferred foreign key check holds a value of a column, in the column's present type.
+func (d *definer) owesCheck(t *tables.Table, column int) bool {
+	return d.session.txn != nil && slices.ContainsFunc(d.session.txn.owed, func(o owed) bool {
+		return o.child == t.Identity() && slices.Contains(o.columns, column) || o.parent == t.Identity() && slices.Contains(o.refs, column)
+	})
+}
+
+// unboundCheck rewords the error for a check constraint that no longer fits a retyped column, if PostgreSQL might accept
+// it. PostgreSQL keeps the casts that it once added between a column and another column or a decimal constant.
+func (d *alteration) unboundCheck(t *tables.Table, err error) error {
+	if err == nil || sqlstate.Of(err) != sqlstate.UndefinedFunction {
+		return err
 	}
-	return nil
+	for _, k := range t.Checks {
+		names := columnsIn(k.Expr)
+		retyped := slices.ContainsFunc(d.typed, func(n int) bool { return slices.Contains(names, t.ByNumber(n).Name) })
+		if retyped && (len(names) > 1 || strings.Contains(k.Expr, ".")) {
+			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter the type of a column that check constraint %q uses; drop the constraint first: %v", k.Name, err)
+		}
+	}
+	return err
 }
 
 // retypeDefault keeps the meaning of a default that is a quoted literal, which has the column's old type.

@@ -129,8 +129,8 @@ func (s *series) count(ask func(text string) [][]string) {
 	}
 }
 
-// typeErrors are the codes for a new type that a check, a foreign key or a waiting deferred check stands against.
-var typeErrors = []string{sqlstate.UndefinedFunction, sqlstate.DatatypeMismatch, "55006"}
+// typeErrors are the codes for a new type that a check or a foreign key stands against.
+var typeErrors = []string{sqlstate.UndefinedFunction, sqlstate.DatatypeMismatch}
 
 // both runs a statement here and there, and says how the answers differ.
 func (s *series) both(k *kit, o *oracle, st statement) string {
