@@ -2,7 +2,6 @@ package tables
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -77,21 +76,6 @@ func (t *Table) KeyOf(columns []int, row []any) ([]byte, error) {
 		}
 	}
 	return nil, sqlstate.New(sqlstate.BadForeignKey, "there is no unique constraint matching given keys for referenced table %q", t.Name)
-}
-
-// Holds finds out whether a key is there, and makes the transaction depend on that alone: its value may change.
-func (r *Reader) Holds(key []byte) (bool, error) {
-	if w := r.Writes[string(key)]; w != nil {
-		return !w.Deleted, nil
-	}
-	_, err := r.View.Get(key)
-	if errors.Is(err, graven.ErrNotFound) {
-		return false, nil
-	}
-	if err == nil && r.Watched {
-		r.present[string(key)] = true
-	}
-	return err == nil, LedgerError(err)
 }
 
 // Show writes a row as PostgreSQL does in errors.
