@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
-	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -454,7 +453,7 @@ func (p *Prepared) preparePortal() error {
 	return nil
 }
 
-func cursorRows(s *Session, _ *tables.Catalog, _ columnsOf) (rows [][]any) {
+func cursorRows(s *Session) (rows [][]any) {
 	for _, name := range slices.Sorted(maps.Keys(s.cursors)) {
 		if c := s.cursors[name]; !strings.HasPrefix(name, streamed("")) {
 			rows = append(rows, []any{name, c.query.parsed.Text, c.hold, false, false, types.Moment(c.session.began())})
@@ -463,7 +462,7 @@ func cursorRows(s *Session, _ *tables.Catalog, _ columnsOf) (rows [][]any) {
 	return rows
 }
 
-func preparedRows(s *Session, _ *tables.Catalog, _ columnsOf) (rows [][]any) {
+func preparedRows(s *Session) (rows [][]any) {
 	for _, name := range slices.Sorted(maps.Keys(s.statements)) {
 		kinds := []any{}
 		for _, t := range s.statements[name].params {

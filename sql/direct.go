@@ -196,6 +196,9 @@ func (d *direct) choose(order []engine.Order) bool {
 			ordered = c
 		}
 	}
+	if parseAccess(best.Plan).equal == 0 && len(d.tests) > 0 && slices.ContainsFunc(t.Indexes, usableComputed) {
+		return false // the engine's plan may use a partial index
+	}
 	d.plan, d.uses = ordered.Plan, ordered.Uses
 	return ordered.Cost <= best.Cost || ordered.Cost < 1e18 && d.limit != nil && len(d.tests) == 0
 }

@@ -64,7 +64,7 @@ func TestNoCommentInDumps(t *testing.T) {
 		t.Helper()
 		k.wants("SELECT t FROM a;", "SELECT pg_get_viewdef('v'::regclass)")
 		k.wants("7\n(t + 1)", "SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef ORDER BY adnum")
-		k.wants("CHECK (t > 0)", "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'c'")
+		k.wants("CHECK ((t > 0))", "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'c'")
 	}
 	k.must("CREATE TABLE a (t int DEFAULT 7 -- note\n, u int GENERATED ALWAYS AS (t + 1) STORED, CHECK (t > 0) --\n)")
 	k.must("CREATE VIEW v AS SELECT t FROM a --\n;")

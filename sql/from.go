@@ -146,9 +146,9 @@ func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if t, ok := systemTables[f.Name.Name]; ok && t.schema == f.Name.Schema || ok && f.Name.Schema == "" && t.schema == "pg_catalog" {
-		if f.AsOf != nil && presentOnly(t.name()) {
-			return "", b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF is not supported on %s, which shows the present state of the server", t.name())
+	if t, ok := systemTables[f.Name.Name]; ok && t.Schema == f.Name.Schema || ok && f.Name.Schema == "" && t.Schema == "pg_catalog" {
+		if f.AsOf != nil && presentOnly(t.Name) {
+			return "", b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF is not supported on %s, which shows the present state of the server", t.Name)
 		}
 		if at.slot == 0 {
 			b.depends(tables.CatalogKey)

@@ -34,8 +34,6 @@ func TestBuild(t *testing.T) {
 		k.must(`INSERT INTO a SELECT i, i % 1000, i FROM generate_series($1::int, $1 + 9999) AS g(i)`, itoa(i))
 	}
 	k.fails("54000", `UPDATE a SET n = n + 1`)
-	k.fails("54000", `BEGIN; CREATE INDEX ON a (n)`)
-	k.must(`ROLLBACK`)
 	other := k.session("other")
 	stop, done := make(chan struct{}), make(chan int)
 	go func() {

@@ -94,7 +94,7 @@ func TestIntrospection(t *testing.T) {
 
 	// Programs read columns of catalogues by name, and expect all of them.
 	for name, table := range systemTables {
-		all := "SELECT * FROM " + table.schema + "." + name + " LIMIT 0"
+		all := "SELECT * FROM " + table.Schema + "." + name + " LIMIT 0"
 		ours, err := answer(k.Session, all)
 		if err != nil {
 			t.Errorf("%s: %v", all, err)
@@ -111,7 +111,7 @@ func TestIntrospection(t *testing.T) {
 		}
 		for _, column := range strings.Split(theirs[0][1:], "|") {
 			if !there[strings.Split(column, ":")[0]] {
-				t.Errorf("%s.%s has no column %s", table.schema, name, column)
+				t.Errorf("%s.%s has no column %s", table.Schema, name, column)
 			}
 		}
 	}

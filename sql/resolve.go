@@ -66,7 +66,7 @@ func (r *resolver) existing(n *syntax.Name, optional bool) {
 	}
 	err := noSchema(r.catalog, n.Schema)
 	switch t := systemTables[n.Name]; {
-	case t != nil && (n.Schema == t.schema || n.Schema == "" && t.schema == "pg_catalog"):
+	case t != nil && (n.Schema == t.Schema || n.Schema == "" && t.Schema == "pg_catalog"):
 		r.fail(sqlstate.New(sqlstate.InsufficientPrivilege, "permission denied: %q is a system catalog", n.Name))
 		return
 	case optional:
@@ -240,7 +240,7 @@ func (s *Session) referent(c *tables.Catalog, r refs.Ref) (name, suffix string) 
 	switch t := systemTables[r.Name]; {
 	case r.Kind == refs.Type:
 		return s.typeName(c, r.Schema, r.Name), ""
-	case t != nil && r.Schema == "" && t.schema == "pg_catalog":
+	case t != nil && r.Schema == "" && t.Schema == "pg_catalog":
 		return "", ""
 	case r.Kind == refs.Regclass:
 		return s.relationName(c, n), ""

@@ -17,24 +17,8 @@ import (
 
 // This file connects the tables of package pgcatalog to the binder, and gives that package what only a session knows.
 
-// systemTable is a table of pg_catalog or information_schema.
-type systemTable struct {
-	*pgcatalog.Table
-	schema string
-}
-
-func (t *systemTable) name() string { return t.Name }
-
-// systemTables are those tables by name.
-var systemTables = func() map[string]*systemTable {
-	m := map[string]*systemTable{}
-	for name, t := range pgcatalog.Tables() {
-		m[name] = &systemTable{t, t.Schema}
-	}
-	return m
-}()
-
-type columnsOf any
+// systemTables are the tables of pg_catalog and information_schema by name.
+var systemTables = pgcatalog.Tables()
 
 func tableOID(t *tables.Table) int64       { return pgcatalog.TableOID(t) }
 func sequenceOID(q *tables.Sequence) int64 { return tables.OID(q.Number) }
@@ -69,7 +53,7 @@ func sorted[V any](m map[string]V) (list []V) {
 }
 
 // systemTable is how the engine names a table of the system.
-func (b *binder) systemTable(t *systemTable) (string, []*attribute, error) {
+func (b *binder) systemTable(t *pgcatalog.Table) (string, []*attribute, error) {
 	c := b.session.system(b.catalog)
 	r := &systemRows{live: t.Live}
 	var columns []Column
@@ -190,9 +174,9 @@ func (h catalogSession) Uses(text string, isQuery bool) (relations, userTypes []
 func (h catalogSession) Rows(table string) [][]any {
 	switch table {
 	case "pg_cursors":
-		return cursorRows(h.session, h.catalog, nil)
+		return cursorRows(h.session)
 	case "pg_prepared_statements":
-		return preparedRows(h.session, h.catalog, nil)
+		return preparedRows(h.session)
 	case "pg_timezone_names":
 		return zoneRows(types.Moment(h.session.began()))
 	case "pg_sequences":

@@ -19,7 +19,7 @@ func badLimits() []badText {
 	return []badText{
 		{"names that double 30 times", names + " SELECT count(*) FROM a29", sqlstate.TooComplex},
 		{"NULLIF that doubles 40 times", twice(40, "nullif(", ", 7)"), sqlstate.TooComplex},
-		{"100,000 columns", "SELECT 1" + strings.Repeat(",1", deep), sqlstate.TooComplex},
+		{"100,000 columns", "SELECT 1" + strings.Repeat(",1", deep), sqlstate.TooManyColumns},
 		{"100,000 arguments", "SELECT coalesce(id" + strings.Repeat(",id", deep) + ") FROM a", sqlstate.TooComplex},
 		{"parameter 65,535 in its place", "SELECT $65535::int", sqlstate.TooComplex},
 		{"a row of 3 GB", "SELECT " + strings.Repeat("repeat('x', 30000000),", 100) + "1", sqlstate.TooComplex},

@@ -345,7 +345,7 @@ func TestPsql(t *testing.T) {
 		wants []string
 	}{
 		{"", []string{"-c", `\dt`}, []string{"| u ", "| o ", "(2 rows)"}},
-		{"", []string{"-c", `\d u`}, []string{"character varying(20)", "numeric(6,2)", `"u_pkey" PRIMARY KEY, btree (id)`, `"u_n_check" CHECK (n > 0)`, `TABLE "o" CONSTRAINT "o_u_fkey" FOREIGN KEY (u) REFERENCES u(id) ON DELETE CASCADE`}},
+		{"", []string{"-c", `\d u`}, []string{"character varying(20)", "numeric(6,2)", `"u_pkey" PRIMARY KEY, btree (id)`, `"u_n_check" CHECK (n > 0::numeric)`, `TABLE "o" CONSTRAINT "o_u_fkey" FOREIGN KEY (u) REFERENCES u(id) ON DELETE CASCADE`}},
 		{"", []string{"-c", `\d o`}, []string{`"o_u_fkey" FOREIGN KEY (u) REFERENCES u(id) ON DELETE CASCADE`}},
 		{"", []string{"-c", `\dv`, "-c", `\di`, "-c", `\l`, "-c", `\du`, "-c", `\dn`, "-c", `\df`, "-c", `\d+ u`, "-c", `\d v`}, []string{"| v ", "u_name_key", "UTF8", "admin", "public"}},
 		{"a\t1.5\nb\t\\N\n", []string{"-c", "COPY u (name, n) FROM STDIN"}, []string{"COPY 2"}},

@@ -160,7 +160,8 @@ func (h *walker) entries(s *stage, newest graven.Entry) (initial graven.Entry, l
 		return initial, nil, err
 	}
 	versions := func(yield func(graven.Entry, error) bool) { yield(newest, nil) }
-	if newest.Seq > s.since && (newest.N > 1 || !newest.Live) {
+	// A proven list does not say which record deleted a key, so its Seq is 0.
+	if newest.Seq == 0 || newest.Seq > s.since && (newest.N > 1 || !newest.Live) {
 		versions = func(yield func(graven.Entry, error) bool) {
 			for e, err := range h.view.History(newest.Key) {
 				if !yield(e, errors.Join(tables.LedgerError(err), h.tick())) {

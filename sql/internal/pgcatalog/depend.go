@@ -85,6 +85,7 @@ func dependRows(c *Catalog) [][]any {
 		for _, k := range operatorClasses {
 			if k.extension == x.Name {
 				d.add(object{"pg_opclass", k.oid, 0}, extension, "e")
+				d.add(object{"pg_opfamily", k.oid, 0}, extension, "e")
 			}
 		}
 	}

@@ -57,7 +57,6 @@ pg_catalog.pg_amproc: oid oid, amprocfamily oid, amproclefttype oid, amprocright
 pg_catalog.pg_largeobject: loid oid, pageno integer, data bytea
 pg_catalog.pg_largeobject_metadata: oid oid, lomowner oid, lomacl text[]
 pg_catalog.pg_parameter_acl: oid oid, parname text, paracl text[]
-pg_catalog.pg_opfamily: oid oid, opfmethod oid, opfname name, opfnamespace oid, opfowner oid
 pg_catalog.pg_partitioned_table: partrelid oid, partstrat "char", partnatts smallint, partdefid oid, partattrs int2vector, partclass oidvector, partcollation oidvector,
   partexprs text
 pg_catalog.pg_policies: schemaname name, tablename name, policyname name, permissive text, roles name[], cmd text, qual text, with_check text

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -118,13 +119,29 @@ func methodRows(*Catalog) [][]any {
 	return rows
 }
 
-func operatorClassRows(c *Catalog) (rows [][]any) {
-	for _, k := range operatorClasses {
-		if k.extension == "" {
-			rows = append(rows, []any{k.oid, k.method, k.name, catalogOID, UserOID, int64(0), k.typ, k.isDefault, int64(0)})
-		} else if x := c.Extensions[k.extension]; x != nil {
-			rows = append(rows, []any{k.oid, k.method, k.name, c.schemaOID(x.Schema), UserOID, int64(0), k.typ, false, int64(0)})
+// installedClasses returns the operator classes that exist, with the schema of each.
+func (c *Catalog) installedClasses() iter.Seq2[operatorClass, int64] {
+	return func(yield func(operatorClass, int64) bool) {
+		for _, k := range operatorClasses {
+			x := c.Extensions[k.extension]
+			if k.extension == "" && !yield(k, catalogOID) || x != nil && !yield(k, c.schemaOID(x.Schema)) {
+				return
+			}
 		}
+	}
+}
+
+// Each operator class is alone in a family, which has its name and its number.
+func operatorClassRows(c *Catalog) (rows [][]any) {
+	for k, schema := range c.installedClasses() {
+		rows = append(rows, []any{k.oid, k.method, k.name, schema, UserOID, k.oid, k.typ, k.isDefault && k.extension == "", int64(0)})
+	}
+	return rows
+}
+
+func operatorFamilyRows(c *Catalog) (rows [][]any) {
+	for k, schema := range c.installedClasses() {
+		rows = append(rows, []any{k.oid, k.method, k.name, schema, UserOID})
 	}
 	return rows
 }

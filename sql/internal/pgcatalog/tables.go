@@ -111,6 +111,7 @@ func catalogTables() map[string]definition {
 		"pg_views":       {"schemaname name, viewname name, viewowner name, definition text", viewSummaries},
 		"pg_indexes":     {"schemaname name, tablename name, indexname name, tablespace name, indexdef text", indexSummaries},
 		"pg_enum":        {`oid oid, enumtypid oid, enumsortorder real, enumlabel name`, enumRows},
+		"pg_opfamily":    {`oid oid, opfmethod oid, opfname name, opfnamespace oid, opfowner oid`, operatorFamilyRows},
 		"pg_opclass":     {`oid oid, opcmethod oid, opcname name, opcnamespace oid, opcowner oid, opcfamily oid, opcintype oid, opcdefault boolean, opckeytype oid`, operatorClassRows},
 		"pg_proc": {`oid oid, proname name, pronamespace oid, proowner oid, prolang oid, procost real, prorows real, provariadic oid, prosupport regproc, prokind "char",
 		prosecdef boolean, proleakproof boolean, proisstrict boolean, proretset boolean, provolatile "char", proparallel "char", pronargs smallint, pronargdefaults smallint,
