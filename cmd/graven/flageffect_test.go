@@ -25,7 +25,7 @@ var flagSamples = map[string][]string{
 	"put": {"a $D/value"}, "append": {"$D/value"}, "delete": {"a", "absent"}, "apply": {"$D/ops"}, "capture": {"run -- true"},
 	"get": {"a"}, "list": {""}, "history": {"a"}, "diff": {"--from 2"}, "find": {"$D/value"}, "log": {""}, "show": {"2"},
 	"sql": {"$SQL"}, "import": {"$D/tree --prefix tree/"}, "export": {"$D/new"},
-	"load": {"t $D/rows.csv --create"},
+	"load": {"t $D/rows.csv --create --key name"},
 
 	"prove": {"a"}, "verify": {"$D/proof --vkey @$D/log.vkey"}, "check": {""}, "rebuild": {""}, "reads": {""},
 	"snapshot": {""}, "snapshot list": {""}, "snapshot make": {""}, "snapshot drop": {"1"}, "snapshot verify": {""},
@@ -52,7 +52,7 @@ var flagSamples = map[string][]string{
 // flagProbes are values for flags on which the default value for their type has no effect.
 var flagProbes = map[string]string{
 	"output": "json", "vault": "other", "actor": "ann", "read-for": "audit", "read-case": "c17", "list from": "b",
-	"load null": "1",
+	"load null": "a", "load create": "false",
 }
 
 // unseenFlags have an effect that one short run does not show. Other tests cover them.
@@ -81,7 +81,7 @@ var unseenFlags = map[string]string{
 // change, so this also finds a row of flagUses that claims too much.
 func TestEveryFlagHasAnEffect(t *testing.T) {
 	fixture := newFlagFixture(t)
-	must(os.WriteFile(filepath.Join(string(fixture), "rows.csv"), []byte("id,name\n1, a\n"), 0o600))
+	must(os.WriteFile(filepath.Join(string(fixture), "rows.csv"), []byte("id,name\n1, a\n2,a\n"), 0o600))
 	for i, cmd := range runnableCommands() {
 		name := commandName(cmd)
 		use, _ := flagUseOf(cmd)

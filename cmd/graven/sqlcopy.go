@@ -35,7 +35,7 @@ func (a *app) copyFrom(ctx context.Context, s sqlSession, st *syntax.Copy, c *sq
 			data = textfile.NewReader(file)
 		}
 	}
-	counted := &copyProgress{Reader: data, bar: a.newProgress("COPY")}
+	counted := &copyProgress{Reader: data, bar: a.newProgress("copying")}
 	defer counted.bar.end()
 	// The session's notices come from another goroutine, so progress is shown only between batches.
 	tag, err := in.Load(ctx, counted, sql.CopyControl{Check: counted.show})
