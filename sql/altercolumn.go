@@ -3,7 +3,6 @@ package sql
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"graven/internal/appendonly"
 	"graven/sql/internal/builtin"
@@ -263,16 +262,15 @@ func (d *definer) owesCheck(t *tables.Table, column int) bool {
 	})
 }
 
-// unboundCheck rewords the error for a check constraint that no longer fits a retyped column, if PostgreSQL might accept
-// it. PostgreSQL keeps the casts that it once added between a column and another column or a decimal constant.
+// unboundCheck rewords the error for a check constraint that no longer fits a retyped column. PostgreSQL may accept
+// such a check, because it keeps the casts that it added to the expression under earlier types.
 func (d *alteration) unboundCheck(t *tables.Table, err error) error {
 	if err == nil || sqlstate.Of(err) != sqlstate.UndefinedFunction {
 		return err
 	}
 	for _, k := range t.Checks {
 		names := columnsIn(k.Expr)
-		retyped := slices.ContainsFunc(d.typed, func(n int) bool { return slices.Contains(names, t.ByNumber(n).Name) })
-		if retyped && (len(names) > 1 || strings.Contains(k.Expr, ".")) {
+		if slices.ContainsFunc(d.typed, func(n int) bool { return slices.Contains(names, t.ByNumber(n).Name) }) {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter the type of a column that check constraint %q uses; drop the constraint first: %v", k.Name, err)
 		}
 	}
