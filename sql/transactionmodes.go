@@ -1,9 +1,10 @@
 package sql
 
 import (
+	"strings"
+
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
-	"strings"
 )
 
 // readsOnly reports whether a statement may write nothing now.
