@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -501,7 +502,7 @@ func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []
 	if err != nil {
 		return engineError(err, "")
 	}
-	defer func() { err = errors.Join(err, rows.Close()) }()
+	defer func() { err = cmp.Or(err, rows.Close()) }() // after an error, Close repeats it in the engine's words
 	out := make([]any, len(p.types))
 	for {
 		row, err := rows.Next()

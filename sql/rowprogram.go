@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -128,7 +129,7 @@ func (p *rowProgram) inEngine(nodes []*node, args []any) (out []any, err error) 
 	if err != nil {
 		return nil, engineError(err, "")
 	}
-	defer func() { err = errors.Join(err, rows.Close()) }()
+	defer func() { err = cmp.Or(err, rows.Close()) }() // after an error, Close repeats it in the engine's words
 	row, err := rows.Next()
 	if err != nil {
 		return nil, engineError(err, "")
