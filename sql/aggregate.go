@@ -7,6 +7,7 @@ import (
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/layers"
 	"graven/sql/internal/pgfmt"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -36,7 +37,8 @@ func (s *scope) owner(x *syntax.Call) *scope {
 // has reports whether a name means a column or a whole row of this scope's own FROM clause.
 func (s *scope) has(name syntax.Name) bool {
 	if name.Schema != "" {
-		return slices.ContainsFunc(s.relations, func(r *relation) bool { return r.name == name.Schema })
+		schema := name.Outer[strings.LastIndexByte(name.Outer, '.')+1:] // the database is checked with the column
+		return slices.ContainsFunc(s.relations, qualifier{tables.TempAlias(schema), name.Schema}.matches)
 	}
 	return s.merged[name.Name] != nil || slices.ContainsFunc(s.columns, func(c visible) bool { return c.name == name.Name }) ||
 		slices.ContainsFunc(s.relations, func(r *relation) bool {

@@ -50,6 +50,7 @@ func (s *Session) binder(c *tables.Catalog, text string) *binder {
 // relation is what stands in a FROM.
 type relation struct {
 	name    string // as it can be named
+	schema  string // that can qualify the name; empty: none can
 	columns []*attribute
 	key     []*attribute // its primary key: whoever groups by that has one row a group
 	barred  string       // the code of the error if what is bound now uses it; empty: it can
@@ -116,6 +117,7 @@ type visible struct {
 type common struct {
 	name    string
 	text    string // how the engine names it
+	schema  string // of the table without an alias that it stands for, see pinned
 	columns []*attribute
 }
 
@@ -259,24 +261,22 @@ func (b *binder) constant(x *syntax.Const) (*node, error) {
 
 // column finds a column by its name, in this query and then in those around it.
 func (b *binder) column(name syntax.Name, s *scope) (*node, error) {
+	if name.Schema != "" {
+		return b.qualifiedColumn(name, s)
+	}
 	for at := s; at != nil; at = at.outer {
-		if m := at.merged[name.Name]; m != nil && name.Schema == "" {
+		if m := at.merged[name.Name]; m != nil {
 			return b.seen(m, at, s)
 		}
 		var found []*node
-		tableThere := false
 		for _, c := range at.columns {
-			if c.name == name.Name && name.Schema == "" {
+			if c.name == name.Name {
 				found = append(found, c.node)
 			}
 		}
 		for _, r := range at.relations {
-			if name.Schema != "" && r.name != name.Schema {
-				continue
-			}
-			tableThere = tableThere || name.Schema != ""
 			for _, c := range r.columns {
-				if c.name == name.Name && (c.hidden || name.Schema != "") {
+				if c.name == name.Name && c.hidden {
 					found = append(found, c.node(name.At))
 				}
 			}
@@ -288,12 +288,7 @@ func (b *binder) column(name syntax.Name, s *scope) (*node, error) {
 			same := *found[0]
 			same.at = name.At
 			return b.seen(&same, at, s)
-		case tableThere:
-			return nil, b.wrong(name.At, sqlstate.UndefinedColumn, "column %s does not exist", name)
 		}
-	}
-	if name.Schema != "" {
-		return nil, b.wrong(name.At, sqlstate.UndefinedTable, "missing FROM-clause entry for table %q", name.Schema)
 	}
 	if row, err := b.wholeRow(name, s); row != nil || err != nil {
 		return row, err

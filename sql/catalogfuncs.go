@@ -50,7 +50,6 @@ func catalogFunctions(m builtin.Registry) {
 		m.Add(name, args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
 	}
 	for _, args := range []string{"oid", "oid boolean"} {
-		m.Add("pg_get_ruledef", args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
 		m.Add("pg_get_triggerdef", args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
 	}
 	// How large something is, and how often it was read, is not known of parts of a vault.

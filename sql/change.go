@@ -83,6 +83,9 @@ func (b *binder) change(st syntax.Statement) (*change, error) {
 
 // target finds the table that is to be changed.
 func (b *binder) target(name syntax.Name) (*tables.Table, error) {
+	if err := b.session.otherDatabase(name); err != nil {
+		return nil, b.at(err, name.At)
+	}
 	if slices.Contains(systemSchemas, name.Schema) {
 		return nil, b.wrong(name.At, sqlstate.InsufficientPrivilege, "schema %q cannot be written", name.Schema)
 	}
@@ -116,7 +119,11 @@ func (b *binder) memory(t *tables.Table, alias string, s *scope, rows func() [][
 	}
 	b.numbers = append(b.numbers, number)
 	columns := attributesOf(t)
-	return b.named(s, name, columns[:len(t.Columns)], alias, nil, 0)
+	text, err := b.named(s, name, columns[:len(t.Columns)], alias, nil, 0)
+	if schema, local := b.catalog.Split(t.Name); err == nil && alias == local {
+		s.inSchema(schema)
+	}
+	return text, err
 }
 
 // returningPlan checks a RETURNING.
@@ -140,7 +147,7 @@ func (b *binder) returningPlan(c *change, items []syntax.Item) error {
 	own := s.relations[0]
 	at := len(c.table.Columns)
 	for _, o := range c.others {
-		s.relations = append(s.relations, &relation{name: o.name, columns: own.columns[at : at+len(o.columns)]})
+		s.relations = append(s.relations, &relation{name: o.name, schema: o.schema, columns: own.columns[at : at+len(o.columns)]})
 		at += len(o.columns)
 	}
 	own.columns = own.columns[:len(c.table.Columns)]

@@ -333,10 +333,22 @@ func (s *Session) name(st *syntax.Prepare) error {
 	if len(s.statements) >= maxNamed || size > maxNamedText {
 		return sqlstate.New(sqlstate.LimitExceeded, "a session can have at most %d prepared statements, with %d bytes in total", maxNamed, maxNamedText)
 	}
-	p, err := s.Prepare(st.Of, st.Types)
+	c, err := s.catalogNow()
 	if err != nil {
 		return err
 	}
+	given := make([]types.Type, len(st.Types))
+	for i, t := range st.Types {
+		if t, _, err = s.userType(c, t); err != nil {
+			return err
+		}
+		given[i] = t.Plain() // as in PostgreSQL, a parameter has no length or precision
+	}
+	p, err := s.Prepare(st.Of, given)
+	if err != nil {
+		return err
+	}
+	p.declared = st.Types
 	if s.statements == nil {
 		s.statements = map[string]*Prepared{}
 	}
@@ -361,6 +373,9 @@ func (s *Session) execute(ctx context.Context, st *syntax.Execute, text string, 
 	args := make([]any, len(st.Args))
 	for i, x := range st.Args {
 		n, err := b.expr(x, &scope{noAggs: "EXECUTE parameters", noWindows: "EXECUTE parameters"})
+		if err == nil && i < len(p.declared) && p.declared[i].Kind == types.Unresolved {
+			n, err = b.cast(n, p.declared[i], builtin.Assigned) // it checks the constraints of a domain
+		}
 		if err == nil {
 			n, err = b.cast(n, p.Params()[i], builtin.Assigned)
 		}

@@ -35,7 +35,7 @@ func (b *binder) from(list []syntax.From, s *scope) (string, error) {
 		texts = append(texts, text)
 	}
 	for i, r := range s.relations {
-		if slices.ContainsFunc(s.relations[:i], func(o *relation) bool { return o.name == r.name && r.name != "" }) {
+		if slices.ContainsFunc(s.relations[:i], r.clashes) {
 			return "", sqlstate.New(sqlstate.DuplicateAlias, "table name %q specified more than once", r.name)
 		}
 	}
@@ -79,9 +79,17 @@ func (b *binder) relation(f syntax.From, s *scope) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		return b.named(s, "("+q.text+")", q.columns, f.Alias, f.Columns, f.At)
+		text, err := b.named(s, "("+q.text+")", q.columns, f.Alias, f.Columns, f.At)
+		if err == nil && f.Of != nil {
+			s.inSchema(b.schemaOf(b.catalog, *f.Of))
+		}
+		return text, err
 	case *syntax.FuncRef:
-		return b.funcRef(f, s)
+		text, err := b.funcRef(f, s)
+		if err == nil && f.Of != nil {
+			s.inSchema(b.schemaOf(b.catalog, *f.Of))
+		}
+		return text, err
 	case *syntax.Join:
 		return b.joinText(f, s)
 	}
@@ -132,19 +140,28 @@ func (b *binder) named(s *scope, text string, columns []*attribute, alias string
 }
 
 // tableRef finds a table: of the WITH queries around it, then of the catalogue.
-func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
-	alias := f.Alias
-	if alias == "" {
-		alias = f.Name.Name
+func (b *binder) tableRef(f *syntax.TableRef, s *scope) (_ string, err error) {
+	if err := b.session.otherDatabase(f.Name); err != nil {
+		return "", b.at(err, f.Name.At)
 	}
+	alias, schema := aliasOf(f), ""
+	defer func() {
+		if err == nil {
+			s.inSchema(schema)
+		}
+	}()
 	if w, err := b.commonTable(f, s); err != nil {
 		return "", err
 	} else if w != nil {
+		schema = w.schema
 		return b.named(s, w.text, w.columns, alias, f.Columns, f.Name.At)
 	}
 	at, err := b.position(f)
 	if err != nil {
 		return "", err
+	}
+	if f.Alias == "" {
+		schema = b.schemaOf(at.catalog, f.Name)
 	}
 	if t, ok := systemTables[f.Name.Name]; ok && t.Schema == f.Name.Schema || ok && f.Name.Schema == "" && t.Schema == "pg_catalog" {
 		if f.AsOf != nil && presentOnly(t.Name) {

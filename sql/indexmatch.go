@@ -6,6 +6,7 @@ import (
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
+	"graven/sql/types"
 )
 
 // conjuncts splits a condition at its top-level ANDs.
@@ -16,7 +17,41 @@ func conjuncts(x syntax.Expr) []syntax.Expr {
 	if x == nil {
 		return nil
 	}
-	return []syntax.Expr{x}
+	return []syntax.Expr{usualForm(x)}
+}
+
+// usualForm gives one form to conditions that applications and pg_dump spell differently: a comparison with TRUE or
+// FALSE, and a list after IN, which pg_dump writes as = ANY of an array.
+func usualForm(x syntax.Expr) syntax.Expr {
+	switch x := x.(type) {
+	case *syntax.Binary:
+		if c, ok := x.R.(*syntax.Const); ok && c.Kind == syntax.BoolConst && (x.Op == "=" || x.Op == "<>") {
+			if (c.Text == "true") == (x.Op == "=") {
+				return x.L
+			}
+			return &syntax.Unary{Op: "not", X: x.L, At: x.At}
+		}
+	case *syntax.Quantified:
+		if list, ok := withoutTextCasts(x.R).(*syntax.Array); ok && x.Op == "=" && !x.All && len(list.List) > 0 {
+			in := &syntax.In{X: x.L, At: x.At}
+			for _, e := range list.List {
+				c, ok := withoutTextCasts(e).(*syntax.Const)
+				if !ok {
+					return x
+				}
+				in.List = append(in.List, c)
+			}
+			return in
+		}
+	}
+	return x
+}
+
+func withoutTextCasts(x syntax.Expr) syntax.Expr {
+	if c, ok := x.(*syntax.Cast); ok && c.Type.Mod == 0 && (c.Type.Kind == types.Text || c.Type.Kind == types.Varchar) {
+		return withoutTextCasts(c.X)
+	}
+	return x
 }
 
 // storedNodes binds stored text over one table. Equal expressions give nodes with equal keys.

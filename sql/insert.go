@@ -203,7 +203,7 @@ func (b *binder) onConflict(c *change, st *syntax.Conflict) error {
 			return b.wrong(st.At, sqlstate.UndefinedObject, "constraint %q for table %q does not exist", st.Constraint, t.Name)
 		}
 	case st.Columns != nil || st.Keys != nil:
-		numbers, err := t.NumbersOf(st.Columns)
+		numbers, err := t.NumbersOf(slices.Compact(slices.Sorted(slices.Values(st.Columns))))
 		if err != nil {
 			return b.at(err, st.At)
 		}

@@ -79,8 +79,8 @@ func (s *Session) positionOf(w View, text string) (View, error) {
 	if err != nil {
 		if first, e := writtenAt(w, 0); e == nil && first.After(end) {
 			refused := sqlstate.New(sqlstate.InvalidParameter, "AS OF %s: the vault begins at %s", momentText(end), momentText(first))
-			if _, err := time.Parse(time.DateOnly, text); err == nil {
-				refused.Hint = "In AS OF, a date means the start of that day. To include the day, name the next one or give a time."
+			if _, err := time.Parse(time.DateOnly, text); err == nil && first.Sub(end) < 24*time.Hour {
+				refused.Hint = "In AS OF, a date means the start of that day. Give a time of that day, or leave out AS OF for the present."
 			}
 			return nil, refused
 		}

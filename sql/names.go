@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -52,6 +53,9 @@ func (s *Session) searchPath(c *tables.Catalog) []string {
 
 // relationName returns the catalogue name of the table, view, sequence or index that a name means, or "".
 func (s *Session) relationName(c *tables.Catalog, n syntax.Name) string {
+	if s.otherDatabase(n) != nil {
+		return ""
+	}
 	return c.Find(s.path(), n.Schema, n.Name, c.HasRelation)
 }
 
@@ -123,7 +127,7 @@ func (s *Session) creationSchema(c *tables.Catalog, named string) (string, error
 // newName returns the catalogue name that a new object gets.
 func (s *Session) newName(c *tables.Catalog, n syntax.Name) (string, error) {
 	schema, err := s.creationSchema(c, n.Schema)
-	if err != nil {
+	if err = cmp.Or(s.otherDatabase(n), err); err != nil {
 		return "", err
 	}
 	return nameIn(c, schema, n.Name)

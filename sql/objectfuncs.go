@@ -49,6 +49,9 @@ func objectFunctions(m builtin.Registry) {
 	describe("pg_get_viewdef", []string{"oid", "oid boolean", "oid integer"}, func(c *pgcatalog.Catalog, a []any, _ bool) string {
 		return c.ViewDef(a[0].(int64))
 	})
+	describe("pg_get_ruledef", []string{"oid", "oid boolean"}, func(c *pgcatalog.Catalog, a []any, _ bool) string {
+		return c.RuleDef(a[0].(int64))
+	})
 	describe("obj_description", []string{"oid", "oid text"}, func(c *pgcatalog.Catalog, a []any, _ bool) string {
 		table, _ := a[len(a)-1].(string)
 		return c.Comment(a[0].(int64), table)

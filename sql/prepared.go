@@ -28,9 +28,10 @@ type Column struct {
 
 // Prepared is a statement that was checked, and can run again and again in its session.
 type Prepared struct {
-	session *Session
-	parsed  syntax.Parsed
-	given   []types.Type // of parameters, as the client has said
+	session  *Session
+	parsed   syntax.Parsed
+	given    []types.Type // of parameters, as the client has said
+	declared []types.Type // of parameters, as PREPARE has named them
 	// feed, if set, inserts a batch of a COPY in place of the statement's one row, and returns the number of rows.
 	feed func(c *change, w *writer) (int, error)
 

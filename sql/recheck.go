@@ -20,8 +20,17 @@ import (
 type rowSource struct {
 	rowLock  // mode 0: its rows are not locked
 	ref      *syntax.TableRef
-	nullable bool  // an outer join can put NULL in place of its row
-	pin      []any // the values and the key of the pinned row; nil: there is none
+	schema   string // of a table without an alias
+	nullable bool   // an outer join can put NULL in place of its row
+	pin      []any  // the values and the key of the pinned row; nil: there is none
+}
+
+func (b *binder) rowSource(t *tables.Table, ref *syntax.TableRef, nullable bool) rowSource {
+	source := rowSource{rowLock: rowLock{table: t}, ref: ref, nullable: nullable}
+	if ref.Alias == "" {
+		source.schema = b.catalog.SchemaOf(t.Name)
+	}
+	return source
 }
 
 func aliasOf(ref *syntax.TableRef) string {
@@ -33,7 +42,7 @@ func aliasOf(ref *syntax.TableRef) string {
 
 // key is the expression for the key of the source's row.
 func (s *rowSource) key() syntax.Expr {
-	return &syntax.Column{Name: syntax.Name{Schema: aliasOf(s.ref), Name: rowID}}
+	return &syntax.Column{Name: syntax.Name{Outer: s.schema, Schema: aliasOf(s.ref), Name: rowID}}
 }
 
 // mapFrom returns a copy of a FROM in which everything but joins is replaced by what visit makes of it. named is
@@ -83,7 +92,7 @@ func (b *binder) rowSources(from []syntax.From, with *syntax.Query, outer *scope
 	mapFrom(from, func(f syntax.From, nullable, named bool) syntax.From {
 		if ref, is := f.(*syntax.TableRef); is && !named {
 			if t, _ := b.presentTable(ref, with, outer); t != nil {
-				sources = append(sources, rowSource{rowLock: rowLock{table: t}, ref: ref, nullable: nullable})
+				sources = append(sources, b.rowSource(t, ref, nullable))
 				return f
 			}
 		}
@@ -116,7 +125,7 @@ func (b *binder) pinned(from []syntax.From, sources []rowSource) (out []syntax.F
 			items = append(items, call(i)+pgfmt.Collate(c.typ)+" AS "+c.text)
 		}
 		name := "\x00" + itoa(len(queries)) // no statement can use it
-		queries = append(queries, &common{name: name, columns: columns, text: "(SELECT " + strings.Join(items, ",") + " WHERE " + call(-1) + " LIMIT 1 OFFSET 0)"})
+		queries = append(queries, &common{name: name, schema: source.schema, columns: columns, text: "(SELECT " + strings.Join(items, ",") + " WHERE " + call(-1) + " LIMIT 1 OFFSET 0)"})
 		return &syntax.TableRef{Name: syntax.Name{Name: name}, Alias: aliasOf(source.ref), Columns: source.ref.Columns}
 	})
 	return out, queries

@@ -59,6 +59,7 @@ func (r *resolver) fail(err error) {
 
 // existing resolves the name of a relation that must exist, unless optional.
 func (r *resolver) existing(n *syntax.Name, optional bool) {
+	r.fail(r.session.otherDatabase(*n))
 	name := r.session.relationName(r.catalog, *n)
 	if name != "" || r.err != nil {
 		n.Schema, n.Name = "", name

@@ -47,9 +47,9 @@ func (b *binder) rowValue(columns []*node, names []string, here *node) (*node, e
 
 // wholeRow is a table's name where a value stands; nil: there is no such table.
 func (b *binder) wholeRow(name syntax.Name, s *scope) (*node, error) {
-	r, of := s.find(name.Name)
+	r, of, findErr := b.find(qualifier{table: name.Name}, s, name.At)
 	if r == nil {
-		return nil, nil
+		return nil, findErr
 	}
 	var columns []*node
 	var names []string
@@ -77,16 +77,6 @@ func (b *binder) wholeRow(name syntax.Name, s *scope) (*node, error) {
 	}
 	n.at = name.At
 	return b.seen(n, of, s)
-}
-
-// find looks for a table in this query, and then in those around it.
-func (s *scope) find(table string) (*relation, *scope) {
-	for at := s; at != nil; at = at.outer {
-		if i := slices.IndexFunc(at.relations, func(r *relation) bool { return r.name == table }); i >= 0 {
-			return at.relations[i], at
-		}
-	}
-	return nil, nil
 }
 
 // node is a column as an expression.

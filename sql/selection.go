@@ -253,7 +253,10 @@ func (b *binder) expand(items []syntax.Item, s *scope) (out []output, err error)
 			}
 			continue
 		}
-		r, of := s.find(it.Table)
+		r, of, err := b.find(b.qualifier(it.Outer, it.Table), s, it.At)
+		if err != nil {
+			return nil, err
+		}
 		if r == nil {
 			return nil, b.wrong(it.At, sqlstate.UndefinedTable, "missing FROM-clause entry for table %q", it.Table)
 		}

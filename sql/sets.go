@@ -77,6 +77,13 @@ func (b *binder) recordCall(f *syntax.FuncRef, is, many bool, s *scope) ([]*setC
 	}
 	c := &setCall{args: args}
 	for i, t := range f.Types {
+		t, domain, err := b.session.userType(b.catalog, t)
+		if err != nil {
+			return nil, b.at(err, at)
+		}
+		if domain != nil && (domain.NotNull || len(domain.Checks) > 0) {
+			return nil, b.wrong(at, sqlstate.FeatureNotSupported, "the domain %s is not supported in a column definition list; use %s there, and cast the column", domain.Name, t)
+		}
 		c.columns = append(c.columns, builtin.Field{Name: f.Columns[i], Type: t})
 	}
 	c.do = func(e *builtin.Env, a []any) (any, error) {

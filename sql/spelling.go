@@ -49,6 +49,7 @@ func (h catalogSession) within(over *tables.Table, use func(*spellingScope) erro
 		if _, err := b.named(s.columns, "", attributesOf(over), h.catalog.Local(over.Name), nil, 0); err != nil {
 			return err
 		}
+		s.columns.inSchema(h.catalog.SchemaOf(over.Name))
 	}
 	return use(s)
 }

@@ -112,6 +112,8 @@ type catalogSession struct {
 func (h catalogSession) User() string     { return h.session.actor }
 func (h catalogSession) Database() string { return h.session.db.opts.Name }
 
+func (h catalogSession) Dumping() bool { return h.session.settings["application_name"] == "pg_dump" }
+
 func (h catalogSession) RelationVisible(name string) bool {
 	return h.session.relationVisible(h.catalog, name)
 }

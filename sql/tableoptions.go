@@ -2,6 +2,7 @@ package sql
 
 import (
 	"slices"
+	"strings"
 
 	"graven"
 
@@ -59,6 +60,9 @@ func onlyGrows(t *tables.Table, action string) error {
 	}
 	e := sqlstate.New(sqlstate.InsufficientPrivilege, "cannot %s table %q, because it is append-only", action, t.Name)
 	e.Cause = graven.ErrDenied
-	e.Table, e.Hint = t.Name, "Its rows can never be changed or removed. Insert a row that corrects the earlier one."
+	e.Table, e.Hint = t.Name, "Its rows can never be changed or removed."
+	if strings.HasPrefix(action, "update") || strings.Contains(action, "delete") {
+		e.Hint += " Insert a row that corrects the earlier one."
+	}
 	return e
 }

@@ -126,11 +126,10 @@ func (b *binder) states(list []syntax.From, s *scope) []syntax.From {
 			continue
 		}
 		call := &syntax.Call{Name: syntax.Name{Name: "sequence_state"}, Args: []syntax.Expr{&syntax.Const{Kind: syntax.StringConst, Text: b.session.relationName(b.catalog, t.Name)}}, At: t.Name.At}
-		alias := t.Alias
-		if alias == "" {
-			alias = t.Name.Name
+		ref := &syntax.FuncRef{Call: call, Alias: aliasOf(t), Columns: t.Columns}
+		if list[i] = ref; t.Alias == "" {
+			ref.Of = &t.Name
 		}
-		list[i] = &syntax.FuncRef{Call: call, Alias: alias, Columns: t.Columns}
 	}
 	return list
 }

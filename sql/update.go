@@ -88,7 +88,7 @@ func (b *binder) found(c *change, q *search, pinned []*common) error {
 			if c.merges {
 				break
 			}
-			o := &relation{name: r.name}
+			o := &relation{name: r.name, schema: r.schema}
 			for _, a := range r.columns {
 				if !a.hidden {
 					o.columns = append(o.columns, a)
@@ -114,7 +114,7 @@ func (b *binder) searching(c *change, name syntax.Name, alias string, q *search)
 	if c.alias = alias; alias == "" {
 		c.alias = name.Name
 	}
-	q.from = append([]syntax.From{&syntax.TableRef{Name: name, Alias: c.alias}}, q.from...)
+	q.from = append([]syntax.From{&syntax.TableRef{Name: name, Alias: alias}}, q.from...)
 	if b.locked != nil {
 		if sources, plain := b.rowSources(q.from, q.with, nil); plain {
 			q.sources, q.binder = sources, *b

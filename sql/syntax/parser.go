@@ -249,6 +249,7 @@ func (p *parser) qualified() Name {
 	n := Name{At: p.peek().at}
 	n.Name = p.name()
 	for p.takes(".") {
+		n.Outer = strings.TrimPrefix(n.Outer+"."+n.Schema, ".")
 		n.Schema, n.Name = n.Name, p.label()
 	}
 	return n

@@ -314,6 +314,15 @@ func (p *parser) groups() (list []Expr) {
 	}
 }
 
+// starAhead reports whether a qualified star follows, such as books.entry.*.
+func (p *parser) starAhead() bool {
+	n := 0
+	for (p.ahead(n).kind == word || p.ahead(n).kind == quoted) && p.ahead(n+1).text == "." && n < 6 {
+		n += 2
+	}
+	return n > 0 && p.ahead(n).text == "*" && p.ahead(n).kind == operator
+}
+
 // items reads what a SELECT or RETURNING gives back.
 func (p *parser) items() (list []Item) {
 	for {
@@ -321,9 +330,10 @@ func (p *parser) items() (list []Item) {
 		switch {
 		case p.takes("*"):
 			it.Star = true
-		case (p.peek().kind == word || p.peek().kind == quoted) && p.ahead(1).text == "." && p.ahead(2).text == "*" && p.ahead(2).kind == operator:
-			it.Star, it.Table = true, p.next().text
-			p.at += 2
+		case p.starAhead():
+			for it.Star = true; !p.takes("*"); p.want(".") {
+				it.Outer, it.Table = strings.TrimPrefix(it.Outer+"."+it.Table, "."), p.next().text
+			}
 		default:
 			it.Expr = p.expr()
 			if p.takes("as") {
@@ -492,7 +502,7 @@ func (p *parser) sample(r *TableRef, at int) From {
 	}
 	s := &SubQuery{At: at, Alias: r.Alias, Columns: r.Columns}
 	if s.Alias == "" {
-		s.Alias = r.Name.Name
+		s.Alias, s.Of = r.Name.Name, &r.Name
 	}
 	r.Alias, r.Columns = "", nil
 	chance := &Call{Name: Name{Name: "random", At: at}, At: at}

@@ -10,6 +10,7 @@ type Name struct {
 	Schema string // empty: none is given
 	Name   string
 	At     int
+	Outer  string // the parts before Schema, joined by dots: a database, or the schema of a column's table
 }
 
 func (n Name) String() string {
@@ -69,6 +70,7 @@ type Item struct {
 	Star  bool
 	Table string // of Star; empty: all
 	At    int
+	Outer string // the parts before Table, as in Name
 }
 
 // Values are rows that are written down.
@@ -110,6 +112,7 @@ type SubQuery struct {
 	Columns []string
 	Lateral bool
 	At      int
+	Of      *Name // the table without an alias that the query stands for; nil: the statement has the query
 }
 
 // FuncRef is a function whose rows are used as a table.
@@ -119,6 +122,7 @@ type FuncRef struct {
 	Columns []string
 	Types   []types.Type // of the columns, if the statement says which they are
 	Ordinal bool         // WITH ORDINALITY
+	Of      *Name        // as in SubQuery
 }
 
 // Join combines two tables.

@@ -68,6 +68,10 @@ func (p *parser) elementType() (t types.Type, implied bool) {
 	element, isArray := strings.CutPrefix(name, "_")
 	t, ok := types.Named(element)
 	switch own := n.Schema != "" && n.Schema != "pg_catalog" && n.Schema != "information_schema"; {
+	case !own && element == "money":
+		err := wrongAt(p.text, first.at, sqlstate.FeatureNotSupported, "type money is not supported").(*sqlstate.Error)
+		err.Hint = "Use numeric, for example numeric(19,2)."
+		panic(err)
 	case !own && !ok && missingTypes[element]:
 		p.refuse(first.at, "type "+name)
 	case own || !ok:

@@ -3,6 +3,7 @@ package datetime
 import (
 	"errors"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -17,6 +18,8 @@ var (
 	errOffset = errors.New("zone offset out of range")
 )
 
+var dayOrMonthFirst = regexp.MustCompile(`^\s*\d\d?[-./]\d\d?[-./]`)
+
 func inputError(err error, t types.Type, text string) error {
 	switch {
 	case errors.Is(err, errSyntax):
@@ -24,7 +27,11 @@ func inputError(err error, t types.Type, text string) error {
 	case errors.Is(err, errField) && t.Kind == types.IntervalKind:
 		return sqlstate.New("22015", "interval field value out of range: %.200q", text)
 	case errors.Is(err, errField):
-		return sqlstate.New(sqlstate.DatetimeOverflow, "date/time field value out of range: %.200q", text)
+		e := sqlstate.New(sqlstate.DatetimeOverflow, "date/time field value out of range: %.200q", text)
+		if dayOrMonthFirst.MatchString(text) {
+			e.Hint = "Perhaps you need a different DateStyle, such as 'ISO, DMY'."
+		}
+		return e
 	case errors.Is(err, errOffset):
 		return sqlstate.New("22009", "time zone displacement out of range: %.200q", text)
 	}

@@ -33,6 +33,8 @@ type Catalog struct {
 type Session interface {
 	User() string
 	Database() string
+	// Dumping reports whether the client is pg_dump, see [Catalog.RuleDef].
+	Dumping() bool
 	// RelationVisible and TypeVisible report whether the search path finds an object without its schema.
 	RelationVisible(name string) bool
 	TypeVisible(name string) bool

@@ -3,6 +3,7 @@ package pgcatalog
 import (
 	"slices"
 
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 )
@@ -156,5 +157,24 @@ func rewriteRows(c *Catalog) (rows [][]any) {
 	for _, v := range sorted(c.Views) {
 		rows = append(rows, []any{tables.OID(v.Number) + 1, "_RETURN", tables.OID(v.Number), "1", "O", true})
 	}
+	for _, t := range sorted(c.Tables) {
+		if t.AppendOnly && c.Dumping() {
+			rows = append(rows, []any{TableOID(t) + 1, "append_only", TableOID(t), "4", "O", false})
+		}
+	}
 	return rows
+}
+
+// RuleDef is pg_get_ruledef. It returns "" if there is no such rule.
+//
+// pg_dump writes a table's options before its rows and its primary key, which an append-only table could not take any
+// more. It writes rules after both. So pg_dump is shown that option as a rule, whose definition sets the option.
+func (c *Catalog) RuleDef(oid int64) string {
+	for _, t := range c.Tables {
+		if t.AppendOnly && TableOID(t)+1 == oid {
+			schema, local := c.Split(t.Name)
+			return "ALTER TABLE ONLY " + builtin.QuoteName(schema) + "." + builtin.QuoteName(local) + " SET (append_only = on);"
+		}
+	}
+	return ""
 }

@@ -202,7 +202,7 @@ func classRows(c *Catalog) (rows [][]any) {
 		switch r.kind {
 		case "r":
 			row.method, row.checks, row.indexed, row.options = heapOID, len(r.table.Checks), len(r.table.AllIndexes()) > 0, r.table.Options
-			if r.table.AppendOnly {
+			if r.table.AppendOnly && !c.Dumping() {
 				row.options = append(slices.Clone(row.options), "append_only=on")
 			}
 		case "i":
