@@ -72,6 +72,7 @@ var unseenFlags = map[string]string{
 	"new-region":         "needs a --region that is new",
 	"no-metadata":        "needs a tree with metadata",
 	"public-logs":        "needs a request to the server",
+	"load round":         "needs a table whose column has a scale",
 	"load again":         "needs an earlier load",
 	"load resume":        "needs an earlier load",
 }

@@ -71,6 +71,9 @@ func (l *listing) row(cells ...any) error {
 	return err
 }
 
+// csvNumber is a cell that a spreadsheet is to read as a number, so that its minus sign is not escaped.
+type csvNumber string
+
 // field encodes one cell. A *string is a value of SQL: as in PostgreSQL's CSV, NULL is an empty field
 // and the empty string is "". Package encoding/csv cannot make that distinction, and it changes the
 // line endings inside a field.
@@ -79,6 +82,8 @@ func (l *listing) field(cell any) string {
 	quoted := false
 	switch v := cell.(type) {
 	case nil:
+	case csvNumber:
+		return string(v)
 	case *string:
 		if v != nil {
 			text, quoted = *v, *v == ""

@@ -19,7 +19,7 @@ func TestCSVCells(t *testing.T) {
 	for _, text := range []string{"plain", "", "=1+1", "+1", "-1", "@SUM(A1)", "\t=1", "\r=1", "'=1", "'a", "a;=1", "a,\"b\"\r\nc\n"} {
 		rows = append(rows, []*string{&text, nil})
 	}
-	if err := a.printRowsCSV([]string{"=name", "null"}, rows); err != nil {
+	if err := a.printRowsCSV([]string{"=name", "null"}, rows, []bool{false, false}, true); err != nil {
 		t.Fatal(err)
 	}
 	wantText(t, out.String(), strings.Join([]string{

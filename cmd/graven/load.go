@@ -58,6 +58,7 @@ func (a *app) loadCommand() *cobra.Command {
 	f.StringArrayVar(&o.Nulls, "null", nil, "this `TEXT` means NULL, as an empty value does; can be repeated")
 	f.BoolVar(&o.Trim, "trim", false, "remove white space around text values")
 	f.StringVar(&o.Decimal, "decimal", "", "the decimal `MARK`: point or comma")
+	f.BoolVar(&o.Round, "round", false, "round numbers that have more decimal places than their column")
 	f.StringVar(&o.DateOrder, "date-order", "", "the `ORDER` of day, month and year: dmy, mdy or ymd")
 	f.IntVar(&o.FirstYear, "first-year", 0, "two-digit years are in the hundred years from `YEAR` on")
 	f.StringVar(&o.TimeZone, "time-zone", "", "the `ZONE` of timestamps that have no UTC offset")

@@ -38,6 +38,7 @@ func TestLoadForms(t *testing.T) {
 func TestLoadQuestions(t *testing.T) {
 	s := newScratchStore(t)
 	s.ok("", "sql", "CREATE TABLE t (id int, day date, at timestamptz, n numeric, tags text[], note text DEFAULT 'none')")
+	s.ok("", "sql", "CREATE SCHEMA books; CREATE TABLE books.prices (n numeric(6,2))")
 	for _, c := range []struct{ text, problem, flags, stored string }{
 		{"id,day\n1,03/04/2021\n", `line 2, column "day": "03/04/2021" is ambiguous; set --date-order dmy or --date-order mdy`, "--date-order dmy", "2021-04-03"},
 		{"id,day\n1,31/12/68\n", "--date-order", "--date-order dmy --first-year 1950", "1968-12-31"},
@@ -50,6 +51,11 @@ func TestLoadQuestions(t *testing.T) {
 		{"id;n\n1;1.234\n", "--decimal", "--decimal comma", "1234"},
 		{"id,n\n1,2\n2,n/a\n", `line 3, column "n"`, "--null n/a", `2,,,,,none`},
 		{"id,n\n1,2\n2,3\nTotal,5\n", "--last-line 3", "--last-line 3", "2,,,3"},
+		{"note;n\na;1,5\nb;2,5\nSumme;4,1\nStand: 31.03.2021;\n", "line 4: this row looks like a total", "--last-line 3", "2.5,,b"},
+		{"day;n\n14.03.2021;1,5\n15.03.2021;2,5\n;4,0\n", "line 4: this row looks like a total", "", ""},
+		{"note;n\na;1,5\nb;2,5\nSumme März;4,0\nc;1\nd;2\ne;3\nf;4\n", "line 4: this row looks like a total", "", ""},
+		{"id;n\n1;1.204,50 €\n", "as plain numbers", "", ""},
+		{"id;n\n1,23457E+15;1\n", "has shortened", "", ""},
 		{"id,n\n,kg\n1,2\n2,3\n", "--first-line 3", "--first-line 3", "1,,,2"},
 		{"id,colour\n1,red\n", "--ignore", "--ignore colour", "1,,,,,none"},
 		{"1,2021-03-04\n", "--no-header", "--no-header", "1,2021-03-04"},
@@ -73,7 +79,18 @@ func TestLoadQuestions(t *testing.T) {
 			s.wantRun("", []string{"sql", "COPY t TO STDOUT CSV; TRUNCATE t"}, exitOK, c.stored)
 		}
 	}
+	for _, day := range []string{"2021-03-28", "2021-10-31"} {
+		s.wantRun("at\n"+day+" 02:30\n", []string{"load", "t", "-", "--time-zone", "Europe/Berlin"}, exitUsage, "where the clocks change")
+		s.wantRun("at\n"+day+" 03:00\n", []string{"load", "t", "-", "--time-zone", "Europe/Berlin", "--dry-run"}, exitOK, "would load")
+	}
+	s.wantRun("n\n1.5\n", []string{"load", "prices", "-"}, exitUsage, "did you mean books.prices?")
+	s.wantRun("n\n1.2300\n1.2391\n", []string{"load", "books.prices", "-"}, exitUsage, "line 3", "--round")
+	s.wantRun("n\n1.2391\n", []string{"load", "books.prices", "-", "--round"}, exitOK)
+	s.wantRun("", []string{"sql", "-o", "csv", "SELECT -n AS n, '-' || n AS t FROM books.prices"}, exitOK, "-1.24,'-1.24")
 	for text, want := range map[string]string{
+		"a;b\nWAHR;19%\nFALSCH;7%\n":                  `"19%" on line 2 has a unit`,
+		"a;b\nWAHR;1\nFALSCH;2\n":                     "(a boolean, b bigint)",
+		"id,name,n\n1,Total SA,1\n2,b,2\n3,,3\n":      "(id bigint, name text, n bigint)",
 		"price\n1,5\n2,25\n":                          "(price numeric)",
 		"Unit Price (€),,On?\n1.5,x,TRUE\n":           `(unit_price numeric, column_2 text, "on" boolean)`,
 		"phone,code,n\n123 456 789,12E3,1\n":          "(phone text, code text, n bigint)",
@@ -119,6 +136,23 @@ func TestLoadResumes(t *testing.T) {
 	step("7 7 8", "", exitUsage, "has only 2 now", "1 1")
 	s.ok("", "sql", "DELETE FROM t")
 	step("7 7 8", "", exitOK, "loaded 3 rows", "7 7 8")
+}
+
+// TestLoadRecognizesRows changes the table and the spelling of the file between two loads of the same rows.
+func TestLoadRecognizesRows(t *testing.T) {
+	s := newScratchStore(t)
+	s.ok("", "sql", "CREATE SCHEMA books; CREATE TABLE t (spare int, id int, amount numeric)")
+	s.wantRun("id;amount\n1;1,5\n2;20\n", []string{"load", "t", "-"}, exitOK, "loaded 2 rows")
+	for _, c := range []struct{ change, table, text string }{
+		{"SELECT 1", "t", "amount,id\n1.50,1\n20.00,2\n"},
+		{"ALTER TABLE t RENAME amount TO betrag", "t", "id;betrag\n1;1,5\n2;20\n"},
+		{"ALTER TABLE t RENAME betrag TO amount; ALTER TABLE t DROP spare", "t", "id;amount\n1;1,5\n2;20\n"},
+		{"ALTER TABLE t RENAME TO u; ALTER TABLE u SET SCHEMA books", "books.u", "id;amount\n1;1,5\n2;20\n"},
+	} {
+		s.ok("", "sql", c.change)
+		s.wantRun(c.text, []string{"load", c.table, "-"}, exitOK, "already loaded")
+	}
+	s.wantRun("id;amount\n1;1,5\n2;2\n", []string{"load", "books.u", "-"}, exitOK, "loaded 2 rows")
 }
 
 // TestLoadKilled kills a load as soon as it has committed more rows, until it completes.

@@ -134,8 +134,9 @@ func (a *app) oneStatement(ctx context.Context, s sqlSession, st sql.Statement) 
 	}
 	columns := p.Columns()
 	var names []string
+	var numeric []bool
 	for _, c := range columns {
-		names = append(names, c.Name)
+		names, numeric = append(names, c.Name), append(numeric, c.Type.IsNumber())
 	}
 	var rows [][]*string
 	size, first := 0, true
@@ -144,7 +145,7 @@ func (a *app) oneStatement(ctx context.Context, s sqlSession, st sql.Statement) 
 			return nil
 		}
 		if len(rows) == resultRows || size >= resultBytes {
-			if err := a.printResult(names, rows, first, false); err != nil {
+			if err := a.printResult(names, rows, numeric, first, false); err != nil {
 				return err
 			}
 			rows, size, first = rows[:0], 0, false
@@ -166,30 +167,15 @@ func (a *app) oneStatement(ctx context.Context, s sqlSession, st sql.Statement) 
 		a.talk("%s", tag)
 		return nil
 	}
-	return a.printResult(names, rows, first, true)
+	return a.printResult(names, rows, numeric, first, true)
 }
 
 // printResult prints a block of rows: a table, CSV, or with --output json an object each. One value alone is
 // printed as it is: a proof, for a file.
-func (a *app) printResult(names []string, rows [][]*string, first, last bool) error {
+func (a *app) printResult(names []string, rows [][]*string, numeric []bool, first, last bool) error {
 	switch {
-	case a.csv() && first:
-		return a.printRowsCSV(names, rows)
 	case a.csv():
-		l := a.listing(names...)
-		l.begun = true
-		return a.buffered(func() error {
-			cells := make([]any, len(names))
-			for _, row := range rows {
-				for i, v := range row {
-					cells[i] = v
-				}
-				if err := l.row(cells...); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		return a.printRowsCSV(names, rows, numeric, first)
 	case a.json():
 		names = distinctNames(names)
 		return a.buffered(func() error {

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"text/tabwriter"
 
@@ -57,14 +58,17 @@ func (a *app) verifyRows(name string, file []byte, t trust, o verifyOptions) err
 	})
 }
 
-// printRowsCSV writes the result of a query as CSV, with the column names as its header. nil is NULL.
-func (a *app) printRowsCSV(names []string, rows [][]*string) error {
+// printRowsCSV writes rows of a query as CSV, after the column names if they are the first. nil is NULL.
+func (a *app) printRowsCSV(names []string, rows [][]*string, numeric []bool, first bool) error {
 	l := a.listing(names...)
+	l.begun = !first
 	return a.buffered(func() error {
 		cells := make([]any, len(names))
 		for _, row := range rows {
 			for i, v := range row {
-				cells[i] = v
+				if cells[i] = v; v != nil && numeric[i] && finiteNumber.MatchString(*v) {
+					cells[i] = csvNumber(*v)
+				}
 			}
 			if err := l.row(cells...); err != nil {
 				return err
@@ -73,6 +77,9 @@ func (a *app) printRowsCSV(names []string, rows [][]*string) error {
 		return l.end(nil)
 	})
 }
+
+// finiteNumber is checked because the values can come from a server that is not trusted.
+var finiteNumber = regexp.MustCompile(`^-?\d+(\.\d+)?(e[-+]\d+)?$`)
 
 // printRows writes rows under their names, each on one line. nil is NULL; the text NULL stands in quotation marks, and
 // so does that which has some already.

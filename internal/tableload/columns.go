@@ -2,6 +2,7 @@ package tableload
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ type column struct {
 	typeText  string     // as --type gave it
 	generated bool
 
+	position   int // in the table
 	place      int // in the file
 	profile    *profile
 	convention int // of its numbers or dates, as package spelling numbers them
@@ -68,13 +70,13 @@ func sqlName(heading string) string {
 func mistake(format string, args ...any) error { return tabular.Errorf(0, "", format, args...) }
 
 // describeTable returns the columns of the table, or nil if it is to be created.
-func (l *Load) describeTable() (table, error) {
+func (l *Load) describeTable(ctx context.Context) (table, error) {
 	result, err := l.resultOf("SELECT * FROM " + l.Table())
 	switch missing := err != nil && sqlstate.Of(err) == sqlstate.UndefinedTable; {
 	case missing && l.opts.Create:
 		return nil, nil
 	case missing:
-		return nil, mistake("table %s does not exist; set --create to create it from the file", l.Table())
+		return nil, l.noTable(ctx)
 	case err != nil:
 		return nil, err
 	case l.opts.Create:
@@ -86,9 +88,19 @@ func (l *Load) describeTable() (table, error) {
 	}
 	t := table{}
 	for _, c := range result {
-		t = append(t, &column{name: c.Name, typ: c.Type, generated: !slices.Contains(in.Columns(), c.Name)})
+		t = append(t, &column{name: c.Name, typ: c.Type, position: len(t), generated: !slices.Contains(in.Columns(), c.Name)})
 	}
 	return t, in.Close()
+}
+
+// noTable explains that the table does not exist.
+func (l *Load) noTable(ctx context.Context) error {
+	advice := "set --create to create it from the file"
+	err := l.query(ctx, func(row []any) {
+		advice = fmt.Sprintf("did you mean %s.%s?", quote(row[0].(string)), quote(l.table.Name))
+	},
+		"SELECT schemaname::text FROM pg_tables WHERE tablename = $1", l.table.Name)
+	return cmp.Or(err, mistake("table %s does not exist; %s", l.Table(), advice))
 }
 
 // fileColumns returns the file's columns under their headings, without the ignored ones and without
@@ -148,7 +160,7 @@ func (l *Load) matchColumns(existing table, profiles []*profile) (table, error) 
 		case taken:
 			return nil, mistake("the file's columns %q and %q both mean column %q; name the file's columns with --columns", other, c.name, target.name)
 		case !target.generated:
-			matched = append(matched, &column{name: target.name, typ: target.typ, place: c.place, profile: c.profile})
+			matched = append(matched, &column{name: target.name, typ: target.typ, position: target.position, place: c.place, profile: c.profile})
 		case profiles != nil:
 			l.note("column %q is generated, so its values in the file are not used", target.name)
 		}
@@ -170,12 +182,12 @@ func (l *Load) newColumns(profiles []*profile) (table, error) {
 		return nil, err
 	}
 	headings := map[string]string{}
-	for _, c := range list {
+	for i, c := range list {
 		name := sqlName(c.name)
 		if other, taken := headings[name]; taken {
 			return nil, mistake("the file's columns %q and %q would both be named %s; name the file's columns with --columns", other, c.name, name)
 		}
-		headings[name], c.name = c.name, name
+		headings[name], c.name, c.position = c.name, name, i
 	}
 	for _, given := range l.opts.Types {
 		name, typeText, _ := strings.Cut(given, "=")
@@ -192,7 +204,7 @@ func (l *Load) newColumns(profiles []*profile) (table, error) {
 	return sortedByName(list)
 }
 
-// sortedByName puts columns in the order in which they are hashed.
+// sortedByName puts columns in an order that does not depend on the file's.
 func sortedByName(list table) (table, error) {
 	if len(list) == 0 {
 		return nil, mistake("the file has no column to load")

@@ -52,6 +52,14 @@ var localBooleans = map[string]string{
 	"falsch": "false", "faux": "false", "falso": "false", "onwaar": "false",
 }
 
+func isBoolean(text string) bool {
+	if len(text) > len("verdadeiro") {
+		return false
+	}
+	word := strings.ToLower(text)
+	return word == "true" || word == "false" || localBooleans[word] != ""
+}
+
 // respell converts a value that is not text.
 func (l *Load) respell(c *column, cell tabular.Cell, text string) string {
 	switch {

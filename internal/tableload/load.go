@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"graven/internal/tabular"
 	"graven/sql"
@@ -42,6 +43,7 @@ type Options struct {
 	Nulls     []string // texts that mean NULL
 	Decimal   string   // point or comma
 	DateOrder string   // dmy, mdy or ymd
+	Round     bool     // numbers may be rounded to the scale of their column
 	FirstYear int      // of the hundred that two-digit years are in
 	TimeZone  string   // of timestamps without an offset
 
@@ -67,6 +69,7 @@ type Load struct {
 	checksum uint32
 	columns  []*column // that are loaded
 	position position
+	zone     *time.Location // of TimeZone; nil: it has none, or a fixed offset
 }
 
 // Prepare examines a file and the table. An error about the file or the options is a [*tabular.Error].
@@ -75,7 +78,7 @@ func Prepare(ctx context.Context, s *sql.Session, data *io.SectionReader, o Opti
 	if err := l.checkOptions(); err != nil {
 		return nil, err
 	}
-	existing, err := l.describeTable()
+	existing, err := l.describeTable(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +161,7 @@ func (l *Load) Run(ctx context.Context) (committed int64, err error) {
 	if l.position.complete && l.Loaded == l.Rows {
 		return 0, nil
 	}
-	w := &batchWriter{load: l, hash: newRowHash()}
+	w := &batchWriter{load: l, hash: newRowHash(l.columns)}
 	defer func() { committed, err = w.committed, errors.Join(err, w.close(ctx)) }()
 	if err := w.begin(ctx); err != nil {
 		return 0, err
@@ -178,8 +181,8 @@ func (l *Load) Run(ctx context.Context) (committed int64, err error) {
 		if err != nil {
 			return err
 		}
-		n := w.hash.add(l.columns, converted)
-		if w.hash.rows == l.Loaded && w.hash.sum() != l.position.digest {
+		n := w.hash.add(converted)
+		if w.hash.rows == l.Loaded && !w.hash.matches(l.position.digest) {
 			return errChanged
 		}
 		if w.hash.rows > l.Loaded {
@@ -251,7 +254,8 @@ func (w *batchWriter) commit(ctx context.Context, complete bool) error {
 		return err
 	}
 	// A crash before this line leaves neither the rows nor the position, and one after it leaves both.
-	if err := l.exec(ctx, "COMMIT"); err != nil {
+	// An interruption must not end the wait for it, or the number of committed rows would be unknown.
+	if err := l.exec(context.WithoutCancel(ctx), "COMMIT"); err != nil {
 		return err
 	}
 	w.committed += int64(len(w.batch))

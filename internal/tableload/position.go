@@ -2,26 +2,22 @@ package tableload
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
-	"hash"
 	"slices"
 
 	"graven/internal/tabular"
-	"graven/sql"
 	"graven/sql/sqlstate"
 )
 
 const createPositions = `CREATE TABLE graven_loads (table_name text, load_number bigint, source text NOT NULL,
-	row_count bigint NOT NULL, digest text NOT NULL, complete boolean NOT NULL, PRIMARY KEY (table_name, load_number))`
+	row_count bigint NOT NULL, digest text NOT NULL, complete boolean NOT NULL, table_oid bigint NOT NULL, PRIMARY KEY (table_name, load_number))`
 
-// digestVersion begins each digest. It changes when equal rows would get another hash.
-const digestVersion = "v1:"
+// ofTable selects the loads of the table named $1. They include those under a name that it no longer has.
+const ofTable = " WHERE table_name = $1 OR table_oid = to_regclass($1)::oid::bigint AND to_regclass(table_name) IS NULL"
 
 // position is one row of graven_loads, and what must be done before it is first saved.
 type position struct {
+	table    string // its name at the first batch
 	number   int64
 	source   string
 	rows     int64
@@ -31,33 +27,6 @@ type position struct {
 	noTable bool // graven_loads does not exist
 	forget  bool // the earlier loads of this table are gone
 }
-
-// rowHash hashes a sequence of rows. For each row it takes the name and the value of each column that
-// has a value, in the order of the names, each with its length in four bytes. Four zero bytes end the row.
-type rowHash struct {
-	state hash.Hash
-	rows  int64
-	buf   []byte
-}
-
-func newRowHash() *rowHash { return &rowHash{state: sha256.New()} }
-
-// add hashes a row, whose columns are sorted by name, and returns about how many bytes it has.
-func (h *rowHash) add(columns []*column, row sql.CopyRow) int {
-	h.buf = h.buf[:0]
-	for i, v := range row.Values {
-		if v != nil {
-			h.buf = append(binary.BigEndian.AppendUint32(h.buf, uint32(len(columns[i].name))), columns[i].name...)
-			h.buf = append(binary.BigEndian.AppendUint32(h.buf, uint32(len(*v))), *v...)
-		}
-	}
-	h.buf = append(h.buf, 0, 0, 0, 0)
-	h.state.Write(h.buf)
-	h.rows++
-	return len(h.buf)
-}
-
-func (h *rowHash) sum() string { return digestVersion + hex.EncodeToString(h.state.Sum(nil)) }
 
 // findPosition compares the file with the earlier loads of the table, and decides where to begin.
 func (l *Load) findPosition(ctx context.Context) error {
@@ -69,11 +38,12 @@ func (l *Load) findPosition(ctx context.Context) error {
 		p.rows, _ = row[2].(int64)
 		p.digest, _ = row[3].(string)
 		p.complete, _ = row[4].(bool)
+		p.table, _ = row[5].(string)
 		if l.position.number = p.number + 1; p.rows > 0 {
 			earlier = append(earlier, p)
 		}
-	}, "SELECT load_number, source, row_count, digest, complete FROM graven_loads WHERE table_name = $1 ORDER BY load_number", l.Table())
-	l.position.number = max(l.position.number, 1)
+	}, "SELECT load_number, source, row_count, digest, complete, table_name FROM graven_loads"+ofTable+" ORDER BY load_number", l.Table())
+	l.position.table, l.position.number = l.Table(), max(l.position.number, 1)
 	if l.position.noTable = err != nil && sqlstate.Of(err) == sqlstate.UndefinedTable; l.position.noTable {
 		return nil
 	} else if err != nil || len(earlier) == 0 {
@@ -96,7 +66,7 @@ func (l *Load) findPosition(ctx context.Context) error {
 			continue
 		}
 		// Standard input has no name, so other data on it is a change only if the last load did not finish.
-		if match.rows < l.Rows && p.digest != match.digest && (p.source != "" || !p.complete) {
+		if match.rows < l.Rows && !sameRows(p.digest, match.digest) && (p.source != "" || !p.complete) {
 			return tabular.Errorf(0, "", "the file or the flags have changed: its first %d rows are not those that were loaded from it into %s; "+
 				"restore those rows and flags to resume, or set --again to add every row of the file", p.rows, l.Table())
 		}
@@ -133,15 +103,15 @@ func (l *Load) longestMatch(ctx context.Context, earlier []position) (match posi
 	for _, p := range earlier {
 		byRows[p.rows], most = append(byRows[p.rows], p), max(most, p.rows)
 	}
-	h, enough := newRowHash(), errors.New("enough")
+	h, enough := newRowHash(l.columns), errors.New("enough")
 	_, err = l.each(ctx, "comparing", func(row tabular.Row) error {
 		converted, err := l.convert(row)
 		if err != nil {
 			return err
 		}
-		h.add(l.columns, converted)
+		h.add(converted)
 		for _, p := range byRows[h.rows] {
-			if p.digest != h.sum() {
+			if !h.matches(p.digest) {
 				continue
 			}
 			if match = p; !p.complete && p.source == l.opts.Source {
@@ -165,13 +135,14 @@ func (l *Load) preparePositions(ctx context.Context) error {
 	case l.position.noTable:
 		return l.exec(ctx, createPositions)
 	case l.position.forget:
-		return l.exec(ctx, "DELETE FROM graven_loads WHERE table_name = $1", l.Table())
+		return l.exec(ctx, "DELETE FROM graven_loads"+ofTable, l.Table())
 	}
 	return nil
 }
 
 func (l *Load) savePosition(ctx context.Context, h *rowHash, complete bool) error {
-	return l.exec(ctx, `INSERT INTO graven_loads VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT (table_name, load_number)
-		DO UPDATE SET source = excluded.source, row_count = excluded.row_count, digest = excluded.digest, complete = excluded.complete`,
-		l.Table(), l.position.number, l.opts.Source, h.rows, h.sum(), complete)
+	return l.exec(ctx, `INSERT INTO graven_loads VALUES ($1, $2, $3, $4, $5, $6, $7::text::regclass::oid::bigint) ON CONFLICT (table_name, load_number)
+		DO UPDATE SET source = excluded.source, row_count = excluded.row_count, digest = excluded.digest, complete = excluded.complete,
+		table_oid = excluded.table_oid`,
+		l.position.table, l.position.number, l.opts.Source, h.rows, h.sum(), complete, l.Table())
 }

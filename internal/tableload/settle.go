@@ -77,6 +77,9 @@ func (l *Load) settleSpellings() error {
 				return err
 			}
 		}
+		if err := l.checkLosses(c, slices.Contains(open, c)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -93,6 +96,10 @@ func (l *Load) broadType(c *column, numbers, dates *question) types.Type {
 		return types.Of(types.Numeric)
 	case dates.plain(c):
 		return types.Of(types.Timestamp)
+	case p.losses.withUnit.Line > 0 && p.losses.units*2 >= p.values:
+		value := p.losses.withUnit
+		l.note("column %q is text, because %.40q on line %d has a unit; to compute with it, save it as plain numbers", c.name, value.Text, value.Line)
+		return types.Of(types.Text)
 	}
 	for _, q := range []*question{numbers, dates} {
 		if e := q.evidence(c); e.Valid*2 >= c.profile.values && e.Valid > 0 && !l.file.JSON {
@@ -162,6 +169,8 @@ func (l *Load) unreadable(q *question, c *column) error {
 		return wrongValue(c, value, "is not written like the %ss above it; correct the file, and set %s to find the values that differ", q.noun, q.flag)
 	case q.noun == "date" && numbers != [2]string{}:
 		return wrongValue(c, value, "is a number, not a date; if a spreadsheet wrote it, format the column as dates and save the file again")
+	case q.noun == "number" && hasUnit(value.Text):
+		return wrongValue(c, value, "has a unit, which the column would drop; format the column as plain numbers and save the file again")
 	}
 	return wrongValue(c, value, "is not a %s; correct it, or if it stands for a missing value, name it with --null", q.noun)
 }

@@ -3,9 +3,9 @@ package tableload
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"graven/internal/spelling"
 	"graven/internal/tabular"
@@ -46,6 +46,7 @@ func (l *Load) checkOptions() (err error) {
 	if err := l.session.Configure("timezone", o.TimeZone); err != nil {
 		return mistake("--time-zone %q: expected a name such as UTC or Europe/Berlin", o.TimeZone)
 	}
+	l.zone, _ = time.LoadLocation(l.session.Setting("timezone")) // nil for an offset, which has no changes of the clock
 	return nil
 }
 
@@ -53,6 +54,7 @@ func (l *Load) checkOptions() (err error) {
 type profile struct {
 	values, booleans, nested int
 	numbers, dates           spelling.Evidence
+	losses                   losses
 }
 
 // isNull reports whether a cell holds no value, whatever the type of its column.
@@ -86,18 +88,25 @@ func (l *Load) observe(profiles []*profile, row tabular.Row) {
 		value := spelling.Example{Line: row.Line, Text: text}
 		if p.values++; c.Kind == tabular.Nested {
 			p.nested++
-		} else if c.Kind != tabular.String && (strings.EqualFold(text, "true") || strings.EqualFold(text, "false")) {
+		} else if c.Kind != tabular.String && isBoolean(text) {
 			p.booleans++
 		}
 		// Once a column is clearly of another kind, more values add nothing.
 		const patience = 20
+		if p.losses.units > 0 || p.values < patience {
+			p.losses.addText(value)
+		}
 		if p.numbers.Valid > 0 || p.values < patience {
 			numbers, traits := numbersOf(c, text)
 			p.numbers.Add(value, numbers[:], traits[:])
+			p.losses.addNumber(value, numbers)
 		}
 		if p.dates.Valid*2 >= p.values-patience || len(p.dates.Fitting()) > 0 {
 			dates, traits := l.datesOf(text)
 			p.dates.Add(value, dates[:], []spelling.Traits{traits, traits, traits})
+			if l.zone != nil && traits&spelling.Timed != 0 && traits&spelling.Local != 0 {
+				p.losses.addLocalTime(value, dates, l.zone)
+			}
 		}
 	}
 }
@@ -109,14 +118,19 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 			profiles = append(profiles, &profile{})
 		}
 	}
-	var first, last tabular.Row
+	var first tabular.Row
+	var sums totals
+	lastLine := 0
 	rows, err := l.each(ctx, "checking", func(row tabular.Row) error {
 		if grow(); l.Rows == 0 {
 			first = row // it is compared with the others below
 		} else {
 			l.observe(profiles, row)
 		}
-		l.Rows, last = l.Rows+1, row
+		if l.Rows++; !l.file.JSON {
+			sums.add(row)
+		}
+		lastLine = row.Line
 		return nil
 	})
 	if err != nil {
@@ -131,8 +145,10 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 			return nil, tabular.Errorf(first.Line, "", "this row has text where all others have numbers or dates, like a row of units; "+
 				"skip it with --first-line %d, or load it with --first-line %d", first.Line+1, first.Line)
 		}
-		if l.opts.LastLine == 0 && isTotal(last) {
-			return nil, tabular.Errorf(last.Line, "", "this row looks like a total; skip it with --last-line %d, or load it with --last-line %d", last.Line-1, last.Line)
+		if line := sums.line(); line > 0 && l.opts.LastLine == 0 {
+			return nil, tabular.Errorf(line, "", "this row looks like a total; remove such rows, stop before it with --last-line %d, or load all rows with --last-line %d", line-1, lastLine)
+		} else if line > 0 {
+			l.note("line %d looks like a total, and is loaded as a row", line)
 		}
 	}
 	l.observe(profiles, first)
@@ -153,15 +169,4 @@ func (l *Load) isSubheading(others []*profile, row tabular.Row) (found bool) {
 		found = true
 	}
 	return found
-}
-
-var totalLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|gesamt(summe|ergebnis)?|totale|totaal|somme|suma|итого|合计|合計):?$`)
-
-func isTotal(row tabular.Row) bool {
-	for _, c := range row.Cells {
-		if text := strings.TrimSpace(c.Text); text != "" {
-			return totalLabel.MatchString(text)
-		}
-	}
-	return false
 }
