@@ -88,7 +88,7 @@ func (s *Session) overtaken(r *tables.Reader, err error) error {
 			continue
 		}
 		e.Detail = "Another transaction has changed table \"" + t.Name + "\"."
-		for _, v := range []View{r.View, s.db.view()} { // it may be new, or gone
+		for _, v := range []tables.View{r.View, s.db.view()} { // it may be new, or gone
 			row, err := (&writer{reader: tables.NewReader(v, false)}).row(t, []byte(key))
 			if err == nil && row != nil && quoted == c.Key && t.Primary != nil && strings.HasPrefix(key, string(t.RowPrefix(0))) {
 				e.Detail = "Another transaction has changed the row " + t.KeyText(t.Primary, row) + " of table \"" + t.Name + "\"."

@@ -31,12 +31,12 @@ const defaultIsolation = "default_transaction_isolation"
 // isolated is what a session keeps for its isolation from others.
 type isolated struct {
 	owner      *locks.Owner
-	lockless   bool      // it is the session of a cursor, whose locks belong to another one
-	snapshot   View      // what the queries of the statement read, and where its names were resolved
-	moves      uint64    // DB.moves before the snapshot was taken
-	moved      bool      // the transaction has changed a primary key
-	arguments  arguments // of the plan that runs
-	largeTries int       // tries of the present Retry that have written early
+	lockless   bool        // it is the session of a cursor, whose locks belong to another one
+	snapshot   tables.View // what the queries of the statement read, and where its names were resolved
+	moves      uint64      // DB.moves before the snapshot was taken
+	moved      bool        // the transaction has changed a primary key
+	arguments  arguments   // of the plan that runs
+	largeTries int         // tries of the present Retry that have written early
 }
 
 type arguments struct {
@@ -131,7 +131,7 @@ func (s *Session) resume() error {
 }
 
 // differ reports whether a key may have different versions at two positions.
-func differ(a, b View, key []byte) bool {
+func differ(a, b tables.View, key []byte) bool {
 	if a.Seq() == b.Seq() {
 		return false
 	}
@@ -142,7 +142,7 @@ func differ(a, b View, key []byte) bool {
 }
 
 // unchanged makes the statement start again if a definition has changed between its snapshot and a later position.
-func (s *Session) unchanged(key []byte, later View) error {
+func (s *Session) unchanged(key []byte, later tables.View) error {
 	if (s.statement != nil || s.txn != nil) && s.locking() && differ(s.snapshot, later.In(record.SpaceSQL), key) {
 		return stale()
 	}

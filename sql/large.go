@@ -16,7 +16,7 @@ type outlet struct{ session *Session }
 
 func (o outlet) Context() context.Context { return o.session.ctx }
 func (o outlet) Limits() tables.Limits    { return o.session.db.limits }
-func (o outlet) Newest() View             { return o.session.db.view() }
+func (o outlet) Newest() tables.View      { return o.session.db.view() }
 
 func (o outlet) Stage(ctx context.Context, value []byte) (graven.Content, error) {
 	return o.session.db.ledger.StageBytes(ctx, value, "")

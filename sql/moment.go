@@ -15,7 +15,7 @@ import (
 type moment struct {
 	slot    int             // of the session's readers; 0: the present
 	catalog *tables.Catalog // the tables of that time
-	view    View            // nil: it is the present, or nobody can say before the statement runs
+	view    tables.View     // nil: it is the present, or nobody can say before the statement runs
 	chain   *chain          // what stands before the statement; nil: nothing does
 }
 
@@ -28,7 +28,7 @@ func (b *binder) then(m moment) (back func()) {
 
 // then finds an older position. What is still to come is refused, and so is what came after a transaction began: the
 // same question has the same answer whenever it is asked.
-func (s *Session) then(text string) (View, error) {
+func (s *Session) then(text string) (tables.View, error) {
 	w := s.db.view()
 	if s.settings["graven.as_of"] == "" {
 		now, err := s.reader(false)
@@ -59,7 +59,7 @@ func (s *Session) then(text string) (View, error) {
 // records have more digits than SQL shows, and who asks for the time that he sees wants the record.
 //
 // A time without an offset is in the session's time zone, and a date is the start of that day.
-func (s *Session) positionOf(w View, text string) (View, error) {
+func (s *Session) positionOf(w tables.View, text string) (tables.View, error) {
 	if n, err := types.Parse(types.Of(types.Int8), text); err == nil {
 		if n.(int64) < 0 {
 			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: expected 0 or more", text)
@@ -89,7 +89,7 @@ func (s *Session) positionOf(w View, text string) (View, error) {
 }
 
 // writtenAt is the time of a record.
-func writtenAt(w View, seq uint64) (time.Time, error) {
+func writtenAt(w tables.View, seq uint64) (time.Time, error) {
 	rec, _, err := recordAt(w, seq)
 	if err != nil {
 		return time.Time{}, err
@@ -98,7 +98,7 @@ func writtenAt(w View, seq uint64) (time.Time, error) {
 }
 
 // recordAt reads a record of the log, and its line.
-func recordAt(w View, seq uint64) (*record.Record, []byte, error) {
+func recordAt(w tables.View, seq uint64) (*record.Record, []byte, error) {
 	line, err := w.Record(seq)
 	if err != nil {
 		return nil, nil, tables.LedgerError(err)

@@ -151,7 +151,7 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 
 // committed is the position of the commit that a record is part of. What the log has signed is what the vault was after
 // a commit, and several transactions may share one.
-func committed(newest, at View) (View, error) {
+func committed(newest, at tables.View) (tables.View, error) {
 	for seq := at.Seq(); seq <= newest.Seq(); seq++ {
 		rec, _, err := recordAt(newest, seq)
 		if err != nil {

@@ -277,7 +277,7 @@ func (s *Session) catalogOf(r *tables.Reader) (*tables.Catalog, error) {
 }
 
 // catalogAt is the catalogue as the ledger has it at a view of its space.
-func (s *Session) catalogAt(w View) (*tables.Catalog, error) {
+func (s *Session) catalogAt(w tables.View) (*tables.Catalog, error) {
 	e, err := w.Get([]byte(tables.CatalogKey))
 	if err != nil && !errors.Is(err, graven.ErrNotFound) {
 		return nil, tables.LedgerError(err)

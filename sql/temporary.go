@@ -28,11 +28,11 @@ type temporaries struct {
 }
 
 // view is the newest position of the ledger, with the session's temporary objects.
-func (s *Session) view() View { return s.temporaries.store.Over(s.db.view()) }
+func (s *Session) view() tables.View { return s.temporaries.store.Over(s.db.view()) }
 
 // catalogWithTemporaries returns the catalogue of a view that has temporary objects, or nil if it has none.
 // seq is the record that last changed the permanent definitions.
-func (s *Session) catalogWithTemporaries(w View, seq uint64) (*tables.Catalog, error) {
+func (s *Session) catalogWithTemporaries(w tables.View, seq uint64) (*tables.Catalog, error) {
 	t := &s.temporaries
 	if t.changes == 0 {
 		return nil, nil

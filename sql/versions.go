@@ -96,7 +96,7 @@ func (c *pastCursor) ID() (int64, error) {
 func (c *pastCursor) Close() { c.stop() }
 
 // said is a value of historyColumns. lines are records that were read.
-func said(w View, lines map[uint64]*record.Record, e *lineage.Version, i int) (any, error) {
+func said(w tables.View, lines map[uint64]*record.Record, e *lineage.Version, i int) (any, error) {
 	switch historyColumns[i].Name {
 	case "version":
 		return int64(e.N), nil

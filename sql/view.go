@@ -2,32 +2,42 @@ package sql
 
 import (
 	"context"
+	"iter"
+	"time"
 
 	"graven"
 	"graven/sql/internal/tables"
 )
 
 // View is a vault at one position, in one key space: all that SQL reads. It may read the ledger's own files,
-// or answers that an untrusted server proves. Its methods are those of [graven.View]:
+// or answers that an untrusted server proves.
 //
-//	Seq() uint64
-//	In(space byte) View
-//	At(seq uint64) (View, error)
-//	AtTime(t time.Time) (View, error)
-//	Get(key []byte) (graven.Entry, error)
-//	List(q graven.Query) iter.Seq2[graven.Entry, error]
-//	History(key []byte) iter.Seq2[graven.Entry, error]
-//	Bytes(e graven.Entry) ([]byte, error)
-//	Record(seq uint64) ([]byte, error)
-//	ProveKey(key []byte) ([]byte, error)
-//	ProveList(q graven.Query) ([]byte, error)
-type View = tables.View
+// Errors are those of package graven: [graven.ErrNotFound] for a key without a value.
+type View interface {
+	// Seq is the newest record that is visible.
+	Seq() uint64
+	// In is the same position in another space; [graven.Vault.View] has that of users' keys.
+	In(space byte) View
+	At(seq uint64) (View, error)
+	AtTime(t time.Time) (View, error)
+
+	Get(key []byte) (graven.Entry, error)
+	List(q graven.Query) iter.Seq2[graven.Entry, error]
+	History(key []byte) iter.Seq2[graven.Entry, error]
+	// Bytes reads the value of an entry that this view gave.
+	Bytes(e graven.Entry) ([]byte, error)
+	// Record is a line of the log.
+	Record(seq uint64) ([]byte, error)
+
+	ProveKey(key []byte) ([]byte, error)
+	ProveList(q graven.Query) ([]byte, error)
+}
 
 // Vault is a vault of this process as a [Ledger].
 type Vault struct{ *graven.Vault }
 
 // View implements [Ledger].
-func (v Vault) View() View { return tables.Stored(v.Vault.View()) }
+func (v Vault) View() View { return ownView{tables.Stored(v.Vault.View())} }
 
 // Await implements [Ledger].
 func (v Vault) Await(ctx context.Context, seq uint64) error {
@@ -36,4 +46,58 @@ func (v Vault) Await(ctx context.Context, seq uint64) error {
 }
 
 // view is the newest position.
-func (db *DB) view() View { return db.memo.Wrap(db.ledger.View()) }
+func (db *DB) view() tables.View { return db.memo.Wrap(internalView(db.ledger.View())) }
+
+// Package tables cannot name [View], and has an interface of its own with the same methods. Those that return a view
+// differ in their result, so the two need adapters.
+
+// ownView is a view of package tables as a [View].
+type ownView struct{ tables.View }
+
+func (w ownView) In(space byte) View { return ownView{w.View.In(space)} }
+
+func (w ownView) At(seq uint64) (View, error) { return asOwn(w.View.At(seq)) }
+
+func (w ownView) AtTime(t time.Time) (View, error) { return asOwn(w.View.AtTime(t)) }
+
+func asOwn(w tables.View, err error) (View, error) {
+	if err != nil {
+		return nil, err
+	}
+	return ownView{w}, nil
+}
+
+// givenView is another implementation of [View] as package tables reads it.
+type givenView struct{ View }
+
+// remoteView is a givenView that fetches keys ahead.
+type remoteView struct {
+	givenView
+	fetcher tables.Ahead
+}
+
+func (w remoteView) Ahead(keys [][]byte) { w.fetcher.Ahead(keys) }
+
+func internalView(w View) tables.View {
+	switch own := w.(type) {
+	case nil:
+		return nil
+	case ownView:
+		return own.View
+	case tables.Ahead:
+		return remoteView{givenView{w}, own}
+	}
+	return givenView{w}
+}
+
+func (w givenView) In(space byte) tables.View { return internalView(w.View.In(space)) }
+
+func (w givenView) At(seq uint64) (tables.View, error) {
+	past, err := w.View.At(seq)
+	return internalView(past), err
+}
+
+func (w givenView) AtTime(t time.Time) (tables.View, error) {
+	past, err := w.View.AtTime(t)
+	return internalView(past), err
+}

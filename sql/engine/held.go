@@ -11,7 +11,7 @@ import (
 // it likes. It counts until the garbage collector has found its owner unreachable.
 type held struct {
 	mu   sync.Mutex
-	list []holding // guarded by mu
+	list *[]holding // guarded by mu; a pointer, because a Room must stay comparable
 }
 
 type holding struct {
@@ -36,14 +36,17 @@ func Attach[T any](r *Room, owner *T, bytes int64) {
 	r.sweep()
 	r.held.mu.Lock()
 	defer r.held.mu.Unlock()
-	r.held.list = append(r.held.list, holding{func() bool { return p.Value() == nil }, bytes})
+	*r.held.list = append(*r.held.list, holding{func() bool { return p.Value() == nil }, bytes})
 }
 
 // sweep gives back what collected owners held, and returns the bytes that others still hold.
 func (r *Room) sweep() (left int64) {
 	r.held.mu.Lock()
 	defer r.held.mu.Unlock()
-	r.held.list = slices.DeleteFunc(r.held.list, func(h holding) bool {
+	if r.held.list == nil {
+		r.held.list = new([]holding)
+	}
+	*r.held.list = slices.DeleteFunc(*r.held.list, func(h holding) bool {
 		gone := h.gone()
 		if gone {
 			r.taken.Add(-h.bytes)
