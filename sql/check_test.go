@@ -15,7 +15,7 @@ func TestCheck(t *testing.T) {
 	k.must("CREATE TABLE a (id int PRIMARY KEY, x int, y text UNIQUE); CREATE INDEX ON a (x); INSERT INTO a VALUES (1, 5, 'one'), (2, 5, NULL), (3, NULL, 'three'); CREATE TABLE b (x int); CREATE INDEX ON b (x); INSERT INTO b VALUES (1), (1)")
 	k.wants("3|2|2", "SELECT graven_check('a'), graven_check('public.b'), (SELECT count(*) FROM a WHERE x = 5)")
 	k.fails(sqlstate.UndefinedTable, "SELECT graven_check('c')")
-	c, err := tables.ReadCatalog(tables.NewReader(Vault{k.vault}.View(), false))
+	c, err := tables.ReadCatalog(tables.NewReader(tables.Stored(k.vault.View()), false))
 	if err != nil {
 		t.Fatal(err)
 	}

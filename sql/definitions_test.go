@@ -164,7 +164,7 @@ func TestCatalogVersion(t *testing.T) {
 	} {
 		k := newKit(t)
 		k.must("CREATE TABLE t (a int); " + text)
-		c, err := tables.ReadCatalog(tables.NewReader(Vault{k.vault}.View(), false))
+		c, err := tables.ReadCatalog(tables.NewReader(tables.Stored(k.vault.View()), false))
 		if err != nil || c.V != want {
 			t.Errorf("%s\nleaves version %+v (%v), wanted %d", text, c.Counters, err, want)
 		}

@@ -160,7 +160,7 @@ func (s *steady) Read(p []byte) (int, error) {
 }
 
 func (k *kit) space() (list []goldenEntry) {
-	r := tables.NewReader(Vault{k.vault}.View(), false)
+	r := tables.NewReader(tables.Stored(k.vault.View()), false)
 	for it, err := range r.Scan(nil, nil, false) {
 		if err != nil {
 			k.t.Fatal(err)

@@ -141,7 +141,7 @@ func TestReadableAgain(t *testing.T) {
 func TestNewerTable(t *testing.T) {
 	k := newKit(t)
 	k.must("CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1)")
-	r := tables.NewReader(Vault{k.vault}.View(), true)
+	r := tables.NewReader(tables.Stored(k.vault.View()), true)
 	key := tables.DocKey(tables.TablePrefix, "a")
 	it, _, err := r.Get(key)
 	if err != nil {

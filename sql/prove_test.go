@@ -134,7 +134,7 @@ func TestForgedRows(t *testing.T) {
 	at := bytes.Index(file, []byte("\nrows "))
 	lies["two moments"] = append(bytes.Clone(file[:at]), later[bytes.Index(later, []byte("\nrows ")):]...)
 	// True, and no answer: that no key lies between one and itself.
-	r := tables.NewReader(Vault{k.vault}.View(), false)
+	r := tables.NewReader(tables.Stored(k.vault.View()), false)
 	it, _, err := r.Get(tables.DocKey(tables.TablePrefix, "orders"))
 	if err != nil {
 		t.Fatal(err)

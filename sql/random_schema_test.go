@@ -221,7 +221,7 @@ func (s *series) compare(k *kit, o *oracle) string {
 
 // entries says where the indexes of the ledger are not what its rows make them.
 func (k *kit) entries() string {
-	r := tables.NewReader(Vault{k.vault}.View(), false)
+	r := tables.NewReader(tables.Stored(k.vault.View()), false)
 	c, err := tables.ReadCatalog(r)
 	for _, t := range c.Tables {
 		if err == nil {
