@@ -47,7 +47,9 @@ func (c *change) insert(w *writer, p *Prepared, args []any) (n int, done [][]any
 			return 0, nil, err
 		}
 	}
-	err = in.flush()
+	if err = in.flush(); err == nil && in.count == 0 {
+		err = c.rules.checkDefaults(w, c.targets)
+	}
 	return in.count, in.done, err
 }
 

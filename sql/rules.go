@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -192,7 +193,7 @@ func (r *rules) check(w *writer, rows [][]any) error {
 			if row[i] == nil && (c.NotNull || slices.Contains(r.table.Primary, c.Number)) {
 				err := sqlstate.New(sqlstate.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", c.Name, r.table.Name)
 				err.Table, err.Column, err.Detail = r.table.Name, c.Name, "Failing row contains "+r.table.Show(row)+"."
-				return err
+				return cmp.Or(r.domainError(w, row), error(err))
 			}
 			if !readable(c.Typ, row[i]) {
 				return sqlstate.New(sqlstate.DatetimeOverflow, "%s out of range in column %q", c.Typ.Plain(), c.Name)
@@ -218,6 +219,35 @@ func (r *rules) check(w *writer, rows [][]any) error {
 		n++
 		return nil
 	})
+}
+
+// domainError returns the first constraint of a domain that a row breaks. PostgreSQL reports those before NOT NULL.
+func (r *rules) domainError(w *writer, row []any) error {
+	if len(r.table.Checks) == 0 || r.table.Checks[0].Domain == "" {
+		return nil
+	}
+	var violated error
+	r.rows = [][]any{row}
+	_ = w.session.run(w.ctx, r.checks, w.reader, nil, nil, func(truths []any) error { // the row is refused in any case
+		if i := slices.Index(truths, any(false)); i >= 0 && r.table.Checks[i].Domain != "" {
+			violated = domainViolated(r.table.Checks[i].Domain, r.table.Checks[i].Name)
+		}
+		return nil
+	})
+	return violated
+}
+
+// checkDefaults computes the constant defaults of the columns that are not among the targets. In PostgreSQL one that
+// its column cannot hold is an error even if no row is inserted.
+func (r *rules) checkDefaults(w *writer, targets []int) error {
+	for i, n := range r.defaults {
+		if n != nil && !n.wild && !n.volatile && !slices.Contains(targets, i) {
+			if _, err := n.eval(w.session.env(), nil); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // readable reports whether a value can be read again as it will be written. Others come of reckoning with dates.

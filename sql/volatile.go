@@ -64,14 +64,19 @@ func (b *binder) once(n *node, build func(n *node) (*node, error)) (*node, error
 	if !n.volatile {
 		return build(n)
 	}
-	put, get := b.register(n)
-	b.registers++
-	body, err := build(get)
-	b.registers--
-	if err != nil {
-		return nil, err
+	defer func(level int) { b.registers = level }(b.registers)
+	for {
+		put, get := b.register(n)
+		b.registers++
+		body, err := build(get)
+		if err != nil {
+			return nil, err
+		}
+		// An operand that was checked earlier may store an equal expression in the same register. Then take the next.
+		if text := b.emit(body); !strings.Contains(text, strings.TrimSuffix(get.text, ")")+",") {
+			return native(body.typ, "(CASE WHEN typeof("+put.text+") <> '' THEN "+text+" END)", n, body), nil
+		}
 	}
-	return native(body.typ, "(CASE WHEN typeof("+put.text+") <> '' THEN "+b.emit(body)+" END)", n, body), nil
 }
 
 // register returns an expression that evaluates n, stores its value and returns it, and another one that returns the

@@ -104,3 +104,6 @@ SELECT pg_get_serial_sequence('q"t', 'I.d');
 SELECT nextval(pg_get_serial_sequence('public."q""t"', 'I.d'));
 DROP SEQUENCE "q""t_I.d_seq";
 DROP TABLE "q""t";
+CREATE SEQUENCE nested_calls;
+SELECT nullif((SELECT nextval('nested_calls') + i), ((SELECT nextval('nested_calls') + i) BETWEEN 2 AND 9)::int) FROM generate_series(1, 3) AS i;
+SELECT nullif(nextval('nested_calls'), nullif(nextval('nested_calls'), 0));
