@@ -103,7 +103,7 @@ func (v *Vault) firstAuthority() (*authority, error) {
 	}
 	a, err := v.readAuthority(v.genesis.Authority, &authority{line: bytes.Clone(line), leaf: merkle.LeafHash(line)})
 	if err == nil && a.lacks != "" {
-		a.vkeys, err = v.loadPublicKeys()
+		a.vkeys, err = loadPublicKeys(v.dir)
 	}
 	return a, err
 }
@@ -297,7 +297,7 @@ func (v *Vault) announce(a *authority, note []byte) error {
 	changed := a.number != v.handed
 	if changed {
 		for name, text := range a.copies() {
-			if err := v.put(name, text); err != nil {
+			if err := replaceIfOther(v.dir, name, text); err != nil {
 				return err
 			}
 		}
@@ -309,7 +309,7 @@ func (v *Vault) announce(a *authority, note []byte) error {
 					return err
 				}
 			}
-			if err := v.put(name, text); err != nil {
+			if err := replaceIfOther(v.dir, name, text); err != nil {
 				return err
 			}
 		}
@@ -323,7 +323,7 @@ func (v *Vault) announce(a *authority, note []byte) error {
 		return nil
 	}
 	if a.hands.moves != nil || !v.following && !a.isAnnounced(v.dir) { // or a crash came before this line
-		if err := v.dropNextKeys(); err != nil {
+		if err := dropNextKeys(v.dir); err != nil {
 			return err
 		}
 	}
@@ -332,7 +332,7 @@ func (v *Vault) announce(a *authority, note []byte) error {
 		if i < len(a.vkeys) {
 			text = []byte(a.vkeys[i] + "\n")
 		}
-		if err := v.put(name, text); err != nil {
+		if err := replaceIfOther(v.dir, name, text); err != nil {
 			return err
 		}
 	}
@@ -343,9 +343,9 @@ func (v *Vault) announce(a *authority, note []byte) error {
 // dropNextKeys removes the files of new signing keys that are in their place. Before that the disk
 // must have them there, also where a process that was killed has put them; and behind it no power
 // cut may bring the files back: who moves the keys elsewhere would leave a copy.
-func (v *Vault) dropNextKeys() error {
+func dropNextKeys(dir fsx.Dir) error {
 	syncFolder := func() error {
-		if err := v.dir.Sync(logKey); !errors.Is(err, fs.ErrNotExist) { // or a signer has it
+		if err := dir.Sync(logKey); !errors.Is(err, fs.ErrNotExist) { // or a signer has it
 			return err
 		}
 		return nil
@@ -353,7 +353,7 @@ func (v *Vault) dropNextKeys() error {
 	if err := syncFolder(); err != nil {
 		return err
 	}
-	if err := errors.Join(v.dir.Discard(nextLogKey), v.dir.Discard(nextCosignerKey)); err != nil {
+	if err := errors.Join(dir.Discard(nextLogKey), dir.Discard(nextCosignerKey)); err != nil {
 		return err
 	}
 	return syncFolder()
@@ -370,15 +370,15 @@ func (a *authority) isAnnounced(dir fsx.Dir) bool {
 	return true
 }
 
-// put replaces a file, unless it is as it should be; nil: it goes.
-func (v *Vault) put(name string, text []byte) error {
+// replaceIfOther replaces a file, unless it is as it should be; nil: it goes.
+func replaceIfOther(dir fsx.Dir, name string, text []byte) error {
 	if text == nil {
-		return v.dir.Discard(name)
+		return dir.Discard(name)
 	}
-	if old, err := v.dir.ReadFile(name, maxSetAside); err == nil && bytes.Equal(old, text) {
+	if old, err := dir.ReadFile(name, maxSetAside); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
-	return v.dir.Replace(name, text)
+	return dir.Replace(name, text)
 }
 
 // ProveHandover makes the proof of the key that the log has now, for those who know it by

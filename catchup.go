@@ -101,7 +101,7 @@ func (v *Vault) endCatchUp() error {
 
 // takeOver applies lines of another replica.
 func (v *Vault) takeOver(ctx context.Context, lines []byte, from Elder) error {
-	groups, err := scannerAt(v).groups(lines)
+	groups, err := resumeScanner(v.genesis, v.tip.logPosition).groups(lines)
 	if err != nil {
 		return fmt.Errorf("vault %q: %w: %w", v.name, ErrDiverged, err)
 	}

@@ -186,7 +186,7 @@ func (c *checker) sayUnpublished(alone bool) {
 // look would find another. Of one that does not verify the size is taken as it
 // stands, to know where to look.
 func (c *checker) readCheckpoint() {
-	c.head, _, c.headErr = (&Vault{dir: c.dir}).readCheckpoint()
+	c.head, _, c.headErr = readCheckpoint(c.dir)
 	if c.headErr != nil {
 		c.head = proof.Checkpoint{Size: checkpointSize(c.dir)}
 	}

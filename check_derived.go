@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/fsx"
 	"graven/merkle"
 	"graven/rescue"
 )
@@ -141,7 +142,7 @@ func (c *checker) compare(name string, want []byte, always bool) {
 		f.What = err.Error()
 	}
 	if v := cmp.Or(c.live, c.mirror); v != nil && c.broken == noLimit && (always || c.opts.Rebuild) {
-		if err := v.replaceDerived(name, got, want); err != nil {
+		if err := replaceDerived(v.dir, name, got, want); err != nil {
 			f.What += "; it could not be rebuilt: " + err.Error()
 		} else {
 			f.Mended = true
@@ -152,11 +153,11 @@ func (c *checker) compare(name string, want []byte, always bool) {
 
 // replaceDerived makes a derived file again. What stood in its place and could be
 // read is set aside: how it came there may be worth knowing.
-func (v *Vault) replaceDerived(name string, old, text []byte) error {
-	if err := v.setAside(path.Base(name), old); err != nil {
+func replaceDerived(dir fsx.Dir, name string, old, text []byte) error {
+	if err := setAside(dir, path.Base(name), old); err != nil {
 		return err
 	}
-	return v.dir.Replace(name, text)
+	return dir.Replace(name, text)
 }
 
 // checkRescue looks whether the vault can still be read without the program. An

@@ -251,8 +251,7 @@ func (s *stateChecker) compareMade() error {
 	if s.v.pages == nil {
 		return nil
 	}
-	made := s.v.segments
-	s.v.segments = nil
+	made := s.v.takeSegments()
 	for _, m := range made {
 		if err := s.compareSegment(m.Level, m.Number); err != nil {
 			return err

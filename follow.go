@@ -23,7 +23,7 @@ type received struct {
 	leaves []merkle.Hash
 	blocks []record.Block // of its block records, in order
 	state  merkle.Hash    // root that its commit line states
-	after  tip            // what of it follows from the lines: next, time, tree, epoch, height, prev
+	after  logPosition
 	// decided is the group as a cluster's leader made it; nil in a sync.
 	decided *wal.Group
 }
@@ -37,14 +37,6 @@ func (g *received) line(i int) []byte {
 		from = g.ends[i-1]
 	}
 	return g.lines[from : g.ends[i]-1]
-}
-
-// scannerAt is a scanner for the lines behind the tip.
-func scannerAt(v *Vault) *scanner {
-	t, s := &v.tip, newScanner()
-	s.genesis, s.tree, s.next, s.size = v.genesis, t.tree, t.next, t.next
-	s.time, s.chain = t.time, record.Chain{Height: t.height, Epoch: t.epoch, Prev: t.prev}
-	return s
 }
 
 // groups cuts lines into groups, held against those before them. They share the lines' memory.
@@ -65,7 +57,7 @@ func (s *scanner) groups(lines []byte) (groups []*received, err error) {
 		}
 		g.lines, lines = lines[:end], lines[end:]
 		g.blocks, s.blocks = s.blocks, nil
-		g.state, g.after = s.state, s.tip()
+		g.state, g.after = s.state, s.position()
 		groups = append(groups, g)
 	}
 	return groups, nil
@@ -304,8 +296,7 @@ func (f *follower) records(g *group, e *arrivals, in *received) error {
 	if got := v.tip.state.Root(); got != in.state {
 		return fmt.Errorf("%w: the records give state root %v, but the commit line says %v", ErrDamaged, got, in.state)
 	}
-	t := &in.after
-	v.tip.next, v.tip.time, v.tip.tree, v.tip.epoch, v.tip.height, v.tip.prev = t.next, t.time, t.tree, t.epoch, t.height, t.prev
+	v.tip.logPosition = in.after
 	v.tip.run.records++ // the commit line
 	g.ended = v.endRun(v.tip.next, v.tip.prev)
 	g.after, g.edit = v.tip, v.tip.state.Edit()

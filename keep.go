@@ -93,8 +93,8 @@ func (v *Vault) sealRun(r *endedRun) error {
 
 // recordSegments lets the next group record segments that no record tells of yet.
 func (v *Vault) recordSegments(made []index.Made) {
-	v.sealsMu.Lock()
-	defer v.sealsMu.Unlock()
+	v.segmentsMu.Lock()
+	defer v.segmentsMu.Unlock()
 	for _, m := range made {
 		if m.Number >= v.segmentsTo[m.Level] {
 			v.segmentsTo[m.Level] = m.Number + 1
@@ -106,10 +106,26 @@ func (v *Vault) recordSegments(made []index.Made) {
 // segmentRecorded notes that the log tells of a segment: it need not wait for a record of
 // this process any more, nor one before it.
 func (v *Vault) segmentRecorded(b *record.Segment) {
-	v.sealsMu.Lock()
-	defer v.sealsMu.Unlock()
+	v.segmentsMu.Lock()
+	defer v.segmentsMu.Unlock()
 	v.segmentsTo[b.Level] = max(v.segmentsTo[b.Level], b.Number+1)
 	v.segments = slices.DeleteFunc(v.segments, func(s record.Segment) bool { return s.Level == b.Level && s.Number <= b.Number })
+}
+
+// takeSegments returns the segments that wait for a record, and forgets them.
+func (v *Vault) takeSegments() []record.Segment {
+	v.segmentsMu.Lock()
+	defer v.segmentsMu.Unlock()
+	segments := v.segments
+	v.segments = nil
+	return segments
+}
+
+// giveBackSegments undoes takeSegments for a group that was refused.
+func (v *Vault) giveBackSegments(segments []record.Segment) {
+	v.segmentsMu.Lock()
+	defer v.segmentsMu.Unlock()
+	v.segments = append(slices.Clone(segments), v.segments...)
 }
 
 // writeState writes the pages of the newest settled state, and prepares the ground

@@ -42,7 +42,7 @@ func (v *Vault) writePublicKeys() error {
 		default:
 			return err
 		}
-		if err := v.replaceDerived(name, []byte(text), []byte(vkeys[i]+"\n")); err != nil {
+		if err := replaceDerived(v.dir, name, []byte(text), []byte(vkeys[i]+"\n")); err != nil {
 			return err
 		}
 	}
@@ -123,9 +123,9 @@ func keysSoFar(dir fsx.Dir) (vkeys []string) {
 }
 
 // loadPublicKeys takes the keys from their files, where the authority cannot be read.
-func (v *Vault) loadPublicKeys() (vkeys []string, err error) {
+func loadPublicKeys(dir fsx.Dir) (vkeys []string, err error) {
 	for _, name := range []string{logPub, cosignerPub} {
-		b, err := v.dir.ReadFile(name, 8192)
+		b, err := dir.ReadFile(name, 8192)
 		if err != nil {
 			return nil, err
 		}

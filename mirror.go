@@ -44,10 +44,10 @@ func (e *ForkError) Error() string {
 // Is makes errors.Is(err, ErrFork) hold.
 func (e *ForkError) Is(target error) bool { return target == ErrFork }
 
-// fork keeps the evidence of one. The file's name follows from what is in it. One
-// fork is evidence enough, and a forked source that goes on has a new checkpoint at
+// saveFork keeps the evidence of one. The file's name follows from what is in it. One
+// saveFork is evidence enough, and a forked source that goes on has a new checkpoint at
 // each sync: of those behind the first only the newest is kept.
-func (v *Vault) fork(mine []byte, shown proof.ConsistencyProof) error {
+func saveFork(dir fsx.Dir, vault string, mine []byte, shown proof.ConsistencyProof) error {
 	source := shown.Checkpoint
 	const rule = "--------\n"
 	var text bytes.Buffer
@@ -59,7 +59,7 @@ func (v *Vault) fork(mine []byte, shown proof.ConsistencyProof) error {
 	text.Write(shown.Encode())
 	text.WriteString(rule)
 	name := forkFolder + "/" + record.IDOf(text.Bytes()).Hex()[:16] + ".txt"
-	kept, err := v.dir.ReadDir(forkFolder)
+	kept, err := dir.ReadDir(forkFolder)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
@@ -68,12 +68,12 @@ func (v *Vault) fork(mine []byte, shown proof.ConsistencyProof) error {
 	case slices.ContainsFunc(kept, func(e fsx.Entry) bool { return forkFolder+"/"+e.Name == name }):
 		// the same one again
 	case len(kept) == 0:
-		err = v.dir.PublishBytes(name, text.Bytes())
+		err = dir.PublishBytes(name, text.Bytes())
 	default:
 		name = newestFork
-		err = v.dir.Replace(name, text.Bytes())
+		err = dir.Replace(name, text.Bytes())
 	}
-	return errors.Join(&ForkError{Vault: v.name, Mirror: mine, Source: source, File: name}, err)
+	return errors.Join(&ForkError{Vault: vault, Mirror: mine, Source: source, File: name}, err)
 }
 
 // readMirror says of what a vault is a mirror, for people; empty: it is none.
@@ -130,7 +130,7 @@ func (s *Store) following(name string) (v *Vault, err error) {
 // shownView is the view of a mirror that is followed, under its published checkpoint. It is nil unless
 // the log ends with that one.
 func (v *Vault) shownView() *View {
-	note, err := v.readNote()
+	note, err := readNote(v.dir)
 	if err != nil {
 		return nil
 	}
@@ -226,9 +226,9 @@ func (v *Vault) showAgain() error {
 
 // publicKeys are the verifier keys in the vault's folder, the log's first; what
 // cannot be read of them is left out.
-func (v *Vault) publicKeys() (keys []string) {
+func publicKeys(dir fsx.Dir) (keys []string) {
 	for _, name := range []string{logPub, cosignerPub} {
-		key, err := readVKey(v.dir, name)
+		key, err := readVKey(dir, name)
 		if err != nil {
 			break
 		}

@@ -91,7 +91,7 @@ func (s *Store) endAlone(name string) error {
 	if err := v.openWAL(); err != nil {
 		return err
 	}
-	held, err := v.survey()
+	held, err := survey(v.wal)
 	if err = errors.Join(err, v.wal.Close()); err != nil || held.next <= checkpointSize(v.dir) {
 		return v.damaged(err)
 	}
@@ -425,9 +425,7 @@ func (v *Vault) load(s *scanner, mend bool) error {
 	if err := v.loadDocuments(); err != nil {
 		return err
 	}
-	versions := v.tip.versions
-	v.tip = s.tip()
-	v.tip.versions = versions
+	v.tip = tip{logPosition: s.position(), versions: v.tip.versions}
 	if err := v.replay(s.size, s.state, mend); err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func (v *Vault) openReading(alone bool) error {
 	if v.mirror != "" {
 		v.readOnly = onlySynced(v.mirror)
 	}
-	head, note, err := v.readCheckpoint()
+	head, note, err := readCheckpoint(v.dir)
 	if v.mirror != "" && errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: the mirror's checkpoint is missing; run graven sync again, or run graven rebuild if an earlier sync had finished", ErrUnfinished)
 	}
@@ -87,7 +87,7 @@ func (v *Vault) openReading(alone bool) error {
 	// After a clean end nothing may stand behind the checkpoint, or it is an older one.
 	limit, until := head.Size, head.Size
 	if n, clean := readClean(v.dir); alone && clean {
-		if err := errors.Join(agree(n, head), v.walWithin(n)); err != nil {
+		if err := errors.Join(agree(n, head), walWithin(v.dir, v.genesis, &v.opts, n)); err != nil {
 			return err
 		}
 		until = noLimit
@@ -154,13 +154,13 @@ func (v *Vault) findMissing() {
 
 // walWithin refuses a mark of a clean end behind which the WAL holds groups: it
 // is an older one. A WAL that cannot be read says nothing.
-func (v *Vault) walWithin(mark uint64) error {
-	if err := v.openWAL(); err != nil {
+func walWithin(dir fsx.Dir, g *record.Genesis, o *Options, mark uint64) error {
+	w, err := openOwnWAL(dir, g, o, nil)
+	if err != nil {
 		return nil
 	}
-	held, err := v.survey()
-	err = errors.Join(err, v.wal.Close())
-	if v.wal = nil; err == nil && held.next > mark {
+	held, err := survey(w)
+	if err = errors.Join(err, w.Close()); err == nil && held.next > mark {
 		return fmt.Errorf("%w: meta/host/clean says size %d, but the write-ahead log holds records up to %d; the next command that writes recovers them", ErrDamaged, mark, held.next)
 	}
 	return nil

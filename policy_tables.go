@@ -173,7 +173,7 @@ func (v *Vault) enableAppendOnly(g *group) error {
 // A startup trusts the vault's own log, and leaves the tables to be read when they are needed.
 func (r *replayer) replayTables(seq uint64, ops []record.Op, chain []link, known *protectedTables) (*protectedTables, error) {
 	v := r.v
-	incoming, follows := r.order.(*arrivals)
+	incoming, follows := r.order.(arriving)
 	if v.audit == nil && !follows {
 		return nil, nil
 	}
@@ -188,7 +188,7 @@ func (r *replayer) replayTables(seq uint64, ops []record.Op, chain []link, known
 	lost := false
 	next, err := known.Apply(ops, tableSource{r.edit, ops, chain, func(op int) ([]byte, error) {
 		if follows {
-			if doc := incoming.g.artifact(ops[op].Value); doc != nil {
+			if doc := incoming.Artifact(ops[op].Value); doc != nil {
 				return doc, nil
 			}
 		}
@@ -210,6 +210,9 @@ func (r *replayer) replayTables(seq uint64, ops []record.Op, chain []link, known
 	}
 	return &protectedTables{Set: next}, nil
 }
+
+// Artifact implements arriving.
+func (e *arrivals) Artifact(id record.ID) []byte { return e.g.artifact(id) }
 
 // artifact returns the bytes of an artifact that enters the blocks with this group, or nil.
 func (g *group) artifact(id record.ID) []byte {

@@ -29,9 +29,9 @@ func checkpointSize(dir fsx.Dir) uint64 {
 
 // readCheckpoint opens the published checkpoint with the log's public key. It is read before the
 // keys: another process may change them meanwhile, and says so before it publishes with new ones.
-func (v *Vault) readCheckpoint() (proof.Checkpoint, []byte, error) {
-	note, noteErr := v.readNote()
-	key, err := publicKey(v.dir, logPub)
+func readCheckpoint(dir fsx.Dir) (proof.Checkpoint, []byte, error) {
+	note, noteErr := readNote(dir)
+	key, err := publicKey(dir, logPub)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return proof.Checkpoint{}, nil, fmt.Errorf("%w: %s is missing, and %s does not name the key; restore one of them from a copy", ErrDamaged, logPub, authorityFile)
@@ -42,20 +42,20 @@ func (v *Vault) readCheckpoint() (proof.Checkpoint, []byte, error) {
 	}
 	keys := []string{key}
 	// A damaged copy of the second key keeps nobody from reading.
-	if key, err = publicKey(v.dir, cosignerPub); err == nil {
+	if key, err = publicKey(dir, cosignerPub); err == nil {
 		keys = append(keys, key)
 	}
 	if noteErr != nil {
 		return proof.Checkpoint{}, note, noteErr
 	}
-	head, err := openNote(note, append(keys, keysSoFar(v.dir)...)...)
+	head, err := openNote(note, append(keys, keysSoFar(dir)...)...)
 	return head, note, err
 }
 
 // readCheckpointBy opens the published checkpoint with the log's key. If the
 // cosigner's is there too, its cosignature must be right or missing.
-func (v *Vault) readCheckpointBy(vkeys ...string) (proof.Checkpoint, []byte, error) {
-	note, err := v.readNote()
+func readCheckpointBy(dir fsx.Dir, vkeys ...string) (proof.Checkpoint, []byte, error) {
+	note, err := readNote(dir)
 	if err != nil {
 		return proof.Checkpoint{}, note, err
 	}
@@ -64,13 +64,13 @@ func (v *Vault) readCheckpointBy(vkeys ...string) (proof.Checkpoint, []byte, err
 }
 
 // readNote reads the published checkpoint. With an error it may return what stands there.
-func (v *Vault) readNote() ([]byte, error) {
-	note, err := v.dir.ReadFile("checkpoint", maxCheckpoint)
+func readNote(dir fsx.Dir) ([]byte, error) {
+	note, err := dir.ReadFile("checkpoint", maxCheckpoint)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("the published checkpoint is missing; restore it from a copy, or run a command that writes to publish a new one: %w", err)
 	}
 	if errors.Is(err, fsx.ErrTooLarge) {
-		if note, err = v.dir.ReadFile("checkpoint", maxSetAside); err == nil {
+		if note, err = dir.ReadFile("checkpoint", maxSetAside); err == nil {
 			err = fmt.Errorf("%w: checkpoint: the file has %d bytes, over the limit of %d", ErrDamaged, len(note), maxCheckpoint)
 		}
 	}
@@ -96,14 +96,14 @@ func openNote(note []byte, vkeys ...string) (head proof.Checkpoint, err error) {
 // opened, and those that the log has had.
 func (v *Vault) ownKeys() []string {
 	if v.following {
-		return append(v.publicKeys(), keysSoFar(v.dir)...)
+		return append(publicKeys(v.dir), keysSoFar(v.dir)...)
 	}
 	keys := []string{v.signer.VKey()}
 	if v.cosigner != nil {
 		keys = append(keys, v.cosigner.VKey())
 	}
 	if v.adopting != nil && v.adopting.next != nil {
-		keys = append(keys, v.publicKeys()...)
+		keys = append(keys, publicKeys(v.dir)...)
 	}
 	return append(keys, keysSoFar(v.dir)...)
 }
@@ -112,7 +112,7 @@ func (v *Vault) ownKeys() []string {
 // would sign a second history. A checkpoint that is missing is only a slow
 // start; it is published again.
 func (v *Vault) coverPublished(s *scanner) error {
-	head, note, err := v.readCheckpointBy(v.ownKeys()...)
+	head, note, err := readCheckpointBy(v.dir, v.ownKeys()...)
 	if errors.Is(err, fs.ErrNotExist) {
 		if v.readOnly == "" && !v.following {
 			v.made("checkpoint", "the file was missing")
@@ -126,7 +126,7 @@ func (v *Vault) coverPublished(s *scanner) error {
 		// It is a copy of what was signed; log and blocks are the truth. Those
 		// who hold the true one will notice if it does not extend.
 		v.made("checkpoint", err.Error()+"; the damaged file was saved in meta/host/cut")
-		return v.setAside("checkpoint", note)
+		return setAside(v.dir, "checkpoint", note)
 	}
 	if err != nil {
 		return err

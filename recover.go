@@ -31,7 +31,7 @@ func (v *Vault) recover() (*scanner, error) {
 	if err := v.wal.Secure(); err != nil {
 		return nil, err
 	}
-	held, err := v.survey()
+	held, err := survey(v.wal)
 	if err != nil {
 		return nil, v.damaged(err)
 	}
@@ -76,9 +76,9 @@ type held struct {
 	next  uint64      // seq behind its last
 }
 
-func (v *Vault) survey() (h held, err error) {
+func survey(log Persist) (h held, err error) {
 	any := false
-	h.Report, err = v.wal.Read(func(g wal.Group) error {
+	h.Report, err = log.Read(func(g wal.Group) error {
 		if !any {
 			any, h.from, h.first = true, g.First, journal.Pos{File: g.LogFile, Offset: g.LogOffset}
 		}
@@ -91,7 +91,7 @@ func (v *Vault) survey() (h held, err error) {
 func (v *Vault) openWAL() error {
 	if v.host.Share != nil && !v.opts.ReadOnly {
 		// What a published checkpoint covers is synced. Without one nothing is known to be.
-		head, _, _ := v.readCheckpointBy(v.ownKeys()...)
+		head, _, _ := readCheckpointBy(v.dir, v.ownKeys()...)
 		log, err := v.host.Share(v.genesis, head.Size)
 		if err != nil {
 			return err
@@ -100,12 +100,17 @@ func (v *Vault) openWAL() error {
 		v.wal = v.shared
 		return v.shared.Filed(v.traced)
 	}
-	w, err := wal.Open(v.dir.Sub("wal"), wal.Options{Vault: v.genesis.Vault, FileBytes: v.opts.walBytes, Rand: v.host.Rand})
+	w, err := openOwnWAL(v.dir, v.genesis, &v.opts, v.host.Rand)
 	if err != nil {
 		return v.damaged(err)
 	}
 	v.wal = w
 	return nil
+}
+
+// openOwnWAL opens the write-ahead log in a vault's folder. rand may be nil if nothing is appended.
+func openOwnWAL(dir fsx.Dir, g *record.Genesis, o *Options, rand io.Reader) (*wal.WAL, error) {
+	return wal.Open(dir.Sub("wal"), wal.Options{Vault: g.Vault, FileBytes: o.walBytes, Rand: rand})
 }
 
 // did remembers, for Status, what the open put right.
@@ -132,7 +137,7 @@ func (v *Vault) warn(format string, args ...any) string {
 // scan of the log as it was found, and what ended it.
 func (v *Vault) restore(h held, front *scanner, frontErr error) (*scanner, error) {
 	if h.Torn != nil {
-		if err := v.setAside("wal", h.Torn.Bytes); err != nil {
+		if err := setAside(v.dir, "wal", h.Torn.Bytes); err != nil {
 			return nil, err
 		}
 		v.did("the write-ahead log ends in a partly written group (%s, offset %d), which is normal after a crash; the group's bytes were saved in meta/host/cut", h.Torn.File, h.Torn.Offset)
@@ -176,7 +181,7 @@ func (v *Vault) restore(h held, front *scanner, frontErr error) (*scanner, error
 // written only after the sync of their group in the WAL, so anything but zeros
 // there belongs to a durable group that is lost, and nothing is touched.
 func (v *Vault) cutLog(s *scanner) error {
-	at, err := v.behindEnd(s.end)
+	at, err := behindEnd(v.dir, s.end)
 	if err != nil {
 		return err
 	}
@@ -196,8 +201,8 @@ func (v *Vault) cutLog(s *scanner) error {
 const maxSpare = 1 << 30
 
 // behindEnd finds the first byte of the log behind a position that is not zero.
-func (v *Vault) behindEnd(end journal.Pos) (*journal.Pos, error) {
-	entries, err := v.dir.ReadDir("log")
+func behindEnd(dir fsx.Dir, end journal.Pos) (*journal.Pos, error) {
+	entries, err := dir.ReadDir("log")
 	if err != nil {
 		return nil, err
 	}
@@ -210,7 +215,7 @@ func (v *Vault) behindEnd(end journal.Pos) (*journal.Pos, error) {
 		if first == end.File {
 			at = end
 		}
-		f, err := v.dir.Open("log/" + e.Name)
+		f, err := dir.Open("log/" + e.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -400,13 +405,13 @@ const cutFolder = "meta/host/cut"
 
 // setAside keeps bytes that a recovery removed, for a person to look at. The
 // name is their hash: cutting the same twice keeps them once.
-func (v *Vault) setAside(what string, b []byte) error {
+func setAside(dir fsx.Dir, what string, b []byte) error {
 	if len(bytes.Trim(b, "\x00")) == 0 {
 		return nil
 	}
 	name := cutFolder + "/" + what + "-" + record.IDOf(b).Hex()[:16]
-	if exists, err := v.dir.Exists(name); err != nil || exists {
+	if exists, err := dir.Exists(name); err != nil || exists {
 		return err
 	}
-	return v.dir.PublishBytes(name, b)
+	return dir.PublishBytes(name, b)
 }

@@ -143,7 +143,7 @@ func (r *repairer) newer(vkey string) string {
 // older one, which nothing tells from a log that is too long.
 func (r *repairer) checkpoint(l *wholeLog) error {
 	size := l.scan.size
-	if v := (&Vault{dir: r.dir, genesis: r.genesis, opts: r.opts}); !r.closed || v.walWithin(size) != nil {
+	if !r.closed || walWithin(r.dir, r.genesis, &r.opts, size) != nil {
 		return nil
 	}
 	_, restored, err := readRestored(r.dir)

@@ -249,7 +249,7 @@ func (r *repairer) lostBehind(s *scanner) (lost error, there bool, err error) {
 	if s.size == 0 {
 		return errors.New("the log has no intact group"), true, nil
 	}
-	at, err := (&Vault{dir: r.dir}).behindEnd(s.end)
+	at, err := behindEnd(r.dir, s.end)
 	if err != nil {
 		return nil, false, err
 	}

@@ -16,11 +16,10 @@ func (r *repairer) rightMark(s *scanner) error {
 	if !clean || mark == s.size {
 		return nil
 	}
-	v := &Vault{dir: r.dir, genesis: r.genesis, opts: r.opts}
-	if at, err := v.behindEnd(s.end); err != nil || at != nil {
+	if at, err := behindEnd(r.dir, s.end); err != nil || at != nil {
 		return err
 	}
-	if v.walWithin(s.size) != nil {
+	if walWithin(r.dir, r.genesis, &r.opts, s.size) != nil {
 		return nil // the next open brings these records back
 	}
 	what := fmt.Sprintf("the file said that the vault was closed at size %d, but the log and the signed checkpoint end at %d", mark, s.size)

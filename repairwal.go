@@ -17,11 +17,14 @@ import (
 // readHeld reads the groups that the next open will write into the log again. After a clean
 // close there are none. What is wrong with the write-ahead log, that open will say.
 func (r *repairer) readHeld() error {
-	v := &Vault{dir: r.dir, genesis: r.genesis, opts: r.opts}
-	if _, clean := readClean(r.dir); clean || v.openWAL() != nil {
+	if _, clean := readClean(r.dir); clean {
 		return nil
 	}
-	read, err := v.wal.Read(func(g wal.Group) error {
+	log, err := openOwnWAL(r.dir, r.genesis, &r.opts, nil)
+	if err != nil {
+		return nil
+	}
+	read, err := log.Read(func(g wal.Group) error {
 		g.Lines, g.Sections = bytes.Clone(g.Lines), nil
 		r.held = append(r.held, g)
 		return r.ctx.Err()
@@ -35,7 +38,7 @@ func (r *repairer) readHeld() error {
 	} else {
 		err = r.ctx.Err()
 	}
-	return errors.Join(err, v.wal.Close())
+	return errors.Join(err, log.Close())
 }
 
 // walLost says that a vault stays read-only, since nothing tells what its write-ahead log

@@ -32,13 +32,18 @@ type entering interface {
 	Mark() block.Mark
 }
 
+// arriving is the entering of a group that comes from elsewhere, whose artifacts are in no block yet.
+type arriving interface {
+	// Artifact returns the bytes of an artifact that enters the blocks with the group, or nil.
+	Artifact(id record.ID) []byte
+}
+
 // replay fills index, state and what else the committer remembers with what stands
 // behind the start, up to size, and checks the state root of the last commit. Index
 // and state may begin later than the start; what they have is passed over. With mend
 // it makes the segments and pages that are due on the way, so memory does not grow
 // with the log.
 func (v *Vault) replay(size uint64, want merkle.Hash, mend bool) error {
-	v.pending = map[artifactKey]struct{}{}
 	r := &replayer{v: v, mend: mend, late: mend}
 	var err error
 	if r.base, r.based, err = v.baseState(); err != nil {

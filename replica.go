@@ -263,7 +263,7 @@ func (v *Vault) diverged(err error) error {
 // unpack holds the lines of a group against those before them.
 func (v *Vault) unpack(g *wal.Group) (*received, error) {
 	in := &received{first: g.First, lines: g.Lines, decided: g}
-	s := scannerAt(v)
+	s := resumeScanner(v.genesis, v.tip.logPosition)
 	s.leaf = in.sawLeaf
 	at := journal.Pos{File: g.LogFile, Offset: g.LogOffset}
 	for lines, seq := g.Lines, g.First; len(lines) > 0; seq++ {
@@ -278,7 +278,7 @@ func (v *Vault) unpack(g *wal.Group) (*received, error) {
 	if s.size != s.next || len(in.ends) != g.Records {
 		return nil, fmt.Errorf("%w: the group of height %d has %d lines and ends with record %d, its commit line is record %d", ErrDamaged, g.Height, len(in.ends), s.next-1, s.size-1)
 	}
-	in.blocks, in.state, in.after = s.blocks, s.state, s.tip()
+	in.blocks, in.state, in.after = s.blocks, s.state, s.position()
 	return in, nil
 }
 

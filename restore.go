@@ -125,7 +125,7 @@ func (r *restorer) isDone() bool {
 	if err != nil || !marked || size != r.m.head.Size {
 		return false
 	}
-	head, _, err := (&Vault{dir: dir}).readCheckpoint()
+	head, _, err := readCheckpoint(dir)
 	return err == nil && head == r.m.head
 }
 

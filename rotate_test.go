@@ -348,10 +348,10 @@ func TestForgedAuthorityRecords(t *testing.T) {
 	}
 	one, oneKey := sameKey("one")
 	two, twoKey := sameKey("two")
-	by := func(signers ...messageSigner) func(*Vault, []byte) []record.Sig {
-		return func(v *Vault, message []byte) []record.Sig {
+	only := func(signers ...messageSigner) func([]byte) []record.Sig {
+		return func(message []byte) []record.Sig {
 			p := &proof.Proposal{}
-			for _, s := range append(signers, v.author) {
+			for _, s := range signers {
 				sig, err := s.Sign(message)
 				if err != nil {
 					t.Fatal(err)
@@ -360,6 +360,9 @@ func TestForgedAuthorityRecords(t *testing.T) {
 			}
 			return p.Sigs
 		}
+	}
+	by := func(signers ...messageSigner) func(*Vault, []byte) []record.Sig {
+		return func(v *Vault, message []byte) []record.Sig { return only(append(signers, v.author)...)(message) }
 	}
 	add := func(threshold uint64, vkeys ...string) func(*record.Authority) {
 		return func(a *record.Authority) {
@@ -376,7 +379,7 @@ func TestForgedAuthorityRecords(t *testing.T) {
 		sign   func(*Vault, []byte) []record.Sig
 		want   string
 	}{
-		{"not signed by the old authority", 1, add(1, malloryKey), func(_ *Vault, m []byte) []record.Sig { return by(mallory)(&Vault{author: mallory}, m) }, "0 valid signatures"},
+		{"not signed by the old authority", 1, add(1, malloryKey), func(_ *Vault, m []byte) []record.Sig { return only(mallory, mallory)(m) }, "0 valid signatures"},
 		{"not by enough of the new one", 1, add(2, malloryKey), by(), "1 valid signatures by authority keys, expected 2"},
 		{"one key under two names", 1, add(3, oneKey, twoKey), by(one, two), "one key under two names"},
 		{"number 2 after 0", 2, add(1, malloryKey), by(), "authority 2 follows authority 0"},

@@ -133,7 +133,35 @@ func (s *scanner) lack(feature string) {
 	}
 }
 
-// tip is the end of the scan as the committer needs it.
-func (s *scanner) tip() tip {
-	return tip{next: s.next, time: s.time, tree: s.tree, epoch: s.chain.Epoch, height: s.chain.Height, prev: s.chain.Prev}
+// logPosition is what follows from the lines of a log alone: what its next record builds on.
+// It is a value, so assigning it copies the tree's frontier too.
+type logPosition struct {
+	next   uint64      // seq of the next record
+	time   time.Time   // of the newest record; times never go back
+	tree   merkle.Tree // RFC 6962 frontier over all records
+	epoch  uint64
+	height uint64      // of the next commit
+	prev   merkle.Hash // leaf hash of the newest commit line
+}
+
+// position is the end of the scan.
+func (s *scanner) position() logPosition {
+	return logPosition{next: s.next, time: s.time, tree: s.tree, epoch: s.chain.Epoch, height: s.chain.Height, prev: s.chain.Prev}
+}
+
+// positionAfter is the position after a commit record with a leaf hash. tree includes that leaf.
+func positionAfter(f record.Frame, c *record.Commit, leaf merkle.Hash, tree merkle.Tree) logPosition {
+	return logPosition{next: f.Seq + 1, time: f.Time, tree: tree, epoch: c.Epoch, height: c.Height + 1, prev: leaf}
+}
+
+// resumeScanner returns a scanner for the lines after a position, which must be the end of a group.
+func resumeScanner(g *record.Genesis, at logPosition) *scanner {
+	s := &scanner{genesis: g}
+	s.seek(at)
+	return s
+}
+
+func (s *scanner) seek(at logPosition) {
+	s.tree, s.next, s.size, s.time = at.tree, at.next, at.next, at.time
+	s.chain = record.Chain{Height: at.height, Epoch: at.epoch, Prev: at.prev}
 }

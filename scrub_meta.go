@@ -77,7 +77,7 @@ func (s *scrubber) checkpoint() {
 	for by.number > v.handed { // whose keys have published it
 		by = by.before
 	}
-	head, note, err := v.readCheckpointBy(by.vkeys...)
+	head, note, err := readCheckpointBy(v.dir, by.vkeys...)
 	if err == nil && head.Size != size {
 		err = fmt.Errorf("the checkpoint has size %d, but size %d was published", head.Size, size)
 	}
@@ -89,7 +89,7 @@ func (s *scrubber) checkpoint() {
 	}
 	f := Finding{File: "checkpoint", Offset: -1, What: err.Error()}
 	view := v.View()
-	if err = v.setAside("checkpoint", note); err == nil {
+	if err = setAside(v.dir, "checkpoint", note); err == nil {
 		// All that is published must be synced; of what the view has, the last settle
 		// may not have synced all.
 		if view.Size() != size {

@@ -24,14 +24,9 @@ import (
 // Invariants: tree holds exactly next leaves; outside a group the record
 // next-1 is a commit line whose leaf hash is prev.
 type tip struct {
-	next   uint64      // seq of the next record
-	time   time.Time   // of the newest record; times never go back
-	tree   merkle.Tree // RFC 6962 frontier over all records
-	state  state.Map   // after the newest commit
-	epoch  uint64
-	height uint64      // of the next commit
-	prev   merkle.Hash // leaf hash of the newest commit line
-	policy *policy     // in force for the next record
+	logPosition
+	state  state.Map // after the newest commit
+	policy *policy   // in force for the next record
 
 	authority *authority // likewise, and for the next checkpoint
 	witnesses *Witnesses // of the next checkpoint; nil: there never were any

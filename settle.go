@@ -247,9 +247,10 @@ func (v *Vault) sealable() error {
 // index segments that were made.
 func (v *Vault) takeSeals(g *group) error {
 	v.sealsMu.Lock()
-	seals, segments := v.seals, v.segments
-	v.seals, v.segments = nil, nil
+	seals := v.seals
+	v.seals = nil
 	v.sealsMu.Unlock()
+	segments := v.takeSegments()
 	g.seals, g.segments = seals, segments
 	for i := range seals {
 		if err := v.add(g, &seals[i]); err != nil {
@@ -268,8 +269,8 @@ func (v *Vault) takeSeals(g *group) error {
 func (v *Vault) giveBackSeals(g *group) {
 	v.sealsMu.Lock()
 	v.seals = append(slices.Clone(g.seals), v.seals...)
-	v.segments = append(slices.Clone(g.segments), v.segments...)
 	v.sealsMu.Unlock()
+	v.giveBackSegments(g.segments)
 }
 
 // relieve keeps WAL and memory bounded: when the way behind the acknowledgements

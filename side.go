@@ -177,9 +177,7 @@ func (v *Vault) loadSide(s *scanner, until *block.Mark) error {
 	if err := v.loadDocuments(); err != nil {
 		return err
 	}
-	versions := v.tip.versions
-	v.tip = s.tip()
-	v.tip.versions = versions
+	v.tip = tip{logPosition: s.position(), versions: v.tip.versions}
 	return nil
 }
 

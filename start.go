@@ -213,10 +213,8 @@ func (a *approach) line(seq uint64, line []byte, at journal.Pos) error {
 
 // goOn makes the scanner stand behind a commit line.
 func (s *scanner) goOn(f record.Frame, c *record.Commit, line []byte, leaf merkle.Hash, at journal.Pos, tree merkle.Tree) {
-	s.tree = tree
-	s.next, s.size = f.Seq+1, f.Seq+1
-	s.time, s.state = f.Time, c.State
-	s.chain = record.Chain{Height: c.Height + 1, Epoch: c.Epoch, Prev: leaf}
+	s.seek(positionAfter(f, c, leaf, tree))
+	s.state = c.State
 	s.commit = append(s.commit[:0], line...)
 	s.end = journal.Pos{File: at.File, Offset: at.Offset + int64(len(line)) + 1}
 }

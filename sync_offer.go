@@ -138,11 +138,11 @@ func (r *receiver) compare(v *Vault, o *offer) error {
 	case err != nil:
 		return fmt.Errorf("the mirror: %w", err)
 	case root != o.shown.Root:
-		mine := v.goalIn("checkpoint")
+		mine := goalIn(v.dir, "checkpoint")
 		if mine.Size < v.tip.next {
-			mine = v.goalIn(incomingFile)
+			mine = goalIn(v.dir, incomingFile)
 		}
-		return v.fork(mine.note, o.shown)
+		return saveFork(v.dir, v.name, mine.note, o.shown)
 	case r.goal.Size < v.tip.next:
 		return fmt.Errorf("%w: the mirror has %d records, but the source's checkpoint has size %d; neither was changed", ErrLost, v.tip.next, r.goal.Size)
 	case !bytes.Equal(o.by.earlier(now.number).line, now.line): // whoever stole an old key may sign what he likes
@@ -164,7 +164,7 @@ func (r *receiver) extendsFormerGoals(v *Vault) error {
 		if !strings.HasPrefix(e.Name, formerGoal) {
 			continue
 		}
-		former := v.goalIn(cutFolder + "/" + e.Name)
+		former := goalIn(v.dir, cutFolder+"/"+e.Name)
 		if former.Size <= v.shown || former.Size > r.goal.Size {
 			continue
 		}
@@ -173,7 +173,7 @@ func (r *receiver) extendsFormerGoals(v *Vault) error {
 			return err
 		}
 		if shown.Root != former.Root {
-			return v.fork(former.note, shown)
+			return saveFork(v.dir, v.name, former.note, shown)
 		}
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"graven/internal/fsx"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -99,10 +100,10 @@ func (m *Mirror) Position(ctx context.Context) (p Position, err error) {
 // position is that of a mirror which is followed, without what its spool holds.
 func (v *Vault) position() Position {
 	p := Position{Size: v.tip.next, Root: v.tip.tree.Root(), vault: v.genesis.Vault, tails: map[string]blockPlace{}}
-	if note, err := v.readNote(); err == nil {
+	if note, err := readNote(v.dir); err == nil {
 		p.shown = xxhash.Sum64(note)
 	}
-	if g := v.goalIn(incomingFile); g.Size > p.Size {
+	if g := goalIn(v.dir, incomingFile); g.Size > p.Size {
 		p.goalSize, p.goalRoot = g.Size, g.Root
 	}
 	for _, class := range v.blocks.Classes() {
@@ -120,8 +121,8 @@ type goal struct {
 
 // goalIn reads one from a file of the mirror. It has size 0 if there is none. The key that signed it may
 // be in records that are yet to come, so it is verified again when it is reached.
-func (v *Vault) goalIn(name string) (g goal) {
-	text, err := v.dir.ReadFile(name, maxCheckpoint)
+func goalIn(dir fsx.Dir, name string) (g goal) {
+	text, err := dir.ReadFile(name, maxCheckpoint)
 	if note, bad := proof.ParseNote(text); err == nil && bad == nil {
 		if head, _, err := proof.CutCheckpointText(note.Text); err == nil {
 			g = goal{head, text}
@@ -211,8 +212,8 @@ func (r *receiver) begin(v *Vault) error {
 	e := r.envelope
 	if v != nil {
 		r.report.From, r.report.Size = v.tip.next, v.tip.next
-		if r.goal, r.noted = v.goalIn(incomingFile), true; e.goal == v.shown {
-			r.goal = v.goalIn("checkpoint")
+		if r.goal, r.noted = goalIn(v.dir, incomingFile), true; e.goal == v.shown {
+			r.goal = goalIn(v.dir, "checkpoint")
 		}
 	}
 	kept, err := r.spool.file.Size()
@@ -245,9 +246,8 @@ func (v *Vault) scannerBehind(size uint64) (*scanner, error) {
 	if !ok {
 		return nil, fmt.Errorf("%w: the delta begins after record %d, which is not the end of a group in the mirror", ErrInvalid, size-1)
 	}
-	s := &scanner{genesis: v.genesis, next: size, size: size, time: rec.Time, chain: record.Chain{Height: c.Height + 1, Epoch: c.Epoch, Prev: merkle.LeafHash(line)}}
-	s.tree, err = merkle.ReadTree(size, treeHashes{v.View()})
-	return s, v.damaged(err)
+	tree, err := merkle.ReadTree(size, treeHashes{v.View()})
+	return resumeScanner(v.genesis, positionAfter(rec.Frame(), c, merkle.LeafHash(line), tree)), v.damaged(err)
 }
 
 // reach applies the stretches up to the goal, and publishes that.
@@ -341,8 +341,8 @@ func (r *receiver) noteGoal(v *Vault) (err error) {
 	if r.noted {
 		return nil
 	}
-	if old := v.goalIn(incomingFile); old.Size > v.tip.next && old.Checkpoint != r.goal.Checkpoint {
-		err = v.setAside(formerGoal, old.note)
+	if old := goalIn(v.dir, incomingFile); old.Size > v.tip.next && old.Checkpoint != r.goal.Checkpoint {
+		err = setAside(v.dir, formerGoal, old.note)
 	}
 	if err == nil {
 		err = v.dir.Replace(incomingFile, r.goal.note)
@@ -372,9 +372,9 @@ func (r *receiver) show(v *Vault) error {
 		return err
 	}
 	r.report.VKey = view.authority.vkeys[0]
-	if v.shown == r.goal.Size && bytes.Equal(v.goalIn("checkpoint").note, r.goal.note) {
+	if v.shown == r.goal.Size && bytes.Equal(goalIn(v.dir, "checkpoint").note, r.goal.note) {
 		err = v.announce(view.authority, nil) // a crash may have come between
-	} else if err = v.put(mirrorFile, []byte(r.about()+"\n")); err == nil {
+	} else if err = replaceIfOther(v.dir, mirrorFile, []byte(r.about()+"\n")); err == nil {
 		err = v.show(r.goal.Checkpoint, r.goal.note)
 	}
 	if front := r.s.opened(r.name); err == nil && front != nil {

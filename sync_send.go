@@ -57,7 +57,7 @@ func (d *sender) readHead() (err error) {
 			return err
 		}
 	}
-	d.note, err = v.readNote()
+	d.note, err = readNote(v.dir)
 	d.view = v.View()
 	if d.view.authority.lacks != "" {
 		return fmt.Errorf("%w: %s", ErrUnsupported, d.view.authority.lacks)

@@ -91,9 +91,10 @@ type Vault struct {
 	markedOpen bool                      // persist: meta/host/clean says open
 	runMark    block.Mark                // persist: what had entered the blocks when the newest ended run ended
 
-	keeping    sync.Mutex        // held while keeping
-	runsMu     sync.Mutex        // guards runsEnded
-	runsEnded  []*endedRun       // runs whose segments are not made yet
+	keeping    sync.Mutex  // held while keeping
+	runsMu     sync.Mutex  // guards runsEnded
+	runsEnded  []*endedRun // runs whose segments are not made yet
+	segmentsMu sync.Mutex
 	segmentsTo map[uint64]uint64 // guarded by sealsMu: of each level, the number behind the newest that a record tells of
 	segments   []record.Segment  // guarded by sealsMu: made, waiting for the next group to record them
 

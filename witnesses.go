@@ -147,7 +147,7 @@ func (v *Vault) recallEndorsed(w *View) {
 	if !w.witnessed() || !w.witnesses.Any() {
 		return
 	}
-	note, _ := v.readNote()
+	note, _ := readNote(v.dir)
 	if sigs := w.witnesses.Quorum.Cosignatures(w.head, note); len(sigs) > 0 {
 		v.endorsed.Store(&endorsement{w.head, sigs})
 	}
