@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/journal"
 	"graven/merkle"
@@ -88,7 +87,7 @@ func (s *Store) Adopt(ctx context.Context, name string, o AdoptOptions) (*AdoptR
 		return nil, err
 	}
 	if v := s.opened(name); v != nil {
-		if v.readOnly == "" {
+		if v.ledger.readOnly == "" {
 			return nil, fmt.Errorf("vault %q: %w", name, errNoAdoption)
 		}
 		if err := s.closeVault(name); err != nil {
@@ -125,9 +124,10 @@ func (s *Store) adopt(name string, o AdoptOptions) (*AdoptReport, error) {
 	}
 	opts := s.opts
 	opts.scripted = true // nothing happens but what stands here
-	v := &Vault{name: name, host: s.host, opts: opts, dir: dir, sealing: map[block.OpenBlock]bool{}, unsealed: map[string]unsealed{}, adopting: a}
+	v := newVault(name, dir, s.host, opts)
+	v.adopting = a
 	if err := v.open(true); err != nil {
-		return nil, errors.Join(v.damaged(err), v.closeRooms())
+		return nil, errors.Join(v.ledger.damaged(err), v.closeRooms())
 	}
 	if a.next != nil {
 		if err := v.succeed(a.next); err != nil {
@@ -139,18 +139,18 @@ func (s *Store) adopt(name string, o AdoptOptions) (*AdoptReport, error) {
 			return nil, errors.Join(err, v.closeRooms())
 		}
 		if a.marked {
-			a.from = v.tip.next // where the new epoch begins
+			a.from = v.ledger.tip.next // where the new epoch begins
 		}
 	}
 	v.start()
 	if !a.marked { // it only lacked keys
 		w := v.View()
-		report := &AdoptReport{Vault: name, From: w.Size(), Size: w.Size(), Epoch: w.epoch, Root: w.head.Root, Keys: a.placed, Notes: append(v.recovered, v.found...)}
+		report := &AdoptReport{Vault: name, From: w.Size(), Size: w.Size(), Epoch: w.epoch, Root: w.head.Root, Keys: a.placed, Notes: append(v.ledger.recovered, v.ledger.found...)}
 		return report, v.close()
 	}
 	err = v.newEpoch()
 	w := v.View()
-	report := &AdoptReport{Vault: name, From: a.from, Size: w.Size(), Epoch: w.epoch, Root: w.head.Root, Keys: a.placed, Notes: append(v.recovered, v.found...)}
+	report := &AdoptReport{Vault: name, From: a.from, Size: w.Size(), Epoch: w.epoch, Root: w.head.Root, Keys: a.placed, Notes: append(v.ledger.recovered, v.ledger.found...)}
 	if err = errors.Join(err, v.close()); err != nil {
 		return nil, err
 	}
@@ -262,7 +262,7 @@ func wantedKey(dir fsx.Dir, pub string, next *proof.Proposal) (string, error) {
 // readSigner reads the signing key in a file. An adoption takes one that it is to put
 // in place, if there is none.
 func (v *Vault) readSigner(name string) (skey string, err error) {
-	b, err := v.dir.ReadFile(name, 8192)
+	b, err := v.ledger.dir.ReadFile(name, 8192)
 	if v.adopting != nil && errors.Is(err, fs.ErrNotExist) {
 		if text, ok := v.adopting.keys[name]; ok {
 			return text, nil
@@ -271,7 +271,7 @@ func (v *Vault) readSigner(name string) (skey string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return v.opts.ReadKey(name, b)
+	return v.ledger.opts.ReadKey(name, b)
 }
 
 // placeKeys puts keys in place that are not there.
@@ -281,11 +281,11 @@ func (v *Vault) placeKeys() error {
 		if !given {
 			continue
 		}
-		file, err := v.opts.KeyFile(text)
+		file, err := v.ledger.opts.KeyFile(text)
 		if err != nil {
 			return err
 		}
-		err = v.dir.PublishBytes(name, file)
+		err = v.ledger.dir.PublishBytes(name, file)
 		if errors.Is(err, fs.ErrExist) {
 			continue // the open has said if it is another
 		}
@@ -332,9 +332,9 @@ func (v *Vault) judgeNewest(s *scanner) error {
 	if newest.Size > s.size {
 		return fmt.Errorf("%w: the newest checkpoint has size %d, but the vault holds only %d records; writing here would fork the log. Restore a newer backup or the lost files. Continuing without them requires a new log origin, which this version does not support", ErrLost, newest.Size, s.size)
 	}
-	root, err := merkle.RootFrom(newest.Size, treeHashes{&View{vault: v, tree: v.tiles.Snapshot()}})
+	root, err := merkle.RootFrom(newest.Size, treeHashes{&View{ledger: v.ledger, tree: v.ledger.tiles.Snapshot()}})
 	if err != nil {
-		return v.damaged(err)
+		return v.ledger.damaged(err)
 	}
 	if root != newest.Root {
 		return fmt.Errorf("%w: at size %d the vault has root %v, but the newest checkpoint says %v; the log has forked into two signed histories; keep both", ErrDamaged, newest.Size, root, newest.Root)
@@ -350,7 +350,7 @@ func (v *Vault) adoptLost(h held, s *scanner, scanErr error) (*scanner, error) {
 		return nil, scanErr
 	}
 	if a := v.adopting; !a.marked {
-		if err := v.dir.PublishBytes(restoredFile, restoredMark(s.size)); err != nil {
+		if err := v.ledger.dir.PublishBytes(restoredFile, restoredMark(s.size)); err != nil {
 			return nil, err
 		}
 		a.from, a.marked = s.size, true
@@ -361,7 +361,7 @@ func (v *Vault) adoptLost(h held, s *scanner, scanErr error) (*scanner, error) {
 // keepBehind sets aside what stands in a file from an offset on, all of it, before it is
 // cut.
 func (v *Vault) keepBehind(what, file string, offset int64) error {
-	f, err := v.dir.Open(file)
+	f, err := v.ledger.dir.Open(file)
 	if err != nil {
 		return err
 	}
@@ -382,17 +382,17 @@ func (v *Vault) keepBehind(what, file string, offset int64) error {
 		return err
 	}
 	name := cutFolder + "/" + what + "-" + sum.sum().Hex()[:16]
-	v.did("%s, offset %d: %d bytes belong to groups that were in the lost write-ahead log; they were saved in %s", file, offset, size-offset, name)
-	if exists, err := v.dir.Exists(name); err != nil || exists {
+	v.ledger.did("%s, offset %d: %d bytes belong to groups that were in the lost write-ahead log; they were saved in %s", file, offset, size-offset, name)
+	if exists, err := v.ledger.dir.Exists(name); err != nil || exists {
 		return err
 	}
-	return v.dir.Publish(name, behind)
+	return v.ledger.dir.Publish(name, behind)
 }
 
 // keepBehindLog is keepBehind for the end of the log, from the first byte that was
 // found behind it on, and for the files that follow.
 func (v *Vault) keepBehindLog(found journal.Pos) error {
-	entries, err := v.dir.ReadDir("log")
+	entries, err := v.ledger.dir.ReadDir("log")
 	if err != nil {
 		return err
 	}
@@ -420,12 +420,12 @@ func (v *Vault) newEpoch() error {
 		return err
 	}
 	if !done {
-		if a := v.adopting; a.from != v.tip.next {
-			v.note("%s recorded size %d, but the restored log ends at size %d", restoredFile, a.from, v.tip.next)
-			a.from = v.tip.next
+		if a := v.adopting; a.from != v.ledger.tip.next {
+			v.ledger.note("%s recorded size %d, but the restored log ends at size %d", restoredFile, a.from, v.ledger.tip.next)
+			a.from = v.ledger.tip.next
 		}
 		g := v.newGroup()
-		v.tip.epoch++
+		v.ledger.tip.epoch++
 		if err := v.seal(g); err != nil {
 			return err
 		}
@@ -440,12 +440,12 @@ func (v *Vault) newEpoch() error {
 // the size of the mark. The mark alone shows nothing: it may have rotted.
 func (v *Vault) epochBegun() (bool, error) {
 	from := v.adopting.from
-	if from == 0 || v.tip.next != from+1 {
+	if from == 0 || v.ledger.tip.next != from+1 {
 		return false, nil
 	}
 	var epochs [2]uint64
 	for i := range epochs {
-		rec, _, err := v.recordAt(from - 1 + uint64(i))
+		rec, _, err := v.ledger.recordAt(from - 1 + uint64(i))
 		if err != nil {
 			return false, err
 		}

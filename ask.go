@@ -217,7 +217,7 @@ func (w *View) Edge(size uint64) ([]merkle.Hash, error) {
 	}
 	r := &edgeReader{from: treeHashes{w}}
 	_, err := merkle.ReadTree(size, r)
-	return r.read, w.vault.damaged(err)
+	return r.read, w.ledger.damaged(err)
 }
 
 // edgeReader remembers what was read.

@@ -96,22 +96,22 @@ func (v *Vault) OpenCheckpoint(note []byte) (proof.Checkpoint, error) {
 }
 
 // firstAuthority is the authority that genesis names.
-func (v *Vault) firstAuthority() (*authority, error) {
-	line, err := v.journal.Line(0)
+func (l *Ledger) firstAuthority() (*authority, error) {
+	line, err := l.journal.Line(0)
 	if err != nil {
-		return nil, v.damaged(err)
+		return nil, l.damaged(err)
 	}
-	a, err := v.readAuthority(v.genesis.Authority, &authority{line: bytes.Clone(line), leaf: merkle.LeafHash(line)})
+	a, err := l.readAuthority(l.genesis.Authority, &authority{line: bytes.Clone(line), leaf: merkle.LeafHash(line)})
 	if err == nil && a.lacks != "" {
-		a.vkeys, err = loadPublicKeys(v.dir)
+		a.vkeys, err = loadPublicKeys(l.dir)
 	}
 	return a, err
 }
 
 // readAuthority reads the document of an authority. One that this program does not know
 // makes the vault read-only.
-func (v *Vault) readAuthority(id record.ID, a *authority) (*authority, error) {
-	text, err := v.artifact(id)
+func (l *Ledger) readAuthority(id record.ID, a *authority) (*authority, error) {
+	text, err := l.artifact(id)
 	if err != nil {
 		return nil, fmt.Errorf("authority: %w", err)
 	}
@@ -119,7 +119,7 @@ func (v *Vault) readAuthority(id record.ID, a *authority) (*authority, error) {
 	doc, err := record.ParseAuthority(text)
 	if errors.Is(err, record.ErrUnknownVersion) {
 		a.lacks = "the vault's authority has a version that this program does not support"
-		v.lack(a.lacks)
+		l.lack(a.lacks)
 		if a.before != nil {
 			a.vkeys = a.before.vkeys
 		}
@@ -137,21 +137,21 @@ func (v *Vault) readAuthority(id record.ID, a *authority) (*authority, error) {
 }
 
 // replayAuthority applies the record of an authority.
-func (v *Vault) replayAuthority(seq uint64, line []byte, d *record.Document) error {
-	now := v.tip.authority
-	next, err := v.readAuthority(d.Doc, &authority{number: d.Number, seq: seq, line: bytes.Clone(line), leaf: merkle.LeafHash(line), before: now})
+func (l *Ledger) replayAuthority(seq uint64, line []byte, d *record.Document) error {
+	now := l.tip.authority
+	next, err := l.readAuthority(d.Doc, &authority{number: d.Number, seq: seq, line: bytes.Clone(line), leaf: merkle.LeafHash(line), before: now})
 	if err != nil {
 		return err
 	}
-	v.tip.authority = next
+	l.tip.authority = next
 	if d.Number != now.number+1 {
 		return fmt.Errorf("%w: record %d: authority %d follows authority %d", ErrDamaged, seq, d.Number, now.number)
 	}
 	if now.lacks != "" || next.lacks != "" {
 		return nil // the vault is read-only, and nobody can say
 	}
-	message := d.SignedMessage(v.genesis.Vault, now.seq, now.leaf)
-	if err := proof.Succeeds(v.genesis.Origin, &next.Authority, &now.Authority, message, d.Sigs); err != nil {
+	message := d.SignedMessage(l.genesis.Vault, now.seq, now.leaf)
+	if err := proof.Succeeds(l.genesis.Origin, &next.Authority, &now.Authority, message, d.Sigs); err != nil {
 		return fmt.Errorf("%w: record %d: authority %d: %w", ErrDamaged, seq, d.Number, err)
 	}
 	return nil
@@ -159,13 +159,13 @@ func (v *Vault) replayAuthority(seq uint64, line []byte, d *record.Document) err
 
 // authorityBefore puts the authority in force at the start into the tip, with all that
 // came before it.
-func (v *Vault) authorityBefore() error {
-	seqs, err := v.documents(record.KindAuthority, int(^uint(0)>>1))
+func (l *Ledger) authorityBefore() error {
+	seqs, err := l.documents(record.KindAuthority, int(^uint(0)>>1))
 	if err != nil {
 		return err
 	}
 	for _, seq := range slices.Backward(seqs) {
-		rec, line, err := v.recordAt(seq)
+		rec, line, err := l.recordAt(seq)
 		if err != nil {
 			return err
 		}
@@ -173,7 +173,7 @@ func (v *Vault) authorityBefore() error {
 		if !ok {
 			return notDocument(seq, rec.Kind, record.KindAuthority)
 		}
-		v.tip.authority, err = v.readAuthority(doc.Doc, &authority{number: doc.Number, seq: seq, line: bytes.Clone(line), leaf: merkle.LeafHash(line), before: v.tip.authority})
+		l.tip.authority, err = l.readAuthority(doc.Doc, &authority{number: doc.Number, seq: seq, line: bytes.Clone(line), leaf: merkle.LeafHash(line), before: l.tip.authority})
 		if err != nil {
 			return err
 		}
@@ -181,15 +181,15 @@ func (v *Vault) authorityBefore() error {
 	return nil
 }
 
-// takeHands gives the authority in force, once the log is replayed, the signing keys that
+// TakeKeys gives the authority in force, once the log is replayed, the signing keys that
 // are here.
-func (v *Vault) takeHands() (err error) {
+func (v *Vault) TakeKeys() (err error) {
 	if v.signer == nil {
 		return nil
 	}
-	a := *v.tip.authority
+	a := *v.ledger.tip.authority
 	a.hands = hands{signer: v.signer, author: v.author, cosigner: v.cosigner}
-	v.tip.authority = &a
+	v.ledger.tip.authority = &a
 	if a.lacks != "" || v.adopting != nil && v.adopting.next != nil { // whose keys these are: see succeed
 		return nil
 	}
@@ -297,7 +297,7 @@ func (v *Vault) announce(a *authority, note []byte) error {
 	changed := a.number != v.handed
 	if changed {
 		for name, text := range a.copies() {
-			if err := replaceIfOther(v.dir, name, text); err != nil {
+			if err := replaceIfOther(v.ledger.dir, name, text); err != nil {
 				return err
 			}
 		}
@@ -305,25 +305,25 @@ func (v *Vault) announce(a *authority, note []byte) error {
 			var text []byte // as it is: who reads it may have to open it first
 			if from != "" {
 				var err error
-				if text, err = v.dir.ReadFile(from, 64<<10); err != nil {
+				if text, err = v.ledger.dir.ReadFile(from, 64<<10); err != nil {
 					return err
 				}
 			}
-			if err := replaceIfOther(v.dir, name, text); err != nil {
+			if err := replaceIfOther(v.ledger.dir, name, text); err != nil {
 				return err
 			}
 		}
 	}
 	if note != nil {
-		if err := v.dir.Replace("checkpoint", note); err != nil {
+		if err := v.ledger.dir.Replace("checkpoint", note); err != nil {
 			return err
 		}
 	}
 	if !changed {
 		return nil
 	}
-	if a.hands.moves != nil || !v.following && !a.isAnnounced(v.dir) { // or a crash came before this line
-		if err := dropNextKeys(v.dir); err != nil {
+	if a.hands.moves != nil || !v.following && !a.isAnnounced(v.ledger.dir) { // or a crash came before this line
+		if err := dropNextKeys(v.ledger.dir); err != nil {
 			return err
 		}
 	}
@@ -332,7 +332,7 @@ func (v *Vault) announce(a *authority, note []byte) error {
 		if i < len(a.vkeys) {
 			text = []byte(a.vkeys[i] + "\n")
 		}
-		if err := replaceIfOther(v.dir, name, text); err != nil {
+		if err := replaceIfOther(v.ledger.dir, name, text); err != nil {
 			return err
 		}
 	}

@@ -17,7 +17,7 @@ func (v *Vault) Await(ctx context.Context, size uint64) (*View, error) {
 		select {
 		case <-rung:
 		case <-v.stop:
-			return nil, fmt.Errorf("vault %q: %w", v.name, ErrClosed)
+			return nil, fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

@@ -82,7 +82,7 @@ func (t *backupDir) before() *manifest { return t.earlier }
 // one may go on from it. Where a first backup was cut off the log says of which vault
 // the rest is.
 func (t *backupDir) begin(p *backupPlan, _ *manifest) error {
-	t.vault = p.v.dir
+	t.vault = p.v.ledger.dir
 	folders := []string{".", "meta/authority", "meta/policy", "meta/host", "meta/keys/pub", "meta/keys/priv"}
 	if err := sweepAll(t.dir, folders); err != nil {
 		return err
@@ -94,8 +94,8 @@ func (t *backupDir) begin(p *backupPlan, _ *manifest) error {
 		return err
 	} else if exists {
 		g, err := readGenesis(t.dir)
-		if err == nil && g.Vault != p.v.genesis.Vault {
-			return fmt.Errorf("%w: the target holds files of vault %v (%s), but this is vault %v (%s); choose another directory", ErrConflict, g.Vault, g.Name, p.v.genesis.Vault, p.v.name)
+		if err == nil && g.Vault != p.v.ledger.genesis.Vault {
+			return fmt.Errorf("%w: the target holds files of vault %v (%s), but this is vault %v (%s); choose another directory", ErrConflict, g.Vault, g.Name, p.v.ledger.genesis.Vault, p.v.ledger.name)
 		}
 	}
 	if exists, err := t.dir.Exists(manifestFile); err != nil || exists {

@@ -64,7 +64,7 @@ func planBackup(ctx context.Context, v *Vault, o BackupOptions, roots map[uint64
 	if err != nil {
 		return p, err
 	}
-	l := newLogReader(ctx, v.genesis, w.head.Size, logFilesOf(v.dir))
+	l := newLogReader(ctx, v.ledger.genesis, w.head.Size, logFilesOf(v.ledger.dir))
 	l.roots, l.read = roots, read
 	if err := l.run(); err != nil {
 		return p, err
@@ -107,7 +107,7 @@ func (p *backupPlan) add(f planned) {
 
 // manifest is what the backup will say of itself.
 func (p *backupPlan) manifest() *manifest {
-	m := &manifest{vault: p.v.genesis.Vault, name: p.v.genesis.Name, time: p.time, note: p.note, head: p.head}
+	m := &manifest{vault: p.v.ledger.genesis.Vault, name: p.v.ledger.genesis.Name, time: p.time, note: p.note, head: p.head}
 	files := make([]backedUp, 0, len(p.files))
 	for _, f := range p.files {
 		files = append(files, f.backedUp)
@@ -130,7 +130,7 @@ func (p *backupPlan) logFile(part logPart) planned {
 func (p *backupPlan) part(name string, size int64) planned {
 	f := planned{backedUp: backedUp{name: name, size: size}}
 	f.write = func(w io.Writer) error {
-		in, err := p.v.dir.Open(name)
+		in, err := p.v.ledger.dir.Open(name)
 		if err != nil {
 			return wrapDamage(fmt.Errorf("%s: %w", name, err))
 		}
@@ -147,7 +147,7 @@ func (p *backupPlan) part(name string, size int64) planned {
 func (p *backupPlan) sealed(rec record.Block) planned {
 	f := planned{backedUp: backedUp{name: sealedBlock(rec.ID), hash: rec.ID, size: int64(rec.Size)}}
 	f.write = func(w io.Writer) error {
-		mended, err := p.v.blocks.CopySealed(rec, w)
+		mended, err := p.v.ledger.blocks.CopySealed(rec, w)
 		if mended > 0 {
 			p.mended(f.name, mended)
 		}
@@ -155,7 +155,7 @@ func (p *backupPlan) sealed(rec record.Block) planned {
 	}
 	f.explain = func(got record.ID) error {
 		err := fmt.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run graven repair --from with another backup to restore the file", ErrDamaged, f.name, rec.Size, got.Hex())
-		p.v.blocks.CheckSealed(rec, func(d *block.Damage) {
+		p.v.ledger.blocks.CheckSealed(rec, func(d *block.Damage) {
 			if d.What != "file" {
 				err = errors.Join(err, d) // where in it
 			}
@@ -175,11 +175,11 @@ func openBlockName(class string, number uint64) string {
 
 // openBlocks opens the files of all open blocks that hold what the log mentions.
 func (p *backupPlan) openBlocks() (walks []*openWalk, err error) {
-	for _, b := range p.v.blocks.OpenBlocks() {
+	for _, b := range p.v.ledger.blocks.OpenBlocks() {
 		if b.Count == 0 {
 			continue
 		}
-		in, err := p.v.dir.Open(openBlockName(b.Class, b.Number))
+		in, err := p.v.ledger.dir.Open(openBlockName(b.Class, b.Number))
 		if err != nil {
 			return nil, err
 		}
@@ -197,16 +197,16 @@ func (p *backupPlan) sealedMeanwhile(named []record.Block) (walks []*openWalk, e
 	for _, rec := range named {
 		ids[rec.ID] = true
 	}
-	for _, at := range p.v.mentioned.Classes {
+	for _, at := range p.v.ledger.mentioned.Classes {
 		for number := range at.Number + 1 {
-			id, count, ok := p.v.blocks.SealedOf(at.Class, number)
+			id, count, ok := p.v.ledger.blocks.SealedOf(at.Class, number)
 			if !ok || ids[id] {
 				continue
 			}
 			if number == at.Number {
 				count = at.Count
 			}
-			in, err := p.v.dir.Open(sealedBlock(id))
+			in, err := p.v.ledger.dir.Open(sealedBlock(id))
 			if err != nil {
 				return nil, err
 			}
@@ -220,13 +220,13 @@ func (p *backupPlan) sealedMeanwhile(named []record.Block) (walks []*openWalk, e
 // walk reads the first frames of a numbered block from a file.
 func (p *backupPlan) walk(in fsx.File, class string, number uint64, count int) *openWalk {
 	w := &openWalk{name: openBlockName(class, number), in: in, count: count, mend: p.healed}
-	w.header = block.AppendHeader(nil, block.Header{Vault: p.v.genesis.Vault, Class: class, Number: number})
+	w.header = block.AppendHeader(nil, block.Header{Vault: p.v.ledger.genesis.Vault, Class: class, Number: number})
 	return w
 }
 
 // healed is the second copy of an artifact; nil if there is none.
 func (p *backupPlan) healed(id record.ID) []byte {
-	b, err := p.v.blocks.ReadHealed(id)
+	b, err := p.v.ledger.blocks.ReadHealed(id)
 	if err != nil {
 		return nil
 	}
@@ -285,9 +285,9 @@ func (p *backupPlan) around(o BackupOptions) error {
 	}
 	// Others may change the keys meanwhile, and these may be encrypted: whose they are, the files
 	// say that announce writes behind them and before them.
-	inStep := a.isAnnounced(v.dir)
+	inStep := a.isAnnounced(v.ledger.dir)
 	for _, name := range []string{logKey, cosignerKey} {
-		b, err := v.dir.ReadFile(name, 8192)
+		b, err := v.ledger.dir.ReadFile(name, 8192)
 		if errors.Is(err, fs.ErrNotExist) && name == cosignerKey {
 			p.notes = append(p.notes, name+" is missing from the vault, so it is not in the backup")
 			continue
@@ -298,7 +298,7 @@ func (p *backupPlan) around(o BackupOptions) error {
 		p.bytes(name, b)
 		p.files[len(p.files)-1].private = true
 	}
-	if s := succeeded(v.dir, v.genesis); !inStep || s != nil && uint64(len(s.Reigns)) > a.number+1 {
+	if s := succeeded(v.ledger.dir, v.ledger.genesis); !inStep || s != nil && uint64(len(s.Reigns)) > a.number+1 {
 		return fmt.Errorf("%w: a key rotation is in progress; try again in a moment; if a crash interrupted the rotation, first run a command that writes", ErrBusy)
 	}
 	return nil

@@ -55,14 +55,14 @@ type borrowed struct {
 func (v *Vault) borrowKeys() error {
 	var have []string
 	err := v.patiently(func() (err error) {
-		have, err = v.opts.Signer.VKeys()
+		have, err = v.ledger.opts.Signer.VKeys()
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	for _, name := range []string{logPub, cosignerPub} {
-		text, err := publicKey(v.dir, name)
+		text, err := publicKey(v.ledger.dir, name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -70,7 +70,7 @@ func (v *Vault) borrowKeys() error {
 			if name == logPub {
 				return fmt.Errorf("%w: %s is missing, and the signer does not have the key %s", ErrReadOnly, logKey, text)
 			}
-			v.note("%s is missing, and the signer does not have that key; checkpoints are published without a cosignature", cosignerKey)
+			v.ledger.note("%s is missing, and the signer does not have that key; checkpoints are published without a cosignature", cosignerKey)
 			return nil
 		}
 		key, err := parseVKey(text)
@@ -92,9 +92,9 @@ func (b *borrowed) VKey() string { return b.key.String() }
 func (b *borrowed) sign(head proof.Checkpoint, seconds uint64) (proof.NoteSignature, error) {
 	sig := proof.NoteSignature{Name: b.key.Name(), ID: b.key.ID()}
 	var err error
-	sig.Sig, err = b.v.opts.Signer.SignCheckpoint(b.key, head, seconds, func(old, size uint64) ([]merkle.Hash, error) {
+	sig.Sig, err = b.v.ledger.opts.Signer.SignCheckpoint(b.key, head, seconds, func(old, size uint64) ([]merkle.Hash, error) {
 		// What is to be signed is in the tiles already; the newest view may be older.
-		return merkle.ConsistencyProof(old, size, treeHashes{&View{vault: b.v, tree: b.v.tiles.Snapshot()}})
+		return merkle.ConsistencyProof(old, size, treeHashes{&View{ledger: b.v.ledger, tree: b.v.ledger.tiles.Snapshot()}})
 	})
 	return sig, err
 }
@@ -135,19 +135,19 @@ func (b *borrowed) Cosign(note []byte, seconds uint64) ([]byte, error) {
 
 // Sign is that of [proof.MessageSigner], for documents alone. Who reads the record verifies it.
 func (b *borrowed) Sign(message []byte) (record.Sig, error) {
-	return b.v.opts.Signer.SignDocument(b.key, message)
+	return b.v.ledger.opts.Signer.SignDocument(b.key, message)
 }
 
 // patiently tries again for two seconds what fails because the signer is away: most of all it is
 // being started again.
 func (v *Vault) patiently(try func() error) error {
 	err := try()
-	if !errors.Is(err, ErrNoSigner) || v.host.After == nil {
+	if !errors.Is(err, ErrNoSigner) || v.ledger.host.After == nil {
 		return err
 	}
-	for end := v.host.After(2 * time.Second); errors.Is(err, ErrNoSigner); err = try() {
+	for end := v.ledger.host.After(2 * time.Second); errors.Is(err, ErrNoSigner); err = try() {
 		select {
-		case <-v.host.After(50 * time.Millisecond):
+		case <-v.ledger.host.After(50 * time.Millisecond):
 		case <-end:
 			return err
 		case <-v.stop:
@@ -162,8 +162,8 @@ func (v *Vault) reachSigner() error {
 	if _, is := v.signer.(*borrowed); !is {
 		return nil
 	}
-	if err := v.patiently(v.opts.Signer.Ready); err != nil {
-		return fmt.Errorf("vault %q: %w", v.name, err)
+	if err := v.patiently(v.ledger.opts.Signer.Ready); err != nil {
+		return fmt.Errorf("vault %q: %w", v.ledger.name, err)
 	}
 	return nil
 }
@@ -176,7 +176,7 @@ func (v *Vault) signed(g *group) (*View, error) {
 		if err == nil && g.before.next > 0 {
 			view.earlier = pastState{g.before.next - 1, g.before.state}
 		}
-		if !errors.Is(err, ErrNoSigner) || v.opts.scripted || v.host.After == nil {
+		if !errors.Is(err, ErrNoSigner) || v.ledger.opts.scripted || v.ledger.host.After == nil {
 			return view, err
 		}
 		select {
@@ -184,8 +184,8 @@ func (v *Vault) signed(g *group) (*View, error) {
 			return nil, err
 		default:
 		}
-		v.opts.Logger.Error("the last write could not be signed; the vault accepts no more writes", "vault", v.name, "err", err)
-		g.refuse(fmt.Errorf("vault %q: %w: the last write is durable but not signed yet: %w", v.name, ErrUnknown, err))
+		v.ledger.opts.Logger.Error("the last write could not be signed; the vault accepts no more writes", "vault", v.ledger.name, "err", err)
+		g.refuse(fmt.Errorf("vault %q: %w: the last write is durable but not signed yet: %w", v.ledger.name, ErrUnknown, err))
 		g.waiting = nil
 		poke(v.unsigned)
 	}

@@ -168,7 +168,7 @@ func TestReadValuesOfDamage(t *testing.T) {
 	if got, err := read(); !errors.Is(err, ErrDamaged) || !slices.Equal(got, []string{"value 1"}) {
 		t.Errorf("with a damaged value: %q, %v", got, err)
 	}
-	if err := s.vault.blocks.WriteHealed(record.IDOf([]byte("value 2")), []byte("value 2")); err != nil {
+	if err := s.vault.ledger.blocks.WriteHealed(record.IDOf([]byte("value 2")), []byte("value 2")); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := read(); err != nil || !slices.Equal(got, []string{"value 1", "value 2", "value 3", long}) {
@@ -202,7 +202,7 @@ func TestBulkFindsKnownValues(t *testing.T) {
 	damageValue(t, s.vault, mem, "value 182")
 	before := s.vault.Status().Artifacts
 	s.group(values("b", 0, 200))
-	if added, heals := s.vault.Status().Artifacts-before, s.vault.blocks.Heals(); added != 15+1 || heals != 2 { // one more has the op lines
+	if added, heals := s.vault.Status().Artifacts-before, s.vault.ledger.blocks.Heals(); added != 15+1 || heals != 2 { // one more has the op lines
 		t.Errorf("%d new artifacts, %d repairs", added, heals)
 	}
 }

@@ -13,9 +13,9 @@ import (
 func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) error {
 	wanted := make([]block.Wanted, len(entries))
 	for i := range entries {
-		wanted[i] = w.vault.locate(&entries[i])
+		wanted[i] = w.ledger.locate(&entries[i])
 	}
-	return w.vault.blocks.ReadEach(wanted, func(i int, b []byte, ok bool) error {
+	return w.ledger.blocks.ReadEach(wanted, func(i int, b []byte, ok bool) error {
 		if !ok {
 			v, err := w.Value(entries[i])
 			if err != nil {
@@ -31,16 +31,16 @@ func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) e
 
 // locate finds the artifact that holds the value of an entry. It returns the zero value for
 // a chunked value and for every problem, which View.Value then handles.
-func (v *Vault) locate(e *Entry) block.Wanted {
+func (l *Ledger) locate(e *Entry) block.Wanted {
 	if !e.Live || e.Chunks != nil {
 		return block.Wanted{}
 	}
 	var ref block.Ref
 	var err error
 	if p := e.place; p != nil {
-		ref, err = v.blocks.Resolve(block.Place{Class: p.Class, ID: e.Value, Number: p.Number, Offset: p.Offset, Size: uint32(e.Size)})
+		ref, err = l.blocks.Resolve(block.Place{Class: p.Class, ID: e.Value, Number: p.Number, Offset: p.Offset, Size: uint32(e.Size)})
 	} else {
-		ref, _, err = v.blocks.LookupAny(e.Value)
+		ref, _, err = l.blocks.LookupAny(e.Value)
 	}
 	if err != nil || uint64(ref.Size()) != e.Size {
 		return block.Wanted{}
@@ -56,9 +56,9 @@ func (w *View) Changed(from, to []byte, since uint64) (bool, error) {
 	if len(to) > 0 {
 		end = w.stored(to)
 	}
-	seq, err := w.vault.index.Changed(w.stored(from), end, since, w.pos)
+	seq, err := w.ledger.index.Changed(w.stored(from), end, since, w.pos)
 	if err != nil {
-		return false, w.vault.damaged(err)
+		return false, w.ledger.damaged(err)
 	}
 	return seq != 0, nil
 }
@@ -69,7 +69,7 @@ func (w *View) Changed(from, to []byte, since uint64) (bool, error) {
 func (w *View) NextWritten(from []byte) ([]byte, error) {
 	next, err := w.state.Next(w.stored(from))
 	if err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	if next == nil || next[0] != w.space {
 		return nil, nil

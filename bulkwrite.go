@@ -52,8 +52,8 @@ func (v *Vault) markAbsent(r *request) {
 		}
 	}
 	may := make([]bool, len(ids))
-	v.blocks.MarkInMemory(v.className(r.class), ids, may) // first: what leaves memory meanwhile is in the index
-	v.index.MarkArtifacts(ids, may)
+	v.ledger.blocks.MarkInMemory(v.ledger.className(r.class), ids, may) // first: what leaves memory meanwhile is in the index
+	v.ledger.index.MarkArtifacts(ids, may)
 	for k, i := range at {
 		r.absent[i] = !may[k]
 	}
@@ -128,7 +128,7 @@ func newKeys(ops []record.Op, chain []link) int {
 
 // bulkApplier is applyOps for the stretches of a transaction that newKeys finds.
 type bulkApplier struct {
-	vault   *Vault
+	ledger  *Ledger
 	edit    *state.Edit
 	seq     uint64
 	touched *[][]byte
@@ -152,10 +152,10 @@ func (b *bulkApplier) apply(at int, ops []record.Op, digests []merkle.Hash) erro
 		b.items = append(b.items, index.Item{Key: key, Version: versionOf(op, at+i, b.seq, link{n: 1})})
 		b.leaves = append(b.leaves, state.Leaf{Key: key, Digest: digests[i], Seq: b.seq, N: 1, Created: b.seq, Live: op.Kind == record.OpPut})
 	}
-	v := b.vault
-	if b.seq >= v.indexed {
-		added, err := v.index.AddAll(b.items)
-		v.tip.versions += uint64(added)
+	l := b.ledger
+	if b.seq >= l.indexed {
+		added, err := l.index.AddAll(b.items)
+		l.tip.versions += uint64(added)
 		if b.touched != nil {
 			for i := range added {
 				*b.touched = append(*b.touched, b.items[i].Key)
@@ -169,7 +169,7 @@ func (b *bulkApplier) apply(at int, ops []record.Op, digests []merkle.Hash) erro
 		return nil
 	}
 	if done, err := b.edit.PutAll(b.leaves); err != nil {
-		return v.putFailed(b.seq, at+done, err)
+		return l.putFailed(b.seq, at+done, err)
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func versionOf(op *record.Op, i int, seq uint64, l link) index.Version {
 }
 
 // putFailed condemns the state pages because of an op that could not be put, and returns the error.
-func (v *Vault) putFailed(seq uint64, op int, err error) error {
-	v.condemn(err)
-	return v.wayOut(fmt.Errorf("%w: record %d op %d: %w", ErrDamaged, seq, op, err))
+func (l *Ledger) putFailed(seq uint64, op int, err error) error {
+	l.condemn(err)
+	return l.wayOut(fmt.Errorf("%w: record %d op %d: %w", ErrDamaged, seq, op, err))
 }

@@ -41,7 +41,7 @@ type Elder interface {
 // [ErrDiverged]: the two hold different histories, or the other one's is damaged.
 func (v *Vault) CatchUp(ctx context.Context, from Elder) (err error) {
 	if v.shared == nil || v.leads() {
-		return fmt.Errorf("vault %q: %w: only a follower can catch up, and this replica is the leader", v.name, ErrInvalid)
+		return fmt.Errorf("vault %q: %w: only a follower can catch up, and this replica is the leader", v.ledger.name, ErrInvalid)
 	}
 	if err := v.asCommitter(v.beginCatchUp); err != nil {
 		return err
@@ -69,14 +69,14 @@ func (v *Vault) CatchUp(ctx context.Context, from Elder) (err error) {
 func (v *Vault) agrees(note []byte) error {
 	head, err := openNote(note, v.ownKeys()[0])
 	if err != nil {
-		return fmt.Errorf("vault %q: %w: the other replica's checkpoint: %w", v.name, ErrDiverged, err)
+		return fmt.Errorf("vault %q: %w: the other replica's checkpoint: %w", v.ledger.name, ErrDiverged, err)
 	}
 	if size := v.View().Size(); head.Size > size {
-		return fmt.Errorf("vault %q: %w: the other replica has signed size %d, but sent the records up to %d", v.name, ErrDiverged, head.Size, size)
+		return fmt.Errorf("vault %q: %w: the other replica has signed size %d, but sent the records up to %d", v.ledger.name, ErrDiverged, head.Size, size)
 	}
-	root, err := v.rootAt(head.Size)
+	root, err := v.ledger.rootAt(head.Size)
 	if err == nil && root != head.Root {
-		err = fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but the other replica has signed %v", v.name, ErrDiverged, head.Size, root, head.Root)
+		err = fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but the other replica has signed %v", v.ledger.name, ErrDiverged, head.Size, root, head.Root)
 	}
 	return err
 }
@@ -88,7 +88,7 @@ func (v *Vault) beginCatchUp() error {
 	if err := v.settle(); err != nil {
 		return err
 	}
-	return v.shared.open(v.dir.Sub("wal"), wal.Options{Vault: v.genesis.Vault, FileBytes: v.opts.walBytes, Rand: v.host.Rand})
+	return v.shared.open(v.ledger.dir.Sub("wal"), wal.Options{Vault: v.ledger.genesis.Vault, FileBytes: v.ledger.opts.walBytes, Rand: v.ledger.host.Rand})
 }
 
 // endCatchUp leaves that log with nothing that is needed.
@@ -101,9 +101,9 @@ func (v *Vault) endCatchUp() error {
 
 // takeOver applies lines of another replica.
 func (v *Vault) takeOver(ctx context.Context, lines []byte, from Elder) error {
-	groups, err := resumeScanner(v.genesis, v.tip.logPosition).groups(lines)
+	groups, err := resumeScanner(v.ledger.genesis, v.ledger.tip.logPosition).groups(lines)
 	if err != nil {
-		return fmt.Errorf("vault %q: %w: %w", v.name, ErrDiverged, err)
+		return fmt.Errorf("vault %q: %w: %w", v.ledger.name, ErrDiverged, err)
 	}
 	origin := &elderOrigin{ctx: ctx, elder: from, blocks: map[blockNumber]endedBlock{}}
 	f := &follower{v: v, from: origin}
@@ -163,13 +163,13 @@ func (o *elderOrigin) fetch(v *Vault, groups []*received) (n int, err error) {
 	for _, tx := range w.wide {
 		text := o.artifacts[tx.Wide.Lines]
 		if text == nil {
-			if text, err = v.artifact(tx.Wide.Lines); err != nil {
+			if text, err = v.ledger.artifact(tx.Wide.Lines); err != nil {
 				return 0, err
 			}
 		}
 		ops, _, err := tx.Wide.Open(text)
 		if err != nil {
-			return 0, fmt.Errorf("vault %q: %w: %w", v.name, ErrDiverged, err)
+			return 0, fmt.Errorf("vault %q: %w: %w", v.ledger.name, ErrDiverged, err)
 		}
 		if err := w.values(tx, ops); err != nil {
 			return 0, err
@@ -191,13 +191,13 @@ func (w *wants) artifact(class string, id record.ID, size uint64) error {
 	if _, ok := w.have[id]; ok {
 		return nil
 	}
-	there, err := w.v.blocks.Mentioned(class, id)
+	there, err := w.v.ledger.blocks.Mentioned(class, id)
 	if err == nil && !there {
 		w.have[id] = nil
 		w.ids = append(w.ids, id)
 		w.bytes += size
 	}
-	return w.v.damaged(err)
+	return w.v.ledger.damaged(err)
 }
 
 func (w *wants) values(tx *record.Tx, ops []record.Op) error {
@@ -206,7 +206,7 @@ func (w *wants) values(tx *record.Tx, ops []record.Op) error {
 		if op.Kind != record.OpPut && op.Kind != record.OpAppend || op.Chunks != nil {
 			continue
 		}
-		if err := w.artifact(w.v.className(tx.Class), op.Value, op.Size); err != nil {
+		if err := w.artifact(w.v.ledger.className(tx.Class), op.Value, op.Size); err != nil {
 			return err
 		}
 	}
@@ -302,9 +302,9 @@ func (v *Vault) Lines(from uint64) ([]byte, error) {
 	whole := 0 // bytes up to the last commit line
 	for from < end && (whole == 0 || len(out) < lineBytes) {
 		to := min(from+aheadLines, end)
-		lines, err := v.journal.Lines(from, to)
+		lines, err := v.ledger.journal.Lines(from, to)
 		if err != nil {
-			return nil, v.damaged(err)
+			return nil, v.ledger.damaged(err)
 		}
 		for i, line := range lines {
 			out = append(append(out, line...), '\n')
@@ -326,7 +326,7 @@ func (v *Vault) Lines(from uint64) ([]byte, error) {
 func (v *Vault) Artifacts(ids []record.ID) ([][]byte, error) {
 	out := make([][]byte, len(ids))
 	for i, id := range ids {
-		b, err := v.artifactBy(id, v.blocks.ReadOwn)
+		b, err := v.ledger.artifactBy(id, v.ledger.blocks.ReadOwn)
 		if err != nil {
 			return nil, err
 		}
@@ -337,20 +337,20 @@ func (v *Vault) Artifacts(ids []record.ID) ([][]byte, error) {
 
 // Ended returns how many artifacts the block of that class and number has, if it takes no more.
 func (v *Vault) Ended(class string, number uint64) (count uint64, ended bool) {
-	return v.blocks.EndedCount(class, number)
+	return v.ledger.blocks.EndedCount(class, number)
 }
 
 // Founding returns what this vault was made of, with its keys, for a new replica.
 func (v *Vault) Founding() (*Founding, error) {
 	if n := v.View().authority.number; n > 0 {
-		return nil, fmt.Errorf("vault %q: %w: its signing keys were rotated (authority %d is in force), so it cannot be replicated to other machines: a new replica's first records would not match the current keys", v.name, ErrInvalid, n)
+		return nil, fmt.Errorf("vault %q: %w: its signing keys were rotated (authority %d is in force), so it cannot be replicated to other machines: a new replica's first records would not match the current keys", v.ledger.name, ErrInvalid, n)
 	}
-	lines, err := v.journal.Lines(0, 2)
+	lines, err := v.ledger.journal.Lines(0, 2)
 	if err != nil {
-		return nil, v.damaged(err)
+		return nil, v.ledger.damaged(err)
 	}
 	f := &Founding{Lines: append(bytes.Join(lines, []byte{'\n'}), '\n')}
-	docs, err := v.Artifacts([]record.ID{v.genesis.Authority, v.genesis.Policy})
+	docs, err := v.Artifacts([]record.ID{v.ledger.genesis.Authority, v.ledger.genesis.Policy})
 	if err != nil {
 		return nil, err
 	}

@@ -209,15 +209,15 @@ func (c *checker) openFirst(s *Store, name string) bool {
 			err = nil
 		}
 		// This process may go on writing: what is published cannot change.
-		if v.readOnly == "" {
+		if v.ledger.readOnly == "" {
 			c.live = v
 		} else if v.mirror != "" {
 			c.mirror, c.store = v, s
 		}
-		if c.limit = v.published.Load(); v.readOnly != "" {
+		if c.limit = v.published.Load(); v.ledger.readOnly != "" {
 			c.limit = v.View().Size() // nobody writes: all that the open found whole
 		}
-		c.report.Notes = append(append(c.report.Notes, v.recovered...), v.found...)
+		c.report.Notes = append(append(c.report.Notes, v.ledger.recovered...), v.ledger.found...)
 	} else if !errors.Is(err, ErrDamaged) && cannotWrite(err) {
 		c.note("%v", err)
 		return false
@@ -225,10 +225,10 @@ func (c *checker) openFirst(s *Store, name string) bool {
 	if err != nil {
 		c.find("", -1, "the vault cannot be opened: %v", err)
 	} else if v.walLost {
-		c.find("wal", -1, "%s", v.readOnly)
+		c.find("wal", -1, "%s", v.ledger.readOnly)
 	}
 	if err == nil && opened {
-		c.report.Findings = append(c.report.Findings, v.remade...)
+		c.report.Findings = append(c.report.Findings, v.ledger.remade...)
 	}
 	c.readCheckpoint()
 	if err == nil && c.headErr == nil {

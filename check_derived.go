@@ -115,7 +115,7 @@ func (c *checker) derived(name string, want []byte, always bool) {
 // the log has grown since.
 func (c *checker) derivedNow(name string, want []byte, always bool) {
 	if c.live == nil {
-		if c.limit == noLimit || c.mirror != nil && !c.mirror.longer && c.mirror.journal.Next() == c.limit {
+		if c.limit == noLimit || c.mirror != nil && !c.mirror.ledger.longer && c.mirror.ledger.journal.Next() == c.limit {
 			c.compare(name, want, always)
 		}
 		return
@@ -124,7 +124,7 @@ func (c *checker) derivedNow(name string, want []byte, always bool) {
 	defer c.live.settling.Unlock()
 	c.live.filing.Lock()
 	defer c.live.filing.Unlock()
-	if !c.live.ended.Load() && c.live.journal.Next() == c.limit {
+	if !c.live.ended.Load() && c.live.ledger.journal.Next() == c.limit {
 		c.compare(name, want, always)
 	}
 }
@@ -142,7 +142,7 @@ func (c *checker) compare(name string, want []byte, always bool) {
 		f.What = err.Error()
 	}
 	if v := cmp.Or(c.live, c.mirror); v != nil && c.broken == noLimit && (always || c.opts.Rebuild) {
-		if err := replaceDerived(v.dir, name, got, want); err != nil {
+		if err := replaceDerived(v.ledger.dir, name, got, want); err != nil {
 			f.What += "; it could not be rebuilt: " + err.Error()
 		} else {
 			f.Mended = true

@@ -97,7 +97,7 @@ func (c *checker) remake(s *Store) error {
 // derivedRooms are index and state pages: those of the open vault, or opened for this.
 func (c *checker) derivedRooms() (*index.Index, *statestore.Store) {
 	if c.live != nil {
-		return c.live.index, c.live.pages
+		return c.live.ledger.index, c.live.ledger.pages
 	}
 	x, notes, err := openIndex(c.dir.Sub("index"), c.genesis, nil)
 	if err != nil {
@@ -131,7 +131,7 @@ func (c *checker) derivedRooms() (*index.Index, *statestore.Store) {
 func (s *Store) remake(ctx context.Context, v *Vault) (changed []Finding, err error) {
 	s.checks.Lock()
 	defer s.checks.Unlock()
-	name := v.name
+	name := v.ledger.name
 	end, err := s.claim(name)
 	if err != nil {
 		return nil, err

@@ -30,7 +30,7 @@ func (c *checker) checkTiles() error {
 	if mend {
 		// There may be tiles of records that are not published yet: the vault's
 		// own room knows of them, and nobody else may change them.
-		tiles, leaves = c.live.tiles, c.live.leaves
+		tiles, leaves = c.live.ledger.tiles, c.live.ledger.leaves
 	} else if err := c.growTiles(); err != nil {
 		c.find("tile", -1, "%v", err)
 		return nil
@@ -94,9 +94,10 @@ func (c *checker) checkCheckpoint() error {
 // checkBlocks hashes every block and artifact, and checkState replays the
 // transactions: both on rooms of their own, opened for reading.
 func (c *checker) checkBlocks() (err error) {
-	v := &Vault{name: c.report.Vault, dir: c.dir, genesis: c.genesis, opts: Options{ReadOnly: true}.withDefaults()}
+	v := newLedger(c.report.Vault, c.dir, Host{}, Options{ReadOnly: true}.withDefaults(), nil)
+	v.genesis = c.genesis
 	v.audit = &audit{chunked: map[chunkedValue]uint64{}}
-	defer func() { _ = v.closeRooms() }()
+	defer func() { _ = v.close() }()
 	defer func() { err = errors.Join(err, c.dropScratch()) }()
 	if v.blocks, err = block.Open(c.dir.Sub("blocks"), c.genesis.Vault); err != nil {
 		c.find("blocks", -1, "%v", err)
@@ -201,7 +202,7 @@ func (c *checker) sayMissed(all []missed) {
 
 // checkChunked puts chunked values together: sound chunks may still not make
 // the value that a record names.
-func (c *checker) checkChunked(v *Vault) error {
+func (c *checker) checkChunked(v *Ledger) error {
 	if c.opts.Quick {
 		return c.ctx.Err()
 	}
@@ -259,9 +260,9 @@ func (c *checker) checkUnnamed(id record.ID) {
 
 // checkDocuments compares the keys and the copies of documents in meta with the
 // documents themselves. whole says that those in force are known.
-func (c *checker) checkDocuments(v *Vault, whole bool) {
+func (c *checker) checkDocuments(v *Ledger, whole bool) {
 	if c.mirror != nil { // no sync may change them between the look and the mending
-		end, err := c.store.claim(c.mirror.name)
+		end, err := c.store.claim(c.mirror.ledger.name)
 		if err != nil {
 			return // the store is closed, and Check says so
 		}

@@ -60,7 +60,7 @@ func (c *checker) beginRun() error {
 		}
 		c.note("no interrupted check was found; starting from the beginning")
 	}
-	c.progress.began = c.live.host.Now()
+	c.progress.began = c.live.ledger.host.Now()
 	return c.dropRun()
 }
 

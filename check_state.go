@@ -23,20 +23,19 @@ const checkFolder = scratch + "/check"
 // against the state so far, up to the first record that is damaged. The segments that
 // the replay gives are held against those of the index, byte by byte. The error is
 // that of the check itself: ctx's, or that of the disk it writes to.
-func (c *checker) checkState(v *Vault) (err error) {
+func (c *checker) checkState(v *Ledger) (err error) {
 	size := c.wholeSize()
 	if err := v.openJournal(); err != nil {
 		c.find("log", -1, "%v", err)
 		return nil
 	}
 	v.journal.SetGrid(c.gridPlace)
-	v.recent, v.segmentsTo = newRecent(0), map[uint64]uint64{}
 	if err := c.scratchRooms(v); err != nil {
 		return err
 	}
-	s := &stateChecker{checker: c, v: v, size: size}
+	s := &stateChecker{checker: c, ledger: v, size: size}
 	order := block.NewOrder(v.blocks, block.Mark{})
-	s.r = &replayer{v: v, mend: v.pages != nil, order: order}
+	s.r = &replayer{ledger: v, mend: v.pages != nil, order: order}
 	s.x, s.pages = c.derivedRooms()
 	if s.x != nil && c.live == nil {
 		defer s.x.Close()
@@ -88,7 +87,7 @@ func (c *checker) gridPlace(seq uint64) (uint64, journal.Pos, error) {
 
 // scratchRooms gives the replay its index and state: on disk if this process may write
 // here and no other check has them, in memory otherwise.
-func (c *checker) scratchRooms(v *Vault) (err error) {
+func (c *checker) scratchRooms(v *Ledger) (err error) {
 	v.index = index.New()
 	if c.live == nil {
 		return nil
@@ -101,14 +100,14 @@ func (c *checker) scratchRooms(v *Vault) (err error) {
 	if err := c.dir.DiscardAll(checkFolder); err != nil {
 		return err
 	}
-	read := cache.NewPages(2 * c.live.opts.stateBytes) // twice as much as nodes that are not written yet
+	read := cache.NewPages(2 * c.live.ledger.opts.stateBytes) // twice as much as nodes that are not written yet
 	empty, _, err := openIndex(c.dir.Sub(checkFolder+"/index"), c.genesis, read)
 	if err != nil {
 		return err
 	}
 	v.index = empty
 	v.pages, _, err = statestore.Open(c.dir.Sub(checkFolder+"/state"), c.genesis.Vault, statestore.Options{Cache: read})
-	v.opts.stateBytes = c.live.opts.stateBytes
+	v.opts.stateBytes = c.live.ledger.opts.stateBytes
 	v.blocks.SetFinder(finder{v.index}) // for those that have left memory
 	return err
 }
@@ -130,12 +129,12 @@ func (c *checker) dropScratch() error {
 // stateChecker is the replay of a check.
 type stateChecker struct {
 	*checker
-	v     *Vault // over the same folder, with rooms of its own
-	r     *replayer
-	size  uint64
-	x     *index.Index // the vault's; nil: it cannot be read
-	pages *statestore.Store
-	sets  []statestore.Set
+	ledger *Ledger // over the same folder, with rooms of its own
+	r      *replayer
+	size   uint64
+	x      *index.Index // the vault's; nil: it cannot be read
+	pages  *statestore.Store
+	sets   []statestore.Set
 
 	inPlay []index.End    // the vault's segments when the check began
 	ends   []index.Border // of the runs that the log has
@@ -149,13 +148,13 @@ type stateChecker struct {
 // and is replayed one line later. It reports false if damage, which it has reported,
 // has ended it.
 func (s *stateChecker) replay() (whole bool, err error) {
-	scan, line, finish, err := s.v.newScan()
+	scan, line, finish, err := s.ledger.newScan()
 	if err != nil {
 		s.find("tile", -1, "%v", err)
 		return false, nil
 	}
 	var stop error
-	_, err = s.v.journal.ScanFrom(journal.Start{}, func(seq uint64, text []byte, at journal.Pos) error {
+	_, err = s.ledger.journal.ScanFrom(journal.Start{}, func(seq uint64, text []byte, at journal.Pos) error {
 		if s.ctx.Err() != nil {
 			return s.ctx.Err()
 		}
@@ -179,7 +178,7 @@ func (s *stateChecker) replay() (whole bool, err error) {
 		stop = s.line(s.size - 1)
 	}
 	if err != nil && !errors.Is(err, errEnough) {
-		s.find("log", -1, "%v", s.v.damaged(err))
+		s.find("log", -1, "%v", s.ledger.damaged(err))
 		return false, nil
 	}
 	var out *outside
@@ -197,10 +196,10 @@ type outside struct{ error }
 
 // documents reads authority and first policy, which genesis names.
 func (s *stateChecker) documents() {
-	if s.docErr = s.v.loadDocuments(); s.docErr != nil {
-		s.v.founder, s.v.first = &authority{lacks: "the authority cannot be read"}, &policy{lacks: "the policy cannot be read"}
+	if s.docErr = s.ledger.loadDocuments(); s.docErr != nil {
+		s.ledger.founder, s.ledger.first = &authority{lacks: "the authority cannot be read"}, &policy{lacks: "the policy cannot be read"}
 	}
-	s.v.tip.policy, s.v.tip.authority, s.v.tip.witnesses = s.v.first, s.v.founder, nil
+	s.ledger.tip.policy, s.ledger.tip.authority, s.ledger.tip.witnesses = s.ledger.first, s.ledger.founder, nil
 }
 
 // line replays the line that is held.
@@ -228,14 +227,14 @@ func (s *stateChecker) line(seq uint64) error {
 	}
 	if got := s.r.state().Root(); got != c.State {
 		at := journal.Pos{}
-		if p, err := s.v.journal.Position(seq); err == nil {
+		if p, err := s.ledger.journal.Position(seq); err == nil {
 			at = p
 		}
 		s.find(logName(at.File), at.Offset, "record %d: the state root is %v, the commit says %v", seq, got, c.State)
 		return errEnough
 	}
-	if runs := s.v.tip.run.number; runs > uint64(len(s.ends)) {
-		s.ends = append(s.ends, index.Border{To: seq + 1, Runs: runs, Txs: s.v.recent.transactions(), Versions: s.v.tip.versions, Commit: s.v.tip.run.before})
+	if runs := s.ledger.tip.run.number; runs > uint64(len(s.ends)) {
+		s.ends = append(s.ends, index.Border{To: seq + 1, Runs: runs, Txs: s.ledger.recent.transactions(), Versions: s.ledger.tip.versions, Commit: s.ledger.tip.run.before})
 	}
 	for _, set := range s.sets {
 		if set.Position == seq+1 && set.Root != c.State {
@@ -248,10 +247,10 @@ func (s *stateChecker) line(seq uint64) error {
 // compareMade merges what the replay has sealed, and holds each new segment against
 // the vault's own of the same name.
 func (s *stateChecker) compareMade() error {
-	if s.v.pages == nil {
+	if s.ledger.pages == nil {
 		return nil
 	}
-	made := s.v.takeSegments()
+	made := s.ledger.takeSegments()
 	for _, m := range made {
 		if err := s.compareSegment(m.Level, m.Number); err != nil {
 			return err
@@ -261,7 +260,7 @@ func (s *stateChecker) compareMade() error {
 		return nil
 	}
 	for level := uint64(1); ; level++ {
-		merged, err := s.v.index.MergeTo(s.ctx, level)
+		merged, err := s.ledger.index.MergeTo(s.ctx, level)
 		if err != nil {
 			return &outside{err}
 		}
@@ -303,7 +302,7 @@ func (s *stateChecker) compareSegment(level, number uint64) error {
 		s.listed = true
 		s.files, _ = s.x.Files(noLimit)
 	}
-	for _, name := range s.v.index.FilesOf(level, number) {
+	for _, name := range s.ledger.index.FilesOf(level, number) {
 		file := "index/" + name
 		if _, inPlay := slices.BinarySearch(s.files, file); !inPlay {
 			continue

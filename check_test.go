@@ -47,7 +47,7 @@ func TestCheckAudits(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			list, err := s.vault.blocks.ReadList(*e.Chunks)
+			list, err := s.vault.ledger.blocks.ReadList(*e.Chunks)
 			if err != nil {
 				t.Fatal(err)
 			}

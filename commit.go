@@ -33,7 +33,7 @@ func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	}
 	if err := v.heal(r); err != nil {
 		if v.ended.Load() { // it read files that were closed under it
-			return nil, fmt.Errorf("vault %q: %w", v.name, ErrClosed)
+			return nil, fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
 		}
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (v *Vault) submit(ctx context.Context, r *request) (*Receipt, error) {
 	case v.queue <- r:
 	case <-v.stopped:
 		r.contents.release(false)
-		return nil, fmt.Errorf("vault %q: %w", v.name, ErrClosed)
+		return nil, fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
 	case <-ctx.Done():
 		r.contents.release(false)
 		return nil, fmt.Errorf("%w: %d transactions are already waiting: %w", ErrBusy, cap(v.queue), ctx.Err())
@@ -66,7 +66,7 @@ func (v *Vault) submit(ctx context.Context, r *request) (*Receipt, error) {
 	case <-v.stopped:
 		if r.claim() { // it still stood in the queue
 			r.contents.release(false)
-			return nil, fmt.Errorf("vault %q: %w", v.name, ErrClosed)
+			return nil, fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
 		}
 	case <-ctx.Done():
 		if r.claim() {
@@ -80,7 +80,7 @@ func (v *Vault) submit(ctx context.Context, r *request) (*Receipt, error) {
 	default:
 	}
 	if ctx.Err() == nil {
-		return nil, fmt.Errorf("vault %q: %w", v.name, ErrClosed)
+		return nil, fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUnknown, ctx.Err())
 }
@@ -115,7 +115,7 @@ func (v *Vault) commitLoop() {
 				v.gather(filling, &past)
 			}
 			syncing, filling = filling, nil
-			past.began = v.host.Now()
+			past.began = v.ledger.host.Now()
 			if !v.dispatch(syncing, result) {
 				syncing = nil
 			}
@@ -142,7 +142,7 @@ func (v *Vault) commitLoop() {
 		case <-v.unsigned: // again and again, as long as nobody signs
 			if filling != nil {
 				v.revert(filling)
-				filling.refuse(fmt.Errorf("vault %q: %w", v.name, ErrNoSigner))
+				filling.refuse(fmt.Errorf("vault %q: %w", v.ledger.name, ErrNoSigner))
 				filling = nil
 			}
 		case err := <-result:
@@ -150,7 +150,7 @@ func (v *Vault) commitLoop() {
 			case <-v.unsigned: // it was signed meanwhile
 			default:
 			}
-			past.ended(v.host.Now(), syncing, filling)
+			past.ended(v.ledger.host.Now(), syncing, filling)
 			v.persisted(syncing, filling, err)
 			if err != nil {
 				filling = nil
@@ -164,7 +164,7 @@ func (v *Vault) commitLoop() {
 
 // closed reports whether a group has reached a cap.
 func (v *Vault) closed(g *group) bool {
-	return g.broken != nil || g.ops >= v.opts.BatchOps || g.bytes >= v.opts.BatchBytes
+	return g.broken != nil || g.ops >= v.ledger.opts.BatchOps || g.bytes >= v.ledger.opts.BatchBytes
 }
 
 // drain takes what waits, up to the caps.
@@ -212,12 +212,12 @@ func (v *Vault) gather(g *group, r *rounds) {
 		r.skip--
 		return
 	}
-	for end := v.host.Now().Add(r.took); len(g.waiting) < callers && !v.closed(g) && v.host.Now().Before(end); {
+	for end := v.ledger.host.Now().Add(r.took); len(g.waiting) < callers && !v.closed(g) && v.ledger.host.Now().Before(end); {
 		select {
 		case request := <-v.queue:
 			v.take(g, request)
 			v.drain(g)
-		case <-v.host.After(r.took / 2):
+		case <-v.ledger.host.After(r.took / 2):
 			if 2*(len(g.waiting)-came) < callers-came {
 				r.pause = min(2*r.pause+1, 63)
 				r.skip = r.pause
@@ -236,7 +236,7 @@ func (v *Vault) take(g *group, r *request) {
 		return // its caller gave up before it had a place
 	}
 	if !v.leads() {
-		r.answer(nil, fmt.Errorf("vault %q: %w", v.name, ErrNotLeader))
+		r.answer(nil, fmt.Errorf("vault %q: %w", v.ledger.name, ErrNotLeader))
 		return
 	}
 	if err := v.sequence(g, r); err != nil {
@@ -290,7 +290,7 @@ func (v *Vault) persisted(g, next *group, err error) {
 	if next != nil {
 		v.revert(next)
 		if errors.Is(err, ErrUnknown) {
-			next.refuse(fmt.Errorf("vault %q: %w", v.name, ErrNotLeader)) // this one never left
+			next.refuse(fmt.Errorf("vault %q: %w", v.ledger.name, ErrNotLeader)) // this one never left
 		} else {
 			next.refuse(err)
 		}
@@ -303,12 +303,12 @@ func (v *Vault) persisted(g, next *group, err error) {
 // Groups are reverted newest first.
 func (v *Vault) revert(g *group) {
 	for _, key := range g.touched {
-		v.index.Cut(key, g.before.next)
+		v.ledger.index.Cut(key, g.before.next)
 	}
-	v.recent.cut(g.before.next, g.txs)
+	v.ledger.recent.cut(g.before.next, g.txs)
 	v.forgetPending(g)
 	v.giveBackSeals(g)
-	v.tip = g.before
+	v.ledger.tip = g.before
 }
 
 // forgetPending ends the time in which a group's artifacts are known only to
@@ -333,10 +333,10 @@ func (g *group) refuse(err error) {
 // writable says why the vault cannot be written, or nil.
 func (v *Vault) writable() error {
 	if v.ended.Load() {
-		return fmt.Errorf("vault %q: %w", v.name, ErrClosed)
+		return fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
 	}
-	if v.readOnly != "" {
-		return fmt.Errorf("vault %q: %w: %s", v.name, ErrReadOnly, v.readOnly)
+	if v.ledger.readOnly != "" {
+		return fmt.Errorf("vault %q: %w: %s", v.ledger.name, ErrReadOnly, v.ledger.readOnly)
 	}
 	if err := v.poison.Load(); err != nil {
 		return *err
@@ -347,9 +347,9 @@ func (v *Vault) writable() error {
 // poisoned makes the vault refuse every later write: after a failed write or
 // sync nobody knows what the disk holds, and trying again would hide it.
 func (v *Vault) poisoned(doing string, err error) error {
-	wrapped := fmt.Errorf("vault %q: %w: %s: %w; open the store again to recover to the last durable commit", v.name, ErrPoisoned, doing, err)
+	wrapped := fmt.Errorf("vault %q: %w: %s: %w; open the store again to recover to the last durable commit", v.ledger.name, ErrPoisoned, doing, err)
 	if v.poison.CompareAndSwap(nil, &wrapped) {
-		v.opts.Logger.Error("a write failed; the vault accepts no more writes until it is reopened", "vault", v.name, "doing", doing, "err", err)
+		v.ledger.opts.Logger.Error("a write failed; the vault accepts no more writes until it is reopened", "vault", v.ledger.name, "doing", doing, "err", err)
 		v.tellDamage(wrapped)
 	}
 	return *v.poison.Load()

@@ -24,18 +24,18 @@ type condemned struct {
 
 // made notes a derived file that the open makes again, and why: for Status, and for a
 // check that has asked for the open.
-func (v *Vault) made(name, why string) {
-	v.opts.Logger.Warn("recovery", "vault", v.name, "found", name+": "+why)
-	v.remade = append(v.remade, remadeFile(name, why))
+func (l *Ledger) made(name, why string) {
+	l.opts.Logger.Warn("recovery", "vault", l.name, "found", name+": "+why)
+	l.remade = append(l.remade, remadeFile(name, why))
 }
 
 // madeNothing takes back what made has noted: only the end of an open shows whether the
 // vault may be written, and one that may not is left as it is.
-func (v *Vault) madeNothing() {
-	for _, f := range v.remade {
-		v.found = append(v.found, fmt.Sprintf("%s: %s; it was left unchanged, because the vault is read-only", f.File, strings.TrimSuffix(f.What, nowMadeAgain)))
+func (l *Ledger) madeNothing() {
+	for _, f := range l.remade {
+		l.found = append(l.found, fmt.Sprintf("%s: %s; it was left unchanged, because the vault is read-only", f.File, strings.TrimSuffix(f.What, nowMadeAgain)))
 	}
-	v.remade = nil
+	l.remade = nil
 }
 
 const nowMadeAgain = "; it was rebuilt"
@@ -55,13 +55,13 @@ func isPageDamage(err error) bool {
 func isDerivedDamage(err error) bool { return isPageDamage(err) || errors.Is(err, index.ErrDamaged) }
 
 // condemn notes the derived file that an error says is damaged, if it does.
-func (v *Vault) condemn(err error) {
+func (l *Ledger) condemn(err error) {
 	var d *index.DamageError
 	file, pages := errors.As(err, &d), isPageDamage(err)
-	if !file && !pages || v.readOnly != "" {
+	if !file && !pages || l.readOnly != "" {
 		return
 	}
-	c := &v.condemned
+	c := &l.condemned
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if file && !slices.Contains(c.files, d.File) {
@@ -73,34 +73,34 @@ func (v *Vault) condemn(err error) {
 // discardCondemned removes what was found damaged. It reports whether files of the
 // index were: then nothing more is built on it until the vault is opened again. Of
 // pages see stateCondemned. Callers hold keeping.
-func (v *Vault) discardCondemned() (files bool, err error) {
-	c := &v.condemned
+func (l *Ledger) discardCondemned() (files bool, err error) {
+	c := &l.condemned
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, file := range c.files {
-		err = errors.Join(err, v.index.Discard(file))
+		err = errors.Join(err, l.index.Discard(file))
 	}
 	if c.pages {
-		err = errors.Join(err, v.pages.Reset())
+		err = errors.Join(err, l.pages.Reset())
 	}
 	return len(c.files) > 0, err
 }
 
 // stateCondemned reports whether pages of the state were found damaged: then none are
 // written until the vault is opened again.
-func (v *Vault) stateCondemned() bool {
-	v.condemned.mu.Lock()
-	defer v.condemned.mu.Unlock()
-	return v.condemned.pages
+func (l *Ledger) stateCondemned() bool {
+	l.condemned.mu.Lock()
+	defer l.condemned.mu.Unlock()
+	return l.condemned.pages
 }
 
 // abandonCondemned removes, at the end of a vault, the pages of a state that was found
 // damaged: until then the views of this process may stand on those that are whole.
-func (v *Vault) abandonCondemned() error {
-	v.condemned.mu.Lock()
-	defer v.condemned.mu.Unlock()
-	if !v.condemned.pages {
+func (l *Ledger) abandonCondemned() error {
+	l.condemned.mu.Lock()
+	defer l.condemned.mu.Unlock()
+	if !l.condemned.pages {
 		return nil
 	}
-	return v.pages.Abandon()
+	return l.pages.Abandon()
 }

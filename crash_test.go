@@ -302,7 +302,7 @@ func remembers(v *Vault, knows []any) error {
 			if merkle.LeafHash(line) != e.leaf {
 				return fmt.Errorf("acknowledged record %d is another", e.seq)
 			}
-			if p := v.tip.policy; p.seq == e.seq {
+			if p := v.ledger.tip.policy; p.seq == e.seq {
 				continue // the acknowledged policy is in force
 			}
 			ops, err := w.Ops(e.seq)
@@ -313,7 +313,7 @@ func remembers(v *Vault, knows []any) error {
 				if op.Size == 0 {
 					continue
 				}
-				val, err := v.value(op.Value, op.Size, op.Chunks)
+				val, err := v.ledger.value(op.Value, op.Size, op.Chunks)
 				if err == nil {
 					_, err = val.WriteTo(&bytes.Buffer{})
 				}

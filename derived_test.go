@@ -140,11 +140,11 @@ func TestOpenFromABorder(t *testing.T) {
 	}
 	for _, o := range []Options{{ReadOnly: true}, scriptOptions()} {
 		store, v := openMain(t, mem.Clone(), o)
-		if v.entry.size == 0 || v.View().Size()-v.entry.size > 40 {
-			t.Errorf("read-only %v: it began at %d of %d records", o.ReadOnly, v.entry.size, v.View().Size())
+		if v.ledger.entry.size == 0 || v.View().Size()-v.ledger.entry.size > 40 {
+			t.Errorf("read-only %v: it began at %d of %d records", o.ReadOnly, v.ledger.entry.size, v.View().Size())
 		}
-		if len(v.found) > 0 || len(v.recovered) > 0 {
-			t.Errorf("read-only %v: the open says %v %v", o.ReadOnly, v.found, v.recovered)
+		if len(v.ledger.found) > 0 || len(v.ledger.recovered) > 0 {
+			t.Errorf("read-only %v: the open says %v %v", o.ReadOnly, v.ledger.found, v.ledger.recovered)
 		}
 		got := saysOf(t, v)
 		if err := store.Close(); err != nil {
@@ -231,7 +231,7 @@ func TestShortLives(t *testing.T) {
 	o.stateBytes, o.closePuts = 1<<30, 10
 	for life := range 12 {
 		store, v := openMain(t, mem, o)
-		if puts := v.tip.state.Puts(); puts >= o.closePuts {
+		if puts := v.ledger.tip.state.Puts(); puts >= o.closePuts {
 			t.Errorf("life %d: the open put %d leaves again", life, puts)
 		}
 		for i := range 4 {
@@ -253,9 +253,9 @@ func TestPagesAreWrittenOnce(t *testing.T) {
 	s := newScript(t, mem, nil)
 	defer s.close()
 	v := s.vault
-	v.opts.stateBytes = 1 << 15
+	v.ledger.opts.stateBytes = 1 << 15
 	sets := func() int { return len(filesBelow(t, mem, "vaults/main/state")) }
-	newest := func() uint32 { all := v.pages.Sets(); return all[len(all)-1].Number }
+	newest := func() uint32 { all := v.ledger.pages.Sets(); return all[len(all)-1].Number }
 	var txs []*Tx
 	for i := range 400 {
 		txs = append(txs, put(fmt.Sprintf("key %03d", i), "value"))
@@ -266,8 +266,8 @@ func TestPagesAreWrittenOnce(t *testing.T) {
 	}
 	first := newest()
 	g := v.newGroup() // here the committer goes over
-	if !v.standsOnPages(v.tip.state) || v.tip.state.Weight() != 0 {
-		t.Errorf("the committer's state holds %d bytes beside the pages", v.tip.state.Weight())
+	if !v.standsOnPages(v.ledger.tip.state) || v.ledger.tip.state.Weight() != 0 {
+		t.Errorf("the committer's state holds %d bytes beside the pages", v.ledger.tip.state.Weight())
 	}
 	if err := v.settle(); err != nil || newest() != first {
 		t.Errorf("pages were written again: set %d behind %d, %v", newest(), first, err)
@@ -280,8 +280,8 @@ func TestPagesAreWrittenOnce(t *testing.T) {
 	if err := v.settle(); err != nil || newest() != first {
 		t.Errorf("pages were written for one put: set %d behind %d, %v", newest(), first, err)
 	}
-	if v.ground.Load() != nil || v.tip.state.Puts() != 1 {
-		t.Errorf("the ground is still there, or %d puts are on no page, wanted 1", v.tip.state.Puts())
+	if v.ground.Load() != nil || v.ledger.tip.state.Puts() != 1 {
+		t.Errorf("the ground is still there, or %d puts are on no page, wanted 1", v.ledger.tip.state.Puts())
 	}
 }
 
@@ -291,13 +291,13 @@ func TestStatePressure(t *testing.T) {
 	s := newScript(t, fsx.NewMem(), nil)
 	defer s.close()
 	v := s.vault
-	v.opts.stateBytes = 1
+	v.ledger.opts.stateBytes = 1
 	s.group(put("a", "1"))
 	s.group(put("b", "1"))
-	if len(v.pages.Sets()) == 0 || v.published.Load() == 0 {
+	if len(v.ledger.pages.Sets()) == 0 || v.published.Load() == 0 {
 		t.Error("the group did not wait for pages")
 	}
-	v.condemned.pages = true
+	v.ledger.condemned.pages = true
 	s.group(put("c", "1"))
 	published := v.published.Load()
 	s.group(put("d", "1"))
@@ -313,7 +313,7 @@ func TestGroundWithoutRefusedGroups(t *testing.T) {
 	s := newScript(t, fsx.NewMem(), nil)
 	defer s.close()
 	v := s.vault
-	v.opts.stateBytes = 1 << 30
+	v.ledger.opts.stateBytes = 1 << 30
 	s.group(put("a", "1"), put("b", "1"))
 	if err := v.settle(); err != nil {
 		t.Fatal(err)
@@ -331,8 +331,8 @@ func TestGroundWithoutRefusedGroups(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.group(put("d", "1"))
-	if v.paged.Load() == nil || !v.standsOnPages(v.tip.state) || v.tip.state.Puts() != 2 {
-		t.Errorf("the committer did not go over to the pages: %d puts are on none, wanted 2", v.tip.state.Puts())
+	if v.paged.Load() == nil || !v.standsOnPages(v.ledger.tip.state) || v.ledger.tip.state.Puts() != 2 {
+		t.Errorf("the committer did not go over to the pages: %d puts are on none, wanted 2", v.ledger.tip.state.Puts())
 	}
 	// A group on the new ground is refused, and so is the one before it, which was begun
 	// on the old one: the committer goes back there, and over again.
@@ -346,16 +346,16 @@ func TestGroundWithoutRefusedGroups(t *testing.T) {
 	}
 	v.take(one, r)
 	other := v.newGroup()
-	if !v.standsOnPages(v.tip.state) {
+	if !v.standsOnPages(v.ledger.tip.state) {
 		t.Error("the committer did not go over to the pages")
 	}
 	v.persisted(one, other, ErrFull)
-	if v.standsOnPages(v.tip.state) {
+	if v.standsOnPages(v.ledger.tip.state) {
 		t.Error("the refused group left the committer on the new ground")
 	}
 	s.group(put("e", "1"))
-	if !v.standsOnPages(v.tip.state) || v.tip.state.Puts() != 1 {
-		t.Errorf("the committer did not go over to the pages again: %d puts are on none, wanted 1", v.tip.state.Puts())
+	if !v.standsOnPages(v.ledger.tip.state) || v.ledger.tip.state.Puts() != 1 {
+		t.Errorf("the committer did not go over to the pages again: %d puts are on none, wanted 1", v.ledger.tip.state.Puts())
 	}
 	if _, err := v.View().ProveKey([]byte("d")); err != nil {
 		t.Error(err)
@@ -451,11 +451,11 @@ func TestReplayLeavesTheRest(t *testing.T) {
 	if got := saysOf(t, v); !slices.Equal(got, want) {
 		t.Errorf("it says\n%v\nwanted\n%v", got, want)
 	}
-	if v.endedRuns() == 0 {
+	if v.ledger.endedRuns() == 0 {
 		t.Error("no run is left for the keeper: this test tests nothing")
 	}
 	close(opened)
-	for tries := 0; v.endedRuns() > 0; tries++ {
+	for tries := 0; v.ledger.endedRuns() > 0; tries++ {
 		if tries > 1000 {
 			t.Fatal("the keeper leaves runs without segments")
 		}
@@ -531,8 +531,8 @@ func TestReplayMerges(t *testing.T) {
 	}
 	disk.gate.Store(&count)
 	store, v := openMain(t, disk, scriptOptions())
-	if v.tip.run.number < runs || most > manySegments+runPressure {
-		t.Errorf("%d runs, up to %d segments", v.tip.run.number, most)
+	if v.ledger.tip.run.number < runs || most > manySegments+runPressure {
+		t.Errorf("%d runs, up to %d segments", v.ledger.tip.run.number, most)
 	}
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
@@ -628,7 +628,7 @@ func TestFolderRemovedInUse(t *testing.T) {
 			lost := filesBelow(t, s.host.Disk, "vaults/main/"+folder)
 			removeFolder(t, s.host.Disk, "vaults/main/"+folder)
 			write(300)
-			if n := s.vault.endedRuns(); n > 1 {
+			if n := s.vault.ledger.endedRuns(); n > 1 {
 				t.Errorf("%d runs wait for their segments", n)
 			}
 			if len(lost) == 0 || len(filesBelow(t, s.host.Disk, "vaults/main/"+folder)) == 0 {

@@ -89,7 +89,7 @@ func (v *Vault) ProposePolicy(doc record.Policy, after uint64) (*proof.Proposal,
 	if now.number != after {
 		return nil, conflicting(record.KindPolicy, after+1, now.number, now.seq)
 	}
-	return &proof.Proposal{Vault: v.genesis.Vault, Origin: v.genesis.Origin, Kind: record.KindPolicy, Number: after + 1, After: now.seq, Leaf: now.leaf, Text: r.policy.text}, nil
+	return &proof.Proposal{Vault: v.ledger.genesis.Vault, Origin: v.ledger.genesis.Origin, Kind: record.KindPolicy, Number: after + 1, After: now.seq, Leaf: now.leaf, Text: r.policy.text}, nil
 }
 
 func conflicting(kind string, number, now, seq uint64) error {
@@ -98,10 +98,10 @@ func conflicting(kind string, number, now, seq uint64) error {
 
 func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 	if v.shared != nil {
-		return nil, errReplicated(v.name)
+		return nil, errReplicated(v.ledger.name)
 	}
 	if _, is := v.View().authority.hands.signer.(*borrowed); is && (c.NewKeys || c.LogKey != "") {
-		return nil, fmt.Errorf("vault %q: %w: a signer holds the signing keys and cannot rotate them; move the keys back into the store, rotate them there, and give the new keys to the signer", v.name, ErrInvalid)
+		return nil, fmt.Errorf("vault %q: %w: a signer holds the signing keys and cannot rotate them; move the keys back into the store, rotate them there, and give the new keys to the signer", v.ledger.name, ErrInvalid)
 	}
 	if c.NewKeys {
 		// Keys that came into force just now leave the files of new ones.
@@ -115,7 +115,7 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 		return nil, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 	if c.NewKeys {
-		keys, err := proof.GenerateKeys(v.genesis.Origin, v.host.Rand)
+		keys, err := proof.GenerateKeys(v.ledger.genesis.Origin, v.ledger.host.Rand)
 		if err != nil {
 			return nil, err
 		}
@@ -126,13 +126,13 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 				err = fmt.Errorf("%w: this process is not allowed to write key files; stop the server and run: graven --store … key rotate", err)
 			}
 			if err != nil {
-				return nil, markFull(fmt.Errorf("vault %q: saving new signing keys: %w", v.name, err))
+				return nil, markFull(fmt.Errorf("vault %q: saving new signing keys: %w", v.ledger.name, err))
 			}
 		}
 	}
 	replaceKeys(&doc, c.LogKey, c.CosignerKey)
 	slices.SortFunc(doc.Keys, func(x, y record.AuthorityKey) int { return strings.Compare(x.VKey, y.VKey) })
-	if err := proof.CheckAuthority(v.genesis.Origin, &doc); err != nil {
+	if err := proof.CheckAuthority(v.ledger.genesis.Origin, &doc); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 	text, err := doc.Append(nil)
@@ -142,20 +142,20 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 	if bytes.Equal(text, now.text) {
 		return nil, fmt.Errorf("%w: the change is identical to authority %d, which is already in force", ErrInvalid, now.number)
 	}
-	return &proof.Proposal{Vault: v.genesis.Vault, Origin: v.genesis.Origin, Kind: record.KindAuthority, Number: now.number + 1, After: now.seq, Leaf: now.leaf, Text: text}, nil
+	return &proof.Proposal{Vault: v.ledger.genesis.Vault, Origin: v.ledger.genesis.Origin, Kind: record.KindAuthority, Number: now.number + 1, After: now.seq, Leaf: now.leaf, Text: text}, nil
 }
 
 // writeSigner writes the file of a new signing key, for readSigner. It is durable then. It is
 // encrypted if the log's key is.
 func (v *Vault) writeSigner(name, text string) error {
-	if old, err := v.dir.ReadFile(logKey, 8192); v.opts.SealKey == nil && (err != nil || isSealed(old)) {
+	if old, err := v.ledger.dir.ReadFile(logKey, 8192); v.ledger.opts.SealKey == nil && (err != nil || isSealed(old)) {
 		return errors.Join(err, fmt.Errorf("%w: %s is encrypted, and no passphrase was given to encrypt the new keys", ErrPassphrase, logKey))
 	}
-	file, err := v.opts.KeyFile(text)
+	file, err := v.ledger.opts.KeyFile(text)
 	if err != nil {
 		return err
 	}
-	return v.dir.Replace(name, file)
+	return v.ledger.dir.Replace(name, file)
 }
 
 // errReplicated is the error of a change of keys in a cluster: the new signing keys would
@@ -236,15 +236,15 @@ func (v *Vault) enact(ctx context.Context, p *proof.Proposal) (*Receipt, error) 
 		return nil, err
 	}
 	if err := v.settle(); err != nil {
-		v.opts.Logger.Error("new keys are in force but not yet moved to their key files; will retry", "vault", v.name, "err", err)
+		v.ledger.opts.Logger.Error("new keys are in force but not yet moved to their key files; will retry", "vault", v.ledger.name, "err", err)
 	}
 	return receipt, nil
 }
 
 // encodeProposal makes the request for a proposed document.
 func (v *Vault) encodeProposal(p *proof.Proposal) (*request, error) {
-	if p.Vault != v.genesis.Vault {
-		return nil, fmt.Errorf("%w: the proposal is for vault %v, %s; this is vault %v, %s", ErrInvalid, p.Vault, p.Origin, v.genesis.Vault, v.genesis.Origin)
+	if p.Vault != v.ledger.genesis.Vault {
+		return nil, fmt.Errorf("%w: the proposal is for vault %v, %s; this is vault %v, %s", ErrInvalid, p.Vault, p.Origin, v.ledger.genesis.Vault, v.ledger.genesis.Origin)
 	}
 	if p.Kind == record.KindWitness {
 		return v.encodeWitnesses(p)
@@ -261,13 +261,13 @@ func (v *Vault) encodeProposal(p *proof.Proposal) (*request, error) {
 		return r, err
 	}
 	if v.shared != nil {
-		return nil, errReplicated(v.name)
+		return nil, errReplicated(v.ledger.name)
 	}
 	doc, err := record.ParseAuthority(p.Text)
 	if err != nil {
 		return nil, fmt.Errorf("%w: authority: %w", ErrInvalid, err)
 	}
-	if err := proof.CheckAuthority(v.genesis.Origin, doc); err != nil {
+	if err := proof.CheckAuthority(v.ledger.genesis.Origin, doc); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 	next := &authority{Authority: *doc, text: bytes.Clone(p.Text), number: p.Number, vkeys: append(proof.KeysOf(doc, record.RoleLog), proof.KeysOf(doc, record.RoleCosigner)...)}
@@ -283,20 +283,20 @@ func (v *Vault) encodeProposal(p *proof.Proposal) (*request, error) {
 // sequenceAuthority gives a new authority its place. From the checkpoint over its record on
 // the new keys sign. Nothing of one that is refused is left behind.
 func (v *Vault) sequenceAuthority(g *group, r *request) error {
-	now, next := v.tip.authority, *r.authority
+	now, next := v.ledger.tip.authority, *r.authority
 	if next.number != now.number+1 {
 		return conflicting(record.KindAuthority, next.number, now.number, now.seq)
 	}
 	doc := &record.Document{Kind: record.KindAuthority, Number: next.number, Doc: record.IDOf(next.text)}
-	message := doc.SignedMessage(v.genesis.Vault, now.seq, now.leaf)
+	message := doc.SignedMessage(v.ledger.genesis.Vault, now.seq, now.leaf)
 	var err error
 	if doc.Sigs, err = signatures(message, r.sigs, []*authority{now, &next}); err != nil {
 		return err
 	}
-	if err := proof.Succeeds(v.genesis.Origin, &next.Authority, &now.Authority, message, doc.Sigs); err != nil {
+	if err := proof.Succeeds(v.ledger.genesis.Origin, &next.Authority, &now.Authority, message, doc.Sigs); err != nil {
 		return tooFew(err)
 	}
-	start, mark, seq := len(g.lines), v.markOf(g), v.tip.next
+	start, mark, seq := len(g.lines), v.markOf(g), v.ledger.tip.next
 	if err := v.add(g, doc); err != nil {
 		v.backTo(g, mark)
 		return err
@@ -305,8 +305,8 @@ func (v *Vault) sequenceAuthority(g *group, r *request) error {
 	old.hands = hands{} // which sign nothing more
 	next.seq, next.line, next.leaf, next.before = seq, bytes.Clone(g.lines[start:len(g.lines)-1]), g.leaves[len(g.leaves)-1], &old
 	v.mention(g, classLog, block.Artifact{ID: doc.Doc, Bytes: next.text}, 0)
-	v.tip.authority = &next
-	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: v.tip.time})
+	v.ledger.tip.authority = &next
+	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: v.ledger.tip.time})
 	g.ops++
 	g.bytes += r.bytes
 	return nil
@@ -316,7 +316,7 @@ func (v *Vault) sequenceAuthority(g *group, r *request) error {
 // Nothing was published since the vault was opened: the key that signs now is not that of the
 // authority before.
 func (v *Vault) succeed(p *proof.Proposal) error {
-	if now := v.tip.authority; now.number == p.Number && bytes.Equal(now.text, p.Text) {
+	if now := v.ledger.tip.authority; now.number == p.Number && bytes.Equal(now.text, p.Text) {
 		return nil
 	}
 	r, err := v.encodeProposal(p)

@@ -42,7 +42,7 @@ func (w *View) HeadAt(size uint64) (proof.Checkpoint, error) {
 		return proof.Checkpoint{}, fmt.Errorf("size %d: %w: record %d is not a commit", size, ErrNotFound, size-1)
 	}
 	root, err := merkle.RootFrom(size, treeHashes{w})
-	return proof.Checkpoint{Origin: w.head.Origin, Size: size, Root: root}, w.vault.damaged(err)
+	return proof.Checkpoint{Origin: w.head.Origin, Size: size, Root: root}, w.ledger.damaged(err)
 }
 
 // Endorse shows signatures of others under a checkpoint of this vault from now on, until there are
@@ -55,17 +55,17 @@ func (v *Vault) Endorse(head proof.Checkpoint, sigs []proof.NoteSignature) error
 	case err != nil:
 		return err
 	case has != head:
-		return fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but others have cosigned %v", v.name, ErrDiverged, head.Size, has.Root, head.Root)
+		return fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but others have cosigned %v", v.ledger.name, ErrDiverged, head.Size, has.Root, head.Root)
 	}
-	if old := v.endorsed.Load(); old != nil && (old.head.Size > head.Size || old.head.Size == head.Size && len(old.sigs) > len(sigs)) {
+	if old := v.ledger.endorsed.Load(); old != nil && (old.head.Size > head.Size || old.head.Size == head.Size && len(old.sigs) > len(sigs)) {
 		return nil
 	}
-	v.endorsed.Store(&endorsement{head, slices.Clone(sigs)})
+	v.ledger.endorsed.Store(&endorsement{head, slices.Clone(sigs)})
 	if w.Size() != head.Size {
 		return nil // another checkpoint takes the place of the published one within a second
 	}
 	if !v.settling.TryLock() {
-		return fmt.Errorf("vault %q: %w: a checkpoint is being published", v.name, ErrBusy)
+		return fmt.Errorf("vault %q: %w: a checkpoint is being published", v.ledger.name, ErrBusy)
 	}
 	defer v.settling.Unlock()
 	if v.ended.Load() || v.published.Load() != head.Size {
@@ -75,7 +75,7 @@ func (v *Vault) Endorse(head proof.Checkpoint, sigs []proof.NoteSignature) error
 	if err != nil {
 		return err
 	}
-	return v.dir.Replace("checkpoint", w.note)
+	return v.ledger.dir.Replace("checkpoint", w.note)
 }
 
 // Endorsed is the view with all signatures that are here under its checkpoint, also in its proofs,
@@ -86,7 +86,7 @@ func (w *View) Endorsed(more ...proof.NoteSignature) (all *View, err error) {
 		all, err = w.Cosigned()
 	} else {
 		all = new(*w)
-		all.note, err = w.endorsedBy(w.vault.endorsed.Load(), w.note)
+		all.note, err = w.endorsedBy(w.ledger.endorsed.Load(), w.note)
 	}
 	if err == nil && len(more) > 0 {
 		all.note, err = w.endorsedBy(&endorsement{w.head, more}, all.note)
@@ -115,7 +115,7 @@ const endorsedWithin = 10
 // served is the view whose checkpoint readers of the log get, with its signatures: the newest that
 // others have cosigned, or if that is long ago w itself.
 func (w *View) served() *View {
-	e, within := w.vault.endorsed.Load(), endorsedWithin*max(w.vault.opts.PublishEvery, time.Second)
+	e, within := w.ledger.endorsed.Load(), endorsedWithin*max(w.ledger.opts.PublishEvery, time.Second)
 	if w.witnessed() {
 		e = w.heldBack(e, within)
 	}
@@ -143,7 +143,7 @@ func (w *View) served() *View {
 // first record that is not shown, and signatures that come late do not take readers back.
 func (w *View) heldBack(e *endorsement, within time.Duration) *endorsement {
 	for {
-		last := w.vault.unaided.Load()
+		last := w.ledger.unaided.Load()
 		if e == nil || last != nil && last.head.Size > e.head.Size {
 			e = last
 		}
@@ -151,11 +151,11 @@ func (w *View) heldBack(e *endorsement, within time.Duration) *endorsement {
 			return e
 		}
 		if e != nil && w.witnesses.Any() {
-			if since, err := w.timeOf(e.head.Size); err == nil && w.vault.host.Now().Sub(since).Abs() <= within {
+			if since, err := w.timeOf(e.head.Size); err == nil && w.ledger.host.Now().Sub(since).Abs() <= within {
 				return e
 			}
 		}
-		if now := (&endorsement{head: w.head}); w.vault.unaided.CompareAndSwap(last, now) {
+		if now := (&endorsement{head: w.head}); w.ledger.unaided.CompareAndSwap(last, now) {
 			return now
 		}
 	}

@@ -64,7 +64,7 @@ func TestEndorse(t *testing.T) {
 	}
 	file := func() []byte {
 		t.Helper()
-		note, err := v.dir.ReadFile("checkpoint", maxCheckpoint)
+		note, err := v.ledger.dir.ReadFile("checkpoint", maxCheckpoint)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -121,8 +121,8 @@ func TestEndorse(t *testing.T) {
 	}
 
 	// Nobody cosigns any more.
-	now := v.host.Now()
-	v.host.Now = func() time.Time { return now.Add(time.Hour) }
+	now := v.ledger.host.Now()
+	v.ledger.host.Now = func() time.Time { return now.Add(time.Hour) }
 	s.group(put("c", "1"))
 	wants("what is served an hour later", served(), v.View().Size(), false)
 

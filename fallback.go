@@ -15,7 +15,7 @@ import (
 // newestVersion is the index's newest version of a stored key at a position. If the
 // index is damaged there, and the position is the view's, state and log say it.
 func (w *View) newestVersion(stored []byte, pos uint64) (index.Version, bool, error) {
-	ver, ok, err := w.vault.index.At(stored, pos)
+	ver, ok, err := w.ledger.index.At(stored, pos)
 	if !errors.Is(err, index.ErrDamaged) || !w.newest {
 		return ver, ok, err
 	}
@@ -30,7 +30,7 @@ func (w *View) newestVersion(stored []byte, pos uint64) (index.Version, bool, er
 	if other != nil {
 		return ver, false, errors.Join(err, other)
 	}
-	ops, lines, other := w.vault.opsOf(line, leaf.Seq, tx)
+	ops, lines, other := w.ledger.opsOf(line, leaf.Seq, tx)
 	if other != nil {
 		return ver, false, errors.Join(err, other)
 	}
@@ -47,21 +47,21 @@ func (w *View) newestVersion(stored []byte, pos uint64) (index.Version, bool, er
 
 // gridOr0 is the journal's grid. Where a reader finds it damaged, a file is read from
 // its beginning.
-func (v *Vault) gridOr0(seq uint64) (at uint64, pos journal.Pos, err error) {
-	at, pos, err = v.gridPlace(seq)
-	if v.readOnly != "" && errors.Is(err, index.ErrDamaged) {
+func (l *Ledger) gridOr0(seq uint64) (at uint64, pos journal.Pos, err error) {
+	at, pos, err = l.gridPlace(seq)
+	if l.readOnly != "" && errors.Is(err, index.ErrDamaged) {
 		return 0, journal.Pos{}, nil
 	}
 	return at, pos, err
 }
 
 // wayOut adds to an error about derived data what makes it again.
-func (v *Vault) wayOut(err error) error {
+func (l *Ledger) wayOut(err error) error {
 	if !isDerivedDamage(err) {
 		return err
 	}
 	way := "the damaged file is rebuilt when the vault is next opened for writing"
-	if v.readOnly != "" {
+	if l.readOnly != "" {
 		way = "run graven rebuild to rebuild the damaged file"
 	} else if isPageDamage(err) {
 		way = "stop this process; the state is rebuilt when the vault is next opened for writing"

@@ -19,14 +19,14 @@ func (s *script) write(line func(seq uint64, at string) string) uint64 {
 	s.t.Helper()
 	v := s.vault
 	g := v.newGroup()
-	seq, at := v.tip.next, v.now()
+	seq, at := v.ledger.tip.next, v.now()
 	err := v.append(g, at, func(dst []byte) ([]byte, error) {
 		return append(dst, line(seq, at.Format("2006-01-02T15:04:05.000000000Z"))...), nil
 	})
 	if f, err := record.ParseFrame(bytes.TrimSuffix(g.lines, []byte{'\n'})); err != nil {
 		s.t.Fatal(err)
 	} else {
-		v.recent.other(seq, f.Kind, f.V) // as a program does that knows the kind
+		v.ledger.recent.other(seq, f.Kind, f.V) // as a program does that knows the kind
 	}
 	if err == nil {
 		err = v.seal(g)
@@ -165,7 +165,7 @@ func TestTimeStandsStillAndGoesBack(t *testing.T) {
 	s := newScript(t, mem, small)
 	day := time.Date(2026, 5, 1, 0, 0, 0, 0, time.UTC)
 	for i, now := range []time.Time{day, day, day.AddDate(-1, 0, 0), day.AddDate(0, 0, 1), day} {
-		s.vault.host.Now = func() time.Time { return now }
+		s.vault.ledger.host.Now = func() time.Time { return now }
 		s.group(put(fmt.Sprint("k", i), "v"))
 	}
 	s.host.Now = func() time.Time { return day.AddDate(-3, 0, 0) }

@@ -98,16 +98,16 @@ type moved struct {
 // follower is of no more use then.
 func (f *follower) apply(ctx context.Context, groups ...*received) (n int, err error) {
 	v := f.v
-	defer v.arriving.Clear()
+	defer v.ledger.arriving.Clear()
 	g := v.newGroup()
 	g.decided = groups[0].decided
 	e := &arrivals{f: f, g: g}
-	txs := v.recent.transactions()
+	txs := v.ledger.recent.transactions()
 	err = f.blocks(ctx, g, groups[0])
 	for ; err == nil && (n == 0 || n < len(groups) && e.joins(groups[n])); n++ {
 		err = f.records(g, e, groups[n])
 	}
-	g.txs = v.recent.transactions() - txs
+	g.txs = v.ledger.recent.transactions() - txs
 	if v.following {
 		g.joined = n
 	}
@@ -117,7 +117,7 @@ func (f *follower) apply(ctx context.Context, groups ...*received) (n int, err e
 	if err != nil {
 		f.giveBack(g)
 		v.revert(g)
-		return 0, fmt.Errorf("records %d to %d: %w", groups[0].first, groups[max(n, 1)-1].after.next-1, v.damaged(err))
+		return 0, fmt.Errorf("records %d to %d: %w", groups[0].first, groups[max(n, 1)-1].after.next-1, v.ledger.damaged(err))
 	}
 	v.forgetPending(g)
 	f.move.bytes += int64(len(g.lines))
@@ -128,13 +128,13 @@ func (f *follower) apply(ctx context.Context, groups ...*received) (n int, err e
 // or block ends between them, so that log and blocks, and a recovery, may take them for one.
 func (e *arrivals) joins(next *received) bool {
 	v, g := e.f.v, e.g
-	if g.ended != nil || len(next.blocks)+len(g.admits)+len(g.seals) > 0 || v.journal.Fills(len(g.lines), g.records) {
+	if g.ended != nil || len(next.blocks)+len(g.admits)+len(g.seals) > 0 || v.ledger.journal.Fills(len(g.lines), g.records) {
 		return false
 	}
 	for _, class := range g.classes {
-		number, offset, count := v.blocks.Tail(class)
+		number, offset, count := v.ledger.blocks.Tail(class)
 		more := len(g.artifacts[class])
-		if uint64(offset)+uint64(block.SectionBound(more, e.bytes)) >= v.genesis.BlockBytes || e.f.from.blockEnded(class, number, uint64(count+more)) {
+		if uint64(offset)+uint64(block.SectionBound(more, e.bytes)) >= v.ledger.genesis.BlockBytes || e.f.from.blockEnded(class, number, uint64(count+more)) {
 			return false
 		}
 	}
@@ -154,7 +154,7 @@ func (f *follower) blocks(ctx context.Context, g *group, in *received) error {
 			}
 			continue
 		}
-		if f.v.blocks.Admitted(rec.ID) {
+		if f.v.ledger.blocks.Admitted(rec.ID) {
 			continue // recorded twice; the second one moves nothing
 		}
 		if err := f.receive(rec); err != nil {
@@ -168,17 +168,17 @@ func (f *follower) blocks(ctx context.Context, g *group, in *received) error {
 
 // receive copies a chunk block, unless it was brought here ahead of its group.
 func (f *follower) receive(rec record.Block) error {
-	if here, err := f.v.blocks.Waits(rec); here || err != nil {
+	if here, err := f.v.ledger.blocks.Waits(rec); here || err != nil {
 		return err
 	}
 	file, err := f.from.chunkBlock(rec)
 	if err != nil {
 		return err
 	}
-	_, err = f.v.blocks.Receive(rec, file)
+	_, err = f.v.ledger.blocks.Receive(rec, file)
 	err = errors.Join(err, file.Close())
 	if errors.Is(err, fsx.ErrNoSpace) {
-		return fmt.Errorf("vault %q: %w: copying a block: %w", f.v.name, ErrFull, err)
+		return fmt.Errorf("vault %q: %w: copying a block: %w", f.v.ledger.name, ErrFull, err)
 	}
 	if err != nil {
 		return wrapDamage(err)
@@ -195,7 +195,7 @@ func (f *follower) giveBack(g *group) {
 		return // nobody knows whether the group is durable
 	}
 	for _, rec := range g.admits {
-		f.v.blocks.DropUpload(block.Uploaded{Block: rec})
+		f.v.ledger.blocks.DropUpload(block.Uploaded{Block: rec})
 	}
 }
 
@@ -203,9 +203,9 @@ func (f *follower) giveBack(g *group) {
 // before it was full, as for a snapshot. That the source tells the truth of it the hash
 // in the block's record shows.
 func (f *follower) advance(class string) {
-	number, _, count := f.v.blocks.Tail(class)
+	number, _, count := f.v.ledger.blocks.Tail(class)
 	if f.from.blockEnded(class, number, uint64(count)) {
-		f.v.blocks.Advance(class)
+		f.v.ledger.blocks.Advance(class)
 	}
 }
 
@@ -251,12 +251,12 @@ func (f *follower) sealPart(rec record.Block) (record.Block, error) {
 	if err := v.dropSealed(noLimit); err != nil {
 		return record.Block{}, v.behind("finishing a sealed block", err)
 	}
-	number, _, count := v.blocks.Tail(rec.Class)
+	number, _, count := v.ledger.blocks.Tail(rec.Class)
 	if number != *rec.Number || uint64(count) < rec.Count {
 		return record.Block{}, fmt.Errorf("%w: the log says that block %d of class %s is sealed with %d artifacts, the mirror has not sealed it, and its block %d has %d so far%s",
 			ErrDamaged, *rec.Number, rec.Class, rec.Count, number, count, orAnew)
 	}
-	return v.blocks.Seal(rec.Class, number, int(rec.Count))
+	return v.ledger.blocks.Seal(rec.Class, number, int(rec.Count))
 }
 
 // takeSeal takes a block out of those that wait for their record.
@@ -276,7 +276,7 @@ func (v *Vault) takeSeal(rec record.Block) (record.Block, bool) {
 // persist takes.
 func (f *follower) records(g *group, e *arrivals, in *received) error {
 	v := f.v
-	r := &replayer{v: v, order: e, edit: g.edit, touched: &g.touched, place: f.from.place}
+	r := &replayer{ledger: v.ledger, order: e, edit: g.edit, touched: &g.touched, place: f.from.place}
 	last := len(in.ends) - 1
 	for i := range last {
 		if err := r.line(in.first+uint64(i), in.line(i)); err != nil {
@@ -292,14 +292,14 @@ func (f *follower) records(g *group, e *arrivals, in *received) error {
 		g.lines, g.leaves = g.lines[:len(g.lines)+len(in.lines)], append(g.leaves, in.leaves...)
 	}
 	g.records, g.commit = g.records+len(in.ends), in.line(last)
-	v.tip.state = g.edit.Map()
-	if got := v.tip.state.Root(); got != in.state {
+	v.ledger.tip.state = g.edit.Map()
+	if got := v.ledger.tip.state.Root(); got != in.state {
 		return fmt.Errorf("%w: the records give state root %v, but the commit line says %v", ErrDamaged, got, in.state)
 	}
-	v.tip.logPosition = in.after
-	v.tip.run.records++ // the commit line
-	g.ended = v.endRun(v.tip.next, v.tip.prev)
-	g.after, g.edit = v.tip, v.tip.state.Edit()
+	v.ledger.tip.logPosition = in.after
+	v.ledger.tip.run.records++ // the commit line
+	g.ended = v.ledger.endRun(v.ledger.tip.next, v.ledger.tip.prev)
+	g.after, g.edit = v.ledger.tip, v.ledger.tip.state.Edit()
 	if err := v.writable(); err != nil { // it may have met what this program does not know
 		return err
 	}
@@ -324,7 +324,7 @@ func (e *arrivals) Mention(class string, id record.ID) error {
 	if _, ok := v.pending[artifactKey{class, id}]; ok {
 		return nil
 	}
-	there, err := v.blocks.Mentioned(class, id)
+	there, err := v.ledger.blocks.Mentioned(class, id)
 	if there || err != nil {
 		return err
 	}
@@ -334,7 +334,7 @@ func (e *arrivals) Mention(class string, id record.ID) error {
 		return e.lacks
 	}
 	if class == classLog { // a replay reads no others
-		v.arriving.Store(id, b)
+		v.ledger.arriving.Store(id, b)
 	}
 	e.bytes += len(b)
 	v.mention(e.g, class, block.Artifact{ID: id, Bytes: b}, 0)
@@ -347,4 +347,4 @@ func (e *arrivals) Mention(class string, id record.ID) error {
 func (e *arrivals) Admit(record.ID) {}
 
 // Mark implements [entering]; persist takes it where the group has entered.
-func (e *arrivals) Mark() block.Mark { return e.f.v.blocks.Mark() }
+func (e *arrivals) Mark() block.Mark { return e.f.v.ledger.blocks.Mark() }

@@ -129,8 +129,8 @@ func formatSamples(t *testing.T) map[string]sample {
 		t.Fatal(err)
 	}
 	logged("record policy", 2)
-	line("document policy, version 2", v.tip.policy.text, reencodePolicy)
-	line("document policy, version 1", v.first.text, reencodePolicy)
+	line("document policy, version 2", v.ledger.tip.policy.text, reencodePolicy)
+	line("document policy, version 1", v.ledger.first.text, reencodePolicy)
 	narrow := &Tx{Actor: "alice", ID: "decision-17", Sign: alice.SignRequest}
 	narrow.Require([]byte("rules/limit"), record.Cond{Kind: record.Absent})
 	narrow.RequireUnchanged([]byte("rules/"), []byte("rules0"), 3)
@@ -196,7 +196,7 @@ func formatSamples(t *testing.T) map[string]sample {
 
 	// Files.
 	number := uint64(0)
-	for _, b := range v.blocks.OpenBlocks() {
+	for _, b := range v.ledger.blocks.OpenBlocks() {
 		if b.Class == "main" {
 			number = b.Number
 		}
@@ -220,7 +220,7 @@ func formatSamples(t *testing.T) map[string]sample {
 		}
 		return b, nil
 	})
-	own, _, err := v.splitNote(file("checkpoint"))
+	own, _, err := v.ledger.splitNote(file("checkpoint"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,7 @@ func (v *Vault) forward(ctx context.Context, r *request) (*Receipt, error) {
 		}
 	}
 	for {
-		seq, err := v.shared.Forward(ctx, text, blocks, v.blocks.OpenFile)
+		seq, err := v.shared.Forward(ctx, text, blocks, v.ledger.blocks.OpenFile)
 		if errors.Is(err, ErrUnknown) && r.id != "" && ctx.Err() == nil {
 			continue // the id sees to it that it happens once
 		}
@@ -87,7 +87,7 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 		return 0, err
 	}
 	if !v.leads() {
-		return 0, fmt.Errorf("vault %q: %w", v.name, ErrNotLeader)
+		return 0, fmt.Errorf("vault %q: %w", v.ledger.name, ErrNotLeader)
 	}
 	tx, err := v.unforward(text)
 	if err != nil {

@@ -47,9 +47,9 @@ func (s *Store) Founded(ctx context.Context, name string) (f *Founding, size uin
 // goroutines.
 func (s *Store) openAlone(name string) (*Vault, error) {
 	v := s.newVault(name, s.opts)
-	v.host.Share, v.opts.scripted = nil, true
+	v.ledger.host.Share, v.ledger.opts.scripted = nil, true
 	if err := v.open(true); err != nil {
-		return nil, errors.Join(v.damaged(err), v.closeRooms())
+		return nil, errors.Join(v.ledger.damaged(err), v.closeRooms())
 	}
 	v.start()
 	return v, nil

@@ -33,7 +33,7 @@ func (v *Vault) standsOnPages(m state.Map) bool {
 // changeGround moves the committer to the newest ground, if the keeper has left one.
 func (v *Vault) changeGround() {
 	if g := v.ground.Load(); g != nil {
-		v.tip.state = g.rebase(v.tip.state)
+		v.ledger.tip.state = g.rebase(v.ledger.tip.state)
 	}
 }
 

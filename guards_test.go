@@ -209,11 +209,11 @@ func TestPagesOfAnotherState(t *testing.T) {
 	s := &script{t: t, host: scriptHost(mem, 3)}
 	s.reopen()
 	s.close()
-	pages, _, err := statestore.Open(s.vault.dir.Sub("state"), s.vault.genesis.Vault, statestore.Options{})
+	pages, _, err := statestore.Open(s.vault.ledger.dir.Sub("state"), s.vault.ledger.genesis.Vault, statestore.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := pages.Write(state.Map{}, s.vault.tip.next); err != nil {
+	if _, _, err := pages.Write(state.Map{}, s.vault.ledger.tip.next); err != nil {
 		t.Fatal(err)
 	}
 	pages.Close()

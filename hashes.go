@@ -15,7 +15,7 @@ type treeHashes struct{ w *View }
 // ReadHashes implements [merkle.HashReader].
 func (t treeHashes) ReadHashes(ids []merkle.NodeID) ([]merkle.Hash, error) {
 	hashes, err := t.w.tree.ReadHashes(ids)
-	if err = t.w.vault.mendTile(err); err == nil && hashes == nil {
+	if err = t.w.ledger.mendTile(err); err == nil && hashes == nil {
 		hashes, err = t.w.tree.ReadHashes(ids)
 	}
 	if !isTileDamage(err) {
@@ -23,7 +23,7 @@ func (t treeHashes) ReadHashes(ids []merkle.NodeID) ([]merkle.Hash, error) {
 	}
 	hashes = make([]merkle.Hash, len(ids))
 	for i, id := range ids {
-		leaves, err := t.w.vault.leaves(id.Index<<id.Level, (id.Index+1)<<id.Level)
+		leaves, err := t.w.ledger.leaves(id.Index<<id.Level, (id.Index+1)<<id.Level)
 		if err != nil {
 			return nil, err
 		}
@@ -39,36 +39,36 @@ func isTileDamage(err error) bool {
 
 // mendTile makes the tile again that an error says is damaged. It returns nil
 // if it did, and the error if it is another or nothing may be written.
-func (v *Vault) mendTile(err error) error {
+func (l *Ledger) mendTile(err error) error {
 	var d *tilestore.DamageError
-	if !errors.As(err, &d) || v.readOnly != "" {
+	if !errors.As(err, &d) || l.readOnly != "" {
 		return err
 	}
-	if err := v.tiles.Rebuild(d.Tile, v.leaves); err != nil {
+	if err := l.tiles.Rebuild(d.Tile, l.leaves); err != nil {
 		return err
 	}
-	v.opts.Logger.Warn("a damaged tile was rebuilt from the log", "vault", v.name, "tile", d.Tile.Path(), "damage", d)
-	v.scrub.find(remadeFile(d.Tile.Path(), d.Error()))
+	l.opts.Logger.Warn("a damaged tile was rebuilt from the log", "vault", l.name, "tile", d.Tile.Path(), "damage", d)
+	l.owner.Repaired(remadeFile(d.Tile.Path(), d.Error()))
 	return nil
 }
 
 // mendTiles makes the tiles again that an open would stumble on the next time: those
 // that are missing left of where it began, and those that kept it from there.
-func (v *Vault) mendTiles(w *View) error {
+func (l *Ledger) mendTiles(w *View) error {
 	for {
-		id, missing := v.tiles.Missing()
+		id, missing := l.tiles.Missing()
 		if !missing {
 			break
 		}
-		if err := v.tiles.Rebuild(id, v.leaves); err != nil {
+		if err := l.tiles.Rebuild(id, l.leaves); err != nil {
 			return err
 		}
-		v.made(id.Path(), "the file was missing")
+		l.made(id.Path(), "the file was missing")
 	}
-	if v.stumbled == 0 {
+	if l.stumbled == 0 {
 		return nil
 	}
-	for _, id := range tilestore.ResumeTiles(v.stumbled) {
+	for _, id := range tilestore.ResumeTiles(l.stumbled) {
 		_, damage := w.tree.Tile(id, merkle.TileWidth)
 		if damage == nil {
 			continue
@@ -76,20 +76,20 @@ func (v *Vault) mendTiles(w *View) error {
 		if !isTileDamage(damage) {
 			return damage
 		}
-		if err := v.tiles.Rebuild(id, v.leaves); err != nil {
+		if err := l.tiles.Rebuild(id, l.leaves); err != nil {
 			return err
 		}
-		v.made(id.Path(), damage.Error())
+		l.made(id.Path(), damage.Error())
 	}
 	return nil
 }
 
 // leaves hashes the lines of the records [from, to).
-func (v *Vault) leaves(from, to uint64) ([]merkle.Hash, error) {
+func (l *Ledger) leaves(from, to uint64) ([]merkle.Hash, error) {
 	hashes := make([]merkle.Hash, 0, to-from)
 	const stretch = 1024
 	for ; from < to; from += stretch {
-		lines, err := v.journal.Lines(from, min(to, from+stretch))
+		lines, err := l.journal.Lines(from, min(to, from+stretch))
 		if err != nil {
 			return nil, err
 		}

@@ -157,13 +157,13 @@ func TestDamagedBlocksHoldSealsUp(t *testing.T) {
 		if n := s.inOrder(); n != 0 {
 			t.Errorf("%d blocks were sealed", n)
 		}
-		before, _, _ := s.vault.blocks.Tail("main")
+		before, _, _ := s.vault.ledger.blocks.Tail("main")
 		for range 2 {
 			if _, err := s.vault.Snapshot(context.Background()); !errors.Is(err, ErrDamaged) {
 				t.Error(err)
 			}
 		}
-		if after, _, _ := s.vault.blocks.Tail("main"); after != before {
+		if after, _, _ := s.vault.ledger.blocks.Tail("main"); after != before {
 			t.Errorf("snapshots that had no hope began blocks %d to %d", before+1, after)
 		}
 		s.group(put("k1", strings.Repeat("1", 40)))
@@ -193,7 +193,7 @@ func TestLostSealIsMadeAgain(t *testing.T) {
 	s.group(put("the", "records")) // the open files go with the next settle
 	var sealed []string
 	for seq := from; seq < s.vault.View().Size(); seq++ {
-		rec, _, err := s.vault.recordAt(seq)
+		rec, _, err := s.vault.ledger.recordAt(seq)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -216,7 +216,7 @@ func TestLostSealIsMadeAgain(t *testing.T) {
 	s.reopen()
 	recorded := map[string]int{}
 	for seq := range s.vault.View().Size() {
-		rec, _, err := s.vault.recordAt(seq)
+		rec, _, err := s.vault.ledger.recordAt(seq)
 		if err != nil {
 			t.Fatal(err)
 		}

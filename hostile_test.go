@@ -297,7 +297,7 @@ func TestReaderKeepsItsOpenBlocks(t *testing.T) {
 			}
 		}
 	}
-	if sealed := len(v.blocks.SealedNames()); sealed < 70 {
+	if sealed := len(v.ledger.blocks.SealedNames()); sealed < 70 {
 		t.Errorf("only %d sealed blocks", sealed)
 	}
 	s.close()

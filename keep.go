@@ -20,7 +20,7 @@ import (
 func (v *Vault) keep() error {
 	v.keeping.Lock()
 	defer v.keeping.Unlock()
-	if done, err := v.discardCondemned(); done || err != nil {
+	if done, err := v.ledger.discardCondemned(); done || err != nil {
 		return err
 	}
 	if v.stateHeavy() {
@@ -28,104 +28,104 @@ func (v *Vault) keep() error {
 			return err
 		}
 	}
-	return v.sealRuns(v.published.Load())
+	return v.ledger.sealRuns(v.published.Load())
 }
 
 // stateHeavy reports whether the committer's state holds so much memory, or a restart
 // would have so much to put, that pages are due. None are built on damaged ones.
 func (v *Vault) stateHeavy() bool {
 	now := v.View().state
-	if v.stateCondemned() || !v.standsOnPages(now) {
+	if v.ledger.stateCondemned() || !v.standsOnPages(now) {
 		return false
 	}
-	return now.Weight() >= v.opts.stateBytes || now.Puts() >= v.opts.statePuts
+	return now.Weight() >= v.ledger.opts.stateBytes || now.Puts() >= v.ledger.opts.statePuts
 }
 
 // sealRuns makes the segments of all ended runs within a size, which is synced.
-func (v *Vault) sealRuns(size uint64) error {
+func (l *Ledger) sealRuns(size uint64) error {
 	for {
-		r := v.nextEnded(size)
+		r := l.nextEnded(size)
 		if r == nil {
 			return nil
 		}
-		if err := v.sealRun(r); err != nil {
+		if err := l.sealRun(r); err != nil {
 			return err
 		}
 	}
 }
 
 // nextEnded is the first ended run that lies within a size, nil if there is none.
-func (v *Vault) nextEnded(size uint64) *endedRun {
-	v.runsMu.Lock()
-	defer v.runsMu.Unlock()
-	if len(v.runsEnded) == 0 || v.runsEnded[0].to > size {
+func (l *Ledger) nextEnded(size uint64) *endedRun {
+	l.runsMu.Lock()
+	defer l.runsMu.Unlock()
+	if len(l.runsEnded) == 0 || l.runsEnded[0].to > size {
 		return nil
 	}
-	return v.runsEnded[0]
+	return l.runsEnded[0]
 }
 
 // endedRuns is how many runs wait for their segments.
-func (v *Vault) endedRuns() int {
-	v.runsMu.Lock()
-	defer v.runsMu.Unlock()
-	return len(v.runsEnded)
+func (l *Ledger) endedRuns() int {
+	l.runsMu.Lock()
+	defer l.runsMu.Unlock()
+	return len(l.runsEnded)
 }
 
 // sealRun makes the segment of a run, and lets go of what it holds.
-func (v *Vault) sealRun(r *endedRun) error {
-	rows, err := v.rowsOf(r)
+func (l *Ledger) sealRun(r *endedRun) error {
+	rows, err := l.rowsOf(r)
 	if err != nil {
-		return v.damaged(fmt.Errorf("index segment of run %d: %w", r.number, err))
+		return l.damaged(fmt.Errorf("index segment of run %d: %w", r.number, err))
 	}
-	made, err := v.index.Seal(rows)
+	made, err := l.index.Seal(rows)
 	if err != nil {
-		return v.damaged(fmt.Errorf("index segment of run %d: %w", r.number, err))
+		return l.damaged(fmt.Errorf("index segment of run %d: %w", r.number, err))
 	}
-	v.recordSegments([]index.Made{made})
-	v.blocks.Forget(r.end)
-	v.journal.Forget(r.to)
-	v.recent.forget(r.to)
-	v.runsMu.Lock()
-	v.runsEnded = v.runsEnded[1:]
-	v.runsMu.Unlock()
+	l.recordSegments([]index.Made{made})
+	l.blocks.Forget(r.end)
+	l.journal.Forget(r.to)
+	l.recent.forget(r.to)
+	l.runsMu.Lock()
+	l.runsEnded = l.runsEnded[1:]
+	l.runsMu.Unlock()
 	return nil
 }
 
 // recordSegments lets the next group record segments that no record tells of yet.
-func (v *Vault) recordSegments(made []index.Made) {
-	v.segmentsMu.Lock()
-	defer v.segmentsMu.Unlock()
+func (l *Ledger) recordSegments(made []index.Made) {
+	l.segmentsMu.Lock()
+	defer l.segmentsMu.Unlock()
 	for _, m := range made {
-		if m.Number >= v.segmentsTo[m.Level] {
-			v.segmentsTo[m.Level] = m.Number + 1
-			v.segments = append(v.segments, record.Segment{Level: m.Level, Number: m.Number, Format: v.index.Version(), Root: m.Root})
+		if m.Number >= l.segmentsTo[m.Level] {
+			l.segmentsTo[m.Level] = m.Number + 1
+			l.segments = append(l.segments, record.Segment{Level: m.Level, Number: m.Number, Format: l.index.Version(), Root: m.Root})
 		}
 	}
 }
 
 // segmentRecorded notes that the log tells of a segment: it need not wait for a record of
 // this process any more, nor one before it.
-func (v *Vault) segmentRecorded(b *record.Segment) {
-	v.segmentsMu.Lock()
-	defer v.segmentsMu.Unlock()
-	v.segmentsTo[b.Level] = max(v.segmentsTo[b.Level], b.Number+1)
-	v.segments = slices.DeleteFunc(v.segments, func(s record.Segment) bool { return s.Level == b.Level && s.Number <= b.Number })
+func (l *Ledger) segmentRecorded(b *record.Segment) {
+	l.segmentsMu.Lock()
+	defer l.segmentsMu.Unlock()
+	l.segmentsTo[b.Level] = max(l.segmentsTo[b.Level], b.Number+1)
+	l.segments = slices.DeleteFunc(l.segments, func(s record.Segment) bool { return s.Level == b.Level && s.Number <= b.Number })
 }
 
 // takeSegments returns the segments that wait for a record, and forgets them.
-func (v *Vault) takeSegments() []record.Segment {
-	v.segmentsMu.Lock()
-	defer v.segmentsMu.Unlock()
-	segments := v.segments
-	v.segments = nil
+func (l *Ledger) takeSegments() []record.Segment {
+	l.segmentsMu.Lock()
+	defer l.segmentsMu.Unlock()
+	segments := l.segments
+	l.segments = nil
 	return segments
 }
 
 // giveBackSegments undoes takeSegments for a group that was refused.
-func (v *Vault) giveBackSegments(segments []record.Segment) {
-	v.segmentsMu.Lock()
-	defer v.segmentsMu.Unlock()
-	v.segments = append(slices.Clone(segments), v.segments...)
+func (l *Ledger) giveBackSegments(segments []record.Segment) {
+	l.segmentsMu.Lock()
+	defer l.segmentsMu.Unlock()
+	l.segments = append(slices.Clone(segments), l.segments...)
 }
 
 // writeState writes the pages of the newest settled state, and prepares the ground
@@ -142,10 +142,10 @@ func (v *Vault) writeState() error {
 // for the committer to go on from, unless that has or will have a newer one.
 func (v *Vault) writeStateOf(view *View) error {
 	newer := !v.standsOnPages(view.state)
-	v.pages.Guard(v.crashFrom())
-	m, moves, err := v.pages.Write(view.state, view.head.Size)
+	v.ledger.pages.Guard(v.crashFrom())
+	m, moves, err := v.ledger.pages.Write(view.state, view.head.Size)
 	if err != nil {
-		return v.damaged(fmt.Errorf("state pages: %w", err))
+		return v.ledger.damaged(fmt.Errorf("state pages: %w", err))
 	}
 	if newer {
 		return nil
@@ -163,24 +163,24 @@ func (v *Vault) writeStateOf(view *View) error {
 func (v *Vault) keepAtEnd() error {
 	v.keeping.Lock()
 	defer v.keeping.Unlock()
-	done, err := v.discardCondemned()
+	done, err := v.ledger.discardCondemned()
 	if err == nil && !done {
-		err = v.sealRuns(v.published.Load())
+		err = v.ledger.sealRuns(v.published.Load())
 	}
-	if err != nil || done || v.stateCondemned() {
-		return errors.Join(err, v.abandonCondemned())
+	if err != nil || done || v.ledger.stateCondemned() {
+		return errors.Join(err, v.ledger.abandonCondemned())
 	}
 	v.changeGround() // the committer is gone
-	if v.tip.state.Puts() < v.opts.closePuts || v.tip.next != v.published.Load() {
+	if v.ledger.tip.state.Puts() < v.ledger.opts.closePuts || v.ledger.tip.next != v.published.Load() {
 		return nil
 	}
-	_, _, err = v.pages.Write(v.tip.state, v.tip.next)
+	_, _, err = v.ledger.pages.Write(v.ledger.tip.state, v.ledger.tip.next)
 	return err
 }
 
 // makeAll makes, at once, the segments that an open left to the keeper and the merger.
 func (v *Vault) makeAll(ctx context.Context) error {
-	if v.readOnly != "" {
+	if v.ledger.readOnly != "" {
 		return nil
 	}
 	return errors.Join(v.onlyDerived(v.keep()), v.onlyDerived(v.merge(ctx)))
@@ -215,12 +215,12 @@ func (v *Vault) keepOnce(ctx context.Context) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	v.opts.Logger.Error("index and state could not be written to disk; will retry", "vault", v.name, "err", err)
-	if v.host.After == nil {
+	v.ledger.opts.Logger.Error("index and state could not be written to disk; will retry", "vault", v.ledger.name, "err", err)
+	if v.ledger.host.After == nil {
 		return
 	}
 	select {
-	case <-v.host.After(max(v.opts.PublishEvery, keepPause)):
+	case <-v.ledger.host.After(max(v.ledger.opts.PublishEvery, keepPause)):
 	case <-ctx.Done():
 	}
 }
@@ -243,7 +243,7 @@ func (v *Vault) mergeLoop(ctx context.Context) {
 		}
 		v.mergeOnce(ctx)
 		if err := v.tendSnapshots(ctx); err != nil && ctx.Err() == nil {
-			v.opts.Logger.Error("a snapshot could not be created; will retry when the next one is due", "vault", v.name, "err", err)
+			v.ledger.opts.Logger.Error("a snapshot could not be created; will retry when the next one is due", "vault", v.ledger.name, "err", err)
 		}
 	}
 }
@@ -251,7 +251,7 @@ func (v *Vault) mergeLoop(ctx context.Context) {
 // mergeOnce merges what is due, and says if that failed.
 func (v *Vault) mergeOnce(ctx context.Context) {
 	if err := v.merge(ctx); err != nil && ctx.Err() == nil {
-		v.opts.Logger.Error("index segments could not be merged; will retry", "vault", v.name, "err", err)
+		v.ledger.opts.Logger.Error("index segments could not be merged; will retry", "vault", v.ledger.name, "err", err)
 	}
 }
 
@@ -262,8 +262,8 @@ func (v *Vault) mergeOnce(ctx context.Context) {
 // Where a merge takes longer than an end may wait, runs gather until it may. A vault that
 // stands still between two runs does not try again with each end.
 func (v *Vault) mergeAtEnd() error {
-	ends := v.index.Ends()
-	if n := len(ends); n == 0 || ends[n-1].Runs == v.runs {
+	ends := v.ledger.index.Ends()
+	if n := len(ends); n == 0 || ends[n-1].Runs == v.ledger.runs {
 		return nil
 	}
 	waiting, before := 0, uint64(0) // runs that are in no wider segment yet
@@ -275,8 +275,8 @@ func (v *Vault) mergeAtEnd() error {
 	}
 	ctx, giveUp := context.WithCancel(context.Background())
 	defer giveUp()
-	if v.host.After != nil {
-		enough := v.host.After(endWait * time.Duration(waiting))
+	if v.ledger.host.After != nil {
+		enough := v.ledger.host.After(endWait * time.Duration(waiting))
 		go func() {
 			select {
 			case <-enough:
@@ -285,7 +285,7 @@ func (v *Vault) mergeAtEnd() error {
 			}
 		}()
 	}
-	_, err := v.index.MergeTo(ctx, 1)
+	_, err := v.ledger.index.MergeTo(ctx, 1)
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -301,11 +301,11 @@ const endWait = 125 * time.Millisecond
 func (v *Vault) merge(ctx context.Context) error {
 	mended := map[string]bool{}
 	for {
-		made, err := v.index.Merge(ctx, v.crashFrom)
-		v.recordSegments(made)
+		made, err := v.ledger.index.Merge(ctx, v.crashFrom)
+		v.ledger.recordSegments(made)
 		var d *index.DamageError
-		if !errors.As(err, &d) || mended[d.File] || !v.mendIndex(d) {
-			return v.damaged(err)
+		if !errors.As(err, &d) || mended[d.File] || !v.ledger.mendIndex(d) {
+			return v.ledger.damaged(err)
 		}
 		mended[d.File] = true
 	}
@@ -320,7 +320,7 @@ func (v *Vault) crashFrom() uint64 {
 	if from := v.wal.Oldest(); from != noLimit {
 		return from
 	}
-	return v.synced // no group was written since the open
+	return v.ledger.synced // no group was written since the open
 }
 
 // poke tells the goroutine that waits at a channel that there is something to do.

@@ -16,7 +16,7 @@ import (
 func TestOpenAddsNothing(t *testing.T) {
 	mem := fsx.NewMem()
 	s := newScript(t, mem, small)
-	s.vault.opts.SnapshotCommits, s.vault.opts.SnapshotEvery = -1, -1
+	s.vault.ledger.opts.SnapshotCommits, s.vault.ledger.opts.SnapshotEvery = -1, -1
 	for range 12 {
 		s.group(put("a", "b"))
 	}
@@ -71,16 +71,16 @@ func TestStartOverWritesPagesAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		began := v.entry.size
+		began := v.ledger.entry.size
 		for i := range 60 {
 			if _, err := v.Commit(context.Background(), put(fmt.Sprintf("n%02d", i), "x")); err != nil {
 				t.Fatal(err)
 			}
 		}
 		switch {
-		case open == 0 && (began != 0 || len(v.found) == 0):
-			t.Errorf("the open begins at %d and notes %q: no damage was met", began, v.found)
-		case open == 0 && v.stateCondemned():
+		case open == 0 && (began != 0 || len(v.ledger.found) == 0):
+			t.Errorf("the open begins at %d and notes %q: no damage was met", began, v.ledger.found)
+		case open == 0 && v.ledger.stateCondemned():
 			t.Error("the open built the state again, and still no pages may be written")
 		case open > 0 && began == 0:
 			t.Errorf("open %d reads the whole log once more", open)
@@ -138,7 +138,7 @@ func TestKeeperDoesNotSpin(t *testing.T) {
 	if before == 0 {
 		t.Error("no page was ever due: this test tests nothing")
 	}
-	for tries := 0; len(v.pages.Sets()) == 0; tries++ {
+	for tries := 0; len(v.ledger.pages.Sets()) == 0; tries++ {
 		if tries > 1000 {
 			t.Fatal("there is room again, and still no pages")
 		}
@@ -173,10 +173,10 @@ func TestShortLivesMerge(t *testing.T) {
 		}
 	}
 	store, v := openMain(t, mem, Options{ReadOnly: true})
-	if v.runs < 50 || v.View().height > 2+lives {
-		t.Errorf("%d runs, %d groups: this test tests nothing, or there are groups that nobody wrote", v.runs, v.View().height)
+	if v.ledger.runs < 50 || v.View().height > 2+lives {
+		t.Errorf("%d runs, %d groups: this test tests nothing, or there are groups that nobody wrote", v.ledger.runs, v.View().height)
 	}
-	if segments := len(v.index.Ends()); segments > 15+15 {
+	if segments := len(v.ledger.index.Ends()); segments > 15+15 {
 		t.Errorf("%d segments after %d short lives", segments, lives)
 	}
 	if err := store.Close(); err != nil {
@@ -190,7 +190,7 @@ func TestEndWaitsForMerges(t *testing.T) {
 	s := newScript(t, fsx.NewMem(), small)
 	v := s.vault
 	var waits []time.Duration
-	v.host.After = func(d time.Duration) <-chan time.Time {
+	v.ledger.host.After = func(d time.Duration) <-chan time.Time {
 		waits = append(waits, d)
 		return nil
 	}
@@ -200,21 +200,21 @@ func TestEndWaitsForMerges(t *testing.T) {
 	run := func() {
 		s.group(put("a", "b"), put("c", "d"))
 	}
-	for ends := v.index.Ends(); len(ends) < 1+15 || ends[0].Runs != 16; ends = v.index.Ends() { // a wide one, and 15 runs
+	for ends := v.ledger.index.Ends(); len(ends) < 1+15 || ends[0].Runs != 16; ends = v.ledger.index.Ends() { // a wide one, and 15 runs
 		run()
 		if err := v.settle(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	run()
-	if err := v.sealRuns(v.View().Size()); err != nil { // without a settle, which would merge
+	if err := v.ledger.sealRuns(v.View().Size()); err != nil { // without a settle, which would merge
 		t.Fatal(err)
 	}
-	runs := time.Duration(len(v.index.Ends()) - 1)
+	runs := time.Duration(len(v.ledger.index.Ends()) - 1)
 	if err := v.mergeAtEnd(); err != nil || runs < 16 || len(waits) != 1 || waits[0] != runs*125*time.Millisecond {
 		t.Errorf("for %d runs an end waits for %v, %v", runs, waits, err)
 	}
-	if n := len(v.index.Ends()); n != 2 {
+	if n := len(v.ledger.index.Ends()); n != 2 {
 		t.Errorf("%d segments at the end", n)
 	}
 	s.close()
@@ -247,7 +247,7 @@ func TestNoCrashLeadsBackToTheBeginning(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			at, size = min(at, v.entry.size), v.View().Size()
+			at, size = min(at, v.ledger.entry.size), v.View().Size()
 		}
 		return at, size
 	}

@@ -15,34 +15,34 @@ import (
 
 // loadDocuments reads the authority and the policy that genesis names; a replay
 // applies those that followed.
-func (v *Vault) loadDocuments() (err error) {
-	if v.founder, err = v.firstAuthority(); err != nil {
+func (l *Ledger) loadDocuments() (err error) {
+	if l.founder, err = l.firstAuthority(); err != nil {
 		return err
 	}
-	v.first, err = v.firstPolicy()
+	l.first, err = l.firstPolicy()
 	return err
 }
 
 // writePublicKeys makes the key files again that are missing or hold no key: they
 // stand in the authority. Another key than that is left for a check to name.
 func (v *Vault) writePublicKeys() error {
-	vkeys := v.tip.authority.vkeys
+	vkeys := v.ledger.tip.authority.vkeys
 	for i, name := range []string{logPub, cosignerPub} {
 		if i >= len(vkeys) {
 			break
 		}
-		text, err := readVKey(v.dir, name)
+		text, err := readVKey(v.ledger.dir, name)
 		switch {
 		case err == nil:
 			continue
 		case errors.Is(err, fs.ErrNotExist):
-			v.made(name, "the file was missing")
+			v.ledger.made(name, "the file was missing")
 		case errors.Is(err, proof.ErrFormat), errors.Is(err, proof.ErrUnknownVersion):
-			v.made(name, err.Error()+"; the damaged file was saved in meta/host/cut")
+			v.ledger.made(name, err.Error()+"; the damaged file was saved in meta/host/cut")
 		default:
 			return err
 		}
-		if err := replaceDerived(v.dir, name, []byte(text), []byte(vkeys[i]+"\n")); err != nil {
+		if err := replaceDerived(v.ledger.dir, name, []byte(text), []byte(vkeys[i]+"\n")); err != nil {
 			return err
 		}
 	}
@@ -140,7 +140,7 @@ const noSigner = "the log's signing key, " + logKey + ", is missing, which is no
 // loadSigner reads the log's signing key, which nobody else may be able to read.
 func (v *Vault) loadSigner() error {
 	skey, err := v.readSigner(logKey)
-	if errors.Is(err, fs.ErrNotExist) && v.opts.Signer != nil {
+	if errors.Is(err, fs.ErrNotExist) && v.ledger.opts.Signer != nil {
 		return v.borrowKeys()
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -149,7 +149,7 @@ func (v *Vault) loadSigner() error {
 	if err != nil {
 		return err
 	}
-	if info, err := v.dir.Stat(logKey); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if info, err := v.ledger.dir.Stat(logKey); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if err == nil && !info.Private {
 		return fmt.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", ErrInvalid, logKey)
@@ -163,7 +163,7 @@ func (v *Vault) loadSigner() error {
 	}
 	v.signer = s
 	if skey, err = v.readSigner(cosignerKey); errors.Is(err, fs.ErrNotExist) {
-		v.note("%s is missing, so checkpoints are published without a cosignature", cosignerKey)
+		v.ledger.note("%s is missing, so checkpoints are published without a cosignature", cosignerKey)
 		return nil
 	} else if err != nil {
 		return err
@@ -203,8 +203,8 @@ func cosignTime(commit time.Time) uint64 { return uint64(max(0, commit.Unix())) 
 
 // splitNote parts a published checkpoint into what the log's key alone has signed
 // and the whole, nil if nobody else has.
-func (v *Vault) splitNote(note []byte) (own, both []byte, err error) {
-	key, err := parseVKey(v.tip.authority.vkeys[0])
+func (l *Ledger) splitNote(note []byte) (own, both []byte, err error) {
+	key, err := parseVKey(l.tip.authority.vkeys[0])
 	if err != nil {
 		return nil, nil, err
 	}

@@ -179,7 +179,7 @@ func intact(t *testing.T, dir string, acknowledged map[string]string) {
 		if _, err := fmt.Sscan(receipt, &size, &want); err != nil {
 			t.Fatal(err)
 		}
-		if root, err := v.rootAt(size); err != nil || root.String() != want {
+		if root, err := v.ledger.rootAt(size); err != nil || root.String() != want {
 			t.Fatalf("%s was acknowledged with root %s at size %d, the log has %v, %v", key, want, size, root, err)
 		}
 	}

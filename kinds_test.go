@@ -43,7 +43,7 @@ func TestOfKind(t *testing.T) {
 				t.Errorf("%s at size %d: %v, wanted %v", kind, w.Size(), got, want)
 			}
 		}
-		if len(s.vault.recent.ofKind(kind)) >= len(want) {
+		if len(s.vault.ledger.recent.ofKind(kind)) >= len(want) {
 			t.Errorf("%s: none of %v has left memory, so segments were not tried", kind, want)
 		}
 	}
@@ -52,7 +52,7 @@ func TestOfKind(t *testing.T) {
 	for _, err = range s.vault.View().OfKind(record.KindSnapshot + "\x00") {
 		break
 	}
-	if !errors.Is(err, ErrInvalid) || len(s.vault.condemned.files) > 0 {
-		t.Errorf("a kind with a zero byte: %v; condemned: %v", err, s.vault.condemned.files)
+	if !errors.Is(err, ErrInvalid) || len(s.vault.ledger.condemned.files) > 0 {
+		t.Errorf("a kind with a zero byte: %v; condemned: %v", err, s.vault.ledger.condemned.files)
 	}
 }

@@ -59,7 +59,7 @@ func TestHistoryThatBreaksARule(t *testing.T) {
 			}
 			op := text("1")
 			op.Key = []byte("k")
-			l, err := s.vault.linkOf(op.StoredKey(), s.vault.tip.next, nil)
+			l, err := s.vault.ledger.linkOf(op.StoredKey(), s.vault.ledger.tip.next, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -41,8 +41,8 @@ func TestReadThroughDamage(t *testing.T) {
 			if bytes.Equal(readAll(disk, file), content) {
 				mended++
 			}
-			if len(v.condemned.files) > 0 {
-				t.Errorf("%s, byte %d: condemned are %v", file, off, v.condemned.files)
+			if len(v.ledger.condemned.files) > 0 {
+				t.Errorf("%s, byte %d: condemned are %v", file, off, v.ledger.condemned.files)
 			}
 			if left := filesBelow(t, disk, "vaults/main/tmp"); len(left) > 0 {
 				t.Errorf("%s: left behind: %v", file, left)
@@ -200,8 +200,8 @@ func TestMergeMendsAll(t *testing.T) {
 			t.Fatalf("no merge with %v damaged", hurt)
 		}
 	}
-	if len(s.vault.condemned.files) > 0 {
-		t.Errorf("condemned are %v", s.vault.condemned.files)
+	if len(s.vault.ledger.condemned.files) > 0 {
+		t.Errorf("condemned are %v", s.vault.ledger.condemned.files)
 	}
 	s.close()
 	if r := checkAll(t, mem, false); len(r.Findings) > 0 {
@@ -324,17 +324,17 @@ func TestDamagedStateRefuses(t *testing.T) {
 func forge(t *testing.T, s *script, leaveOut func(key string, v index.Version) bool) {
 	t.Helper()
 	v := s.vault
-	x, _, err := index.Open(v.dir.Sub("index"), v.genesis.Vault, index.Options{})
+	x, _, err := index.Open(v.ledger.dir.Sub("index"), v.ledger.genesis.Vault, index.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &endedRun{to: v.tip.next, txs: v.recent.transactions(), end: v.blocks.Mark()}
+	r := &endedRun{to: v.ledger.tip.next, txs: v.ledger.recent.transactions(), end: v.ledger.blocks.Mark()}
 	for e, err := range v.View().List(Query{Deleted: true}) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		var list []index.Version
-		for ver, err := range v.index.History(v.View().stored(e.Key), v.tip.next) {
+		for ver, err := range v.ledger.index.History(v.View().stored(e.Key), v.ledger.tip.next) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -349,7 +349,7 @@ func forge(t *testing.T, s *script, leaveOut func(key string, v index.Version) b
 			r.versions++
 		}
 	}
-	rows, err := v.rowsOf(r)
+	rows, err := v.ledger.rowsOf(r)
 	if err == nil {
 		_, err = x.Seal(rows)
 	}
@@ -417,10 +417,10 @@ func TestForgedKinds(t *testing.T) {
 		s := newScript(t, mem, nil)
 		s.group(put("a", "1"))
 		s.group(put("b", "1"))
-		s.vault.recent.other(2, kind, record.Version)
+		s.vault.ledger.recent.other(2, kind, record.Version)
 		forge(t, s, func(string, index.Version) bool { return false })
 		store, v := openMain(t, mem, scriptOptions())
-		if said, want := fmt.Sprint(v.found), "record 2 is a tx, the index says "+kind; !strings.Contains(said, want) {
+		if said, want := fmt.Sprint(v.ledger.found), "record 2 is a tx, the index says "+kind; !strings.Contains(said, want) {
 			t.Errorf("the open says %s, wanted %q", said, want)
 		}
 		s = &script{t: t, store: store, vault: v}
@@ -463,7 +463,7 @@ func TestStartOverOnce(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				notes[i] = strings.Join(v.found, "; ")
+				notes[i] = strings.Join(v.ledger.found, "; ")
 				if err := store.Close(); err != nil {
 					t.Fatal(err)
 				}

@@ -107,15 +107,15 @@ func (s *Store) following(name string) (v *Vault, err error) {
 		return nil, cmp.Or(err, ErrNoVault)
 	}
 	v = s.newVault(name, s.opts)
-	v.following, v.host.Share = true, nil
-	if v.mirror, err = readMirror(v.dir); err != nil {
+	v.following, v.ledger.host.Share = true, nil
+	if v.mirror, err = readMirror(v.ledger.dir); err != nil {
 		return nil, err
 	}
 	if v.mirror == "" {
 		return nil, fmt.Errorf("%w: the target store has a vault of that name that is not a mirror; it was not changed", ErrVaultExists)
 	}
 	if err := v.open(true); err != nil {
-		return nil, errors.Join(v.damaged(err), v.closeRooms())
+		return nil, errors.Join(v.ledger.damaged(err), v.closeRooms())
 	}
 	v.start()
 	if err := v.showAgain(); err != nil {
@@ -130,7 +130,7 @@ func (s *Store) following(name string) (v *Vault, err error) {
 // shownView is the view of a mirror that is followed, under its published checkpoint. It is nil unless
 // the log ends with that one.
 func (v *Vault) shownView() *View {
-	note, err := readNote(v.dir)
+	note, err := readNote(v.ledger.dir)
 	if err != nil {
 		return nil
 	}
@@ -144,17 +144,13 @@ func (v *Vault) shownView() *View {
 // newFront is what readers of this process get of a mirror that is followed: a vault that refuses
 // writes, over the same rooms, whose view is that of the published checkpoint. In the middle of a
 // sync the first one is that of a reader of the folder, which is closed with the front.
-func (v *Vault) newFront(view *View) *Vault {
-	f := &Vault{
-		name: v.name, host: v.host, opts: v.opts, dir: v.dir, genesis: v.genesis, mirror: v.mirror, readOnly: onlySynced(v.mirror), front: true,
-		recovered: v.recovered, found: v.found, remade: v.remade, first: v.first, founder: v.founder, recent: v.recent,
-		journal: v.journal, blocks: v.blocks, tiles: v.tiles, index: v.index, pages: v.pages, read: v.read, opPlaces: v.opPlaces,
+func (v *Vault) newFront(view *View, early *Vault) *Vault {
+	f := &Vault{mirror: v.mirror, front: true, early: early}
+	f.ledger = v.ledger.share(onlySynced(v.mirror), owner{f})
+	if early != nil {
+		f.ledger.found = early.ledger.found
 	}
-	if view.vault != v {
-		f.early, f.found = view.vault, view.vault.found
-	}
-	f.opts.ReadOnly, f.scrub = true, newScrubber(f)
-	f.mending.ctx, f.stopKeeping = context.WithCancel(context.Background())
+	f.scrub = newScrubber(f)
 	f.present(view)
 	f.start()
 	return f
@@ -167,7 +163,7 @@ func onlySynced(of string) string {
 
 // present moves a front to a view that was published.
 func (v *Vault) present(view *View) {
-	v.view.Store(view)
+	v.ledger.view.Store(view)
 	v.published.Store(view.Size())
 	v.grown.ring()
 }
@@ -183,7 +179,7 @@ func (v *Vault) viewUnder(note []byte) (*View, error) {
 	if head != view.head {
 		return nil, fmt.Errorf("%w: the mirror has %d records with root %v, the checkpoint says %d and %v", ErrDamaged, view.head.Size, view.head.Root, head.Size, head.Root)
 	}
-	view.note, view.both, err = v.splitNote(note)
+	view.note, view.both, err = v.ledger.splitNote(note)
 	return &view, err
 }
 
@@ -204,10 +200,10 @@ func (a *authority) open(note []byte) (proof.Checkpoint, error) {
 // showAgain publishes the checkpoint that the last sync went to, if the mirror got so far
 // and has lost its own.
 func (v *Vault) showAgain() error {
-	if exists, err := v.dir.Exists("checkpoint"); exists || err != nil {
+	if exists, err := v.ledger.dir.Exists("checkpoint"); exists || err != nil {
 		return err
 	}
-	note, err := v.dir.ReadFile(incomingFile, maxCheckpoint)
+	note, err := v.ledger.dir.ReadFile(incomingFile, maxCheckpoint)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // it never had one
 	}
@@ -217,10 +213,10 @@ func (v *Vault) showAgain() error {
 	head, err := openNote(note, v.View().authority.vkeys...)
 	ctx, stop := context.WithTimeout(context.Background(), openPatience)
 	defer stop()
-	if err != nil || head.Size > v.tip.next || v.View().holdsLarge(ctx, 0, head.Size) != nil {
+	if err != nil || head.Size > v.ledger.tip.next || v.View().holdsLarge(ctx, 0, head.Size) != nil {
 		return nil // the next sync brings a good one
 	}
-	v.made("checkpoint", "the file was missing")
+	v.ledger.made("checkpoint", "the file was missing")
 	return v.show(head, note)
 }
 
@@ -287,7 +283,7 @@ func (v *Vault) show(head proof.Checkpoint, note []byte) error {
 	if err := v.settle(); err != nil {
 		return err
 	}
-	root, err := v.rootAt(head.Size)
+	root, err := v.ledger.rootAt(head.Size)
 	if err != nil {
 		return err
 	}
@@ -305,7 +301,7 @@ func (v *Vault) show(head proof.Checkpoint, note []byte) error {
 }
 
 // rootAt is the root of the vault's tree at a size that it has reached.
-func (v *Vault) rootAt(size uint64) (merkle.Hash, error) {
-	root, err := merkle.RootFrom(size, treeHashes{v.View()})
-	return root, v.damaged(err)
+func (l *Ledger) rootAt(size uint64) (merkle.Hash, error) {
+	root, err := merkle.RootFrom(size, treeHashes{l.View()})
+	return root, l.damaged(err)
 }

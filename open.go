@@ -46,9 +46,9 @@ func (s *Store) open(ctx context.Context, name string) (*Vault, error) {
 		if first, err = s.following(name); err != nil {
 			return nil, err
 		}
-		grows = first.readOnly == ""
+		grows = first.ledger.readOnly == ""
 		if view := first.shownView(); grows && view != nil {
-			return first.newFront(view), nil
+			return first.newFront(view, nil), nil
 		}
 		o.ReadOnly = true
 	}
@@ -63,16 +63,16 @@ func (s *Store) open(ctx context.Context, name string) (*Vault, error) {
 		v := s.newVault(name, o)
 		v.mirror, v.lapse = mirror, lapse
 		if first != nil {
-			v.recovered, v.remade, v.found = first.recovered, first.remade, slices.Clip(first.found)
+			v.ledger.recovered, v.ledger.remade, v.ledger.found = first.ledger.recovered, first.ledger.remade, slices.Clip(first.ledger.found)
 		}
 		err := v.open(s.lock != nil)
 		if err == nil {
 			if v.start(); grows {
-				v = first.newFront(v.View())
+				v = first.newFront(v.View(), v)
 			}
 			return v, nil
 		}
-		err = errors.Join(v.damaged(err), v.closeRooms())
+		err = errors.Join(v.ledger.damaged(err), v.closeRooms())
 		if tries--; tries == 0 || ctx.Err() != nil {
 			return nil, err
 		}
@@ -83,17 +83,17 @@ func (s *Store) open(ctx context.Context, name string) (*Vault, error) {
 // holds what is not settled: it was alone before, or was catching up.
 func (s *Store) endAlone(name string) error {
 	v := s.newVault(name, s.opts)
-	v.host.Share, v.opts.scripted = nil, true
+	v.ledger.host.Share, v.ledger.opts.scripted = nil, true
 	var err error
-	if v.genesis, err = readGenesis(v.dir); err != nil {
+	if v.ledger.genesis, err = readGenesis(v.ledger.dir); err != nil {
 		return err
 	}
 	if err := v.openWAL(); err != nil {
 		return err
 	}
 	held, err := survey(v.wal)
-	if err = errors.Join(err, v.wal.Close()); err != nil || held.next <= checkpointSize(v.dir) {
-		return v.damaged(err)
+	if err = errors.Join(err, v.wal.Close()); err != nil || held.next <= checkpointSize(v.ledger.dir) {
+		return v.ledger.damaged(err)
 	}
 	if v, err = s.openAlone(name); err != nil {
 		return err
@@ -103,7 +103,33 @@ func (s *Store) endAlone(name string) error {
 
 // newVault is a vault that is not open yet.
 func (s *Store) newVault(name string, o Options) *Vault {
-	return &Vault{name: name, host: s.host, opts: o, dir: s.vaultDir(name), sealing: map[block.OpenBlock]bool{}, unsealed: map[string]unsealed{}}
+	return newVault(name, s.vaultDir(name), s.host, o)
+}
+
+// newVault returns a vault that is not open yet.
+func newVault(name string, dir fsx.Dir, host Host, o Options) *Vault {
+	v := &Vault{sealing: map[block.OpenBlock]bool{}, unsealed: map[string]unsealed{}, pending: map[artifactKey]struct{}{}}
+	v.ledger = newLedger(name, dir, host, o, owner{v})
+	return v
+}
+
+// owner is a vault as the [Owner] of its ledger.
+type owner struct{ v *Vault }
+
+func (o owner) Writable() error       { return o.v.writable() }
+func (o owner) Damaged(err error)     { o.v.tellDamage(err) }
+func (o owner) Repaired(f Finding)    { o.v.scrub.find(f) }
+func (o owner) RecoveryStart() uint64 { return o.v.crashFrom() }
+func (o owner) Standalone() bool      { return o.v.shared == nil && !o.v.following }
+
+// RestoreBlocks implements [Recovery].
+func (v *Vault) RestoreBlocks() error {
+	if v.restoring {
+		if err := v.restoreBlocks(); err != nil {
+			return err
+		}
+	}
+	return v.ledger.blocks.SweepUploads(func(record.ID) bool { return v.shared != nil }) // see SweepWaiting
 }
 
 const maxCheckpoint = 1 << 20
@@ -111,30 +137,27 @@ const maxCheckpoint = 1 << 20
 // open reads the vault's files and makes them a view. alone says that no other
 // process can write meanwhile.
 func (v *Vault) open(alone bool) error {
-	v.mending.ctx, v.stopKeeping = context.WithCancel(context.Background())
-	v.mending.tries = map[string]int{}
 	v.scrub = newScrubber(v)
-	genesis, err := readGenesis(v.dir)
+	genesis, err := readGenesis(v.ledger.dir)
 	if err != nil {
 		return err
 	}
-	v.genesis = genesis
-	if genesis.Name != v.name && v.mirror == "" { // a mirror writes nothing, and is called what its keeper likes
-		return fmt.Errorf("%w: this directory holds the vault %q, not %q; vault directories were swapped or copied, and two vaults that write with one signing key would fork the log", ErrDamaged, genesis.Name, v.name)
+	v.ledger.genesis = genesis
+	if genesis.Name != v.ledger.name && v.mirror == "" { // a mirror writes nothing, and is called what its keeper likes
+		return fmt.Errorf("%w: this directory holds the vault %q, not %q; vault directories were swapped or copied, and two vaults that write with one signing key would fork the log", ErrDamaged, genesis.Name, v.ledger.name)
 	}
-	if err := v.openJournal(); err != nil {
+	if err := v.ledger.openJournal(); err != nil {
 		return err
 	}
-	if v.blocks, err = block.Open(v.dir.Sub("blocks"), genesis.Vault); err != nil {
-		return v.damaged(err)
+	if v.ledger.blocks, err = block.Open(v.ledger.dir.Sub("blocks"), genesis.Vault); err != nil {
+		return v.ledger.damaged(err)
 	}
-	v.segmentsTo = map[uint64]uint64{}
-	_, marked, err := readRestored(v.dir)
+	_, marked, err := readRestored(v.ledger.dir)
 	if err != nil {
 		return err
 	}
-	if v.opts.ReadOnly || marked && v.adopting == nil {
-		v.opts.ReadOnly = true
+	if v.ledger.opts.ReadOnly || marked && v.adopting == nil {
+		v.ledger.opts.ReadOnly = true
 		return v.openReading(alone)
 	}
 	return v.openWriting()
@@ -159,8 +182,8 @@ func endsAt(mark uint64, s *scanner, tail journal.Tail) error {
 }
 
 // wasNoLonger refuses a log whose tiles know of records behind its end.
-func (v *Vault) wasNoLonger(s *scanner) error {
-	if name := v.tiles.Beyond(); name != "" {
+func (l *Ledger) wasNoLonger(s *scanner) error {
+	if name := l.tiles.Beyond(); name != "" {
 		return fmt.Errorf("%w: %s holds hashes of records after the log's end at size %d, so the log has lost records; restore the log files from a copy, or if there is no copy, move the tile away", ErrDamaged, name, s.size)
 	}
 	return nil
@@ -168,11 +191,11 @@ func (v *Vault) wasNoLonger(s *scanner) error {
 
 // openWriting recovers if that is needed, loads, and makes the vault ready to commit.
 func (v *Vault) openWriting() error {
-	if info, err := v.dir.Stat(cleanFile); err == nil && info.Dir {
+	if info, err := v.ledger.dir.Stat(cleanFile); err == nil && info.Dir {
 		return fmt.Errorf("%s: %w", cleanFile, fsx.ErrFolder) // before a group needs it
 	}
 	if !v.following {
-		if err := fitToSign(v.host.Disk); err != nil {
+		if err := fitToSign(v.ledger.host.Disk); err != nil {
 			return err
 		}
 		if err := v.loadSigner(); err != nil {
@@ -181,59 +204,59 @@ func (v *Vault) openWriting() error {
 		v.lookAtMark()
 	}
 	for _, folder := range []string{".", "log", "meta/authority", "meta/policy", "meta/keys/pub", "meta/keys/priv", "meta/host", forkFolder} {
-		if err := v.dir.Sweep(folder); err != nil { // what a crash left half published
+		if err := v.ledger.dir.Sweep(folder); err != nil { // what a crash left half published
 			return err
 		}
 	}
-	if err := v.dir.DiscardAll("tmp"); err != nil {
+	if err := v.ledger.dir.DiscardAll("tmp"); err != nil {
 		return err
 	}
 	s, err := v.recover()
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(v.tiles.Sweep(), v.index.Sweep(), v.pages.Collect()); err != nil {
+	if err := errors.Join(v.ledger.tiles.Sweep(), v.ledger.index.Sweep(), v.ledger.pages.Collect()); err != nil {
 		return err
 	}
 	// Before blocks are cut or uploads swept away: log and WAL
 	// apart, which recovery only completes, a vault that is refused or may not be
 	// written is left as it was found.
-	if err := errors.Join(v.wasNoLonger(s), v.coverPublished(s)); err != nil {
+	if err := errors.Join(v.ledger.wasNoLonger(s), v.coverPublished(s)); err != nil {
 		return err
 	}
 	if err := v.judgeAdoption(s); err != nil {
 		return err
 	}
-	if s, err = v.loadOrStartOver(s, v.readOnly == "" && len(s.lacks) == 0); err != nil {
+	if s, err = v.ledger.loadOrStartOver(s, v.ledger.readOnly == "" && len(s.lacks) == 0, v); err != nil {
 		return err
 	}
-	if v.readOnly == "" {
+	if v.ledger.readOnly == "" {
 		if err := v.writePublicKeys(); err != nil {
 			return err
 		}
 		if err := v.wal.Reset(); err != nil {
 			return err
 		}
-		v.keepPages()
-		v.pages.Guard(v.crashFrom())
+		v.ledger.keepPages()
+		v.ledger.pages.Guard(v.crashFrom())
 		if err := v.dropGone(); err != nil {
 			return err
 		}
 	}
-	view, err := v.newView(v.tip, s.commit)
+	view, err := v.newView(v.ledger.tip, s.commit)
 	if err != nil {
 		return err
 	}
-	v.view.Store(view)
-	if v.readOnly != "" {
+	v.ledger.view.Store(view)
+	if v.ledger.readOnly != "" {
 		return nil
 	}
-	v.index.SetMender(v.mendIndex)
+	v.ledger.index.SetMender(v.ledger.mendIndex)
 	if v.shared != nil {
-		v.blocks.SetHealer(v.shared.Heal)
+		v.ledger.blocks.SetHealer(v.shared.Heal)
 	}
-	if err := v.mendTiles(view); err != nil {
-		return v.damaged(err)
+	if err := v.ledger.mendTiles(view); err != nil {
+		return v.ledger.damaged(err)
 	}
 	v.lookAtPolicy(view.policy)
 	v.recallEndorsed(view)
@@ -278,62 +301,62 @@ func readGenesis(dir fsx.Dir) (*record.Genesis, error) {
 }
 
 // scan reads the log from the start of the open up to a size.
-func (v *Vault) scan(limit uint64) (*scanner, journal.Tail, error) {
-	s, line, finish, err := v.newScan()
-	if v.entry.size > 0 && errors.Is(err, index.ErrDamaged) {
-		return v.scanAll(limit, err)
+func (l *Ledger) scan(limit uint64) (*scanner, journal.Tail, error) {
+	s, line, finish, err := l.newScan()
+	if l.entry.size > 0 && errors.Is(err, index.ErrDamaged) {
+		return l.scanAll(limit, err)
 	}
 	if err != nil {
 		return nil, journal.Tail{}, err
 	}
-	tail, err := v.journal.ScanFrom(v.entry.from, func(seq uint64, text []byte, at journal.Pos) error {
+	tail, err := l.journal.ScanFrom(l.entry.from, func(seq uint64, text []byte, at journal.Pos) error {
 		if seq >= limit {
 			return errEnough
 		}
 		return line(seq, text, at)
 	})
-	if v.entry.size > 0 && (errors.Is(err, errStart) || errors.Is(err, journal.ErrPosition) || s.size == 0) {
+	if l.entry.size > 0 && (errors.Is(err, errStart) || errors.Is(err, journal.ErrPosition) || s.size == 0) {
 		// Whatever it is, it lies before the start, or beside the log.
-		return v.scanAll(limit, err)
+		return l.scanAll(limit, err)
 	}
 	if err != nil && !errors.Is(err, errEnough) {
-		return s, tail, v.damaged(err)
+		return s, tail, l.damaged(err)
 	}
 	finish()
 	return s, tail, nil
 }
 
 // scanAll is scan from the first record on, and says why.
-func (v *Vault) scanAll(limit uint64, why error) (*scanner, journal.Tail, error) {
+func (l *Ledger) scanAll(limit uint64, why error) (*scanner, journal.Tail, error) {
 	var tile *tilestore.DamageError
 	if errors.As(why, &tile) {
-		v.note("%v; reading the log from the beginning", tile)
+		l.note("%v; reading the log from the beginning", tile)
 	} else if errors.Is(why, errStart) || errors.Is(why, journal.ErrPosition) {
 		// Which of them it is nobody knows: if it were the log, this scan ends there.
-		v.note("tile/ and index/ do not match the log, so the log is read from the beginning; graven rebuild or the next command that writes rebuilds them")
+		l.note("tile/ and index/ do not match the log, so the log is read from the beginning; graven rebuild or the next command that writes rebuilds them")
 	} else {
-		v.note("%v; reading the log from the beginning", why)
+		l.note("%v; reading the log from the beginning", why)
 	}
-	v.stumbled, v.entry = v.entry.size-1, start{}
-	return v.scan(limit)
+	l.stumbled, l.entry = l.entry.size-1, start{}
+	return l.scan(limit)
 }
 
 // newScan is a scanner that feeds the tree. It begins at the start of the open: line
 // takes the lines from there on. Call finish at the end of the scan.
-func (v *Vault) newScan() (s *scanner, line journal.LineFunc, finish func(), err error) {
+func (l *Ledger) newScan() (s *scanner, line journal.LineFunc, finish func(), err error) {
 	s = newScanner()
-	if v.entry.size > 0 {
-		s.genesis = v.genesis
-		if err := v.features(s); err != nil {
+	if l.entry.size > 0 {
+		s.genesis = l.genesis
+		if err := l.features(s); err != nil {
 			return nil, nil, nil, err
 		}
 	}
-	if v.tiles, err = tilestore.Open(v.dir.Sub("tile")); err != nil {
+	if l.tiles, err = tilestore.Open(l.dir.Sub("tile")); err != nil {
 		return nil, nil, nil, err
 	}
 	leaves := make([]merkle.Hash, 0, 512)
 	finish = func() {
-		v.tiles.Append(leaves)
+		l.tiles.Append(leaves)
 		leaves = leaves[:0]
 	}
 	s.leaf = func(h merkle.Hash) {
@@ -341,9 +364,9 @@ func (v *Vault) newScan() (s *scanner, line journal.LineFunc, finish func(), err
 			finish()
 		}
 	}
-	before := approach{start: v.entry, tiles: v.tiles, scan: s}
+	before := approach{start: l.entry, tiles: l.tiles, scan: s}
 	line = func(seq uint64, text []byte, at journal.Pos) error {
-		if seq < v.entry.size {
+		if seq < l.entry.size {
 			return before.line(seq, text, at)
 		}
 		return s.line(seq, text, at)
@@ -352,18 +375,18 @@ func (v *Vault) newScan() (s *scanner, line journal.LineFunc, finish func(), err
 }
 
 // openJournal opens the log files, anew if they are open.
-func (v *Vault) openJournal() (err error) {
-	if v.journal != nil {
-		if err := v.journal.Close(); err != nil {
+func (l *Ledger) openJournal() (err error) {
+	if l.journal != nil {
+		if err := l.journal.Close(); err != nil {
 			return err
 		}
 	}
-	v.journal, err = journal.Open(v.dir.Sub("log"), journal.Options{FileRecords: v.genesis.FileRecords, FileBytes: v.genesis.FileBytes})
+	l.journal, err = journal.Open(l.dir.Sub("log"), journal.Options{FileRecords: l.genesis.FileRecords, FileBytes: l.genesis.FileBytes})
 	if err != nil {
-		return v.damaged(err)
+		return l.damaged(err)
 	}
-	if v.index != nil {
-		v.journal.SetGrid(v.gridOr0)
+	if l.index != nil {
+		l.journal.SetGrid(l.gridOr0)
 	}
 	return nil
 }
@@ -372,97 +395,101 @@ var errEnough = errors.New("enough") // ends a scan; never leaves this package
 
 // loadOrStartOver loads what was scanned. If that fails on what index and pages say,
 // they are let go, and everything is loaded from the log.
-func (v *Vault) loadOrStartOver(s *scanner, mend bool) (*scanner, error) {
-	err := v.load(s, mend)
-	if !errors.Is(v.damaged(err), ErrDamaged) || v.indexed == 0 && v.base == nil {
+func (l *Ledger) loadOrStartOver(s *scanner, mend bool, r Recovery) (*scanner, error) {
+	err := l.load(s, mend, r)
+	if !errors.Is(l.damaged(err), ErrDamaged) || l.indexed == 0 && l.base == nil {
 		return s, err
 	}
-	v.note("%v; rebuilding the index and state from the log", err)
-	if err := errors.Join(v.openJournal(), v.blocks.Close()); err != nil {
+	l.note("%v; rebuilding the index and state from the log", err)
+	if err := errors.Join(l.openJournal(), l.blocks.Close()); err != nil {
 		return nil, err
 	}
-	if v.blocks, err = block.Open(v.dir.Sub("blocks"), v.genesis.Vault); err != nil {
-		return nil, v.damaged(err)
+	if l.blocks, err = block.Open(l.dir.Sub("blocks"), l.genesis.Vault); err != nil {
+		return nil, l.damaged(err)
 	}
-	v.blocks.SetFinder(finder{v.index})
-	v.condemned.files = nil // they are made again on the way, or swept away
-	if mend && v.condemned.pages {
-		if err := v.pages.Reset(); err != nil {
+	l.blocks.SetFinder(finder{l.index})
+	l.condemned.files = nil // they are made again on the way, or swept away
+	if mend && l.condemned.pages {
+		if err := l.pages.Reset(); err != nil {
 			return nil, err
 		}
-		v.condemned.pages, v.pinsGone = false, nil
-		v.readPins() // whose pages have gone too
+		l.condemned.pages, l.pinsGone = false, nil
+		l.readPins() // whose pages have gone too
 	}
 	size := s.size
-	if err := v.choose(0); err != nil {
+	if err := l.choose(0); err != nil {
 		return nil, err
 	}
-	if s, _, err = v.scan(size); err != nil {
+	if s, _, err = l.scan(size); err != nil {
 		return nil, err
 	}
-	if err := v.load(s, mend); err != nil || !mend {
+	if err := l.load(s, mend, r); err != nil || !mend {
 		return s, err
 	}
 	// What was not made again on the way goes, or the next open meets the same damage.
-	return s, v.index.Sweep()
+	return s, l.index.Sweep()
 }
 
 // load fills blocks, index and state from a scanned log.
-func (v *Vault) load(s *scanner, mend bool) error {
+func (l *Ledger) load(s *scanner, mend bool, r Recovery) error {
 	if len(s.lacks) > 0 {
-		v.readOnly = "the vault's ledger uses " + strings.Join(s.lacks, ", ") + ", which this program does not support; open the vault with a newer version"
+		l.readOnly = "the vault's ledger uses " + strings.Join(s.lacks, ", ") + ", which this program does not support; open the vault with a newer version"
 	}
-	if s.size < v.indexed || v.base != nil && s.size < v.base.Position {
+	if s.size < l.indexed || l.base != nil && s.size < l.base.Position {
 		// The log is shorter than index or pages: they are of what was lost.
-		if err := v.choose(s.size); err != nil {
+		if err := l.choose(s.size); err != nil {
 			return err
 		}
-		v.entry = start{} // all of it was scanned
+		l.entry = start{} // all of it was scanned
 	}
-	if err := v.loadBlocks(s.blocks, mend); err != nil {
-		return v.damaged(err)
+	err := l.loadBlocks(s.blocks, mend)
+	if err == nil && mend {
+		err = r.RestoreBlocks()
 	}
-	if err := v.loadDocuments(); err != nil {
+	if err != nil {
+		return l.damaged(err)
+	}
+	if err := l.loadDocuments(); err != nil {
 		return err
 	}
-	v.tip = tip{logPosition: s.position(), versions: v.tip.versions}
-	if err := v.replay(s.size, s.state, mend); err != nil {
+	l.tip = tip{logPosition: s.position(), versions: l.tip.versions}
+	if err := l.replay(s.size, s.state, mend, r.FinishBlocks); err != nil {
 		return err
 	}
-	return v.takeHands()
+	return r.TakeKeys()
 }
 
 // loadBlocks makes the artifacts of sealed and open blocks known. A sealed
 // block that is damaged or missing is noted, and met again when one of its
 // artifacts is read; the rest of the vault is not held up by it.
-func (v *Vault) loadBlocks(sealed []record.Block, mend bool) error {
-	before, err := v.blocksBefore()
+func (l *Ledger) loadBlocks(sealed []record.Block, mend bool) error {
+	before, err := l.blocksBefore()
 	if err != nil {
 		return err
 	}
-	entered, err := v.index.Entered()
+	entered, err := l.index.Entered()
 	if err != nil {
 		return err
 	}
-	v.runMark = markOf(entered)
+	l.runMark = markOf(entered)
 	for i, rec := range append(before, sealed...) {
-		load := v.blocks.LoadSealed
-		if rec.Number == nil && i < len(before) || v.runMark.Covers(rec) {
-			load = v.blocks.KnowSealed
+		load := l.blocks.LoadSealed
+		if rec.Number == nil && i < len(before) || l.runMark.Covers(rec) {
+			load = l.blocks.KnowSealed
 		}
 		err := load(rec)
 		if errors.Is(err, block.ErrMissing) && rec.Number == nil && mend {
-			err = v.blocks.Admit(rec) // a crash between its group and its publication
+			err = l.blocks.Admit(rec) // a crash between its group and its publication
 		}
 		if errors.Is(err, block.ErrMissing) && rec.Number != nil {
-			v.missed = append(v.missed, rec) // its open file may still be there
+			l.missed = append(l.missed, rec) // its open file may still be there
 		}
 		// The record holds the file's hash: a file that says that it is of
 		// another vault or version is not the file that was recorded.
 		for _, met := range []error{block.ErrDamaged, block.ErrMissing, block.ErrWrongVault, block.ErrUnknownVersion} {
 			if errors.Is(err, met) {
-				v.note("%v", err)
-				v.lost, err = true, nil
+				l.note("%v", err)
+				l.lost, err = true, nil
 			}
 		}
 		if err != nil {
@@ -470,27 +497,19 @@ func (v *Vault) loadBlocks(sealed []record.Block, mend bool) error {
 		}
 	}
 	if mend {
-		if err := v.blocks.Settle(); err != nil {
+		if err := l.blocks.Settle(); err != nil {
 			return err
 		}
 	}
-	if err := v.blocks.LoadFound(); err != nil {
+	if err := l.blocks.LoadFound(); err != nil {
 		return err
 	}
-	if v.longer {
+	if l.longer {
 		// A block may be sealed by a record behind the checkpoint, and its open file
 		// gone; sealed files never go.
-		v.blocks.LoadUnnamed()
+		l.blocks.LoadUnnamed()
 	}
-	if !mend {
-		return nil
-	}
-	if v.restoring {
-		if err := v.restoreBlocks(); err != nil {
-			return err
-		}
-	}
-	return v.blocks.SweepUploads(func(record.ID) bool { return v.shared != nil }) // see SweepWaiting
+	return nil
 }
 
 // closeRooms closes what an open that failed had opened.
@@ -501,23 +520,11 @@ func (v *Vault) closeRooms() error {
 	if v.front {
 		return nil
 	}
-	var errs []error
+	var err error
 	if v.wal != nil {
-		errs = append(errs, v.wal.Close())
+		err = v.wal.Close()
 	}
-	if v.journal != nil {
-		errs = append(errs, v.journal.Close())
-	}
-	if v.blocks != nil {
-		errs = append(errs, v.blocks.Close())
-	}
-	if v.index != nil {
-		errs = append(errs, v.index.Close())
-	}
-	if v.pages != nil {
-		v.pages.Close()
-	}
-	return errors.Join(errs...)
+	return errors.Join(err, v.ledger.close())
 }
 
 var _ Persist = (*wal.WAL)(nil)

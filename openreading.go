@@ -33,7 +33,7 @@ func (s *Store) recoverFirst(ctx context.Context, name string, dir fsx.Dir) (fir
 	rw, err := Open(ctx, host, o)
 	if err == nil {
 		if first, err = rw.Vault(ctx, name); err == nil {
-			lapse = first.readOnly
+			lapse = first.ledger.readOnly
 		}
 		err = errors.Join(err, rw.Close())
 	}
@@ -62,23 +62,23 @@ const onlyReading = "it was opened for reading"
 // after an unclean end that could not be recovered, it stops at the published
 // checkpoint: all below it is synced and can no longer change.
 func (v *Vault) openReading(alone bool) error {
-	v.readOnly = onlyReading
-	if _, err := v.dir.Stat(logKey); errors.Is(err, fs.ErrNotExist) && v.opts.Signer == nil {
-		v.readOnly = noSigner
+	v.ledger.readOnly = onlyReading
+	if _, err := v.ledger.dir.Stat(logKey); errors.Is(err, fs.ErrNotExist) && v.ledger.opts.Signer == nil {
+		v.ledger.readOnly = noSigner
 	}
-	if size, marked, err := readRestored(v.dir); err != nil {
+	if size, marked, err := readRestored(v.ledger.dir); err != nil {
 		return err
 	} else if marked {
-		v.readOnly = restoredWhy(size)
+		v.ledger.readOnly = restoredWhy(size)
 	}
 	if v.mirror != "" {
-		v.readOnly = onlySynced(v.mirror)
+		v.ledger.readOnly = onlySynced(v.mirror)
 	}
-	head, note, err := readCheckpoint(v.dir)
+	head, note, err := readCheckpoint(v.ledger.dir)
 	if v.mirror != "" && errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: the mirror's checkpoint is missing; run graven sync again, or run graven rebuild if an earlier sync had finished", ErrUnfinished)
 	}
-	if why := cmp.Or(v.lapse, v.readOnly); errors.Is(err, fs.ErrNotExist) && why != onlyReading {
+	if why := cmp.Or(v.lapse, v.ledger.readOnly); errors.Is(err, fs.ErrNotExist) && why != onlyReading {
 		return fmt.Errorf("%w; no command can write to this vault now: %s", err, why)
 	}
 	if err != nil {
@@ -86,27 +86,27 @@ func (v *Vault) openReading(alone bool) error {
 	}
 	// After a clean end nothing may stand behind the checkpoint, or it is an older one.
 	limit, until := head.Size, head.Size
-	if n, clean := readClean(v.dir); alone && clean {
-		if err := errors.Join(agree(n, head), walWithin(v.dir, v.genesis, &v.opts, n)); err != nil {
+	if n, clean := readClean(v.ledger.dir); alone && clean {
+		if err := errors.Join(agree(n, head), walWithin(v.ledger.dir, v.ledger.genesis, &v.ledger.opts, n)); err != nil {
 			return err
 		}
 		until = noLimit
 	} else if alone && v.mirror != "" {
-		v.note("a sync of this mirror did not finish; only records up to the published checkpoint are read")
+		v.ledger.note("a sync of this mirror did not finish; only records up to the published checkpoint are read")
 	} else if alone {
 		why := "the vault was not closed cleanly"
 		if v.lapse != "" {
-			why, v.readOnly = v.lapse, v.lapse
+			why, v.ledger.readOnly = v.lapse, v.lapse
 		}
-		v.note("%s; only records up to the published checkpoint are read", why)
+		v.ledger.note("%s; only records up to the published checkpoint are read", why)
 	}
-	v.longer = until != noLimit
-	if err := v.openDerived(limit); err != nil {
+	v.ledger.longer = until != noLimit
+	if err := v.ledger.openDerived(limit); err != nil {
 		return err
 	}
-	s, tail, err := v.scan(until)
+	s, tail, err := v.ledger.scan(until)
 	if err == nil && until == noLimit {
-		err = errors.Join(endsAt(limit, s, tail), v.wasNoLonger(s))
+		err = errors.Join(endsAt(limit, s, tail), v.ledger.wasNoLonger(s))
 	}
 	if err != nil {
 		return err
@@ -117,38 +117,38 @@ func (v *Vault) openReading(alone bool) error {
 	if root := s.tree.Root(); root != head.Root {
 		return fmt.Errorf("%w: the first %d records of the log have root %v, the published checkpoint says %v", ErrDamaged, limit, root, head.Root)
 	}
-	if s, err = v.loadOrStartOver(s, false); err != nil {
+	if s, err = v.ledger.loadOrStartOver(s, false, v); err != nil {
 		return err
 	}
-	own, both, err := v.splitNote(note)
+	own, both, err := v.ledger.splitNote(note)
 	if err != nil {
 		return err
 	}
 	if until == noLimit {
-		v.findMissing()
+		v.ledger.findMissing()
 	}
-	if vkeys := v.tip.authority.vkeys; len(vkeys) > 1 && !signedBy(note, vkeys[1]) {
-		v.note("checkpoint: %s", notCosigned)
+	if vkeys := v.ledger.tip.authority.vkeys; len(vkeys) > 1 && !signedBy(note, vkeys[1]) {
+		v.ledger.note("checkpoint: %s", notCosigned)
 	}
 	v.published.Store(head.Size)
-	v.view.Store(&View{
-		vault: v, head: head, note: own, both: both, at: s.time, commit: s.commit, pos: head.Size - 1, state: v.tip.state,
-		tree: v.tiles.Snapshot(), height: s.chain.Height, epoch: s.chain.Epoch, policy: v.tip.policy, authority: v.tip.authority, witnesses: v.tip.witnesses, space: record.SpaceUser, versions: v.tip.versions, newest: true,
+	v.ledger.view.Store(&View{
+		ledger: v.ledger, head: head, note: own, both: both, at: s.time, commit: s.commit, pos: head.Size - 1, state: v.ledger.tip.state,
+		tree: v.ledger.tiles.Snapshot(), height: s.chain.Height, epoch: s.chain.Epoch, policy: v.ledger.tip.policy, authority: v.ledger.tip.authority, witnesses: v.ledger.tip.witnesses, space: record.SpaceUser, versions: v.ledger.tip.versions, newest: true,
 	})
 	return nil
 }
 
 // findMissing finds what a clean end leaves of derived files and this one, which was
 // read just now, does not have.
-func (v *Vault) findMissing() {
-	if v.endedRuns() > 0 {
-		v.missing = append(v.missing, "index")
+func (l *Ledger) findMissing() {
+	if l.endedRuns() > 0 {
+		l.missing = append(l.missing, "index")
 	}
-	if v.tip.state.Puts() >= v.opts.closePuts {
-		v.missing = append(v.missing, "state")
+	if l.tip.state.Puts() >= l.opts.closePuts {
+		l.missing = append(l.missing, "state")
 	}
-	if _, err := v.dir.Stat("tile"); errors.Is(err, fs.ErrNotExist) && v.tip.next >= merkle.TileWidth {
-		v.missing = append(v.missing, "tile")
+	if _, err := l.dir.Stat("tile"); errors.Is(err, fs.ErrNotExist) && l.tip.next >= merkle.TileWidth {
+		l.missing = append(l.missing, "tile")
 	}
 }
 

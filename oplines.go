@@ -32,12 +32,12 @@ func (p *opPlaces) cost() int64 { return int64(4*len(p.starts)) + 200 }
 func (w *View) opLine(stored []byte, seq uint64, digest merkle.Hash) ([]byte, error) {
 	ver, ok, err := w.newestVersion(stored, seq)
 	if err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	if !ok || ver.Seq != seq {
 		return nil, fmt.Errorf("%w: the state refers to record %d for a key, but the index has no version of that key there", ErrDamaged, seq)
 	}
-	if line := w.vault.lineAt(seq, int(ver.Op)); line != nil && record.OpDigest(line) == digest {
+	if line := w.ledger.lineAt(seq, int(ver.Op)); line != nil && record.OpDigest(line) == digest {
 		return line, nil
 	}
 	lines, err := w.opLines(seq)
@@ -56,23 +56,23 @@ func (w *View) opLine(stored []byte, seq uint64, digest merkle.Hash) ([]byte, er
 
 // lineAt reads an op line without holding anything against the tree: who has its digest needs
 // no more. Nil: it is not to be had so quickly, or something is wrong, which opLines names.
-func (v *Vault) lineAt(seq uint64, op int) []byte {
-	if known, ok := v.read.Get(cache.Page{File: v.opPlaces, Off: seq}); ok {
+func (l *Ledger) lineAt(seq uint64, op int) []byte {
+	if known, ok := l.read.Get(cache.Page{File: l.opPlaces, Off: seq}); ok {
 		p := known.(*opPlaces)
 		if op+1 >= len(p.starts) {
 			return nil
 		}
-		ref, ok, err := v.blocks.LookupAny(p.lines)
+		ref, ok, err := l.blocks.LookupAny(p.lines)
 		if !ok || err != nil {
 			return nil
 		}
-		line, err := v.blocks.ReadPart(ref, int64(p.starts[op]), int(p.starts[op+1]-p.starts[op])-1)
+		line, err := l.blocks.ReadPart(ref, int64(p.starts[op]), int(p.starts[op+1]-p.starts[op])-1)
 		if err != nil {
 			return nil
 		}
 		return line
 	}
-	inline, err := v.journal.Line(seq)
+	inline, err := l.journal.Line(seq)
 	if err != nil {
 		return nil
 	}
@@ -94,14 +94,14 @@ func (w *View) opLines(seq uint64) ([][]byte, error) {
 	}
 	// The digest in the state decides about the line that is wanted: there is no
 	// need to parse the others.
-	b, err := w.vault.artifact(tx.Wide.Lines)
+	b, err := w.ledger.artifact(tx.Wide.Lines)
 	if err != nil {
 		return nil, err
 	}
 	lines, err := record.WideOps(b)
 	if err == nil {
 		p := newOpPlaces(tx.Wide.Lines, lines)
-		w.vault.read.Put(cache.Page{File: w.vault.opPlaces, Off: seq}, p, p.cost())
+		w.ledger.read.Put(cache.Page{File: w.ledger.opPlaces, Off: seq}, p, p.cost())
 	}
 	return lines, err
 }

@@ -116,7 +116,7 @@ func (w *View) together(seqs ...uint64) ([]merkle.Hash, error) {
 	}
 	slices.Sort(seqs)
 	path, err := merkle.MultiProof(slices.Compact(seqs), w.head.Size, treeHashes{w})
-	return path, w.vault.damaged(err)
+	return path, w.ledger.damaged(err)
 }
 
 // stateAt is the state under the root of a commit: that of now, the one before, or one that
@@ -129,14 +129,14 @@ func (w *View) stateAt(commit uint64) (state.Map, error) {
 	if commit == w.earlier.commit {
 		return w.earlier.state, nil
 	}
-	from := w.vault.past.before(commit)
+	from := w.ledger.past.before(commit)
 	if from.commit == commit {
 		return from.state, nil
 	}
 	m, err := state.Map{}, errNoPages
 	if paged, ok := w.pagedBefore(commit); ok && paged.commit > from.commit {
 		m, err = w.stateFrom(paged, commit)
-		_ = w.vault.damaged(err) // pages that are damaged are noted, and done without
+		_ = w.ledger.damaged(err) // pages that are damaged are noted, and done without
 	}
 	if err != nil {
 		m, err = w.stateFrom(from, commit)
@@ -149,16 +149,16 @@ func (w *View) stateAt(commit uint64) (state.Map, error) {
 
 // keepState keeps a state for who asks for it again, or for one behind it.
 func (w *View) keepState(s pastState) {
-	w.vault.past.keep(s, statePressure*w.vault.opts.stateBytes) // as much as the committer's own
+	w.ledger.past.keep(s, statePressure*w.ledger.opts.stateBytes) // as much as the committer's own
 }
 
 // pagedBefore is the newest state at or before a commit that is in pages.
 func (w *View) pagedBefore(commit uint64) (pastState, bool) {
-	set, ok := w.vault.pages.Before(commit + 1)
+	set, ok := w.ledger.pages.Before(commit + 1)
 	if !ok || set.Position == 0 {
 		return pastState{}, false
 	}
-	m, err := w.vault.pages.Map(set)
+	m, err := w.ledger.pages.Map(set)
 	return pastState{commit: set.Position - 1, state: m}, err == nil
 }
 
@@ -196,7 +196,7 @@ func (w *View) replayInto(edit *state.Edit, seq uint64) error {
 	if !ok {
 		return nil
 	}
-	ops, lines, err := w.vault.opsOf(line, seq, tx)
+	ops, lines, err := w.ledger.opsOf(line, seq, tx)
 	if err != nil {
 		return err
 	}

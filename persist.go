@@ -77,13 +77,13 @@ func (v *Vault) persist(g *group) error {
 	}
 	w := &wal.Group{
 		Height: g.before.height, Joined: g.joined, First: g.before.next,
-		LogFile: v.journal.Tail().File, LogOffset: v.journal.Tail().Offset,
+		LogFile: v.ledger.journal.Tail().File, LogOffset: v.ledger.journal.Tail().Offset,
 		Records: g.records, Lines: g.lines,
 	}
 	size := len(g.lines)
 	for _, class := range sortedClasses(g.classes) {
-		number, offset, _ := v.blocks.Tail(class)
-		frames := v.blocks.Encode(class, g.artifacts[class])
+		number, offset, _ := v.ledger.blocks.Tail(class)
+		frames := v.ledger.blocks.Encode(class, g.artifacts[class])
 		w.Sections = append(w.Sections, wal.Section{Class: class, Number: number, Offset: offset, Count: len(g.artifacts[class]), Bytes: frames})
 		size += len(frames)
 	}
@@ -98,14 +98,14 @@ func (v *Vault) persist(g *group) error {
 		return v.poisoned("writing log and blocks", err)
 	}
 	if g.ended != nil {
-		v.finishRun(g.ended, v.blocks.Mark())
+		v.ledger.finishRun(g.ended, v.ledger.blocks.Mark())
 	}
-	v.tiles.Append(g.leaves)
+	v.ledger.tiles.Append(g.leaves)
 	view, err := v.signed(g)
 	if err != nil {
 		return v.poisoned("signing a checkpoint", err)
 	}
-	v.view.Store(view)
+	v.ledger.view.Store(view)
 	v.grown.ring()
 	v.leaveOldGround(view)
 	v.reply(g, view)
@@ -114,7 +114,7 @@ func (v *Vault) persist(g *group) error {
 	}
 	// A bulk load ends runs faster than the timer settles them. The keeper starts early then, so
 	// that it works while the load continues, instead of relieve making the load wait.
-	if view.state.Weight() >= v.opts.stateBytes || g.ops >= bulkChunk && view.state.Puts() >= v.opts.statePuts {
+	if view.state.Weight() >= v.ledger.opts.stateBytes || g.ops >= bulkChunk && view.state.Puts() >= v.ledger.opts.statePuts {
 		poke(v.covered)
 	}
 	return nil
@@ -136,7 +136,7 @@ func (v *Vault) harden(w *wal.Group, g *group) error {
 	}
 	if err := v.wal.Sync(); err != nil {
 		if errors.Is(err, ErrNotLeader) || errors.Is(err, ErrUnknown) {
-			return fmt.Errorf("vault %q: %w", v.name, err) // nothing is on its way to log and blocks
+			return fmt.Errorf("vault %q: %w", v.ledger.name, err) // nothing is on its way to log and blocks
 		}
 		return v.poisoned("syncing the write-ahead log", err)
 	}
@@ -153,7 +153,7 @@ func (v *Vault) reserve(w *wal.Group, admits []record.Block, size int) error {
 	defer v.filing.Unlock()
 	refuse := func(where string, err error) error {
 		if errors.Is(err, fsx.ErrNoSpace) {
-			return fmt.Errorf("vault %q: %w: no disk space for %d bytes in %s; nothing was written; free some space and try again: %w", v.name, ErrFull, size, where, err)
+			return fmt.Errorf("vault %q: %w: no disk space for %d bytes in %s; nothing was written; free some space and try again: %w", v.ledger.name, ErrFull, size, where, err)
 		}
 		return v.poisoned("reserving disk space in "+where, err)
 	}
@@ -167,21 +167,21 @@ func (v *Vault) reserve(w *wal.Group, admits []record.Block, size int) error {
 	if err := v.wal.Reserve(w.BodyLen()); err != nil {
 		return refuse("the write-ahead log", err)
 	}
-	if err := v.journal.Reserve(len(w.Lines)); err != nil {
+	if err := v.ledger.journal.Reserve(len(w.Lines)); err != nil {
 		return refuse("the log", err)
 	}
 	for _, s := range w.Sections {
-		if err := v.blocks.Reserve(s.Class, len(s.Bytes)); err != nil {
+		if err := v.ledger.blocks.Reserve(s.Class, len(s.Bytes)); err != nil {
 			return refuse("the blocks", err)
 		}
 	}
 	for _, b := range admits {
-		if err := v.dir.MakeFolder("blocks/sealed/" + b.ID.Hex()[:2]); err != nil {
+		if err := v.ledger.dir.MakeFolder("blocks/sealed/" + b.ID.Hex()[:2]); err != nil {
 			return refuse("blocks/sealed", err)
 		}
 	}
 	// Last, so that nothing above uses it up: with copy-on-write the reservations are not enough.
-	if err := v.dir.HoldSpare(int64(w.BodyLen())); err != nil {
+	if err := v.ledger.dir.HoldSpare(int64(w.BodyLen())); err != nil {
 		return refuse("the write-ahead log", err)
 	}
 	// Only now that the WAL has a file: an open vault without one has lost it.
@@ -196,11 +196,11 @@ func (v *Vault) reserve(w *wal.Group, admits []record.Block, size int) error {
 func (v *Vault) file(w *wal.Group, admits, seals []record.Block) error {
 	v.filing.Lock()
 	defer v.filing.Unlock()
-	if err := v.journal.Append(w.Lines, w.Records); err != nil {
+	if err := v.ledger.journal.Append(w.Lines, w.Records); err != nil {
 		return err
 	}
 	for _, s := range w.Sections {
-		if err := v.blocks.Append(s.Class, s.Number, s.Offset, s.Bytes); err != nil {
+		if err := v.ledger.blocks.Append(s.Class, s.Number, s.Offset, s.Bytes); err != nil {
 			return err
 		}
 	}
@@ -210,20 +210,20 @@ func (v *Vault) file(w *wal.Group, admits, seals []record.Block) error {
 // endGroup does what stands at the border of two groups: rotation, full
 // blocks, admitted and sealed ones. The live path and recovery share it.
 func (v *Vault) endGroup(sections []wal.Section, admits, seals []record.Block) error {
-	v.journal.EndGroup()
+	v.ledger.journal.EndGroup()
 	for _, rec := range admits {
-		if err := v.blocks.Admit(rec); err != nil {
+		if err := v.ledger.blocks.Admit(rec); err != nil {
 			return err
 		}
 	}
 	v.sealsMu.Lock()
 	for _, rec := range seals {
-		v.recorded = append(v.recorded, recordedSeal{rec, v.journal.Next()})
+		v.recorded = append(v.recorded, recordedSeal{rec, v.ledger.journal.Next()})
 	}
 	v.sealsMu.Unlock()
 	for _, s := range sections {
-		if v.blocks.Full(s.Class, v.genesis.BlockBytes) {
-			v.blocks.Advance(s.Class)
+		if v.ledger.blocks.Full(s.Class, v.ledger.genesis.BlockBytes) {
+			v.ledger.blocks.Advance(s.Class)
 		}
 	}
 	return nil
@@ -231,7 +231,7 @@ func (v *Vault) endGroup(sections []wal.Section, admits, seals []record.Block) e
 
 // newView makes the view of a durable commit, with its signed checkpoint.
 func (v *Vault) newView(t tip, commit []byte) (*View, error) {
-	head := proof.Checkpoint{Origin: v.genesis.Origin, Size: t.next, Root: t.tree.Root()}
+	head := proof.Checkpoint{Origin: v.ledger.genesis.Origin, Size: t.next, Root: t.tree.Root()}
 	var note []byte
 	if !v.following { // a mirror signs nothing, and nobody but its sync sees this view
 		if err := v.patiently(func() (err error) {
@@ -242,8 +242,8 @@ func (v *Vault) newView(t tip, commit []byte) (*View, error) {
 		}
 	}
 	return &View{
-		vault: v, head: head, note: note, at: t.time, commit: commit, pos: t.next - 1,
-		state: t.state, tree: v.tiles.Snapshot(), height: t.height, epoch: t.epoch, policy: t.policy, authority: t.authority, witnesses: t.witnesses, space: record.SpaceUser, versions: t.versions, newest: true,
+		ledger: v.ledger, head: head, note: note, at: t.time, commit: commit, pos: t.next - 1,
+		state: t.state, tree: v.ledger.tiles.Snapshot(), height: t.height, epoch: t.epoch, policy: t.policy, authority: t.authority, witnesses: t.witnesses, space: record.SpaceUser, versions: t.versions, newest: true,
 	}, nil
 }
 

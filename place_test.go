@@ -66,7 +66,7 @@ func TestPlacesOfValues(t *testing.T) {
 		if _, err := v.View().Value(e); !errors.Is(err, ErrDamaged) {
 			t.Errorf("version %d: a damaged value is read: %v", version, err)
 		}
-		if err := v.blocks.WriteHealed(e.Value, []byte("value 3")); err != nil {
+		if err := v.ledger.blocks.WriteHealed(e.Value, []byte("value 3")); err != nil {
 			t.Fatal(err)
 		}
 		read(v)
@@ -93,7 +93,7 @@ func valueOf(t *testing.T, v *Vault, e Entry) string {
 // damageValue changes a byte of a value in the block that has it.
 func damageValue(t *testing.T, v *Vault, mem *fsx.Mem, value string) {
 	t.Helper()
-	for _, f := range filesBelow(t, mem, path.Join("vaults", v.name, "blocks")) {
+	for _, f := range filesBelow(t, mem, path.Join("vaults", v.ledger.name, "blocks")) {
 		b := readAll(mem, f)
 		if at := strings.Index(string(b), value+"\n"); at >= 0 {
 			overwrite(t, mem, f, int64(at), []byte{b[at] ^ 1})
@@ -107,7 +107,7 @@ func TestLineAt(t *testing.T) {
 	s := newScript(t, fsx.NewMem(), small)
 	rs := s.group(wide("w", 6), put("k", "one"))
 	for i, r := range rs {
-		if line := s.vault.lineAt(r.Seq, 0); (line == nil) != (i == 0) {
+		if line := s.vault.ledger.lineAt(r.Seq, 0); (line == nil) != (i == 0) {
 			t.Errorf("transaction %d, before its lines were read: %q", i, line)
 		}
 		lines, err := s.vault.View().opLines(r.Seq)
@@ -115,11 +115,11 @@ func TestLineAt(t *testing.T) {
 			t.Fatal(err)
 		}
 		for op, want := range lines {
-			if got := s.vault.lineAt(r.Seq, op); string(got) != string(want) {
+			if got := s.vault.ledger.lineAt(r.Seq, op); string(got) != string(want) {
 				t.Errorf("transaction %d, op %d: %q, wanted %q", i, op, got, want)
 			}
 		}
-		if line := s.vault.lineAt(r.Seq, len(lines)); line != nil {
+		if line := s.vault.ledger.lineAt(r.Seq, len(lines)); line != nil {
 			t.Errorf("transaction %d, an op that it does not have: %q", i, line)
 		}
 	}

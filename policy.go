@@ -110,71 +110,71 @@ func (p *policy) parseKeys() (err error) {
 // sequencePolicy gives a new policy its place. Nothing of one that is refused is
 // left behind.
 func (v *Vault) sequencePolicy(g *group, r *request) error {
-	now, next := v.tip.policy, *r.policy
+	now, next := v.ledger.tip.policy, *r.policy
 	if next.number != now.number+1 {
 		return &ConflictError{Wanted: fmt.Sprintf("policy %d in force", next.number-1), Found: fmt.Sprintf("policy %d, set by record %d", now.number, now.seq)}
 	}
-	if err := v.succeeds(&next, now); err != nil {
+	if err := v.ledger.succeeds(&next, now); err != nil {
 		return fmt.Errorf("%w: policy: %w", ErrInvalid, err)
 	}
 	doc := &record.Document{Kind: record.KindPolicy, Number: next.number, Doc: record.IDOf(next.text)}
 	var err error
-	if next.seq, next.leaf, err = v.sequenceDocument(g, r, doc, next.text, doc.SignedMessage(v.genesis.Vault, now.seq, now.leaf)); err != nil {
+	if next.seq, next.leaf, err = v.sequenceDocument(g, r, doc, next.text, doc.SignedMessage(v.ledger.genesis.Vault, now.seq, now.leaf)); err != nil {
 		return err
 	}
-	v.tip.policy = &next
+	v.ledger.tip.policy = &next
 	return nil
 }
 
 // sequenceDocument writes the record of a document whose message the authority in force signs,
 // and returns its place and leaf hash. Nothing of one that is refused is left behind.
 func (v *Vault) sequenceDocument(g *group, r *request, doc *record.Document, text, message []byte) (seq uint64, leaf merkle.Hash, err error) {
-	by := v.tip.authority
+	by := v.ledger.tip.authority
 	if doc.Sigs, err = signatures(message, r.sigs, []*authority{by}); err != nil {
 		return 0, leaf, err
 	}
 	if err := proof.VerifyDocument(&by.Authority, message, doc.Sigs); err != nil {
 		return 0, leaf, tooFew(err)
 	}
-	mark, seq := v.markOf(g), v.tip.next
+	mark, seq := v.markOf(g), v.ledger.tip.next
 	if err := v.add(g, doc); err != nil {
 		v.backTo(g, mark)
 		return 0, leaf, err
 	}
 	leaf = g.leaves[len(g.leaves)-1]
 	v.mention(g, classLog, block.Artifact{ID: doc.Doc, Bytes: text}, 0)
-	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: v.tip.time})
+	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: v.ledger.tip.time})
 	g.ops++
 	g.bytes += r.bytes
 	return seq, leaf, nil
 }
 
 // succeeds holds a policy against the one before it and against genesis.
-func (v *Vault) succeeds(next, now *policy) error {
+func (l *Ledger) succeeds(next, now *policy) error {
 	for _, f := range now.Features {
 		if !slices.Contains(next.Features, f) {
 			return fmt.Errorf("feature %q is in force and cannot be removed", f)
 		}
 	}
-	if !slices.Contains(next.Classes, v.genesis.Class) {
-		return fmt.Errorf("the classes %q must include the default class %q", next.Classes, v.genesis.Class)
+	if !slices.Contains(next.Classes, l.genesis.Class) {
+		return fmt.Errorf("the classes %q must include the default class %q", next.Classes, l.genesis.Class)
 	}
 	return nil
 }
 
 // firstPolicy is the policy of genesis.
-func (v *Vault) firstPolicy() (*policy, error) {
-	line, err := v.journal.Line(0)
+func (l *Ledger) firstPolicy() (*policy, error) {
+	line, err := l.journal.Line(0)
 	if err != nil {
-		return nil, v.damaged(err)
+		return nil, l.damaged(err)
 	}
-	return v.readPolicy(v.genesis.Policy, &policy{leaf: merkle.LeafHash(line)})
+	return l.readPolicy(l.genesis.Policy, &policy{leaf: merkle.LeafHash(line)})
 }
 
 // readPolicy reads the document of a policy. One that this program does not know
 // makes the vault read-only.
-func (v *Vault) readPolicy(id record.ID, p *policy) (*policy, error) {
-	text, err := v.artifact(id)
+func (l *Ledger) readPolicy(id record.ID, p *policy) (*policy, error) {
+	text, err := l.artifact(id)
 	if err != nil {
 		return nil, fmt.Errorf("policy: %w", err)
 	}
@@ -182,7 +182,7 @@ func (v *Vault) readPolicy(id record.ID, p *policy) (*policy, error) {
 	doc, err := record.ParsePolicy(text)
 	if errors.Is(err, record.ErrUnknownVersion) {
 		p.lacks = "the vault policy has a version that this program does not support"
-		v.lack(p.lacks)
+		l.lack(p.lacks)
 		return p, nil
 	}
 	if err != nil {
@@ -192,34 +192,34 @@ func (v *Vault) readPolicy(id record.ID, p *policy) (*policy, error) {
 	_ = p.parseKeys() // who has a key that is none cannot sign with it
 	for _, f := range doc.Features {
 		if !knowsFeature(f) {
-			v.lack(fmt.Sprintf("the vault's ledger uses %s, which this program does not support", f))
+			l.lack(fmt.Sprintf("the vault's ledger uses %s, which this program does not support", f))
 		}
 	}
 	return p, nil
 }
 
 // lack makes the vault read-only, unless it is so for another reason already.
-func (v *Vault) lack(why string) {
-	if v.readOnly == "" {
-		v.readOnly = why + "; open the vault with a newer version"
+func (l *Ledger) lack(why string) {
+	if l.readOnly == "" {
+		l.readOnly = why + "; open the vault with a newer version"
 	}
 }
 
 // replayPolicy applies the record of a policy.
-func (v *Vault) replayPolicy(seq uint64, line []byte, d *record.Document) error {
-	now := v.tip.policy
-	next, err := v.readPolicy(d.Doc, &policy{number: d.Number, seq: seq, leaf: merkle.LeafHash(line)})
+func (l *Ledger) replayPolicy(seq uint64, line []byte, d *record.Document) error {
+	now := l.tip.policy
+	next, err := l.readPolicy(d.Doc, &policy{number: d.Number, seq: seq, leaf: merkle.LeafHash(line)})
 	if err != nil {
 		return err
 	}
-	v.tip.policy = next
-	if err := v.authorized(seq, d, now.number, d.SignedMessage(v.genesis.Vault, now.seq, now.leaf)); err != nil {
+	l.tip.policy = next
+	if err := l.authorized(seq, d, now.number, d.SignedMessage(l.genesis.Vault, now.seq, now.leaf)); err != nil {
 		return err
 	}
-	if now.lacks != "" || next.lacks != "" || v.tip.authority.lacks != "" {
+	if now.lacks != "" || next.lacks != "" || l.tip.authority.lacks != "" {
 		return nil
 	}
-	if err := v.succeeds(next, now); err != nil {
+	if err := l.succeeds(next, now); err != nil {
 		return fmt.Errorf("%w: record %d: policy %d: %w", ErrDamaged, seq, d.Number, err)
 	}
 	return nil
@@ -227,14 +227,14 @@ func (v *Vault) replayPolicy(seq uint64, line []byte, d *record.Document) error 
 
 // authorized says, in a replay, whether the record of a document follows the one with number
 // after, and the authority in force has signed its message.
-func (v *Vault) authorized(seq uint64, d *record.Document, after uint64, message []byte) error {
+func (l *Ledger) authorized(seq uint64, d *record.Document, after uint64, message []byte) error {
 	switch {
 	case d.Number != after+1:
 		return fmt.Errorf("%w: record %d: %s %d follows %s %d", ErrDamaged, seq, d.Kind, d.Number, d.Kind, after)
-	case v.tip.authority.lacks != "":
+	case l.tip.authority.lacks != "":
 		return nil // no authority that this program knows: the vault is read-only, and nobody can say
 	}
-	if err := proof.VerifyDocument(&v.tip.authority.Authority, message, d.Sigs); err != nil {
+	if err := proof.VerifyDocument(&l.tip.authority.Authority, message, d.Sigs); err != nil {
 		return fmt.Errorf("%w: record %d: %s %d: %w", ErrDamaged, seq, d.Kind, d.Number, err)
 	}
 	return nil
@@ -337,19 +337,19 @@ func keyNames(keys []string) string {
 // lookAtPolicy says, at an open, what is wrong with the copy of the policy that the next
 // settle writes anew. A crash may honestly leave an older one.
 func (v *Vault) lookAtPolicy(p *policy) {
-	old, err := v.dir.ReadFile(policyFile, maxSetAside)
+	old, err := v.ledger.dir.ReadFile(policyFile, maxSetAside)
 	old, ended := bytes.CutSuffix(old, []byte("\n"))
 	if p.number == v.cached || err == nil && ended && bytes.Equal(old, p.text) {
 		return
 	}
-	if _, clean := readClean(v.dir); err == nil && ended && !clean {
+	if _, clean := readClean(v.ledger.dir); err == nil && ended && !clean {
 		_, parses := record.ParsePolicy(old)
-		_, known := v.artifact(record.IDOf(old))
+		_, known := v.ledger.artifact(record.IDOf(old))
 		if parses == nil && known == nil {
 			return
 		}
 	}
-	v.made(policyFile, "the file did not match the policy in force")
+	v.ledger.made(policyFile, "the file did not match the policy in force")
 }
 
 // cachePolicy writes the copy of the document in force, which settle owns.
@@ -357,7 +357,7 @@ func (v *Vault) cachePolicy(p *policy) error {
 	if p.number == v.cached {
 		return nil
 	}
-	if err := v.dir.Replace(policyFile, append(slices.Clone(p.text), '\n')); err != nil {
+	if err := v.ledger.dir.Replace(policyFile, append(slices.Clone(p.text), '\n')); err != nil {
 		return err
 	}
 	v.cached = p.number

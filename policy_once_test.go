@@ -83,11 +83,11 @@ func TestCheckFindsASecondVersion(t *testing.T) {
 		if _, err := s.setPolicy(func(p *record.Policy) { p.Once = []string{""} }); err != nil {
 			t.Fatal(err)
 		}
-		open := *s.vault.tip.policy // a committer that has forgotten it
+		open := *s.vault.ledger.tip.policy // a committer that has forgotten it
 		open.Once = nil
 		view := *s.vault.View()
-		view.policy, s.vault.tip.policy = &open, &open
-		s.vault.view.Store(&view)
+		view.policy, s.vault.ledger.tip.policy = &open, &open
+		s.vault.ledger.view.Store(&view)
 		s.group(tx)
 		s.close()
 		if found := fmt.Sprint(checkAll(t, mem, true).Findings); !strings.Contains(found, "policy 1 did not allow it") {

@@ -39,7 +39,7 @@ func (v *Vault) AppendOnlyTables() ([]string, error) {
 	if !w.policy.protectsTables() {
 		return nil, nil
 	}
-	set, err := v.readProtected(w.state)
+	set, err := v.ledger.readProtected(w.state)
 	var names []string
 	for _, e := range set.Entries() {
 		names = append(names, e.Table.Name)
@@ -49,12 +49,12 @@ func (v *Vault) AppendOnlyTables() ([]string, error) {
 }
 
 // readProtected reads the append-only tables of a state from their definitions.
-func (v *Vault) readProtected(m state.Map) (appendonly.Set, error) {
+func (l *Ledger) readProtected(m state.Map) (appendonly.Set, error) {
 	var entries []appendonly.Entry
 	prefix := append([]byte{record.SpaceSQL}, appendonly.TablePrefix...)
 	for leaf, err := range m.Ascend(prefix) {
 		if err != nil {
-			return appendonly.Set{}, v.damaged(err)
+			return appendonly.Set{}, l.damaged(err)
 		}
 		if !bytes.HasPrefix(leaf.Key, prefix) {
 			break
@@ -62,7 +62,7 @@ func (v *Vault) readProtected(m state.Map) (appendonly.Set, error) {
 		if !leaf.Live {
 			continue
 		}
-		doc, err := v.definitionAt(leaf)
+		doc, err := l.definitionAt(leaf)
 		if err != nil {
 			return appendonly.Set{}, fmt.Errorf("the table definition %s: %w", keyText(leaf.Key[1:]), err)
 		}
@@ -74,17 +74,17 @@ func (v *Vault) readProtected(m state.Map) (appendonly.Set, error) {
 }
 
 // definitionAt returns the value of a live leaf, or nil if it is in chunks: the rule does not read those.
-func (v *Vault) definitionAt(leaf state.Leaf) ([]byte, error) {
-	version, ok, err := v.index.At(leaf.Key, leaf.Seq)
+func (l *Ledger) definitionAt(leaf state.Leaf) ([]byte, error) {
+	version, ok, err := l.index.At(leaf.Key, leaf.Seq)
 	switch {
 	case err != nil:
-		return nil, v.damaged(err)
+		return nil, l.damaged(err)
 	case !ok || version.Seq != leaf.Seq:
 		return nil, fmt.Errorf("%w: the index lacks its version in record %d", ErrDamaged, leaf.Seq)
 	case version.Chunks != nil:
 		return nil, nil
 	}
-	return v.artifact(version.Value)
+	return l.artifact(version.Value)
 }
 
 // concernsTables reports whether the rule must look at a transaction. Without the feature there is no protected
@@ -100,14 +100,14 @@ func (p *policy) concernsTables(ops []record.Op) bool {
 }
 
 // tablesAtTip returns known, or reads the tables if known is nil.
-func (v *Vault) tablesAtTip(known *protectedTables) (*protectedTables, error) {
+func (l *Ledger) tablesAtTip(known *protectedTables) (*protectedTables, error) {
 	switch {
 	case known != nil:
 		return known, nil
-	case !v.tip.policy.protectsTables() || v.audit != nil: // a check begins at genesis
+	case !l.tip.policy.protectsTables() || l.audit != nil: // a check begins at genesis
 		return &protectedTables{}, nil
 	}
-	set, err := v.readProtected(v.tip.state)
+	set, err := l.readProtected(l.tip.state)
 	return &protectedTables{Set: set}, err
 }
 
@@ -133,10 +133,10 @@ func (s tableSource) Replaces(op int) (bool, error) {
 // Before the vault's first such table it writes the policy with [FeatureAppendOnly] into the group. The policy
 // and the table thus become durable together, also when a replica has forwarded the request.
 func (v *Vault) sequenceTables(g *group, r *request, chain []link, known *protectedTables) (*protectedTables, error) {
-	if !v.tip.policy.concernsTables(r.ops) {
+	if !v.ledger.tip.policy.concernsTables(r.ops) {
 		return known, nil
 	}
-	known, err := v.tablesAtTip(known)
+	known, err := v.ledger.tablesAtTip(known)
 	if err != nil {
 		return nil, err
 	}
@@ -145,9 +145,9 @@ func (v *Vault) sequenceTables(g *group, r *request, chain []link, known *protec
 		return nil, fmt.Errorf("%w: %w", ErrDenied, err)
 	}
 	if err != nil {
-		return nil, v.damaged(err)
+		return nil, v.ledger.damaged(err)
 	}
-	if next.Len() > 0 && !v.tip.policy.protectsTables() {
+	if next.Len() > 0 && !v.ledger.tip.policy.protectsTables() {
 		err = v.enableAppendOnly(g)
 	}
 	return &protectedTables{Set: next}, err
@@ -155,10 +155,10 @@ func (v *Vault) sequenceTables(g *group, r *request, chain []link, known *protec
 
 // enableAppendOnly writes the policy in force again, with [FeatureAppendOnly].
 func (v *Vault) enableAppendOnly(g *group) error {
-	doc := v.tip.policy.Policy
+	doc := v.ledger.tip.policy.Policy
 	doc.Features = append(slices.Clone(doc.Features), FeatureAppendOnly)
 	slices.Sort(doc.Features)
-	r, err := v.encodePolicy(doc, v.tip.policy.number)
+	r, err := v.encodePolicy(doc, v.ledger.tip.policy.number)
 	if err == nil {
 		err = v.sequencePolicy(g, r)
 	}
@@ -172,16 +172,16 @@ func (v *Vault) enableAppendOnly(g *group) error {
 // replayTables is sequenceTables for a transaction that is in a log. Checks, replicas and mirrors apply the rule.
 // A startup trusts the vault's own log, and leaves the tables to be read when they are needed.
 func (r *replayer) replayTables(seq uint64, ops []record.Op, chain []link, known *protectedTables) (*protectedTables, error) {
-	v := r.v
+	l := r.ledger
 	incoming, follows := r.order.(arriving)
-	if v.audit == nil && !follows {
+	if l.audit == nil && !follows {
 		return nil, nil
 	}
-	p := v.tip.policy
+	p := l.tip.policy
 	if known != nil && known.unknown || p.lacks != "" || !p.concernsTables(ops) {
 		return known, nil
 	}
-	known, err := v.tablesAtTip(known)
+	known, err := l.tablesAtTip(known)
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +192,7 @@ func (r *replayer) replayTables(seq uint64, ops []record.Op, chain []link, known
 				return doc, nil
 			}
 		}
-		doc, err := v.artifact(ops[op].Value)
+		doc, err := l.artifact(ops[op].Value)
 		if lost = err != nil; lost && !p.protectsTables() {
 			return nil, nil // nothing is protected, so the damage is no reason to stop
 		}
@@ -204,7 +204,7 @@ func (r *replayer) replayTables(seq uint64, ops []record.Op, chain []link, known
 	case errors.As(err, new(*appendonly.Breach)):
 		return nil, fmt.Errorf("%w: record %d was committed although policy %d did not allow it: %w", ErrDamaged, seq, p.number, err)
 	case err != nil:
-		return nil, v.damaged(err)
+		return nil, l.damaged(err)
 	case next.Len() > 0 && !p.protectsTables():
 		return nil, fmt.Errorf("%w: record %d makes a table append-only, but policy %d lacks the feature %s", ErrDamaged, seq, p.number, FeatureAppendOnly)
 	}

@@ -114,7 +114,7 @@ func TestAppendOnlyTableAfterFailover(t *testing.T) {
 	}
 	refusesBreach(t, all[1].vault, journalRow("2"))
 
-	all[1].vault.tip.tables = &protectedTables{} // a leader that ignores the rule
+	all[1].vault.ledger.tip.tables = &protectedTables{} // a leader that ignores the rule
 	all[1].group(journalRow("3"))
 	if err := all[0].catchUp(); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "append-only") {
 		t.Errorf("the other replica: %v", err)
@@ -126,10 +126,10 @@ func TestAppendOnlyTableWithAuthorityElsewhere(t *testing.T) {
 	s := newScript(t, fsx.NewMem(), roomForTables)
 	defer s.close()
 	officer, key := actorKey(t, "officer", proof.TypeEd25519)
-	strict := *s.vault.tip.authority
+	strict := *s.vault.ledger.tip.authority
 	strict.Threshold = 2
 	strict.Keys = append(slices.Clone(strict.Keys), record.AuthorityKey{Roles: []string{record.RoleAuthority}, VKey: key})
-	s.vault.tip.authority = &strict
+	s.vault.ledger.tip.authority = &strict
 	if _, err := commitGroup(s.vault, defineJournal(true)); !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), "graven policy set --append-only-tables") {
 		t.Fatalf("got %v", err)
 	}
@@ -140,7 +140,7 @@ func TestAppendOnlyTableWithAuthorityElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	signed := record.Document{Kind: record.KindPolicy, Number: 1, Doc: record.IDOf(r.policy.text)}
-	sig, err := officer.Sign(signed.SignedMessage(s.vault.genesis.Vault, 0, s.vault.tip.policy.leaf))
+	sig, err := officer.Sign(signed.SignedMessage(s.vault.ledger.genesis.Vault, 0, s.vault.ledger.tip.policy.leaf))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,11 +161,11 @@ func TestCheckFindsForgedAppendOnlyPolicy(t *testing.T) {
 			s.document(2, string(text), true)
 		},
 		"lacks the feature": func(s *script) {
-			inForce, pretended := s.vault.tip.policy, *s.vault.tip.policy
+			inForce, pretended := s.vault.ledger.tip.policy, *s.vault.ledger.tip.policy
 			pretended.Features = append([]string{FeatureAppendOnly}, pretended.Features...)
-			s.vault.tip.policy = &pretended
+			s.vault.ledger.tip.policy = &pretended
 			s.group(defineJournal(true))
-			s.vault.tip.policy = inForce
+			s.vault.ledger.tip.policy = inForce
 		},
 	} {
 		mem := fsx.NewMem()

@@ -257,7 +257,7 @@ func TestForgedPolicyRecords(t *testing.T) {
 			mem := fsx.NewMem()
 			s := newScript(t, mem, small)
 			s.group(put("a", "1"))
-			features := `["` + strings.Join(s.vault.genesis.Features, `","`) + `"]`
+			features := `["` + strings.Join(s.vault.ledger.genesis.Features, `","`) + `"]`
 			s.document(c.number, strings.Replace(c.doc, "FEATURES", features, 1), c.sign)
 			s.close()
 			var err error
@@ -280,10 +280,10 @@ func (s *script) document(number uint64, text string, sign bool) {
 	s.t.Helper()
 	v := s.vault
 	d := &record.Document{Kind: record.KindPolicy, Number: number, Doc: record.IDOf([]byte(text))}
-	message := d.SignedMessage(v.genesis.Vault, v.tip.policy.seq, v.tip.policy.leaf)
+	message := d.SignedMessage(v.ledger.genesis.Vault, v.ledger.tip.policy.seq, v.ledger.tip.policy.leaf)
 	author := v.author
 	if !sign {
-		author, _ = actorKey(s.t, v.genesis.Origin, proof.TypeEd25519)
+		author, _ = actorKey(s.t, v.ledger.genesis.Origin, proof.TypeEd25519)
 	}
 	sig, err := author.Sign(message)
 	if err != nil {
@@ -354,12 +354,12 @@ func TestCheckFindsWhatThePolicyForbids(t *testing.T) {
 			t.Fatal(err)
 		}
 		// A committer that has forgotten the policy.
-		inForce := s.vault.tip.policy
+		inForce := s.vault.ledger.tip.policy
 		open := *inForce
 		open.Actors, open.Classes = nil, []string{"main", "trial"}
 		view := *s.vault.View()
-		view.policy, s.vault.tip.policy = &open, &open
-		s.vault.view.Store(&view)
+		view.policy, s.vault.ledger.tip.policy = &open, &open
+		s.vault.ledger.view.Store(&view)
 		tx := put("k", "v")
 		tx.Actor, tx.Class = c.actor, c.class
 		r, err := s.vault.encode(tx)
@@ -450,7 +450,7 @@ func TestCheckFindsRepeats(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.group(tx())
-		s.vault.recent = newRecent(s.vault.recent.transactions())
+		s.vault.ledger.recent = newRecent(s.vault.ledger.recent.transactions())
 		s.group(tx())
 		s.close()
 		if found := fmt.Sprint(checkAll(t, mem, true).Findings); !strings.Contains(found, what) {

@@ -38,11 +38,11 @@ func (w *View) keyProof(key []byte) (p proof.KeyProof, err error) {
 	stored := w.stored(key)
 	p = proof.KeyProof{Space: w.space, Key: key, Commit: w.commit, Checkpoint: w.note}
 	if p.State, err = w.state.Prove(stored); err != nil {
-		return p, w.vault.damaged(err)
+		return p, w.ledger.damaged(err)
 	}
 	leaf, ok, err := w.state.Get(stored)
 	if err != nil || !ok {
-		return p, w.vault.damaged(err)
+		return p, w.ledger.damaged(err)
 	}
 	p.Op, err = w.opLine(stored, leaf.Seq, leaf.Digest)
 	return p, err
@@ -110,7 +110,7 @@ func (w *View) ProveSigned(seq uint64) ([]byte, error) {
 		return nil, err
 	}
 	if p.Path, err = merkle.MultiProof([]uint64{0, seq}, w.head.Size, treeHashes{w}); err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	return p.Encode(seq), nil
 }
@@ -125,10 +125,10 @@ func (w *View) ProveConsistency(oldSize uint64) ([]byte, error) {
 	p := proof.ConsistencyProof{Size: oldSize, Checkpoint: w.note}
 	var err error
 	if p.Root, err = merkle.RootFrom(oldSize, treeHashes{w}); err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	if p.Path, err = merkle.ConsistencyProof(oldSize, w.head.Size, treeHashes{w}); err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	return p.Encode(), nil
 }
@@ -138,7 +138,7 @@ func (w *View) ProveConsistency(oldSize uint64) ([]byte, error) {
 func (w *View) inclusion(seq uint64) ([]merkle.Hash, error) {
 	path, err := merkle.InclusionProof(seq, w.head.Size, treeHashes{w})
 	if err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	return path, nil
 }
@@ -164,7 +164,7 @@ func (w *View) firstReceipt(seq uint64) (*Receipt, error) {
 		}
 		root, err := merkle.RootFrom(s+1, treeHashes{w})
 		if err != nil {
-			return nil, w.vault.damaged(err)
+			return nil, w.ledger.damaged(err)
 		}
 		then := *w
 		then.head.Size, then.head.Root, then.commit, then.newest, then.pos = s+1, root, line, false, s
@@ -216,7 +216,7 @@ func (w *View) Resource(path string) (body []byte, contentType string, err error
 	}
 	hashes, err := treeHashes{w}.ReadHashes(ids)
 	if err != nil {
-		return nil, "", w.vault.damaged(err)
+		return nil, "", w.ledger.damaged(err)
 	}
 	return merkle.TileBytes(hashes), binary, nil
 }

@@ -43,7 +43,7 @@ func (w *View) proveChain(key []byte, at uint64, whole bool) ([]byte, error) {
 	seqs := []uint64{w.head.Size - 1}
 	older, err := w.wayBack(w.stored(key), at, whole)
 	if err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	for _, ver := range older {
 		e, err := w.evidence(ver.Seq, uint64(ver.Op))
@@ -66,7 +66,7 @@ func (w *View) wayBack(stored []byte, at uint64, whole bool) (older []index.Vers
 	if err != nil || !ok || at > 0 && leaf.Created > at {
 		return nil, err // there was none yet
 	}
-	v, ok, err := w.vault.index.At(stored, w.head.Size-1)
+	v, ok, err := w.ledger.index.At(stored, w.head.Size-1)
 	if err != nil || !ok {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (w *View) wayBack(stored []byte, at uint64, whole bool) (older []index.Vers
 		if behind && v.Skip > at {
 			seq = v.Skip
 		}
-		next, ok, err := w.vault.index.At(stored, seq)
+		next, ok, err := w.ledger.index.At(stored, seq)
 		if err != nil {
 			return nil, err
 		}

@@ -73,7 +73,7 @@ func (w *View) proveRange(q Query, counting bool) ([]byte, error) {
 		aim = state.Live
 	}
 	if p.State, err = m.ProveRange(covered, aim); err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	if !counting {
 		if p.Ops, err = w.opLinesOf(p.State.Leaves, covered); err != nil {
@@ -113,13 +113,13 @@ func (w *View) covered(s record.RangeSubject, commit uint64) (state.Range, error
 	if to == nil {
 		to = spaceEnd(s.Space)
 	}
-	err := w.vault.index.Scan(all.From, to, commit, s.Reverse, func(it index.Item) bool {
+	err := w.ledger.index.Scan(all.From, to, commit, s.Reverse, func(it index.Item) bool {
 		if it.Version.Live {
 			live, last = live+1, it.Key
 		}
 		return live < s.Limit
 	})
-	return proof.Covered(s, live, last, last), w.vault.damaged(err)
+	return proof.Covered(s, live, last, last), w.ledger.damaged(err)
 }
 
 // opLinesOf reads the op lines of the live leaves in a range.

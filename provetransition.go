@@ -52,10 +52,10 @@ func (w *View) ProveTransition(size uint64) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	if p.State, err = before.Partial(keys); err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	if p.Path, err = merkle.MultiProof(records, w.head.Size, treeHashes{w}); err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	file := p.Encode()
 	if len(file) > proof.MaxFile {
@@ -83,7 +83,7 @@ func (w *View) groupRecord(seq uint64) (r proof.GroupRecord, ends bool, err erro
 		if b.Wide.Size > proof.MaxListed {
 			return r, false, &LimitError{Field: "op lines in one proof", Value: b.Wide.Size, Limit: proof.MaxListed}
 		}
-		_, r.Ops, err = w.vault.opsOf(r.Line, seq, b)
+		_, r.Ops, err = w.ledger.opsOf(r.Line, seq, b)
 	}
 	return r, false, err
 }

@@ -47,12 +47,12 @@ func TestProveTransitions(t *testing.T) {
 		t.Errorf("%d groups with %d versions of keys, the vault has %d", groups, versions, w.versions)
 	}
 	// The newest group needs no state that is built again, nor does the one behind it.
-	s.vault.past = pastStates{}
+	s.vault.ledger.past = pastStates{}
 	s.group(wide("wide3/", 7))
 	follow(s.vault.View())
 	s.group(wide("wide3/", 8))
 	s.group(wide("wide3/", 9))
-	if got := s.vault.past.before(size); got.commit != size-1 {
+	if got := s.vault.ledger.past.before(size); got.commit != size-1 {
 		t.Errorf("the state behind record %d is kept, wanted %d", got.commit, size-1)
 	}
 	follow(s.vault.View())

@@ -158,32 +158,32 @@ func (d *recent) othersBefore(seq uint64) int {
 }
 
 // usedID finds what an id stands for, if it is within the window.
-func (v *Vault) usedID(key idemKey) (idemEntry, bool, error) {
-	e, ok := v.recent.lookup(key)
+func (l *Ledger) usedID(key idemKey) (idemEntry, bool, error) {
+	e, ok := l.recent.lookup(key)
 	if ok || key.id == "" {
 		return e, ok, nil
 	}
-	row, ok, err := v.index.ID(key.actor, key.id)
+	row, ok, err := l.index.ID(key.actor, key.id)
 	if err != nil || !ok {
-		return idemEntry{}, false, v.damaged(err)
+		return idemEntry{}, false, l.damaged(err)
 	}
 	e = idemEntry{seq: row.Seq, req: row.Req, number: row.Number}
-	return e, e.within(v.recent.transactions()), nil
+	return e, e.within(l.recent.transactions()), nil
 }
 
 // spent finds the record of a signed request.
-func (v *Vault) spent(req record.ID) (seq uint64, ok bool, err error) {
-	if seq, ok = v.recent.spent(req); ok {
+func (l *Ledger) spent(req record.ID) (seq uint64, ok bool, err error) {
+	if seq, ok = l.recent.spent(req); ok {
 		return seq, true, nil
 	}
-	seq, ok, err = v.index.Spent(req)
-	return seq, ok, v.damaged(err)
+	seq, ok, err = l.index.Spent(req)
+	return seq, ok, l.damaged(err)
 }
 
 // Used finds the transaction for which an actor's idempotency id stands. A new
 // request with that id would be answered with its receipt, or refused.
 func (v *Vault) Used(actor, id string) (seq uint64, used bool, err error) {
-	e, used, err := v.usedID(idemKey{actor, id})
+	e, used, err := v.ledger.usedID(idemKey{actor, id})
 	return e.seq, used && e.seq <= v.View().Seq(), err // one behind it is still on its way
 }
 
@@ -191,7 +191,7 @@ func (v *Vault) Used(actor, id string) (seq uint64, used bool, err error) {
 // receipt if it is the same request, with a conflict if it is another. A signed
 // request that is in the log is a conflict too, if its id does not answer it.
 func (v *Vault) seenBefore(g *group, r *request) (bool, error) {
-	first, ok, err := v.usedID(idemKey{r.actor, r.id})
+	first, ok, err := v.ledger.usedID(idemKey{r.actor, r.id})
 	if err != nil {
 		return false, err
 	}
@@ -211,7 +211,7 @@ func (v *Vault) seenBefore(g *group, r *request) (bool, error) {
 	if r.sig == nil {
 		return false, nil
 	}
-	seq, spent, err := v.spent(r.req)
+	seq, spent, err := v.ledger.spent(r.req)
 	if spent {
 		err = &ConflictError{Signed: true, Seq: seq}
 	}
@@ -220,6 +220,6 @@ func (v *Vault) seenBefore(g *group, r *request) (bool, error) {
 
 // noteTransaction remembers the transaction that a request became.
 func (v *Vault) noteTransaction(g *group, r *request, seq uint64) {
-	v.recent.transaction(idemKey{r.actor, r.id}, seq, r.req, r.sig != nil)
+	v.ledger.recent.transaction(idemKey{r.actor, r.id}, seq, r.req, r.sig != nil)
 	g.txs++
 }

@@ -33,9 +33,9 @@ func (v *Vault) recover() (*scanner, error) {
 	}
 	held, err := survey(v.wal)
 	if err != nil {
-		return nil, v.damaged(err)
+		return nil, v.ledger.damaged(err)
 	}
-	cleanSize, clean := readClean(v.dir)
+	cleanSize, clean := readClean(v.ledger.dir)
 	// What the WAL holds may be read and yet not be on the disk.
 	limit := uint64(noLimit)
 	if held.Groups > 0 && !(clean && held.next <= cleanSize) {
@@ -43,17 +43,17 @@ func (v *Vault) recover() (*scanner, error) {
 	} else if clean {
 		limit = cleanSize
 	}
-	if err := v.openDerived(limit); err != nil {
+	if err := v.ledger.openDerived(limit); err != nil {
 		return nil, err
 	}
-	s, tail, err := v.scan(noLimit)
+	s, tail, err := v.ledger.scan(noLimit)
 	switch {
 	case clean && err == nil && held.Groups > 0 && max(s.size, cleanSize) < held.next:
 		if v.shared != nil {
 			break // they were decided while this replica was closed
 		}
 		// Whole groups behind the size of the mark: it is not of this log.
-		v.note("meta/host/clean says size %d, but the write-ahead log holds records up to %d", cleanSize, held.next)
+		v.ledger.note("meta/host/clean says size %d, but the write-ahead log holds records up to %d", cleanSize, held.next)
 	case clean && err == nil:
 		return s, endsAt(cleanSize, s, tail)
 	case s == nil || clean:
@@ -62,7 +62,7 @@ func (v *Vault) recover() (*scanner, error) {
 		return v.adoptLost(held, s, err)
 	case held.Files == 0:
 		v.walLost = true
-		v.readOnly = "the vault was not closed cleanly and its write-ahead log is missing, so the newest records may be lost; restore wal/, or if it is permanently lost, see graven adopt"
+		v.ledger.readOnly = "the vault was not closed cleanly and its write-ahead log is missing, so the newest records may be lost; restore wal/, or if it is permanently lost, see graven adopt"
 		return s, err
 	}
 	return v.restore(held, s, err)
@@ -89,10 +89,10 @@ func survey(log Persist) (h held, err error) {
 }
 
 func (v *Vault) openWAL() error {
-	if v.host.Share != nil && !v.opts.ReadOnly {
+	if v.ledger.host.Share != nil && !v.ledger.opts.ReadOnly {
 		// What a published checkpoint covers is synced. Without one nothing is known to be.
-		head, _, _ := readCheckpointBy(v.dir, v.ownKeys()...)
-		log, err := v.host.Share(v.genesis, head.Size)
+		head, _, _ := readCheckpointBy(v.ledger.dir, v.ownKeys()...)
+		log, err := v.ledger.host.Share(v.ledger.genesis, head.Size)
 		if err != nil {
 			return err
 		}
@@ -100,9 +100,9 @@ func (v *Vault) openWAL() error {
 		v.wal = v.shared
 		return v.shared.Filed(v.traced)
 	}
-	w, err := openOwnWAL(v.dir, v.genesis, &v.opts, v.host.Rand)
+	w, err := openOwnWAL(v.ledger.dir, v.ledger.genesis, &v.ledger.opts, v.ledger.host.Rand)
 	if err != nil {
-		return v.damaged(err)
+		return v.ledger.damaged(err)
 	}
 	v.wal = w
 	return nil
@@ -114,20 +114,20 @@ func openOwnWAL(dir fsx.Dir, g *record.Genesis, o *Options, rand io.Reader) (*wa
 }
 
 // did remembers, for Status, what the open put right.
-func (v *Vault) did(format string, args ...any) {
-	v.recovered = append(v.recovered, v.warn(format, args...))
+func (l *Ledger) did(format string, args ...any) {
+	l.recovered = append(l.recovered, l.warn(format, args...))
 }
 
 // note remembers, for Status, what the open met and left as it is.
-func (v *Vault) note(format string, args ...any) {
-	if text := v.warn(format, args...); !slices.Contains(v.found, text) { // by the open before that of a reader
-		v.found = append(v.found, text)
+func (l *Ledger) note(format string, args ...any) {
+	if text := l.warn(format, args...); !slices.Contains(l.found, text) { // by the open before that of a reader
+		l.found = append(l.found, text)
 	}
 }
 
-func (v *Vault) warn(format string, args ...any) string {
+func (l *Ledger) warn(format string, args ...any) string {
 	text := fmt.Sprintf(format, args...)
-	v.opts.Logger.Warn("recovery", "vault", v.name, "found", text)
+	l.opts.Logger.Warn("recovery", "vault", l.name, "found", text)
 	return text
 }
 
@@ -137,10 +137,10 @@ func (v *Vault) warn(format string, args ...any) string {
 // scan of the log as it was found, and what ended it.
 func (v *Vault) restore(h held, front *scanner, frontErr error) (*scanner, error) {
 	if h.Torn != nil {
-		if err := setAside(v.dir, "wal", h.Torn.Bytes); err != nil {
+		if err := setAside(v.ledger.dir, "wal", h.Torn.Bytes); err != nil {
 			return nil, err
 		}
-		v.did("the write-ahead log ends in a partly written group (%s, offset %d), which is normal after a crash; the group's bytes were saved in meta/host/cut", h.Torn.File, h.Torn.Offset)
+		v.ledger.did("the write-ahead log ends in a partly written group (%s, offset %d), which is normal after a crash; the group's bytes were saved in meta/host/cut", h.Torn.File, h.Torn.Offset)
 	}
 	if h.Groups == 0 && frontErr != nil {
 		return nil, frontErr // nothing was written to the log since it was synced whole
@@ -168,20 +168,20 @@ func (v *Vault) restore(h held, front *scanner, frontErr error) (*scanner, error
 	}
 	s, err := v.rewrite(h, kept)
 	if err != nil {
-		return nil, v.damaged(err)
+		return nil, v.ledger.damaged(err)
 	}
 	if err := v.cutLog(s); err != nil {
 		return nil, err
 	}
 	v.restoring = true
-	return s, v.journal.Sync()
+	return s, v.ledger.journal.Sync()
 }
 
 // cutLog gives back the room that was reserved behind the last commit. Lines are
 // written only after the sync of their group in the WAL, so anything but zeros
 // there belongs to a durable group that is lost, and nothing is touched.
 func (v *Vault) cutLog(s *scanner) error {
-	at, err := behindEnd(v.dir, s.end)
+	at, err := behindEnd(v.ledger.dir, s.end)
 	if err != nil {
 		return err
 	}
@@ -193,8 +193,8 @@ func (v *Vault) cutLog(s *scanner) error {
 	if err != nil {
 		return err
 	}
-	_, err = v.journal.Cut(s.end)
-	return v.damaged(err)
+	_, err = v.ledger.journal.Cut(s.end)
+	return v.ledger.damaged(err)
 }
 
 // maxSpare is more than the room that is ever reserved behind the log's end.
@@ -263,12 +263,12 @@ func (v *Vault) groupsOfLog(from, to uint64) ([]wal.Group, error) {
 	var groups []wal.Group
 	g := wal.Group{First: from}
 	for seq := from; seq < to; seq++ {
-		line, err := v.journal.Line(seq)
+		line, err := v.ledger.journal.Line(seq)
 		if err != nil {
-			return nil, v.damaged(err)
+			return nil, v.ledger.damaged(err)
 		}
 		if g.Records == 0 {
-			at, err := v.journal.Position(seq)
+			at, err := v.ledger.journal.Position(seq)
 			if err != nil {
 				return nil, err
 			}
@@ -294,14 +294,14 @@ type rewriter struct {
 // rewrite scans the log up to the WAL's first group and writes that and all
 // later ones in their places.
 func (v *Vault) rewrite(h held, kept []wal.Group) (*scanner, error) {
-	if err := v.openJournal(); err != nil {
+	if err := v.ledger.openJournal(); err != nil {
 		return nil, err
 	}
-	s, line, finish, err := v.newScan()
+	s, line, finish, err := v.ledger.newScan()
 	if err != nil {
 		return nil, err
 	}
-	if _, err := v.journal.ScanFromUntil(v.entry.from, h.first, line); err != nil {
+	if _, err := v.ledger.journal.ScanFromUntil(v.ledger.entry.from, h.first, line); err != nil {
 		return nil, err
 	}
 	w := &rewriter{v: v, scan: s, kept: kept}
@@ -309,7 +309,7 @@ func (v *Vault) rewrite(h held, kept []wal.Group) (*scanner, error) {
 		if _, err := v.wal.Read(w.put); err != nil {
 			return nil, err
 		}
-		v.did("%d groups of the write-ahead log, heights %d to %d, were replayed into the log and blocks", h.Groups, h.First, h.Last)
+		v.ledger.did("%d groups of the write-ahead log, heights %d to %d, were replayed into the log and blocks", h.Groups, h.First, h.Last)
 	}
 	if err := w.putKept(noLimit); err != nil {
 		return nil, err
@@ -334,7 +334,7 @@ func (w *rewriter) putKept(before uint64) error {
 	for len(w.kept) > 0 && w.kept[0].First < before {
 		g := w.kept[0]
 		w.kept = w.kept[1:]
-		w.v.did("records %d to %d are not intact in the write-ahead log, but were found intact in the log", g.First, g.First+uint64(g.Records)-1)
+		w.v.ledger.did("records %d to %d are not intact in the write-ahead log, but were found intact in the log", g.First, g.First+uint64(g.Records)-1)
 		if err := w.write(g); err != nil {
 			return err
 		}
@@ -344,10 +344,10 @@ func (w *rewriter) putKept(before uint64) error {
 
 func (w *rewriter) write(g wal.Group) error {
 	at := journal.Pos{File: g.LogFile, Offset: g.LogOffset}
-	if err := w.v.journal.Restore(at, g.Lines, g.Records); err != nil {
+	if err := w.v.ledger.journal.Restore(at, g.Lines, g.Records); err != nil {
 		return err
 	}
-	w.v.journal.EndGroup()
+	w.v.ledger.journal.EndGroup()
 	for lines, seq := g.Lines, g.First; len(lines) > 0; seq++ {
 		line, rest, _ := bytes.Cut(lines, []byte{'\n'})
 		if err := w.scan.line(seq, line, at); err != nil {
@@ -364,40 +364,40 @@ func (w *rewriter) write(g wal.Group) error {
 func (v *Vault) restoreBlocks() error {
 	_, err := v.wal.Read(func(g wal.Group) error {
 		for _, s := range g.Sections {
-			if err := v.blocks.Restore(s.Class, s.Number, s.Offset, s.Bytes); err != nil {
+			if err := v.ledger.blocks.Restore(s.Class, s.Number, s.Offset, s.Bytes); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	return v.damaged(err)
+	return v.ledger.damaged(err)
 }
 
-// finishOrder cuts the open blocks to what the log mentions, and makes them durable.
-func (v *Vault) finishOrder(order *block.Order) error {
+// FinishBlocks cuts the open blocks to what the log mentions, and makes them durable.
+func (v *Vault) FinishBlocks(order *block.Order) error {
 	if err := order.Finish(); err != nil {
-		return v.damaged(err)
+		return v.ledger.damaged(err)
 	}
-	if v.opts.ReadOnly || v.readOnly != "" {
+	if v.ledger.opts.ReadOnly || v.ledger.readOnly != "" {
 		return nil
 	}
 	// Frames are written only after the sync of their group in the WAL, so one
 	// that the log does not mention is of a durable group that is lost.
-	err := v.blocks.CutOpen(func(b block.Behind) error {
+	err := v.ledger.blocks.CutOpen(func(b block.Behind) error {
 		if v.adopting != nil {
 			return v.keepBehind("block", b.File, b.Offset)
 		}
 		return fmt.Errorf("%w: %s, offset %d: %d bytes are not accounted for by the log or the write-ahead log; restore the missing files of log/ or wal/ from a copy", ErrDamaged, b.File, b.Offset, b.Bytes)
 	})
 	if err != nil {
-		return v.damaged(err)
+		return v.ledger.damaged(err)
 	}
-	for _, class := range v.blocks.Classes() {
-		if v.blocks.Full(class, v.genesis.BlockBytes) {
-			v.blocks.Advance(class)
+	for _, class := range v.ledger.blocks.Classes() {
+		if v.ledger.blocks.Full(class, v.ledger.genesis.BlockBytes) {
+			v.ledger.blocks.Advance(class)
 		}
 	}
-	return v.blocks.Sync()
+	return v.ledger.blocks.Sync()
 }
 
 // cutFolder has what was taken out of a vault, and may be the last copy.

@@ -196,7 +196,7 @@ func TestRepairOfBlocksThatEndedEarly(t *testing.T) {
 	mem := fsx.NewMem()
 	s := newScript(t, mem, small)
 	s.group(put("a", "in the first"))
-	s.vault.blocks.Advance("main")
+	s.vault.ledger.blocks.Advance("main")
 	s.group(put("b", "in the second"))
 	s.group(put("c", "in the second, too"))
 	if err := s.vault.publish(s.vault.View()); err != nil {

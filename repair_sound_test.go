@@ -129,7 +129,7 @@ func TestRepairTakesNoOtherHistory(t *testing.T) {
 	}
 	own, bad := fsx.NewMem(), fsx.NewMem()
 	s := backedUpVault(t, own)
-	ours := *s.vault.genesis
+	ours := *s.vault.ledger.genesis
 	s.close()
 	host := scriptHost(bad, 77)
 	store, err := Create(context.Background(), host, CreateOptions{genesis: func(g *record.Genesis) {

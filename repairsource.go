@@ -29,7 +29,7 @@ func ofLedger(name string) bool {
 // itself, and can use what is sound of a damaged file. Other names are [ErrNotFound]. Close it after use.
 func (v *Vault) LedgerFile(name string) (f fsx.File, size int64, err error) {
 	if err = fs.ErrNotExist; ofLedger(name) {
-		f, err = v.dir.Open(name)
+		f, err = v.ledger.dir.Open(name)
 	}
 	if err != nil {
 		return nil, 0, noLedgerPath(name, err)
@@ -45,7 +45,7 @@ func (v *Vault) LedgerFolder(name string) (names []string, err error) {
 	if !ofLedger(name) {
 		return nil, noLedgerPath(name, fs.ErrNotExist)
 	}
-	entries, err := v.dir.ReadDir(name)
+	entries, err := v.ledger.dir.ReadDir(name)
 	for _, e := range entries {
 		switch {
 		case !ofLedger(name + "/" + e.Name):

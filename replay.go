@@ -13,7 +13,7 @@ import (
 // replayer applies the records of the log from the start of an open on. It is what
 // a restart costs; every version goes through applyOps, as on the live path.
 type replayer struct {
-	v       *Vault
+	ledger  *Ledger
 	mend    bool // files may be made again
 	late    bool // a keeper comes behind: only that is made which it would be too late for
 	order   entering
@@ -43,37 +43,37 @@ type arriving interface {
 // and state may begin later than the start; what they have is passed over. With mend
 // it makes the segments and pages that are due on the way, so memory does not grow
 // with the log.
-func (v *Vault) replay(size uint64, want merkle.Hash, mend bool) error {
-	r := &replayer{v: v, mend: mend, late: mend}
+func (l *Ledger) replay(size uint64, want merkle.Hash, mend bool, finish func(*block.Order) error) error {
+	r := &replayer{ledger: l, mend: mend, late: mend}
 	var err error
-	if r.base, r.based, err = v.baseState(); err != nil {
+	if r.base, r.based, err = l.baseState(); err != nil {
 		return err
 	}
-	order, err := v.begin()
+	order, err := l.begin()
 	if err != nil {
 		return err
 	}
 	r.order = order
-	began := v.runMark
+	began := l.runMark
 	const stretch = 1024
-	for from := v.entry.size; from < size; from += stretch {
-		lines, err := v.journal.Lines(from, min(size, from+stretch))
+	for from := l.entry.size; from < size; from += stretch {
+		lines, err := l.journal.Lines(from, min(size, from+stretch))
 		if err != nil {
-			return v.damaged(err)
+			return l.damaged(err)
 		}
 		if err := r.lines(from, lines); err != nil {
 			return err
 		}
 	}
-	v.tip.state = r.state()
-	if got := v.tip.state.Root(); got != want {
+	l.tip.state = r.state()
+	if got := l.tip.state.Root(); got != want {
 		return fmt.Errorf("%w: the records up to %d give state root %v, the last commit says %v", ErrDamaged, size, got, want)
 	}
-	v.mentioned = order.Mark()
-	if err := v.finishOrder(order); err != nil {
+	l.mentioned = order.Mark()
+	if err := finish(order); err != nil {
 		return err
 	}
-	v.blocks.Forget(began) // that much is in the index
+	l.blocks.Forget(began) // that much is in the index
 	return nil
 }
 
@@ -138,7 +138,7 @@ func (r *replayer) line(seq uint64, line []byte) error {
 func (r *replayer) at(seq uint64) journal.Pos {
 	place := r.place
 	if place == nil {
-		place = r.v.journal.Position
+		place = r.ledger.journal.Position
 	}
 	p, _ := place(seq)
 	return p
@@ -146,13 +146,13 @@ func (r *replayer) at(seq uint64) journal.Pos {
 
 // record applies one that was parsed.
 func (r *replayer) record(seq uint64, line []byte, rec *record.Record) (err error) {
-	v := r.v
+	l := r.ledger
 	if seq >= r.based && r.edit == nil {
 		r.edit = r.base.Edit()
 	}
-	covered := seq < v.indexed // by index segments
+	covered := seq < l.indexed // by index segments
 	if !covered {
-		v.tip.run.records++
+		l.tip.run.records++
 	}
 	switch b := rec.Body.(type) {
 	case *record.Genesis:
@@ -166,11 +166,11 @@ func (r *replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 		switch {
 		case err != nil:
 		case b.Kind == record.KindPolicy:
-			err = v.replayPolicy(seq, line, b)
+			err = l.replayPolicy(seq, line, b)
 		case b.Kind == record.KindWitness:
-			err = v.replayWitnesses(seq, line, b)
+			err = l.replayWitnesses(seq, line, b)
 		case b.Kind == record.KindAuthority:
-			err = v.replayAuthority(seq, line, b)
+			err = l.replayAuthority(seq, line, b)
 		}
 	case *record.Tx:
 		if err := r.transaction(line, seq, b); err != nil {
@@ -185,39 +185,39 @@ func (r *replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 			r.order.Admit(b.ID)
 		}
 	case *record.Segment:
-		v.segmentRecorded(b)
+		l.segmentRecorded(b)
 	}
 	if !covered {
-		v.recent.other(seq, rec.Kind, rec.V)
+		l.recent.other(seq, rec.Kind, rec.V)
 	}
 	return err
 }
 
 // transaction applies a transaction, and remembers it.
 func (r *replayer) transaction(line []byte, seq uint64, tx *record.Tx) error {
-	v := r.v
+	l := r.ledger
 	if err := r.tx(line, seq, tx); err != nil {
 		return err
 	}
-	if seq < v.indexed {
+	if seq < l.indexed {
 		return nil
 	}
 	key := idemKey{tx.Actor, tx.ID}
-	if v.audit != nil {
-		if err := v.usedOnce(key, tx); err != nil {
+	if l.audit != nil {
+		if err := l.usedOnce(key, tx); err != nil {
 			return fmt.Errorf("%w: record %d: %w", ErrDamaged, seq, err)
 		}
 	}
-	v.recent.transaction(key, seq, tx.Req, tx.Sig != nil)
+	l.recent.transaction(key, seq, tx.Req, tx.Sig != nil)
 	return nil
 }
 
 // commit ends a run if it is due and, where files may be made, makes what is due.
 func (r *replayer) commit(seq uint64, line []byte, c *record.Commit) error {
-	v := r.v
-	if seq >= v.indexed {
-		if ended := v.endRun(seq+1, merkle.LeafHash(line)); ended != nil {
-			v.finishRun(ended, r.order.Mark())
+	l := r.ledger
+	if seq >= l.indexed {
+		if ended := l.endRun(seq+1, merkle.LeafHash(line)); ended != nil {
+			l.finishRun(ended, r.order.Mark())
 		}
 	}
 	if !r.mend {
@@ -227,27 +227,27 @@ func (r *replayer) commit(seq uint64, line []byte, c *record.Commit) error {
 	if r.late {
 		runs, times = runPressure, statePressure
 	}
-	if v.endedRuns() >= runs {
-		if err := v.sealRuns(seq + 1); err != nil {
+	if l.endedRuns() >= runs {
+		if err := l.sealRuns(seq + 1); err != nil {
 			return err
 		}
-		if r.late && len(v.index.Ends()) >= manySegments {
-			made, err := v.index.Merge(v.mending.ctx, v.crashFrom)
-			v.recordSegments(made)
+		if r.late && len(l.index.Ends()) >= manySegments {
+			made, err := l.index.Merge(l.mending.ctx, l.owner.RecoveryStart)
+			l.recordSegments(made)
 			if err != nil {
 				return err
 			}
 		}
 	}
-	heavy := r.edit != nil && (r.edit.Weight() >= int64(times)*v.opts.stateBytes || r.edit.Puts() >= times*v.opts.statePuts)
-	if !heavy && (r.edit == nil || !v.asksFor(seq+1)) {
+	heavy := r.edit != nil && (r.edit.Weight() >= int64(times)*l.opts.stateBytes || r.edit.Puts() >= times*l.opts.statePuts)
+	if !heavy && (r.edit == nil || !l.asksFor(seq+1)) {
 		return nil
 	}
 	m := r.edit.Map()
 	if got := m.Root(); got != c.State {
 		return fmt.Errorf("%w: record %d: the earlier records give state root %v, but this commit says %v", ErrDamaged, seq, got, c.State)
 	}
-	m, _, err := v.pages.Write(m, seq+1)
+	m, _, err := l.pages.Write(m, seq+1)
 	if err != nil {
 		return fmt.Errorf("state pages: %w", err)
 	}
@@ -261,8 +261,8 @@ const manySegments = 128
 
 // usedOnce refuses a transaction that repeats an id within its window, or a signed
 // request.
-func (v *Vault) usedOnce(key idemKey, tx *record.Tx) error {
-	first, ok, err := v.usedID(key)
+func (l *Ledger) usedOnce(key idemKey, tx *record.Tx) error {
+	first, ok, err := l.usedID(key)
 	if err != nil {
 		return err
 	}
@@ -272,7 +272,7 @@ func (v *Vault) usedOnce(key idemKey, tx *record.Tx) error {
 	if tx.Sig == nil {
 		return nil
 	}
-	seq, ok, err := v.spent(tx.Req)
+	seq, ok, err := l.spent(tx.Req)
 	if err != nil {
 		return err
 	}
@@ -318,26 +318,26 @@ func (a *audit) missed(seq uint64, err error) { a.missing = append(a.missing, mi
 // ledger knows: the rules of wide transactions and chunked values, the links of
 // every version, and in a check the request's digest.
 func (r *replayer) tx(line []byte, seq uint64, tx *record.Tx) error {
-	v, covered := r.v, seq < r.v.indexed
+	l, covered := r.ledger, seq < r.ledger.indexed
 	if tx.Wide != nil && !covered {
 		if err := r.mention(tx.Wide.Lines); err != nil {
 			return err
 		}
 	}
-	ops, lines, err := v.opsOf(line, seq, tx)
+	ops, lines, err := l.opsOf(line, seq, tx)
 	if err != nil {
 		return err
 	}
-	size, err := v.checkForm(seq, tx, ops, lines)
+	size, err := l.checkForm(seq, tx, ops, lines)
 	if err != nil {
 		return err
 	}
 	if !covered {
-		v.tip.run.ops += uint64(len(ops))
-		v.tip.run.bytes += size
+		l.tip.run.ops += uint64(len(ops))
+		l.tip.run.bytes += size
 	}
-	if v.audit != nil {
-		if err := v.conditions(ops, seq, nil); err != nil {
+	if l.audit != nil {
+		if err := l.conditions(ops, seq, nil); err != nil {
 			return fmt.Errorf("%w: record %d was committed although one of its conditions did not hold: %v", ErrDamaged, seq, err)
 		}
 	}
@@ -349,7 +349,7 @@ func (r *replayer) tx(line []byte, seq uint64, tx *record.Tx) error {
 	if r.edit != nil && tx.Wide != nil {
 		r.edit.Fetch(appendKeys(nil, ops))
 	}
-	chain, err := v.links(ops, seq, r.edit)
+	chain, err := l.links(ops, seq, r.edit)
 	if err != nil {
 		return err
 	}
@@ -360,24 +360,24 @@ func (r *replayer) tx(line []byte, seq uint64, tx *record.Tx) error {
 				ErrDamaged, seq, i, says.prev, says.skip, says.n, chain[i].prev, chain[i].skip, chain[i].n)
 		}
 	}
-	if p := v.tip.policy; v.audit != nil && p.lacks == "" {
+	if p := l.tip.policy; l.audit != nil && p.lacks == "" {
 		if err := p.allowsOnce(ops, chain); err != nil {
 			return fmt.Errorf("%w: record %d was committed although policy %d did not allow it: %v", ErrDamaged, seq, p.number, err)
 		}
 	}
-	if v.tip.tables, err = r.replayTables(seq, ops, chain, v.tip.tables); err != nil {
+	if l.tip.tables, err = r.replayTables(seq, ops, chain, l.tip.tables); err != nil {
 		return err
 	}
-	return v.applyOps(r.edit, seq, ops, digestsOf(lines), chain, r.touched)
+	return l.applyOps(r.edit, seq, ops, digestsOf(lines), chain, r.touched)
 }
 
 // values lets the values of a transaction enter the blocks.
 func (r *replayer) values(seq uint64, tx *record.Tx, ops []record.Op) error {
-	v, class := r.v, r.v.className(tx.Class)
+	l, class := r.ledger, r.ledger.className(tx.Class)
 	for i := range ops {
 		op := &ops[i]
-		if op.Chunks != nil && v.audit != nil {
-			v.audit.chunked[chunkedValue{*op.Chunks, op.Value, op.Size}] = seq
+		if op.Chunks != nil && l.audit != nil {
+			l.audit.chunked[chunkedValue{*op.Chunks, op.Value, op.Size}] = seq
 		}
 		if op.Kind != record.OpPut && op.Kind != record.OpAppend || op.Chunks != nil {
 			continue
@@ -385,21 +385,21 @@ func (r *replayer) values(seq uint64, tx *record.Tx, ops []record.Op) error {
 		// Of a sealed block that is lost the open has said so already; its
 		// values are missed when they are read.
 		err := r.order.Mention(class, op.Value)
-		if err != nil && v.audit == nil && !v.lost {
+		if err != nil && l.audit == nil && !l.lost {
 			return fmt.Errorf("%w: record %d op %d: %w", ErrDamaged, seq, i, err)
 		}
-		if v.audit == nil {
+		if l.audit == nil {
 			continue
 		}
 		if err != nil {
-			v.audit.missed(seq, fmt.Errorf("%w: record %d op %d: %w", ErrDamaged, seq, i, err))
+			l.audit.missed(seq, fmt.Errorf("%w: record %d op %d: %w", ErrDamaged, seq, i, err))
 		}
-		ref, ok, err := v.blocks.Lookup(class, op.Value)
+		ref, ok, err := l.blocks.Lookup(class, op.Value)
 		if err != nil {
-			return v.damaged(err)
+			return l.damaged(err)
 		}
 		if ok && uint64(ref.Size()) != op.Size {
-			v.audit.missed(seq, fmt.Errorf("%w: record %d op %d: value %v has %d bytes, the op says %d", ErrDamaged, seq, i, op.Value, ref.Size(), op.Size))
+			l.audit.missed(seq, fmt.Errorf("%w: record %d op %d: value %v has %d bytes, the op says %d", ErrDamaged, seq, i, op.Value, ref.Size(), op.Size))
 		}
 	}
 	return nil
@@ -407,24 +407,24 @@ func (r *replayer) values(seq uint64, tx *record.Tx, ops []record.Op) error {
 
 // checkForm holds a transaction against the rules that depend on the vault's
 // parameters, and against its request. It returns the bytes of the op lines.
-func (v *Vault) checkForm(seq uint64, tx *record.Tx, ops []record.Op, lines [][]byte) (size uint64, err error) {
+func (l *Ledger) checkForm(seq uint64, tx *record.Tx, ops []record.Op, lines [][]byte) (size uint64, err error) {
 	for i, line := range lines {
 		size += uint64(len(line)) + 1
-		if err := ops[i].CheckChunks(v.genesis.ValueLimit); err != nil {
+		if err := ops[i].CheckChunks(l.genesis.ValueLimit); err != nil {
 			return size, fmt.Errorf("%w: record %d op %d: %w", ErrDamaged, seq, i, err)
 		}
 	}
-	if wide := size > v.genesis.OpLines; wide != (tx.Wide != nil) {
-		return size, fmt.Errorf("%w: record %d has %d bytes of op lines and wide is %v; wide must be true exactly when the op lines exceed %d bytes", ErrDamaged, seq, size, tx.Wide != nil, v.genesis.OpLines)
+	if wide := size > l.genesis.OpLines; wide != (tx.Wide != nil) {
+		return size, fmt.Errorf("%w: record %d has %d bytes of op lines and wide is %v; wide must be true exactly when the op lines exceed %d bytes", ErrDamaged, seq, size, tx.Wide != nil, l.genesis.OpLines)
 	}
-	if v.audit == nil {
+	if l.audit == nil {
 		return size, nil
 	}
 	if err := tx.VerifyReq(lines); err != nil {
 		return size, fmt.Errorf("%w: record %d: %w", ErrDamaged, seq, err)
 	}
-	if p := v.tip.policy; p.lacks == "" {
-		if err := p.allows(v.genesis.Vault, tx.Actor, tx.Class, tx.Req, tx.Sig, ops); err != nil {
+	if p := l.tip.policy; p.lacks == "" {
+		if err := p.allows(l.genesis.Vault, tx.Actor, tx.Class, tx.Req, tx.Sig, ops); err != nil {
 			return size, fmt.Errorf("%w: record %d was committed although policy %d did not allow it: %v", ErrDamaged, seq, p.number, err)
 		}
 	}

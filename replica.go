@@ -38,14 +38,14 @@ type chore struct {
 
 // asCommitter does what only the committer may.
 func (v *Vault) asCommitter(do func() error) error {
-	if v.opts.scripted {
+	if v.ledger.opts.scripted {
 		return do() // the caller's goroutine is the committer
 	}
 	c := &chore{do: do, done: make(chan error, 1)}
 	select {
 	case v.chores <- c:
 	case <-v.stopped:
-		return fmt.Errorf("vault %q: %w", v.name, ErrClosed)
+		return fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
 	}
 	return <-c.done
 }
@@ -110,8 +110,8 @@ func (v *Vault) spread(blocks []record.Block) error {
 		return nil
 	}
 	for _, b := range blocks {
-		if err := v.shared.Spread(b, func() (fsx.File, error) { return v.blocks.OpenFile(b) }); err != nil {
-			return fmt.Errorf("vault %q: sending chunk block %v to the other replicas: %w", v.name, b.ID, err)
+		if err := v.shared.Spread(b, func() (fsx.File, error) { return v.ledger.blocks.OpenFile(b) }); err != nil {
+			return fmt.Errorf("vault %q: sending chunk block %v to the other replicas: %w", v.ledger.name, b.ID, err)
 		}
 	}
 	return nil
@@ -152,7 +152,7 @@ func (s *Store) Reinstate(name, aside string) error {
 // traced reports whether anything of a group stands in log or blocks. Both take only what
 // is decided, so a trace is as good as knowing that it was.
 func (v *Vault) traced(g *wal.Group) (bool, error) {
-	f, err := v.dir.Open(logName(g.LogFile))
+	f, err := v.ledger.dir.Open(logName(g.LogFile))
 	if err == nil {
 		var at int64
 		at, err = firstNonzero(f, g.LogOffset)
@@ -165,7 +165,7 @@ func (v *Vault) traced(g *wal.Group) (bool, error) {
 		return false, err
 	}
 	for _, s := range g.Sections {
-		if there, err := v.blocks.Touched(s.Class, s.Number, s.Offset); there || err != nil {
+		if there, err := v.ledger.blocks.Touched(s.Class, s.Number, s.Offset); there || err != nil {
 			return there, err
 		}
 	}
@@ -174,7 +174,7 @@ func (v *Vault) traced(g *wal.Group) (bool, error) {
 
 // tellDamage tells the cluster of damaged truth, once the vault is open.
 func (v *Vault) tellDamage(err error) {
-	if v.shared != nil && v.view.Load() != nil && !v.ended.Load() {
+	if v.shared != nil && v.ledger.view.Load() != nil && !v.ended.Load() {
 		v.shared.Damaged(err)
 	}
 }
@@ -182,7 +182,7 @@ func (v *Vault) tellDamage(err error) {
 // OpenBlock opens the file of a sealed block, or of a chunk block that waits for its group,
 // for another replica. Close it after use.
 func (v *Vault) OpenBlock(b record.Block) (fsx.File, error) {
-	f, err := v.blocks.OpenFile(b)
+	f, err := v.ledger.blocks.OpenFile(b)
 	return f, wrapDamage(err) // that one is not here says nothing about this replica
 }
 
@@ -192,16 +192,16 @@ func (v *Vault) Receive(b record.Block, from fsx.File) (drop func(), err error) 
 	if err := v.writable(); err != nil {
 		return nil, err
 	}
-	up, err := v.blocks.Receive(b, from)
+	up, err := v.ledger.blocks.Receive(b, from)
 	if errors.Is(err, fsx.ErrNoSpace) {
-		err = fmt.Errorf("vault %q: %w: %w", v.name, ErrFull, err)
+		err = fmt.Errorf("vault %q: %w: %w", v.ledger.name, ErrFull, err)
 	}
-	return func() { v.blocks.DropUpload(up) }, wrapDamage(err)
+	return func() { v.ledger.blocks.DropUpload(up) }, wrapDamage(err)
 }
 
 // SweepWaiting removes chunk blocks that an earlier process left waiting. Call it when no
 // group can come any more that counts on them: behind the first decision of a newer term.
-func (v *Vault) SweepWaiting() error { return v.blocks.SweepUploads(nil) }
+func (v *Vault) SweepWaiting() error { return v.ledger.blocks.SweepUploads(nil) }
 
 // Apply makes a group that was decided elsewhere, and is durable there and here, part of
 // this replica. A group that it has already is passed over. The bytes of g must stay as they
@@ -218,20 +218,20 @@ func (v *Vault) apply(g *wal.Group) error {
 	if err := v.writable(); err != nil {
 		return err
 	}
-	t := &v.tip
+	t := &v.ledger.tip
 	if g.Height < t.height {
 		return v.has(g) // from before a restart
 	}
 	if g.Height > t.height || g.First != t.next {
-		return fmt.Errorf("vault %q: %w: this replica is at height %d, record %d, but the next group has height %d and starts at record %d", v.name, ErrDiverged, t.height, t.next, g.Height, g.First)
+		return fmt.Errorf("vault %q: %w: this replica is at height %d, record %d, but the next group has height %d and starts at record %d", v.ledger.name, ErrDiverged, t.height, t.next, g.Height, g.First)
 	}
 	in, err := v.unpack(g)
 	if err != nil {
-		return fmt.Errorf("vault %q: %w: %w", v.name, ErrDiverged, err)
+		return fmt.Errorf("vault %q: %w: %w", v.ledger.name, ErrDiverged, err)
 	}
 	from, err := originOf(v, g)
 	if err != nil {
-		return fmt.Errorf("vault %q: %w: %w", v.name, ErrDiverged, err)
+		return fmt.Errorf("vault %q: %w: %w", v.ledger.name, ErrDiverged, err)
 	}
 	f := &follower{v: v, from: from}
 	_, err = f.apply(context.Background(), in)
@@ -242,12 +242,12 @@ func (v *Vault) apply(g *wal.Group) error {
 // stands for all before it.
 func (v *Vault) has(g *wal.Group) error {
 	seq := g.First + uint64(g.Records) - 1
-	line, err := v.journal.Line(seq)
+	line, err := v.ledger.journal.Line(seq)
 	if err != nil {
-		return v.damaged(err)
+		return v.ledger.damaged(err)
 	}
 	if rest, ends := bytes.CutSuffix(g.Lines, []byte{'\n'}); !ends || !bytes.HasSuffix(rest, line) {
-		return fmt.Errorf("vault %q: %w: record %d on this replica differs from the one in the group of height %d", v.name, ErrDiverged, seq, g.Height)
+		return fmt.Errorf("vault %q: %w: record %d on this replica differs from the one in the group of height %d", v.ledger.name, ErrDiverged, seq, g.Height)
 	}
 	return nil
 }
@@ -263,7 +263,7 @@ func (v *Vault) diverged(err error) error {
 // unpack holds the lines of a group against those before them.
 func (v *Vault) unpack(g *wal.Group) (*received, error) {
 	in := &received{first: g.First, lines: g.Lines, decided: g}
-	s := resumeScanner(v.genesis, v.tip.logPosition)
+	s := resumeScanner(v.ledger.genesis, v.ledger.tip.logPosition)
 	s.leaf = in.sawLeaf
 	at := journal.Pos{File: g.LogFile, Offset: g.LogOffset}
 	for lines, seq := g.Lines, g.First; len(lines) > 0; seq++ {

@@ -199,7 +199,7 @@ func (r *replica) cutPower(random *rand.Rand) string {
 func (r *replica) catchUp() error {
 	for i := range r.log.groups {
 		g := copyOf(&r.log.groups[i])
-		if g.Height >= r.vault.tip.height {
+		if g.Height >= r.vault.ledger.tip.height {
 			r.part.live = append(r.part.live, g)
 		}
 		if err := r.vault.apply(&g); err != nil {

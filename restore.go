@@ -332,7 +332,7 @@ func (r *restorer) verify(d fsx.Disk) error {
 	}
 	o := r.s.opts
 	o.ReadOnly, o.scripted = true, true
-	v := &Vault{name: r.m.name, host: r.s.host, opts: o, dir: dir, sealing: map[block.OpenBlock]bool{}, unsealed: map[string]unsealed{}}
+	v := newVault(r.m.name, dir, r.s.host, o)
 	if err := v.open(true); err != nil {
 		return errors.Join(err, v.closeRooms())
 	}
@@ -351,8 +351,8 @@ func (r *restorer) verify(d fsx.Disk) error {
 // isWhat holds the opened vault against what the manifest and the caller say.
 func (r *restorer) isWhat(v *Vault, w *View) error {
 	switch {
-	case v.genesis.Vault != r.m.vault:
-		return manifestError("the file names vault %v, but the log belongs to vault %v", r.m.vault, v.genesis.Vault)
+	case v.ledger.genesis.Vault != r.m.vault:
+		return manifestError("the file names vault %v, but the log belongs to vault %v", r.m.vault, v.ledger.genesis.Vault)
 	case w.head != r.m.head:
 		return manifestError("the checkpoint has size %d and root %v, but the log has size %d and root %v", r.m.head.Size, r.m.head.Root, w.head.Size, w.head.Root)
 	}
@@ -368,13 +368,13 @@ func (r *restorer) nothingElse(v *Vault) (err error) {
 			err = fmt.Errorf("%w: the backup holds %s, %s", ErrDamaged, name, what)
 		}
 	}
-	v.blocks.CheckNames(func(d *block.Damage) { more(d.File, d.Error()) }, func(id record.ID) { more(sealedBlock(id), "which no record refers to") })
+	v.ledger.blocks.CheckNames(func(d *block.Damage) { more(d.File, d.Error()) }, func(id record.ID) { more(sealedBlock(id), "which no record refers to") })
 	for _, f := range r.m.files {
 		base, open := strings.CutPrefix(f.name, "blocks/open/")
 		if !open {
 			continue
 		}
-		switch size := v.blocks.OpenSize(base); size {
+		switch size := v.ledger.blocks.OpenSize(base); size {
 		case f.size:
 		case 0:
 			more(f.name, "which the log does not refer to")

@@ -293,7 +293,7 @@ func TestCosignatureAfterARotation(t *testing.T) {
 	s.rotate()
 	s.close()
 	s.reopen()
-	if made := s.vault.remade; len(made) > 0 {
+	if made := s.vault.ledger.remade; len(made) > 0 {
 		t.Errorf("made again: %v", made)
 	}
 	alone := s.vault.View().Checkpoint()
@@ -303,7 +303,7 @@ func TestCosignatureAfterARotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.reopen()
-	if made := fmt.Sprint(s.vault.remade); !strings.Contains(made, notCosigned) {
+	if made := fmt.Sprint(s.vault.ledger.remade); !strings.Contains(made, notCosigned) {
 		t.Errorf("made again: %v", made)
 	}
 	s.close()

@@ -320,7 +320,7 @@ func (s *script) forge(number uint64, text []byte, sign func(message []byte) []r
 	s.t.Helper()
 	v := s.vault
 	d := &record.Document{Kind: record.KindAuthority, Number: number, Doc: record.IDOf(text)}
-	d.Sigs = sign(d.SignedMessage(v.genesis.Vault, v.tip.authority.seq, v.tip.authority.leaf))
+	d.Sigs = sign(d.SignedMessage(v.ledger.genesis.Vault, v.ledger.tip.authority.seq, v.ledger.tip.authority.leaf))
 	g := v.newGroup()
 	if err := v.add(g, d); err != nil {
 		s.t.Fatal(err)
@@ -384,7 +384,7 @@ func TestForgedAuthorityRecords(t *testing.T) {
 		{"one key under two names", 1, add(3, oneKey, twoKey), by(one, two), "one key under two names"},
 		{"number 2 after 0", 2, add(1, malloryKey), by(), "authority 2 follows authority 0"},
 		{"signed for another vault", 1, add(1, malloryKey), func(v *Vault, m []byte) []record.Sig {
-			return by()(v, []byte(strings.Replace(string(m), v.genesis.Vault.String(), strings.Repeat("ab", 16), 1)))
+			return by()(v, []byte(strings.Replace(string(m), v.ledger.genesis.Vault.String(), strings.Repeat("ab", 16), 1)))
 		}, "0 valid signatures"},
 		{"signed for another place", 1, add(1, malloryKey), func(v *Vault, m []byte) []record.Sig {
 			return by()(v, []byte(strings.Replace(string(m), "\n0 ", "\n4 ", 1)))

@@ -37,42 +37,42 @@ type endedRun struct {
 
 // endRun begins the tip's next run, with record next, if the commit before it, whose leaf
 // hash is given, ends the present one.
-func (v *Vault) endRun(next uint64, commit merkle.Hash) *endedRun {
-	r := v.tip.run
-	if !r.full(v.genesis) {
+func (l *Ledger) endRun(next uint64, commit merkle.Hash) *endedRun {
+	r := l.tip.run
+	if !r.full(l.genesis) {
 		return nil
 	}
-	v.tip.run = run{number: r.number + 1, from: next, before: commit}
+	l.tip.run = run{number: r.number + 1, from: next, before: commit}
 	return &endedRun{
-		number: r.number, from: r.from, to: next, txs: v.recent.transactions(), versions: v.tip.versions, before: r.before, commit: commit,
+		number: r.number, from: r.from, to: next, txs: l.recent.transactions(), versions: l.tip.versions, before: r.before, commit: commit,
 	}
 }
 
 // finishRun hands a run to the keeper, now that its records are filed and no later
 // ones; mark says what has entered the blocks so far.
-func (v *Vault) finishRun(r *endedRun, mark block.Mark) {
-	r.begin, r.end = v.runMark, mark
-	v.runMark = r.end
-	v.runsMu.Lock()
-	defer v.runsMu.Unlock()
-	v.runsEnded = append(v.runsEnded, r)
+func (l *Ledger) finishRun(r *endedRun, mark block.Mark) {
+	r.begin, r.end = l.runMark, mark
+	l.runMark = r.end
+	l.runsMu.Lock()
+	defer l.runsMu.Unlock()
+	l.runsEnded = append(l.runsEnded, r)
 }
 
 // rowsOf is what the index stores of a run besides the versions of keys, which it
 // has in memory.
-func (v *Vault) rowsOf(r *endedRun) (index.Run, error) {
+func (l *Ledger) rowsOf(r *endedRun) (index.Run, error) {
 	out := index.Run{
 		Number: r.number, From: r.from, To: r.to, Before: r.before, Commit: r.commit, Txs: r.txs, Versions: r.versions, Entered: enteredRows(r.end),
 	}
-	v.recent.rows(&out)
-	err := v.journal.Places(r.from, r.to, index.GridStep, func(seq uint64, at journal.Pos) {
+	l.recent.rows(&out)
+	err := l.journal.Places(r.from, r.to, index.GridStep, func(seq uint64, at journal.Pos) {
 		out.Grid = append(out.Grid, index.Grid{Seq: seq, File: at.File, Offset: at.Offset})
 	})
 	if err != nil {
 		return out, err
 	}
 	out.Artifacts = make([]index.Place, 0, r.end.Since(r.begin))
-	for p, err := range v.blocks.Entered(r.begin, r.end) {
+	for p, err := range l.blocks.Entered(r.begin, r.end) {
 		if err != nil {
 			return out, err
 		}

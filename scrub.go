@@ -81,10 +81,10 @@ func newScrubber(v *Vault) *scrubber {
 // load reads what an earlier process has left. Callers hold mu. A process that only
 // reads looks each time: another one may be scrubbing.
 func (s *scrubber) load() {
-	if s.loaded && s.v.readOnly == "" {
+	if s.loaded && s.v.ledger.readOnly == "" {
 		return
 	}
-	s.loaded, s.state = true, readScrub(s.v.dir)
+	s.loaded, s.state = true, readScrub(s.v.ledger.dir)
 	for i := range s.state.findings {
 		s.state.findings[i].fresh = true // since when is not known: they stay for this pass
 	}
@@ -93,7 +93,7 @@ func (s *scrubber) load() {
 // runs reports whether this process scrubs.
 func (s *scrubber) runs() bool {
 	v := s.v
-	return v.readOnly == "" && v.opts.ScrubPeriod > 0 && v.host.After != nil
+	return v.ledger.readOnly == "" && v.ledger.opts.ScrubPeriod > 0 && v.ledger.host.After != nil
 }
 
 // status describes the scrubber now. A process that only reads says what the file says.
@@ -103,7 +103,7 @@ func (s *scrubber) status() ScrubStatus {
 	s.load()
 	st := ScrubStatus{Started: s.state.started, Finished: s.state.finished, More: s.state.more}
 	if s.runs() {
-		st.Period = s.v.opts.ScrubPeriod
+		st.Period = s.v.ledger.opts.ScrubPeriod
 	}
 	for _, f := range s.state.findings {
 		st.Findings = append(st.Findings, f.Finding)
@@ -121,8 +121,8 @@ func (s *scrubber) status() ScrubStatus {
 // total is about how many bytes a pass reads. Log and blocks are asked for each
 // time, since they grow.
 func (s *scrubber) total() int64 {
-	_, blocks := s.v.blocks.Stats()
-	return s.v.journal.Bytes() + blocks + s.derived
+	_, blocks := s.v.ledger.blocks.Stats()
+	return s.v.ledger.journal.Bytes() + blocks + s.derived
 }
 
 // loop scrubs until the vault closes.
@@ -135,8 +135,8 @@ func (s *scrubber) loop(ctx context.Context) {
 	for ctx.Err() == nil {
 		s.mu.Lock()
 		s.load()
-		next := s.state.started.Add(s.v.opts.ScrubPeriod)
-		now := s.v.host.Now()
+		next := s.state.started.Add(s.v.ledger.opts.ScrubPeriod)
+		now := s.v.ledger.host.Now()
 		if s.state.station != "" || s.state.started.IsZero() || now.Before(s.state.started) { // the file may have rotted
 			next = time.Time{} // go on
 		}
@@ -146,7 +146,7 @@ func (s *scrubber) loop(ctx context.Context) {
 			continue
 		}
 		if err := s.pass(ctx); err != nil && ctx.Err() == nil {
-			s.v.opts.Logger.Error("scrub", "vault", s.v.name, "err", err)
+			s.v.ledger.opts.Logger.Error("scrub", "vault", s.v.ledger.name, "err", err)
 			_ = s.sleep(ctx, time.Hour)
 		}
 	}
@@ -155,7 +155,7 @@ func (s *scrubber) loop(ctx context.Context) {
 // pass reads what is left of a pass, or the whole vault in a new one. The error is
 // ctx's; what else goes wrong is a finding.
 func (s *scrubber) pass(ctx context.Context) error {
-	c := checker{dir: s.v.dir}
+	c := checker{dir: s.v.ledger.dir}
 	s.derived = c.sizeOf("index") + c.sizeOf("state") + c.sizeOf("tile")
 	s.begin()
 	for _, st := range stations() {
@@ -183,7 +183,7 @@ func (s *scrubber) begin() {
 		return
 	}
 	s.dirty = true
-	s.state.started, s.state.read, s.state.total = s.v.host.Now(), 0, s.total()
+	s.state.started, s.state.read, s.state.total = s.v.ledger.host.Now(), 0, s.total()
 	s.state.station, s.state.after = stations()[0].name, ""
 	for i := range s.state.findings {
 		s.state.findings[i].fresh = false
@@ -200,7 +200,7 @@ func (s *scrubber) enter(name string) {
 	if name != "" {
 		return
 	}
-	s.state.finished = s.v.host.Now()
+	s.state.finished = s.v.ledger.host.Now()
 	s.state.findings = slices.DeleteFunc(s.state.findings, func(f scrubFinding) bool { return !f.fresh })
 	s.state.more = 0
 }
@@ -210,7 +210,7 @@ func (s *scrubber) did(after string) {
 	s.mu.Lock()
 	s.state.after, s.dirty = after, true
 	s.mu.Unlock()
-	if now := s.v.host.Now(); now.Sub(s.saved) >= scrubSave {
+	if now := s.v.ledger.host.Now(); now.Sub(s.saved) >= scrubSave {
 		s.save()
 	}
 }
@@ -229,17 +229,17 @@ func (s *scrubber) find(f Finding) {
 			return
 		}
 	}
-	log := s.v.opts.Logger.Error
+	log := s.v.ledger.opts.Logger.Error
 	if f.Mended {
-		log = s.v.opts.Logger.Warn
+		log = s.v.ledger.opts.Logger.Warn
 	}
 	if len(s.state.findings) >= maxFindings {
 		if s.state.more++; s.state.more == 1 {
-			log("scrub: too many findings; further ones are only counted", "vault", s.v.name)
+			log("scrub: too many findings; further ones are only counted", "vault", s.v.ledger.name)
 		}
 		return
 	}
-	log("scrub", "vault", s.v.name, "finding", f.String())
+	log("scrub", "vault", s.v.ledger.name, "finding", f.String())
 	if !f.Mended {
 		s.v.tellDamage(fmt.Errorf("%w: %v", ErrDamaged, f))
 	}
@@ -275,8 +275,8 @@ func (s *scrubber) rate() float64 {
 	s.state.total = total
 	started, read := s.state.started, s.state.read
 	s.mu.Unlock()
-	limit, period := float64(s.v.opts.ScrubRate), s.v.opts.ScrubPeriod
-	left := started.Add(period).Sub(s.v.host.Now()).Seconds()
+	limit, period := float64(s.v.ledger.opts.ScrubRate), s.v.ledger.opts.ScrubPeriod
+	left := started.Add(period).Sub(s.v.ledger.host.Now()).Seconds()
 	if left <= 0 {
 		return limit
 	}
@@ -285,7 +285,7 @@ func (s *scrubber) rate() float64 {
 
 func (s *scrubber) sleep(ctx context.Context, d time.Duration) error {
 	select {
-	case <-s.v.host.After(d):
+	case <-s.v.ledger.host.After(d):
 	case <-ctx.Done():
 	}
 	return ctx.Err()
@@ -293,7 +293,7 @@ func (s *scrubber) sleep(ctx context.Context, d time.Duration) error {
 
 // save replaces the file, if there is anything new.
 func (s *scrubber) save() {
-	s.saved = s.v.host.Now()
+	s.saved = s.v.ledger.host.Now()
 	if s.v.writable() != nil {
 		return
 	}
@@ -305,7 +305,7 @@ func (s *scrubber) save() {
 	text := s.state.append(nil)
 	s.dirty = false
 	s.mu.Unlock()
-	if err := s.v.dir.Replace(scrubFile, text); err != nil {
-		s.v.opts.Logger.Error("scrub: progress could not be saved; the scrub may start over after a restart", "vault", s.v.name, "err", err)
+	if err := s.v.ledger.dir.Replace(scrubFile, text); err != nil {
+		s.v.ledger.opts.Logger.Error("scrub: progress could not be saved; the scrub may start over after a restart", "vault", s.v.ledger.name, "err", err)
 	}
 }

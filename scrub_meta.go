@@ -15,21 +15,21 @@ import (
 func (s *scrubber) meta(ctx context.Context, _ string) error {
 	v := s.v
 	view := v.View()
-	c := &checker{ctx: ctx, dir: v.dir, genesis: v.genesis, live: v, report: &Report{}, broken: noLimit}
+	c := &checker{ctx: ctx, dir: v.ledger.dir, genesis: v.ledger.genesis, live: v, report: &Report{}, broken: noLimit}
 	c.checkKeys(view.authority)
 	for _, f := range c.report.Findings {
 		s.find(f)
 	}
 	s.following(policyFile, append(slices.Clone(view.policy.text), '\n'))
-	s.following("log/current", v.currentLog())
+	s.following("log/current", v.ledger.currentLog())
 	s.checkpoint()
 	return s.spend(ctx, 4<<10) // about
 }
 
 // currentLog is what log/current is to say: a full file is the last one until a line
 // goes to the next.
-func (v *Vault) currentLog() []byte {
-	last, err := v.journal.Position(v.View().Size() - 1)
+func (l *Ledger) currentLog() []byte {
+	last, err := l.journal.Position(l.View().Size() - 1)
 	if err != nil {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (v *Vault) currentLog() []byte {
 // moment ago. What differs is made again at once if the log stood still meanwhile;
 // otherwise the vault has just written it itself, or will.
 func (s *scrubber) following(name string, want []byte) {
-	got, err := s.v.dir.ReadFile(name, maxSetAside)
+	got, err := s.v.ledger.dir.ReadFile(name, maxSetAside)
 	if err == nil && bytes.Equal(got, want) {
 		return
 	}
@@ -51,12 +51,12 @@ func (s *scrubber) following(name string, want []byte) {
 	defer v.filing.Unlock()
 	still := append(slices.Clone(v.View().policy.text), '\n')
 	if name != policyFile {
-		still = v.currentLog()
+		still = v.ledger.currentLog()
 	}
 	if v.ended.Load() || v.published.Load() != v.View().Size() || !bytes.Equal(still, want) {
 		return
 	}
-	c := &checker{dir: v.dir, live: v, report: &Report{}, broken: noLimit}
+	c := &checker{dir: v.ledger.dir, live: v, report: &Report{}, broken: noLimit}
 	c.compare(name, want, true)
 	for _, f := range c.report.Findings {
 		s.find(f)
@@ -77,7 +77,7 @@ func (s *scrubber) checkpoint() {
 	for by.number > v.handed { // whose keys have published it
 		by = by.before
 	}
-	head, note, err := readCheckpointBy(v.dir, by.vkeys...)
+	head, note, err := readCheckpointBy(v.ledger.dir, by.vkeys...)
 	if err == nil && head.Size != size {
 		err = fmt.Errorf("the checkpoint has size %d, but size %d was published", head.Size, size)
 	}
@@ -89,7 +89,7 @@ func (s *scrubber) checkpoint() {
 	}
 	f := Finding{File: "checkpoint", Offset: -1, What: err.Error()}
 	view := v.View()
-	if err = setAside(v.dir, "checkpoint", note); err == nil {
+	if err = setAside(v.ledger.dir, "checkpoint", note); err == nil {
 		// All that is published must be synced; of what the view has, the last settle
 		// may not have synced all.
 		if view.Size() != size {

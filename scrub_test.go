@@ -109,7 +109,7 @@ func TestScrubFindsEveryFlippedByte(t *testing.T) {
 				overwrite(t, disk, file, int64(off), []byte{content[off] ^ 1<<(off%8)})
 				flipped := readAll(disk, file)
 				found := scrubOnce(t, v)
-				if kind == "state" && len(found) == 0 && len(v.pages.Check(context.Background())) == 0 {
+				if kind == "state" && len(found) == 0 && len(v.ledger.pages.Check(context.Background())) == 0 {
 					met["state, dead bytes"]++ // of no page of the newest set
 				} else if i := slices.IndexFunc(found, func(f Finding) bool {
 					// A block that was sealed a moment ago is one file with two names.
@@ -127,7 +127,7 @@ func TestScrubFindsEveryFlippedByte(t *testing.T) {
 				flips++
 				met[kind]++
 			}
-			v.condemned.files, v.condemned.pages = nil, false
+			v.ledger.condemned.files, v.ledger.condemned.pages = nil, false
 			if err := store.Close(); err != nil {
 				t.Fatal(name, err)
 			}

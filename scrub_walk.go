@@ -68,7 +68,7 @@ func (s *scrubber) log(ctx context.Context, after string) error {
 // stretch looks at the records [from, to) of one tile, and returns the bytes read.
 func (s *scrubber) stretch(from, to uint64) (n int) {
 	v := s.v
-	lines, err := v.journal.Lines(from, to)
+	lines, err := v.ledger.journal.Lines(from, to)
 	if err != nil {
 		s.readError(err)
 		return 0
@@ -105,14 +105,14 @@ func (s *scrubber) compareLeaves(tree treeHashes, from uint64, leaves []merkle.H
 	}
 	want, err := tree.ReadHashes(ids)
 	if err != nil {
-		first, _ := s.v.journal.Position(from)
+		first, _ := s.v.ledger.journal.Position(from)
 		s.find(Finding{File: logName(first.File), Offset: first.Offset, What: fmt.Sprintf(
 			"records %d to %d: at least one of these records does not match the tree, and the tile that would identify it is damaged too: %v", from, from+uint64(len(leaves))-1, err)})
 		return
 	}
 	for i, leaf := range leaves {
 		if leaf != want[i] {
-			at, _ := s.v.journal.Position(from + uint64(i))
+			at, _ := s.v.ledger.journal.Position(from + uint64(i))
 			s.find(Finding{File: logName(at.File), Offset: at.Offset, What: fmt.Sprintf(
 				"record %d: its line has leaf hash %v, the tree says %v; restore the file from a copy", from+uint64(i), leaf, want[i])})
 		}
@@ -123,7 +123,7 @@ func (s *scrubber) compareLeaves(tree treeHashes, from uint64, leaves []merkle.H
 // again if it differs.
 func (s *scrubber) compareTile(id merkle.TileID, hashes []merkle.Hash) {
 	v := s.v
-	text, err := v.dir.ReadFile(id.Path(), merkle.TileTextSize)
+	text, err := v.ledger.dir.ReadFile(id.Path(), merkle.TileTextSize)
 	if err == nil && bytes.Equal(text, merkle.TileText(hashes)) {
 		return
 	}
@@ -133,7 +133,7 @@ func (s *scrubber) compareTile(id merkle.TileID, hashes []merkle.Hash) {
 	} else if err != nil {
 		f.What = err.Error()
 	}
-	if err := v.tiles.Rebuild(id, v.leaves); err != nil {
+	if err := v.ledger.tiles.Rebuild(id, v.ledger.leaves); err != nil {
 		f.What += "; it could not be rebuilt: " + err.Error()
 	} else {
 		f.Mended = true
@@ -171,7 +171,7 @@ func (s *scrubber) tile(ctx context.Context, after string) error {
 
 // sealed hashes the sealed blocks: each has its hash for a name.
 func (s *scrubber) sealed(ctx context.Context, after string) error {
-	return s.each(ctx, s.v.blocks.SealedNames(), after, func(name string) (found []Finding) {
+	return s.each(ctx, s.v.ledger.blocks.SealedNames(), after, func(name string) (found []Finding) {
 		got, err := s.hash(ctx, name)
 		want, isID := record.ParseID("sha256:" + strings.TrimSuffix(path.Base(name), ".blk"))
 		switch {
@@ -182,7 +182,7 @@ func (s *scrubber) sealed(ctx context.Context, after string) error {
 		case got == want && isID == nil:
 			return nil
 		}
-		err = s.v.blocks.CheckNamed(want, func(d *block.Damage) {
+		err = s.v.ledger.blocks.CheckNamed(want, func(d *block.Damage) {
 			found = append(found, Finding{File: d.File, Offset: d.Offset, What: damageText(d)})
 		})
 		if err != nil || len(found) == 0 {
@@ -194,7 +194,7 @@ func (s *scrubber) sealed(ctx context.Context, after string) error {
 
 // hash is the SHA-256 of a file.
 func (s *scrubber) hash(ctx context.Context, name string) (id record.ID, err error) {
-	f, err := s.v.dir.Open(name)
+	f, err := s.v.ledger.dir.Open(name)
 	if err != nil {
 		return id, err
 	}
@@ -211,7 +211,7 @@ func (s *scrubber) hash(ctx context.Context, name string) (id record.ID, err err
 // open hashes the artifacts of open blocks, and the second copies that healing made.
 func (s *scrubber) open(ctx context.Context, after string) error {
 	blocks := map[string]block.OpenBlock{}
-	for _, b := range s.v.blocks.OpenBlocks() {
+	for _, b := range s.v.ledger.blocks.OpenBlocks() {
 		blocks[fmt.Sprintf("blocks/open/%s-%08d.blk", b.Class, b.Number)] = b
 	}
 	names := []string{"blocks/healed"}
@@ -224,14 +224,14 @@ func (s *scrubber) open(ctx context.Context, after string) error {
 			found = append(found, Finding{File: d.File, Offset: d.Offset, What: damageText(d)})
 		}
 		if name == "blocks/healed" {
-			s.v.blocks.CheckHealed(report)
+			s.v.ledger.blocks.CheckHealed(report)
 			return found
 		}
 		b := blocks[name]
-		s.v.blocks.CheckOpenThrough(b.Class, b.Number, b.Count, func(r io.ReaderAt) io.ReaderAt {
+		s.v.ledger.blocks.CheckOpenThrough(b.Class, b.Number, b.Count, func(r io.ReaderAt) io.ReaderAt {
 			return throttledReader{r, s, ctx}
 		}, report)
-		still := slices.ContainsFunc(s.v.blocks.OpenBlocks(), func(o block.OpenBlock) bool { return o.Class == b.Class && o.Number == b.Number })
+		still := slices.ContainsFunc(s.v.ledger.blocks.OpenBlocks(), func(o block.OpenBlock) bool { return o.Class == b.Class && o.Number == b.Number })
 		if !still {
 			return nil // it was sealed meanwhile, and verified for that
 		}
@@ -257,14 +257,14 @@ func (t throttledReader) ReadAt(p []byte, off int64) (int, error) {
 
 // index reads the segments of the index.
 func (s *scrubber) index(ctx context.Context, after string) error {
-	names, err := s.v.index.Files(noLimit)
+	names, err := s.v.ledger.index.Files(noLimit)
 	if err != nil {
 		s.readError(err)
 		return ctx.Err()
 	}
 	return s.each(ctx, names, after, func(name string) (found []Finding) {
 		var damage error
-		err := s.v.index.CheckFile(name, func(f index.File) index.File { return throttledFile{throttledReader{f, s, ctx}, f} },
+		err := s.v.ledger.index.CheckFile(name, func(f index.File) index.File { return throttledFile{throttledReader{f, s, ctx}, f} },
 			func(err error) error {
 				if damage == nil {
 					damage = err // one is enough to make it again
@@ -301,18 +301,18 @@ func (s *scrubber) mend(damage error) Finding {
 	case errors.As(damage, &p):
 		f.File, f.Offset, f.What = p.File, int64(p.Offset), fmt.Sprintf("expected %s, got %s", p.Wanted, p.Got)
 	}
-	if x != nil && s.v.mendIndex(x) {
+	if x != nil && s.v.ledger.mendIndex(x) {
 		f.Mended = true
 		return f
 	}
-	s.v.condemn(damage)
+	s.v.ledger.condemn(damage)
 	f.What += "; the file is derived from the log and is rebuilt when the vault is next opened for writing"
 	return f
 }
 
 // pages reads the newest set of pages of the state.
 func (s *scrubber) pages(ctx context.Context, _ string) error {
-	found := s.v.pages.CheckThrough(ctx, func(n int) { _ = s.spend(ctx, n) })
+	found := s.v.ledger.pages.CheckThrough(ctx, func(n int) { _ = s.spend(ctx, n) })
 	if ctx.Err() != nil {
 		return ctx.Err() // half of it says nothing
 	}

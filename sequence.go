@@ -86,28 +86,28 @@ type waiter struct {
 // over to a new ground.
 func (v *Vault) newGroup() *group {
 	v.changeGround()
-	g := &group{before: v.tip, edit: v.tip.state.Edit(), artifacts: map[string][]block.Artifact{}, lines: v.room}
+	g := &group{before: v.ledger.tip, edit: v.ledger.tip.state.Edit(), artifacts: map[string][]block.Artifact{}, lines: v.room}
 	v.room = nil
 	return g
 }
 
 // now is the time of the next record: the host's, in nanoseconds, never going back.
 func (v *Vault) now() time.Time {
-	if t := v.host.Now().UTC().Round(0); t.After(v.tip.time) {
+	if t := v.ledger.host.Now().UTC().Round(0); t.After(v.ledger.tip.time) {
 		return t
 	}
-	return v.tip.time
+	return v.ledger.tip.time
 }
 
 // add encodes a record and makes it the newest of the group.
 func (v *Vault) add(g *group, body record.Body) error {
 	at := v.now()
-	rec := record.New(v.tip.next, at, body)
+	rec := record.New(v.ledger.tip.next, at, body)
 	if err := v.append(g, at, rec.Append); err != nil {
 		return err
 	}
 	if rec.Kind != record.KindCommit {
-		v.recent.other(rec.Seq, rec.Kind, rec.V)
+		v.ledger.recent.other(rec.Seq, rec.Kind, rec.V)
 	}
 	return nil
 }
@@ -123,10 +123,10 @@ func (v *Vault) append(g *group, at time.Time, encode func(dst []byte) ([]byte, 
 	g.lines = append(lines, '\n')
 	g.leaves = append(g.leaves, leaf)
 	g.records++
-	v.tip.tree.Append(leaf)
-	v.tip.next++
-	v.tip.time = at
-	v.tip.run.records++
+	v.ledger.tip.tree.Append(leaf)
+	v.ledger.tip.next++
+	v.ledger.tip.time = at
+	v.ledger.tip.run.records++
 	return nil
 }
 
@@ -149,26 +149,26 @@ func (v *Vault) sequence(g *group, r *request) error {
 	if done, err := v.seenBefore(g, r); done || err != nil {
 		return err
 	}
-	if r.judged != v.tip.policy { // it changed since the caller looked
-		r.denied = v.tip.policy.allows(v.genesis.Vault, r.actor, r.class, r.req, r.sig, r.ops)
+	if r.judged != v.ledger.tip.policy { // it changed since the caller looked
+		r.denied = v.ledger.tip.policy.allows(v.ledger.genesis.Vault, r.actor, r.class, r.req, r.sig, r.ops)
 	}
 	if r.denied != nil {
 		return r.denied
 	}
-	if err := v.tip.policy.allowsOnce(r.ops, nil); err != nil { // before it is asked whether there is something to delete
+	if err := v.ledger.tip.policy.allowsOnce(r.ops, nil); err != nil { // before it is asked whether there is something to delete
 		return err
 	}
-	if err := errors.Join(v.deletesExist(r, g.edit), v.conditions(r.ops, v.tip.next, g.edit)); err != nil {
+	if err := errors.Join(v.deletesExist(r, g.edit), v.ledger.conditions(r.ops, v.ledger.tip.next, g.edit)); err != nil {
 		return err
 	}
-	chain, err := v.links(r.ops, v.tip.next, g.edit)
+	chain, err := v.ledger.links(r.ops, v.ledger.tip.next, g.edit)
 	if err != nil {
 		return err
 	}
-	if err := v.tip.policy.allowsOnce(r.ops, chain); err != nil {
+	if err := v.ledger.tip.policy.allowsOnce(r.ops, chain); err != nil {
 		return err
 	}
-	tables, err := v.sequenceTables(g, r, chain, v.tip.tables)
+	tables, err := v.sequenceTables(g, r, chain, v.ledger.tip.tables)
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (v *Vault) sequence(g *group, r *request) error {
 	tx := &record.Tx{Actor: r.actor, ID: r.id, Class: r.class, Req: r.req, Sig: r.sig}
 	digests := digestsOf(full)
 	var wide, inline []byte
-	if uint64(size) > v.genesis.OpLines {
+	if uint64(size) > v.ledger.genesis.OpLines {
 		wide = joined
 		tx.Wide = &record.Wide{Lines: record.IDOf(wide), Size: uint64(size), Count: uint64(len(full)), Root: merkle.RootOf(digests)}
 	} else {
@@ -190,7 +190,7 @@ func (v *Vault) sequence(g *group, r *request) error {
 			return err
 		}
 	}
-	seq := v.tip.next
+	seq := v.ledger.tip.next
 	at := v.now()
 	encode := record.New(seq, at, tx).Append
 	if wide == nil {
@@ -205,13 +205,13 @@ func (v *Vault) sequence(g *group, r *request) error {
 	}
 	for i := range r.contents {
 		if c := &r.contents[i]; c.bytes != nil && !r.contents.repeats(i) {
-			v.mention(g, v.className(r.class), block.Artifact{ID: c.id, Bytes: c.bytes}, r.lookedFor(i))
+			v.mention(g, v.ledger.className(r.class), block.Artifact{ID: c.id, Bytes: c.bytes}, r.lookedFor(i))
 		}
 	}
-	v.tip.tables = tables
-	v.tip.run.ops += uint64(len(r.ops))
-	v.tip.run.bytes += uint64(size)
-	if err := v.applyOps(g.edit, seq, r.ops, digests, chain, &g.touched); err != nil {
+	v.ledger.tip.tables = tables
+	v.ledger.tip.run.ops += uint64(len(r.ops))
+	v.ledger.tip.run.bytes += uint64(size)
+	if err := v.ledger.applyOps(g.edit, seq, r.ops, digests, chain, &g.touched); err != nil {
 		// Half of it may be in index and state: the group can only be taken back.
 		g.broken = err
 		return err
@@ -230,7 +230,7 @@ type groupMark struct {
 }
 
 func (v *Vault) markOf(g *group) groupMark {
-	return groupMark{tip: v.tip, lines: len(g.lines), leaves: len(g.leaves), records: g.records, admitted: len(g.admits)}
+	return groupMark{tip: v.ledger.tip, lines: len(g.lines), leaves: len(g.leaves), records: g.records, admitted: len(g.admits)}
 }
 
 // backTo takes the records of a refused request out of its group again.
@@ -238,8 +238,8 @@ func (v *Vault) backTo(g *group, m groupMark) {
 	for _, b := range g.admits[m.admitted:] {
 		delete(v.pending, artifactKey{"", b.ID})
 	}
-	v.tip = m.tip
-	v.recent.cut(v.tip.next, 0)
+	v.ledger.tip = m.tip
+	v.ledger.recent.cut(v.ledger.tip.next, 0)
 	g.lines, g.leaves, g.records, g.admits = g.lines[:m.lines], g.leaves[:m.leaves], m.records, g.admits[:m.admitted]
 }
 
@@ -248,7 +248,7 @@ func (v *Vault) backTo(g *group, m groupMark) {
 // anything is signed on it: an edit is what it is held against, nil that it is not. Of a
 // key that the state never had the index is not asked: that is certain, and would take a
 // look at every segment.
-func (v *Vault) newest(edit *state.Edit, key []byte, pos uint64) (index.Version, state.Leaf, bool, error) {
+func (l *Ledger) newest(edit *state.Edit, key []byte, pos uint64) (index.Version, state.Leaf, bool, error) {
 	var leaf state.Leaf
 	if edit != nil {
 		var there bool
@@ -257,12 +257,12 @@ func (v *Vault) newest(edit *state.Edit, key []byte, pos uint64) (index.Version,
 			return index.Version{}, leaf, false, err
 		}
 	}
-	last, ok, err := v.index.At(key, pos)
+	last, ok, err := l.index.At(key, pos)
 	if err != nil || edit == nil {
 		return last, leaf, ok, err
 	}
 	if !ok || leaf.Seq != last.Seq || leaf.N != last.N || leaf.Live != last.Live {
-		err = v.index.Contradicted(max(last.Seq, leaf.Seq), fmt.Sprintf("version %d of key %q at seq %d, live %v, as in the state", leaf.N, key, leaf.Seq, leaf.Live),
+		err = l.index.Contradicted(max(last.Seq, leaf.Seq), fmt.Sprintf("version %d of key %q at seq %d, live %v, as in the state", leaf.N, key, leaf.Seq, leaf.Live),
 			fmt.Sprintf("version %d at seq %d, live %v", last.N, last.Seq, last.Live))
 	}
 	return last, leaf, ok, err
@@ -276,7 +276,7 @@ type link struct {
 
 // links are the links of the versions that record seq makes. What does not write
 // a key has none. For edit see newest.
-func (v *Vault) links(ops []record.Op, seq uint64, edit *state.Edit) ([]link, error) {
+func (led *Ledger) links(ops []record.Op, seq uint64, edit *state.Edit) ([]link, error) {
 	chain := make([]link, len(ops))
 	gaps := newGapFinder(edit, ops)
 	for i := range ops {
@@ -287,9 +287,9 @@ func (v *Vault) links(ops []record.Op, seq uint64, edit *state.Edit) ([]link, er
 			chain[i] = link{n: 1}
 			continue
 		}
-		l, err := v.linkOf(ops[i].StoredKey(), seq, edit)
+		l, err := led.linkOf(ops[i].StoredKey(), seq, edit)
 		if err != nil {
-			return nil, v.damaged(err)
+			return nil, led.damaged(err)
 		}
 		chain[i] = l
 	}
@@ -299,8 +299,8 @@ func (v *Vault) links(ops []record.Op, seq uint64, edit *state.Edit) ([]link, er
 // linkOf is the link of the version of a stored key that record seq makes. The
 // skew-binary rule needs two older versions at most: if the last two jumps were
 // equally wide, the next is as wide as both together.
-func (v *Vault) linkOf(key []byte, seq uint64, edit *state.Edit) (link, error) {
-	last, leaf, ok, err := v.newest(edit, key, seq-1)
+func (led *Ledger) linkOf(key []byte, seq uint64, edit *state.Edit) (link, error) {
+	last, leaf, ok, err := led.newest(edit, key, seq-1)
 	if err != nil || !ok {
 		return link{n: 1}, err
 	}
@@ -310,7 +310,7 @@ func (v *Vault) linkOf(key []byte, seq uint64, edit *state.Edit) (link, error) {
 	case last.N:
 		l.skip = last.Seq
 	default: // j(j(last)), which stands in the version that last skips to
-		older, ok, err := v.index.At(key, last.Skip)
+		older, ok, err := led.index.At(key, last.Skip)
 		if err != nil {
 			return link{}, err
 		}
@@ -326,8 +326,8 @@ func (v *Vault) linkOf(key []byte, seq uint64, edit *state.Edit) (link, error) {
 // state. The live path, which wants to know the keys touched, and every replay go
 // through here. A replay passes over what segments hold already, and has no edit
 // where the state's pages hold it.
-func (v *Vault) applyOps(edit *state.Edit, seq uint64, ops []record.Op, digests []merkle.Hash, chain []link, touched *[][]byte) error {
-	bulk := bulkApplier{vault: v, edit: edit, seq: seq, touched: touched}
+func (l *Ledger) applyOps(edit *state.Edit, seq uint64, ops []record.Op, digests []merkle.Hash, chain []link, touched *[][]byte) error {
+	bulk := bulkApplier{ledger: l, edit: edit, seq: seq, touched: touched}
 	if touched != nil {
 		*touched = slices.Grow(*touched, len(ops))
 	}
@@ -347,11 +347,11 @@ func (v *Vault) applyOps(edit *state.Edit, seq uint64, ops []record.Op, digests 
 			continue
 		}
 		key := op.StoredKey()
-		if seq >= v.indexed {
-			if err := v.index.Add(key, versionOf(op, i, seq, chain[i])); err != nil {
+		if seq >= l.indexed {
+			if err := l.index.Add(key, versionOf(op, i, seq, chain[i])); err != nil {
 				return fmt.Errorf("%w: %w", ErrDamaged, err)
 			}
-			v.tip.versions++
+			l.tip.versions++
 			if touched != nil {
 				*touched = append(*touched, key)
 			}
@@ -360,7 +360,7 @@ func (v *Vault) applyOps(edit *state.Edit, seq uint64, ops []record.Op, digests 
 			continue
 		}
 		if err := putVersion(edit, op, seq, chain[i], digests[i]); err != nil {
-			return v.putFailed(seq, i, err)
+			return l.putFailed(seq, i, err)
 		}
 	}
 	return nil
@@ -373,9 +373,9 @@ func (v *Vault) mention(g *group, class string, a block.Artifact, forgotten uint
 	if _, ok := v.pending[key]; ok {
 		return
 	}
-	there, err := v.blocks.MentionedSince(forgotten, class, a.ID)
+	there, err := v.ledger.blocks.MentionedSince(forgotten, class, a.ID)
 	if err != nil { // its record is written already
-		g.broken = v.damaged(err)
+		g.broken = v.ledger.damaged(err)
 	}
 	if there || err != nil {
 		return
@@ -394,7 +394,7 @@ func (v *Vault) admit(g *group, up *block.Uploaded) error {
 		return nil
 	}
 	key := artifactKey{"", up.Block.ID}
-	if _, ok := v.pending[key]; ok || v.blocks.Admitted(up.Block.ID) {
+	if _, ok := v.pending[key]; ok || v.ledger.blocks.Admitted(up.Block.ID) {
 		return nil
 	}
 	rec := up.Block
@@ -408,13 +408,13 @@ func (v *Vault) admit(g *group, up *block.Uploaded) error {
 
 // seal ends a group with its commit line. After it the group is immutable.
 func (v *Vault) seal(g *group) error {
-	v.tip.state = g.edit.Map()
+	v.ledger.tip.state = g.edit.Map()
 	c := &record.Commit{
-		Epoch: v.tip.epoch, Height: v.tip.height, Lines: record.IDOf(g.lines),
-		Root: v.tip.tree.Root(), State: v.tip.state.Root(),
+		Epoch: v.ledger.tip.epoch, Height: v.ledger.tip.height, Lines: record.IDOf(g.lines),
+		Root: v.ledger.tip.tree.Root(), State: v.ledger.tip.state.Root(),
 	}
-	if v.tip.height > 0 {
-		prev := v.tip.prev
+	if v.ledger.tip.height > 0 {
+		prev := v.ledger.tip.prev
 		c.Prev = &prev
 	}
 	start := len(g.lines)
@@ -422,10 +422,10 @@ func (v *Vault) seal(g *group) error {
 		return err
 	}
 	g.commit = bytes.Clone(g.lines[start : len(g.lines)-1]) // it stays with the view, the lines do not
-	v.tip.prev = g.leaves[len(g.leaves)-1]
-	v.tip.height++
-	g.ended = v.endRun(v.tip.next, v.tip.prev)
-	g.after = v.tip
+	v.ledger.tip.prev = g.leaves[len(g.leaves)-1]
+	v.ledger.tip.height++
+	g.ended = v.ledger.endRun(v.ledger.tip.next, v.ledger.tip.prev)
+	g.after = v.ledger.tip
 	return nil
 }
 
@@ -433,9 +433,9 @@ func (v *Vault) seal(g *group) error {
 func (v *Vault) deletesExist(r *request, edit *state.Edit) error {
 	for i := range r.ops {
 		if op := &r.ops[i]; op.Kind == record.OpDelete && !r.absentOK[i] {
-			last, _, ok, err := v.newest(edit, op.StoredKey(), v.tip.next)
+			last, _, ok, err := v.ledger.newest(edit, op.StoredKey(), v.ledger.tip.next)
 			if err != nil {
-				return v.damaged(err)
+				return v.ledger.damaged(err)
 			}
 			if !ok || !last.Live {
 				return fmt.Errorf("%w: key %s cannot be deleted, because it is absent", ErrNotFound, keyText(op.Key))
@@ -447,15 +447,15 @@ func (v *Vault) deletesExist(r *request, edit *state.Edit) error {
 
 // conditions checks what a transaction demands of the vault as it was before
 // its record, seq. The committer asks, and every check again. For edit see newest.
-func (v *Vault) conditions(ops []record.Op, seq uint64, edit *state.Edit) error {
+func (l *Ledger) conditions(ops []record.Op, seq uint64, edit *state.Edit) error {
 	gaps := newGapFinder(edit, ops)
 	for i := range ops {
 		op := &ops[i]
 		if op.Kind == record.OpIf && op.If == nil {
 			from, to := rangeOf(op)
-			changed, err := v.index.Changed(from, to, op.Since, seq-1)
+			changed, err := l.index.Changed(from, to, op.Since, seq-1)
 			if err != nil {
-				return v.damaged(err)
+				return l.damaged(err)
 			}
 			if changed != 0 {
 				return &ConflictError{
@@ -468,9 +468,9 @@ func (v *Vault) conditions(ops []record.Op, seq uint64, edit *state.Edit) error 
 		if op.If == nil || op.If.Kind == record.Absent && gaps.unwritten(op) {
 			continue
 		}
-		last, _, ok, err := v.newest(edit, op.StoredKey(), seq-1)
+		last, _, ok, err := l.newest(edit, op.StoredKey(), seq-1)
 		if err != nil {
-			return v.damaged(err)
+			return l.damaged(err)
 		}
 		if c := holds(op, last, ok); c != nil {
 			c.Op = i

@@ -28,7 +28,7 @@ func (v *Vault) settle() error {
 	if err := v.syncLog(); err != nil {
 		return v.poisoned("syncing the log", err)
 	}
-	if err := v.blocks.Sync(); err != nil {
+	if err := v.ledger.blocks.Sync(); err != nil {
 		return v.poisoned("syncing the blocks", err)
 	}
 	if err := v.flushTiles(); err != nil {
@@ -54,7 +54,7 @@ func (v *Vault) settle() error {
 	}
 	v.wal.Forget(view.height - 1)
 	v.settled.Store(view)
-	if v.opts.scripted || v.following { // nobody else keeps
+	if v.ledger.opts.scripted || v.following { // nobody else keeps
 		err := errors.Join(v.onlyDerived(v.keep()), v.onlyDerived(v.merge(context.Background())))
 		if errors.Is(err, fsx.ErrNoSpace) {
 			err = v.behind("writing the index and state", err)
@@ -71,7 +71,7 @@ func (v *Vault) onlyDerived(err error) error {
 	if !isDerivedDamage(err) {
 		return err
 	}
-	v.opts.Logger.Error("index and state are not written to disk until the vault is reopened", "vault", v.name, "err", err)
+	v.ledger.opts.Logger.Error("index and state are not written to disk until the vault is reopened", "vault", v.ledger.name, "err", err)
 	return nil
 }
 
@@ -93,7 +93,7 @@ func (v *Vault) dropSealed(published uint64) error {
 		}
 		next := v.recorded[0]
 		v.sealsMu.Unlock() // the committer must not wait for the disk
-		if err := v.blocks.Sealed(next.rec); err != nil {
+		if err := v.ledger.blocks.Sealed(next.rec); err != nil {
 			return err
 		}
 		v.sealsMu.Lock()
@@ -107,21 +107,21 @@ func (v *Vault) dropSealed(published uint64) error {
 func (v *Vault) flushTiles() error {
 	const tries = 8
 	for range tries {
-		err := v.tiles.Flush()
+		err := v.ledger.tiles.Flush()
 		if !isTileDamage(err) {
 			return err
 		}
-		if err := v.mendTile(err); err != nil {
+		if err := v.ledger.mendTile(err); err != nil {
 			return err
 		}
 	}
-	return v.tiles.Flush()
+	return v.ledger.tiles.Flush()
 }
 
 func (v *Vault) syncLog() error {
 	v.filing.Lock()
 	defer v.filing.Unlock()
-	return v.journal.SyncBeside(&v.filing)
+	return v.ledger.journal.SyncBeside(&v.filing)
 }
 
 // behind judges an error on the way behind the acknowledgements: a full disk, and a process
@@ -130,7 +130,7 @@ func (v *Vault) syncLog() error {
 func (v *Vault) behind(doing string, err error) error {
 	for of, kind := range map[error]error{fsx.ErrNoSpace: ErrFull, fsx.ErrTooManyFiles: ErrBusy, ErrNoSigner: ErrBusy} {
 		if errors.Is(err, of) {
-			return fmt.Errorf("vault %q: %w: %s: %w; this will be retried", v.name, kind, doing, err)
+			return fmt.Errorf("vault %q: %w: %s: %w; this will be retried", v.ledger.name, kind, doing, err)
 		}
 	}
 	return v.poisoned(doing, err)
@@ -162,7 +162,7 @@ type unsealed struct {
 // missedSeal returns the record of a block that the log says is sealed and the open did
 // not find, if there is one.
 func (v *Vault) missedSeal(open block.OpenBlock) (rec record.Block, ok bool) {
-	for _, m := range v.missed {
+	for _, m := range v.ledger.missed {
 		if m.Class == open.Class && *m.Number == open.Number {
 			return m, true
 		}
@@ -175,19 +175,19 @@ func (v *Vault) missedSeal(open block.OpenBlock) (rec record.Block, ok bool) {
 // class waits.
 func (v *Vault) sealFull() error {
 	waits := ""
-	for _, open := range v.blocks.FullBlocks() {
+	for _, open := range v.ledger.blocks.FullBlocks() {
 		if v.sealing[open] || open.Class == waits {
 			continue
 		}
-		heals := v.blocks.Heals()
+		heals := v.ledger.blocks.Heals()
 		if last, ok := v.unsealedOf(open.Class); ok && last.OpenBlock == open && last.heals == heals {
 			waits = open.Class
 			continue
 		}
 		before, recorded := v.missedSeal(open)
-		rec, err := v.blocks.Seal(open.Class, open.Number, open.Count)
+		rec, err := v.ledger.blocks.Seal(open.Class, open.Number, open.Count)
 		if isRot(err) { // maybe only of the ending, by a bit that flipped on its way to the disk: it is written anew
-			rec, err = v.blocks.Seal(open.Class, open.Number, open.Count)
+			rec, err = v.ledger.blocks.Seal(open.Class, open.Number, open.Count)
 		}
 		if err == nil && recorded && rec.ID != before.ID {
 			err = fmt.Errorf("%w: block %d of class %s gives %v, the log records %v", block.ErrDamaged, open.Number, open.Class, rec.ID, before.ID)
@@ -195,7 +195,7 @@ func (v *Vault) sealFull() error {
 		if isRot(err) {
 			// Rot is not a failed write: the block stays open as it is, its
 			// damaged artifact is refused when it is read, check names it.
-			v.opts.Logger.Error("a full block is damaged and cannot be sealed", "vault", v.name, "class", open.Class, "number", open.Number, "err", err)
+			v.ledger.opts.Logger.Error("a full block is damaged and cannot be sealed", "vault", v.ledger.name, "class", open.Class, "number", open.Number, "err", err)
 			v.sealsMu.Lock()
 			v.unsealed[open.Class] = unsealed{open, heals, err}
 			v.sealsMu.Unlock()
@@ -250,7 +250,7 @@ func (v *Vault) takeSeals(g *group) error {
 	seals := v.seals
 	v.seals = nil
 	v.sealsMu.Unlock()
-	segments := v.takeSegments()
+	segments := v.ledger.takeSegments()
 	g.seals, g.segments = seals, segments
 	for i := range seals {
 		if err := v.add(g, &seals[i]); err != nil {
@@ -270,19 +270,19 @@ func (v *Vault) giveBackSeals(g *group) {
 	v.sealsMu.Lock()
 	v.seals = append(slices.Clone(g.seals), v.seals...)
 	v.sealsMu.Unlock()
-	v.giveBackSegments(g.segments)
+	v.ledger.giveBackSegments(g.segments)
 }
 
 // relieve keeps WAL and memory bounded: when the way behind the acknowledgements
 // has fallen far back, the next group waits for it.
 func (v *Vault) relieve() error {
-	if _, bytes := v.wal.Pending(); bytes >= walPressure*v.opts.walBytes {
+	if _, bytes := v.wal.Pending(); bytes >= walPressure*v.ledger.opts.walBytes {
 		if err := v.settle(); err != nil {
 			return err
 		}
 	}
-	runs := v.endedRuns() >= runPressure
-	state := v.View().state.Weight() >= statePressure*v.opts.stateBytes && v.stateHeavy() // if pages can be written at all
+	runs := v.ledger.endedRuns() >= runPressure
+	state := v.View().state.Weight() >= statePressure*v.ledger.opts.stateBytes && v.stateHeavy() // if pages can be written at all
 	if !runs && !state {
 		return nil
 	}
@@ -293,14 +293,14 @@ func (v *Vault) relieve() error {
 	defer v.keeping.Unlock()
 	var err error
 	if runs {
-		err = v.sealRuns(v.published.Load())
+		err = v.ledger.sealRuns(v.published.Load())
 	}
 	if state && v.stateHeavy() {
 		err = errors.Join(err, v.writeState())
 	}
 	if err != nil {
 		// Derived data: it costs memory, and nothing else.
-		v.opts.Logger.Error("index and state could not be written to disk", "vault", v.name, "err", err)
+		v.ledger.opts.Logger.Error("index and state could not be written to disk", "vault", v.ledger.name, "err", err)
 	}
 	return nil
 }
@@ -321,12 +321,12 @@ func (v *Vault) settleLoop() {
 			return
 		}
 		select {
-		case <-v.host.After(v.opts.PublishEvery):
+		case <-v.ledger.host.After(v.ledger.opts.PublishEvery):
 		case <-v.stop:
 			return
 		}
 		if err := v.settle(); err != nil {
-			v.opts.Logger.Error("settle", "vault", v.name, "err", err)
+			v.ledger.opts.Logger.Error("settle", "vault", v.ledger.name, "err", err)
 			if errors.Is(err, ErrFull) || errors.Is(err, ErrBusy) {
 				poke(v.dirty) // try again
 			}
@@ -341,7 +341,7 @@ func (v *Vault) markOpen() error {
 	if v.markedOpen {
 		return nil
 	}
-	if err := v.dir.Replace(cleanFile, []byte(openMark)); err != nil {
+	if err := v.ledger.dir.Replace(cleanFile, []byte(openMark)); err != nil {
 		return err
 	}
 	v.markedOpen = true

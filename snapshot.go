@@ -48,7 +48,7 @@ const (
 func (v *Vault) Snapshot(ctx context.Context) (SnapshotInfo, error) {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	defer context.AfterFunc(v.mending.ctx, func() { end(ErrClosed) })()
+	defer context.AfterFunc(v.ledger.mending.ctx, func() { end(ErrClosed) })()
 	if err := v.snapping.lockWithin(ctx); err != nil {
 		return SnapshotInfo{}, fmt.Errorf("snapshot: another snapshot is in progress: %w", err)
 	}
@@ -143,7 +143,7 @@ func (v *Vault) newestSnapshot(w *View) (SnapshotInfo, error) {
 		if err != nil {
 			return SnapshotInfo{}, err
 		}
-		rec, _, err := v.recordAt(seq)
+		rec, _, err := v.ledger.recordAt(seq)
 		if err != nil {
 			return SnapshotInfo{}, err
 		}
@@ -172,7 +172,7 @@ func (v *Vault) snapshotOf(rec *record.Record) (SnapshotInfo, error) {
 		return SnapshotInfo{}, fmt.Errorf("%w: record %d is a %s, the index says snapshot", ErrDamaged, rec.Seq, rec.Kind)
 	}
 	info := SnapshotInfo{Number: s.Number, Position: s.Position, Size: s.Position + 1, Seq: rec.Seq, Time: rec.Time, Manifest: s.Manifest}
-	info.Pages = slices.ContainsFunc(v.pinned(), func(p pin) bool { return p.number == info.Number })
+	info.Pages = slices.ContainsFunc(v.ledger.pinned(), func(p pin) bool { return p.number == info.Number })
 	return info, nil
 }
 

@@ -51,10 +51,10 @@ func snapCrashStory(t testing.TB, mem *fsx.Mem) {
 	}
 	mem.Mark(snapped{info})
 	commit(s.stage("big", strings.Repeat("0123456789", 25)))
-	s.vault.opts.SnapshotKeep = 1
+	s.vault.ledger.opts.SnapshotKeep = 1
 	for i := range 2 {
 		commit(wide("w", 6+i))
-		s.vault.opts.SnapshotCommits = 1
+		s.vault.ledger.opts.SnapshotCommits = 1
 		if err := s.vault.snapshotIfDue(context.Background()); err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +148,7 @@ func explained(v *Vault, d fsx.Disk, newest SnapshotInfo) error {
 		return fmt.Errorf("%d entries in %s, wanted %d", len(entries), folder, want)
 	}
 	pinned := map[uint64]bool{}
-	for _, p := range v.pinned() {
+	for _, p := range v.ledger.pinned() {
 		pinned[p.number] = true
 	}
 	for n := range newest.Number {

@@ -30,7 +30,7 @@ type border struct {
 // ask does an errand. The error is that of [Vault.Commit].
 func (v *Vault) ask(ctx context.Context, e *errand) (*Receipt, error) {
 	r := &request{errand: e, done: make(chan requestDone, 1)}
-	if !v.opts.scripted {
+	if !v.ledger.opts.scripted {
 		return v.submit(ctx, r)
 	}
 	g := v.newGroup() // the caller's goroutine is the committer
@@ -45,7 +45,7 @@ func (v *Vault) ask(ctx context.Context, e *errand) (*Receipt, error) {
 
 // sequenceErrand gives an errand its place in a group.
 func (v *Vault) sequenceErrand(g *group, r *request) error {
-	seq := v.tip.next
+	seq := v.ledger.tip.next
 	if r.errand.record != nil {
 		mark := v.markOf(g)
 		if err := v.add(g, r.errand.record); err != nil {
@@ -54,7 +54,7 @@ func (v *Vault) sequenceErrand(g *group, r *request) error {
 		}
 	}
 	g.errands = append(g.errands, r.errand)
-	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: v.tip.time})
+	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: v.ledger.tip.time})
 	return nil
 }
 
@@ -69,11 +69,11 @@ func (v *Vault) atBorder(g *group) {
 		}
 		if at == nil {
 			run := g.before.run
-			at = &border{view: v.View(), mark: v.blocks.Mark(), runs: run.number, from: run.from}
+			at = &border{view: v.View(), mark: v.ledger.blocks.Mark(), runs: run.number, from: run.from}
 			// A crash from here on leaves blocks that end early. They are sealed by
 			// the next settle, or if nothing was written behind them go on.
-			for _, class := range v.blocks.Classes() {
-				v.blocks.Advance(class)
+			for _, class := range v.ledger.blocks.Classes() {
+				v.ledger.blocks.Advance(class)
 			}
 		}
 		e.at = *at

@@ -278,7 +278,7 @@ func TestSnapshotEndsWithItsVault(t *testing.T) {
 	var once sync.Once
 	stop := func(name string) {
 		if strings.HasPrefix(name, "vaults/main/state/") {
-			once.Do(func() { close(reached); <-v.mending.ctx.Done() })
+			once.Do(func() { close(reached); <-v.ledger.mending.ctx.Done() })
 		}
 	}
 	disk.gate.Store(&stop)

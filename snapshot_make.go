@@ -49,7 +49,7 @@ func (v *Vault) snapshot(ctx context.Context, demand bool) (info SnapshotInfo, e
 		if err := errors.Join(step(ctx), context.Cause(ctx)); err != nil {
 			return info, fmt.Errorf("snapshot: %w", err)
 		}
-		if v.mending.ctx.Err() != nil { // a caller's ctx learns of it from another goroutine, which may be late
+		if v.ledger.mending.ctx.Err() != nil { // a caller's ctx learns of it from another goroutine, which may be late
 			return info, fmt.Errorf("snapshot: %w", ErrClosed)
 		}
 	}
@@ -58,7 +58,7 @@ func (v *Vault) snapshot(ctx context.Context, demand bool) (info SnapshotInfo, e
 		return info, fmt.Errorf("snapshot: %w", err)
 	}
 	if err := v.retainPins(); err != nil { // it is there; what it replaces goes another time
-		v.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.name, "err", err)
+		v.ledger.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.ledger.name, "err", err)
 	}
 	return v.snapshotAt(v.View(), seq)
 }
@@ -107,15 +107,15 @@ func (m *making) keep(context.Context) error {
 	v, size := m.v, m.at.view.head.Size
 	v.keeping.Lock()
 	defer v.keeping.Unlock()
-	condemned, err := v.discardCondemned()
-	if condemned || v.stateCondemned() || err != nil {
+	condemned, err := v.ledger.discardCondemned()
+	if condemned || v.ledger.stateCondemned() || err != nil {
 		return err // without pages: the next open builds the state again from the log
 	}
-	if err := v.sealRuns(v.published.Load()); err != nil {
+	if err := v.ledger.sealRuns(v.published.Load()); err != nil {
 		return err
 	}
-	v.keepPages(size)
-	if _, there := v.pages.At(size); there {
+	v.ledger.keepPages(size)
+	if _, there := v.ledger.pages.At(size); there {
 		return nil
 	}
 	return v.writeStateOf(m.at.view)
@@ -133,19 +133,19 @@ func (m *making) publish(ctx context.Context) error {
 	if err := m.list(ctx); err != nil {
 		return err
 	}
-	m.manifest.vault, m.manifest.number, m.manifest.position = v.genesis.Vault, number, w.head.Size-1
+	m.manifest.vault, m.manifest.number, m.manifest.position = v.ledger.genesis.Vault, number, w.head.Size-1
 	m.manifest.time, m.manifest.height = w.at, w.height-1
 	m.manifest.root, m.manifest.state = w.head.Root, w.state.Root()
-	m.manifest.format, m.manifest.runs, m.manifest.records = v.index.Version(), m.at.runs, m.at.from
+	m.manifest.format, m.manifest.runs, m.manifest.records = v.ledger.index.Version(), m.at.runs, m.at.from
 	folder := snapshotFolder(number)
-	err = errors.Join(v.dir.Sweep(snapshotsName), v.dir.DiscardAll(folder))
+	err = errors.Join(v.ledger.dir.Sweep(snapshotsName), v.ledger.dir.DiscardAll(folder))
 	if err == nil {
-		err = v.dir.Discard(folder)
+		err = v.ledger.dir.Discard(folder)
 	}
 	if err != nil {
 		return err
 	}
-	err = v.dir.PublishFolder(folder, func(d fsx.Disk) error {
+	err = v.ledger.dir.PublishFolder(folder, func(d fsx.Disk) error {
 		dir := fsx.NewDir(d, fsx.Rules{{Pattern: "*", Verbs: fsx.Publish}})
 		return errors.Join(
 			dir.PublishBytes(manifestName, m.manifest.text()),
@@ -158,7 +158,7 @@ func (m *making) publish(ctx context.Context) error {
 	}
 	// Its pages are kept from here on, recorded or not: an entry too many is dropped
 	// with the next snapshot.
-	return v.addPin(pin{number: number, size: w.head.Size, demand: m.demand})
+	return v.ledger.addPin(pin{number: number, size: w.head.Size, demand: m.demand})
 }
 
 // record writes the record of the snapshot. A crash before it is durable leaves a
@@ -175,9 +175,9 @@ func (m *making) record() (seq uint64, err error) {
 
 // list makes the lists of pinned files.
 func (m *making) list(ctx context.Context) error {
-	pins, err := m.v.blocks.Pins(m.at.mark)
+	pins, err := m.v.ledger.blocks.Pins(m.at.mark)
 	if err != nil {
-		return m.v.damaged(err)
+		return m.v.ledger.damaged(err)
 	}
 	ids := map[string]record.ID{}
 	for _, p := range pins {
@@ -222,12 +222,12 @@ func parseSum(line string) (id record.ID, name string, ok bool) {
 // before their bytes count, and damaged ones are left out: that takes too long for what
 // happens by itself.
 func (v *Vault) listSegments(ctx context.Context, runs, size uint64, demand bool) ([]byte, error) {
-	names, err := v.index.Files(runs)
+	names, err := v.ledger.index.Files(runs)
 	if err != nil {
 		return nil, err
 	}
-	if set, ok := v.pages.At(size); ok {
-		files, err := v.pages.Files(set)
+	if set, ok := v.ledger.pages.At(size); ok {
+		files, err := v.ledger.pages.Files(set)
 		if err != nil {
 			return nil, err
 		}
@@ -247,7 +247,7 @@ func (v *Vault) listSegments(ctx context.Context, runs, size uint64, demand bool
 					continue // the next open for writing makes it again
 				}
 			}
-			if id, _, err = hashFile(ctx, v.dir, name); errors.Is(err, fs.ErrNotExist) {
+			if id, _, err = hashFile(ctx, v.ledger.dir, name); errors.Is(err, fs.ErrNotExist) {
 				continue // it was damaged, and the next open for writing makes it again
 			} else if err != nil {
 				return nil, err
@@ -264,14 +264,14 @@ func (v *Vault) listSegments(ctx context.Context, runs, size uint64, demand bool
 // and condemned if not.
 func (v *Vault) wholeOrMended(ctx context.Context, name string) (bool, error) {
 	var d *index.DamageError
-	err := v.index.CheckFile(name, func(f index.File) index.File { return fileWithin{f, ctx} }, func(err error) error {
+	err := v.ledger.index.CheckFile(name, func(f index.File) index.File { return fileWithin{f, ctx} }, func(err error) error {
 		errors.As(err, &d)
 		return nil
 	})
-	if err != nil || d == nil || v.mendIndex(d) {
+	if err != nil || d == nil || v.ledger.mendIndex(d) {
 		return err == nil, err
 	}
-	v.condemn(d)
+	v.ledger.condemn(d)
 	return false, nil
 }
 
@@ -294,11 +294,11 @@ func (f fileWithin) ReadAt(p []byte, off int64) (int, error) {
 // each snapshot. Names of state pages may come again after they were lost.
 func (v *Vault) knownSums() map[string]record.ID {
 	sums := map[string]record.ID{}
-	pins := v.pinned()
+	pins := v.ledger.pinned()
 	if len(pins) == 0 {
 		return sums
 	}
-	text, err := v.dir.ReadFile(snapshotFolder(pins[len(pins)-1].number)+"/"+pinnedSegments, maxPinList)
+	text, err := v.ledger.dir.ReadFile(snapshotFolder(pins[len(pins)-1].number)+"/"+pinnedSegments, maxPinList)
 	if err != nil {
 		return sums // they are hashed again
 	}

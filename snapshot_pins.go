@@ -29,8 +29,8 @@ func pinsText(pins []pin) []byte {
 }
 
 // readPins reads them at an open. What cannot be read keeps nothing.
-func (v *Vault) readPins() {
-	text, err := v.dir.ReadFile(pinsFile, maxPinList)
+func (l *Ledger) readPins() {
+	text, err := l.dir.ReadFile(pinsFile, maxPinList)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -48,73 +48,73 @@ func (v *Vault) readPins() {
 		err = errors.New("the text is not in canonical form")
 	}
 	if err != nil {
-		v.note("%s: %v; the state pages of older snapshots will not be kept", pinsFile, err)
+		l.note("%s: %v; the state pages of older snapshots will not be kept", pinsFile, err)
 		return
 	}
 	// Now, before a replay writes sets of its own, which may come to the same positions.
 	var kept []pin
 	for _, p := range pins {
-		if _, ok := v.pages.At(p.size); ok {
+		if _, ok := l.pages.At(p.size); ok {
 			kept = append(kept, p)
 		} else {
-			v.pinsGone = append(v.pinsGone, p)
+			l.pinsGone = append(l.pinsGone, p)
 		}
 	}
-	v.setPins(kept)
+	l.setPins(kept)
 }
 
-func (v *Vault) setPins(pins []pin) {
-	v.pinsMu.Lock()
-	defer v.pinsMu.Unlock()
-	v.pins = pins
+func (l *Ledger) setPins(pins []pin) {
+	l.pinsMu.Lock()
+	defer l.pinsMu.Unlock()
+	l.pins = pins
 }
 
 // pinned returns the pins, by number. Nobody may change them.
-func (v *Vault) pinned() []pin {
-	v.pinsMu.Lock()
-	defer v.pinsMu.Unlock()
-	return v.pins
+func (l *Ledger) pinned() []pin {
+	l.pinsMu.Lock()
+	defer l.pinsMu.Unlock()
+	return l.pins
 }
 
 // keepPages lets the state's pages be kept at the sizes of all pins, and others. Of
 // those that are gone a replay may make some again.
-func (v *Vault) keepPages(sizes ...uint64) {
-	for _, p := range v.pinned() {
+func (l *Ledger) keepPages(sizes ...uint64) {
+	for _, p := range l.pinned() {
 		sizes = append(sizes, p.size)
 	}
-	for _, p := range v.pinsGone {
+	for _, p := range l.pinsGone {
 		if p.demand {
 			sizes = append(sizes, p.size)
 		}
 	}
-	v.pages.Keep(sizes...)
+	l.pages.Keep(sizes...)
 }
 
 // asksFor reports whether a replay is to make the pages of a snapshot again: somebody
 // asked for it, and they are gone.
-func (v *Vault) asksFor(size uint64) bool {
-	return slices.ContainsFunc(v.pinsGone, func(p pin) bool { return p.demand && p.size == size })
+func (l *Ledger) asksFor(size uint64) bool {
+	return slices.ContainsFunc(l.pinsGone, func(p pin) bool { return p.demand && p.size == size })
 }
 
 // savePins replaces the pins, on disk first: a crash between the two keeps less than
 // it says, never more.
-func (v *Vault) savePins(pins []pin) error {
-	if slices.Equal(pins, v.pinned()) {
+func (l *Ledger) savePins(pins []pin) error {
+	if slices.Equal(pins, l.pinned()) {
 		return nil
 	}
-	if err := v.dir.Replace(pinsFile, pinsText(pins)); err != nil {
+	if err := l.dir.Replace(pinsFile, pinsText(pins)); err != nil {
 		return err
 	}
-	v.setPins(pins)
-	v.keepPages()
+	l.setPins(pins)
+	l.keepPages()
 	return nil
 }
 
 // addPin adds the pin of a snapshot that is about to be recorded. One of its number
 // or a later one is of an attempt that was not.
-func (v *Vault) addPin(p pin) error {
-	pins := slices.DeleteFunc(slices.Clone(v.pinned()), func(old pin) bool { return old.number >= p.number })
-	return v.savePins(append(pins, p))
+func (l *Ledger) addPin(p pin) error {
+	pins := slices.DeleteFunc(slices.Clone(l.pinned()), func(old pin) bool { return old.number >= p.number })
+	return l.savePins(append(pins, p))
 }
 
 // retainPins drops what the policy made and does not keep any more: what is more than
@@ -123,13 +123,13 @@ func (v *Vault) addPin(p pin) error {
 func (v *Vault) retainPins() error {
 	var kept []pin
 	var policy []uint64 // sizes of the policy's
-	for _, p := range v.pinned() {
+	for _, p := range v.ledger.pinned() {
 		if !p.demand {
 			policy = append(policy, p.size)
 		}
 	}
-	for _, p := range v.pinned() {
-		if p.demand || len(policy) <= v.opts.SnapshotKeep && !v.muchFor(policy) {
+	for _, p := range v.ledger.pinned() {
+		if p.demand || len(policy) <= v.ledger.opts.SnapshotKeep && !v.ledger.muchFor(policy) {
 			kept = append(kept, p)
 			continue
 		}
@@ -138,14 +138,14 @@ func (v *Vault) retainPins() error {
 			return err
 		}
 	}
-	return v.savePins(kept)
+	return v.ledger.savePins(kept)
 }
 
 // muchFor reports whether the pages that snapshots of these sizes alone need take more
 // than an eighth of those of now, and not only a little.
-func (v *Vault) muchFor(sizes []uint64) bool {
-	extra, living := v.pages.Extra(sizes...)
-	return extra > max(v.opts.snapshotBytes, living/8)
+func (l *Ledger) muchFor(sizes []uint64) bool {
+	extra, living := l.pages.Extra(sizes...)
+	return extra > max(l.opts.snapshotBytes, living/8)
 }
 
 // discardLists removes the lists of a snapshot's pinned files. They follow from the
@@ -154,11 +154,11 @@ func (v *Vault) muchFor(sizes []uint64) bool {
 // good when it returns: the pin that remembers them goes next.
 func (v *Vault) discardLists(number uint64) error {
 	folder := snapshotFolder(number)
-	err := errors.Join(v.dir.Discard(folder+"/"+pinnedSegments), v.dir.Discard(folder+"/"+pinnedBlocks))
+	err := errors.Join(v.ledger.dir.Discard(folder+"/"+pinnedSegments), v.ledger.dir.Discard(folder+"/"+pinnedBlocks))
 	if err != nil {
 		return err
 	}
-	if err := v.dir.Sync(folder + "/" + manifestName); !errors.Is(err, fs.ErrNotExist) {
+	if err := v.ledger.dir.Sync(folder + "/" + manifestName); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -179,12 +179,12 @@ func (v *Vault) DropSnapshot(_ context.Context, number uint64) error {
 	if err := v.discardLists(number); err != nil {
 		return err
 	}
-	if err := v.savePins(slices.DeleteFunc(slices.Clone(v.pinned()), func(p pin) bool { return p.number == number })); err != nil {
+	if err := v.ledger.savePins(slices.DeleteFunc(slices.Clone(v.ledger.pinned()), func(p pin) bool { return p.number == number })); err != nil {
 		return err
 	}
 	v.keeping.Lock()
 	defer v.keeping.Unlock()
-	return v.pages.Collect()
+	return v.ledger.pages.Collect()
 }
 
 // dropGone ends, at an open for writing, what began when pages of snapshots were
@@ -192,11 +192,11 @@ func (v *Vault) DropSnapshot(_ context.Context, number uint64) error {
 // made them again, others are not. Pages that were made again have other names and
 // bytes: they are in no list.
 func (v *Vault) dropGone() error {
-	if len(v.pinsGone) == 0 {
+	if len(v.ledger.pinsGone) == 0 {
 		return nil
 	}
-	pins := slices.Clone(v.pinned())
-	for _, p := range v.pinsGone {
+	pins := slices.Clone(v.ledger.pinned())
+	for _, p := range v.ledger.pinsGone {
 		drop := v.discardLists
 		if p.demand {
 			drop = v.listWithoutPages
@@ -204,24 +204,24 @@ func (v *Vault) dropGone() error {
 		if err := drop(p.number); err != nil {
 			return err
 		}
-		if _, again := v.pages.At(p.size); again && p.demand {
+		if _, again := v.ledger.pages.At(p.size); again && p.demand {
 			pins = append(pins, p)
 		}
 	}
 	slices.SortFunc(pins, func(a, b pin) int { return cmp.Compare(a.number, b.number) })
-	v.pinsGone = nil
-	if err := v.dir.Replace(pinsFile, pinsText(pins)); err != nil {
+	v.ledger.pinsGone = nil
+	if err := v.ledger.dir.Replace(pinsFile, pinsText(pins)); err != nil {
 		return err
 	}
-	v.setPins(pins)
-	v.keepPages()
+	v.ledger.setPins(pins)
+	v.ledger.keepPages()
 	return nil
 }
 
 // listWithoutPages takes the pages of the state out of a snapshot's list.
 func (v *Vault) listWithoutPages(number uint64) error {
 	name := snapshotFolder(number) + "/" + pinnedSegments
-	text, err := v.dir.ReadFile(name, maxPinList)
+	text, err := v.ledger.dir.ReadFile(name, maxPinList)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -234,5 +234,5 @@ func (v *Vault) listWithoutPages(number uint64) error {
 			without = append(without, line...)
 		}
 	}
-	return v.dir.Replace(name, without)
+	return v.ledger.dir.Replace(name, without)
 }

@@ -24,7 +24,7 @@ func (v *Vault) tendSnapshots(ctx context.Context) error {
 		err := v.retainPins()
 		v.snapping.Unlock()
 		if err != nil {
-			v.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.name, "err", err)
+			v.ledger.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.ledger.name, "err", err)
 		}
 	}
 	return v.snapshotIfDue(ctx)
@@ -35,7 +35,7 @@ func (v *Vault) tendSnapshots(ctx context.Context) error {
 // So where a vault by itself makes snapshots follows from its log, and from when it
 // came to look.
 func (v *Vault) snapshotIfDue(ctx context.Context) error {
-	if v.opts.SnapshotCommits < 0 && v.opts.SnapshotEvery < 0 || v.writable() != nil || v.shared != nil || !v.snapping.TryLock() {
+	if v.ledger.opts.SnapshotCommits < 0 && v.ledger.opts.SnapshotEvery < 0 || v.writable() != nil || v.shared != nil || !v.snapping.TryLock() {
 		return nil
 	}
 	defer v.snapping.Unlock()
@@ -56,7 +56,7 @@ func (v *Vault) snapshotDue(w *View) (bool, error) {
 			return false, err
 		}
 		at := max(newest.Position, 1) // if there is none: the commit of genesis
-		rec, _, err := v.recordAt(at)
+		rec, _, err := v.ledger.recordAt(at)
 		if err != nil {
 			return false, err
 		}
@@ -66,14 +66,14 @@ func (v *Vault) snapshotDue(w *View) (bool, error) {
 		}
 		*last = snapMark{size: at + 1, height: commit.Height, time: rec.Time, scanned: at + 1}
 	}
-	commits, every := v.opts.SnapshotCommits, v.opts.SnapshotEvery
+	commits, every := v.ledger.opts.SnapshotCommits, v.ledger.opts.SnapshotEvery
 	if !(commits >= 0 && w.height-1 >= last.height+uint64(commits)) && !(every >= 0 && w.at.Sub(last.time) >= every) {
 		return false, nil
 	}
 	for ; last.scanned < w.head.Size; last.scanned++ {
-		line, err := v.journal.Line(last.scanned)
+		line, err := v.ledger.journal.Line(last.scanned)
 		if err != nil {
-			return false, v.damaged(err)
+			return false, v.ledger.damaged(err)
 		}
 		f, err := record.ParseFrame(line)
 		if err != nil {

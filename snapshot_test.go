@@ -149,12 +149,12 @@ func TestSnapshotDrop(t *testing.T) {
 	if r := verified(t, s.vault, 2, true); r.Paged || r.Pages || r.Blocks == 0 {
 		t.Errorf("dropped: %+v", r)
 	}
-	s.vault.pages.Guard(noLimit) // as when the write-ahead log has let go of all before
+	s.vault.ledger.pages.Guard(noLimit) // as when the write-ahead log has let go of all before
 	after := before
 	for try := 0; after >= before && try < 1000; try++ {
 		runtime.GC() // a map holds its files until its cleanup has run
 		time.Sleep(time.Millisecond)
-		if err := s.vault.pages.Collect(); err != nil {
+		if err := s.vault.ledger.pages.Collect(); err != nil {
 			t.Fatal(err)
 		}
 		after = len(filesBelow(t, mem, "vaults/main/state"))
@@ -184,18 +184,18 @@ func TestSnapshotBesideDamagedIndex(t *testing.T) {
 	if err := s.vault.settle(); err != nil {
 		t.Fatal(err)
 	}
-	files, err := s.vault.index.Files(noLimit)
+	files, err := s.vault.ledger.index.Files(noLimit)
 	if err != nil || len(files) < 20 {
 		t.Fatal(files, err)
 	}
 	for i, f := range []string{files[4], files[9]} {
 		hurtAt(t, mem, "vaults/main/"+f, 70)
 		if i == 1 { // it cannot be made again
-			s.vault.mending.tries[f] = maxMends
+			s.vault.ledger.mending.tries[f] = maxMends
 		}
 	}
 	first := s.snap()
-	if got := s.vault.condemned.files; !slices.Equal(got, files[9:10]) {
+	if got := s.vault.ledger.condemned.files; !slices.Equal(got, files[9:10]) {
 		t.Errorf("condemned are %v, wanted %s", got, files[9])
 	}
 	if list := string(readAll(mem, "vaults/main/"+snapshotFolder(first.Number)+"/"+pinnedSegments)); strings.Contains(list, files[9]) || !strings.Contains(list, files[4]) {
@@ -229,7 +229,7 @@ func TestSnapshotPolicy(t *testing.T) {
 	for _, o := range []Options{{SnapshotCommits: 5, SnapshotEvery: -1}, {SnapshotCommits: -1, SnapshotEvery: 20 * time.Millisecond}, {SnapshotCommits: -1, SnapshotEvery: -1}} {
 		s := newScript(t, fsx.NewMem(), small)
 		v := s.vault
-		v.opts.SnapshotCommits, v.opts.SnapshotEvery = o.SnapshotCommits, o.SnapshotEvery
+		v.ledger.opts.SnapshotCommits, v.ledger.opts.SnapshotEvery = o.SnapshotCommits, o.SnapshotEvery
 		never := o.SnapshotCommits < 0 && o.SnapshotEvery < 0
 		for i := range 40 {
 			s.group(put("k", fmt.Sprint(i)))
@@ -242,7 +242,7 @@ func TestSnapshotPolicy(t *testing.T) {
 				s.close()
 				s.reopen()
 				v = s.vault
-				v.opts.SnapshotCommits, v.opts.SnapshotEvery = o.SnapshotCommits, o.SnapshotEvery
+				v.ledger.opts.SnapshotCommits, v.ledger.opts.SnapshotEvery = o.SnapshotCommits, o.SnapshotEvery
 			}
 		}
 		list, err := v.Snapshots()
@@ -259,10 +259,10 @@ func TestSnapshotPolicy(t *testing.T) {
 				t.Errorf("snapshots at %d and %d", list[i-1].Position, list[i].Position)
 			}
 		}
-		if pins := v.pinned(); !never && len(pins) != 2 {
+		if pins := v.ledger.pinned(); !never && len(pins) != 2 {
 			t.Errorf("pins %v", pins)
 		}
-		v.opts.SnapshotCommits, v.opts.SnapshotEvery = 0, 0
+		v.ledger.opts.SnapshotCommits, v.ledger.opts.SnapshotEvery = 0, 0
 		for range 5 { // due at once, but only if there was a transaction since
 			if err := v.snapshotIfDue(context.Background()); err != nil {
 				t.Fatal(err)
@@ -298,14 +298,14 @@ func TestSnapshotLetsGo(t *testing.T) {
 	write()
 	s.snap()
 	write()
-	v.opts.SnapshotCommits = 1
+	v.ledger.opts.SnapshotCommits = 1
 	if err := v.snapshotIfDue(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	v.opts.SnapshotCommits = -1
+	v.ledger.opts.SnapshotCommits = -1
 	pages := func() (n int) {
-		for _, p := range v.pinned() {
-			if _, ok := v.pages.At(p.size); ok {
+		for _, p := range v.ledger.pinned() {
+			if _, ok := v.ledger.pages.At(p.size); ok {
 				n++
 			}
 		}
@@ -319,17 +319,17 @@ func TestSnapshotLetsGo(t *testing.T) {
 		if err := v.tendSnapshots(context.Background()); err != nil {
 			t.Fatal(err)
 		}
-		if err := v.pages.Collect(); err != nil {
+		if err := v.ledger.pages.Collect(); err != nil {
 			t.Fatal(err)
 		}
-		if len(v.pinned()) != want || pages() != want {
-			t.Errorf("%d pins, %d of them with pages, wanted %d", len(v.pinned()), pages(), want)
+		if len(v.ledger.pinned()) != want || pages() != want {
+			t.Errorf("%d pins, %d of them with pages, wanted %d", len(v.ledger.pinned()), pages(), want)
 		}
 	}
 	tend(2) // what they need is little
-	v.opts.snapshotBytes = 1
+	v.ledger.opts.snapshotBytes = 1
 	tend(1)
-	if p := v.pinned(); len(p) == 1 && !p[0].demand {
+	if p := v.ledger.pinned(); len(p) == 1 && !p[0].demand {
 		t.Error("the snapshot that was asked for lost its pages")
 	}
 	if lists := len(filesBelow(t, mem, "vaults/main/snapshots/snapshot-00000002")); lists != 1 {
@@ -619,7 +619,7 @@ func TestPastWithoutPages(t *testing.T) {
 		h.Close()
 	}
 	_, v := openMain(t, mem, Options{ReadOnly: true})
-	if len(v.pages.Sets()) == 0 {
+	if len(v.ledger.pages.Sets()) == 0 {
 		t.Fatal("no sets")
 	}
 	if n := replaysAlikeFromLog(t, v); n < 20 {
@@ -675,19 +675,19 @@ func TestSnapshotKeepsItsPages(t *testing.T) {
 			}
 			disk.gate.Store(&beside)
 		case "index":
-			s.vault.condemn(&index.DamageError{File: s.vault.index.Ends()[0].File})
+			s.vault.ledger.condemn(&index.DamageError{File: s.vault.ledger.index.Ends()[0].File})
 		case "state":
-			s.vault.condemn(state.ErrPage)
+			s.vault.ledger.condemn(state.ErrPage)
 		}
 		info := s.snap()
-		if _, there := s.vault.pages.At(info.Size); there != (what == "sets") || there != (sets > 0) {
+		if _, there := s.vault.ledger.pages.At(info.Size); there != (what == "sets") || there != (sets > 0) {
 			t.Errorf("%s: pages are there: %v, %d sets were written beside it", what, there, sets)
 		}
 		for range 3 {
 			write()
 			s.close()
 			s.reopen()
-			if _, there := s.vault.pages.At(info.Size); !there {
+			if _, there := s.vault.ledger.pages.At(info.Size); !there {
 				t.Errorf("%s: its pages are not there after an open", what)
 			}
 		}

@@ -86,7 +86,7 @@ func (c *snapshotVerifier) path(name string) string {
 // readManifest holds the manifest against its record.
 func (c *snapshotVerifier) readManifest() error {
 	name := c.path(manifestName)
-	text, err := c.v.dir.ReadFile(name, maxPinList)
+	text, err := c.v.ledger.dir.ReadFile(name, maxPinList)
 	if err != nil {
 		c.find(name, "%v", err)
 		return nil
@@ -124,7 +124,7 @@ func (c *snapshotVerifier) holdAgainstLog() error {
 	}
 	r.State = commit.State
 	if r.Root, err = merkle.RootFrom(r.Size, treeHashes{c.w}); err != nil {
-		return c.v.damaged(err)
+		return c.v.ledger.damaged(err)
 	}
 	m := c.manifest
 	if m == nil {
@@ -134,7 +134,7 @@ func (c *snapshotVerifier) holdAgainstLog() error {
 		what      string
 		says, has any
 	}{
-		{"vault", m.vault, c.v.genesis.Vault},
+		{"vault", m.vault, c.v.ledger.genesis.Vault},
 		{"number", m.number, r.Number},
 		{"position", m.position, r.Position},
 		{"height", m.height, commit.Height},
@@ -155,7 +155,7 @@ func (c *snapshotVerifier) readBlocks() error {
 		return nil
 	}
 	name := c.path(pinnedBlocks)
-	pins, err := c.v.blocks.Pins(c.manifest.mark)
+	pins, err := c.v.ledger.blocks.Pins(c.manifest.mark)
 	if err != nil {
 		c.find(name, "%v", err)
 		return nil
@@ -168,7 +168,7 @@ func (c *snapshotVerifier) readBlocks() error {
 	if got := record.IDOf(want); got != c.manifest.list {
 		c.find(c.path(manifestName), "the manifest's block list has SHA-256 %v, but the log gives %v", c.manifest.list, got)
 	}
-	text, err := c.v.dir.ReadFile(name, maxPinList)
+	text, err := c.v.ledger.dir.ReadFile(name, maxPinList)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		c.note("%s is no longer kept; the list was rebuilt from the log", name)
@@ -191,7 +191,7 @@ func (c *snapshotVerifier) readBlocks() error {
 // sum holds a file against its SHA-256, and reports whether it is the one. One that
 // may have gone and is not there is no finding.
 func (c *snapshotVerifier) sum(name string, want record.ID, mayGo bool) (good, there bool) {
-	got, n, err := hashFile(c.ctx, c.v.dir, name)
+	got, n, err := hashFile(c.ctx, c.v.ledger.dir, name)
 	c.report.Bytes += n
 	switch {
 	case mayGo && errors.Is(err, fs.ErrNotExist):
@@ -207,13 +207,13 @@ func (c *snapshotVerifier) sum(name string, want record.ID, mayGo bool) (good, t
 // readSegments holds what is there of the listed files of index and state against the
 // list. Merged segments and pages that were let go are not there any more.
 func (c *snapshotVerifier) readSegments() error {
-	for _, b := range c.v.index.Borders() {
+	for _, b := range c.v.ledger.index.Borders() {
 		if m := c.manifest; m != nil && b.Runs == m.runs && b.To != m.records {
 			c.find(c.path(manifestName), "the manifest lists %d index runs with %d records, but the index has %d records in them", m.runs, m.records, b.To)
 		}
 	}
 	name := c.path(pinnedSegments)
-	f, err := c.v.dir.Open(name)
+	f, err := c.v.ledger.dir.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		c.note("%s is no longer kept; the index and state are rebuilt when needed", name)
 		return nil
@@ -252,12 +252,12 @@ func (c *snapshotVerifier) readState() error {
 	if c.report.State == (merkle.Hash{}) {
 		return nil // the position is no commit, as was said
 	}
-	set, ok := c.v.pages.At(c.report.Size)
+	set, ok := c.v.ledger.pages.At(c.report.Size)
 	if !ok {
 		c.note("the snapshot has no stored state pages; its state is rebuilt from the log when needed, for example by --replay")
 		return nil
 	}
-	m, err := c.v.pages.Map(set)
+	m, err := c.v.ledger.pages.Map(set)
 	if err != nil {
 		return err
 	}
@@ -269,8 +269,8 @@ func (c *snapshotVerifier) readState() error {
 	if err := m.VerifyPages(c.ctx, func(_ state.Ref, err error) { found = append(found, err) }); err != nil {
 		return err
 	}
-	if len(found) > 0 && c.v.opts.ReadOnly {
-		now, _, err := statestore.Open(c.v.dir.Sub("state"), c.v.genesis.Vault, statestore.Options{})
+	if len(found) > 0 && c.v.ledger.opts.ReadOnly {
+		now, _, err := statestore.Open(c.v.ledger.dir.Sub("state"), c.v.ledger.genesis.Vault, statestore.Options{})
 		if err != nil {
 			return err
 		}
@@ -281,7 +281,7 @@ func (c *snapshotVerifier) readState() error {
 		}
 	}
 	for _, err := range found {
-		c.find("state", "%v", c.v.damaged(err))
+		c.find("state", "%v", c.v.ledger.damaged(err))
 	}
 	c.report.Paged = len(found) == 0
 	return nil

@@ -32,26 +32,26 @@ type start struct {
 // stands behind a size is not known to be synced, and is left out of play. A writer in
 // another process may remove files between the moments when they are listed and opened;
 // then others have taken their place.
-func (v *Vault) openDerived(limit uint64) error {
-	v.synced = limit
+func (l *Ledger) openDerived(limit uint64) error {
+	l.synced = limit
 	for tries := 4; ; tries-- {
-		notes, err := v.openRooms()
+		notes, err := l.openRooms()
 		if err != nil {
 			return err
 		}
-		err = v.choose(limit)
-		if err == nil && v.opts.ReadOnly && v.base != nil {
-			err = v.pages.Hold(*v.base)
+		err = l.choose(limit)
+		if err == nil && l.opts.ReadOnly && l.base != nil {
+			err = l.pages.Hold(*l.base)
 		}
-		if tries > 1 && v.opts.ReadOnly && (len(notes) > 0 || errors.Is(err, statestore.ErrDamaged)) {
-			err = v.index.Close()
-			v.pages.Close()
+		if tries > 1 && l.opts.ReadOnly && (len(notes) > 0 || errors.Is(err, statestore.ErrDamaged)) {
+			err = l.index.Close()
+			l.pages.Close()
 			if err == nil {
 				continue
 			}
 		}
 		for _, n := range notes {
-			v.note("%s", n)
+			l.note("%s", n)
 		}
 		return err
 	}
@@ -72,65 +72,65 @@ func openIndex(dir fsx.Dir, g *record.Genesis, read *cache.Pages) (x *index.Inde
 }
 
 // openRooms opens index and pages, and says what it met.
-func (v *Vault) openRooms() (notes []string, err error) {
-	read := cache.NewPages(v.opts.CacheBytes)
-	v.read, v.opPlaces = read, read.Files()
-	if v.index, notes, err = openIndex(v.dir.Sub("index"), v.genesis, read); err != nil {
+func (l *Ledger) openRooms() (notes []string, err error) {
+	read := cache.NewPages(l.opts.CacheBytes)
+	l.read, l.opPlaces = read, read.Files()
+	if l.index, notes, err = openIndex(l.dir.Sub("index"), l.genesis, read); err != nil {
 		return nil, err
 	}
-	pages, more, err := statestore.Open(v.dir.Sub("state"), v.genesis.Vault, statestore.Options{Cache: read})
+	pages, more, err := statestore.Open(l.dir.Sub("state"), l.genesis.Vault, statestore.Options{Cache: read})
 	if err != nil {
 		return nil, err
 	}
-	v.pages = pages
-	v.readPins()
-	v.journal.SetGrid(v.gridOr0)
-	v.blocks.SetFinder(finder{v.index})
+	l.pages = pages
+	l.readPins()
+	l.journal.SetGrid(l.gridOr0)
+	l.blocks.SetFinder(finder{l.index})
 	return append(notes, more...), nil
 }
 
 // choose takes of index and state pages what lies within a size, and begins there.
-func (v *Vault) choose(limit uint64) error {
+func (l *Ledger) choose(limit uint64) error {
 	var border index.Border
-	for _, b := range v.index.Borders() {
+	for _, b := range l.index.Borders() {
 		if b.To <= limit {
 			border = b
 		}
 	}
-	if err := v.index.Begin(border.Runs); err != nil {
+	if err := l.index.Begin(border.Runs); err != nil {
 		return err
 	}
-	v.indexed, v.runs, v.indexedBy, v.tip.versions = border.To, border.Runs, border.Commit, border.Versions
-	v.recent = newRecent(border.Txs)
-	v.base, v.entry = nil, start{}
-	if newest, ok := v.pages.Before(limit); ok {
-		v.base = &newest
-		v.keepPages(v.base.Position) // until the write-ahead log may go
+	l.indexed, l.runs, l.indexedBy, l.tip.versions = border.To, border.Runs, border.Commit, border.Versions
+	l.recent = newRecent(border.Txs)
+	l.base, l.entry = nil, start{}
+	if newest, ok := l.pages.Before(limit); ok {
+		l.base = &newest
+		l.keepPages(l.base.Position) // until the write-ahead log may go
 	} else {
-		v.keepPages()
+		l.keepPages()
 	}
-	if v.base == nil || border.To == 0 {
+	if l.base == nil || border.To == 0 {
 		return nil
 	}
-	return v.startAt(min(border.To, v.base.Position))
+	return l.startAt(min(border.To, l.base.Position))
 }
 
 // startAt lets scans begin at a size.
-func (v *Vault) startAt(size uint64) error {
-	at, pos, err := v.gridPlace(size - 1)
+func (l *Ledger) startAt(size uint64) error {
+	at, pos, err := l.gridPlace(size - 1)
 	if errors.Is(err, index.ErrDamaged) {
-		v.note("%v; reading the log from the beginning", err)
+		l.note("%v; reading the log from the beginning", err)
 		return nil
 	}
 	if err == nil {
-		v.entry = start{size: size, from: journal.Start{Seq: at, Pos: pos}}
+		l.entry = start{size: size, from: journal.Start{Seq: at, Pos: pos}}
 	}
 	return err
 }
 
 // gridPlace is the journal's grid: the place of a record at most 255 before seq.
-func (v *Vault) gridPlace(seq uint64) (at uint64, pos journal.Pos, err error) {
-	row, ok, err := v.index.Grid(seq)
+func (l *Ledger) gridPlace(seq uint64) (at uint64, pos journal.Pos, err error) {
+	row, ok, err := l.index.Grid(seq)
 	if err == nil && !ok {
 		err = fmt.Errorf("%w: no position is indexed for any record at or before %d", index.ErrDamaged, seq)
 	}
@@ -158,12 +158,12 @@ func (f finder) Find(id record.ID) iter.Seq2[block.Place, error] {
 }
 
 // baseState is the state that the open goes on from.
-func (v *Vault) baseState() (m state.Map, size uint64, err error) {
-	if v.base == nil {
+func (l *Ledger) baseState() (m state.Map, size uint64, err error) {
+	if l.base == nil {
 		return state.Map{}, 0, nil
 	}
-	m, err = v.pages.Map(*v.base)
-	return m, v.base.Position, err
+	m, err = l.pages.Map(*l.base)
+	return m, l.base.Position, err
 }
 
 // errStart says that the records before a start do not fit to what the tiles say.
@@ -221,14 +221,14 @@ func (s *scanner) goOn(f record.Frame, c *record.Commit, line []byte, leaf merkl
 
 // features are those of the log that this program does not know, as far as its
 // records before the start tell.
-func (v *Vault) features(s *scanner) error {
-	s.lackOf(v.genesis)
-	seen, err := v.index.Features()
+func (l *Ledger) features(s *scanner) error {
+	s.lackOf(l.genesis)
+	seen, err := l.index.Features()
 	if err != nil {
 		return err
 	}
 	for _, f := range seen {
-		if !slices.Contains(knownFeatures, f.Name) && slices.Contains(v.genesis.Features, f.Name) {
+		if !slices.Contains(knownFeatures, f.Name) && slices.Contains(l.genesis.Features, f.Name) {
 			s.lack(f.Name)
 		}
 	}
@@ -236,18 +236,18 @@ func (v *Vault) features(s *scanner) error {
 }
 
 // blocksBefore returns the block records before the start, in order.
-func (v *Vault) blocksBefore() (recs []record.Block, err error) {
-	if v.entry.size == 0 {
+func (l *Ledger) blocksBefore() (recs []record.Block, err error) {
+	if l.entry.size == 0 {
 		return nil, nil
 	}
-	for seq, err := range v.index.Blocks() {
+	for seq, err := range l.index.Blocks() {
 		if err != nil {
 			return nil, err
 		}
-		if seq >= v.entry.size {
+		if seq >= l.entry.size {
 			break // it comes with the scan
 		}
-		rec, _, err := v.recordAt(seq)
+		rec, _, err := l.recordAt(seq)
 		if err != nil {
 			return nil, err
 		}
@@ -261,9 +261,9 @@ func (v *Vault) blocksBefore() (recs []record.Block, err error) {
 }
 
 // recordAt reads and parses a record, and returns its line too.
-func (v *Vault) recordAt(seq uint64) (rec *record.Record, line []byte, err error) {
-	if line, err = v.journal.Line(seq); err != nil {
-		return nil, nil, v.damaged(err)
+func (l *Ledger) recordAt(seq uint64) (rec *record.Record, line []byte, err error) {
+	if line, err = l.journal.Line(seq); err != nil {
+		return nil, nil, l.damaged(err)
 	}
 	if rec, err = record.Parse(line); err != nil {
 		return nil, nil, fmt.Errorf("%w: record %d: %w", ErrDamaged, seq, err)
@@ -274,46 +274,46 @@ func (v *Vault) recordAt(seq uint64) (rec *record.Record, line []byte, err error
 // ownIndex refuses an index that ends with another line than the log has there: the same
 // vault may have lived twice, and a copy of its folder index/ was put in the place of this
 // one. A commit line binds all that was before it.
-func (v *Vault) ownIndex() error {
-	if v.indexed == 0 {
+func (l *Ledger) ownIndex() error {
+	if l.indexed == 0 {
 		return nil
 	}
-	rec, line, err := v.recordAt(v.indexed - 1)
+	rec, line, err := l.recordAt(l.indexed - 1)
 	if err != nil {
 		return err
 	}
-	if got := merkle.LeafHash(line); rec.Kind != record.KindCommit || v.indexedBy != (merkle.Hash{}) && v.indexedBy != got {
-		return v.index.Contradicted(v.indexed-1, fmt.Sprintf("record %d to be a commit with leaf hash %v", v.indexed-1, got), v.indexedBy.String())
+	if got := merkle.LeafHash(line); rec.Kind != record.KindCommit || l.indexedBy != (merkle.Hash{}) && l.indexedBy != got {
+		return l.index.Contradicted(l.indexed-1, fmt.Sprintf("record %d to be a commit with leaf hash %v", l.indexed-1, got), l.indexedBy.String())
 	}
 	return nil
 }
 
 // begin sets the replay up: what the index knows of the records before it, and what
 // documents before the start have put into force.
-func (v *Vault) begin() (*block.Order, error) {
-	if err := v.ownIndex(); err != nil {
+func (l *Ledger) begin() (*block.Order, error) {
+	if err := l.ownIndex(); err != nil {
 		return nil, err
 	}
-	v.runsMu.Lock()
-	v.runsEnded = nil // those of a replay before this one, which came to nothing
-	v.runsMu.Unlock()
-	v.tip.run = run{number: v.runs, from: v.indexed, before: v.indexedBy}
-	v.tip.policy, v.tip.authority, v.tip.witnesses = v.first, v.founder, nil
-	if v.entry.size > 0 {
-		if err := errors.Join(v.authorityBefore(), v.policyBefore(), v.newestBefore(record.KindWitness, v.readWitnesses), v.segmentsBefore()); err != nil {
+	l.runsMu.Lock()
+	l.runsEnded = nil // those of a replay before this one, which came to nothing
+	l.runsMu.Unlock()
+	l.tip.run = run{number: l.runs, from: l.indexed, before: l.indexedBy}
+	l.tip.policy, l.tip.authority, l.tip.witnesses = l.first, l.founder, nil
+	if l.entry.size > 0 {
+		if err := errors.Join(l.authorityBefore(), l.policyBefore(), l.newestBefore(record.KindWitness, l.readWitnesses), l.segmentsBefore()); err != nil {
 			return nil, err
 		}
 	}
-	return block.NewOrder(v.blocks, v.runMark), nil
+	return block.NewOrder(l.blocks, l.runMark), nil
 }
 
 // documents returns the newest records of a kind before the start, at most so many.
-func (v *Vault) documents(kind string, most int) (seqs []uint64, err error) {
-	for seq, err := range v.index.Documents(kind) {
+func (l *Ledger) documents(kind string, most int) (seqs []uint64, err error) {
+	for seq, err := range l.index.Documents(kind) {
 		if err != nil {
 			return nil, err
 		}
-		if seq < v.entry.size {
+		if seq < l.entry.size {
 			if seqs = append(seqs, seq); len(seqs) == most {
 				break
 			}
@@ -327,20 +327,20 @@ func notDocument(seq uint64, kind, want string) error {
 }
 
 // policyBefore puts the policy in force at the start into the tip.
-func (v *Vault) policyBefore() error {
-	return v.newestBefore(record.KindPolicy, func(seq uint64, line []byte, d *record.Document) (err error) {
-		v.tip.policy, err = v.readPolicy(d.Doc, &policy{number: d.Number, seq: seq, leaf: merkle.LeafHash(line)})
+func (l *Ledger) policyBefore() error {
+	return l.newestBefore(record.KindPolicy, func(seq uint64, line []byte, d *record.Document) (err error) {
+		l.tip.policy, err = l.readPolicy(d.Doc, &policy{number: d.Number, seq: seq, leaf: merkle.LeafHash(line)})
 		return err
 	})
 }
 
 // newestBefore hands over the newest record of a kind of documents before the start, if there is one.
-func (v *Vault) newestBefore(kind string, take func(seq uint64, line []byte, d *record.Document) error) error {
-	seqs, err := v.documents(kind, 1)
+func (l *Ledger) newestBefore(kind string, take func(seq uint64, line []byte, d *record.Document) error) error {
+	seqs, err := l.documents(kind, 1)
 	if err != nil || len(seqs) == 0 {
 		return err
 	}
-	rec, line, err := v.recordAt(seqs[0])
+	rec, line, err := l.recordAt(seqs[0])
 	if err != nil {
 		return err
 	}
@@ -354,19 +354,19 @@ func (v *Vault) newestBefore(kind string, take func(seq uint64, line []byte, d *
 // segmentsBefore finds, of each level, the newest segment that a record before the
 // start tells of. Among so many are some of every level that matters; of one that is
 // missed a record is written again, which is only evidence.
-func (v *Vault) segmentsBefore() error {
+func (l *Ledger) segmentsBefore() error {
 	const enough = 64
-	seqs, err := v.documents(record.KindSegment, enough)
+	seqs, err := l.documents(record.KindSegment, enough)
 	if err != nil {
 		return err
 	}
 	for _, seq := range seqs {
-		rec, _, err := v.recordAt(seq)
+		rec, _, err := l.recordAt(seq)
 		if err != nil {
 			return err
 		}
 		if s, ok := rec.Body.(*record.Segment); ok {
-			v.segmentsTo[s.Level] = max(v.segmentsTo[s.Level], s.Number+1)
+			l.segmentsTo[s.Level] = max(l.segmentsTo[s.Level], s.Number+1)
 		}
 	}
 	return nil

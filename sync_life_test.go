@@ -61,7 +61,7 @@ func TestLifeOfAMirror(t *testing.T) {
 			m.take(t, deltaFor(t, s.vault, m))
 			for range 25 {
 				s.liveOn(random)
-				s.vault.opts.walBytes = 4096 << random.IntN(6)
+				s.vault.ledger.opts.walBytes = 4096 << random.IntN(6)
 				delta := deltaFor(t, s.vault, m)
 				delta = delta[:min(len(delta), random.IntN(len(delta)*3/2))]
 				if _, err := m.ReadDelta(t.Context(), bytes.NewReader(delta)); err != nil && !errors.Is(err, ErrInterrupted) {
@@ -93,7 +93,7 @@ func TestLifeOfAMirror(t *testing.T) {
 // use does one of the things that a mirror is there for.
 func (m *Mirror) use(t *testing.T, random *rand.Rand, second *Mirror) {
 	v := m.reader(t)
-	readsAll(t, v.View(), checkpointSize(v.dir))
+	readsAll(t, v.View(), checkpointSize(v.ledger.dir))
 	if _, err := v.View().ProveList(Query{}); err != nil {
 		t.Fatal(err)
 	}

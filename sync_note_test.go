@@ -19,7 +19,7 @@ func TestDeltaWithAnAddedSignature(t *testing.T) {
 	m.take(t, deltaFor(t, s.vault, m))
 	s.group(put("a", "b"))
 	delta := deltaFor(t, s.vault, m)
-	note, _ := readNote(s.vault.dir)
+	note, _ := readNote(s.vault.ledger.dir)
 	added := append(bytes.Clone(note), proof.NoteSignature{Name: old.Name(), ID: old.ID(), Sig: make([]byte, 64)}.Line()...)
 	delta = bytes.Replace(delta, checkpointFrame.append(nil, note), checkpointFrame.append(nil, added), 1)
 	if _, err := m.ReadDelta(t.Context(), bytes.NewReader(delta)); !errors.Is(err, proof.ErrSignature) {

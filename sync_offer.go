@@ -120,31 +120,31 @@ func (r *receiver) verify(o *offer) error {
 
 // compare demands that the source extends the mirror.
 func (r *receiver) compare(v *Vault, o *offer) error {
-	now := v.tip.authority
+	now := v.ledger.tip.authority
 	if o.by == nil {
-		o.by, o.genesis = now, v.genesis
+		o.by, o.genesis = now, v.ledger.genesis
 	}
-	if o.genesis.Vault != v.genesis.Vault {
-		return fmt.Errorf("%w: the mirror is a copy of vault %v, %s; the source is vault %v, %s", ErrConflict, v.genesis.Vault, v.mirror, o.genesis.Vault, o.genesis.Origin)
+	if o.genesis.Vault != v.ledger.genesis.Vault {
+		return fmt.Errorf("%w: the mirror is a copy of vault %v, %s; the source is vault %v, %s", ErrConflict, v.ledger.genesis.Vault, v.mirror, o.genesis.Vault, o.genesis.Origin)
 	}
-	if first := o.by.earlier(0); !bytes.Equal(first.line, v.founder.line) {
-		return fmt.Errorf("%w: the source's log has a different genesis record and began with the key %s, but the mirror's log began with %s", ErrOtherKey, first.vkeys[0], v.founder.vkeys[0])
+	if first := o.by.earlier(0); !bytes.Equal(first.line, v.ledger.founder.line) {
+		return fmt.Errorf("%w: the source's log has a different genesis record and began with the key %s, but the mirror's log began with %s", ErrOtherKey, first.vkeys[0], v.ledger.founder.vkeys[0])
 	}
 	if err := r.verify(o); err != nil {
 		return err
 	}
-	root, err := v.rootAt(o.shown.Size)
+	root, err := v.ledger.rootAt(o.shown.Size)
 	switch {
 	case err != nil:
 		return fmt.Errorf("the mirror: %w", err)
 	case root != o.shown.Root:
-		mine := goalIn(v.dir, "checkpoint")
-		if mine.Size < v.tip.next {
-			mine = goalIn(v.dir, incomingFile)
+		mine := goalIn(v.ledger.dir, "checkpoint")
+		if mine.Size < v.ledger.tip.next {
+			mine = goalIn(v.ledger.dir, incomingFile)
 		}
-		return saveFork(v.dir, v.name, mine.note, o.shown)
-	case r.goal.Size < v.tip.next:
-		return fmt.Errorf("%w: the mirror has %d records, but the source's checkpoint has size %d; neither was changed", ErrLost, v.tip.next, r.goal.Size)
+		return saveFork(v.ledger.dir, v.ledger.name, mine.note, o.shown)
+	case r.goal.Size < v.ledger.tip.next:
+		return fmt.Errorf("%w: the mirror has %d records, but the source's checkpoint has size %d; neither was changed", ErrLost, v.ledger.tip.next, r.goal.Size)
 	case !bytes.Equal(o.by.earlier(now.number).line, now.line): // whoever stole an old key may sign what he likes
 		return fmt.Errorf("%w: the source signs with %s, which is not a successor of the key that the log has used since record %d, %s", ErrOtherKey, o.by.vkeys[0], now.seq, now.vkeys[0])
 	}
@@ -156,7 +156,7 @@ const formerGoal = "incoming"
 
 // extendsFormerGoals holds the log against those that the goal, which is reached, has passed.
 func (r *receiver) extendsFormerGoals(v *Vault) error {
-	kept, err := v.dir.ReadDir(cutFolder)
+	kept, err := v.ledger.dir.ReadDir(cutFolder)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -164,7 +164,7 @@ func (r *receiver) extendsFormerGoals(v *Vault) error {
 		if !strings.HasPrefix(e.Name, formerGoal) {
 			continue
 		}
-		former := goalIn(v.dir, cutFolder+"/"+e.Name)
+		former := goalIn(v.ledger.dir, cutFolder+"/"+e.Name)
 		if former.Size <= v.shown || former.Size > r.goal.Size {
 			continue
 		}
@@ -173,7 +173,7 @@ func (r *receiver) extendsFormerGoals(v *Vault) error {
 			return err
 		}
 		if shown.Root != former.Root {
-			return saveFork(v.dir, v.name, former.note, shown)
+			return saveFork(v.ledger.dir, v.ledger.name, former.note, shown)
 		}
 	}
 	return err
@@ -182,10 +182,10 @@ func (r *receiver) extendsFormerGoals(v *Vault) error {
 // grownFrom proves what the tree of a checkpoint was at a size.
 func (w *View) grownFrom(size uint64, to goal) (p proof.ConsistencyProof, err error) {
 	p = proof.ConsistencyProof{Size: size, Checkpoint: to.note}
-	if p.Root, err = w.vault.rootAt(size); err == nil {
+	if p.Root, err = w.ledger.rootAt(size); err == nil {
 		p.Path, err = merkle.ConsistencyProof(size, to.Size, treeHashes{w})
 	}
-	return p, w.vault.damaged(err)
+	return p, w.ledger.damaged(err)
 }
 
 // ReadsSuffix ends the names of read ledgers (package reads).

@@ -65,7 +65,7 @@ func (m *Mirror) with(do func(v *Vault) error) error {
 	if err = v.writable(); err == nil {
 		err = do(v)
 	}
-	if v.writable() != nil || v.stateCondemned() {
+	if v.writable() != nil || v.ledger.stateCondemned() {
 		m.s.letGo(m.name) // the next open recovers, and builds the state again
 	}
 	return err
@@ -99,15 +99,15 @@ func (m *Mirror) Position(ctx context.Context) (p Position, err error) {
 
 // position is that of a mirror which is followed, without what its spool holds.
 func (v *Vault) position() Position {
-	p := Position{Size: v.tip.next, Root: v.tip.tree.Root(), vault: v.genesis.Vault, tails: map[string]blockPlace{}}
-	if note, err := readNote(v.dir); err == nil {
+	p := Position{Size: v.ledger.tip.next, Root: v.ledger.tip.tree.Root(), vault: v.ledger.genesis.Vault, tails: map[string]blockPlace{}}
+	if note, err := readNote(v.ledger.dir); err == nil {
 		p.shown = xxhash.Sum64(note)
 	}
-	if g := goalIn(v.dir, incomingFile); g.Size > p.Size {
+	if g := goalIn(v.ledger.dir, incomingFile); g.Size > p.Size {
 		p.goalSize, p.goalRoot = g.Size, g.Root
 	}
-	for _, class := range v.blocks.Classes() {
-		number, offset, _ := v.blocks.Tail(class)
+	for _, class := range v.ledger.blocks.Classes() {
+		number, offset, _ := v.ledger.blocks.Tail(class)
 		p.tails[class] = blockPlace{number, uint64(offset)}
 	}
 	return p
@@ -211,9 +211,9 @@ func (r *receiver) run(ctx context.Context) error {
 func (r *receiver) begin(v *Vault) error {
 	e := r.envelope
 	if v != nil {
-		r.report.From, r.report.Size = v.tip.next, v.tip.next
-		if r.goal, r.noted = goalIn(v.dir, incomingFile), true; e.goal == v.shown {
-			r.goal = goalIn(v.dir, "checkpoint")
+		r.report.From, r.report.Size = v.ledger.tip.next, v.ledger.tip.next
+		if r.goal, r.noted = goalIn(v.ledger.dir, incomingFile), true; e.goal == v.shown {
+			r.goal = goalIn(v.ledger.dir, "checkpoint")
 		}
 	}
 	kept, err := r.spool.file.Size()
@@ -247,7 +247,7 @@ func (v *Vault) scannerBehind(size uint64) (*scanner, error) {
 		return nil, fmt.Errorf("%w: the delta begins after record %d, which is not the end of a group in the mirror", ErrInvalid, size-1)
 	}
 	tree, err := merkle.ReadTree(size, treeHashes{v.View()})
-	return resumeScanner(v.genesis, positionAfter(rec.Frame(), c, merkle.LeafHash(line), tree)), v.damaged(err)
+	return resumeScanner(v.ledger.genesis, positionAfter(rec.Frame(), c, merkle.LeafHash(line), tree)), v.ledger.damaged(err)
 }
 
 // reach applies the stretches up to the goal, and publishes that.
@@ -303,13 +303,13 @@ func (r *receiver) readStretch() (*stretch, error) {
 // apply makes the groups of a stretch durable that the mirror lacks.
 func (r *receiver) apply(ctx context.Context, v *Vault, t *stretch) error {
 	groups := t.groups
-	for ; len(groups) > 0 && groups[0].first < v.tip.next; groups = groups[1:] {
-		if after := &groups[0].after; after.next >= v.tip.next && after.prev != v.tip.prev {
-			return fmt.Errorf("%w: the source has signed records that differ from the mirror's first %d; sync again from the mirror's current position to get the evidence", ErrFork, v.tip.next)
+	for ; len(groups) > 0 && groups[0].first < v.ledger.tip.next; groups = groups[1:] {
+		if after := &groups[0].after; after.next >= v.ledger.tip.next && after.prev != v.ledger.tip.prev {
+			return fmt.Errorf("%w: the source has signed records that differ from the mirror's first %d; sync again from the mirror's current position to get the evidence", ErrFork, v.ledger.tip.next)
 		}
 	}
 	for len(groups) > 0 {
-		if groups[0].first != v.tip.next {
+		if groups[0].first != v.ledger.tip.next {
 			return r.movedOn()
 		}
 		if err := errors.Join(ctx.Err(), r.noteGoal(v)); err != nil {
@@ -321,7 +321,7 @@ func (r *receiver) apply(ctx context.Context, v *Vault, t *stretch) error {
 			return err
 		}
 		groups = groups[n:]
-		r.count(v.tip.next, f.move)
+		r.count(v.ledger.tip.next, f.move)
 	}
 	return nil
 }
@@ -341,11 +341,11 @@ func (r *receiver) noteGoal(v *Vault) (err error) {
 	if r.noted {
 		return nil
 	}
-	if old := goalIn(v.dir, incomingFile); old.Size > v.tip.next && old.Checkpoint != r.goal.Checkpoint {
-		err = setAside(v.dir, formerGoal, old.note)
+	if old := goalIn(v.ledger.dir, incomingFile); old.Size > v.ledger.tip.next && old.Checkpoint != r.goal.Checkpoint {
+		err = setAside(v.ledger.dir, formerGoal, old.note)
 	}
 	if err == nil {
-		err = v.dir.Replace(incomingFile, r.goal.note)
+		err = v.ledger.dir.Replace(incomingFile, r.goal.note)
 	}
 	if r.noted = err == nil; !r.noted {
 		return v.behind("saving the source's checkpoint", err)
@@ -355,7 +355,7 @@ func (r *receiver) noteGoal(v *Vault) (err error) {
 
 // show publishes the goal, which the mirror has reached.
 func (r *receiver) show(v *Vault) error {
-	if v.tip.next > r.goal.Size {
+	if v.ledger.tip.next > r.goal.Size {
 		return nil // an old delta, which goes on to another one
 	}
 	view, err := v.viewUnder(r.goal.note)
@@ -372,9 +372,9 @@ func (r *receiver) show(v *Vault) error {
 		return err
 	}
 	r.report.VKey = view.authority.vkeys[0]
-	if v.shown == r.goal.Size && bytes.Equal(goalIn(v.dir, "checkpoint").note, r.goal.note) {
+	if v.shown == r.goal.Size && bytes.Equal(goalIn(v.ledger.dir, "checkpoint").note, r.goal.note) {
 		err = v.announce(view.authority, nil) // a crash may have come between
-	} else if err = replaceIfOther(v.dir, mirrorFile, []byte(r.about()+"\n")); err == nil {
+	} else if err = replaceIfOther(v.ledger.dir, mirrorFile, []byte(r.about()+"\n")); err == nil {
 		err = v.show(r.goal.Checkpoint, r.goal.note)
 	}
 	if front := r.s.opened(r.name); err == nil && front != nil {

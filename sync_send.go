@@ -57,7 +57,7 @@ func (d *sender) readHead() (err error) {
 			return err
 		}
 	}
-	d.note, err = readNote(v.dir)
+	d.note, err = readNote(v.ledger.dir)
 	d.view = v.View()
 	if d.view.authority.lacks != "" {
 		return fmt.Errorf("%w: %s", ErrUnsupported, d.view.authority.lacks)
@@ -82,7 +82,7 @@ func (d *sender) has(size uint64, root merkle.Hash) (bool, error) {
 	if size == 0 || size > d.head.Size {
 		return size == 0, nil
 	}
-	own, err := d.v.rootAt(size)
+	own, err := d.v.ledger.rootAt(size)
 	return own == root, err
 }
 
@@ -99,7 +99,7 @@ func (d *sender) send(ctx context.Context, w io.Writer, at Position) error {
 		return cmp.Or(d.out.begin(), d.contradiction(at))
 	}
 	if d.tree, err = merkle.ReadTree(at.Size, treeHashes{d.view}); err != nil {
-		return d.v.damaged(err)
+		return d.v.ledger.damaged(err)
 	}
 	d.tails, d.ahead = map[string]blockPlace{}, nil
 	maps.Copy(d.tails, at.tails)
@@ -126,8 +126,8 @@ func (d *sender) send(ctx context.Context, w io.Writer, at Position) error {
 // contradiction says why a position is none of this log.
 func (d *sender) contradiction(at Position) error {
 	switch {
-	case at.vault != d.v.genesis.Vault:
-		return fmt.Errorf("%w: the mirror is a copy of vault %v, but the source is vault %v", ErrConflict, at.vault, d.v.genesis.Vault)
+	case at.vault != d.v.ledger.genesis.Vault:
+		return fmt.Errorf("%w: the mirror is a copy of vault %v, but the source is vault %v", ErrConflict, at.vault, d.v.ledger.genesis.Vault)
 	case at.Size > d.head.Size:
 		return fmt.Errorf("%w: the mirror reports %d records, but the source's checkpoint has size %d", ErrLost, at.Size, d.head.Size)
 	}
@@ -167,7 +167,7 @@ func (d *sender) stretches(ctx context.Context, size uint64, root merkle.Hash) e
 		}
 		path, err := merkle.ConsistencyProof(d.tree.Size(), size, treeHashes{d.view})
 		if err != nil {
-			return d.v.damaged(err)
+			return d.v.ledger.damaged(err)
 		}
 		if err := merkle.VerifyConsistency(d.tree.Size(), size, d.tree.Root(), root, path); err != nil {
 			return fmt.Errorf("%w: records %d to %d do not match the checkpoint: %w", ErrDamaged, first, d.tree.Size()-1, err)
@@ -181,8 +181,8 @@ func (d *sender) stretches(ctx context.Context, size uint64, root merkle.Hash) e
 			if _, err := io.WriteString(d.out, blockFrame(rec).header(int64(rec.Size))); err != nil {
 				return err
 			}
-			if _, err := d.v.blocks.CopySealed(rec, d.out); err != nil {
-				return d.v.damaged(err)
+			if _, err := d.v.ledger.blocks.CopySealed(rec, d.out); err != nil {
+				return d.v.ledger.damaged(err)
 			}
 		}
 	}
@@ -195,8 +195,8 @@ func (d *sender) gather(s *outgoing, size uint64) (err error) {
 	for alone := d.tree.Size() == 0; d.tree.Size() < size; {
 		seq := d.tree.Size()
 		if len(d.ahead) == 0 {
-			if d.ahead, err = d.v.journal.Lines(seq, min(size, seq+aheadLines)); err != nil {
-				return d.v.damaged(err)
+			if d.ahead, err = d.v.ledger.journal.Lines(seq, min(size, seq+aheadLines)); err != nil {
+				return d.v.ledger.damaged(err)
 			}
 		}
 		line := d.ahead[0]
@@ -210,7 +210,7 @@ func (d *sender) gather(s *outgoing, size uint64) (err error) {
 		if err := d.mentions(s, line, rec); err != nil {
 			return fmt.Errorf("record %d: %w", seq, err)
 		}
-		if _, ends := rec.Body.(*record.Commit); ends && (alone || len(s.blocks) > 0 || int64(len(s.lines)+len(s.artifacts)) >= d.v.opts.walBytes/8) {
+		if _, ends := rec.Body.(*record.Commit); ends && (alone || len(s.blocks) > 0 || int64(len(s.lines)+len(s.artifacts)) >= d.v.ledger.opts.walBytes/8) {
 			break
 		}
 	}
@@ -231,13 +231,13 @@ func (d *sender) mentions(s *outgoing, line []byte, rec *record.Record) (err err
 	case *record.Tx:
 		ops := b.Ops
 		if b.Wide != nil {
-			if ops, _, err = d.v.opsOf(line, rec.Seq, b); err == nil {
+			if ops, _, err = d.v.ledger.opsOf(line, rec.Seq, b); err == nil {
 				err = d.artifact(s, classLog, b.Wide.Lines)
 			}
 		}
 		for i := 0; i < len(ops) && err == nil; i++ {
 			if ops[i].HasValue() && ops[i].Chunks == nil {
-				err = d.artifact(s, d.v.className(b.Class), ops[i].Value)
+				err = d.artifact(s, d.v.ledger.className(b.Class), ops[i].Value)
 			}
 		}
 	}
@@ -246,10 +246,10 @@ func (d *sender) mentions(s *outgoing, line []byte, rec *record.Record) (err err
 
 // artifact adds one, unless the mirror has it by then.
 func (d *sender) artifact(s *outgoing, class string, id record.ID) error {
-	blocks := d.v.blocks
+	blocks := d.v.ledger.blocks
 	ref, ok, err := blocks.Lookup(class, id)
 	if err != nil || !ok {
-		return cmp.Or(d.v.damaged(err), fmt.Errorf("%w: artifact %v is not in any block of class %s", ErrDamaged, id, class))
+		return cmp.Or(d.v.ledger.damaged(err), fmt.Errorf("%w: artifact %v is not in any block of class %s", ErrDamaged, id, class))
 	}
 	number, offset := blocks.Start(class, ref)
 	if (blockPlace{number, uint64(offset)}).before(d.tails[class]) {
@@ -263,7 +263,7 @@ func (d *sender) artifact(s *outgoing, class string, id record.ID) error {
 	}
 	b, err := blocks.Read(ref, id)
 	s.artifacts = append(append(strconv.AppendInt(s.artifacts, int64(len(b)), 10), '\n'), b...)
-	return d.v.damaged(err)
+	return d.v.ledger.damaged(err)
 }
 
 // errNotKept: the frames do not begin with what the mirror has kept. Nothing was written.

@@ -19,8 +19,8 @@ const openPatience = 5 * time.Second
 // holdsLarge hashes the chunked values of the records [from, to).
 func (w *View) holdsLarge(ctx context.Context, from, to uint64) error {
 	for seq := from; seq < to; {
-		lines, err := w.vault.journal.Lines(seq, min(to, seq+aheadLines))
-		if err = cmp.Or(ctx.Err(), w.vault.damaged(err)); err != nil {
+		lines, err := w.ledger.journal.Lines(seq, min(to, seq+aheadLines))
+		if err = cmp.Or(ctx.Err(), w.ledger.damaged(err)); err != nil {
 			return err
 		}
 		for _, line := range lines {
@@ -43,7 +43,7 @@ func (w *View) holdsLargeOf(ctx context.Context, line []byte) error {
 	}
 	var ops []record.Op
 	if tx, is := rec.Body.(*record.Tx); is {
-		ops, _, err = w.vault.opsOf(line, rec.Seq, tx)
+		ops, _, err = w.ledger.opsOf(line, rec.Seq, tx)
 	}
 	for i := 0; i < len(ops) && err == nil; i++ {
 		if ops[i].Chunks == nil {

@@ -97,7 +97,7 @@ func (c contents) release(durable bool) {
 	}
 }
 
-func (c Content) remove() { c.vault.blocks.DropUpload(*c.upload) } // what stays is swept at the next open
+func (c Content) remove() { c.vault.ledger.blocks.DropUpload(*c.upload) } // what stays is swept at the next open
 
 // Bytes makes a Content of b, which must not be changed until the transaction
 // is committed. A value above the vault's value limit must be staged instead.
@@ -273,7 +273,7 @@ func (v *Vault) encode(tx *Tx) (*request, error) {
 		ops: tx.ops, contents: tx.contents, absentOK: tx.absentOK,
 		done: make(chan requestDone, 1),
 	}
-	if r.class == v.genesis.Class {
+	if r.class == v.ledger.genesis.Class {
 		r.class = "" // the default is never written
 	}
 	if err := v.checkLimits(r); err != nil {
@@ -305,7 +305,7 @@ func (v *Vault) encode(tx *Tx) (*request, error) {
 	}
 	r.req = digest.Sum()
 	if tx.Sign != nil {
-		sig, err := tx.Sign(v.genesis.Vault, r.req)
+		sig, err := tx.Sign(v.ledger.genesis.Vault, r.req)
 		if err != nil {
 			return nil, fmt.Errorf("signing the request of actor %q: %w", r.actor, err)
 		}
@@ -313,7 +313,7 @@ func (v *Vault) encode(tx *Tx) (*request, error) {
 		r.sig = &sig
 	}
 	r.judged = v.View().policy
-	r.denied = r.judged.allows(v.genesis.Vault, r.actor, r.class, r.req, r.sig, r.ops)
+	r.denied = r.judged.allows(v.ledger.genesis.Vault, r.actor, r.class, r.req, r.sig, r.ops)
 	if r.denied == nil {
 		r.denied = r.judged.allowsOnce(r.ops, nil)
 	}
@@ -329,7 +329,7 @@ func (v *Vault) encode(tx *Tx) (*request, error) {
 // keys are not checked if the id was used already, since that may be a retry. A vault
 // that was opened for reading is asked as if it could be written.
 func (v *Vault) Admits(tx *Tx) error {
-	if !v.opts.ReadOnly {
+	if !v.ledger.opts.ReadOnly {
 		if err := v.writable(); err != nil {
 			return err
 		}
@@ -354,7 +354,7 @@ func (v *Vault) Admits(tx *Tx) error {
 		}
 		last, _, err := w.newestVersion(r.ops[i].StoredKey(), w.pos)
 		if err != nil {
-			return v.damaged(err)
+			return v.ledger.damaged(err)
 		}
 		chain[i] = link{prev: last.Seq, n: last.N + 1}
 	}
@@ -396,16 +396,16 @@ func (v *Vault) checkLimits(r *request) error {
 			continue
 		}
 		if c.vault != nil && c.vault != v {
-			return &OpError{i, fmt.Errorf("%w: the value was staged in vault %q, not in %q", ErrInvalid, c.vault.name, v.name)}
+			return &OpError{i, fmt.Errorf("%w: the value was staged in vault %q, not in %q", ErrInvalid, c.vault.ledger.name, v.ledger.name)}
 		}
 		if c.upload == nil && c.bytes == nil {
 			return &OpError{i, fmt.Errorf("%w: the op has no value", ErrInvalid)}
 		}
-		if c.upload == nil && c.size > v.genesis.ValueLimit {
-			return &OpError{i, &LimitError{Field: "value inside a transaction (stage larger ones)", Value: c.size, Limit: v.genesis.ValueLimit}}
+		if c.upload == nil && c.size > v.ledger.genesis.ValueLimit {
+			return &OpError{i, &LimitError{Field: "value inside a transaction (stage larger ones)", Value: c.size, Limit: v.ledger.genesis.ValueLimit}}
 		}
-		if c.upload != nil && c.upload.Class != v.className(r.class) {
-			return &OpError{i, fmt.Errorf("%w: the value was staged for class %q, but the transaction has class %q", ErrInvalid, c.upload.Class, v.className(r.class))}
+		if c.upload != nil && c.upload.Class != v.ledger.className(r.class) {
+			return &OpError{i, fmt.Errorf("%w: the value was staged for class %q, but the transaction has class %q", ErrInvalid, c.upload.Class, v.ledger.className(r.class))}
 		}
 		inline += len(c.bytes)
 	}

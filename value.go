@@ -25,11 +25,11 @@ func (w *View) Value(e Entry) (*Value, error) {
 	}
 	if e.place != nil {
 		p := block.Place{Class: e.place.Class, ID: e.Value, Number: e.place.Number, Offset: e.place.Offset, Size: uint32(e.Size)}
-		if b, err := w.vault.blocks.ReadPlace(p); err == nil {
+		if b, err := w.ledger.blocks.ReadPlace(p); err == nil {
 			return &Value{size: e.Size, whole: b}, nil
 		} // it may lie elsewhere too; if not, what is wrong is said below
 	}
-	return w.vault.value(e.Value, e.Size, e.Chunks)
+	return w.ledger.value(e.Value, e.Size, e.Chunks)
 }
 
 // ValueOf opens the value that an op carries, of a put or an append.
@@ -37,18 +37,18 @@ func (w *View) ValueOf(op *record.Op) (*Value, error) {
 	if !op.HasValue() {
 		return nil, fmt.Errorf("op %s: %w: this kind of op has no value", op.Kind, ErrNotFound)
 	}
-	return w.vault.value(op.Value, op.Size, op.Chunks)
+	return w.ledger.value(op.Value, op.Size, op.Chunks)
 }
 
-func (v *Vault) value(id record.ID, size uint64, chunks *record.ID) (*Value, error) {
+func (l *Ledger) value(id record.ID, size uint64, chunks *record.ID) (*Value, error) {
 	if chunks != nil {
-		c, err := v.blocks.OpenValue(*chunks, id, size)
+		c, err := l.blocks.OpenValue(*chunks, id, size)
 		if err != nil {
-			return nil, v.damaged(err)
+			return nil, l.damaged(err)
 		}
 		return &Value{size: size, chunks: c}, nil
 	}
-	b, err := v.artifact(id)
+	b, err := l.artifact(id)
 	if err != nil {
 		return nil, err
 	}
@@ -101,35 +101,35 @@ func (v *Value) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // artifact reads an artifact of any class and hashes it again.
-func (v *Vault) artifact(id record.ID) ([]byte, error) { return v.artifactBy(id, v.blocks.Read) }
+func (l *Ledger) artifact(id record.ID) ([]byte, error) { return l.artifactBy(id, l.blocks.Read) }
 
-func (v *Vault) artifactBy(id record.ID, read func(block.Ref, record.ID) ([]byte, error)) ([]byte, error) {
-	if b, ok := v.arriving.Load(id); ok {
+func (l *Ledger) artifactBy(id record.ID, read func(block.Ref, record.ID) ([]byte, error)) ([]byte, error) {
+	if b, ok := l.arriving.Load(id); ok {
 		return b.([]byte), nil // hashed when it arrived
 	}
-	ref, ok, err := v.blocks.LookupAny(id)
+	ref, ok, err := l.blocks.LookupAny(id)
 	if err != nil {
-		return nil, v.damaged(err)
+		return nil, l.damaged(err)
 	}
 	if !ok {
-		return nil, fmt.Errorf("%w: artifact %v is not in any block of vault %q", ErrDamaged, id, v.name)
+		return nil, fmt.Errorf("%w: artifact %v is not in any block of vault %q", ErrDamaged, id, l.name)
 	}
 	b, err := read(ref, id)
 	if err != nil {
-		return nil, v.damaged(err)
+		return nil, l.damaged(err)
 	}
 	return b, nil
 }
 
 // opsOf gives the ops of a transaction's record and their lines. The op lines of
 // a wide one are read and checked against the record.
-func (v *Vault) opsOf(line []byte, seq uint64, tx *record.Tx) (ops []record.Op, lines [][]byte, err error) {
+func (l *Ledger) opsOf(line []byte, seq uint64, tx *record.Tx) (ops []record.Op, lines [][]byte, err error) {
 	if tx.Wide == nil {
 		lines, err = record.InlineOps(line)
 		ops = tx.Ops
 	} else {
 		var b []byte
-		if b, err = v.artifact(tx.Wide.Lines); err != nil {
+		if b, err = l.artifact(tx.Wide.Lines); err != nil {
 			return nil, nil, fmt.Errorf("op lines of record %d: %w", seq, err)
 		}
 		ops, lines, err = tx.Wide.Open(b)

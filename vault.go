@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"graven/internal/block"
-	"graven/internal/cache"
 	"graven/internal/fsx"
 	"graven/internal/index"
 	"graven/internal/journal"
@@ -36,72 +35,34 @@ import (
 // runs at a time; "settle" to whoever holds settling; rooms below (journal,
 // blocks, tiles, index) have one writer and any number of readers.
 type Vault struct {
-	name      string          // fixed
-	host      Host            // fixed
-	opts      Options         // fixed
-	dir       fsx.Dir         // fixed
-	genesis   *record.Genesis // fixed
-	readOnly  string          // fixed: why nothing can be written; empty if something can
-	mirror    string          // fixed: what it is a mirror of, for people; empty: it is none
-	following bool            // fixed: a mirror, open for a sync, which alone adds to it
-	front     bool            // fixed: it is what readers have of such a one, whose rooms it shares; see newFront
-	early     *Vault          // fixed: of a front, the reader that its first view is of; nil: it needed none
-	longer    bool            // fixed: it is read while a writer or a sync is at work behind the checkpoint, or was cut off there
-	recovered []string        // fixed: what the open put right, in plain words
-	found     []string        // fixed: what it met and left as it is
-	remade    []Finding       // fixed: derived files that it made again
-	lapse     string          // fixed: why the open for writing before this one, for reading, could not recover it
-	missing   []string        // fixed: folders that lack derived files
-	walLost   bool            // fixed: it was not closed cleanly and has no WAL
-	adopting  *adoption       // fixed: it is opened to be adopted; nil otherwise
-	audit     *audit          // fixed: what a check wants of a replay; nil: the first missing artifact ends it
-	lost      bool            // fixed: a sealed block could not be loaded
-	mentioned block.Mark      // fixed: what had entered the blocks when the vault was opened
-	first     *policy         // fixed: the policy of genesis
-	restoring bool            // fixed: the open writes the WAL's groups again
-	founder   *authority      // fixed: the authority of genesis
-	signer    signer          // fixed: the log's key as it was in its file when the vault was opened; nil if read-only. See authority.hands
-	author    messageSigner   // fixed: the same key, for documents
-	cosigner  cosigner        // fixed: nil if read-only, or its key is not here
-	changing  sync.Mutex      // held while keys change, from their making to the end
+	ledger    *Ledger       // fixed
+	mirror    string        // fixed: what it is a mirror of, for people; empty: it is none
+	following bool          // fixed: a mirror, open for a sync, which alone adds to it
+	front     bool          // fixed: it is what readers have of such a one, whose rooms it shares; see newFront
+	early     *Vault        // fixed: of a front, the reader that its first view is of; nil: it needed none
+	lapse     string        // fixed: why the open for writing before this one, for reading, could not recover it
+	walLost   bool          // fixed: it was not closed cleanly and has no WAL
+	adopting  *adoption     // fixed: it is opened to be adopted; nil otherwise
+	restoring bool          // fixed: the open writes the WAL's groups again
+	signer    signer        // fixed: the log's key as it was in its file when the vault was opened; nil if read-only. See authority.hands
+	author    messageSigner // fixed: the same key, for documents
+	cosigner  cosigner      // fixed: nil if read-only, or its key is not here
+	changing  sync.Mutex    // held while keys change, from their making to the end
 
-	journal   *journal.Log
-	blocks    *block.Store
-	tiles     *tilestore.Store
-	index     *index.Index
-	pages     *statestore.Store
-	read      *cache.Pages    // of index and pages, and of places of op lines:
-	opPlaces  uint64          // their number as a file in it
-	wal       Persist         // nil if read-only
-	indexed   uint64          // fixed: the records that segments covered when the vault was opened
-	indexedBy merkle.Hash     // fixed: leaf hash of the commit line at their end, as the index has it; zero: it does not say
-	runs      uint64          // fixed: as many runs
-	base      *statestore.Set // fixed: the state pages that the open began with; nil: none
-	stumbled  uint64          // fixed: the size of the tree at which it could not begin; 0 if it could
-	entry     start           // fixed: where the open began
-	synced    uint64          // fixed: how many records the open knew to be synced
+	wal Persist // nil if read-only
 
-	tip        tip                       // committer
 	room       []byte                    // committer: memory for the lines of the next group
-	recent     *recent                   // committer
 	pending    map[artifactKey]struct{}  // committer: on their way into blocks
 	settled    atomic.Pointer[View]      // the newest that settle has published; stored by settle
 	ground     atomic.Pointer[ground]    // from the keeper to the committer
 	paged      atomic.Pointer[state.Map] // the newest pages that became a ground; nil: the one of the open holds
 	markedOpen bool                      // persist: meta/host/clean says open
-	runMark    block.Mark                // persist: what had entered the blocks when the newest ended run ended
 
-	keeping    sync.Mutex  // held while keeping
-	runsMu     sync.Mutex  // guards runsEnded
-	runsEnded  []*endedRun // runs whose segments are not made yet
-	segmentsMu sync.Mutex
-	segmentsTo map[uint64]uint64 // guarded by sealsMu: of each level, the number behind the newest that a record tells of
-	segments   []record.Segment  // guarded by sealsMu: made, waiting for the next group to record them
+	keeping sync.Mutex // held while keeping
 
 	filing    sync.Mutex               // held by whoever writes to the log files
 	settling  sync.Mutex               // held while settling
 	sealing   map[block.OpenBlock]bool // settle: blocks that were sealed since the open
-	missed    []record.Block           // settle: sealed blocks that the log records and the open did not find
 	published atomic.Uint64            // size of the published checkpoint; written by settle
 	cached    uint64                   // settle: number of the policy in meta/policy; 0 too if nobody has looked
 	handed    uint64                   // settle: number of the authority that meta tells of; 0 too if nobody has looked
@@ -109,33 +70,23 @@ type Vault struct {
 	seals     []record.Block           // sealed, waiting for the next group to record them
 	unsealed  map[string]unsealed      // guarded by sealsMu: by class; stored by settle
 
-	condemned condemned  // derived files that were found damaged
-	mending   mending    // for those of the index
-	checking  sync.Mutex // held by the check that has the scratch folder
-	scrub     *scrubber  // fixed
+	checking sync.Mutex // held by the check that has the scratch folder
+	scrub    *scrubber  // fixed
 
 	// Of a mirror that is followed, whose checkpoint comes from its source.
 	shown uint64 // size of the published checkpoint; published says what is synced
 
 	// Of a vault that takes groups which were written elsewhere.
-	arriving sync.Map                    // record.ID → []byte: artifacts of the group under way, which are in no block yet
-	shared   *sharedLog                  // fixed: the log of the cluster that decides its groups; nil: it decides alone
-	leading  atomic.Bool                 // this replica may write; stored by Lead
-	chores   chan *chore                 // for the committer
-	endorsed atomic.Pointer[endorsement] // the newest that others have cosigned; nil: nothing; stored by Endorse
-	unaided  atomic.Pointer[endorsement] // the newest that was served without its witnesses; nil: none
+	shared  *sharedLog  // fixed: the log of the cluster that decides its groups; nil: it decides alone
+	leading atomic.Bool // this replica may write; stored by Lead
+	chores  chan *chore // for the committer
 
 	snapping gate                 // held while a snapshot is made or dropped; taken before settling and keeping
-	pinsMu   sync.Mutex           // guards pins
-	pins     []pin                // the snapshots whose pages are kept, by number
-	pinsGone []pin                // open: those whose pages were gone
 	lastSnap snapMark             // guarded by snapping: what the policy counts from
 	sums     map[string]record.ID // guarded by snapping: SHA-256 of derived files, which do not change
 
-	past     pastStates            // for proofs about the past
 	ended    atomic.Bool           // set by close
 	recorded []recordedSeal        // guarded by sealsMu: seals whose record is durable, waiting for a checkpoint over it
-	view     atomic.Pointer[View]  // newest durable position; stored by persist
 	grown    bell                  // rung by persist behind that
 	poison   atomic.Pointer[error] // set once, by the first failed write
 
@@ -148,7 +99,6 @@ type Vault struct {
 	settlerGone chan struct{}  // closed when the settler has ended
 	sealed      chan struct{}  // buffered 1: there may be segments to merge
 	keepers     sync.WaitGroup // keeper and merger
-	stopKeeping func()         // ends what the keeper is at
 }
 
 // signer signs checkpoints with the log's key.
@@ -169,28 +119,28 @@ type messageSigner interface {
 }
 
 // Name is the vault's name in its store.
-func (v *Vault) Name() string { return v.name }
+func (v *Vault) Name() string { return v.ledger.name }
 
 // ID is the vault's 128 random bits.
-func (v *Vault) ID() record.VaultID { return v.genesis.Vault }
+func (v *Vault) ID() record.VaultID { return v.ledger.genesis.Vault }
 
 // Origin is the C2SP origin of the vault's log.
-func (v *Vault) Origin() string { return v.genesis.Origin }
+func (v *Vault) Origin() string { return v.ledger.genesis.Origin }
 
 // VKeys are the verifier keys: the log's Ed25519 key first, then the ML-DSA-44 cosigner's.
 func (v *Vault) VKeys() []string { return slices.Clone(v.View().authority.vkeys) }
 
 // className is the class that a tx record without a class means.
-func (v *Vault) className(class string) string {
+func (l *Ledger) className(class string) string {
 	if class == "" {
-		return v.genesis.Class
+		return l.genesis.Class
 	}
 	return class
 }
 
 // start begins to take commits.
 func (v *Vault) start() {
-	v.queue = make(chan *request, v.opts.Queue)
+	v.queue = make(chan *request, v.ledger.opts.Queue)
 	v.chores = make(chan *chore)
 	v.dirty = make(chan struct{}, 1)
 	v.unsigned = make(chan struct{}, 1)
@@ -199,11 +149,11 @@ func (v *Vault) start() {
 	v.settlerGone = make(chan struct{})
 	v.covered = make(chan struct{}, 1)
 	v.sealed = make(chan struct{}, 1)
-	ctx := v.mending.ctx
-	if v.wal != nil && v.readOnly != "" { // it was opened for writing, and may not be written
-		v.madeNothing()
+	ctx := v.ledger.Context()
+	if v.wal != nil && v.ledger.readOnly != "" { // it was opened for writing, and may not be written
+		v.ledger.madeNothing()
 	}
-	if v.readOnly != "" || v.opts.scripted || v.following {
+	if v.ledger.readOnly != "" || v.ledger.opts.scripted || v.following {
 		close(v.stopped)
 		close(v.settlerGone)
 		close(v.scrub.gone)
@@ -218,7 +168,7 @@ func (v *Vault) start() {
 	} else {
 		close(v.scrub.gone)
 	}
-	if v.host.After == nil {
+	if v.ledger.host.After == nil {
 		close(v.settlerGone)
 		return
 	}
@@ -238,7 +188,7 @@ func (v *Vault) Publish() error {
 // that the log is whole without the WAL.
 func (v *Vault) close() error {
 	close(v.stop)
-	v.stopKeeping()
+	v.ledger.Stop()
 	<-v.stopped
 	<-v.settlerGone
 	v.keepers.Wait()
@@ -247,7 +197,7 @@ func (v *Vault) close() error {
 	defer v.snapping.Unlock()
 	var errs []error
 	if v.wal != nil {
-		_ = v.dir.DropSpare() // first, since closing needs disk space; the file holds no data
+		_ = v.ledger.dir.DropSpare() // first, since closing needs disk space; the file holds no data
 		if v.writable() == nil {
 			errs = append(errs, v.closeClean())
 		}
@@ -264,25 +214,25 @@ func (v *Vault) closeClean() error {
 		return err
 	}
 	if err := v.keepAtEnd(); err != nil {
-		v.opts.Logger.Error("index and state on disk are out of date; the next startup will take longer", "vault", v.name, "err", err)
+		v.ledger.opts.Logger.Error("index and state on disk are out of date; the next startup will take longer", "vault", v.ledger.name, "err", err)
 	}
 	if err := v.retainPins(); err != nil {
-		v.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.name, "err", err)
+		v.ledger.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.ledger.name, "err", err)
 	}
-	if n, clean := readClean(v.dir); clean && n == v.View().Size() {
+	if n, clean := readClean(v.ledger.dir); clean && n == v.View().Size() {
 		return nil
 	}
 	if v.following && v.shown != v.View().Size() {
 		return nil // the checkpoint is of less: the next sync goes on, and readers are told
 	}
-	if err := v.dir.Replace(cleanFile, cleanMark(v.View().Size())); err != nil {
+	if err := v.ledger.dir.Replace(cleanFile, cleanMark(v.View().Size())); err != nil {
 		return err
 	}
-	if err := errors.Join(v.wal.Shrink(), v.pages.Finish(v.View().Size())); err != nil {
-		v.opts.Logger.Error("some reserved disk space could not be released", "vault", v.name, "err", err)
+	if err := errors.Join(v.wal.Shrink(), v.ledger.pages.Finish(v.View().Size())); err != nil {
+		v.ledger.opts.Logger.Error("some reserved disk space could not be released", "vault", v.ledger.name, "err", err)
 	}
 	if err := v.mergeAtEnd(); err != nil { // last: who loses patience now finds a clean vault
-		v.opts.Logger.Error("index segments could not be merged; will retry at the next startup", "vault", v.name, "err", err)
+		v.ledger.opts.Logger.Error("index segments could not be merged; will retry at the next startup", "vault", v.ledger.name, "err", err)
 	}
 	return nil
 }
@@ -300,14 +250,14 @@ func (v *Vault) StageFor(ctx context.Context, r io.Reader, class string) (Conten
 	if err := v.writable(); err != nil {
 		return Content{}, err
 	}
-	head, err := io.ReadAll(io.LimitReader(r, int64(v.genesis.ValueLimit)+1))
+	head, err := io.ReadAll(io.LimitReader(r, int64(v.ledger.genesis.ValueLimit)+1))
 	if err != nil {
 		return Content{}, err
 	}
-	if uint64(len(head)) <= v.genesis.ValueLimit {
+	if uint64(len(head)) <= v.ledger.genesis.ValueLimit {
 		return Bytes(head), nil
 	}
-	up, err := v.upload(ctx, io.MultiReader(bytes.NewReader(head), r), v.className(class))
+	up, err := v.upload(ctx, io.MultiReader(bytes.NewReader(head), r), v.ledger.className(class))
 	if err != nil {
 		return Content{}, err
 	}
@@ -317,7 +267,7 @@ func (v *Vault) StageFor(ctx context.Context, r io.Reader, class string) (Conten
 // StageBytes is StageFor of bytes that are in memory, and stay as they are until the
 // transaction is committed.
 func (v *Vault) StageBytes(ctx context.Context, b []byte, class string) (Content, error) {
-	if uint64(len(b)) <= v.genesis.ValueLimit {
+	if uint64(len(b)) <= v.ledger.genesis.ValueLimit {
 		return Bytes(b), nil
 	}
 	return v.StageFor(ctx, bytes.NewReader(b), class)
@@ -326,11 +276,11 @@ func (v *Vault) StageBytes(ctx context.Context, b []byte, class string) (Content
 func (v *Vault) upload(ctx context.Context, r io.Reader, class string) (*block.Uploaded, error) {
 	full := func(err error) error {
 		if errors.Is(err, fsx.ErrNoSpace) {
-			return fmt.Errorf("vault %q: %w: staging a value: %w", v.name, ErrFull, err)
+			return fmt.Errorf("vault %q: %w: staging a value: %w", v.ledger.name, ErrFull, err)
 		}
 		return err
 	}
-	up, err := v.blocks.NewUpload(class, v.genesis.ChunkSize)
+	up, err := v.ledger.blocks.NewUpload(class, v.ledger.genesis.ChunkSize)
 	if err != nil {
 		return nil, full(err)
 	}
@@ -371,7 +321,7 @@ func (c Content) Discard() {
 // already: a hit is read and hashed again before anything relies on it, and a
 // rotten one gets a second copy. What is not there it notes in the request.
 func (v *Vault) heal(r *request) error {
-	r.forgotten = v.blocks.Forgotten()
+	r.forgotten = v.ledger.blocks.Forgotten()
 	r.absent = make([]bool, len(r.contents))
 	v.markAbsent(r)
 	for i := range r.contents {
@@ -379,23 +329,23 @@ func (v *Vault) heal(r *request) error {
 		if c.bytes == nil || r.absent[i] || r.contents.repeats(i) {
 			continue
 		}
-		ref, ok, err := v.blocks.Lookup(v.className(r.class), c.id)
+		ref, ok, err := v.ledger.blocks.Lookup(v.ledger.className(r.class), c.id)
 		if err != nil {
-			return v.damaged(err)
+			return v.ledger.damaged(err)
 		}
 		if !ok {
 			r.absent[i] = true
 			continue
 		}
-		if _, err := v.blocks.Read(ref, c.id); err == nil {
+		if _, err := v.ledger.blocks.Read(ref, c.id); err == nil {
 			continue
 		} else if !errors.Is(err, block.ErrDamaged) {
-			return v.damaged(err)
+			return v.ledger.damaged(err)
 		}
-		if err := v.blocks.WriteHealed(c.id, c.bytes); err != nil {
+		if err := v.ledger.blocks.WriteHealed(c.id, c.bytes); err != nil {
 			return err
 		}
-		v.opts.Logger.Warn("a damaged artifact was repaired by a new write of the same bytes", "vault", v.name, "id", c.id)
+		v.ledger.opts.Logger.Warn("a damaged artifact was repaired by a new write of the same bytes", "vault", v.ledger.name, "id", c.id)
 	}
 	return nil
 }
@@ -424,33 +374,33 @@ type Status struct {
 func (v *Vault) Status() Status {
 	w := v.View()
 	at, _ := w.Time()
-	artifacts, blockBytes := v.blocks.Stats()
+	artifacts, blockBytes := v.ledger.blocks.Stats()
 	st := Status{
-		Name: v.name, Vault: v.genesis.Vault.String(), Origin: v.genesis.Origin,
+		Name: v.ledger.name, Vault: v.ledger.genesis.Vault.String(), Origin: v.ledger.genesis.Origin,
 		Size: w.head.Size, Published: v.published.Load(), Height: w.height - 1, Epoch: w.epoch,
 		Root: w.head.Root, State: w.state.Root(), Keys: w.state.Len(), Live: w.state.Live(), Versions: w.versions,
-		Artifacts: artifacts, LogBytes: v.journal.Bytes(), BlockBytes: blockBytes, Time: at,
-		Writable: true, Mirror: v.mirror, Recovered: v.recovered, Notes: v.found,
-		Missing: v.missing, Scrub: v.scrub.status(),
+		Artifacts: artifacts, LogBytes: v.ledger.journal.Bytes(), BlockBytes: blockBytes, Time: at,
+		Writable: true, Mirror: v.mirror, Recovered: v.ledger.recovered, Notes: v.ledger.found,
+		Missing: v.ledger.missing, Scrub: v.scrub.status(),
 	}
-	for _, f := range v.remade {
+	for _, f := range v.ledger.remade {
 		st.Recovered = append(slices.Clip(st.Recovered), f.String())
 	}
 	if err := v.writable(); err != nil {
-		st.Writable, st.Why = false, strings.TrimPrefix(err.Error(), fmt.Sprintf("vault %q: %v: ", v.name, ErrReadOnly))
+		st.Writable, st.Why = false, strings.TrimPrefix(err.Error(), fmt.Sprintf("vault %q: %v: ", v.ledger.name, ErrReadOnly))
 	}
 	return st
 }
 
 // damaged makes an error of a lower room one of the hall's. Derived files that are
 // damaged are noted, to be made again.
-func (v *Vault) damaged(err error) error {
+func (l *Ledger) damaged(err error) error {
 	if err == nil || errors.Is(err, ErrDamaged) {
 		return err
 	}
-	v.condemn(err)
-	if err = v.wayOut(wrapDamage(err)); errors.Is(err, ErrDamaged) && !errors.Is(err, ErrDerived) {
-		v.tellDamage(err)
+	l.condemn(err)
+	if err = l.wayOut(wrapDamage(err)); errors.Is(err, ErrDamaged) && !errors.Is(err, ErrDerived) {
+		l.owner.Damaged(err)
 	}
 	return err
 }
@@ -488,8 +438,8 @@ func ofVault(name string, err error) error {
 }
 
 // leafDamage says where the bytes lie that are not the leaf they should be.
-func (v *Vault) leafDamage(seq uint64, want merkle.Hash, line []byte) error {
-	at, err := v.journal.Position(seq)
+func (l *Ledger) leafDamage(seq uint64, want merkle.Hash, line []byte) error {
+	at, err := l.journal.Position(seq)
 	if err != nil {
 		return err
 	}

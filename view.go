@@ -19,7 +19,7 @@ import (
 // number of goroutines, and holds nothing that must be closed. Everything that
 // one view says (sizes, roots, values, lists, proofs) is from one moment.
 type View struct {
-	vault    *Vault
+	ledger   *Ledger
 	head     proof.Checkpoint  // of the commit that this view stands on
 	note     []byte            // head, signed by the log's key
 	both     []byte            // and by the cosigner's, as it was published; nil: see Cosigned
@@ -44,7 +44,7 @@ type View struct {
 }
 
 // View returns the newest durable position.
-func (v *Vault) View() *View { return v.view.Load() }
+func (v *Vault) View() *View { return v.ledger.View() }
 
 // Size is the size of the tree that the view's checkpoint is over, in records.
 func (w *View) Size() uint64 { return w.head.Size }
@@ -79,7 +79,7 @@ func (w *View) Cosigned() (*View, error) {
 		if c.both, err = w.authority.hands.cosigner.Cosign(w.note, cosignTime(w.at)); err != nil {
 			return nil, err
 		}
-		if c.both, err = w.endorsedBy(w.vault.endorsed.Load(), c.both); err != nil {
+		if c.both, err = w.endorsedBy(w.ledger.endorsed.Load(), c.both); err != nil {
 			return nil, err
 		}
 	}
@@ -185,7 +185,7 @@ func (w *View) Get(key []byte) (Entry, error) {
 	stored := w.stored(key)
 	ver, ok, err := w.newestVersion(stored, w.pos)
 	if err != nil {
-		return Entry{}, w.vault.damaged(err)
+		return Entry{}, w.ledger.damaged(err)
 	}
 	if !ok {
 		return Entry{}, &absentError{stored}
@@ -213,7 +213,7 @@ func (w *View) List(q Query) iter.Seq2[Entry, error] {
 	from, to := q.bounds(w.space)
 	return func(yield func(Entry, error) bool) {
 		n, more := 0, true
-		err := w.vault.index.Scan(from, to, w.pos, q.Reverse, func(it index.Item) bool {
+		err := w.ledger.index.Scan(from, to, w.pos, q.Reverse, func(it index.Item) bool {
 			if !it.Version.Live && !q.Deleted {
 				return true
 			}
@@ -222,7 +222,7 @@ func (w *View) List(q Query) iter.Seq2[Entry, error] {
 			return more && (q.Limit <= 0 || n < q.Limit)
 		})
 		if err != nil && more {
-			yield(Entry{}, w.vault.damaged(err))
+			yield(Entry{}, w.ledger.damaged(err))
 		}
 	}
 }
@@ -242,10 +242,10 @@ func (w *View) History(key []byte) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		stored := w.stored(key)
 		none := true
-		for ver, err := range w.vault.index.History(stored, w.pos) {
+		for ver, err := range w.ledger.index.History(stored, w.pos) {
 			none = false
 			if err != nil {
-				yield(Entry{}, w.vault.damaged(err))
+				yield(Entry{}, w.ledger.damaged(err))
 				return
 			}
 			if !yield(entryOf(stored, ver), nil) {
@@ -263,12 +263,12 @@ func (w *View) Record(seq uint64) ([]byte, error) {
 	if seq >= w.head.Size {
 		return nil, fmt.Errorf("record %d: %w: the newest is %d", seq, ErrNotFound, w.head.Size-1)
 	}
-	line, err := w.vault.journal.Line(seq)
+	line, err := w.ledger.journal.Line(seq)
 	if err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	if err := w.checkLeaf(seq, line); err != nil {
-		return nil, w.vault.damaged(err)
+		return nil, w.ledger.damaged(err)
 	}
 	return line, nil
 }
@@ -290,10 +290,10 @@ func (w *View) checkLeaf(seq uint64, line []byte) error {
 		if err != nil || root == w.head.Root {
 			return err
 		}
-		return w.vault.leafDamage(seq, merkle.Hash{}, line)
+		return w.ledger.leafDamage(seq, merkle.Hash{}, line)
 	}
 	if want[0] != got {
-		return w.vault.leafDamage(seq, want[0], line)
+		return w.ledger.leafDamage(seq, want[0], line)
 	}
 	return nil
 }
@@ -304,7 +304,7 @@ func (w *View) Ops(seq uint64) ([]record.Op, error) {
 	if err != nil {
 		return nil, err
 	}
-	ops, _, err := w.vault.opsOf(line, seq, tx)
+	ops, _, err := w.ledger.opsOf(line, seq, tx)
 	return ops, err
 }
 
@@ -336,26 +336,26 @@ func (w *View) OfKind(kind string) iter.Seq2[uint64, error] {
 			yield(0, fmt.Errorf("%w: kind %.64q must not contain a zero byte", ErrInvalid, kind))
 			return
 		}
-		v, before := w.vault, w.head.Size
+		l, before := w.ledger, w.head.Size
 		older := func(seq uint64, err error) bool {
 			if err == nil && seq >= before {
 				return true
 			}
 			before = seq
-			return yield(seq, v.damaged(err)) && err == nil
+			return yield(seq, l.damaged(err)) && err == nil
 		}
 		// Memory first: what leaves it meanwhile is in segments by then, and met twice.
-		for _, seq := range v.recent.ofKind(kind) {
+		for _, seq := range l.recent.ofKind(kind) {
 			if !older(seq, nil) {
 				return
 			}
 		}
 		if kind != record.KindBlock {
-			v.index.Documents(kind)(older)
+			l.index.Documents(kind)(older)
 			return
 		}
 		var blocks []uint64 // which the index has in ascending order
-		for seq, err := range v.index.Blocks() {
+		for seq, err := range l.index.Blocks() {
 			if blocks = append(blocks, seq); err != nil {
 				older(0, err)
 				return

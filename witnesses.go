@@ -56,11 +56,11 @@ func (v *Vault) ProposeWitnesses(doc record.Witnesses, after uint64) (*proof.Pro
 	if err != nil {
 		return nil, fmt.Errorf("%w: witnesses: %w", ErrInvalid, err)
 	}
-	now := v.orGenesis(v.View().witnesses)
+	now := v.ledger.orGenesis(v.View().witnesses)
 	if now.Number != after {
 		return nil, conflicting(record.KindWitness, after+1, now.Number, now.Seq)
 	}
-	p := &proof.Proposal{Vault: v.genesis.Vault, Origin: v.genesis.Origin, Kind: record.KindWitness, Number: after + 1, After: now.Seq, Leaf: now.leaf, Text: text}
+	p := &proof.Proposal{Vault: v.ledger.genesis.Vault, Origin: v.ledger.genesis.Origin, Kind: record.KindWitness, Number: after + 1, After: now.Seq, Leaf: now.leaf, Text: text}
 	if _, err := v.encodeWitnesses(p); err != nil {
 		return nil, err
 	}
@@ -68,9 +68,9 @@ func (v *Vault) ProposeWitnesses(doc record.Witnesses, after uint64) (*proof.Pro
 }
 
 // orGenesis is what the next witness record follows.
-func (v *Vault) orGenesis(s *Witnesses) *Witnesses {
+func (l *Ledger) orGenesis(s *Witnesses) *Witnesses {
 	if s == nil {
-		return &Witnesses{leaf: v.founder.leaf}
+		return &Witnesses{leaf: l.founder.leaf}
 	}
 	return s
 }
@@ -96,36 +96,36 @@ func (v *Vault) encodeWitnesses(p *proof.Proposal) (*request, error) {
 		return nil, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 	if v.shared != nil && next.Any() {
-		return nil, fmt.Errorf("vault %q: %w: a cluster does not use witnesses, because its nodes cosign checkpoints; see graven cluster policy", v.name, ErrInvalid)
+		return nil, fmt.Errorf("vault %q: %w: a cluster does not use witnesses, because its nodes cosign checkpoints; see graven cluster policy", v.ledger.name, ErrInvalid)
 	}
 	return &request{witnesses: next, sigs: p.Sigs, bytes: len(next.text), done: make(chan requestDone, 1)}, nil
 }
 
 // sequenceWitnesses gives new witnesses their place.
 func (v *Vault) sequenceWitnesses(g *group, r *request) (err error) {
-	now, next := v.orGenesis(v.tip.witnesses), *r.witnesses
+	now, next := v.ledger.orGenesis(v.ledger.tip.witnesses), *r.witnesses
 	if next.Number != now.Number+1 {
 		return conflicting(record.KindWitness, next.Number, now.Number, now.Seq)
 	}
 	doc := &record.Document{Kind: record.KindWitness, Number: next.Number, Doc: record.IDOf(next.text)}
-	if next.Seq, next.leaf, err = v.sequenceDocument(g, r, doc, next.text, doc.SignedMessage(v.genesis.Vault, now.Seq, now.leaf)); err != nil {
+	if next.Seq, next.leaf, err = v.sequenceDocument(g, r, doc, next.text, doc.SignedMessage(v.ledger.genesis.Vault, now.Seq, now.leaf)); err != nil {
 		return err
 	}
-	v.tip.witnesses = &next
+	v.ledger.tip.witnesses = &next
 	return nil
 }
 
 // readWitnesses puts the document of a witness record into the tip. One that this program does
 // not know makes the vault read-only.
-func (v *Vault) readWitnesses(seq uint64, line []byte, d *record.Document) error {
+func (l *Ledger) readWitnesses(seq uint64, line []byte, d *record.Document) error {
 	s := &Witnesses{Number: d.Number, Seq: seq, leaf: merkle.LeafHash(line)}
-	v.tip.witnesses = s
-	text, err := v.artifact(d.Doc)
+	l.tip.witnesses = s
+	text, err := l.artifact(d.Doc)
 	if err != nil {
 		return fmt.Errorf("witnesses: %w", err)
 	}
 	if err := s.parse(text); errors.Is(err, record.ErrUnknownVersion) || errors.Is(err, proof.ErrUnknownVersion) {
-		v.lack("the vault's list of witnesses has a version that this program does not support")
+		l.lack("the vault's list of witnesses has a version that this program does not support")
 	} else if err != nil {
 		return fmt.Errorf("%w: record %d: witnesses %v: %w", ErrDamaged, seq, d.Doc, err)
 	}
@@ -133,12 +133,12 @@ func (v *Vault) readWitnesses(seq uint64, line []byte, d *record.Document) error
 }
 
 // replayWitnesses applies a witness record.
-func (v *Vault) replayWitnesses(seq uint64, line []byte, d *record.Document) error {
-	now := v.orGenesis(v.tip.witnesses)
-	if err := v.readWitnesses(seq, line, d); err != nil {
+func (l *Ledger) replayWitnesses(seq uint64, line []byte, d *record.Document) error {
+	now := l.orGenesis(l.tip.witnesses)
+	if err := l.readWitnesses(seq, line, d); err != nil {
 		return err
 	}
-	return v.authorized(seq, d, now.Number, d.SignedMessage(v.genesis.Vault, now.Seq, now.leaf))
+	return l.authorized(seq, d, now.Number, d.SignedMessage(l.genesis.Vault, now.Seq, now.leaf))
 }
 
 // recallEndorsed takes up, at an open, what witnesses have put under the published checkpoint.
@@ -147,16 +147,15 @@ func (v *Vault) recallEndorsed(w *View) {
 	if !w.witnessed() || !w.witnesses.Any() {
 		return
 	}
-	note, _ := readNote(v.dir)
+	note, _ := readNote(v.ledger.dir)
 	if sigs := w.witnesses.Quorum.Cosignatures(w.head, note); len(sigs) > 0 {
-		v.endorsed.Store(&endorsement{w.head, sigs})
+		v.ledger.endorsed.Store(&endorsement{w.head, sigs})
 	}
 }
 
 // witnessed reports whether it is witnesses whose signatures are, or were, brought to this vault.
 func (w *View) witnessed() bool {
-	v := w.vault
-	return w.witnesses != nil && v.shared == nil && v.readOnly == "" && !v.following
+	return w.witnesses != nil && w.ledger.readOnly == "" && w.ledger.owner.Standalone()
 }
 
 // Under is the receipt with the checkpoint of a view of its vault that is not older than its own,

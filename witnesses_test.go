@@ -59,8 +59,8 @@ func TestWitnessRecords(t *testing.T) {
 				t.Fatalf("check finds %v", r.Findings)
 			}
 			store, v := openMain(t, d, readingOptions())
-			if w := v.View().Witnesses(); !w.Any() || w.Number != n+1 || w.Document.Wait != n+1 || v.entry.size <= w.Seq {
-				t.Fatalf("an open from record %d has %+v, wanted document %d from before it", v.entry.size, w, n+1)
+			if w := v.View().Witnesses(); !w.Any() || w.Number != n+1 || w.Document.Wait != n+1 || v.ledger.entry.size <= w.Seq {
+				t.Fatalf("an open from record %d has %+v, wanted document %d from before it", v.ledger.entry.size, w, n+1)
 			}
 			store.Close()
 		}
@@ -89,7 +89,7 @@ func TestWitnessRecordsForged(t *testing.T) {
 			author, _ = actorKey(t, v.Origin(), proof.TypeEd25519)
 		}
 		d := &record.Document{Kind: record.KindWitness, Number: c.number, Doc: record.IDOf([]byte(c.text))}
-		sig, err := author.Sign(d.SignedMessage(v.ID(), 0, v.founder.leaf))
+		sig, err := author.Sign(d.SignedMessage(v.ID(), 0, v.ledger.founder.leaf))
 		d.Sigs = []record.Sig{sig}
 		g := v.newGroup()
 		err = errors.Join(err, v.add(g, d))
@@ -124,8 +124,8 @@ func TestWitnessedIsServed(t *testing.T) {
 	s := newScript(t, fsx.NewMem(), nil)
 	defer s.close()
 	v := s.vault
-	now := v.host.Now()
-	v.host.Now = func() time.Time { return now }
+	now := v.ledger.host.Now()
+	v.ledger.host.Now = func() time.Time { return now }
 	witness, _ := s.setWitness(0)
 	write := func() *View { s.group(put("a", "1")); return v.View() }
 	endorse := func(w *View) {
