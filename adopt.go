@@ -125,12 +125,12 @@ func (s *Store) adopt(name string, o AdoptOptions) (*AdoptReport, error) {
 	opts := s.opts
 	opts.scripted = true // nothing happens but what stands here
 	v := newVault(name, dir, s.host, opts)
-	v.adopting = a
+	v.recovery.adopting = a
 	if err := v.open(true); err != nil {
 		return nil, errors.Join(v.ledger.damaged(err), v.closeRooms())
 	}
 	if a.next != nil {
-		if err := v.succeed(a.next); err != nil {
+		if err := v.committer.succeed(a.next); err != nil {
 			if errors.Is(err, ErrDenied) { // nothing was written under these keys, which are nobody's
 				for _, name := range a.placed {
 					err = errors.Join(err, dir.Discard(name))
@@ -145,12 +145,12 @@ func (s *Store) adopt(name string, o AdoptOptions) (*AdoptReport, error) {
 	v.start()
 	if !a.marked { // it only lacked keys
 		w := v.View()
-		report := &AdoptReport{Vault: name, From: w.Size(), Size: w.Size(), Epoch: w.epoch, Root: w.head.Root, Keys: a.placed, Notes: append(v.ledger.recovered, v.ledger.found...)}
+		report := &AdoptReport{Vault: name, From: w.Size(), Size: w.Size(), Epoch: w.epoch, Root: w.head.Root, Keys: a.placed, Notes: append(v.ledger.notes.recovered, v.ledger.notes.found...)}
 		return report, v.close()
 	}
-	err = v.newEpoch()
+	err = v.committer.newEpoch()
 	w := v.View()
-	report := &AdoptReport{Vault: name, From: a.from, Size: w.Size(), Epoch: w.epoch, Root: w.head.Root, Keys: a.placed, Notes: append(v.ledger.recovered, v.ledger.found...)}
+	report := &AdoptReport{Vault: name, From: a.from, Size: w.Size(), Epoch: w.epoch, Root: w.head.Root, Keys: a.placed, Notes: append(v.ledger.notes.recovered, v.ledger.notes.found...)}
 	if err = errors.Join(err, v.close()); err != nil {
 		return nil, err
 	}
@@ -261,46 +261,46 @@ func wantedKey(dir fsx.Dir, pub string, next *proof.Proposal) (string, error) {
 
 // readSigner reads the signing key in a file. An adoption takes one that it is to put
 // in place, if there is none.
-func (v *Vault) readSigner(name string) (skey string, err error) {
-	b, err := v.ledger.dir.ReadFile(name, 8192)
-	if v.adopting != nil && errors.Is(err, fs.ErrNotExist) {
-		if text, ok := v.adopting.keys[name]; ok {
+func (k *keyring) readSigner(name string) (skey string, err error) {
+	b, err := k.ledger.dir.ReadFile(name, 8192)
+	if k.vault.recovery.adopting != nil && errors.Is(err, fs.ErrNotExist) {
+		if text, ok := k.vault.recovery.adopting.keys[name]; ok {
 			return text, nil
 		}
 	}
 	if err != nil {
 		return "", err
 	}
-	return v.ledger.opts.ReadKey(name, b)
+	return k.ledger.opts.ReadKey(name, b)
 }
 
 // placeKeys puts keys in place that are not there.
-func (v *Vault) placeKeys() error {
+func (k *keyring) placeKeys() error {
 	for _, name := range []string{logKey, cosignerKey} {
-		text, given := v.adopting.keys[name]
+		text, given := k.vault.recovery.adopting.keys[name]
 		if !given {
 			continue
 		}
-		file, err := v.ledger.opts.KeyFile(text)
+		file, err := k.ledger.opts.KeyFile(text)
 		if err != nil {
 			return err
 		}
-		err = v.ledger.dir.PublishBytes(name, file)
+		err = k.ledger.dir.PublishBytes(name, file)
 		if errors.Is(err, fs.ErrExist) {
 			continue // the open has said if it is another
 		}
 		if err != nil {
 			return err
 		}
-		v.adopting.placed = append(v.adopting.placed, name)
+		k.vault.recovery.adopting.placed = append(k.vault.recovery.adopting.placed, name)
 	}
 	return nil
 }
 
 // judgeAdoption decides, once the log was read, whether the vault may be adopted.
 // Nothing that counts has been changed before.
-func (v *Vault) judgeAdoption(s *scanner) error {
-	a := v.adopting
+func (r *recovery) judgeAdoption(s *scanner) error {
+	a := r.adopting
 	if a == nil {
 		return nil
 	}
@@ -310,10 +310,10 @@ func (v *Vault) judgeAdoption(s *scanner) error {
 	if a.marked && a.from > s.size {
 		return fmt.Errorf("%w: the vault was restored at size %d, but its log holds only %d records", ErrDamaged, a.from, s.size)
 	}
-	if err := v.judgeNewest(s); err != nil {
+	if err := r.judgeNewest(s); err != nil {
 		return err
 	}
-	if err := v.placeKeys(); err != nil {
+	if err := r.vault.keyring.placeKeys(); err != nil {
 		return err
 	}
 	if !a.marked && len(a.placed) == 0 && a.next == nil {
@@ -324,17 +324,17 @@ func (v *Vault) judgeAdoption(s *scanner) error {
 
 // judgeNewest refuses a vault that is behind the newest checkpoint, or of another
 // history.
-func (v *Vault) judgeNewest(s *scanner) error {
-	newest := v.adopting.newest
+func (r *recovery) judgeNewest(s *scanner) error {
+	newest := r.adopting.newest
 	if newest == nil {
 		return nil
 	}
 	if newest.Size > s.size {
 		return fmt.Errorf("%w: the newest checkpoint has size %d, but the vault holds only %d records; writing here would fork the log. Restore a newer backup or the lost files. Continuing without them requires a new log origin, which this version does not support", ErrLost, newest.Size, s.size)
 	}
-	root, err := merkle.RootFrom(newest.Size, treeHashes{&View{ledger: v.ledger, tree: v.ledger.tiles.Snapshot()}})
+	root, err := merkle.RootFrom(newest.Size, treeHashes{&View{ledger: r.ledger, tree: r.ledger.tiles.Snapshot()}})
 	if err != nil {
-		return v.ledger.damaged(err)
+		return r.ledger.damaged(err)
 	}
 	if root != newest.Root {
 		return fmt.Errorf("%w: at size %d the vault has root %v, but the newest checkpoint says %v; the log has forked into two signed histories; keep both", ErrDamaged, newest.Size, root, newest.Root)
@@ -345,23 +345,23 @@ func (v *Vault) judgeNewest(s *scanner) error {
 // adoptLost goes on where the write-ahead log is missing: what the log holds whole
 // is what there is. The mark comes first, so that whatever ends this, only another
 // adoption goes on.
-func (v *Vault) adoptLost(h held, s *scanner, scanErr error) (*scanner, error) {
+func (r *recovery) adoptLost(h held, s *scanner, scanErr error) (*scanner, error) {
 	if scanErr != nil {
 		return nil, scanErr
 	}
-	if a := v.adopting; !a.marked {
-		if err := v.ledger.dir.PublishBytes(restoredFile, restoredMark(s.size)); err != nil {
+	if a := r.adopting; !a.marked {
+		if err := r.ledger.dir.PublishBytes(restoredFile, restoredMark(s.size)); err != nil {
 			return nil, err
 		}
 		a.from, a.marked = s.size, true
 	}
-	return v.restore(h, s, nil)
+	return r.restore(h, s, nil)
 }
 
 // keepBehind sets aside what stands in a file from an offset on, all of it, before it is
 // cut.
-func (v *Vault) keepBehind(what, file string, offset int64) error {
-	f, err := v.ledger.dir.Open(file)
+func (r *recovery) keepBehind(what, file string, offset int64) error {
+	f, err := r.ledger.dir.Open(file)
 	if err != nil {
 		return err
 	}
@@ -382,17 +382,17 @@ func (v *Vault) keepBehind(what, file string, offset int64) error {
 		return err
 	}
 	name := cutFolder + "/" + what + "-" + sum.sum().Hex()[:16]
-	v.ledger.did("%s, offset %d: %d bytes belong to groups that were in the lost write-ahead log; they were saved in %s", file, offset, size-offset, name)
-	if exists, err := v.ledger.dir.Exists(name); err != nil || exists {
+	r.ledger.did("%s, offset %d: %d bytes belong to groups that were in the lost write-ahead log; they were saved in %s", file, offset, size-offset, name)
+	if exists, err := r.ledger.dir.Exists(name); err != nil || exists {
 		return err
 	}
-	return v.ledger.dir.Publish(name, behind)
+	return r.ledger.dir.Publish(name, behind)
 }
 
 // keepBehindLog is keepBehind for the end of the log, from the first byte that was
 // found behind it on, and for the files that follow.
-func (v *Vault) keepBehindLog(found journal.Pos) error {
-	entries, err := v.ledger.dir.ReadDir("log")
+func (r *recovery) keepBehindLog(found journal.Pos) error {
+	entries, err := r.ledger.dir.ReadDir("log")
 	if err != nil {
 		return err
 	}
@@ -405,7 +405,7 @@ func (v *Vault) keepBehindLog(found journal.Pos) error {
 		if first == found.File {
 			offset = found.Offset
 		}
-		if err := v.keepBehind("log", logName(first), offset); err != nil {
+		if err := r.keepBehind("log", logName(first), offset); err != nil {
 			return err
 		}
 	}
@@ -414,38 +414,38 @@ func (v *Vault) keepBehindLog(found journal.Pos) error {
 
 // newEpoch commits a group of nothing but a commit line, of the next epoch, unless
 // an adoption that was cut off has done so.
-func (v *Vault) newEpoch() error {
-	done, err := v.epochBegun()
+func (c *committer) newEpoch() error {
+	done, err := c.vault.recovery.epochBegun()
 	if err != nil {
 		return err
 	}
 	if !done {
-		if a := v.adopting; a.from != v.ledger.tip.next {
-			v.ledger.note("%s recorded size %d, but the restored log ends at size %d", restoredFile, a.from, v.ledger.tip.next)
-			a.from = v.ledger.tip.next
+		if a := c.vault.recovery.adopting; a.from != c.ledger.tip.next {
+			c.ledger.note("%s recorded size %d, but the restored log ends at size %d", restoredFile, a.from, c.ledger.tip.next)
+			a.from = c.ledger.tip.next
 		}
-		g := v.newGroup()
-		v.ledger.tip.epoch++
-		if err := v.seal(g); err != nil {
+		g := c.newGroup()
+		c.ledger.tip.epoch++
+		if err := c.seal(g); err != nil {
 			return err
 		}
-		if err := v.persist(g); err != nil {
+		if err := c.persist(g); err != nil {
 			return err
 		}
 	}
-	return v.settle()
+	return c.vault.publisher.settle()
 }
 
 // epochBegun reports whether exactly the group that an adoption commits stands behind
 // the size of the mark. The mark alone shows nothing: it may have rotted.
-func (v *Vault) epochBegun() (bool, error) {
-	from := v.adopting.from
-	if from == 0 || v.ledger.tip.next != from+1 {
+func (r *recovery) epochBegun() (bool, error) {
+	from := r.adopting.from
+	if from == 0 || r.ledger.tip.next != from+1 {
 		return false, nil
 	}
 	var epochs [2]uint64
 	for i := range epochs {
-		rec, _, err := v.ledger.recordAt(from - 1 + uint64(i))
+		rec, _, err := r.ledger.recordAt(from - 1 + uint64(i))
 		if err != nil {
 			return false, err
 		}

@@ -18,7 +18,7 @@ import (
 func lostWAL(t *testing.T) (mem *fsx.Mem, published uint64) {
 	mem = fsx.NewMem()
 	s := backedUpVault(t, mem)
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	published = s.vault.View().Size()

@@ -183,18 +183,18 @@ func (l *Ledger) authorityBefore() error {
 
 // TakeKeys gives the authority in force, once the log is replayed, the signing keys that
 // are here.
-func (v *Vault) TakeKeys() (err error) {
-	if v.signer == nil {
+func (r *recovery) TakeKeys() (err error) {
+	if r.vault.keyring.signer == nil {
 		return nil
 	}
-	a := *v.ledger.tip.authority
-	a.hands = hands{signer: v.signer, author: v.author, cosigner: v.cosigner}
-	v.ledger.tip.authority = &a
-	if a.lacks != "" || v.adopting != nil && v.adopting.next != nil { // whose keys these are: see succeed
+	a := *r.ledger.tip.authority
+	a.hands = hands{signer: r.vault.keyring.signer, author: r.vault.keyring.author, cosigner: r.vault.keyring.cosigner}
+	r.ledger.tip.authority = &a
+	if a.lacks != "" || r.adopting != nil && r.adopting.next != nil { // whose keys these are: see succeed
 		return nil
 	}
 	if a.number > 0 { // a crash may have left new keys beside the old ones
-		if a.hands, err = v.handsFor(&a, a.hands); err != nil {
+		if a.hands, err = r.vault.keyring.handsFor(&a, a.hands); err != nil {
 			return err
 		}
 	}
@@ -203,11 +203,11 @@ func (v *Vault) TakeKeys() (err error) {
 
 // handsFor finds the signing keys of an authority: those that are in use already, and new
 // ones that wait for it.
-func (v *Vault) handsFor(a *authority, used hands) (hands, error) {
+func (k *keyring) handsFor(a *authority, used hands) (hands, error) {
 	h, moves := used, map[string]string{}
 	h.moves = nil
 	if used.signer.VKey() != a.vkeys[0] {
-		skey, err := v.readSigner(nextLogKey)
+		skey, err := k.readSigner(nextLogKey)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return h, err
 		}
@@ -226,7 +226,7 @@ func (v *Vault) handsFor(a *authority, used hands) (hands, error) {
 			moves[cosignerKey] = ""
 		}
 	case used.cosigner == nil || used.cosigner.VKey() != a.vkeys[1]:
-		skey, err := v.readSigner(nextCosignerKey)
+		skey, err := k.readSigner(nextCosignerKey)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return h, err
 		}
@@ -293,11 +293,11 @@ func succeeded(dir fsx.Dir, g *record.Genesis) *proof.Succeeded {
 // of keys and authority in step with it. A crash between any two lines, and a reader in
 // another process, finds a key that fits to the checkpoint: first it is said which one
 // comes, then it signs, then the old one goes.
-func (v *Vault) announce(a *authority, note []byte) error {
-	changed := a.number != v.handed
+func (p *publisher) announce(a *authority, note []byte) error {
+	changed := a.number != p.handed
 	if changed {
 		for name, text := range a.copies() {
-			if err := replaceIfOther(v.ledger.dir, name, text); err != nil {
+			if err := replaceIfOther(p.ledger.dir, name, text); err != nil {
 				return err
 			}
 		}
@@ -305,25 +305,25 @@ func (v *Vault) announce(a *authority, note []byte) error {
 			var text []byte // as it is: who reads it may have to open it first
 			if from != "" {
 				var err error
-				if text, err = v.ledger.dir.ReadFile(from, 64<<10); err != nil {
+				if text, err = p.ledger.dir.ReadFile(from, 64<<10); err != nil {
 					return err
 				}
 			}
-			if err := replaceIfOther(v.ledger.dir, name, text); err != nil {
+			if err := replaceIfOther(p.ledger.dir, name, text); err != nil {
 				return err
 			}
 		}
 	}
 	if note != nil {
-		if err := v.ledger.dir.Replace("checkpoint", note); err != nil {
+		if err := p.ledger.dir.Replace("checkpoint", note); err != nil {
 			return err
 		}
 	}
 	if !changed {
 		return nil
 	}
-	if a.hands.moves != nil || !v.following && !a.isAnnounced(v.ledger.dir) { // or a crash came before this line
-		if err := dropNextKeys(v.ledger.dir); err != nil {
+	if a.hands.moves != nil || !p.vault.following && !a.isAnnounced(p.ledger.dir) { // or a crash came before this line
+		if err := dropNextKeys(p.ledger.dir); err != nil {
 			return err
 		}
 	}
@@ -332,11 +332,11 @@ func (v *Vault) announce(a *authority, note []byte) error {
 		if i < len(a.vkeys) {
 			text = []byte(a.vkeys[i] + "\n")
 		}
-		if err := replaceIfOther(v.ledger.dir, name, text); err != nil {
+		if err := replaceIfOther(p.ledger.dir, name, text); err != nil {
 			return err
 		}
 	}
-	v.handed = a.number
+	p.handed = a.number
 	return nil
 }
 

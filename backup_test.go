@@ -30,7 +30,7 @@ func (s *script) grow(round int) {
 	for i := range 12 {
 		s.group(put(fmt.Sprint("fill", i), value+fmt.Sprint(round, " ", i)))
 		if i%5 == 4 {
-			if err := s.vault.settle(); err != nil {
+			if err := s.vault.publisher.settle(); err != nil {
 				s.t.Fatal(err)
 			}
 		}
@@ -343,7 +343,7 @@ func TestBackupHeals(t *testing.T) {
 	mem, target := fsx.NewMem(), fsx.NewMem()
 	s := newScript(t, mem, small)
 	s.group(put("k", "to be hurt"))
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	name := "vaults/main/blocks/open/main-00000000.blk"

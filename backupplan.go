@@ -197,7 +197,7 @@ func (p *backupPlan) sealedMeanwhile(named []record.Block) (walks []*openWalk, e
 	for _, rec := range named {
 		ids[rec.ID] = true
 	}
-	for _, at := range p.v.ledger.mentioned.Classes {
+	for _, at := range p.v.ledger.startup.mentioned.Classes {
 		for number := range at.Number + 1 {
 			id, count, ok := p.v.ledger.blocks.SealedOf(at.Class, number)
 			if !ok || ids[id] {

@@ -52,17 +52,17 @@ type borrowed struct {
 }
 
 // borrowKeys finds the vault's keys at the signer.
-func (v *Vault) borrowKeys() error {
+func (k *keyring) borrowKeys() error {
 	var have []string
-	err := v.patiently(func() (err error) {
-		have, err = v.ledger.opts.Signer.VKeys()
+	err := k.patiently(func() (err error) {
+		have, err = k.ledger.opts.Signer.VKeys()
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	for _, name := range []string{logPub, cosignerPub} {
-		text, err := publicKey(v.ledger.dir, name)
+		text, err := publicKey(k.ledger.dir, name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -70,17 +70,17 @@ func (v *Vault) borrowKeys() error {
 			if name == logPub {
 				return fmt.Errorf("%w: %s is missing, and the signer does not have the key %s", ErrReadOnly, logKey, text)
 			}
-			v.ledger.note("%s is missing, and the signer does not have that key; checkpoints are published without a cosignature", cosignerKey)
+			k.ledger.note("%s is missing, and the signer does not have that key; checkpoints are published without a cosignature", cosignerKey)
 			return nil
 		}
 		key, err := parseVKey(text)
 		if err != nil {
 			return err
 		}
-		if b := (&borrowed{v, key}); name == logPub {
-			v.signer, v.author = b, b
+		if b := (&borrowed{k.vault, key}); name == logPub {
+			k.signer, k.author = b, b
 		} else {
-			v.cosigner = b
+			k.cosigner = b
 		}
 	}
 	return nil
@@ -140,17 +140,17 @@ func (b *borrowed) Sign(message []byte) (record.Sig, error) {
 
 // patiently tries again for two seconds what fails because the signer is away: most of all it is
 // being started again.
-func (v *Vault) patiently(try func() error) error {
+func (k *keyring) patiently(try func() error) error {
 	err := try()
-	if !errors.Is(err, ErrNoSigner) || v.ledger.host.After == nil {
+	if !errors.Is(err, ErrNoSigner) || k.ledger.host.After == nil {
 		return err
 	}
-	for end := v.ledger.host.After(2 * time.Second); errors.Is(err, ErrNoSigner); err = try() {
+	for end := k.ledger.host.After(2 * time.Second); errors.Is(err, ErrNoSigner); err = try() {
 		select {
-		case <-v.ledger.host.After(50 * time.Millisecond):
+		case <-k.ledger.host.After(50 * time.Millisecond):
 		case <-end:
 			return err
-		case <-v.stop:
+		case <-k.vault.stop:
 			return err
 		}
 	}
@@ -158,35 +158,35 @@ func (v *Vault) patiently(try func() error) error {
 }
 
 // reachSigner finds out, before a group's first byte, if nobody would sign it.
-func (v *Vault) reachSigner() error {
-	if _, is := v.signer.(*borrowed); !is {
+func (k *keyring) reachSigner() error {
+	if _, is := k.signer.(*borrowed); !is {
 		return nil
 	}
-	if err := v.patiently(v.ledger.opts.Signer.Ready); err != nil {
-		return fmt.Errorf("vault %q: %w", v.ledger.name, err)
+	if err := k.patiently(k.ledger.opts.Signer.Ready); err != nil {
+		return fmt.Errorf("vault %q: %w", k.ledger.name, err)
 	}
 	return nil
 }
 
 // signed makes the view of a group that is durable. While the signer is away it waits, but nobody
 // waits with it for longer than a try takes.
-func (v *Vault) signed(g *group) (*View, error) {
+func (c *committer) signed(g *group) (*View, error) {
 	for {
-		view, err := v.newView(g.after, g.commit)
+		view, err := c.newView(g.after, g.commit)
 		if err == nil && g.before.next > 0 {
 			view.earlier = pastState{g.before.next - 1, g.before.state}
 		}
-		if !errors.Is(err, ErrNoSigner) || v.ledger.opts.scripted || v.ledger.host.After == nil {
+		if !errors.Is(err, ErrNoSigner) || c.ledger.opts.scripted || c.ledger.host.After == nil {
 			return view, err
 		}
 		select {
-		case <-v.stop:
+		case <-c.vault.stop:
 			return nil, err
 		default:
 		}
-		v.ledger.opts.Logger.Error("the last write could not be signed; the vault accepts no more writes", "vault", v.ledger.name, "err", err)
-		g.refuse(fmt.Errorf("vault %q: %w: the last write is durable but not signed yet: %w", v.ledger.name, ErrUnknown, err))
+		c.ledger.opts.Logger.Error("the last write could not be signed; the vault accepts no more writes", "vault", c.ledger.name, "err", err)
+		g.refuse(fmt.Errorf("vault %q: %w: the last write is durable but not signed yet: %w", c.ledger.name, ErrUnknown, err))
 		g.waiting = nil
-		poke(v.unsigned)
+		poke(c.unsigned)
 	}
 }

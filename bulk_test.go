@@ -138,7 +138,7 @@ func TestBulkAgainstModel(t *testing.T) {
 				s.close()
 				s.reopen()
 			case 1, 2:
-				if err := s.vault.settle(); err != nil {
+				if err := s.vault.publisher.settle(); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -190,7 +190,7 @@ func TestBulkFindsKnownValues(t *testing.T) {
 	}
 	for from := 0; from < 180; from += 60 {
 		s.group(values("a", from, from+60))
-		if err := s.vault.settle(); err != nil {
+		if err := s.vault.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 	}

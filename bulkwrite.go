@@ -153,7 +153,7 @@ func (b *bulkApplier) apply(at int, ops []record.Op, digests []merkle.Hash) erro
 		b.leaves = append(b.leaves, state.Leaf{Key: key, Digest: digests[i], Seq: b.seq, N: 1, Created: b.seq, Live: op.Kind == record.OpPut})
 	}
 	l := b.ledger
-	if b.seq >= l.indexed {
+	if b.seq >= l.startup.indexed {
 		added, err := l.index.AddAll(b.items)
 		l.tip.versions += uint64(added)
 		if b.touched != nil {

@@ -40,13 +40,13 @@ type Elder interface {
 //
 // [ErrDiverged]: the two hold different histories, or the other one's is damaged.
 func (v *Vault) CatchUp(ctx context.Context, from Elder) (err error) {
-	if v.shared == nil || v.leads() {
+	if v.replica.shared == nil || v.replica.leads() {
 		return fmt.Errorf("vault %q: %w: only a follower can catch up, and this replica is the leader", v.ledger.name, ErrInvalid)
 	}
-	if err := v.asCommitter(v.beginCatchUp); err != nil {
+	if err := v.committer.asCommitter(v.replica.beginCatchUp); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, v.asCommitter(v.endCatchUp)) }()
+	defer func() { err = errors.Join(err, v.committer.asCommitter(v.replica.endCatchUp)) }()
 	head, err := from.Head(ctx)
 	if err != nil {
 		return err
@@ -57,26 +57,26 @@ func (v *Vault) CatchUp(ctx context.Context, from Elder) (err error) {
 			return err
 		}
 		if len(lines) == 0 {
-			return v.agrees(head)
+			return v.replica.agrees(head)
 		}
-		if err := v.asCommitter(func() error { return v.takeOver(ctx, lines, from) }); err != nil {
+		if err := v.committer.asCommitter(func() error { return v.replica.takeOver(ctx, lines, from) }); err != nil {
 			return err
 		}
 	}
 }
 
 // agrees holds this replica against what another one has signed.
-func (v *Vault) agrees(note []byte) error {
-	head, err := openNote(note, v.ownKeys()[0])
+func (r *replication) agrees(note []byte) error {
+	head, err := openNote(note, r.vault.keyring.ownKeys()[0])
 	if err != nil {
-		return fmt.Errorf("vault %q: %w: the other replica's checkpoint: %w", v.ledger.name, ErrDiverged, err)
+		return fmt.Errorf("vault %q: %w: the other replica's checkpoint: %w", r.ledger.name, ErrDiverged, err)
 	}
-	if size := v.View().Size(); head.Size > size {
-		return fmt.Errorf("vault %q: %w: the other replica has signed size %d, but sent the records up to %d", v.ledger.name, ErrDiverged, head.Size, size)
+	if size := r.ledger.View().Size(); head.Size > size {
+		return fmt.Errorf("vault %q: %w: the other replica has signed size %d, but sent the records up to %d", r.ledger.name, ErrDiverged, head.Size, size)
 	}
-	root, err := v.ledger.rootAt(head.Size)
+	root, err := r.ledger.rootAt(head.Size)
 	if err == nil && root != head.Root {
-		err = fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but the other replica has signed %v", v.ledger.name, ErrDiverged, head.Size, root, head.Root)
+		err = fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but the other replica has signed %v", r.ledger.name, ErrDiverged, head.Size, root, head.Root)
 	}
 	return err
 }
@@ -84,37 +84,37 @@ func (v *Vault) agrees(note []byte) error {
 // beginCatchUp lets groups be durable in a log of this replica alone: that of the cluster
 // does not have them any more. What that has is settled first, so that a recovery needs one
 // log or the other, and never both.
-func (v *Vault) beginCatchUp() error {
-	if err := v.settle(); err != nil {
+func (r *replication) beginCatchUp() error {
+	if err := r.vault.publisher.settle(); err != nil {
 		return err
 	}
-	return v.shared.open(v.ledger.dir.Sub("wal"), wal.Options{Vault: v.ledger.genesis.Vault, FileBytes: v.ledger.opts.walBytes, Rand: v.ledger.host.Rand})
+	return r.shared.open(r.ledger.dir.Sub("wal"), wal.Options{Vault: r.ledger.genesis.Vault, FileBytes: r.ledger.opts.walBytes, Rand: r.ledger.host.Rand})
 }
 
 // endCatchUp leaves that log with nothing that is needed.
-func (v *Vault) endCatchUp() error {
-	if err := v.settle(); err != nil {
+func (r *replication) endCatchUp() error {
+	if err := r.vault.publisher.settle(); err != nil {
 		return err
 	}
-	return v.shared.end()
+	return r.shared.end()
 }
 
 // takeOver applies lines of another replica.
-func (v *Vault) takeOver(ctx context.Context, lines []byte, from Elder) error {
-	groups, err := resumeScanner(v.ledger.genesis, v.ledger.tip.logPosition).groups(lines)
+func (r *replication) takeOver(ctx context.Context, lines []byte, from Elder) error {
+	groups, err := resumeScanner(r.ledger.genesis, r.ledger.tip.logPosition).groups(lines)
 	if err != nil {
-		return fmt.Errorf("vault %q: %w: %w", v.ledger.name, ErrDiverged, err)
+		return fmt.Errorf("vault %q: %w: %w", r.ledger.name, ErrDiverged, err)
 	}
 	origin := &elderOrigin{ctx: ctx, elder: from, blocks: map[blockNumber]endedBlock{}}
-	f := &follower{v: v, from: origin}
+	f := &follower{v: r.vault, from: origin}
 	for len(groups) > 0 {
-		n, err := origin.fetch(v, groups)
+		n, err := origin.fetch(r.vault, groups)
 		if err != nil {
 			return err
 		}
 		for _, g := range groups[:n] {
 			if _, err := f.apply(ctx, g); err != nil {
-				return v.diverged(err)
+				return r.diverged(err)
 			}
 		}
 		groups = groups[n:]
@@ -355,6 +355,6 @@ func (v *Vault) Founding() (*Founding, error) {
 		return nil, err
 	}
 	f.Authority, f.Policy = docs[0], docs[1]
-	f.Keys, err = v.privateKeys()
+	f.Keys, err = v.keyring.privateKeys()
 	return f, err
 }

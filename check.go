@@ -214,21 +214,21 @@ func (c *checker) openFirst(s *Store, name string) bool {
 		} else if v.mirror != "" {
 			c.mirror, c.store = v, s
 		}
-		if c.limit = v.published.Load(); v.ledger.readOnly != "" {
+		if c.limit = v.publisher.published.Load(); v.ledger.readOnly != "" {
 			c.limit = v.View().Size() // nobody writes: all that the open found whole
 		}
-		c.report.Notes = append(append(c.report.Notes, v.ledger.recovered...), v.ledger.found...)
+		c.report.Notes = append(append(c.report.Notes, v.ledger.notes.recovered...), v.ledger.notes.found...)
 	} else if !errors.Is(err, ErrDamaged) && cannotWrite(err) {
 		c.note("%v", err)
 		return false
 	}
 	if err != nil {
 		c.find("", -1, "the vault cannot be opened: %v", err)
-	} else if v.walLost {
+	} else if v.recovery.walLost {
 		c.find("wal", -1, "%s", v.ledger.readOnly)
 	}
 	if err == nil && opened {
-		c.report.Findings = append(c.report.Findings, v.ledger.remade...)
+		c.report.Findings = append(c.report.Findings, v.ledger.notes.remade...)
 	}
 	c.readCheckpoint()
 	if err == nil && c.headErr == nil {

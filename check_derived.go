@@ -102,8 +102,8 @@ func (c *checker) mended(name, what string) {
 // always, makes it again where the log is whole and the vault can be written.
 func (c *checker) derived(name string, want []byte, always bool) {
 	if c.live != nil {
-		c.live.settling.Lock()
-		defer c.live.settling.Unlock()
+		c.live.publisher.settling.Lock()
+		defer c.live.publisher.settling.Unlock()
 		if c.live.ended.Load() {
 			return // the files may be another process's by now
 		}
@@ -115,15 +115,15 @@ func (c *checker) derived(name string, want []byte, always bool) {
 // the log has grown since.
 func (c *checker) derivedNow(name string, want []byte, always bool) {
 	if c.live == nil {
-		if c.limit == noLimit || c.mirror != nil && !c.mirror.ledger.longer && c.mirror.ledger.journal.Next() == c.limit {
+		if c.limit == noLimit || c.mirror != nil && !c.mirror.ledger.startup.longer && c.mirror.ledger.journal.Next() == c.limit {
 			c.compare(name, want, always)
 		}
 		return
 	}
-	c.live.settling.Lock()
-	defer c.live.settling.Unlock()
-	c.live.filing.Lock()
-	defer c.live.filing.Unlock()
+	c.live.publisher.settling.Lock()
+	defer c.live.publisher.settling.Unlock()
+	c.live.committer.filing.Lock()
+	defer c.live.committer.filing.Unlock()
 	if !c.live.ended.Load() && c.live.ledger.journal.Next() == c.limit {
 		c.compare(name, want, always)
 	}

@@ -154,7 +154,7 @@ func (s *Store) remake(ctx context.Context, v *Vault) (changed []Finding, err er
 	if v, err = s.openClaimed(ctx, name); err != nil {
 		return nil, err
 	}
-	if err := v.makeAll(ctx); err != nil {
+	if err := v.compactor.makeAll(ctx); err != nil {
 		return nil, err
 	}
 	after, err := hashesBelow(dir, "index")

@@ -84,7 +84,7 @@ func TestCheckWhileTheWorldGoesOn(t *testing.T) {
 			for i := range 12 {
 				s.group(put(fmt.Sprint("k", i), fmt.Sprint("value number ", i, strings.Repeat(".", 40))))
 			}
-			if err := s.vault.syncLog(); err != nil {
+			if err := s.vault.committer.syncLog(); err != nil {
 				t.Fatal(err)
 			}
 			var happened *bool

@@ -286,9 +286,9 @@ func (c *checker) checkDocuments(v *Ledger, whole bool) {
 // authority in force. While that changes they are left alone.
 func (c *checker) checkKeys(a *authority) {
 	if c.live != nil {
-		c.live.settling.Lock()
-		defer c.live.settling.Unlock()
-		if c.live.ended.Load() || c.live.handed != a.number {
+		c.live.publisher.settling.Lock()
+		defer c.live.publisher.settling.Unlock()
+		if c.live.ended.Load() || c.live.publisher.handed != a.number {
 			return // the files may be another process's by now, or new ones
 		}
 	} else if s := succeeded(c.dir, c.genesis); s != nil && c.limit != noLimit && uint64(len(s.Reigns)) > a.number+1 {

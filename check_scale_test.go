@@ -163,7 +163,7 @@ func TestCheckMemory(t *testing.T) {
 		if _, err := commitGroup(v, tx); err != nil {
 			t.Fatal(err)
 		}
-		if err := v.settle(); err != nil {
+		if err := v.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 	}

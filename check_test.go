@@ -31,12 +31,12 @@ func TestCheckAudits(t *testing.T) {
 			}
 			cond := r.ops[0].If
 			r.ops[0].If = nil // the committer does not see it
-			g := s.vault.newGroup()
-			s.vault.take(g, r)
+			g := s.vault.committer.newGroup()
+			s.vault.committer.take(g, r)
 			r.ops[0].If = cond
 			result := make(chan error, 1)
-			s.vault.dispatch(g, result)
-			s.vault.persisted(g, nil, <-result)
+			s.vault.committer.dispatch(g, result)
+			s.vault.committer.persisted(g, nil, <-result)
 			if d := <-r.done; d.err != nil {
 				t.Fatal(d.err)
 			}
@@ -119,7 +119,7 @@ func TestCheckBesideAWriter(t *testing.T) {
 	every := tally.Cases(10, 1, 1)
 	for i := range 150 {
 		s.group(put(fmt.Sprint("k", i), strings.Repeat("v", 30)+fmt.Sprint(i)))
-		step := [](func() error){s.vault.syncLog, s.vault.sealFull, s.vault.flushTiles, s.vault.settle}[i%4]
+		step := [](func() error){s.vault.committer.syncLog, s.vault.publisher.sealFull, s.vault.publisher.flushTiles, s.vault.publisher.settle}[i%4]
 		if err := step(); err != nil {
 			t.Fatal(err)
 		}
@@ -159,7 +159,7 @@ func TestCheckBesideNewPages(t *testing.T) {
 			for range 60 {
 				n++
 				s.group(put(fmt.Sprint("k", n%20), fmt.Sprint(n)))
-				if err := s.vault.settle(); err != nil {
+				if err := s.vault.publisher.settle(); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -263,7 +263,7 @@ func TestCheckWhileSealing(t *testing.T) {
 		if n++; n == 50 { // the log is being read
 			for i := range 60 {
 				s.group(put(fmt.Sprint("later", i), strings.Repeat("w", 30)+fmt.Sprint(i)))
-				if err := s.vault.settle(); err != nil {
+				if err := s.vault.publisher.settle(); err != nil {
 					t.Error(err)
 				}
 			}
@@ -309,7 +309,7 @@ func TestCheckBesideUnpublishedTiles(t *testing.T) {
 	for i := range 130 {
 		s.group(put(fmt.Sprint("k", i), "v"))
 	}
-	if err := errors.Join(s.vault.syncLog(), s.vault.flushTiles()); err != nil {
+	if err := errors.Join(s.vault.committer.syncLog(), s.vault.publisher.flushTiles()); err != nil {
 		t.Fatal(err)
 	}
 	if readAll(mem, "vaults/main/tile/0/000") == nil {

@@ -23,14 +23,14 @@ func cleanMark(size uint64) []byte { return fmt.Appendf(nil, "clean %d\n", size)
 
 // lookAtMark says what is wrong with the mark of a clean end, which is there from a
 // vault's first day on. One that says nothing counts as that of a vault in use.
-func (v *Vault) lookAtMark() {
-	b, err := v.ledger.dir.ReadFile(cleanFile, 64)
-	if _, clean := readClean(v.ledger.dir); clean || err == nil && string(b) == openMark {
+func (r *recovery) lookAtMark() {
+	b, err := r.ledger.dir.ReadFile(cleanFile, 64)
+	if _, clean := readClean(r.ledger.dir); clean || err == nil && string(b) == openMark {
 		return
 	}
 	why := fmt.Sprintf("the file contained %q", b)
 	if err != nil {
 		why = "the file could not be read: " + err.Error()
 	}
-	v.ledger.made(cleanFile, why)
+	r.ledger.made(cleanFile, why)
 }

@@ -5,8 +5,27 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"sync"
 	"time"
 )
+
+// committer gives transactions their order and makes them durable. Its loop is the only goroutine that moves the
+// ledger's tip, and it runs one persist at a time beside itself.
+type committer struct {
+	component
+	wal Persist // fixed: nil if read-only
+
+	queue    chan *request
+	chores   chan *chore
+	unsigned chan struct{} // buffered 1: the group that is durable waits for its signature
+	stopped  chan struct{} // closed when the commit loop has ended
+
+	room       []byte                   // loop: memory for the lines of the next group
+	pending    map[artifactKey]struct{} // loop: on their way into blocks
+	markedOpen bool                     // persist: meta/host/clean says open
+
+	filing sync.Mutex // held by whoever writes to the log files
+}
 
 // Commit makes a transaction durable and returns its receipt. It encodes and
 // hashes in the caller's goroutine, waits for the group that takes the
@@ -37,36 +56,36 @@ func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 		}
 		return nil, err
 	}
-	if v.leads() {
+	if v.replica.leads() {
 		if err := r.takeContents(); err != nil {
 			return nil, err
 		}
-		receipt, err := v.submit(ctx, r)
-		if v.shared == nil || !errors.Is(err, ErrNotLeader) && (r.id == "" || !errors.Is(err, ErrUnknown) || ctx.Err() != nil) {
+		receipt, err := v.committer.submit(ctx, r)
+		if v.replica.shared == nil || !errors.Is(err, ErrNotLeader) && (r.id == "" || !errors.Is(err, ErrUnknown) || ctx.Err() != nil) {
 			return receipt, err
 		}
 	}
-	return v.forward(ctx, r)
+	return v.replica.forward(ctx, r)
 }
 
 // submit queues a request and waits for its answer.
-func (v *Vault) submit(ctx context.Context, r *request) (*Receipt, error) {
+func (c *committer) submit(ctx context.Context, r *request) (*Receipt, error) {
 	select {
-	case v.queue <- r:
-	case <-v.stopped:
+	case c.queue <- r:
+	case <-c.stopped:
 		r.contents.release(false)
-		return nil, fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
+		return nil, fmt.Errorf("vault %q: %w", c.ledger.name, ErrClosed)
 	case <-ctx.Done():
 		r.contents.release(false)
-		return nil, fmt.Errorf("%w: %d transactions are already waiting: %w", ErrBusy, cap(v.queue), ctx.Err())
+		return nil, fmt.Errorf("%w: %d transactions are already waiting: %w", ErrBusy, cap(c.queue), ctx.Err())
 	}
 	select {
 	case d := <-r.done:
 		return d.receipt, d.err
-	case <-v.stopped:
+	case <-c.stopped:
 		if r.claim() { // it still stood in the queue
 			r.contents.release(false)
-			return nil, fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
+			return nil, fmt.Errorf("vault %q: %w", c.ledger.name, ErrClosed)
 		}
 	case <-ctx.Done():
 		if r.claim() {
@@ -80,7 +99,7 @@ func (v *Vault) submit(ctx context.Context, r *request) (*Receipt, error) {
 	default:
 	}
 	if ctx.Err() == nil {
-		return nil, fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
+		return nil, fmt.Errorf("vault %q: %w", c.ledger.name, ErrClosed)
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUnknown, ctx.Err())
 }
@@ -100,23 +119,23 @@ func (r *request) answer(receipt *Receipt, err error) {
 // commitLoop is the committer: the only goroutine that touches the tip. It
 // fills a group while the group before it syncs; a lone transaction goes at
 // once; nothing waits for a timer, but for those whom a cluster gathers.
-func (v *Vault) commitLoop() {
-	defer close(v.stopped)
+func (com *committer) commitLoop() {
+	defer close(com.stopped)
 	var filling *group // being filled; nil if nothing waits
 	var syncing *group // handed to persist; nil if none
 	result := make(chan error, 1)
-	stop := v.stop
+	stop := com.vault.stop
 	var past rounds
 	for {
 		if filling != nil && syncing == nil {
 			runtime.Gosched() // whoever was answered just now may have more, and come along
-			v.drain(filling)
-			if v.shared != nil {
-				v.gather(filling, &past)
+			com.drain(filling)
+			if com.vault.replica.shared != nil {
+				com.gather(filling, &past)
 			}
 			syncing, filling = filling, nil
-			past.began = v.ledger.host.Now()
-			if !v.dispatch(syncing, result) {
+			past.began = com.ledger.host.Now()
+			if !com.dispatch(syncing, result) {
 				syncing = nil
 			}
 			continue
@@ -124,8 +143,8 @@ func (v *Vault) commitLoop() {
 		if stop == nil && filling == nil && syncing == nil {
 			return
 		}
-		queue, chores := v.queue, v.chores
-		if stop == nil || filling != nil && v.closed(filling) {
+		queue, chores := com.queue, com.chores
+		if stop == nil || filling != nil && com.closed(filling) {
 			queue = nil
 		}
 		if filling != nil || syncing != nil {
@@ -136,22 +155,22 @@ func (v *Vault) commitLoop() {
 			c.done <- c.do()
 		case r := <-queue:
 			if filling == nil {
-				filling = v.newGroup()
+				filling = com.newGroup()
 			}
-			v.take(filling, r)
-		case <-v.unsigned: // again and again, as long as nobody signs
+			com.take(filling, r)
+		case <-com.unsigned: // again and again, as long as nobody signs
 			if filling != nil {
-				v.revert(filling)
-				filling.refuse(fmt.Errorf("vault %q: %w", v.ledger.name, ErrNoSigner))
+				com.revert(filling)
+				filling.refuse(fmt.Errorf("vault %q: %w", com.ledger.name, ErrNoSigner))
 				filling = nil
 			}
 		case err := <-result:
 			select {
-			case <-v.unsigned: // it was signed meanwhile
+			case <-com.unsigned: // it was signed meanwhile
 			default:
 			}
-			past.ended(v.ledger.host.Now(), syncing, filling)
-			v.persisted(syncing, filling, err)
+			past.ended(com.ledger.host.Now(), syncing, filling)
+			com.persisted(syncing, filling, err)
 			if err != nil {
 				filling = nil
 			}
@@ -163,16 +182,16 @@ func (v *Vault) commitLoop() {
 }
 
 // closed reports whether a group has reached a cap.
-func (v *Vault) closed(g *group) bool {
-	return g.broken != nil || g.ops >= v.ledger.opts.BatchOps || g.bytes >= v.ledger.opts.BatchBytes
+func (c *committer) closed(g *group) bool {
+	return g.broken != nil || g.ops >= c.ledger.opts.BatchOps || g.bytes >= c.ledger.opts.BatchBytes
 }
 
 // drain takes what waits, up to the caps.
-func (v *Vault) drain(g *group) {
-	for !v.closed(g) {
+func (c *committer) drain(g *group) {
+	for !c.closed(g) {
 		select {
-		case r := <-v.queue:
-			v.take(g, r)
+		case r := <-c.queue:
+			c.take(g, r)
 		default:
 			return
 		}
@@ -205,25 +224,25 @@ func (r *rounds) ended(now time.Time, answered, filling *group) {
 // replicas a group costs much, however small it is, and who misses it waits for two. It waits half
 // a round for each next one, and a round in all. When callers do not come back, it stops trying for
 // a while. A lone caller never waits.
-func (v *Vault) gather(g *group, r *rounds) {
+func (c *committer) gather(g *group, r *rounds) {
 	callers, came := r.callers, len(g.waiting)
 	r.callers = 0
 	if r.skip > 0 {
 		r.skip--
 		return
 	}
-	for end := v.ledger.host.Now().Add(r.took); len(g.waiting) < callers && !v.closed(g) && v.ledger.host.Now().Before(end); {
+	for end := c.ledger.host.Now().Add(r.took); len(g.waiting) < callers && !c.closed(g) && c.ledger.host.Now().Before(end); {
 		select {
-		case request := <-v.queue:
-			v.take(g, request)
-			v.drain(g)
-		case <-v.ledger.host.After(r.took / 2):
+		case request := <-c.queue:
+			c.take(g, request)
+			c.drain(g)
+		case <-c.ledger.host.After(r.took / 2):
 			if 2*(len(g.waiting)-came) < callers-came {
 				r.pause = min(2*r.pause+1, 63)
 				r.skip = r.pause
 			}
 			return
-		case <-v.stop:
+		case <-c.vault.stop:
 			return
 		}
 	}
@@ -231,15 +250,15 @@ func (v *Vault) gather(g *group, r *rounds) {
 }
 
 // take gives one request its place in the group, or its error.
-func (v *Vault) take(g *group, r *request) {
+func (c *committer) take(g *group, r *request) {
 	if !r.claim() {
 		return // its caller gave up before it had a place
 	}
-	if !v.leads() {
-		r.answer(nil, fmt.Errorf("vault %q: %w", v.ledger.name, ErrNotLeader))
+	if !c.vault.replica.leads() {
+		r.answer(nil, fmt.Errorf("vault %q: %w", c.ledger.name, ErrNotLeader))
 		return
 	}
-	if err := v.sequence(g, r); err != nil {
+	if err := c.sequence(g, r); err != nil {
 		// What it was judged against may not be durable yet: it hears of it
 		// with the group, or that the group itself was refused.
 		g.waiting = append(g.waiting, waiter{r: r, err: err})
@@ -248,79 +267,79 @@ func (v *Vault) take(g *group, r *request) {
 
 // dispatch seals a group and starts to persist it. It reports false if there
 // was nothing to persist.
-func (v *Vault) dispatch(g *group, result chan<- error) bool {
-	v.atBorder(g)
-	if g.records == 0 && g.broken == nil && !v.mustRecord(g) { // only refusals, and retries of what is durable by now
-		if v.shared != nil {
-			go func() { result <- v.confirm(g) }()
+func (c *committer) dispatch(g *group, result chan<- error) bool {
+	c.atBorder(g)
+	if g.records == 0 && g.broken == nil && !c.mustRecord(g) { // only refusals, and retries of what is durable by now
+		if c.vault.replica.shared != nil {
+			go func() { result <- c.vault.replica.confirm(g) }()
 			return true
 		}
-		v.reply(g, v.View())
+		c.reply(g, c.vault.View())
 		return false
 	}
 	err := g.broken
 	if err == nil {
-		err = v.takeSeals(g)
+		err = c.takeSeals(g)
 	}
 	if err == nil {
-		err = v.seal(g)
+		err = c.seal(g)
 	}
 	if err != nil {
 		// The state cannot be read, or our own records do not encode: nothing was
 		// written, nothing is lost.
-		v.revert(g)
+		c.revert(g)
 		g.refuse(err)
 		return false
 	}
-	go func() { result <- v.persist(g) }()
+	go func() { result <- c.persist(g) }()
 	return true
 }
 
 // persisted handles the end of a persist: on success the group is durable and
 // answered already; if it was refused before its first byte, it and what was
 // built on it are taken back.
-func (v *Vault) persisted(g, next *group, err error) {
+func (c *committer) persisted(g, next *group, err error) {
 	if err == nil {
-		v.forgetPending(g)
+		c.forgetPending(g)
 		if cap(g.lines) <= 1<<20 {
-			v.room = g.lines[:0]
+			c.room = g.lines[:0]
 		}
 		return
 	}
 	if next != nil {
-		v.revert(next)
+		c.revert(next)
 		if errors.Is(err, ErrUnknown) {
-			next.refuse(fmt.Errorf("vault %q: %w", v.ledger.name, ErrNotLeader)) // this one never left
+			next.refuse(fmt.Errorf("vault %q: %w", c.ledger.name, ErrNotLeader)) // this one never left
 		} else {
 			next.refuse(err)
 		}
 	}
-	v.revert(g)
+	c.revert(g)
 	g.refuse(err)
 }
 
 // revert takes a group back out of the tip, the index and the idempotency ids.
 // Groups are reverted newest first.
-func (v *Vault) revert(g *group) {
+func (c *committer) revert(g *group) {
 	for _, key := range g.touched {
-		v.ledger.index.Cut(key, g.before.next)
+		c.ledger.index.Cut(key, g.before.next)
 	}
-	v.ledger.recent.cut(g.before.next, g.txs)
-	v.forgetPending(g)
-	v.giveBackSeals(g)
-	v.ledger.tip = g.before
+	c.ledger.recent.cut(g.before.next, g.txs)
+	c.forgetPending(g)
+	c.giveBackSeals(g)
+	c.ledger.tip = g.before
 }
 
 // forgetPending ends the time in which a group's artifacts are known only to
 // the committer: they are in the blocks now, or were taken back.
-func (v *Vault) forgetPending(g *group) {
+func (c *committer) forgetPending(g *group) {
 	for class, arts := range g.artifacts {
 		for _, a := range arts {
-			delete(v.pending, artifactKey{class, a.ID})
+			delete(c.pending, artifactKey{class, a.ID})
 		}
 	}
 	for _, b := range g.admits {
-		delete(v.pending, artifactKey{"", b.ID})
+		delete(c.pending, artifactKey{"", b.ID})
 	}
 }
 
@@ -350,7 +369,7 @@ func (v *Vault) poisoned(doing string, err error) error {
 	wrapped := fmt.Errorf("vault %q: %w: %s: %w; open the store again to recover to the last durable commit", v.ledger.name, ErrPoisoned, doing, err)
 	if v.poison.CompareAndSwap(nil, &wrapped) {
 		v.ledger.opts.Logger.Error("a write failed; the vault accepts no more writes until it is reopened", "vault", v.ledger.name, "doing", doing, "err", err)
-		v.tellDamage(wrapped)
+		v.replica.tellDamage(wrapped)
 	}
 	return *v.poison.Load()
 }

@@ -26,16 +26,16 @@ type condemned struct {
 // check that has asked for the open.
 func (l *Ledger) made(name, why string) {
 	l.opts.Logger.Warn("recovery", "vault", l.name, "found", name+": "+why)
-	l.remade = append(l.remade, remadeFile(name, why))
+	l.notes.remade = append(l.notes.remade, remadeFile(name, why))
 }
 
 // madeNothing takes back what made has noted: only the end of an open shows whether the
 // vault may be written, and one that may not is left as it is.
 func (l *Ledger) madeNothing() {
-	for _, f := range l.remade {
-		l.found = append(l.found, fmt.Sprintf("%s: %s; it was left unchanged, because the vault is read-only", f.File, strings.TrimSuffix(f.What, nowMadeAgain)))
+	for _, f := range l.notes.remade {
+		l.notes.found = append(l.notes.found, fmt.Sprintf("%s: %s; it was left unchanged, because the vault is read-only", f.File, strings.TrimSuffix(f.What, nowMadeAgain)))
 	}
-	l.remade = nil
+	l.notes.remade = nil
 }
 
 const nowMadeAgain = "; it was rebuilt"

@@ -113,7 +113,7 @@ func story(t testing.TB, mem *fsx.Mem) {
 		}
 	}
 	settle := func() {
-		if err := s.vault.settle(); err != nil {
+		if err := s.vault.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -483,7 +483,7 @@ func secondLife(mem *fsx.Mem) error {
 		}
 		mem.Mark(visible{proof.Checkpoint{Size: receipts[0].Size, Root: receipts[0].Root}})
 		if i == 1 {
-			if err := v.settle(); err != nil {
+			if err := v.publisher.settle(); err != nil {
 				return err
 			}
 		}

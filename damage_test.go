@@ -38,13 +38,13 @@ func settled(t testing.TB, groups int) (*fsx.Mem, map[string]string) {
 	for i := range groups {
 		s.group(note(fmt.Sprint("key", i), fmt.Sprintf("value %d %s", i, strings.Repeat("x", i%40))))
 		if i%10 == 9 {
-			if err := s.vault.settle(); err != nil {
+			if err := s.vault.publisher.settle(); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	// A block that became full is sealed by a settle, and recorded by the group after it.
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	s.group(note("last", "one"))

@@ -23,7 +23,7 @@ func derivedStory(t testing.TB, mem *fsx.Mem) {
 	for i := range 80 {
 		s.group(put(fmt.Sprintf("k%02d", i%23), fmt.Sprintf("value %d", i)), put(fmt.Sprintf("only%d", i), "once"))
 		if i%4 == 3 {
-			if err := s.vault.settle(); err != nil {
+			if err := s.vault.publisher.settle(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -140,11 +140,11 @@ func TestOpenFromABorder(t *testing.T) {
 	}
 	for _, o := range []Options{{ReadOnly: true}, scriptOptions()} {
 		store, v := openMain(t, mem.Clone(), o)
-		if v.ledger.entry.size == 0 || v.View().Size()-v.ledger.entry.size > 40 {
-			t.Errorf("read-only %v: it began at %d of %d records", o.ReadOnly, v.ledger.entry.size, v.View().Size())
+		if v.ledger.startup.entry.size == 0 || v.View().Size()-v.ledger.startup.entry.size > 40 {
+			t.Errorf("read-only %v: it began at %d of %d records", o.ReadOnly, v.ledger.startup.entry.size, v.View().Size())
 		}
-		if len(v.ledger.found) > 0 || len(v.ledger.recovered) > 0 {
-			t.Errorf("read-only %v: the open says %v %v", o.ReadOnly, v.ledger.found, v.ledger.recovered)
+		if len(v.ledger.notes.found) > 0 || len(v.ledger.notes.recovered) > 0 {
+			t.Errorf("read-only %v: the open says %v %v", o.ReadOnly, v.ledger.notes.found, v.ledger.notes.recovered)
 		}
 		got := saysOf(t, v)
 		if err := store.Close(); err != nil {
@@ -261,26 +261,26 @@ func TestPagesAreWrittenOnce(t *testing.T) {
 		txs = append(txs, put(fmt.Sprintf("key %03d", i), "value"))
 	}
 	s.group(txs...)
-	if err := v.settle(); err != nil || sets() == 0 {
+	if err := v.publisher.settle(); err != nil || sets() == 0 {
 		t.Fatal("no pages were written", err)
 	}
 	first := newest()
-	g := v.newGroup() // here the committer goes over
-	if !v.standsOnPages(v.ledger.tip.state) || v.ledger.tip.state.Weight() != 0 {
+	g := v.committer.newGroup() // here the committer goes over
+	if !v.compactor.standsOnPages(v.ledger.tip.state) || v.ledger.tip.state.Weight() != 0 {
 		t.Errorf("the committer's state holds %d bytes beside the pages", v.ledger.tip.state.Weight())
 	}
-	if err := v.settle(); err != nil || newest() != first {
+	if err := v.publisher.settle(); err != nil || newest() != first {
 		t.Errorf("pages were written again: set %d behind %d, %v", newest(), first, err)
 	}
-	v.reply(g, v.View())
-	if v.ground.Load() == nil {
+	v.committer.reply(g, v.View())
+	if v.compactor.ground.Load() == nil {
 		t.Error("the ground is gone, but no durable group stands on it")
 	}
 	s.group(put("key 000", "another value"))
-	if err := v.settle(); err != nil || newest() != first {
+	if err := v.publisher.settle(); err != nil || newest() != first {
 		t.Errorf("pages were written for one put: set %d behind %d, %v", newest(), first, err)
 	}
-	if v.ground.Load() != nil || v.ledger.tip.state.Puts() != 1 {
+	if v.compactor.ground.Load() != nil || v.ledger.tip.state.Puts() != 1 {
 		t.Errorf("the ground is still there, or %d puts are on no page, wanted 1", v.ledger.tip.state.Puts())
 	}
 }
@@ -294,14 +294,14 @@ func TestStatePressure(t *testing.T) {
 	v.ledger.opts.stateBytes = 1
 	s.group(put("a", "1"))
 	s.group(put("b", "1"))
-	if len(v.ledger.pages.Sets()) == 0 || v.published.Load() == 0 {
+	if len(v.ledger.pages.Sets()) == 0 || v.publisher.published.Load() == 0 {
 		t.Error("the group did not wait for pages")
 	}
 	v.ledger.condemned.pages = true
 	s.group(put("c", "1"))
-	published := v.published.Load()
+	published := v.publisher.published.Load()
 	s.group(put("d", "1"))
-	if v.published.Load() != published {
+	if v.publisher.published.Load() != published {
 		t.Error("a group waited for what is not done")
 	}
 }
@@ -315,7 +315,7 @@ func TestGroundWithoutRefusedGroups(t *testing.T) {
 	v := s.vault
 	v.ledger.opts.stateBytes = 1 << 30
 	s.group(put("a", "1"), put("b", "1"))
-	if err := v.settle(); err != nil {
+	if err := v.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	then := v.View()
@@ -323,38 +323,38 @@ func TestGroundWithoutRefusedGroups(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := v.newGroup()
-	v.take(g, r)
-	v.persisted(g, nil, ErrFull)
+	g := v.committer.newGroup()
+	v.committer.take(g, r)
+	v.committer.persisted(g, nil, ErrFull)
 	s.group(put("c", "1"))
-	if err := v.writeStateOf(then); err != nil {
+	if err := v.compactor.writeStateOf(then); err != nil {
 		t.Fatal(err)
 	}
 	s.group(put("d", "1"))
-	if v.paged.Load() == nil || !v.standsOnPages(v.ledger.tip.state) || v.ledger.tip.state.Puts() != 2 {
+	if v.compactor.paged.Load() == nil || !v.compactor.standsOnPages(v.ledger.tip.state) || v.ledger.tip.state.Puts() != 2 {
 		t.Errorf("the committer did not go over to the pages: %d puts are on none, wanted 2", v.ledger.tip.state.Puts())
 	}
 	// A group on the new ground is refused, and so is the one before it, which was begun
 	// on the old one: the committer goes back there, and over again.
-	one := v.newGroup()
-	if err := v.writeStateOf(v.View()); err != nil {
+	one := v.committer.newGroup()
+	if err := v.compactor.writeStateOf(v.View()); err != nil {
 		t.Fatal(err)
 	}
 	r, err = v.encode(put("refused too", "1"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.take(one, r)
-	other := v.newGroup()
-	if !v.standsOnPages(v.ledger.tip.state) {
+	v.committer.take(one, r)
+	other := v.committer.newGroup()
+	if !v.compactor.standsOnPages(v.ledger.tip.state) {
 		t.Error("the committer did not go over to the pages")
 	}
-	v.persisted(one, other, ErrFull)
-	if v.standsOnPages(v.ledger.tip.state) {
+	v.committer.persisted(one, other, ErrFull)
+	if v.compactor.standsOnPages(v.ledger.tip.state) {
 		t.Error("the refused group left the committer on the new ground")
 	}
 	s.group(put("e", "1"))
-	if !v.standsOnPages(v.ledger.tip.state) || v.ledger.tip.state.Puts() != 1 {
+	if !v.compactor.standsOnPages(v.ledger.tip.state) || v.ledger.tip.state.Puts() != 1 {
 		t.Errorf("the committer did not go over to the pages again: %d puts are on none, wanted 1", v.ledger.tip.state.Puts())
 	}
 	if _, err := v.View().ProveKey([]byte("d")); err != nil {
@@ -421,7 +421,7 @@ func TestReplayLeavesTheRest(t *testing.T) {
 	for i := range 20 {
 		s.group(put(fmt.Sprintf("k%02d", i%7), fmt.Sprintf("value %d", i)))
 	}
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 8 {

@@ -57,8 +57,8 @@ func cloneAuthority(a *record.Authority) record.Authority {
 // A crash before that record is durable leaves the old keys in force, one after it the new
 // ones. Where others must sign too, the error is [ErrDenied]: see [Vault.ProposeAuthority].
 func (v *Vault) Rotate(ctx context.Context) (*Receipt, error) {
-	v.changing.Lock()
-	defer v.changing.Unlock()
+	v.keyring.changing.Lock()
+	defer v.keyring.changing.Unlock()
 	p, err := v.propose(AuthorityChange{NewKeys: true})
 	if err != nil {
 		return nil, err
@@ -71,8 +71,8 @@ func (v *Vault) Rotate(ctx context.Context) (*Receipt, error) {
 // durable when it returns, and take the place of those of an earlier proposal, which cannot
 // be enacted any more.
 func (v *Vault) ProposeAuthority(c AuthorityChange) (*proof.Proposal, error) {
-	v.changing.Lock()
-	defer v.changing.Unlock()
+	v.keyring.changing.Lock()
+	defer v.keyring.changing.Unlock()
 	return v.propose(c)
 }
 
@@ -97,7 +97,7 @@ func conflicting(kind string, number, now, seq uint64) error {
 }
 
 func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
-	if v.shared != nil {
+	if v.replica.shared != nil {
 		return nil, errReplicated(v.ledger.name)
 	}
 	if _, is := v.View().authority.hands.signer.(*borrowed); is && (c.NewKeys || c.LogKey != "") {
@@ -105,7 +105,7 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 	}
 	if c.NewKeys {
 		// Keys that came into force just now leave the files of new ones.
-		if err := errors.Join(v.writable(), v.settle()); err != nil {
+		if err := errors.Join(v.writable(), v.publisher.settle()); err != nil {
 			return nil, err
 		}
 	}
@@ -121,7 +121,7 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 		}
 		c.LogKey, c.CosignerKey = keys.Log.VKey, keys.Cosigner.VKey
 		for name, text := range map[string]string{nextLogKey: keys.Log.SKey, nextCosignerKey: keys.Cosigner.SKey} {
-			err := v.writeSigner(name, text)
+			err := v.keyring.writeSigner(name, text)
 			if errors.Is(err, fs.ErrPermission) {
 				err = fmt.Errorf("%w: this process is not allowed to write key files; stop the server and run: graven --store … key rotate", err)
 			}
@@ -147,15 +147,15 @@ func (v *Vault) propose(c AuthorityChange) (*proof.Proposal, error) {
 
 // writeSigner writes the file of a new signing key, for readSigner. It is durable then. It is
 // encrypted if the log's key is.
-func (v *Vault) writeSigner(name, text string) error {
-	if old, err := v.ledger.dir.ReadFile(logKey, 8192); v.ledger.opts.SealKey == nil && (err != nil || isSealed(old)) {
+func (k *keyring) writeSigner(name, text string) error {
+	if old, err := k.ledger.dir.ReadFile(logKey, 8192); k.ledger.opts.SealKey == nil && (err != nil || isSealed(old)) {
 		return errors.Join(err, fmt.Errorf("%w: %s is encrypted, and no passphrase was given to encrypt the new keys", ErrPassphrase, logKey))
 	}
-	file, err := v.ledger.opts.KeyFile(text)
+	file, err := k.ledger.opts.KeyFile(text)
 	if err != nil {
 		return err
 	}
-	return v.ledger.dir.Replace(name, file)
+	return k.ledger.dir.Replace(name, file)
 }
 
 // errReplicated is the error of a change of keys in a cluster: the new signing keys would
@@ -214,8 +214,8 @@ func replaceKeys(doc *record.Authority, log, cosigner string) {
 // If another document has come into force since it was proposed, it is a [*ConflictError].
 // [ErrInvalid]: it is of another vault, or nobody here could sign checkpoints under it.
 func (v *Vault) Enact(ctx context.Context, p *proof.Proposal) (*Receipt, error) {
-	v.changing.Lock()
-	defer v.changing.Unlock()
+	v.keyring.changing.Lock()
+	defer v.keyring.changing.Unlock()
 	return v.enact(ctx, p)
 }
 
@@ -228,14 +228,14 @@ func (v *Vault) enact(ctx context.Context, p *proof.Proposal) (*Receipt, error) 
 		return nil, err
 	}
 	if r.authority == nil {
-		return v.submit(ctx, r)
+		return v.committer.submit(ctx, r)
 	}
 	// To the end: until then the new keys are not in their place, and nobody may make others.
-	receipt, err := v.submit(context.WithoutCancel(ctx), r)
+	receipt, err := v.committer.submit(context.WithoutCancel(ctx), r)
 	if err != nil {
 		return nil, err
 	}
-	if err := v.settle(); err != nil {
+	if err := v.publisher.settle(); err != nil {
 		v.ledger.opts.Logger.Error("new keys are in force but not yet moved to their key files; will retry", "vault", v.ledger.name, "err", err)
 	}
 	return receipt, nil
@@ -260,7 +260,7 @@ func (v *Vault) encodeProposal(p *proof.Proposal) (*request, error) {
 		}
 		return r, err
 	}
-	if v.shared != nil {
+	if v.replica.shared != nil {
 		return nil, errReplicated(v.ledger.name)
 	}
 	doc, err := record.ParseAuthority(p.Text)
@@ -271,7 +271,7 @@ func (v *Vault) encodeProposal(p *proof.Proposal) (*request, error) {
 		return nil, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 	next := &authority{Authority: *doc, text: bytes.Clone(p.Text), number: p.Number, vkeys: append(proof.KeysOf(doc, record.RoleLog), proof.KeysOf(doc, record.RoleCosigner)...)}
-	if next.hands, err = v.handsFor(next, v.View().authority.hands); err != nil {
+	if next.hands, err = v.keyring.handsFor(next, v.View().authority.hands); err != nil {
 		return nil, err
 	}
 	if err := next.hands.fit(next); err != nil {
@@ -282,31 +282,31 @@ func (v *Vault) encodeProposal(p *proof.Proposal) (*request, error) {
 
 // sequenceAuthority gives a new authority its place. From the checkpoint over its record on
 // the new keys sign. Nothing of one that is refused is left behind.
-func (v *Vault) sequenceAuthority(g *group, r *request) error {
-	now, next := v.ledger.tip.authority, *r.authority
+func (c *committer) sequenceAuthority(g *group, r *request) error {
+	now, next := c.ledger.tip.authority, *r.authority
 	if next.number != now.number+1 {
 		return conflicting(record.KindAuthority, next.number, now.number, now.seq)
 	}
 	doc := &record.Document{Kind: record.KindAuthority, Number: next.number, Doc: record.IDOf(next.text)}
-	message := doc.SignedMessage(v.ledger.genesis.Vault, now.seq, now.leaf)
+	message := doc.SignedMessage(c.ledger.genesis.Vault, now.seq, now.leaf)
 	var err error
 	if doc.Sigs, err = signatures(message, r.sigs, []*authority{now, &next}); err != nil {
 		return err
 	}
-	if err := proof.Succeeds(v.ledger.genesis.Origin, &next.Authority, &now.Authority, message, doc.Sigs); err != nil {
+	if err := proof.Succeeds(c.ledger.genesis.Origin, &next.Authority, &now.Authority, message, doc.Sigs); err != nil {
 		return tooFew(err)
 	}
-	start, mark, seq := len(g.lines), v.markOf(g), v.ledger.tip.next
-	if err := v.add(g, doc); err != nil {
-		v.backTo(g, mark)
+	start, mark, seq := len(g.lines), c.markOf(g), c.ledger.tip.next
+	if err := c.add(g, doc); err != nil {
+		c.backTo(g, mark)
 		return err
 	}
 	old := *now
 	old.hands = hands{} // which sign nothing more
 	next.seq, next.line, next.leaf, next.before = seq, bytes.Clone(g.lines[start:len(g.lines)-1]), g.leaves[len(g.leaves)-1], &old
-	v.mention(g, classLog, block.Artifact{ID: doc.Doc, Bytes: next.text}, 0)
-	v.ledger.tip.authority = &next
-	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: v.ledger.tip.time})
+	c.mention(g, classLog, block.Artifact{ID: doc.Doc, Bytes: next.text}, 0)
+	c.ledger.tip.authority = &next
+	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: c.ledger.tip.time})
 	g.ops++
 	g.bytes += r.bytes
 	return nil
@@ -315,25 +315,25 @@ func (v *Vault) sequenceAuthority(g *group, r *request) error {
 // succeed puts a document into force for an adoption, unless one that was cut off has done so.
 // Nothing was published since the vault was opened: the key that signs now is not that of the
 // authority before.
-func (v *Vault) succeed(p *proof.Proposal) error {
-	if now := v.ledger.tip.authority; now.number == p.Number && bytes.Equal(now.text, p.Text) {
+func (c *committer) succeed(p *proof.Proposal) error {
+	if now := c.ledger.tip.authority; now.number == p.Number && bytes.Equal(now.text, p.Text) {
 		return nil
 	}
-	r, err := v.encodeProposal(p)
+	r, err := c.vault.encodeProposal(p)
 	if err != nil {
 		return err
 	}
 	if r.authority == nil {
 		return fmt.Errorf("%w: the proposal changes the %s, expected one that changes the authority", ErrInvalid, p.Kind)
 	}
-	g := v.newGroup()
-	if err := v.sequenceAuthority(g, r); err != nil {
+	g := c.newGroup()
+	if err := c.sequenceAuthority(g, r); err != nil {
 		return err
 	}
-	if err := v.seal(g); err != nil {
+	if err := c.seal(g); err != nil {
 		return err
 	}
-	return v.persist(g)
+	return c.persist(g)
 }
 
 // signatures are those that were brought, each of which must be one of an authority key, and

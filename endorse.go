@@ -64,11 +64,11 @@ func (v *Vault) Endorse(head proof.Checkpoint, sigs []proof.NoteSignature) error
 	if w.Size() != head.Size {
 		return nil // another checkpoint takes the place of the published one within a second
 	}
-	if !v.settling.TryLock() {
+	if !v.publisher.settling.TryLock() {
 		return fmt.Errorf("vault %q: %w: a checkpoint is being published", v.ledger.name, ErrBusy)
 	}
-	defer v.settling.Unlock()
-	if v.ended.Load() || v.published.Load() != head.Size {
+	defer v.publisher.settling.Unlock()
+	if v.ended.Load() || v.publisher.published.Load() != head.Size {
 		return nil // what publishes this size takes them along
 	}
 	w, err := w.Endorsed()

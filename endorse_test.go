@@ -113,9 +113,9 @@ func TestEndorse(t *testing.T) {
 	wants("what is served behind an older one", served(), second.Size(), true)
 
 	// Somebody who settles is not waited for.
-	v.settling.Lock()
+	v.publisher.settling.Lock()
 	err = v.Endorse(second.Head(), sign(second))
-	v.settling.Unlock()
+	v.publisher.settling.Unlock()
 	if !errors.Is(err, ErrBusy) {
 		t.Errorf("while the vault publishes: %v", err)
 	}

@@ -102,7 +102,7 @@ func TestFailedSyncBesideAnother(t *testing.T) {
 					}
 				}
 			}
-			t.Logf("settle: %v", s.vault.settle())
+			t.Logf("settle: %v", s.vault.publisher.settle())
 			<-d.gone
 			for i := range 6 { // as ErrFull tells callers to
 				_ = commit(put("c", strings.Repeat("y", 3000*(i+1))))

@@ -61,7 +61,7 @@ func live(d fsx.Disk) (acks []any, errs []error) {
 	plain := func(tx *Tx) func() (*Tx, error) { return func() (*Tx, error) { return tx, nil } }
 	step(plain(put("a", "first")))
 	step(plain(wide("w", 6)))
-	errs = append(errs, v.settle())
+	errs = append(errs, v.publisher.settle())
 	for _, value := range []string{"0123456789", "9876543210"} {
 		before := len(errs)
 		var c Content
@@ -78,7 +78,7 @@ func live(d fsx.Disk) (acks []any, errs []error) {
 	for i := range 8 {
 		step(plain(put(fmt.Sprint("fill", i), value+fmt.Sprint(i))))
 	}
-	errs = append(errs, v.settle())
+	errs = append(errs, v.publisher.settle())
 	step(plain(put("z", "last")))
 	// Whatever happened, what can be seen is whole, and can be read.
 	err = remembers(v, acks)
@@ -205,17 +205,17 @@ func TestTooManyFilesLifts(t *testing.T) {
 	s := newScript(t, disk, nil)
 	s.group(put("a", "1"))
 	none = true
-	if err := s.vault.settle(); !errors.Is(err, ErrBusy) || errors.Is(err, ErrPoisoned) {
+	if err := s.vault.publisher.settle(); !errors.Is(err, ErrBusy) || errors.Is(err, ErrPoisoned) {
 		t.Fatalf("no more files: %v", err)
 	}
 	s.group(put("b", "2"))
 	none = false
 	s.group(put("c", "3"))
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
-	if s.vault.published.Load() != s.vault.View().Size() {
-		t.Errorf("published are %d records of %d", s.vault.published.Load(), s.vault.View().Size())
+	if s.vault.publisher.published.Load() != s.vault.View().Size() {
+		t.Errorf("published are %d records of %d", s.vault.publisher.published.Load(), s.vault.View().Size())
 	}
 	s.close()
 }

@@ -18,9 +18,9 @@ import (
 func (s *script) write(line func(seq uint64, at string) string) uint64 {
 	s.t.Helper()
 	v := s.vault
-	g := v.newGroup()
-	seq, at := v.ledger.tip.next, v.now()
-	err := v.append(g, at, func(dst []byte) ([]byte, error) {
+	g := v.committer.newGroup()
+	seq, at := v.ledger.tip.next, v.committer.now()
+	err := v.committer.append(g, at, func(dst []byte) ([]byte, error) {
 		return append(dst, line(seq, at.Format("2006-01-02T15:04:05.000000000Z"))...), nil
 	})
 	if f, err := record.ParseFrame(bytes.TrimSuffix(g.lines, []byte{'\n'})); err != nil {
@@ -29,10 +29,10 @@ func (s *script) write(line func(seq uint64, at string) string) uint64 {
 		v.ledger.recent.other(seq, f.Kind, f.V) // as a program does that knows the kind
 	}
 	if err == nil {
-		err = v.seal(g)
+		err = v.committer.seal(g)
 	}
 	if err == nil {
-		err = v.persist(g)
+		err = v.committer.persist(g)
 	}
 	if err != nil {
 		s.t.Fatal(err)
@@ -150,7 +150,7 @@ func TestClockBefore1970(t *testing.T) {
 	if _, err := commitGroup(v, put("a", "1")); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(v.settle(), store.Close()); err != nil {
+	if err := errors.Join(v.publisher.settle(), store.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if r := checkAll(t, mem, false); len(r.Findings) > 0 {

@@ -99,7 +99,7 @@ type moved struct {
 func (f *follower) apply(ctx context.Context, groups ...*received) (n int, err error) {
 	v := f.v
 	defer v.ledger.arriving.Clear()
-	g := v.newGroup()
+	g := v.committer.newGroup()
 	g.decided = groups[0].decided
 	e := &arrivals{f: f, g: g}
 	txs := v.ledger.recent.transactions()
@@ -112,14 +112,14 @@ func (f *follower) apply(ctx context.Context, groups ...*received) (n int, err e
 		g.joined = n
 	}
 	if err == nil {
-		err = v.persist(g)
+		err = v.committer.persist(g)
 	}
 	if err != nil {
 		f.giveBack(g)
-		v.revert(g)
+		v.committer.revert(g)
 		return 0, fmt.Errorf("records %d to %d: %w", groups[0].first, groups[max(n, 1)-1].after.next-1, v.ledger.damaged(err))
 	}
-	v.forgetPending(g)
+	v.committer.forgetPending(g)
 	f.move.bytes += int64(len(g.lines))
 	return n, nil
 }
@@ -160,7 +160,7 @@ func (f *follower) blocks(ctx context.Context, g *group, in *received) error {
 		if err := f.receive(rec); err != nil {
 			return err
 		}
-		f.v.pending[artifactKey{"", rec.ID}] = struct{}{}
+		f.v.committer.pending[artifactKey{"", rec.ID}] = struct{}{}
 		g.admits = append(g.admits, rec)
 	}
 	return nil
@@ -213,13 +213,13 @@ func (f *follower) advance(class string) {
 // sealed. They end where the source's did, after the same group.
 func (f *follower) sealed(g *group, rec record.Block) error {
 	v := f.v
-	seal, ok := v.takeSeal(rec)
+	seal, ok := v.publisher.takeSeal(rec)
 	if !ok {
 		f.advance(rec.Class)
-		if err := v.settle(); err != nil { // which seals what has ended
+		if err := v.publisher.settle(); err != nil { // which seals what has ended
 			return err
 		}
-		seal, ok = v.takeSeal(rec)
+		seal, ok = v.publisher.takeSeal(rec)
 	}
 	if !ok {
 		var err error
@@ -245,11 +245,11 @@ const orAnew = "; check the mirror, and if it is intact, move its directory away
 // rest moves now.
 func (f *follower) sealPart(rec record.Block) (record.Block, error) {
 	v := f.v
-	if err := v.sealable(); err != nil {
+	if err := v.publisher.sealable(); err != nil {
 		return record.Block{}, fmt.Errorf("the mirror: %w", err)
 	}
-	if err := v.dropSealed(noLimit); err != nil {
-		return record.Block{}, v.behind("finishing a sealed block", err)
+	if err := v.publisher.dropSealed(noLimit); err != nil {
+		return record.Block{}, v.publisher.behind("finishing a sealed block", err)
 	}
 	number, _, count := v.ledger.blocks.Tail(rec.Class)
 	if number != *rec.Number || uint64(count) < rec.Count {
@@ -260,12 +260,12 @@ func (f *follower) sealPart(rec record.Block) (record.Block, error) {
 }
 
 // takeSeal takes a block out of those that wait for their record.
-func (v *Vault) takeSeal(rec record.Block) (record.Block, bool) {
-	v.sealsMu.Lock()
-	defer v.sealsMu.Unlock()
-	for i, b := range v.seals {
+func (p *publisher) takeSeal(rec record.Block) (record.Block, bool) {
+	p.sealsMu.Lock()
+	defer p.sealsMu.Unlock()
+	for i, b := range p.seals {
 		if b.Class == rec.Class && *b.Number == *rec.Number {
-			v.seals = append(v.seals[:i:i], v.seals[i+1:]...)
+			p.seals = append(p.seals[:i:i], p.seals[i+1:]...)
 			return b, true
 		}
 	}
@@ -321,7 +321,7 @@ type arrivals struct {
 // Mention implements [entering].
 func (e *arrivals) Mention(class string, id record.ID) error {
 	v := e.f.v
-	if _, ok := v.pending[artifactKey{class, id}]; ok {
+	if _, ok := v.committer.pending[artifactKey{class, id}]; ok {
 		return nil
 	}
 	there, err := v.ledger.blocks.Mentioned(class, id)
@@ -337,7 +337,7 @@ func (e *arrivals) Mention(class string, id record.ID) error {
 		v.ledger.arriving.Store(id, b)
 	}
 	e.bytes += len(b)
-	v.mention(e.g, class, block.Artifact{ID: id, Bytes: b}, 0)
+	v.committer.mention(e.g, class, block.Artifact{ID: id, Bytes: b}, 0)
 	e.f.move.artifacts++
 	e.f.move.bytes += int64(len(b))
 	return e.g.broken

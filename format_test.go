@@ -152,7 +152,7 @@ func formatSamples(t *testing.T) map[string]sample {
 	logged("record block, of chunks", chunked.Seq-1)
 	logged("record tx, chunked", chunked.Seq)
 	s.group(put("decisions/17", "granted, and paid\n"), del("w/3"))
-	if err := v.settle(); err != nil {
+	if err := v.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	sealed := s.group(put("after", "the seal"))[0]
@@ -161,7 +161,7 @@ func formatSamples(t *testing.T) map[string]sample {
 		seal++
 	}
 	logged("record block", seal)
-	if err := v.settle(); err != nil {
+	if err := v.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 

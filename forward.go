@@ -32,7 +32,7 @@ type forwarded struct {
 }
 
 // forward lets the leader commit a request, and waits until this replica has it.
-func (v *Vault) forward(ctx context.Context, r *request) (*Receipt, error) {
+func (rep *replication) forward(ctx context.Context, r *request) (*Receipt, error) {
 	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.ops)}
 	var blocks []record.Block
 	for i := range r.ops {
@@ -61,17 +61,17 @@ func (v *Vault) forward(ctx context.Context, r *request) (*Receipt, error) {
 		}
 	}
 	for {
-		seq, err := v.shared.Forward(ctx, text, blocks, v.ledger.blocks.OpenFile)
+		seq, err := rep.shared.Forward(ctx, text, blocks, rep.ledger.blocks.OpenFile)
 		if errors.Is(err, ErrUnknown) && r.id != "" && ctx.Err() == nil {
 			continue // the id sees to it that it happens once
 		}
 		if err != nil {
 			return nil, err
 		}
-		if _, err := v.Await(ctx, seq); err != nil {
+		if _, err := rep.vault.Await(ctx, seq); err != nil {
 			return nil, fmt.Errorf("record %d was committed, but this replica does not have it yet: %w: %w", seq, ErrUnknown, err)
 		}
-		receipt, err := v.View().firstReceipt(seq)
+		receipt, err := rep.ledger.View().firstReceipt(seq)
 		if err != nil {
 			return nil, err
 		}
@@ -86,10 +86,10 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 	if err := v.writable(); err != nil {
 		return 0, err
 	}
-	if !v.leads() {
+	if !v.replica.leads() {
 		return 0, fmt.Errorf("vault %q: %w", v.ledger.name, ErrNotLeader)
 	}
-	tx, err := v.unforward(text)
+	tx, err := v.replica.unforward(text)
 	if err != nil {
 		return 0, fmt.Errorf("a transaction from another replica: %w: %w", ErrInvalid, err)
 	}
@@ -100,7 +100,7 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 	if err != nil {
 		return 0, err
 	}
-	receipt, err := v.submit(ctx, r)
+	receipt, err := v.committer.submit(ctx, r)
 	if err != nil {
 		return 0, err
 	}
@@ -108,7 +108,7 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 }
 
 // unforward reads what forward wrote.
-func (v *Vault) unforward(text []byte) (*Tx, error) {
+func (r *replication) unforward(text []byte) (*Tx, error) {
 	first, rest, _ := bytes.Cut(text, []byte{'\n'})
 	var head forwarded
 	if err := json.Unmarshal(first, &head); err != nil {
@@ -146,7 +146,7 @@ func (v *Vault) unforward(text []byte) (*Tx, error) {
 			if op.Chunks == nil || *op.Chunks != up.List || op.Value != up.Whole || op.Size != up.Size {
 				return nil, fmt.Errorf("op %d refers to a different value than the one that was staged", i)
 			}
-			tx.contents[i] = Content{id: up.Whole, size: up.Size, upload: &up, vault: v}
+			tx.contents[i] = Content{id: up.Whole, size: up.Size, upload: &up, vault: r.vault}
 			continue
 		}
 		id, size, n, err := block.ParseFrameHeader(rest)

@@ -25,22 +25,22 @@ func (g *ground) rebase(m state.Map) state.Map {
 
 // standsOnPages reports whether a state stands on the newest pages that were written as
 // a ground. One that does not has its nodes on those pages already, or is older.
-func (v *Vault) standsOnPages(m state.Map) bool {
-	newest := v.paged.Load()
+func (c *compactor) standsOnPages(m state.Map) bool {
+	newest := c.paged.Load()
 	return newest == nil || newest.Source() == m.Source()
 }
 
 // changeGround moves the committer to the newest ground, if the keeper has left one.
-func (v *Vault) changeGround() {
-	if g := v.ground.Load(); g != nil {
-		v.ledger.tip.state = g.rebase(v.ledger.tip.state)
+func (c *compactor) changeGround() {
+	if g := c.ground.Load(); g != nil {
+		c.ledger.tip.state = g.rebase(c.ledger.tip.state)
 	}
 }
 
 // leaveOldGround lets go of the ground when a durable view stands on it: no group that
 // is taken back leads behind it any more.
-func (v *Vault) leaveOldGround(view *View) {
-	if g := v.ground.Load(); g != nil && view.state.Source() == g.state.Source() {
-		v.ground.CompareAndSwap(g, nil)
+func (c *compactor) leaveOldGround(view *View) {
+	if g := c.ground.Load(); g != nil && view.state.Source() == g.state.Source() {
+		c.ground.CompareAndSwap(g, nil)
 	}
 }

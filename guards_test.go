@@ -85,7 +85,7 @@ func TestFailureIsFinal(t *testing.T) {
 			calls = 0
 			_, err := commitGroup(s.vault, put("a", "2"))
 			if err == nil && call.op == "sync" && call.name != "/wal/" {
-				err = s.vault.settle() // here log and blocks are synced
+				err = s.vault.publisher.settle() // here log and blocks are synced
 			}
 			if calls < n {
 				s.close()
@@ -124,7 +124,7 @@ func TestClosedWhileWaiting(t *testing.T) {
 		if err := r.takeContents(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.vault.submit(t.Context(), r); !errors.Is(err, ErrClosed) || c.use.requests != 0 {
+		if _, err := s.vault.committer.submit(t.Context(), r); !errors.Is(err, ErrClosed) || c.use.requests != 0 {
 			t.Errorf("%v; %d requests have the value", err, c.use.requests)
 		}
 	}
@@ -191,7 +191,7 @@ func TestCheckpointTellsOfALostGroup(t *testing.T) {
 	s.group(put("a", "1"))
 	old := mem.Clone()
 	s.group(del("a"))
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	mem.Kill()

@@ -65,10 +65,10 @@ func (l *Ledger) mendTiles(w *View) error {
 		}
 		l.made(id.Path(), "the file was missing")
 	}
-	if l.stumbled == 0 {
+	if l.startup.stumbled == 0 {
 		return nil
 	}
-	for _, id := range tilestore.ResumeTiles(l.stumbled) {
+	for _, id := range tilestore.ResumeTiles(l.startup.stumbled) {
 		_, damage := w.tree.Tile(id, merkle.TileWidth)
 		if damage == nil {
 			continue

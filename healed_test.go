@@ -186,7 +186,7 @@ func TestLostSealIsMadeAgain(t *testing.T) {
 	for i := range 12 {
 		s.group(put(fmt.Sprint("k", i), strings.Repeat("v", 50)+fmt.Sprint(i)))
 	}
-	if err := s.vault.settle(); err != nil { // seals
+	if err := s.vault.publisher.settle(); err != nil { // seals
 		t.Fatal(err)
 	}
 	from := s.vault.View().Size()

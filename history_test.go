@@ -72,7 +72,7 @@ func play(t testing.TB, groups func(i int) int, settleEvery int) (*fsx.Mem, *scr
 		list = list[len(txs):]
 		s.group(txs...)
 		if i%settleEvery == settleEvery-1 {
-			if err := s.vault.settle(); err != nil {
+			if err := s.vault.publisher.settle(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -227,7 +227,7 @@ func TestModel(t *testing.T) {
 			case 0:
 				s.reopen2()
 			case 1:
-				if err := s.vault.settle(); err != nil {
+				if err := s.vault.publisher.settle(); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -158,11 +158,11 @@ func TestDiscardNeverTakesFromATransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	held.Discard() // while its transaction waits
-	g := s.vault.newGroup()
-	s.vault.take(g, r)
+	g := s.vault.committer.newGroup()
+	s.vault.committer.take(g, r)
 	result := make(chan error, 1)
-	s.vault.dispatch(g, result)
-	s.vault.persisted(g, nil, <-result)
+	s.vault.committer.dispatch(g, result)
+	s.vault.committer.persisted(g, nil, <-result)
 	if d := <-r.done; d.err != nil {
 		t.Fatal(d.err)
 	}
@@ -189,7 +189,7 @@ func TestReaderBesideASeal(t *testing.T) {
 		t.Helper()
 		published := map[string]string{}
 		w := s.vault.View()
-		at, err := w.At(s.vault.published.Load() - 1)
+		at, err := w.At(s.vault.publisher.published.Load() - 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -208,7 +208,7 @@ func TestReaderBesideASeal(t *testing.T) {
 		s.group(put(key, value))
 		read("after a commit")
 		if i%5 == 4 {
-			if err := s.vault.settle(); err != nil {
+			if err := s.vault.publisher.settle(); err != nil {
 				t.Fatal(err)
 			}
 			read("after a settle")
@@ -228,7 +228,7 @@ func TestReaderWhileBlocksAreSealed(t *testing.T) {
 			n++
 			s.group(put(fmt.Sprint("k", n), strings.Repeat("v", 50)+fmt.Sprint(n)))
 		}
-		if err := s.vault.settle(); err != nil {
+		if err := s.vault.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -279,7 +279,7 @@ func TestReaderKeepsItsOpenBlocks(t *testing.T) {
 		for range many {
 			n++
 			s.group(put(fmt.Sprintf("k%05d", n), strings.Repeat("v", 50)+fmt.Sprint(n)))
-			if err := s.vault.settle(); err != nil {
+			if err := s.vault.publisher.settle(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -323,22 +323,22 @@ func TestRefusalWaitsForWhatItSaw(t *testing.T) {
 		return r
 	}
 	full = true
-	first, second := v.newGroup(), (*group)(nil)
+	first, second := v.committer.newGroup(), (*group)(nil)
 	a := ask(put("lock", strings.Repeat("x", 200_000)))
-	v.take(first, a)
+	v.committer.take(first, a)
 	for i := range 60 { // more than what is reserved ahead
-		v.take(first, ask(put(fmt.Sprint("fill", i), strings.Repeat("y", 200_000)+fmt.Sprint(i))))
+		v.committer.take(first, ask(put(fmt.Sprint("fill", i), strings.Repeat("y", 200_000)+fmt.Sprint(i))))
 	}
 	result := make(chan error, 1)
-	v.dispatch(first, result)
-	second = v.newGroup()
+	v.committer.dispatch(first, result)
+	second = v.committer.newGroup()
 	b := ask(put("lock", "b"))
 	conflicting := &Tx{}
 	conflicting.Delete([]byte("never there"), DeleteOptions{})
 	c := ask(conflicting)
-	v.take(second, b)
-	v.take(second, c)
-	v.persisted(first, second, <-result)
+	v.committer.take(second, b)
+	v.committer.take(second, c)
+	v.committer.persisted(first, second, <-result)
 	for _, r := range []*request{a, b, c} {
 		if d := <-r.done; !errors.Is(d.err, ErrFull) {
 			t.Errorf("answered %v, wanted that the disk is full", d.err)
@@ -789,7 +789,7 @@ func TestWALStaysUntilPublished(t *testing.T) {
 	mem := fsx.NewMem()
 	s := newScript(t, mem, nil)
 	s.group(put("a", "same"))
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	old := mem.Clone()

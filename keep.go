@@ -5,11 +5,27 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"graven/internal/index"
 	"graven/record"
+	"graven/state"
 )
+
+// compactor writes what is derived from the log to disk: state pages, index segments and their merges.
+type compactor struct {
+	component
+	covered chan struct{}  // buffered 1: more was published since the keeper looked
+	sealed  chan struct{}  // buffered 1: there may be segments to merge
+	keepers sync.WaitGroup // keeper and merger
+
+	keeping sync.Mutex                // held while keeping
+	settled atomic.Pointer[View]      // the newest that settle has published; stored by settle
+	ground  atomic.Pointer[ground]    // from the keeper to the committer
+	paged   atomic.Pointer[state.Map] // the newest pages that became a ground; nil: the one of the open holds
+}
 
 // keep does what follows behind settle, at its leisure: it writes pages of the state
 // and makes the segments of runs that have ended. All of it is derived: whatever fails
@@ -17,28 +33,28 @@ import (
 // covered.
 //
 // It may run beside everything else; keeping keeps two of them apart.
-func (v *Vault) keep() error {
-	v.keeping.Lock()
-	defer v.keeping.Unlock()
-	if done, err := v.ledger.discardCondemned(); done || err != nil {
+func (c *compactor) keep() error {
+	c.keeping.Lock()
+	defer c.keeping.Unlock()
+	if done, err := c.ledger.discardCondemned(); done || err != nil {
 		return err
 	}
-	if v.stateHeavy() {
-		if err := v.writeState(); err != nil {
+	if c.stateHeavy() {
+		if err := c.writeState(); err != nil {
 			return err
 		}
 	}
-	return v.ledger.sealRuns(v.published.Load())
+	return c.ledger.sealRuns(c.vault.publisher.published.Load())
 }
 
 // stateHeavy reports whether the committer's state holds so much memory, or a restart
 // would have so much to put, that pages are due. None are built on damaged ones.
-func (v *Vault) stateHeavy() bool {
-	now := v.View().state
-	if v.ledger.stateCondemned() || !v.standsOnPages(now) {
+func (c *compactor) stateHeavy() bool {
+	now := c.ledger.View().state
+	if c.ledger.stateCondemned() || !c.standsOnPages(now) {
 		return false
 	}
-	return now.Weight() >= v.ledger.opts.stateBytes || now.Puts() >= v.ledger.opts.statePuts
+	return now.Weight() >= c.ledger.opts.stateBytes || now.Puts() >= c.ledger.opts.statePuts
 }
 
 // sealRuns makes the segments of all ended runs within a size, which is synced.
@@ -130,97 +146,97 @@ func (l *Ledger) giveBackSegments(segments []record.Segment) {
 
 // writeState writes the pages of the newest settled state, and prepares the ground
 // for the committer to go on from.
-func (v *Vault) writeState() error {
-	view := v.settled.Load() // what is newer may not be synced
-	if view == nil || !v.standsOnPages(view.state) {
+func (c *compactor) writeState() error {
+	view := c.settled.Load() // what is newer may not be synced
+	if view == nil || !c.standsOnPages(view.state) {
 		return nil // its nodes are on pages already, and the committer will go over to those
 	}
-	return v.writeStateOf(view)
+	return c.writeStateOf(view)
 }
 
 // writeStateOf writes the pages of a state, which is synced, and prepares the ground
 // for the committer to go on from, unless that has or will have a newer one.
-func (v *Vault) writeStateOf(view *View) error {
-	newer := !v.standsOnPages(view.state)
-	v.ledger.pages.Guard(v.crashFrom())
-	m, moves, err := v.ledger.pages.Write(view.state, view.head.Size)
+func (c *compactor) writeStateOf(view *View) error {
+	newer := !c.standsOnPages(view.state)
+	c.ledger.pages.Guard(c.vault.committer.crashFrom())
+	m, moves, err := c.ledger.pages.Write(view.state, view.head.Size)
 	if err != nil {
-		return v.ledger.damaged(fmt.Errorf("state pages: %w", err))
+		return c.ledger.damaged(fmt.Errorf("state pages: %w", err))
 	}
 	if newer {
 		return nil
 	}
 	g := &ground{state: m, moves: moves}
-	g.rebase(v.View().state) // so that the committer finds most of it done
-	v.paged.Store(&m)
-	v.ground.Store(g)
-	v.settled.Store(nil) // it holds the memory of the old ground
+	g.rebase(c.ledger.View().state) // so that the committer finds most of it done
+	c.paged.Store(&m)
+	c.ground.Store(g)
+	c.settled.Store(nil) // it holds the memory of the old ground
 	return nil
 }
 
 // keepAtEnd keeps before a clean end: the next open is to find little to replay. A
 // set of pages is not worth its syncs for a few puts.
-func (v *Vault) keepAtEnd() error {
-	v.keeping.Lock()
-	defer v.keeping.Unlock()
-	done, err := v.ledger.discardCondemned()
+func (c *compactor) keepAtEnd() error {
+	c.keeping.Lock()
+	defer c.keeping.Unlock()
+	done, err := c.ledger.discardCondemned()
 	if err == nil && !done {
-		err = v.ledger.sealRuns(v.published.Load())
+		err = c.ledger.sealRuns(c.vault.publisher.published.Load())
 	}
-	if err != nil || done || v.ledger.stateCondemned() {
-		return errors.Join(err, v.ledger.abandonCondemned())
+	if err != nil || done || c.ledger.stateCondemned() {
+		return errors.Join(err, c.ledger.abandonCondemned())
 	}
-	v.changeGround() // the committer is gone
-	if v.ledger.tip.state.Puts() < v.ledger.opts.closePuts || v.ledger.tip.next != v.published.Load() {
+	c.changeGround() // the committer is gone
+	if c.ledger.tip.state.Puts() < c.ledger.opts.closePuts || c.ledger.tip.next != c.vault.publisher.published.Load() {
 		return nil
 	}
-	_, _, err = v.ledger.pages.Write(v.ledger.tip.state, v.ledger.tip.next)
+	_, _, err = c.ledger.pages.Write(c.ledger.tip.state, c.ledger.tip.next)
 	return err
 }
 
 // makeAll makes, at once, the segments that an open left to the keeper and the merger.
-func (v *Vault) makeAll(ctx context.Context) error {
-	if v.ledger.readOnly != "" {
+func (c *compactor) makeAll(ctx context.Context) error {
+	if c.ledger.readOnly != "" {
 		return nil
 	}
-	return errors.Join(v.onlyDerived(v.keep()), v.onlyDerived(v.merge(ctx)))
+	return errors.Join(c.onlyDerived(c.keep()), c.onlyDerived(c.merge(ctx)))
 }
 
 // keepLoop keeps what the open left, and then whenever settle has covered more or the
 // state has become heavy, until the vault closes.
-func (v *Vault) keepLoop(ctx context.Context) {
-	defer v.keepers.Done()
-	v.keepOnce(ctx)
+func (c *compactor) keepLoop(ctx context.Context) {
+	defer c.keepers.Done()
+	c.keepOnce(ctx)
 	for {
 		select {
-		case <-v.covered:
+		case <-c.covered:
 		case <-ctx.Done():
 			return
 		}
-		v.keepOnce(ctx)
-		poke(v.sealed)
+		c.keepOnce(ctx)
+		poke(c.sealed)
 	}
 }
 
 // keepOnce keeps. After a failure, of a full disk perhaps, it waits before it returns, on a
 // host that has a clock.
-func (v *Vault) keepOnce(ctx context.Context) {
+func (c *compactor) keepOnce(ctx context.Context) {
 	var err error
-	if v.stateHeavy() {
-		err = v.settle() // so that it can be written as it is now
+	if c.stateHeavy() {
+		err = c.vault.publisher.settle() // so that it can be written as it is now
 	}
 	if err == nil {
-		err = v.keep()
+		err = c.keep()
 	}
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	v.ledger.opts.Logger.Error("index and state could not be written to disk; will retry", "vault", v.ledger.name, "err", err)
-	if v.ledger.host.After == nil {
+	c.ledger.opts.Logger.Error("index and state could not be written to disk; will retry", "vault", c.ledger.name, "err", err)
+	if c.ledger.host.After == nil {
 		return
 	}
 	select {
-	case <-v.ledger.host.After(max(v.ledger.opts.PublishEvery, keepPause)):
+	case <-c.ledger.host.After(max(c.ledger.opts.PublishEvery, keepPause)):
 	case <-ctx.Done():
 	}
 }
@@ -232,26 +248,26 @@ const keepPause = time.Second
 // for either: a merge takes as long as it has rows, and a snapshot reads every new file.
 // It begins with merges that an earlier process did not come to, and not with a snapshot:
 // an open that nobody writes through adds nothing to the log.
-func (v *Vault) mergeLoop(ctx context.Context) {
-	defer v.keepers.Done()
-	v.mergeOnce(ctx)
+func (c *compactor) mergeLoop(ctx context.Context) {
+	defer c.keepers.Done()
+	c.mergeOnce(ctx)
 	for {
 		select {
-		case <-v.sealed:
+		case <-c.sealed:
 		case <-ctx.Done():
 			return
 		}
-		v.mergeOnce(ctx)
-		if err := v.tendSnapshots(ctx); err != nil && ctx.Err() == nil {
-			v.ledger.opts.Logger.Error("a snapshot could not be created; will retry when the next one is due", "vault", v.ledger.name, "err", err)
+		c.mergeOnce(ctx)
+		if err := c.vault.snapshots.tendSnapshots(ctx); err != nil && ctx.Err() == nil {
+			c.ledger.opts.Logger.Error("a snapshot could not be created; will retry when the next one is due", "vault", c.ledger.name, "err", err)
 		}
 	}
 }
 
 // mergeOnce merges what is due, and says if that failed.
-func (v *Vault) mergeOnce(ctx context.Context) {
-	if err := v.merge(ctx); err != nil && ctx.Err() == nil {
-		v.ledger.opts.Logger.Error("index segments could not be merged; will retry", "vault", v.ledger.name, "err", err)
+func (c *compactor) mergeOnce(ctx context.Context) {
+	if err := c.merge(ctx); err != nil && ctx.Err() == nil {
+		c.ledger.opts.Logger.Error("index segments could not be merged; will retry", "vault", c.ledger.name, "err", err)
 	}
 }
 
@@ -261,9 +277,9 @@ func (v *Vault) mergeOnce(ctx context.Context) {
 //
 // Where a merge takes longer than an end may wait, runs gather until it may. A vault that
 // stands still between two runs does not try again with each end.
-func (v *Vault) mergeAtEnd() error {
-	ends := v.ledger.index.Ends()
-	if n := len(ends); n == 0 || ends[n-1].Runs == v.ledger.runs {
+func (c *compactor) mergeAtEnd() error {
+	ends := c.ledger.index.Ends()
+	if n := len(ends); n == 0 || ends[n-1].Runs == c.ledger.startup.runs {
 		return nil
 	}
 	waiting, before := 0, uint64(0) // runs that are in no wider segment yet
@@ -275,8 +291,8 @@ func (v *Vault) mergeAtEnd() error {
 	}
 	ctx, giveUp := context.WithCancel(context.Background())
 	defer giveUp()
-	if v.ledger.host.After != nil {
-		enough := v.ledger.host.After(endWait * time.Duration(waiting))
+	if c.ledger.host.After != nil {
+		enough := c.ledger.host.After(endWait * time.Duration(waiting))
 		go func() {
 			select {
 			case <-enough:
@@ -285,7 +301,7 @@ func (v *Vault) mergeAtEnd() error {
 			}
 		}()
 	}
-	_, err := v.ledger.index.MergeTo(ctx, 1)
+	_, err := c.ledger.index.MergeTo(ctx, 1)
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -298,14 +314,14 @@ func (v *Vault) mergeAtEnd() error {
 const endWait = 125 * time.Millisecond
 
 // merge merges what is due. Each damaged file that it meets is made again, once.
-func (v *Vault) merge(ctx context.Context) error {
+func (c *compactor) merge(ctx context.Context) error {
 	mended := map[string]bool{}
 	for {
-		made, err := v.ledger.index.Merge(ctx, v.crashFrom)
-		v.ledger.recordSegments(made)
+		made, err := c.ledger.index.Merge(ctx, c.vault.committer.crashFrom)
+		c.ledger.recordSegments(made)
 		var d *index.DamageError
-		if !errors.As(err, &d) || mended[d.File] || !v.ledger.mendIndex(d) {
-			return v.ledger.damaged(err)
+		if !errors.As(err, &d) || mended[d.File] || !c.ledger.mendIndex(d) {
+			return c.ledger.damaged(err)
 		}
 		mended[d.File] = true
 	}
@@ -313,14 +329,14 @@ func (v *Vault) merge(ctx context.Context) error {
 
 // crashFrom returns the first record that an open behind a crash may write into the log
 // again. It begins before that, so segments and pages that end before it are kept.
-func (v *Vault) crashFrom() uint64 {
-	if v.wal == nil { // nobody else opens this
+func (c *committer) crashFrom() uint64 {
+	if c.wal == nil { // nobody else opens this
 		return noLimit
 	}
-	if from := v.wal.Oldest(); from != noLimit {
+	if from := c.wal.Oldest(); from != noLimit {
 		return from
 	}
-	return v.ledger.synced // no group was written since the open
+	return c.ledger.startup.synced // no group was written since the open
 }
 
 // poke tells the goroutine that waits at a channel that there is something to do.

@@ -49,7 +49,7 @@ func TestStartOverWritesPagesAgain(t *testing.T) {
 	for i := range 40 {
 		s.group(put(fmt.Sprintf("k%02d", i%23), fmt.Sprintf("value %d", i)))
 		if i%10 == 9 && i < 35 {
-			if err := s.vault.settle(); err != nil {
+			if err := s.vault.publisher.settle(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -71,15 +71,15 @@ func TestStartOverWritesPagesAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		began := v.ledger.entry.size
+		began := v.ledger.startup.entry.size
 		for i := range 60 {
 			if _, err := v.Commit(context.Background(), put(fmt.Sprintf("n%02d", i), "x")); err != nil {
 				t.Fatal(err)
 			}
 		}
 		switch {
-		case open == 0 && (began != 0 || len(v.ledger.found) == 0):
-			t.Errorf("the open begins at %d and notes %q: no damage was met", began, v.ledger.found)
+		case open == 0 && (began != 0 || len(v.ledger.notes.found) == 0):
+			t.Errorf("the open begins at %d and notes %q: no damage was met", began, v.ledger.notes.found)
 		case open == 0 && v.ledger.stateCondemned():
 			t.Error("the open built the state again, and still no pages may be written")
 		case open > 0 && began == 0:
@@ -173,8 +173,8 @@ func TestShortLivesMerge(t *testing.T) {
 		}
 	}
 	store, v := openMain(t, mem, Options{ReadOnly: true})
-	if v.ledger.runs < 50 || v.View().height > 2+lives {
-		t.Errorf("%d runs, %d groups: this test tests nothing, or there are groups that nobody wrote", v.ledger.runs, v.View().height)
+	if v.ledger.startup.runs < 50 || v.View().height > 2+lives {
+		t.Errorf("%d runs, %d groups: this test tests nothing, or there are groups that nobody wrote", v.ledger.startup.runs, v.View().height)
 	}
 	if segments := len(v.ledger.index.Ends()); segments > 15+15 {
 		t.Errorf("%d segments after %d short lives", segments, lives)
@@ -194,7 +194,7 @@ func TestEndWaitsForMerges(t *testing.T) {
 		waits = append(waits, d)
 		return nil
 	}
-	if err := v.mergeAtEnd(); err != nil || len(waits) > 0 {
+	if err := v.compactor.mergeAtEnd(); err != nil || len(waits) > 0 {
 		t.Fatalf("no run has ended, and an end waits for %v, %v", waits, err)
 	}
 	run := func() {
@@ -202,7 +202,7 @@ func TestEndWaitsForMerges(t *testing.T) {
 	}
 	for ends := v.ledger.index.Ends(); len(ends) < 1+15 || ends[0].Runs != 16; ends = v.ledger.index.Ends() { // a wide one, and 15 runs
 		run()
-		if err := v.settle(); err != nil {
+		if err := v.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -211,7 +211,7 @@ func TestEndWaitsForMerges(t *testing.T) {
 		t.Fatal(err)
 	}
 	runs := time.Duration(len(v.ledger.index.Ends()) - 1)
-	if err := v.mergeAtEnd(); err != nil || runs < 16 || len(waits) != 1 || waits[0] != runs*125*time.Millisecond {
+	if err := v.compactor.mergeAtEnd(); err != nil || runs < 16 || len(waits) != 1 || waits[0] != runs*125*time.Millisecond {
 		t.Errorf("for %d runs an end waits for %v, %v", runs, waits, err)
 	}
 	if n := len(v.ledger.index.Ends()); n != 2 {
@@ -247,7 +247,7 @@ func TestNoCrashLeadsBackToTheBeginning(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			at, size = min(at, v.ledger.entry.size), v.View().Size()
+			at, size = min(at, v.ledger.startup.entry.size), v.View().Size()
 		}
 		return at, size
 	}
@@ -266,7 +266,7 @@ func TestNoCrashLeadsBackToTheBeginning(t *testing.T) {
 				t.Fatal(err)
 			}
 			if i%4 == 3 {
-				if err := v.settle(); err != nil {
+				if err := v.publisher.settle(); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -280,7 +280,7 @@ func TestNoCrashLeadsBackToTheBeginning(t *testing.T) {
 			if i%30 != 29 {
 				continue
 			}
-			if at, size := begins(mem.Clone()); at == 0 && v.wal.Oldest() > firstPages {
+			if at, size := begins(mem.Clone()); at == 0 && v.committer.wal.Oldest() > firstPages {
 				t.Fatalf("life %d, group %d: the open begins at record 0 of %d", life, i, size)
 			} else if at > 0 {
 				began++

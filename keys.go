@@ -6,12 +6,22 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+	"sync"
 	"time"
 
 	"graven/internal/fsx"
 	"graven/proof"
 	"graven/record"
 )
+
+// keyring has the signing keys that were here when the vault was opened. Those in force are in the authority's hands.
+type keyring struct {
+	component
+	signer   signer        // fixed: the log's key; nil if read-only
+	author   messageSigner // fixed: the same key, for documents
+	cosigner cosigner      // fixed: nil if read-only, or its key is not here
+	changing sync.Mutex    // held while keys change, from their making to the end
+}
 
 // loadDocuments reads the authority and the policy that genesis names; a replay
 // applies those that followed.
@@ -25,24 +35,24 @@ func (l *Ledger) loadDocuments() (err error) {
 
 // writePublicKeys makes the key files again that are missing or hold no key: they
 // stand in the authority. Another key than that is left for a check to name.
-func (v *Vault) writePublicKeys() error {
-	vkeys := v.ledger.tip.authority.vkeys
+func (k *keyring) writePublicKeys() error {
+	vkeys := k.ledger.tip.authority.vkeys
 	for i, name := range []string{logPub, cosignerPub} {
 		if i >= len(vkeys) {
 			break
 		}
-		text, err := readVKey(v.ledger.dir, name)
+		text, err := readVKey(k.ledger.dir, name)
 		switch {
 		case err == nil:
 			continue
 		case errors.Is(err, fs.ErrNotExist):
-			v.ledger.made(name, "the file was missing")
+			k.ledger.made(name, "the file was missing")
 		case errors.Is(err, proof.ErrFormat), errors.Is(err, proof.ErrUnknownVersion):
-			v.ledger.made(name, err.Error()+"; the damaged file was saved in meta/host/cut")
+			k.ledger.made(name, err.Error()+"; the damaged file was saved in meta/host/cut")
 		default:
 			return err
 		}
-		if err := replaceDerived(v.ledger.dir, name, []byte(text), []byte(vkeys[i]+"\n")); err != nil {
+		if err := replaceDerived(k.ledger.dir, name, []byte(text), []byte(vkeys[i]+"\n")); err != nil {
 			return err
 		}
 	}
@@ -138,10 +148,10 @@ func loadPublicKeys(dir fsx.Dir) (vkeys []string, err error) {
 const noSigner = "the log's signing key, " + logKey + ", is missing, which is normal for a read-only copy; if a graven signer holds the key, pass --signer-socket; if the vault has lost its keys, install them with graven adopt --key FILE"
 
 // loadSigner reads the log's signing key, which nobody else may be able to read.
-func (v *Vault) loadSigner() error {
-	skey, err := v.readSigner(logKey)
-	if errors.Is(err, fs.ErrNotExist) && v.ledger.opts.Signer != nil {
-		return v.borrowKeys()
+func (k *keyring) loadSigner() error {
+	skey, err := k.readSigner(logKey)
+	if errors.Is(err, fs.ErrNotExist) && k.ledger.opts.Signer != nil {
+		return k.borrowKeys()
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s", ErrReadOnly, noSigner)
@@ -149,7 +159,7 @@ func (v *Vault) loadSigner() error {
 	if err != nil {
 		return err
 	}
-	if info, err := v.ledger.dir.Stat(logKey); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if info, err := k.ledger.dir.Stat(logKey); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if err == nil && !info.Private {
 		return fmt.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", ErrInvalid, logKey)
@@ -158,12 +168,12 @@ func (v *Vault) loadSigner() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", logKey, err)
 	}
-	if v.author, err = proof.NewMessageSigner(skey); err != nil {
+	if k.author, err = proof.NewMessageSigner(skey); err != nil {
 		return fmt.Errorf("%s: %w", logKey, err)
 	}
-	v.signer = s
-	if skey, err = v.readSigner(cosignerKey); errors.Is(err, fs.ErrNotExist) {
-		v.ledger.note("%s is missing, so checkpoints are published without a cosignature", cosignerKey)
+	k.signer = s
+	if skey, err = k.readSigner(cosignerKey); errors.Is(err, fs.ErrNotExist) {
+		k.ledger.note("%s is missing, so checkpoints are published without a cosignature", cosignerKey)
 		return nil
 	} else if err != nil {
 		return err
@@ -172,7 +182,7 @@ func (v *Vault) loadSigner() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", cosignerKey, err)
 	}
-	v.cosigner = c
+	k.cosigner = c
 	return nil
 }
 
@@ -218,15 +228,15 @@ func (l *Ledger) splitNote(note []byte) (own, both []byte, err error) {
 }
 
 // privateKeys are the vault's keys with their secrets, for a new replica.
-func (v *Vault) privateKeys() (keys proof.Keys, err error) {
-	keys.Log.VKey = v.signer.VKey()
-	if keys.Log.SKey, err = v.readSigner(logKey); err != nil {
+func (k *keyring) privateKeys() (keys proof.Keys, err error) {
+	keys.Log.VKey = k.signer.VKey()
+	if keys.Log.SKey, err = k.readSigner(logKey); err != nil {
 		return keys, err
 	}
-	if v.cosigner == nil {
+	if k.cosigner == nil {
 		return keys, nil
 	}
-	keys.Cosigner.VKey = v.cosigner.VKey()
-	keys.Cosigner.SKey, err = v.readSigner(cosignerKey)
+	keys.Cosigner.VKey = k.cosigner.VKey()
+	keys.Cosigner.SKey, err = k.readSigner(cosignerKey)
 	return keys, err
 }

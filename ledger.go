@@ -43,22 +43,8 @@ type Ledger struct {
 	read     *cache.Pages // of index and pages, and of places of op lines:
 	opPlaces uint64       // their number as a file in it
 
-	recovered []string  // fixed: what the open put right, in plain words
-	found     []string  // fixed: what it met and left as it is
-	remade    []Finding // fixed: derived files that it made again
-	missing   []string  // fixed: folders that lack derived files
-
-	indexed   uint64          // fixed: the records that segments covered when the vault was opened
-	indexedBy merkle.Hash     // fixed: leaf hash of the commit line at their end, as the index has it; zero: it does not say
-	runs      uint64          // fixed: as many runs
-	base      *statestore.Set // fixed: the state pages that the open began with; nil: none
-	stumbled  uint64          // fixed: the size of the tree at which it could not begin; 0 if it could
-	entry     start           // fixed: where the open began
-	synced    uint64          // fixed: how many records the open knew to be synced
-	longer    bool            // fixed: it is read while a writer or a sync is at work behind the checkpoint, or was cut off there
-	lost      bool            // fixed: a sealed block could not be loaded
-	missed    []record.Block  // fixed: sealed blocks that the log records and the open did not find
-	mentioned block.Mark      // fixed: what had entered the blocks when the vault was opened
+	startup startup // fixed
+	notes   notes   // fixed
 
 	tip      tip                  // writer
 	recent   *recent              // writer
@@ -83,6 +69,29 @@ type Ledger struct {
 	endorsed atomic.Pointer[endorsement] // the newest that others have cosigned; nil: nothing; stored by Endorse
 	unaided  atomic.Pointer[endorsement] // the newest that was served without its witnesses; nil: none
 	past     pastStates                  // for proofs about the past
+}
+
+// startup is where loading began, and what it found in the derived files and the blocks.
+type startup struct {
+	indexed   uint64          // the records that segments covered when the vault was opened
+	indexedBy merkle.Hash     // leaf hash of the commit line at their end, as the index has it; zero: it does not say
+	runs      uint64          // as many runs
+	base      *statestore.Set // the state pages that the open began with; nil: none
+	stumbled  uint64          // the size of the tree at which it could not begin; 0 if it could
+	entry     start           // where the open began
+	synced    uint64          // how many records the open knew to be synced
+	longer    bool            // it is read while a writer or a sync is at work behind the checkpoint, or was cut off there
+	lost      bool            // a sealed block could not be loaded
+	missed    []record.Block  // sealed blocks that the log records and the open did not find
+	mentioned block.Mark      // what had entered the blocks when the vault was opened
+}
+
+// notes are what loading reports to the operator.
+type notes struct {
+	recovered []string  // what the open put right, in plain words
+	found     []string  // what it met and left as it is
+	remade    []Finding // derived files that it made again
+	missing   []string  // folders that lack derived files
 }
 
 // Owner is the live vault that a [Ledger] belongs to. Any goroutine may call its methods.
@@ -136,7 +145,7 @@ func (l *Ledger) share(why string, owner Owner) *Ledger {
 	s := newLedger(l.name, l.dir, l.host, l.opts, owner)
 	s.opts.ReadOnly, s.readOnly = true, why
 	s.genesis, s.first, s.founder, s.recent = l.genesis, l.first, l.founder, l.recent
-	s.recovered, s.found, s.remade = l.recovered, l.found, l.remade
+	s.notes.recovered, s.notes.found, s.notes.remade = l.notes.recovered, l.notes.found, l.notes.remade
 	s.journal, s.blocks, s.tiles, s.index, s.pages, s.read, s.opPlaces = l.journal, l.blocks, l.tiles, l.index, l.pages, l.read, l.opPlaces
 	return s
 }

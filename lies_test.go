@@ -16,8 +16,8 @@ import (
 func (s *script) past(tx *record.Tx) {
 	s.t.Helper()
 	v := s.vault
-	g := v.newGroup()
-	if err := errors.Join(v.add(g, tx), v.seal(g), v.persist(g)); err != nil {
+	g := v.committer.newGroup()
+	if err := errors.Join(v.committer.add(g, tx), v.committer.seal(g), v.committer.persist(g)); err != nil {
 		s.t.Fatal(err)
 	}
 }

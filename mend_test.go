@@ -181,7 +181,7 @@ func TestMergeMendsAll(t *testing.T) {
 	var hurt []string
 	for i := 0; len(hurt) < 3; i++ {
 		s.group(put(fmt.Sprint("k", i%7), fmt.Sprint(i)))
-		if err := s.vault.settle(); err != nil {
+		if err := s.vault.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 		if files := filesBelow(t, mem, "vaults/main/index/keys"); len(files) == 15 {
@@ -193,7 +193,7 @@ func TestMergeMendsAll(t *testing.T) {
 	}
 	for i := 0; len(filesBelow(t, mem, "vaults/main/index/keys")) > 14; i++ {
 		s.group(put(fmt.Sprint("k", i%7), fmt.Sprint("more", i)))
-		if err := s.vault.settle(); err != nil {
+		if err := s.vault.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 		if i > 20 {
@@ -420,7 +420,7 @@ func TestForgedKinds(t *testing.T) {
 		s.vault.ledger.recent.other(2, kind, record.Version)
 		forge(t, s, func(string, index.Version) bool { return false })
 		store, v := openMain(t, mem, scriptOptions())
-		if said, want := fmt.Sprint(v.ledger.found), "record 2 is a tx, the index says "+kind; !strings.Contains(said, want) {
+		if said, want := fmt.Sprint(v.ledger.notes.found), "record 2 is a tx, the index says "+kind; !strings.Contains(said, want) {
 			t.Errorf("the open says %s, wanted %q", said, want)
 		}
 		s = &script{t: t, store: store, vault: v}
@@ -463,7 +463,7 @@ func TestStartOverOnce(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				notes[i] = strings.Join(v.ledger.found, "; ")
+				notes[i] = strings.Join(v.ledger.notes.found, "; ")
 				if err := store.Close(); err != nil {
 					t.Fatal(err)
 				}

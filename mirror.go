@@ -118,7 +118,7 @@ func (s *Store) following(name string) (v *Vault, err error) {
 		return nil, errors.Join(v.ledger.damaged(err), v.closeRooms())
 	}
 	v.start()
-	if err := v.showAgain(); err != nil {
+	if err := v.publisher.showAgain(); err != nil {
 		return nil, errors.Join(err, v.close())
 	}
 	s.mu.Lock()
@@ -146,9 +146,9 @@ func (v *Vault) shownView() *View {
 // sync the first one is that of a reader of the folder, which is closed with the front.
 func (v *Vault) newFront(view *View, early *Vault) *Vault {
 	f := &Vault{mirror: v.mirror, front: true, early: early}
-	f.ledger = v.ledger.share(onlySynced(v.mirror), owner{f})
+	f.attach(v.ledger.share(onlySynced(v.mirror), owner{f}))
 	if early != nil {
-		f.ledger.found = early.ledger.found
+		f.ledger.notes.found = early.ledger.notes.found
 	}
 	f.scrub = newScrubber(f)
 	f.present(view)
@@ -164,7 +164,7 @@ func onlySynced(of string) string {
 // present moves a front to a view that was published.
 func (v *Vault) present(view *View) {
 	v.ledger.view.Store(view)
-	v.published.Store(view.Size())
+	v.publisher.published.Store(view.Size())
 	v.grown.ring()
 }
 
@@ -199,25 +199,25 @@ func (a *authority) open(note []byte) (proof.Checkpoint, error) {
 
 // showAgain publishes the checkpoint that the last sync went to, if the mirror got so far
 // and has lost its own.
-func (v *Vault) showAgain() error {
-	if exists, err := v.ledger.dir.Exists("checkpoint"); exists || err != nil {
+func (p *publisher) showAgain() error {
+	if exists, err := p.ledger.dir.Exists("checkpoint"); exists || err != nil {
 		return err
 	}
-	note, err := v.ledger.dir.ReadFile(incomingFile, maxCheckpoint)
+	note, err := p.ledger.dir.ReadFile(incomingFile, maxCheckpoint)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // it never had one
 	}
 	if err != nil {
 		return err
 	}
-	head, err := openNote(note, v.View().authority.vkeys...)
+	head, err := openNote(note, p.ledger.View().authority.vkeys...)
 	ctx, stop := context.WithTimeout(context.Background(), openPatience)
 	defer stop()
-	if err != nil || head.Size > v.ledger.tip.next || v.View().holdsLarge(ctx, 0, head.Size) != nil {
+	if err != nil || head.Size > p.ledger.tip.next || p.ledger.View().holdsLarge(ctx, 0, head.Size) != nil {
 		return nil // the next sync brings a good one
 	}
-	v.ledger.made("checkpoint", "the file was missing")
-	return v.show(head, note)
+	p.ledger.made("checkpoint", "the file was missing")
+	return p.show(head, note)
 }
 
 // publicKeys are the verifier keys in the vault's folder, the log's first; what
@@ -279,23 +279,23 @@ func (s *Store) makeMirror(name, text string, g *record.Genesis, first *received
 
 // show publishes a checkpoint of the source over records that the mirror has,
 // durably. From here on readers see them.
-func (v *Vault) show(head proof.Checkpoint, note []byte) error {
-	if err := v.settle(); err != nil {
+func (p *publisher) show(head proof.Checkpoint, note []byte) error {
+	if err := p.settle(); err != nil {
 		return err
 	}
-	root, err := v.ledger.rootAt(head.Size)
+	root, err := p.ledger.rootAt(head.Size)
 	if err != nil {
 		return err
 	}
 	if root != head.Root {
 		return fmt.Errorf("%w: the mirror's root at size %d is %v, the checkpoint says %v", ErrDamaged, head.Size, root, head.Root)
 	}
-	if err := v.announce(v.View().authority, note); err != nil {
-		return v.behind("publishing the source's checkpoint", err)
+	if err := p.announce(p.ledger.View().authority, note); err != nil {
+		return p.behind("publishing the source's checkpoint", err)
 	}
-	v.shown = head.Size
-	if err := v.dropSealed(v.shown); err != nil {
-		return v.behind("finishing a sealed block", err)
+	p.shown = head.Size
+	if err := p.dropSealed(p.shown); err != nil {
+		return p.behind("finishing a sealed block", err)
 	}
 	return nil
 }

@@ -61,9 +61,9 @@ func (s *Store) open(ctx context.Context, name string) (*Vault, error) {
 	}
 	for {
 		v := s.newVault(name, o)
-		v.mirror, v.lapse = mirror, lapse
+		v.mirror, v.recovery.lapse = mirror, lapse
 		if first != nil {
-			v.ledger.recovered, v.ledger.remade, v.ledger.found = first.ledger.recovered, first.ledger.remade, slices.Clip(first.ledger.found)
+			v.ledger.notes.recovered, v.ledger.notes.remade, v.ledger.notes.found = first.ledger.notes.recovered, first.ledger.notes.remade, slices.Clip(first.ledger.notes.found)
 		}
 		err := v.open(s.lock != nil)
 		if err == nil {
@@ -88,11 +88,11 @@ func (s *Store) endAlone(name string) error {
 	if v.ledger.genesis, err = readGenesis(v.ledger.dir); err != nil {
 		return err
 	}
-	if err := v.openWAL(); err != nil {
+	if err := v.recovery.openWAL(); err != nil {
 		return err
 	}
-	held, err := survey(v.wal)
-	if err = errors.Join(err, v.wal.Close()); err != nil || held.next <= checkpointSize(v.ledger.dir) {
+	held, err := survey(v.committer.wal)
+	if err = errors.Join(err, v.committer.wal.Close()); err != nil || held.next <= checkpointSize(v.ledger.dir) {
 		return v.ledger.damaged(err)
 	}
 	if v, err = s.openAlone(name); err != nil {
@@ -108,8 +108,8 @@ func (s *Store) newVault(name string, o Options) *Vault {
 
 // newVault returns a vault that is not open yet.
 func newVault(name string, dir fsx.Dir, host Host, o Options) *Vault {
-	v := &Vault{sealing: map[block.OpenBlock]bool{}, unsealed: map[string]unsealed{}, pending: map[artifactKey]struct{}{}}
-	v.ledger = newLedger(name, dir, host, o, owner{v})
+	v := &Vault{}
+	v.attach(newLedger(name, dir, host, o, owner{v}))
 	return v
 }
 
@@ -117,19 +117,19 @@ func newVault(name string, dir fsx.Dir, host Host, o Options) *Vault {
 type owner struct{ v *Vault }
 
 func (o owner) Writable() error       { return o.v.writable() }
-func (o owner) Damaged(err error)     { o.v.tellDamage(err) }
+func (o owner) Damaged(err error)     { o.v.replica.tellDamage(err) }
 func (o owner) Repaired(f Finding)    { o.v.scrub.find(f) }
-func (o owner) RecoveryStart() uint64 { return o.v.crashFrom() }
-func (o owner) Standalone() bool      { return o.v.shared == nil && !o.v.following }
+func (o owner) RecoveryStart() uint64 { return o.v.committer.crashFrom() }
+func (o owner) Standalone() bool      { return o.v.replica.shared == nil && !o.v.following }
 
 // RestoreBlocks implements [Recovery].
-func (v *Vault) RestoreBlocks() error {
-	if v.restoring {
-		if err := v.restoreBlocks(); err != nil {
+func (r *recovery) RestoreBlocks() error {
+	if r.restoring {
+		if err := r.restoreBlocks(); err != nil {
 			return err
 		}
 	}
-	return v.ledger.blocks.SweepUploads(func(record.ID) bool { return v.shared != nil }) // see SweepWaiting
+	return r.ledger.blocks.SweepUploads(func(record.ID) bool { return r.vault.replica.shared != nil }) // see SweepWaiting
 }
 
 const maxCheckpoint = 1 << 20
@@ -156,11 +156,11 @@ func (v *Vault) open(alone bool) error {
 	if err != nil {
 		return err
 	}
-	if v.ledger.opts.ReadOnly || marked && v.adopting == nil {
+	if v.ledger.opts.ReadOnly || marked && v.recovery.adopting == nil {
 		v.ledger.opts.ReadOnly = true
-		return v.openReading(alone)
+		return v.recovery.openReading(alone)
 	}
-	return v.openWriting()
+	return v.recovery.openWriting()
 }
 
 // agree holds the mark of a clean end against the published checkpoint: closing
@@ -190,80 +190,80 @@ func (l *Ledger) wasNoLonger(s *scanner) error {
 }
 
 // openWriting recovers if that is needed, loads, and makes the vault ready to commit.
-func (v *Vault) openWriting() error {
-	if info, err := v.ledger.dir.Stat(cleanFile); err == nil && info.Dir {
+func (r *recovery) openWriting() error {
+	if info, err := r.ledger.dir.Stat(cleanFile); err == nil && info.Dir {
 		return fmt.Errorf("%s: %w", cleanFile, fsx.ErrFolder) // before a group needs it
 	}
-	if !v.following {
-		if err := fitToSign(v.ledger.host.Disk); err != nil {
+	if !r.vault.following {
+		if err := fitToSign(r.ledger.host.Disk); err != nil {
 			return err
 		}
-		if err := v.loadSigner(); err != nil {
+		if err := r.vault.keyring.loadSigner(); err != nil {
 			return err
 		}
-		v.lookAtMark()
+		r.lookAtMark()
 	}
 	for _, folder := range []string{".", "log", "meta/authority", "meta/policy", "meta/keys/pub", "meta/keys/priv", "meta/host", forkFolder} {
-		if err := v.ledger.dir.Sweep(folder); err != nil { // what a crash left half published
+		if err := r.ledger.dir.Sweep(folder); err != nil { // what a crash left half published
 			return err
 		}
 	}
-	if err := v.ledger.dir.DiscardAll("tmp"); err != nil {
+	if err := r.ledger.dir.DiscardAll("tmp"); err != nil {
 		return err
 	}
-	s, err := v.recover()
+	s, err := r.recover()
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(v.ledger.tiles.Sweep(), v.ledger.index.Sweep(), v.ledger.pages.Collect()); err != nil {
+	if err := errors.Join(r.ledger.tiles.Sweep(), r.ledger.index.Sweep(), r.ledger.pages.Collect()); err != nil {
 		return err
 	}
 	// Before blocks are cut or uploads swept away: log and WAL
 	// apart, which recovery only completes, a vault that is refused or may not be
 	// written is left as it was found.
-	if err := errors.Join(v.ledger.wasNoLonger(s), v.coverPublished(s)); err != nil {
+	if err := errors.Join(r.ledger.wasNoLonger(s), r.vault.publisher.coverPublished(s)); err != nil {
 		return err
 	}
-	if err := v.judgeAdoption(s); err != nil {
+	if err := r.judgeAdoption(s); err != nil {
 		return err
 	}
-	if s, err = v.ledger.loadOrStartOver(s, v.ledger.readOnly == "" && len(s.lacks) == 0, v); err != nil {
+	if s, err = r.ledger.loadOrStartOver(s, r.ledger.readOnly == "" && len(s.lacks) == 0, r); err != nil {
 		return err
 	}
-	if v.ledger.readOnly == "" {
-		if err := v.writePublicKeys(); err != nil {
+	if r.ledger.readOnly == "" {
+		if err := r.vault.keyring.writePublicKeys(); err != nil {
 			return err
 		}
-		if err := v.wal.Reset(); err != nil {
+		if err := r.vault.committer.wal.Reset(); err != nil {
 			return err
 		}
-		v.ledger.keepPages()
-		v.ledger.pages.Guard(v.crashFrom())
-		if err := v.dropGone(); err != nil {
+		r.ledger.keepPages()
+		r.ledger.pages.Guard(r.vault.committer.crashFrom())
+		if err := r.vault.snapshots.dropGone(); err != nil {
 			return err
 		}
 	}
-	view, err := v.newView(v.ledger.tip, s.commit)
+	view, err := r.vault.committer.newView(r.ledger.tip, s.commit)
 	if err != nil {
 		return err
 	}
-	v.ledger.view.Store(view)
-	if v.ledger.readOnly != "" {
+	r.ledger.view.Store(view)
+	if r.ledger.readOnly != "" {
 		return nil
 	}
-	v.ledger.index.SetMender(v.ledger.mendIndex)
-	if v.shared != nil {
-		v.ledger.blocks.SetHealer(v.shared.Heal)
+	r.ledger.index.SetMender(r.ledger.mendIndex)
+	if r.vault.replica.shared != nil {
+		r.ledger.blocks.SetHealer(r.vault.replica.shared.Heal)
 	}
-	if err := v.ledger.mendTiles(view); err != nil {
-		return v.ledger.damaged(err)
+	if err := r.ledger.mendTiles(view); err != nil {
+		return r.ledger.damaged(err)
 	}
-	v.lookAtPolicy(view.policy)
-	v.recallEndorsed(view)
-	if v.adopting != nil && v.adopting.next != nil {
+	r.vault.publisher.lookAtPolicy(view.policy)
+	r.recallEndorsed(view)
+	if r.adopting != nil && r.adopting.next != nil {
 		return nil // nothing is published before the new key is in force
 	}
-	return v.settle()
+	return r.vault.publisher.settle()
 }
 
 // readGenesis reads the first line of the log.
@@ -303,19 +303,19 @@ func readGenesis(dir fsx.Dir) (*record.Genesis, error) {
 // scan reads the log from the start of the open up to a size.
 func (l *Ledger) scan(limit uint64) (*scanner, journal.Tail, error) {
 	s, line, finish, err := l.newScan()
-	if l.entry.size > 0 && errors.Is(err, index.ErrDamaged) {
+	if l.startup.entry.size > 0 && errors.Is(err, index.ErrDamaged) {
 		return l.scanAll(limit, err)
 	}
 	if err != nil {
 		return nil, journal.Tail{}, err
 	}
-	tail, err := l.journal.ScanFrom(l.entry.from, func(seq uint64, text []byte, at journal.Pos) error {
+	tail, err := l.journal.ScanFrom(l.startup.entry.from, func(seq uint64, text []byte, at journal.Pos) error {
 		if seq >= limit {
 			return errEnough
 		}
 		return line(seq, text, at)
 	})
-	if l.entry.size > 0 && (errors.Is(err, errStart) || errors.Is(err, journal.ErrPosition) || s.size == 0) {
+	if l.startup.entry.size > 0 && (errors.Is(err, errStart) || errors.Is(err, journal.ErrPosition) || s.size == 0) {
 		// Whatever it is, it lies before the start, or beside the log.
 		return l.scanAll(limit, err)
 	}
@@ -337,7 +337,7 @@ func (l *Ledger) scanAll(limit uint64, why error) (*scanner, journal.Tail, error
 	} else {
 		l.note("%v; reading the log from the beginning", why)
 	}
-	l.stumbled, l.entry = l.entry.size-1, start{}
+	l.startup.stumbled, l.startup.entry = l.startup.entry.size-1, start{}
 	return l.scan(limit)
 }
 
@@ -345,7 +345,7 @@ func (l *Ledger) scanAll(limit uint64, why error) (*scanner, journal.Tail, error
 // takes the lines from there on. Call finish at the end of the scan.
 func (l *Ledger) newScan() (s *scanner, line journal.LineFunc, finish func(), err error) {
 	s = newScanner()
-	if l.entry.size > 0 {
+	if l.startup.entry.size > 0 {
 		s.genesis = l.genesis
 		if err := l.features(s); err != nil {
 			return nil, nil, nil, err
@@ -364,9 +364,9 @@ func (l *Ledger) newScan() (s *scanner, line journal.LineFunc, finish func(), er
 			finish()
 		}
 	}
-	before := approach{start: l.entry, tiles: l.tiles, scan: s}
+	before := approach{start: l.startup.entry, tiles: l.tiles, scan: s}
 	line = func(seq uint64, text []byte, at journal.Pos) error {
-		if seq < l.entry.size {
+		if seq < l.startup.entry.size {
 			return before.line(seq, text, at)
 		}
 		return s.line(seq, text, at)
@@ -397,7 +397,7 @@ var errEnough = errors.New("enough") // ends a scan; never leaves this package
 // they are let go, and everything is loaded from the log.
 func (l *Ledger) loadOrStartOver(s *scanner, mend bool, r Recovery) (*scanner, error) {
 	err := l.load(s, mend, r)
-	if !errors.Is(l.damaged(err), ErrDamaged) || l.indexed == 0 && l.base == nil {
+	if !errors.Is(l.damaged(err), ErrDamaged) || l.startup.indexed == 0 && l.startup.base == nil {
 		return s, err
 	}
 	l.note("%v; rebuilding the index and state from the log", err)
@@ -435,12 +435,12 @@ func (l *Ledger) load(s *scanner, mend bool, r Recovery) error {
 	if len(s.lacks) > 0 {
 		l.readOnly = "the vault's ledger uses " + strings.Join(s.lacks, ", ") + ", which this program does not support; open the vault with a newer version"
 	}
-	if s.size < l.indexed || l.base != nil && s.size < l.base.Position {
+	if s.size < l.startup.indexed || l.startup.base != nil && s.size < l.startup.base.Position {
 		// The log is shorter than index or pages: they are of what was lost.
 		if err := l.choose(s.size); err != nil {
 			return err
 		}
-		l.entry = start{} // all of it was scanned
+		l.startup.entry = start{} // all of it was scanned
 	}
 	err := l.loadBlocks(s.blocks, mend)
 	if err == nil && mend {
@@ -482,14 +482,14 @@ func (l *Ledger) loadBlocks(sealed []record.Block, mend bool) error {
 			err = l.blocks.Admit(rec) // a crash between its group and its publication
 		}
 		if errors.Is(err, block.ErrMissing) && rec.Number != nil {
-			l.missed = append(l.missed, rec) // its open file may still be there
+			l.startup.missed = append(l.startup.missed, rec) // its open file may still be there
 		}
 		// The record holds the file's hash: a file that says that it is of
 		// another vault or version is not the file that was recorded.
 		for _, met := range []error{block.ErrDamaged, block.ErrMissing, block.ErrWrongVault, block.ErrUnknownVersion} {
 			if errors.Is(err, met) {
 				l.note("%v", err)
-				l.lost, err = true, nil
+				l.startup.lost, err = true, nil
 			}
 		}
 		if err != nil {
@@ -504,7 +504,7 @@ func (l *Ledger) loadBlocks(sealed []record.Block, mend bool) error {
 	if err := l.blocks.LoadFound(); err != nil {
 		return err
 	}
-	if l.longer {
+	if l.startup.longer {
 		// A block may be sealed by a record behind the checkpoint, and its open file
 		// gone; sealed files never go.
 		l.blocks.LoadUnnamed()
@@ -521,8 +521,8 @@ func (v *Vault) closeRooms() error {
 		return nil
 	}
 	var err error
-	if v.wal != nil {
-		err = v.wal.Close()
+	if v.committer.wal != nil {
+		err = v.committer.wal.Close()
 	}
 	return errors.Join(err, v.ledger.close())
 }

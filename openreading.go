@@ -61,24 +61,24 @@ const onlyReading = "it was opened for reading"
 // openReading loads what is there and changes nothing. Beside a writer, or
 // after an unclean end that could not be recovered, it stops at the published
 // checkpoint: all below it is synced and can no longer change.
-func (v *Vault) openReading(alone bool) error {
-	v.ledger.readOnly = onlyReading
-	if _, err := v.ledger.dir.Stat(logKey); errors.Is(err, fs.ErrNotExist) && v.ledger.opts.Signer == nil {
-		v.ledger.readOnly = noSigner
+func (r *recovery) openReading(alone bool) error {
+	r.ledger.readOnly = onlyReading
+	if _, err := r.ledger.dir.Stat(logKey); errors.Is(err, fs.ErrNotExist) && r.ledger.opts.Signer == nil {
+		r.ledger.readOnly = noSigner
 	}
-	if size, marked, err := readRestored(v.ledger.dir); err != nil {
+	if size, marked, err := readRestored(r.ledger.dir); err != nil {
 		return err
 	} else if marked {
-		v.ledger.readOnly = restoredWhy(size)
+		r.ledger.readOnly = restoredWhy(size)
 	}
-	if v.mirror != "" {
-		v.ledger.readOnly = onlySynced(v.mirror)
+	if r.vault.mirror != "" {
+		r.ledger.readOnly = onlySynced(r.vault.mirror)
 	}
-	head, note, err := readCheckpoint(v.ledger.dir)
-	if v.mirror != "" && errors.Is(err, fs.ErrNotExist) {
+	head, note, err := readCheckpoint(r.ledger.dir)
+	if r.vault.mirror != "" && errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: the mirror's checkpoint is missing; run graven sync again, or run graven rebuild if an earlier sync had finished", ErrUnfinished)
 	}
-	if why := cmp.Or(v.lapse, v.ledger.readOnly); errors.Is(err, fs.ErrNotExist) && why != onlyReading {
+	if why := cmp.Or(r.lapse, r.ledger.readOnly); errors.Is(err, fs.ErrNotExist) && why != onlyReading {
 		return fmt.Errorf("%w; no command can write to this vault now: %s", err, why)
 	}
 	if err != nil {
@@ -86,27 +86,27 @@ func (v *Vault) openReading(alone bool) error {
 	}
 	// After a clean end nothing may stand behind the checkpoint, or it is an older one.
 	limit, until := head.Size, head.Size
-	if n, clean := readClean(v.ledger.dir); alone && clean {
-		if err := errors.Join(agree(n, head), walWithin(v.ledger.dir, v.ledger.genesis, &v.ledger.opts, n)); err != nil {
+	if n, clean := readClean(r.ledger.dir); alone && clean {
+		if err := errors.Join(agree(n, head), walWithin(r.ledger.dir, r.ledger.genesis, &r.ledger.opts, n)); err != nil {
 			return err
 		}
 		until = noLimit
-	} else if alone && v.mirror != "" {
-		v.ledger.note("a sync of this mirror did not finish; only records up to the published checkpoint are read")
+	} else if alone && r.vault.mirror != "" {
+		r.ledger.note("a sync of this mirror did not finish; only records up to the published checkpoint are read")
 	} else if alone {
 		why := "the vault was not closed cleanly"
-		if v.lapse != "" {
-			why, v.ledger.readOnly = v.lapse, v.lapse
+		if r.lapse != "" {
+			why, r.ledger.readOnly = r.lapse, r.lapse
 		}
-		v.ledger.note("%s; only records up to the published checkpoint are read", why)
+		r.ledger.note("%s; only records up to the published checkpoint are read", why)
 	}
-	v.ledger.longer = until != noLimit
-	if err := v.ledger.openDerived(limit); err != nil {
+	r.ledger.startup.longer = until != noLimit
+	if err := r.ledger.openDerived(limit); err != nil {
 		return err
 	}
-	s, tail, err := v.ledger.scan(until)
+	s, tail, err := r.ledger.scan(until)
 	if err == nil && until == noLimit {
-		err = errors.Join(endsAt(limit, s, tail), v.ledger.wasNoLonger(s))
+		err = errors.Join(endsAt(limit, s, tail), r.ledger.wasNoLonger(s))
 	}
 	if err != nil {
 		return err
@@ -117,23 +117,23 @@ func (v *Vault) openReading(alone bool) error {
 	if root := s.tree.Root(); root != head.Root {
 		return fmt.Errorf("%w: the first %d records of the log have root %v, the published checkpoint says %v", ErrDamaged, limit, root, head.Root)
 	}
-	if s, err = v.ledger.loadOrStartOver(s, false, v); err != nil {
+	if s, err = r.ledger.loadOrStartOver(s, false, r); err != nil {
 		return err
 	}
-	own, both, err := v.ledger.splitNote(note)
+	own, both, err := r.ledger.splitNote(note)
 	if err != nil {
 		return err
 	}
 	if until == noLimit {
-		v.ledger.findMissing()
+		r.ledger.findMissing()
 	}
-	if vkeys := v.ledger.tip.authority.vkeys; len(vkeys) > 1 && !signedBy(note, vkeys[1]) {
-		v.ledger.note("checkpoint: %s", notCosigned)
+	if vkeys := r.ledger.tip.authority.vkeys; len(vkeys) > 1 && !signedBy(note, vkeys[1]) {
+		r.ledger.note("checkpoint: %s", notCosigned)
 	}
-	v.published.Store(head.Size)
-	v.ledger.view.Store(&View{
-		ledger: v.ledger, head: head, note: own, both: both, at: s.time, commit: s.commit, pos: head.Size - 1, state: v.ledger.tip.state,
-		tree: v.ledger.tiles.Snapshot(), height: s.chain.Height, epoch: s.chain.Epoch, policy: v.ledger.tip.policy, authority: v.ledger.tip.authority, witnesses: v.ledger.tip.witnesses, space: record.SpaceUser, versions: v.ledger.tip.versions, newest: true,
+	r.vault.publisher.published.Store(head.Size)
+	r.ledger.view.Store(&View{
+		ledger: r.ledger, head: head, note: own, both: both, at: s.time, commit: s.commit, pos: head.Size - 1, state: r.ledger.tip.state,
+		tree: r.ledger.tiles.Snapshot(), height: s.chain.Height, epoch: s.chain.Epoch, policy: r.ledger.tip.policy, authority: r.ledger.tip.authority, witnesses: r.ledger.tip.witnesses, space: record.SpaceUser, versions: r.ledger.tip.versions, newest: true,
 	})
 	return nil
 }
@@ -142,13 +142,13 @@ func (v *Vault) openReading(alone bool) error {
 // read just now, does not have.
 func (l *Ledger) findMissing() {
 	if l.endedRuns() > 0 {
-		l.missing = append(l.missing, "index")
+		l.notes.missing = append(l.notes.missing, "index")
 	}
 	if l.tip.state.Puts() >= l.opts.closePuts {
-		l.missing = append(l.missing, "state")
+		l.notes.missing = append(l.notes.missing, "state")
 	}
 	if _, err := l.dir.Stat("tile"); errors.Is(err, fs.ErrNotExist) && l.tip.next >= merkle.TileWidth {
-		l.missing = append(l.missing, "tile")
+		l.notes.missing = append(l.notes.missing, "tile")
 	}
 }
 

@@ -68,124 +68,124 @@ func (r *Receipt) Proof() ([]byte, error) { return r.view.ProveRecord(r.Seq) }
 // persist makes a sealed group durable and visible, and answers its callers.
 // It runs beside the committer, one group at a time. An error says that no
 // byte of the group was written, or that the vault is poisoned.
-func (v *Vault) persist(g *group) error {
-	if err := v.writable(); err != nil {
+func (c *committer) persist(g *group) error {
+	if err := c.vault.writable(); err != nil {
 		return err
 	}
-	if err := v.reachSigner(); err != nil {
+	if err := c.vault.keyring.reachSigner(); err != nil {
 		return err
 	}
 	w := &wal.Group{
 		Height: g.before.height, Joined: g.joined, First: g.before.next,
-		LogFile: v.ledger.journal.Tail().File, LogOffset: v.ledger.journal.Tail().Offset,
+		LogFile: c.ledger.journal.Tail().File, LogOffset: c.ledger.journal.Tail().Offset,
 		Records: g.records, Lines: g.lines,
 	}
 	size := len(g.lines)
 	for _, class := range sortedClasses(g.classes) {
-		number, offset, _ := v.ledger.blocks.Tail(class)
-		frames := v.ledger.blocks.Encode(class, g.artifacts[class])
+		number, offset, _ := c.ledger.blocks.Tail(class)
+		frames := c.ledger.blocks.Encode(class, g.artifacts[class])
 		w.Sections = append(w.Sections, wal.Section{Class: class, Number: number, Offset: offset, Count: len(g.artifacts[class]), Bytes: frames})
 		size += len(frames)
 	}
-	if err := v.reserve(w, g.admits, size); err != nil {
+	if err := c.reserve(w, g.admits, size); err != nil {
 		return err
 	}
-	if err := v.harden(w, g); err != nil {
+	if err := c.harden(w, g); err != nil {
 		return err
 	}
 	// The group is durable: a crash from here on replays it from the WAL.
-	if err := v.file(w, g.admits, g.seals); err != nil {
-		return v.poisoned("writing log and blocks", err)
+	if err := c.file(w, g.admits, g.seals); err != nil {
+		return c.vault.poisoned("writing log and blocks", err)
 	}
 	if g.ended != nil {
-		v.ledger.finishRun(g.ended, v.ledger.blocks.Mark())
+		c.ledger.finishRun(g.ended, c.ledger.blocks.Mark())
 	}
-	v.ledger.tiles.Append(g.leaves)
-	view, err := v.signed(g)
+	c.ledger.tiles.Append(g.leaves)
+	view, err := c.signed(g)
 	if err != nil {
-		return v.poisoned("signing a checkpoint", err)
+		return c.vault.poisoned("signing a checkpoint", err)
 	}
-	v.ledger.view.Store(view)
-	v.grown.ring()
-	v.leaveOldGround(view)
-	v.reply(g, view)
-	if v.shared == nil { // otherwise the cluster says when: see Settle
-		poke(v.dirty)
+	c.ledger.view.Store(view)
+	c.vault.grown.ring()
+	c.vault.compactor.leaveOldGround(view)
+	c.reply(g, view)
+	if c.vault.replica.shared == nil { // otherwise the cluster says when: see Settle
+		poke(c.vault.publisher.dirty)
 	}
 	// A bulk load ends runs faster than the timer settles them. The keeper starts early then, so
 	// that it works while the load continues, instead of relieve making the load wait.
-	if view.state.Weight() >= v.ledger.opts.stateBytes || g.ops >= bulkChunk && view.state.Puts() >= v.ledger.opts.statePuts {
-		poke(v.covered)
+	if view.state.Weight() >= c.ledger.opts.stateBytes || g.ops >= bulkChunk && view.state.Puts() >= c.ledger.opts.statePuts {
+		poke(c.vault.compactor.covered)
 	}
 	return nil
 }
 
 // harden is the commit point: when it returns nil, the group is durable. One that a cluster
 // decided is so before it comes here.
-func (v *Vault) harden(w *wal.Group, g *group) error {
+func (c *committer) harden(w *wal.Group, g *group) error {
 	if g.decided != nil {
 		return sameAs(g.decided, w)
 	}
-	if err := v.spread(g.admits); err != nil {
+	if err := c.vault.replica.spread(g.admits); err != nil {
 		return err
 	}
 	// A crash before the sync returns leaves a torn frame, which recovery drops
 	// (or a whole one, which it keeps): the group was never acknowledged.
-	if err := v.wal.Append(w); err != nil {
-		return v.poisoned("appending to the write-ahead log", err)
+	if err := c.wal.Append(w); err != nil {
+		return c.vault.poisoned("appending to the write-ahead log", err)
 	}
-	if err := v.wal.Sync(); err != nil {
+	if err := c.wal.Sync(); err != nil {
 		if errors.Is(err, ErrNotLeader) || errors.Is(err, ErrUnknown) {
-			return fmt.Errorf("vault %q: %w", v.ledger.name, err) // nothing is on its way to log and blocks
+			return fmt.Errorf("vault %q: %w", c.ledger.name, err) // nothing is on its way to log and blocks
 		}
-		return v.poisoned("syncing the write-ahead log", err)
+		return c.vault.poisoned("syncing the write-ahead log", err)
 	}
 	return nil
 }
 
 // reserve finds room for a group in WAL, log and blocks before its first byte
 // is written, so that a full disk refuses it whole.
-func (v *Vault) reserve(w *wal.Group, admits []record.Block, size int) error {
-	if err := v.relieve(); err != nil {
+func (c *committer) reserve(w *wal.Group, admits []record.Block, size int) error {
+	if err := c.relieve(); err != nil {
 		return err
 	}
-	v.filing.Lock()
-	defer v.filing.Unlock()
+	c.filing.Lock()
+	defer c.filing.Unlock()
 	refuse := func(where string, err error) error {
 		if errors.Is(err, fsx.ErrNoSpace) {
-			return fmt.Errorf("vault %q: %w: no disk space for %d bytes in %s; nothing was written; free some space and try again: %w", v.ledger.name, ErrFull, size, where, err)
+			return fmt.Errorf("vault %q: %w: no disk space for %d bytes in %s; nothing was written; free some space and try again: %w", c.ledger.name, ErrFull, size, where, err)
 		}
-		return v.poisoned("reserving disk space in "+where, err)
+		return c.vault.poisoned("reserving disk space in "+where, err)
 	}
-	if !v.markedOpen {
+	if !c.markedOpen {
 		// All of it is published by now. It would lead a crash back to before its
 		// records, and behind a clean end no state pages are kept that are so old.
-		if err := v.wal.Clear(); err != nil {
+		if err := c.wal.Clear(); err != nil {
 			return refuse("the write-ahead log", err)
 		}
 	}
-	if err := v.wal.Reserve(w.BodyLen()); err != nil {
+	if err := c.wal.Reserve(w.BodyLen()); err != nil {
 		return refuse("the write-ahead log", err)
 	}
-	if err := v.ledger.journal.Reserve(len(w.Lines)); err != nil {
+	if err := c.ledger.journal.Reserve(len(w.Lines)); err != nil {
 		return refuse("the log", err)
 	}
 	for _, s := range w.Sections {
-		if err := v.ledger.blocks.Reserve(s.Class, len(s.Bytes)); err != nil {
+		if err := c.ledger.blocks.Reserve(s.Class, len(s.Bytes)); err != nil {
 			return refuse("the blocks", err)
 		}
 	}
 	for _, b := range admits {
-		if err := v.ledger.dir.MakeFolder("blocks/sealed/" + b.ID.Hex()[:2]); err != nil {
+		if err := c.ledger.dir.MakeFolder("blocks/sealed/" + b.ID.Hex()[:2]); err != nil {
 			return refuse("blocks/sealed", err)
 		}
 	}
 	// Last, so that nothing above uses it up: with copy-on-write the reservations are not enough.
-	if err := v.ledger.dir.HoldSpare(int64(w.BodyLen())); err != nil {
+	if err := c.ledger.dir.HoldSpare(int64(w.BodyLen())); err != nil {
 		return refuse("the write-ahead log", err)
 	}
 	// Only now that the WAL has a file: an open vault without one has lost it.
-	if err := v.markOpen(); err != nil {
+	if err := c.markOpen(); err != nil {
 		return refuse("meta", err)
 	}
 	return nil
@@ -193,48 +193,48 @@ func (v *Vault) reserve(w *wal.Group, admits []record.Block, size int) error {
 
 // file puts a durable group into the log and the blocks, without syncing.
 // Recovery has its own entry to the same rooms, which rewrites.
-func (v *Vault) file(w *wal.Group, admits, seals []record.Block) error {
-	v.filing.Lock()
-	defer v.filing.Unlock()
-	if err := v.ledger.journal.Append(w.Lines, w.Records); err != nil {
+func (c *committer) file(w *wal.Group, admits, seals []record.Block) error {
+	c.filing.Lock()
+	defer c.filing.Unlock()
+	if err := c.ledger.journal.Append(w.Lines, w.Records); err != nil {
 		return err
 	}
 	for _, s := range w.Sections {
-		if err := v.ledger.blocks.Append(s.Class, s.Number, s.Offset, s.Bytes); err != nil {
+		if err := c.ledger.blocks.Append(s.Class, s.Number, s.Offset, s.Bytes); err != nil {
 			return err
 		}
 	}
-	return v.endGroup(w.Sections, admits, seals)
+	return c.endGroup(w.Sections, admits, seals)
 }
 
 // endGroup does what stands at the border of two groups: rotation, full
 // blocks, admitted and sealed ones. The live path and recovery share it.
-func (v *Vault) endGroup(sections []wal.Section, admits, seals []record.Block) error {
-	v.ledger.journal.EndGroup()
+func (c *committer) endGroup(sections []wal.Section, admits, seals []record.Block) error {
+	c.ledger.journal.EndGroup()
 	for _, rec := range admits {
-		if err := v.ledger.blocks.Admit(rec); err != nil {
+		if err := c.ledger.blocks.Admit(rec); err != nil {
 			return err
 		}
 	}
-	v.sealsMu.Lock()
+	c.vault.publisher.sealsMu.Lock()
 	for _, rec := range seals {
-		v.recorded = append(v.recorded, recordedSeal{rec, v.ledger.journal.Next()})
+		c.vault.publisher.recorded = append(c.vault.publisher.recorded, recordedSeal{rec, c.ledger.journal.Next()})
 	}
-	v.sealsMu.Unlock()
+	c.vault.publisher.sealsMu.Unlock()
 	for _, s := range sections {
-		if v.ledger.blocks.Full(s.Class, v.ledger.genesis.BlockBytes) {
-			v.ledger.blocks.Advance(s.Class)
+		if c.ledger.blocks.Full(s.Class, c.ledger.genesis.BlockBytes) {
+			c.ledger.blocks.Advance(s.Class)
 		}
 	}
 	return nil
 }
 
 // newView makes the view of a durable commit, with its signed checkpoint.
-func (v *Vault) newView(t tip, commit []byte) (*View, error) {
-	head := proof.Checkpoint{Origin: v.ledger.genesis.Origin, Size: t.next, Root: t.tree.Root()}
+func (c *committer) newView(t tip, commit []byte) (*View, error) {
+	head := proof.Checkpoint{Origin: c.ledger.genesis.Origin, Size: t.next, Root: t.tree.Root()}
 	var note []byte
-	if !v.following { // a mirror signs nothing, and nobody but its sync sees this view
-		if err := v.patiently(func() (err error) {
+	if !c.vault.following { // a mirror signs nothing, and nobody but its sync sees this view
+		if err := c.vault.keyring.patiently(func() (err error) {
 			note, err = t.authority.hands.signer.SignCheckpoint(head)
 			return err
 		}); err != nil {
@@ -242,13 +242,13 @@ func (v *Vault) newView(t tip, commit []byte) (*View, error) {
 		}
 	}
 	return &View{
-		ledger: v.ledger, head: head, note: note, at: t.time, commit: commit, pos: t.next - 1,
-		state: t.state, tree: v.ledger.tiles.Snapshot(), height: t.height, epoch: t.epoch, policy: t.policy, authority: t.authority, witnesses: t.witnesses, space: record.SpaceUser, versions: t.versions, newest: true,
+		ledger: c.ledger, head: head, note: note, at: t.time, commit: commit, pos: t.next - 1,
+		state: t.state, tree: c.ledger.tiles.Snapshot(), height: t.height, epoch: t.epoch, policy: t.policy, authority: t.authority, witnesses: t.witnesses, space: record.SpaceUser, versions: t.versions, newest: true,
 	}, nil
 }
 
 // reply answers the callers of a durable group.
-func (v *Vault) reply(g *group, view *View) {
+func (c *committer) reply(g *group, view *View) {
 	for _, w := range g.waiting {
 		if w.err != nil {
 			w.r.answer(nil, w.err)

@@ -24,7 +24,7 @@ func TestPlacesOfValues(t *testing.T) {
 			s.group(put(key, value))
 			want[key] = value
 			if i%4 == 3 {
-				if err := s.vault.settle(); err != nil {
+				if err := s.vault.publisher.settle(); err != nil {
 					t.Fatal(err)
 				}
 			}

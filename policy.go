@@ -61,7 +61,7 @@ func (v *Vault) SetPolicy(ctx context.Context, doc record.Policy, after uint64) 
 	if err != nil {
 		return nil, err
 	}
-	return v.submit(ctx, r)
+	return v.committer.submit(ctx, r)
 }
 
 // encodePolicy makes the request for a new policy.
@@ -109,41 +109,41 @@ func (p *policy) parseKeys() (err error) {
 
 // sequencePolicy gives a new policy its place. Nothing of one that is refused is
 // left behind.
-func (v *Vault) sequencePolicy(g *group, r *request) error {
-	now, next := v.ledger.tip.policy, *r.policy
+func (c *committer) sequencePolicy(g *group, r *request) error {
+	now, next := c.ledger.tip.policy, *r.policy
 	if next.number != now.number+1 {
 		return &ConflictError{Wanted: fmt.Sprintf("policy %d in force", next.number-1), Found: fmt.Sprintf("policy %d, set by record %d", now.number, now.seq)}
 	}
-	if err := v.ledger.succeeds(&next, now); err != nil {
+	if err := c.ledger.succeeds(&next, now); err != nil {
 		return fmt.Errorf("%w: policy: %w", ErrInvalid, err)
 	}
 	doc := &record.Document{Kind: record.KindPolicy, Number: next.number, Doc: record.IDOf(next.text)}
 	var err error
-	if next.seq, next.leaf, err = v.sequenceDocument(g, r, doc, next.text, doc.SignedMessage(v.ledger.genesis.Vault, now.seq, now.leaf)); err != nil {
+	if next.seq, next.leaf, err = c.sequenceDocument(g, r, doc, next.text, doc.SignedMessage(c.ledger.genesis.Vault, now.seq, now.leaf)); err != nil {
 		return err
 	}
-	v.ledger.tip.policy = &next
+	c.ledger.tip.policy = &next
 	return nil
 }
 
 // sequenceDocument writes the record of a document whose message the authority in force signs,
 // and returns its place and leaf hash. Nothing of one that is refused is left behind.
-func (v *Vault) sequenceDocument(g *group, r *request, doc *record.Document, text, message []byte) (seq uint64, leaf merkle.Hash, err error) {
-	by := v.ledger.tip.authority
+func (c *committer) sequenceDocument(g *group, r *request, doc *record.Document, text, message []byte) (seq uint64, leaf merkle.Hash, err error) {
+	by := c.ledger.tip.authority
 	if doc.Sigs, err = signatures(message, r.sigs, []*authority{by}); err != nil {
 		return 0, leaf, err
 	}
 	if err := proof.VerifyDocument(&by.Authority, message, doc.Sigs); err != nil {
 		return 0, leaf, tooFew(err)
 	}
-	mark, seq := v.markOf(g), v.ledger.tip.next
-	if err := v.add(g, doc); err != nil {
-		v.backTo(g, mark)
+	mark, seq := c.markOf(g), c.ledger.tip.next
+	if err := c.add(g, doc); err != nil {
+		c.backTo(g, mark)
 		return 0, leaf, err
 	}
 	leaf = g.leaves[len(g.leaves)-1]
-	v.mention(g, classLog, block.Artifact{ID: doc.Doc, Bytes: text}, 0)
-	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: v.ledger.tip.time})
+	c.mention(g, classLog, block.Artifact{ID: doc.Doc, Bytes: text}, 0)
+	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: c.ledger.tip.time})
 	g.ops++
 	g.bytes += r.bytes
 	return seq, leaf, nil
@@ -336,30 +336,30 @@ func keyNames(keys []string) string {
 
 // lookAtPolicy says, at an open, what is wrong with the copy of the policy that the next
 // settle writes anew. A crash may honestly leave an older one.
-func (v *Vault) lookAtPolicy(p *policy) {
-	old, err := v.ledger.dir.ReadFile(policyFile, maxSetAside)
+func (pub *publisher) lookAtPolicy(p *policy) {
+	old, err := pub.ledger.dir.ReadFile(policyFile, maxSetAside)
 	old, ended := bytes.CutSuffix(old, []byte("\n"))
-	if p.number == v.cached || err == nil && ended && bytes.Equal(old, p.text) {
+	if p.number == pub.cached || err == nil && ended && bytes.Equal(old, p.text) {
 		return
 	}
-	if _, clean := readClean(v.ledger.dir); err == nil && ended && !clean {
+	if _, clean := readClean(pub.ledger.dir); err == nil && ended && !clean {
 		_, parses := record.ParsePolicy(old)
-		_, known := v.ledger.artifact(record.IDOf(old))
+		_, known := pub.ledger.artifact(record.IDOf(old))
 		if parses == nil && known == nil {
 			return
 		}
 	}
-	v.ledger.made(policyFile, "the file did not match the policy in force")
+	pub.ledger.made(policyFile, "the file did not match the policy in force")
 }
 
 // cachePolicy writes the copy of the document in force, which settle owns.
-func (v *Vault) cachePolicy(p *policy) error {
-	if p.number == v.cached {
+func (pub *publisher) cachePolicy(p *policy) error {
+	if p.number == pub.cached {
 		return nil
 	}
-	if err := v.ledger.dir.Replace(policyFile, append(slices.Clone(p.text), '\n')); err != nil {
+	if err := pub.ledger.dir.Replace(policyFile, append(slices.Clone(p.text), '\n')); err != nil {
 		return err
 	}
-	v.cached = p.number
+	pub.cached = p.number
 	return nil
 }

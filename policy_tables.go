@@ -132,11 +132,11 @@ func (s tableSource) Replaces(op int) (bool, error) {
 // sequenceTables refuses a request that breaches an append-only table, and returns the protected tables after it.
 // Before the vault's first such table it writes the policy with [FeatureAppendOnly] into the group. The policy
 // and the table thus become durable together, also when a replica has forwarded the request.
-func (v *Vault) sequenceTables(g *group, r *request, chain []link, known *protectedTables) (*protectedTables, error) {
-	if !v.ledger.tip.policy.concernsTables(r.ops) {
+func (c *committer) sequenceTables(g *group, r *request, chain []link, known *protectedTables) (*protectedTables, error) {
+	if !c.ledger.tip.policy.concernsTables(r.ops) {
 		return known, nil
 	}
-	known, err := v.ledger.tablesAtTip(known)
+	known, err := c.ledger.tablesAtTip(known)
 	if err != nil {
 		return nil, err
 	}
@@ -145,22 +145,22 @@ func (v *Vault) sequenceTables(g *group, r *request, chain []link, known *protec
 		return nil, fmt.Errorf("%w: %w", ErrDenied, err)
 	}
 	if err != nil {
-		return nil, v.ledger.damaged(err)
+		return nil, c.ledger.damaged(err)
 	}
-	if next.Len() > 0 && !v.ledger.tip.policy.protectsTables() {
-		err = v.enableAppendOnly(g)
+	if next.Len() > 0 && !c.ledger.tip.policy.protectsTables() {
+		err = c.enableAppendOnly(g)
 	}
 	return &protectedTables{Set: next}, err
 }
 
 // enableAppendOnly writes the policy in force again, with [FeatureAppendOnly].
-func (v *Vault) enableAppendOnly(g *group) error {
-	doc := v.ledger.tip.policy.Policy
+func (c *committer) enableAppendOnly(g *group) error {
+	doc := c.ledger.tip.policy.Policy
 	doc.Features = append(slices.Clone(doc.Features), FeatureAppendOnly)
 	slices.Sort(doc.Features)
-	r, err := v.encodePolicy(doc, v.ledger.tip.policy.number)
+	r, err := c.vault.encodePolicy(doc, c.ledger.tip.policy.number)
 	if err == nil {
-		err = v.sequencePolicy(g, r)
+		err = c.sequencePolicy(g, r)
 	}
 	if errors.Is(err, ErrDenied) {
 		return fmt.Errorf("%w: the vault's policy does not allow append-only tables yet, and the vault's own key cannot change it; "+

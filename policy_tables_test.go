@@ -81,9 +81,9 @@ func TestAppendOnlyTableTakenBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := s.vault.newGroup()
-	s.vault.take(g, r)
-	s.vault.revert(g)
+	g := s.vault.committer.newGroup()
+	s.vault.committer.take(g, r)
+	s.vault.committer.revert(g)
 	s.group(journalRow("2"))
 	if _, number := s.vault.Policy(); number != 0 {
 		t.Errorf("policy %d is in force", number)

@@ -225,9 +225,9 @@ func TestRefusedPolicyIsForgotten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := s.vault.newGroup()
-	s.vault.take(g, r)
-	s.vault.persisted(g, nil, ErrFull)
+	g := s.vault.committer.newGroup()
+	s.vault.committer.take(g, r)
+	s.vault.committer.persisted(g, nil, ErrFull)
 	if d := <-r.done; !errors.Is(d.err, ErrFull) {
 		t.Errorf("the refused policy gives %v", d.err)
 	}
@@ -281,7 +281,7 @@ func (s *script) document(number uint64, text string, sign bool) {
 	v := s.vault
 	d := &record.Document{Kind: record.KindPolicy, Number: number, Doc: record.IDOf([]byte(text))}
 	message := d.SignedMessage(v.ledger.genesis.Vault, v.ledger.tip.policy.seq, v.ledger.tip.policy.leaf)
-	author := v.author
+	author := v.keyring.author
 	if !sign {
 		author, _ = actorKey(s.t, v.ledger.genesis.Origin, proof.TypeEd25519)
 	}
@@ -290,15 +290,15 @@ func (s *script) document(number uint64, text string, sign bool) {
 		s.t.Fatal(err)
 	}
 	d.Sigs = []record.Sig{sig}
-	g := v.newGroup()
-	if err := v.add(g, d); err != nil {
+	g := v.committer.newGroup()
+	if err := v.committer.add(g, d); err != nil {
 		s.t.Fatal(err)
 	}
-	v.mention(g, classLog, block.Artifact{ID: d.Doc, Bytes: []byte(text)}, 0)
-	if err := errors.Join(v.seal(g), v.persist(g)); err != nil {
+	v.committer.mention(g, classLog, block.Artifact{ID: d.Doc, Bytes: []byte(text)}, 0)
+	if err := errors.Join(v.committer.seal(g), v.committer.persist(g)); err != nil {
 		s.t.Fatal(err)
 	}
-	v.forgetPending(g)
+	v.committer.forgetPending(g)
 }
 
 // TestPolicyOfTheFuture opens a ledger whose newest policy is of a version that
@@ -423,9 +423,9 @@ func TestSignatureIsSpent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := s.vault.newGroup()
-	s.vault.take(g, r)
-	s.vault.persisted(g, nil, ErrFull)
+	g := s.vault.committer.newGroup()
+	s.vault.committer.take(g, r)
+	s.vault.committer.persisted(g, nil, ErrFull)
 	<-r.done
 	s.group(signed(put("limit", "5"), "alice", alice))
 	s.close()

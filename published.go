@@ -94,44 +94,44 @@ func openNote(note []byte, vkeys ...string) (head proof.Checkpoint, err error) {
 
 // ownKeys are the verifier keys of the signing keys that were here when the vault was
 // opened, and those that the log has had.
-func (v *Vault) ownKeys() []string {
-	if v.following {
-		return append(publicKeys(v.ledger.dir), keysSoFar(v.ledger.dir)...)
+func (k *keyring) ownKeys() []string {
+	if k.vault.following {
+		return append(publicKeys(k.ledger.dir), keysSoFar(k.ledger.dir)...)
 	}
-	keys := []string{v.signer.VKey()}
-	if v.cosigner != nil {
-		keys = append(keys, v.cosigner.VKey())
+	keys := []string{k.signer.VKey()}
+	if k.cosigner != nil {
+		keys = append(keys, k.cosigner.VKey())
 	}
-	if v.adopting != nil && v.adopting.next != nil {
-		keys = append(keys, publicKeys(v.ledger.dir)...)
+	if k.vault.recovery.adopting != nil && k.vault.recovery.adopting.next != nil {
+		keys = append(keys, publicKeys(k.ledger.dir)...)
 	}
-	return append(keys, keysSoFar(v.ledger.dir)...)
+	return append(keys, keysSoFar(k.ledger.dir)...)
 }
 
 // coverPublished refuses a vault that lost what it once published: going on
 // would sign a second history. A checkpoint that is missing is only a slow
 // start; it is published again.
-func (v *Vault) coverPublished(s *scanner) error {
-	head, note, err := readCheckpointBy(v.ledger.dir, v.ownKeys()...)
+func (p *publisher) coverPublished(s *scanner) error {
+	head, note, err := readCheckpointBy(p.ledger.dir, p.vault.keyring.ownKeys()...)
 	if errors.Is(err, fs.ErrNotExist) {
-		if v.ledger.readOnly == "" && !v.following {
-			v.ledger.made("checkpoint", "the file was missing")
+		if p.ledger.readOnly == "" && !p.vault.following {
+			p.ledger.made("checkpoint", "the file was missing")
 		}
 		return nil
 	}
 	if errors.Is(err, ErrDamaged) {
-		if claimed := checkpointSize(v.ledger.dir); claimed > s.size {
+		if claimed := checkpointSize(p.ledger.dir); claimed > s.size {
 			return fmt.Errorf("%w; the checkpoint claims size %d, but the log and blocks hold %d records; restore the lost records from a copy, or remove the checkpoint if no records were lost", err, claimed, s.size)
 		}
 		// It is a copy of what was signed; log and blocks are the truth. Those
 		// who hold the true one will notice if it does not extend.
-		v.ledger.made("checkpoint", err.Error()+"; the damaged file was saved in meta/host/cut")
-		return setAside(v.ledger.dir, "checkpoint", note)
+		p.ledger.made("checkpoint", err.Error()+"; the damaged file was saved in meta/host/cut")
+		return setAside(p.ledger.dir, "checkpoint", note)
 	}
 	if err != nil {
 		return err
 	}
-	if n, clean := readClean(v.ledger.dir); clean && !v.restoring {
+	if n, clean := readClean(p.ledger.dir); clean && !p.vault.recovery.restoring {
 		if err := agree(n, head); err != nil {
 			return err
 		}
@@ -139,19 +139,19 @@ func (v *Vault) coverPublished(s *scanner) error {
 	if head.Size > s.size {
 		return fmt.Errorf("%w: the published checkpoint has size %d, but the log and blocks hold %d records; restore the lost records from a copy", ErrDamaged, head.Size, s.size)
 	}
-	root, err := merkle.RootFrom(head.Size, treeHashes{&View{ledger: v.ledger, tree: v.ledger.tiles.Snapshot()}})
+	root, err := merkle.RootFrom(head.Size, treeHashes{&View{ledger: p.ledger, tree: p.ledger.tiles.Snapshot()}})
 	if err != nil {
-		return v.ledger.damaged(err)
+		return p.ledger.damaged(err)
 	}
 	if root != head.Root {
 		return fmt.Errorf("%w: at size %d the log has root %v, the published checkpoint says %v", ErrDamaged, head.Size, root, head.Root)
 	}
-	v.shown = head.Size
-	if v.cosigner != nil && v.ledger.readOnly == "" && !cosigned(note, v.ownKeys()) {
-		v.ledger.made("checkpoint", notCosigned)
+	p.shown = head.Size
+	if p.vault.keyring.cosigner != nil && p.ledger.readOnly == "" && !cosigned(note, p.vault.keyring.ownKeys()) {
+		p.ledger.made("checkpoint", notCosigned)
 		return nil // it is published again
 	}
-	v.published.Store(head.Size)
+	p.published.Store(head.Size)
 	return nil
 }
 

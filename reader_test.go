@@ -96,7 +96,7 @@ func randomLife(t testing.TB, seed uint64) (*fsx.Mem, string) {
 			s.close()
 			s.reopen()
 		case 1, 2:
-			if err := s.vault.settle(); err != nil {
+			if err := s.vault.publisher.settle(); err != nil {
 				t.Fatal(err)
 			}
 		}

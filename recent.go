@@ -190,8 +190,8 @@ func (v *Vault) Used(actor, id string) (seq uint64, used bool, err error) {
 // seenBefore answers a request whose id was used already: with the first
 // receipt if it is the same request, with a conflict if it is another. A signed
 // request that is in the log is a conflict too, if its id does not answer it.
-func (v *Vault) seenBefore(g *group, r *request) (bool, error) {
-	first, ok, err := v.ledger.usedID(idemKey{r.actor, r.id})
+func (c *committer) seenBefore(g *group, r *request) (bool, error) {
+	first, ok, err := c.ledger.usedID(idemKey{r.actor, r.id})
 	if err != nil {
 		return false, err
 	}
@@ -211,7 +211,7 @@ func (v *Vault) seenBefore(g *group, r *request) (bool, error) {
 	if r.sig == nil {
 		return false, nil
 	}
-	seq, spent, err := v.ledger.spent(r.req)
+	seq, spent, err := c.ledger.spent(r.req)
 	if spent {
 		err = &ConflictError{Signed: true, Seq: seq}
 	}
@@ -219,7 +219,7 @@ func (v *Vault) seenBefore(g *group, r *request) (bool, error) {
 }
 
 // noteTransaction remembers the transaction that a request became.
-func (v *Vault) noteTransaction(g *group, r *request, seq uint64) {
-	v.ledger.recent.transaction(idemKey{r.actor, r.id}, seq, r.req, r.sig != nil)
+func (c *committer) noteTransaction(g *group, r *request, seq uint64) {
+	c.ledger.recent.transaction(idemKey{r.actor, r.id}, seq, r.req, r.sig != nil)
 	g.txs++
 }

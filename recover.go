@@ -14,6 +14,16 @@ import (
 	"graven/record"
 )
 
+// recovery opens a vault, and completes from the write-ahead log what a crash has left. Its fields are fixed once
+// the vault is open.
+type recovery struct {
+	component
+	lapse     string    // why the open for writing before this one, for reading, could not recover it
+	walLost   bool      // it was not closed cleanly and has no WAL
+	adopting  *adoption // it is opened to be adopted; nil otherwise
+	restoring bool      // the open writes the WAL's groups again
+}
+
 // recover makes log and blocks whole after whatever ended the last process,
 // and scans the log. It may itself be cut off anywhere: it only writes bytes
 // that the WAL holds, to the places they belong, and lets the WAL go only when
@@ -23,19 +33,19 @@ import (
 // that does not verify is damage, not a crash. Otherwise every group of the WAL
 // is written again, also where the log seems to hold it already: what a read
 // returns after a crash or a failed sync may be memory that never reached the disk.
-func (v *Vault) recover() (*scanner, error) {
-	if err := v.openWAL(); err != nil {
+func (r *recovery) recover() (*scanner, error) {
+	if err := r.openWAL(); err != nil {
 		return nil, err
 	}
 	// Nothing is written from the WAL that a power cut could take out of it again.
-	if err := v.wal.Secure(); err != nil {
+	if err := r.vault.committer.wal.Secure(); err != nil {
 		return nil, err
 	}
-	held, err := survey(v.wal)
+	held, err := survey(r.vault.committer.wal)
 	if err != nil {
-		return nil, v.ledger.damaged(err)
+		return nil, r.ledger.damaged(err)
 	}
-	cleanSize, clean := readClean(v.ledger.dir)
+	cleanSize, clean := readClean(r.ledger.dir)
 	// What the WAL holds may be read and yet not be on the disk.
 	limit := uint64(noLimit)
 	if held.Groups > 0 && !(clean && held.next <= cleanSize) {
@@ -43,29 +53,29 @@ func (v *Vault) recover() (*scanner, error) {
 	} else if clean {
 		limit = cleanSize
 	}
-	if err := v.ledger.openDerived(limit); err != nil {
+	if err := r.ledger.openDerived(limit); err != nil {
 		return nil, err
 	}
-	s, tail, err := v.ledger.scan(noLimit)
+	s, tail, err := r.ledger.scan(noLimit)
 	switch {
 	case clean && err == nil && held.Groups > 0 && max(s.size, cleanSize) < held.next:
-		if v.shared != nil {
+		if r.vault.replica.shared != nil {
 			break // they were decided while this replica was closed
 		}
 		// Whole groups behind the size of the mark: it is not of this log.
-		v.ledger.note("meta/host/clean says size %d, but the write-ahead log holds records up to %d", cleanSize, held.next)
+		r.ledger.note("meta/host/clean says size %d, but the write-ahead log holds records up to %d", cleanSize, held.next)
 	case clean && err == nil:
 		return s, endsAt(cleanSize, s, tail)
 	case s == nil || clean:
 		return nil, err
-	case held.Files == 0 && v.adopting != nil:
-		return v.adoptLost(held, s, err)
+	case held.Files == 0 && r.adopting != nil:
+		return r.adoptLost(held, s, err)
 	case held.Files == 0:
-		v.walLost = true
-		v.ledger.readOnly = "the vault was not closed cleanly and its write-ahead log is missing, so the newest records may be lost; restore wal/, or if it is permanently lost, see graven adopt"
+		r.walLost = true
+		r.ledger.readOnly = "the vault was not closed cleanly and its write-ahead log is missing, so the newest records may be lost; restore wal/, or if it is permanently lost, see graven adopt"
 		return s, err
 	}
-	return v.restore(held, s, err)
+	return r.restore(held, s, err)
 }
 
 // held is what the WAL holds.
@@ -88,23 +98,23 @@ func survey(log Persist) (h held, err error) {
 	return h, err
 }
 
-func (v *Vault) openWAL() error {
-	if v.ledger.host.Share != nil && !v.ledger.opts.ReadOnly {
+func (r *recovery) openWAL() error {
+	if r.ledger.host.Share != nil && !r.ledger.opts.ReadOnly {
 		// What a published checkpoint covers is synced. Without one nothing is known to be.
-		head, _, _ := readCheckpointBy(v.ledger.dir, v.ownKeys()...)
-		log, err := v.ledger.host.Share(v.ledger.genesis, head.Size)
+		head, _, _ := readCheckpointBy(r.ledger.dir, r.vault.keyring.ownKeys()...)
+		log, err := r.ledger.host.Share(r.ledger.genesis, head.Size)
 		if err != nil {
 			return err
 		}
-		v.shared = &sharedLog{Shared: log}
-		v.wal = v.shared
-		return v.shared.Filed(v.traced)
+		r.vault.replica.shared = &sharedLog{Shared: log}
+		r.vault.committer.wal = r.vault.replica.shared
+		return r.vault.replica.shared.Filed(r.vault.replica.traced)
 	}
-	w, err := openOwnWAL(v.ledger.dir, v.ledger.genesis, &v.ledger.opts, v.ledger.host.Rand)
+	w, err := openOwnWAL(r.ledger.dir, r.ledger.genesis, &r.ledger.opts, r.ledger.host.Rand)
 	if err != nil {
-		return v.ledger.damaged(err)
+		return r.ledger.damaged(err)
 	}
-	v.wal = w
+	r.vault.committer.wal = w
 	return nil
 }
 
@@ -115,13 +125,13 @@ func openOwnWAL(dir fsx.Dir, g *record.Genesis, o *Options, rand io.Reader) (*wa
 
 // did remembers, for Status, what the open put right.
 func (l *Ledger) did(format string, args ...any) {
-	l.recovered = append(l.recovered, l.warn(format, args...))
+	l.notes.recovered = append(l.notes.recovered, l.warn(format, args...))
 }
 
 // note remembers, for Status, what the open met and left as it is.
 func (l *Ledger) note(format string, args ...any) {
-	if text := l.warn(format, args...); !slices.Contains(l.found, text) { // by the open before that of a reader
-		l.found = append(l.found, text)
+	if text := l.warn(format, args...); !slices.Contains(l.notes.found, text) { // by the open before that of a reader
+		l.notes.found = append(l.notes.found, text)
 	}
 }
 
@@ -135,12 +145,12 @@ func (l *Ledger) warn(format string, args ...any) string {
 // whole behind them, cuts off the rest, and syncs. The blocks follow in
 // restoreBlocks, once the scan has said which of them are sealed. front is a
 // scan of the log as it was found, and what ended it.
-func (v *Vault) restore(h held, front *scanner, frontErr error) (*scanner, error) {
+func (r *recovery) restore(h held, front *scanner, frontErr error) (*scanner, error) {
 	if h.Torn != nil {
-		if err := setAside(v.ledger.dir, "wal", h.Torn.Bytes); err != nil {
+		if err := setAside(r.ledger.dir, "wal", h.Torn.Bytes); err != nil {
 			return nil, err
 		}
-		v.ledger.did("the write-ahead log ends in a partly written group (%s, offset %d), which is normal after a crash; the group's bytes were saved in meta/host/cut", h.Torn.File, h.Torn.Offset)
+		r.ledger.did("the write-ahead log ends in a partly written group (%s, offset %d), which is normal after a crash; the group's bytes were saved in meta/host/cut", h.Torn.File, h.Torn.Offset)
 	}
 	if h.Groups == 0 && frontErr != nil {
 		return nil, frontErr // nothing was written to the log since it was synced whole
@@ -162,39 +172,39 @@ func (v *Vault) restore(h held, front *scanner, frontErr error) (*scanner, error
 	if h.Damage != nil {
 		from = h.from
 	}
-	kept, err := v.groupsOfLog(from, front.size)
+	kept, err := r.groupsOfLog(from, front.size)
 	if err != nil {
 		return nil, err
 	}
-	s, err := v.rewrite(h, kept)
+	s, err := r.rewrite(h, kept)
 	if err != nil {
-		return nil, v.ledger.damaged(err)
+		return nil, r.ledger.damaged(err)
 	}
-	if err := v.cutLog(s); err != nil {
+	if err := r.cutLog(s); err != nil {
 		return nil, err
 	}
-	v.restoring = true
-	return s, v.ledger.journal.Sync()
+	r.restoring = true
+	return s, r.ledger.journal.Sync()
 }
 
 // cutLog gives back the room that was reserved behind the last commit. Lines are
 // written only after the sync of their group in the WAL, so anything but zeros
 // there belongs to a durable group that is lost, and nothing is touched.
-func (v *Vault) cutLog(s *scanner) error {
-	at, err := behindEnd(v.ledger.dir, s.end)
+func (r *recovery) cutLog(s *scanner) error {
+	at, err := behindEnd(r.ledger.dir, s.end)
 	if err != nil {
 		return err
 	}
-	if at != nil && v.adopting != nil {
-		err = v.keepBehindLog(*at)
+	if at != nil && r.adopting != nil {
+		err = r.keepBehindLog(*at)
 	} else if at != nil {
 		err = fmt.Errorf("%w: %s, offset %d: the bytes after the last commit belong to a group that is not in the write-ahead log; a file in wal/ or log/ is missing or out of date; restore it from a copy", ErrDamaged, logName(at.File), at.Offset)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = v.ledger.journal.Cut(s.end)
-	return v.ledger.damaged(err)
+	_, err = r.ledger.journal.Cut(s.end)
+	return r.ledger.damaged(err)
 }
 
 // maxSpare is more than the room that is ever reserved behind the log's end.
@@ -259,16 +269,16 @@ func firstNonzero(f fsx.File, from int64) (int64, error) {
 
 // groupsOfLog reads groups that the log holds and the WAL does not: the frame
 // of one may have rotted after its lines were written.
-func (v *Vault) groupsOfLog(from, to uint64) ([]wal.Group, error) {
+func (r *recovery) groupsOfLog(from, to uint64) ([]wal.Group, error) {
 	var groups []wal.Group
 	g := wal.Group{First: from}
 	for seq := from; seq < to; seq++ {
-		line, err := v.ledger.journal.Line(seq)
+		line, err := r.ledger.journal.Line(seq)
 		if err != nil {
-			return nil, v.ledger.damaged(err)
+			return nil, r.ledger.damaged(err)
 		}
 		if g.Records == 0 {
-			at, err := v.ledger.journal.Position(seq)
+			at, err := r.ledger.journal.Position(seq)
 			if err != nil {
 				return nil, err
 			}
@@ -293,23 +303,23 @@ type rewriter struct {
 
 // rewrite scans the log up to the WAL's first group and writes that and all
 // later ones in their places.
-func (v *Vault) rewrite(h held, kept []wal.Group) (*scanner, error) {
-	if err := v.ledger.openJournal(); err != nil {
+func (r *recovery) rewrite(h held, kept []wal.Group) (*scanner, error) {
+	if err := r.ledger.openJournal(); err != nil {
 		return nil, err
 	}
-	s, line, finish, err := v.ledger.newScan()
+	s, line, finish, err := r.ledger.newScan()
 	if err != nil {
 		return nil, err
 	}
-	if _, err := v.ledger.journal.ScanFromUntil(v.ledger.entry.from, h.first, line); err != nil {
+	if _, err := r.ledger.journal.ScanFromUntil(r.ledger.startup.entry.from, h.first, line); err != nil {
 		return nil, err
 	}
-	w := &rewriter{v: v, scan: s, kept: kept}
+	w := &rewriter{v: r.vault, scan: s, kept: kept}
 	if h.Groups > 0 {
-		if _, err := v.wal.Read(w.put); err != nil {
+		if _, err := r.vault.committer.wal.Read(w.put); err != nil {
 			return nil, err
 		}
-		v.ledger.did("%d groups of the write-ahead log, heights %d to %d, were replayed into the log and blocks", h.Groups, h.First, h.Last)
+		r.ledger.did("%d groups of the write-ahead log, heights %d to %d, were replayed into the log and blocks", h.Groups, h.First, h.Last)
 	}
 	if err := w.putKept(noLimit); err != nil {
 		return nil, err
@@ -361,43 +371,43 @@ func (w *rewriter) write(g wal.Group) error {
 
 // restoreBlocks writes the WAL's artifacts into the open blocks again. Parts of
 // them that a sealed block holds are left alone.
-func (v *Vault) restoreBlocks() error {
-	_, err := v.wal.Read(func(g wal.Group) error {
+func (r *recovery) restoreBlocks() error {
+	_, err := r.vault.committer.wal.Read(func(g wal.Group) error {
 		for _, s := range g.Sections {
-			if err := v.ledger.blocks.Restore(s.Class, s.Number, s.Offset, s.Bytes); err != nil {
+			if err := r.ledger.blocks.Restore(s.Class, s.Number, s.Offset, s.Bytes); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	return v.ledger.damaged(err)
+	return r.ledger.damaged(err)
 }
 
 // FinishBlocks cuts the open blocks to what the log mentions, and makes them durable.
-func (v *Vault) FinishBlocks(order *block.Order) error {
+func (r *recovery) FinishBlocks(order *block.Order) error {
 	if err := order.Finish(); err != nil {
-		return v.ledger.damaged(err)
+		return r.ledger.damaged(err)
 	}
-	if v.ledger.opts.ReadOnly || v.ledger.readOnly != "" {
+	if r.ledger.opts.ReadOnly || r.ledger.readOnly != "" {
 		return nil
 	}
 	// Frames are written only after the sync of their group in the WAL, so one
 	// that the log does not mention is of a durable group that is lost.
-	err := v.ledger.blocks.CutOpen(func(b block.Behind) error {
-		if v.adopting != nil {
-			return v.keepBehind("block", b.File, b.Offset)
+	err := r.ledger.blocks.CutOpen(func(b block.Behind) error {
+		if r.adopting != nil {
+			return r.keepBehind("block", b.File, b.Offset)
 		}
 		return fmt.Errorf("%w: %s, offset %d: %d bytes are not accounted for by the log or the write-ahead log; restore the missing files of log/ or wal/ from a copy", ErrDamaged, b.File, b.Offset, b.Bytes)
 	})
 	if err != nil {
-		return v.ledger.damaged(err)
+		return r.ledger.damaged(err)
 	}
-	for _, class := range v.ledger.blocks.Classes() {
-		if v.ledger.blocks.Full(class, v.ledger.genesis.BlockBytes) {
-			v.ledger.blocks.Advance(class)
+	for _, class := range r.ledger.blocks.Classes() {
+		if r.ledger.blocks.Full(class, r.ledger.genesis.BlockBytes) {
+			r.ledger.blocks.Advance(class)
 		}
 	}
-	return v.ledger.blocks.Sync()
+	return r.ledger.blocks.Sync()
 }
 
 // cutFolder has what was taken out of a vault, and may be the last copy.

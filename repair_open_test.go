@@ -199,7 +199,7 @@ func TestRepairOfBlocksThatEndedEarly(t *testing.T) {
 	s.vault.ledger.blocks.Advance("main")
 	s.group(put("b", "in the second"))
 	s.group(put("c", "in the second, too"))
-	if err := s.vault.publish(s.vault.View()); err != nil {
+	if err := s.vault.publisher.publish(s.vault.View()); err != nil {
 		t.Fatal(err)
 	}
 	sound := mem.Clone()

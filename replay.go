@@ -56,7 +56,7 @@ func (l *Ledger) replay(size uint64, want merkle.Hash, mend bool, finish func(*b
 	r.order = order
 	began := l.runMark
 	const stretch = 1024
-	for from := l.entry.size; from < size; from += stretch {
+	for from := l.startup.entry.size; from < size; from += stretch {
 		lines, err := l.journal.Lines(from, min(size, from+stretch))
 		if err != nil {
 			return l.damaged(err)
@@ -69,7 +69,7 @@ func (l *Ledger) replay(size uint64, want merkle.Hash, mend bool, finish func(*b
 	if got := l.tip.state.Root(); got != want {
 		return fmt.Errorf("%w: the records up to %d give state root %v, the last commit says %v", ErrDamaged, size, got, want)
 	}
-	l.mentioned = order.Mark()
+	l.startup.mentioned = order.Mark()
 	if err := finish(order); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (r *replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 	if seq >= r.based && r.edit == nil {
 		r.edit = r.base.Edit()
 	}
-	covered := seq < l.indexed // by index segments
+	covered := seq < l.startup.indexed // by index segments
 	if !covered {
 		l.tip.run.records++
 	}
@@ -199,7 +199,7 @@ func (r *replayer) transaction(line []byte, seq uint64, tx *record.Tx) error {
 	if err := r.tx(line, seq, tx); err != nil {
 		return err
 	}
-	if seq < l.indexed {
+	if seq < l.startup.indexed {
 		return nil
 	}
 	key := idemKey{tx.Actor, tx.ID}
@@ -215,7 +215,7 @@ func (r *replayer) transaction(line []byte, seq uint64, tx *record.Tx) error {
 // commit ends a run if it is due and, where files may be made, makes what is due.
 func (r *replayer) commit(seq uint64, line []byte, c *record.Commit) error {
 	l := r.ledger
-	if seq >= l.indexed {
+	if seq >= l.startup.indexed {
 		if ended := l.endRun(seq+1, merkle.LeafHash(line)); ended != nil {
 			l.finishRun(ended, r.order.Mark())
 		}
@@ -318,7 +318,7 @@ func (a *audit) missed(seq uint64, err error) { a.missing = append(a.missing, mi
 // ledger knows: the rules of wide transactions and chunked values, the links of
 // every version, and in a check the request's digest.
 func (r *replayer) tx(line []byte, seq uint64, tx *record.Tx) error {
-	l, covered := r.ledger, seq < r.ledger.indexed
+	l, covered := r.ledger, seq < r.ledger.startup.indexed
 	if tx.Wide != nil && !covered {
 		if err := r.mention(tx.Wide.Lines); err != nil {
 			return err
@@ -385,7 +385,7 @@ func (r *replayer) values(seq uint64, tx *record.Tx, ops []record.Op) error {
 		// Of a sealed block that is lost the open has said so already; its
 		// values are missed when they are read.
 		err := r.order.Mention(class, op.Value)
-		if err != nil && l.audit == nil && !l.lost {
+		if err != nil && l.audit == nil && !l.startup.lost {
 			return fmt.Errorf("%w: record %d op %d: %w", ErrDamaged, seq, i, err)
 		}
 		if l.audit == nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync/atomic"
 
 	"graven/internal/block"
 	"graven/internal/fsx"
@@ -30,6 +31,13 @@ import (
 // Invariant: a replica leads only while everything that was decided before is applied, and
 // Apply is not called while it leads.
 
+// replication is the vault's part in a cluster. It is idle in a vault that decides alone.
+type replication struct {
+	component
+	shared  *sharedLog  // fixed: the log of the cluster that decides its groups; nil: it decides alone
+	leading atomic.Bool // this replica may write; stored by Lead
+}
+
 // chore is work for the committer, which does it between two groups.
 type chore struct {
 	do   func() error
@@ -37,15 +45,15 @@ type chore struct {
 }
 
 // asCommitter does what only the committer may.
-func (v *Vault) asCommitter(do func() error) error {
-	if v.ledger.opts.scripted {
+func (com *committer) asCommitter(do func() error) error {
+	if com.ledger.opts.scripted {
 		return do() // the caller's goroutine is the committer
 	}
 	c := &chore{do: do, done: make(chan error, 1)}
 	select {
-	case v.chores <- c:
-	case <-v.stopped:
-		return fmt.Errorf("vault %q: %w", v.ledger.name, ErrClosed)
+	case com.chores <- c:
+	case <-com.stopped:
+		return fmt.Errorf("vault %q: %w", com.ledger.name, ErrClosed)
 	}
 	return <-c.done
 }
@@ -53,18 +61,18 @@ func (v *Vault) asCommitter(do func() error) error {
 // Lead says whether this replica decides the next groups. Until it is called, and after
 // Lead(false), writes are refused with [ErrNotLeader]. It does not wait: a group that is
 // under way ends when its Persist does. Vaults of a store without [Host.Share] always lead.
-func (v *Vault) Lead(leads bool) { v.leading.Store(leads) }
+func (v *Vault) Lead(leads bool) { v.replica.leading.Store(leads) }
 
 // Rest returns when no group is under way. Behind Lead(false) none begins any more.
-func (v *Vault) Rest() error { return v.asCommitter(func() error { return nil }) }
+func (v *Vault) Rest() error { return v.committer.asCommitter(func() error { return nil }) }
 
 // leads reports whether writes are taken.
-func (v *Vault) leads() bool { return v.shared == nil || v.leading.Load() }
+func (r *replication) leads() bool { return r.shared == nil || r.leading.Load() }
 
 // Settle lets a replica soon sync its files, publish a checkpoint there, and forget the groups that
 // the cluster's log holds for it. It does not wait. A vault that is alone does all that a second
 // after a commit; a replica does it when it is told, or when too much is held for it.
-func (v *Vault) Settle() { poke(v.dirty) }
+func (v *Vault) Settle() { poke(v.publisher.dirty) }
 
 // Shared is the log of a cluster, as one replica of a vault sees it.
 type Shared interface {
@@ -95,23 +103,23 @@ type Shared interface {
 
 // confirm answers requests that write nothing. Who refuses one on what it holds must still lead:
 // another one may have decided something else, and not have told it yet.
-func (v *Vault) confirm(g *group) error {
-	if err := v.shared.Confirm(); err != nil {
+func (r *replication) confirm(g *group) error {
+	if err := r.shared.Confirm(); err != nil {
 		return err
 	}
-	v.reply(g, v.View())
+	r.vault.committer.reply(g, r.ledger.View())
 	return nil
 }
 
 // spread lets the chunk blocks of a group go ahead of it: once it is decided, no replica
 // may be without them.
-func (v *Vault) spread(blocks []record.Block) error {
-	if v.shared == nil || !v.leads() { // a replica that catches up has nobody to tell
+func (r *replication) spread(blocks []record.Block) error {
+	if r.shared == nil || !r.leads() { // a replica that catches up has nobody to tell
 		return nil
 	}
 	for _, b := range blocks {
-		if err := v.shared.Spread(b, func() (fsx.File, error) { return v.ledger.blocks.OpenFile(b) }); err != nil {
-			return fmt.Errorf("vault %q: sending chunk block %v to the other replicas: %w", v.ledger.name, b.ID, err)
+		if err := r.shared.Spread(b, func() (fsx.File, error) { return r.ledger.blocks.OpenFile(b) }); err != nil {
+			return fmt.Errorf("vault %q: sending chunk block %v to the other replicas: %w", r.ledger.name, b.ID, err)
 		}
 	}
 	return nil
@@ -151,8 +159,8 @@ func (s *Store) Reinstate(name, aside string) error {
 
 // traced reports whether anything of a group stands in log or blocks. Both take only what
 // is decided, so a trace is as good as knowing that it was.
-func (v *Vault) traced(g *wal.Group) (bool, error) {
-	f, err := v.ledger.dir.Open(logName(g.LogFile))
+func (r *replication) traced(g *wal.Group) (bool, error) {
+	f, err := r.ledger.dir.Open(logName(g.LogFile))
 	if err == nil {
 		var at int64
 		at, err = firstNonzero(f, g.LogOffset)
@@ -165,7 +173,7 @@ func (v *Vault) traced(g *wal.Group) (bool, error) {
 		return false, err
 	}
 	for _, s := range g.Sections {
-		if there, err := v.ledger.blocks.Touched(s.Class, s.Number, s.Offset); there || err != nil {
+		if there, err := r.ledger.blocks.Touched(s.Class, s.Number, s.Offset); there || err != nil {
 			return there, err
 		}
 	}
@@ -173,9 +181,9 @@ func (v *Vault) traced(g *wal.Group) (bool, error) {
 }
 
 // tellDamage tells the cluster of damaged truth, once the vault is open.
-func (v *Vault) tellDamage(err error) {
-	if v.shared != nil && v.ledger.view.Load() != nil && !v.ended.Load() {
-		v.shared.Damaged(err)
+func (r *replication) tellDamage(err error) {
+	if r.shared != nil && r.ledger.view.Load() != nil && !r.vault.ended.Load() {
+		r.shared.Damaged(err)
 	}
 }
 
@@ -210,60 +218,60 @@ func (v *Vault) SweepWaiting() error { return v.ledger.blocks.SweepUploads(nil) 
 // [ErrDiverged]: the group does not follow what this replica holds, or gives other bytes
 // here: nothing of it was written, and the replica must be made again from another one.
 func (v *Vault) Apply(g *wal.Group) error {
-	return v.asCommitter(func() error { return v.apply(g) })
+	return v.committer.asCommitter(func() error { return v.replica.apply(g) })
 }
 
 // apply is the committer's part of Apply.
-func (v *Vault) apply(g *wal.Group) error {
-	if err := v.writable(); err != nil {
+func (r *replication) apply(g *wal.Group) error {
+	if err := r.vault.writable(); err != nil {
 		return err
 	}
-	t := &v.ledger.tip
+	t := &r.ledger.tip
 	if g.Height < t.height {
-		return v.has(g) // from before a restart
+		return r.has(g) // from before a restart
 	}
 	if g.Height > t.height || g.First != t.next {
-		return fmt.Errorf("vault %q: %w: this replica is at height %d, record %d, but the next group has height %d and starts at record %d", v.ledger.name, ErrDiverged, t.height, t.next, g.Height, g.First)
+		return fmt.Errorf("vault %q: %w: this replica is at height %d, record %d, but the next group has height %d and starts at record %d", r.ledger.name, ErrDiverged, t.height, t.next, g.Height, g.First)
 	}
-	in, err := v.unpack(g)
+	in, err := r.unpack(g)
 	if err != nil {
-		return fmt.Errorf("vault %q: %w: %w", v.ledger.name, ErrDiverged, err)
+		return fmt.Errorf("vault %q: %w: %w", r.ledger.name, ErrDiverged, err)
 	}
-	from, err := originOf(v, g)
+	from, err := originOf(r.vault, g)
 	if err != nil {
-		return fmt.Errorf("vault %q: %w: %w", v.ledger.name, ErrDiverged, err)
+		return fmt.Errorf("vault %q: %w: %w", r.ledger.name, ErrDiverged, err)
 	}
-	f := &follower{v: v, from: from}
+	f := &follower{v: r.vault, from: from}
 	_, err = f.apply(context.Background(), in)
-	return v.diverged(err)
+	return r.diverged(err)
 }
 
 // has holds a group that the replica should have against what it has: its commit line, which
 // stands for all before it.
-func (v *Vault) has(g *wal.Group) error {
+func (r *replication) has(g *wal.Group) error {
 	seq := g.First + uint64(g.Records) - 1
-	line, err := v.ledger.journal.Line(seq)
+	line, err := r.ledger.journal.Line(seq)
 	if err != nil {
-		return v.ledger.damaged(err)
+		return r.ledger.damaged(err)
 	}
 	if rest, ends := bytes.CutSuffix(g.Lines, []byte{'\n'}); !ends || !bytes.HasSuffix(rest, line) {
-		return fmt.Errorf("vault %q: %w: record %d on this replica differs from the one in the group of height %d", v.ledger.name, ErrDiverged, seq, g.Height)
+		return fmt.Errorf("vault %q: %w: record %d on this replica differs from the one in the group of height %d", r.ledger.name, ErrDiverged, seq, g.Height)
 	}
 	return nil
 }
 
 // diverged says of damage that was met in a group from elsewhere what it is here.
-func (v *Vault) diverged(err error) error {
-	if errors.Is(err, ErrDamaged) && v.poison.Load() == nil {
+func (r *replication) diverged(err error) error {
+	if errors.Is(err, ErrDamaged) && r.vault.poison.Load() == nil {
 		return fmt.Errorf("%w: %w", ErrDiverged, err)
 	}
 	return err
 }
 
 // unpack holds the lines of a group against those before them.
-func (v *Vault) unpack(g *wal.Group) (*received, error) {
+func (r *replication) unpack(g *wal.Group) (*received, error) {
 	in := &received{first: g.First, lines: g.Lines, decided: g}
-	s := resumeScanner(v.ledger.genesis, v.ledger.tip.logPosition)
+	s := resumeScanner(r.ledger.genesis, r.ledger.tip.logPosition)
 	s.leaf = in.sawLeaf
 	at := journal.Pos{File: g.LogFile, Offset: g.LogOffset}
 	for lines, seq := g.Lines, g.First; len(lines) > 0; seq++ {
@@ -330,7 +338,7 @@ func (o *decidedOrigin) artifact(id record.ID) ([]byte, error) {
 }
 
 func (o *decidedOrigin) chunkBlock(rec record.Block) (fsx.File, error) {
-	return o.v.shared.Fetch(rec)
+	return o.v.replica.shared.Fetch(rec)
 }
 
 func (o *decidedOrigin) place(seq uint64) (journal.Pos, error) {

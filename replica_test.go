@@ -202,7 +202,7 @@ func (r *replica) catchUp() error {
 		if g.Height >= r.vault.ledger.tip.height {
 			r.part.live = append(r.part.live, g)
 		}
-		if err := r.vault.apply(&g); err != nil {
+		if err := r.vault.replica.apply(&g); err != nil {
 			return fmt.Errorf("group %d: %w", i, err)
 		}
 	}
@@ -278,7 +278,7 @@ func TestReplicasHaveEqualBytes(t *testing.T) {
 				}
 				for i, r := range all {
 					if random.IntN(5) == 0 {
-						if err := r.vault.settle(); err != nil {
+						if err := r.vault.publisher.settle(); err != nil {
 							t.Fatal(err)
 						}
 					}

@@ -35,7 +35,7 @@ func smallStory(t testing.TB, seed byte, killed bool) (*fsx.Mem, written) {
 	s.group(put("a", "one", "gone", "soon"))
 	if killed { // otherwise the first block has two names still
 		for range 2 {
-			if err := s.vault.settle(); err != nil {
+			if err := s.vault.publisher.settle(); err != nil {
 				t.Fatal(err)
 			}
 			s.group(put("a", "one"))

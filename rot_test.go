@@ -87,7 +87,7 @@ func rotStory(t testing.TB, seed byte, killed bool, middle int) (*fsx.Mem, writt
 	want := written{values: map[string]string{}}
 	put := func(key, value string) *Tx { want.values[key] = value; return put(key, value) }
 	settle := func() {
-		if err := s.vault.settle(); err != nil {
+		if err := s.vault.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -73,7 +73,7 @@ func onDisk(d fsx.Disk, killed bool) (want written, said []string) {
 	}
 	puts("a", 1)
 	puts("b", 40)
-	note(v.settle())
+	note(v.publisher.settle())
 	big := strings.Repeat("0123456789", 25)
 	if c, err := v.Stage(ctx, strings.NewReader(big)); err != nil {
 		note(err)
@@ -83,9 +83,9 @@ func onDisk(d fsx.Disk, killed bool) (want written, said []string) {
 		commit(map[string]string{"big": big}, tx)
 	}
 	puts("c", 220)
-	note(v.settle())
+	note(v.publisher.settle())
 	puts("d", 1)
-	note(v.settle())
+	note(v.publisher.settle())
 	puts("e", 1)
 	st := v.Status()
 	said = append(append(said, st.Recovered...), st.Notes...)

@@ -65,7 +65,7 @@ func TestBackupsFollowARotation(t *testing.T) {
 	s.backup(target, BackupOptions{WithKeys: true})
 	s.rotate()
 	s.grow(2)
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	newest := s.vault.View().Checkpoint()
@@ -133,7 +133,7 @@ func TestRepairKnowsTheNewKey(t *testing.T) {
 	s.backup(fsx.Under(mem, "old"), BackupOptions{})
 	s.rotate()
 	s.grow(2)
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	s.backup(fsx.Under(mem, "new"), BackupOptions{})
@@ -293,7 +293,7 @@ func TestCosignatureAfterARotation(t *testing.T) {
 	s.rotate()
 	s.close()
 	s.reopen()
-	if made := s.vault.ledger.remade; len(made) > 0 {
+	if made := s.vault.ledger.notes.remade; len(made) > 0 {
 		t.Errorf("made again: %v", made)
 	}
 	alone := s.vault.View().Checkpoint()
@@ -303,7 +303,7 @@ func TestCosignatureAfterARotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.reopen()
-	if made := fmt.Sprint(s.vault.ledger.remade); !strings.Contains(made, notCosigned) {
+	if made := fmt.Sprint(s.vault.ledger.notes.remade); !strings.Contains(made, notCosigned) {
 		t.Errorf("made again: %v", made)
 	}
 	s.close()
@@ -323,7 +323,7 @@ func TestLostLogKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.group(put("a", "1"))
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	s.backup(target, BackupOptions{})

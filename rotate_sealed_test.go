@@ -29,7 +29,7 @@ func TestBackupsOfSealedKeysFollowARotation(t *testing.T) {
 	s.backup(target, BackupOptions{WithKeys: true})
 	mem.Record()
 	s.rotate()
-	if err := v.settle(); err != nil {
+	if err := v.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	if r := s.backup(target, BackupOptions{}); r.Keys || len(r.Notes) != 2 {

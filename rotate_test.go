@@ -74,7 +74,7 @@ func TestRotation(t *testing.T) {
 			t.Errorf("the old key has signed it: %v", err)
 		}
 		s.group(put("b", "2"))
-		if err := s.vault.settle(); err != nil {
+		if err := s.vault.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 		if string(readAll(mem, "vaults/main/"+logPub)) != keys[len(keys)-1]+"\n" {
@@ -276,7 +276,7 @@ func TestRefusedAuthorities(t *testing.T) {
 	}
 	replayed := *good
 	replayed.After = 1
-	if err := replayed.Sign(v.author); err != nil { // a signature for another place in the history
+	if err := replayed.Sign(v.keyring.author); err != nil { // a signature for another place in the history
 		t.Fatal(err)
 	}
 	replayed.After = good.After
@@ -321,15 +321,15 @@ func (s *script) forge(number uint64, text []byte, sign func(message []byte) []r
 	v := s.vault
 	d := &record.Document{Kind: record.KindAuthority, Number: number, Doc: record.IDOf(text)}
 	d.Sigs = sign(d.SignedMessage(v.ledger.genesis.Vault, v.ledger.tip.authority.seq, v.ledger.tip.authority.leaf))
-	g := v.newGroup()
-	if err := v.add(g, d); err != nil {
+	g := v.committer.newGroup()
+	if err := v.committer.add(g, d); err != nil {
 		s.t.Fatal(err)
 	}
-	v.mention(g, classLog, block.Artifact{ID: d.Doc, Bytes: text}, 0)
-	if err := errors.Join(v.seal(g), v.persist(g)); err != nil {
+	v.committer.mention(g, classLog, block.Artifact{ID: d.Doc, Bytes: text}, 0)
+	if err := errors.Join(v.committer.seal(g), v.committer.persist(g)); err != nil {
 		s.t.Fatal(err)
 	}
-	v.forgetPending(g)
+	v.committer.forgetPending(g)
 }
 
 // TestForgedAuthorityRecords: no open takes what no vault would write, and a check names it.
@@ -362,7 +362,9 @@ func TestForgedAuthorityRecords(t *testing.T) {
 		}
 	}
 	by := func(signers ...messageSigner) func(*Vault, []byte) []record.Sig {
-		return func(v *Vault, message []byte) []record.Sig { return only(append(signers, v.author)...)(message) }
+		return func(v *Vault, message []byte) []record.Sig {
+			return only(append(signers, v.keyring.author)...)(message)
+		}
 	}
 	add := func(threshold uint64, vkeys ...string) func(*record.Authority) {
 		return func(a *record.Authority) {
@@ -436,7 +438,7 @@ func TestAuthorityOfTheFuture(t *testing.T) {
 	s := newScript(t, mem, small)
 	s.group(put("a", "1"))
 	s.forge(1, []byte(`{"v":2,"kind":"authority","anything":[]}`), func(m []byte) []record.Sig {
-		sig, err := s.vault.author.Sign(m)
+		sig, err := s.vault.keyring.author.Sign(m)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -484,7 +486,7 @@ func TestRotationCrashStates(t *testing.T) {
 	for i := range 2 {
 		rotate()
 		commit(s.group(put("a", fmt.Sprint("after ", i)))[0])
-		if err := s.vault.settle(); err != nil {
+		if err := s.vault.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 		commit(s.group(put("b", fmt.Sprint("later ", i)))[0])

@@ -115,13 +115,13 @@ func commitGroup(v *Vault, txs ...*Tx) ([]*Receipt, error) {
 
 // groupOf is commitGroup of requests.
 func groupOf(v *Vault, requests ...*request) ([]*Receipt, error) {
-	g := v.newGroup()
+	g := v.committer.newGroup()
 	for _, r := range requests {
-		v.take(g, r)
+		v.committer.take(g, r)
 	}
 	result := make(chan error, 1)
-	if v.dispatch(g, result) {
-		v.persisted(g, nil, <-result)
+	if v.committer.dispatch(g, result) {
+		v.committer.persisted(g, nil, <-result)
 	}
 	var receipts []*Receipt
 	var errs []error

@@ -241,7 +241,7 @@ func (s *scrubber) find(f Finding) {
 	}
 	log("scrub", "vault", s.v.ledger.name, "finding", f.String())
 	if !f.Mended {
-		s.v.tellDamage(fmt.Errorf("%w: %v", ErrDamaged, f))
+		s.v.replica.tellDamage(fmt.Errorf("%w: %v", ErrDamaged, f))
 	}
 	s.state.findings = append(s.state.findings, scrubFinding{f, true})
 }

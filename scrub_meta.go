@@ -45,15 +45,15 @@ func (s *scrubber) following(name string, want []byte) {
 		return
 	}
 	v := s.v
-	v.settling.Lock()
-	defer v.settling.Unlock()
-	v.filing.Lock()
-	defer v.filing.Unlock()
+	v.publisher.settling.Lock()
+	defer v.publisher.settling.Unlock()
+	v.committer.filing.Lock()
+	defer v.committer.filing.Unlock()
 	still := append(slices.Clone(v.View().policy.text), '\n')
 	if name != policyFile {
 		still = v.ledger.currentLog()
 	}
-	if v.ended.Load() || v.published.Load() != v.View().Size() || !bytes.Equal(still, want) {
+	if v.ended.Load() || v.publisher.published.Load() != v.View().Size() || !bytes.Equal(still, want) {
 		return
 	}
 	c := &checker{dir: v.ledger.dir, live: v, report: &Report{}, broken: noLimit}
@@ -67,14 +67,14 @@ func (s *scrubber) following(name string, want []byte) {
 // what was published.
 func (s *scrubber) checkpoint() {
 	v := s.v
-	v.settling.Lock()
-	defer v.settling.Unlock()
+	v.publisher.settling.Lock()
+	defer v.publisher.settling.Unlock()
 	if v.ended.Load() {
 		return
 	}
-	size := v.published.Load()
+	size := v.publisher.published.Load()
 	by := v.View().authority
-	for by.number > v.handed { // whose keys have published it
+	for by.number > v.publisher.handed { // whose keys have published it
 		by = by.before
 	}
 	head, note, err := readCheckpointBy(v.ledger.dir, by.vkeys...)
@@ -97,9 +97,9 @@ func (s *scrubber) checkpoint() {
 			s.find(f)
 			return
 		}
-		v.published.Store(0)
-		if err = v.publish(view); err != nil {
-			v.published.Store(size)
+		v.publisher.published.Store(0)
+		if err = v.publisher.publish(view); err != nil {
+			v.publisher.published.Store(size)
 		}
 	}
 	if err != nil {

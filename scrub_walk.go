@@ -51,7 +51,7 @@ func stations() []station {
 func (s *scrubber) log(ctx context.Context, after string) error {
 	from, _ := strconv.ParseUint(after, 10, 64)
 	for {
-		size := s.v.published.Load()
+		size := s.v.publisher.published.Load()
 		if from >= size {
 			return nil
 		}
@@ -143,8 +143,8 @@ func (s *scrubber) compareTile(id merkle.TileID, hashes []merkle.Hash) {
 
 // tile holds the tiles above those of the log's lines against the tree.
 func (s *scrubber) tile(ctx context.Context, after string) error {
-	for level := uint8(1); merkle.FullTiles(level, s.v.published.Load()) > 0; level++ {
-		for n := range merkle.FullTiles(level, s.v.published.Load()) {
+	for level := uint8(1); merkle.FullTiles(level, s.v.publisher.published.Load()) > 0; level++ {
+		for n := range merkle.FullTiles(level, s.v.publisher.published.Load()) {
 			id := merkle.TileID{Level: level, Index: n}
 			name := fmt.Sprintf("%02d/%016d", level, n)
 			if name <= after {

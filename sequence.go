@@ -84,36 +84,36 @@ type waiter struct {
 
 // newGroup begins a group behind the tip. Here, between two groups, the committer goes
 // over to a new ground.
-func (v *Vault) newGroup() *group {
-	v.changeGround()
-	g := &group{before: v.ledger.tip, edit: v.ledger.tip.state.Edit(), artifacts: map[string][]block.Artifact{}, lines: v.room}
-	v.room = nil
+func (c *committer) newGroup() *group {
+	c.vault.compactor.changeGround()
+	g := &group{before: c.ledger.tip, edit: c.ledger.tip.state.Edit(), artifacts: map[string][]block.Artifact{}, lines: c.room}
+	c.room = nil
 	return g
 }
 
 // now is the time of the next record: the host's, in nanoseconds, never going back.
-func (v *Vault) now() time.Time {
-	if t := v.ledger.host.Now().UTC().Round(0); t.After(v.ledger.tip.time) {
+func (c *committer) now() time.Time {
+	if t := c.ledger.host.Now().UTC().Round(0); t.After(c.ledger.tip.time) {
 		return t
 	}
-	return v.ledger.tip.time
+	return c.ledger.tip.time
 }
 
 // add encodes a record and makes it the newest of the group.
-func (v *Vault) add(g *group, body record.Body) error {
-	at := v.now()
-	rec := record.New(v.ledger.tip.next, at, body)
-	if err := v.append(g, at, rec.Append); err != nil {
+func (c *committer) add(g *group, body record.Body) error {
+	at := c.now()
+	rec := record.New(c.ledger.tip.next, at, body)
+	if err := c.append(g, at, rec.Append); err != nil {
 		return err
 	}
 	if rec.Kind != record.KindCommit {
-		v.ledger.recent.other(rec.Seq, rec.Kind, rec.V)
+		c.ledger.recent.other(rec.Seq, rec.Kind, rec.V)
 	}
 	return nil
 }
 
 // append makes the line that encode appends the newest record of the group.
-func (v *Vault) append(g *group, at time.Time, encode func(dst []byte) ([]byte, error)) error {
+func (c *committer) append(g *group, at time.Time, encode func(dst []byte) ([]byte, error)) error {
 	start := len(g.lines)
 	lines, err := encode(g.lines)
 	if err != nil {
@@ -123,52 +123,52 @@ func (v *Vault) append(g *group, at time.Time, encode func(dst []byte) ([]byte, 
 	g.lines = append(lines, '\n')
 	g.leaves = append(g.leaves, leaf)
 	g.records++
-	v.ledger.tip.tree.Append(leaf)
-	v.ledger.tip.next++
-	v.ledger.tip.time = at
-	v.ledger.tip.run.records++
+	c.ledger.tip.tree.Append(leaf)
+	c.ledger.tip.next++
+	c.ledger.tip.time = at
+	c.ledger.tip.run.records++
 	return nil
 }
 
 // sequence gives a request its place: it checks the conditions against the
 // tip, and if they hold writes the request's records into the group. Nothing of
 // a request that is refused is left behind. The error, if any, is the caller's.
-func (v *Vault) sequence(g *group, r *request) error {
+func (com *committer) sequence(g *group, r *request) error {
 	if r.policy != nil {
-		return v.sequencePolicy(g, r)
+		return com.sequencePolicy(g, r)
 	}
 	if r.authority != nil {
-		return v.sequenceAuthority(g, r)
+		return com.sequenceAuthority(g, r)
 	}
 	if r.witnesses != nil {
-		return v.sequenceWitnesses(g, r)
+		return com.sequenceWitnesses(g, r)
 	}
 	if r.errand != nil {
-		return v.sequenceErrand(g, r)
+		return com.sequenceErrand(g, r)
 	}
-	if done, err := v.seenBefore(g, r); done || err != nil {
+	if done, err := com.seenBefore(g, r); done || err != nil {
 		return err
 	}
-	if r.judged != v.ledger.tip.policy { // it changed since the caller looked
-		r.denied = v.ledger.tip.policy.allows(v.ledger.genesis.Vault, r.actor, r.class, r.req, r.sig, r.ops)
+	if r.judged != com.ledger.tip.policy { // it changed since the caller looked
+		r.denied = com.ledger.tip.policy.allows(com.ledger.genesis.Vault, r.actor, r.class, r.req, r.sig, r.ops)
 	}
 	if r.denied != nil {
 		return r.denied
 	}
-	if err := v.ledger.tip.policy.allowsOnce(r.ops, nil); err != nil { // before it is asked whether there is something to delete
+	if err := com.ledger.tip.policy.allowsOnce(r.ops, nil); err != nil { // before it is asked whether there is something to delete
 		return err
 	}
-	if err := errors.Join(v.deletesExist(r, g.edit), v.ledger.conditions(r.ops, v.ledger.tip.next, g.edit)); err != nil {
+	if err := errors.Join(com.deletesExist(r, g.edit), com.ledger.conditions(r.ops, com.ledger.tip.next, g.edit)); err != nil {
 		return err
 	}
-	chain, err := v.ledger.links(r.ops, v.ledger.tip.next, g.edit)
+	chain, err := com.ledger.links(r.ops, com.ledger.tip.next, g.edit)
 	if err != nil {
 		return err
 	}
-	if err := v.ledger.tip.policy.allowsOnce(r.ops, chain); err != nil {
+	if err := com.ledger.tip.policy.allowsOnce(r.ops, chain); err != nil {
 		return err
 	}
-	tables, err := v.sequenceTables(g, r, chain, v.ledger.tip.tables)
+	tables, err := com.sequenceTables(g, r, chain, com.ledger.tip.tables)
 	if err != nil {
 		return err
 	}
@@ -177,46 +177,46 @@ func (v *Vault) sequence(g *group, r *request) error {
 	tx := &record.Tx{Actor: r.actor, ID: r.id, Class: r.class, Req: r.req, Sig: r.sig}
 	digests := digestsOf(full)
 	var wide, inline []byte
-	if uint64(size) > v.ledger.genesis.OpLines {
+	if uint64(size) > com.ledger.genesis.OpLines {
 		wide = joined
 		tx.Wide = &record.Wide{Lines: record.IDOf(wide), Size: uint64(size), Count: uint64(len(full)), Root: merkle.RootOf(digests)}
 	} else {
 		inline = joined
 	}
-	mark := v.markOf(g)
+	mark := com.markOf(g)
 	for i := range r.contents {
-		if err := v.admit(g, r.contents[i].upload); err != nil {
-			v.backTo(g, mark)
+		if err := com.admit(g, r.contents[i].upload); err != nil {
+			com.backTo(g, mark)
 			return err
 		}
 	}
-	seq := v.ledger.tip.next
-	at := v.now()
+	seq := com.ledger.tip.next
+	at := com.now()
 	encode := record.New(seq, at, tx).Append
 	if wide == nil {
 		encode = func(dst []byte) ([]byte, error) { return record.AppendTx(dst, seq, at, tx, inline) }
 	}
-	if err := v.append(g, at, encode); err != nil {
-		v.backTo(g, mark)
+	if err := com.append(g, at, encode); err != nil {
+		com.backTo(g, mark)
 		return err
 	}
 	if wide != nil {
-		v.mention(g, classLog, block.Artifact{ID: tx.Wide.Lines, Bytes: wide}, 0)
+		com.mention(g, classLog, block.Artifact{ID: tx.Wide.Lines, Bytes: wide}, 0)
 	}
 	for i := range r.contents {
 		if c := &r.contents[i]; c.bytes != nil && !r.contents.repeats(i) {
-			v.mention(g, v.ledger.className(r.class), block.Artifact{ID: c.id, Bytes: c.bytes}, r.lookedFor(i))
+			com.mention(g, com.ledger.className(r.class), block.Artifact{ID: c.id, Bytes: c.bytes}, r.lookedFor(i))
 		}
 	}
-	v.ledger.tip.tables = tables
-	v.ledger.tip.run.ops += uint64(len(r.ops))
-	v.ledger.tip.run.bytes += uint64(size)
-	if err := v.ledger.applyOps(g.edit, seq, r.ops, digests, chain, &g.touched); err != nil {
+	com.ledger.tip.tables = tables
+	com.ledger.tip.run.ops += uint64(len(r.ops))
+	com.ledger.tip.run.bytes += uint64(size)
+	if err := com.ledger.applyOps(g.edit, seq, r.ops, digests, chain, &g.touched); err != nil {
 		// Half of it may be in index and state: the group can only be taken back.
 		g.broken = err
 		return err
 	}
-	v.noteTransaction(g, r, seq)
+	com.noteTransaction(g, r, seq)
 	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: at})
 	g.ops += len(r.ops)
 	g.bytes += r.bytes
@@ -229,17 +229,17 @@ type groupMark struct {
 	lines, leaves, records, admitted int
 }
 
-func (v *Vault) markOf(g *group) groupMark {
-	return groupMark{tip: v.ledger.tip, lines: len(g.lines), leaves: len(g.leaves), records: g.records, admitted: len(g.admits)}
+func (c *committer) markOf(g *group) groupMark {
+	return groupMark{tip: c.ledger.tip, lines: len(g.lines), leaves: len(g.leaves), records: g.records, admitted: len(g.admits)}
 }
 
 // backTo takes the records of a refused request out of its group again.
-func (v *Vault) backTo(g *group, m groupMark) {
+func (c *committer) backTo(g *group, m groupMark) {
 	for _, b := range g.admits[m.admitted:] {
-		delete(v.pending, artifactKey{"", b.ID})
+		delete(c.pending, artifactKey{"", b.ID})
 	}
-	v.ledger.tip = m.tip
-	v.ledger.recent.cut(v.ledger.tip.next, 0)
+	c.ledger.tip = m.tip
+	c.ledger.recent.cut(c.ledger.tip.next, 0)
 	g.lines, g.leaves, g.records, g.admits = g.lines[:m.lines], g.leaves[:m.leaves], m.records, g.admits[:m.admitted]
 }
 
@@ -347,7 +347,7 @@ func (l *Ledger) applyOps(edit *state.Edit, seq uint64, ops []record.Op, digests
 			continue
 		}
 		key := op.StoredKey()
-		if seq >= l.indexed {
+		if seq >= l.startup.indexed {
 			if err := l.index.Add(key, versionOf(op, i, seq, chain[i])); err != nil {
 				return fmt.Errorf("%w: %w", ErrDamaged, err)
 			}
@@ -368,19 +368,19 @@ func (l *Ledger) applyOps(edit *state.Edit, seq uint64, ops []record.Op, digests
 
 // mention lets an artifact enter its class's open block at its first mention. For
 // forgotten see block.Store.MentionedSince.
-func (v *Vault) mention(g *group, class string, a block.Artifact, forgotten uint64) {
+func (c *committer) mention(g *group, class string, a block.Artifact, forgotten uint64) {
 	key := artifactKey{class, a.ID}
-	if _, ok := v.pending[key]; ok {
+	if _, ok := c.pending[key]; ok {
 		return
 	}
-	there, err := v.ledger.blocks.MentionedSince(forgotten, class, a.ID)
+	there, err := c.ledger.blocks.MentionedSince(forgotten, class, a.ID)
 	if err != nil { // its record is written already
-		g.broken = v.ledger.damaged(err)
+		g.broken = c.ledger.damaged(err)
 	}
 	if there || err != nil {
 		return
 	}
-	v.pending[key] = struct{}{}
+	c.pending[key] = struct{}{}
 	if _, ok := g.artifacts[class]; !ok {
 		g.classes = append(g.classes, class)
 	}
@@ -389,53 +389,53 @@ func (v *Vault) mention(g *group, class string, a block.Artifact, forgotten uint
 
 // admit writes the block record that makes an uploaded chunk block part of the
 // ledger, unless an earlier record did.
-func (v *Vault) admit(g *group, up *block.Uploaded) error {
+func (c *committer) admit(g *group, up *block.Uploaded) error {
 	if up == nil {
 		return nil
 	}
 	key := artifactKey{"", up.Block.ID}
-	if _, ok := v.pending[key]; ok || v.ledger.blocks.Admitted(up.Block.ID) {
+	if _, ok := c.pending[key]; ok || c.ledger.blocks.Admitted(up.Block.ID) {
 		return nil
 	}
 	rec := up.Block
-	if err := v.add(g, &rec); err != nil {
+	if err := c.add(g, &rec); err != nil {
 		return err
 	}
-	v.pending[key] = struct{}{}
+	c.pending[key] = struct{}{}
 	g.admits = append(g.admits, rec)
 	return nil
 }
 
 // seal ends a group with its commit line. After it the group is immutable.
-func (v *Vault) seal(g *group) error {
-	v.ledger.tip.state = g.edit.Map()
+func (com *committer) seal(g *group) error {
+	com.ledger.tip.state = g.edit.Map()
 	c := &record.Commit{
-		Epoch: v.ledger.tip.epoch, Height: v.ledger.tip.height, Lines: record.IDOf(g.lines),
-		Root: v.ledger.tip.tree.Root(), State: v.ledger.tip.state.Root(),
+		Epoch: com.ledger.tip.epoch, Height: com.ledger.tip.height, Lines: record.IDOf(g.lines),
+		Root: com.ledger.tip.tree.Root(), State: com.ledger.tip.state.Root(),
 	}
-	if v.ledger.tip.height > 0 {
-		prev := v.ledger.tip.prev
+	if com.ledger.tip.height > 0 {
+		prev := com.ledger.tip.prev
 		c.Prev = &prev
 	}
 	start := len(g.lines)
-	if err := v.add(g, c); err != nil {
+	if err := com.add(g, c); err != nil {
 		return err
 	}
 	g.commit = bytes.Clone(g.lines[start : len(g.lines)-1]) // it stays with the view, the lines do not
-	v.ledger.tip.prev = g.leaves[len(g.leaves)-1]
-	v.ledger.tip.height++
-	g.ended = v.ledger.endRun(v.ledger.tip.next, v.ledger.tip.prev)
-	g.after = v.ledger.tip
+	com.ledger.tip.prev = g.leaves[len(g.leaves)-1]
+	com.ledger.tip.height++
+	g.ended = com.ledger.endRun(com.ledger.tip.next, com.ledger.tip.prev)
+	g.after = com.ledger.tip
 	return nil
 }
 
 // deletesExist refuses deletes of absent keys, unless they were allowed to be.
-func (v *Vault) deletesExist(r *request, edit *state.Edit) error {
+func (c *committer) deletesExist(r *request, edit *state.Edit) error {
 	for i := range r.ops {
 		if op := &r.ops[i]; op.Kind == record.OpDelete && !r.absentOK[i] {
-			last, _, ok, err := v.ledger.newest(edit, op.StoredKey(), v.ledger.tip.next)
+			last, _, ok, err := c.ledger.newest(edit, op.StoredKey(), c.ledger.tip.next)
 			if err != nil {
-				return v.ledger.damaged(err)
+				return c.ledger.damaged(err)
 			}
 			if !ok || !last.Live {
 				return fmt.Errorf("%w: key %s cannot be deleted, because it is absent", ErrNotFound, keyText(op.Key))

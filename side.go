@@ -134,7 +134,7 @@ func (l *Ledger) enteredAt(to uint64) *block.Mark {
 func (l *Ledger) side(x *index.Index, from index.Border) *Ledger {
 	side := newLedger(l.name, l.dir, l.host, l.opts, nil)
 	side.genesis, side.readOnly = l.genesis, "this is a temporary copy used to rebuild the index"
-	side.index, side.indexed, side.indexedBy, side.runs, side.recent = x, from.To, from.Commit, from.Runs, newRecent(from.Txs)
+	side.index, side.startup.indexed, side.startup.indexedBy, side.startup.runs, side.recent = x, from.To, from.Commit, from.Runs, newRecent(from.Txs)
 	side.tip.versions = from.Versions
 	return side
 }
@@ -149,8 +149,8 @@ func (l *Ledger) openSide(size uint64) (*scanner, error) {
 		return nil, err
 	}
 	l.blocks.SetFinder(finder{l.index})
-	if l.indexed > 0 {
-		if err := l.startAt(l.indexed); err != nil {
+	if l.startup.indexed > 0 {
+		if err := l.startAt(l.startup.indexed); err != nil {
 			return nil, err
 		}
 	}
@@ -170,7 +170,7 @@ func (l *Ledger) loadSide(s *scanner, until *block.Mark) error {
 	} else {
 		l.blocks.LoadUnnamedWithin(*until)
 	}
-	if l.lost {
+	if l.startup.lost {
 		return fmt.Errorf("%w: a sealed block cannot be read", ErrDamaged)
 	}
 	if err := l.loadDocuments(); err != nil {
@@ -188,7 +188,7 @@ func (l *Ledger) replaySide(ctx context.Context, span index.Span) error {
 	}
 	r := &replayer{ledger: l, mend: true, order: order, based: noLimit}
 	const stretch = 256
-	for from := l.entry.size; from < span.To; from += stretch {
+	for from := l.startup.entry.size; from < span.To; from += stretch {
 		lines, err := l.journal.Lines(from, min(span.To, from+stretch))
 		if err != nil {
 			return l.damaged(err)

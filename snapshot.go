@@ -18,6 +18,14 @@ import (
 // SHA-256 (docs/decisions/0018). An open begins at the newest pages and segments,
 // and so replays only what follows.
 
+// snapshots makes and drops the vault's snapshots, on request and on its schedule.
+type snapshots struct {
+	component
+	snapping gate                 // held while a snapshot is made or dropped; it guards what follows
+	lastSnap snapMark             // what the policy counts from
+	sums     map[string]record.ID // SHA-256 of derived files, which do not change
+}
+
 // SnapshotInfo describes a snapshot.
 type SnapshotInfo struct {
 	Number   uint64    // from 1
@@ -49,11 +57,11 @@ func (v *Vault) Snapshot(ctx context.Context) (SnapshotInfo, error) {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer context.AfterFunc(v.ledger.mending.ctx, func() { end(ErrClosed) })()
-	if err := v.snapping.lockWithin(ctx); err != nil {
+	if err := v.snapshots.snapping.lockWithin(ctx); err != nil {
 		return SnapshotInfo{}, fmt.Errorf("snapshot: another snapshot is in progress: %w", err)
 	}
-	defer v.snapping.Unlock()
-	return v.snapshot(ctx, true)
+	defer v.snapshots.snapping.Unlock()
+	return v.snapshots.snapshot(ctx, true)
 }
 
 // gate is a mutex whose wait may end with a context.
@@ -100,7 +108,7 @@ func (v *Vault) Snapshots() ([]SnapshotInfo, error) {
 		if err != nil {
 			return nil, err
 		}
-		info, err := v.snapshotAt(w, seq)
+		info, err := v.snapshots.snapshotAt(w, seq)
 		if err != nil {
 			return nil, err
 		}
@@ -112,7 +120,7 @@ func (v *Vault) Snapshots() ([]SnapshotInfo, error) {
 
 // findSnapshot is the snapshot with a number. They are counted from 1 without gaps, so
 // the newest says how many records come before the one that is wanted.
-func (v *Vault) findSnapshot(w *View, number uint64) (SnapshotInfo, error) {
+func (s *snapshots) findSnapshot(w *View, number uint64) (SnapshotInfo, error) {
 	unknown := fmt.Errorf("snapshot %d: %w", number, ErrNotFound)
 	skip, first := uint64(0), true
 	for seq, err := range w.OfKind(record.KindSnapshot) {
@@ -122,7 +130,7 @@ func (v *Vault) findSnapshot(w *View, number uint64) (SnapshotInfo, error) {
 		if skip--; !first && skip > 0 {
 			continue
 		}
-		info, err := v.snapshotAt(w, seq)
+		info, err := s.snapshotAt(w, seq)
 		switch {
 		case err != nil || info.Number == number:
 			return info, err
@@ -138,22 +146,22 @@ func (v *Vault) findSnapshot(w *View, number uint64) (SnapshotInfo, error) {
 
 // newestSnapshot is the one that was recorded last; its number is 0 if there is none.
 // It is for the vault's own decisions, and does not look at tiles.
-func (v *Vault) newestSnapshot(w *View) (SnapshotInfo, error) {
+func (s *snapshots) newestSnapshot(w *View) (SnapshotInfo, error) {
 	for seq, err := range w.OfKind(record.KindSnapshot) {
 		if err != nil {
 			return SnapshotInfo{}, err
 		}
-		rec, _, err := v.ledger.recordAt(seq)
+		rec, _, err := s.ledger.recordAt(seq)
 		if err != nil {
 			return SnapshotInfo{}, err
 		}
-		return v.snapshotOf(rec)
+		return s.snapshotOf(rec)
 	}
 	return SnapshotInfo{}, nil
 }
 
 // snapshotAt reads the record of a snapshot.
-func (v *Vault) snapshotAt(w *View, seq uint64) (SnapshotInfo, error) {
+func (s *snapshots) snapshotAt(w *View, seq uint64) (SnapshotInfo, error) {
 	line, err := w.Record(seq)
 	if err != nil {
 		return SnapshotInfo{}, err
@@ -162,17 +170,17 @@ func (v *Vault) snapshotAt(w *View, seq uint64) (SnapshotInfo, error) {
 	if err != nil {
 		return SnapshotInfo{}, fmt.Errorf("%w: record %d: %w", ErrDamaged, seq, err)
 	}
-	return v.snapshotOf(rec)
+	return s.snapshotOf(rec)
 }
 
 // snapshotOf is the snapshot that a record is about.
-func (v *Vault) snapshotOf(rec *record.Record) (SnapshotInfo, error) {
+func (sn *snapshots) snapshotOf(rec *record.Record) (SnapshotInfo, error) {
 	s, ok := rec.Body.(*record.Snapshot)
 	if !ok {
 		return SnapshotInfo{}, fmt.Errorf("%w: record %d is a %s, the index says snapshot", ErrDamaged, rec.Seq, rec.Kind)
 	}
 	info := SnapshotInfo{Number: s.Number, Position: s.Position, Size: s.Position + 1, Seq: rec.Seq, Time: rec.Time, Manifest: s.Manifest}
-	info.Pages = slices.ContainsFunc(v.ledger.pinned(), func(p pin) bool { return p.number == info.Number })
+	info.Pages = slices.ContainsFunc(sn.ledger.pinned(), func(p pin) bool { return p.number == info.Number })
 	return info, nil
 }
 

@@ -45,7 +45,7 @@ func snapCrashStory(t testing.TB, mem *fsx.Mem) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	info, err := s.vault.snapshotAt(s.vault.View(), seq)
+	info, err := s.vault.snapshots.snapshotAt(s.vault.View(), seq)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func snapCrashStory(t testing.TB, mem *fsx.Mem) {
 	for i := range 2 {
 		commit(wide("w", 6+i))
 		s.vault.ledger.opts.SnapshotCommits = 1
-		if err := s.vault.snapshotIfDue(context.Background()); err != nil {
+		if err := s.vault.snapshots.snapshotIfDue(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 	}

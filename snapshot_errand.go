@@ -28,40 +28,40 @@ type border struct {
 }
 
 // ask does an errand. The error is that of [Vault.Commit].
-func (v *Vault) ask(ctx context.Context, e *errand) (*Receipt, error) {
+func (c *committer) ask(ctx context.Context, e *errand) (*Receipt, error) {
 	r := &request{errand: e, done: make(chan requestDone, 1)}
-	if !v.ledger.opts.scripted {
-		return v.submit(ctx, r)
+	if !c.ledger.opts.scripted {
+		return c.submit(ctx, r)
 	}
-	g := v.newGroup() // the caller's goroutine is the committer
-	v.take(g, r)
+	g := c.newGroup() // the caller's goroutine is the committer
+	c.take(g, r)
 	result := make(chan error, 1)
-	if v.dispatch(g, result) {
-		v.persisted(g, nil, <-result)
+	if c.dispatch(g, result) {
+		c.persisted(g, nil, <-result)
 	}
 	d := <-r.done
 	return d.receipt, d.err
 }
 
 // sequenceErrand gives an errand its place in a group.
-func (v *Vault) sequenceErrand(g *group, r *request) error {
-	seq := v.ledger.tip.next
+func (c *committer) sequenceErrand(g *group, r *request) error {
+	seq := c.ledger.tip.next
 	if r.errand.record != nil {
-		mark := v.markOf(g)
-		if err := v.add(g, r.errand.record); err != nil {
-			v.backTo(g, mark)
+		mark := c.markOf(g)
+		if err := c.add(g, r.errand.record); err != nil {
+			c.backTo(g, mark)
 			return err
 		}
 	}
 	g.errands = append(g.errands, r.errand)
-	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: v.ledger.tip.time})
+	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: c.ledger.tip.time})
 	return nil
 }
 
 // atBorder does the errands that are about the border before a group, which is about
 // to be persisted; the one before it is. The committer calls it, so nothing moves
 // meanwhile.
-func (v *Vault) atBorder(g *group) {
+func (c *committer) atBorder(g *group) {
 	var at *border
 	for _, e := range g.errands {
 		if !e.border {
@@ -69,11 +69,11 @@ func (v *Vault) atBorder(g *group) {
 		}
 		if at == nil {
 			run := g.before.run
-			at = &border{view: v.View(), mark: v.ledger.blocks.Mark(), runs: run.number, from: run.from}
+			at = &border{view: c.ledger.View(), mark: c.ledger.blocks.Mark(), runs: run.number, from: run.from}
 			// A crash from here on leaves blocks that end early. They are sealed by
 			// the next settle, or if nothing was written behind them go on.
-			for _, class := range v.ledger.blocks.Classes() {
-				v.ledger.blocks.Advance(class)
+			for _, class := range c.ledger.blocks.Classes() {
+				c.ledger.blocks.Advance(class)
 			}
 		}
 		e.at = *at
@@ -82,11 +82,11 @@ func (v *Vault) atBorder(g *group) {
 
 // mustRecord reports whether a group without records has to be written because
 // somebody waits for the records of sealed blocks.
-func (v *Vault) mustRecord(g *group) bool {
-	v.sealsMu.Lock()
-	defer v.sealsMu.Unlock()
+func (c *committer) mustRecord(g *group) bool {
+	c.vault.publisher.sealsMu.Lock()
+	defer c.vault.publisher.sealsMu.Unlock()
 	for _, e := range g.errands {
-		if e.flush && len(v.seals) > 0 {
+		if e.flush && len(c.vault.publisher.seals) > 0 {
 			return true
 		}
 	}

@@ -255,13 +255,13 @@ func TestSnapshotEveryCallFails(t *testing.T) {
 func TestSnapshotWaitsWithinItsContext(t *testing.T) {
 	s := newScript(t, fsx.NewMem(), small)
 	s.group(put("a", "first"))
-	s.vault.snapping.Lock()
+	s.vault.snapshots.snapping.Lock()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := s.vault.Snapshot(ctx); !errors.Is(err, context.Canceled) || s.vault.snapping.TryLock() {
+	if _, err := s.vault.Snapshot(ctx); !errors.Is(err, context.Canceled) || s.vault.snapshots.snapping.TryLock() {
 		t.Error(err)
 	}
-	s.vault.snapping.Unlock()
+	s.vault.snapshots.snapping.Unlock()
 	s.snap()
 	s.close()
 }

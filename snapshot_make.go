@@ -36,20 +36,20 @@ type making struct {
 }
 
 // snapshot makes a snapshot. Callers hold snapping.
-func (v *Vault) snapshot(ctx context.Context, demand bool) (info SnapshotInfo, err error) {
-	if err := v.writable(); err != nil {
+func (s *snapshots) snapshot(ctx context.Context, demand bool) (info SnapshotInfo, err error) {
+	if err := s.vault.writable(); err != nil {
 		return info, err
 	}
-	if v.shared != nil {
+	if s.vault.replica.shared != nil {
 		// It ends blocks where no group says so, and the other replicas would go on in them.
 		return info, fmt.Errorf("snapshot: %w: the vault is held by a cluster; make one of a backup", ErrUnsupported)
 	}
-	m := &making{v: v, demand: demand}
+	m := &making{v: s.vault, demand: demand}
 	for _, step := range []func(context.Context) error{m.border, m.cover, m.keep, m.publish} {
 		if err := errors.Join(step(ctx), context.Cause(ctx)); err != nil {
 			return info, fmt.Errorf("snapshot: %w", err)
 		}
-		if v.ledger.mending.ctx.Err() != nil { // a caller's ctx learns of it from another goroutine, which may be late
+		if s.ledger.mending.ctx.Err() != nil { // a caller's ctx learns of it from another goroutine, which may be late
 			return info, fmt.Errorf("snapshot: %w", ErrClosed)
 		}
 	}
@@ -57,27 +57,27 @@ func (v *Vault) snapshot(ctx context.Context, demand bool) (info SnapshotInfo, e
 	if err != nil {
 		return info, fmt.Errorf("snapshot: %w", err)
 	}
-	if err := v.retainPins(); err != nil { // it is there; what it replaces goes another time
-		v.ledger.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.ledger.name, "err", err)
+	if err := s.retainPins(); err != nil { // it is there; what it replaces goes another time
+		s.ledger.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", s.ledger.name, "err", err)
 	}
-	return v.snapshotAt(v.View(), seq)
+	return s.snapshotAt(s.ledger.View(), seq)
 }
 
 // border asks for a position. Wherever this ends, the policy counts from here: an
 // attempt that fails begins new blocks, and is not to be repeated with every commit.
 // Without hope none are begun.
 func (m *making) border(ctx context.Context) error {
-	if err := m.v.sealable(); err != nil {
-		if err := m.v.settle(); err != nil { // it may have been healed meanwhile
+	if err := m.v.publisher.sealable(); err != nil {
+		if err := m.v.publisher.settle(); err != nil { // it may have been healed meanwhile
 			return err
 		}
-		if err := m.v.sealable(); err != nil {
+		if err := m.v.publisher.sealable(); err != nil {
 			m.countFrom(m.v.View())
 			return err
 		}
 	}
 	e := &errand{border: true}
-	if _, err := m.v.ask(ctx, e); err != nil {
+	if _, err := m.v.committer.ask(ctx, e); err != nil {
 		return err
 	}
 	m.at = e.at
@@ -87,45 +87,45 @@ func (m *making) border(ctx context.Context) error {
 
 // countFrom lets the policy count from a view.
 func (m *making) countFrom(w *View) {
-	m.v.lastSnap = snapMark{size: w.head.Size, height: w.height - 1, time: w.at, scanned: w.head.Size}
+	m.v.snapshots.lastSnap = snapMark{size: w.head.Size, height: w.height - 1, time: w.at, scanned: w.head.Size}
 }
 
 // cover lets everything up to the border be synced, and its artifacts be in sealed
 // blocks whose records are durable.
 func (m *making) cover(ctx context.Context) error {
-	if err := errors.Join(m.v.settle(), m.v.sealable()); err != nil { // seals what ended at the border
+	if err := errors.Join(m.v.publisher.settle(), m.v.publisher.sealable()); err != nil { // seals what ended at the border
 		return err
 	}
-	if _, err := m.v.ask(ctx, &errand{flush: true}); err != nil {
+	if _, err := m.v.committer.ask(ctx, &errand{flush: true}); err != nil {
 		return err
 	}
-	return m.v.settle() // publishes these records, on which the blocks move
+	return m.v.publisher.settle() // publishes these records, on which the blocks move
 }
 
 // keep lets the index end at the border if it can, and writes the state there.
 func (m *making) keep(context.Context) error {
 	v, size := m.v, m.at.view.head.Size
-	v.keeping.Lock()
-	defer v.keeping.Unlock()
+	v.compactor.keeping.Lock()
+	defer v.compactor.keeping.Unlock()
 	condemned, err := v.ledger.discardCondemned()
 	if condemned || v.ledger.stateCondemned() || err != nil {
 		return err // without pages: the next open builds the state again from the log
 	}
-	if err := v.ledger.sealRuns(v.published.Load()); err != nil {
+	if err := v.ledger.sealRuns(v.publisher.published.Load()); err != nil {
 		return err
 	}
 	v.ledger.keepPages(size)
 	if _, there := v.ledger.pages.At(size); there {
 		return nil
 	}
-	return v.writeStateOf(m.at.view)
+	return v.compactor.writeStateOf(m.at.view)
 }
 
 // publish writes the folder. Whatever stands under its name is of an attempt that
 // was never recorded.
 func (m *making) publish(ctx context.Context) error {
 	v, w := m.v, m.at.view
-	newest, err := v.newestSnapshot(v.View())
+	newest, err := v.snapshots.newestSnapshot(v.View())
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (m *making) publish(ctx context.Context) error {
 func (m *making) record() (seq uint64, err error) {
 	rec := &record.Snapshot{Number: m.manifest.number, Position: m.manifest.position, Manifest: record.IDOf(m.manifest.text())}
 	// Whether it was written must be known: this does not end with the caller's patience.
-	r, err := m.v.ask(context.Background(), &errand{record: rec})
+	r, err := m.v.committer.ask(context.Background(), &errand{record: rec})
 	if err != nil {
 		return 0, err
 	}
@@ -188,7 +188,7 @@ func (m *making) list(ctx context.Context) error {
 	m.blocks = sumLines(ids)
 	m.manifest.list = record.IDOf(m.blocks)
 	for range 4 {
-		m.segments, err = m.v.listSegments(ctx, m.at.runs, m.at.view.head.Size, m.demand)
+		m.segments, err = m.v.snapshots.listSegments(ctx, m.at.runs, m.at.view.head.Size, m.demand)
 		if !errors.Is(err, fs.ErrNotExist) {
 			break // otherwise a merge took the place of what was listed
 		}
@@ -221,33 +221,33 @@ func parseSum(line string) (id record.ID, name string, ok bool) {
 // those of the state's pages at a size. On demand files of the index are read as a whole
 // before their bytes count, and damaged ones are left out: that takes too long for what
 // happens by itself.
-func (v *Vault) listSegments(ctx context.Context, runs, size uint64, demand bool) ([]byte, error) {
-	names, err := v.ledger.index.Files(runs)
+func (s *snapshots) listSegments(ctx context.Context, runs, size uint64, demand bool) ([]byte, error) {
+	names, err := s.ledger.index.Files(runs)
 	if err != nil {
 		return nil, err
 	}
-	if set, ok := v.ledger.pages.At(size); ok {
-		files, err := v.ledger.pages.Files(set)
+	if set, ok := s.ledger.pages.At(size); ok {
+		files, err := s.ledger.pages.Files(set)
 		if err != nil {
 			return nil, err
 		}
 		names = append(names, files...)
 	}
-	if v.sums == nil {
-		v.sums = v.knownSums()
+	if s.sums == nil {
+		s.sums = s.knownSums()
 	}
 	ids := map[string]record.ID{}
 	for _, name := range names {
-		id, ok := v.sums[name]
+		id, ok := s.sums[name]
 		if !ok {
 			if demand {
-				if whole, err := v.wholeOrMended(ctx, name); err != nil {
+				if whole, err := s.wholeOrMended(ctx, name); err != nil {
 					return nil, err
 				} else if !whole {
 					continue // the next open for writing makes it again
 				}
 			}
-			if id, _, err = hashFile(ctx, v.ledger.dir, name); errors.Is(err, fs.ErrNotExist) {
+			if id, _, err = hashFile(ctx, s.ledger.dir, name); errors.Is(err, fs.ErrNotExist) {
 				continue // it was damaged, and the next open for writing makes it again
 			} else if err != nil {
 				return nil, err
@@ -255,23 +255,23 @@ func (v *Vault) listSegments(ctx context.Context, runs, size uint64, demand bool
 		}
 		ids[name] = id
 	}
-	v.sums = ids // what is not pinned any more will not come again
+	s.sums = ids // what is not pinned any more will not come again
 	return sumLines(ids), nil
 }
 
 // wholeOrMended reports whether a file has the bytes that it should have, by its own
 // checksums; of those of the index only. One that is damaged is made again if it can be,
 // and condemned if not.
-func (v *Vault) wholeOrMended(ctx context.Context, name string) (bool, error) {
+func (s *snapshots) wholeOrMended(ctx context.Context, name string) (bool, error) {
 	var d *index.DamageError
-	err := v.ledger.index.CheckFile(name, func(f index.File) index.File { return fileWithin{f, ctx} }, func(err error) error {
+	err := s.ledger.index.CheckFile(name, func(f index.File) index.File { return fileWithin{f, ctx} }, func(err error) error {
 		errors.As(err, &d)
 		return nil
 	})
-	if err != nil || d == nil || v.ledger.mendIndex(d) {
+	if err != nil || d == nil || s.ledger.mendIndex(d) {
 		return err == nil, err
 	}
-	v.ledger.condemn(d)
+	s.ledger.condemn(d)
 	return false, nil
 }
 
@@ -292,13 +292,13 @@ func (f fileWithin) ReadAt(p []byte, off int64) (int, error) {
 // knownSums are those of index files that the newest snapshot with lists has: a name
 // stands for the same bytes for ever, so that an index is hashed once and not for
 // each snapshot. Names of state pages may come again after they were lost.
-func (v *Vault) knownSums() map[string]record.ID {
+func (s *snapshots) knownSums() map[string]record.ID {
 	sums := map[string]record.ID{}
-	pins := v.ledger.pinned()
+	pins := s.ledger.pinned()
 	if len(pins) == 0 {
 		return sums
 	}
-	text, err := v.ledger.dir.ReadFile(snapshotFolder(pins[len(pins)-1].number)+"/"+pinnedSegments, maxPinList)
+	text, err := s.ledger.dir.ReadFile(snapshotFolder(pins[len(pins)-1].number)+"/"+pinnedSegments, maxPinList)
 	if err != nil {
 		return sums // they are hashed again
 	}

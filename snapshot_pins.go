@@ -120,25 +120,25 @@ func (l *Ledger) addPin(p pin) error {
 // retainPins drops what the policy made and does not keep any more: what is more than
 // SnapshotKeep, and the oldest of them as long as the pages that are there only for
 // their sake take much beside those of now. Callers hold snapping.
-func (v *Vault) retainPins() error {
+func (s *snapshots) retainPins() error {
 	var kept []pin
 	var policy []uint64 // sizes of the policy's
-	for _, p := range v.ledger.pinned() {
+	for _, p := range s.ledger.pinned() {
 		if !p.demand {
 			policy = append(policy, p.size)
 		}
 	}
-	for _, p := range v.ledger.pinned() {
-		if p.demand || len(policy) <= v.ledger.opts.SnapshotKeep && !v.ledger.muchFor(policy) {
+	for _, p := range s.ledger.pinned() {
+		if p.demand || len(policy) <= s.ledger.opts.SnapshotKeep && !s.ledger.muchFor(policy) {
 			kept = append(kept, p)
 			continue
 		}
 		policy = policy[1:]
-		if err := v.discardLists(p.number); err != nil {
+		if err := s.discardLists(p.number); err != nil {
 			return err
 		}
 	}
-	return v.ledger.savePins(kept)
+	return s.ledger.savePins(kept)
 }
 
 // muchFor reports whether the pages that snapshots of these sizes alone need take more
@@ -152,13 +152,13 @@ func (l *Ledger) muchFor(sizes []uint64) bool {
 // log, but for the names of state pages, which go with them; and a list of all blocks
 // for every snapshot would grow with the square of their number. They are gone for
 // good when it returns: the pin that remembers them goes next.
-func (v *Vault) discardLists(number uint64) error {
+func (s *snapshots) discardLists(number uint64) error {
 	folder := snapshotFolder(number)
-	err := errors.Join(v.ledger.dir.Discard(folder+"/"+pinnedSegments), v.ledger.dir.Discard(folder+"/"+pinnedBlocks))
+	err := errors.Join(s.ledger.dir.Discard(folder+"/"+pinnedSegments), s.ledger.dir.Discard(folder+"/"+pinnedBlocks))
 	if err != nil {
 		return err
 	}
-	if err := v.ledger.dir.Sync(folder + "/" + manifestName); !errors.Is(err, fs.ErrNotExist) {
+	if err := s.ledger.dir.Sync(folder + "/" + manifestName); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -168,22 +168,22 @@ func (v *Vault) discardLists(number uint64) error {
 // snapshot. Its record and its manifest stay, and it can still be verified: from the
 // log. An unknown number is [ErrNotFound]; one that was dropped is fine.
 func (v *Vault) DropSnapshot(_ context.Context, number uint64) error {
-	v.snapping.Lock()
-	defer v.snapping.Unlock()
+	v.snapshots.snapping.Lock()
+	defer v.snapshots.snapping.Unlock()
 	if err := v.writable(); err != nil {
 		return err
 	}
-	if _, err := v.findSnapshot(v.View(), number); err != nil {
+	if _, err := v.snapshots.findSnapshot(v.View(), number); err != nil {
 		return err
 	}
-	if err := v.discardLists(number); err != nil {
+	if err := v.snapshots.discardLists(number); err != nil {
 		return err
 	}
 	if err := v.ledger.savePins(slices.DeleteFunc(slices.Clone(v.ledger.pinned()), func(p pin) bool { return p.number == number })); err != nil {
 		return err
 	}
-	v.keeping.Lock()
-	defer v.keeping.Unlock()
+	v.compactor.keeping.Lock()
+	defer v.compactor.keeping.Unlock()
 	return v.ledger.pages.Collect()
 }
 
@@ -191,37 +191,37 @@ func (v *Vault) DropSnapshot(_ context.Context, number uint64) error {
 // gone, as in a rebuild: a snapshot that was asked for is kept on if the replay has
 // made them again, others are not. Pages that were made again have other names and
 // bytes: they are in no list.
-func (v *Vault) dropGone() error {
-	if len(v.ledger.pinsGone) == 0 {
+func (s *snapshots) dropGone() error {
+	if len(s.ledger.pinsGone) == 0 {
 		return nil
 	}
-	pins := slices.Clone(v.ledger.pinned())
-	for _, p := range v.ledger.pinsGone {
-		drop := v.discardLists
+	pins := slices.Clone(s.ledger.pinned())
+	for _, p := range s.ledger.pinsGone {
+		drop := s.discardLists
 		if p.demand {
-			drop = v.listWithoutPages
+			drop = s.listWithoutPages
 		}
 		if err := drop(p.number); err != nil {
 			return err
 		}
-		if _, again := v.ledger.pages.At(p.size); again && p.demand {
+		if _, again := s.ledger.pages.At(p.size); again && p.demand {
 			pins = append(pins, p)
 		}
 	}
 	slices.SortFunc(pins, func(a, b pin) int { return cmp.Compare(a.number, b.number) })
-	v.ledger.pinsGone = nil
-	if err := v.ledger.dir.Replace(pinsFile, pinsText(pins)); err != nil {
+	s.ledger.pinsGone = nil
+	if err := s.ledger.dir.Replace(pinsFile, pinsText(pins)); err != nil {
 		return err
 	}
-	v.ledger.setPins(pins)
-	v.ledger.keepPages()
+	s.ledger.setPins(pins)
+	s.ledger.keepPages()
 	return nil
 }
 
 // listWithoutPages takes the pages of the state out of a snapshot's list.
-func (v *Vault) listWithoutPages(number uint64) error {
+func (s *snapshots) listWithoutPages(number uint64) error {
 	name := snapshotFolder(number) + "/" + pinnedSegments
-	text, err := v.ledger.dir.ReadFile(name, maxPinList)
+	text, err := s.ledger.dir.ReadFile(name, maxPinList)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -234,5 +234,5 @@ func (v *Vault) listWithoutPages(number uint64) error {
 			without = append(without, line...)
 		}
 	}
-	return v.ledger.dir.Replace(name, without)
+	return s.ledger.dir.Replace(name, without)
 }

@@ -19,44 +19,44 @@ type snapMark struct {
 
 // tendSnapshots lets go of those that have come to hold too much, and makes one if it
 // is due.
-func (v *Vault) tendSnapshots(ctx context.Context) error {
-	if v.snapping.TryLock() {
-		err := v.retainPins()
-		v.snapping.Unlock()
+func (s *snapshots) tendSnapshots(ctx context.Context) error {
+	if s.snapping.TryLock() {
+		err := s.retainPins()
+		s.snapping.Unlock()
 		if err != nil {
-			v.ledger.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.ledger.name, "err", err)
+			s.ledger.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", s.ledger.name, "err", err)
 		}
 	}
-	return v.snapshotIfDue(ctx)
+	return s.snapshotIfDue(ctx)
 }
 
 // snapshotIfDue makes a snapshot if the policy wants one: enough commits, or enough
 // time by the records themselves, since the last one, and a transaction among them.
 // So where a vault by itself makes snapshots follows from its log, and from when it
 // came to look.
-func (v *Vault) snapshotIfDue(ctx context.Context) error {
-	if v.ledger.opts.SnapshotCommits < 0 && v.ledger.opts.SnapshotEvery < 0 || v.writable() != nil || v.shared != nil || !v.snapping.TryLock() {
+func (s *snapshots) snapshotIfDue(ctx context.Context) error {
+	if s.ledger.opts.SnapshotCommits < 0 && s.ledger.opts.SnapshotEvery < 0 || s.vault.writable() != nil || s.vault.replica.shared != nil || !s.snapping.TryLock() {
 		return nil
 	}
-	defer v.snapping.Unlock()
-	due, err := v.snapshotDue(v.View())
+	defer s.snapping.Unlock()
+	due, err := s.snapshotDue(s.ledger.View())
 	if err != nil || !due {
 		return err
 	}
-	_, err = v.snapshot(ctx, false)
+	_, err = s.snapshot(ctx, false)
 	return err
 }
 
 // snapshotDue says whether the policy wants a snapshot. Callers hold snapping.
-func (v *Vault) snapshotDue(w *View) (bool, error) {
-	last := &v.lastSnap
+func (s *snapshots) snapshotDue(w *View) (bool, error) {
+	last := &s.lastSnap
 	if last.size == 0 {
-		newest, err := v.newestSnapshot(w)
+		newest, err := s.newestSnapshot(w)
 		if err != nil {
 			return false, err
 		}
 		at := max(newest.Position, 1) // if there is none: the commit of genesis
-		rec, _, err := v.ledger.recordAt(at)
+		rec, _, err := s.ledger.recordAt(at)
 		if err != nil {
 			return false, err
 		}
@@ -66,14 +66,14 @@ func (v *Vault) snapshotDue(w *View) (bool, error) {
 		}
 		*last = snapMark{size: at + 1, height: commit.Height, time: rec.Time, scanned: at + 1}
 	}
-	commits, every := v.ledger.opts.SnapshotCommits, v.ledger.opts.SnapshotEvery
+	commits, every := s.ledger.opts.SnapshotCommits, s.ledger.opts.SnapshotEvery
 	if !(commits >= 0 && w.height-1 >= last.height+uint64(commits)) && !(every >= 0 && w.at.Sub(last.time) >= every) {
 		return false, nil
 	}
 	for ; last.scanned < w.head.Size; last.scanned++ {
-		line, err := v.ledger.journal.Line(last.scanned)
+		line, err := s.ledger.journal.Line(last.scanned)
 		if err != nil {
-			return false, v.ledger.damaged(err)
+			return false, s.ledger.damaged(err)
 		}
 		f, err := record.ParseFrame(line)
 		if err != nil {

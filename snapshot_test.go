@@ -181,7 +181,7 @@ func TestSnapshotBesideDamagedIndex(t *testing.T) {
 	for i := range 26 {
 		s.group(put(fmt.Sprint("k", i), fmt.Sprint("v", i)))
 	}
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
 	files, err := s.vault.ledger.index.Files(noLimit)
@@ -202,7 +202,7 @@ func TestSnapshotBesideDamagedIndex(t *testing.T) {
 		t.Errorf("%s is condemned, %s was mended; the list has\n%s", files[9], files[4], list)
 	}
 	s.group(put("later", "x"))
-	if err := s.vault.keep(); err != nil {
+	if err := s.vault.compactor.keep(); err != nil {
 		t.Fatal(err)
 	}
 	if readAll(mem, "vaults/main/"+files[9]) != nil {
@@ -234,7 +234,7 @@ func TestSnapshotPolicy(t *testing.T) {
 		for i := range 40 {
 			s.group(put("k", fmt.Sprint(i)))
 			for range 3 {
-				if err := v.snapshotIfDue(context.Background()); err != nil {
+				if err := v.snapshots.snapshotIfDue(context.Background()); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -264,7 +264,7 @@ func TestSnapshotPolicy(t *testing.T) {
 		}
 		v.ledger.opts.SnapshotCommits, v.ledger.opts.SnapshotEvery = 0, 0
 		for range 5 { // due at once, but only if there was a transaction since
-			if err := v.snapshotIfDue(context.Background()); err != nil {
+			if err := v.snapshots.snapshotIfDue(context.Background()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -288,10 +288,10 @@ func TestSnapshotLetsGo(t *testing.T) {
 		for i := range 20 {
 			s.group(wide(fmt.Sprint("w", i, " "), 10))
 		}
-		if err := v.settle(); err != nil {
+		if err := v.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
-		if err := v.writeStateOf(v.View()); err != nil {
+		if err := v.compactor.writeStateOf(v.View()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -299,7 +299,7 @@ func TestSnapshotLetsGo(t *testing.T) {
 	s.snap()
 	write()
 	v.ledger.opts.SnapshotCommits = 1
-	if err := v.snapshotIfDue(context.Background()); err != nil {
+	if err := v.snapshots.snapshotIfDue(context.Background()); err != nil {
 		t.Fatal(err)
 	}
 	v.ledger.opts.SnapshotCommits = -1
@@ -316,7 +316,7 @@ func TestSnapshotLetsGo(t *testing.T) {
 		for range 3 {
 			write()
 		}
-		if err := v.tendSnapshots(context.Background()); err != nil {
+		if err := v.snapshots.tendSnapshots(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 		if err := v.ledger.pages.Collect(); err != nil {
@@ -483,7 +483,7 @@ func TestDeterministicReplay(t *testing.T) {
 					s.group(del(key))
 				}
 			case 3:
-				if err := s.vault.settle(); err != nil {
+				if err := s.vault.publisher.settle(); err != nil {
 					t.Fatal(err)
 				}
 			case 4:
@@ -657,7 +657,7 @@ func TestSnapshotKeepsItsPages(t *testing.T) {
 			}
 		}
 		write()
-		if err := s.vault.settle(); err != nil {
+		if err := s.vault.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 		sets := 0
@@ -667,7 +667,7 @@ func TestSnapshotKeepsItsPages(t *testing.T) {
 				if strings.Contains(name, "/snapshots/") && sets == 0 {
 					for sets = range 5 {
 						write()
-						if err := errors.Join(s.vault.settle(), s.vault.writeStateOf(s.vault.View())); err != nil {
+						if err := errors.Join(s.vault.publisher.settle(), s.vault.compactor.writeStateOf(s.vault.View())); err != nil {
 							t.Fatal(err)
 						}
 					}

@@ -46,7 +46,7 @@ func (r *SnapshotReport) Damaged() bool { return len(r.Findings) > 0 }
 // what is wrong is not an error but among the findings.
 func (v *Vault) VerifySnapshot(ctx context.Context, number uint64, o SnapshotOptions) (*SnapshotReport, error) {
 	w := v.View()
-	info, err := v.findSnapshot(w, number)
+	info, err := v.snapshots.findSnapshot(w, number)
 	if err != nil {
 		return nil, err
 	}

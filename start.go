@@ -33,15 +33,15 @@ type start struct {
 // another process may remove files between the moments when they are listed and opened;
 // then others have taken their place.
 func (l *Ledger) openDerived(limit uint64) error {
-	l.synced = limit
+	l.startup.synced = limit
 	for tries := 4; ; tries-- {
 		notes, err := l.openRooms()
 		if err != nil {
 			return err
 		}
 		err = l.choose(limit)
-		if err == nil && l.opts.ReadOnly && l.base != nil {
-			err = l.pages.Hold(*l.base)
+		if err == nil && l.opts.ReadOnly && l.startup.base != nil {
+			err = l.pages.Hold(*l.startup.base)
 		}
 		if tries > 1 && l.opts.ReadOnly && (len(notes) > 0 || errors.Is(err, statestore.ErrDamaged)) {
 			err = l.index.Close()
@@ -100,19 +100,19 @@ func (l *Ledger) choose(limit uint64) error {
 	if err := l.index.Begin(border.Runs); err != nil {
 		return err
 	}
-	l.indexed, l.runs, l.indexedBy, l.tip.versions = border.To, border.Runs, border.Commit, border.Versions
+	l.startup.indexed, l.startup.runs, l.startup.indexedBy, l.tip.versions = border.To, border.Runs, border.Commit, border.Versions
 	l.recent = newRecent(border.Txs)
-	l.base, l.entry = nil, start{}
+	l.startup.base, l.startup.entry = nil, start{}
 	if newest, ok := l.pages.Before(limit); ok {
-		l.base = &newest
-		l.keepPages(l.base.Position) // until the write-ahead log may go
+		l.startup.base = &newest
+		l.keepPages(l.startup.base.Position) // until the write-ahead log may go
 	} else {
 		l.keepPages()
 	}
-	if l.base == nil || border.To == 0 {
+	if l.startup.base == nil || border.To == 0 {
 		return nil
 	}
-	return l.startAt(min(border.To, l.base.Position))
+	return l.startAt(min(border.To, l.startup.base.Position))
 }
 
 // startAt lets scans begin at a size.
@@ -123,7 +123,7 @@ func (l *Ledger) startAt(size uint64) error {
 		return nil
 	}
 	if err == nil {
-		l.entry = start{size: size, from: journal.Start{Seq: at, Pos: pos}}
+		l.startup.entry = start{size: size, from: journal.Start{Seq: at, Pos: pos}}
 	}
 	return err
 }
@@ -159,11 +159,11 @@ func (f finder) Find(id record.ID) iter.Seq2[block.Place, error] {
 
 // baseState is the state that the open goes on from.
 func (l *Ledger) baseState() (m state.Map, size uint64, err error) {
-	if l.base == nil {
+	if l.startup.base == nil {
 		return state.Map{}, 0, nil
 	}
-	m, err = l.pages.Map(*l.base)
-	return m, l.base.Position, err
+	m, err = l.pages.Map(*l.startup.base)
+	return m, l.startup.base.Position, err
 }
 
 // errStart says that the records before a start do not fit to what the tiles say.
@@ -237,14 +237,14 @@ func (l *Ledger) features(s *scanner) error {
 
 // blocksBefore returns the block records before the start, in order.
 func (l *Ledger) blocksBefore() (recs []record.Block, err error) {
-	if l.entry.size == 0 {
+	if l.startup.entry.size == 0 {
 		return nil, nil
 	}
 	for seq, err := range l.index.Blocks() {
 		if err != nil {
 			return nil, err
 		}
-		if seq >= l.entry.size {
+		if seq >= l.startup.entry.size {
 			break // it comes with the scan
 		}
 		rec, _, err := l.recordAt(seq)
@@ -275,15 +275,15 @@ func (l *Ledger) recordAt(seq uint64) (rec *record.Record, line []byte, err erro
 // vault may have lived twice, and a copy of its folder index/ was put in the place of this
 // one. A commit line binds all that was before it.
 func (l *Ledger) ownIndex() error {
-	if l.indexed == 0 {
+	if l.startup.indexed == 0 {
 		return nil
 	}
-	rec, line, err := l.recordAt(l.indexed - 1)
+	rec, line, err := l.recordAt(l.startup.indexed - 1)
 	if err != nil {
 		return err
 	}
-	if got := merkle.LeafHash(line); rec.Kind != record.KindCommit || l.indexedBy != (merkle.Hash{}) && l.indexedBy != got {
-		return l.index.Contradicted(l.indexed-1, fmt.Sprintf("record %d to be a commit with leaf hash %v", l.indexed-1, got), l.indexedBy.String())
+	if got := merkle.LeafHash(line); rec.Kind != record.KindCommit || l.startup.indexedBy != (merkle.Hash{}) && l.startup.indexedBy != got {
+		return l.index.Contradicted(l.startup.indexed-1, fmt.Sprintf("record %d to be a commit with leaf hash %v", l.startup.indexed-1, got), l.startup.indexedBy.String())
 	}
 	return nil
 }
@@ -297,9 +297,9 @@ func (l *Ledger) begin() (*block.Order, error) {
 	l.runsMu.Lock()
 	l.runsEnded = nil // those of a replay before this one, which came to nothing
 	l.runsMu.Unlock()
-	l.tip.run = run{number: l.runs, from: l.indexed, before: l.indexedBy}
+	l.tip.run = run{number: l.startup.runs, from: l.startup.indexed, before: l.startup.indexedBy}
 	l.tip.policy, l.tip.authority, l.tip.witnesses = l.first, l.founder, nil
-	if l.entry.size > 0 {
+	if l.startup.entry.size > 0 {
 		if err := errors.Join(l.authorityBefore(), l.policyBefore(), l.newestBefore(record.KindWitness, l.readWitnesses), l.segmentsBefore()); err != nil {
 			return nil, err
 		}
@@ -313,7 +313,7 @@ func (l *Ledger) documents(kind string, most int) (seqs []uint64, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if seq < l.entry.size {
+		if seq < l.startup.entry.size {
 			if seqs = append(seqs, seq); len(seqs) == most {
 				break
 			}

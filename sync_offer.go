@@ -165,7 +165,7 @@ func (r *receiver) extendsFormerGoals(v *Vault) error {
 			continue
 		}
 		former := goalIn(v.ledger.dir, cutFolder+"/"+e.Name)
-		if former.Size <= v.shown || former.Size > r.goal.Size {
+		if former.Size <= v.publisher.shown || former.Size > r.goal.Size {
 			continue
 		}
 		shown, err := v.View().grownFrom(former.Size, r.goal)

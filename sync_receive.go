@@ -212,7 +212,7 @@ func (r *receiver) begin(v *Vault) error {
 	e := r.envelope
 	if v != nil {
 		r.report.From, r.report.Size = v.ledger.tip.next, v.ledger.tip.next
-		if r.goal, r.noted = goalIn(v.ledger.dir, incomingFile), true; e.goal == v.shown {
+		if r.goal, r.noted = goalIn(v.ledger.dir, incomingFile), true; e.goal == v.publisher.shown {
 			r.goal = goalIn(v.ledger.dir, "checkpoint")
 		}
 	}
@@ -266,7 +266,7 @@ func (r *receiver) reach(ctx context.Context) error {
 	}
 	var view *View
 	var shown uint64
-	if err := r.on(func(v *Vault) error { view, shown = v.View(), v.shown; return nil }); err != nil {
+	if err := r.on(func(v *Vault) error { view, shown = v.View(), v.publisher.shown; return nil }); err != nil {
 		return err
 	}
 	if err := view.holdsLarge(ctx, shown, r.goal.Size); err != nil { // it may take long, and keeps no reader waiting
@@ -348,7 +348,7 @@ func (r *receiver) noteGoal(v *Vault) (err error) {
 		err = v.ledger.dir.Replace(incomingFile, r.goal.note)
 	}
 	if r.noted = err == nil; !r.noted {
-		return v.behind("saving the source's checkpoint", err)
+		return v.publisher.behind("saving the source's checkpoint", err)
 	}
 	return nil
 }
@@ -372,10 +372,10 @@ func (r *receiver) show(v *Vault) error {
 		return err
 	}
 	r.report.VKey = view.authority.vkeys[0]
-	if v.shown == r.goal.Size && bytes.Equal(goalIn(v.ledger.dir, "checkpoint").note, r.goal.note) {
-		err = v.announce(view.authority, nil) // a crash may have come between
+	if v.publisher.shown == r.goal.Size && bytes.Equal(goalIn(v.ledger.dir, "checkpoint").note, r.goal.note) {
+		err = v.publisher.announce(view.authority, nil) // a crash may have come between
 	} else if err = replaceIfOther(v.ledger.dir, mirrorFile, []byte(r.about()+"\n")); err == nil {
-		err = v.show(r.goal.Checkpoint, r.goal.note)
+		err = v.publisher.show(r.goal.Checkpoint, r.goal.note)
 	}
 	if front := r.s.opened(r.name); err == nil && front != nil {
 		front.present(view)

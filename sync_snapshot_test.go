@@ -47,7 +47,7 @@ func TestSyncBetweenTheStepsOfASnapshot(t *testing.T) {
 // settle lets what follows behind the acknowledgements happen.
 func (s *script) settle() {
 	s.t.Helper()
-	if err := s.vault.settle(); err != nil {
+	if err := s.vault.publisher.settle(); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -90,7 +90,7 @@ func TestSyncOfASourceThatWasKilledBehindABorder(t *testing.T) {
 // border ends the blocks as a snapshot does, and goes no further.
 func (s *script) border() {
 	s.t.Helper()
-	if _, err := s.vault.ask(context.Background(), &errand{border: true}); err != nil {
+	if _, err := s.vault.committer.ask(context.Background(), &errand{border: true}); err != nil {
 		s.t.Fatal(err)
 	}
 }

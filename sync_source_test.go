@@ -188,7 +188,7 @@ func TestSyncBesideAWriter(t *testing.T) {
 			if n++; n%3 == 0 {
 				s.group(put(fmt.Sprint("beside", n), strings.Repeat("x", 40)+fmt.Sprint(n)))
 				if n%2 == 0 {
-					if err := s.vault.settle(); err != nil {
+					if err := s.vault.publisher.settle(); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -211,7 +211,7 @@ func TestMirrorWithoutItsCheckpoint(t *testing.T) {
 	want := readAll(to, "vaults/main/checkpoint")
 	remove(t, to, "checkpoint")
 	store, v := openMain(t, to, scriptOptions())
-	if v.View().Size() != v.published.Load() || !strings.Contains(fmt.Sprint(v.Status().Recovered), "checkpoint: the file was missing") {
+	if v.View().Size() != v.publisher.published.Load() || !strings.Contains(fmt.Sprint(v.Status().Recovered), "checkpoint: the file was missing") {
 		t.Errorf("%+v", v.Status())
 	}
 	if err := store.Close(); err != nil {

@@ -60,7 +60,7 @@ func sourceStory(t testing.TB, mem *fsx.Mem) (parts []func()) {
 	value := strings.Repeat("v", 50)
 	settle := func() {
 		t.Helper()
-		if err := s.vault.settle(); err != nil {
+		if err := s.vault.publisher.settle(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -235,7 +235,7 @@ func mirrorStands(t testing.TB, d fsx.Disk) {
 			t.Errorf("check of a mirror: %v %+v", err, report)
 		}
 	}
-	readsAll(t, v.View(), v.published.Load())
+	readsAll(t, v.View(), v.publisher.published.Load())
 }
 
 // readsAll reads every value of a view of this size.
@@ -452,7 +452,7 @@ func TestFork(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i == 1 || i == 29 {
-			if err := v.settle(); err != nil {
+			if err := v.publisher.settle(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -679,7 +679,7 @@ func TestSyncOfSnapshots(t *testing.T) {
 			s.snap()
 		}
 		if i%4 == 3 {
-			if err := s.vault.settle(); err != nil {
+			if err := s.vault.publisher.settle(); err != nil {
 				t.Fatal(err)
 			}
 			mustSync(t, source, mirror)

@@ -27,78 +27,48 @@ import (
 	"graven/state"
 )
 
-// Vault is one ledger. It is safe for concurrent use: any number of goroutines
-// may commit and read.
+// Vault is an open vault: a [Ledger], and the parts that write to it. It is safe for concurrent use.
 //
-// Each field names its owner: "fixed" does not change after the vault is open;
-// "committer" belongs to the commit loop; "persist" to the one persist that
-// runs at a time; "settle" to whoever holds settling; rooms below (journal,
-// blocks, tiles, index) have one writer and any number of readers.
+// The parts stay in one package because the order of their writes is what makes a crash safe. Each owns its fields,
+// and says there who may write them; "fixed" fields do not change after the vault is open. Locks are taken in this
+// order: snapshots.snapping, publisher.settling, committer.filing; and snapshots.snapping, compactor.keeping.
 type Vault struct {
-	ledger    *Ledger       // fixed
-	mirror    string        // fixed: what it is a mirror of, for people; empty: it is none
-	following bool          // fixed: a mirror, open for a sync, which alone adds to it
-	front     bool          // fixed: it is what readers have of such a one, whose rooms it shares; see newFront
-	early     *Vault        // fixed: of a front, the reader that its first view is of; nil: it needed none
-	lapse     string        // fixed: why the open for writing before this one, for reading, could not recover it
-	walLost   bool          // fixed: it was not closed cleanly and has no WAL
-	adopting  *adoption     // fixed: it is opened to be adopted; nil otherwise
-	restoring bool          // fixed: the open writes the WAL's groups again
-	signer    signer        // fixed: the log's key as it was in its file when the vault was opened; nil if read-only. See authority.hands
-	author    messageSigner // fixed: the same key, for documents
-	cosigner  cosigner      // fixed: nil if read-only, or its key is not here
-	changing  sync.Mutex    // held while keys change, from their making to the end
+	ledger *Ledger
 
-	wal Persist // nil if read-only
+	recovery  recovery
+	keyring   keyring
+	committer committer
+	publisher publisher
+	compactor compactor
+	snapshots snapshots
+	replica   replication
 
-	room       []byte                    // committer: memory for the lines of the next group
-	pending    map[artifactKey]struct{}  // committer: on their way into blocks
-	settled    atomic.Pointer[View]      // the newest that settle has published; stored by settle
-	ground     atomic.Pointer[ground]    // from the keeper to the committer
-	paged      atomic.Pointer[state.Map] // the newest pages that became a ground; nil: the one of the open holds
-	markedOpen bool                      // persist: meta/host/clean says open
+	mirror    string // fixed: what it is a mirror of, for people; empty: it is none
+	following bool   // fixed: a mirror, open for a sync, which alone adds to it
+	front     bool   // fixed: it is what readers have of such a one, whose stores it shares; see newFront
+	early     *Vault // fixed: of a front, the reader that its first view is of; nil: it needed none
 
-	keeping sync.Mutex // held while keeping
-
-	filing    sync.Mutex               // held by whoever writes to the log files
-	settling  sync.Mutex               // held while settling
-	sealing   map[block.OpenBlock]bool // settle: blocks that were sealed since the open
-	published atomic.Uint64            // size of the published checkpoint; written by settle
-	cached    uint64                   // settle: number of the policy in meta/policy; 0 too if nobody has looked
-	handed    uint64                   // settle: number of the authority that meta tells of; 0 too if nobody has looked
-	sealsMu   sync.Mutex               // guards seals
-	seals     []record.Block           // sealed, waiting for the next group to record them
-	unsealed  map[string]unsealed      // guarded by sealsMu: by class; stored by settle
-
-	checking sync.Mutex // held by the check that has the scratch folder
-	scrub    *scrubber  // fixed
-
-	// Of a mirror that is followed, whose checkpoint comes from its source.
-	shown uint64 // size of the published checkpoint; published says what is synced
-
-	// Of a vault that takes groups which were written elsewhere.
-	shared  *sharedLog  // fixed: the log of the cluster that decides its groups; nil: it decides alone
-	leading atomic.Bool // this replica may write; stored by Lead
-	chores  chan *chore // for the committer
-
-	snapping gate                 // held while a snapshot is made or dropped; taken before settling and keeping
-	lastSnap snapMark             // guarded by snapping: what the policy counts from
-	sums     map[string]record.ID // guarded by snapping: SHA-256 of derived files, which do not change
-
-	ended    atomic.Bool           // set by close
-	recorded []recordedSeal        // guarded by sealsMu: seals whose record is durable, waiting for a checkpoint over it
-	grown    bell                  // rung by persist behind that
+	scrub    *scrubber             // fixed
+	checking sync.Mutex            // held by the check that has the scratch folder
+	grown    bell                  // rung when the ledger has a new view
 	poison   atomic.Pointer[error] // set once, by the first failed write
+	stop     chan struct{}         // closed by close
+	ended    atomic.Bool           // set by close
+}
 
-	queue       chan *request
-	dirty       chan struct{}  // buffered 1: something is not published yet
-	covered     chan struct{}  // buffered 1: more was published since the keeper looked
-	unsigned    chan struct{}  // buffered 1: the group that is durable waits for its signature
-	stop        chan struct{}  // closed by close
-	stopped     chan struct{}  // closed when the commit loop has ended
-	settlerGone chan struct{}  // closed when the settler has ended
-	sealed      chan struct{}  // buffered 1: there may be segments to merge
-	keepers     sync.WaitGroup // keeper and merger
+// component is what every part of a vault begins with.
+type component struct {
+	vault  *Vault
+	ledger *Ledger
+}
+
+// attach gives a vault its ledger.
+func (v *Vault) attach(l *Ledger) {
+	p := component{v, l}
+	v.ledger = l
+	v.recovery.component, v.keyring.component, v.compactor.component, v.snapshots.component, v.replica.component = p, p, p, p, p
+	v.committer.component, v.committer.pending = p, map[artifactKey]struct{}{}
+	v.publisher.component, v.publisher.sealing, v.publisher.unsealed = p, map[block.OpenBlock]bool{}, map[string]unsealed{}
 }
 
 // signer signs checkpoints with the log's key.
@@ -140,39 +110,39 @@ func (l *Ledger) className(class string) string {
 
 // start begins to take commits.
 func (v *Vault) start() {
-	v.queue = make(chan *request, v.ledger.opts.Queue)
-	v.chores = make(chan *chore)
-	v.dirty = make(chan struct{}, 1)
-	v.unsigned = make(chan struct{}, 1)
+	v.committer.queue = make(chan *request, v.ledger.opts.Queue)
+	v.committer.chores = make(chan *chore)
+	v.publisher.dirty = make(chan struct{}, 1)
+	v.committer.unsigned = make(chan struct{}, 1)
 	v.stop = make(chan struct{})
-	v.stopped = make(chan struct{})
-	v.settlerGone = make(chan struct{})
-	v.covered = make(chan struct{}, 1)
-	v.sealed = make(chan struct{}, 1)
+	v.committer.stopped = make(chan struct{})
+	v.publisher.settlerGone = make(chan struct{})
+	v.compactor.covered = make(chan struct{}, 1)
+	v.compactor.sealed = make(chan struct{}, 1)
 	ctx := v.ledger.Context()
-	if v.wal != nil && v.ledger.readOnly != "" { // it was opened for writing, and may not be written
+	if v.committer.wal != nil && v.ledger.readOnly != "" { // it was opened for writing, and may not be written
 		v.ledger.madeNothing()
 	}
 	if v.ledger.readOnly != "" || v.ledger.opts.scripted || v.following {
-		close(v.stopped)
-		close(v.settlerGone)
+		close(v.committer.stopped)
+		close(v.publisher.settlerGone)
 		close(v.scrub.gone)
 		return
 	}
-	go v.commitLoop()
-	v.keepers.Add(2)
-	go v.keepLoop(ctx)
-	go v.mergeLoop(ctx)
+	go v.committer.commitLoop()
+	v.compactor.keepers.Add(2)
+	go v.compactor.keepLoop(ctx)
+	go v.compactor.mergeLoop(ctx)
 	if v.scrub.runs() {
 		go v.scrub.loop(ctx)
 	} else {
 		close(v.scrub.gone)
 	}
 	if v.ledger.host.After == nil {
-		close(v.settlerGone)
+		close(v.publisher.settlerGone)
 		return
 	}
-	go v.settleLoop()
+	go v.publisher.settleLoop()
 }
 
 // Publish syncs everything that is acknowledged and publishes the checkpoint
@@ -181,7 +151,7 @@ func (v *Vault) Publish() error {
 	if err := v.writable(); err != nil {
 		return err
 	}
-	return v.settle()
+	return v.publisher.settle()
 }
 
 // close ends the vault: it finishes what was taken, settles, and says on disk
@@ -189,49 +159,49 @@ func (v *Vault) Publish() error {
 func (v *Vault) close() error {
 	close(v.stop)
 	v.ledger.Stop()
-	<-v.stopped
-	<-v.settlerGone
-	v.keepers.Wait()
+	<-v.committer.stopped
+	<-v.publisher.settlerGone
+	v.compactor.keepers.Wait()
 	<-v.scrub.gone
-	v.snapping.Lock() // one under way ends first: the committer is gone, so it ends soon
-	defer v.snapping.Unlock()
+	v.snapshots.snapping.Lock() // one under way ends first: the committer is gone, so it ends soon
+	defer v.snapshots.snapping.Unlock()
 	var errs []error
-	if v.wal != nil {
+	if v.committer.wal != nil {
 		_ = v.ledger.dir.DropSpare() // first, since closing needs disk space; the file holds no data
 		if v.writable() == nil {
 			errs = append(errs, v.closeClean())
 		}
 	}
-	v.settling.Lock() // a Publish under way ends first, a later one finds the vault closed
-	defer v.settling.Unlock()
+	v.publisher.settling.Lock() // a Publish under way ends first, a later one finds the vault closed
+	defer v.publisher.settling.Unlock()
 	v.ended.Store(true)
 	return errors.Join(append(errs, v.closeRooms())...)
 }
 
 // closeClean settles and marks the vault clean. If it fails, the next open recovers.
 func (v *Vault) closeClean() error {
-	if err := v.settle(); err != nil {
+	if err := v.publisher.settle(); err != nil {
 		return err
 	}
-	if err := v.keepAtEnd(); err != nil {
+	if err := v.compactor.keepAtEnd(); err != nil {
 		v.ledger.opts.Logger.Error("index and state on disk are out of date; the next startup will take longer", "vault", v.ledger.name, "err", err)
 	}
-	if err := v.retainPins(); err != nil {
+	if err := v.snapshots.retainPins(); err != nil {
 		v.ledger.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.ledger.name, "err", err)
 	}
 	if n, clean := readClean(v.ledger.dir); clean && n == v.View().Size() {
 		return nil
 	}
-	if v.following && v.shown != v.View().Size() {
+	if v.following && v.publisher.shown != v.View().Size() {
 		return nil // the checkpoint is of less: the next sync goes on, and readers are told
 	}
 	if err := v.ledger.dir.Replace(cleanFile, cleanMark(v.View().Size())); err != nil {
 		return err
 	}
-	if err := errors.Join(v.wal.Shrink(), v.ledger.pages.Finish(v.View().Size())); err != nil {
+	if err := errors.Join(v.committer.wal.Shrink(), v.ledger.pages.Finish(v.View().Size())); err != nil {
 		v.ledger.opts.Logger.Error("some reserved disk space could not be released", "vault", v.ledger.name, "err", err)
 	}
-	if err := v.mergeAtEnd(); err != nil { // last: who loses patience now finds a clean vault
+	if err := v.compactor.mergeAtEnd(); err != nil { // last: who loses patience now finds a clean vault
 		v.ledger.opts.Logger.Error("index segments could not be merged; will retry at the next startup", "vault", v.ledger.name, "err", err)
 	}
 	return nil
@@ -377,13 +347,13 @@ func (v *Vault) Status() Status {
 	artifacts, blockBytes := v.ledger.blocks.Stats()
 	st := Status{
 		Name: v.ledger.name, Vault: v.ledger.genesis.Vault.String(), Origin: v.ledger.genesis.Origin,
-		Size: w.head.Size, Published: v.published.Load(), Height: w.height - 1, Epoch: w.epoch,
+		Size: w.head.Size, Published: v.publisher.published.Load(), Height: w.height - 1, Epoch: w.epoch,
 		Root: w.head.Root, State: w.state.Root(), Keys: w.state.Len(), Live: w.state.Live(), Versions: w.versions,
 		Artifacts: artifacts, LogBytes: v.ledger.journal.Bytes(), BlockBytes: blockBytes, Time: at,
-		Writable: true, Mirror: v.mirror, Recovered: v.ledger.recovered, Notes: v.ledger.found,
-		Missing: v.ledger.missing, Scrub: v.scrub.status(),
+		Writable: true, Mirror: v.mirror, Recovered: v.ledger.notes.recovered, Notes: v.ledger.notes.found,
+		Missing: v.ledger.notes.missing, Scrub: v.scrub.status(),
 	}
-	for _, f := range v.ledger.remade {
+	for _, f := range v.ledger.notes.remade {
 		st.Recovered = append(slices.Clip(st.Recovered), f.String())
 	}
 	if err := v.writable(); err != nil {

@@ -95,23 +95,23 @@ func (v *Vault) encodeWitnesses(p *proof.Proposal) (*request, error) {
 	if err := next.parse(p.Text); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
-	if v.shared != nil && next.Any() {
+	if v.replica.shared != nil && next.Any() {
 		return nil, fmt.Errorf("vault %q: %w: a cluster does not use witnesses, because its nodes cosign checkpoints; see graven cluster policy", v.ledger.name, ErrInvalid)
 	}
 	return &request{witnesses: next, sigs: p.Sigs, bytes: len(next.text), done: make(chan requestDone, 1)}, nil
 }
 
 // sequenceWitnesses gives new witnesses their place.
-func (v *Vault) sequenceWitnesses(g *group, r *request) (err error) {
-	now, next := v.ledger.orGenesis(v.ledger.tip.witnesses), *r.witnesses
+func (c *committer) sequenceWitnesses(g *group, r *request) (err error) {
+	now, next := c.ledger.orGenesis(c.ledger.tip.witnesses), *r.witnesses
 	if next.Number != now.Number+1 {
 		return conflicting(record.KindWitness, next.Number, now.Number, now.Seq)
 	}
 	doc := &record.Document{Kind: record.KindWitness, Number: next.Number, Doc: record.IDOf(next.text)}
-	if next.Seq, next.leaf, err = v.sequenceDocument(g, r, doc, next.text, doc.SignedMessage(v.ledger.genesis.Vault, now.Seq, now.leaf)); err != nil {
+	if next.Seq, next.leaf, err = c.sequenceDocument(g, r, doc, next.text, doc.SignedMessage(c.ledger.genesis.Vault, now.Seq, now.leaf)); err != nil {
 		return err
 	}
-	v.ledger.tip.witnesses = &next
+	c.ledger.tip.witnesses = &next
 	return nil
 }
 
@@ -143,13 +143,13 @@ func (l *Ledger) replayWitnesses(seq uint64, line []byte, d *record.Document) er
 
 // recallEndorsed takes up, at an open, what witnesses have put under the published checkpoint.
 // What is lost there, rotten or of an older size they are asked for again.
-func (v *Vault) recallEndorsed(w *View) {
+func (r *recovery) recallEndorsed(w *View) {
 	if !w.witnessed() || !w.witnesses.Any() {
 		return
 	}
-	note, _ := readNote(v.ledger.dir)
+	note, _ := readNote(r.ledger.dir)
 	if sigs := w.witnesses.Quorum.Cosignatures(w.head, note); len(sigs) > 0 {
-		v.ledger.endorsed.Store(&endorsement{w.head, sigs})
+		r.ledger.endorsed.Store(&endorsement{w.head, sigs})
 	}
 }
 

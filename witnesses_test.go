@@ -59,8 +59,8 @@ func TestWitnessRecords(t *testing.T) {
 				t.Fatalf("check finds %v", r.Findings)
 			}
 			store, v := openMain(t, d, readingOptions())
-			if w := v.View().Witnesses(); !w.Any() || w.Number != n+1 || w.Document.Wait != n+1 || v.ledger.entry.size <= w.Seq {
-				t.Fatalf("an open from record %d has %+v, wanted document %d from before it", v.ledger.entry.size, w, n+1)
+			if w := v.View().Witnesses(); !w.Any() || w.Number != n+1 || w.Document.Wait != n+1 || v.ledger.startup.entry.size <= w.Seq {
+				t.Fatalf("an open from record %d has %+v, wanted document %d from before it", v.ledger.startup.entry.size, w, n+1)
 			}
 			store.Close()
 		}
@@ -84,20 +84,20 @@ func TestWitnessRecordsForged(t *testing.T) {
 	} {
 		mem := fsx.NewMem()
 		s := newScript(t, mem, small)
-		v, author := s.vault, s.vault.author
+		v, author := s.vault, s.vault.keyring.author
 		if c.stranger {
 			author, _ = actorKey(t, v.Origin(), proof.TypeEd25519)
 		}
 		d := &record.Document{Kind: record.KindWitness, Number: c.number, Doc: record.IDOf([]byte(c.text))}
 		sig, err := author.Sign(d.SignedMessage(v.ID(), 0, v.ledger.founder.leaf))
 		d.Sigs = []record.Sig{sig}
-		g := v.newGroup()
-		err = errors.Join(err, v.add(g, d))
-		v.mention(g, classLog, block.Artifact{ID: d.Doc, Bytes: []byte(c.text)}, 0)
-		if err := errors.Join(err, v.seal(g), v.persist(g)); err != nil {
+		g := v.committer.newGroup()
+		err = errors.Join(err, v.committer.add(g, d))
+		v.committer.mention(g, classLog, block.Artifact{ID: d.Doc, Bytes: []byte(c.text)}, 0)
+		if err := errors.Join(err, v.committer.seal(g), v.committer.persist(g)); err != nil {
 			t.Fatal(err)
 		}
-		v.forgetPending(g)
+		v.committer.forgetPending(g)
 		for i := range 8 { // an open begins behind it
 			s.group(put(fmt.Sprint(i), "v"))
 		}
