@@ -96,22 +96,22 @@ func (v *Vault) OpenCheckpoint(note []byte) (proof.Checkpoint, error) {
 }
 
 // firstAuthority is the authority that genesis names.
-func (l *Ledger) firstAuthority() (*authority, error) {
-	line, err := l.journal.Line(0)
+func (d *documents) firstAuthority() (*authority, error) {
+	line, err := d.ledger.journal.Line(0)
 	if err != nil {
-		return nil, l.damaged(err)
+		return nil, d.ledger.damaged(err)
 	}
-	a, err := l.readAuthority(l.genesis.Authority, &authority{line: bytes.Clone(line), leaf: merkle.LeafHash(line)})
+	a, err := d.readAuthority(d.ledger.genesis.Authority, &authority{line: bytes.Clone(line), leaf: merkle.LeafHash(line)})
 	if err == nil && a.lacks != "" {
-		a.vkeys, err = loadPublicKeys(l.dir)
+		a.vkeys, err = loadPublicKeys(d.ledger.dir)
 	}
 	return a, err
 }
 
 // readAuthority reads the document of an authority. One that this program does not know
 // makes the vault read-only.
-func (l *Ledger) readAuthority(id record.ID, a *authority) (*authority, error) {
-	text, err := l.artifact(id)
+func (d *documents) readAuthority(id record.ID, a *authority) (*authority, error) {
+	text, err := d.ledger.artifact(id)
 	if err != nil {
 		return nil, fmt.Errorf("authority: %w", err)
 	}
@@ -119,7 +119,7 @@ func (l *Ledger) readAuthority(id record.ID, a *authority) (*authority, error) {
 	doc, err := record.ParseAuthority(text)
 	if errors.Is(err, record.ErrUnknownVersion) {
 		a.lacks = "the vault's authority has a version that this program does not support"
-		l.lack(a.lacks)
+		d.ledger.lack(a.lacks)
 		if a.before != nil {
 			a.vkeys = a.before.vkeys
 		}
@@ -137,21 +137,21 @@ func (l *Ledger) readAuthority(id record.ID, a *authority) (*authority, error) {
 }
 
 // replayAuthority applies the record of an authority.
-func (l *Ledger) replayAuthority(seq uint64, line []byte, d *record.Document) error {
-	now := l.tip.authority
-	next, err := l.readAuthority(d.Doc, &authority{number: d.Number, seq: seq, line: bytes.Clone(line), leaf: merkle.LeafHash(line), before: now})
+func (docs *documents) replayAuthority(seq uint64, line []byte, d *record.Document) error {
+	now := docs.ledger.tip.authority
+	next, err := docs.readAuthority(d.Doc, &authority{number: d.Number, seq: seq, line: bytes.Clone(line), leaf: merkle.LeafHash(line), before: now})
 	if err != nil {
 		return err
 	}
-	l.tip.authority = next
+	docs.ledger.tip.authority = next
 	if d.Number != now.number+1 {
 		return fmt.Errorf("%w: record %d: authority %d follows authority %d", ErrDamaged, seq, d.Number, now.number)
 	}
 	if now.lacks != "" || next.lacks != "" {
 		return nil // the vault is read-only, and nobody can say
 	}
-	message := d.SignedMessage(l.genesis.Vault, now.seq, now.leaf)
-	if err := proof.Succeeds(l.genesis.Origin, &next.Authority, &now.Authority, message, d.Sigs); err != nil {
+	message := d.SignedMessage(docs.ledger.genesis.Vault, now.seq, now.leaf)
+	if err := proof.Succeeds(docs.ledger.genesis.Origin, &next.Authority, &now.Authority, message, d.Sigs); err != nil {
 		return fmt.Errorf("%w: record %d: authority %d: %w", ErrDamaged, seq, d.Number, err)
 	}
 	return nil
@@ -159,13 +159,13 @@ func (l *Ledger) replayAuthority(seq uint64, line []byte, d *record.Document) er
 
 // authorityBefore puts the authority in force at the start into the tip, with all that
 // came before it.
-func (l *Ledger) authorityBefore() error {
-	seqs, err := l.documents(record.KindAuthority, int(^uint(0)>>1))
+func (d *documents) authorityBefore() error {
+	seqs, err := d.ledger.recordsOf(record.KindAuthority, int(^uint(0)>>1))
 	if err != nil {
 		return err
 	}
 	for _, seq := range slices.Backward(seqs) {
-		rec, line, err := l.recordAt(seq)
+		rec, line, err := d.ledger.recordAt(seq)
 		if err != nil {
 			return err
 		}
@@ -173,7 +173,7 @@ func (l *Ledger) authorityBefore() error {
 		if !ok {
 			return notDocument(seq, rec.Kind, record.KindAuthority)
 		}
-		l.tip.authority, err = l.readAuthority(doc.Doc, &authority{number: doc.Number, seq: seq, line: bytes.Clone(line), leaf: merkle.LeafHash(line), before: l.tip.authority})
+		d.ledger.tip.authority, err = d.readAuthority(doc.Doc, &authority{number: doc.Number, seq: seq, line: bytes.Clone(line), leaf: merkle.LeafHash(line), before: d.ledger.tip.authority})
 		if err != nil {
 			return err
 		}

@@ -51,7 +51,7 @@ func (c *checker) checkState(v *Ledger) (err error) {
 	if err != nil || !whole {
 		return err
 	}
-	if s.docErr == nil && v.first == nil {
+	if s.docErr == nil && v.docs.first == nil {
 		s.documents()
 	}
 	c.report.State = s.r.state().Root()
@@ -196,10 +196,10 @@ type outside struct{ error }
 
 // documents reads authority and first policy, which genesis names.
 func (s *stateChecker) documents() {
-	if s.docErr = s.ledger.loadDocuments(); s.docErr != nil {
-		s.ledger.founder, s.ledger.first = &authority{lacks: "the authority cannot be read"}, &policy{lacks: "the policy cannot be read"}
+	if s.docErr = s.ledger.docs.loadDocuments(); s.docErr != nil {
+		s.ledger.docs.founder, s.ledger.docs.first = &authority{lacks: "the authority cannot be read"}, &policy{lacks: "the policy cannot be read"}
 	}
-	s.ledger.tip.policy, s.ledger.tip.authority, s.ledger.tip.witnesses = s.ledger.first, s.ledger.founder, nil
+	s.ledger.tip.policy, s.ledger.tip.authority, s.ledger.tip.witnesses = s.ledger.docs.first, s.ledger.docs.founder, nil
 }
 
 // line replays the line that is held.

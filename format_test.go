@@ -130,7 +130,7 @@ func formatSamples(t *testing.T) map[string]sample {
 	}
 	logged("record policy", 2)
 	line("document policy, version 2", v.ledger.tip.policy.text, reencodePolicy)
-	line("document policy, version 1", v.ledger.first.text, reencodePolicy)
+	line("document policy, version 1", v.ledger.docs.first.text, reencodePolicy)
 	narrow := &Tx{Actor: "alice", ID: "decision-17", Sign: alice.SignRequest}
 	narrow.Require([]byte("rules/limit"), record.Cond{Kind: record.Absent})
 	narrow.RequireUnchanged([]byte("rules/"), []byte("rules0"), 3)

@@ -23,13 +23,21 @@ type keyring struct {
 	changing sync.Mutex    // held while keys change, from their making to the end
 }
 
+// documents reads the policies, authorities and lists of witnesses that a log names, and puts them into force at
+// the ledger's tip.
+type documents struct {
+	ledger  *Ledger
+	first   *policy    // fixed: the policy of genesis
+	founder *authority // fixed: the authority of genesis
+}
+
 // loadDocuments reads the authority and the policy that genesis names; a replay
 // applies those that followed.
-func (l *Ledger) loadDocuments() (err error) {
-	if l.founder, err = l.firstAuthority(); err != nil {
+func (d *documents) loadDocuments() (err error) {
+	if d.founder, err = d.firstAuthority(); err != nil {
 		return err
 	}
-	l.first, err = l.firstPolicy()
+	d.first, err = d.firstPolicy()
 	return err
 }
 

@@ -32,8 +32,7 @@ type Ledger struct {
 	readOnly string          // fixed: why nothing can be written; empty if something can
 	owner    Owner           // fixed
 	audit    *audit          // fixed: what a check wants of a replay; nil: the first missing artifact ends it
-	first    *policy         // fixed: the policy of genesis
-	founder  *authority      // fixed: the authority of genesis
+	docs     documents
 
 	journal  *journal.Log
 	blocks   *block.Store
@@ -59,9 +58,7 @@ type Ledger struct {
 	segmentsTo map[uint64]uint64 // of each level, the number behind the newest that a record tells of
 	segments   []record.Segment  // made, waiting for the next group to record them
 
-	pinsMu   sync.Mutex // guards pins
-	pins     []pin      // the snapshots whose pages are kept, by number
-	pinsGone []pin      // open: those whose pages were gone
+	pins pinSet
 
 	condemned condemned // derived files that were found damaged
 	mending   mending   // for those of the index
@@ -135,6 +132,7 @@ func newLedger(name string, dir fsx.Dir, host Host, o Options, owner Owner) *Led
 		owner = scratchOwner{}
 	}
 	l := &Ledger{name: name, host: host, opts: o, dir: dir, owner: owner, recent: newRecent(0), segmentsTo: map[uint64]uint64{}}
+	l.docs.ledger, l.pins.ledger = l, l
 	l.mending.ctx, l.mending.stop = context.WithCancel(context.Background())
 	l.mending.tries = map[string]int{}
 	return l
@@ -144,7 +142,7 @@ func newLedger(name string, dir fsx.Dir, host Host, o Options, owner Owner) *Led
 func (l *Ledger) share(why string, owner Owner) *Ledger {
 	s := newLedger(l.name, l.dir, l.host, l.opts, owner)
 	s.opts.ReadOnly, s.readOnly = true, why
-	s.genesis, s.first, s.founder, s.recent = l.genesis, l.first, l.founder, l.recent
+	s.genesis, s.docs.first, s.docs.founder, s.recent = l.genesis, l.docs.first, l.docs.founder, l.recent
 	s.notes.recovered, s.notes.found, s.notes.remade = l.notes.recovered, l.notes.found, l.notes.remade
 	s.journal, s.blocks, s.tiles, s.index, s.pages, s.read, s.opPlaces = l.journal, l.blocks, l.tiles, l.index, l.pages, l.read, l.opPlaces
 	return s

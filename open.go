@@ -237,7 +237,7 @@ func (r *recovery) openWriting() error {
 		if err := r.vault.committer.wal.Reset(); err != nil {
 			return err
 		}
-		r.ledger.keepPages()
+		r.ledger.pins.keepPages()
 		r.ledger.pages.Guard(r.vault.committer.crashFrom())
 		if err := r.vault.snapshots.dropGone(); err != nil {
 			return err
@@ -413,8 +413,8 @@ func (l *Ledger) loadOrStartOver(s *scanner, mend bool, r Recovery) (*scanner, e
 		if err := l.pages.Reset(); err != nil {
 			return nil, err
 		}
-		l.condemned.pages, l.pinsGone = false, nil
-		l.readPins() // whose pages have gone too
+		l.condemned.pages, l.pins.gone = false, nil
+		l.pins.readPins() // whose pages have gone too
 	}
 	size := s.size
 	if err := l.choose(0); err != nil {
@@ -449,7 +449,7 @@ func (l *Ledger) load(s *scanner, mend bool, r Recovery) error {
 	if err != nil {
 		return l.damaged(err)
 	}
-	if err := l.loadDocuments(); err != nil {
+	if err := l.docs.loadDocuments(); err != nil {
 		return err
 	}
 	l.tip = tip{logPosition: s.position(), versions: l.tip.versions}

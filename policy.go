@@ -114,7 +114,7 @@ func (c *committer) sequencePolicy(g *group, r *request) error {
 	if next.number != now.number+1 {
 		return &ConflictError{Wanted: fmt.Sprintf("policy %d in force", next.number-1), Found: fmt.Sprintf("policy %d, set by record %d", now.number, now.seq)}
 	}
-	if err := c.ledger.succeeds(&next, now); err != nil {
+	if err := c.ledger.docs.succeeds(&next, now); err != nil {
 		return fmt.Errorf("%w: policy: %w", ErrInvalid, err)
 	}
 	doc := &record.Document{Kind: record.KindPolicy, Number: next.number, Doc: record.IDOf(next.text)}
@@ -150,31 +150,31 @@ func (c *committer) sequenceDocument(g *group, r *request, doc *record.Document,
 }
 
 // succeeds holds a policy against the one before it and against genesis.
-func (l *Ledger) succeeds(next, now *policy) error {
+func (d *documents) succeeds(next, now *policy) error {
 	for _, f := range now.Features {
 		if !slices.Contains(next.Features, f) {
 			return fmt.Errorf("feature %q is in force and cannot be removed", f)
 		}
 	}
-	if !slices.Contains(next.Classes, l.genesis.Class) {
-		return fmt.Errorf("the classes %q must include the default class %q", next.Classes, l.genesis.Class)
+	if !slices.Contains(next.Classes, d.ledger.genesis.Class) {
+		return fmt.Errorf("the classes %q must include the default class %q", next.Classes, d.ledger.genesis.Class)
 	}
 	return nil
 }
 
 // firstPolicy is the policy of genesis.
-func (l *Ledger) firstPolicy() (*policy, error) {
-	line, err := l.journal.Line(0)
+func (d *documents) firstPolicy() (*policy, error) {
+	line, err := d.ledger.journal.Line(0)
 	if err != nil {
-		return nil, l.damaged(err)
+		return nil, d.ledger.damaged(err)
 	}
-	return l.readPolicy(l.genesis.Policy, &policy{leaf: merkle.LeafHash(line)})
+	return d.readPolicy(d.ledger.genesis.Policy, &policy{leaf: merkle.LeafHash(line)})
 }
 
 // readPolicy reads the document of a policy. One that this program does not know
 // makes the vault read-only.
-func (l *Ledger) readPolicy(id record.ID, p *policy) (*policy, error) {
-	text, err := l.artifact(id)
+func (d *documents) readPolicy(id record.ID, p *policy) (*policy, error) {
+	text, err := d.ledger.artifact(id)
 	if err != nil {
 		return nil, fmt.Errorf("policy: %w", err)
 	}
@@ -182,7 +182,7 @@ func (l *Ledger) readPolicy(id record.ID, p *policy) (*policy, error) {
 	doc, err := record.ParsePolicy(text)
 	if errors.Is(err, record.ErrUnknownVersion) {
 		p.lacks = "the vault policy has a version that this program does not support"
-		l.lack(p.lacks)
+		d.ledger.lack(p.lacks)
 		return p, nil
 	}
 	if err != nil {
@@ -192,7 +192,7 @@ func (l *Ledger) readPolicy(id record.ID, p *policy) (*policy, error) {
 	_ = p.parseKeys() // who has a key that is none cannot sign with it
 	for _, f := range doc.Features {
 		if !knowsFeature(f) {
-			l.lack(fmt.Sprintf("the vault's ledger uses %s, which this program does not support", f))
+			d.ledger.lack(fmt.Sprintf("the vault's ledger uses %s, which this program does not support", f))
 		}
 	}
 	return p, nil
@@ -206,20 +206,20 @@ func (l *Ledger) lack(why string) {
 }
 
 // replayPolicy applies the record of a policy.
-func (l *Ledger) replayPolicy(seq uint64, line []byte, d *record.Document) error {
-	now := l.tip.policy
-	next, err := l.readPolicy(d.Doc, &policy{number: d.Number, seq: seq, leaf: merkle.LeafHash(line)})
+func (docs *documents) replayPolicy(seq uint64, line []byte, d *record.Document) error {
+	now := docs.ledger.tip.policy
+	next, err := docs.readPolicy(d.Doc, &policy{number: d.Number, seq: seq, leaf: merkle.LeafHash(line)})
 	if err != nil {
 		return err
 	}
-	l.tip.policy = next
-	if err := l.authorized(seq, d, now.number, d.SignedMessage(l.genesis.Vault, now.seq, now.leaf)); err != nil {
+	docs.ledger.tip.policy = next
+	if err := docs.authorized(seq, d, now.number, d.SignedMessage(docs.ledger.genesis.Vault, now.seq, now.leaf)); err != nil {
 		return err
 	}
-	if now.lacks != "" || next.lacks != "" || l.tip.authority.lacks != "" {
+	if now.lacks != "" || next.lacks != "" || docs.ledger.tip.authority.lacks != "" {
 		return nil
 	}
-	if err := l.succeeds(next, now); err != nil {
+	if err := docs.succeeds(next, now); err != nil {
 		return fmt.Errorf("%w: record %d: policy %d: %w", ErrDamaged, seq, d.Number, err)
 	}
 	return nil
@@ -227,14 +227,14 @@ func (l *Ledger) replayPolicy(seq uint64, line []byte, d *record.Document) error
 
 // authorized says, in a replay, whether the record of a document follows the one with number
 // after, and the authority in force has signed its message.
-func (l *Ledger) authorized(seq uint64, d *record.Document, after uint64, message []byte) error {
+func (docs *documents) authorized(seq uint64, d *record.Document, after uint64, message []byte) error {
 	switch {
 	case d.Number != after+1:
 		return fmt.Errorf("%w: record %d: %s %d follows %s %d", ErrDamaged, seq, d.Kind, d.Number, d.Kind, after)
-	case l.tip.authority.lacks != "":
+	case docs.ledger.tip.authority.lacks != "":
 		return nil // no authority that this program knows: the vault is read-only, and nobody can say
 	}
-	if err := proof.VerifyDocument(&l.tip.authority.Authority, message, d.Sigs); err != nil {
+	if err := proof.VerifyDocument(&docs.ledger.tip.authority.Authority, message, d.Sigs); err != nil {
 		return fmt.Errorf("%w: record %d: %s %d: %w", ErrDamaged, seq, d.Kind, d.Number, err)
 	}
 	return nil

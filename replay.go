@@ -166,11 +166,11 @@ func (r *replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 		switch {
 		case err != nil:
 		case b.Kind == record.KindPolicy:
-			err = l.replayPolicy(seq, line, b)
+			err = l.docs.replayPolicy(seq, line, b)
 		case b.Kind == record.KindWitness:
-			err = l.replayWitnesses(seq, line, b)
+			err = l.docs.replayWitnesses(seq, line, b)
 		case b.Kind == record.KindAuthority:
-			err = l.replayAuthority(seq, line, b)
+			err = l.docs.replayAuthority(seq, line, b)
 		}
 	case *record.Tx:
 		if err := r.transaction(line, seq, b); err != nil {
@@ -240,7 +240,7 @@ func (r *replayer) commit(seq uint64, line []byte, c *record.Commit) error {
 		}
 	}
 	heavy := r.edit != nil && (r.edit.Weight() >= int64(times)*l.opts.stateBytes || r.edit.Puts() >= times*l.opts.statePuts)
-	if !heavy && (r.edit == nil || !l.asksFor(seq+1)) {
+	if !heavy && (r.edit == nil || !l.pins.asksFor(seq+1)) {
 		return nil
 	}
 	m := r.edit.Map()

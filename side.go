@@ -173,7 +173,7 @@ func (l *Ledger) loadSide(s *scanner, until *block.Mark) error {
 	if l.startup.lost {
 		return fmt.Errorf("%w: a sealed block cannot be read", ErrDamaged)
 	}
-	if err := l.loadDocuments(); err != nil {
+	if err := l.docs.loadDocuments(); err != nil {
 		return err
 	}
 	l.tip = tip{logPosition: s.position(), versions: l.tip.versions}

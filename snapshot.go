@@ -180,7 +180,7 @@ func (sn *snapshots) snapshotOf(rec *record.Record) (SnapshotInfo, error) {
 		return SnapshotInfo{}, fmt.Errorf("%w: record %d is a %s, the index says snapshot", ErrDamaged, rec.Seq, rec.Kind)
 	}
 	info := SnapshotInfo{Number: s.Number, Position: s.Position, Size: s.Position + 1, Seq: rec.Seq, Time: rec.Time, Manifest: s.Manifest}
-	info.Pages = slices.ContainsFunc(sn.ledger.pinned(), func(p pin) bool { return p.number == info.Number })
+	info.Pages = slices.ContainsFunc(sn.ledger.pins.pinned(), func(p pin) bool { return p.number == info.Number })
 	return info, nil
 }
 

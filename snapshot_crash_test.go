@@ -148,7 +148,7 @@ func explained(v *Vault, d fsx.Disk, newest SnapshotInfo) error {
 		return fmt.Errorf("%d entries in %s, wanted %d", len(entries), folder, want)
 	}
 	pinned := map[uint64]bool{}
-	for _, p := range v.ledger.pinned() {
+	for _, p := range v.ledger.pins.pinned() {
 		pinned[p.number] = true
 	}
 	for n := range newest.Number {

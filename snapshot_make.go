@@ -114,7 +114,7 @@ func (m *making) keep(context.Context) error {
 	if err := v.ledger.sealRuns(v.publisher.published.Load()); err != nil {
 		return err
 	}
-	v.ledger.keepPages(size)
+	v.ledger.pins.keepPages(size)
 	if _, there := v.ledger.pages.At(size); there {
 		return nil
 	}
@@ -158,7 +158,7 @@ func (m *making) publish(ctx context.Context) error {
 	}
 	// Its pages are kept from here on, recorded or not: an entry too many is dropped
 	// with the next snapshot.
-	return v.ledger.addPin(pin{number: number, size: w.head.Size, demand: m.demand})
+	return v.ledger.pins.addPin(pin{number: number, size: w.head.Size, demand: m.demand})
 }
 
 // record writes the record of the snapshot. A crash before it is durable leaves a
@@ -294,7 +294,7 @@ func (f fileWithin) ReadAt(p []byte, off int64) (int, error) {
 // each snapshot. Names of state pages may come again after they were lost.
 func (s *snapshots) knownSums() map[string]record.ID {
 	sums := map[string]record.ID{}
-	pins := s.ledger.pinned()
+	pins := s.ledger.pins.pinned()
 	if len(pins) == 0 {
 		return sums
 	}

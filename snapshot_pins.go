@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // pin says that the state pages and the lists of a snapshot are kept. The pins stand
@@ -28,9 +29,18 @@ func pinsText(pins []pin) []byte {
 	return b
 }
 
+// pinSet is the snapshots whose state pages are kept.
+type pinSet struct {
+	ledger *Ledger
+	gone   []pin // while loading: those whose pages were gone
+
+	mu   sync.Mutex // guards kept
+	kept []pin      // by number
+}
+
 // readPins reads them at an open. What cannot be read keeps nothing.
-func (l *Ledger) readPins() {
-	text, err := l.dir.ReadFile(pinsFile, maxPinList)
+func (s *pinSet) readPins() {
+	text, err := s.ledger.dir.ReadFile(pinsFile, maxPinList)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -48,73 +58,73 @@ func (l *Ledger) readPins() {
 		err = errors.New("the text is not in canonical form")
 	}
 	if err != nil {
-		l.note("%s: %v; the state pages of older snapshots will not be kept", pinsFile, err)
+		s.ledger.note("%s: %v; the state pages of older snapshots will not be kept", pinsFile, err)
 		return
 	}
 	// Now, before a replay writes sets of its own, which may come to the same positions.
 	var kept []pin
 	for _, p := range pins {
-		if _, ok := l.pages.At(p.size); ok {
+		if _, ok := s.ledger.pages.At(p.size); ok {
 			kept = append(kept, p)
 		} else {
-			l.pinsGone = append(l.pinsGone, p)
+			s.gone = append(s.gone, p)
 		}
 	}
-	l.setPins(kept)
+	s.setPins(kept)
 }
 
-func (l *Ledger) setPins(pins []pin) {
-	l.pinsMu.Lock()
-	defer l.pinsMu.Unlock()
-	l.pins = pins
+func (s *pinSet) setPins(pins []pin) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.kept = pins
 }
 
 // pinned returns the pins, by number. Nobody may change them.
-func (l *Ledger) pinned() []pin {
-	l.pinsMu.Lock()
-	defer l.pinsMu.Unlock()
-	return l.pins
+func (s *pinSet) pinned() []pin {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.kept
 }
 
 // keepPages lets the state's pages be kept at the sizes of all pins, and others. Of
 // those that are gone a replay may make some again.
-func (l *Ledger) keepPages(sizes ...uint64) {
-	for _, p := range l.pinned() {
+func (s *pinSet) keepPages(sizes ...uint64) {
+	for _, p := range s.pinned() {
 		sizes = append(sizes, p.size)
 	}
-	for _, p := range l.pinsGone {
+	for _, p := range s.gone {
 		if p.demand {
 			sizes = append(sizes, p.size)
 		}
 	}
-	l.pages.Keep(sizes...)
+	s.ledger.pages.Keep(sizes...)
 }
 
 // asksFor reports whether a replay is to make the pages of a snapshot again: somebody
 // asked for it, and they are gone.
-func (l *Ledger) asksFor(size uint64) bool {
-	return slices.ContainsFunc(l.pinsGone, func(p pin) bool { return p.demand && p.size == size })
+func (s *pinSet) asksFor(size uint64) bool {
+	return slices.ContainsFunc(s.gone, func(p pin) bool { return p.demand && p.size == size })
 }
 
 // savePins replaces the pins, on disk first: a crash between the two keeps less than
 // it says, never more.
-func (l *Ledger) savePins(pins []pin) error {
-	if slices.Equal(pins, l.pinned()) {
+func (s *pinSet) savePins(pins []pin) error {
+	if slices.Equal(pins, s.pinned()) {
 		return nil
 	}
-	if err := l.dir.Replace(pinsFile, pinsText(pins)); err != nil {
+	if err := s.ledger.dir.Replace(pinsFile, pinsText(pins)); err != nil {
 		return err
 	}
-	l.setPins(pins)
-	l.keepPages()
+	s.setPins(pins)
+	s.keepPages()
 	return nil
 }
 
 // addPin adds the pin of a snapshot that is about to be recorded. One of its number
 // or a later one is of an attempt that was not.
-func (l *Ledger) addPin(p pin) error {
-	pins := slices.DeleteFunc(slices.Clone(l.pinned()), func(old pin) bool { return old.number >= p.number })
-	return l.savePins(append(pins, p))
+func (s *pinSet) addPin(p pin) error {
+	pins := slices.DeleteFunc(slices.Clone(s.pinned()), func(old pin) bool { return old.number >= p.number })
+	return s.savePins(append(pins, p))
 }
 
 // retainPins drops what the policy made and does not keep any more: what is more than
@@ -123,13 +133,13 @@ func (l *Ledger) addPin(p pin) error {
 func (s *snapshots) retainPins() error {
 	var kept []pin
 	var policy []uint64 // sizes of the policy's
-	for _, p := range s.ledger.pinned() {
+	for _, p := range s.ledger.pins.pinned() {
 		if !p.demand {
 			policy = append(policy, p.size)
 		}
 	}
-	for _, p := range s.ledger.pinned() {
-		if p.demand || len(policy) <= s.ledger.opts.SnapshotKeep && !s.ledger.muchFor(policy) {
+	for _, p := range s.ledger.pins.pinned() {
+		if p.demand || len(policy) <= s.ledger.opts.SnapshotKeep && !s.ledger.pins.muchFor(policy) {
 			kept = append(kept, p)
 			continue
 		}
@@ -138,14 +148,14 @@ func (s *snapshots) retainPins() error {
 			return err
 		}
 	}
-	return s.ledger.savePins(kept)
+	return s.ledger.pins.savePins(kept)
 }
 
 // muchFor reports whether the pages that snapshots of these sizes alone need take more
 // than an eighth of those of now, and not only a little.
-func (l *Ledger) muchFor(sizes []uint64) bool {
-	extra, living := l.pages.Extra(sizes...)
-	return extra > max(l.opts.snapshotBytes, living/8)
+func (s *pinSet) muchFor(sizes []uint64) bool {
+	extra, living := s.ledger.pages.Extra(sizes...)
+	return extra > max(s.ledger.opts.snapshotBytes, living/8)
 }
 
 // discardLists removes the lists of a snapshot's pinned files. They follow from the
@@ -179,7 +189,7 @@ func (v *Vault) DropSnapshot(_ context.Context, number uint64) error {
 	if err := v.snapshots.discardLists(number); err != nil {
 		return err
 	}
-	if err := v.ledger.savePins(slices.DeleteFunc(slices.Clone(v.ledger.pinned()), func(p pin) bool { return p.number == number })); err != nil {
+	if err := v.ledger.pins.savePins(slices.DeleteFunc(slices.Clone(v.ledger.pins.pinned()), func(p pin) bool { return p.number == number })); err != nil {
 		return err
 	}
 	v.compactor.keeping.Lock()
@@ -192,11 +202,11 @@ func (v *Vault) DropSnapshot(_ context.Context, number uint64) error {
 // made them again, others are not. Pages that were made again have other names and
 // bytes: they are in no list.
 func (s *snapshots) dropGone() error {
-	if len(s.ledger.pinsGone) == 0 {
+	if len(s.ledger.pins.gone) == 0 {
 		return nil
 	}
-	pins := slices.Clone(s.ledger.pinned())
-	for _, p := range s.ledger.pinsGone {
+	pins := slices.Clone(s.ledger.pins.pinned())
+	for _, p := range s.ledger.pins.gone {
 		drop := s.discardLists
 		if p.demand {
 			drop = s.listWithoutPages
@@ -209,12 +219,12 @@ func (s *snapshots) dropGone() error {
 		}
 	}
 	slices.SortFunc(pins, func(a, b pin) int { return cmp.Compare(a.number, b.number) })
-	s.ledger.pinsGone = nil
+	s.ledger.pins.gone = nil
 	if err := s.ledger.dir.Replace(pinsFile, pinsText(pins)); err != nil {
 		return err
 	}
-	s.ledger.setPins(pins)
-	s.ledger.keepPages()
+	s.ledger.pins.setPins(pins)
+	s.ledger.pins.keepPages()
 	return nil
 }
 

@@ -259,7 +259,7 @@ func TestSnapshotPolicy(t *testing.T) {
 				t.Errorf("snapshots at %d and %d", list[i-1].Position, list[i].Position)
 			}
 		}
-		if pins := v.ledger.pinned(); !never && len(pins) != 2 {
+		if pins := v.ledger.pins.pinned(); !never && len(pins) != 2 {
 			t.Errorf("pins %v", pins)
 		}
 		v.ledger.opts.SnapshotCommits, v.ledger.opts.SnapshotEvery = 0, 0
@@ -304,7 +304,7 @@ func TestSnapshotLetsGo(t *testing.T) {
 	}
 	v.ledger.opts.SnapshotCommits = -1
 	pages := func() (n int) {
-		for _, p := range v.ledger.pinned() {
+		for _, p := range v.ledger.pins.pinned() {
 			if _, ok := v.ledger.pages.At(p.size); ok {
 				n++
 			}
@@ -322,14 +322,14 @@ func TestSnapshotLetsGo(t *testing.T) {
 		if err := v.ledger.pages.Collect(); err != nil {
 			t.Fatal(err)
 		}
-		if len(v.ledger.pinned()) != want || pages() != want {
-			t.Errorf("%d pins, %d of them with pages, wanted %d", len(v.ledger.pinned()), pages(), want)
+		if len(v.ledger.pins.pinned()) != want || pages() != want {
+			t.Errorf("%d pins, %d of them with pages, wanted %d", len(v.ledger.pins.pinned()), pages(), want)
 		}
 	}
 	tend(2) // what they need is little
 	v.ledger.opts.snapshotBytes = 1
 	tend(1)
-	if p := v.ledger.pinned(); len(p) == 1 && !p[0].demand {
+	if p := v.ledger.pins.pinned(); len(p) == 1 && !p[0].demand {
 		t.Error("the snapshot that was asked for lost its pages")
 	}
 	if lists := len(filesBelow(t, mem, "vaults/main/snapshots/snapshot-00000002")); lists != 1 {

@@ -83,7 +83,7 @@ func (l *Ledger) openRooms() (notes []string, err error) {
 		return nil, err
 	}
 	l.pages = pages
-	l.readPins()
+	l.pins.readPins()
 	l.journal.SetGrid(l.gridOr0)
 	l.blocks.SetFinder(finder{l.index})
 	return append(notes, more...), nil
@@ -105,9 +105,9 @@ func (l *Ledger) choose(limit uint64) error {
 	l.startup.base, l.startup.entry = nil, start{}
 	if newest, ok := l.pages.Before(limit); ok {
 		l.startup.base = &newest
-		l.keepPages(l.startup.base.Position) // until the write-ahead log may go
+		l.pins.keepPages(l.startup.base.Position) // until the write-ahead log may go
 	} else {
-		l.keepPages()
+		l.pins.keepPages()
 	}
 	if l.startup.base == nil || border.To == 0 {
 		return nil
@@ -298,17 +298,17 @@ func (l *Ledger) begin() (*block.Order, error) {
 	l.runsEnded = nil // those of a replay before this one, which came to nothing
 	l.runsMu.Unlock()
 	l.tip.run = run{number: l.startup.runs, from: l.startup.indexed, before: l.startup.indexedBy}
-	l.tip.policy, l.tip.authority, l.tip.witnesses = l.first, l.founder, nil
+	l.tip.policy, l.tip.authority, l.tip.witnesses = l.docs.first, l.docs.founder, nil
 	if l.startup.entry.size > 0 {
-		if err := errors.Join(l.authorityBefore(), l.policyBefore(), l.newestBefore(record.KindWitness, l.readWitnesses), l.segmentsBefore()); err != nil {
+		if err := errors.Join(l.docs.authorityBefore(), l.docs.policyBefore(), l.docs.newestBefore(record.KindWitness, l.docs.readWitnesses), l.segmentsBefore()); err != nil {
 			return nil, err
 		}
 	}
 	return block.NewOrder(l.blocks, l.runMark), nil
 }
 
-// documents returns the newest records of a kind before the start, at most so many.
-func (l *Ledger) documents(kind string, most int) (seqs []uint64, err error) {
+// recordsOf returns the newest records of a kind before the start, at most so many.
+func (l *Ledger) recordsOf(kind string, most int) (seqs []uint64, err error) {
 	for seq, err := range l.index.Documents(kind) {
 		if err != nil {
 			return nil, err
@@ -327,20 +327,20 @@ func notDocument(seq uint64, kind, want string) error {
 }
 
 // policyBefore puts the policy in force at the start into the tip.
-func (l *Ledger) policyBefore() error {
-	return l.newestBefore(record.KindPolicy, func(seq uint64, line []byte, d *record.Document) (err error) {
-		l.tip.policy, err = l.readPolicy(d.Doc, &policy{number: d.Number, seq: seq, leaf: merkle.LeafHash(line)})
+func (docs *documents) policyBefore() error {
+	return docs.newestBefore(record.KindPolicy, func(seq uint64, line []byte, d *record.Document) (err error) {
+		docs.ledger.tip.policy, err = docs.readPolicy(d.Doc, &policy{number: d.Number, seq: seq, leaf: merkle.LeafHash(line)})
 		return err
 	})
 }
 
 // newestBefore hands over the newest record of a kind of documents before the start, if there is one.
-func (l *Ledger) newestBefore(kind string, take func(seq uint64, line []byte, d *record.Document) error) error {
-	seqs, err := l.documents(kind, 1)
+func (docs *documents) newestBefore(kind string, take func(seq uint64, line []byte, d *record.Document) error) error {
+	seqs, err := docs.ledger.recordsOf(kind, 1)
 	if err != nil || len(seqs) == 0 {
 		return err
 	}
-	rec, line, err := l.recordAt(seqs[0])
+	rec, line, err := docs.ledger.recordAt(seqs[0])
 	if err != nil {
 		return err
 	}
@@ -356,7 +356,7 @@ func (l *Ledger) newestBefore(kind string, take func(seq uint64, line []byte, d 
 // missed a record is written again, which is only evidence.
 func (l *Ledger) segmentsBefore() error {
 	const enough = 64
-	seqs, err := l.documents(record.KindSegment, enough)
+	seqs, err := l.recordsOf(record.KindSegment, enough)
 	if err != nil {
 		return err
 	}

@@ -127,8 +127,8 @@ func (r *receiver) compare(v *Vault, o *offer) error {
 	if o.genesis.Vault != v.ledger.genesis.Vault {
 		return fmt.Errorf("%w: the mirror is a copy of vault %v, %s; the source is vault %v, %s", ErrConflict, v.ledger.genesis.Vault, v.mirror, o.genesis.Vault, o.genesis.Origin)
 	}
-	if first := o.by.earlier(0); !bytes.Equal(first.line, v.ledger.founder.line) {
-		return fmt.Errorf("%w: the source's log has a different genesis record and began with the key %s, but the mirror's log began with %s", ErrOtherKey, first.vkeys[0], v.ledger.founder.vkeys[0])
+	if first := o.by.earlier(0); !bytes.Equal(first.line, v.ledger.docs.founder.line) {
+		return fmt.Errorf("%w: the source's log has a different genesis record and began with the key %s, but the mirror's log began with %s", ErrOtherKey, first.vkeys[0], v.ledger.docs.founder.vkeys[0])
 	}
 	if err := r.verify(o); err != nil {
 		return err

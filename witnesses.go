@@ -56,7 +56,7 @@ func (v *Vault) ProposeWitnesses(doc record.Witnesses, after uint64) (*proof.Pro
 	if err != nil {
 		return nil, fmt.Errorf("%w: witnesses: %w", ErrInvalid, err)
 	}
-	now := v.ledger.orGenesis(v.View().witnesses)
+	now := v.ledger.docs.orGenesis(v.View().witnesses)
 	if now.Number != after {
 		return nil, conflicting(record.KindWitness, after+1, now.Number, now.Seq)
 	}
@@ -68,9 +68,9 @@ func (v *Vault) ProposeWitnesses(doc record.Witnesses, after uint64) (*proof.Pro
 }
 
 // orGenesis is what the next witness record follows.
-func (l *Ledger) orGenesis(s *Witnesses) *Witnesses {
+func (d *documents) orGenesis(s *Witnesses) *Witnesses {
 	if s == nil {
-		return &Witnesses{leaf: l.founder.leaf}
+		return &Witnesses{leaf: d.founder.leaf}
 	}
 	return s
 }
@@ -103,7 +103,7 @@ func (v *Vault) encodeWitnesses(p *proof.Proposal) (*request, error) {
 
 // sequenceWitnesses gives new witnesses their place.
 func (c *committer) sequenceWitnesses(g *group, r *request) (err error) {
-	now, next := c.ledger.orGenesis(c.ledger.tip.witnesses), *r.witnesses
+	now, next := c.ledger.docs.orGenesis(c.ledger.tip.witnesses), *r.witnesses
 	if next.Number != now.Number+1 {
 		return conflicting(record.KindWitness, next.Number, now.Number, now.Seq)
 	}
@@ -117,15 +117,15 @@ func (c *committer) sequenceWitnesses(g *group, r *request) (err error) {
 
 // readWitnesses puts the document of a witness record into the tip. One that this program does
 // not know makes the vault read-only.
-func (l *Ledger) readWitnesses(seq uint64, line []byte, d *record.Document) error {
+func (docs *documents) readWitnesses(seq uint64, line []byte, d *record.Document) error {
 	s := &Witnesses{Number: d.Number, Seq: seq, leaf: merkle.LeafHash(line)}
-	l.tip.witnesses = s
-	text, err := l.artifact(d.Doc)
+	docs.ledger.tip.witnesses = s
+	text, err := docs.ledger.artifact(d.Doc)
 	if err != nil {
 		return fmt.Errorf("witnesses: %w", err)
 	}
 	if err := s.parse(text); errors.Is(err, record.ErrUnknownVersion) || errors.Is(err, proof.ErrUnknownVersion) {
-		l.lack("the vault's list of witnesses has a version that this program does not support")
+		docs.ledger.lack("the vault's list of witnesses has a version that this program does not support")
 	} else if err != nil {
 		return fmt.Errorf("%w: record %d: witnesses %v: %w", ErrDamaged, seq, d.Doc, err)
 	}
@@ -133,12 +133,12 @@ func (l *Ledger) readWitnesses(seq uint64, line []byte, d *record.Document) erro
 }
 
 // replayWitnesses applies a witness record.
-func (l *Ledger) replayWitnesses(seq uint64, line []byte, d *record.Document) error {
-	now := l.orGenesis(l.tip.witnesses)
-	if err := l.readWitnesses(seq, line, d); err != nil {
+func (docs *documents) replayWitnesses(seq uint64, line []byte, d *record.Document) error {
+	now := docs.orGenesis(docs.ledger.tip.witnesses)
+	if err := docs.readWitnesses(seq, line, d); err != nil {
 		return err
 	}
-	return l.authorized(seq, d, now.Number, d.SignedMessage(l.genesis.Vault, now.Seq, now.leaf))
+	return docs.authorized(seq, d, now.Number, d.SignedMessage(docs.ledger.genesis.Vault, now.Seq, now.leaf))
 }
 
 // recallEndorsed takes up, at an open, what witnesses have put under the published checkpoint.

@@ -89,7 +89,7 @@ func TestWitnessRecordsForged(t *testing.T) {
 			author, _ = actorKey(t, v.Origin(), proof.TypeEd25519)
 		}
 		d := &record.Document{Kind: record.KindWitness, Number: c.number, Doc: record.IDOf([]byte(c.text))}
-		sig, err := author.Sign(d.SignedMessage(v.ID(), 0, v.ledger.founder.leaf))
+		sig, err := author.Sign(d.SignedMessage(v.ID(), 0, v.ledger.docs.founder.leaf))
 		d.Sigs = []record.Sig{sig}
 		g := v.committer.newGroup()
 		err = errors.Join(err, v.committer.add(g, d))
