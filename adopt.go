@@ -94,7 +94,7 @@ func (s *Store) Adopt(ctx context.Context, name string, o AdoptOptions) (*AdoptR
 			return nil, err
 		}
 	}
-	r, err := s.adopt(name, o)
+	r, err := adoptVault(s.config(name), o)
 	if err != nil {
 		return nil, markFull(ofVault(name, err))
 	}
@@ -103,8 +103,8 @@ func (s *Store) Adopt(ctx context.Context, name string, o AdoptOptions) (*AdoptR
 
 var errNoAdoption = fmt.Errorf("%w: the vault is already writable and does not need to be adopted", ErrInvalid)
 
-func (s *Store) adopt(name string, o AdoptOptions) (*AdoptReport, error) {
-	dir := s.vaultDir(name)
+func adoptVault(c Config, o AdoptOptions) (*AdoptReport, error) {
+	name, dir := c.Name, c.Dir
 	mirror, err := readMirror(dir)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (s *Store) adopt(name string, o AdoptOptions) (*AdoptReport, error) {
 	}
 	o.Keys = slices.Clone(o.Keys)
 	for i, text := range o.Keys {
-		if o.Keys[i], err = s.opts.ReadKey("the signing key to install", []byte(text+"\n")); err != nil {
+		if o.Keys[i], err = c.Options.ReadKey("the signing key to install", []byte(text+"\n")); err != nil {
 			return nil, err
 		}
 	}
@@ -122,9 +122,8 @@ func (s *Store) adopt(name string, o AdoptOptions) (*AdoptReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts := s.opts
-	opts.scripted = true // nothing happens but what stands here
-	v := newVault(name, dir, s.host, opts)
+	c.Options.scripted = true // nothing happens but what stands here
+	v := newVault(c)
 	v.recovery.adopting = a
 	if err := v.open(true); err != nil {
 		return nil, errors.Join(v.ledger.damaged(err), v.closeRooms())
@@ -332,7 +331,7 @@ func (r *recovery) judgeNewest(s *scanner) error {
 	if newest.Size > s.size {
 		return fmt.Errorf("%w: the newest checkpoint has size %d, but the vault holds only %d records; writing here would fork the log. Restore a newer backup or the lost files. Continuing without them requires a new log origin, which this version does not support", ErrLost, newest.Size, s.size)
 	}
-	root, err := merkle.RootFrom(newest.Size, treeHashes{&View{ledger: r.ledger, tree: r.ledger.tiles.Snapshot()}})
+	root, err := merkle.RootFrom(newest.Size, r.ledger.newestHashes())
 	if err != nil {
 		return r.ledger.damaged(err)
 	}

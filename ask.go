@@ -215,7 +215,7 @@ func (w *View) Edge(size uint64) ([]merkle.Hash, error) {
 	if size > w.head.Size {
 		return nil, fmt.Errorf("size %d: %w: the log has %d records", size, ErrFuture, w.head.Size)
 	}
-	r := &edgeReader{from: treeHashes{w}}
+	r := &edgeReader{from: w.hashes()}
 	_, err := merkle.ReadTree(size, r)
 	return r.read, w.ledger.damaged(err)
 }

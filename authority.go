@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
-	"time"
 
 	"graven/internal/fsx"
 	"graven/merkle"
@@ -392,9 +391,8 @@ func (w *View) ProveHandover() ([]byte, error) {
 	for a := w.authority; a != nil; a = a.before {
 		seqs = append(seqs, a.seq)
 	}
-	now, err := *w, error(nil)
-	now.asked = time.Time{}
-	if p.Path, err = now.together(seqs...); err != nil {
+	var err error
+	if p.Path, err = w.withoutTime().together(seqs...); err != nil {
 		return nil, err
 	}
 	return p.Encode(), nil

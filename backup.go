@@ -193,7 +193,7 @@ func (s *Store) readerOf(ctx context.Context, name string) (*Vault, error) {
 	} else if err := s.Unlock(ctx, name); err != nil {
 		return nil, err
 	}
-	beside := &Store{host: s.host, opts: s.opts, dir: s.dir, vaults: map[string]*Vault{}}
+	beside := &Store{host: s.host, opts: s.opts, task: s.task, dir: s.dir, vaults: map[string]*Vault{}}
 	beside.opts.ReadOnly = true
 	v, err := beside.open(ctx, name)
 	if err != nil {

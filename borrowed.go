@@ -94,7 +94,7 @@ func (b *borrowed) sign(head proof.Checkpoint, seconds uint64) (proof.NoteSignat
 	var err error
 	sig.Sig, err = b.v.ledger.opts.Signer.SignCheckpoint(b.key, head, seconds, func(old, size uint64) ([]merkle.Hash, error) {
 		// What is to be signed is in the tiles already; the newest view may be older.
-		return merkle.ConsistencyProof(old, size, treeHashes{&View{ledger: b.v.ledger, tree: b.v.ledger.tiles.Snapshot()}})
+		return merkle.ConsistencyProof(old, size, b.v.ledger.newestHashes())
 	})
 	return sig, err
 }
@@ -174,7 +174,7 @@ func (c *committer) signed(g *group) (*View, error) {
 	for {
 		view, err := c.newView(g.after, g.commit)
 		if err == nil && g.before.next > 0 {
-			view.earlier = pastState{g.before.next - 1, g.before.state}
+			view.rememberEarlier(&g.before)
 		}
 		if !errors.Is(err, ErrNoSigner) || c.ledger.opts.scripted || c.ledger.host.After == nil {
 			return view, err

@@ -80,7 +80,7 @@ func (s *Store) Check(ctx context.Context, name string, o CheckOptions) (*Report
 	if err != nil {
 		return nil, err
 	}
-	alone := s.lock != nil
+	alone := s.holdsLock()
 	end()
 	if err := s.checkVault(ctx, name); err != nil {
 		return nil, err
@@ -92,8 +92,7 @@ func (s *Store) Check(ctx context.Context, name string, o CheckOptions) (*Report
 		}
 	}
 	err = func() error {
-		s.checks.RLock()
-		defer s.checks.RUnlock()
+		defer s.beginCheck()()
 		if !alone || s.opts.ReadOnly || !c.openFirst(s, name) {
 			c.lookOnly(alone)
 		}
@@ -107,9 +106,7 @@ func (s *Store) Check(ctx context.Context, name string, o CheckOptions) (*Report
 		c.meter.finish()
 		err = ctx.Err()
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed {
+	if s.isClosed() {
 		return nil, ErrClosed // what it found may only be that
 	}
 	return c.report, err
@@ -211,10 +208,10 @@ func (c *checker) openFirst(s *Store, name string) bool {
 		// This process may go on writing: what is published cannot change.
 		if v.ledger.readOnly == "" {
 			c.live = v
-		} else if v.mirror != "" {
+		} else if v.isMirror() {
 			c.mirror, c.store = v, s
 		}
-		if c.limit = v.publisher.published.Load(); v.ledger.readOnly != "" {
+		if c.limit = v.published(); v.ledger.readOnly != "" {
 			c.limit = v.View().Size() // nobody writes: all that the open found whole
 		}
 		c.report.Notes = append(append(c.report.Notes, v.ledger.notes.recovered...), v.ledger.notes.found...)
@@ -224,7 +221,7 @@ func (c *checker) openFirst(s *Store, name string) bool {
 	}
 	if err != nil {
 		c.find("", -1, "the vault cannot be opened: %v", err)
-	} else if v.recovery.walLost {
+	} else if v.walLost() {
 		c.find("wal", -1, "%s", v.ledger.readOnly)
 	}
 	if err == nil && opened {

@@ -102,9 +102,9 @@ func (c *checker) mended(name, what string) {
 // always, makes it again where the log is whole and the vault can be written.
 func (c *checker) derived(name string, want []byte, always bool) {
 	if c.live != nil {
-		c.live.publisher.settling.Lock()
-		defer c.live.publisher.settling.Unlock()
-		if c.live.ended.Load() {
+		_, resume := c.live.pausePublishing()
+		defer resume()
+		if c.live.closed() {
 			return // the files may be another process's by now
 		}
 	}
@@ -120,11 +120,8 @@ func (c *checker) derivedNow(name string, want []byte, always bool) {
 		}
 		return
 	}
-	c.live.publisher.settling.Lock()
-	defer c.live.publisher.settling.Unlock()
-	c.live.committer.filing.Lock()
-	defer c.live.committer.filing.Unlock()
-	if !c.live.ended.Load() && c.live.ledger.journal.Next() == c.limit {
+	defer c.live.pauseWriting()()
+	if !c.live.closed() && c.live.ledger.journal.Next() == c.limit {
 		c.compare(name, want, always)
 	}
 }

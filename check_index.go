@@ -129,8 +129,7 @@ func (c *checker) derivedRooms() (*index.Index, *statestore.Store) {
 // follow from the log, byte by byte. Besides other checks, for which it waits, nobody may
 // use the vault.
 func (s *Store) remake(ctx context.Context, v *Vault) (changed []Finding, err error) {
-	s.checks.Lock()
-	defer s.checks.Unlock()
+	defer s.excludeChecks()()
 	name := v.ledger.name
 	end, err := s.claim(name)
 	if err != nil {
@@ -154,7 +153,7 @@ func (s *Store) remake(ctx context.Context, v *Vault) (changed []Finding, err er
 	if v, err = s.openClaimed(ctx, name); err != nil {
 		return nil, err
 	}
-	if err := v.compactor.makeAll(ctx); err != nil {
+	if err := v.compact(ctx); err != nil {
 		return nil, err
 	}
 	after, err := hashesBelow(dir, "index")

@@ -267,7 +267,7 @@ func (c *checker) checkDocuments(v *Ledger, whole bool) {
 			return // the store is closed, and Check says so
 		}
 		defer end()
-		whole = whole && !c.mirror.ended.Load()
+		whole = whole && !c.mirror.closed()
 	}
 	if whole {
 		c.derivedNow(policyFile, append(slices.Clone(v.tip.policy.text), '\n'), true)
@@ -286,9 +286,9 @@ func (c *checker) checkDocuments(v *Ledger, whole bool) {
 // authority in force. While that changes they are left alone.
 func (c *checker) checkKeys(a *authority) {
 	if c.live != nil {
-		c.live.publisher.settling.Lock()
-		defer c.live.publisher.settling.Unlock()
-		if c.live.ended.Load() || c.live.publisher.handed != a.number {
+		announced, resume := c.live.pausePublishing()
+		defer resume()
+		if c.live.closed() || announced != a.number {
 			return // the files may be another process's by now, or new ones
 		}
 	} else if s := succeeded(c.dir, c.genesis); s != nil && c.limit != noLimit && uint64(len(s.Reigns)) > a.number+1 {

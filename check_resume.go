@@ -87,7 +87,7 @@ func (c *checker) verifiedNow(b record.Block) error {
 
 // saveRun writes down how far the run has come.
 func (c *checker) saveRun() error {
-	if c.live == nil || c.live.ended.Load() || c.live.writable() != nil || len(c.progress.verified) == 0 {
+	if c.live == nil || c.live.closed() || c.live.writable() != nil || len(c.progress.verified) == 0 {
 		return nil
 	}
 	text := fmt.Appendf([]byte(checkHead), "began %s\n", timeOrDash(c.progress.began))
@@ -105,7 +105,7 @@ func (c *checker) endRun(err error) error {
 	if err != nil {
 		return c.saveRun()
 	}
-	if c.live == nil || c.live.ended.Load() {
+	if c.live == nil || c.live.closed() {
 		return nil
 	}
 	return c.dropRun()

@@ -92,7 +92,7 @@ func (c *checker) scratchRooms(v *Ledger) (err error) {
 	if c.live == nil {
 		return nil
 	}
-	if !c.live.checking.TryLock() {
+	if !c.live.claimScratch() {
 		c.note("another check of this vault is running, so this check replays the log in memory")
 		return nil
 	}
@@ -119,8 +119,8 @@ func (c *checker) dropScratch() error {
 		return nil
 	}
 	c.scratched = false
-	defer c.live.checking.Unlock()
-	if c.live.ended.Load() {
+	defer c.live.releaseScratch()
+	if c.live.closed() {
 		return nil
 	}
 	return c.dir.DiscardAll(checkFolder)

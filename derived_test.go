@@ -294,14 +294,14 @@ func TestStatePressure(t *testing.T) {
 	v.ledger.opts.stateBytes = 1
 	s.group(put("a", "1"))
 	s.group(put("b", "1"))
-	if len(v.ledger.pages.Sets()) == 0 || v.publisher.published.Load() == 0 {
+	if len(v.ledger.pages.Sets()) == 0 || v.published() == 0 {
 		t.Error("the group did not wait for pages")
 	}
 	v.ledger.condemned.pages = true
 	s.group(put("c", "1"))
-	published := v.publisher.published.Load()
+	published := v.published()
 	s.group(put("d", "1"))
-	if v.publisher.published.Load() != published {
+	if v.published() != published {
 		t.Error("a group waited for what is not done")
 	}
 }

@@ -41,7 +41,7 @@ func (w *View) HeadAt(size uint64) (proof.Checkpoint, error) {
 	if f, err := record.ParseFrame(line); err != nil || f.Kind != record.KindCommit {
 		return proof.Checkpoint{}, fmt.Errorf("size %d: %w: record %d is not a commit", size, ErrNotFound, size-1)
 	}
-	root, err := merkle.RootFrom(size, treeHashes{w})
+	root, err := merkle.RootFrom(size, w.hashes())
 	return proof.Checkpoint{Origin: w.head.Origin, Size: size, Root: root}, w.ledger.damaged(err)
 }
 
@@ -68,7 +68,7 @@ func (v *Vault) Endorse(head proof.Checkpoint, sigs []proof.NoteSignature) error
 		return fmt.Errorf("vault %q: %w: a checkpoint is being published", v.ledger.name, ErrBusy)
 	}
 	defer v.publisher.settling.Unlock()
-	if v.ended.Load() || v.publisher.published.Load() != head.Size {
+	if v.ended.Load() || v.published() != head.Size {
 		return nil // what publishes this size takes them along
 	}
 	w, err := w.Endorsed()

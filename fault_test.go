@@ -214,8 +214,8 @@ func TestTooManyFilesLifts(t *testing.T) {
 	if err := s.vault.publisher.settle(); err != nil {
 		t.Fatal(err)
 	}
-	if s.vault.publisher.published.Load() != s.vault.View().Size() {
-		t.Errorf("published are %d records of %d", s.vault.publisher.published.Load(), s.vault.View().Size())
+	if s.vault.published() != s.vault.View().Size() {
+		t.Errorf("published are %d records of %d", s.vault.published(), s.vault.View().Size())
 	}
 	s.close()
 }

@@ -46,13 +46,9 @@ func (s *Store) Founded(ctx context.Context, name string) (f *Founding, size uin
 // openAlone opens a vault for its own log, whatever log the store's vaults share, and without
 // goroutines.
 func (s *Store) openAlone(name string) (*Vault, error) {
-	v := s.newVault(name, s.opts)
-	v.ledger.host.Share, v.ledger.opts.scripted = nil, true
-	if err := v.open(true); err != nil {
-		return nil, errors.Join(v.ledger.damaged(err), v.closeRooms())
-	}
-	v.start()
-	return v, nil
+	c := s.config(name)
+	c.Host.Share, c.Options.scripted = nil, true
+	return openVault(c)
 }
 
 // VaultID reads the id of a vault, without opening it. [ErrNoVault]: there is none of that name.

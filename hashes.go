@@ -12,6 +12,14 @@ import (
 // hashes are computed from the log for this once.
 type treeHashes struct{ w *View }
 
+// hashes reads the hashes of the view's tree.
+func (w *View) hashes() merkle.HashReader { return treeHashes{w} }
+
+// newestHashes reads the hashes of all records that the tiles have, which may be more than any view has yet.
+func (l *Ledger) newestHashes() merkle.HashReader {
+	return treeHashes{&View{ledger: l, tree: l.tiles.Snapshot()}}
+}
+
 // ReadHashes implements [merkle.HashReader].
 func (t treeHashes) ReadHashes(ids []merkle.NodeID) ([]merkle.Hash, error) {
 	hashes, err := t.w.tree.ReadHashes(ids)

@@ -189,7 +189,7 @@ func TestReaderBesideASeal(t *testing.T) {
 		t.Helper()
 		published := map[string]string{}
 		w := s.vault.View()
-		at, err := w.At(s.vault.publisher.published.Load() - 1)
+		at, err := w.At(s.vault.published() - 1)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -44,7 +44,27 @@ func (c *compactor) keep() error {
 			return err
 		}
 	}
-	return c.ledger.sealRuns(c.vault.publisher.published.Load())
+	return c.ledger.sealRuns(c.vault.published())
+}
+
+// wake tells the keeper that there may be more to write.
+func (c *compactor) wake() { poke(c.covered) }
+
+// catchUp writes segments or state pages at once, for a committer that waits for it.
+func (c *compactor) catchUp(runs, state bool) {
+	c.keeping.Lock() // a keeper that is on its way ends first
+	defer c.keeping.Unlock()
+	var err error
+	if runs {
+		err = c.ledger.sealRuns(c.vault.published())
+	}
+	if state && c.stateHeavy() {
+		err = errors.Join(err, c.writeState())
+	}
+	if err != nil {
+		// Derived data: it costs memory, and nothing else.
+		c.ledger.opts.Logger.Error("index and state could not be written to disk", "vault", c.ledger.name, "err", err)
+	}
 }
 
 // stateHeavy reports whether the committer's state holds so much memory, or a restart
@@ -181,13 +201,13 @@ func (c *compactor) keepAtEnd() error {
 	defer c.keeping.Unlock()
 	done, err := c.ledger.discardCondemned()
 	if err == nil && !done {
-		err = c.ledger.sealRuns(c.vault.publisher.published.Load())
+		err = c.ledger.sealRuns(c.vault.published())
 	}
 	if err != nil || done || c.ledger.stateCondemned() {
 		return errors.Join(err, c.ledger.abandonCondemned())
 	}
 	c.changeGround() // the committer is gone
-	if c.ledger.tip.state.Puts() < c.ledger.opts.closePuts || c.ledger.tip.next != c.vault.publisher.published.Load() {
+	if c.ledger.tip.state.Puts() < c.ledger.opts.closePuts || c.ledger.tip.next != c.vault.published() {
 		return nil
 	}
 	_, _, err = c.ledger.pages.Write(c.ledger.tip.state, c.ledger.tip.next)

@@ -106,20 +106,16 @@ func (s *Store) following(name string) (v *Vault, err error) {
 	if there, err := s.dir.Exists(vaultsName + "/" + name); err != nil || !there {
 		return nil, cmp.Or(err, ErrNoVault)
 	}
-	v = s.newVault(name, s.opts)
-	v.following, v.ledger.host.Share = true, nil
-	if v.mirror, err = readMirror(v.ledger.dir); err != nil {
+	c := s.config(name)
+	c.Following, c.Host.Share = true, nil
+	if c.Mirror, err = readMirror(c.Dir); err != nil {
 		return nil, err
 	}
-	if v.mirror == "" {
+	if c.Mirror == "" {
 		return nil, fmt.Errorf("%w: the target store has a vault of that name that is not a mirror; it was not changed", ErrVaultExists)
 	}
-	if err := v.open(true); err != nil {
-		return nil, errors.Join(v.ledger.damaged(err), v.closeRooms())
-	}
-	v.start()
-	if err := v.publisher.showAgain(); err != nil {
-		return nil, errors.Join(err, v.close())
+	if v, err = openVault(c); err != nil {
+		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,12 +141,11 @@ func (v *Vault) shownView() *View {
 // writes, over the same rooms, whose view is that of the published checkpoint. In the middle of a
 // sync the first one is that of a reader of the folder, which is closed with the front.
 func (v *Vault) newFront(view *View, early *Vault) *Vault {
-	f := &Vault{mirror: v.mirror, front: true, early: early}
+	f := &Vault{mirror: v.mirror, front: true, early: early, newTask: v.newTask}
 	f.attach(v.ledger.share(onlySynced(v.mirror), owner{f}))
 	if early != nil {
 		f.ledger.notes.found = early.ledger.notes.found
 	}
-	f.scrub = newScrubber(f)
 	f.present(view)
 	f.start()
 	return f
@@ -171,7 +166,7 @@ func (v *Vault) present(view *View) {
 // viewUnder is the newest view of a mirror under a checkpoint of its source, which the key must
 // have signed that is in force there.
 func (v *Vault) viewUnder(note []byte) (*View, error) {
-	view := *v.View()
+	view := v.View()
 	head, err := view.authority.open(note)
 	if err != nil {
 		return nil, err
@@ -179,8 +174,8 @@ func (v *Vault) viewUnder(note []byte) (*View, error) {
 	if head != view.head {
 		return nil, fmt.Errorf("%w: the mirror has %d records with root %v, the checkpoint says %d and %v", ErrDamaged, view.head.Size, view.head.Root, head.Size, head.Root)
 	}
-	view.note, view.both, err = v.ledger.splitNote(note)
-	return &view, err
+	own, both, err := v.ledger.splitNote(note)
+	return view.withNotes(own, both), err
 }
 
 // open verifies a checkpoint that was signed while the authority was in force. A false line in
@@ -302,6 +297,27 @@ func (p *publisher) show(head proof.Checkpoint, note []byte) error {
 
 // rootAt is the root of the vault's tree at a size that it has reached.
 func (l *Ledger) rootAt(size uint64) (merkle.Hash, error) {
-	root, err := merkle.RootFrom(size, treeHashes{l.View()})
+	root, err := merkle.RootFrom(size, l.View().hashes())
 	return root, l.damaged(err)
 }
+
+// The methods from here on are for a sync, on a mirror that was opened with [Config.Following].
+
+// follow applies groups that the source has written, as many as become durable together. It returns how many.
+func (v *Vault) follow(ctx context.Context, groups []*received, from origin) (int, moved, error) {
+	f := &follower{v: v, from: from}
+	n, err := f.apply(ctx, groups...)
+	return n, f.move, err
+}
+
+// shown is the size of the source's checkpoint that the mirror has published.
+func (v *Vault) shown() uint64 { return v.publisher.shown }
+
+// show publishes a checkpoint of the source, once the mirror holds all that it covers.
+func (v *Vault) show(head proof.Checkpoint, note []byte) error { return v.publisher.show(head, note) }
+
+// announce brings the files of keys and authority in step with the published checkpoint.
+func (v *Vault) announce(a *authority) error { return v.publisher.announce(a, nil) }
+
+// behind judges the error of a write that follows the records. A full disk passes; anything else poisons the vault.
+func (v *Vault) behind(doing string, err error) error { return v.publisher.behind(doing, err) }

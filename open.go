@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"slices"
 	"strings"
 
 	"graven/internal/block"
@@ -60,19 +59,15 @@ func (s *Store) open(ctx context.Context, name string) (*Vault, error) {
 		tries = 4
 	}
 	for {
-		v := s.newVault(name, o)
-		v.mirror, v.recovery.lapse = mirror, lapse
-		if first != nil {
-			v.ledger.notes.recovered, v.ledger.notes.remade, v.ledger.notes.found = first.ledger.notes.recovered, first.ledger.notes.remade, slices.Clip(first.ledger.notes.found)
+		c := s.config(name)
+		c.Options, c.Alone, c.Mirror, c.After, c.Lapse = o, s.lock != nil, mirror, first, lapse
+		v, err := openVault(c)
+		if err == nil && grows {
+			v = first.newFront(v.View(), v)
 		}
-		err := v.open(s.lock != nil)
 		if err == nil {
-			if v.start(); grows {
-				v = first.newFront(v.View(), v)
-			}
 			return v, nil
 		}
-		err = errors.Join(v.ledger.damaged(err), v.closeRooms())
 		if tries--; tries == 0 || ctx.Err() != nil {
 			return nil, err
 		}
@@ -82,45 +77,20 @@ func (s *Store) open(ctx context.Context, name string) (*Vault, error) {
 // endAlone recovers a vault that a cluster will decide for from the log of its own, if that
 // holds what is not settled: it was alone before, or was catching up.
 func (s *Store) endAlone(name string) error {
-	v := s.newVault(name, s.opts)
-	v.ledger.host.Share, v.ledger.opts.scripted = nil, true
-	var err error
-	if v.ledger.genesis, err = readGenesis(v.ledger.dir); err != nil {
+	if unsettled, err := hasUnsettledWAL(s.config(name)); !unsettled {
 		return err
 	}
-	if err := v.recovery.openWAL(); err != nil {
-		return err
-	}
-	held, err := survey(v.committer.wal)
-	if err = errors.Join(err, v.committer.wal.Close()); err != nil || held.next <= checkpointSize(v.ledger.dir) {
-		return v.ledger.damaged(err)
-	}
-	if v, err = s.openAlone(name); err != nil {
+	v, err := s.openAlone(name)
+	if err != nil {
 		return err
 	}
 	return v.close()
 }
 
-// newVault is a vault that is not open yet.
-func (s *Store) newVault(name string, o Options) *Vault {
-	return newVault(name, s.vaultDir(name), s.host, o)
+// config describes a vault of the store that no other process writes to.
+func (s *Store) config(name string) Config {
+	return Config{Name: name, Dir: s.vaultDir(name), Host: s.host, Options: s.opts, Task: s.task, Alone: true}
 }
-
-// newVault returns a vault that is not open yet.
-func newVault(name string, dir fsx.Dir, host Host, o Options) *Vault {
-	v := &Vault{}
-	v.attach(newLedger(name, dir, host, o, owner{v}))
-	return v
-}
-
-// owner is a vault as the [Owner] of its ledger.
-type owner struct{ v *Vault }
-
-func (o owner) Writable() error       { return o.v.writable() }
-func (o owner) Damaged(err error)     { o.v.replica.tellDamage(err) }
-func (o owner) Repaired(f Finding)    { o.v.scrub.find(f) }
-func (o owner) RecoveryStart() uint64 { return o.v.committer.crashFrom() }
-func (o owner) Standalone() bool      { return o.v.replica.shared == nil && !o.v.following }
 
 // RestoreBlocks implements [Recovery].
 func (r *recovery) RestoreBlocks() error {
@@ -137,7 +107,6 @@ const maxCheckpoint = 1 << 20
 // open reads the vault's files and makes them a view. alone says that no other
 // process can write meanwhile.
 func (v *Vault) open(alone bool) error {
-	v.scrub = newScrubber(v)
 	genesis, err := readGenesis(v.ledger.dir)
 	if err != nil {
 		return err

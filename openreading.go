@@ -30,7 +30,7 @@ func (s *Store) recoverFirst(ctx context.Context, name string, dir fsx.Dir) (fir
 	o.ReadOnly = false
 	host := s.host
 	host.Close = nil // this store goes on
-	rw, err := Open(ctx, host, o)
+	rw, err := openStore(ctx, host, o, s.task)
 	if err == nil {
 		if first, err = rw.Vault(ctx, name); err == nil {
 			lapse = first.ledger.readOnly
@@ -131,10 +131,7 @@ func (r *recovery) openReading(alone bool) error {
 		r.ledger.note("checkpoint: %s", notCosigned)
 	}
 	r.vault.publisher.published.Store(head.Size)
-	r.ledger.view.Store(&View{
-		ledger: r.ledger, head: head, note: own, both: both, at: s.time, commit: s.commit, pos: head.Size - 1, state: r.ledger.tip.state,
-		tree: r.ledger.tiles.Snapshot(), height: s.chain.Height, epoch: s.chain.Epoch, policy: r.ledger.tip.policy, authority: r.ledger.tip.authority, witnesses: r.ledger.tip.witnesses, space: record.SpaceUser, versions: r.ledger.tip.versions, newest: true,
-	})
+	r.ledger.view.Store(r.ledger.viewAt(&r.ledger.tip, s.commit, signedCheckpoint{head: head, note: own, both: both}))
 	return nil
 }
 

@@ -110,12 +110,12 @@ func (c *committer) persist(g *group) error {
 	c.vault.compactor.leaveOldGround(view)
 	c.reply(g, view)
 	if c.vault.replica.shared == nil { // otherwise the cluster says when: see Settle
-		poke(c.vault.publisher.dirty)
+		c.vault.publisher.wake()
 	}
 	// A bulk load ends runs faster than the timer settles them. The keeper starts early then, so
 	// that it works while the load continues, instead of relieve making the load wait.
 	if view.state.Weight() >= c.ledger.opts.stateBytes || g.ops >= bulkChunk && view.state.Puts() >= c.ledger.opts.statePuts {
-		poke(c.vault.compactor.covered)
+		c.vault.compactor.wake()
 	}
 	return nil
 }
@@ -216,11 +216,7 @@ func (c *committer) endGroup(sections []wal.Section, admits, seals []record.Bloc
 			return err
 		}
 	}
-	c.vault.publisher.sealsMu.Lock()
-	for _, rec := range seals {
-		c.vault.publisher.recorded = append(c.vault.publisher.recorded, recordedSeal{rec, c.ledger.journal.Next()})
-	}
-	c.vault.publisher.sealsMu.Unlock()
+	c.vault.publisher.sealsRecorded(seals)
 	for _, s := range sections {
 		if c.ledger.blocks.Full(s.Class, c.ledger.genesis.BlockBytes) {
 			c.ledger.blocks.Advance(s.Class)
@@ -241,10 +237,7 @@ func (c *committer) newView(t tip, commit []byte) (*View, error) {
 			return nil, err
 		}
 	}
-	return &View{
-		ledger: c.ledger, head: head, note: note, at: t.time, commit: commit, pos: t.next - 1,
-		state: t.state, tree: c.ledger.tiles.Snapshot(), height: t.height, epoch: t.epoch, policy: t.policy, authority: t.authority, witnesses: t.witnesses, space: record.SpaceUser, versions: t.versions, newest: true,
-	}, nil
+	return c.ledger.viewAt(&t, commit, signedCheckpoint{head: head, note: note}), nil
 }
 
 // reply answers the callers of a durable group.

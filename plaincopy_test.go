@@ -186,7 +186,7 @@ func liveCopy(t testing.TB, seed uint64, limits func(*record.Genesis), order fun
 	if err := s.vault.Publish(); err != nil {
 		t.Fatal(err)
 	}
-	published := s.vault.publisher.published.Load()
+	published := s.vault.published()
 	c := &plainCopy{t: t, from: mem, to: to, rng: rng}
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
 		c.yield = yield

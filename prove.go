@@ -109,7 +109,7 @@ func (w *View) ProveSigned(seq uint64) ([]byte, error) {
 	if p.Genesis, err = w.Record(0); err != nil {
 		return nil, err
 	}
-	if p.Path, err = merkle.MultiProof([]uint64{0, seq}, w.head.Size, treeHashes{w}); err != nil {
+	if p.Path, err = merkle.MultiProof([]uint64{0, seq}, w.head.Size, w.hashes()); err != nil {
 		return nil, w.ledger.damaged(err)
 	}
 	return p.Encode(seq), nil
@@ -124,10 +124,10 @@ func (w *View) ProveConsistency(oldSize uint64) ([]byte, error) {
 	}
 	p := proof.ConsistencyProof{Size: oldSize, Checkpoint: w.note}
 	var err error
-	if p.Root, err = merkle.RootFrom(oldSize, treeHashes{w}); err != nil {
+	if p.Root, err = merkle.RootFrom(oldSize, w.hashes()); err != nil {
 		return nil, w.ledger.damaged(err)
 	}
-	if p.Path, err = merkle.ConsistencyProof(oldSize, w.head.Size, treeHashes{w}); err != nil {
+	if p.Path, err = merkle.ConsistencyProof(oldSize, w.head.Size, w.hashes()); err != nil {
 		return nil, w.ledger.damaged(err)
 	}
 	return p.Encode(), nil
@@ -136,7 +136,7 @@ func (w *View) ProveConsistency(oldSize uint64) ([]byte, error) {
 // inclusion is the audit path of a record in the view's tree. A damaged tile
 // under it is made again from the log: tiles are derived.
 func (w *View) inclusion(seq uint64) ([]merkle.Hash, error) {
-	path, err := merkle.InclusionProof(seq, w.head.Size, treeHashes{w})
+	path, err := merkle.InclusionProof(seq, w.head.Size, w.hashes())
 	if err != nil {
 		return nil, w.ledger.damaged(err)
 	}
@@ -162,7 +162,7 @@ func (w *View) firstReceipt(seq uint64) (*Receipt, error) {
 		if f.Kind != "commit" {
 			continue
 		}
-		root, err := merkle.RootFrom(s+1, treeHashes{w})
+		root, err := merkle.RootFrom(s+1, w.hashes())
 		if err != nil {
 			return nil, w.ledger.damaged(err)
 		}
@@ -214,7 +214,7 @@ func (w *View) Resource(path string) (body []byte, contentType string, err error
 	for i := range ids {
 		ids[i] = merkle.NodeID{Level: tile.Level * merkle.TileHeight, Index: tile.Index*merkle.TileWidth + uint64(i)}
 	}
-	hashes, err := treeHashes{w}.ReadHashes(ids)
+	hashes, err := w.hashes().ReadHashes(ids)
 	if err != nil {
 		return nil, "", w.ledger.damaged(err)
 	}

@@ -54,7 +54,7 @@ func (w *View) ProveTransition(size uint64) ([]byte, error) {
 	if p.State, err = before.Partial(keys); err != nil {
 		return nil, w.ledger.damaged(err)
 	}
-	if p.Path, err = merkle.MultiProof(records, w.head.Size, treeHashes{w}); err != nil {
+	if p.Path, err = merkle.MultiProof(records, w.head.Size, w.hashes()); err != nil {
 		return nil, w.ledger.damaged(err)
 	}
 	file := p.Encode()

@@ -139,7 +139,7 @@ func (p *publisher) coverPublished(s *scanner) error {
 	if head.Size > s.size {
 		return fmt.Errorf("%w: the published checkpoint has size %d, but the log and blocks hold %d records; restore the lost records from a copy", ErrDamaged, head.Size, s.size)
 	}
-	root, err := merkle.RootFrom(head.Size, treeHashes{&View{ledger: p.ledger, tree: p.ledger.tiles.Snapshot()}})
+	root, err := merkle.RootFrom(head.Size, p.ledger.newestHashes())
 	if err != nil {
 		return p.ledger.damaged(err)
 	}

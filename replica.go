@@ -72,7 +72,7 @@ func (r *replication) leads() bool { return r.shared == nil || r.leading.Load() 
 // Settle lets a replica soon sync its files, publish a checkpoint there, and forget the groups that
 // the cluster's log holds for it. It does not wait. A vault that is alone does all that a second
 // after a commit; a replica does it when it is told, or when too much is held for it.
-func (v *Vault) Settle() { poke(v.publisher.dirty) }
+func (v *Vault) Settle() { v.publisher.wake() }
 
 // Shared is the log of a cluster, as one replica of a vault sees it.
 type Shared interface {

@@ -56,20 +56,6 @@ type RestoreReport struct {
 	Existing bool // an earlier restore had finished this vault; see RestoreOptions.Resume
 }
 
-// OpenForRestore opens a store to restore a vault into. An empty directory
-// becomes a store.
-func OpenForRestore(ctx context.Context, host Host, o Options) (*Store, error) {
-	s, err := Open(ctx, host, o)
-	if !errors.Is(err, ErrNoStore) {
-		return s, err
-	}
-	s = newStore(host, o)
-	if err := s.vacant(ctx); err != nil {
-		return nil, err
-	}
-	return s, s.takeLock(ctx)
-}
-
 // Restore makes a vault from a backup. Everything is verified before the vault
 // has its name, as a check does: hashes, lines, roots, blocks, artifacts, state
 // and the checkpoint's signature. A backup that is incomplete, damaged or not of one
@@ -319,25 +305,24 @@ func (r *restorer) verify(d fsx.Disk) error {
 	checked := func(done, total int64) {
 		r.meter.reach(from + int64(float64(left)*float64(done)/float64(max(total, 1))))
 	}
-	c := &checker{ctx: r.ctx, opts: CheckOptions{Progress: checked}, dir: dir, report: &Report{Vault: r.m.name}, limit: noLimit}
-	c.lookOnly(true)
-	if err := c.run(); err != nil {
+	report, err := checkCopy(r.ctx, dir, r.m.name, CheckOptions{Progress: checked})
+	if err != nil {
 		return err
 	}
-	for _, f := range c.report.Findings {
+	for _, f := range report.Findings {
 		if f.File == policyFile {
 			continue // made below
 		}
-		return fmt.Errorf("%w: the backup failed its check (findings: %d); the first: %v", ErrDamaged, len(c.report.Findings), f)
+		return fmt.Errorf("%w: the backup failed its check (findings: %d); the first: %v", ErrDamaged, len(report.Findings), f)
 	}
 	o := r.s.opts
 	o.ReadOnly, o.scripted = true, true
-	v := newVault(r.m.name, dir, r.s.host, o)
-	if err := v.open(true); err != nil {
-		return errors.Join(err, v.closeRooms())
+	v, err := openVault(Config{Name: r.m.name, Dir: dir, Host: r.s.host, Options: o, Alone: true})
+	if err != nil {
+		return err
 	}
 	w := v.View()
-	err := errors.Join(r.isWhat(v, w), r.nothingElse(v))
+	err = errors.Join(r.isWhat(v, w), r.nothingElse(v))
 	if err == nil {
 		err = dir.Replace(policyFile, append(bytes.Clone(w.policy.text), '\n'))
 	}
@@ -345,7 +330,7 @@ func (r *restorer) verify(d fsx.Disk) error {
 		r.o.Inspect(w)
 	}
 	r.report.VKeys = v.VKeys()
-	return errors.Join(err, v.closeRooms())
+	return errors.Join(err, v.close())
 }
 
 // isWhat holds the opened vault against what the manifest and the caller say.

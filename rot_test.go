@@ -110,8 +110,8 @@ func rotStory(t testing.TB, seed byte, killed bool, middle int) (*fsx.Mem, writt
 	s.group(s.stage("big", want.values["big"]), del("gone"))
 	delete(want.values, "gone")
 	want.snapshot = s.snap().Number
-	s.vault.scrub.begin()
-	s.vault.scrub.save()
+	scrubberOf(s.vault).begin()
+	scrubberOf(s.vault).save()
 	settle()
 	s.group(put("last", "but one"))
 	settle()

@@ -236,7 +236,7 @@ func TestRotationBesideEverything(t *testing.T) {
 	})
 	others.Go(func() {
 		for running() {
-			if err := v.scrub.meta(ctx, ""); err != nil {
+			if err := scrubberOf(v).meta(ctx, ""); err != nil {
 				t.Error(err)
 			}
 		}

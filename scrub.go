@@ -21,8 +21,7 @@ import (
 // what is damaged it looks at once more, and mends, under the lock of whoever else
 // writes that file.
 type scrubber struct {
-	v    *Vault
-	gone chan struct{} // closed when its goroutine has ended
+	v *Vault
 
 	// Of the goroutine that scrubs:
 	debt    float64   // bytes that were read and are not waited for
@@ -74,9 +73,21 @@ type ScrubStatus struct {
 	More     int
 }
 
-func newScrubber(v *Vault) *scrubber {
-	return &scrubber{v: v, gone: make(chan struct{})}
+// newScrubber returns the scrubber of a vault as its background task.
+func newScrubber(v *Vault) Task { return &scrubber{v: v} }
+
+// Run implements [Task].
+func (s *scrubber) Run(ctx context.Context) {
+	if s.runs() {
+		s.loop(ctx)
+	}
 }
+
+// Found implements [Task].
+func (s *scrubber) Found(f Finding) { s.find(f) }
+
+// Report implements [Task].
+func (s *scrubber) Report(st *Status) { st.Scrub = s.status() }
 
 // load reads what an earlier process has left. Callers hold mu. A process that only
 // reads looks each time: another one may be scrubbing.
@@ -127,7 +138,6 @@ func (s *scrubber) total() int64 {
 
 // loop scrubs until the vault closes.
 func (s *scrubber) loop(ctx context.Context) {
-	defer close(s.gone)
 	defer s.save()
 	if s.sleep(ctx, scrubPatience) != nil {
 		return
@@ -155,8 +165,7 @@ func (s *scrubber) loop(ctx context.Context) {
 // pass reads what is left of a pass, or the whole vault in a new one. The error is
 // ctx's; what else goes wrong is a finding.
 func (s *scrubber) pass(ctx context.Context) error {
-	c := checker{dir: s.v.ledger.dir}
-	s.derived = c.sizeOf("index") + c.sizeOf("state") + c.sizeOf("tile")
+	s.derived = sizeBelow(s.v.ledger.dir, "index") + sizeBelow(s.v.ledger.dir, "state") + sizeBelow(s.v.ledger.dir, "tile")
 	s.begin()
 	for _, st := range stations() {
 		s.mu.Lock()
@@ -241,7 +250,7 @@ func (s *scrubber) find(f Finding) {
 	}
 	log("scrub", "vault", s.v.ledger.name, "finding", f.String())
 	if !f.Mended {
-		s.v.replica.tellDamage(fmt.Errorf("%w: %v", ErrDamaged, f))
+		s.v.reportDamage(fmt.Errorf("%w: %v", ErrDamaged, f))
 	}
 	s.state.findings = append(s.state.findings, scrubFinding{f, true})
 }

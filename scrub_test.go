@@ -65,7 +65,7 @@ func openScrubbed(t testing.TB, d fsx.Disk, clock *scriptClock, o Options) (*Sto
 
 func scrubOnce(t testing.TB, v *Vault) []Finding {
 	t.Helper()
-	if err := v.scrub.pass(context.Background()); err != nil {
+	if err := scrubberOf(v).pass(context.Background()); err != nil {
 		t.Fatal(err)
 	}
 	return v.Status().Scrub.Findings
@@ -105,7 +105,7 @@ func TestScrubFindsEveryFlippedByte(t *testing.T) {
 			content := readAll(disk, file)
 			kind, _, _ := strings.Cut(name, "/")
 			for off := flips % step; off < len(content); off += step {
-				v.scrub.state = scrubState{}
+				scrubberOf(v).state = scrubState{}
 				overwrite(t, disk, file, int64(off), []byte{content[off] ^ 1<<(off%8)})
 				flipped := readAll(disk, file)
 				found := scrubOnce(t, v)
@@ -256,14 +256,14 @@ func TestScrubGoesOn(t *testing.T) {
 	for range 1000 {
 		store, v := openScrubbed(t, mem, clock, opts)
 		v.Status()
-		seen[v.scrub.state.station] = true
-		v.scrub.debt = scrubQuantum - 25_000 // so that it soon waits
+		seen[scrubberOf(v).state.station] = true
+		scrubberOf(v).debt = scrubQuantum - 25_000 // so that it soon waits
 		ctx, cancel := context.WithCancel(context.Background())
 		clock.waited = func(time.Duration) { cancel() }
-		err := v.scrub.pass(ctx)
+		err := scrubberOf(v).pass(ctx)
 		clock.waited = nil
 		cancel()
-		v.scrub.save()
+		scrubberOf(v).save()
 		st := v.Status().Scrub
 		if started.IsZero() {
 			started = st.Started
@@ -355,3 +355,5 @@ func TestScrubState(t *testing.T) {
 }
 
 var _ io.ReaderAt = countingFile{}
+
+func scrubberOf(v *Vault) *scrubber { return v.task.(*scrubber) }

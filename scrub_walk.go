@@ -51,7 +51,7 @@ func stations() []station {
 func (s *scrubber) log(ctx context.Context, after string) error {
 	from, _ := strconv.ParseUint(after, 10, 64)
 	for {
-		size := s.v.publisher.published.Load()
+		size := s.v.published()
 		if from >= size {
 			return nil
 		}
@@ -78,7 +78,7 @@ func (s *scrubber) stretch(from, to uint64) (n int) {
 		leaves[i] = merkle.LeafHash(line)
 		n += len(line) + 1
 	}
-	tree := treeHashes{v.View()}
+	tree := v.View().hashes()
 	if to-from < merkle.TileWidth {
 		s.compareLeaves(tree, from, leaves)
 		return n
@@ -98,7 +98,7 @@ func (s *scrubber) stretch(from, to uint64) (n int) {
 }
 
 // compareLeaves names the lines that are not what the tree says.
-func (s *scrubber) compareLeaves(tree treeHashes, from uint64, leaves []merkle.Hash) {
+func (s *scrubber) compareLeaves(tree merkle.HashReader, from uint64, leaves []merkle.Hash) {
 	ids := make([]merkle.NodeID, len(leaves))
 	for i := range ids {
 		ids[i].Index = from + uint64(i)
@@ -143,8 +143,8 @@ func (s *scrubber) compareTile(id merkle.TileID, hashes []merkle.Hash) {
 
 // tile holds the tiles above those of the log's lines against the tree.
 func (s *scrubber) tile(ctx context.Context, after string) error {
-	for level := uint8(1); merkle.FullTiles(level, s.v.publisher.published.Load()) > 0; level++ {
-		for n := range merkle.FullTiles(level, s.v.publisher.published.Load()) {
+	for level := uint8(1); merkle.FullTiles(level, s.v.published()) > 0; level++ {
+		for n := range merkle.FullTiles(level, s.v.published()) {
 			id := merkle.TileID{Level: level, Index: n}
 			name := fmt.Sprintf("%02d/%016d", level, n)
 			if name <= after {
@@ -154,7 +154,7 @@ func (s *scrubber) tile(ctx context.Context, after string) error {
 			for i := range ids {
 				ids[i] = merkle.NodeID{Level: level * merkle.TileHeight, Index: n*merkle.TileWidth + uint64(i)}
 			}
-			hashes, err := treeHashes{s.v.View()}.ReadHashes(ids)
+			hashes, err := s.v.View().hashes().ReadHashes(ids)
 			if err != nil {
 				s.readError(err)
 			} else {

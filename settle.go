@@ -82,7 +82,7 @@ func (p *publisher) settle() error {
 		}
 		return err
 	}
-	poke(p.vault.compactor.covered)
+	p.vault.compactor.wake()
 	return nil
 }
 
@@ -264,14 +264,45 @@ func (p *publisher) sealable() error {
 	return errors.Join(errs...)
 }
 
+// wake tells the settler that something is not published yet.
+func (p *publisher) wake() { poke(p.dirty) }
+
+// hasWaiting reports whether sealed blocks wait for their records.
+func (p *publisher) hasWaiting() bool {
+	p.sealsMu.Lock()
+	defer p.sealsMu.Unlock()
+	return len(p.seals) > 0
+}
+
+// takeWaiting returns the sealed blocks that wait for their records, and forgets them.
+func (p *publisher) takeWaiting() []record.Block {
+	p.sealsMu.Lock()
+	defer p.sealsMu.Unlock()
+	seals := p.seals
+	p.seals = nil
+	return seals
+}
+
+// giveBack undoes takeWaiting for a group that was refused.
+func (p *publisher) giveBack(seals []record.Block) {
+	p.sealsMu.Lock()
+	defer p.sealsMu.Unlock()
+	p.seals = append(slices.Clone(seals), p.seals...)
+}
+
+// sealsRecorded notes that the group which ends the log now has the records of these blocks.
+func (p *publisher) sealsRecorded(seals []record.Block) {
+	p.sealsMu.Lock()
+	defer p.sealsMu.Unlock()
+	for _, rec := range seals {
+		p.recorded = append(p.recorded, recordedSeal{rec, p.ledger.journal.Next()})
+	}
+}
+
 // takeSeals writes the records of the blocks that were sealed meanwhile, and of the
 // index segments that were made.
 func (c *committer) takeSeals(g *group) error {
-	c.vault.publisher.sealsMu.Lock()
-	seals := c.vault.publisher.seals
-	c.vault.publisher.seals = nil
-	c.vault.publisher.sealsMu.Unlock()
-	segments := c.ledger.takeSegments()
+	seals, segments := c.vault.publisher.takeWaiting(), c.ledger.takeSegments()
 	g.seals, g.segments = seals, segments
 	for i := range seals {
 		if err := c.add(g, &seals[i]); err != nil {
@@ -288,9 +319,7 @@ func (c *committer) takeSeals(g *group) error {
 
 // giveBackSeals returns the seals of a refused group, for the next one.
 func (c *committer) giveBackSeals(g *group) {
-	c.vault.publisher.sealsMu.Lock()
-	c.vault.publisher.seals = append(slices.Clone(g.seals), c.vault.publisher.seals...)
-	c.vault.publisher.sealsMu.Unlock()
+	c.vault.publisher.giveBack(g.seals)
 	c.ledger.giveBackSegments(g.segments)
 }
 
@@ -310,19 +339,7 @@ func (c *committer) relieve() error {
 	if err := c.vault.publisher.settle(); err != nil {
 		return err
 	}
-	c.vault.compactor.keeping.Lock() // a keeper that is on its way ends first
-	defer c.vault.compactor.keeping.Unlock()
-	var err error
-	if runs {
-		err = c.ledger.sealRuns(c.vault.publisher.published.Load())
-	}
-	if state && c.vault.compactor.stateHeavy() {
-		err = errors.Join(err, c.vault.compactor.writeState())
-	}
-	if err != nil {
-		// Derived data: it costs memory, and nothing else.
-		c.ledger.opts.Logger.Error("index and state could not be written to disk", "vault", c.ledger.name, "err", err)
-	}
+	c.vault.compactor.catchUp(runs, state)
 	return nil
 }
 

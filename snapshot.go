@@ -56,7 +56,7 @@ const (
 func (v *Vault) Snapshot(ctx context.Context) (SnapshotInfo, error) {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	defer context.AfterFunc(v.ledger.mending.ctx, func() { end(ErrClosed) })()
+	defer context.AfterFunc(v.ledger.Context(), func() { end(ErrClosed) })()
 	if err := v.snapshots.snapping.lockWithin(ctx); err != nil {
 		return SnapshotInfo{}, fmt.Errorf("snapshot: another snapshot is in progress: %w", err)
 	}

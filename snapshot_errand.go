@@ -83,10 +83,8 @@ func (c *committer) atBorder(g *group) {
 // mustRecord reports whether a group without records has to be written because
 // somebody waits for the records of sealed blocks.
 func (c *committer) mustRecord(g *group) bool {
-	c.vault.publisher.sealsMu.Lock()
-	defer c.vault.publisher.sealsMu.Unlock()
 	for _, e := range g.errands {
-		if e.flush && len(c.vault.publisher.seals) > 0 {
+		if e.flush && c.vault.publisher.hasWaiting() {
 			return true
 		}
 	}

@@ -111,7 +111,7 @@ func (m *making) keep(context.Context) error {
 	if condemned || v.ledger.stateCondemned() || err != nil {
 		return err // without pages: the next open builds the state again from the log
 	}
-	if err := v.ledger.sealRuns(v.publisher.published.Load()); err != nil {
+	if err := v.ledger.sealRuns(v.published()); err != nil {
 		return err
 	}
 	v.ledger.pins.keepPages(size)

@@ -46,7 +46,7 @@ func (r *SnapshotReport) Damaged() bool { return len(r.Findings) > 0 }
 // what is wrong is not an error but among the findings.
 func (v *Vault) VerifySnapshot(ctx context.Context, number uint64, o SnapshotOptions) (*SnapshotReport, error) {
 	w := v.View()
-	info, err := v.snapshots.findSnapshot(w, number)
+	info, err := v.findSnapshot(w, number)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (c *snapshotVerifier) holdAgainstLog() error {
 		return nil
 	}
 	r.State = commit.State
-	if r.Root, err = merkle.RootFrom(r.Size, treeHashes{c.w}); err != nil {
+	if r.Root, err = merkle.RootFrom(r.Size, c.w.hashes()); err != nil {
 		return c.v.ledger.damaged(err)
 	}
 	m := c.manifest

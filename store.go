@@ -31,6 +31,7 @@ const (
 type Store struct {
 	host Host
 	opts Options
+	task NewTask // for each vault that is opened
 	dir  fsx.Dir
 	lock io.Closer // nil if another process holds the store, or locking is impossible
 
@@ -45,9 +46,9 @@ type Store struct {
 	checks sync.RWMutex // held by checks; alone by one that lets go of an open vault
 }
 
-// Create makes a store with its first vault, and opens it.
-func Create(ctx context.Context, host Host, c CreateOptions, o Options) (*Store, error) {
-	s := newStore(host, o)
+// createStore makes a store with its first vault, and opens it.
+func createStore(ctx context.Context, host Host, c CreateOptions, o Options, task NewTask) (*Store, error) {
+	s := newStore(host, o, task)
 	if err := s.vacant(ctx); err != nil {
 		return nil, err
 	}
@@ -88,14 +89,14 @@ func (s *Store) vacant(ctx context.Context) error {
 	return nil
 }
 
-// Open opens a store. Vaults are opened when they are asked for.
-func Open(ctx context.Context, host Host, o Options) (*Store, error) {
+// openStore opens a store. Vaults are opened when they are asked for.
+func openStore(ctx context.Context, host Host, o Options, task NewTask) (*Store, error) {
 	if info, err := host.Disk.Stat(vaultsName); errors.Is(err, fs.ErrNotExist) || err == nil && !info.Dir {
 		return nil, ErrNoStore
 	} else if err != nil {
 		return nil, err
 	}
-	s := newStore(host, o)
+	s := newStore(host, o, task)
 	if o.ReadOnly {
 		return s, s.shareLock()
 	}
@@ -108,9 +109,9 @@ func Open(ctx context.Context, host Host, o Options) (*Store, error) {
 	return s, nil
 }
 
-func newStore(host Host, o Options) *Store {
+func newStore(host Host, o Options, task NewTask) *Store {
 	s := &Store{
-		host: host, opts: o.withDefaults(), vaults: map[string]*Vault{}, filled: map[string]*Vault{}, claims: map[string]bool{},
+		host: host, opts: o.withDefaults(), task: task, vaults: map[string]*Vault{}, filled: map[string]*Vault{}, claims: map[string]bool{},
 		dir: fsx.NewDir(host.Disk, fsx.StoreRules()),
 	}
 	s.freed.L = &s.mu
@@ -383,4 +384,58 @@ func (s *Store) Close() error {
 		errs = append(errs, s.host.Close())
 	}
 	return errors.Join(errs...)
+}
+
+// openStoreForSync opens a store for writing, or makes dir one that has no vaults yet, to
+// sync mirrors into. The directory must hold a store or nothing.
+func openStoreForSync(ctx context.Context, host Host, o Options, task NewTask) (*Store, error) {
+	o.ReadOnly = false
+	s, err := openStore(ctx, host, o, task)
+	if !errors.Is(err, ErrNoStore) {
+		return s, err
+	}
+	s = newStore(host, o, task)
+	if err := s.vacant(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.takeLock(ctx); err != nil {
+		return nil, err
+	}
+	return s, s.dir.MakeFolder(vaultsName)
+}
+
+// openStoreForRestore opens a store to restore a vault into. An empty directory
+// becomes a store.
+func openStoreForRestore(ctx context.Context, host Host, o Options, task NewTask) (*Store, error) {
+	s, err := openStore(ctx, host, o, task)
+	if !errors.Is(err, ErrNoStore) {
+		return s, err
+	}
+	s = newStore(host, o, task)
+	if err := s.vacant(ctx); err != nil {
+		return nil, err
+	}
+	return s, s.takeLock(ctx)
+}
+
+// holdsLock reports whether no other process can write to the store. The caller has a claim.
+func (s *Store) holdsLock() bool { return s.lock != nil }
+
+// isClosed reports whether Close was called.
+func (s *Store) isClosed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.closed
+}
+
+// beginCheck keeps excludeChecks waiting until end is called. Several checks may run at once.
+func (s *Store) beginCheck() (end func()) {
+	s.checks.RLock()
+	return s.checks.RUnlock
+}
+
+// excludeChecks waits for the checks under way, and keeps new ones waiting until end is called.
+func (s *Store) excludeChecks() (end func()) {
+	s.checks.Lock()
+	return s.checks.Unlock
 }

@@ -37,24 +37,6 @@ type SyncReport struct {
 	VKey      string `json:"vkey"`      // the log's verifier key now
 }
 
-// OpenForSync opens a store for writing, or makes dir one that has no vaults yet, to
-// sync mirrors into. The directory must hold a store or nothing.
-func OpenForSync(ctx context.Context, host Host, o Options) (*Store, error) {
-	o.ReadOnly = false
-	s, err := Open(ctx, host, o)
-	if !errors.Is(err, ErrNoStore) {
-		return s, err
-	}
-	s = newStore(host, o)
-	if err := s.vacant(ctx); err != nil {
-		return nil, err
-	}
-	if err := s.takeLock(ctx); err != nil {
-		return nil, err
-	}
-	return s, s.dir.MakeFolder(vaultsName)
-}
-
 // Source is where deltas of a vault come from: a [*Vault], or something that stands for one elsewhere.
 type Source interface {
 	// WriteDelta writes what a mirror at a position lacks. It ends when w fails or ctx ends.

@@ -165,7 +165,7 @@ func (r *receiver) extendsFormerGoals(v *Vault) error {
 			continue
 		}
 		former := goalIn(v.ledger.dir, cutFolder+"/"+e.Name)
-		if former.Size <= v.publisher.shown || former.Size > r.goal.Size {
+		if former.Size <= v.shown() || former.Size > r.goal.Size {
 			continue
 		}
 		shown, err := v.View().grownFrom(former.Size, r.goal)
@@ -183,7 +183,7 @@ func (r *receiver) extendsFormerGoals(v *Vault) error {
 func (w *View) grownFrom(size uint64, to goal) (p proof.ConsistencyProof, err error) {
 	p = proof.ConsistencyProof{Size: size, Checkpoint: to.note}
 	if p.Root, err = w.ledger.rootAt(size); err == nil {
-		p.Path, err = merkle.ConsistencyProof(size, to.Size, treeHashes{w})
+		p.Path, err = merkle.ConsistencyProof(size, to.Size, w.hashes())
 	}
 	return p, w.ledger.damaged(err)
 }

@@ -212,7 +212,7 @@ func (r *receiver) begin(v *Vault) error {
 	e := r.envelope
 	if v != nil {
 		r.report.From, r.report.Size = v.ledger.tip.next, v.ledger.tip.next
-		if r.goal, r.noted = goalIn(v.ledger.dir, incomingFile), true; e.goal == v.publisher.shown {
+		if r.goal, r.noted = goalIn(v.ledger.dir, incomingFile), true; e.goal == v.shown() {
 			r.goal = goalIn(v.ledger.dir, "checkpoint")
 		}
 	}
@@ -246,7 +246,7 @@ func (v *Vault) scannerBehind(size uint64) (*scanner, error) {
 	if !ok {
 		return nil, fmt.Errorf("%w: the delta begins after record %d, which is not the end of a group in the mirror", ErrInvalid, size-1)
 	}
-	tree, err := merkle.ReadTree(size, treeHashes{v.View()})
+	tree, err := merkle.ReadTree(size, v.View().hashes())
 	return resumeScanner(v.ledger.genesis, positionAfter(rec.Frame(), c, merkle.LeafHash(line), tree)), v.ledger.damaged(err)
 }
 
@@ -266,7 +266,7 @@ func (r *receiver) reach(ctx context.Context) error {
 	}
 	var view *View
 	var shown uint64
-	if err := r.on(func(v *Vault) error { view, shown = v.View(), v.publisher.shown; return nil }); err != nil {
+	if err := r.on(func(v *Vault) error { view, shown = v.View(), v.shown(); return nil }); err != nil {
 		return err
 	}
 	if err := view.holdsLarge(ctx, shown, r.goal.Size); err != nil { // it may take long, and keeps no reader waiting
@@ -315,13 +315,12 @@ func (r *receiver) apply(ctx context.Context, v *Vault, t *stretch) error {
 		if err := errors.Join(ctx.Err(), r.noteGoal(v)); err != nil {
 			return err
 		}
-		f := &follower{v: v, from: t}
-		n, err := f.apply(ctx, groups...)
+		n, move, err := v.follow(ctx, groups, t)
 		if err != nil {
 			return err
 		}
 		groups = groups[n:]
-		r.count(v.ledger.tip.next, f.move)
+		r.count(v.ledger.tip.next, move)
 	}
 	return nil
 }
@@ -348,7 +347,7 @@ func (r *receiver) noteGoal(v *Vault) (err error) {
 		err = v.ledger.dir.Replace(incomingFile, r.goal.note)
 	}
 	if r.noted = err == nil; !r.noted {
-		return v.publisher.behind("saving the source's checkpoint", err)
+		return v.behind("saving the source's checkpoint", err)
 	}
 	return nil
 }
@@ -372,10 +371,10 @@ func (r *receiver) show(v *Vault) error {
 		return err
 	}
 	r.report.VKey = view.authority.vkeys[0]
-	if v.publisher.shown == r.goal.Size && bytes.Equal(goalIn(v.ledger.dir, "checkpoint").note, r.goal.note) {
-		err = v.publisher.announce(view.authority, nil) // a crash may have come between
+	if v.shown() == r.goal.Size && bytes.Equal(goalIn(v.ledger.dir, "checkpoint").note, r.goal.note) {
+		err = v.announce(view.authority) // a crash may have come between
 	} else if err = replaceIfOther(v.ledger.dir, mirrorFile, []byte(r.about()+"\n")); err == nil {
-		err = v.publisher.show(r.goal.Checkpoint, r.goal.note)
+		err = v.show(r.goal.Checkpoint, r.goal.note)
 	}
 	if front := r.s.opened(r.name); err == nil && front != nil {
 		front.present(view)

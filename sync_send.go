@@ -98,7 +98,7 @@ func (d *sender) send(ctx context.Context, w io.Writer, at Position) error {
 		}
 		return cmp.Or(d.out.begin(), d.contradiction(at))
 	}
-	if d.tree, err = merkle.ReadTree(at.Size, treeHashes{d.view}); err != nil {
+	if d.tree, err = merkle.ReadTree(at.Size, d.view.hashes()); err != nil {
 		return d.v.ledger.damaged(err)
 	}
 	d.tails, d.ahead = map[string]blockPlace{}, nil
@@ -165,7 +165,7 @@ func (d *sender) stretches(ctx context.Context, size uint64, root merkle.Hash) e
 		if err := errors.Join(ctx.Err(), d.gather(&s, size)); err != nil {
 			return err
 		}
-		path, err := merkle.ConsistencyProof(d.tree.Size(), size, treeHashes{d.view})
+		path, err := merkle.ConsistencyProof(d.tree.Size(), size, d.view.hashes())
 		if err != nil {
 			return d.v.ledger.damaged(err)
 		}

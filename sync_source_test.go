@@ -211,7 +211,7 @@ func TestMirrorWithoutItsCheckpoint(t *testing.T) {
 	want := readAll(to, "vaults/main/checkpoint")
 	remove(t, to, "checkpoint")
 	store, v := openMain(t, to, scriptOptions())
-	if v.View().Size() != v.publisher.published.Load() || !strings.Contains(fmt.Sprint(v.Status().Recovered), "checkpoint: the file was missing") {
+	if v.View().Size() != v.published() || !strings.Contains(fmt.Sprint(v.Status().Recovered), "checkpoint: the file was missing") {
 		t.Errorf("%+v", v.Status())
 	}
 	if err := store.Close(); err != nil {

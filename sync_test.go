@@ -235,7 +235,7 @@ func mirrorStands(t testing.TB, d fsx.Disk) {
 			t.Errorf("check of a mirror: %v %+v", err, report)
 		}
 	}
-	readsAll(t, v.View(), v.publisher.published.Load())
+	readsAll(t, v.View(), v.published())
 }
 
 // readsAll reads every value of a view of this size.

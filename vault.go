@@ -48,7 +48,9 @@ type Vault struct {
 	front     bool   // fixed: it is what readers have of such a one, whose stores it shares; see newFront
 	early     *Vault // fixed: of a front, the reader that its first view is of; nil: it needed none
 
-	scrub    *scrubber             // fixed
+	task     Task                  // fixed
+	newTask  NewTask               // fixed: what made task
+	tasks    sync.WaitGroup        // the goroutine of task
 	checking sync.Mutex            // held by the check that has the scratch folder
 	grown    bell                  // rung when the ledger has a new view
 	poison   atomic.Pointer[error] // set once, by the first failed write
@@ -62,10 +64,13 @@ type component struct {
 	ledger *Ledger
 }
 
-// attach gives a vault its ledger.
+// attach gives a vault its ledger and its task.
 func (v *Vault) attach(l *Ledger) {
 	p := component{v, l}
 	v.ledger = l
+	if v.task = (noTask{}); v.newTask != nil {
+		v.task = v.newTask(v)
+	}
 	v.recovery.component, v.keyring.component, v.compactor.component, v.snapshots.component, v.replica.component = p, p, p, p, p
 	v.committer.component, v.committer.pending = p, map[artifactKey]struct{}{}
 	v.publisher.component, v.publisher.sealing, v.publisher.unsealed = p, map[block.OpenBlock]bool{}, map[string]unsealed{}
@@ -126,18 +131,13 @@ func (v *Vault) start() {
 	if v.ledger.readOnly != "" || v.ledger.opts.scripted || v.following {
 		close(v.committer.stopped)
 		close(v.publisher.settlerGone)
-		close(v.scrub.gone)
 		return
 	}
 	go v.committer.commitLoop()
 	v.compactor.keepers.Add(2)
 	go v.compactor.keepLoop(ctx)
 	go v.compactor.mergeLoop(ctx)
-	if v.scrub.runs() {
-		go v.scrub.loop(ctx)
-	} else {
-		close(v.scrub.gone)
-	}
+	v.tasks.Go(func() { v.task.Run(ctx) })
 	if v.ledger.host.After == nil {
 		close(v.publisher.settlerGone)
 		return
@@ -162,7 +162,7 @@ func (v *Vault) close() error {
 	<-v.committer.stopped
 	<-v.publisher.settlerGone
 	v.compactor.keepers.Wait()
-	<-v.scrub.gone
+	v.tasks.Wait()
 	v.snapshots.snapping.Lock() // one under way ends first: the committer is gone, so it ends soon
 	defer v.snapshots.snapping.Unlock()
 	var errs []error
@@ -347,12 +347,13 @@ func (v *Vault) Status() Status {
 	artifacts, blockBytes := v.ledger.blocks.Stats()
 	st := Status{
 		Name: v.ledger.name, Vault: v.ledger.genesis.Vault.String(), Origin: v.ledger.genesis.Origin,
-		Size: w.head.Size, Published: v.publisher.published.Load(), Height: w.height - 1, Epoch: w.epoch,
+		Size: w.head.Size, Published: v.published(), Height: w.height - 1, Epoch: w.epoch,
 		Root: w.head.Root, State: w.state.Root(), Keys: w.state.Len(), Live: w.state.Live(), Versions: w.versions,
 		Artifacts: artifacts, LogBytes: v.ledger.journal.Bytes(), BlockBytes: blockBytes, Time: at,
 		Writable: true, Mirror: v.mirror, Recovered: v.ledger.notes.recovered, Notes: v.ledger.notes.found,
-		Missing: v.ledger.notes.missing, Scrub: v.scrub.status(),
+		Missing: v.ledger.notes.missing,
 	}
+	v.task.Report(&st)
 	for _, f := range v.ledger.notes.remade {
 		st.Recovered = append(slices.Clip(st.Recovered), f.String())
 	}

@@ -46,6 +46,38 @@ type View struct {
 // View returns the newest durable position.
 func (v *Vault) View() *View { return v.ledger.View() }
 
+// signedCheckpoint is a checkpoint with its notes, as a [View] has them.
+type signedCheckpoint struct {
+	head proof.Checkpoint
+	note []byte // signed by the log's key
+	both []byte // and by the cosigner's, as it was published; may be nil
+}
+
+// viewAt returns the view of a durable commit. t is the tip after its commit line.
+func (l *Ledger) viewAt(t *tip, commit []byte, c signedCheckpoint) *View {
+	return &View{
+		ledger: l, head: c.head, note: c.note, both: c.both, at: t.time, commit: commit, pos: t.next - 1,
+		state: t.state, tree: l.tiles.Snapshot(), height: t.height, epoch: t.epoch, policy: t.policy, authority: t.authority, witnesses: t.witnesses, space: record.SpaceUser, versions: t.versions, newest: true,
+	}
+}
+
+// rememberEarlier gives a view, before anyone else has it, the state of the commit before its own.
+func (w *View) rememberEarlier(before *tip) { w.earlier = pastState{before.next - 1, before.state} }
+
+// withNotes returns the view with other signatures under its checkpoint.
+func (w *View) withNotes(own, both []byte) *View {
+	other := *w
+	other.note, other.both = own, both
+	return &other
+}
+
+// withoutTime returns the view as if it had been asked for by its position, not by a time.
+func (w *View) withoutTime() *View {
+	other := *w
+	other.asked = time.Time{}
+	return &other
+}
+
 // Size is the size of the tree that the view's checkpoint is over, in records.
 func (w *View) Size() uint64 { return w.head.Size }
 
