@@ -120,22 +120,22 @@ func (w *View) Prove(subject string) ([]byte, error) {
 	if !colon {
 		return w.ProveKey([]byte(subject))
 	}
-	number := func(prove func(uint64) ([]byte, error)) ([]byte, error) {
+	number := func(of func(*View, uint64) ([]byte, error)) ([]byte, error) {
 		n, err := strconv.ParseUint(rest, 10, 64)
 		if err != nil || strconv.FormatUint(n, 10) != rest {
 			return nil, badSubject(subject, "a number after "+word+":")
 		}
-		return prove(n)
+		return of(w, n)
 	}
 	switch word {
 	case "record":
-		return number(w.ProveRecord)
+		return number(func(w *View, n uint64) ([]byte, error) { return w.ProveRecord(n) })
 	case "signed":
-		return number(w.ProveSigned)
+		return number(func(w *View, n uint64) ([]byte, error) { return w.ProveSigned(n) })
 	case "size":
-		return number(w.ProveConsistency)
+		return number(func(w *View, n uint64) ([]byte, error) { return w.ProveConsistency(n) })
 	case "transition":
-		return number(w.ProveTransition)
+		return number(func(w *View, n uint64) ([]byte, error) { return w.ProveTransition(n) })
 	case "op":
 		var seq, op uint64
 		const form = `{"seq":%d,"op":%d}`

@@ -201,12 +201,8 @@ func (w *wants) artifact(class string, id record.ID, size uint64) error {
 }
 
 func (w *wants) values(tx *record.Tx, ops []record.Op) error {
-	for i := range ops {
-		op := &ops[i]
-		if op.Kind != record.OpPut && op.Kind != record.OpAppend || op.Chunks != nil {
-			continue
-		}
-		if err := w.artifact(w.v.ledger.className(tx.Class), op.Value, op.Size); err != nil {
+	for m := range ValueMentions(w.v.ledger.genesis, tx, ops) {
+		if err := w.artifact(m.Class, m.ID, uint64(m.Size)); err != nil {
 			return err
 		}
 	}
@@ -218,17 +214,20 @@ func (w *wants) line(line []byte) error {
 	if err != nil {
 		return nil // it mentions nothing as far as this program knows
 	}
-	switch b := rec.Body.(type) {
-	case *record.Document:
-		return w.artifact(classLog, b.Doc, 0)
-	case *record.Tx:
-		if b.Wide == nil {
-			return w.values(b, b.Ops)
+	for m := range Mentions(rec.Body) {
+		if err := w.artifact(m.Class, m.ID, uint64(max(m.Size, 0))); err != nil {
+			return err
 		}
-		w.wide = append(w.wide, b)
-		return w.artifact(classLog, b.Wide.Lines, b.Wide.Size)
 	}
-	return nil
+	tx, ok := rec.Body.(*record.Tx)
+	if !ok {
+		return nil
+	}
+	if tx.Wide != nil {
+		w.wide = append(w.wide, tx)
+		return nil
+	}
+	return w.values(tx, tx.Ops)
 }
 
 // ask brings the artifacts in.

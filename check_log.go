@@ -1,7 +1,6 @@
 package graven
 
 import (
-	"bufio"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -98,16 +97,16 @@ func (l *logChecker) file(name string, first uint64) error {
 	if err != nil {
 		return err
 	}
-	r := bufio.NewReaderSize(io.NewSectionReader(f, 0, size), record.MaxLine+1)
+	r := NewLineReader(io.NewSectionReader(f, 0, size))
 	for off := int64(0); !l.reached(); {
-		line, err := r.ReadSlice('\n')
+		line, err := r.Next()
 		switch {
 		case errors.Is(err, io.EOF):
 			if len(line) > 0 {
 				l.find(name, off, "%d bytes that do not end in a line feed", len(line))
 			}
 			return nil
-		case errors.Is(err, bufio.ErrBufferFull):
+		case errors.Is(err, ErrLongLine):
 			l.find(name, off, "a line is longer than %d bytes; the rest of the file was not read", record.MaxLine)
 			l.lost = true
 			return nil

@@ -55,7 +55,7 @@ func TestCheckAudits(t *testing.T) {
 			text := block.AppendList(nil, list)
 			tx := put("forged", "x")
 			id := record.IDOf(text)
-			tx.contents[0] = Content{id: id, size: 1, bytes: text}
+			tx.contents[0] = Bytes(text).mislabeled(id, 1)
 			tx.ops[0].Value, tx.ops[0].Size, tx.ops[0].Chunks = list.Whole, list.Size, &id
 			s.group(tx)
 		},

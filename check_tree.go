@@ -1,7 +1,6 @@
 package graven
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -9,7 +8,6 @@ import (
 	"graven/internal/journal"
 	"graven/internal/tilestore"
 	"graven/merkle"
-	"graven/record"
 )
 
 // A check does not keep the leaves of the tree: for the tiles it reads the log once
@@ -93,9 +91,9 @@ func (c *checker) linesOf(at journal.Pos, n, count uint64, fn func(i uint64, lin
 	if err != nil {
 		return n, err
 	}
-	r := bufio.NewReaderSize(io.NewSectionReader(f, at.Offset, size-at.Offset), record.MaxLine+1)
+	r := NewLineReader(io.NewSectionReader(f, at.Offset, size-at.Offset))
 	for n < count {
-		line, err := r.ReadSlice('\n')
+		line, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			return n, nil
 		}

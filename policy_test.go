@@ -357,9 +357,9 @@ func TestCheckFindsWhatThePolicyForbids(t *testing.T) {
 		inForce := s.vault.ledger.tip.policy
 		open := *inForce
 		open.Actors, open.Classes = nil, []string{"main", "trial"}
-		view := *s.vault.View()
-		view.policy, s.vault.ledger.tip.policy = &open, &open
-		s.vault.ledger.view.Store(&view)
+		view, l := s.vault.View(), s.vault.ledger
+		l.tip.policy = &open
+		l.view.Store(l.viewAt(&l.tip, view.commit, signedCheckpoint{head: view.head, note: view.note}))
 		tx := put("k", "v")
 		tx.Actor, tx.Class = c.actor, c.class
 		r, err := s.vault.encode(tx)

@@ -162,18 +162,12 @@ func (w *View) firstReceipt(seq uint64) (*Receipt, error) {
 		if f.Kind != "commit" {
 			continue
 		}
-		root, err := merkle.RootFrom(s+1, w.hashes())
+		then, err := w.signedAt(f, line)
 		if err != nil {
-			return nil, w.ledger.damaged(err)
-		}
-		then := *w
-		then.head.Size, then.head.Root, then.commit, then.newest, then.pos = s+1, root, line, false, s
-		then.both, then.at = nil, f.Time
-		if then.note, err = w.authority.hands.signer.SignCheckpoint(then.head); err != nil {
 			return nil, err
 		}
 		return &Receipt{
-			Seq: seq, Size: s + 1, Root: root, Time: at, Commit: line, Checkpoint: then.note, Replayed: true, view: &then,
+			Seq: seq, Size: s + 1, Root: then.head.Root, Time: at, Commit: line, Checkpoint: then.note, Replayed: true, view: then,
 		}, nil
 	}
 	return nil, fmt.Errorf("%w: no commit follows record %d", ErrDamaged, seq)

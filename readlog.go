@@ -1,7 +1,6 @@
 package graven
 
 import (
-	"bufio"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -88,14 +87,12 @@ func (l *logReader) file(first uint64) error {
 	defer f.Close()
 	sum := sha256.New()
 	part := logPart{first: first}
-	in := bufio.NewReaderSize(f, record.MaxLine+2)
+	in := NewLineReader(f)
 	for l.scan.next < l.limit {
 		if l.cursor.Pos().File != first {
-			if _, err := in.Peek(1); err == nil && l.over {
-				break
-			} else if err == nil {
+			if more, err := in.More(); more && !l.over {
 				return fmt.Errorf("%w: %s, offset %d: unexpected bytes after the group that fills the file", ErrDamaged, part.name(), part.size)
-			} else if !errors.Is(err, io.EOF) {
+			} else if err != nil {
 				return fmt.Errorf("%s, offset %d: %w", part.name(), part.size, err)
 			}
 			break
@@ -110,13 +107,13 @@ func (l *logReader) file(first uint64) error {
 }
 
 // line reads the next line of a file.
-func (l *logReader) line(in *bufio.Reader, part *logPart, sum hash.Hash) error {
+func (l *logReader) line(in LineReader, part *logPart, sum hash.Hash) error {
 	at := journal.Pos{File: part.first, Offset: part.size}
-	text, err := in.ReadSlice('\n')
+	text, err := in.Next()
 	switch {
 	case errors.Is(err, io.EOF):
 		return lineError(l.scan.next, at, "unexpected end of file, expected a line")
-	case errors.Is(err, bufio.ErrBufferFull):
+	case errors.Is(err, ErrLongLine):
 		return lineError(l.scan.next, at, "the line is longer than %d bytes", record.MaxLine)
 	case err != nil:
 		return fmt.Errorf("%s, offset %d: %w", part.name(), part.size, err)

@@ -1,7 +1,6 @@
 package graven
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -258,9 +257,10 @@ func firstLines(dir fsx.Dir) (lines [2][]byte) {
 		return lines
 	}
 	defer f.Close()
-	in := bufio.NewReader(io.LimitReader(f, 2*(record.MaxLine+1)))
+	in := NewLineReader(f)
 	for i := range lines {
-		lines[i], _ = in.ReadBytes('\n')
+		line, _ := in.Next()
+		lines[i] = bytes.Clone(line)
 	}
 	return lines
 }

@@ -1,7 +1,6 @@
 package graven
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -35,7 +34,7 @@ type wanted struct {
 	height uint64 // of the commit that ends the group of its first mention
 }
 
-const unknown = -1 // a size that the log does not tell
+const unknown = UnknownSize // a size that the log does not tell
 
 // blind reports whether op lines could not be read.
 func (d demand) blind() bool {
@@ -58,7 +57,7 @@ func (r *repairer) demands(l *wholeLog) (demand, error) {
 		if err != nil {
 			return nil, err
 		}
-		err = d.file(bufio.NewReaderSize(io.LimitReader(in, part.size), record.MaxLine+2))
+		err = d.file(NewLineReader(io.LimitReader(in, part.size)))
 		if err := errors.Join(err, in.Close()); err != nil {
 			return nil, fmt.Errorf("%s: %w", part.name(), err)
 		}
@@ -75,9 +74,9 @@ type demander struct {
 	seals  []record.Block
 }
 
-func (d *demander) file(in *bufio.Reader) error {
+func (d *demander) file(in LineReader) error {
 	for {
-		line, err := in.ReadSlice('\n')
+		line, err := in.Next()
 		if errors.Is(err, io.EOF) && len(line) == 0 {
 			return nil
 		}
@@ -98,12 +97,10 @@ func (d *demander) line(line []byte) error {
 	if err != nil {
 		return err
 	}
+	for m := range Mentions(rec.Body) {
+		d.mention(m.Class, m.ID, m.Size)
+	}
 	switch b := rec.Body.(type) {
-	case *record.Genesis:
-		d.mention(classLog, b.Authority, unknown)
-		d.mention(classLog, b.Policy, unknown)
-	case *record.Document:
-		d.mention(classLog, b.Doc, unknown)
 	case *record.Tx:
 		return d.transaction(line, b)
 	case *record.Block:
@@ -142,7 +139,6 @@ func (d *demander) transaction(line []byte, tx *record.Tx) error {
 	}
 	ops := tx.Ops
 	if tx.Wide != nil {
-		d.mention(classLog, tx.Wide.Lines, int64(tx.Wide.Size))
 		if c := d.class(class); c.blind != nil {
 			return nil
 		}
@@ -155,10 +151,8 @@ func (d *demander) transaction(line []byte, tx *record.Tx) error {
 			return err
 		}
 	}
-	for i := range ops {
-		if op := &ops[i]; (op.Kind == record.OpPut || op.Kind == record.OpAppend) && op.Chunks == nil {
-			d.mention(class, op.Value, int64(op.Size))
-		}
+	for m := range ValueMentions(d.r.genesis, tx, ops) {
+		d.mention(m.Class, m.ID, m.Size)
 	}
 	return nil
 }

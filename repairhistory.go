@@ -1,7 +1,6 @@
 package graven
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -139,13 +138,13 @@ func (w *witness) has(hash merkle.Hash) bool {
 // eachLine passes on the lines of a log file, also where it is damaged: what is too long
 // for a line comes in pieces, and what has no end does not come.
 func eachLine(in io.Reader, do func(line []byte) error) error {
-	b := bufio.NewReaderSize(in, record.MaxLine+2)
+	b := NewLineReader(in)
 	for {
-		line, err := b.ReadSlice('\n')
+		line, err := b.Next()
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
-		case errors.Is(err, bufio.ErrBufferFull):
+		case errors.Is(err, ErrLongLine):
 		case err != nil:
 			return err
 		default:

@@ -157,11 +157,11 @@ func (r *replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 	switch b := rec.Body.(type) {
 	case *record.Genesis:
 		if !covered {
-			err = r.mention(b.Authority, b.Policy)
+			err = r.mention(b)
 		}
 	case *record.Document:
 		if !covered {
-			err = r.mention(b.Doc)
+			err = r.mention(b)
 		}
 		switch {
 		case err != nil:
@@ -283,9 +283,9 @@ func (l *Ledger) usedOnce(key idemKey, tx *record.Tx) error {
 }
 
 // mention lets documents and op lines enter the blocks, in the order of the log.
-func (r *replayer) mention(ids ...record.ID) error {
-	for _, id := range ids {
-		if err := r.order.Mention(classLog, id); err != nil {
+func (r *replayer) mention(body record.Body) error {
+	for m := range Mentions(body) {
+		if err := r.order.Mention(m.Class, m.ID); err != nil {
 			return fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
 	}
@@ -320,7 +320,7 @@ func (a *audit) missed(seq uint64, err error) { a.missing = append(a.missing, mi
 func (r *replayer) tx(line []byte, seq uint64, tx *record.Tx) error {
 	l, covered := r.ledger, seq < r.ledger.startup.indexed
 	if tx.Wide != nil && !covered {
-		if err := r.mention(tx.Wide.Lines); err != nil {
+		if err := r.mention(tx); err != nil {
 			return err
 		}
 	}
@@ -373,15 +373,14 @@ func (r *replayer) tx(line []byte, seq uint64, tx *record.Tx) error {
 
 // values lets the values of a transaction enter the blocks.
 func (r *replayer) values(seq uint64, tx *record.Tx, ops []record.Op) error {
-	l, class := r.ledger, r.ledger.className(tx.Class)
-	for i := range ops {
-		op := &ops[i]
-		if op.Chunks != nil && l.audit != nil {
+	l := r.ledger
+	for i := 0; i < len(ops) && l.audit != nil; i++ {
+		if op := &ops[i]; op.Chunks != nil {
 			l.audit.chunked[chunkedValue{*op.Chunks, op.Value, op.Size}] = seq
 		}
-		if op.Kind != record.OpPut && op.Kind != record.OpAppend || op.Chunks != nil {
-			continue
-		}
+	}
+	for m := range ValueMentions(l.genesis, tx, ops) {
+		class, i, op := m.Class, m.Op, &ops[m.Op]
 		// Of a sealed block that is lost the open has said so already; its
 		// values are missed when they are read.
 		err := r.order.Mention(class, op.Value)

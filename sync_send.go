@@ -16,6 +16,16 @@ import (
 	"graven/record"
 )
 
+// vaultSource is an open vault as the [Source] of a sync.
+type vaultSource struct{ vault *Vault }
+
+// sourceOf returns a vault as the source of a sync.
+func sourceOf(v *Vault) Source { return vaultSource{v} }
+
+func (s vaultSource) WriteDelta(ctx context.Context, w io.Writer, at Position) error {
+	return s.vault.WriteDelta(ctx, w, at)
+}
+
 // WriteDelta writes what a mirror at a position lacks of the vault's published checkpoint: log
 // lines, the artifacts that they mention first, and proofs. A vault that is being written
 // publishes first. Lines and artifacts are hashed again before they leave. It takes the memory of
@@ -219,29 +229,31 @@ func (d *sender) gather(s *outgoing, size uint64) (err error) {
 
 // mentions adds what a record names, in the order of docs/format.md §5.1.
 func (d *sender) mentions(s *outgoing, line []byte, rec *record.Record) (err error) {
-	switch b := rec.Body.(type) {
-	case *record.Genesis:
-		return errors.Join(d.artifact(s, classLog, b.Authority), d.artifact(s, classLog, b.Policy))
-	case *record.Document:
-		return d.artifact(s, classLog, b.Doc)
-	case *record.Block:
-		if b.Number == nil {
-			s.blocks = append(s.blocks, *b)
-		}
-	case *record.Tx:
-		ops := b.Ops
-		if b.Wide != nil {
-			if ops, _, err = d.v.ledger.opsOf(line, rec.Seq, b); err == nil {
-				err = d.artifact(s, classLog, b.Wide.Lines)
-			}
-		}
-		for i := 0; i < len(ops) && err == nil; i++ {
-			if ops[i].HasValue() && ops[i].Chunks == nil {
-				err = d.artifact(s, d.v.ledger.className(b.Class), ops[i].Value)
-			}
+	if b, ok := rec.Body.(*record.Block); ok && b.Number == nil {
+		s.blocks = append(s.blocks, *b)
+	}
+	var ops []record.Op
+	tx, isTx := rec.Body.(*record.Tx)
+	if isTx {
+		ops = tx.Ops
+	}
+	if isTx && tx.Wide != nil {
+		if ops, _, err = d.v.ledger.opsOf(line, rec.Seq, tx); err != nil {
+			return err
 		}
 	}
-	return err
+	for m := range Mentions(rec.Body) {
+		err = errors.Join(err, d.artifact(s, m.Class, m.ID))
+	}
+	if !isTx || err != nil {
+		return err
+	}
+	for m := range ValueMentions(d.v.ledger.genesis, tx, ops) {
+		if err := d.artifact(s, m.Class, m.ID); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // artifact adds one, unless the mirror has it by then.

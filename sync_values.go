@@ -18,8 +18,9 @@ const openPatience = 5 * time.Second
 
 // holdsLarge hashes the chunked values of the records [from, to).
 func (w *View) holdsLarge(ctx context.Context, from, to uint64) error {
+	const stretch = 512 // lines that are read at once
 	for seq := from; seq < to; {
-		lines, err := w.ledger.journal.Lines(seq, min(to, seq+aheadLines))
+		lines, err := w.ledger.journal.Lines(seq, min(to, seq+stretch))
 		if err = cmp.Or(ctx.Err(), w.ledger.damaged(err)); err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ func TestDeltaWithholdsALargeValue(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.id = record.IDOf([]byte("what nobody is to see"))
+		c = c.mislabeled(record.IDOf([]byte("what nobody is to see")), c.Size())
 		tx := wide("w", others)
 		tx.Put([]byte("big"), c, PutOptions{})
 		s.group(tx)

@@ -108,6 +108,12 @@ func Bytes(b []byte) Content {
 	return Content{id: record.IDOf(b), size: uint64(len(b)), bytes: b}
 }
 
+// mislabeled returns the value under an id and a size that need not be its own. Tests forge records with it.
+func (c Content) mislabeled(id record.ID, size uint64) Content {
+	c.id, c.size = id, size
+	return c
+}
+
 // ID is the SHA-256 of the value.
 func (c Content) ID() record.ID { return c.id }
 

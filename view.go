@@ -64,6 +64,20 @@ func (l *Ledger) viewAt(t *tip, commit []byte, c signedCheckpoint) *View {
 // rememberEarlier gives a view, before anyone else has it, the state of the commit before its own.
 func (w *View) rememberEarlier(before *tip) { w.earlier = pastState{before.next - 1, before.state} }
 
+// signedAt returns the view of an earlier commit line, with a checkpoint that is signed again. It serves proofs of
+// records; its state is still that of w.
+func (w *View) signedAt(f record.Frame, line []byte) (*View, error) {
+	root, err := merkle.RootFrom(f.Seq+1, treeHashes{w})
+	if err != nil {
+		return nil, w.ledger.damaged(err)
+	}
+	then := *w
+	then.head.Size, then.head.Root, then.commit, then.newest, then.pos = f.Seq+1, root, line, false, f.Seq
+	then.both, then.at = nil, f.Time
+	then.note, err = w.authority.hands.signer.SignCheckpoint(then.head)
+	return &then, err
+}
+
 // withNotes returns the view with other signatures under its checkpoint.
 func (w *View) withNotes(own, both []byte) *View {
 	other := *w
