@@ -1,45 +1,63 @@
-// Package graven is the engine of a tamper-evident database whose ledger is a
-// text file. It provides stores, vaults, transactions and views.
+// Package graven embeds Graven, a tamper-evident database whose ledger is a text file.
 //
-// # Model
+// # Concepts
 //
-// A store is a directory of vaults. A vault is one ledger, which consists of a
-// log of records and the values that they refer to by SHA-256. Each record is one
-// line of canonical JSON and one leaf of an RFC 6962 Merkle tree.
+// A [Store] is a directory that one process owns at a time. It holds vaults. A [Vault] is one ledger: a log of
+// records, and the values that they refer to by SHA-256. Each record is one line of canonical JSON and one leaf of an
+// RFC 6962 Merkle tree. Nothing is overwritten, so every key keeps all its versions.
 //
-// A transaction puts, deletes and appends values. Many transactions become
-// durable together, as a group that ends with a commit record. The hashes in that
-// record cover all earlier records and the state, an authenticated map from every
-// key to its newest version. Anyone who has a signed checkpoint can therefore
-// check an answer without trusting its source: that a value is the newest one of
-// its key, that a key is absent, or that a record is in the log.
+// The vault signs a checkpoint of the tree after every commit. Anyone who has the vault's public key can then verify an
+// answer without trusting its source: that a value is the newest one of its key, that a key is absent, or that a list
+// is complete. Package [graven/proof] does that, and does not need this package.
 //
-// The package does not use the operating system directly. It gets files, the
-// clock and randomness through [Host]. To embed Graven in a program, open stores
-// with package [graven/local].
+// # Open a store
 //
-// # Example
+// Use package [graven/local] for a directory of this machine:
 //
-//	tx := &graven.Tx{Actor: "alice"}
+//	store, err := local.Create(ctx, "data", graven.CreateOptions{}, graven.Options{}) // later: local.Open
+//	defer store.Close()
+//	vault, err := store.Vault(ctx, "main")
+//
+// This package does not use the operating system itself. It gets files, the clock and randomness from a [Host], so
+// [Create] and [Open] also work on any storage that implements [Disk].
+//
+// # Write
+//
+// Collect changes in a [Tx], and commit it. When [Vault.Commit] returns, the transaction is durable and signed.
+//
+//	tx := &graven.Tx{Actor: "alice", ID: "upload-17"}
 //	tx.Put([]byte("report/2026"), graven.Bytes(pdf), graven.PutOptions{Type: "application/pdf"})
-//	receipt, err := vault.Commit(ctx, tx) // durable and signed when it returns
+//	receipt, err := vault.Commit(ctx, tx)
+//
+// Commit from as many goroutines as you like: transactions that arrive together share one disk sync. Give a
+// transaction an ID to make a retry safe, and conditions to detect a concurrent change. Pass a large value through
+// [Vault.Stage], which streams it to disk.
+//
+// # Read and prove
+//
+// A [View] is the vault at one position. It never changes, and needs no closing.
+//
 //	view := vault.View()
 //	entry, err := view.Get([]byte("report/2026"))
-//	file, err := view.ProveKey(entry.Key)  // proof.Verifier checks this offline
+//	value, err := view.Value(entry)
+//	file, err := view.ProveKey(entry.Key) // proof.Verifier checks this offline
 //
-// # Source files
+// [View.List] and [View.History] iterate. [View.At] and [View.AtTime] go back to an earlier position, and
+// [Vault.Await] waits for a later one.
 //
-// A write passes through these files, in order:
+// # Control who writes
 //
-//	tx.go          in the caller's goroutine: validation, encoding, hashes and the digest
-//	commit.go      the queue and the committer, which is one goroutine per vault
-//	sequence.go    the committer checks conditions and adds seq, time, versions and state
-//	persist.go     the commit point: disk space, write-ahead log, sync; then files, view, receipts
-//	settle.go      after the acknowledgements: sync, tiles, sealed blocks, published checkpoint
-//	keep.go        later, in the background: index segments, their merges, state pages
+// [Vault.SetPolicy] names the actors who may write, the keys that they must sign with, and keys that can be written
+// only once. [Vault.Rotate] replaces the vault's signing keys. Each such change is a record of the log.
 //
-// Reads are in view.go, value.go and prove.go. Startup and recovery are in open.go,
-// start.go, recover.go, scan.go and replay.go. The integrity check is in check*.go.
+// # Keep a store healthy
 //
-// ARCHITECTURE.md lists the invariants that every change must preserve.
+// [Store.Check] verifies all files, and an open vault also does that slowly in the background. [Store.Backup] and
+// [Store.Restore] copy a vault while it is in use, [Store.Repair] replaces damaged files from such a copy, and [Sync]
+// keeps a read-only mirror up to date.
+//
+// # Errors
+//
+// Errors wrap the variables of this package, such as [ErrNotFound] and [ErrConflict], so test them with [errors.Is].
+// After [ErrUnknown] or [ErrPoisoned], a transaction may or may not be durable; commit it again with the same ID.
 package graven

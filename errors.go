@@ -1,144 +1,179 @@
 package graven
 
 import (
-	"errors"
-	"fmt"
-
-	"graven/internal/fsx"
+	"graven/internal/base"
 )
 
-// What can go wrong, grouped by when it occurs. Test with [errors.Is]; the
-// error that is returned wraps one of these and says which value it met.
+// Errors of opening a store or a vault.
 var (
-	// Opening.
-
-	// ErrNoStore: the directory holds no store.
-	ErrNoStore = errors.New("no store here")
-	// ErrStoreExists: the directory holds a store already.
-	ErrStoreExists = errors.New("a store already exists here")
-	// ErrNotEmpty: a store cannot be made in a directory that holds something else.
-	ErrNotEmpty = errors.New("the directory is not empty")
-	// ErrNoVault: the store has no vault of that name.
-	ErrNoVault = errors.New("no such vault")
-	// ErrVaultExists: the store has a vault of that name already.
-	ErrVaultExists = errors.New("vault already exists")
-	// ErrUnfinished: a mirror whose first sync did not come to its end; there is nothing to read yet.
-	ErrUnfinished = errors.New("not finished yet")
-	// ErrFork: two checkpoints that one log cannot both have signed honestly; see [ForkError].
-	ErrFork = errors.New("fork")
-	// ErrInterrupted: a delta broke off, or the mirror is no longer where it was when the delta was
-	// made. What came is kept: ask for its position again, and go on from there.
-	ErrInterrupted = errors.New("interrupted")
-	// ErrOtherKey: the log has another key than the one that the caller, or a mirror, knows.
-	ErrOtherKey = errors.New("another key")
-	// ErrUnsupported: a version, format or feature that this program does not know.
-	ErrUnsupported = errors.New("not supported by this program")
-	// ErrClosed: the store or vault was closed.
-	ErrClosed = errors.New("closed")
-
-	// Reading.
-
-	// ErrNotFound: no such key, record or resource at this position.
-	ErrNotFound = errors.New("not found")
-	// ErrFuture: a position that the vault has not reached.
-	ErrFuture = errors.New("position is in the future")
-	// ErrDamaged: bytes on disk are not the bytes that the ledger names.
-	ErrDamaged = errors.New("damaged")
-	// ErrDerived: what is damaged follows from the log and can be made again from it. It is
-	// ErrDamaged too.
-	ErrDerived = errors.New("derived")
-
-	// Writing.
-
-	// ErrInvalid: the request breaks a rule of the format.
-	ErrInvalid = errors.New("invalid")
-	// ErrLimit: a field is longer or larger than its limit; see [LimitError].
-	ErrLimit = errors.New("over the limit")
-	// ErrConflict: a precondition does not hold, or an idempotency id was used for another request.
-	ErrConflict = errors.New("conflict")
-	// ErrDenied: the vault's policy does not let this actor write, or not without a signature.
-	ErrDenied = errors.New("denied")
-	// ErrReadOnly: the vault was opened for reading, or may not be written until it is adopted.
-	ErrReadOnly = errors.New("read-only")
-	// ErrFull: the disk has no room for the transaction; nothing of it was written. It may be tried again.
-	ErrFull = errors.New("disk full")
-	// ErrBusy: the queue stayed full until the caller's deadline; nothing was written.
-	ErrBusy = errors.New("busy")
-	// ErrPoisoned: a write or sync failed and the vault takes no more writes
-	// until it is opened again. The transaction may or may not be durable.
-	ErrPoisoned = errors.New("vault is poisoned by a failed write")
-	// ErrUnknown: the caller gave up waiting, or the leader of a cluster lost its place; the
-	// transaction may still become durable.
-	ErrUnknown = errors.New("outcome unknown")
-	// ErrNotLeader: another replica of the vault takes its writes; nothing was written.
-	ErrNotLeader = errors.New("another node leads this vault")
-	// ErrDiverged: a replica does not hold what the others hold. It must be made again.
-	ErrDiverged = errors.New("replica differs from the others")
+	// ErrNoStore means that the directory holds no store.
+	ErrNoStore = base.ErrNoStore
+	// ErrStoreExists means that the directory already holds a store.
+	ErrStoreExists = base.ErrStoreExists
+	// ErrNotEmpty means that a store cannot be created, because the directory holds other files.
+	ErrNotEmpty = base.ErrNotEmpty
+	// ErrLocked means that another process owns the store.
+	ErrLocked = base.ErrLocked
+	// ErrNoLinks means that the file system has no hard links, as with exFAT and FAT. Such a disk can hold backups and
+	// mirrors, but not a vault that signs.
+	ErrNoLinks = base.ErrNoLinks
+	// ErrNoVault means that the store has no vault of that name.
+	ErrNoVault = base.ErrNoVault
+	// ErrVaultExists means that the store already has a vault of that name.
+	ErrVaultExists = base.ErrVaultExists
+	// ErrUnfinished means that the first sync of a mirror has not finished, so there is nothing to read yet.
+	ErrUnfinished = base.ErrUnfinished
+	// ErrUnsupported means a version, format or feature that this program does not know.
+	ErrUnsupported = base.ErrUnsupported
+	// ErrClosed means that the store or vault was closed.
+	ErrClosed = base.ErrClosed
 )
 
-// ErrLocked: another process owns the store.
-var ErrLocked = fsx.ErrLocked
+// Errors of reading.
+var (
+	// ErrNotFound means that there is no such key, record or resource at this position.
+	ErrNotFound = base.ErrNotFound
+	// ErrFuture means a position that the vault has not reached.
+	ErrFuture = base.ErrFuture
+	// ErrDamaged means that bytes on disk are not those that the ledger names.
+	ErrDamaged = base.ErrDamaged
+	// ErrDerived means damage to a file that can be rebuilt from the log. Such an error also matches ErrDamaged.
+	ErrDerived = base.ErrDerived
+)
 
-// ErrNoLinks means that the file system has no hard links, as with exFAT and FAT. Such a
-// disk can hold backups and mirrors, but not a vault that signs.
-var ErrNoLinks = fsx.ErrNoLinks
+// Errors of writing.
+var (
+	// ErrInvalid means that the request breaks a rule of the format.
+	ErrInvalid = base.ErrInvalid
+	// ErrLimit means that a field is over its limit; see [LimitError].
+	ErrLimit = base.ErrLimit
+	// ErrConflict means that a condition does not hold, or that an idempotency id was used for another request; see
+	// [ConflictError].
+	ErrConflict = base.ErrConflict
+	// ErrDenied means that the vault's policy does not allow the write, or not without a signature.
+	ErrDenied = base.ErrDenied
+	// ErrReadOnly means that the vault was opened for reading, or cannot be written for a reason that the error gives.
+	ErrReadOnly = base.ErrReadOnly
+	// ErrFull means that there is no disk space for the transaction. Nothing was written, and it can be retried.
+	ErrFull = base.ErrFull
+	// ErrBusy means that the queue stayed full until the caller's deadline. Nothing was written.
+	ErrBusy = base.ErrBusy
+	// ErrPoisoned means that a write or sync failed, and the vault accepts no writes until it is opened again. The
+	// transaction may or may not be durable.
+	ErrPoisoned = base.ErrPoisoned
+	// ErrUnknown means that the caller stopped waiting, or that a cluster's leader changed. The transaction may still
+	// become durable.
+	ErrUnknown = base.ErrUnknown
+	// ErrNotLeader means that another replica takes the vault's writes. Nothing was written.
+	ErrNotLeader = base.ErrNotLeader
+	// ErrDiverged means that a replica differs from the others, and must be rebuilt.
+	ErrDiverged = base.ErrDiverged
+)
+
+// Errors about signing keys.
+var (
+	// ErrPassphrase means that a signing key is encrypted, and its passphrase is missing or wrong. It also matches
+	// ErrReadOnly: reading, verifying and backups still work.
+	ErrPassphrase = base.ErrPassphrase
+	// ErrNoSigner means that the [Signer] cannot be reached. It also matches ErrBusy: nothing was written.
+	ErrNoSigner = base.ErrNoSigner
+	// ErrRefused means that the [Signer] will not sign this. It also matches ErrReadOnly.
+	ErrRefused = base.ErrRefused
+)
+
+// Errors of syncing, restoring and adopting.
+var (
+	// ErrFork means two checkpoints that one honest log cannot both have signed; see [ForkError].
+	ErrFork = base.ErrFork
+	// ErrLost means that records which exist elsewhere are missing here.
+	ErrLost = base.ErrLost
+	// ErrOtherKey means that the log has another key than the one that the caller or the mirror knows.
+	ErrOtherKey = base.ErrOtherKey
+	// ErrInterrupted means that a delta broke off, or that the mirror moved after the delta was made. What arrived is
+	// kept, so sync again.
+	ErrInterrupted = base.ErrInterrupted
+)
 
 // OpError says which op of a transaction an error is about.
 type OpError struct {
-	// Op is its place among the transaction's ops, from 0. Conditions on what is only
-	// read stand before all others, each kind in the order in which they were added.
+	// Op is the op's number, from 0. Conditions that were added with [Tx.Require] or [Tx.RequireUnchanged] come before
+	// all other ops. Each kind is in the order in which it was added.
 	Op  int
 	Err error
 }
 
-func (e *OpError) Error() string { return fmt.Sprintf("op %d: %v", e.Op, e.Err) }
+func (e *OpError) Error() string { return (*base.OpError)(e).Error() }
+
+// Unwrap returns Err.
 func (e *OpError) Unwrap() error { return e.Err }
 
-// LimitError says which field of a request is over its limit.
+// As lets the engine recognise the error. Programs need not call it.
+func (e *OpError) As(target any) bool { return base.AsTwin(e, target) }
+
+// LimitError says which field of a request is over its limit. It matches [ErrLimit].
 type LimitError struct {
 	Field        string
-	Value, Limit uint64 // in bytes, or in ops for "ops"
+	Value, Limit uint64 // in bytes, or in ops for the field "ops"
 }
 
-func (e *LimitError) Error() string {
-	unit := " bytes"
-	if e.Field == "ops" {
-		unit = ""
-	}
-	return fmt.Sprintf("%s: %d%s, over the limit of %d", e.Field, e.Value, unit, e.Limit)
-}
+func (e *LimitError) Error() string { return (*base.LimitError)(e).Error() }
 
-// Is makes errors.Is(err, ErrLimit) hold.
+// Is reports whether target is [ErrLimit].
 func (e *LimitError) Is(target error) bool { return target == ErrLimit }
 
-// ConflictError says which condition did not hold and what was found, or which id
-// was used for another request.
+// As lets the engine recognise the error. Programs need not call it.
+func (e *LimitError) As(target any) bool { return base.AsTwin(e, target) }
+
+// ConflictError says which condition did not hold, or which earlier request a transaction repeats. It matches
+// [ErrConflict].
 type ConflictError struct {
-	// Key is the key, quoted, or the range of keys; empty for a conflict about no key.
-	// Op is the place of its condition, as in [OpError].
-	Key    string
-	Op     int
+	Key    string // the key, quoted, or the range of keys; empty if the conflict is not about a key
+	Op     int    // the number of the condition, as in [OpError]
 	Wanted string
 	Found  string
 
-	// ID is the idempotency id, and Seq the record in which it was used; empty for a
-	// conflict of another kind. Signed: the same signed request is record Seq.
-	ID     string
-	Signed bool
+	ID     string // the idempotency id that record Seq used for another request; empty in other conflicts
+	Signed bool   // the same signed request was already committed as record Seq
 	Seq    uint64
 }
 
-func (e *ConflictError) Error() string {
-	switch {
-	case e.ID != "":
-		return fmt.Sprintf("id %q was used in record %d for another request", e.ID, e.Seq)
-	case e.Signed:
-		return fmt.Sprintf("this signed request was already committed as record %d, and a signature can be used only once", e.Seq)
-	case e.Key == "":
-		return fmt.Sprintf("expected %s, found %s", e.Wanted, e.Found)
-	}
-	return fmt.Sprintf("key %s: expected %s, found %s", e.Key, e.Wanted, e.Found)
+func (e *ConflictError) Error() string { return (*base.ConflictError)(e).Error() }
+
+// Is reports whether target is [ErrConflict].
+func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
+
+// As lets the engine recognise the error. Programs need not call it.
+func (e *ConflictError) As(target any) bool { return base.AsTwin(e, target) }
+
+// ForkError is evidence that a log has signed two checkpoints of which neither extends the other. The sync copied
+// nothing, and saved both in the mirror's folder. It matches [ErrFork].
+type ForkError struct {
+	Vault  string
+	Mirror []byte // the signed checkpoint that the mirror had; empty if it had none yet
+	Source []byte // the signed checkpoint of the source
+	File   string // where both were saved, relative to the mirror's folder
 }
 
-// Is makes errors.Is(err, ErrConflict) hold.
-func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
+func (e *ForkError) Error() string { return (*base.ForkError)(e).Error() }
+
+// Is reports whether target is [ErrFork].
+func (e *ForkError) Is(target error) bool { return target == ErrFork }
+
+// As lets the engine recognise the error. Programs need not call it.
+func (e *ForkError) As(target any) bool { return base.AsTwin(e, target) }
+
+// public gives an error of the engine the type that this package has for it, so that a type assertion works.
+// Where such an error is wrapped in another, [errors.As] converts it.
+func public(err error) error {
+	switch e := err.(type) {
+	case *base.OpError:
+		return &OpError{Op: e.Op, Err: public(e.Err)}
+	case *base.LimitError:
+		return (*LimitError)(e)
+	case *base.ConflictError:
+		return (*ConflictError)(e)
+	case *base.ForkError:
+		return (*ForkError)(e)
+	}
+	return err
+}

@@ -2,100 +2,354 @@ package graven
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"graven/internal/backup"
+	"graven/internal/base"
+	"graven/internal/check"
+	"graven/internal/ledger"
+	"graven/internal/repair"
+	"graven/internal/scrub"
+	"graven/internal/store"
+	"graven/internal/vault"
+	"graven/merkle"
+	"graven/proof"
 )
 
-// The methods in this file are for check, scrub and backup, which work beside an open vault.
-
-// published is the size of the published checkpoint. What it covers cannot change any more.
-func (v *Vault) published() uint64 { return v.publisher.published.Load() }
-
-// closed reports whether the vault was closed. Its files may then be another process's.
-func (v *Vault) closed() bool { return v.ended.Load() }
-
-// isMirror reports whether the vault is a mirror.
-func (v *Vault) isMirror() bool { return v.mirror != "" }
-
-// walLost reports whether the vault was not closed cleanly and has no write-ahead log.
-func (v *Vault) walLost() bool { return v.recovery.walLost }
-
-// compact writes, at once, the index segments and state pages that are due.
-func (v *Vault) compact(ctx context.Context) error { return v.compactor.makeAll(ctx) }
-
-// reportDamage tells the vault's cluster, if it has one, that the log or the blocks are damaged.
-func (v *Vault) reportDamage(err error) { v.replica.tellDamage(err) }
-
-// findSnapshot looks a snapshot up by its number, as far as a view knows.
-func (v *Vault) findSnapshot(w *View, number uint64) (SnapshotInfo, error) {
-	return v.snapshots.findSnapshot(w, number)
+// Finding is one piece of damage.
+type Finding struct {
+	File   string // relative to the vault's folder; empty if no single file is at fault
+	Offset int64  // in bytes; -1 if it concerns the whole file
+	What   string
+	Mended bool // the file was derived from the log, and has been rebuilt
 }
 
-// pausePublishing keeps the vault from replacing its checkpoint and its files in meta/ until resume is called.
-// authority is the number of the authority that those files are about.
-func (v *Vault) pausePublishing() (authority uint64, resume func()) {
-	v.publisher.settling.Lock()
-	return v.publisher.handed, v.publisher.settling.Unlock
+// String returns the finding as one line.
+func (f Finding) String() string { return base.Finding(f).String() }
+
+func findingsOf(list []base.Finding) []Finding {
+	return each(list, func(f base.Finding) Finding { return Finding(f) })
 }
 
-// pauseWriting is pausePublishing, and also keeps the log files from growing.
-func (v *Vault) pauseWriting() (resume func()) {
-	v.publisher.settling.Lock()
-	v.committer.filing.Lock()
-	return func() {
-		v.committer.filing.Unlock()
-		v.publisher.settling.Unlock()
-	}
+// CheckOptions say how to check a vault.
+type CheckOptions struct {
+	Quick    bool                    // skip the bytes of values
+	Resume   bool                    // continue an interrupted check, without the sealed blocks that it verified
+	Rebuild  bool                    // rebuild every derived file that differs, not only tiles and documents
+	Progress func(done, total int64) // receives the bytes of log and blocks that are checked; may be nil
 }
 
-// claimScratch reports whether the caller has got the vault's scratch folder for a check. If so, it must call
-// releaseScratch.
-func (v *Vault) claimScratch() bool { return v.checking.TryLock() }
+// Report is the result of a check.
+type Report struct {
+	Vault     string
+	Records   uint64 // lines of the log
+	Size      uint64 // records up to the last commit
+	Root      merkle.Hash
+	State     merkle.Hash
+	Blocks    uint64
+	Artifacts uint64
+	Tiles     uint64
+	Bytes     int64 // read and hashed
+	Findings  []Finding
+	Notes     []string // what opening the vault did first
+}
 
-// releaseScratch ends what claimScratch began.
-func (v *Vault) releaseScratch() { v.checking.Unlock() }
+// Damaged reports whether there is a finding that was not repaired.
+func (r *Report) Damaged() bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return !f.Mended })
+}
 
-// verifyCheckpoint verifies the published checkpoint, and publishes it again if it is not
-// what was published.
-func (v *Vault) verifyCheckpoint() (f Finding, found bool) {
-	v.publisher.settling.Lock()
-	defer v.publisher.settling.Unlock()
-	if v.ended.Load() {
-		return f, false
+// Check reads a whole vault and verifies it: the log against its tiles and commits, values and blocks against their
+// hashes, the state against its roots, and the checkpoint against its signature. It lists all damage in the report, and
+// also works on a vault that cannot be opened.
+//
+// If no other process owns the store, it first recovers the vault, and rebuilds damaged tiles and copies of documents.
+// A file that this process may not read is not damage: the error then matches [io/fs.ErrPermission].
+func (s *Store) Check(ctx context.Context, name string, o CheckOptions) (*Report, error) {
+	r, err := check.Run(ctx, s.engine(), name, check.Options(o))
+	if r == nil {
+		return nil, err
 	}
-	size := v.publisher.published.Load()
-	by := v.View().authority
-	for by.number > v.publisher.handed { // whose keys have published it
-		by = by.before
+	return &Report{
+		Vault: r.Vault, Records: r.Records, Size: r.Size, Root: r.Root, State: r.State, Blocks: r.Blocks,
+		Artifacts: r.Artifacts, Tiles: r.Tiles, Bytes: r.Bytes, Findings: findingsOf(r.Findings), Notes: r.Notes,
+	}, err
+}
+
+// SnapshotOptions say how to verify a snapshot.
+type SnapshotOptions struct {
+	Replay bool // also rebuild its state from the first record on
+}
+
+// SnapshotReport is the result of verifying a snapshot.
+type SnapshotReport struct {
+	SnapshotInfo
+	Root, State merkle.Hash // that the log has at the snapshot's position
+	Blocks      int         // sealed blocks that were read and match the list
+	Segments    int         // files of the index and the state that were read and match it
+	Bytes       int64       // read and hashed
+	Gone        int         // listed files of the index and the state that no longer exist; they can be rebuilt
+	Paged       bool        // the state was read from its pages
+	Replayed    bool        // the state was rebuilt from the log
+	Findings    []Finding   // damage
+	Notes       []string    // differences that are not damage
+}
+
+// Damaged reports whether there is a finding.
+func (r *SnapshotReport) Damaged() bool { return len(r.Findings) > 0 }
+
+// VerifySnapshot checks a snapshot against the log: its manifest, its roots, the hash of every file that it lists, and
+// its state pages. Lists and pages that were dropped or lost are not damage. An unknown number is [ErrNotFound]; damage
+// is in the report, not an error.
+func (v *Vault) VerifySnapshot(ctx context.Context, number uint64, o SnapshotOptions) (*SnapshotReport, error) {
+	r, err := check.VerifySnapshot(ctx, v.engine(), number, check.SnapshotOptions(o))
+	if r == nil {
+		return nil, err
 	}
-	head, note, err := readCheckpointBy(v.ledger.dir, by.vkeys...)
-	if err == nil && head.Size != size {
-		err = fmt.Errorf("the checkpoint has size %d, but size %d was published", head.Size, size)
+	return &SnapshotReport{
+		SnapshotInfo: SnapshotInfo(r.SnapshotInfo), Root: r.Root, State: r.State, Blocks: r.Blocks, Segments: r.Segments,
+		Bytes: r.Bytes, Gone: r.Gone, Paged: r.Paged, Replayed: r.Replayed, Findings: findingsOf(r.Findings), Notes: r.Notes,
+	}, err
+}
+
+// BackupOptions say how to back up a vault.
+type BackupOptions struct {
+	WithKeys bool                    // include the signing keys; anyone who has them can write in the log's name
+	Progress func(done, total int64) // receives the bytes that are copied or verified again; may be nil
+}
+
+// BackupReport describes a backup that was made.
+type BackupReport struct {
+	Vault   string
+	ID      string // of the vault
+	Origin  string
+	Size    uint64 // records
+	Root    merkle.Hash
+	Time    time.Time // of the newest record
+	Before  uint64    // the size of the earlier backup that this one extends; 0 if there was none
+	Files   int
+	Bytes   int64    // of all files
+	Written int64    // of those that had to be written
+	Keys    bool     // it has the signing keys
+	Notes   []string // what was noticed and corrected on the way
+}
+
+// Backup copies a vault into a folder, up to its published checkpoint. It publishes one first if this process may
+// write. If the folder holds an earlier backup, only new data is written, and that backup stays valid until the new one
+// is complete. Writers are not blocked: a store that was opened for reading gives up its lock.
+//
+// Everything is verified as it is read, so a damaged vault is [ErrDamaged], as is a damaged manifest in the folder.
+// The error is [ErrConflict] if the folder holds anything but a backup of this vault at or before its position, and
+// [ErrLocked] if another process is writing to it. A report that comes with an error has Before set if an earlier
+// backup is still valid.
+func (s *Store) Backup(ctx context.Context, name string, target Disk, o BackupOptions) (*BackupReport, error) {
+	r, err := backup.Run(ctx, s.engine(), name, target, backup.Options(o))
+	return (*BackupReport)(r), err
+}
+
+// BeginBackup marks an empty folder as an unfinished backup, so that other files can be put there before [Store.Backup]
+// runs. It leaves an existing backup unchanged, and refuses every folder that Backup would refuse for any vault.
+func (s *Store) BeginBackup(target Disk) error { return backup.Begin(s.engine(), target) }
+
+// BackupStream receives a backup file by file, the manifest first.
+type BackupStream interface {
+	// File begins the next file. Exactly size bytes are written to it before the next call. Only its owner may read a
+	// private file.
+	File(name string, size int64, private bool) (io.Writer, error)
+}
+
+// BackupStream writes a complete backup to a stream. After an error, the stream lacks files and cannot be restored.
+func (s *Store) BackupStream(ctx context.Context, name string, to BackupStream, o BackupOptions) (*BackupReport, error) {
+	r, err := backup.ToStream(ctx, s.engine(), name, to, backup.Options(o))
+	return (*BackupReport)(r), err
+}
+
+// BackupInfo is what the manifest of a backup says. Only a restore verifies it.
+type BackupInfo struct {
+	Vault       string // the name
+	ID          string
+	Files       int   // without the manifest
+	Bytes       int64 // of these files
+	SealedBytes int64 // of the sealed blocks among them, which a later backup does not copy again
+}
+
+// DescribeBackup reads the manifest of a backup in a folder. The error is [ErrNotFound] if there is none, and
+// [ErrDamaged] if it is damaged or the first backup did not finish.
+func DescribeBackup(disk Disk) (BackupInfo, error) {
+	info, err := backup.Describe(disk)
+	return BackupInfo(info), err
+}
+
+// BackupReader supplies the files of a backup in turn, backup.txt first.
+type BackupReader interface {
+	// Next begins the next file, or returns [io.EOF] after the last. r is valid until the next call. If r has a method
+	// Size() int64, a file whose length differs from the manifest is refused before it is read.
+	Next() (name string, r io.Reader, err error)
+}
+
+// BackupIn reads a backup in a folder. It ignores files and bytes that the manifest does not list.
+func BackupIn(disk Disk) BackupReader { return backup.In(disk) }
+
+// RestoreOptions say how to restore a vault.
+type RestoreOptions struct {
+	Vault    string                  // if not empty, refuse a backup of a vault with another name
+	VKey     string                  // if not empty, refuse a backup that this log key has not signed
+	Progress func(done, total int64) // receives the bytes that are copied and verified; may be nil
+	// Resume accepts a vault that was restored from this same backup and has not been adopted. It is verified again and
+	// reported as Existing, and only the manifest of the backup is read.
+	Resume bool
+	// Accept is called with the manifest before anything is written. Its error ends the restore. It may be nil.
+	Accept func(BackupInfo) error
+	// Inspect is called with the verified vault. The view is valid only during the call. It may be nil.
+	Inspect func(*View)
+}
+
+// RestoreReport describes a vault that was restored.
+type RestoreReport struct {
+	Vault    string // the name
+	ID       string
+	Origin   string
+	Size     uint64 // records
+	Root     merkle.Hash
+	Files    int
+	Bytes    int64
+	VKeys    []string // the public keys of the log and its cosigner
+	Keys     bool     // the signing keys were restored too
+	Notes    []string
+	Existing bool // an earlier restore had already finished this vault; see [RestoreOptions.Resume]
+}
+
+// OpenForRestore opens a store to restore vaults into. An empty directory becomes a store.
+func OpenForRestore(ctx context.Context, host Host, o Options) (*Store, error) {
+	return storeOf(store.OpenForRestore(ctx, host.engine(), *o.engine(), scrub.New))
+}
+
+// Restore creates a vault from a backup. It verifies everything, as [Store.Check] does, before the vault appears.
+// A backup that is incomplete or damaged is [ErrDamaged], and leaves nothing behind. One of another log than
+// [RestoreOptions.VKey] is [ErrOtherKey], and a name that is taken is [ErrVaultExists].
+//
+// The vault is read-only until [Store.Adopt], because others may know records that the backup lacks.
+func (s *Store) Restore(ctx context.Context, src BackupReader, o RestoreOptions) (*RestoreReport, error) {
+	options := backup.RestoreOptions{Vault: o.Vault, VKey: o.VKey, Progress: o.Progress, Resume: o.Resume}
+	if o.Accept != nil {
+		options.Accept = func(info backup.Info) error { return o.Accept(BackupInfo(info)) }
 	}
-	if err == nil && by.hands.cosigner != nil && !signedBy(note, by.hands.cosigner.VKey()) {
-		err = errors.New(notCosigned)
+	if o.Inspect != nil {
+		options.Inspect = func(w *ledger.View) { o.Inspect((*View)(w)) }
 	}
-	if err == nil {
-		return f, false
+	r, err := backup.Restore(ctx, s.engine(), src, options)
+	return (*RestoreReport)(r), err
+}
+
+// AdoptOptions give the grounds for making a vault writable.
+type AdoptOptions struct {
+	// Newest is the newest checkpoint of this log that anyone has.
+	Newest []byte
+	// NothingNewer asserts instead that no checkpoint, receipt or proof beyond the vault's size was ever given out.
+	NothingNewer bool
+	// Keys are signing keys to install: the log's, and optionally the cosigner's.
+	Keys []string
+	// Successor puts a new authority into force, for a log whose signing key is lost. Keys then has the new key.
+	// Everyone who knows only the old key must be told.
+	Successor *proof.Proposal
+	// NewestFrom and KeysFrom name the sources of Newest and Keys in errors. They may be empty.
+	NewestFrom string
+	KeysFrom   []string
+}
+
+// AdoptReport describes a vault that was adopted.
+type AdoptReport struct {
+	Vault string
+	From  uint64 // the size at which it was restored
+	Size  uint64 // with the commit that begins the new epoch
+	Epoch uint64
+	Root  merkle.Hash
+	Keys  []string // the files of the signing keys that were installed
+	Notes []string
+}
+
+// Adopt makes a vault writable that was restored from a backup, or that lost its write-ahead log in a crash. It commits
+// a record with the next epoch, which shows everyone where the ledger was resumed.
+//
+// The log may have published larger sizes before it lost them, and signing other records for those would fork it. So
+// the caller passes the newest checkpoint that anyone has, or asserts that there is none beyond the vault's size.
+// A checkpoint beyond that size is [ErrLost], one of another history [ErrDamaged], and one of another log
+// [proof.ErrOrigin]. A mirror is [ErrReadOnly].
+//
+// A vault that needs no adoption is [ErrInvalid], unless it lacks keys that are given. Then those are installed, and the
+// epoch stays. After a crash, call Adopt again.
+func (s *Store) Adopt(ctx context.Context, name string, o AdoptOptions) (*AdoptReport, error) {
+	r, err := s.engine().Adopt(ctx, name, vault.AdoptOptions(o))
+	return (*AdoptReport)(r), public(err)
+}
+
+// A ProgressReporter is told how many bytes of a total are finished. Progress must return quickly.
+type ProgressReporter interface {
+	Progress(done, total int64)
+}
+
+// RepairOptions say how to repair a vault.
+type RepairOptions struct {
+	// VKey is the log's public key. It is required if the vault has lost its checkpoint and all that names its key.
+	VKey string
+	// Progress is told how many bytes of log and blocks are verified. It may be nil.
+	Progress ProgressReporter
+}
+
+// Repaired is a file that a repair has replaced, or could not replace. A file that was only partly repaired may be
+// listed twice.
+type Repaired struct {
+	File string // relative to the vault's folder; "log" or "blocks" if the file is not known
+	What string // what was wrong with it
+	Kept string // where the damaged file is now; empty if it was missing
+	Err  error  // why it was not replaced; nil if it was
+}
+
+// RepairReport is the result of a repair.
+type RepairReport struct {
+	Vault   string
+	Size    uint64 // up to which the log was verified
+	Files   []Repaired
+	Checked int // files of log and blocks that were examined
+}
+
+func (r *RepairReport) engine() *repair.Report {
+	return &repair.Report{Files: each(r.Files, func(f Repaired) repair.Repaired { return repair.Repaired(f) })}
+}
+
+// Damaged returns how many files were damaged.
+func (r *RepairReport) Damaged() int { return r.engine().Damaged() }
+
+// Failed reports whether damage remains.
+func (r *RepairReport) Failed() bool { return r.engine().Failed() }
+
+// Repair replaces damaged log files and blocks of a vault from a backup, or from any other copy of its folder. The vault
+// must not be open in this process, and need not be able to open.
+//
+// The copy is not trusted. Log files must continue the chain of commits up to the vault's own signed checkpoint, and
+// blocks must have the hashes that the log states. If the vault has lost its checkpoint and its log is damaged, the
+// copy's is used, provided that the log's key has signed it. Without a known key the error is [ErrDamaged].
+//
+// Intact files are not touched. Damaged ones are kept in meta/host/cut. After a crash, call Repair again. What could not
+// be replaced is in the report. The error is [ErrConflict] if the copy is of another vault or contradicts this one.
+func (s *Store) Repair(ctx context.Context, name string, from Disk, o RepairOptions) (*RepairReport, error) {
+	r, err := repair.Run(ctx, s.engine(), name, from, repair.Options{VKey: o.VKey, Progress: o.Progress})
+	if r == nil {
+		return nil, err
 	}
-	f = Finding{File: "checkpoint", Offset: -1, What: err.Error()}
-	view := v.View()
-	if err = setAside(v.ledger.dir, "checkpoint", note); err == nil {
-		// All that is published must be synced; of what the view has, the last settle
-		// may not have synced all.
-		if view.Size() != size {
-			f.What += "; a new checkpoint will be published automatically"
-			return f, true
-		}
-		v.publisher.published.Store(0)
-		if err = v.publisher.publish(view); err != nil {
-			v.publisher.published.Store(size)
-		}
-	}
-	if err != nil {
-		f.What += "; it could not be published again: " + err.Error()
-	} else {
-		f.Mended = true
-	}
-	return f, true
+	files := each(r.Files, func(f repair.Repaired) Repaired { return Repaired(f) })
+	return &RepairReport{Vault: r.Vault, Size: r.Size, Files: files, Checked: r.Checked}, err
+}
+
+// LedgerFile opens a log file, a block, the checkpoint or the authority by its name in the vault's folder, for a
+// [Store.Repair] on another machine. Nothing is verified. Any other name is [ErrNotFound]. The caller closes the file.
+func (v *Vault) LedgerFile(name string) (f File, size int64, err error) {
+	return v.engine().LedgerFile(name)
+}
+
+// LedgerFolder lists the files of [Vault.LedgerFile] in a folder. The names of folders end in a slash.
+func (v *Vault) LedgerFolder(name string) (names []string, err error) {
+	return v.engine().LedgerFolder(name)
 }

@@ -5,149 +5,194 @@ import (
 	"log/slog"
 	"time"
 
+	"graven/internal/base"
 	"graven/internal/fsx"
+	"graven/merkle"
+	"graven/proof"
 	"graven/record"
 )
 
-// Host is what the hall may touch: nothing else reaches it from outside. The
-// package graven/local makes one for a directory of this machine.
+// Options are a store's settings. The zero value is useful.
+type Options struct {
+	// ReadOnly opens the store for reading. If no other process owns it, a vault is first recovered if it needs that.
+	// Otherwise the vault is read up to its newest published checkpoint.
+	ReadOnly bool
+	// LockWait is how long [Open] waits for a store that another process owns.
+	LockWait time.Duration
+	// PublishEvery is the longest time between a commit and the checkpoint file that covers it. The default is 1 s.
+	PublishEvery time.Duration
+
+	// BatchOps and BatchBytes limit the transactions that share one disk sync. The one that reaches a limit is the
+	// last. The defaults are 4,096 ops and 8 MiB.
+	BatchOps   int
+	BatchBytes int
+	// Queue is how many transactions may wait. The default is 65,536.
+	Queue int
+	// CacheBytes is each open vault's memory for pages of the index and the state. The default is 128 MiB. To fit, the
+	// index needs about 130 bytes for a key and its value, and proofs need about 180 more for the key's state.
+	CacheBytes int64
+
+	// SnapshotCommits and SnapshotEvery schedule snapshots: so many commits after the last one, or so much later by the
+	// times of the records, if there was a transaction. The defaults are 10,000 and 5 minutes. Negative means never.
+	SnapshotCommits int
+	SnapshotEvery   time.Duration
+	// SnapshotKeep is how many scheduled snapshots keep their state pages and lists of files. The default is 2. Fewer
+	// are kept while their own pages take more than 4 MiB and more than an eighth of those of the newest state.
+	// A snapshot from [Vault.Snapshot] keeps them until it is dropped.
+	SnapshotKeep int
+
+	// ScrubPeriod is the time in which an open vault is verified once in the background. The default is 7 days.
+	// Negative turns that off.
+	ScrubPeriod time.Duration
+	// ScrubRate limits what the background verification reads, in bytes a second. The default is 8 MiB.
+	ScrubRate int64
+
+	// OpenKey decrypts the file of a signing key, and SealKey encrypts the files that are written from now on; see
+	// [graven/local.Passphrase]. Without them, encrypted keys cannot be used and new ones are stored in plain text.
+	OpenKey func(name string, file []byte) (text []byte, err error)
+	SealKey func(text []byte) (file []byte, err error)
+	// Signer signs for vaults whose keys are not in their folders. Without it, those vaults are read-only.
+	Signer Signer
+
+	// Logger receives what an operator should know. If it is nil, nothing is logged.
+	Logger *slog.Logger
+}
+
+func (o *Options) engine() *base.Options {
+	return &base.Options{
+		ReadOnly: o.ReadOnly, LockWait: o.LockWait, PublishEvery: o.PublishEvery,
+		BatchOps: o.BatchOps, BatchBytes: o.BatchBytes, Queue: o.Queue, CacheBytes: o.CacheBytes,
+		SnapshotCommits: o.SnapshotCommits, SnapshotEvery: o.SnapshotEvery, SnapshotKeep: o.SnapshotKeep,
+		ScrubPeriod: o.ScrubPeriod, ScrubRate: o.ScrubRate,
+		OpenKey: o.OpenKey, SealKey: o.SealKey, Signer: o.Signer, Logger: o.Logger,
+	}
+}
+
+// ReadKey returns the signing key in a key file, decrypted with OpenKey if necessary. name appears in errors, such as
+// [ErrPassphrase].
+func (o *Options) ReadKey(name string, file []byte) (skey string, err error) {
+	return o.engine().ReadKey(name, file)
+}
+
+// ReadKeys returns the signing keys in a folder by the names of their files, which end in .skey. A file that other
+// users can read is an error.
+func (o *Options) ReadKeys(dir fsx.Dir) (map[string]string, error) { return o.engine().ReadKeys(dir) }
+
+// KeyFile returns the contents of the file for a signing key, encrypted with SealKey if that is set. For an empty key
+// it returns nil.
+func (o *Options) KeyFile(skey string) ([]byte, error) { return o.engine().KeyFile(skey) }
+
+// CreateOptions describe a new vault. The zero value creates the vault "main".
+type CreateOptions struct {
+	Vault  string // the name; the default is "main"
+	Origin string // the log's name in checkpoints; the default is "graven.local/" and the vault's id
+	Region string // optional; it is stored in the first record
+}
+
+func (c CreateOptions) engine() base.CreateOptions {
+	return base.CreateOptions{Vault: c.Vault, Origin: c.Origin, Region: c.Region}
+}
+
+// Signer signs with keys that are not in the vaults' folders; package [graven/signer] has one. Its methods are called
+// concurrently. An error that wraps [ErrNoSigner] is retried, and one that wraps [ErrRefused] is final.
+type Signer interface {
+	// Ready returns nil if the signer would answer now.
+	Ready() error
+	// VKeys returns the verifier keys of all keys that the signer has.
+	VKeys() ([]string, error)
+	// SignCheckpoint returns a key's signature of a checkpoint, as a signed note has it after the key's id. seconds is
+	// the POSIX time for keys that cosign. prove returns the consistency proof between two sizes of the log, and fails
+	// if the log is shorter.
+	SignCheckpoint(key proof.VKey, head proof.Checkpoint, seconds uint64, prove func(old, size uint64) ([]merkle.Hash, error)) ([]byte, error)
+	// SignDocument returns a key's signature of the message of a [record.Document].
+	SignDocument(key proof.VKey, message []byte) (record.Sig, error)
+}
+
+// Host is all that a store uses of its environment. Package [graven/local] makes one for a directory of this machine.
 type Host struct {
 	// Disk is the store's directory.
-	Disk fsx.Disk
-	// Now tells the time. It may stand still or jump: nothing is ordered by it.
+	Disk Disk
+	// Now returns the time. It may stand still or jump, because nothing is ordered by it.
 	Now func() time.Time
-	// After returns a channel that receives once, d later. Nil: nothing happens
-	// on its own; checkpoints are published only on Publish and Close.
+	// After returns a channel that receives once, d later. If it is nil, nothing runs on a timer, and checkpoints are
+	// published only by [Vault.Publish] and [Store.Close].
 	After func(d time.Duration) <-chan time.Time
-	// Rand gives vault ids, keys and WAL salts. It must be fit for keys.
+	// Rand supplies ids, salts and signing keys, so it must be cryptographically secure.
 	Rand io.Reader
-	// Share, if it is set, gives the vaults that are opened for writing the log of a cluster
-	// in place of one of their own. What ends at or below synced, a number of records, is synced
-	// in the vault's log and blocks, and its Read need not return it.
+	// Share is set by package [graven/cluster]. It gives a vault that is opened for writing the cluster's log in place
+	// of its own write-ahead log. The first synced records are already durable in the vault's files.
 	Share func(vault *record.Genesis, synced uint64) (Shared, error)
-	// Owner names this process in the lock file, for the people it keeps out.
+	// Owner names this process in the lock file, for whoever finds the store locked.
 	Owner string
-	// Close, if there is one, gives Disk back. It is called when a store was closed, also
-	// one that could not be opened whole; a second call must do no harm.
+	// Close releases Disk, and may be nil. It is called when the store is closed, also after a failed open. A second
+	// call must be harmless.
 	Close func() error
 }
 
-// Options are a store's settings. The zero value is useful.
-type Options struct {
-	// ReadOnly opens for reading. If no process holds the store, vaults are
-	// recovered if that is needed and read whole; if one does, a vault is seen
-	// as its newest published checkpoint says.
-	ReadOnly bool
-	// LockWait is how long Open waits for a store that another process holds.
-	LockWait time.Duration
-	// PublishEvery is the longest time between a commit and the published
-	// checkpoint that covers it. Default: one second.
-	PublishEvery time.Duration
-	// BatchOps and BatchBytes close a group with the transaction that reaches
-	// one of them. Defaults: 4,096 ops, 8 MiB.
-	BatchOps   int
-	BatchBytes int
-	// Queue is how many transactions may wait. Default: 65,536.
-	Queue int
-	// CacheBytes is the memory, in bytes, for pages of the index and of the state, of each
-	// open vault. Default: 128 MiB. Reads are fastest when what they want fits:
-	// about 130 bytes a key and value in the index, 180 a key in the state, for proofs.
-	CacheBytes int64
-	// SnapshotCommits and SnapshotEvery say when a vault makes a snapshot by itself:
-	// so many commits after the last one, or so long by the times of the records, if
-	// there was a transaction since. Defaults: 10,000 and 5 minutes; below 0: never.
-	SnapshotCommits int
-	SnapshotEvery   time.Duration
-	// SnapshotKeep is of how many of these snapshots, the newest, the state pages and
-	// the lists of pinned files are kept. Default: 2. It is fewer while the pages that
-	// they alone need take more than an eighth of those of the newest state, and more
-	// than 4 MiB. Those that were asked for keep theirs until they are dropped.
-	SnapshotKeep int
-	// ScrubPeriod is the time in which an open vault is read again as a whole, to
-	// find what has rotted. Default: 7 days. Negative: it is not.
-	ScrubPeriod time.Duration
-	// ScrubRate bounds what that reads, in bytes a second. Default: 8 MiB.
-	ScrubRate int64
-	// OpenKey decrypts the file of a signing key that is encrypted, SealKey encrypts those that are
-	// written from now on: see [graven/local.Passphrase]. Nil: none can be opened; they are plain.
-	OpenKey func(name string, file []byte) (text []byte, err error)
-	SealKey func(text []byte) (file []byte, err error)
-	// Signer signs for the vaults whose signing keys are not in their folders. Nil: they are read-only.
-	Signer Signer
-	// Logger receives what an operator should know. Nil: nothing is logged.
-	Logger *slog.Logger
-
-	// walBytes is the size of a write-ahead log file: 8 MiB, less in tests. It
-	// may not grow while a vault lives.
-	walBytes int64
-	// stateBytes is how many bytes of nodes, about, the committer's state may hold
-	// beyond its pages before they are written: 32 MiB, less in tests.
-	stateBytes int64
-	// statePuts is how many puts make pages due: 65,536, less in tests. A restart behind a
-	// crash has up to twice as many to put once more.
-	statePuts int
-	// closePuts is how many puts behind the last pages make a clean end write
-	// pages: 1,024, less in tests. Fewer are not worth the syncs.
-	closePuts int
-	// snapshotBytes is how much the pages for the sake of snapshots may take in any
-	// case: 4 MiB, less in tests.
-	snapshotBytes uint64
-	// scripted vaults have no goroutines of their own: tests drive each step.
-	scripted bool
+func (h Host) engine() base.Host {
+	host := base.Host{Disk: h.Disk, Now: h.Now, After: h.After, Rand: h.Rand, Owner: h.Owner, Close: h.Close}
+	if h.Share != nil {
+		host.Share = func(g *record.Genesis, synced uint64) (base.Shared, error) { return h.Share(g, synced) }
+	}
+	return host
 }
 
-func (o Options) withDefaults() Options {
-	set := func(v *int, d int) {
-		if *v <= 0 {
-			*v = d
-		}
-	}
-	set(&o.BatchOps, 4096)
-	set(&o.BatchBytes, 8<<20)
-	o.BatchBytes = min(o.BatchBytes, 512<<20) // a group's frame in the WAL stays below its limit
-	set(&o.Queue, 65536)
-	if o.CacheBytes <= 0 {
-		o.CacheBytes = 128 << 20
-	}
-	if o.PublishEvery <= 0 {
-		o.PublishEvery = time.Second
-	}
-	if o.ScrubPeriod == 0 {
-		o.ScrubPeriod = 7 * 24 * time.Hour
-	}
-	if o.ScrubRate <= 0 {
-		o.ScrubRate = 8 << 20
-	}
-	if o.walBytes <= 0 {
-		o.walBytes = 8 << 20
-	}
-	if o.stateBytes <= 0 {
-		o.stateBytes = 32 << 20
-	}
-	set(&o.statePuts, 65536)
-	set(&o.closePuts, 1024)
-	if o.SnapshotCommits == 0 {
-		o.SnapshotCommits = 10_000
-	}
-	if o.SnapshotEvery == 0 {
-		o.SnapshotEvery = 5 * time.Minute
-	}
-	set(&o.SnapshotKeep, 2)
-	if o.snapshotBytes == 0 {
-		o.snapshotBytes = 4 << 20
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	return o
-}
+// Disk is a folder of some storage. Implement it to keep a store elsewhere than in the machine's file system:
+//
+//	Open(name string, mode OpenMode) (File, error) // a regular file, or ErrNotRegular
+//	Link(old, new string) error                    // fs.ErrExist if new is taken
+//	Rename(old, new string) error                  // a file replaces a file; a folder is never replaced
+//	Remove(name string) error                      // a file, or an empty folder
+//	Mkdir(name string, private bool) error         // one folder; fs.ErrExist if the name is taken
+//	ReadDir(name string) ([]DirEntry, error)       // sorted by name
+//	Stat(name string) (FileInfo, error)            // without following a link
+//	SyncDir(name string) error                     // makes the names in a folder durable
+//	Lock(name, text string) (io.Closer, error)     // exclusive, without waiting; else a *LockedError
+//	LockShared(name string) (io.Closer, error)     // the same for several owners at once
+//
+// Names are relative to the folder and valid as in [io/fs.ValidPath]. A missing name is [io/fs.ErrNotExist]. The
+// methods are called concurrently.
+//
+// Graven's durability rests on two rules. What was written to a file must survive a power cut after a successful Sync
+// of that file. What happened to a name must survive one after a successful SyncDir of its folder.
+type Disk = fsx.Disk
 
-// CreateOptions describe a new vault. The zero value makes the vault "main".
-type CreateOptions struct {
-	Vault  string // name; default "main"
-	Origin string // C2SP origin of the log; default "graven.local/<vault id>"
-	Region string // optional, recorded in genesis
+// File is an open file of a [Disk]. It is used concurrently, and stays readable after its name is removed.
+//
+//	io.ReaderAt
+//	io.WriterAt
+//	io.Closer
+//	Size() (int64, error)
+//	Truncate(size int64) error   // cuts the file, or extends it with zeros
+//	Sync() error                 // makes the contents and the length durable
+//	Reserve(off, n int64) error  // allocates space without changing the length; it may do nothing
+type File = fsx.File
 
-	// genesis lets tests set what is fixed at creation.
-	genesis func(*record.Genesis)
-}
+// DirEntry is a name in a folder of a [Disk]. It has the fields Name, Dir and Regular.
+type DirEntry = fsx.Entry
+
+// FileInfo describes a name of a [Disk]. It has the fields Size, Dir and Regular, and Private if only the owner has
+// any right to it.
+type FileInfo = fsx.Info
+
+// LockedError is what a [Disk] returns for a lock that is held. It has the fields Name and Owner, and matches [ErrLocked].
+type LockedError = fsx.LockedError
+
+// OpenMode says how a [Disk] opens a file.
+type OpenMode = fsx.Mode
+
+// The modes of opening a file. Creating fails with [io/fs.ErrExist] if the name is taken.
+const (
+	OpenRead          OpenMode = fsx.Read
+	OpenReadWrite     OpenMode = fsx.ReadWrite
+	OpenCreate        OpenMode = fsx.Create
+	OpenCreatePrivate OpenMode = fsx.CreatePrivate // only the owner may read the file
+)
+
+// Errors that a [Disk] wraps, so that the store can tell them from failures.
+var (
+	// ErrNoSpace means that the storage is full. The store refuses the write with [ErrFull], and stays usable.
+	ErrNoSpace = fsx.ErrNoSpace
+	// ErrNotRegular means that a name which was opened is not a regular file.
+	ErrNotRegular = fsx.ErrNotRegular
+)

@@ -1,157 +1,41 @@
 package graven
 
 import (
-	"bytes"
-	"fmt"
-	"slices"
-	"sort"
-	"sync"
-	"sync/atomic"
-	"unicode/utf8"
+	"context"
+	"io"
+	"time"
 
-	"graven/internal/block"
+	"graven/internal/vault"
+	"graven/merkle"
 	"graven/record"
 )
 
-// MaxInline is how many bytes the values inside one transaction may have in
-// sum, and how many its op lines. Values above the vault's value limit are
-// staged ahead and do not count.
-const MaxInline = 64 << 20
-
-// Content is a value on its way into a transaction: its bytes, or, if it was
-// too large to travel with its group, the chunk block that already holds it.
-type Content struct {
-	id     record.ID
-	size   uint64
-	bytes  []byte          // nil if staged in a chunk block
-	upload *block.Uploaded // nil if the bytes travel with the transaction
-	vault  *Vault          // the vault that staged it; nil for Bytes
-	use    *use            // of upload; shared by all copies of the Content
-}
-
-// use counts who needs a staged value, so that giving it up never takes it from
-// a transaction that is on its way.
-type use struct {
-	mu       sync.Mutex
-	requests int  // on their way
-	kept     bool // a durable transaction names it
-	dropped  bool // its owner gave it up
-}
-
-// take is called for each request that names the value; it reports whether the
-// value is still there.
-func (u *use) take() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.dropped && !u.kept {
-		return false
-	}
-	u.requests++
-	return true
-}
-
-// release ends what take began. It reports whether the value's file is to go.
-func (u *use) release(durable bool) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.requests--
-	u.kept = u.kept || durable
-	return u.requests == 0 && u.dropped && !u.kept
-}
-
-// drop is the owner's wish. It reports whether the value's file is to go now.
-func (u *use) drop() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	first := !u.dropped
-	u.dropped = true
-	return first && u.requests == 0 && !u.kept
-}
-
-// takeContents takes the staged values of a request, or none.
-func (r *request) takeContents() error {
-	for i := range r.contents {
-		if u := r.contents[i].use; u != nil && !u.take() {
-			r.contents[:i].release(false)
-			return &OpError{i, fmt.Errorf("%w: the value was discarded", ErrInvalid)}
-		}
-	}
-	return nil
-}
-
-// contents are the values of a transaction's ops.
-type contents []Content
-
-// repeats reports whether value i travels with the transaction and equals the one before it,
-// as the empty values of an SQL index do.
-func (c contents) repeats(i int) bool {
-	return i > 0 && c[i].id == c[i-1].id && c[i].bytes != nil && c[i-1].bytes != nil
-}
-
-// release lets the staged ones go: their transaction is durable, or refused.
-func (c contents) release(durable bool) {
-	for i := range c {
-		if u := c[i].use; u != nil && u.release(durable) {
-			c[i].remove()
-		}
-	}
-}
-
-func (c Content) remove() { c.vault.ledger.blocks.DropUpload(*c.upload) } // what stays is swept at the next open
-
-// Bytes makes a Content of b, which must not be changed until the transaction
-// is committed. A value above the vault's value limit must be staged instead.
-func Bytes(b []byte) Content {
-	if b == nil {
-		b = []byte{}
-	}
-	return Content{id: record.IDOf(b), size: uint64(len(b)), bytes: b}
-}
-
-// mislabeled returns the value under an id and a size that need not be its own. Tests forge records with it.
-func (c Content) mislabeled(id record.ID, size uint64) Content {
-	c.id, c.size = id, size
-	return c
-}
-
-// ID is the SHA-256 of the value.
-func (c Content) ID() record.ID { return c.id }
-
-// Size is the length of the value in bytes.
-func (c Content) Size() uint64 { return c.size }
-
-// Chunks is the id of the list of the value's chunks; nil: it is in one piece.
-func (c Content) Chunks() *record.ID {
-	if c.upload == nil {
-		return nil
-	}
-	list := c.upload.List
-	return &list
-}
-
-// Tx is a transaction under construction: puts, deletes and appends that happen
-// together or not at all. A key occurs in it at most once. Build it in one
-// goroutine, commit it once.
+// Tx is a transaction under construction: puts, deletes and appends that happen together or not at all. A key may
+// occur in it only once. Build it in one goroutine, and pass it to [Vault.Commit]. The zero value is empty.
 type Tx struct {
-	Actor string // who; up to 256 bytes
-	ID    string // idempotency id: committing the same request again gives the first receipt
-	Class string // retention class of the values; empty: the vault's default
+	Actor string // who writes, in up to 256 bytes
+	ID    string // an idempotency id: committing the same request with it again returns the first receipt
+	Class string // the class of the values; empty means the vault's default
 
-	// Sign, if it is set, signs the request for Actor: Commit calls it once, with
-	// the vault's id and the request's digest (see proof.MessageSigner). The vault's
-	// policy says whose requests must be signed, and by which keys.
+	// Sign signs the request for Actor, and may be nil. Commit calls it once, with the vault's id and the request's
+	// digest; see [proof.MessageSigner]. The vault's policy says who must sign, and with which keys.
 	Sign func(vault record.VaultID, req record.ID) (record.Sig, error)
 
-	ops      []record.Op
-	contents contents // of ops[i]; the zero Content for deletes and conditions
-	absentOK []bool   // of ops[i]: a delete may meet an absent key
-	space    *byte    // of the keys of what is added next; nil: users'
-	keys     []byte   // see keep
+	ops vault.Tx
+}
+
+func (t *Tx) engine() *vault.Tx {
+	if t == nil {
+		return nil
+	}
+	tx := t.ops
+	tx.Actor, tx.ID, tx.Class, tx.Sign = t.Actor, t.ID, t.Class, t.Sign
+	return &tx
 }
 
 // PutOptions are the optional parts of a put.
 type PutOptions struct {
-	Type string       // media type, up to 255 bytes
+	Type string       // the media type, in up to 255 bytes
 	If   *record.Cond // must hold when the transaction commits
 }
 
@@ -161,280 +45,130 @@ type DeleteOptions struct {
 	If          *record.Cond // must hold when the transaction commits
 }
 
-// Len is the number of ops.
-func (t *Tx) Len() int { return len(t.ops) }
-
-func (t *Tx) add(op record.Op, c Content, absentOK bool) {
-	t.ops = append(t.ops, op)
-	t.contents = append(t.contents, c)
-	t.absentOK = append(t.absentOK, absentOK)
-}
-
-// In lets what is added from now on be about keys of another space than users', such as
-// [record.SpaceSystem].
-func (t *Tx) In(space byte) { t.space = &space }
-
-func (t *Tx) spaceNow() byte {
-	if t.space != nil {
-		return *t.space
-	}
-	return record.SpaceUser
-}
-
-// Put sets key to the value c.
+// Put sets a key to a value. It copies the key.
 func (t *Tx) Put(key []byte, c Content, o PutOptions) {
-	t.add(valueOp(record.Op{Kind: record.OpPut, Space: t.spaceNow(), Key: t.keep(key), Type: o.Type, If: o.If}, c), c, false)
+	t.ops.Put(key, vault.Content(c), vault.PutOptions(o))
 }
 
-// Append records the value c without a key.
-func (t *Tx) Append(c Content, mediaType string) {
-	t.add(valueOp(record.Op{Kind: record.OpAppend, Type: mediaType}, c), c, false)
+// Delete makes a key absent. Its history stays.
+func (t *Tx) Delete(key []byte, o DeleteOptions) { t.ops.Delete(key, vault.DeleteOptions(o)) }
+
+// Append records a value without a key.
+func (t *Tx) Append(c Content, mediaType string) { t.ops.Append(vault.Content(c), mediaType) }
+
+// Require makes the transaction depend on a key that it does not write. If c does not hold at the commit, the error is
+// a [*ConflictError]. The condition is stored in the record.
+func (t *Tx) Require(key []byte, c record.Cond) { t.ops.Require(key, c) }
+
+// RequireUnchanged makes the transaction depend on all keys in [from, to), also on those that do not exist yet. If one
+// was written after the record since, the error is a [*ConflictError]. An empty bound is open.
+func (t *Tx) RequireUnchanged(from, to []byte, since uint64) { t.ops.RequireUnchanged(from, to, since) }
+
+// In selects the key space of the ops that are added next, such as [record.SpaceSystem]. The default is
+// [record.SpaceUser].
+func (t *Tx) In(space byte) { t.ops.In(space) }
+
+// Len returns the number of ops.
+func (t *Tx) Len() int { return t.ops.Len() }
+
+// Grow reserves memory for n more ops.
+func (t *Tx) Grow(n int) { t.ops.Grow(n) }
+
+// MaxInline is the most bytes that the values in one transaction may have together, and also the most that its op
+// lines may have. Values above the vault's value limit are staged on disk and do not count.
+const MaxInline = vault.MaxInline
+
+// Content is a value for a transaction. It comes from [Bytes] or [Vault.Stage].
+type Content vault.Content
+
+// Bytes returns b as a value. Do not change b until the transaction is committed. A value above the vault's value
+// limit, which is 256 KiB by default, must be staged instead; [Vault.StageBytes] takes any size.
+func Bytes(b []byte) Content { return Content(vault.Bytes(b)) }
+
+// ID returns the SHA-256 of the value.
+func (c Content) ID() record.ID { return vault.Content(c).ID() }
+
+// Size returns the length of the value in bytes.
+func (c Content) Size() uint64 { return vault.Content(c).Size() }
+
+// Chunks returns the id of the value's list of chunks, or nil if it is stored in one piece.
+func (c Content) Chunks() *record.ID { return vault.Content(c).Chunks() }
+
+// Discard releases a staged value. A transaction that is being committed, or is durable, keeps it. A second call does
+// nothing.
+func (c Content) Discard() { vault.Content(c).Discard() }
+
+// Stage is [Vault.StageFor] with the default class.
+func (v *Vault) Stage(ctx context.Context, r io.Reader) (Content, error) {
+	return v.StageFor(ctx, r, "")
 }
 
-// Delete ends the life of key. Its history stays.
-func (t *Tx) Delete(key []byte, o DeleteOptions) {
-	t.add(record.Op{Kind: record.OpDelete, Space: t.spaceNow(), Key: t.keep(key), If: o.If}, Content{}, o.AllowAbsent)
+// StageFor reads a value of any size from r. Up to the vault's value limit it stays in memory. A longer one is written
+// to disk and synced, with the memory of one chunk. Use the result in one transaction of that class, or discard it.
+func (v *Vault) StageFor(ctx context.Context, r io.Reader, class string) (Content, error) {
+	c, err := v.engine().StageFor(ctx, r, class)
+	return Content(c), public(err)
 }
 
-// Require makes the transaction depend on a key that it does not write: c must
-// hold when it commits, or the error is a [*ConflictError]. The condition is kept
-// in the record.
-func (t *Tx) Require(key []byte, c record.Cond) {
-	t.condition(record.Op{Kind: record.OpIf, Space: t.spaceNow(), Key: bytes.Clone(key), If: &c})
+// StageBytes is [Vault.StageFor] for bytes in memory. Do not change them until the transaction is committed.
+func (v *Vault) StageBytes(ctx context.Context, b []byte, class string) (Content, error) {
+	c, err := v.engine().StageBytes(ctx, b, class)
+	return Content(c), public(err)
 }
 
-// RequireUnchanged makes the transaction depend on all keys of [from, to), also
-// those that do not exist yet: none may have a version whose record is behind
-// since, or the error is a [*ConflictError]. Empty bounds are the ends of all keys.
-func (t *Tx) RequireUnchanged(from, to []byte, since uint64) {
-	t.condition(record.Op{Kind: record.OpIf, Space: t.spaceNow(), From: bytes.Clone(from), To: bytes.Clone(to), Since: since})
+// Commit makes a transaction durable and returns its receipt. It returns when the transaction is synced and signed.
+//
+// If ctx ends while the transaction is still waiting, nothing is written, and the error is that of ctx, or [ErrBusy] if
+// the queue was full. If ctx ends later, the error is [ErrUnknown] and the commit continues. Committing it again with
+// the same [Tx.ID] then returns the outcome, even if the policy no longer allows it.
+//
+// In a cluster, a replica that does not lead passes the transaction to the leader, and returns when it has applied it
+// too. With an ID, it also retries if the leader changes meanwhile.
+func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
+	return receiptOf(v.engine().Commit(ctx, tx.engine()))
 }
 
-// condition adds an op of kind if, which stands before all of other kinds.
-func (t *Tx) condition(op record.Op) {
-	at := sort.Search(len(t.ops), func(i int) bool { return t.ops[i].Kind != record.OpIf })
-	t.ops = slices.Insert(t.ops, at, op)
-	t.contents = slices.Insert(t.contents, at, Content{})
-	t.absentOK = slices.Insert(t.absentOK, at, false)
+// Admits returns the error that [Vault.Commit] would return because of a limit, the policy, the signature or a
+// write-once key. It writes nothing and does not test conditions. If the transaction's ID was already used, it may be a
+// retry, so write-once keys are not tested. A vault that was opened for reading answers as if it could be written.
+func (v *Vault) Admits(tx *Tx) error { return public(v.engine().Admits(tx.engine())) }
+
+// Used finds the record in which an actor used an idempotency id. A new request with that id would get that record's
+// receipt, or be refused.
+func (v *Vault) Used(actor, id string) (seq uint64, used bool, err error) {
+	return v.engine().Used(actor, id)
 }
 
-func valueOp(op record.Op, c Content) record.Op {
-	op.Value, op.Size, op.Chunks = c.id, c.size, c.Chunks()
-	return op
+// Receipt is the result of a commit.
+type Receipt struct {
+	Seq        uint64      // the number of the transaction's record
+	Size       uint64      // of the tree, right after the commit that made it durable
+	Root       merkle.Hash // of the tree at Size
+	Time       time.Time   // of the record
+	Commit     []byte      // the commit line, which is record Size-1
+	Checkpoint []byte      // the signed note over Size and Root
+	Replayed   bool        // the transaction was a retry, and this is its first receipt again
+
+	view *View
 }
 
-// request is a transaction as the committer takes it: checked, encoded, hashed
-// and digested in the caller's goroutine, so that the one committer only adds
-// what it alone knows.
-type request struct {
-	actor    string
-	id       string
-	class    string // as in the record: empty for the default
-	req      record.ID
-	sig      *record.Sig // the actor's, of req; nil: none
-	judged   *policy     // that was asked whether it allows it
-	denied   error       // what it said, if it does not
-	policy   *policy     // instead of all this: a new policy
-	errand   *errand     // or what a snapshot needs of the committer
-	ops      []record.Op
-	lines    [][]byte // request lines of the ops: without prev, skip, n
-	contents contents
-	absentOK []bool
-	bytes    int // of request lines and inline values
-
-	// absent says of which contents the class had no artifact when the caller looked, at a
-	// time when block.Store.Forgotten was forgotten.
-	absent    []bool
-	forgotten uint64
-
-	claimed atomic.Bool      // who sets it owns the request: the committer, or a caller that gave up
-	done    chan requestDone // buffered 1
-
-	authority *authority   // or a new authority
-	witnesses *Witnesses   // or new witnesses
-	sigs      []record.Sig // of a new document, by keys that are not here
+func receiptOf(r *vault.Receipt, err error) (*Receipt, error) {
+	if r == nil {
+		return nil, public(err)
+	}
+	return &Receipt{
+		Seq: r.Seq, Size: r.Size, Root: r.Root, Time: r.Time, Commit: r.Commit, Checkpoint: r.Checkpoint, Replayed: r.Replayed,
+		view: (*View)(r.View()),
+	}, public(err)
 }
 
-type requestDone struct {
-	receipt *Receipt
-	err     error
-}
+// Proof returns the C2SP tlog-proof that the transaction's record is under the receipt's checkpoint.
+func (r *Receipt) Proof() ([]byte, error) { return r.view.ProveRecord(r.Seq) }
 
-// lookedFor says when the caller looked for a content in vain, see
-// block.Store.MentionedSince; 0: it did not look, or found it.
-func (r *request) lookedFor(content int) (forgotten uint64) {
-	if content < len(r.absent) && r.absent[content] {
-		return r.forgotten
-	}
-	return 0
-}
-
-// encode checks a transaction against the limits and makes a request of it.
-func (v *Vault) encode(tx *Tx) (*request, error) {
-	if tx == nil || len(tx.ops) == 0 {
-		return nil, fmt.Errorf("%w: a transaction needs at least one op", ErrInvalid)
-	}
-	r := &request{
-		actor: tx.Actor, id: tx.ID, class: tx.Class,
-		ops: tx.ops, contents: tx.contents, absentOK: tx.absentOK,
-		done: make(chan requestDone, 1),
-	}
-	if r.class == v.ledger.genesis.Class {
-		r.class = "" // the default is never written
-	}
-	if err := v.checkLimits(r); err != nil {
-		return nil, err
-	}
-	if err := record.VerifyOps(r.ops); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
-	digest := record.NewReq(r.actor, r.id, r.class, len(r.ops))
-	r.lines = make([][]byte, len(r.ops))
-	const line = 160 // bytes that most take besides their key
-	room := 0
-	for i := range r.ops {
-		room += line + len(r.ops[i].Key)
-	}
-	buf := make([]byte, 0, min(room, MaxInline))
-	for i := range r.ops {
-		start := len(buf)
-		var err error
-		if buf, err = r.ops[i].AppendRequest(buf); err != nil {
-			return nil, &OpError{i, fmt.Errorf("%w: %w", ErrInvalid, err)}
-		}
-		r.lines[i] = buf[start:len(buf):len(buf)]
-		digest.Op(r.lines[i])
-		r.bytes += len(r.lines[i])
-		if len(buf) > MaxInline {
-			return nil, &LimitError{Field: "op lines of the transaction", Value: uint64(len(buf)), Limit: MaxInline}
-		}
-	}
-	r.req = digest.Sum()
-	if tx.Sign != nil {
-		sig, err := tx.Sign(v.ledger.genesis.Vault, r.req)
-		if err != nil {
-			return nil, fmt.Errorf("signing the request of actor %q: %w", r.actor, err)
-		}
-		sig.Sig = bytes.Clone(sig.Sig) // the signer's buffer is its own
-		r.sig = &sig
-	}
-	r.judged = v.View().policy
-	r.denied = r.judged.allows(v.ledger.genesis.Vault, r.actor, r.class, r.req, r.sig, r.ops)
-	if r.denied == nil {
-		r.denied = r.judged.allowsOnce(r.ops, nil)
-	}
-	if r.denied != nil && r.id == "" { // with an id it may be a retry of what is written
-		return nil, r.denied
-	}
-	return r, nil
-}
-
-// Admits says whether the vault would take a transaction: whether it keeps the
-// limits, the policy lets its actor write, with this signature, and no write-once
-// key in it is taken. Nothing is written, and conditions are not looked at. Write-once
-// keys are not checked if the id was used already, since that may be a retry. A vault
-// that was opened for reading is asked as if it could be written.
-func (v *Vault) Admits(tx *Tx) error {
-	if !v.ledger.opts.ReadOnly {
-		if err := v.writable(); err != nil {
-			return err
-		}
-	}
-	r, err := v.encode(tx)
-	if err != nil {
-		return err
-	}
-	if r.denied != nil || len(r.judged.Once) == 0 {
-		return r.denied
-	}
-	if r.id != "" {
-		if _, used, err := v.Used(r.actor, r.id); err != nil || used {
-			return err
-		}
-	}
-	w := v.View()
-	chain := make([]link, len(r.ops))
-	for i := range r.ops {
-		if !r.ops[i].Kind.WritesKey() {
-			continue
-		}
-		last, _, err := w.newestVersion(r.ops[i].StoredKey(), w.pos)
-		if err != nil {
-			return v.ledger.damaged(err)
-		}
-		chain[i] = link{prev: last.Seq, n: last.N + 1}
-	}
-	return r.judged.allowsOnce(r.ops, chain)
-}
-
-// checkLimits names the field, its value and the limit.
-func (v *Vault) checkLimits(r *request) error {
-	over := func(field string, value, limit int) error {
-		if value > limit {
-			return &LimitError{Field: field, Value: uint64(value), Limit: uint64(limit)}
-		}
-		return nil
-	}
-	if err := over("actor", len(r.actor), record.MaxName); err != nil {
-		return err
-	}
-	if err := over("id", len(r.id), record.MaxName); err != nil {
-		return err
-	}
-	if err := over("ops", len(r.ops), record.MaxOps); err != nil {
-		return err
-	}
-	if !utf8.ValidString(r.actor) || !utf8.ValidString(r.id) {
-		return fmt.Errorf("%w: actor %q, id %q: both must be valid UTF-8", ErrInvalid, r.actor, r.id)
-	}
-	inline := 0
-	for i := range r.ops {
-		op, c := &r.ops[i], &r.contents[i]
-		if op.Kind.WritesKey() {
-			if len(op.Key) == 0 {
-				return &OpError{i, fmt.Errorf("%w: a key must not be empty", ErrInvalid)}
-			}
-			if err := over("key", len(op.Key), record.MaxKey); err != nil {
-				return err
-			}
-		}
-		if op.Kind != record.OpPut && op.Kind != record.OpAppend {
-			continue
-		}
-		if c.vault != nil && c.vault != v {
-			return &OpError{i, fmt.Errorf("%w: the value was staged in vault %q, not in %q", ErrInvalid, c.vault.ledger.name, v.ledger.name)}
-		}
-		if c.upload == nil && c.bytes == nil {
-			return &OpError{i, fmt.Errorf("%w: the op has no value", ErrInvalid)}
-		}
-		if c.upload == nil && c.size > v.ledger.genesis.ValueLimit {
-			return &OpError{i, &LimitError{Field: "value inside a transaction (stage larger ones)", Value: c.size, Limit: v.ledger.genesis.ValueLimit}}
-		}
-		if c.upload != nil && c.upload.Class != v.ledger.className(r.class) {
-			return &OpError{i, fmt.Errorf("%w: the value was staged for class %q, but the transaction has class %q", ErrInvalid, c.upload.Class, v.ledger.className(r.class))}
-		}
-		inline += len(c.bytes)
-	}
-	r.bytes += inline
-	return over("values inside the transaction", inline, MaxInline)
-}
-
-// opLines gives the full op lines of a request for the links that the committer
-// found, and the same bytes joined, each line with its newline.
-func opLines(r *request, chain []link) (full [][]byte, joined []byte) {
-	room := 0
-	for i, line := range r.lines {
-		room += len(line) + len(`,"prev":0,"skip":0,"n":1`+"\n")
-		if chain[i].n > 1 {
-			room += 3 * 19 // more digits, at most
-		}
-	}
-	full, joined = make([][]byte, len(r.lines)), make([]byte, 0, room)
-	for i, line := range r.lines {
-		start, l := len(joined), chain[i]
-		joined = record.FinishOp(joined, line, l.prev, l.skip, l.n)
-		full[i] = joined[start:len(joined):len(joined)]
-		joined = append(joined, '\n')
-	}
-	return full, joined
+// Under returns the receipt with the checkpoint of another view of its vault, such as one that witnesses have
+// cosigned. The view must not be older than the receipt.
+func (r *Receipt) Under(w *View) *Receipt {
+	later, view := *r, w.engine()
+	later.Size, later.Root, later.Commit, later.Checkpoint, later.view = view.Size(), view.Head().Root, view.CommitText(), view.Note(), w
+	return &later
 }

@@ -1,422 +1,248 @@
 package graven
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"io/fs"
-	"slices"
-	"strconv"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"graven/internal/block"
-	"graven/internal/fsx"
-	"graven/internal/index"
-	"graven/internal/journal"
-	"graven/internal/statestore"
-	"graven/internal/tilestore"
-	"graven/internal/wal"
+	"graven/internal/rules"
+	"graven/internal/vault"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
-	"graven/state"
 )
 
-// Vault is an open vault: a [Ledger], and the parts that write to it. It is safe for concurrent use.
-//
-// The parts stay in one package because the order of their writes is what makes a crash safe. Each owns its fields,
-// and says there who may write them; "fixed" fields do not change after the vault is open. Locks are taken in this
-// order: snapshots.snapping, publisher.settling, committer.filing; and snapshots.snapping, compactor.keeping.
-type Vault struct {
-	ledger *Ledger
+// Vault is one ledger. Any number of goroutines may commit to it and read it. [Store.Close] closes it.
+type Vault vault.Vault
 
-	recovery  recovery
-	keyring   keyring
-	committer committer
-	publisher publisher
-	compactor compactor
-	snapshots snapshots
-	replica   replication
+func (v *Vault) engine() *vault.Vault { return (*vault.Vault)(v) }
 
-	mirror    string // fixed: what it is a mirror of, for people; empty: it is none
-	following bool   // fixed: a mirror, open for a sync, which alone adds to it
-	front     bool   // fixed: it is what readers have of such a one, whose stores it shares; see newFront
-	early     *Vault // fixed: of a front, the reader that its first view is of; nil: it needed none
+// Name returns the vault's name in its store.
+func (v *Vault) Name() string { return v.engine().Name() }
 
-	task     Task                  // fixed
-	newTask  NewTask               // fixed: what made task
-	tasks    sync.WaitGroup        // the goroutine of task
-	checking sync.Mutex            // held by the check that has the scratch folder
-	grown    bell                  // rung when the ledger has a new view
-	poison   atomic.Pointer[error] // set once, by the first failed write
-	stop     chan struct{}         // closed by close
-	ended    atomic.Bool           // set by close
+// ID returns the vault's id, which is 128 random bits.
+func (v *Vault) ID() record.VaultID { return v.engine().ID() }
+
+// Origin returns the name of the vault's log in checkpoints.
+func (v *Vault) Origin() string { return v.engine().Origin() }
+
+// VKeys returns the vault's public keys: first the log's Ed25519 key, then the cosigner's ML-DSA-44 key. Give the first
+// to whoever verifies proofs.
+func (v *Vault) VKeys() []string { return v.engine().VKeys() }
+
+// View returns the newest durable position.
+func (v *Vault) View() *View { return (*View)(v.engine().View()) }
+
+// Await returns the newest view as soon as the log has more than size records. A vault that was opened for reading
+// does not grow.
+func (v *Vault) Await(ctx context.Context, size uint64) (*View, error) {
+	return viewOf(v.engine().Await(ctx, size))
 }
 
-// component is what every part of a vault begins with.
-type component struct {
-	vault  *Vault
-	ledger *Ledger
+// Publish writes the checkpoint file over all that was committed, so that other processes see it. The vault does that
+// by itself within [Options.PublishEvery].
+func (v *Vault) Publish() error { return v.engine().Publish() }
+
+// OpenCheckpoint verifies a checkpoint with the log's present key or an earlier one. An earlier key may have been
+// stolen, so also compare the result with [View.HeadAt].
+func (v *Vault) OpenCheckpoint(note []byte) (proof.Checkpoint, error) {
+	return v.engine().OpenCheckpoint(note)
 }
 
-// attach gives a vault its ledger and its task.
-func (v *Vault) attach(l *Ledger) {
-	p := component{v, l}
-	v.ledger = l
-	if v.task = (noTask{}); v.newTask != nil {
-		v.task = v.newTask(v)
-	}
-	v.recovery.component, v.keyring.component, v.compactor.component, v.snapshots.component, v.replica.component = p, p, p, p, p
-	v.committer.component, v.committer.pending = p, map[artifactKey]struct{}{}
-	v.publisher.component, v.publisher.sealing, v.publisher.unsealed = p, map[block.OpenBlock]bool{}, map[string]unsealed{}
-}
-
-// signer signs checkpoints with the log's key.
-type signer interface {
-	SignCheckpoint(proof.Checkpoint) ([]byte, error)
-	VKey() string
-}
-
-// cosigner adds the signature of the vault's second key to signed checkpoints.
-type cosigner interface {
-	Cosign(note []byte, seconds uint64) ([]byte, error)
-	VKey() string
-}
-
-// messageSigner signs the records of documents.
-type messageSigner interface {
-	Sign(message []byte) (record.Sig, error)
-}
-
-// Name is the vault's name in its store.
-func (v *Vault) Name() string { return v.ledger.name }
-
-// ID is the vault's 128 random bits.
-func (v *Vault) ID() record.VaultID { return v.ledger.genesis.Vault }
-
-// Origin is the C2SP origin of the vault's log.
-func (v *Vault) Origin() string { return v.ledger.genesis.Origin }
-
-// VKeys are the verifier keys: the log's Ed25519 key first, then the ML-DSA-44 cosigner's.
-func (v *Vault) VKeys() []string { return slices.Clone(v.View().authority.vkeys) }
-
-// className is the class that a tx record without a class means.
-func (l *Ledger) className(class string) string {
-	if class == "" {
-		return l.genesis.Class
-	}
-	return class
-}
-
-// start begins to take commits.
-func (v *Vault) start() {
-	v.committer.queue = make(chan *request, v.ledger.opts.Queue)
-	v.committer.chores = make(chan *chore)
-	v.publisher.dirty = make(chan struct{}, 1)
-	v.committer.unsigned = make(chan struct{}, 1)
-	v.stop = make(chan struct{})
-	v.committer.stopped = make(chan struct{})
-	v.publisher.settlerGone = make(chan struct{})
-	v.compactor.covered = make(chan struct{}, 1)
-	v.compactor.sealed = make(chan struct{}, 1)
-	ctx := v.ledger.Context()
-	if v.committer.wal != nil && v.ledger.readOnly != "" { // it was opened for writing, and may not be written
-		v.ledger.madeNothing()
-	}
-	if v.ledger.readOnly != "" || v.ledger.opts.scripted || v.following {
-		close(v.committer.stopped)
-		close(v.publisher.settlerGone)
-		return
-	}
-	go v.committer.commitLoop()
-	v.compactor.keepers.Add(2)
-	go v.compactor.keepLoop(ctx)
-	go v.compactor.mergeLoop(ctx)
-	v.tasks.Go(func() { v.task.Run(ctx) })
-	if v.ledger.host.After == nil {
-		close(v.publisher.settlerGone)
-		return
-	}
-	go v.publisher.settleLoop()
-}
-
-// Publish syncs everything that is acknowledged and publishes the checkpoint
-// over it. It happens by itself within Options.PublishEvery.
-func (v *Vault) Publish() error {
-	if err := v.writable(); err != nil {
-		return err
-	}
-	return v.publisher.settle()
-}
-
-// close ends the vault: it finishes what was taken, settles, and says on disk
-// that the log is whole without the WAL.
-func (v *Vault) close() error {
-	close(v.stop)
-	v.ledger.Stop()
-	<-v.committer.stopped
-	<-v.publisher.settlerGone
-	v.compactor.keepers.Wait()
-	v.tasks.Wait()
-	v.snapshots.snapping.Lock() // one under way ends first: the committer is gone, so it ends soon
-	defer v.snapshots.snapping.Unlock()
-	var errs []error
-	if v.committer.wal != nil {
-		_ = v.ledger.dir.DropSpare() // first, since closing needs disk space; the file holds no data
-		if v.writable() == nil {
-			errs = append(errs, v.closeClean())
-		}
-	}
-	v.publisher.settling.Lock() // a Publish under way ends first, a later one finds the vault closed
-	defer v.publisher.settling.Unlock()
-	v.ended.Store(true)
-	return errors.Join(append(errs, v.closeRooms())...)
-}
-
-// closeClean settles and marks the vault clean. If it fails, the next open recovers.
-func (v *Vault) closeClean() error {
-	if err := v.publisher.settle(); err != nil {
-		return err
-	}
-	if err := v.compactor.keepAtEnd(); err != nil {
-		v.ledger.opts.Logger.Error("index and state on disk are out of date; the next startup will take longer", "vault", v.ledger.name, "err", err)
-	}
-	if err := v.snapshots.retainPins(); err != nil {
-		v.ledger.opts.Logger.Error("the state pages of old snapshots could not be released", "vault", v.ledger.name, "err", err)
-	}
-	if n, clean := readClean(v.ledger.dir); clean && n == v.View().Size() {
-		return nil
-	}
-	if v.following && v.publisher.shown != v.View().Size() {
-		return nil // the checkpoint is of less: the next sync goes on, and readers are told
-	}
-	if err := v.ledger.dir.Replace(cleanFile, cleanMark(v.View().Size())); err != nil {
-		return err
-	}
-	if err := errors.Join(v.committer.wal.Shrink(), v.ledger.pages.Finish(v.View().Size())); err != nil {
-		v.ledger.opts.Logger.Error("some reserved disk space could not be released", "vault", v.ledger.name, "err", err)
-	}
-	if err := v.compactor.mergeAtEnd(); err != nil { // last: who loses patience now finds a clean vault
-		v.ledger.opts.Logger.Error("index segments could not be merged; will retry at the next startup", "vault", v.ledger.name, "err", err)
-	}
-	return nil
-}
-
-// Stage reads a value for a transaction of the default class: see StageFor.
-func (v *Vault) Stage(ctx context.Context, r io.Reader) (Content, error) {
-	return v.StageFor(ctx, r, "")
-}
-
-// StageFor reads a value to the end of r. A value up to the vault's value limit
-// stays in memory and travels with its transaction; a longer one goes to a
-// chunk block on disk, synced, with the memory of one chunk. Use the Content in
-// one transaction of that class, or Discard it.
-func (v *Vault) StageFor(ctx context.Context, r io.Reader, class string) (Content, error) {
-	if err := v.writable(); err != nil {
-		return Content{}, err
-	}
-	head, err := io.ReadAll(io.LimitReader(r, int64(v.ledger.genesis.ValueLimit)+1))
-	if err != nil {
-		return Content{}, err
-	}
-	if uint64(len(head)) <= v.ledger.genesis.ValueLimit {
-		return Bytes(head), nil
-	}
-	up, err := v.upload(ctx, io.MultiReader(bytes.NewReader(head), r), v.ledger.className(class))
-	if err != nil {
-		return Content{}, err
-	}
-	return Content{id: up.Whole, size: up.Size, upload: up, vault: v, use: &use{}}, nil
-}
-
-// StageBytes is StageFor of bytes that are in memory, and stay as they are until the
-// transaction is committed.
-func (v *Vault) StageBytes(ctx context.Context, b []byte, class string) (Content, error) {
-	if uint64(len(b)) <= v.ledger.genesis.ValueLimit {
-		return Bytes(b), nil
-	}
-	return v.StageFor(ctx, bytes.NewReader(b), class)
-}
-
-func (v *Vault) upload(ctx context.Context, r io.Reader, class string) (*block.Uploaded, error) {
-	full := func(err error) error {
-		if errors.Is(err, fsx.ErrNoSpace) {
-			return fmt.Errorf("vault %q: %w: staging a value: %w", v.ledger.name, ErrFull, err)
-		}
-		return err
-	}
-	up, err := v.ledger.blocks.NewUpload(class, v.ledger.genesis.ChunkSize)
-	if err != nil {
-		return nil, full(err)
-	}
-	buf := make([]byte, 256<<10)
-	for {
-		n, err := r.Read(buf)
-		if n > 0 {
-			if _, err := up.Write(buf[:n]); err != nil {
-				return nil, errors.Join(full(err), up.Abort())
-			}
-		}
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err == nil {
-			err = ctx.Err()
-		}
-		if err != nil {
-			return nil, errors.Join(err, up.Abort())
-		}
-	}
-	done, err := up.Finish()
-	if err != nil {
-		return nil, errors.Join(full(err), up.Abort())
-	}
-	return &done, nil
-}
-
-// Discard gives up a staged value. A transaction that is on its way, or durable,
-// keeps it; calling it again does nothing.
-func (c Content) Discard() {
-	if c.use != nil && c.use.drop() {
-		c.remove()
-	}
-}
-
-// heal looks, before a transaction is queued, at values that the vault holds
-// already: a hit is read and hashed again before anything relies on it, and a
-// rotten one gets a second copy. What is not there it notes in the request.
-func (v *Vault) heal(r *request) error {
-	r.forgotten = v.ledger.blocks.Forgotten()
-	r.absent = make([]bool, len(r.contents))
-	v.markAbsent(r)
-	for i := range r.contents {
-		c := &r.contents[i]
-		if c.bytes == nil || r.absent[i] || r.contents.repeats(i) {
-			continue
-		}
-		ref, ok, err := v.ledger.blocks.Lookup(v.ledger.className(r.class), c.id)
-		if err != nil {
-			return v.ledger.damaged(err)
-		}
-		if !ok {
-			r.absent[i] = true
-			continue
-		}
-		if _, err := v.ledger.blocks.Read(ref, c.id); err == nil {
-			continue
-		} else if !errors.Is(err, block.ErrDamaged) {
-			return v.ledger.damaged(err)
-		}
-		if err := v.ledger.blocks.WriteHealed(c.id, c.bytes); err != nil {
-			return err
-		}
-		v.ledger.opts.Logger.Warn("a damaged artifact was repaired by a new write of the same bytes", "vault", v.ledger.name, "id", c.id)
-	}
-	return nil
-}
-
-// Status is what an operator wants to know of a vault at a glance.
+// Status describes a vault for an operator.
 type Status struct {
 	Name, Vault, Origin  string
 	Size                 uint64 // records
-	Published            uint64 // size of the published checkpoint
+	Published            uint64 // the size in the checkpoint file
 	Height, Epoch        uint64 // of the newest commit
 	Root, State          merkle.Hash
-	Keys, Live, Versions uint64 // keys ever written, keys that have a value, versions
+	Keys, Live, Versions uint64 // keys ever written, keys that have a value, and versions
 	Artifacts            uint64
 	LogBytes, BlockBytes int64
 	Time                 time.Time // of the newest record
 	Writable             bool
 	Why                  string   // why it is not writable
-	Mirror               string   // of what it is a mirror; empty: of nothing
-	Recovered            []string // what the open put right
-	Notes                []string // what it met and left as it is
-	Missing              []string // folders of derived files that lack some, so that opens read more of the log
+	Mirror               string   // what it is a mirror of; empty if it is none
+	Recovered            []string // what was recovered or rebuilt when it was opened
+	Notes                []string // what was noticed then, and left unchanged
+	Missing              []string // folders that lack derived files, which makes opening slower
 	Scrub                ScrubStatus
+}
+
+// ScrubStatus is the progress of the background verification.
+type ScrubStatus struct {
+	Period   time.Duration // of one pass; 0 if this process does not verify
+	Started  time.Time     // of the current or last pass; zero if there was none
+	Finished time.Time     // of the last complete pass; zero if there was none
+	Done     float64       // the share of the current pass, from 0 to 1; 1 between passes
+	Findings []Finding     // of this pass and the previous one, at most 100
+	More     int           // how many more findings there were
 }
 
 // Status describes the vault now.
 func (v *Vault) Status() Status {
-	w := v.View()
-	at, _ := w.Time()
-	artifacts, blockBytes := v.ledger.blocks.Stats()
-	st := Status{
-		Name: v.ledger.name, Vault: v.ledger.genesis.Vault.String(), Origin: v.ledger.genesis.Origin,
-		Size: w.head.Size, Published: v.published(), Height: w.height - 1, Epoch: w.epoch,
-		Root: w.head.Root, State: w.state.Root(), Keys: w.state.Len(), Live: w.state.Live(), Versions: w.versions,
-		Artifacts: artifacts, LogBytes: v.ledger.journal.Bytes(), BlockBytes: blockBytes, Time: at,
-		Writable: true, Mirror: v.mirror, Recovered: v.ledger.notes.recovered, Notes: v.ledger.notes.found,
-		Missing: v.ledger.notes.missing,
+	s := v.engine().Status()
+	return Status{
+		Name: s.Name, Vault: s.Vault, Origin: s.Origin, Size: s.Size, Published: s.Published, Height: s.Height, Epoch: s.Epoch,
+		Root: s.Root, State: s.State, Keys: s.Keys, Live: s.Live, Versions: s.Versions, Artifacts: s.Artifacts,
+		LogBytes: s.LogBytes, BlockBytes: s.BlockBytes, Time: s.Time, Writable: s.Writable, Why: s.Why, Mirror: s.Mirror,
+		Recovered: s.Recovered, Notes: s.Notes, Missing: s.Missing,
+		Scrub: ScrubStatus{
+			Period: s.Scrub.Period, Started: s.Scrub.Started, Finished: s.Scrub.Finished, Done: s.Scrub.Done,
+			Findings: findingsOf(s.Scrub.Findings), More: s.Scrub.More,
+		},
 	}
-	v.task.Report(&st)
-	for _, f := range v.ledger.notes.remade {
-		st.Recovered = append(slices.Clip(st.Recovered), f.String())
-	}
-	if err := v.writable(); err != nil {
-		st.Writable, st.Why = false, strings.TrimPrefix(err.Error(), fmt.Sprintf("vault %q: %v: ", v.ledger.name, ErrReadOnly))
-	}
-	return st
 }
 
-// damaged makes an error of a lower room one of the hall's. Derived files that are
-// damaged are noted, to be made again.
-func (l *Ledger) damaged(err error) error {
-	if err == nil || errors.Is(err, ErrDamaged) {
-		return err
-	}
-	l.condemn(err)
-	if err = l.wayOut(wrapDamage(err)); errors.Is(err, ErrDamaged) && !errors.Is(err, ErrDerived) {
-		l.owner.Damaged(err)
-	}
-	return err
+// Policy returns a copy of the policy in force, and its number. The first has the number 0.
+func (v *Vault) Policy() (doc record.Policy, number uint64) { return v.engine().Policy() }
+
+// SetPolicy replaces the policy that has the number after. If another one is in force, the error is a
+// [*ConflictError]. Features can be added, but never removed. The vault's own key signs the change; if more keys must
+// sign, use [Vault.ProposePolicy].
+func (v *Vault) SetPolicy(ctx context.Context, doc record.Policy, after uint64) (*Receipt, error) {
+	return receiptOf(v.engine().SetPolicy(ctx, doc, after))
 }
 
-// wrapDamage marks the rooms' reports of damage as [ErrDamaged]. What this process may
-// not read may be whole.
-func wrapDamage(err error) error {
-	if errors.Is(err, fs.ErrPermission) {
-		return err
-	}
-	if errors.Is(err, block.ErrUnknownVersion) || errors.Is(err, wal.ErrUnknownVersion) || errors.Is(err, record.ErrUnknownVersion) {
-		return fmt.Errorf("%w: %w", ErrUnsupported, err)
-	}
-	for _, damage := range []error{
-		block.ErrDamaged, block.ErrMissing, block.ErrNotFound, block.ErrMismatch, block.ErrWrongVault, block.ErrForeign, block.ErrConflict,
-		journal.ErrDamaged, journal.ErrGap, journal.ErrForeignFile, journal.ErrConflict, tilestore.ErrDamaged,
-		index.ErrDamaged, state.ErrPage, statestore.ErrDamaged,
-		wal.ErrForeignVault, wal.ErrForeignFile, wal.ErrMissing, wal.ErrLength, wal.ErrTwins,
-		fs.ErrNotExist, fsx.ErrNotRegular, fsx.ErrNotFolder, // of a name that the vault must have
-	} {
-		if errors.Is(err, damage) {
-			return fmt.Errorf("%w: %w", ErrDamaged, err)
-		}
-	}
-	return err
+// ProposePolicy prepares the change of [Vault.SetPolicy] for others to sign, and for [Vault.Enact].
+func (v *Vault) ProposePolicy(doc record.Policy, after uint64) (*proof.Proposal, error) {
+	return proposalOf(v.engine().ProposePolicy(doc, after))
 }
 
-// ofVault says of which vault an error is, unless it does so already.
-func ofVault(name string, err error) error {
-	prefix := fmt.Sprintf("vault %q: ", name)
-	if strings.HasPrefix(err.Error(), prefix) {
-		return err
-	}
-	return fmt.Errorf("%s%w", prefix, err)
+func proposalOf(p *proof.Proposal, err error) (*proof.Proposal, error) { return p, public(err) }
+
+// Enact puts a proposed document into force. The vault adds the signatures of its own keys, old and new.
+//
+// The error is [ErrDenied] if there are too few signatures, and a [*ConflictError] if another document came into force
+// after the proposal was made. It is [ErrInvalid] if the proposal is for another vault, or if the vault could not sign
+// checkpoints under it.
+func (v *Vault) Enact(ctx context.Context, p *proof.Proposal) (*Receipt, error) {
+	return receiptOf(v.engine().Enact(ctx, p))
 }
 
-// leafDamage says where the bytes lie that are not the leaf they should be.
-func (l *Ledger) leafDamage(seq uint64, want merkle.Hash, line []byte) error {
-	at, err := l.journal.Position(seq)
-	if err != nil {
-		return err
-	}
-	return fmt.Errorf("%w: %s, offset %d: record %d has leaf hash %v, the tree says %v",
-		ErrDamaged, logName(at.File), at.Offset, seq, merkle.LeafHash(line), want)
+// Reads returns how the policy in force records reads, see [record.Policy.Reads], and whether readers must state a
+// purpose.
+func (v *Vault) Reads() (how string, purpose bool) { return v.engine().Reads() }
+
+// FeatureAppendOnly is the policy feature that allows append-only SQL tables. The vault then refuses every transaction
+// that would change or remove their rows. Programs that do not know the feature open the vault read-only.
+//
+// The vault adds it with its first append-only table, if its own key is enough to sign a policy. Otherwise add it to
+// [record.Policy.Features] with [Vault.ProposePolicy] first.
+const FeatureAppendOnly = rules.FeatureAppendOnly
+
+// AppendOnlyTables returns the names of the SQL tables that the policy protects, in byte order.
+func (v *Vault) AppendOnlyTables() ([]string, error) { return v.engine().AppendOnlyTables() }
+
+// Authority returns a copy of the document that says whose signatures count, and its number. The first has the number 0.
+func (v *Vault) Authority() (doc record.Authority, number uint64) { return v.engine().Authority() }
+
+// Rotate gives the log and its cosigner new keys, and removes the old signing keys. Reading and writing continue.
+// The new key signs the checkpoint over the record of the change, and all later ones. [View.ProveHandover] leads
+// from an older key to it.
+//
+// A crash leaves the old keys in force if that record is not durable, and the new ones if it is. If other keys must
+// sign too, the error is [ErrDenied]; use [Vault.ProposeAuthority].
+func (v *Vault) Rotate(ctx context.Context) (*Receipt, error) {
+	return receiptOf(v.engine().Rotate(ctx))
 }
 
-// keyText writes a key for people, quoted.
-func keyText(key []byte) string { return strconv.Quote(string(key)) }
+// AuthorityChange says how the authority is to change. The zero value changes nothing.
+type AuthorityChange struct {
+	// NewKeys gives the log and its cosigner new keys, in all their roles.
+	NewKeys bool
+	// LogKey and CosignerKey are public keys that take those roles instead, if they are not empty. They are for a vault
+	// that has lost its own keys; see [AdoptOptions.Successor].
+	LogKey, CosignerKey string
+	// Add are public keys that may sign documents from now on.
+	Add []string
+	// Remove are keys that no longer may, in full or as NAME+HHHHHHHH. The log's key still signs checkpoints.
+	Remove []string
+	// Threshold is how many keys must sign a document. 0 leaves it unchanged.
+	Threshold uint64
+}
+
+// ProposeAuthority prepares a change of the authority for others to sign, and for [Vault.Enact]. New keys are durable
+// when it returns. They replace those of an earlier proposal, which can then no longer be enacted.
+func (v *Vault) ProposeAuthority(c AuthorityChange) (*proof.Proposal, error) {
+	return proposalOf(v.engine().ProposeAuthority(rules.AuthorityChange(c)))
+}
+
+// Witnesses says who is asked to cosign checkpoints, and how many are enough. The vault does not ask them itself;
+// package [graven/cosign] does. Views with the same witnesses share one value, so do not change it. Its fields are:
+//
+//	Document record.Witnesses
+//	Quorum   *proof.Policy // the meaning of the document; nil if its version is unknown
+//	Number   uint64        // from 1
+//	Seq      uint64        // its record; it applies to the checkpoints over that record
+type Witnesses rules.Witnesses
+
+// Any reports whether there is at least one witness. s may be nil.
+func (s *Witnesses) Any() bool { return (*rules.Witnesses)(s).Any() }
+
+// Wait returns how long a server's receipts wait for the quorum, or 0 if they do not. s may be nil.
+func (s *Witnesses) Wait() time.Duration { return (*rules.Witnesses)(s).Wait() }
+
+// Witnesses returns the witnesses of the view's checkpoint, or nil if the vault never had any.
+func (w *View) Witnesses() *Witnesses { return (*Witnesses)(w.engine().Witnesses()) }
+
+// SetWitnesses replaces the list of witnesses that has the number after, or sets the first one if after is 0. It signs
+// and fails as [Vault.SetPolicy] does. In a cluster, a list that names a witness is [ErrInvalid].
+func (v *Vault) SetWitnesses(ctx context.Context, doc record.Witnesses, after uint64) (*Receipt, error) {
+	return receiptOf(v.engine().SetWitnesses(ctx, doc, after))
+}
+
+// ProposeWitnesses prepares the change of [Vault.SetWitnesses] for others to sign, and for [Vault.Enact].
+func (v *Vault) ProposeWitnesses(doc record.Witnesses, after uint64) (*proof.Proposal, error) {
+	return proposalOf(v.engine().ProposeWitnesses(doc, after))
+}
+
+// Endorse attaches the signatures of others to one of the vault's checkpoints, until a newer one has some. The caller
+// must have verified them.
+//
+// It does not wait. [ErrBusy] means that the checkpoint file does not have them yet, so call it again. [ErrDiverged]
+// means that the vault never had that checkpoint.
+func (v *Vault) Endorse(head proof.Checkpoint, sigs []proof.NoteSignature) error {
+	return v.engine().Endorse(head, sigs)
+}
+
+// SnapshotInfo describes a snapshot.
+type SnapshotInfo struct {
+	Number   uint64    // from 1
+	Position uint64    // the commit record whose state it has
+	Size     uint64    // of the tree there, which is Position+1
+	Seq      uint64    // the snapshot's own record
+	Time     time.Time // of that record
+	Manifest record.ID // the SHA-256 of its manifest
+	Pages    bool      // its state pages are kept; otherwise its state is rebuilt from the log when it is needed
+}
+
+// Snapshot makes a snapshot of the newest durable position, without blocking readers or writers. Its state pages and
+// lists of files are kept until [Vault.DropSnapshot]. After an error there is no snapshot, and nothing to clean up.
+func (v *Vault) Snapshot(ctx context.Context) (SnapshotInfo, error) {
+	s, err := v.engine().Snapshot(ctx)
+	return SnapshotInfo(s), err
+}
+
+// Snapshots lists the snapshots that the log records, by number.
+func (v *Vault) Snapshots() ([]SnapshotInfo, error) {
+	list, err := v.engine().Snapshots()
+	return each(list, func(s vault.SnapshotInfo) SnapshotInfo { return SnapshotInfo(s) }), err
+}
+
+// DropSnapshot releases the state pages and the lists of files of a snapshot. Its record and manifest stay, so it can
+// still be verified from the log. An unknown number is [ErrNotFound]. Dropping it again is no error.
+func (v *Vault) DropSnapshot(ctx context.Context, number uint64) error {
+	return v.engine().DropSnapshot(ctx, number)
+}
+
+// each converts the elements of a list. nil stays nil, and an empty list stays empty.
+func each[From, To any](list []From, convert func(From) To) []To {
+	if list == nil {
+		return nil
+	}
+	out := make([]To, len(list))
+	for i := range list {
+		out[i] = convert(list[i])
+	}
+	return out
+}

@@ -1,416 +1,295 @@
 package graven
 
 import (
-	"fmt"
+	"context"
+	"io"
 	"iter"
-	"slices"
-	"strings"
 	"time"
 
 	"graven/internal/index"
-	"graven/internal/tilestore"
+	"graven/internal/ledger"
+	"graven/internal/prove"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
-	"graven/state"
 )
 
-// View is a vault at one position. It never changes, may be used by any
-// number of goroutines, and holds nothing that must be closed. Everything that
-// one view says (sizes, roots, values, lists, proofs) is from one moment.
-type View struct {
-	ledger   *Ledger
-	head     proof.Checkpoint  // of the commit that this view stands on
-	note     []byte            // head, signed by the log's key
-	both     []byte            // and by the cosigner's, as it was published; nil: see Cosigned
-	at       time.Time         // of the commit
-	commit   []byte            // the commit line, record head.Size-1
-	pos      uint64            // the newest record that is visible
-	state    state.Map         // after commit
-	earlier  pastState         // the one before, unless an open made the view; its commit is 0 then
-	tree     *tilestore.Reader // at least head.Size leaves
-	height   uint64            // commits so far
-	epoch    uint64
-	policy   *policy // in force behind commit
-	space    byte    // of the keys that it is asked for
-	versions uint64  // of keys
-	newest   bool    // pos is the commit itself: proofs of keys can be made
-	// asked is the time that cut the view off at pos, which proofs are then about;
-	// zero: none did. Invariant: the record behind pos is there, and of a later time.
-	asked time.Time
+// View is a vault at one position. It never changes, is safe for concurrent use, and needs no closing. All that one
+// view returns is from the same moment.
+type View ledger.View
 
-	authority *authority // in force behind commit; it has signed head
-	witnesses *Witnesses // who are to cosign head; nil: there never were any
-}
+func (w *View) engine() *ledger.View { return (*ledger.View)(w) }
 
-// View returns the newest durable position.
-func (v *Vault) View() *View { return v.ledger.View() }
+func viewOf(w *ledger.View, err error) (*View, error) { return (*View)(w), err }
 
-// signedCheckpoint is a checkpoint with its notes, as a [View] has them.
-type signedCheckpoint struct {
-	head proof.Checkpoint
-	note []byte // signed by the log's key
-	both []byte // and by the cosigner's, as it was published; may be nil
-}
+// Seq returns the number of the newest record that is visible in this view.
+func (w *View) Seq() uint64 { return w.engine().Seq() }
 
-// viewAt returns the view of a durable commit. t is the tip after its commit line.
-func (l *Ledger) viewAt(t *tip, commit []byte, c signedCheckpoint) *View {
-	return &View{
-		ledger: l, head: c.head, note: c.note, both: c.both, at: t.time, commit: commit, pos: t.next - 1,
-		state: t.state, tree: l.tiles.Snapshot(), height: t.height, epoch: t.epoch, policy: t.policy, authority: t.authority, witnesses: t.witnesses, space: record.SpaceUser, versions: t.versions, newest: true,
-	}
-}
+// Time returns the time of that record, by the clock of the vault's host.
+func (w *View) Time() (time.Time, error) { return w.engine().Time() }
 
-// rememberEarlier gives a view, before anyone else has it, the state of the commit before its own.
-func (w *View) rememberEarlier(before *tip) { w.earlier = pastState{before.next - 1, before.state} }
+// At returns the vault as it was right after a record. A record after [View.Seq] is [ErrFuture].
+func (w *View) At(seq uint64) (*View, error) { return viewOf(w.engine().At(seq)) }
 
-// signedAt returns the view of an earlier commit line, with a checkpoint that is signed again. It serves proofs of
-// records; its state is still that of w.
-func (w *View) signedAt(f record.Frame, line []byte) (*View, error) {
-	root, err := merkle.RootFrom(f.Seq+1, treeHashes{w})
-	if err != nil {
-		return nil, w.ledger.damaged(err)
-	}
-	then := *w
-	then.head.Size, then.head.Root, then.commit, then.newest, then.pos = f.Seq+1, root, line, false, f.Seq
-	then.both, then.at = nil, f.Time
-	then.note, err = w.authority.hands.signer.SignCheckpoint(then.head)
-	return &then, err
-}
+// AtTime returns the vault as it was after the last record whose time is not after t. Its proofs of keys, lists and
+// counts are about t, not about that record. If no record of w is later than t, the result is w itself.
+func (w *View) AtTime(t time.Time) (*View, error) { return viewOf(w.engine().AtTime(t)) }
 
-// withNotes returns the view with other signatures under its checkpoint.
-func (w *View) withNotes(own, both []byte) *View {
-	other := *w
-	other.note, other.both = own, both
-	return &other
-}
+// AsOf is [View.At] or [View.AtTime], whichever m gives. For the zero moment it returns w.
+func (w *View) AsOf(m record.Moment) (*View, error) { return viewOf(w.engine().AsOf(m)) }
 
-// withoutTime returns the view as if it had been asked for by its position, not by a time.
-func (w *View) withoutTime() *View {
-	other := *w
-	other.asked = time.Time{}
-	return &other
-}
+// In returns the same position for another key space, such as [record.SpaceSystem].
+func (w *View) In(space byte) *View { return (*View)(w.engine().In(space)) }
 
-// Size is the size of the tree that the view's checkpoint is over, in records.
-func (w *View) Size() uint64 { return w.head.Size }
-
-// Seq is the newest record that is visible in this view.
-func (w *View) Seq() uint64 { return w.pos }
-
-// Head is the checkpoint that the view stands on.
-func (w *View) Head() proof.Checkpoint { return w.head }
-
-// Checkpoint is Head as a signed note, with the signature of the log's key.
-func (w *View) Checkpoint() []byte { return slices.Clone(w.note) }
-
-// In is the view for keys of another space than users', such as [record.SpaceSystem].
-func (w *View) In(space byte) *View {
-	other := *w
-	other.space = space
-	return &other
-}
-
-// Cosigned is the view with a checkpoint, also in its proofs, that bears the
-// cosignature of the vault's ML-DSA-44 key besides the log's signature, and those of
-// others that [Vault.Endorse] brought. Without that key it is [ErrReadOnly], unless the
-// checkpoint was published with it.
-func (w *View) Cosigned() (*View, error) {
-	c := *w
-	if c.both == nil && w.authority.hands.cosigner == nil {
-		return nil, fmt.Errorf("cosignature: %w: %s is missing, and the published checkpoint is not cosigned by that key", ErrReadOnly, cosignerKey)
-	}
-	if c.both == nil {
-		var err error
-		if c.both, err = w.authority.hands.cosigner.Cosign(w.note, cosignTime(w.at)); err != nil {
-			return nil, err
-		}
-		if c.both, err = w.endorsedBy(w.ledger.endorsed.Load(), c.both); err != nil {
-			return nil, err
-		}
-	}
-	c.note = c.both
-	return &c, nil
-}
-
-// Time is the time of the newest visible record, as the vault's host told it.
-func (w *View) Time() (time.Time, error) { return w.timeOf(w.pos) }
-
-func (w *View) timeOf(seq uint64) (time.Time, error) {
-	line, err := w.Record(seq)
-	if err != nil {
-		return time.Time{}, err
-	}
-	f, err := record.ParseFrame(line)
-	if err != nil {
-		return time.Time{}, fmt.Errorf("%w: record %d: %w", ErrDamaged, seq, err)
-	}
-	return f.Time, nil
-}
-
-// At is the vault as it was right after record seq.
-func (w *View) At(seq uint64) (*View, error) {
-	if seq > w.pos {
-		return nil, fmt.Errorf("seq %d: %w: the newest record is %d", seq, ErrFuture, w.pos)
-	}
-	past := *w
-	past.pos = seq
-	past.newest = w.newest && seq == w.pos
-	past.asked = time.Time{}
-	return &past, nil
-}
-
-// AtTime is the vault after the last record whose time is not after t. The view's
-// proofs of keys, lists and counts are about t, and not about that record's
-// position; if no record of w is of a later time, the view is w itself, as are its
-// proofs.
-func (w *View) AtTime(t time.Time) (*View, error) {
-	// Times never go back, so the records can be searched by halves: lo is
-	// always a record at or before t, hi one after it.
-	first, err := w.timeOf(0)
-	if err != nil {
-		return nil, err
-	}
-	if first.After(t) {
-		return nil, fmt.Errorf("%s: %w: the vault begins at %s", t.Format(time.RFC3339Nano), ErrNotFound, first.Format(time.RFC3339Nano))
-	}
-	lo, hi := uint64(0), w.pos+1
-	for hi-lo > 1 {
-		mid := lo + (hi-lo)/2
-		at, err := w.timeOf(mid)
-		if err != nil {
-			return nil, err
-		}
-		if at.After(t) {
-			hi = mid
-		} else {
-			lo = mid
-		}
-	}
-	if hi > w.pos {
-		return w, nil
-	}
-	past, err := w.At(lo)
-	if err != nil {
-		return nil, err
-	}
-	past.asked = t.UTC().Round(0)
-	return past, nil
-}
-
-// Entry is a version of a key.
+// Entry is one version of a key.
 type Entry struct {
-	Key    []byte     // without the space byte
+	Key    []byte     // without the byte of its key space
 	Seq    uint64     // the record that wrote the version
-	N      uint64     // its number, from 1
-	Prev   uint64     // seq of the version before; 0: none
-	Live   bool       // false: the version is a delete
-	Value  record.ID  // zero for a delete
-	Size   uint64     // of the value in bytes
-	Type   string     // media type; empty if none was given
-	Chunks *record.ID // the list of a chunked value
+	N      uint64     // the version's number, from 1
+	Prev   uint64     // the record that wrote the previous version; 0 if there is none
+	Live   bool       // false if the version is a delete
+	Value  record.ID  // the SHA-256 of the value; zero for a delete
+	Size   uint64     // of the value, in bytes
+	Type   string     // the media type, if one was given
+	Chunks *record.ID // the list of chunks of a large value
 
-	place *index.ValuePlace // of the value, if the index has it
+	place *index.ValuePlace
 }
 
-func entryOf(key []byte, v index.Version) Entry {
-	return Entry{
-		Key: key[1:], Seq: v.Seq, N: v.N, Prev: v.Prev, Live: v.Live, Value: v.Value,
-		Size: v.Size, Type: v.Type, Chunks: v.Chunks, place: v.Place,
+func entryOf(e *ledger.Entry) Entry {
+	return Entry{e.Key, e.Seq, e.N, e.Prev, e.Live, e.Value, e.Size, e.Type, e.Chunks, e.Place}
+}
+
+func (e *Entry) engine() ledger.Entry {
+	return ledger.Entry{
+		Key: e.Key, Seq: e.Seq, N: e.N, Prev: e.Prev, Live: e.Live, Value: e.Value, Size: e.Size, Type: e.Type, Chunks: e.Chunks, Place: e.place,
 	}
 }
 
-// stored is a key of the view's space as index and state have it.
-func (w *View) stored(key []byte) []byte {
-	return append(append(make([]byte, 0, 1+len(key)), w.space), key...)
+func entriesOf(entries iter.Seq2[ledger.Entry, error]) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		entries(func(e ledger.Entry, err error) bool { return yield(entryOf(&e), err) })
+	}
 }
 
-// Get finds the version of key that is in force in this view. If the key was
-// never there, or is deleted, the error is [ErrNotFound] and says which.
+// Get returns the version of a key in this view. If the key never existed or is deleted, the error is [ErrNotFound].
 func (w *View) Get(key []byte) (Entry, error) {
-	stored := w.stored(key)
-	ver, ok, err := w.newestVersion(stored, w.pos)
-	if err != nil {
-		return Entry{}, w.ledger.damaged(err)
-	}
-	if !ok {
-		return Entry{}, &absentError{stored}
-	}
-	if !ver.Live {
-		return Entry{}, fmt.Errorf("key %s: %w: it was deleted by record %d", keyText(key), ErrNotFound, ver.Seq)
-	}
-	return entryOf(stored, ver), nil
+	e, err := w.engine().Get(key)
+	return entryOf(&e), err
 }
 
-// Query says what to list: the keys of [From, To) that start with Prefix, in
-// byte order.
+// Query selects the keys in [From, To) that begin with Prefix, in byte order.
 type Query struct {
-	Prefix, From, To []byte // empty From: the first key; empty To: no upper end
+	Prefix, From, To []byte // an empty bound is open
 	Reverse          bool   // from the last key down
-	Limit            int    // at most so many; 0: all
-	Deleted          bool   // list deleted keys too
-	// Compact is for proofs of lists: runs of deleted keys are left out of the file,
-	// by what the log says of how many keys live there. What is listed is the same.
+	Limit            int    // at most so many keys; 0 means all
+	Deleted          bool   // include deleted keys
+	// Compact makes the proof of a list smaller. It replaces runs of deleted keys with what the log says about how many
+	// keys are live there. The list is the same.
 	Compact bool
 }
 
-// List yields the entries of a query. The keys are the index's own: do not change them.
+// List yields the entries of a query. Do not change their keys. An error is the last thing that it yields.
 func (w *View) List(q Query) iter.Seq2[Entry, error] {
-	from, to := q.bounds(w.space)
-	return func(yield func(Entry, error) bool) {
-		n, more := 0, true
-		err := w.ledger.index.Scan(from, to, w.pos, q.Reverse, func(it index.Item) bool {
-			if !it.Version.Live && !q.Deleted {
-				return true
-			}
-			n++
-			more = yield(entryOf(it.Key, it.Version), nil)
-			return more && (q.Limit <= 0 || n < q.Limit)
+	return entriesOf(w.engine().List(ledger.Query(q)))
+}
+
+// History yields the versions of a key, deletes included, from the newest to the oldest. For a key that never existed
+// it yields [ErrNotFound].
+func (w *View) History(key []byte) iter.Seq2[Entry, error] { return entriesOf(w.engine().History(key)) }
+
+// Changed reports whether a key in [from, to) was written after the record since. An empty bound is open. It is the
+// test of [Tx.RequireUnchanged], and its cost depends on how much was written after since.
+func (w *View) Changed(from, to []byte, since uint64) (bool, error) {
+	return w.engine().Changed(from, to, since)
+}
+
+// NextWritten returns the first key at or after from that was ever written, or nil. All keys before it are absent, in
+// this view and in every earlier one, so one call can replace many calls of [View.Get].
+func (w *View) NextWritten(from []byte) ([]byte, error) { return w.engine().NextWritten(from) }
+
+// Change is a key that differs between two lists.
+type Change struct {
+	Before, After *Entry // nil if the key had no value then
+}
+
+// Diff yields what differs between two results of [View.List] for one query, in the order of keys. A key that was
+// written again with the same bytes has not changed.
+func Diff(before, after iter.Seq2[Entry, error]) iter.Seq2[Change, error] {
+	in := func(entries iter.Seq2[Entry, error]) iter.Seq2[ledger.Entry, error] {
+		return func(yield func(ledger.Entry, error) bool) {
+			entries(func(e Entry, err error) bool { return yield(e.engine(), err) })
+		}
+	}
+	out := func(e *ledger.Entry) *Entry {
+		if e == nil {
+			return nil
+		}
+		return new(entryOf(e))
+	}
+	return func(yield func(Change, error) bool) {
+		ledger.Diff(in(before), in(after))(func(c ledger.Change, err error) bool {
+			return yield(Change{out(c.Before), out(c.After)}, err)
 		})
-		if err != nil && more {
-			yield(Entry{}, w.ledger.damaged(err))
-		}
 	}
 }
 
-// bounds are the stored keys between which a query's answers lie.
-func (q Query) bounds(space byte) (from, to []byte) {
-	r := proof.Covered(record.RangeSubject{Space: space, Prefix: q.Prefix, From: q.From, To: q.To}, 0, nil, nil)
-	if r.To == nil {
-		r.To = spaceEnd(space)
-	}
-	return r.From, r.To
+// Value is a stored value. Every byte that it returns was hashed again, and matches the id in the ledger.
+type Value ledger.Value
+
+// Value opens the value of an entry. For a delete the error is [ErrNotFound].
+func (w *View) Value(e Entry) (*Value, error) {
+	v, err := w.engine().Value(e.engine())
+	return (*Value)(v), err
 }
 
-// History yields the versions of a key that are visible, the newest first,
-// deletes among them.
-func (w *View) History(key []byte) iter.Seq2[Entry, error] {
-	return func(yield func(Entry, error) bool) {
-		stored := w.stored(key)
-		none := true
-		for ver, err := range w.ledger.index.History(stored, w.pos) {
-			none = false
-			if err != nil {
-				yield(Entry{}, w.ledger.damaged(err))
-				return
-			}
-			if !yield(entryOf(stored, ver), nil) {
-				return
-			}
-		}
-		if none {
-			yield(Entry{}, fmt.Errorf("key %s: %w", keyText(key), ErrNotFound))
-		}
+// ValueOf opens the value of a put or an append.
+func (w *View) ValueOf(op *record.Op) (*Value, error) {
+	v, err := w.engine().ValueOf(op)
+	return (*Value)(v), err
+}
+
+// ReadValues calls fn with the value of each entry in turn, and stops at the first error. It verifies values as
+// [Value.Bytes] does, but reads those that were written together at once. fn must not change or keep the value.
+func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) error {
+	list := make([]ledger.Entry, len(entries))
+	for i := range entries {
+		list[i] = entries[i].engine()
+	}
+	return public(w.engine().ReadValues(list, fn))
+}
+
+// Size returns the length of the value in bytes.
+func (v *Value) Size() uint64 { return (*ledger.Value)(v).Size() }
+
+// Bytes returns the whole value, which must not be changed. Above 256 MiB the error is a [*LimitError]; use
+// [Value.WriteTo] for large values.
+func (v *Value) Bytes() ([]byte, error) {
+	b, err := (*ledger.Value)(v).Bytes()
+	return b, public(err)
+}
+
+// WriteTo writes the whole value. It verifies each chunk before it writes it, so after an error w has a correct prefix.
+func (v *Value) WriteTo(w io.Writer) (int64, error) { return (*ledger.Value)(v).WriteTo(w) }
+
+// ReadAt reads a range. It reads and verifies only the chunks that the range touches.
+func (v *Value) ReadAt(p []byte, off int64) (int, error) { return (*ledger.Value)(v).ReadAt(p, off) }
+
+// Record returns a line of the log, without its line feed. [record.Parse] reads it.
+func (w *View) Record(seq uint64) ([]byte, error) { return w.engine().Record(seq) }
+
+// Ops returns the ops of the transaction in a record, also if they are stored outside its line.
+func (w *View) Ops(seq uint64) ([]record.Op, error) { return w.engine().Ops(seq) }
+
+// OfKind yields the numbers of the records of one kind under the view's checkpoint, from the newest to the oldest.
+// Transactions and commits are not indexed, so those kinds are [ErrInvalid].
+func (w *View) OfKind(kind string) iter.Seq2[uint64, error] { return w.engine().OfKind(kind) }
+
+// Records is a log up to some record, such as a [View].
+type Records interface {
+	Seq() uint64 // of the newest record
+	Record(seq uint64) ([]byte, error)
+	Ops(seq uint64) ([]record.Op, error) // of a transaction
+}
+
+// Hit is an op that wrote a value.
+type Hit struct {
+	Seq    uint64 // the transaction's record
+	Number int    // of the op in the transaction, from 0
+	Time   time.Time
+	Op     record.Op
+}
+
+// Find yields every put and append of a value, from the oldest to the newest. It reads all transactions.
+func Find(ctx context.Context, log Records, value record.ID) iter.Seq2[Hit, error] {
+	return func(yield func(Hit, error) bool) {
+		ledger.Find(ctx, log, value)(func(h ledger.Hit, err error) bool { return yield(Hit(h), err) })
 	}
 }
 
-// Record returns the bytes of record seq: the leaf, without the newline.
-func (w *View) Record(seq uint64) ([]byte, error) {
-	if seq >= w.head.Size {
-		return nil, fmt.Errorf("record %d: %w: the newest is %d", seq, ErrNotFound, w.head.Size-1)
-	}
-	line, err := w.ledger.journal.Line(seq)
-	if err != nil {
-		return nil, w.ledger.damaged(err)
-	}
-	if err := w.checkLeaf(seq, line); err != nil {
-		return nil, w.ledger.damaged(err)
-	}
-	return line, nil
+// Size returns the number of records under the view's checkpoint. An earlier view from [View.At] keeps the checkpoint
+// of the view that it came from.
+func (w *View) Size() uint64 { return w.engine().Size() }
+
+// Head returns the view's checkpoint.
+func (w *View) Head() proof.Checkpoint { return w.engine().Head() }
+
+// Checkpoint returns [View.Head] as a note that the log's key has signed.
+func (w *View) Checkpoint() []byte { return w.engine().Checkpoint() }
+
+// HeadAt returns the checkpoint that the vault had at a size. The error is [ErrFuture] if it is still smaller, and
+// [ErrNotFound] if no commit ended there.
+func (w *View) HeadAt(size uint64) (proof.Checkpoint, error) { return w.engine().HeadAt(size) }
+
+// Edge returns the roots of the largest complete subtrees over the first size records, from left to right, as
+// [merkle.ReadTree] needs them.
+func (w *View) Edge(size uint64) ([]merkle.Hash, error) { return w.engine().Edge(size) }
+
+// Cosigned returns the view with more signatures on its checkpoint, also in its proofs: that of the vault's ML-DSA-44
+// key, and those from [Vault.Endorse]. Without that key the error is [ErrReadOnly], unless the published checkpoint
+// has its signature.
+func (w *View) Cosigned() (*View, error) { return viewOf(w.engine().Cosigned()) }
+
+// Endorsed is like [View.Cosigned], but also works without the vault's second key. It adds the signatures in more,
+// which the caller must have verified.
+func (w *View) Endorsed(more ...proof.NoteSignature) (all *View, err error) {
+	return viewOf(w.engine().Endorsed(more...))
 }
 
-// checkLeaf holds a line that was read against the tree.
-func (w *View) checkLeaf(seq uint64, line []byte) error {
-	got := merkle.LeafHash(line)
-	want, err := w.tree.ReadHashes([]merkle.NodeID{{Level: 0, Index: seq}})
-	if err != nil {
-		if !isTileDamage(err) {
-			return err
-		}
-		// The tile is damaged: the signed root decides.
-		path, err := merkle.InclusionProof(seq, w.head.Size, treeHashes{w})
-		if err != nil {
-			return err
-		}
-		root, err := merkle.InclusionRoot(seq, w.head.Size, got, path)
-		if err != nil || root == w.head.Root {
-			return err
-		}
-		return w.ledger.leafDamage(seq, merkle.Hash{}, line)
-	}
-	if want[0] != got {
-		return w.ledger.leafDamage(seq, want[0], line)
-	}
-	return nil
+// ProveKey returns a proof of a key's version in this view, or that the key is absent. [proof.Verifier] checks it
+// without the vault, as it does all proofs. From an earlier view, the proof is about that position or time.
+func (w *View) ProveKey(key []byte) ([]byte, error) { return prove.Key(w.engine(), key) }
+
+// ProveHistory returns a proof of all versions of a key up to this view, deletes included.
+func (w *View) ProveHistory(key []byte) ([]byte, error) { return prove.History(w.engine(), key) }
+
+// ProveList returns a proof that a query has exactly these live keys and versions, up to its limit. From an earlier
+// view it proves the state after the last commit at or before that position or time, which it must first rebuild.
+func (w *View) ProveList(q Query) ([]byte, error) {
+	return proofOf(prove.List(w.engine(), ledger.Query(q)))
 }
 
-// Ops returns the ops of transaction seq, also of a wide one.
-func (w *View) Ops(seq uint64) ([]record.Op, error) {
-	line, tx, err := w.transaction(seq)
-	if err != nil {
-		return nil, err
-	}
-	ops, _, err := w.ledger.opsOf(line, seq, tx)
-	return ops, err
+// ProveCount returns a proof of how many keys of a query are live. The query must not set Limit, Reverse or Compact.
+func (w *View) ProveCount(q Query) ([]byte, error) {
+	return proofOf(prove.Count(w.engine(), ledger.Query(q)))
 }
 
-// transaction reads the record of a transaction.
-func (w *View) transaction(seq uint64) (line []byte, tx *record.Tx, err error) {
-	if line, err = w.Record(seq); err != nil {
-		return nil, nil, err
-	}
-	rec, err := record.Parse(line)
-	if err != nil {
-		return nil, nil, fmt.Errorf("%w: record %d: %w", ErrDamaged, seq, err)
-	}
-	tx, ok := rec.Body.(*record.Tx)
-	if !ok {
-		return nil, nil, fmt.Errorf("%w: record %d is a %s, not a transaction", ErrNotFound, seq, rec.Kind)
-	}
-	return line, tx, nil
+// ProveRecord returns the C2SP tlog-proof that a record is in the log. Its extra line holds the record.
+func (w *View) ProveRecord(seq uint64) ([]byte, error) { return prove.Record(w.engine(), seq) }
+
+// ProveOp returns a proof of one op of a transaction, counted from 0, that does not reveal the others of a wide one.
+func (w *View) ProveOp(seq, number uint64) ([]byte, error) { return prove.Op(w.engine(), seq, number) }
+
+// ProveSigned returns a proof that a transaction has its actor's signature, with all its ops.
+// [proof.Result.CheckActor] verifies the signature.
+func (w *View) ProveSigned(seq uint64) ([]byte, error) { return prove.Signed(w.engine(), seq) }
+
+// ProveConsistency returns a proof that the first oldSize records are unchanged. With an older checkpoint, it shows
+// that the log has only grown.
+func (w *View) ProveConsistency(oldSize uint64) ([]byte, error) {
+	return prove.Consistency(w.engine(), oldSize)
 }
 
-// OfKind yields the seqs of the records of a kind under the view's checkpoint, the newest first, from
-// the index. That has no list of transactions and commits: [ErrInvalid]. An error is the last that it yields.
-func (w *View) OfKind(kind string) iter.Seq2[uint64, error] {
-	return func(yield func(uint64, error) bool) {
-		if kind == record.KindTx || kind == record.KindCommit {
-			yield(0, fmt.Errorf("%w: kind %q is not indexed, because most records are transactions or commits; read the log instead", ErrInvalid, kind))
-			return
-		}
-		if strings.ContainsRune(kind, 0) { // it ends a kind in the index, whose sound rows would then look damaged
-			yield(0, fmt.Errorf("%w: kind %.64q must not contain a zero byte", ErrInvalid, kind))
-			return
-		}
-		l, before := w.ledger, w.head.Size
-		older := func(seq uint64, err error) bool {
-			if err == nil && seq >= before {
-				return true
-			}
-			before = seq
-			return yield(seq, l.damaged(err)) && err == nil
-		}
-		// Memory first: what leaves it meanwhile is in segments by then, and met twice.
-		for _, seq := range l.recent.ofKind(kind) {
-			if !older(seq, nil) {
-				return
-			}
-		}
-		if kind != record.KindBlock {
-			l.index.Documents(kind)(older)
-			return
-		}
-		var blocks []uint64 // which the index has in ascending order
-		for seq, err := range l.index.Blocks() {
-			if blocks = append(blocks, seq); err != nil {
-				older(0, err)
-				return
-			}
-		}
-		for _, seq := range slices.Backward(blocks) {
-			if !older(seq, nil) {
-				return
-			}
-		}
-	}
+// ProveTransition returns a proof that the group of records after the first size leads to the state that its commit
+// names. size must be 0 or the end of a group that has a successor; otherwise the error is [ErrNotFound]. It is cheap for
+// the newest group, and for the one after the group that was proven last. For others it rebuilds the earlier state.
+func (w *View) ProveTransition(size uint64) ([]byte, error) {
+	return proofOf(prove.Transition(w.engine(), size))
+}
+
+// ProveHandover returns a proof of the log's present key, for those who know an older one; see [proof.Verifier.Follow].
+func (w *View) ProveHandover() ([]byte, error) { return prove.Handover(w.engine()) }
+
+// Prove returns the proof of any kind whose [proof.Result.Subject] is subject.
+func (w *View) Prove(subject string) ([]byte, error) {
+	return proofOf(prove.Subject(w.engine(), subject))
+}
+
+func proofOf(file []byte, err error) ([]byte, error) { return file, public(err) }
+
+// Resource returns what a client of the C2SP tlog-tiles protocol fetches: "checkpoint", "tile/<L>/<N>[.p/<W>]" or
+// "tile/entries/<N>[.p/<W>]", and also "handover" for [View.ProveHandover]. Any other path, or one beyond the view's
+// size, is [ErrNotFound]. If others cosign the vault's checkpoints, the checkpoint is the newest that they have signed.
+func (w *View) Resource(path string) (body []byte, contentType string, err error) {
+	return prove.Resource(w.engine(), path)
 }

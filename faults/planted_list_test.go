@@ -4,17 +4,17 @@ package faults
 var planted = []row{
 	// A sync is missing.
 	{
-		"the write-ahead log is not synced", ". TestCrashStates", "internal/wal/write.go",
+		"the write-ahead log is not synced", "internal/vault TestCrashStates", "internal/wal/write.go",
 		`if !w.unsynced {`,
 		`if BUG { w.unsynced = false }; if !w.unsynced {`,
 	},
 	{
-		"the log is not synced", ". TestCrashStates", "internal/journal/write.go",
+		"the log is not synced", "internal/vault TestCrashStates", "internal/journal/write.go",
 		`err := w.f.Sync()`,
 		`var err error; if !BUG { err = w.f.Sync() }`,
 	},
 	{
-		"a sync of the log that failed is good the next time", ". TestFailedSyncBesideAnother", "internal/journal/write.go",
+		"a sync of the log that failed is good the next time", "internal/vault TestFailedSyncBesideAnother", "internal/journal/write.go",
 		`if w.failed != nil {`,
 		`if w.failed != nil && !BUG {`,
 	},
@@ -24,79 +24,79 @@ var planted = []row{
 		`if known == nil || !BUG && !bytes.Equal(known.note, note) {`,
 	},
 	{
-		"open blocks are not synced", ". TestCrashStates", "internal/block/sync.go",
+		"open blocks are not synced", "internal/vault TestCrashStates", "internal/block/sync.go",
 		`return b.w.Sync()`,
 		`if BUG { return nil }; return b.w.Sync()`,
 	},
 	{
-		"a sync of the log is taken for one of what was written beside it", ". TestWrittenDuringSync", "internal/journal/write.go",
+		"a sync of the log is taken for one of what was written beside it", "internal/vault TestWrittenDuringSync", "internal/journal/write.go",
 		`w.synced = max(w.synced, writes[i])`,
 		`if BUG { writes[i] = w.writes }; w.synced = max(w.synced, writes[i])`,
 	},
 	{
-		"a sync of a block is taken for one of what was written beside it", ". TestWrittenDuringSync", "internal/block/sync.go",
+		"a sync of a block is taken for one of what was written beside it", "internal/vault TestWrittenDuringSync", "internal/block/sync.go",
 		`d.b.synced = max(d.b.synced, d.gen)`,
 		`if BUG { d.gen = d.b.written }; d.b.synced = max(d.b.synced, d.gen)`,
 	},
 	{
-		"an index of another history is believed", ". TestIndexOfAnotherHistory", "start.go",
-		`v.indexedBy != got {`,
-		`v.indexedBy != got && !BUG {`,
+		"an index of another history is believed", "internal/vault TestIndexOfAnotherHistory", "internal/ledger/start.go",
+		`l.Startup.indexedBy != got {`,
+		`l.Startup.indexedBy != got && !BUG {`,
 	},
 	{
-		"a file gets its name before it is synced", ". TestCrashStates", "internal/fsx/publish.go",
+		"a file gets its name before it is synced", "internal/vault TestCrashStates", "internal/fsx/publish.go",
 		`err = f.Sync()`,
 		`if !BUG { err = f.Sync() }`,
 	},
 	{
-		"the folder of a new file is not synced", ". TestCrashStates", "internal/fsx/dir.go",
+		"the folder of a new file is not synced", "internal/vault TestCrashStates", "internal/fsx/dir.go",
 		`err = d.syncFolder(folder)`,
 		`if !BUG { err = d.syncFolder(folder) }`,
 	},
 	{
-		"the folder of the write-ahead log is not synced", ". TestCrashStates", "internal/fsx/folder.go",
+		"the folder of the write-ahead log is not synced", "internal/vault TestCrashStates", "internal/fsx/folder.go",
 		`if err := d.disk.SyncDir(name); err != nil {`,
 		`if BUG && name == "wal" { return nil }; if err := d.disk.SyncDir(name); err != nil {`,
 	},
 	{
-		"the folder of the log is not synced", ". TestCrashStates", "internal/fsx/folder.go",
+		"the folder of the log is not synced", "internal/vault TestCrashStates", "internal/fsx/folder.go",
 		`func (d Dir) syncFolder(name string) error {`,
 		`func (d Dir) syncFolder(name string) error { if BUG && name == "log" { return nil };`,
 	},
 	{
-		"the folder of open blocks is not synced", ". TestCrashStates", "internal/fsx/dir.go",
+		"the folder of open blocks is not synced", "internal/vault TestCrashStates", "internal/fsx/dir.go",
 		`f, err = d.disk.Open(name, d.createMode(name)); err == nil {`,
 		`f, err = d.disk.Open(name, d.createMode(name)); err == nil && !(BUG && folder == "blocks/open") {`,
 	},
 	{
-		"the folder above a new one is not synced", ". TestCrashStates", "internal/fsx/folder.go",
+		"the folder above a new one is not synced", "internal/vault TestCrashStates", "internal/fsx/folder.go",
 		`err = d.syncFolder(parent)`,
 		`if !BUG { err = d.syncFolder(parent) }`,
 	},
 	{
-		"the folder of a new vault is not synced", ". TestCrashStates", "internal/fsx/folder.go",
+		"the folder of a new vault is not synced", "internal/vault TestCrashStates", "internal/fsx/folder.go",
 		`return d.syncFolder(parent)`,
 		`if BUG { return nil }; return d.syncFolder(parent)`,
 	},
 	{
-		"the folder of a sealed block is not synced", ". TestCrashStates", "internal/fsx/publish.go",
+		"the folder of a sealed block is not synced", "internal/vault TestCrashStates", "internal/fsx/publish.go",
 		`if err := d.disk.Link(from, to); err != nil {`,
 		`if err := d.disk.Link(from, to); BUG || err != nil {`,
 	},
 	{
-		"the folder of a checkpoint is not synced", ". TestCrashStates", "internal/fsx/publish.go",
+		"the folder of a checkpoint is not synced", "internal/vault TestCrashStates", "internal/fsx/publish.go",
 		`err = d.disk.Rename(temp, name)`,
 		`if err = d.disk.Rename(temp, name); BUG && err == nil { return nil }`,
 	},
 	{
-		"what a killed process wrote is not synced", ". TestKillBeforeTheSync", "internal/wal/write.go",
+		"what a killed process wrote is not synced", "internal/vault TestKillBeforeTheSync", "internal/wal/write.go",
 		`if err := errors.Join(f.Sync(), f.Close()); err != nil {`,
 		`if BUG { continue }; if err := errors.Join(f.Sync(), f.Close()); err != nil {`,
 	},
 	{
-		"a recovered log is not synced", ". TestKillBeforeTheSync", "recover.go",
-		`return s, v.journal.Sync()`,
-		`if BUG { return s, nil }; return s, v.journal.Sync()`,
+		"a recovered log is not synced", "internal/vault TestKillBeforeTheSync", "internal/vault/recover.go",
+		`return s, r.ledger.Journal.Sync()`,
+		`if BUG { return s, nil }; return s, r.ledger.Journal.Sync()`,
 	},
 	{
 		"what a recovery finds in a block is not written again", "internal/block TestRestoreAlwaysWrites", "internal/block/restore.go",
@@ -106,26 +106,26 @@ var planted = []row{
 
 	// Readers are cut off.
 	{
-		"nothing is read once writing has failed", ". TestFailureIsFinal", "view.go",
-		`line, err := w.vault.journal.Line(seq)`,
-		`if p := w.vault.poison.Load(); BUG && p != nil { return nil, *p }; line, err := w.vault.journal.Line(seq)`,
+		"nothing is read once writing has failed", "internal/vault TestFailureIsFinal", "internal/ledger/view.go",
+		`line, err := w.ledger.Journal.Line(seq)`,
+		`if err := w.ledger.owner.Writable(); BUG && err != nil && w.ledger.ReadOnly == "" { return nil, err }; line, err := w.ledger.Journal.Line(seq)`,
 	},
 	{
-		"a reader finds a block neither open nor sealed", ". TestReaderAfterAnyOperation", "settle.go",
-		`v.dropSealed(readable)`,
-		`v.dropSealed(map[bool]uint64{false: readable, true: 1 << 62}[BUG])`,
+		"a reader finds a block neither open nor sealed", "internal/ledger TestReaderAfterAnyOperation", "internal/vault/settle.go",
+		`p.dropSealed(readable)`,
+		`p.dropSealed(map[bool]uint64{false: readable, true: 1 << 62}[BUG])`,
 	},
 	{
-		"", "", "open.go",
-		`if v.longer {
+		"", "", "internal/ledger/load.go",
+		`if l.Startup.Longer {
 		// A block may`,
-		`if v.longer && !BUG {
+		`if l.Startup.Longer && !BUG {
 		// A block may`,
 	},
 
 	// Something comes too early.
 	{
-		"a log file begins before the last one is synced", ". TestCrashStates", "internal/journal/write.go",
+		"a log file begins before the last one is synced", "internal/vault TestCrashStates", "internal/journal/write.go",
 		`if err := l.syncAll(); err != nil {`,
 		`if BUG {} else if err := l.syncAll(); err != nil {`,
 	},
@@ -137,29 +137,29 @@ var planted = []row{
 		if err := w.mark(f); err != nil {`,
 	},
 	{
-		"a receipt goes out while its group is synced", ". TestCrashesBesideCallers", "persist.go",
+		"a receipt goes out while its group is synced", "internal/ledger TestCrashesBesideCallers", "internal/vault/persist.go",
 		`// (or a whole one, which it keeps): the group was never acknowledged.`,
-		`if early, err := v.newView(g.after, g.commit); BUG && err == nil { v.reply(g, early); g.waiting = nil }`,
+		`if early, err := c.newView(g.after, g.commit); BUG && err == nil { c.reply(g, early); g.waiting = nil }`,
 	},
 	{
-		"acknowledged before the sync", ". TestCrashStates", "persist.go",
-		`if err := v.wal.Sync(); err != nil {`,
-		`sync := v.wal.Sync; if BUG { sync = func() error { return nil } }; if err := sync(); err != nil {`,
+		"acknowledged before the sync", "internal/vault TestCrashStates", "internal/vault/persist.go",
+		`if err := c.wal.Sync(); err != nil {`,
+		`sync := c.wal.Sync; if BUG { sync = func() error { return nil } }; if err := sync(); err != nil {`,
 	},
 	{
-		"", "", "persist.go",
-		`if err := v.relieve(); err != nil {`,
-		`if BUG { _ = v.wal.Sync() }; if err := v.relieve(); err != nil {`,
+		"", "", "internal/vault/persist.go",
+		`if err := c.relieve(); err != nil {`,
+		`if BUG { _ = c.wal.Sync() }; if err := c.relieve(); err != nil {`,
 	},
 	{
-		"signed before the sync", ". TestCrashStates", "persist.go",
-		`if err := v.wal.Append(w); err != nil {`,
-		`if BUG { early, _ := v.newView(g.after, g.commit); v.view.Store(early) }; if err := v.wal.Append(w); err != nil {`,
+		"signed before the sync", "internal/vault TestCrashStates", "internal/vault/persist.go",
+		`if err := c.wal.Append(w); err != nil {`,
+		`if BUG { early, _ := c.newView(g.after, g.commit); c.ledger.Current.Store(early) }; if err := c.wal.Append(w); err != nil {`,
 	},
 	{
-		"published before the sync", ". TestCrashStates", "persist.go",
-		`if err := v.reserve(w, g.admits, size); err != nil {`,
-		`if BUG { early, _ := v.newView(g.after, g.commit); _ = v.dir.Replace("checkpoint", early.note) }; if err := v.reserve(w, g.admits, size); err != nil {`,
+		"published before the sync", "internal/vault TestCrashStates", "internal/vault/persist.go",
+		`if err := c.reserve(w, g.admits, size); err != nil {`,
+		`if BUG { early, _ := c.newView(g.after, g.commit); _ = c.ledger.Dir.Replace("checkpoint", early.Note()) }; if err := c.reserve(w, g.admits, size); err != nil {`,
 	},
 	{
 		"the next group is written before the sync of this one returned", "internal/wal TestOrderOfCalls", "internal/wal/write.go",
@@ -167,9 +167,9 @@ var planted = []row{
 		`if !BUG { return ErrUnsynced }`,
 	},
 	{
-		"the write-ahead log forgets before log and blocks are synced", ". TestCrashStates", "persist.go",
-		`if err := v.file(w, g.admits, g.seals); err != nil {`,
-		`if BUG { v.wal.Forget(w.Height) }; if err := v.file(w, g.admits, g.seals); err != nil {`,
+		"the write-ahead log forgets before log and blocks are synced", "internal/vault TestCrashStates", "internal/vault/persist.go",
+		`if err := c.file(w, g.admits, g.seals); err != nil {`,
+		`if BUG { c.wal.Forget(w.Height) }; if err := c.file(w, g.admits, g.seals); err != nil {`,
 	},
 
 	// A failure is not taken seriously.
@@ -179,19 +179,19 @@ var planted = []row{
 		`func (w *WAL) Sync() error { if BUG && w.unsynced { _ = w.cur.f.Sync() }`,
 	},
 	{
-		"a failed sync is only logged", ". TestFailureIsFinal", "persist.go",
-		`return v.poisoned("syncing the write-ahead log", err)`,
-		`if !BUG { return v.poisoned("syncing the write-ahead log", err) }`,
+		"a failed sync is only logged", "internal/vault TestFailureIsFinal", "internal/vault/persist.go",
+		`return c.vault.poisoned("syncing the write-ahead log", err)`,
+		`if !BUG { return c.vault.poisoned("syncing the write-ahead log", err) }`,
 	},
 	{
-		"a disk that is full half-way only refuses", ". TestFailureIsFinal", "persist.go",
-		`return v.poisoned("writing log and blocks", err)`,
-		`if BUG && errors.Is(err, fsx.ErrNoSpace) { return err }; return v.poisoned("writing log and blocks", err)`,
+		"a disk that is full half-way only refuses", "internal/vault TestFailureIsFinal", "internal/vault/persist.go",
+		`return c.vault.poisoned("writing log and blocks", err)`,
+		`if BUG && errors.Is(err, fsx.ErrNoSpace) { return err }; return c.vault.poisoned("writing log and blocks", err)`,
 	},
 	{
-		"the index keeps what was refused", ". TestFullDiskLifts", "commit.go",
-		`v.index.Cut(key, g.before.next)`,
-		`if !BUG { v.index.Cut(key, g.before.next) }`,
+		"the index keeps what was refused", "internal/vault TestFullDiskLifts", "internal/vault/commit.go",
+		`c.ledger.Index.Cut(key, g.before.Next)`,
+		`if !BUG { c.ledger.Index.Cut(key, g.before.Next) }`,
 	},
 
 	// Recovery takes away too much.
@@ -201,44 +201,44 @@ var planted = []row{
 		`if BUG || later < 0 {`,
 	},
 	{
-		"groups are cut that a checkpoint covers", ". TestCheckpointTellsOfALostGroup", "published.go",
-		`if head.Size > s.size {`,
-		`if BUG { return nil }; if head.Size > s.size {`,
+		"groups are cut that a checkpoint covers", "internal/vault TestCheckpointTellsOfALostGroup", "internal/vault/published.go",
+		`if head.Size > s.Size {`,
+		`if BUG { return nil }; if head.Size > s.Size {`,
 	},
 	{
-		"lines that nothing explains are cut", ". TestRepairTakesNoRecordAway", "recover.go",
-		`n, err := firstNonzero(f, at.Offset)`,
-		`n, err := firstNonzero(f, at.Offset); if BUG { n = -1 }`,
+		"lines that nothing explains are cut", "internal/repair TestRepairTakesNoRecordAway", "internal/vaultdir/logend.go",
+		`n, err := FirstNonzero(f, at.Offset)`,
+		`n, err := FirstNonzero(f, at.Offset); if BUG { n = -1 }`,
 	},
 
 	// The order of things.
 	{
-		"two processes write", ". TestOneWriter", "store.go",
-		`lock, err := s.host.Disk.Lock(lockFile, s.host.Owner)`,
-		`lock, err := s.host.Disk.Lock(lockFile, s.host.Owner); if BUG && err != nil { lock, err = io.NopCloser(nil), nil }`,
+		"two processes write", "internal/vault TestOneWriter", "internal/store/store.go",
+		`lock, err := s.host.Disk.Lock(vaultdir.LockFile, s.host.Owner)`,
+		`lock, err := s.host.Disk.Lock(vaultdir.LockFile, s.host.Owner); if BUG && err != nil { lock, err = io.NopCloser(nil), nil }`,
 	},
 	{
-		"an idempotency id has two effects", ". TestOneEffect", "recent.go",
-		`if ok && first.req == r.req {`,
-		`if BUG { return false, nil }; if ok && first.req == r.req {`,
+		"an idempotency id has two effects", "internal/vault TestOneEffect", "internal/vault/idempotency.go",
+		`if ok && first.Req == r.req {`,
+		`if BUG { return false, nil }; if ok && first.Req == r.req {`,
 	},
 	{
-		"times go back", ". TestTimeStandsStillAndGoesBack", "sequence.go",
-		`t.After(v.tip.time)`,
-		`BUG || t.After(v.tip.time)`,
+		"times go back", "internal/vault TestTimeStandsStillAndGoesBack", "internal/vault/sequence.go",
+		`t.After(c.ledger.Tip.Time)`,
+		`BUG || t.After(c.ledger.Tip.Time)`,
 	},
 	{
-		"a restored vault goes on in the same epoch", ". TestBackupRestoreAdopt", "adopt.go",
-		`v.tip.epoch++`,
-		`if !BUG { v.tip.epoch++ }`,
+		"a restored vault goes on in the same epoch", "internal/backup TestBackupRestoreAdopt", "internal/vault/adopt.go",
+		`c.ledger.Tip.Epoch++`,
+		`if !BUG { c.ledger.Tip.Epoch++ }`,
 	},
 	{
-		"a repair takes a stranger's history", ". TestRepairTakesNoOtherHistory", "repairhistory.go",
+		"a repair takes a stranger's history", "internal/repair TestRepairTakesNoOtherHistory", "internal/repair/repairhistory.go",
 		`if !ok || c.Height >= w.commits ||`,
 		`if BUG || !ok || c.Height >= w.commits ||`,
 	},
 	{
-		"a mirror follows another history", ". TestFork", "sync_offer.go",
+		"a mirror follows another history", "internal/delta TestFork", "internal/delta/sync_offer.go",
 		`case root != o.shown.Root:`,
 		`case !BUG && root != o.shown.Root:`,
 	},
@@ -265,9 +265,9 @@ var planted = []row{
 		`if !BUG && got != want {`,
 	},
 	{
-		"pages of the state are believed though they have another root", ". TestPagesOfAnotherState", "replay.go",
-		`if got := v.tip.state.Root(); got != want {`,
-		`if got := v.tip.state.Root(); !BUG && got != want {`,
+		"pages of the state are believed though they have another root", "internal/vault TestPagesOfAnotherState", "internal/ledger/replay.go",
+		`if got := l.Tip.State.Root(); got != want {`,
+		`if got := l.Tip.State.Root(); !BUG && got != want {`,
 	},
 	{
 		"a line has more than one form", "record TestSurplus", "record/scan.go",
@@ -380,9 +380,9 @@ var planted = []row{
 		`!BUG && must != (p == nil) {`,
 	},
 	{
-		"a proof and its checkpoint are of two moments", ". TestHeldView", "prove.go",
-		`p = proof.KeyProof{Space: w.space, Key: key, Commit: w.commit, Checkpoint: w.note}`,
-		`p = proof.KeyProof{Space: w.space, Key: key, Commit: w.commit, Checkpoint: w.note}; if BUG { p.Checkpoint = w.vault.View().note }`,
+		"a proof and its checkpoint are of two moments", "internal/vault TestHeldView", "internal/prove/prove.go",
+		`p = proof.KeyProof{Space: w.Space(), Key: key, Commit: w.CommitText(), Checkpoint: w.Note()}`,
+		`p = proof.KeyProof{Space: w.Space(), Key: key, Commit: w.CommitText(), Checkpoint: w.Note()}; if BUG { p.Checkpoint = w.Ledger().View().Note() }`,
 	},
 
 	// A cluster.
@@ -424,9 +424,9 @@ var planted = []row{
 		`if BUG { read = 0 }; if err := s.await(ctx, read); err != nil {`,
 	},
 	{
-		"who does not lead any more refuses on what it knows", "cluster TestDeposedRefuses", "replica.go",
-		`if err := v.shared.Confirm(); err != nil {`,
-		`if err := v.shared.Confirm(); !BUG && err != nil {`,
+		"who does not lead any more refuses on what it knows", "cluster TestDeposedRefuses", "internal/vault/replica.go",
+		`if err := r.shared.Confirm(); err != nil {`,
+		`if err := r.shared.Confirm(); !BUG && err != nil {`,
 	},
 	{
 		"a group counts in a later term than it was proposed in", "cluster TestOldTerm", "cluster/replica.go",
@@ -439,9 +439,9 @@ var planted = []row{
 		`_ = needs; if !BUG { upTo = min(upTo, needs-1) }`,
 	},
 	{
-		"a long value is decided before others have it", "cluster TestLongValueSurvives", "replica.go",
-		`if v.shared == nil || !v.leads() {`,
-		`if BUG || v.shared == nil || !v.leads() {`,
+		"a long value is decided before others have it", "cluster TestLongValueSurvives", "internal/vault/replica.go",
+		`if r.shared == nil || !r.leads() {`,
+		`if BUG || r.shared == nil || !r.leads() {`,
 	},
 	{
 		"a long value is swept away before its group can come", "cluster TestSweep", "cluster/brought.go",
@@ -490,14 +490,14 @@ var planted = []row{
 				r.broken = err`,
 	},
 	{
-		"a group that a replica had before a restart may be another one", "cluster TestDiverged", "replica.go",
-		`return v.has(g) // from before a restart`,
-		`if BUG { return nil }; return v.has(g)`,
+		"a group that a replica had before a restart may be another one", "cluster TestDiverged", "internal/vault/replica.go",
+		`return r.has(g) // from before a restart`,
+		`if BUG { return nil }; return r.has(g)`,
 	},
 	{
-		"a new leader does not know what was done already", "cluster TestSimulation", "replay.go",
-		`key := idemKey{tx.Actor, tx.ID}`,
-		`key := idemKey{tx.Actor, tx.ID}; if BUG && v.shared != nil { key.id = "" }`,
+		"a new leader does not know what was done already", "cluster TestSimulation", "internal/ledger/replay.go",
+		`key := IdemKey{tx.Actor, tx.ID}`,
+		`key := IdemKey{tx.Actor, tx.ID}; if BUG && !l.owner.Standalone() { key.Id = "" }`,
 	},
 	{
 		"a replica leaves a group out", "cluster TestSimulation", "cluster/shard.go",
@@ -505,9 +505,9 @@ var planted = []row{
 		`if BUG && e.Index%100 == 0 || r == nil || r.vault.Load() == nil || own && e.Index > r.closed {`,
 	},
 	{
-		"a vault stays closed after a failed write", "cluster TestFailedWrite", "commit.go",
-		`v.tellDamage(wrapped)`,
-		`if !BUG { v.tellDamage(wrapped) }`,
+		"a vault stays closed after a failed write", "cluster TestFailedWrite", "internal/vault/commit.go",
+		`v.replica.tellDamage(wrapped)`,
+		`if !BUG { v.replica.tellDamage(wrapped) }`,
 	},
 	{
 		"a damaged replica is given up although no other is whole", "cluster TestRottenReplicas", "cluster/install.go",

@@ -1,0 +1,105 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+
+	"graven/internal/fsx"
+	"graven/internal/vaultdir"
+	"graven/proof"
+	"graven/record"
+)
+
+// In reads a backup in a folder: the manifest, and of each file as much as
+// it says. What else is there is passed over.
+func In(disk fsx.Disk) Reader { return &backupFolder{dir: fsx.NewDir(disk, nil)} }
+
+type backupFolder struct {
+	dir  fsx.Dir
+	m    *Manifest
+	next int // file
+	f    fsx.File
+}
+
+// Next implements [Reader].
+func (b *backupFolder) Next() (string, io.Reader, error) {
+	if b.f != nil {
+		if err := b.f.Close(); err != nil {
+			return "", nil, err
+		}
+		b.f = nil
+	}
+	if b.m == nil {
+		in, err := b.dir.Open(ManifestFile)
+		if errors.Is(err, fs.ErrNotExist) {
+			return "", nil, ErrNoBackup
+		}
+		if err != nil {
+			return "", nil, err
+		}
+		b.f = in // a backup under way may replace the file, but not this one
+		b.m, err = ReadSavedManifest(in)
+		return ManifestFile, io.NewSectionReader(in, 0, math.MaxInt64), err
+	}
+	for b.next < len(b.m.Files) {
+		f := b.m.Files[b.next]
+		b.next++
+		name := f.Path()
+		in, err := b.dir.Open(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // the restore names it
+		}
+		if err != nil {
+			return "", nil, err
+		}
+		b.f = in
+		if former := b.former(f); former != nil {
+			return name, bytes.NewReader(former), nil
+		}
+		size, err := in.Size()
+		if f.Grows {
+			size = min(size, f.Size)
+		}
+		return name, io.NewSectionReader(in, 0, size), err
+	}
+	return "", nil, io.EOF
+}
+
+// former is a file of keys or authority as it is listed, if another one stands in its place: a
+// backup that was interrupted may have brought newer ones. What they were before follows from
+// how the log came to them.
+func (b *backupFolder) former(f backedUp) []byte {
+	switch f.Name {
+	case vaultdir.AuthorityFile, vaultdir.SuccessionFile, vaultdir.LogPub, vaultdir.CosignerPub:
+	default:
+		return nil
+	}
+	if got, err := b.dir.ReadFile(f.Name, vaultdir.MaxSetAside); err != nil || record.IDOf(got) == f.Hash {
+		return nil
+	}
+	text, err := b.dir.ReadFile(vaultdir.SuccessionFile, vaultdir.MaxSetAside)
+	if err != nil {
+		return nil
+	}
+	s, err := proof.ParseSuccession(text)
+	if err != nil {
+		return nil
+	}
+	for i, doc := range s.Documents {
+		was := [][]byte{append(bytes.Clone(doc), '\n'), proof.Succession{Records: s.Records[:i+1], Documents: s.Documents[:i+1]}.Append(nil)}
+		if a, err := record.ParseAuthority(doc); err == nil {
+			for _, k := range a.Keys {
+				was = append(was, []byte(k.VKey+"\n"))
+			}
+		}
+		for _, text := range was {
+			if record.IDOf(text) == f.Hash {
+				return text
+			}
+		}
+	}
+	return nil
+}

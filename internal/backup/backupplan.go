@@ -1,0 +1,318 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"time"
+
+	"graven/internal/base"
+	"graven/internal/block"
+	"graven/internal/fsx"
+	"graven/internal/logscan"
+	"graven/internal/vault"
+	"graven/internal/vaultdir"
+	"graven/merkle"
+	"graven/proof"
+	"graven/record"
+	"graven/rescue"
+)
+
+// planned is a file that a backup is to hold. Everything but the bytes is known
+// before the first of them is copied, so the manifest is too.
+type planned struct {
+	backedUp
+	private bool                      // for its owner only
+	write   func(w io.Writer) error   // puts out its bytes, as they are now
+	explain func(got record.ID) error // what is wrong when they have another hash
+	pass    *base.MeterPass           // counts the bytes that are put out; may be nil
+}
+
+// backupPlan is a backup at the position of a published checkpoint. The files of
+// open blocks stay open, since the vault's owner may seal and remove them at any
+// time; close gives them back.
+type backupPlan struct {
+	v     *vault.Vault // open for reading at that position
+	head  proof.Checkpoint
+	note  []byte
+	time  time.Time
+	files []planned // log files last: they are what the rest hangs on
+	notes []string
+	open  []io.Closer
+	total int64 // bytes of all files
+}
+
+func (p *backupPlan) close() error {
+	var errs []error
+	for _, f := range p.open {
+		errs = append(errs, f.Close())
+	}
+	return errors.Join(append(errs, p.v.Close())...)
+}
+
+// planBackup verifies the log up to the vault's position and lists what belongs
+// to it. roots are those at sizes that the caller asks for. read is told the bytes of the log.
+func planBackup(ctx context.Context, v *vault.Vault, o Options, roots map[uint64]merkle.Hash, read func(n int64)) (*backupPlan, error) {
+	w := v.View()
+	p := &backupPlan{v: v, head: w.Head(), note: w.Note()}
+	if w.CosignedNote() != nil {
+		p.note = w.CosignedNote()
+	}
+	// First of all, before their owner seals them.
+	walks, err := p.openBlocks()
+	if err != nil {
+		return p, err
+	}
+	l := logscan.NewLogReader(ctx, v.Ledger().Genesis, w.Head().Size, logscan.LogFilesOf(v.Ledger().Dir))
+	l.Roots, l.Read = roots, read
+	if err := l.Run(); err != nil {
+		return p, err
+	}
+	if root := l.Scan.Tree.Root(); root != w.Head().Root {
+		return p, fmt.Errorf("%w: the first %d records of the log have root %v, the published checkpoint says %v", base.ErrDamaged, w.Head().Size, root, w.Head().Root)
+	}
+	p.time = l.Scan.Time
+	for _, rec := range l.Scan.Blocks {
+		p.add(p.sealed(rec))
+	}
+	unnamed, err := p.sealedMeanwhile(l.Scan.Blocks)
+	if err != nil {
+		return p, err
+	}
+	walks = append(walks, unnamed...)
+	for _, walk := range walks {
+		f, err := p.openBlock(ctx, walk)
+		if err != nil {
+			return p, err
+		}
+		p.add(f)
+	}
+	if err := p.around(o); err != nil {
+		return p, err
+	}
+	for _, part := range l.Parts {
+		p.add(p.logFile(part))
+	}
+	if len(p.files) > maxBackupFiles {
+		return p, fmt.Errorf("%w: the vault has %d files, but a backup can hold at most %d", base.ErrUnsupported, len(p.files), maxBackupFiles)
+	}
+	return p, nil
+}
+
+func (p *backupPlan) add(f planned) {
+	p.files = append(p.files, f)
+	p.total += f.Size
+}
+
+// manifest is what the backup will say of itself.
+func (p *backupPlan) manifest() *Manifest {
+	m := &Manifest{vault: p.v.Ledger().Genesis.Vault, name: p.v.Ledger().Genesis.Name, time: p.time, Note: p.note, head: p.head}
+	files := make([]backedUp, 0, len(p.files))
+	for _, f := range p.files {
+		files = append(files, f.backedUp)
+	}
+	m.list(files)
+	return m
+}
+
+// logFile is a log file as far as it was verified.
+func (p *backupPlan) logFile(part logscan.LogPart) planned {
+	f := p.part(part.Name(), part.Size)
+	f.Hash = part.Hash
+	f.explain = func(got record.ID) error {
+		return fmt.Errorf("%w: %s: the first %d bytes changed during the backup, from SHA-256 %s to %s", base.ErrDamaged, part.Name(), part.Size, part.Hash.Hex(), got.Hex())
+	}
+	return f
+}
+
+// part is the beginning of a file of the vault.
+func (p *backupPlan) part(name string, size int64) planned {
+	f := planned{backedUp: backedUp{Name: name, Size: size}}
+	f.write = func(w io.Writer) error {
+		in, err := p.v.Ledger().Dir.Open(name)
+		if err != nil {
+			return base.WrapDamage(fmt.Errorf("%s: %w", name, err))
+		}
+		n, err := io.Copy(w, io.NewSectionReader(in, 0, size))
+		if err == nil && n < size {
+			err = fmt.Errorf("%w: %s ends at offset %d, expected %d bytes", base.ErrDamaged, name, n, size)
+		}
+		return errors.Join(err, in.Close())
+	}
+	return f
+}
+
+// sealed is a sealed block, whose record says its hash.
+func (p *backupPlan) sealed(rec record.Block) planned {
+	f := planned{backedUp: backedUp{Name: SealedBlock(rec.ID), Hash: rec.ID, Size: int64(rec.Size)}}
+	f.write = func(w io.Writer) error {
+		mended, err := p.v.Ledger().Blocks.CopySealed(rec, w)
+		if mended > 0 {
+			p.mended(f.Name, mended)
+		}
+		return base.WrapDamage(err)
+	}
+	f.explain = func(got record.ID) error {
+		err := fmt.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run graven repair --from with another backup to restore the file", base.ErrDamaged, f.Name, rec.Size, got.Hex())
+		p.v.Ledger().Blocks.CheckSealed(rec, func(d *block.Damage) {
+			if d.What != "file" {
+				err = errors.Join(err, d) // where in it
+			}
+		})
+		return err
+	}
+	return f
+}
+
+func SealedBlock(id record.ID) string {
+	return "blocks/sealed/" + id.Hex()[:2] + "/" + id.Hex() + ".blk"
+}
+
+func OpenBlockName(class string, number uint64) string {
+	return fmt.Sprintf("blocks/open/%s-%08d.blk", class, number)
+}
+
+// openBlocks opens the files of all open blocks that hold what the log mentions.
+func (p *backupPlan) openBlocks() (walks []*vaultdir.OpenWalk, err error) {
+	for _, b := range p.v.Ledger().Blocks.OpenBlocks() {
+		if b.Count == 0 {
+			continue
+		}
+		in, err := p.v.Ledger().Dir.Open(OpenBlockName(b.Class, b.Number))
+		if err != nil {
+			return nil, err
+		}
+		p.open = append(p.open, in)
+		walks = append(walks, p.walk(in, b.Class, b.Number, b.Count))
+	}
+	return walks, nil
+}
+
+// sealedMeanwhile opens the blocks that no record before the position names, and that were
+// sealed, and their open files removed, before this reader came. In the backup they are
+// open blocks, as they were at the position.
+func (p *backupPlan) sealedMeanwhile(named []record.Block) (walks []*vaultdir.OpenWalk, err error) {
+	ids := map[record.ID]bool{}
+	for _, rec := range named {
+		ids[rec.ID] = true
+	}
+	for _, at := range p.v.Ledger().Startup.Mentioned.Classes {
+		for number := range at.Number + 1 {
+			id, count, ok := p.v.Ledger().Blocks.SealedOf(at.Class, number)
+			if !ok || ids[id] {
+				continue
+			}
+			if number == at.Number {
+				count = at.Count
+			}
+			in, err := p.v.Ledger().Dir.Open(SealedBlock(id))
+			if err != nil {
+				return nil, err
+			}
+			p.open = append(p.open, in)
+			walks = append(walks, p.walk(in, at.Class, number, int(count)))
+		}
+	}
+	return walks, nil
+}
+
+// walk reads the first frames of a numbered block from a file.
+func (p *backupPlan) walk(in fsx.File, class string, number uint64, count int) *vaultdir.OpenWalk {
+	w := &vaultdir.OpenWalk{Name: OpenBlockName(class, number), In: in, Count: count, Mend: p.healed}
+	w.Header = block.AppendHeader(nil, block.Header{Vault: p.v.Ledger().Genesis.Vault, Class: class, Number: number})
+	return w
+}
+
+// healed is the second copy of an artifact; nil if there is none.
+func (p *backupPlan) healed(id record.ID) []byte {
+	b, err := p.v.Ledger().Blocks.ReadHealed(id)
+	if err != nil {
+		return nil
+	}
+	return b
+}
+
+// mended notes that second copies took the place of artifacts that rotted.
+func (p *backupPlan) mended(name string, n int) {
+	p.notes = append(p.notes, fmt.Sprintf("%s: %d damaged artifacts have an intact second copy, which the backup uses instead", name, n))
+}
+
+// openBlock is the part of an open block that the log mentions, every artifact
+// of it hashed.
+func (p *backupPlan) openBlock(ctx context.Context, w *vaultdir.OpenWalk) (planned, error) {
+	name := w.Name
+	sum := sha256.New()
+	size, err := w.Copy(&ctxWriter{ctx, sum})
+	if err != nil {
+		return planned{}, err
+	}
+	if w.Mended > 0 {
+		p.mended(name, w.Mended)
+	}
+	f := planned{backedUp: backedUp{Name: name, Hash: record.ID(sum.Sum(nil)), Size: size}}
+	f.write = func(to io.Writer) error {
+		_, err := w.Copy(to)
+		return err
+	}
+	f.explain = func(record.ID) error { return fmt.Errorf("%w: %s changed while it was read", base.ErrDamaged, name) }
+	return f, nil
+}
+
+// around are the files that stand around log and blocks.
+func (p *backupPlan) around(o Options) error {
+	v := p.v
+	readme, script := rescue.Files()
+	p.bytes("README.txt", readme)
+	p.bytes("rescue.sh", script)
+	p.bytes("checkpoint", p.note)
+	a := v.View().Authority()
+	copies := a.Copies()
+	for _, name := range slices.Sorted(maps.Keys(copies)) {
+		p.bytes(name, copies[name])
+	}
+	p.bytes(vaultdir.PolicyFile, append(slices.Clone(v.View().Policy().Text), '\n'))
+	for i, name := range []string{vaultdir.LogPub, vaultdir.CosignerPub} {
+		if i < len(a.Vkeys) {
+			p.bytes(name, []byte(a.Vkeys[i]+"\n"))
+		}
+	}
+	p.bytes(vaultdir.CleanFile, vaultdir.CleanMark(p.head.Size))
+	// Whoever puts the folder itself into a store has made a restore, too.
+	p.bytes(vaultdir.RestoredFile, vaultdir.RestoredMark(p.head.Size))
+	if !o.WithKeys {
+		return nil
+	}
+	// Others may change the keys meanwhile, and these may be encrypted: whose they are, the files
+	// say that announce writes behind them and before them.
+	inStep := a.IsAnnounced(v.Ledger().Dir)
+	for _, name := range []string{vaultdir.LogKey, vaultdir.CosignerKey} {
+		b, err := v.Ledger().Dir.ReadFile(name, 8192)
+		if errors.Is(err, fs.ErrNotExist) && name == vaultdir.CosignerKey {
+			p.notes = append(p.notes, name+" is missing from the vault, so it is not in the backup")
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("reading a signing key for the backup: %w", err)
+		}
+		p.bytes(name, b)
+		p.files[len(p.files)-1].private = true
+	}
+	if s := vaultdir.Succeeded(v.Ledger().Dir, v.Ledger().Genesis); !inStep || s != nil && uint64(len(s.Reigns)) > a.Number+1 {
+		return fmt.Errorf("%w: a key rotation is in progress; try again in a moment; if a crash interrupted the rotation, first run a command that writes", base.ErrBusy)
+	}
+	return nil
+}
+
+// bytes adds a small file.
+func (p *backupPlan) bytes(name string, b []byte) {
+	p.add(planned{
+		backedUp: backedUp{Name: name, Hash: record.IDOf(b), Size: int64(len(b))},
+		write:    func(w io.Writer) error { _, err := w.Write(b); return err },
+		explain:  func(record.ID) error { return fmt.Errorf("%w: %s changed in memory", base.ErrDamaged, name) },
+	})
+}

@@ -1,0 +1,55 @@
+package backup
+
+import (
+	"strings"
+
+	"graven/internal/base"
+	"graven/internal/store"
+)
+
+// backupMeter reports the progress of a backup. Sealed blocks that the earlier backup has are not
+// read again, so they are not in the total. The log is read twice: to plan, and to copy.
+type backupMeter struct {
+	base.Meter
+	earlier *Manifest       // nil: there is none
+	scan    *base.MeterPass // the first pass over the log
+}
+
+// newBackupMeter takes its total from the files on disk, until the plan gives the exact one.
+func newBackupMeter(s *store.Store, name string, earlier *Manifest, o Options) *backupMeter {
+	m := &backupMeter{Meter: base.Meter{Tell: o.Progress}, earlier: earlier}
+	if o.Progress == nil {
+		return m
+	}
+	info := s.Describe(name)
+	if earlier != nil {
+		info.BlockBytes = max(0, info.BlockBytes-earlier.info().SealedBytes)
+	}
+	m.Total = info.LogBytes + info.BlockBytes
+	m.scan = m.Pass(info.LogBytes/2, info.LogBytes)
+	return m
+}
+
+// planned sets the exact total.
+func (m *backupMeter) planned(p *backupPlan) {
+	m.Total = m.Done
+	for i := range p.files {
+		m.Total += m.share(&p.files[i])
+	}
+}
+
+func (m *backupMeter) share(f *planned) int64 {
+	if strings.HasPrefix(f.Name, "log/") {
+		return f.Size - f.Size/2
+	}
+	if _, had := m.earlier.File(f.Name); had && strings.HasPrefix(f.Name, "blocks/sealed/") {
+		return 0
+	}
+	return f.Size
+}
+
+// file begins the pass that copies f.
+func (m *backupMeter) file(f *planned) *base.MeterPass {
+	f.pass = m.Pass(m.share(f), f.Size)
+	return f.pass
+}

@@ -1,0 +1,41 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+
+	"graven/internal/base"
+	"graven/internal/vaultdir"
+	"graven/merkle"
+)
+
+// ClassName is the class that a tx record without a class means.
+func (l *Ledger) ClassName(class string) string {
+	if class == "" {
+		return l.Genesis.Class
+	}
+	return class
+}
+
+// Damaged makes an error of a lower room one of the hall's. Derived files that are
+// damaged are noted, to be made again.
+func (l *Ledger) Damaged(err error) error {
+	if err == nil || errors.Is(err, base.ErrDamaged) {
+		return err
+	}
+	l.Condemn(err)
+	if err = l.wayOut(base.WrapDamage(err)); errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrDerived) {
+		l.owner.Damaged(err)
+	}
+	return err
+}
+
+// leafDamage says where the bytes lie that are not the leaf they should be.
+func (l *Ledger) leafDamage(seq uint64, want merkle.Hash, line []byte) error {
+	at, err := l.Journal.Position(seq)
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: %s, offset %d: record %d has leaf hash %v, the tree says %v",
+		base.ErrDamaged, vaultdir.LogName(at.File), at.Offset, seq, merkle.LeafHash(line), want)
+}

@@ -1,0 +1,63 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"graven/internal/base"
+	"graven/internal/vault"
+)
+
+// ReaderOf opens a vault as a reader beside a writer does, at its published
+// checkpoint, for the caller alone. What is not published yet is published first
+// if that is for this process to do.
+func (s *Store) ReaderOf(ctx context.Context, name string) (*vault.Vault, error) {
+	if !s.opts.ReadOnly {
+		v, err := s.Vault(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if err := v.Publish(); err != nil && !errors.Is(err, base.ErrReadOnly) {
+			return nil, err
+		}
+	} else if err := s.Unlock(ctx, name); err != nil {
+		return nil, err
+	}
+	beside := &Store{host: s.host, opts: s.opts, task: s.task, dir: s.dir, vaults: map[string]*vault.Vault{}}
+	beside.opts.ReadOnly = true
+	v, err := beside.open(ctx, name)
+	if err != nil {
+		return nil, base.OfVault(name, err)
+	}
+	return v, nil
+}
+
+// Unlock is for a store that was opened for reading, and does nothing to others. It recovers a
+// vault that was not closed cleanly, if nobody holds the store, and gives up the lock that
+// readers share: that would keep writers out for as long as a backup or a sync takes. Vaults are
+// read up to their published checkpoints from then on.
+func (s *Store) Unlock(ctx context.Context, name string) error {
+	if !s.opts.ReadOnly {
+		return nil
+	}
+	end, err := s.Claim(name)
+	if err != nil {
+		return err
+	}
+	defer end()
+	if err := s.CheckVault(ctx, name); err != nil {
+		return err
+	}
+	if s.lock == nil {
+		return nil
+	}
+	if _, _, err := s.recoverFirst(ctx, name, s.VaultDir(name)); err != nil {
+		return base.OfVault(name, err)
+	}
+	if s.lock == nil {
+		return nil
+	}
+	err = s.lock.Close()
+	s.lock = nil
+	return err
+}

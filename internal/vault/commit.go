@@ -1,0 +1,377 @@
+package vault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"time"
+
+	"graven/internal/base"
+)
+
+// committer gives transactions their order and makes them durable. Its loop is the only goroutine that moves the
+// ledger's tip, and it runs one persist at a time beside itself.
+type committer struct {
+	component
+	wal base.Persist // fixed: nil if read-only
+
+	queue    chan *Request
+	chores   chan *chore
+	unsigned chan struct{} // buffered 1: the group that is durable waits for its signature
+	stopped  chan struct{} // closed when the commit loop has ended
+
+	room       []byte                   // loop: memory for the lines of the next group
+	pending    map[artifactKey]struct{} // loop: on their way into blocks
+	markedOpen bool                     // persist: meta/host/clean says open
+
+	filing sync.Mutex // held by whoever writes to the log files
+}
+
+// Commit makes a transaction durable and returns its receipt. It encodes and
+// hashes in the caller's goroutine, waits for the group that takes the
+// transaction in, and returns when that group is synced and signed.
+//
+// A replica that does not lead hands the transaction to the one that does, and returns when it
+// is here too. With an idempotency id that also mends a change of leaders in the middle.
+//
+// If ctx ends while the transaction waits, nothing of it was or will be
+// written and the error is ctx's ([base.ErrBusy] if it could not even be queued). If
+// ctx ends later, the transaction goes on and the error is [base.ErrUnknown]; with
+// an idempotency id, committing it again gives the answer, also where the policy
+// would not allow it any more.
+func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
+	if err := v.Writable(); err != nil {
+		return nil, err
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	r, err := v.Encode(tx)
+	if err != nil {
+		return nil, err
+	}
+	if err := v.Heal(r); err != nil {
+		if v.ended.Load() { // it read files that were closed under it
+			return nil, fmt.Errorf("vault %q: %w", v.ledger.Name, base.ErrClosed)
+		}
+		return nil, err
+	}
+	if v.replica.leads() {
+		if err := r.TakeContents(); err != nil {
+			return nil, err
+		}
+		receipt, err := v.committer.submit(ctx, r)
+		if v.replica.shared == nil || !errors.Is(err, base.ErrNotLeader) && (r.id == "" || !errors.Is(err, base.ErrUnknown) || ctx.Err() != nil) {
+			return receipt, err
+		}
+	}
+	return v.replica.forward(ctx, r)
+}
+
+// submit queues a request and waits for its answer.
+func (c *committer) submit(ctx context.Context, r *Request) (*Receipt, error) {
+	select {
+	case c.queue <- r:
+	case <-c.stopped:
+		r.Contents.release(false)
+		return nil, fmt.Errorf("vault %q: %w", c.ledger.Name, base.ErrClosed)
+	case <-ctx.Done():
+		r.Contents.release(false)
+		return nil, fmt.Errorf("%w: %d transactions are already waiting: %w", base.ErrBusy, cap(c.queue), ctx.Err())
+	}
+	select {
+	case d := <-r.Done:
+		return d.Receipt, d.Err
+	case <-c.stopped:
+		if r.claim() { // it still stood in the queue
+			r.Contents.release(false)
+			return nil, fmt.Errorf("vault %q: %w", c.ledger.Name, base.ErrClosed)
+		}
+	case <-ctx.Done():
+		if r.claim() {
+			r.Contents.release(false)
+			return nil, ctx.Err() // the committer will pass over it
+		}
+	}
+	select {
+	case d := <-r.Done:
+		return d.Receipt, d.Err
+	default:
+	}
+	if ctx.Err() == nil {
+		return nil, fmt.Errorf("vault %q: %w", c.ledger.Name, base.ErrClosed)
+	}
+	return nil, fmt.Errorf("%w: %w", base.ErrUnknown, ctx.Err())
+}
+
+// claim reports whether the caller of it is the first: the committer claims a
+// request when it gives it a place, a caller that gives up claims it so that
+// the committer never will.
+func (r *Request) claim() bool { return r.claimed.CompareAndSwap(false, true) }
+
+func (r *Request) answer(receipt *Receipt, err error) {
+	// Of a poisoned vault nobody knows whether the group was durable: its values
+	// stay, and the next open sweeps away what no record names.
+	r.Contents.release(err == nil || errors.Is(err, base.ErrPoisoned) || errors.Is(err, base.ErrUnknown))
+	r.Done <- requestDone{receipt, err}
+}
+
+// commitLoop is the committer: the only goroutine that touches the tip. It
+// fills a group while the group before it syncs; a lone transaction goes at
+// once; nothing waits for a timer, but for those whom a cluster gathers.
+func (com *committer) commitLoop() {
+	defer close(com.stopped)
+	var filling *group // being filled; nil if nothing waits
+	var syncing *group // handed to persist; nil if none
+	result := make(chan error, 1)
+	stop := com.vault.stop
+	var past rounds
+	for {
+		if filling != nil && syncing == nil {
+			runtime.Gosched() // whoever was answered just now may have more, and come along
+			com.drain(filling)
+			if com.vault.replica.shared != nil {
+				com.gather(filling, &past)
+			}
+			syncing, filling = filling, nil
+			past.began = com.ledger.Host.Now()
+			if !com.Dispatch(syncing, result) {
+				syncing = nil
+			}
+			continue
+		}
+		if stop == nil && filling == nil && syncing == nil {
+			return
+		}
+		queue, chores := com.queue, com.chores
+		if stop == nil || filling != nil && com.closed(filling) {
+			queue = nil
+		}
+		if filling != nil || syncing != nil {
+			chores = nil
+		}
+		select {
+		case c := <-chores:
+			c.done <- c.do()
+		case r := <-queue:
+			if filling == nil {
+				filling = com.NewGroup()
+			}
+			com.Take(filling, r)
+		case <-com.unsigned: // again and again, as long as nobody signs
+			if filling != nil {
+				com.revert(filling)
+				filling.refuse(fmt.Errorf("vault %q: %w", com.ledger.Name, base.ErrNoSigner))
+				filling = nil
+			}
+		case err := <-result:
+			select {
+			case <-com.unsigned: // it was signed meanwhile
+			default:
+			}
+			past.ended(com.ledger.Host.Now(), syncing, filling)
+			com.Persisted(syncing, filling, err)
+			if err != nil {
+				filling = nil
+			}
+			syncing = nil
+		case <-stop:
+			stop = nil // finish what was taken, take nothing more
+		}
+	}
+}
+
+// closed reports whether a group has reached a cap.
+func (c *committer) closed(g *group) bool {
+	return g.broken != nil || g.ops >= c.ledger.Options.BatchOps || g.bytes >= c.ledger.Options.BatchBytes
+}
+
+// drain takes what waits, up to the caps.
+func (c *committer) drain(g *group) {
+	for !c.closed(g) {
+		select {
+		case r := <-c.queue:
+			c.Take(g, r)
+		default:
+			return
+		}
+	}
+}
+
+// rounds is what the committer knows of the groups that went to the other replicas.
+type rounds struct {
+	began time.Time
+	took  time.Duration // the last one
+	// callers is how many were answered by the last one or waited behind it: who writes all the
+	// time is among them.
+	callers int
+	skip    int // so many more groups go at once
+	pause   int // how many did so last time
+}
+
+// longestRound bounds what a clock that is set can make of a round.
+const longestRound = 20 * time.Millisecond
+
+func (r *rounds) ended(now time.Time, answered, filling *group) {
+	r.took = min(max(0, now.Sub(r.began)), longestRound)
+	r.callers = len(answered.waiting)
+	if filling != nil {
+		r.callers += len(filling.waiting)
+	}
+}
+
+// gather lets those who were answered just now come along with their next transactions. To the
+// replicas a group costs much, however small it is, and who misses it waits for two. It waits half
+// a round for each next one, and a round in all. When callers do not come back, it stops trying for
+// a while. A lone caller never waits.
+func (c *committer) gather(g *group, r *rounds) {
+	callers, came := r.callers, len(g.waiting)
+	r.callers = 0
+	if r.skip > 0 {
+		r.skip--
+		return
+	}
+	for end := c.ledger.Host.Now().Add(r.took); len(g.waiting) < callers && !c.closed(g) && c.ledger.Host.Now().Before(end); {
+		select {
+		case request := <-c.queue:
+			c.Take(g, request)
+			c.drain(g)
+		case <-c.ledger.Host.After(r.took / 2):
+			if 2*(len(g.waiting)-came) < callers-came {
+				r.pause = min(2*r.pause+1, 63)
+				r.skip = r.pause
+			}
+			return
+		case <-c.vault.stop:
+			return
+		}
+	}
+	r.pause = 0
+}
+
+// Take gives one request its place in the group, or its error.
+func (c *committer) Take(g *group, r *Request) {
+	if !r.claim() {
+		return // its caller gave up before it had a place
+	}
+	if !c.vault.replica.leads() {
+		r.answer(nil, fmt.Errorf("vault %q: %w", c.ledger.Name, base.ErrNotLeader))
+		return
+	}
+	if err := c.sequence(g, r); err != nil {
+		// What it was judged against may not be durable yet: it hears of it
+		// with the group, or that the group itself was refused.
+		g.waiting = append(g.waiting, waiter{r: r, err: err})
+	}
+}
+
+// Dispatch seals a group and starts to persist it. It reports false if there
+// was nothing to persist.
+func (c *committer) Dispatch(g *group, result chan<- error) bool {
+	c.atBorder(g)
+	if g.records == 0 && g.broken == nil && !c.mustRecord(g) { // only refusals, and retries of what is durable by now
+		if c.vault.replica.shared != nil {
+			go func() { result <- c.vault.replica.confirm(g) }()
+			return true
+		}
+		c.reply(g, c.vault.View())
+		return false
+	}
+	err := g.broken
+	if err == nil {
+		err = c.takeSeals(g)
+	}
+	if err == nil {
+		err = c.seal(g)
+	}
+	if err != nil {
+		// The state cannot be read, or our own records do not encode: nothing was
+		// written, nothing is lost.
+		c.revert(g)
+		g.refuse(err)
+		return false
+	}
+	go func() { result <- c.persist(g) }()
+	return true
+}
+
+// Persisted handles the end of a persist: on success the group is durable and
+// answered already; if it was refused before its first byte, it and what was
+// built on it are taken back.
+func (c *committer) Persisted(g, next *group, err error) {
+	if err == nil {
+		c.forgetPending(g)
+		if cap(g.lines) <= 1<<20 {
+			c.room = g.lines[:0]
+		}
+		return
+	}
+	if next != nil {
+		c.revert(next)
+		if errors.Is(err, base.ErrUnknown) {
+			next.refuse(fmt.Errorf("vault %q: %w", c.ledger.Name, base.ErrNotLeader)) // this one never left
+		} else {
+			next.refuse(err)
+		}
+	}
+	c.revert(g)
+	g.refuse(err)
+}
+
+// revert takes a group back out of the tip, the index and the idempotency ids.
+// Groups are reverted newest first.
+func (c *committer) revert(g *group) {
+	for _, key := range g.touched {
+		c.ledger.Index.Cut(key, g.before.Next)
+	}
+	c.ledger.Recent.Cut(g.before.Next, g.txs)
+	c.forgetPending(g)
+	c.giveBackSeals(g)
+	c.ledger.Tip = g.before
+}
+
+// forgetPending ends the time in which a group's artifacts are known only to
+// the committer: they are in the blocks now, or were taken back.
+func (c *committer) forgetPending(g *group) {
+	for class, arts := range g.artifacts {
+		for _, a := range arts {
+			delete(c.pending, artifactKey{class, a.ID})
+		}
+	}
+	for _, b := range g.admits {
+		delete(c.pending, artifactKey{"", b.ID})
+	}
+}
+
+func (g *group) refuse(err error) {
+	for _, w := range g.waiting {
+		w.r.answer(nil, err)
+	}
+}
+
+// Writable says why the vault cannot be written, or nil.
+func (v *Vault) Writable() error {
+	if v.ended.Load() {
+		return fmt.Errorf("vault %q: %w", v.ledger.Name, base.ErrClosed)
+	}
+	if v.ledger.ReadOnly != "" {
+		return fmt.Errorf("vault %q: %w: %s", v.ledger.Name, base.ErrReadOnly, v.ledger.ReadOnly)
+	}
+	if err := v.poison.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// poisoned makes the vault refuse every later write: after a failed write or
+// sync nobody knows what the disk holds, and trying again would hide it.
+func (v *Vault) poisoned(doing string, err error) error {
+	wrapped := fmt.Errorf("vault %q: %w: %s: %w; open the store again to recover to the last durable commit", v.ledger.Name, base.ErrPoisoned, doing, err)
+	if v.poison.CompareAndSwap(nil, &wrapped) {
+		v.ledger.Options.Logger.Error("a write failed; the vault accepts no more writes until it is reopened", "vault", v.ledger.Name, "doing", doing, "err", err)
+		v.replica.tellDamage(wrapped)
+	}
+	return *v.poison.Load()
+}

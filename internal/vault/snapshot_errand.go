@@ -1,0 +1,93 @@
+package vault
+
+import (
+	"context"
+
+	"graven/internal/block"
+	"graven/internal/ledger"
+	"graven/record"
+)
+
+// Errand is what the maker of a snapshot asks of the committer, by the same queue as
+// any transaction: nobody waits for a snapshot, and a snapshot waits for one group.
+// Exactly one of its fields before the results is set.
+type Errand struct {
+	Border bool             // tell where the log stands between two groups
+	flush  bool             // let what waits to be recorded go into a group, also if nobody writes
+	record *record.Snapshot // write this record
+
+	at border // the result of border
+}
+
+// border is a vault between two groups. Everything in it is of that moment, and does
+// not change.
+type border struct {
+	view *ledger.View
+	mark block.Mark // what had entered the blocks; later artifacts go to new ones
+	runs uint64     // of the index that had ended
+	from uint64     // the first record behind those
+}
+
+// Ask does an errand. The error is that of [Vault.Commit].
+func (c *committer) Ask(ctx context.Context, e *Errand) (*Receipt, error) {
+	r := &Request{errand: e, Done: make(chan requestDone, 1)}
+	if !c.ledger.Options.Scripted {
+		return c.submit(ctx, r)
+	}
+	g := c.NewGroup() // the caller's goroutine is the committer
+	c.Take(g, r)
+	result := make(chan error, 1)
+	if c.Dispatch(g, result) {
+		c.Persisted(g, nil, <-result)
+	}
+	d := <-r.Done
+	return d.Receipt, d.Err
+}
+
+// sequenceErrand gives an errand its place in a group.
+func (c *committer) sequenceErrand(g *group, r *Request) error {
+	seq := c.ledger.Tip.Next
+	if r.errand.record != nil {
+		mark := c.markOf(g)
+		if err := c.add(g, r.errand.record); err != nil {
+			c.backTo(g, mark)
+			return err
+		}
+	}
+	g.errands = append(g.errands, r.errand)
+	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: c.ledger.Tip.Time})
+	return nil
+}
+
+// atBorder does the errands that are about the border before a group, which is about
+// to be persisted; the one before it is. The committer calls it, so nothing moves
+// meanwhile.
+func (c *committer) atBorder(g *group) {
+	var at *border
+	for _, e := range g.errands {
+		if !e.Border {
+			continue
+		}
+		if at == nil {
+			run := g.before.Run
+			at = &border{view: c.ledger.View(), mark: c.ledger.Blocks.Mark(), runs: run.Number, from: run.From}
+			// A crash from here on leaves blocks that end early. They are sealed by
+			// the next settle, or if nothing was written behind them go on.
+			for _, class := range c.ledger.Blocks.Classes() {
+				c.ledger.Blocks.Advance(class)
+			}
+		}
+		e.at = *at
+	}
+}
+
+// mustRecord reports whether a group without records has to be written because
+// somebody waits for the records of sealed blocks.
+func (c *committer) mustRecord(g *group) bool {
+	for _, e := range g.errands {
+		if e.flush && c.vault.publisher.hasWaiting() {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,34 @@
+package vaultdir
+
+import (
+	"errors"
+	"io/fs"
+
+	"graven/internal/fsx"
+)
+
+// VaultInfo is what the files of a vault say about it. Nothing in it is verified.
+type VaultInfo struct {
+	ID         string // empty if the first record cannot be read
+	Name       string // in the first record; a mirror may have another name in its store
+	Restored   bool   // it must be adopted before it can be written
+	Mirror     bool
+	Keys       bool  // the log's signing key is in the vault's folder
+	LogBytes   int64 // on disk
+	BlockBytes int64 // on disk
+}
+
+// DescribeVault is [store.Store.Describe] for any copy of a vault's folder, such as a backup.
+func DescribeVault(disk fsx.Disk) VaultInfo {
+	dir := fsx.NewDir(disk, nil)
+	info := VaultInfo{LogBytes: SizeBelow(dir, "log"), BlockBytes: SizeBelow(dir, "blocks")}
+	if g, err := ReadGenesis(dir); err == nil {
+		info.ID, info.Name = g.Vault.String(), g.Name
+	}
+	mirror, _ := ReadMirror(dir)
+	info.Mirror = mirror != ""
+	_, info.Restored, _ = ReadRestored(dir)
+	_, err := dir.Stat(LogKey)
+	info.Keys = !errors.Is(err, fs.ErrNotExist)
+	return info
+}
