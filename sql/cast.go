@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -103,5 +104,18 @@ func (b *binder) common(what string, list ...*node) (types.Type, error) {
 	if t.Kind == types.Unknown {
 		t = types.Of(types.Text)
 	}
+	if slices.ContainsFunc(list, func(n *node) bool { return n != nil && n.needsPlain(t) }) {
+		t = t.Plain()
+	}
 	return t, nil
+}
+
+// needsPlain reports whether a quoted literal or a parameter keeps others from giving it their length or precision,
+// which would cut or round it. Only char(n) stays for a literal that fits, because its padding is shown by its type.
+func (n *node) needsPlain(t types.Type) bool {
+	if n.typ.Kind != types.Unknown || n.isConst && n.value == nil {
+		return false
+	}
+	text, _ := n.value.(string)
+	return t.Kind != types.Padded || !n.isConst || utf8.RuneCountInString(text) >= int(t.Mod)
 }

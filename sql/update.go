@@ -172,6 +172,10 @@ func (b *binder) assignments(t *tables.Table, list []syntax.Assign, s *scope) (t
 
 // columnValue checks a value for a column, which may be DEFAULT.
 func (b *binder) columnValue(t *tables.Table, column *tables.Column, x syntax.Expr, s *scope) (n *node, err error) {
+	text := column.Default
+	if m := b.catalog.Domains[column.Domain]; m != nil && text == "" {
+		text = m.Default
+	}
 	switch _, is := x.(*syntax.Default); {
 	case !is:
 		n, err = b.expr(x, s)
@@ -181,9 +185,9 @@ func (b *binder) columnValue(t *tables.Table, column *tables.Column, x syntax.Ex
 			return sessionOf(e).nextNumber(sessionOf(e).ctx, q)
 		})
 		n.wild = true
-	case column.Default != "":
+	case text != "":
 		defer b.readStored(false)()
-		n, err = b.defaultValue(column.Default)
+		n, err = b.defaultValue(text)
 	default:
 		n, err = b.expr(&syntax.Const{Kind: syntax.NullConst}, s)
 	}

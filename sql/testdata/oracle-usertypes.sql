@@ -130,3 +130,8 @@ CREATE TABLE bad_default (id serial, a int, n numeric(2,1) DEFAULT 100);
 INSERT INTO bad_default (a) SELECT 1 WHERE false;
 INSERT INTO bad_default (n) SELECT 1 WHERE false;
 SELECT nextval('bad_default_id_seq');
+CREATE DOMAIN usual_word AS text DEFAULT 'w';
+CREATE TABLE with_words (id int PRIMARY KEY, a usual_word, b usual_word DEFAULT 'own');
+INSERT INTO with_words VALUES (1, 'x', 'y');
+UPDATE with_words SET a = DEFAULT, b = DEFAULT RETURNING *;
+INSERT INTO with_words VALUES (1, 'x', 'y') ON CONFLICT (id) DO UPDATE SET (a, b) = (DEFAULT, 'z') RETURNING *;

@@ -13,6 +13,7 @@ import (
 type inPublic struct{}
 
 func (inPublic) User() string                     { return "ada" }
+func (inPublic) Dumping() bool                    { return false }
 func (inPublic) Database() string                 { return "main" }
 func (inPublic) RelationVisible(name string) bool { return !strings.Contains(name, ".") }
 
