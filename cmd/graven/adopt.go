@@ -85,7 +85,7 @@ func (a *app) adopt(ctx context.Context, newest string, nothingNewer bool, keys 
 	return a.withStore(ctx, false, func(s *graven.Store) error {
 		r, err := s.Adopt(ctx, a.conf.Vault, o)
 		if errors.Is(err, graven.ErrLost) {
-			return &advisedError{err, "Nothing was changed. The vault can still be read. Look for a newer backup, or for the disk that held the vault."}
+			return withHint(err, "Nothing was changed. The vault can still be read. Look for a newer backup, or for the disk that held the vault.")
 		}
 		if errors.Is(err, graven.ErrInvalid) && !a.conf.VaultGiven { // another vault may be meant
 			err = errors.Join(err, a.noteUnadopted(ctx, s))

@@ -188,7 +188,7 @@ func (o *outcomes) err(command string) error {
 	if len(o.failed) > 0 {
 		text = fmt.Sprintf("the %s failed for %d of %s: %s", command, len(o.failed), countOf(max(len(o.items), len(o.failed)), "vault"), strings.Join(o.failed, ", "))
 	}
-	return &advisedError{&summaryError{text, o.errs}, ""}
+	return withHint(&summaryError{text, o.errs}, "")
 }
 
 // summaryError stands for errors that were printed already.

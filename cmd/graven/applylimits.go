@@ -43,7 +43,7 @@ func overLimit(field string, value, limit int) error {
 func (b *applyBudget) addOp(op *appliedOp) error {
 	b.ops++
 	if err := overLimit("ops", b.ops, record.MaxOps); err != nil {
-		return &advisedError{err, "Nothing was written. Split the input into several transactions, for example with split -l 100000."}
+		return withHint(err, "Nothing was written. Split the input into several transactions, for example with split -l 100000.")
 	}
 	b.names += len(op.media())
 	for _, name := range []*string{op.key, op.from, op.to} {

@@ -180,7 +180,7 @@ func (a *app) printRound(r audit.Report) error {
 
 // auditError gives an error of an auditor its exit code and its advice.
 func auditError(err error) error {
-	as := func(kind error, hint string) error { return &advisedError{&answeredError{err.Error(), kind}, hint} }
+	as := func(kind error, hint string) error { return withHint(&answeredError{err.Error(), kind}, hint) }
 	var f *audit.Finding
 	switch {
 	case errors.As(err, &f) && f.Dir == "":

@@ -268,7 +268,7 @@ func (a *app) applyProposal(ctx context.Context, names []string) error {
 // signedBy advises whose document was refused because too few keys have signed it.
 func signedBy(err error) error {
 	if errors.Is(err, graven.ErrDenied) {
-		return &advisedError{err, "See whose signatures are required with: graven authority. To collect them, start with graven authority propose, graven policy set --propose or graven witnesses set --propose."}
+		return withHint(err, "See whose signatures are required with: graven authority. To collect them, start with graven authority propose, graven policy set --propose or graven witnesses set --propose.")
 	}
 	return err
 }

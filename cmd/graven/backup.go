@@ -127,7 +127,7 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 	diverged := map[string]bool{}
 	for i, name := range b.names {
 		if of, isLedger := reads.Of(name); isLedger && diverged[of] {
-			b.fail(name, &advisedError{fmt.Errorf("%w: the read ledger was left out, because the backup of vault %q is of another history", graven.ErrConflict, of), ""})
+			b.fail(name, withHint(fmt.Errorf("%w: the read ledger was left out, because the backup of vault %q is of another history", graven.ErrConflict, of), ""))
 			continue
 		}
 		r, err := b.vault(name, func(s *graven.Store, o graven.BackupOptions) (*graven.BackupReport, error) {
@@ -189,10 +189,10 @@ func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, e
 		"before": r.Before, "files": r.Files, "bytes": r.Bytes, "written": r.Written, "keys": r.Keys,
 	}, text)
 	if noKeys && !r.Keys && !b.info[name].Mirror { // a mirror never has keys
-		b.fail(name, &advisedError{
+		b.fail(name, withHint(
 			fmt.Errorf("the vault was backed up without its signing keys, because meta/keys/priv/log.skey is not in the store: %w", fs.ErrNotExist),
 			"If a signer has the keys, copy them from there. To back up only the data, leave out --with-keys.",
-		})
+		))
 	}
 	return r, nil
 }
@@ -239,15 +239,15 @@ func backupAdvice(err error, r *graven.BackupReport) error {
 	}
 	switch {
 	case errors.Is(err, graven.ErrNotEmpty):
-		return &advisedError{err, "Choose a new or empty directory, or one that holds an earlier backup of this vault."}
+		return withHint(err, "Choose a new or empty directory, or one that holds an earlier backup of this vault.")
 	case errors.Is(err, graven.ErrConflict):
-		return &advisedError{err, "Nothing was changed. Back up to a different directory, and find out why the vault and this backup differ."}
+		return withHint(err, "Nothing was changed. Back up to a different directory, and find out why the vault and this backup differ.")
 	case errors.Is(err, graven.ErrFull):
-		return &advisedError{err, "Free some disk space on the target and run the backup again; it resumes where it stopped." + still}
+		return withHint(err, "Free some disk space on the target and run the backup again; it resumes where it stopped."+still)
 	case errors.Is(err, graven.ErrDamaged) && r == nil:
-		return &advisedError{err, "The existing backup is damaged and cannot be extended or restored. To salvage its intact data, run sh rescue.sh OUT in its directory."}
+		return withHint(err, "The existing backup is damaged and cannot be extended or restored. To salvage its intact data, run sh rescue.sh OUT in its directory.")
 	case errors.Is(err, graven.ErrDamaged):
-		return &advisedError{err, "List all damage with: graven check\nRepair it with: graven repair --from BACKUP" + still}
+		return withHint(err, "List all damage with: graven check\nRepair it with: graven repair --from BACKUP"+still)
 	}
 	return err
 }

@@ -31,7 +31,7 @@ func (b *backupRun) toStream(ctx context.Context) error {
 	out := &errWriter{w: b.a.out}
 	err := b.writeArchive(ctx, out)
 	if errors.Is(out.err, syscall.ENOSPC) {
-		return &advisedError{err, "Free some disk space and run the backup again. The output so far is incomplete and cannot be restored."}
+		return withHint(err, "Free some disk space and run the backup again. The output so far is incomplete and cannot be restored.")
 	}
 	return err
 }

@@ -222,7 +222,7 @@ func (c *checkRun) report(r *graven.Report) error {
 		if slices.ContainsFunc(r.Findings, func(f graven.Finding) bool { return f.What == ledgerMissing(r.Vault) }) {
 			advice = c.a.restoreLedgerAdvice(r.Vault)
 		}
-		c.fail(r.Vault, &advisedError{fmt.Errorf("vault %q: %w: %s", r.Vault, errDamage, countOf(len(r.Findings), "finding")), advice})
+		c.fail(r.Vault, withHint(fmt.Errorf("vault %q: %w: %s", r.Vault, errDamage, countOf(len(r.Findings), "finding")), advice))
 	}
 	return nil
 }

@@ -218,7 +218,7 @@ func (a *app) clusterAddCommand() *cobra.Command {
 			}
 			t.Self, t.Known = &answer.Self, slices.DeleteFunc(answer.Nodes, func(o cluster.Member) bool { return o.ID == answer.Self.ID })
 			if err := ca.write(out, t); err != nil {
-				return &advisedError{err, "The node was already added to the cluster. Before you try again, run: graven cluster remove " + m.Name}
+				return withHint(err, "The node was already added to the cluster. Before you try again, run: graven cluster remove "+m.Name)
 			}
 			a.talk("Copy the ticket directory to the node's machine, and run there: graven --store DIR serve --cluster TICKET")
 			return a.print(answer.Self, func(w io.Writer) { fmt.Fprintln(w, out) })

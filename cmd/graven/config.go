@@ -82,6 +82,9 @@ type config struct {
 // settings are the keys that may stand in a file.
 var settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket", "sql-read-committed"}
 
+// loginFlags are the global flags for connecting and logging in to a server, each after a space.
+const loginFlags = " token-file server-ca client-cert client-key"
+
 const (
 	configFile   = "graven.toml"
 	defaultStore = "graven-data"

@@ -67,7 +67,7 @@ func (a *app) diffCommand() *cobra.Command {
 					return usage("--from %s is later than --to", from)
 				}
 				if errors.Is(err, graven.ErrNotFound) && !allDigits(from) {
-					return &advisedError{err, "To compare with the empty vault at its beginning, use --from 0."}
+					return withHint(err, "To compare with the empty vault at its beginning, use --from 0.")
 				}
 				if err == nil && table != "" {
 					table, err = findTable(v.View(), table) // a table that was created after --to is no mistake

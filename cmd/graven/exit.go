@@ -48,6 +48,9 @@ type advisedError struct {
 
 func (e *advisedError) Unwrap() error { return e.error }
 
+// withHint returns err with advice that replaces the usual advice for its kind. An empty hint means none.
+func withHint(err error, hint string) error { return &advisedError{err, hint} }
+
 // fullAt names the directory whose disk is full, if an error says that one is.
 func fullAt(dir string, err error) error {
 	if errors.Is(err, graven.ErrFull) {

@@ -31,7 +31,7 @@ func writeFile(ctx context.Context, name string, from io.WriterTo) error {
 	}
 	err := replace.CheckName(replace.Path(dir), base)
 	if _, collides := errors.AsType[*replace.CollisionError](err); collides {
-		return &advisedError{err, "Choose another file name, or use the existing spelling to replace that file."}
+		return withHint(err, "Choose another file name, or use the existing spelling to replace that file.")
 	}
 	if err != nil {
 		return err

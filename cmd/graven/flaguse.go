@@ -18,7 +18,6 @@ import (
 const (
 	keyFlags    = " passphrase-file signer-socket"
 	storeFlags  = " store lock-wait" + keyFlags
-	loginFlags  = " token-file server-ca client-cert client-key"
 	callFlags   = loginFlags + " consistency read-for read-case"
 	trustFlags  = " log-key trust-first-key"
 	serverFlags = " server" + callFlags + trustFlags

@@ -71,7 +71,7 @@ func (a *app) grantCommand() *cobra.Command {
 			return a.withLedger(cmd.Context(), false, func(v ledger) error {
 				seq, err := v.Grant(cmd.Context(), g)
 				if len(roles)+len(tables) == 0 && errors.Is(err, graven.ErrInvalid) {
-					return &advisedError{err, "Choose what the actor may do with --role, for example: graven grant " + quote(oneLine(g.Actor)) + " --role read"}
+					return withHint(err, "Choose what the actor may do with --role, for example: graven grant "+quote(oneLine(g.Actor))+" --role read")
 				}
 				if err != nil {
 					return err

@@ -131,10 +131,10 @@ func (a *app) importTree(ctx context.Context, v ledger, dir string, o filetree.I
 	r, err := tree.Import(ctx, treeVault{a, v, ctx})
 	p.end()
 	if errors.Is(err, filetree.ErrEmpty) {
-		return &advisedError{
+		return withHint(
 			usage("--delete: %s: %w, so the keys of all files would be deleted", dir, err),
 			"Nothing was changed. Check the path, and that its drive is mounted. If the files are really gone, add --allow-empty.",
-		}
+		)
 	}
 	if errors.Is(err, filetree.ErrUnrelated) {
 		return usage("--delete without --prefix: %w; give --prefix, or import without --delete first", err)
@@ -150,10 +150,10 @@ func (a *app) importTree(ctx context.Context, v ledger, dir string, o filetree.I
 	case err != nil:
 		return err
 	case r.Denied > 0:
-		return &advisedError{
+		return withHint(
 			fmt.Errorf("%w: %s could not be imported; see above", graven.ErrDenied, countOf(r.Failed, "file")),
 			"The other files are not affected. Leave out a refused file with --exclude, or store it under another key with graven put.",
-		}
+		)
 	case r.Failed > 0:
 		return fmt.Errorf("%s could not be imported; see above", countOf(r.Failed, "file"))
 	}

@@ -73,9 +73,7 @@ func (a *app) followServer(ctx context.Context, f *logFollower) error {
 		if err != nil {
 			return answered(err)
 		}
-		w := r.View().(*remoteView)
-		w.window.first, w.window.lines = f.next, [][]byte{line}
-		if err := f.step(ctx, w); err != nil || f.done {
+		if err := f.step(ctx, r.viewWithLine(f.next, line)); err != nil || f.done {
 			return err
 		}
 	}

@@ -28,10 +28,10 @@ func (a *app) checkRequiredKey(ctx context.Context, v *graven.Vault) error {
 		return err
 	}
 	if _, err := verifier.Follow(handover); err != nil {
-		return &advisedError{
+		return withHint(
 			fmt.Errorf("vault %q: %w: --log-key is neither its verifier key nor an earlier one", v.Name(), graven.ErrOtherKey),
 			"Check --store and --vault. To use a server, add --server URL.",
-		}
+		)
 	}
 	return nil
 }

@@ -18,10 +18,10 @@ func findTable(w view, text string) (string, error) {
 	if err != nil || found {
 		return name, err
 	}
-	return "", &advisedError{
+	return "", withHint(
 		fmt.Errorf("--table: %w: the vault has never had a table named %s", graven.ErrNotFound, proven.Quote(name)),
 		"Check the name and --vault. A view has no changes of its own. See the changes to all tables with: graven log --kind tx",
-	}
+	)
 }
 
 // findTable resolves the filter's table, which may still be created while the log is followed.

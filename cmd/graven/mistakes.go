@@ -21,7 +21,7 @@ import (
 
 // withUsageHint turns err into a usage error that prints hint and then points to cmd's help.
 func withUsageHint(err error, cmd *cobra.Command, hint string) error {
-	return &advisedError{&usageError{err}, hint + "\nSee: " + cmd.CommandPath() + " --help"}
+	return withHint(&usageError{err}, hint+"\nSee: "+cmd.CommandPath()+" --help")
 }
 
 // argsWithHint is like args, and prints hint if the check fails.
@@ -63,10 +63,10 @@ func missingAtSign(s string) error {
 		return nil
 	}
 	if info, err := os.Stat(s); err == nil && !info.IsDir() {
-		return &advisedError{
+		return withHint(
 			usage("%q is a file name, not a verifier key", s),
-			"To read the key from that file, put @ before its name: " + quote("@"+oneLine(s)),
-		}
+			"To read the key from that file, put @ before its name: "+quote("@"+oneLine(s)),
+		)
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func missingAtSign(s string) error {
 // signingKeyAdvice adds a hint to the error for a --sign file that was written as @FILE.
 func signingKeyAdvice(name string, err error) error {
 	if file, ok := strings.CutPrefix(name, "@"); ok && errors.Is(err, os.ErrNotExist) {
-		return &advisedError{err, "--sign takes a file name without @: --sign " + quote(oneLine(file))}
+		return withHint(err, "--sign takes a file name without @: --sign "+quote(oneLine(file)))
 	}
 	return err
 }
@@ -82,7 +82,7 @@ func signingKeyAdvice(name string, err error) error {
 // signerAdvice adds a hint to an error from checking a transaction's signature against --signer.
 func signerAdvice(err error) error {
 	if errors.Is(err, proof.ErrSignature) {
-		return &advisedError{err, "The transaction was not signed with the key in --signer. Check that this is the verifier key that the actor had at the time. If it is, do not accept the transaction as theirs."}
+		return withHint(err, "The transaction was not signed with the key in --signer. Check that this is the verifier key that the actor had at the time. If it is, do not accept the transaction as theirs.")
 	}
 	return err
 }
@@ -90,7 +90,7 @@ func signerAdvice(err error) error {
 // notAProofAdvice adds a hint to the error for a file whose first line is not that of a proof.
 func notAProofAdvice(err error) error {
 	if errors.Is(err, proof.ErrFormat) && strings.Contains(err.Error(), "proof file: line 1: ") {
-		return &advisedError{err, "This is not a proof file. Give the file that graven prove wrote. To compare a file with the proven value, add --value FILE."}
+		return withHint(err, "This is not a proof file. Give the file that graven prove wrote. To compare a file with the proven value, add --value FILE.")
 	}
 	return err
 }

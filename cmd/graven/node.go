@@ -40,10 +40,10 @@ func ofNoCluster(store string) error {
 	if _, err := os.Stat(filepath.Join(store, nodeFile)); err != nil {
 		return nil // what else is wrong, whoever opens it says
 	}
-	return &advisedError{
+	return withHint(
 		fmt.Errorf("store %s: %w: it belongs to a cluster node", store, graven.ErrReadOnly),
 		"Run it with graven serve --cluster TICKET, and write through a node with --server URL.",
-	}
+	)
 }
 
 // openNode makes the store a node of the cluster whose ticket is in a folder.
@@ -70,7 +70,7 @@ func (a *app) openNode(ctx context.Context, o *serveOptions) (*node, error) {
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, &advisedError{err, "Use --cluster-listen to listen on a different local address. The other nodes must still be able to reach this one at " + t.Self.Address + "."}
+		return nil, withHint(err, "Use --cluster-listen to listen on a different local address. The other nodes must still be able to reach this one at "+t.Self.Address+".")
 	}
 	log := slog.New(slog.NewTextHandler(a.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	way, err := cluster.Connect(mesh.Options{Cluster: id, Node: mesh.NodeID(t.Self.ID), Identity: who, Listener: netutil.LimitListener(l, maxPeers), Logger: log}, append(t.Founders, t.Known...))

@@ -145,7 +145,7 @@ func (a *app) withReads(ctx context.Context, fn func(readView) error) error {
 	a.conf.Vault = strings.TrimSuffix(vault, reads.Suffix) + reads.Suffix
 	err := a.withView(ctx, "", func(w view) error { return fn(readView{w}) })
 	if errors.Is(err, graven.ErrNoVault) {
-		return &advisedError{fmt.Errorf("vault %q has no read ledger: %w", vault, err), a.noLedgerAdvice(ctx, strings.TrimSuffix(vault, reads.Suffix))}
+		return withHint(fmt.Errorf("vault %q has no read ledger: %w", vault, err), a.noLedgerAdvice(ctx, strings.TrimSuffix(vault, reads.Suffix)))
 	}
 	return err
 }

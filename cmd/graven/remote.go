@@ -165,10 +165,10 @@ func (a *app) dial(ctx context.Context) (*remote, error) {
 	err = r.c.Update(ctx)
 	// The log may have changed its key since: then the settings have the old one, or the new.
 	if wanted != "" && !r.c.KnownBy(wanted) && (err == nil || errors.Is(err, client.ErrLie)) {
-		return nil, &advisedError{
+		return nil, withHint(
 			fmt.Errorf("vault %q of %s: %w: --log-key differs from the saved verifier key, %s", a.conf.Vault, a.conf.Server, graven.ErrOtherKey, o.VKey),
 			fmt.Sprintf("Ask the server's operator why the key changed. If the log was replaced and you trust the new key, remove %s and the file %s next to it.", filepath.Join(dir, keptKey), keptCheckpoint),
-		}
+		)
 	}
 	if err != nil {
 		return nil, answered(err)
@@ -201,11 +201,11 @@ func (a *app) firstKey(ctx context.Context, o client.Options, settled string) (s
 	case settled != "":
 		return settled, nil
 	case !a.conf.TrustFirstKey:
-		return "", &advisedError{
+		return "", withHint(
 			usage("vault %q of %s: the log's verifier key is not known yet", a.conf.Vault, a.conf.Server),
-			"Run graven key on the server's machine to print it, then pass it once with --log-key VKEY or @FILE.\n" +
+			"Run graven key on the server's machine to print it, then pass it once with --log-key VKEY or @FILE.\n"+
 				"Or use --trust-first-key to accept, without verification, the key that the server reports now.",
-		}
+		)
 	}
 	api, _, err := client.Raw(o)
 	if err != nil {
@@ -306,11 +306,11 @@ func answered(err error) error {
 	case errors.Is(err, client.ErrNotFound):
 		return &answeredError{err.Error(), graven.ErrNotFound}
 	case errors.As(err, &stranger) && errors.As(err, new(x509.HostnameError)):
-		return &advisedError{stranger, "Use a host name that is listed in the server's certificate."}
+		return withHint(stranger, "Use a host name that is listed in the server's certificate.")
 	case errors.As(err, &stranger):
-		return &advisedError{stranger, "Pass the CA that signed the server's certificate with --server-ca FILE."}
+		return withHint(stranger, "Pass the CA that signed the server's certificate with --server-ca FILE.")
 	case errors.As(err, &unreachable):
-		return &advisedError{&answeredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; a write with an --id is safe to repeat."}
+		return withHint(&answeredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; a write with an --id is safe to repeat.")
 	case errors.As(err, &said):
 	case errors.As(err, &broken):
 		return &answeredError{err.Error(), graven.ErrBusy}
@@ -323,9 +323,9 @@ func answered(err error) error {
 	switch said.Code() {
 	case connect.CodeUnauthenticated:
 		reason, _, _ := strings.Cut(said.Message(), "; send the header") // that advice is for HTTP clients
-		return &advisedError{&answeredError{reason, graven.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert."}
+		return withHint(&answeredError{reason, graven.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert.")
 	case connect.CodePermissionDenied:
-		return &advisedError{&answeredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant"}
+		return withHint(&answeredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant")
 	}
 	for _, d := range said.Details() {
 		if m, err := d.Value(); err == nil {
@@ -355,5 +355,5 @@ func proxyAnswered(page *proxy.Error) error {
 	case status == http.StatusTooManyRequests, status >= http.StatusBadGateway:
 		kind, advice = graven.ErrBusy, "A write that was in flight may have been committed; a write with an --id is safe to repeat."
 	}
-	return &advisedError{&answeredError{page.Error(), kind}, advice}
+	return withHint(&answeredError{page.Error(), kind}, advice)
 }

@@ -35,6 +35,13 @@ type window struct {
 	last  uint64 // the record that was asked for last
 }
 
+// viewWithLine returns the newest view. line is record seq, already verified, so the view does not fetch it again.
+func (r *remote) viewWithLine(seq uint64, line []byte) view {
+	w := r.View().(*remoteView)
+	w.window.first, w.window.lines = seq, [][]byte{line}
+	return w
+}
+
 func (w *remoteView) Seq() uint64            { return w.pos }
 func (w *remoteView) Size() uint64           { return w.head.Size }
 func (w *remoteView) Head() proof.Checkpoint { return w.head }
@@ -56,7 +63,7 @@ func (w *remoteView) At(seq uint64) (view, error) {
 func (w *remoteView) AtTime(t time.Time) (view, error) {
 	seq, err := w.c.SeqAt(w.ctx, t)
 	if err = answered(err); errors.Is(err, graven.ErrDenied) {
-		return nil, &advisedError{err, "A grant that is limited to a key prefix cannot look up a position by time. Pass a seq to --at instead."}
+		return nil, withHint(err, "A grant that is limited to a key prefix cannot look up a position by time. Pass a seq to --at instead.")
 	}
 	if err != nil {
 		return nil, err
@@ -80,7 +87,7 @@ func (w *remoteView) Prove(subject string) ([]byte, error) {
 	p, err := w.c.Prove(w.ctx, subject, client.ProveOptions{Cosigned: w.cosigned})
 	if size, ok := strings.CutPrefix(subject, "size:"); ok && errors.Is(err, client.ErrLie) {
 		if n, bad := parseSeq(size); bad == nil && n > w.head.Size {
-			return nil, &advisedError{err, fmt.Sprintf("The server's log has only %d records. Check the size that you gave. If you hold a checkpoint of size %d, the log has been rolled back.", w.head.Size, n)}
+			return nil, withHint(err, fmt.Sprintf("The server's log has only %d records. Check the size that you gave. If you hold a checkpoint of size %d, the log has been rolled back.", w.head.Size, n))
 		}
 	}
 	if err != nil {

@@ -61,8 +61,8 @@ func (a *app) repairCommand() *cobra.Command {
 					return err
 				}
 				if err := wantDirectory("--from", from); err != nil {
-					return &advisedError{err, "To repair from a .tar.zst backup, restore it into a new store first:\n" +
-						"  graven restore " + quote(oneLine(from)) + " --store NEWDIR\n  graven repair --from NEWDIR --store " + quote(oneLine(a.conf.Store))}
+					return withHint(err, "To repair from a .tar.zst backup, restore it into a new store first:\n"+
+						"  graven restore "+quote(oneLine(from))+" --store NEWDIR\n  graven repair --from NEWDIR --store "+quote(oneLine(a.conf.Store)))
 				}
 			}
 			key, err := a.readLogKey(cmd.Context(), vkey)
@@ -84,17 +84,17 @@ func (a *app) repairCommand() *cobra.Command {
 func repairAdvice(err error) error {
 	switch {
 	case errors.Is(err, graven.ErrDenied):
-		return &advisedError{err, "Pass an access token with the audit role in --token-file FILE or GRAVEN_TOKEN. A mirror accepts the grants of its source vault. If the mirror has a different name, use: --from https://HOST/log/NAME"}
+		return withHint(err, "Pass an access token with the audit role in --token-file FILE or GRAVEN_TOKEN. A mirror accepts the grants of its source vault. If the mirror has a different name, use: --from https://HOST/log/NAME")
 	case errors.Is(err, graven.ErrInterrupted):
-		return &advisedError{err, "Check that the server is running, then run the repair again. Files that were not replaced are unchanged."}
+		return withHint(err, "Check that the server is running, then run the repair again. Files that were not replaced are unchanged.")
 	case errors.Is(err, graven.ErrNotFound):
-		return &advisedError{err, "--from must be a backup directory, another copy of the vault's directory, or a store that contains a copy. If the vault has a different name in that store, use: --from DIR/vaults/NAME"}
+		return withHint(err, "--from must be a backup directory, another copy of the vault's directory, or a store that contains a copy. If the vault has a different name in that store, use: --from DIR/vaults/NAME")
 	case errors.Is(err, graven.ErrConflict):
-		return &advisedError{err, "Nothing was changed. Use a different copy of this vault."}
+		return withHint(err, "Nothing was changed. Use a different copy of this vault.")
 	case errors.Is(err, graven.ErrFull):
-		return &advisedError{err, "Free some disk space for the store and run the repair again. Files that were not replaced are unchanged."}
+		return withHint(err, "Free some disk space for the store and run the repair again. Files that were not replaced are unchanged.")
 	case errors.Is(err, graven.ErrDamaged):
-		return &advisedError{err, "Files that were not replaced are unchanged. Try another copy. To salvage the intact data, run sh rescue.sh OUT in the vault's directory."}
+		return withHint(err, "Files that were not replaced are unchanged. Try another copy. To salvage the intact data, run sh rescue.sh OUT in the vault's directory.")
 	}
 	return answered(err)
 }
@@ -245,7 +245,7 @@ func (a *app) reportRepair(r *graven.RepairReport, err error, several bool) erro
 		return err
 	}
 	if r.Failed() {
-		return &advisedError{errDamage, "Try another backup: each run of graven repair fixes what its source can supply. To salvage the intact data, run sh rescue.sh OUT in the vault's directory."}
+		return withHint(errDamage, "Try another backup: each run of graven repair fixes what its source can supply. To salvage the intact data, run sh rescue.sh OUT in the vault's directory.")
 	}
 	if len(r.Files) > 0 {
 		a.talk("Confirm that the vault is intact with: graven check")

@@ -99,17 +99,17 @@ const repairBackupAdvice = "If the original store is intact, you can repair a ba
 func restoreAdvice(err error) error {
 	switch {
 	case errors.Is(err, graven.ErrVaultExists):
-		return &advisedError{err, "Nothing was changed. Restore into another store: --store DIR"}
+		return withHint(err, "Nothing was changed. Restore into another store: --store DIR")
 	case errors.Is(err, errNotAnArchive):
-		return &advisedError{err, "Nothing was restored. SOURCE must be a directory or a complete .tar.zst file that graven backup wrote. If this file is a backup, it is truncated or damaged: use another copy."}
+		return withHint(err, "Nothing was restored. SOURCE must be a directory or a complete .tar.zst file that graven backup wrote. If this file is a backup, it is truncated or damaged: use another copy.")
 	case errors.Is(err, graven.ErrDamaged):
-		return &advisedError{err, "Nothing was restored. Use another backup. To salvage the intact data of a damaged backup, run sh rescue.sh OUT in its directory.\n" + repairBackupAdvice}
+		return withHint(err, "Nothing was restored. Use another backup. To salvage the intact data of a damaged backup, run sh rescue.sh OUT in its directory.\n"+repairBackupAdvice)
 	case errors.Is(err, graven.ErrOtherKey):
-		return &advisedError{err, "Nothing was restored. The backup and the verifier key belong to different logs. graven key prints a vault's verifier key."}
+		return withHint(err, "Nothing was restored. The backup and the verifier key belong to different logs. graven key prints a vault's verifier key.")
 	case errors.Is(err, graven.ErrFull):
-		return &advisedError{err, "Nothing was restored. Free some disk space for the store and run the restore again."}
+		return withHint(err, "Nothing was restored. Free some disk space for the store and run the restore again.")
 	case errors.Is(err, graven.ErrNotFound):
-		return &advisedError{err, "SOURCE must be a directory that contains backup.txt, a .tar.zst file, or - for standard input."}
+		return withHint(err, "SOURCE must be a directory that contains backup.txt, a .tar.zst file, or - for standard input.")
 	}
 	return err
 }

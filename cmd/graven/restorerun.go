@@ -132,7 +132,7 @@ func (r *restoreRun) existsError(name string, present []string) error {
 	if absent := slices.DeleteFunc(slices.Clone(r.list), func(name string) bool { return slices.Contains(present, name) }); len(absent) > 0 {
 		hint += "\nOr choose a vault that this store lacks with --vault NAME: " + strings.Join(absent, ", ")
 	}
-	return &advisedError{fmt.Errorf("%s: vault %q: %w", r.a.conf.Store, name, graven.ErrVaultExists), hint}
+	return withHint(fmt.Errorf("%s: vault %q: %w", r.a.conf.Store, name, graven.ErrVaultExists), hint)
 }
 
 // member restores one vault of the list. It returns only errors that end the command.
@@ -161,7 +161,7 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 	case endsCommand(ctx, err):
 		return err
 	case errors.Is(err, graven.ErrOtherKey):
-		return &advisedError{err, fmt.Sprintf("Nothing was restored. The verifier key does not belong to vault %s. If it belongs to another vault of the backup, name that vault with --vault.", name)}
+		return withHint(err, fmt.Sprintf("Nothing was restored. The verifier key does not belong to vault %s. If it belongs to another vault of the backup, name that vault with --vault.", name))
 	case exists && r.accompanies(name) && r.store.Describe(name).ID == backup.ID:
 		r.a.talk("note: the store already has the read ledger %s, which was kept", name)
 	default:
@@ -177,13 +177,13 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 func memberAdvice(err error, name string) error {
 	switch {
 	case errors.Is(err, errVaultMissing):
-		return &advisedError{err, "Its backup failed or was interrupted, or its folder was removed. Restore it from another backup with --vault " + name}
+		return withHint(err, "Its backup failed or was interrupted, or its folder was removed. Restore it from another backup with --vault "+name)
 	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
-		return &advisedError{err, "Restore it into another store: --store DIR --vault " + name}
+		return withHint(err, "Restore it into another store: --store DIR --vault "+name)
 	case errors.Is(err, graven.ErrDamaged):
-		return &advisedError{err, "This vault was not restored. Restore it from another backup with --vault " + name + ", or salvage its intact data: run sh rescue.sh OUT in its directory.\n" + repairBackupAdvice}
+		return withHint(err, "This vault was not restored. Restore it from another backup with --vault "+name+", or salvage its intact data: run sh rescue.sh OUT in its directory.\n"+repairBackupAdvice)
 	case errors.Is(err, graven.ErrFull):
-		return &advisedError{err, "Free some disk space for the store and run the restore again; it keeps the vaults that are restored."}
+		return withHint(err, "Free some disk space for the store and run the restore again; it keeps the vaults that are restored.")
 	}
 	return err
 }

@@ -40,7 +40,7 @@ func readProof[T any](ctx context.Context, a *app, name string, verify func([]by
 	defer f.Close()
 	result, err = saved.ReadProof(f, verify)
 	if damaged := (*saved.DamageError)(nil); errors.As(err, &damaged) {
-		err = &advisedError{err, "Nothing was verified. To send a proof by mail or chat, create it with graven prove --armor."}
+		err = withHint(err, "Nothing was verified. To send a proof by mail or chat, create it with graven prove --armor.")
 	} else {
 		err = notAProofAdvice(err)
 	}
@@ -77,10 +77,10 @@ func (a *app) readVKey(ctx context.Context, s string, types ...byte) (string, er
 		return "", err
 	}
 	if len(text) == 0 {
-		return "", &advisedError{
+		return "", withHint(
 			usage("%s is empty, so it contains no verifier key", name),
 			"graven key prints a vault's verifier keys again. An actor's verifier key is the line that graven keygen printed.",
-		}
+		)
 	}
 	key, err := pickVKey(text, types)
 	if err != nil {

@@ -151,13 +151,13 @@ func (o *serveOptions) check() error {
 	case (o.issuer == "") != (o.audience == ""):
 		return usage("--oidc-issuer and --oidc-audience must be used together")
 	case !here && !(encrypted && (o.tokenFile != "" || o.tls.ClientCAs != "" || o.issuer != "")):
-		return &advisedError{
+		return withHint(
 			usage("--listen %q is reachable from other machines, so it requires TLS and a way to authenticate clients (--token-file, --tls-client-ca or --oidc-issuer)", o.listen),
-			"To try it out, create a self-signed certificate and a token:\n" +
-				"  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -keyout tls.key -out tls.crt -subj \"/CN=$(hostname)\" -addext \"subjectAltName=DNS:$(hostname),DNS:localhost,IP:127.0.0.1\"\n" +
-				"  (umask 077; head -c 20 /dev/urandom | base64 > token)\n" +
-				"  graven serve --listen " + o.listen + " --tls-cert tls.crt --tls-key tls.key --token-file token",
-		}
+			"To try it out, create a self-signed certificate and a token:\n"+
+				"  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -keyout tls.key -out tls.crt -subj \"/CN=$(hostname)\" -addext \"subjectAltName=DNS:$(hostname),DNS:localhost,IP:127.0.0.1\"\n"+
+				"  (umask 077; head -c 20 /dev/urandom | base64 > token)\n"+
+				"  graven serve --listen "+o.listen+" --tls-cert tls.crt --tls-key tls.key --token-file token",
+		)
 	}
 	if o.sqlListen != "" {
 		here, err := onThisMachine(o.sqlListen)

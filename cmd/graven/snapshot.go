@@ -115,7 +115,7 @@ func (a *app) snapshotVerifyCommand() *cobra.Command {
 // adviseSnapshot says where to look for a snapshot that is not there.
 func adviseSnapshot(err error) error {
 	if errors.Is(err, graven.ErrNotFound) {
-		return &advisedError{err, "List the snapshots with: graven snapshot list"}
+		return withHint(err, "List the snapshots with: graven snapshot list")
 	}
 	return err
 }

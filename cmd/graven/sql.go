@@ -91,7 +91,7 @@ func (a *app) withSQL(ctx context.Context, writes bool, do func(ctx context.Cont
 			return on(sql.Vault{Vault: v}, nil)
 		})
 		if errors.Is(err, graven.ErrLocked) {
-			err = &advisedError{err, "If that process is graven serve, change tables with psql or another PostgreSQL client, at the server's --sql-listen address."}
+			err = withHint(err, "If that process is graven serve, change tables with psql or another PostgreSQL client, at the server's --sql-listen address.")
 		}
 		return err
 	}

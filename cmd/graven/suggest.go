@@ -124,7 +124,7 @@ func withSuggestions(err error, cmd *cobra.Command, suggestions []string) error 
 	if len(suggestions) > 0 {
 		hint = `Did you mean "` + strings.Join(suggestions, `" or "`) + "\"?\n" + hint
 	}
-	return &advisedError{&usageError{err}, hint}
+	return withHint(&usageError{err}, hint)
 }
 
 // synonyms returns the words that other tools use for a command of this name.

@@ -176,7 +176,7 @@ func checkEnds(from, to *syncEnd, o syncOptions) error {
 // mounted refuses a carried folder that is not there.
 func (e *syncEnd) mounted() error {
 	if _, err := os.Stat(e.folder); e.folder != "" && errors.Is(err, os.ErrNotExist) {
-		return &advisedError{err, "Mount the drive, or create the directory: files:DIR is never created automatically."}
+		return withHint(err, "Mount the drive, or create the directory: files:DIR is never created automatically.")
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func (a *app) awaitVaults(ctx context.Context, patience time.Duration) ([]string
 			return nil, err
 		}
 		if time.Until(end) <= 0 {
-			return nil, &advisedError{err, "Check that graven serve is running at that address, then run the sync again."}
+			return nil, withHint(err, "Check that graven serve is running at that address, then run the sync again.")
 		}
 		a.talk("%s; trying again", oneLine(err.Error()))
 		select {
@@ -232,7 +232,7 @@ func (a *app) sync(ctx context.Context, from, to *syncEnd, o syncOptions) (err e
 		}
 	}
 	if len(names) == 0 {
-		return &advisedError{fmt.Errorf("%v: %w: it has no vault to sync", from, graven.ErrNotFound), "Check that FROM is correct and, for a server, that your token has access to its vaults."}
+		return withHint(fmt.Errorf("%v: %w: it has no vault to sync", from, graven.ErrNotFound), "Check that FROM is correct and, for a server, that your token has access to its vaults.")
 	}
 	if to.dir != "" {
 		undo := undoing(to.dir)
@@ -276,21 +276,21 @@ func adviseSync(err error) error {
 	case errors.Is(err, graven.ErrFork):
 		return err
 	case errors.Is(err, graven.ErrDenied):
-		return &advisedError{err, "Pass an access token in --token-file FILE or GRAVEN_TOKEN. Pulling requires the audit role (see graven grant). Pushing requires a line in the server's --edges file."}
+		return withHint(err, "Pass an access token in --token-file FILE or GRAVEN_TOKEN. Pulling requires the audit role (see graven grant). Pushing requires a line in the server's --edges file.")
 	case errors.Is(err, graven.ErrLocked):
-		return &advisedError{err, "Wait for that process to exit, or wait longer with --lock-wait. If the process is graven serve, use its URL instead of the directory."}
+		return withHint(err, "Wait for that process to exit, or wait longer with --lock-wait. If the process is graven serve, use its URL instead of the directory.")
 	case errors.Is(err, graven.ErrInterrupted):
-		return &advisedError{err, "The data received so far is kept. Run the sync again to resume; for files:DIR, run it at the source."}
+		return withHint(err, "The data received so far is kept. Run the sync again to resume; for files:DIR, run it at the source.")
 	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
-		return &advisedError{err, "The target holds something other than a mirror of this vault, and was left unchanged. Sync under another name (--as), or into another directory."}
+		return withHint(err, "The target holds something other than a mirror of this vault, and was left unchanged. Sync under another name (--as), or into another directory.")
 	case errors.Is(err, graven.ErrLost):
-		return &advisedError{err, "If FROM was rolled back, do not write to it: restore it from a backup of TO. If FROM is a mirror, sync that mirror first."}
+		return withHint(err, "If FROM was rolled back, do not write to it: restore it from a backup of TO. If FROM is a mirror, sync that mirror first.")
 	case errors.Is(err, graven.ErrOtherKey):
-		return &advisedError{err, "Nothing was transferred. FROM holds a different log, or the verifier key belongs to a different log. Print a vault's key with: graven key --store DIR"}
+		return withHint(err, "Nothing was transferred. FROM holds a different log, or the verifier key belongs to a different log. Print a vault's key with: graven key --store DIR")
 	case errors.Is(err, graven.ErrFull):
-		return &advisedError{err, "Free some disk space at TO and run the sync again to resume. Readers of the mirror still see its previous contents."}
+		return withHint(err, "Free some disk space at TO and run the sync again to resume. Readers of the mirror still see its previous contents.")
 	case errors.Is(err, graven.ErrDamaged), errors.Is(err, proof.ErrSignature):
-		return &advisedError{err, "Readers of the mirror still see its previous contents. Check both stores with: graven check --store DIR"}
+		return withHint(err, "Readers of the mirror still see its previous contents. Check both stores with: graven check --store DIR")
 	}
 	return answered(err)
 }
@@ -299,7 +299,7 @@ func adviseSync(err error) error {
 // for that.
 func adviseStore(err error) error {
 	if errors.Is(err, graven.ErrNoStore) {
-		return &advisedError{err, "FROM must be a store: a directory created by graven init or graven sync."}
+		return withHint(err, "FROM must be a store: a directory created by graven init or graven sync.")
 	}
 	return err
 }

@@ -191,7 +191,7 @@ func (a *app) showsForeignFork(ctx context.Context, file []byte, v *proof.Verifi
 
 func twoHistories(err error) error {
 	// Stored audit reports tell readers and scripts to look for the first sentence.
-	return &advisedError{err, "The proof is sound, and the log has signed two histories. Keep both files: they are evidence for anyone who has the log's verifier key."}
+	return withHint(err, "The proof is sound, and the log has signed two histories. Keep both files: they are evidence for anyone who has the log's verifier key.")
 }
 
 // verdict says what was proven.

@@ -113,7 +113,7 @@ func (a *app) watch(ctx context.Context, o *watchOptions, open func(graven.Host,
 	defer func() { err = errors.Join(err, host.Close()) }()
 	w, err := open(host, logs, keys, slog.New(slog.NewTextHandler(a.err, nil)))
 	if errors.Is(err, graven.ErrDamaged) { // a vault's advice is to bring files back
-		err = &advisedError{err, "Never restore an older copy of this directory: a second history could then be cosigned. See \"What to keep\" in docs/witness.md."}
+		err = withHint(err, "Never restore an older copy of this directory: a second history could then be cosigned. See \"What to keep\" in docs/witness.md.")
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", o.dir, err)
