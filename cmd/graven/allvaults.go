@@ -12,8 +12,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/spf13/cobra"
-
 	"graven"
 	"graven/reads"
 )
@@ -58,12 +56,6 @@ func (a *app) coverStore(ctx context.Context, s *graven.Store) (c coverage, err 
 	return c, nil
 }
 
-// coversAllVaults reports whether a command works on every vault unless one is chosen. For such a
-// command, an empty --vault overrides a setting and means all vaults.
-func coversAllVaults(cmd *cobra.Command) bool {
-	return cmd.Parent() == cmd.Root() && slices.Contains([]string{"check", "rebuild", "backup", "restore", "repair"}, cmd.Name())
-}
-
 // noteNarrowed names the vaults that a setting leaves out, because the command line does not show it.
 func (a *app) noteNarrowed(chosen, all []string) {
 	left := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(chosen, name) })
@@ -71,20 +63,6 @@ func (a *app) noteNarrowed(chosen, all []string) {
 		a.talk("note: %s selects vault %s and leaves out %s; to cover all vaults, pass --vault ''",
 			oneLine(a.conf.VaultSetting), oneLine(a.conf.Vault), strings.Join(left, ", "))
 	}
-}
-
-// howToCoverAll says what makes the command work on every vault.
-func (c *config) howToCoverAll() string {
-	if c.VaultSetting != "" {
-		return "pass --vault ''"
-	}
-	return "leave out --vault"
-}
-
-// restoreLedgerAdvice says how to get back the missing read ledger of a vault. A repair cannot do that.
-func (a *app) restoreLedgerAdvice(vault string) string {
-	return fmt.Sprintf("Restore the read ledger from a backup that has it: graven restore BACKUP --store %s --vault %s",
-		quote(oneLine(a.conf.Store)), vault+reads.Suffix)
 }
 
 // noteStrays names entries of the store's vaults folder that are not vaults, such as symbolic links.

@@ -166,3 +166,10 @@ func undoing(dir string) func(error) {
 		}
 	}
 }
+
+// same reports whether two directories are one.
+func same(x, y string) bool {
+	a, errA := os.Stat(x)
+	b, errB := os.Stat(y)
+	return errA == nil && errB == nil && os.SameFile(a, b)
+}

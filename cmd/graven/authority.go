@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -263,14 +262,6 @@ func (a *app) applyProposal(ctx context.Context, names []string) error {
 		}
 		return a.receipt(r)
 	})
-}
-
-// signedBy advises whose document was refused because too few keys have signed it.
-func signedBy(err error) error {
-	if errors.Is(err, graven.ErrDenied) {
-		return withHint(err, "See whose signatures are required with: graven authority. To collect them, start with graven authority propose, graven policy set --propose or graven witnesses set --propose.")
-	}
-	return err
 }
 
 func (a *app) showAuthority(ctx context.Context, argv []string) error {

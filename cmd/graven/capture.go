@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"slices"
@@ -108,38 +107,6 @@ type runRecord struct {
 	Pty     bool               `json:"pty,omitempty"`
 	Rows    int                `json:"rows,omitempty"` // of the terminal when the command began
 	Columns int                `json:"columns,omitempty"`
-}
-
-// exitError ends the program with a code, as another program ended, in silence.
-type exitError int
-
-func (e exitError) Error() string { return fmt.Sprintf("the command exited with code %d", int(e)) }
-
-// startError says that the command did not start.
-type startError struct {
-	name string
-	err  error
-}
-
-func (e *startError) Error() string {
-	why := e.err
-	var look *exec.Error
-	if errors.As(why, &look) {
-		why = look.Err
-	}
-	var path *fs.PathError
-	if errors.As(why, &path) {
-		why = path.Err
-	}
-	return fmt.Sprintf("cannot start %s: %v; nothing was recorded", e.name, why)
-}
-
-// code is that of shells.
-func (e *startError) code() int {
-	if errors.Is(e.err, exec.ErrNotFound) || errors.Is(e.err, fs.ErrNotExist) {
-		return 127
-	}
-	return 126
 }
 
 func (c *capture) run(ctx context.Context) (err error) {

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,12 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cluster"
 )
 
@@ -266,48 +260,4 @@ func (a *app) clusterAddressCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&m.API, "api", "", "URL at which clients reach the node")
 	return cmd
-}
-
-// askNode asks the node of --server about its cluster.
-func (a *app) askNode(ctx context.Context, method, path string, body []byte, answer any) error {
-	if a.conf.Server == "" {
-		return usage("--server is required: give the URL of a running cluster node, such as http://localhost:7410")
-	}
-	o, err := a.options()
-	if err != nil {
-		return err
-	}
-	r, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(o.URL, "/")+path, bytes.NewReader(body))
-	if err != nil {
-		return usage("--server: %w", err)
-	}
-	if o.Token != "" {
-		r.Header.Set("Authorization", "Bearer "+o.Token)
-	}
-	resp, err := o.HTTP.Do(r)
-	if err != nil {
-		return answered(err)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
-	if err != nil {
-		return answered(err)
-	}
-	if resp.StatusCode != http.StatusOK {
-		var said struct {
-			Code    connect.Code
-			Message string
-		}
-		if json.Unmarshal(text, &said) != nil {
-			return fmt.Errorf("%s responded with %s: %.200q", a.conf.Server, resp.Status, text)
-		}
-		if said.Code == connect.CodeFailedPrecondition {
-			return &answeredError{said.Message, graven.ErrConflict}
-		}
-		return answered(connect.NewError(said.Code, errors.New(said.Message)))
-	}
-	if answer == nil {
-		return nil
-	}
-	return json.Unmarshal(text, answer)
 }

@@ -50,10 +50,3 @@ func (a *app) completeKey(cmd *cobra.Command, args []string, begun string) ([]co
 	}
 	return keys, cobra.ShellCompDirectiveNoFileComp
 }
-
-// must is for what only a mistake in this program can fail.
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}

@@ -261,3 +261,57 @@ func (c *config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Prov
 	}
 	return k.Merge(f)
 }
+
+// coversAllVaults reports whether a command works on every vault unless one is chosen. For such a
+// command, an empty --vault overrides a setting and means all vaults.
+func coversAllVaults(cmd *cobra.Command) bool {
+	return cmd.Parent() == cmd.Root() && slices.Contains([]string{"check", "rebuild", "backup", "restore", "repair"}, cmd.Name())
+}
+
+// howToCoverAll says what makes the command work on every vault.
+func (c *config) howToCoverAll() string {
+	if c.VaultSetting != "" {
+		return "pass --vault ''"
+	}
+	return "leave out --vault"
+}
+
+// must is for what only a mistake in this program can fail.
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// onFiles are commands that work on the files of a store, and so on its machine alone.
+var onFiles = []string{
+	"init", "check", "rebuild", "repair", "backup", "restore", "adopt", "serve", "policy", "snapshot verify",
+}
+
+// checkServer refuses what cannot be done over a network.
+func (c *config) checkServer(cmd *cobra.Command) error {
+	if c.Server == "" {
+		return nil
+	}
+	name := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+	if name == "sync" {
+		return usage("sync takes a server as FROM or TO, not from --server or GRAVEN_SERVER: pass %s as an argument instead, or unset the setting", c.Server)
+	}
+	for _, local := range onFiles {
+		if name == local || strings.HasPrefix(name, local+" ") {
+			return usage("%s works on the files of a store: run it on the machine of %s, with --store DIR", name, c.Server)
+		}
+	}
+	noteNeedsTLS(cmd, c.Server)
+	c.Store = "" // there is none
+	return nil
+}
+
+// noteNeedsTLS names the flags on the command line that have no effect because address is http://.
+func noteNeedsTLS(cmd *cobra.Command, address string) {
+	for _, name := range []string{"server-ca", "client-cert", "client-key"} {
+		if cmd.Flags().Changed(name) && strings.HasPrefix(address, "http://") {
+			fmt.Fprintf(cmd.ErrOrStderr(), "note: --%s has no effect on %s, which is not https://\n", name, oneLine(address))
+		}
+	}
+}

@@ -338,14 +338,3 @@ func typed(argv []string) string {
 	}
 	return strings.Join(words, " ")
 }
-
-// quote quotes a word for a shell where it must be.
-func quote(s string) string {
-	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@%+=:,./-") == "" {
-		return s
-	}
-	return quoted(s)
-}
-
-// quoted writes a word for the shell, in single quotes whatever it is.
-func quoted(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -229,4 +230,36 @@ func noStoreHint(dir string) string {
 		return fmt.Sprintf("There is a store inside that directory: --store %s", filepath.Join(dir, defaultStore))
 	}
 	return "Create a store with graven init, or choose an existing one with --store DIR or GRAVEN_STORE."
+}
+
+// exitError ends the program with a code, as another program ended, in silence.
+type exitError int
+
+func (e exitError) Error() string { return fmt.Sprintf("the command exited with code %d", int(e)) }
+
+// startError says that the command did not start.
+type startError struct {
+	name string
+	err  error
+}
+
+func (e *startError) Error() string {
+	why := e.err
+	var look *exec.Error
+	if errors.As(why, &look) {
+		why = look.Err
+	}
+	var path *fs.PathError
+	if errors.As(why, &path) {
+		why = path.Err
+	}
+	return fmt.Sprintf("cannot start %s: %v; nothing was recorded", e.name, why)
+}
+
+// code is that of shells.
+func (e *startError) code() int {
+	if errors.Is(e.err, exec.ErrNotFound) || errors.Is(e.err, fs.ErrNotExist) {
+		return 127
+	}
+	return 126
 }

@@ -1,13 +1,10 @@
 package main
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 
-	"graven"
 	"graven/server"
-	"graven/server/ledgerpb"
 )
 
 const sqlNamePart = `(\*|"(?:[^"]|"")+"|[\pL_][\pL\pN_$]*)`
@@ -57,27 +54,4 @@ func formatTableGrants(list []server.TableGrant) string {
 		parts = append(parts, t.Table+"="+strings.Join(t.Actions, ","))
 	}
 	return strings.Join(parts, " ")
-}
-
-func tableMessages(list []server.TableGrant) (messages []*ledgerpb.TableGrant) {
-	for _, t := range list {
-		messages = append(messages, &ledgerpb.TableGrant{Table: t.Table, Actions: t.Actions})
-	}
-	return messages
-}
-
-func tableGrantsOf(m *ledgerpb.Grant) (list []server.TableGrant) {
-	for _, t := range m.Tables {
-		list = append(list, server.TableGrant{Table: t.Table, Actions: t.Actions})
-	}
-	return list
-}
-
-// tablesGranted refuses the answer of an older server, which has ignored the tables of a grant.
-func tablesGranted(asked, granted *ledgerpb.Grant) error {
-	if len(asked.Tables) == 0 || len(granted.GetTables()) > 0 {
-		return nil
-	}
-	return fmt.Errorf("%w: the server does not support grants on tables, and record %d grants only the roles to %s; revoke that grant, and upgrade the server",
-		graven.ErrUnsupported, granted.GetSeq(), granted.GetCredential())
 }

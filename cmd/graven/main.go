@@ -19,12 +19,16 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 func main() {
@@ -34,74 +38,118 @@ func main() {
 	os.Exit(run(untilSignal(context.Background()), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
-// signalError is why a context ended: somebody asked the process to.
-type signalError struct{ signal syscall.Signal }
-
-func (e signalError) Error() string { return fmt.Sprintf("interrupted by %v", e.signal) }
-
-// code is what a shell makes of a process that a signal ended.
-func (e signalError) code() int { return 128 + int(e.signal) }
-
-// echoWithin is for how long another signal counts as the first once more:
-// timeout(1) sends one to its child, and then to the child's group.
-const echoWithin = time.Second
-
-// untilSignal is a context that the first interrupt or request to terminate
-// ends: a transaction under way is then finished and nothing new begun. The
-// second ends the process at once, for the first may have to wait for a disk.
-// Signals that somebody has diverted count as neither.
-func untilSignal(parent context.Context) context.Context {
-	in := &interrupts{}
-	ctx, cancel := context.WithCancelCause(context.WithValue(parent, interruptsKey{}, in))
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	go func() {
-		var first syscall.Signal
-		var since time.Time
-		for s := range signals {
-			switch {
-			case in.diverted(s):
-			case first == 0:
-				first, _ = s.(syscall.Signal)
-				since = time.Now()
-				cancel(signalError{first})
-			case time.Since(since) > echoWithin:
-				os.Exit(signalError{first}.code())
-			}
+// run executes a command line and returns the exit code.
+func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
+	a := &app{in: in, out: out, err: errOut, now: time.Now()}
+	root := a.root()
+	load := root.PersistentPreRunE
+	root.PersistentPreRunE = func(cmd *cobra.Command, argv []string) error {
+		if err := load(cmd, argv); err != nil {
+			return err
 		}
-	}()
-	return ctx
+		return a.checkCommandLine(cmd, args)
+	}
+	root.SetArgs(args)
+	root.SetIn(in)
+	root.SetOut(out)
+	root.SetErr(errOut)
+	cmd, err := executeWithSuggestions(ctx, root)
+	return a.finish(ctx, cmd, err)
 }
 
-// interrupts leads the signals of untilSignal to somebody else for a while: a
-// command that runs on a terminal of its own decides what they mean, and to end
-// at once would leave our terminal in a mode that no shell expects.
-type interrupts struct {
-	mu sync.Mutex
-	to chan<- os.Signal // nil: they are for the context
+const about = `Graven is a tamper-evident database. It records every transaction as one line of a signed,
+append-only text file, the log. Anyone who has the log's verifier key can check an answer without
+trusting whoever gave it. To get started:
+
+  graven init >ledger.vkey                       # create ./graven-data, save the verifier key
+  echo hello | graven put greeting               # store a value
+  graven prove greeting --out greeting.proof     # write a proof of it
+  graven verify greeting.proof --vkey @ledger.vkey --subject greeting
+
+Run "graven demo" for a guided tour. The terms used here are explained in docs/glossary.md, in
+Graven's source or package documentation.
+
+  KEY        the name of a value, 1 to 1,024 bytes; written as b64:BASE64 if it is not UTF-8
+             or cannot be shown on one line
+  AT         a point in the past: a record number (seq, that record included), a time
+             (2026-11-21T12:00:00Z), a date (the end of that day in UTC) or an age (30m, 2h, 3d)
+  -o json    prints one JSON value per line; records are printed as they are stored
+  -o csv     prints a listing for a spreadsheet
+
+Exit codes:
+
+  0  success                                4  permission denied
+  1  verification failed, or damage found   5  locked, disk full or otherwise unavailable
+  2  usage error                            6  already exists, or a conflict
+  3  not found                              7  any other error
+  130 (interrupted) and 143 (terminated): every acknowledged write is durable
+
+A setting is taken from its flag, else from its environment variable, else from a TOML file (see
+--config). The variables include GRAVEN_STORE, GRAVEN_VAULT, GRAVEN_OUTPUT, GRAVEN_ACTOR,
+GRAVEN_SIGN, GRAVEN_LOCK_WAIT, GRAVEN_PASSPHRASE_FILE, GRAVEN_SIGNER_SOCKET, GRAVEN_NO_COLOR and
+GRAVEN_CONFIG. A flag that has no effect on a command is named in a note on standard error.
+
+With --server URL (or GRAVEN_SERVER), commands work on a vault of a running "graven serve" and
+verify its answers. Give the log's verifier key once with --log-key, and the access token with
+GRAVEN_TOKEN or --token-file. Commands that need the store's files do not work with --server.`
+
+// root is the tree of commands.
+func (a *app) root() *cobra.Command {
+	root := &cobra.Command{
+		Use:           "graven",
+		Short:         "A tamper-evident database whose ledger is a text file",
+		Long:          about,
+		Version:       version(),
+		Args:          args(cobra.NoArgs),
+		SilenceUsage:  true,
+		SilenceErrors: true,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.conf.load(cmd); err != nil {
+				return err
+			}
+			return a.conf.checkServer(cmd)
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return usage("%w; usage: %s", flagError(err), cmd.UseLine())
+	})
+	root.SetUsageFunc(printUsage)
+	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveDefault)
+	addConfigFlags(root.PersistentFlags())
+	group := func(id, title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: id, Title: title})
+		for _, c := range commands {
+			c.GroupID = id
+			c.DisableFlagsInUseLine = true
+			root.AddCommand(c)
+		}
+	}
+	group("store", "Stores and vaults:", a.initCommand(), a.vaultCommand(), a.statusCommand(), a.keyCommand(), a.checkpointCommand(), a.policyCommand(), a.authorityCommand(), a.witnessesCommand(), a.keygenCommand())
+	group("values", "Values:", a.putCommand(), a.getCommand(), a.deleteCommand(), a.appendCommand(), a.applyCommand(), a.captureCommand(), a.listCommand(), a.historyCommand(), a.diffCommand(), a.findCommand(), a.sqlCommand(), a.loadCommand())
+	group("trees", "Directories of files:", a.importCommand(), a.exportCommand())
+	group("log", "The log:", a.logCommand(), a.showCommand())
+	group("trust", "Proofs and maintenance:", a.proveCommand(), a.verifyCommand(), a.checkCommand(), a.auditCommand(), a.rebuildCommand(), a.snapshotCommand(), a.readsCommand(), a.demoCommand())
+	group("copies", "Backups and copies:", a.backupCommand(), a.restoreCommand(), a.adoptCommand(), a.repairCommand(), a.syncCommand())
+	group("network", "Network services:", a.serveCommand(), a.grantCommand(), a.clusterCommand(), a.signerCommand(), a.witnessCommand(), a.mirrorCommand())
+	root.AddCommand(a.versionCommand(), a.manCommand())
+	a.addCompletions(root)
+	return root
 }
 
-type interruptsKey struct{}
-
-// divert sends the signals to a channel, or with nil back to the context. A
-// context that did not come from untilSignal has none.
-func divert(ctx context.Context, to chan<- os.Signal) {
-	if in, ok := ctx.Value(interruptsKey{}).(*interrupts); ok {
-		in.mu.Lock()
-		defer in.mu.Unlock()
-		in.to = to
+// flagError says of a value that a flag does not take what it takes, and not how the
+// parser failed.
+func flagError(err error) error {
+	var invalid *pflag.InvalidValueError
+	if !errors.As(err, &invalid) {
+		return err
 	}
-}
-
-func (in *interrupts) diverted(s os.Signal) bool {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if in.to == nil {
-		return false
+	f := invalid.GetFlag()
+	wanted, ok := map[string]string{
+		"int": "an integer", "uint64": "a non-negative integer", "duration": "a duration such as 500ms or 2s", "bool": "true or false",
+	}[f.Value.Type()]
+	if !ok {
+		wanted = invalid.Unwrap().Error()
 	}
-	select {
-	case in.to <- s:
-	default: // as with signal.Notify, who does not keep up misses some
-	}
-	return true
+	return fmt.Errorf("--%s %q: expected %s", f.Name, invalid.GetValue(), wanted)
 }

@@ -17,6 +17,7 @@ import (
 
 	"graven"
 	"graven/proof"
+	"graven/reads"
 )
 
 // withUsageHint turns err into a usage error that prints hint and then points to cmd's help.
@@ -32,21 +33,6 @@ func argsWithHint(check cobra.PositionalArgs, hint string) cobra.PositionalArgs 
 		}
 		return nil
 	}
-}
-
-// unknownFlagHint returns advice for an unknown flag that needs more than a similar name, or "".
-func unknownFlagHint(cmd *cobra.Command, err error) string {
-	unknown, ok := errors.AsType[*pflag.NotExistError](err)
-	if !ok {
-		return ""
-	}
-	switch name := unknown.GetSpecifiedName(); {
-	case name == "token":
-		return "Put the access token in GRAVEN_TOKEN, or in a file that you name with --token-file. Other users could see it on a command line."
-	case name == "vkey" && !isStoreless(cmd):
-		return "With --server, give the log's verifier key with --log-key. A local store needs no verifier key."
-	}
-	return ""
 }
 
 // outputAdvice adds a hint to an invalid output format, since -o is easily mistaken for --out.
@@ -136,4 +122,18 @@ func (a *app) addressHint(cmd *cobra.Command, err error) string {
 		}
 	})
 	return hint
+}
+
+// restoreLedgerAdvice says how to get back the missing read ledger of a vault. A repair cannot do that.
+func (a *app) restoreLedgerAdvice(vault string) string {
+	return fmt.Sprintf("Restore the read ledger from a backup that has it: graven restore BACKUP --store %s --vault %s",
+		quote(oneLine(a.conf.Store)), vault+reads.Suffix)
+}
+
+// signedBy advises whose document was refused because too few keys have signed it.
+func signedBy(err error) error {
+	if errors.Is(err, graven.ErrDenied) {
+		return withHint(err, "See whose signatures are required with: graven authority. To collect them, start with graven authority propose, graven policy set --propose or graven witnesses set --propose.")
+	}
+	return err
 }

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -30,20 +29,6 @@ type node struct {
 	self cluster.Member
 	mesh *cluster.Mesh
 	log  *slog.Logger
-}
-
-// nodeFile is in the store of each node.
-const nodeFile = "cluster/node.json"
-
-// ofNoCluster refuses to write to the store of a node by itself: the other nodes would not know.
-func ofNoCluster(store string) error {
-	if _, err := os.Stat(filepath.Join(store, nodeFile)); err != nil {
-		return nil // what else is wrong, whoever opens it says
-	}
-	return withHint(
-		fmt.Errorf("store %s: %w: it belongs to a cluster node", store, graven.ErrReadOnly),
-		"Run it with graven serve --cluster TICKET, and write through a node with --server URL.",
-	)
 }
 
 // openNode makes the store a node of the cluster whose ticket is in a folder.

@@ -173,12 +173,3 @@ func (o *object) end() error {
 	}
 	return nil
 }
-
-// shortened is the beginning of a text that may be long.
-func shortened[T string | []byte](text T) string {
-	const most = 60
-	if len(text) > most {
-		return fmt.Sprintf("%s… (%d bytes)", text[:most], len(text))
-	}
-	return string(text)
-}

@@ -1,6 +1,11 @@
 package main
 
-import "io"
+import (
+	"fmt"
+	"io"
+
+	"graven"
+)
 
 // json reports whether output is to be JSON.
 func (a *app) json() bool { return a.conf.Output == "json" }
@@ -44,4 +49,22 @@ func (e *errWriter) Write(p []byte) (n int, err error) {
 		n, e.err = e.w.Write(p)
 	}
 	return n, e.err
+}
+
+// receipt prints what a commit returned.
+func (a *app) receipt(r *graven.Receipt) error {
+	return a.print(receiptOf(r), func(w io.Writer) { fmt.Fprintf(w, "seq=%d size=%d root=%v\n", r.Seq, r.Size, r.Root) })
+}
+
+// receiptOf is a receipt's JSON.
+func receiptOf(r *graven.Receipt) any {
+	return struct {
+		Seq        uint64 `json:"seq"`
+		Size       uint64 `json:"size"`
+		Root       string `json:"root"`
+		Time       string `json:"time"`
+		Replayed   bool   `json:"replayed,omitempty"`
+		Commit     string `json:"commit"`
+		Checkpoint string `json:"checkpoint"`
+	}{r.Seq, r.Size, r.Root.String(), formatTime(r.Time), r.Replayed, string(r.Commit), string(r.Checkpoint)}
 }

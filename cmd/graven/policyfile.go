@@ -66,11 +66,6 @@ func (a *app) trusted(ctx context.Context, o verifyOptions) (t trust, err error)
 	return t, nil
 }
 
-// readPolicy reads a tlog-policy file.
-func (a *app) readPolicy(ctx context.Context, name string) (*proof.Policy, error) {
-	return readPolicyAs(ctx, name, proof.ParsePolicy)
-}
-
 // cosignedItems says who cosigned, for JSON.
 func (t trust) cosignedItems(r *proof.Result) []map[string]any {
 	items := []map[string]any{}

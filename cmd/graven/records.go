@@ -3,27 +3,9 @@ package main
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
-	"graven"
 	"graven/record"
 )
-
-func parseSeq(s string) (uint64, error) {
-	seq, err := strconv.ParseUint(s, 10, 53)
-	if err != nil {
-		return 0, usage("seq %q: expected a record number", s)
-	}
-	return seq, nil
-}
-
-// reached says whether the log has a record seq.
-func reached(w view, seq uint64) error {
-	if seq > w.Seq() {
-		return fmt.Errorf("record %d: %w: the newest is %d", seq, graven.ErrFuture, w.Seq())
-	}
-	return nil
-}
 
 // summary is what a record says, in short.
 func summary(rec *record.Record) string {

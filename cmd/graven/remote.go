@@ -1,28 +1,33 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"connectrpc.com/connect"
-	"github.com/spf13/cobra"
 
 	"graven"
 	"graven/client"
 	"graven/internal/proxy"
 	"graven/proof"
+	"graven/server"
 	"graven/server/ledgerpb"
+	"graven/transport"
 )
 
 // Of each vault of a server two files are kept in the user's state directory: the log's key,
@@ -31,39 +36,6 @@ const (
 	keptKey        = "log.vkey"
 	keptCheckpoint = "checkpoint"
 )
-
-// onFiles are commands that work on the files of a store, and so on its machine alone.
-var onFiles = []string{
-	"init", "check", "rebuild", "repair", "backup", "restore", "adopt", "serve", "policy", "snapshot verify",
-}
-
-// checkServer refuses what cannot be done over a network.
-func (c *config) checkServer(cmd *cobra.Command) error {
-	if c.Server == "" {
-		return nil
-	}
-	name := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
-	if name == "sync" {
-		return usage("sync takes a server as FROM or TO, not from --server or GRAVEN_SERVER: pass %s as an argument instead, or unset the setting", c.Server)
-	}
-	for _, local := range onFiles {
-		if name == local || strings.HasPrefix(name, local+" ") {
-			return usage("%s works on the files of a store: run it on the machine of %s, with --store DIR", name, c.Server)
-		}
-	}
-	noteNeedsTLS(cmd, c.Server)
-	c.Store = "" // there is none
-	return nil
-}
-
-// noteNeedsTLS names the flags on the command line that have no effect because address is http://.
-func noteNeedsTLS(cmd *cobra.Command, address string) {
-	for _, name := range []string{"server-ca", "client-cert", "client-key"} {
-		if cmd.Flags().Changed(name) && strings.HasPrefix(address, "http://") {
-			fmt.Fprintf(cmd.ErrOrStderr(), "note: --%s has no effect on %s, which is not https://\n", name, oneLine(address))
-		}
-	}
-}
 
 // patience is how long a command waits for a server that does not answer: somebody looks on.
 const patience = 3 * time.Second
@@ -356,4 +328,95 @@ func proxyAnswered(page *proxy.Error) error {
 		kind, advice = graven.ErrBusy, "A write that was in flight may have been committed; a write with an --id is safe to repeat."
 	}
 	return withHint(&answeredError{page.Error(), kind}, advice)
+}
+
+// askNode asks the node of --server about its cluster.
+func (a *app) askNode(ctx context.Context, method, path string, body []byte, answer any) error {
+	if a.conf.Server == "" {
+		return usage("--server is required: give the URL of a running cluster node, such as http://localhost:7410")
+	}
+	o, err := a.options()
+	if err != nil {
+		return err
+	}
+	r, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(o.URL, "/")+path, bytes.NewReader(body))
+	if err != nil {
+		return usage("--server: %w", err)
+	}
+	if o.Token != "" {
+		r.Header.Set("Authorization", "Bearer "+o.Token)
+	}
+	resp, err := o.HTTP.Do(r)
+	if err != nil {
+		return answered(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
+	if err != nil {
+		return answered(err)
+	}
+	if resp.StatusCode != http.StatusOK {
+		var said struct {
+			Code    connect.Code
+			Message string
+		}
+		if json.Unmarshal(text, &said) != nil {
+			return fmt.Errorf("%s responded with %s: %.200q", a.conf.Server, resp.Status, text)
+		}
+		if said.Code == connect.CodeFailedPrecondition {
+			return &answeredError{said.Message, graven.ErrConflict}
+		}
+		return answered(connect.NewError(said.Code, errors.New(said.Message)))
+	}
+	if answer == nil {
+		return nil
+	}
+	return json.Unmarshal(text, answer)
+}
+
+// readToken reads the token from a file, or makes one.
+func readToken(name string) (string, error) {
+	if name == "" {
+		return server.NewToken(), nil
+	}
+	token, err := readSecret("--token-file", name)
+	if err != nil {
+		return "", err
+	}
+	token = strings.TrimSpace(token)
+	if err := server.CheckToken(token); err != nil {
+		return "", usage("--token-file %s: %w", name, err)
+	}
+	return token, nil
+}
+
+// made is a new vault.
+type made struct {
+	Vault  string   `json:"vault"`
+	ID     string   `json:"id"`
+	Origin string   `json:"origin"`
+	Keys   []string `json:"keys"`
+}
+
+func isURL(text string) bool {
+	return strings.HasPrefix(text, "https://") || strings.HasPrefix(text, "http://")
+}
+
+// cutVault parts the address of a log, SERVER/log/VAULT, or returns that of a server.
+func cutVault(address string) (server, vault string) {
+	address = strings.TrimSuffix(address, "/")
+	rest, vault := path.Split(address)
+	if server, is := strings.CutSuffix(rest, "/log/"); is && !strings.HasSuffix(server, ":/") {
+		return server, vault
+	}
+	return address, ""
+}
+
+// reach is a vault of a server, with the token and the certificates of the settings.
+func (a *app) reach(server, vault string) (*transport.Remote, error) {
+	o, err := a.options()
+	if err != nil {
+		return nil, err
+	}
+	return &transport.Remote{URL: server, Vault: vault, Token: o.Token, Transport: o.HTTP.Transport}, nil
 }

@@ -45,3 +45,13 @@ func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	return answer, err
 }
+
+// onThisMachine reports whether nobody else can reach an address.
+func onThisMachine(address string) (bool, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return false, usage("address %q: expected an address and a port, such as 127.0.0.1:7410", address)
+	}
+	ip := net.ParseIP(host)
+	return host == "localhost" || ip != nil && ip.IsLoopback(), nil
+}

@@ -162,3 +162,8 @@ func refuseEmpty(cmd *cobra.Command, names ...string) error {
 	}
 	return nil
 }
+
+// readPolicy reads a tlog-policy file.
+func (a *app) readPolicy(ctx context.Context, name string) (*proof.Policy, error) {
+	return readPolicyAs(ctx, name, proof.ParsePolicy)
+}

@@ -120,16 +120,6 @@ func (a *app) serveCommand() *cobra.Command {
 // endWithin is how long a server that ends waits for requests that are under way.
 const endWithin = 30 * time.Second
 
-// onThisMachine reports whether nobody else can reach an address.
-func onThisMachine(address string) (bool, error) {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return false, usage("address %q: expected an address and a port, such as 127.0.0.1:7410", address)
-	}
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback(), nil
-}
-
 // check refuses to serve others in the clear, or without a way to know them.
 func (o *serveOptions) check() error {
 	here, err := onThisMachine(o.listen)
@@ -451,20 +441,4 @@ func serveUntil(ctx context.Context, l net.Listener, handler http.Handler, secur
 		return errors.Join(fmt.Errorf("requests were cut off after %v: %w", endWithin, err), h.Close())
 	}
 	return nil
-}
-
-// readToken reads the token from a file, or makes one.
-func readToken(name string) (string, error) {
-	if name == "" {
-		return server.NewToken(), nil
-	}
-	token, err := readSecret("--token-file", name)
-	if err != nil {
-		return "", err
-	}
-	token = strings.TrimSpace(token)
-	if err := server.CheckToken(token); err != nil {
-		return "", usage("--token-file %s: %w", name, err)
-	}
-	return token, nil
 }

@@ -3,9 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"regexp"
-	"strings"
-	"text/tabwriter"
 
 	"graven/sql/proven"
 )
@@ -56,51 +53,4 @@ func (a *app) verifyRows(name string, file []byte, t trust, o verifyOptions) err
 		fmt.Fprintf(w, "\n%s after %s of log %s.\nThat state was committed at %s, according to the log's own clock.\nThe log has signed the checkpoint that covers these rows.\nNot proven: that the data in the rows is true, that no newer checkpoint exists, or that others were shown the same log.\n",
 			shown, position, oneLine(r.Checkpoint.Origin), formatTime(r.Time))
 	})
-}
-
-// printRowsCSV writes rows of a query as CSV, after the column names if they are the first. nil is NULL.
-func (a *app) printRowsCSV(names []string, rows [][]*string, numeric []bool, first bool) error {
-	l := a.listing(names...)
-	l.begun = !first
-	return a.buffered(func() error {
-		cells := make([]any, len(names))
-		for _, row := range rows {
-			for i, v := range row {
-				if cells[i] = v; v != nil && numeric[i] && finiteNumber.MatchString(*v) {
-					cells[i] = csvNumber(*v)
-				}
-			}
-			if err := l.row(cells...); err != nil {
-				return err
-			}
-		}
-		return l.end(nil)
-	})
-}
-
-// finiteNumber is checked because the values can come from a server that is not trusted.
-var finiteNumber = regexp.MustCompile(`^-?\d+(\.\d+)?(e[-+]\d+)?$`)
-
-// printRows writes rows under their names, each on one line. nil is NULL; the text NULL stands in quotation marks, and
-// so does that which has some already.
-func printRows(w io.Writer, names []string, rows [][]*string) {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	heads := make([]string, len(names))
-	for i, name := range names {
-		heads[i] = oneLine(name)
-	}
-	fmt.Fprintln(t, strings.Join(heads, "\t"))
-	for _, row := range rows {
-		parts := make([]string, len(row))
-		for i, v := range row {
-			if parts[i] = "NULL"; v != nil {
-				parts[i] = oneLine(*v)
-				if strings.Trim(*v, `"`) == "NULL" {
-					parts[i] = `"` + *v + `"`
-				}
-			}
-		}
-		fmt.Fprintln(t, strings.Join(parts, "\t"))
-	}
-	_ = t.Flush() // w says the same when it is written to
 }

@@ -51,14 +51,6 @@ func (a *app) initCommand() *cobra.Command {
 	return cmd
 }
 
-// made is a new vault.
-type made struct {
-	Vault  string   `json:"vault"`
-	ID     string   `json:"id"`
-	Origin string   `json:"origin"`
-	Keys   []string `json:"keys"`
-}
-
 // welcome says what was made, and what to keep.
 func (a *app) welcome(where string, v made) error {
 	a.talk("Created vault %q in %s.", v.Vault, where)
@@ -136,18 +128,6 @@ func (a *app) listVaults(ctx context.Context) error {
 		}
 	}
 	return l.end(nil)
-}
-
-// vaults are the names of those that the store or the server has.
-func (a *app) vaults(ctx context.Context) (names []string, err error) {
-	if a.conf.Server != "" {
-		return a.remoteVaults(ctx)
-	}
-	err = a.withStore(ctx, true, func(s *graven.Store) (err error) {
-		names, err = s.Vaults(ctx)
-		return err
-	})
-	return names, err
 }
 
 func (a *app) statusCommand() *cobra.Command {
@@ -257,30 +237,6 @@ func notWritable(st graven.Status) string {
 		return ""
 	}
 	return st.Why
-}
-
-func (a *app) keyCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "key [rotate | handover | encrypt | decrypt]",
-		Short: "Print the vault's verifier keys, or manage its signing keys",
-		Long: "Print the vault's verifier keys, one per line: the log's Ed25519 key, then the ML-DSA-44 key of its\n" +
-			"cosigner. \"graven verify\" needs the first. Send it through a channel that both sides trust, because\n" +
-			"every proof is checked against it.",
-		Example: "  graven key >ledger.vkey\n  graven verify proof --vkey @ledger.vkey",
-		Args:    args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withLedger(cmd.Context(), true, func(v ledger) error {
-				keys := v.VKeys()
-				out := map[string]any{"origin": v.Origin(), "log": keys[0], "cosigners": keys[1:]}
-				return a.print(out, func(w io.Writer) { fmt.Fprintln(w, strings.Join(keys, "\n")) })
-			})
-		},
-	}
-	cmd.AddCommand(a.keyRotateCommand(), a.keyHandoverCommand(), a.keyEncryptCommand(), a.keyDecryptCommand())
-	for _, c := range cmd.Commands() {
-		c.DisableFlagsInUseLine = true
-	}
-	return cmd
 }
 
 func (a *app) checkpointCommand() *cobra.Command {

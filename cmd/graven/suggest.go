@@ -250,3 +250,18 @@ func editDistance(a, b string) int {
 	}
 	return d[len(a)][len(b)]
 }
+
+// unknownFlagHint returns advice for an unknown flag that needs more than a similar name, or "".
+func unknownFlagHint(cmd *cobra.Command, err error) string {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return ""
+	}
+	switch name := unknown.GetSpecifiedName(); {
+	case name == "token":
+		return "Put the access token in GRAVEN_TOKEN, or in a file that you name with --token-file. Other users could see it on a command line."
+	case name == "vkey" && !isStoreless(cmd):
+		return "With --server, give the log's verifier key with --log-key. A local store needs no verifier key."
+	}
+	return ""
+}

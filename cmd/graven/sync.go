@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path"
 	"path/filepath"
 	"strings"
 	"time"
@@ -129,29 +128,6 @@ func noAddress(what, dir string) error {
 		return usage("%s %q is not a supported address: a server URL begins with https://; if it is a directory, write ./%s", what, dir, dir)
 	}
 	return nil
-}
-
-func isURL(text string) bool {
-	return strings.HasPrefix(text, "https://") || strings.HasPrefix(text, "http://")
-}
-
-// cutVault parts the address of a log, SERVER/log/VAULT, or returns that of a server.
-func cutVault(address string) (server, vault string) {
-	address = strings.TrimSuffix(address, "/")
-	rest, vault := path.Split(address)
-	if server, is := strings.CutSuffix(rest, "/log/"); is && !strings.HasSuffix(server, ":/") {
-		return server, vault
-	}
-	return address, ""
-}
-
-// reach is a vault of a server, with the token and the certificates of the settings.
-func (a *app) reach(server, vault string) (*transport.Remote, error) {
-	o, err := a.options()
-	if err != nil {
-		return nil, err
-	}
-	return &transport.Remote{URL: server, Vault: vault, Token: o.Token, Transport: o.HTTP.Transport}, nil
 }
 
 // checkEnds refuses two that cannot be synced.
@@ -315,13 +291,6 @@ func (e *firstOf) Error() string {
 	return fmt.Sprintf("%d of %d vaults were not synced; the first error: %v", e.failed, e.of, e.first)
 }
 func (e *firstOf) Unwrap() error { return e.first }
-
-// same reports whether two directories are one.
-func same(x, y string) bool {
-	a, errA := os.Stat(x)
-	b, errB := os.Stat(y)
-	return errA == nil && errB == nil && os.SameFile(a, b)
-}
 
 // syncVault syncs one vault.
 func (a *app) syncVault(ctx context.Context, from, to *syncEnd, name string, o syncOptions) (r transport.Report, err error) {

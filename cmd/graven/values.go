@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 
 	"github.com/spf13/cobra"
@@ -12,24 +11,6 @@ import (
 	"graven"
 	"graven/record"
 )
-
-// receipt prints what a commit returned.
-func (a *app) receipt(r *graven.Receipt) error {
-	return a.print(receiptOf(r), func(w io.Writer) { fmt.Fprintf(w, "seq=%d size=%d root=%v\n", r.Seq, r.Size, r.Root) })
-}
-
-// receiptOf is a receipt's JSON.
-func receiptOf(r *graven.Receipt) any {
-	return struct {
-		Seq        uint64 `json:"seq"`
-		Size       uint64 `json:"size"`
-		Root       string `json:"root"`
-		Time       string `json:"time"`
-		Replayed   bool   `json:"replayed,omitempty"`
-		Commit     string `json:"commit"`
-		Checkpoint string `json:"checkpoint"`
-	}{r.Seq, r.Size, r.Root.String(), formatTime(r.Time), r.Replayed, string(r.Commit), string(r.Checkpoint)}
-}
 
 // commit commits a transaction and prints its receipt. An interrupt does not
 // reach into a transaction that is under way.

@@ -320,14 +320,6 @@ func claimWords(claim proof.Claim, o verifyOptions, out map[string]any) string {
 	return words
 }
 
-// countOf writes a number with its noun: "1 key", "2 keys".
-func countOf[N int | uint64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 // allThereAre says that nothing was left out, at record at or, with 0, now.
 func allThereAre(at uint64) string {
 	if at > 0 {

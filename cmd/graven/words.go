@@ -54,23 +54,6 @@ func plain(s string) bool {
 	return utf8.ValidString(s) && oneLine(s) == s && strings.TrimSpace(s) == s
 }
 
-// viewAt understands AT: a seq (inclusive), an RFC 3339 time, a date (its end
-// in UTC), or how long ago.
-func viewAt(w view, at string, now time.Time) (view, error) {
-	if allDigits(at) {
-		seq, err := strconv.ParseUint(at, 10, 64)
-		if err != nil {
-			return nil, usage("position %q: expected a seq up to %d", at, uint64(record.MaxInt))
-		}
-		return w.At(seq)
-	}
-	t, err := parseTime(at, now)
-	if err != nil {
-		return nil, err
-	}
-	return w.AtTime(t)
-}
-
 func parseTime(at string, now time.Time) (time.Time, error) {
 	if t, err := parseInstant(at); err == nil {
 		return t, nil
@@ -140,3 +123,47 @@ func formatBytes(n int64) string {
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+// quote quotes a word for a shell where it must be.
+func quote(s string) string {
+	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@%+=:,./-") == "" {
+		return s
+	}
+	return quoted(s)
+}
+
+// quoted writes a word for the shell, in single quotes whatever it is.
+func quoted(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+
+// shortened is the beginning of a text that may be long.
+func shortened[T string | []byte](text T) string {
+	const most = 60
+	if len(text) > most {
+		return fmt.Sprintf("%s… (%d bytes)", text[:most], len(text))
+	}
+	return string(text)
+}
+
+// formatActor writes an actor's name, which may be empty.
+func formatActor(name string) string {
+	if name == "" || !plain(name) {
+		return fmt.Sprintf("%q", name)
+	}
+	return name
+}
+
+func parseSeq(s string) (uint64, error) {
+	seq, err := strconv.ParseUint(s, 10, 53)
+	if err != nil {
+		return 0, usage("seq %q: expected a record number", s)
+	}
+	return seq, nil
+}
+
+// countOf writes a number with its noun: "1 key", "2 keys".
+func countOf[N int | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
