@@ -121,11 +121,56 @@ var floors = map[string][]string{
 	// The host, and the command on top.
 	"graven/local": {"graven", "graven/internal/fsx/osfs", "graven/proof", "graven/textfile"},
 	"graven/cmd/graven": {
-		"graven", "graven/client", "graven/client/sqlview", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/local", "graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/rescue", "graven/server", "graven/signer", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/types", "graven/sql/wire", "graven/tenants", "graven/witness",
-		"graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/audit", "graven/console", "graven/mirror", "graven/transport",
-		"graven/internal/steady", "graven/sql/syntax", "graven/textfile",
-		"graven/internal/backupset", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/replace", "graven/internal/treemeta", "graven/proof/saved", "graven/sql/changes",
-		"graven/internal/sqlscript", "graven/internal/tableload", "graven/internal/tabular",
+		"graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/data",
+		"graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd",
+		"graven/cmd/graven/internal/target", "graven/cmd/graven/internal/trust",
+		"graven",
+	},
+	// What the commands share.
+	"graven/cmd/graven/internal/cli": {
+		"graven", "graven/client", "graven/internal/replace", "graven/internal/steady", "graven/proof", "graven/proof/saved",
+		"graven/reads", "graven/record", "graven/sql/proven", "graven/textfile",
+	},
+	"graven/cmd/graven/internal/strictjson": {
+		"graven/cmd/graven/internal/cli",
+		"graven/record",
+	},
+	"graven/cmd/graven/internal/target": {
+		"graven/cmd/graven/internal/cli",
+		"graven", "graven/client", "graven/client/sqlview", "graven/internal/proxy", "graven/internal/steady", "graven/local",
+		"graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/server", "graven/server/ledgerpb",
+		"graven/server/ledgerpb/ledgerpbconnect", "graven/signer", "graven/sql", "graven/sql/changes", "graven/textfile",
+		"graven/transport",
+	},
+	// The commands, which never import each other.
+	"graven/cmd/graven/internal/admin": {
+		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
+		"graven", "graven/internal/backupset", "graven/local", "graven/merkle", "graven/proof", "graven/proof/saved", "graven/reads",
+		"graven/transport",
+	},
+	"graven/cmd/graven/internal/data": {
+		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
+		"graven", "graven/client", "graven/internal/filetree", "graven/internal/replace", "graven/internal/treemeta", "graven/local",
+		"graven/merkle", "graven/proof", "graven/record", "graven/sql/changes", "graven/sql/proven", "graven/textfile",
+	},
+	"graven/cmd/graven/internal/demo": {
+		"graven/cmd/graven/internal/cli",
+	},
+	"graven/cmd/graven/internal/serve": {
+		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
+		"graven", "graven/audit", "graven/cluster", "graven/cluster/mesh", "graven/console", "graven/cosign", "graven/local",
+		"graven/mirror", "graven/proof", "graven/server", "graven/signer", "graven/sql", "graven/sql/sqlstate", "graven/sql/wire",
+		"graven/tenants", "graven/witness",
+	},
+	"graven/cmd/graven/internal/sqlcmd": {
+		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
+		"graven", "graven/client", "graven/client/sqlview", "graven/internal/sqlscript", "graven/internal/tableload",
+		"graven/internal/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/textfile",
+	},
+	"graven/cmd/graven/internal/trust": {
+		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
+		"graven", "graven/cosign", "graven/local", "graven/proof", "graven/proof/saved", "graven/reads", "graven/record",
+		"graven/server", "graven/sql/proven",
 	},
 	// Packages with one job, for the command, the server and the client.
 	"graven/internal/backupset":       {"graven", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/textfile"},
@@ -162,7 +207,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/internal/forgetest", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
+var hosts = []string{"graven/internal/forgetest", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/data", "graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd", "graven/cmd/graven/internal/trust", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}

@@ -17,7 +17,7 @@ func TestClusterUpgrade(t *testing.T) {
 		t.Skip("it compiles two modified releases; make test-faults runs this one")
 	}
 	newWires(t, 1, tally.Histories, 1)
-	tells := edit{"cmd/graven/node.go", "Level: slog.LevelWarn", "Level: slog.LevelInfo"} // which protocol it speaks
+	tells := edit{"cmd/graven/internal/serve/node.go", "Level: slog.LevelWarn", "Level: slog.LevelInfo"} // which protocol it speaks
 	older := buildGraven(t, tells)
 	newer := buildGraven(t, tells, edit{"cluster/mesh/frame.go", "lowestProtocol, highestProtocol = 1, 1", "lowestProtocol, highestProtocol = 1, 2"})
 

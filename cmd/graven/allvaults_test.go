@@ -138,7 +138,7 @@ func TestCheckAndRepairCoverEveryVault(t *testing.T) {
 	var report struct {
 		Vault    string
 		OK       bool
-		Findings []finding
+		Findings []struct{ Vault string }
 		Vaults   []struct{ OK bool }
 	}
 	s.must(json.Unmarshal([]byte(s.out), &report))
@@ -287,23 +287,5 @@ func TestEndlessStreamIsRefused(t *testing.T) {
 		t.Log(name)
 		s.stdin = io.MultiReader(bytes.NewReader(c.first), &repeating{t: t, unit: c.unit})
 		s.do(1, "restore - --store r")
-	}
-}
-
-func TestProgressOfSeveralVaults(t *testing.T) {
-	var out bytes.Buffer
-	sizes := map[string]int64{"a": 100, "b": 300}
-	p := (&app{err: &out}).newVaultsProgress("checked", []string{"a", "b"}, func(name string) int64 { return sizes[name] })
-	for _, step := range []struct {
-		vault       string
-		done, total int64
-		want        string
-	}{{"a", 50, 110, "checked 50 B of 410 B,"}, {"b", 300, 300, "checked 410 B of 410 B,"}} {
-		out.Reset()
-		p.begin(step.vault)
-		p.shown = time.Time{}
-		if p.Progress(step.done, step.total); !strings.HasPrefix(out.String(), step.want) {
-			t.Errorf("got %q, expected %q", &out, step.want)
-		}
 	}
 }

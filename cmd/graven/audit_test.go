@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
 	"graven/local"
 	"graven/merkle"
 	"graven/proof"
@@ -120,7 +121,7 @@ func TestAuditEvidence(t *testing.T) {
 	out, _ := cmd.Output()
 	web.Close()
 	var said audited
-	if err := json.Unmarshal(out, &said); err != nil || said.Result != "evidence" || cmd.ProcessState.ExitCode() != exitDamage {
+	if err := json.Unmarshal(out, &said); err != nil || said.Result != "evidence" || cmd.ProcessState.ExitCode() != cli.ExitDamage {
 		t.Fatalf("%v: %s", cmd.ProcessState, out)
 	}
 	report, _ := os.ReadFile(filepath.Join(said.Finding, "report.txt"))
@@ -130,7 +131,7 @@ func TestAuditEvidence(t *testing.T) {
 	}
 	cmd = command(t, "", strings.Fields(string(m[1]))...)
 	cmd.Dir, cmd.Stderr = said.Finding, nil
-	if out, _ = cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exitDamage || !bytes.Contains(out, m[2]) || !bytes.Contains(out, []byte("state root")) {
+	if out, _ = cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != cli.ExitDamage || !bytes.Contains(out, m[2]) || !bytes.Contains(out, []byte("state root")) {
 		t.Errorf("%v: %s", cmd.ProcessState, out)
 	}
 

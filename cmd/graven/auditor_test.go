@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
 	"graven/local"
 	"graven/record"
 	"graven/server"
@@ -123,7 +124,7 @@ func (s *auditedStore) ask(words ...string) string {
 	var answers []string
 	for _, place := range s.places() {
 		code, stdout, stderr := runWords(s.t, slices.Concat(words, place)...)
-		if code != exitOK || strings.Contains(stderr, "warning") {
+		if code != cli.ExitOK || strings.Contains(stderr, "warning") {
 			s.t.Fatalf("graven %q %s: exit code %d\n%s", words, place[0], code, stderr)
 		}
 		answers = append(answers, stdout)

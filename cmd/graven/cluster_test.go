@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"graven/client"
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/speed"
 	"graven/internal/tally"
 	"graven/record"
@@ -346,7 +347,7 @@ func TestCluster(t *testing.T) {
 	}
 	again := m.command(lost)
 	out, err := again.CombinedOutput()
-	if err == nil || again.ProcessState.ExitCode() != exitConflict || !strings.Contains(string(out), "graven cluster remove") {
+	if err == nil || again.ProcessState.ExitCode() != cli.ExitConflict || !strings.Contains(string(out), "graven cluster remove") {
 		t.Errorf("a node without its disk is let in: %v\n%s", err, out)
 	}
 	for _, name := range []string{"a", "c"} {
@@ -377,7 +378,7 @@ func TestCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	again = m.command(next)
-	if out, err := again.CombinedOutput(); err == nil || again.ProcessState.ExitCode() != exitConflict {
+	if out, err := again.CombinedOutput(); err == nil || again.ProcessState.ExitCode() != cli.ExitConflict {
 		t.Errorf("a node that joined, and lost its disk, is let in: %v\n%s", err, out)
 	}
 }

@@ -25,6 +25,8 @@ import (
 
 	"graven"
 	"graven/audit"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/serve"
 	"graven/local"
 	"graven/mirror"
 	"graven/proof"
@@ -110,7 +112,7 @@ func TestDeployedCommands(t *testing.T) {
 			a.Body.Close()
 			client.CloseIdleConnections()
 			end()
-			if code := <-ended; a.StatusCode != http.StatusOK || code != exitOK {
+			if code := <-ended; a.StatusCode != http.StatusOK || code != cli.ExitOK {
 				t.Errorf("%s, and the exit code %d", a.Status, code)
 			}
 		})
@@ -139,35 +141,6 @@ func secrets(t *testing.T, dir string) *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(s.Certificate())
 	return pool
-}
-
-// TestTokenFile: a token that root hands to a group is taken, and no other that a group may read.
-func TestTokenFile(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(file, []byte("a-token-of-the-tests"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	root := os.Geteuid() == 0
-	for _, c := range []struct {
-		mode  os.FileMode
-		owner int
-		taken bool
-	}{{0o440, 0, true}, {0o460, 0, false}, {0o444, 0, false}, {0o440, 12345, false}, {0o400, 12345, true}} {
-		if !root && c.owner == 0 {
-			continue // nobody else can give a file to root
-		}
-		if root {
-			if err := os.Chown(file, c.owner, -1); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := os.Chmod(file, c.mode); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := readToken(file); (err == nil) != c.taken {
-			t.Errorf("%v of user %d: %v; wanted it to be taken: %v", c.mode, c.owner, err, c.taken)
-		}
-	}
 }
 
 // TestDockerfile: what it copies from the source is there, and the Go that it takes is new
@@ -203,8 +176,8 @@ func TestDockerfile(t *testing.T) {
 
 // TestUnit: systemd understands the units, and gives the server the time to end that it takes.
 func TestUnit(t *testing.T) {
-	if patience, err := time.ParseDuration(unit(t, "TimeoutStopSec")[0] + "s"); err != nil || patience < 2*endWithin {
-		t.Errorf("systemd waits %v for a server that may take %v, and then closes its store: %v", patience, endWithin, err)
+	if patience, err := time.ParseDuration(unit(t, "TimeoutStopSec")[0] + "s"); err != nil || patience < 2*serve.EndWithin {
+		t.Errorf("systemd waits %v for a server that may take %v, and then closes its store: %v", patience, serve.EndWithin, err)
 	}
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip("there is no systemd-analyze on this machine")

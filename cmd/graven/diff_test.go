@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"graven"
 )
 
 func TestDiffText(t *testing.T) {
@@ -35,11 +33,6 @@ func TestDiffText(t *testing.T) {
 `)
 	wantParts(t, s.ask("diff", "--from", "2", "--text", "-o", "json"), `"not_compared":"binary value`, `+\tnew \u001b[2J\u009b\u202e\r\n"`)
 	wantText(t, s.ask("diff", "--from", "2"), "~ binary\n- gone\n+ new\n~ text\n")
-
-	// A value over the limit is not read: there is no view to read it from.
-	d := difference{now: &graven.Entry{Size: maxDiffText + 1}}
-	s.check(d.compareValues(nil))
-	wantParts(t, d.skipped, "too large to compare (4194305 bytes; the limit is 4.0 MiB)")
 }
 
 func TestSQLChangesAreDecoded(t *testing.T) {
@@ -98,17 +91,4 @@ hidden  `)
 	}
 	wantParts(t, s.ask("diff", "--from", "0", "--to", inserted, "-o", "json", "--sql"), `"sql":{"action":"create","object":"table","table":"orders"}`)
 	wantText(t, s.ask("diff", "some/prefix", "--from", "0"), "")
-}
-
-func TestMarkLines(t *testing.T) {
-	for _, tc := range [][3]string{
-		{"", "a b", "+ a,+ b"},
-		{"a b", "", "- a,- b"},
-		{"a b c", "a x c", "  a,- b,+ x,  c"},
-		{"a b c", "a c d", "  a,- b,  c,+ d"},
-		{"a b", "b a", "  b,  a"},
-		{"a a", "a", "  a,- a"},
-	} {
-		wantText(t, strings.Join(markLines(strings.Fields(tc[0]), strings.Fields(tc[1])), ","), tc[2])
-	}
 }

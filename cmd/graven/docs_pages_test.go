@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // TestDocsReadme runs the README's examples, and then its demo on the files
@@ -24,7 +26,7 @@ func TestDocsCookbook(t *testing.T) { docsPlay(t, "docs/cookbook.md", 60) }
 func TestDocsCommands(t *testing.T) {
 	docsPlay(t, "docs/commands.md", 30)
 	page := docsPage(t, "docs/commands.md")
-	for _, name := range settings {
+	for _, name := range cli.Settings {
 		if !strings.Contains(page, "`"+name+"`") {
 			t.Errorf("docs/commands.md does not describe the setting %s", name)
 		}

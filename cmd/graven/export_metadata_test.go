@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/treemeta"
 )
 
@@ -64,9 +65,9 @@ func TestTreeChangesTypeWithoutMetadata(t *testing.T) {
 	l.remove("d")
 	l.create("d/a/x", "d/b", "d/c", "out/c/mine")
 	l.ok("import d --prefix t/")
-	l.exits(exitOther, "export both --prefix t/", `the key "t/a" is a file`, "--delete or --metadata")
+	l.exits(cli.ExitOther, "export both --prefix t/", `the key "t/a" is a file`, "--delete or --metadata")
 	l.ok("import d --prefix t/ --delete")
-	l.exits(exitOther, "export out --prefix t/", "out/c/mine, which export will not remove")
+	l.exits(cli.ExitOther, "export out --prefix t/", "out/c/mine, which export will not remove")
 	readFile(t, "out/c/x")
 	l.remove("out/c/mine")
 	l.ok("export out --prefix t/")
@@ -129,7 +130,7 @@ func TestTreeFileNamedLikeMetadata(t *testing.T) {
 	l.ok("export raw --prefix t/ --no-metadata")
 	l.prints("import raw --prefix t/", "")
 	l.create("d/" + treemeta.Key("", 2))
-	l.exits(exitOther, "import d --prefix t/", "its key holds the folder's metadata")
+	l.exits(cli.ExitOther, "import d --prefix t/", "its key holds the folder's metadata")
 }
 
 func TestExportDistrustsMetadata(t *testing.T) {
@@ -156,12 +157,12 @@ func TestExportDistrustsMetadata(t *testing.T) {
 	part("t/hidden/", `{"name":".","type":"dir","mode":"0777"}`)
 	part("t/bad/", `{"name":"../../outside/new","type":"link","target":"x"}`)
 	part("t/../outside/", `{"name":".","type":"dir","mode":"0777"}`)
-	l.exits(exitOther, "export out --prefix t/", "door is a symbolic link", "line 2: name", "the path has the component ..")
+	l.exits(cli.ExitOther, "export out --prefix t/", "door is a symbolic link", "line 2: name", "the path has the component ..")
 	l.equal(outside, "outside")
 
 	// Nor does metadata reach a store.
 	part("s/", `{"name":"graven-data","type":"link","target":"x"}`)
-	l.exits(exitOther, "export . --prefix s/", "graven-data is a store")
+	l.exits(cli.ExitOther, "export . --prefix s/", "graven-data is a store")
 	l.ok("check")
 }
 

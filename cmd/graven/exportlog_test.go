@@ -19,6 +19,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
 	"graven/local"
 )
 
@@ -55,7 +56,7 @@ func TestExportedLog(t *testing.T) {
 	other := filepath.Join(t.TempDir(), "other")
 	appendRecords(t, other, 10)
 	cmd := command(t, other, "export", dir, "--tlog")
-	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exitConflict {
+	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != cli.ExitConflict {
 		t.Errorf("another log over this one: %v: %s", err, out)
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // flagSamples has the arguments of a working call of each command, for the files of newFlagFixture.
@@ -82,7 +84,7 @@ var unseenFlags = map[string]string{
 // change, so this also finds a row of flagUses that claims too much.
 func TestEveryFlagHasAnEffect(t *testing.T) {
 	fixture := newFlagFixture(t)
-	must(os.WriteFile(filepath.Join(string(fixture), "rows.csv"), []byte("id,name\n1, a\n2,a\n"), 0o600))
+	cli.Must(os.WriteFile(filepath.Join(string(fixture), "rows.csv"), []byte("id,name\n1, a\n2,a\n"), 0o600))
 	for i, cmd := range runnableCommands() {
 		name := commandName(cmd)
 		use, _ := flagUseOf(cmd)

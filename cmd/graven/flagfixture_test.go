@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
 	"graven/local"
 	"graven/server"
 )
@@ -31,8 +32,8 @@ func newFlagFixture(t *testing.T) flagFixture {
 	dir := t.TempDir()
 	save := func(name, text string) {
 		name = filepath.Join(dir, name)
-		must(os.MkdirAll(filepath.Dir(name), 0o700))
-		must(os.WriteFile(name, []byte(text), 0o600))
+		cli.Must(os.MkdirAll(filepath.Dir(name), 0o700))
+		cli.Must(os.WriteFile(name, []byte(text), 0o600))
 	}
 	s := scratchStore{t, filepath.Join(dir, "store")}
 	do := func(line string) string { return s.ok("", strings.Fields(strings.ReplaceAll(line, "$D", dir))...) }
@@ -61,25 +62,25 @@ func newFlagFixture(t *testing.T) flagFixture {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	for _, key := range []string{"a", "tree/gone"} {
 		words := []string{"get", key, "--server", url, "--log-key", strings.TrimSpace(vkey), "--token-file", filepath.Join(dir, "secret")}
-		if code, _, stderr := runWords(t, words...); code != exitOK {
+		if code, _, stderr := runWords(t, words...); code != cli.ExitOK {
 			t.Fatal(stderr)
 		}
 	}
 	stop()
-	must(os.RemoveAll(s.dir))
-	must(os.Rename(filepath.Join(dir, "unrecorded"), s.dir))
+	cli.Must(os.RemoveAll(s.dir))
+	cli.Must(os.Rename(filepath.Join(dir, "unrecorded"), s.dir))
 	return flagFixture(dir)
 }
 
 func copyPrivately(to, from string) {
-	must(filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
-		must(err)
+	cli.Must(filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
+		cli.Must(err)
 		target := to + strings.TrimPrefix(name, from)
 		if d.IsDir() {
 			return os.MkdirAll(target, 0o700)
 		}
 		b, err := os.ReadFile(name)
-		must(err)
+		cli.Must(err)
 		return os.WriteFile(target, b, 0o600)
 	}))
 }
@@ -90,7 +91,7 @@ var varying = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?|127\.0\.0\.1(:|%3
 // outcome runs a command on a copy of the fixture, and describes all that it did.
 func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...string) string {
 	dir, err := os.MkdirTemp("", "flags") // short enough for a socket
-	must(err)
+	cli.Must(err)
 	defer os.RemoveAll(dir)
 	for _, needed := range regexp.MustCompile(`\$D/([\w.]+)`).FindAllStringSubmatch("$D/store $D/log.vkey "+sample+" "+strings.Join(flags, " "), -1) {
 		if _, err := os.Stat(filepath.Join(string(f), needed[1])); err == nil {
@@ -98,7 +99,7 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 		}
 	}
 	if name == "reads" {
-		must(os.RemoveAll(filepath.Join(dir, "store")))
+		cli.Must(os.RemoveAll(filepath.Join(dir, "store")))
 		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "served"))
 	}
 	t.Setenv("GRAVEN_STORE", filepath.Join(dir, "store"))
@@ -143,8 +144,8 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 // describeFiles lists the files in dir, with the text of the logs.
 func describeFiles(dir string) string {
 	var lines []string
-	must(filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
-		must(err)
+	cli.Must(filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
+		cli.Must(err)
 		var text []byte
 		if strings.HasSuffix(name, ".jsonl") || d.Name() == "new" && !d.IsDir() {
 			text, err = os.ReadFile(name)
@@ -163,9 +164,9 @@ func describeFiles(dir string) string {
 func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 	copyPrivately(filepath.Join(dir, "served"), filepath.Join(dir, "store"))
 	store, err := local.Open(t.Context(), filepath.Join(dir, "served"), graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
-	must(err)
+	cli.Must(err)
 	handler, err := server.New(store, server.Options{Token: fixtureToken})
-	must(err)
+	cli.Must(err)
 	var mu sync.Mutex
 	seen := map[string]bool{}
 	listening := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -186,7 +187,7 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 	return listening.URL, func() string {
 		listening.Close()
 		handler.Close()
-		must(store.Close())
+		cli.Must(store.Close())
 		return strings.Join(slices.Sorted(maps.Keys(seen)), "")
 	}
 }

@@ -12,13 +12,15 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // Groups of global flags, separated by spaces.
 const (
 	keyFlags    = " passphrase-file signer-socket"
 	storeFlags  = " store lock-wait" + keyFlags
-	callFlags   = loginFlags + " consistency read-for read-case"
+	callFlags   = cli.LoginFlags + " consistency read-for read-case"
 	trustFlags  = " log-key trust-first-key"
 	serverFlags = " server" + callFlags + trustFlags
 )
@@ -55,10 +57,10 @@ var flagUses = []flagUse{
 	{"restore", "vault output store lock-wait", "", ""},
 	{"repair", "vault output" + storeFlags + callFlags, "", ""},
 	{"sync", "vault output lock-wait" + callFlags, "", ""},
-	{"audit", "output read-for read-case" + loginFlags + trustFlags, "", ""},
+	{"audit", "output read-for read-case" + cli.LoginFlags + trustFlags, "", ""},
 	{"serve, cluster recover", "output" + storeFlags, "", ""},
 	{"witness, signer, signer accept", "output passphrase-file", "", ""},
-	{"mirror", "output passphrase-file" + loginFlags, "", ""},
+	{"mirror", "output passphrase-file" + cli.LoginFlags, "", ""},
 	{
 		"cluster, cluster status, cluster members, cluster add, cluster address, cluster remove, cluster transfer, " +
 			"cluster move-vault, cluster residency",
@@ -87,12 +89,12 @@ func flagUseOf(cmd *cobra.Command) (flagUse, bool) {
 func listsFlag(list, name string) bool { return slices.Contains(strings.Fields(list), name) }
 
 // noteUnusedFlags names the global flags on the command line that cmd will not use.
-func (a *app) noteUnusedFlags(cmd *cobra.Command) {
+func noteUnusedFlags(a *cli.App, cmd *cobra.Command) {
 	use, known := flagUseOf(cmd)
 	if !known { // help, or the shell asking for completions
 		return
 	}
-	remote := a.conf.Server != ""
+	remote := a.Conf.Server != ""
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
 		global := cmd.Root().PersistentFlags().Lookup(f.Name) == f
 		switch value := f.Value.String(); {
@@ -100,13 +102,13 @@ func (a *app) noteUnusedFlags(cmd *cobra.Command) {
 		case listsFlag(use.always+" config no-color", f.Name):
 		case listsFlag(use.local, f.Name) && !remote, listsFlag(use.remote, f.Name) && remote:
 		case f.Name == "log-key" && !remote && listsFlag(use.remote, f.Name):
-			a.conf.CheckLogKey = true
+			a.Conf.CheckLogKey = true
 		case listsFlag(use.local, f.Name):
-			a.talk("note: --%s has no effect with --server", f.Name)
+			a.Talk("note: --%s has no effect with --server", f.Name)
 		case listsFlag(use.remote, f.Name):
-			a.talk("note: --%s has no effect without --server; using the store in %s", f.Name, oneLine(a.conf.Store))
+			a.Talk("note: --%s has no effect without --server; using the store in %s", f.Name, cli.OneLine(a.Conf.Store))
 		default:
-			a.talk("note: --%s has no effect on %s", f.Name, cmd.CommandPath())
+			a.Talk("note: --%s has no effect on %s", f.Name, cmd.CommandPath())
 		}
 	})
 }

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // runnableCommands returns every command that does something, hidden ones included.
 func runnableCommands() (all []*cobra.Command) {
-	root := (&app{}).root()
+	root := rootCommand(&cli.App{})
 	root.InitDefaultCompletionCmd()
 	var walk func(*cobra.Command)
 	walk = func(parent *cobra.Command) {
@@ -28,7 +30,7 @@ func runnableCommands() (all []*cobra.Command) {
 
 func TestFlagUsesAreComplete(t *testing.T) {
 	rows := map[string]int{}
-	global := (&app{}).root().PersistentFlags()
+	global := rootCommand(&cli.App{}).PersistentFlags()
 	for _, use := range flagUses {
 		for name := range strings.SplitSeq(use.commands, ", ") {
 			rows[name]++
@@ -65,22 +67,22 @@ func TestDroppedValues(t *testing.T) {
 		code   int
 		stderr string // empty: nothing may be said
 	}{
-		{[]string{"put", "a", "--if-seq", ""}, exitUsage, "--if-seq is empty"},
-		{[]string{"delete", "a", "--if-seq="}, exitUsage, "--if-seq is empty"},
-		{[]string{"put", "a", "--if-seq", "0", "--if-seq", "2"}, exitUsage, "--if-seq was given twice"},
-		{[]string{"verify", "-", "--subject", "a", "--subject", "b"}, exitUsage, "--subject was given twice"},
-		{[]string{"get", "a", "--at", ""}, exitOK, "--at is empty"},
-		{[]string{"get", "a", "--at", "1", "--at", "2"}, exitOK, `"2" replaces "1"`},
-		{[]string{"get", "a", "--at", "2", "--at", "2"}, exitOK, ""},
-		{[]string{"--actor", "ann", "get", "a"}, exitOK, "--actor has no effect on graven get"},
-		{[]string{"get", "a", "--read-for", "audit"}, exitOK, "--read-for has no effect without --server"},
-		{[]string{"get", "a", "--actor", "", "--no-color", "-o", "text"}, exitOK, ""},
-		{[]string{"get", "a", "--config", settings}, exitOK, ""},
-		{[]string{"get", "a", "--log-key", firstKey(s)}, exitOK, ""},
-		{[]string{"get", "a", "--log-key", old}, exitOK, ""},
-		{[]string{"get", "a", "--log-key", firstKey(other)}, exitDamage, "--log-key is neither"},
-		{[]string{"get", "a", "-o", "csv"}, exitUsage, "only for listings"},
-		{[]string{"capture", "k", "--", "true", "--id", "1", "--id", "2"}, exitOK, "recorded"},
+		{[]string{"put", "a", "--if-seq", ""}, cli.ExitUsage, "--if-seq is empty"},
+		{[]string{"delete", "a", "--if-seq="}, cli.ExitUsage, "--if-seq is empty"},
+		{[]string{"put", "a", "--if-seq", "0", "--if-seq", "2"}, cli.ExitUsage, "--if-seq was given twice"},
+		{[]string{"verify", "-", "--subject", "a", "--subject", "b"}, cli.ExitUsage, "--subject was given twice"},
+		{[]string{"get", "a", "--at", ""}, cli.ExitOK, "--at is empty"},
+		{[]string{"get", "a", "--at", "1", "--at", "2"}, cli.ExitOK, `"2" replaces "1"`},
+		{[]string{"get", "a", "--at", "2", "--at", "2"}, cli.ExitOK, ""},
+		{[]string{"--actor", "ann", "get", "a"}, cli.ExitOK, "--actor has no effect on graven get"},
+		{[]string{"get", "a", "--read-for", "audit"}, cli.ExitOK, "--read-for has no effect without --server"},
+		{[]string{"get", "a", "--actor", "", "--no-color", "-o", "text"}, cli.ExitOK, ""},
+		{[]string{"get", "a", "--config", settings}, cli.ExitOK, ""},
+		{[]string{"get", "a", "--log-key", firstKey(s)}, cli.ExitOK, ""},
+		{[]string{"get", "a", "--log-key", old}, cli.ExitOK, ""},
+		{[]string{"get", "a", "--log-key", firstKey(other)}, cli.ExitDamage, "--log-key is neither"},
+		{[]string{"get", "a", "-o", "csv"}, cli.ExitUsage, "only for listings"},
+		{[]string{"capture", "k", "--", "true", "--id", "1", "--id", "2"}, cli.ExitOK, "recorded"},
 	} {
 		code, _, stderr := s.run(strings.NewReader(""), c.words...)
 		if code != c.code || !strings.Contains(stderr, c.stderr) || c.stderr == "" && stderr != "" {

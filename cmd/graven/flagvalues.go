@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 )
 
 // checkCommandLine refuses or names every part of the command line that cmd will not use.
-func (a *app) checkCommandLine(cmd *cobra.Command, words []string) error {
+func checkCommandLine(a *cli.App, cmd *cobra.Command, words []string) error {
 	if _, known := flagUseOf(cmd); !known {
 		return nil
 	}
@@ -38,33 +40,33 @@ func (a *app) checkCommandLine(cmd *cobra.Command, words []string) error {
 		switch {
 		case !repeated || earlier == value || earlier == "":
 		case listsFlag(guardFlags, f.Name):
-			return usage("--%s was given twice, as %q and %q; it takes one value", f.Name, shortened(earlier), shortened(value))
+			return cli.Usage("--%s was given twice, as %q and %q; it takes one value", f.Name, cli.Shortened(earlier), cli.Shortened(value))
 		default:
-			a.talk("note: --%s was given more than once; %q replaces %q", f.Name, shortened(value), shortened(earlier))
+			a.Talk("note: --%s was given more than once; %q replaces %q", f.Name, cli.Shortened(value), cli.Shortened(earlier))
 		}
 		return nil
 	})
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		switch value, given := last[f.Name]; {
 		case err != nil, !given, value != "", listsFlag(emptyFlags, f.Name):
-		case f.Name == "vault" && coversAllVaults(cmd):
+		case f.Name == "vault" && cli.CoversAllVaults(cmd):
 		case listsFlag(guardFlags, f.Name):
-			err = usage("--%s is empty; is a shell variable not set?", f.Name)
+			err = cli.Usage("--%s is empty; is a shell variable not set?", f.Name)
 		default:
-			a.talk("note: --%s is empty; is a shell variable not set?", f.Name)
+			a.Talk("note: --%s is empty; is a shell variable not set?", f.Name)
 		}
 	})
 	if err == nil {
-		a.noteUnusedFlags(cmd)
-		a.noteUnusedVariables()
+		noteUnusedFlags(a, cmd)
+		noteUnusedVariables(a)
 	}
 	return err
 }
 
 // noteUnusedVariables names environment variables that look like settings but are not read. Other
 // names that begin with GRAVEN_ may belong to the user's own scripts.
-func (a *app) noteUnusedVariables() {
-	known := append([]string{"token", "config"}, settings...)
+func noteUnusedVariables(a *cli.App) {
+	known := append([]string{"token", "config"}, cli.Settings...)
 	for _, entry := range os.Environ() {
 		variable, value, _ := strings.Cut(entry, "=")
 		suffix, ours := strings.CutPrefix(variable, "GRAVEN_")
@@ -74,9 +76,9 @@ func (a *app) noteUnusedVariables() {
 		}
 		similar := slices.IndexFunc(known, func(s string) bool { return len(name) < 64 && editDistance(name, s) == 1 })
 		if name == "trust-first-key" {
-			a.talk("note: %s is not read; pass --trust-first-key once instead", variable)
+			a.Talk("note: %s is not read; pass --trust-first-key once instead", variable)
 		} else if similar >= 0 {
-			a.talk("note: %s is not a setting; did you mean GRAVEN_%s?", oneLine(variable), strings.ReplaceAll(strings.ToUpper(known[similar]), "-", "_"))
+			a.Talk("note: %s is not a setting; did you mean GRAVEN_%s?", cli.OneLine(variable), strings.ReplaceAll(strings.ToUpper(known[similar]), "-", "_"))
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/tally"
 )
 
@@ -90,8 +91,8 @@ func (c *copying) meetsFullDisks(t *testing.T, disk, source string) {
 			t.Fatalf("with plenty of room: %v: %s", err, out)
 		}
 		text, code := string(out), cmd.ProcessState.ExitCode()
-		if code != exitUnavailable || !strings.HasPrefix(text, "graven: "+c.target+": ") || !strings.Contains(text, "disk full: ") || !regexp.MustCompile(`Free some disk space (on the target|for the store|at TO)`).MatchString(text) {
-			t.Errorf("try %d: exit code %d, wanted %d and that %s is full: %s", try, code, exitUnavailable, c.target, text)
+		if code != cli.ExitUnavailable || !strings.HasPrefix(text, "graven: "+c.target+": ") || !strings.Contains(text, "disk full: ") || !regexp.MustCompile(`Free some disk space (on the target|for the store|at TO)`).MatchString(text) {
+			t.Errorf("try %d: exit code %d, wanted %d and that %s is full: %s", try, code, cli.ExitUnavailable, c.target, text)
 		}
 		full++
 		places[strings.TrimPrefix(strings.SplitN(text, "\n", 2)[0], "graven: "+c.target+": ")]++

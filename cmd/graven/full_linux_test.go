@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/tally"
 )
 
@@ -45,8 +46,8 @@ func TestDiskFull(t *testing.T) {
 		if code == 0 && n < 200 {
 			continue
 		}
-		if code != exitUnavailable || !strings.Contains(out, "graven: ") || !strings.Contains(out, "Free some disk space") {
-			t.Fatalf("put %d: exit code %d, want %d: %s", n, code, exitUnavailable, out)
+		if code != cli.ExitUnavailable || !strings.Contains(out, "graven: ") || !strings.Contains(out, "Free some disk space") {
+			t.Fatalf("put %d: exit code %d, want %d: %s", n, code, cli.ExitUnavailable, out)
 		}
 		break
 	}

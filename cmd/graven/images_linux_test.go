@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/tally"
 	"graven/local"
 )
@@ -108,8 +109,8 @@ func TestExFAT(t *testing.T) {
 
 	cmd := command(t, filepath.Join(usb, "store"), "init")
 	out, _ := cmd.CombinedOutput()
-	if code := cmd.ProcessState.ExitCode(); code != exitDenied || !bytes.Contains(out, []byte("no hard links")) {
-		t.Errorf("init: exit code %d, expected %d: %s", code, exitDenied, out)
+	if code := cmd.ProcessState.ExitCode(); code != cli.ExitDenied || !bytes.Contains(out, []byte("no hard links")) {
+		t.Errorf("init: exit code %d, expected %d: %s", code, cli.ExitDenied, out)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
 	"graven/local"
 	"graven/server"
 )
@@ -59,7 +60,7 @@ func localAndRemote(t *testing.T, test func(*treeLab), setup ...string) {
 
 func (l *treeLab) serve() {
 	vkey, _, _ := strings.Cut(l.ok("key").out, "\n")
-	dir, err := filepath.Abs(defaultStore)
+	dir, err := filepath.Abs(cli.DefaultStore)
 	l.check(err)
 	s, err := local.Open(l.Context(), dir, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	l.check(err)
@@ -103,7 +104,7 @@ func (l *treeLab) exits(code int, line string, says ...string) ran {
 
 func (l *treeLab) ok(line string, says ...string) ran {
 	l.Helper()
-	return l.exits(exitOK, line, says...)
+	return l.exits(cli.ExitOK, line, says...)
 }
 
 // prints checks all of standard output, with spaces for line ends.

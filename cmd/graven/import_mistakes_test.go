@@ -4,12 +4,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 func (l *treeLab) omits(line, text string) {
 	l.Helper()
 	var said strings.Builder
-	if code := run(l.Context(), append(strings.Fields(line), l.global...), strings.NewReader(""), l.Output(), &said); code != exitOK || strings.Contains(said.String(), text) {
+	if code := run(l.Context(), append(strings.Fields(line), l.global...), strings.NewReader(""), l.Output(), &said); code != cli.ExitOK || strings.Contains(said.String(), text) {
 		l.Errorf("graven %s: exit code %d, expected 0 and no %q:\n%s", line, code, text, &said)
 	}
 }
@@ -21,9 +23,9 @@ func TestImportDeleteFromEmptyFolder(t *testing.T) {
 	l.ok(line + " --prefix t/") // there is nothing to lose yet
 	l.ok("import d --prefix t/")
 	for _, flags := range []string{"", " --prefix t/", " --prefix t/ --metadata", " --prefix t/ --dry-run"} {
-		l.exits(exitUsage, line+flags, "no files", "--allow-empty")
+		l.exits(cli.ExitUsage, line+flags, "no files", "--allow-empty")
 	}
-	l.exits(exitUsage, "import mnt --allow-empty", "only to --delete")
+	l.exits(cli.ExitUsage, "import mnt --allow-empty", "only to --delete")
 	l.prints("list", "t/a")
 	l.ok(line+" --prefix t/ --allow-empty", "1 deleted")
 }
@@ -65,12 +67,12 @@ func TestPrefixSlips(t *testing.T) {
 	l.omits("import d --prefix t/", "note")
 	l.omits("export out --prefix t/", "note")
 	l.ok("export out --prefix nope/", "no key begins with nope/")
-	l.exits(exitOther, "export out --prefix t", "use --prefix t/")
+	l.exits(cli.ExitOther, "export out --prefix t", "use --prefix t/")
 	l.ok("import d --prefix v", "use --prefix v/")
 	l.ok("import d --prefix ./x/", "will skip keys such as ./x/FILE")
 	l.ok("import d --prefix /abs/", "will skip keys such as /abs/FILE")
 	l.ok("capture r/ --env HOME,PATH -- true", "repeat the flag", "will skip keys such as r//stdout")
-	l.exits(exitUsage, "import d --exclude *.{pdf,o}", "its own --exclude")
+	l.exits(cli.ExitUsage, "import d --exclude *.{pdf,o}", "its own --exclude")
 }
 
 func TestGrantLimitsDryRunAndDiff(t *testing.T) {
@@ -81,11 +83,11 @@ func TestGrantLimitsDryRunAndDiff(t *testing.T) {
 	before := l.ok("checkpoint").out
 	admin := os.Getenv("GRAVEN_TOKEN")
 	t.Setenv("GRAVEN_TOKEN", token)
-	if out := l.exits(exitDenied, "import d --prefix t/ --dry-run", "skipped d/theirs/a: denied", "would import 1 file").out; out != "store t/mine/a\n" {
+	if out := l.exits(cli.ExitDenied, "import d --prefix t/ --dry-run", "skipped d/theirs/a: denied", "would import 1 file").out; out != "store t/mine/a\n" {
 		t.Errorf("the dry run plans %q", out)
 	}
 	var said strings.Builder
-	if code := run(t.Context(), append([]string{"diff", "--from", "1"}, l.global...), strings.NewReader(""), &said, &said); code != exitDenied || strings.Count(said.String(), "denied") != 1 {
+	if code := run(t.Context(), append([]string{"diff", "--from", "1"}, l.global...), strings.NewReader(""), &said, &said); code != cli.ExitDenied || strings.Count(said.String(), "denied") != 1 {
 		t.Errorf("diff: exit code %d, expected one denial:\n%s", code, &said)
 	}
 	t.Setenv("GRAVEN_TOKEN", admin)

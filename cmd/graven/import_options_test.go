@@ -1,15 +1,12 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 
-	"graven"
-	"graven/internal/filetree"
+	"graven/cmd/graven/internal/cli"
 )
 
 func TestImportFollowsLinkedFolder(t *testing.T) {
@@ -38,7 +35,7 @@ func TestImportUsage(t *testing.T) {
 		"get --record 2 --at 2":                             "--at",
 		"get precious --out missing/":                       "directory",
 	} {
-		l.exits(exitUsage, line, says)
+		l.exits(cli.ExitUsage, line, says)
 	}
 	l.prints("list", "precious")
 }
@@ -92,7 +89,7 @@ func TestImportDeleteWithoutPrefix(t *testing.T) {
 	l.create("d/stays", "d/goes")
 	const rows = "create table t (n int primary key); insert into t values (47110815);"
 	var said strings.Builder
-	if code := run(t.Context(), []string{"sql"}, strings.NewReader(rows), &said, &said); code != exitOK {
+	if code := run(t.Context(), []string{"sql"}, strings.NewReader(rows), &said, &said); code != cli.ExitOK {
 		t.Fatal(&said)
 	}
 	l.ok("grant alice --role read")
@@ -114,10 +111,10 @@ func TestImportWriteOnce(t *testing.T) {
 		l.remove("d/gone", "d/linked")
 		l.create("d/a-new", "d/z-new", "d/linked -> changed")
 		refusals := []string{"skipped d/changed: denied", "skipped d/gone: it is gone, but its key was not deleted", "skipped d/linked: denied: its type changed", "write-once"}
-		if out := l.exits(exitDenied, "import d --prefix inv/ --metadata --delete --dry-run", refusals...).out; strings.Contains(out, "changed") || strings.Contains(out, "delete") {
+		if out := l.exits(cli.ExitDenied, "import d --prefix inv/ --metadata --delete --dry-run", refusals...).out; strings.Contains(out, "changed") || strings.Contains(out, "delete") {
 			l.Errorf("the dry run plans what is refused:\n%s", out)
 		}
-		l.exits(exitDenied, "import d --prefix inv/ --metadata --delete", append(refusals, "imported 2 files")...)
+		l.exits(cli.ExitDenied, "import d --prefix inv/ --metadata --delete", append(refusals, "imported 2 files")...)
 		l.ok("export out --prefix inv/")
 		for _, name := range []string{"a-new", "z-new", "changed", "gone", "linked"} {
 			if got := string(readFile(l.T, "out/"+name)); got != "d/"+name {
@@ -137,34 +134,8 @@ func TestImportBeyondGrant(t *testing.T) {
 	}
 	admin := os.Getenv("GRAVEN_TOKEN")
 	t.Setenv("GRAVEN_TOKEN", token)
-	l.exits(exitDenied, "import d --prefix t/", "skipped d/theirs/0: denied", "skipped d/theirs/2: denied", "imported 3 files")
-	l.exits(exitDenied, "import d/mine --prefix t/mine/ --delete", "listing the keys")
+	l.exits(cli.ExitDenied, "import d --prefix t/", "skipped d/theirs/0: denied", "skipped d/theirs/2: denied", "imported 3 files")
+	l.exits(cli.ExitDenied, "import d/mine --prefix t/mine/ --delete", "listing the keys")
 	t.Setenv("GRAVEN_TOKEN", admin)
 	l.prints("list", "t/mine/0 t/mine/1 t/mine/2")
-}
-
-// refusingLedger refuses every commit with an error.
-type refusingLedger struct {
-	*remote
-	err error
-}
-
-func (r refusingLedger) Commit(context.Context, transaction) (*graven.Receipt, error) {
-	return nil, r.err
-}
-
-// TestImportKnowsRefusalsOfOldServers uses the texts of 0.1.0.
-func TestImportKnowsRefusalsOfOldServers(t *testing.T) {
-	for text, want := range map[string]struct{ oneKey, writeOnce bool }{
-		`op 0: denied: key "t/a" was written by record 4: by the policy, what begins with "t/" is written once`: {true, true},
-		`ops[0]: denied: "robot" may do this in vault "main" only to keys that begin with "t/"`:                 {true, false},
-		`denied: "robot" has the roles ["read"] in vault "main", and this wants append or admin`:                {false, false},
-	} {
-		a := &app{}
-		v := treeVault{a, refusingLedger{&remote{a: a}, &answeredError{text, graven.ErrDenied}}, t.Context()}
-		_, oneKey := errors.AsType[*filetree.RefusedError](v.Commit(t.Context(), nil))
-		if writeOnce := v.WriteOnce([]byte("t/a")); oneKey != want.oneKey || writeOnce != want.writeOnce {
-			t.Errorf("%s: about one key %v, write-once %v", text, oneKey, writeOnce)
-		}
-	}
 }

@@ -13,8 +13,9 @@ import (
 	"unicode/utf16"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/data"
 	"graven/internal/sqlscript"
-	"graven/internal/steady"
 	"graven/record"
 )
 
@@ -40,7 +41,7 @@ func (s scratchStore) run(in io.Reader, words ...string) (code int, stdout, stde
 func (s scratchStore) ok(in string, words ...string) string {
 	s.t.Helper()
 	code, stdout, stderr := s.run(strings.NewReader(in), words...)
-	if code != exitOK {
+	if code != cli.ExitOK {
 		s.t.Fatalf("graven %v: exit code %d: %s", words, code, stderr)
 	}
 	return stdout
@@ -77,12 +78,12 @@ func TestInputForms(t *testing.T) {
 		return func(text string) (int, string, string) { return s.run(strings.NewReader(text), verb) }
 	}
 	applyAndGet := func(text string) (int, string, string) {
-		if code, stdout, stderr := onStdin("apply")(text); code != exitOK {
+		if code, stdout, stderr := onStdin("apply")(text); code != cli.ExitOK {
 			return code, stdout, stderr
 		}
 		value := s.ok("", "get", "ü")
 		s.ok("", "delete", "ü")
-		return exitOK, value, ""
+		return cli.ExitOK, value, ""
 	}
 	for _, c := range []struct {
 		use  func(text string) (int, string, string)
@@ -90,16 +91,16 @@ func TestInputForms(t *testing.T) {
 		code int
 		want string // in the output, or in the error
 	}{
-		{applyAndGet, "{\"op\":\"append\",\"text\":\"\"}\n\n{\"op\":\"put\",\"key\":\"ü\",\"text\":\"😀\"}\n", exitOK, "😀"},
-		{applyAndGet, "{\"op\":\"append\",\"text\":\"\"}\n\uFEFF{\"op\":\"put\",\"key\":\"ü\",\"text\":\"joined\"}\n", exitOK, "joined"},
-		{applyAndGet, "\n\n{\"op\":\"put\"}\n", exitUsage, "line 3: key is missing"},
-		{onStdin("sql"), "-- one line feed\nSELECT 'ü' || length('a\nb');\n", exitOK, "ü3"},
-		{onStdin("sql"), "SELECT 'ü';\n\nSELECT FROM FROM;\n", exitUsage, "line 3: "},
-		{onStdin("sql"), "SELECT 1; -- SELECT * FROM gone\n/* ; */ ;\nSELECT * FROM gone;\n", exitOther, "line 3: "},
-		{func(text string) (int, string, string) { return s.run(strings.NewReader(text), "sql", "-o", "json") }, "SELECT 1 AS a, 2 AS a;\n", exitOK, `{"a":"2","a_1":"1"}`},
-		{func(text string) (int, string, string) { return s.run(strings.NewReader(text), "sql", "-o", "csv") }, "SELECT '=1' AS a;\n", exitOK, "'=1"},
-		{withSettings, "# für Skripte\noutput = \"json\"\n", exitOK, `{"key":"a"`},
-		{withSettings, "\nactor = \"clerk\"\noutput = json\n", exitUsage, "line 3: "},
+		{applyAndGet, "{\"op\":\"append\",\"text\":\"\"}\n\n{\"op\":\"put\",\"key\":\"ü\",\"text\":\"😀\"}\n", cli.ExitOK, "😀"},
+		{applyAndGet, "{\"op\":\"append\",\"text\":\"\"}\n\uFEFF{\"op\":\"put\",\"key\":\"ü\",\"text\":\"joined\"}\n", cli.ExitOK, "joined"},
+		{applyAndGet, "\n\n{\"op\":\"put\"}\n", cli.ExitUsage, "line 3: key is missing"},
+		{onStdin("sql"), "-- one line feed\nSELECT 'ü' || length('a\nb');\n", cli.ExitOK, "ü3"},
+		{onStdin("sql"), "SELECT 'ü';\n\nSELECT FROM FROM;\n", cli.ExitUsage, "line 3: "},
+		{onStdin("sql"), "SELECT 1; -- SELECT * FROM gone\n/* ; */ ;\nSELECT * FROM gone;\n", cli.ExitOther, "line 3: "},
+		{func(text string) (int, string, string) { return s.run(strings.NewReader(text), "sql", "-o", "json") }, "SELECT 1 AS a, 2 AS a;\n", cli.ExitOK, `{"a":"2","a_1":"1"}`},
+		{func(text string) (int, string, string) { return s.run(strings.NewReader(text), "sql", "-o", "csv") }, "SELECT '=1' AS a;\n", cli.ExitOK, "'=1"},
+		{withSettings, "# für Skripte\noutput = \"json\"\n", cli.ExitOK, `{"key":"a"`},
+		{withSettings, "\nactor = \"clerk\"\noutput = json\n", cli.ExitUsage, "line 3: "},
 	} {
 		for form, text := range inputForms(c.text) {
 			if code, stdout, stderr := c.use(text); code != c.code || !strings.Contains(stdout+stderr, c.want) {
@@ -157,8 +158,8 @@ func TestEndlessInput(t *testing.T) {
 		next       func(int) []byte
 	}{
 		{"apply", "line 100001: ", record.MaxOps * 26, false, same(`{"op":"append","text":""}` + "\n")},
-		{"apply", "line 1 has more than", maxApplyLine, false, same(kilobyte)},
-		{"apply", "blank lines", maxApplyBlank, false, same(strings.Repeat(" ", 1000) + "\n")},
+		{"apply", "line 1 has more than", data.MaxApplyLine, false, same(kilobyte)},
+		{"apply", "blank lines", data.MaxApplyBlank, false, same(strings.Repeat(" ", 1000) + "\n")},
 		{"apply", "op lines", graven.MaxInline, true, same(`{"op":"append","text":"","type":"` + strings.Repeat(kilobyte, 100) + `"}` + "\n")},
 		{"apply", "line 1: ", 0, false, same(`{"op":"if","since":0,"from":"` + kilobyte + kilobyte + `"}` + "\n")},
 		{"apply", "values inside", graven.MaxInline, true, same(`{"op":"append","text":"` + strings.Repeat(kilobyte, 100) + `"}` + "\n")},
@@ -171,8 +172,8 @@ func TestEndlessInput(t *testing.T) {
 			continue
 		}
 		code, _, stderr := s.run(&endlessInput{next: c.next, most: c.limit + 2<<20}, c.verb)
-		if code != exitUsage || !strings.Contains(stderr, c.want) {
-			t.Errorf("%s: exit code %d, expected %d and %q in: %.300s", c.verb, code, exitUsage, c.want, stderr)
+		if code != cli.ExitUsage || !strings.Contains(stderr, c.want) {
+			t.Errorf("%s: exit code %d, expected %d and %q in: %.300s", c.verb, code, cli.ExitUsage, c.want, stderr)
 		}
 	}
 	var fields bytes.Buffer
@@ -184,33 +185,5 @@ func TestEndlessInput(t *testing.T) {
 	}
 	if size := strings.Split(s.ok("", "checkpoint"), "\n")[1]; size != "2" {
 		t.Errorf("refused input was written: the log has %s records", size)
-	}
-}
-
-// Every command gets its files from these two functions.
-func TestInputNoticesChange(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "live")
-	for _, argv := range [][]string{{name}, {"-"}} {
-		if err := os.WriteFile(name, []byte("before"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		stdin, err := os.OpenFile(name, os.O_RDWR, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer stdin.Close()
-		in, err := (&app{in: stdin}).input(t.Context(), argv, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer in.Close()
-		_, readErr := in.Read(make([]byte, 3))
-		_, writeErr := stdin.WriteAt([]byte("BEFORE"), 0)
-		if err := errors.Join(readErr, writeErr); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.ReadAll(in); !errors.Is(err, steady.ErrChanged) {
-			t.Errorf("%v: got %v, expected that the change is noticed", argv, err)
-		}
 	}
 }

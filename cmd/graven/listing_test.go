@@ -1,39 +1,13 @@
 package main
 
 import (
-	"encoding/csv"
 	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"graven/cluster"
-	"graven/cluster/groups"
+	"graven/cmd/graven/internal/cli"
 )
-
-func TestCSVCells(t *testing.T) {
-	var out strings.Builder
-	a := &app{out: &out, conf: config{Output: "csv"}}
-	var rows [][]*string
-	for _, text := range []string{"plain", "", "=1+1", "+1", "-1", "@SUM(A1)", "\t=1", "\r=1", "'=1", "'a", "a;=1", "a,\"b\"\r\nc\n"} {
-		rows = append(rows, []*string{&text, nil})
-	}
-	if err := a.printRowsCSV([]string{"=name", "null"}, rows, []bool{false, false}, true); err != nil {
-		t.Fatal(err)
-	}
-	wantText(t, out.String(), strings.Join([]string{
-		"'=name,null", "plain,", `"",`, "'=1+1,", "'+1,", "'-1,", "'@SUM(A1),", "\"'\t=1\",", "\"'\r=1\",", "''=1,", "'a,", `"a;=1",`, "\"a,\"\"b\"\"\r\nc\n\",", "",
-	}, "\r\n"))
-
-	out.Reset()
-	l := a.listing("only")
-	l.terminal = true
-	if l.row(nil) != nil || l.row("\x1b[2J\r") != nil {
-		t.Fatal("writing failed")
-	}
-	wantText(t, out.String(), "only\r\n\"\"\r\n\\x1b[2J\\r\r\n")
-}
 
 func TestListingsAsCSV(t *testing.T) {
 	s := newAuditedStore(t)
@@ -47,7 +21,7 @@ func TestListingsAsCSV(t *testing.T) {
 		wantText(t, s.ask(append(strings.Fields(line), "-o", "csv")...), header+"\r\n")
 	}
 	s.put("@mallory", "=cmd", "x")
-	if code, _, stderr := runWords(t, append([]string{"grant", "+ci", "--role", "read,append"}, s.places()[1]...)...); code != exitOK {
+	if code, _, stderr := runWords(t, append([]string{"grant", "+ci", "--role", "read,append"}, s.places()[1]...)...); code != cli.ExitOK {
 		t.Fatal(stderr)
 	}
 	s.check(s.vault.Publish())
@@ -69,20 +43,6 @@ func TestListingsAsCSV(t *testing.T) {
 	}
 }
 
-func TestClusterStatusAsCSV(t *testing.T) {
-	nodes := []cluster.Member{{ID: 1, Name: "a"}, {ID: 2, Name: "b"}, {ID: 3, Name: "c"}}
-	group := cluster.GroupStatus{Leader: 1, Applied: 4, Commit: 5, Behind: map[groups.NodeID]int64{2: 3, 3: -1}}
-	st := clusterHealth{Status: cluster.Status{Self: nodes[0], Nodes: nodes, Groups: []cluster.GroupStatus{group}, Ready: true}, Silent: nodes[2:]}
-	var out strings.Builder
-	if err := (&app{out: &out, conf: config{Output: "csv"}}).clusterStatusCSV(st); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := csv.NewReader(strings.NewReader(out.String())).ReadAll(); err != nil {
-		t.Fatal(err)
-	}
-	wantParts(t, out.String(), "node,a,,,ready,", "node,c,,,does not answer,", "group,directory,,0,running,a,4,5,\r\n", "replica,b,,0,lags,,,,3\r\n", "replica,c,,0,no contact,")
-}
-
 func TestJSONEscapesControls(t *testing.T) {
 	const hostile = "\x1b\x7f\u009b\u061c\u200e\u2028\u202e\u2066\U000e0041"
 	s := newAuditedStore(t)
@@ -90,7 +50,7 @@ func TestJSONEscapesControls(t *testing.T) {
 	stored, err := s.vault.View().Record(2)
 	s.check(err)
 	var terminal strings.Builder
-	s.check((&app{out: &terminal, conf: config{Output: "json"}}).printStored(json.RawMessage(stored), true))
+	s.check((&cli.App{Out: &terminal, Conf: cli.Config{Output: "json"}}).PrintStored(json.RawMessage(stored), true))
 	for _, line := range []string{s.ask("history", "k", "-o", "json"), terminal.String()} {
 		var item struct{ Actor string }
 		s.check(json.Unmarshal([]byte(line), &item))
@@ -102,26 +62,4 @@ func TestJSONEscapesControls(t *testing.T) {
 	wantText(t, s.ask("log", "--kind", "tx", "-o", "json"), string(stored)+"\n")
 	wantText(t, s.ask("show", "2", "--raw"), string(stored))
 	wantParts(t, s.ask("show", "2", "-o", "json"), string(stored))
-}
-
-func TestPeriod(t *testing.T) {
-	day := func(d, hour int) time.Time { return time.Date(2026, 3, d, hour, 0, 0, 0, time.UTC) }
-	p, err := parsePeriod("2026-03-02", "2026-03-02", day(9, 0))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, tc := range []struct {
-		from, to time.Time
-		want     bool
-	}{
-		{day(1, 23), day(1, 23), false},
-		{day(2, 0), day(2, 0), true},
-		{day(2, 23), day(2, 23), true},
-		{day(3, 0), day(3, 0), false},
-		{day(1, 0), day(3, 0), true}, // a gap in a read ledger that covers the whole period
-	} {
-		if got := p.overlaps(tc.from, tc.to); got != tc.want {
-			t.Errorf("from %v to %v: %t", tc.from, tc.to, got)
-		}
-	}
 }

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 const loadSample = "id,name,zip,price,born\n1,Müller,01234,12.50,2021-03-04\n2,\"plum, dried\",20095,-1234.56,2020-12-31\n3,\"a \"\"b\"\"\",80331,,1999-01-15\n"
@@ -26,8 +28,8 @@ func TestLoadForms(t *testing.T) {
 		if testing.Short() && form != "title" && form != "jsonl" {
 			continue
 		}
-		s.wantRun(text, []string{"load", "new", "-", "--create"}, exitOK, "loaded 3 rows", "(id bigint, name text, zip text, price numeric, born date)")
-		s.wantRun(text, []string{"load", "old", "-"}, exitOK, "loaded 3 rows")
+		s.wantRun(text, []string{"load", "new", "-", "--create"}, cli.ExitOK, "loaded 3 rows", "(id bigint, name text, zip text, price numeric, born date)")
+		s.wantRun(text, []string{"load", "old", "-"}, cli.ExitOK, "loaded 3 rows")
 		const rows = "(id, name, zip, price, born) TO STDOUT CSV HEADER;"
 		if got := s.ok("", "sql", "COPY new"+rows+"COPY old"+rows+"DROP TABLE new; TRUNCATE old"); got != loadSample+loadSample {
 			t.Errorf("%s gives\n%s", form, got)
@@ -73,20 +75,20 @@ func TestLoadQuestions(t *testing.T) {
 		{"PK\x03\x04", "save the sheet as CSV", "", ""},
 		{"\n", "empty", "", ""},
 	} {
-		s.wantRun(c.text, []string{"load", "t", "-"}, exitUsage, c.problem)
+		s.wantRun(c.text, []string{"load", "t", "-"}, cli.ExitUsage, c.problem)
 		if c.flags != "" && !testing.Short() {
-			s.wantRun(c.text, append([]string{"load", "t", "-"}, strings.Fields(c.flags)...), exitOK)
-			s.wantRun("", []string{"sql", "COPY t TO STDOUT CSV; TRUNCATE t"}, exitOK, c.stored)
+			s.wantRun(c.text, append([]string{"load", "t", "-"}, strings.Fields(c.flags)...), cli.ExitOK)
+			s.wantRun("", []string{"sql", "COPY t TO STDOUT CSV; TRUNCATE t"}, cli.ExitOK, c.stored)
 		}
 	}
 	for _, day := range []string{"2021-03-28", "2021-10-31"} {
-		s.wantRun("at\n"+day+" 02:30\n", []string{"load", "t", "-", "--time-zone", "Europe/Berlin"}, exitUsage, "where the clocks change")
-		s.wantRun("at\n"+day+" 03:00\n", []string{"load", "t", "-", "--time-zone", "Europe/Berlin", "--dry-run"}, exitOK, "would load")
+		s.wantRun("at\n"+day+" 02:30\n", []string{"load", "t", "-", "--time-zone", "Europe/Berlin"}, cli.ExitUsage, "where the clocks change")
+		s.wantRun("at\n"+day+" 03:00\n", []string{"load", "t", "-", "--time-zone", "Europe/Berlin", "--dry-run"}, cli.ExitOK, "would load")
 	}
-	s.wantRun("n\n1.5\n", []string{"load", "prices", "-"}, exitUsage, "did you mean books.prices?")
-	s.wantRun("n\n1.2300\n1.2391\n", []string{"load", "books.prices", "-"}, exitUsage, "line 3", "--round")
-	s.wantRun("n\n1.2391\n", []string{"load", "books.prices", "-", "--round"}, exitOK)
-	s.wantRun("", []string{"sql", "-o", "csv", "SELECT -n AS n, '-' || n AS t FROM books.prices"}, exitOK, "-1.24,'-1.24")
+	s.wantRun("n\n1.5\n", []string{"load", "prices", "-"}, cli.ExitUsage, "did you mean books.prices?")
+	s.wantRun("n\n1.2300\n1.2391\n", []string{"load", "books.prices", "-"}, cli.ExitUsage, "line 3", "--round")
+	s.wantRun("n\n1.2391\n", []string{"load", "books.prices", "-", "--round"}, cli.ExitOK)
+	s.wantRun("", []string{"sql", "-o", "csv", "SELECT -n AS n, '-' || n AS t FROM books.prices"}, cli.ExitOK, "-1.24,'-1.24")
 	for text, want := range map[string]string{
 		"a;b\nWAHR;19%\nFALSCH;7%\n":                  `"19%" on line 2 has a unit`,
 		"a;b\nWAHR;1\nFALSCH;2\n":                     "(a boolean, b bigint)",
@@ -103,8 +105,8 @@ func TestLoadQuestions(t *testing.T) {
 			t.Errorf("%q: expected %q in:\n%s", text, want, stderr)
 		}
 	}
-	s.wantRun("a\n1\n", []string{"load", "new", "-"}, exitUsage, "--create")
-	if code, _, stderr := runWords(t, "load", "t", "-", "--server", "http://127.0.0.1:1"); code != exitUsage || !strings.Contains(stderr, "cannot write through") {
+	s.wantRun("a\n1\n", []string{"load", "new", "-"}, cli.ExitUsage, "--create")
+	if code, _, stderr := runWords(t, "load", "t", "-", "--server", "http://127.0.0.1:1"); code != cli.ExitUsage || !strings.Contains(stderr, "cannot write through") {
 		t.Errorf("with --server: exit code %d: %s", code, stderr)
 	}
 }
@@ -116,33 +118,33 @@ func TestLoadResumes(t *testing.T) {
 	file := saveFile(t, "t.csv", "")
 	step := func(rows, flag string, code int, said, table string) {
 		t.Helper()
-		must(os.WriteFile(file, []byte("n\n"+strings.ReplaceAll(rows, " ", "\n")), 0o600))
+		cli.Must(os.WriteFile(file, []byte("n\n"+strings.ReplaceAll(rows, " ", "\n")), 0o600))
 		s.wantRun("", append([]string{"load", "t", file, "--batch", "2"}, strings.Fields(flag)...), code, said)
 		if got := strings.Join(strings.Fields(s.ok("", "sql", "COPY (SELECT n FROM t ORDER BY n) TO STDOUT")), " "); got != table {
 			t.Fatalf("after %q the table has %q, expected %q", rows, got, table)
 		}
 	}
-	step("1 1 2 0 4", "", exitOther, "line 5: new row", "1 1")
-	step("1 1 2 0 4", "", exitOther, "2 of 5 rows are loaded", "1 1")
-	step("1 9 2 3 4", "", exitUsage, "--again", "1 1")
-	step("1 1 2 3 4", "", exitOK, "loaded 3 rows into t, after 2", "1 1 2 3 4")
-	step("1 1 2 3 4", "", exitOK, "already loaded", "1 1 2 3 4")
-	step("1 1 2 3 4 5", "", exitOK, "loaded 1 row ", "1 1 2 3 4 5")
-	s.wantRun("N\r\n1\r\n1\r\n2\r\n3\r\n4\r\n5\r\n", []string{"load", "t", "-"}, exitOK, "already loaded")
-	s.wantRun("n\n1\n1\n2\n3\n4\n5\n6\n", []string{"load", "t", "-"}, exitUsage, "--resume")
-	step("7 7 0", "--again", exitOther, "line 4", "1 1 2 3 4 5 7 7")
-	step("7 7 8", "", exitOK, "after 2", "1 1 2 3 4 5 7 7 8")
+	step("1 1 2 0 4", "", cli.ExitOther, "line 5: new row", "1 1")
+	step("1 1 2 0 4", "", cli.ExitOther, "2 of 5 rows are loaded", "1 1")
+	step("1 9 2 3 4", "", cli.ExitUsage, "--again", "1 1")
+	step("1 1 2 3 4", "", cli.ExitOK, "loaded 3 rows into t, after 2", "1 1 2 3 4")
+	step("1 1 2 3 4", "", cli.ExitOK, "already loaded", "1 1 2 3 4")
+	step("1 1 2 3 4 5", "", cli.ExitOK, "loaded 1 row ", "1 1 2 3 4 5")
+	s.wantRun("N\r\n1\r\n1\r\n2\r\n3\r\n4\r\n5\r\n", []string{"load", "t", "-"}, cli.ExitOK, "already loaded")
+	s.wantRun("n\n1\n1\n2\n3\n4\n5\n6\n", []string{"load", "t", "-"}, cli.ExitUsage, "--resume")
+	step("7 7 0", "--again", cli.ExitOther, "line 4", "1 1 2 3 4 5 7 7")
+	step("7 7 8", "", cli.ExitOK, "after 2", "1 1 2 3 4 5 7 7 8")
 	s.ok("", "sql", "DELETE FROM t WHERE n > 1")
-	step("7 7 8", "", exitUsage, "has only 2 now", "1 1")
+	step("7 7 8", "", cli.ExitUsage, "has only 2 now", "1 1")
 	s.ok("", "sql", "DELETE FROM t")
-	step("7 7 8", "", exitOK, "loaded 3 rows", "7 7 8")
+	step("7 7 8", "", cli.ExitOK, "loaded 3 rows", "7 7 8")
 }
 
 // TestLoadRecognizesRows changes the table and the spelling of the file between two loads of the same rows.
 func TestLoadRecognizesRows(t *testing.T) {
 	s := newScratchStore(t)
 	s.ok("", "sql", "CREATE SCHEMA books; CREATE TABLE t (spare int, id int, amount numeric)")
-	s.wantRun("id;amount\n1;1,5\n2;20\n", []string{"load", "t", "-"}, exitOK, "loaded 2 rows")
+	s.wantRun("id;amount\n1;1,5\n2;20\n", []string{"load", "t", "-"}, cli.ExitOK, "loaded 2 rows")
 	for _, c := range []struct{ change, table, text string }{
 		{"SELECT 1", "t", "amount,id\n1.50,1\n20.00,2\n"},
 		{"ALTER TABLE t RENAME amount TO betrag", "t", "id;betrag\n1;1,5\n2;20\n"},
@@ -150,9 +152,9 @@ func TestLoadRecognizesRows(t *testing.T) {
 		{"ALTER TABLE t RENAME TO u; ALTER TABLE u SET SCHEMA books", "books.u", "id;amount\n1;1,5\n2;20\n"},
 	} {
 		s.ok("", "sql", c.change)
-		s.wantRun(c.text, []string{"load", c.table, "-"}, exitOK, "already loaded")
+		s.wantRun(c.text, []string{"load", c.table, "-"}, cli.ExitOK, "already loaded")
 	}
-	s.wantRun("id;amount\n1;1,5\n2;2\n", []string{"load", "books.u", "-"}, exitOK, "loaded 2 rows")
+	s.wantRun("id;amount\n1;1,5\n2;2\n", []string{"load", "books.u", "-"}, cli.ExitOK, "loaded 2 rows")
 }
 
 // TestLoadKilled kills a load as soon as it has committed more rows, until it completes.
@@ -174,7 +176,7 @@ func TestLoadKilled(t *testing.T) {
 	for range 4 {
 		before := count()
 		cmd := command(t, s.dir, words...)
-		must(cmd.Start())
+		cli.Must(cmd.Start())
 		for tries := 0; tries < 300; tries++ {
 			if now := count(); now != before && now != "" {
 				break
@@ -183,7 +185,7 @@ func TestLoadKilled(t *testing.T) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	}
-	s.wantRun("", words, exitOK)
+	s.wantRun("", words, cli.ExitOK)
 	if got, want := count(), fmt.Sprintf("a,b\r\n%d,%[1]d\r\n", rows); got != want {
 		t.Errorf("got %q, expected %q", got, want)
 	}

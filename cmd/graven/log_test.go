@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"graven"
+	"graven/cmd/graven/internal/cli"
 )
 
 func TestLogFilters(t *testing.T) {
@@ -64,7 +63,7 @@ func TestLogFilters(t *testing.T) {
 		"log --since 2026-03-03 --until 2026-03-02", "show 2 --raw --all", "show 2 --raw -o csv", "diff a/ --table t --from 1",
 		"reads --never --since 1h", "reads --receipt f --limit 1", "reads --summary --limit 1", "reads --limit -1", "reads k --proofs d -o csv",
 	} {
-		if code, stdout, _ := runWords(t, append(strings.Fields(line), "--store", s.dir)...); code != exitUsage || stdout != "" {
+		if code, stdout, _ := runWords(t, append(strings.Fields(line), "--store", s.dir)...); code != cli.ExitUsage || stdout != "" {
 			t.Errorf("graven %s: exit code %d and output %q, expected a usage error", line, code, stdout)
 		}
 	}
@@ -97,7 +96,7 @@ func startFollow(t *testing.T, words ...string) (next func() string, stop func()
 		return lines.Text()
 	}
 	return next, func() int {
-		cancel(signalError{syscall.SIGINT})
+		cancel(cli.SignalError{Signal: syscall.SIGINT})
 		_, _ = io.Copy(io.Discard, r)
 		return <-code
 	}
@@ -124,7 +123,7 @@ func TestFollowStoreAndServer(t *testing.T) {
 func TestFollowDoesNotBlockWriters(t *testing.T) {
 	store := filepath.Join(t.TempDir(), "store")
 	write := func(words ...string) {
-		if code, _, stderr := runWords(t, append(words, "--store", store)...); code != exitOK {
+		if code, _, stderr := runWords(t, append(words, "--store", store)...); code != cli.ExitOK {
 			t.Fatalf("graven %s: exit code %d\n%s", words, code, stderr)
 		}
 	}
@@ -163,29 +162,4 @@ func TestHistoryShowsTheActor(t *testing.T) {
 4        2             -  2026-03-01T12:00:00Z  deleted  Ada L
 2        1             0  2026-03-01T12:00:00Z  `+empty+"\n")
 	wantParts(t, s.ask("history", "k", "-o", "json"), `"actor":"evil\n"`, `"actor":"Ada L","deleted":true`, `"actor":""`)
-}
-
-// endlessZeros never ends.
-type endlessZeros struct{}
-
-func (endlessZeros) Read(p []byte) (int, error) {
-	clear(p)
-	return len(p), nil
-}
-
-func TestFindLimitsItsInput(t *testing.T) {
-	s := newAuditedStore(t)
-	value := strings.Repeat("v", 100)
-	s.put("", "k", value)
-	entry, err := s.vault.View().Get([]byte("k"))
-	s.check(err)
-	a := &app{out: io.Discard, err: io.Discard, conf: config{Store: s.dir, Vault: "main"}}
-	for _, small := range []int64{10, 100, 101} {
-		if id, err := a.hashInput(t.Context(), "-", strings.NewReader(value), small); err != nil || id != entry.Value {
-			t.Errorf("after %d bytes: %v, %v", small, id, err)
-		}
-		if _, err := a.hashInput(t.Context(), "-", endlessZeros{}, small); !errors.Is(err, graven.ErrNotFound) {
-			t.Errorf("endless input after %d bytes: %v", small, err)
-		}
-	}
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 func TestTableNames(t *testing.T) {
@@ -25,11 +27,11 @@ func TestTableNames(t *testing.T) {
 			line, says string
 			code       int
 		}{
-			{"log --table nosuch", "never had a table named nosuch", exitNotFound},
-			{`diff --from 0 --table "Sales"`, `never had a table named "Sales"`, exitNotFound},
-			{"log --follow --to 1 --table NoSuch", "named nosuch; waiting", exitOK},
-			{"log --table ÄPFEL", "äpfel", exitNotFound},
-			{"diff --from 2001-01-01", "--from 0", exitNotFound},
+			{"log --table nosuch", "never had a table named nosuch", cli.ExitNotFound},
+			{`diff --from 0 --table "Sales"`, `never had a table named "Sales"`, cli.ExitNotFound},
+			{"log --follow --to 1 --table NoSuch", "named nosuch; waiting", cli.ExitOK},
+			{"log --table ÄPFEL", "äpfel", cli.ExitNotFound},
+			{"diff --from 2001-01-01", "--from 0", cli.ExitNotFound},
 		} {
 			if code, _, said := runWords(t, slices.Concat(strings.Fields(c.line), place)...); code != c.code || !strings.Contains(said, c.says) {
 				t.Errorf("graven %s %s: exit code %d, expected %d and %q:\n%s", c.line, place[0], code, c.code, c.says, said)

@@ -8,8 +8,13 @@
 //	graven verify p --vkey @key.txt      anywhere, without the store
 //
 // Data goes to standard output, talk and progress to standard error. Every
-// setting is a flag, a variable GRAVEN_… or a line of a TOML file (config.go).
-// Exit codes stand in exit.go.
+// setting is a flag, a variable GRAVEN_… or a line of a TOML file
+// (internal/cli/config.go). Exit codes are in internal/cli/exit.go.
+//
+// This package has the command tree, the help, and the checks of the command
+// line. The commands are in the packages admin, data, sqlcmd, trust, serve and
+// demo under internal/. These share the packages cli, target and strictjson,
+// and never import each other.
 //
 // The command holds no rules of its own about the ledger: it turns words into
 // calls of packages local, graven and proof, and their answers into words. It
@@ -24,37 +29,46 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/admin"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/data"
+	"graven/cmd/graven/internal/demo"
+	"graven/cmd/graven/internal/serve"
+	"graven/cmd/graven/internal/sqlcmd"
+	"graven/cmd/graven/internal/trust"
 )
 
 func main() {
 	// A broken pipe is an error of the write, so that the store is closed in
 	// order before the command ends without a word.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	os.Exit(run(untilSignal(context.Background()), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(run(cli.UntilSignal(context.Background()), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
 // run executes a command line and returns the exit code.
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	a := &app{in: in, out: out, err: errOut, now: time.Now()}
-	root := a.root()
+	a := &cli.App{In: in, Out: out, Err: errOut, Now: time.Now()}
+	root := rootCommand(a)
 	load := root.PersistentPreRunE
 	root.PersistentPreRunE = func(cmd *cobra.Command, argv []string) error {
 		if err := load(cmd, argv); err != nil {
 			return err
 		}
-		return a.checkCommandLine(cmd, args)
+		return checkCommandLine(a, cmd, args)
 	}
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errOut)
 	cmd, err := executeWithSuggestions(ctx, root)
-	return a.finish(ctx, cmd, err)
+	return a.Finish(ctx, cmd, err)
 }
 
 const about = `Graven is a tamper-evident database. It records every transaction as one line of a signed,
@@ -93,47 +107,53 @@ With --server URL (or GRAVEN_SERVER), commands work on a vault of a running "gra
 verify its answers. Give the log's verifier key once with --log-key, and the access token with
 GRAVEN_TOKEN or --token-file. Commands that need the store's files do not work with --server.`
 
-// root is the tree of commands.
-func (a *app) root() *cobra.Command {
+// rootCommand is the tree of commands.
+func rootCommand(a *cli.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "graven",
 		Short:         "A tamper-evident database whose ledger is a text file",
 		Long:          about,
 		Version:       version(),
-		Args:          args(cobra.NoArgs),
+		Args:          cli.Args(cobra.NoArgs),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			if err := a.conf.load(cmd); err != nil {
+			if err := a.Conf.Load(cmd); err != nil {
 				return err
 			}
-			return a.conf.checkServer(cmd)
+			return a.Conf.CheckServer(cmd)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return usage("%w; usage: %s", flagError(err), cmd.UseLine())
+		return cli.Usage("%w; usage: %s", flagError(err), cmd.UseLine())
 	})
 	root.SetUsageFunc(printUsage)
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveDefault)
-	addConfigFlags(root.PersistentFlags())
-	group := func(id, title string, commands ...*cobra.Command) {
+	cli.AddConfigFlags(root.PersistentFlags())
+	commands := map[string]*cobra.Command{}
+	for _, c := range slices.Concat(
+		admin.Commands(a), data.Commands(a), sqlcmd.Commands(a), trust.Commands(a), serve.Commands(a), demo.Commands(a, run),
+	) {
+		c.DisableFlagsInUseLine = true
+		root.AddCommand(c)
+		commands[c.Name()] = c
+	}
+	group := func(id, title string, names ...string) {
 		root.AddGroup(&cobra.Group{ID: id, Title: title})
-		for _, c := range commands {
-			c.GroupID = id
-			c.DisableFlagsInUseLine = true
-			root.AddCommand(c)
+		for _, name := range names {
+			commands[name].GroupID = id
 		}
 	}
-	group("store", "Stores and vaults:", a.initCommand(), a.vaultCommand(), a.statusCommand(), a.keyCommand(), a.checkpointCommand(), a.policyCommand(), a.authorityCommand(), a.witnessesCommand(), a.keygenCommand())
-	group("values", "Values:", a.putCommand(), a.getCommand(), a.deleteCommand(), a.appendCommand(), a.applyCommand(), a.captureCommand(), a.listCommand(), a.historyCommand(), a.diffCommand(), a.findCommand(), a.sqlCommand(), a.loadCommand())
-	group("trees", "Directories of files:", a.importCommand(), a.exportCommand())
-	group("log", "The log:", a.logCommand(), a.showCommand())
-	group("trust", "Proofs and maintenance:", a.proveCommand(), a.verifyCommand(), a.checkCommand(), a.auditCommand(), a.rebuildCommand(), a.snapshotCommand(), a.readsCommand(), a.demoCommand())
-	group("copies", "Backups and copies:", a.backupCommand(), a.restoreCommand(), a.adoptCommand(), a.repairCommand(), a.syncCommand())
-	group("network", "Network services:", a.serveCommand(), a.grantCommand(), a.clusterCommand(), a.signerCommand(), a.witnessCommand(), a.mirrorCommand())
-	root.AddCommand(a.versionCommand(), a.manCommand())
-	a.addCompletions(root)
+	group("store", "Stores and vaults:", "init", "vault", "status", "key", "checkpoint", "policy", "authority", "witnesses", "keygen")
+	group("values", "Values:", "put", "get", "delete", "append", "apply", "capture", "list", "history", "diff", "find", "sql", "load")
+	group("trees", "Directories of files:", "import", "export")
+	group("log", "The log:", "log", "show")
+	group("trust", "Proofs and maintenance:", "prove", "verify", "check", "audit", "rebuild", "snapshot", "reads", "demo")
+	group("copies", "Backups and copies:", "backup", "restore", "adopt", "repair", "sync")
+	group("network", "Network services:", "serve", "grant", "cluster", "signer", "witness", "mirror")
+	root.AddCommand(versionCommand(a), manCommand(a))
+	addCompletions(a, root)
 	return root
 }
 

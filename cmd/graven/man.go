@@ -7,19 +7,21 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // manDate stands on every page, so that one source gives the same pages on each day.
 var manDate = time.Date(2026, time.December, 1, 0, 0, 0, 0, time.UTC)
 
 // manCommand is for whoever packs the program. It is in no group, and hidden.
-func (a *app) manCommand() *cobra.Command {
+func manCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:    "man DIR",
 		Short:  "Write the man pages of all commands",
 		Long:   "Write a man page for each command into DIR. DIR is created if it does not exist.",
 		Hidden: true,
-		Args:   args(cobra.ExactArgs(1)),
+		Args:   cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o777); err != nil {
 				return err

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // TestMan: each command has a page with what it says of itself, the same at each run, and man
@@ -39,7 +41,7 @@ func TestMan(t *testing.T) {
 			}
 		}
 	}
-	look((&app{}).root())
+	look(rootCommand(&cli.App{}))
 	if files, err := os.ReadDir(first); err != nil || len(files) < pages || pages < 30 {
 		t.Errorf("%d pages for %d commands: %v", len(files), pages, err)
 	}

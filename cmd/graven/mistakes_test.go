@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 func TestAddressHints(t *testing.T) {
@@ -16,16 +18,16 @@ func TestAddressHints(t *testing.T) {
 	defer console.Close()
 	busy := console.Listener.Addr().String()
 	store := filepath.Join(t.TempDir(), "store")
-	if code, _, stderr := runWords(t, "init", "--store", store); code != exitOK {
+	if code, _, stderr := runWords(t, "init", "--store", store); code != cli.ExitOK {
 		t.Fatal(stderr)
 	}
 	for hint, words := range map[string][]string{
-		"own URL: --server " + quote(console.URL) + "\n": {"vault", "list", "--server", console.URL + "/console/"},
-		"another port with --listen ":                    {"serve", "--store", store, "--listen", busy},
-		"another port with --sql-listen ":                {"serve", "--store", store, "--listen", "127.0.0.1:0", "--sql-listen", busy},
+		"own URL: --server " + cli.Quote(console.URL) + "\n": {"vault", "list", "--server", console.URL + "/console/"},
+		"another port with --listen ":                        {"serve", "--store", store, "--listen", busy},
+		"another port with --sql-listen ":                    {"serve", "--store", store, "--listen", "127.0.0.1:0", "--sql-listen", busy},
 	} {
-		if code, _, stderr := runWords(t, words...); code != exitOther || !strings.Contains(stderr, hint) {
-			t.Errorf("graven %v: exit code %d, expected %d and %q in:\n%s", words, code, exitOther, hint, stderr)
+		if code, _, stderr := runWords(t, words...); code != cli.ExitOther || !strings.Contains(stderr, hint) {
+			t.Errorf("graven %v: exit code %d, expected %d and %q in:\n%s", words, code, cli.ExitOther, hint, stderr)
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // TestPassphraseAtTerminal: who writes is asked, and what he types is not shown. New keys are
@@ -27,14 +29,14 @@ func TestPassphraseAtTerminal(t *testing.T) {
 		code        int
 	}{
 		{put, "geheim\r", prompt + "\r\nseq=", 0},
-		{put, "falsch\r", prompt + "\r\ngraven: vault \"main\": read-only: a signing key is locked: meta/keys/priv/log.skey: the passphrase is wrong", exitDenied},
-		{put, "\r", prompt + "\r\ngraven: vault \"main\": read-only: a signing key is locked: meta/keys/priv/log.skey: no passphrase was given", exitDenied},
+		{put, "falsch\r", prompt + "\r\ngraven: vault \"main\": read-only: a signing key is locked: meta/keys/priv/log.skey: the passphrase is wrong", cli.ExitDenied},
+		{put, "\r", prompt + "\r\ngraven: vault \"main\": read-only: a signing key is locked: meta/keys/priv/log.skey: no passphrase was given", cli.ExitDenied},
 		{put, "ge\x03", prompt, 130},
 		{rotate, "geheim\r", prompt + "\r\nThese keys are in force", 0},
 	} {
 		p := &person{t: t}
 		var err error
-		if p.master, p.tty, err = openPty(); err != nil {
+		if p.master, p.tty, err = cli.OpenPty(); err != nil {
 			t.Fatal(err)
 		}
 		before := p.mode()

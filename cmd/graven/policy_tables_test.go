@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"graven"
 	"graven/internal/forgetest"
 	"graven/local"
+	"graven/server"
 )
 
 func TestDocsAppendOnly(t *testing.T) { docsPlay(t, "docs/append-only.md", 6) }
@@ -25,6 +27,10 @@ func TestForgedAppendOnlyTable(t *testing.T) {
 				t.Fatal(err)
 			}
 			v, err := store.Vault(t.Context(), "main")
+			if err != nil {
+				t.Fatal(err)
+			}
+			vkey := v.VKeys()[0]
 			for i := 0; i < last && err == nil; i++ {
 				_, err = v.Commit(t.Context(), forgetest.Tx(c.Transactions[i]))
 			}
@@ -43,8 +49,18 @@ func TestForgedAppendOnlyTable(t *testing.T) {
 				}
 			}
 			reports("", "check")
-			s := newTableServer(t, dir)
-			reports(s.adminToken, "audit", s.web, "--dir", t.TempDir(), "--vkey", s.vault.VKeys()[0], "--once")
+			if store, err = local.Open(t.Context(), dir, graven.Options{}); err != nil {
+				t.Fatal(err)
+			}
+			defer store.Close()
+			token := server.NewToken()
+			handler, err := server.New(store, server.Options{Token: token})
+			if err != nil {
+				t.Fatal(err)
+			}
+			web := httptest.NewServer(handler)
+			defer web.Close()
+			reports(token, "audit", web.URL, "--dir", t.TempDir(), "--vkey", vkey, "--once")
 		})
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/tally"
 	"graven/merkle"
 )
@@ -271,12 +272,12 @@ func TestDenied(t *testing.T) {
 		{0, []string{"list"}},
 		{0, []string{"prove", "k"}},
 		{0, []string{"check"}},
-		{exitDenied, []string{"put", "k", value}},
-		{exitDenied, []string{"delete", "k"}},
-		{exitDenied, []string{"init", "--store", filepath.Join(place, "other")}},
-		{exitDenied, []string{"vault", "create", "other"}},
-		{exitDenied, []string{"get", "k", "--out", filepath.Join(place, "copy")}},
-		{exitDenied, []string{"export", filepath.Join(place, "out")}},
+		{cli.ExitDenied, []string{"put", "k", value}},
+		{cli.ExitDenied, []string{"delete", "k"}},
+		{cli.ExitDenied, []string{"init", "--store", filepath.Join(place, "other")}},
+		{cli.ExitDenied, []string{"vault", "create", "other"}},
+		{cli.ExitDenied, []string{"get", "k", "--out", filepath.Join(place, "copy")}},
+		{cli.ExitDenied, []string{"export", filepath.Join(place, "out")}},
 	} {
 		cmd := exec.Command(binary, c.args...)
 		cmd.Dir, cmd.Env = place, []string{"GRAVEN_STORE=" + store}
@@ -285,7 +286,7 @@ func TestDenied(t *testing.T) {
 		if got := cmd.ProcessState.ExitCode(); got != c.code {
 			t.Errorf("graven %s: exit code %d, want %d: %s", strings.Join(c.args, " "), got, c.code, out)
 		}
-		if c.code == exitDenied && !strings.Contains(string(out), "owner and permissions") {
+		if c.code == cli.ExitDenied && !strings.Contains(string(out), "owner and permissions") {
 			t.Errorf("graven %s does not say what to do: %s", strings.Join(c.args, " "), out)
 		}
 	}

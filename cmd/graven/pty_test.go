@@ -17,6 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // person is somebody at a terminal at which graven runs in the foreground.
@@ -34,7 +36,7 @@ func newPerson(t *testing.T, store, script string) *person {
 	mustRun(t, store, "init")
 	p := &person{t: t}
 	var err error
-	if p.master, p.tty, err = openPty(); err != nil {
+	if p.master, p.tty, err = cli.OpenPty(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = errors.Join(p.master.Close(), p.tty.Close()) })
@@ -51,7 +53,7 @@ func newPerson(t *testing.T, store, script string) *person {
 
 func (p *person) resize(rows, columns uint16) {
 	p.t.Helper()
-	if err := setSize(p.master, &unix.Winsize{Row: rows, Col: columns}); err != nil {
+	if err := cli.SetSize(p.master, &unix.Winsize{Row: rows, Col: columns}); err != nil {
 		p.t.Fatal(err)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
 	"graven/local"
 	"graven/server"
 	"graven/server/ledgerpb"
@@ -123,7 +124,7 @@ server { listen %s; %s }
 func (s *nginxSite) graven(args ...string) string {
 	s.t.Helper()
 	var out, messages bytes.Buffer
-	if code := run(s.t.Context(), args, strings.NewReader(""), &out, &messages); code != exitOK {
+	if code := run(s.t.Context(), args, strings.NewReader(""), &out, &messages); code != cli.ExitOK {
 		s.t.Fatalf("graven %s: exit code %d\n%s", strings.Join(args, " "), code, &messages)
 	}
 	return out.String()

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"graven/client"
-	"graven/cluster/mesh"
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/savedtest"
 	"graven/proof"
 )
@@ -58,7 +58,7 @@ func (d savedDesk) try(line string) (string, error) {
 		words[i] = strings.Replace(words[i], "./", d.dir+"/", 1)
 	}
 	var out, messages bytes.Buffer
-	if code := run(d.t.Context(), words, strings.NewReader(""), &out, &messages); code != exitOK {
+	if code := run(d.t.Context(), words, strings.NewReader(""), &out, &messages); code != cli.ExitOK {
 		return out.String(), fmt.Errorf("exit %d: %s", code, &messages)
 	}
 	return out.String(), nil
@@ -142,51 +142,6 @@ func TestSavedFiles(t *testing.T) {
 	}, savedtest.Reversible(), savedtest.Damaging())
 }
 
-func TestSavedLists(t *testing.T) {
-	d := newSavedDesk(t)
-	token := strings.Repeat("t", 32)
-	d.save("token", token+"\n")
-	d.must("cluster new ./tickets --node a=127.0.0.1:7412")
-	file, vkey := d.path("file"), strings.Fields(d.load("log.vkey"))[0]
-	text := func(v any, err error) (string, error) { return fmt.Sprint(v), err }
-	for _, c := range []struct {
-		kind, clean string
-		read        func() (string, error)
-	}{
-		{"token", token + "\n", func() (string, error) { return readToken(file) }},
-		{"edges", "shop " + vkey + " token:" + strings.Repeat("0", 64) + "\n", func() (string, error) {
-			list := &edgeList{name: file}
-			err := list.load()
-			return text(list.edges, err)
-		}},
-		{"vaults", "main example.com/log https://example.com/log/main token\n", func() (string, error) {
-			vaults, err := (&app{}).readVaults(file)
-			return text(vaults["example.com/log"].Name, err)
-		}},
-		{"ticket", d.load("tickets/a/" + ticketFile), func() (string, error) {
-			d.save(ticketFile, d.load("file"))
-			ticket, err := readTicket(d.dir)
-			if err != nil {
-				return "", err
-			}
-			return text(*ticket.Self, nil)
-		}},
-		{"certificate", d.load("tickets/a/" + nodeCert), func() (string, error) {
-			who, err := mesh.LoadIdentity(file, d.path("tickets/a/"+nodeKey), d.path("tickets/a/"+authorityCert))
-			if err != nil {
-				return "", err
-			}
-			return who.Name(), nil
-		}},
-	} {
-		d.check(c.kind, c.clean, c.read, savedtest.Reversible())
-	}
-	d.save(ticketFile, "{\r\n\"cluster\": “x”\r\n}")
-	if _, err := readTicket(d.dir); err == nil || !strings.Contains(err.Error(), ticketFile+": line 2: ") {
-		t.Errorf("a ticket with curly quotes: %v", err)
-	}
-}
-
 func TestArmoredProofs(t *testing.T) {
 	d := newSavedDesk(t)
 	d.must("policy set --key alice=@./alice.vkey")
@@ -248,7 +203,7 @@ func TestSavedFilesAreNeverCutOff(t *testing.T) {
 			t.Errorf("graven %s: %v; expected %q", line, err, want)
 		}
 	}
-	if _, err := readSecret("--token-file", d.path("long")); err == nil {
+	if _, err := cli.ReadSecret("--token-file", d.path("long")); err == nil {
 		t.Error("a token file that is too long is accepted")
 	}
 }

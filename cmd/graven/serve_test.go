@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // serving is a server in a process of its own.
@@ -106,7 +108,7 @@ func TestServeRefuses(t *testing.T) {
 	} {
 		cmd := command(t, store, append([]string{"serve"}, args...)...)
 		out, err := cmd.CombinedOutput()
-		if err == nil || cmd.ProcessState.ExitCode() != exitUsage || !strings.Contains(string(out), says) {
+		if err == nil || cmd.ProcessState.ExitCode() != cli.ExitUsage || !strings.Contains(string(out), says) {
 			t.Errorf("%q: %v: %s", args, err, out)
 		}
 	}

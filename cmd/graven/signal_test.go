@@ -8,11 +8,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // stuck is a command whose end in order takes too long.
 func stuck() {
-	untilSignal(context.Background())
+	cli.UntilSignal(context.Background())
 	fmt.Println("ready")
 	time.Sleep(time.Minute)
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // executeWithSuggestions runs the command line that was set on root. A mistyped command or flag, at
@@ -20,11 +22,11 @@ func executeWithSuggestions(ctx context.Context, root *cobra.Command) (*cobra.Co
 	checkSubcommands(root)
 
 	help, _, err := root.Find([]string{"help"})
-	must(err)
+	cli.Must(err)
 	help.Args = func(_ *cobra.Command, words []string) error {
 		topic, rest, err := root.Find(words)
 		if err != nil {
-			return usage("%w", err)
+			return cli.Usage("%w", err)
 		}
 		return unknownCommand(topic, rest)
 	}
@@ -37,7 +39,7 @@ func executeWithSuggestions(ctx context.Context, root *cobra.Command) (*cobra.Co
 			return err
 		}
 		if hint := unknownFlagHint(cmd, err); hint != "" {
-			return withUsageHint(badFlag(cmd, err), cmd, hint)
+			return cli.WithUsageHint(badFlag(cmd, err), cmd, hint)
 		}
 		return withSuggestions(badFlag(cmd, err), cmd, similarFlags(cmd, err))
 	})
@@ -124,7 +126,7 @@ func withSuggestions(err error, cmd *cobra.Command, suggestions []string) error 
 	if len(suggestions) > 0 {
 		hint = `Did you mean "` + strings.Join(suggestions, `" or "`) + "\"?\n" + hint
 	}
-	return withHint(&usageError{err}, hint)
+	return cli.WithHint(&cli.UsageError{Err: err}, hint)
 }
 
 // synonyms returns the words that other tools use for a command of this name.
@@ -260,7 +262,7 @@ func unknownFlagHint(cmd *cobra.Command, err error) string {
 	switch name := unknown.GetSpecifiedName(); {
 	case name == "token":
 		return "Put the access token in GRAVEN_TOKEN, or in a file that you name with --token-file. Other users could see it on a command line."
-	case name == "vkey" && !isStoreless(cmd):
+	case name == "vkey" && !cli.IsStoreless(cmd):
 		return "With --server, give the log's verifier key with --log-key. A local store needs no verifier key."
 	}
 	return ""

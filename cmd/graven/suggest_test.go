@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // runWords runs a command line in this process.
@@ -70,7 +72,7 @@ func TestSuggestions(t *testing.T) {
 		code, stdout, stderr := runWords(t, strings.Fields(line)...)
 		_, got, _ := strings.Cut(stderr, "\nDid you mean ")
 		got, _, _ = strings.Cut(got, "?\n")
-		if code != exitUsage || stdout != "" || got != want || !strings.HasPrefix(stderr, "graven: ") || !strings.HasSuffix(stderr, " --help\n") {
+		if code != cli.ExitUsage || stdout != "" || got != want || !strings.HasPrefix(stderr, "graven: ") || !strings.HasSuffix(stderr, " --help\n") {
 			t.Errorf("graven %s: exit code %d, expected 2 and the suggestion %s\n%s%s", line, code, want, stdout, stderr)
 		}
 	}
@@ -78,10 +80,10 @@ func TestSuggestions(t *testing.T) {
 
 func TestNoGroupAcceptsAnUnknownSubcommand(t *testing.T) {
 	store := filepath.Join(t.TempDir(), "store")
-	if code, _, stderr := runWords(t, "init", "--store", store); code != exitOK {
+	if code, _, stderr := runWords(t, "init", "--store", store); code != cli.ExitOK {
 		t.Fatal(stderr)
 	}
-	root := (&app{}).root()
+	root := rootCommand(&cli.App{})
 	root.InitDefaultCompletionCmd()
 	groups := 0
 	for _, cmd := range everyCommand(root) {
@@ -94,7 +96,7 @@ func TestNoGroupAcceptsAnUnknownSubcommand(t *testing.T) {
 			lines = append(lines, commandWords(cmd, "frobnicate", "--help"), append([]string{"help"}, commandWords(cmd, "frobnicate")...))
 		}
 		for _, words := range lines {
-			if code, stdout, stderr := runWords(t, words...); code != exitUsage || stdout != "" {
+			if code, stdout, stderr := runWords(t, words...); code != cli.ExitUsage || stdout != "" {
 				t.Errorf("graven %v: exit code %d, expected 2\n%s%s", words, code, stdout, stderr)
 			}
 		}
@@ -104,7 +106,7 @@ func TestNoGroupAcceptsAnUnknownSubcommand(t *testing.T) {
 	}
 
 	// An actor's name may resemble a subcommand of grant.
-	if code, _, stderr := runWords(t, "grant", "lisa", "--role", "read", "--store", store); code != exitOK {
+	if code, _, stderr := runWords(t, "grant", "lisa", "--role", "read", "--store", store); code != cli.ExitOK {
 		t.Errorf("grant lisa: exit code %d\n%s", code, stderr)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/tally"
 	"graven/local"
 )
@@ -74,36 +75,6 @@ func TestKillSync(t *testing.T) {
 	}
 }
 
-// TestAdviceForDerivedData: what can be made again is not to be brought back from a copy.
-func TestAdviceForDerivedData(t *testing.T) {
-	a := &app{}
-	derived := errors.Join(graven.ErrDamaged, graven.ErrDerived)
-	if hint := a.hint(derived); code(derived) != exitDamage || hint != "" {
-		t.Errorf("code %d, %q", code(derived), hint)
-	}
-	for want, findings := range map[string][]graven.Finding{
-		"repair":  {{File: "tile/0/000"}, {File: "log/log-0000000000000000.jsonl"}},
-		"rebuild": {{File: "tile/0/000"}, {File: "blocks/open/main-00000000.blk", Mended: true}},
-	} {
-		if hint := checkAdvice(findings, false); !strings.Contains(hint, "graven "+want) {
-			t.Errorf("wanted %s: %q", want, hint)
-		}
-	}
-}
-
-// TestAdviceWithoutRoom: what is said of a transaction is not said of a sync.
-func TestAdviceWithoutRoom(t *testing.T) {
-	a := &app{}
-	for what, err := range map[string]error{
-		"sync": adviseSync(graven.ErrFull), "repair": repairAdvice(graven.ErrFull), "restore": restoreAdvice(graven.ErrFull),
-		"backup": backupAdvice(graven.ErrFull, nil),
-	} {
-		if hint := a.hint(err); code(err) != exitUnavailable || strings.Contains(hint, "transaction") || strings.Contains(hint, "still good") {
-			t.Errorf("%s: code %d, %q", what, code(err), hint)
-		}
-	}
-}
-
 // TestMistakesWithCopies: a slip is named with advice that can be followed, and makes no store.
 func TestMistakesWithCopies(t *testing.T) {
 	dir := t.TempDir()
@@ -133,24 +104,24 @@ func TestMistakesWithCopies(t *testing.T) {
 		code int
 		want string
 	}{
-		{"sync edge centre.example:7410", exitUsage, "begins with https://"},
-		{"sync edge file:centre", exitUsage, "write ./file:centre"},
-		{"sync edge centre.example --token-file token", exitUsage, "is for a server"},
-		{"sync edge ./a:b", exitOK, "2 records"},
-		{"sync edge " + away + "/log/a --vault main --as b --patience 1ms", exitUsage, "remove one of them"},
-		{"sync " + away + "/log/a centre --vault b --patience 1ms", exitUsage, "remove one of them"},
-		{"sync " + away + " centre --patience 1s", exitUnavailable, "trying again"},
-		{"sync edge centre --server " + away, exitUsage, "as FROM or TO"},
-		{"sync edge held --lock-wait 1ms", exitUnavailable, "use its URL"},
-		{"sync edge files:centre", exitNotFound, "Mount the drive"},
-		{"sync files:gone centre", exitNotFound, "Mount the drive"},
-		{"sync files:stick second --vault main", exitOK, "has no delta"},
-		{"sync edge " + strings.Replace(stranger.URL, "127.0.0.1", "localhost", 1), exitOther, "a host name that is listed in the server's certificate"},
-		{"repair --from centre.example:7410", exitUsage, "begins with https://"},
-		{"repair --from held", exitNotFound, "DIR/vaults/NAME"},
-		{"repair --from " + stranger.URL, exitOther, "--server-ca"},
-		{"repair --from " + away, exitUnavailable, "repair again"},
-		{"witness --dir w --logs logs", exitDamage, "Never restore an older copy"},
+		{"sync edge centre.example:7410", cli.ExitUsage, "begins with https://"},
+		{"sync edge file:centre", cli.ExitUsage, "write ./file:centre"},
+		{"sync edge centre.example --token-file token", cli.ExitUsage, "is for a server"},
+		{"sync edge ./a:b", cli.ExitOK, "2 records"},
+		{"sync edge " + away + "/log/a --vault main --as b --patience 1ms", cli.ExitUsage, "remove one of them"},
+		{"sync " + away + "/log/a centre --vault b --patience 1ms", cli.ExitUsage, "remove one of them"},
+		{"sync " + away + " centre --patience 1s", cli.ExitUnavailable, "trying again"},
+		{"sync edge centre --server " + away, cli.ExitUsage, "as FROM or TO"},
+		{"sync edge held --lock-wait 1ms", cli.ExitUnavailable, "use its URL"},
+		{"sync edge files:centre", cli.ExitNotFound, "Mount the drive"},
+		{"sync files:gone centre", cli.ExitNotFound, "Mount the drive"},
+		{"sync files:stick second --vault main", cli.ExitOK, "has no delta"},
+		{"sync edge " + strings.Replace(stranger.URL, "127.0.0.1", "localhost", 1), cli.ExitOther, "a host name that is listed in the server's certificate"},
+		{"repair --from centre.example:7410", cli.ExitUsage, "begins with https://"},
+		{"repair --from held", cli.ExitNotFound, "DIR/vaults/NAME"},
+		{"repair --from " + stranger.URL, cli.ExitOther, "--server-ca"},
+		{"repair --from " + away, cli.ExitUnavailable, "repair again"},
+		{"witness --dir w --logs logs", cli.ExitDamage, "Never restore an older copy"},
 	} {
 		cmd := command(t, edge, strings.Fields(c.args)...)
 		cmd.Dir = dir

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // helpWidth is the column at which the synopsis and the flag descriptions wrap.
@@ -35,7 +37,7 @@ func globalFlagSections(firstTitle string) []flagSection {
 // printUsage prints the part of a command's help that follows its description. It replaces cobra's
 // layout, which sorts all global flags into one alphabetical list.
 func printUsage(cmd *cobra.Command) error {
-	w := &errWriter{w: cmd.OutOrStderr()}
+	w := &cli.ErrWriter{W: cmd.OutOrStderr()}
 	fmt.Fprintln(w, "Usage:")
 	if cmd.Runnable() {
 		for synopsis := range strings.Lines(cmd.UseLine()) {
@@ -65,7 +67,7 @@ func printUsage(cmd *cobra.Command) error {
 	if cmd.HasAvailableSubCommands() {
 		fmt.Fprintf(w, "\nRun \"%s [command] --help\" for more about a command.\n", cmd.CommandPath())
 	}
-	return w.err
+	return w.Err
 }
 
 // printCommands lists the subcommands of cmd that are in one group, if there are any.

@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 func TestEverydayFlagsComeFirst(t *testing.T) {
 	for line, heading := range map[string]string{"--help": "\nFlags:\n", "put --help": "\nGlobal Flags:\n", "help key rotate": "\nGlobal Flags:\n"} {
 		code, rest, stderr := runWords(t, strings.Fields(line)...)
-		if code != exitOK || stderr != "" {
+		if code != cli.ExitOK || stderr != "" {
 			t.Fatalf("graven %s: exit code %d\n%s", line, code, stderr)
 		}
 		for _, next := range []string{
@@ -31,11 +33,11 @@ func TestEverydayFlagsComeFirst(t *testing.T) {
 
 func TestEveryFlagIsInHelpCompletionAndManPages(t *testing.T) {
 	pages := t.TempDir()
-	if code, _, stderr := runWords(t, "man", pages); code != exitOK {
+	if code, _, stderr := runWords(t, "man", pages); code != cli.ExitOK {
 		t.Fatal(stderr)
 	}
 	flagLine := regexp.MustCompile(`(?m)^  (?:-., |    )--([a-z0-9-]+)`)
-	for _, cmd := range everyCommand((&app{}).root()) {
+	for _, cmd := range everyCommand(rootCommand(&cli.App{})) {
 		_, help, _ := runWords(t, commandWords(cmd, "--help")...)
 		_, completion, _ := runWords(t, slices.Concat([]string{"__complete"}, commandWords(cmd, "--"))...)
 		page, err := os.ReadFile(filepath.Join(pages, strings.ReplaceAll(cmd.CommandPath(), " ", "-")+".1"))

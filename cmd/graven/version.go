@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/mod/module"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // release is the version that this source tree is, or will become. It is defined
@@ -117,32 +119,32 @@ func (s buildSource) String() string {
 // version is what `graven --version` prints after "graven version ".
 func version() string { return thisBuildSource().String() }
 
-func (a *app) versionCommand() *cobra.Command {
+func versionCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version and the commit of this program",
 		Long: "Print the version of this program and the commit that it was built from. The version ends in -dev unless the\n" +
 			"source was exactly a tagged release. \"modified\" means that the source had uncommitted changes.\n\n" +
 			"If the commit was not recorded, rebuild in a git checkout with \"make build\".",
-		Args:                  args(cobra.NoArgs),
+		Args:                  cli.Args(cobra.NoArgs),
 		DisableFlagsInUseLine: true,
 		// This replaces the root command's hook, which loads the settings. People
 		// need the version most when something, such as their settings, is broken.
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			output := cmd.Flag("output")
-			a.conf.Output = output.Value.String()
+			a.Conf.Output = output.Value.String()
 			if !output.Changed && os.Getenv("GRAVEN_OUTPUT") == "json" {
-				a.conf.Output = "json"
+				a.Conf.Output = "json"
 			}
-			if a.conf.Output != "text" && !a.json() {
-				return usage("output %q: expected text or json", a.conf.Output)
+			if a.Conf.Output != "text" && !a.JSON() {
+				return cli.Usage("output %q: expected text or json", a.Conf.Output)
 			}
-			a.noteUnusedFlags(cmd)
+			noteUnusedFlags(a, cmd)
 			return nil
 		},
 		RunE: func(*cobra.Command, []string) error {
 			s := thisBuildSource()
-			return a.print(struct {
+			return a.Print(struct {
 				Version  string `json:"version"`
 				Commit   string `json:"commit"`
 				Modified bool   `json:"modified"`

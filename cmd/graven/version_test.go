@@ -10,6 +10,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 func TestFindBuildSource(t *testing.T) {
@@ -84,7 +86,7 @@ func TestVersionCommand(t *testing.T) {
 
 	for _, args := range [][]string{{"version", "extra"}, {"version", "-o", "xml"}} {
 		cmd := command(t, missing, args...)
-		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exitUsage {
+		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != cli.ExitUsage {
 			t.Errorf("%q: exit code %d: %s", args, cmd.ProcessState.ExitCode(), out)
 		}
 	}

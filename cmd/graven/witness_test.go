@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/tally"
 	"graven/merkle"
 	"graven/proof"
@@ -301,7 +302,7 @@ func TestWitnessForked(t *testing.T) {
 	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exitDamage {
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != cli.ExitDamage {
 		t.Errorf("it ends with %v", err)
 	}
 	evidence, err := filepath.Glob(filepath.Join(dir, "w/logs/*/fork/first.*"))
@@ -337,7 +338,7 @@ func TestWitnessRefuses(t *testing.T) {
 		"there are no signing keys": {"--dir", filepath.Join(dir, "new"), "--logs", logs},
 	} {
 		var said strings.Builder
-		if code := run(t.Context(), append([]string{"witness"}, args...), strings.NewReader(""), io.Discard, &said); code == exitOK || !strings.Contains(said.String(), want) {
+		if code := run(t.Context(), append([]string{"witness"}, args...), strings.NewReader(""), io.Discard, &said); code == cli.ExitOK || !strings.Contains(said.String(), want) {
 			t.Errorf("%v: %d, %s, wanted %q", args, code, said.String(), want)
 		}
 	}

@@ -1,0 +1,194 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/reads"
+)
+
+// coverage says which vaults check, rebuild and backup work on: the chosen one, or else all.
+type coverage struct {
+	all   []string // of the store
+	names []string // to work on: the default vault first, the others by name
+	info  map[string]graven.VaultInfo
+}
+
+// cover looks at the store's vaults without opening any.
+func cover(ctx context.Context, a *cli.App) (c coverage, err error) {
+	if a.Conf.Server != "" {
+		return c, cli.Usage("this command needs the store's files: run it on the machine that serves %s, with --store DIR", a.Conf.Server)
+	}
+	s, err := target.OpenWith(ctx, a, graven.Options{ReadOnly: true})
+	if err != nil {
+		return c, err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	return coverStore(ctx, a, s)
+}
+
+func coverStore(ctx context.Context, a *cli.App, s *graven.Store) (c coverage, err error) {
+	if c.all, err = s.Vaults(ctx); err != nil {
+		return c, err
+	}
+	c.names = []string{a.Conf.Vault} // also in a store without vaults, where opening it gives the error
+	if !a.Conf.VaultGiven && len(c.all) > 0 {
+		c.names = slices.Clone(c.all)
+		if i := slices.Index(c.names, a.Conf.Vault); i > 0 {
+			c.names = slices.Insert(slices.Delete(c.names, i, i+1), 0, a.Conf.Vault)
+		}
+		noteStrays(a, c.all)
+	}
+	noteNarrowed(a, c.names, c.all)
+	c.info = map[string]graven.VaultInfo{}
+	for _, name := range c.names {
+		c.info[name] = s.Describe(name)
+	}
+	return c, nil
+}
+
+// noteNarrowed names the vaults that a setting leaves out, because the command line does not show it.
+func noteNarrowed(a *cli.App, chosen, all []string) {
+	left := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(chosen, name) })
+	if a.Conf.VaultGiven && !a.Conf.VaultFlag && len(left) > 0 {
+		a.Talk("note: %s selects vault %s and leaves out %s; to cover all vaults, pass --vault ''",
+			cli.OneLine(a.Conf.VaultSetting), cli.OneLine(a.Conf.Vault), strings.Join(left, ", "))
+	}
+}
+
+// noteStrays names entries of the store's vaults folder that are not vaults, such as symbolic links.
+func noteStrays(a *cli.App, vaults []string) {
+	dir := filepath.Join(a.Conf.Store, "vaults")
+	entries, _ := os.ReadDir(dir) // the store has just listed it
+	for _, e := range entries {
+		if name := e.Name(); !slices.Contains(vaults, name) && !strings.HasPrefix(name, ".") && name != "lost+found" {
+			a.Talk("note: %s is left out: a vault must be a directory, not a link or a file, and must have a valid name", cli.OneLine(filepath.Join(dir, name)))
+		}
+	}
+}
+
+// ledgerOf returns the name of a vault's read ledger, and whether it is among names.
+func ledgerOf(vault string, names []string) (ledger string, found bool) {
+	ledger = vault + reads.Suffix
+	return ledger, slices.Contains(names, ledger)
+}
+
+// opener returns a function that opens the store. The commands open it once for each vault, so that
+// their memory does not grow with the number of vaults, and each vault is recovered if it needs to be.
+// The passphrase is read, or asked for, only once.
+func opener(ctx context.Context, a *cli.App) (func(readOnly bool) (*graven.Store, error), error) {
+	options, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait, SnapshotCommits: -1, SnapshotEvery: -1})
+	return func(readOnly bool) (*graven.Store, error) {
+		o := options
+		if o.ReadOnly = readOnly; readOnly && a.Conf.PassphraseFile == "" {
+			o.OpenKey, o.SealKey = nil, nil // a reader is never asked for the passphrase
+		}
+		return target.OpenWith(ctx, a, o)
+	}, err
+}
+
+// outcomes collects the results of a command for each of its vaults.
+type outcomes struct {
+	a       *cli.App
+	several bool
+	items   []map[string]any // the JSON of each vault
+	lines   []string         // the text of each vault
+	failed  []string
+	errs    []error
+}
+
+// add records the result of a vault.
+func (o *outcomes) add(item map[string]any, line string) {
+	o.items, o.lines = append(o.items, item), append(o.lines, line)
+}
+
+// fail records the error of a vault. If there are several vaults, it prints the error now, with its advice.
+func (o *outcomes) fail(name string, err error) {
+	if !slices.Contains(o.failed, name) {
+		o.failed = append(o.failed, name)
+	}
+	o.errs = append(o.errs, err)
+	if !o.several {
+		return
+	}
+	text := cli.OneLine(strings.ReplaceAll(err.Error(), "\n", "; "))
+	if vault := fmt.Sprintf("vault %q", name); !strings.Contains(text, vault) {
+		text = vault + ": " + text
+	}
+	o.a.Talk("graven: %s", text)
+	if hint := o.a.Hint(err); hint != "" {
+		o.a.Talk("%s", hint)
+	}
+	i := slices.IndexFunc(o.items, func(item map[string]any) bool { return item["vault"] == name })
+	if i < 0 {
+		i = len(o.items)
+		o.add(map[string]any{"vault": name}, "FAILED: vault "+name)
+	}
+	o.items[i]["ok"], o.items[i]["error"] = false, text
+}
+
+// summary is the one JSON value of the command. With several vaults it has the fields of the first, as
+// it has for a single vault, and adds the results of all and whether all succeeded.
+func (o *outcomes) summary() map[string]any {
+	out := maps.Clone(o.items[0])
+	if o.several {
+		for _, item := range o.items {
+			item["ok"] = item["error"] == nil
+		}
+		out["vaults"], out["ok"] = o.items, len(o.errs) == 0
+	}
+	return out
+}
+
+// print writes summary as JSON, or one line for each vault.
+func (o *outcomes) print(summary func() map[string]any) error {
+	if len(o.items) == 0 {
+		return nil
+	}
+	return o.a.Print(summary(), func(w io.Writer) { fmt.Fprintln(w, strings.Join(o.lines, "\n")) })
+}
+
+// err is the command's error. It matches the errors of all vaults, so the gravest gives the exit code.
+func (o *outcomes) err(command string) error {
+	if !o.several || len(o.errs) == 0 {
+		return errors.Join(o.errs...)
+	}
+	text := fmt.Sprintf("the %s is incomplete; see the errors above", command)
+	if len(o.failed) > 0 {
+		text = fmt.Sprintf("the %s failed for %d of %s: %s", command, len(o.failed), cli.CountOf(max(len(o.items), len(o.failed)), "vault"), strings.Join(o.failed, ", "))
+	}
+	return cli.WithHint(&summaryError{text, o.errs}, "")
+}
+
+// summaryError stands for errors that were printed already.
+type summaryError struct {
+	text string
+	errs []error
+}
+
+func (e *summaryError) Error() string   { return e.text }
+func (e *summaryError) Unwrap() []error { return e.errs }
+
+// endsCommand reports whether an error concerns the whole command, so that no other vault is tried.
+func endsCommand(ctx context.Context, err error) bool {
+	return err != nil && (ctx.Err() != nil || errors.Is(err, syscall.EPIPE))
+}
+
+// vaultNote prints a note about one vault, with its name if there are several.
+func (o *outcomes) vaultNote(name, text string) {
+	if o.several {
+		text = fmt.Sprintf("vault %q: %s", name, text)
+	}
+	o.a.Talk("note: %s", cli.OneLine(text))
+}

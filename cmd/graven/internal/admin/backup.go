@@ -1,0 +1,254 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/backupset"
+	"graven/local"
+	"graven/reads"
+)
+
+func backupCommand(a *cli.App) *cobra.Command {
+	var keys bool
+	cmd := &cobra.Command{
+		Use:   "backup TARGET [--with-keys]",
+		Short: "Back up the store, verifying the data as it is copied",
+		Long: "Back up every vault of the store, read ledgers included, to the directory TARGET. With --vault, only\n" +
+			"that vault is backed up. Each vault is copied as of its published checkpoint, and can stay in use.\n" +
+			"--vault '' backs up all vaults even if GRAVEN_VAULT or the vault setting selects one.\n\n" +
+			"If TARGET already holds a backup, only new data is written, and the earlier backup stays valid until\n" +
+			"the new one is complete. TARGET has the layout of a vault directory, plus a manifest, backup.txt,\n" +
+			"that you can check with sha256sum -c. Further vaults are in other-vaults/NAME, each with its own\n" +
+			"backup.txt, and vaults.txt lists them all. If TARGET is -, a full backup is written to standard\n" +
+			"output as a .tar.zst archive, and the result to standard error.\n\n" +
+			"Every log line, root hash, block and value is verified as it is copied. A damaged vault is reported\n" +
+			"and its earlier backup stays valid. The other vaults are still backed up.\n\n" +
+			"Sealed blocks that are already in TARGET are not read again, so a later backup does not notice damage\n" +
+			"to them. To verify a backup, run sha256sum -c backup.txt in TARGET and in each other-vaults/NAME. To\n" +
+			"repair it while the store is intact, delete the damaged files and back up again.\n\n" +
+			"The signing keys are included only with --with-keys, because anyone who has them can sign as this\n" +
+			"log.",
+		Example: "  graven backup /mnt/backup/ledger\n  (cd /mnt/backup/ledger && sha256sum -c backup.txt)\n  graven backup - | ssh elsewhere 'cat >ledger.tar.zst'",
+		Args:    cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			if argv[0] == "" {
+				return cli.Usage("TARGET is empty: expected a directory, or - for standard output")
+			}
+			if argv[0] == "-" && cli.IsTerminal(a.Out) {
+				return cli.Usage("refusing to write a backup to a terminal; redirect it to a file: graven backup - >ledger.tar.zst")
+			}
+			if argv[0] != "-" {
+				if err := cli.Apart("TARGET", argv[0], a.Conf.Store); err != nil {
+					return err
+				}
+			}
+			return backup(cmd.Context(), a, argv[0], keys)
+		},
+	}
+	cmd.Flags().BoolVar(&keys, "with-keys", false, "include the signing keys, readable only by their owner (mode 0600)")
+	return cmd
+}
+
+// backupRun is a backup of one or more vaults.
+type backupRun struct {
+	outcomes
+	coverage
+	withKeys       bool
+	open           func(readOnly bool) (*graven.Store, error)
+	progress       *cli.VaultsProgress
+	keyed, keyless []string // the vaults that were backed up with and without signing keys
+}
+
+// copyFunc copies one vault to the target.
+type copyFunc func(s *graven.Store, o graven.BackupOptions) (*graven.BackupReport, error)
+
+func backup(ctx context.Context, a *cli.App, target string, keys bool) (err error) {
+	b := &backupRun{withKeys: keys}
+	if b.coverage, err = cover(ctx, a); err != nil {
+		return err
+	}
+	if b.open, err = opener(ctx, a); err != nil {
+		return err
+	}
+	b.outcomes = outcomes{a: a, several: len(b.names) > 1}
+	live := backupset.HasWriter(a.Conf.Store)
+	if target == "-" {
+		err = b.toStream(ctx)
+		out := a.Out
+		a.Out = a.Err // standard output has the archive
+		defer func() { a.Out = out }()
+	} else {
+		undo := cli.Undoing(target)
+		err = b.toFolder(ctx, target)
+		undo(errors.Join(err, b.err("backup")))
+	}
+	if err != nil {
+		return err
+	}
+	if live && len(b.keyed)+len(b.keyless) > 0 {
+		a.Talk("note: another process has the store open for writing, so the backup ends at the last published checkpoint and may lack the newest writes")
+	}
+	b.noteOmissions()
+	return errors.Join(b.print(b.summary), b.err("backup"))
+}
+
+// toFolder backs up to a directory. It returns only errors that end the command.
+func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
+	if err := os.MkdirAll(target, 0o755); err != nil {
+		return fmt.Errorf("%s: %w", target, err)
+	}
+	folder, err := backupset.Open(target)
+	if err != nil {
+		return backupAdvice(err, nil)
+	}
+	defer folder.Close()
+	var set *backupset.Writer
+	if b.several || len(folder.List) > 0 && slices.Contains(b.all, b.names[0]) {
+		if set, err = b.beginSet(target); err != nil {
+			return backupAdvice(err, nil)
+		}
+		defer func(set *backupset.Writer) { err = errors.Join(err, set.Close()) }(set)
+		folder = set.Folder
+		b.names = slices.DeleteFunc(slices.Clone(set.List), func(name string) bool { return !slices.Contains(b.names, name) })
+	}
+	b.progress = b.a.NewVaultsProgress("backed up", b.names, func(name string) int64 {
+		earlier, _ := folder.Describe(name) // without one, everything is copied
+		return b.info[name].LogBytes + max(0, b.info[name].BlockBytes-earlier.SealedBytes)
+	})
+	diverged := map[string]bool{}
+	for i, name := range b.names {
+		if of, isLedger := reads.Of(name); isLedger && diverged[of] {
+			b.fail(name, cli.WithHint(fmt.Errorf("%w: the read ledger was left out, because the backup of vault %q is of another history", graven.ErrConflict, of), ""))
+			continue
+		}
+		r, err := b.vault(name, func(s *graven.Store, o graven.BackupOptions) (*graven.BackupReport, error) {
+			return local.Backup(ctx, s, name, folder.Dir(name), o)
+		})
+		diverged[name] = errors.Is(err, graven.ErrConflict)
+		switch {
+		case endsCommand(ctx, err):
+			return err
+		case diverged[name] && i == 0 && set != nil && set.Extended: // the folder belongs to another copy of the store
+			return errors.Join(backupAdvice(err, r), set.Undo())
+		case err != nil:
+			b.fail(name, backupAdvice(err, r))
+		}
+	}
+	if set != nil {
+		b.noteSet(set, target)
+	}
+	return nil
+}
+
+func (b *backupRun) beginSet(target string) (*backupset.Writer, error) {
+	s, err := b.open(true)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close() // it has opened no vault
+	return backupset.Begin(s, target, b.names, b.all)
+}
+
+// vault backs up one vault, and records the result if there is no error.
+func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, error) {
+	b.progress.Begin(name)
+	defer b.progress.End()
+	s, err := b.open(true)
+	if err != nil {
+		return nil, err
+	}
+	// One of several vaults is still backed up if its keys are elsewhere.
+	noKeys := b.withKeys && b.several && !b.info[name].Keys
+	r, err := copyTo(s, graven.BackupOptions{WithKeys: b.withKeys && !noKeys, Progress: b.progress.Progress})
+	if err = errors.Join(err, s.Close()); err != nil {
+		return r, err
+	}
+	for _, note := range r.Notes {
+		b.vaultNote(name, note)
+	}
+	if r.Keys {
+		b.keyed = append(b.keyed, name)
+	} else {
+		b.keyless = append(b.keyless, name)
+	}
+	text := fmt.Sprintf("ok: vault %s, size %d, root %v; %d files of %s, %s written", r.Vault, r.Size, r.Root, r.Files, cli.FormatBytes(r.Bytes), cli.FormatBytes(r.Written))
+	if r.Before > 0 {
+		text += fmt.Sprintf(" after the backup of size %d", r.Before)
+	}
+	b.add(map[string]any{
+		"vault": r.Vault, "id": r.ID, "origin": r.Origin, "size": r.Size, "root": r.Root.String(), "time": cli.FormatTime(r.Time),
+		"before": r.Before, "files": r.Files, "bytes": r.Bytes, "written": r.Written, "keys": r.Keys,
+	}, text)
+	if noKeys && !r.Keys && !b.info[name].Mirror { // a mirror never has keys
+		b.fail(name, cli.WithHint(
+			fmt.Errorf("the vault was backed up without its signing keys, because meta/keys/priv/log.skey is not in the store: %w", fs.ErrNotExist),
+			"If a signer has the keys, copy them from there. To back up only the data, leave out --with-keys.",
+		))
+	}
+	return r, nil
+}
+
+// noteSet explains a new layout, and names the vaults of the folder that were not updated.
+func (b *backupRun) noteSet(set *backupset.Writer, target string) {
+	if set.Extended {
+		b.a.Talk("note: vault %s is at the top of %s. The other vaults are in %s/NAME there, each with its own backup.txt.", set.List[0], cli.OneLine(target), backupset.Others)
+	}
+	for _, name := range set.List {
+		if !slices.Contains(b.all, name) {
+			b.a.Talk("note: the store no longer has vault %q; its earlier backup stays in %s", name, cli.OneLine(set.Dir(name)))
+		}
+	}
+}
+
+// noteOmissions says whether the signing keys are in the backup, and what else is not.
+func (b *backupRun) noteOmissions() {
+	which := func(names, others []string) string {
+		if len(others) == 0 {
+			return ""
+		}
+		return " of " + strings.Join(names, ", ")
+	}
+	if len(b.keyed) > 0 {
+		b.a.Talk("The signing keys%s are in this backup: anyone who can read it can sign with them. Protect it as you protect the keys.", which(b.keyed, b.keyless))
+	}
+	if len(b.keyless) > 0 {
+		b.a.Talk("The signing keys%s are not in this backup, and a restored vault cannot be written without them. "+
+			"Keep a copy of each vault's meta/keys/priv elsewhere, or back up with --with-keys.", which(b.keyless, b.keyed))
+	}
+	if ledger, found := ledgerOf(b.names[0], b.all); found && b.a.Conf.VaultGiven && len(b.items) > 0 {
+		b.a.Talk("The read ledger %s was not backed up, and a server cannot answer reads of the restored vault without it. To include it, %s.", ledger, b.a.Conf.HowToCoverAll())
+	}
+}
+
+// backupAdvice says what to do where a backup's errors need other advice than
+// those of other commands. r is what came with the error; nil: the vault was not
+// looked at.
+func backupAdvice(err error, r *graven.BackupReport) error {
+	still := ""
+	if r != nil && r.Before > 0 {
+		still = fmt.Sprintf("\nThe earlier backup, of size %d, is still good.", r.Before)
+	}
+	switch {
+	case errors.Is(err, graven.ErrNotEmpty):
+		return cli.WithHint(err, "Choose a new or empty directory, or one that holds an earlier backup of this vault.")
+	case errors.Is(err, graven.ErrConflict):
+		return cli.WithHint(err, "Nothing was changed. Back up to a different directory, and find out why the vault and this backup differ.")
+	case errors.Is(err, graven.ErrFull):
+		return cli.WithHint(err, "Free some disk space on the target and run the backup again; it resumes where it stopped."+still)
+	case errors.Is(err, graven.ErrDamaged) && r == nil:
+		return cli.WithHint(err, "The existing backup is damaged and cannot be extended or restored. To salvage its intact data, run sh rescue.sh OUT in its directory.")
+	case errors.Is(err, graven.ErrDamaged):
+		return cli.WithHint(err, "List all damage with: graven check\nRepair it with: graven repair --from BACKUP"+still)
+	}
+	return err
+}

@@ -1,0 +1,117 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/local"
+	"graven/proof"
+)
+
+func restoreCommand(a *cli.App) *cobra.Command {
+	var vkey string
+	cmd := &cobra.Command{
+		Use:   "restore SOURCE [--vkey KEY|@FILE]",
+		Short: "Restore the vaults of a backup",
+		Long: "Restore every vault of a backup. SOURCE is a backup directory, a .tar.zst file, or - to read such a\n" +
+			"file from standard input. With --vault, only that vault and its read ledger are restored. The store\n" +
+			"is created if it does not exist. A vault keeps its name, so the store must not already have a vault\n" +
+			"of that name. --vault '' restores all vaults even if GRAVEN_VAULT or the vault setting selects one.\n\n" +
+			"Each vault is verified before it appears in the store: file hashes, log lines, root hashes, blocks,\n" +
+			"values, states and the checkpoint's signature. A vault that is damaged, incomplete or missing from\n" +
+			"the backup is reported and not restored; the others are. To finish an interrupted restore, run it\n" +
+			"again.\n\n" +
+			"With --vkey, the vault that --vault names, or else the backup's first vault, must belong to the log\n" +
+			"with that verifier key.\n\n" +
+			"You can read a restored vault and create proofs from it, but it is read-only until you run\n" +
+			"graven adopt. This is because records written after the backup are missing from the vault, and\n" +
+			"others may have seen them. Unless the backup includes the signing keys, pass your own copies of them\n" +
+			"to graven adopt with --key.",
+		Example: "  graven restore /mnt/backup/ledger --store /srv/ledger\n" +
+			"  graven adopt --nothing-newer --key log.skey --key cosigner.skey --store /srv/ledger",
+		Args: cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			if err := cli.RefuseEmpty(cmd, "vkey"); err != nil {
+				return err
+			}
+			return restore(cmd.Context(), a, argv[0], vkey)
+		},
+	}
+	cmd.Flags().StringVar(&vkey, "vkey", "", "refuse the backup unless its log has this verifier key (or @FILE to read the key from a file)")
+	return cmd
+}
+
+// readLogKey reads the value of --vkey, which may be empty.
+func readLogKey(ctx context.Context, a *cli.App, vkey string) (string, error) {
+	if vkey == "" {
+		return "", nil
+	}
+	key, err := a.ReadVKey(ctx, vkey, proof.TypeEd25519)
+	if err != nil {
+		return "", err
+	}
+	if _, err := proof.ParseVKey(key); err != nil {
+		return "", cli.Usage("--vkey: %w", err)
+	}
+	return key, nil
+}
+
+func restore(ctx context.Context, a *cli.App, source, vkey string) (err error) {
+	r := &restoreRun{outcomes: outcomes{a: a}, source: source}
+	if r.vkey, err = readLogKey(ctx, a, vkey); err != nil {
+		return err
+	}
+	inSource := source
+	if source == "-" {
+		inSource = ""
+	}
+	if err := cli.Apart("--store", a.Conf.Store, inSource); err != nil {
+		return err
+	}
+	undo := cli.Undoing(a.Conf.Store)
+	defer func() { undo(err) }()
+	if err := target.OfNoCluster(a.Conf.Store); err != nil {
+		return err
+	}
+	if r.store, err = local.OpenForRestore(ctx, a.Conf.Store, graven.Options{LockWait: a.Conf.LockWait}); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.store.Close()) }()
+	if info, statErr := os.Stat(source); source != "-" && (statErr != nil || info.IsDir()) {
+		err = r.fromFolder(ctx)
+	} else {
+		err = r.fromStream(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return r.finish(ctx)
+}
+
+// repairBackupAdvice is needed because a backup does not read the sealed blocks that its target already has.
+const repairBackupAdvice = "If the original store is intact, you can repair a backup directory: run sha256sum -c backup.txt " +
+	"in the vault's folder there, delete the damaged files, and run graven backup again."
+
+func restoreAdvice(err error) error {
+	switch {
+	case errors.Is(err, graven.ErrVaultExists):
+		return cli.WithHint(err, "Nothing was changed. Restore into another store: --store DIR")
+	case errors.Is(err, errNotAnArchive):
+		return cli.WithHint(err, "Nothing was restored. SOURCE must be a directory or a complete .tar.zst file that graven backup wrote. If this file is a backup, it is truncated or damaged: use another copy.")
+	case errors.Is(err, graven.ErrDamaged):
+		return cli.WithHint(err, "Nothing was restored. Use another backup. To salvage the intact data of a damaged backup, run sh rescue.sh OUT in its directory.\n"+repairBackupAdvice)
+	case errors.Is(err, graven.ErrOtherKey):
+		return cli.WithHint(err, "Nothing was restored. The backup and the verifier key belong to different logs. graven key prints a vault's verifier key.")
+	case errors.Is(err, graven.ErrFull):
+		return cli.WithHint(err, "Nothing was restored. Free some disk space for the store and run the restore again.")
+	case errors.Is(err, graven.ErrNotFound):
+		return cli.WithHint(err, "SOURCE must be a directory that contains backup.txt, a .tar.zst file, or - for standard input.")
+	}
+	return err
+}

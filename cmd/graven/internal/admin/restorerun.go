@@ -1,0 +1,249 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/backupset"
+	"graven/local"
+	"graven/reads"
+)
+
+// restoreRun is a restore of one or more vaults.
+type restoreRun struct {
+	outcomes
+	store    *graven.Store
+	source   string
+	vkey     string
+	list     backupset.List // empty: the backup has a single vault
+	names    []string       // of the list, to restore; the first must have the key vkey
+	progress *cli.VaultsProgress
+
+	restored []string // also by an earlier run
+	fresh    int      // how many of them this run restored
+	keyless  []string
+	audited  []string // restored vaults that have had a read ledger
+	refused  []string // vaults whose name the store has given to another
+}
+
+// restoreFunc restores one vault from the source.
+type restoreFunc func(o graven.RestoreOptions) (*graven.RestoreReport, error)
+
+// fromFolder restores from a directory. It returns only errors that end the command.
+func (r *restoreRun) fromFolder(ctx context.Context) error {
+	from := func(dir string) restoreFunc {
+		return func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
+			return local.Restore(ctx, r.store, dir, o)
+		}
+	}
+	if !cli.IsDirectory(r.source) {
+		return r.single(from(r.source)) // which gives the error
+	}
+	folder, err := backupset.Open(r.source)
+	if err != nil {
+		return restoreAdvice(err)
+	}
+	defer folder.Close()
+	if len(folder.List) == 0 {
+		return r.single(from(r.source))
+	}
+	if err := r.choose(ctx, folder.List); err != nil {
+		return err
+	}
+	r.progress = r.a.NewVaultsProgress("restored", r.names, func(name string) int64 {
+		info, _ := folder.Describe(name) // the restore reports the error
+		return info.Bytes
+	})
+	for _, name := range r.names {
+		restore := from(folder.Dir(name))
+		if _, err := folder.Describe(name); errors.Is(err, graven.ErrNotFound) {
+			restore = r.missing
+		}
+		if err := r.member(ctx, name, restore); err != nil {
+			return err
+		}
+	}
+	if folder.ListErr != nil && !r.a.Conf.VaultGiven {
+		r.failBackup(fmt.Errorf("%w; the vaults that were found are restored, but others may be missing from the backup", folder.ListErr))
+	}
+	return nil
+}
+
+// errVaultMissing means that the list of a backup names a vault that the backup lacks.
+var errVaultMissing = fmt.Errorf("%w: %s lists the vault, but it is missing from the backup", graven.ErrDamaged, backupset.ListFile)
+
+func (r *restoreRun) missing(graven.RestoreOptions) (*graven.RestoreReport, error) {
+	return nil, fmt.Errorf("%s: %w", r.source, errVaultMissing)
+}
+
+// failBackup records an error that concerns no single vault.
+func (r *restoreRun) failBackup(err error) {
+	r.errs = append(r.errs, err)
+	if r.several {
+		r.a.Talk("graven: %s: %s", cli.OneLine(r.source), cli.OneLine(err.Error()))
+	}
+}
+
+// single restores the backup of one vault.
+func (r *restoreRun) single(restore restoreFunc) error {
+	r.progress = r.a.NewVaultsProgress("restored", nil, nil)
+	o := graven.RestoreOptions{VKey: r.vkey}
+	if r.a.Conf.VaultGiven {
+		o.Vault = r.a.Conf.Vault
+	}
+	return restoreAdvice(r.vault(restore, o))
+}
+
+// choose selects the vaults to restore, and refuses a store in which one of them is in use.
+func (r *restoreRun) choose(ctx context.Context, list backupset.List) error {
+	r.list, r.names = list, list
+	if name := r.a.Conf.Vault; r.a.Conf.VaultGiven {
+		if !slices.Contains(list, name) {
+			return cli.Usage("the backup has no vault %q, and a vault cannot be renamed; it has: %s", name, strings.Join(list, ", "))
+		}
+		r.names = []string{name}
+		if ledger, found := ledgerOf(name, list); found {
+			r.names = append(r.names, ledger)
+		}
+	}
+	noteNarrowed(r.a, r.names, list)
+	r.several = len(r.names) > 1
+	present, _ := r.store.Vaults(ctx) // a new store has no folder of vaults
+	for _, name := range r.names {
+		if slices.Contains(present, name) && !r.accompanies(name) && !r.store.Describe(name).Restored {
+			return r.existsError(name, present)
+		}
+	}
+	return nil
+}
+
+// accompanies reports whether name is the read ledger of a vault that is to be restored.
+func (r *restoreRun) accompanies(name string) bool {
+	of, isLedger := reads.Of(name)
+	return isLedger && slices.Contains(r.names, of)
+}
+
+func (r *restoreRun) existsError(name string, present []string) error {
+	hint := "Nothing was changed. Restore into another store: --store DIR"
+	if absent := slices.DeleteFunc(slices.Clone(r.list), func(name string) bool { return slices.Contains(present, name) }); len(absent) > 0 {
+		hint += "\nOr choose a vault that this store lacks with --vault NAME: " + strings.Join(absent, ", ")
+	}
+	return cli.WithHint(fmt.Errorf("%s: vault %q: %w", r.a.Conf.Store, name, graven.ErrVaultExists), hint)
+}
+
+// member restores one vault of the list. It returns only errors that end the command.
+func (r *restoreRun) member(ctx context.Context, name string, restore restoreFunc) error {
+	r.progress.Begin(name)
+	var backup graven.BackupInfo
+	o := graven.RestoreOptions{Resume: true, Accept: func(info graven.BackupInfo) error {
+		backup = info
+		if of, isLedger := reads.Of(name); isLedger && slices.Contains(r.refused, of) {
+			return fmt.Errorf("%w: this read ledger does not belong to the store's vault %q", graven.ErrConflict, of)
+		}
+		if slices.Contains(r.restored, info.Vault) { // mirrors with different names in their store
+			return fmt.Errorf("its first record names it %q, like another vault of the backup: %w", info.Vault, graven.ErrVaultExists)
+		}
+		return nil
+	}}
+	if name == r.names[0] {
+		o.VKey = r.vkey
+	}
+	err := r.vault(restore, o)
+	exists := errors.Is(err, graven.ErrVaultExists)
+	switch {
+	case err == nil && backup.Vault != name:
+		r.a.Talk("note: vault %q was restored as %q, the name in its first record", name, backup.Vault)
+	case err == nil:
+	case endsCommand(ctx, err):
+		return err
+	case errors.Is(err, graven.ErrOtherKey):
+		return cli.WithHint(err, fmt.Sprintf("Nothing was restored. The verifier key does not belong to vault %s. If it belongs to another vault of the backup, name that vault with --vault.", name))
+	case exists && r.accompanies(name) && r.store.Describe(name).ID == backup.ID:
+		r.a.Talk("note: the store already has the read ledger %s, which was kept", name)
+	default:
+		if exists {
+			r.refused = append(r.refused, name)
+		}
+		r.fail(name, memberAdvice(err, name))
+	}
+	return nil
+}
+
+// memberAdvice is restoreAdvice for one vault of several.
+func memberAdvice(err error, name string) error {
+	switch {
+	case errors.Is(err, errVaultMissing):
+		return cli.WithHint(err, "Its backup failed or was interrupted, or its folder was removed. Restore it from another backup with --vault "+name)
+	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
+		return cli.WithHint(err, "Restore it into another store: --store DIR --vault "+name)
+	case errors.Is(err, graven.ErrDamaged):
+		return cli.WithHint(err, "This vault was not restored. Restore it from another backup with --vault "+name+", or salvage its intact data: run sh rescue.sh OUT in its directory.\n"+repairBackupAdvice)
+	case errors.Is(err, graven.ErrFull):
+		return cli.WithHint(err, "Free some disk space for the store and run the restore again; it keeps the vaults that are restored.")
+	}
+	return err
+}
+
+// vault restores one vault, and records the result if there is no error.
+func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
+	audited := false
+	o.Progress, o.Inspect = r.progress.Progress, func(w *graven.View) { audited = reads.Known(w) }
+	v, err := restore(o)
+	r.progress.End()
+	if err != nil {
+		return cli.FullAt(r.a.Conf.Store, err)
+	}
+	r.restored = append(r.restored, v.Vault)
+	if v.Existing {
+		r.vaultNote(v.Vault, "an earlier run restored the vault; it was verified again")
+	} else {
+		r.fresh++
+	}
+	if !v.Keys {
+		r.keyless = append(r.keyless, v.Vault)
+	}
+	if audited {
+		r.audited = append(r.audited, v.Vault)
+	}
+	for _, note := range v.Notes {
+		r.vaultNote(v.Vault, note)
+	}
+	r.add(map[string]any{
+		"vault": v.Vault, "id": v.ID, "origin": v.Origin, "size": v.Size, "root": v.Root.String(), "files": v.Files, "bytes": v.Bytes,
+		"vkeys": v.VKeys, "keys": v.Keys, "writable": false,
+	}, fmt.Sprintf("ok: vault %s, size %d, root %v; log key %s", v.Vault, v.Size, v.Root, v.VKeys[0]))
+	return nil
+}
+
+// finish prints the results and what to do next.
+func (r *restoreRun) finish(ctx context.Context) error {
+	present, _ := r.store.Vaults(ctx) // a new store has no folder of vaults
+	if r.fresh == 0 && len(r.errs) == 0 {
+		return r.existsError(r.names[0], present)
+	}
+	for _, name := range r.audited {
+		if ledger, found := ledgerOf(name, present); !found {
+			r.a.Talk("The read ledger %s was not restored. Without it, graven check reports it as missing and a server refuses reads of vault %s.", ledger, name)
+			r.a.Talk("%s", r.a.RestoreLedgerAdvice(name))
+		}
+	}
+	if r.vkey != "" && r.several {
+		others := slices.DeleteFunc(slices.Clone(r.restored), func(name string) bool { return name == r.names[0] })
+		if len(others) > 0 {
+			r.a.Talk("note: --vkey applies to vault %s only. Compare the log key of each other vault with your own copy: %s", r.names[0], strings.Join(others, ", "))
+		}
+	}
+	switch len(r.restored) {
+	case 0:
+	case 1:
+		adviseAdoption(r.a, "The vault is read-only until you adopt it.", r.restored, r.keyless)
+	default:
+		adviseAdoption(r.a, "The vaults are read-only until you adopt them.", r.restored, r.keyless)
+	}
+	return errors.Join(r.print(r.summary), r.err("restore"))
+}

@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"graven/proof"
+)
+
+// App is one run of the command: where it reads and writes, and its settings.
+type App struct {
+	In       io.Reader
+	Out, Err io.Writer
+	Conf     Config
+	Now      time.Time            // when it began: an age that is given twice means one moment
+	bar      *ProgressBar         // what shows on the terminal now, if anything
+	Signer   *proof.MessageSigner // that was read for --sign; nil: none yet
+	Exposed  sync.Once            // says that a token is sent without TLS
+}
+
+// Args is cobra's check of arguments as an error of use.
+func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if err := check(cmd, args); err != nil {
+			return Usage("%w; usage: %s", err, cmd.UseLine())
+		}
+		return nil
+	}
+}
+
+// Buffered runs fn with a buffer before standard output.
+func (a *App) Buffered(fn func() error) error {
+	to := a.Out
+	b := bufio.NewWriterSize(to, 64<<10)
+	a.Out = b
+	defer func() { a.Out = to }()
+	err := fn()
+	return errors.Join(err, b.Flush())
+}
+
+// Talk says something to the person, not to the script.
+func (a *App) Talk(format string, args ...any) {
+	if a.bar != nil {
+		a.bar.End()
+	}
+	fmt.Fprintln(a.Err, signingKey.ReplaceAllString(fmt.Sprintf(format, args...), "PRIVATE+KEY+… (a signing key, which is not shown)"))
+}
+
+// signingKey finds a key that somebody gave where something else was wanted: it is
+// not to stand in a terminal's history or a log.
+var signingKey = regexp.MustCompile(`PRIVATE\+KEY\+[^"'\s]*`)
+
+// IsTerminal reports whether w is a terminal, for progress and colour.
+func IsTerminal(w any) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb"
+}
+
+// Bold is for the few words that must not be overlooked.
+func (a *App) Bold(s string) string {
+	if a.Conf.NoColor || !IsTerminal(a.Out) {
+		return s
+	}
+	return "\x1b[1m" + s + "\x1b[0m"
+}
+
+// OneLine keeps text from outside from moving the cursor, and from looking like
+// other text: directions, what shows nothing, and all but the plain blank are
+// replaced.
+func OneLine(s string) string {
+	return strings.Map(func(r rune) rune {
+		if !Visible(r) {
+			return utf8.RuneError
+		}
+		return r
+	}, s)
+}
+
+// Visible reports whether something is seen of a rune where it stands; the blank counts.
+func Visible(r rune) bool {
+	const blankBraille = '\u2800'
+	return unicode.IsPrint(r) && r != blankBraille && !unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)
+}

@@ -1,0 +1,317 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/knadh/koanf/parsers/toml/v2"
+	"github.com/knadh/koanf/providers/confmap"
+	"github.com/knadh/koanf/providers/env/v2"
+	"github.com/knadh/koanf/providers/posflag"
+	"github.com/knadh/koanf/v2"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// Config are the settings that every command has. Each can be a flag, a
+// variable GRAVEN_<NAME>, or a line in a TOML file; the first that is given
+// counts, in this order, and else the default.
+//
+//	store = "/srv/ledger"     only in a file that --config names; relative to that file
+//	vault = "main"
+//	output = "text"           text, json or csv
+//	actor = "alice"           who writes, as it is recorded
+//	sign = "alice.skey"       the signing key, where the policy wants it; in a file relative to that
+//	lock-wait = "2s"          how long to wait for a store that another process holds
+//	no-color = false
+//	signer-socket = "socket"  of the graven signer that has the vaults' signing keys
+//	passphrase-file = "pass"  opens the vaults' signing keys; new ones are encrypted with it
+//	sql-read-committed = true for serve: SQL transactions get the isolation level that they ask for
+//
+// Instead of a store:
+//
+//	server = "https://ledger.example.com:7410"
+//	token-file = "token"      what is shown to it; GRAVEN_TOKEN can hold the token itself
+//	server-ca = "ca.pem"      who signs its certificate
+//	client-cert = "me.pem"    a certificate instead of a token, and client-key
+//	log-key = "…"             the log's verifier key
+//	consistency = "eventual"  how new the answers of a cluster's node must be
+type Config struct {
+	Server     string `koanf:"server"`
+	TokenFile  string `koanf:"token-file"`
+	ServerCA   string `koanf:"server-ca"`
+	ClientCert string `koanf:"client-cert"`
+	ClientKey  string `koanf:"client-key"`
+	LogKey     string `koanf:"log-key"`
+	// Consistency is a value of the header Graven-Consistency; empty: the server's default.
+	Consistency string `koanf:"consistency"`
+	// ReadFor and ReadCase are what somebody reads for: the headers Graven-Purpose and Graven-Case.
+	ReadFor  string `koanf:"read-for"`
+	ReadCase string `koanf:"read-case"`
+	// TrustFirstKey is a flag alone: nobody is to trust anew every day.
+	TrustFirstKey bool `koanf:"trust-first-key"`
+	// VaultGiven is true if a flag, a variable or the settings file chose Vault.
+	VaultGiven bool `koanf:"-"`
+	// VaultFlag is true if --vault was given, which overrides VaultSetting.
+	VaultFlag bool `koanf:"-"`
+	// VaultSetting names the variable or the settings file that sets a vault, if one does.
+	VaultSetting string `koanf:"-"`
+	// CheckLogKey is true if a local vault must have LogKey. As a setting, that is a server's key.
+	CheckLogKey bool `koanf:"-"`
+
+	Store    string        `koanf:"store"`
+	Vault    string        `koanf:"vault"`
+	Output   string        `koanf:"output"`
+	Actor    string        `koanf:"actor"`
+	Sign     string        `koanf:"sign"`
+	LockWait time.Duration `koanf:"lock-wait"`
+	// PassphraseFile holds the passphrase of the vaults' signing keys; empty: a person is asked.
+	PassphraseFile string `koanf:"passphrase-file"`
+	// SignerSocket is where a graven signer listens, for vaults whose keys are not in the store.
+	SignerSocket string `koanf:"signer-socket"`
+	NoColor      bool   `koanf:"no-color"`
+	// SQLReadCommitted is a flag of serve alone.
+	SQLReadCommitted bool `koanf:"sql-read-committed"`
+}
+
+// Settings are the keys that may stand in a file.
+var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket", "sql-read-committed"}
+
+// LoginFlags are the global flags for connecting and logging in to a server, each after a space.
+const LoginFlags = " token-file server-ca client-cert client-key"
+
+const (
+	configFile   = "graven.toml"
+	DefaultStore = "graven-data"
+)
+
+// IsStoreless reports whether a command never touches a store, so that it does
+// not read the settings file in one either.
+func IsStoreless(cmd *cobra.Command) bool {
+	for cmd.HasParent() && cmd.Parent().HasParent() {
+		cmd = cmd.Parent()
+	}
+	switch cmd.Name() {
+	case "graven", "verify", "audit", "keygen", "demo", "sync", "man", "version", "cluster", "signer", "help", "completion", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd:
+		return true
+	}
+	return false
+}
+
+func AddConfigFlags(f *pflag.FlagSet) {
+	f.String("store", "./"+DefaultStore, "directory of the store")
+	f.String("vault", "main", "name of the vault in the store")
+	f.StringP("output", "o", "text", "output format: text, json or, for listings, csv")
+	f.String("actor", "", "name to record as the author of a write, up to 256 bytes")
+	f.String("sign", "", "file with the signing key of --actor, if the vault policy requires signatures")
+	f.Duration("lock-wait", 2*time.Second, "how long to wait for a store that another process has locked")
+	f.String("passphrase-file", "", "file with the passphrase that decrypts the vault's signing keys and encrypts new ones")
+	f.String("signer-socket", "", "socket of the graven signer process that holds the vault's signing keys")
+	f.String("server", "", "URL of a Graven server to use instead of a local store")
+	f.String("token-file", "", "file with the access token (or put the token itself in GRAVEN_TOKEN)")
+	f.String("server-ca", "", "PEM file with the certificate authorities to trust for the server")
+	f.String("client-cert", "", "PEM file with a client certificate to use instead of an access token")
+	f.String("client-key", "", "PEM file with the private key of --client-cert")
+	f.String("log-key", "", "verifier key, or @FILE, that the server's log must have; remembered for later commands")
+	f.String("consistency", "linearizable", "how fresh the answers of a cluster node must be: linearizable, bounded=5s or eventual")
+	f.String("read-for", "", "purpose of your reads, if the server records them; see graven reads")
+	f.String("read-case", "", "case reference to record with your reads")
+	f.Bool("trust-first-key", false, "if no verifier key is known yet, trust the one that the server presents")
+	f.Bool("no-color", false, "disable coloured output (or set NO_COLOR)")
+	f.String("config", "", "settings file (default "+configFile+" in the store)")
+}
+
+// Load puts the settings together.
+func (c *Config) Load(cmd *cobra.Command) error {
+	k := koanf.New(".")
+	defaults := map[string]any{"no-color": os.Getenv("NO_COLOR") != ""}
+	if err := k.Load(confmap.Provider(defaults, "."), nil); err != nil {
+		return err
+	}
+	fromEnv := env.Provider(".", env.Opt{Prefix: "GRAVEN_", TransformFunc: func(name, value string) (string, any) {
+		key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, "GRAVEN_")), "_", "-")
+		if value == "" || !slices.Contains(Settings, key) {
+			return "", nil
+		}
+		return key, value
+	}})
+	if err := c.loadFile(k, cmd, fromEnv); err != nil {
+		return err
+	}
+	if err := k.Load(fromEnv, nil); err != nil {
+		return Usage("environment: %w", err)
+	}
+	if os.Getenv("GRAVEN_VAULT") != "" {
+		c.VaultSetting = "GRAVEN_VAULT"
+	}
+	c.VaultFlag = cmd.Flags().Changed("vault")
+	c.VaultGiven = k.Exists("vault") || c.VaultFlag
+	if err := k.Load(posflag.Provider(cmd.Flags(), ".", k), nil); err != nil {
+		return Usage("flags: %w", err)
+	}
+	if f := cmd.Flags(); f.Changed("store") && f.Changed("server") {
+		return Usage("--store and --server cannot be used together")
+	} else if f.Changed("store") {
+		Must(k.Set("server", ""))
+	}
+	if err := k.Unmarshal("", c); err != nil {
+		lines := strings.Split(strings.TrimSpace(err.Error()), "\n") // the last says which setting it is
+		return Usage("settings: %s; expected a duration such as 2s for lock-wait, true or false for no-color", lines[len(lines)-1])
+	}
+	if c.VaultFlag && c.Vault == "" && CoversAllVaults(cmd) {
+		c.Vault, c.VaultGiven = cmd.Flags().Lookup("vault").DefValue, false
+	}
+	if cmd.LocalNonPersistentFlags().Lookup("consistency") != nil {
+		c.Consistency = "" // prove means something else by it
+	}
+	if err := c.checkOutput(cmd); err != nil {
+		return err
+	}
+	if c.LockWait < 0 {
+		return Usage("lock-wait %v: expected at least 0", c.LockWait)
+	}
+	return nil
+}
+
+// checkOutput refuses a format that the command cannot print. Listings declare CSV in an annotation.
+func (c *Config) checkOutput(cmd *cobra.Command) error {
+	listing := cmd.Annotations["csv"] != ""
+	switch {
+	case c.Output == "text", c.Output == "json", c.Output == "csv" && listing:
+		return nil
+	case c.Output == "csv":
+		return Usage("output csv is only for listings such as list, log and history; %s prints text or json", cmd.CommandPath())
+	case listing:
+		return outputAdvice(cmd, Usage("output %q: expected text, json or csv", c.Output))
+	}
+	return outputAdvice(cmd, Usage("output %q: expected text or json", c.Output))
+}
+
+// loadFile reads the settings file: the one that was named, or the store's, if
+// there is one.
+func (c *Config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Provider) error {
+	name, _ := cmd.Flags().GetString("config")
+	if name == "" {
+		name = os.Getenv("GRAVEN_CONFIG")
+	}
+	named := name != ""
+	if !named {
+		if IsStoreless(cmd) {
+			return nil
+		}
+		early := koanf.New(".")
+		if err := errors.Join(early.Load(fromEnv, nil), early.Load(posflag.Provider(cmd.Flags(), ".", early), nil)); err != nil {
+			return Usage("settings: %w", err)
+		}
+		if early.String("server") != "" && !cmd.Flags().Changed("store") {
+			return nil
+		}
+		name = filepath.Join(early.String("store"), configFile)
+		if _, err := os.Lstat(name); err != nil {
+			return nil // no file there, or no store: that is for opening it to say
+		}
+	}
+	// Whoever can write the store's folder must not make every command wait or swell.
+	const most = 64 << 10
+	info, err := os.Stat(name)
+	if err == nil && !info.Mode().IsRegular() {
+		return Usage("settings file %s is not a regular file", name)
+	}
+	if err == nil && info.Size() > most {
+		return Usage("settings file %s has %d bytes; the limit is %d", name, info.Size(), most)
+	}
+	f := koanf.New(".")
+	text, err := ReadText(cmd.Context(), name, most)
+	if err != nil {
+		return fmt.Errorf("settings file: %w", err)
+	}
+	values, err := toml.Parser().Unmarshal(text)
+	var located interface{ Position() (line, column int) }
+	if errors.As(err, &located) {
+		line, _ := located.Position()
+		return Usage("settings file %s: line %d: %w", name, line, err)
+	} else if err != nil {
+		return Usage("settings file %s: %w", name, err)
+	}
+	Must(f.Load(confmap.Provider(values, ""), nil))
+	for _, key := range f.Keys() {
+		if !slices.Contains(Settings, key) {
+			return Usage("settings file %s: unknown setting %q; the settings are %s", name, key, strings.Join(Settings, ", "))
+		}
+	}
+	if store := f.String("store"); store != "" {
+		if !named {
+			return Usage("settings file %s: a settings file inside a store cannot set \"store\"", name)
+		}
+	}
+	for _, key := range []string{"store", "sign", "passphrase-file", "signer-socket", "token-file", "server-ca", "client-cert", "client-key"} {
+		if path := f.String(key); path != "" && !filepath.IsAbs(path) {
+			if err := f.Set(key, filepath.Join(filepath.Dir(name), path)); err != nil {
+				return err
+			}
+		}
+	}
+	if f.Exists("vault") {
+		c.VaultSetting = "the vault setting in " + name
+	}
+	return k.Merge(f)
+}
+
+// CoversAllVaults reports whether a command works on every vault unless one is chosen. For such a
+// command, an empty --vault overrides a setting and means all vaults.
+func CoversAllVaults(cmd *cobra.Command) bool {
+	return cmd.Parent() == cmd.Root() && slices.Contains([]string{"check", "rebuild", "backup", "restore", "repair"}, cmd.Name())
+}
+
+// HowToCoverAll says what makes the command work on every vault.
+func (c *Config) HowToCoverAll() string {
+	if c.VaultSetting != "" {
+		return "pass --vault ''"
+	}
+	return "leave out --vault"
+}
+
+// Must is for what only a mistake in this program can fail.
+func Must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// onFiles are commands that work on the files of a store, and so on its machine alone.
+var onFiles = []string{
+	"init", "check", "rebuild", "repair", "backup", "restore", "adopt", "serve", "policy", "snapshot verify",
+}
+
+// CheckServer refuses what cannot be done over a network.
+func (c *Config) CheckServer(cmd *cobra.Command) error {
+	if c.Server == "" {
+		return nil
+	}
+	name := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+	if name == "sync" {
+		return Usage("sync takes a server as FROM or TO, not from --server or GRAVEN_SERVER: pass %s as an argument instead, or unset the setting", c.Server)
+	}
+	for _, local := range onFiles {
+		if name == local || strings.HasPrefix(name, local+" ") {
+			return Usage("%s works on the files of a store: run it on the machine of %s, with --store DIR", name, c.Server)
+		}
+	}
+	NoteNeedsTLS(cmd, c.Server)
+	c.Store = "" // there is none
+	return nil
+}
+
+// NoteNeedsTLS names the flags on the command line that have no effect because address is http://.
+func NoteNeedsTLS(cmd *cobra.Command, address string) {
+	for _, name := range []string{"server-ca", "client-cert", "client-key"} {
+		if cmd.Flags().Changed(name) && strings.HasPrefix(address, "http://") {
+			fmt.Fprintf(cmd.ErrOrStderr(), "note: --%s has no effect on %s, which is not https://\n", name, OneLine(address))
+		}
+	}
+}

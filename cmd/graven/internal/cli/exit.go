@@ -1,0 +1,266 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/client"
+	"graven/proof"
+	"graven/sql/proven"
+)
+
+// Exit codes. 128 and a signal's number: it was interrupted; what was
+// acknowledged is durable.
+const (
+	ExitOK          = iota
+	ExitDamage      // verification failed, or damage was found
+	ExitUsage       // wrong use: the command line, the settings, a value over its limit
+	ExitNotFound    // no such store, vault, key, record, file
+	ExitDenied      // no permission, or read-only
+	ExitUnavailable // locked, disk full, poisoned: try again later
+	ExitConflict    // it exists already, or an idempotency id was used for something else
+	ExitOther
+)
+
+// UsageError is wrong use of the command.
+type UsageError struct{ Err error }
+
+func (e *UsageError) Error() string { return e.Err.Error() }
+func (e *UsageError) Unwrap() error { return e.Err }
+
+// Usage returns an error that ends the program with [ExitUsage]. It formats as [fmt.Errorf] does.
+func Usage(format string, args ...any) error { return &UsageError{fmt.Errorf(format, args...)} }
+
+// advisedError is an error with advice of its own.
+type advisedError struct {
+	error
+	hint string
+}
+
+func (e *advisedError) Unwrap() error { return e.error }
+
+// WithHint returns err with advice that replaces the usual advice for its kind. An empty hint means none.
+func WithHint(err error, hint string) error { return &advisedError{err, hint} }
+
+// FullAt names the directory whose disk is full, if an error says that one is.
+func FullAt(dir string, err error) error {
+	if errors.Is(err, graven.ErrFull) {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	return err
+}
+
+// ErrDamage ends a command that found damage and told of it line by line.
+var ErrDamage = errors.New("damage was found")
+
+// Code finds the exit code of an error. The first row that matches decides.
+func Code(err error) int {
+	for _, row := range []struct {
+		code   int
+		errors []error
+	}{
+		{ExitDamage, []error{
+			graven.ErrDamaged, graven.ErrFork, graven.ErrLost, graven.ErrOtherKey, ErrDamage, proof.ErrFormat, proof.ErrUnknownVersion, proof.ErrSignature, proof.ErrQuorum, proof.ErrOrigin,
+			proof.ErrProof, proof.ErrTooOld, proof.ErrSubject, proof.ErrValue, proof.ErrDamaged, proven.ErrRows, client.ErrLie,
+		}},
+		{ExitUsage, []error{graven.ErrLimit, graven.ErrInvalid}},
+		{ExitUnavailable, []error{graven.ErrLocked, graven.ErrBusy, graven.ErrFull, graven.ErrPoisoned, graven.ErrUnfinished, graven.ErrInterrupted, syscall.ENOSPC}},
+		{ExitConflict, []error{graven.ErrConflict, graven.ErrStoreExists, graven.ErrNotEmpty, graven.ErrVaultExists, fs.ErrExist}},
+		{ExitDenied, []error{graven.ErrDenied, graven.ErrReadOnly, fs.ErrPermission, syscall.EROFS}},
+		{ExitNotFound, []error{graven.ErrNoStore, graven.ErrNoVault, graven.ErrNotFound, graven.ErrFuture, fs.ErrNotExist, syscall.ENOTDIR}},
+	} {
+		for _, e := range row.errors {
+			if errors.Is(err, e) {
+				return row.code
+			}
+		}
+	}
+	return ExitOther
+}
+
+// Finish reports how a run of cmd ended and returns its exit code.
+func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
+	var u *UsageError
+	var s SignalError
+	var ended ExitError
+	var start *StartError
+	switch {
+	case err == nil:
+		return ExitOK
+	case errors.As(err, &ended):
+		return int(ended)
+	case errors.Is(err, syscall.EPIPE):
+		return SignalError{syscall.SIGPIPE}.code() // whoever read our output has gone: nobody to tell
+	case errors.As(err, &u), strings.HasPrefix(err.Error(), "unknown "): // cobra has no type for an unknown command
+		hint := "See: " + cmd.CommandPath() + " --help"
+		if advised := (*advisedError)(nil); errors.As(err, &advised) {
+			hint = advised.hint
+		}
+		a.Talk("graven: %s\n%s", OneLine(err.Error()), hint)
+		return ExitUsage
+	case (errors.Is(err, context.Canceled) || errors.As(err, &s)) && errors.As(context.Cause(ctx), &s):
+		a.Talk("graven: %v; every acknowledged write is durable", s)
+		return s.code()
+	}
+	a.Talk("graven: %s", OneLine(strings.ReplaceAll(err.Error(), "\n", "; ")))
+	if errors.As(err, &start) {
+		return start.code()
+	}
+	if hint := cmp.Or(a.addressHint(cmd, err), a.Hint(err)); hint != "" {
+		a.Talk("%s", hint)
+	}
+	return Code(err)
+}
+
+const RepairHint = "Restore the damaged files with: graven repair --from BACKUP\nIf you have no backup, run sh rescue.sh OUT in the vault's folder to save what is intact."
+
+// Hint says what to do.
+func (a *App) Hint(err error) string {
+	var advised *advisedError
+	var conflict *graven.ConflictError
+	var fork *client.ForkError
+	switch {
+	case isWriteOnceRefusal(err): // first, because a server's refusal comes with advice about grants
+		return "Nothing was written. A write-once key cannot be changed or deleted. Store the new value under another key."
+	case errors.As(err, &advised):
+		return advised.hint
+	case errors.As(err, &conflict) && conflict.ID != "":
+		return fmt.Sprintf("Use a new id, or see: graven show %d", conflict.Seq)
+	case errors.As(err, &conflict) && conflict.Signed:
+		return fmt.Sprintf("To write the same request again, sign it with a new --id, or see: graven show %d", conflict.Seq)
+	case errors.As(err, &conflict) && conflict.Key != "":
+		return "Nothing was written. Check the current state with graven history KEY or graven log before you try again."
+	case errors.As(err, &conflict) && conflict.Wanted == "": // a server says no more to who may only write
+		return "Nothing was written. You need read access to see the current state."
+	case errors.As(err, &conflict): // of a policy
+		return "Nothing was written. Check the current vault policy with graven policy before you try again."
+	case errors.As(err, &fork):
+		return "The log's signing key has signed two conflicting histories. Both checkpoints were saved as evidence, next to the last checkpoint seen from this server."
+	case errors.Is(err, client.ErrLie):
+		return "The server's answer failed verification and was not used. Either the server is faulty or dishonest, or --log-key belongs to another log."
+	case errors.Is(err, graven.ErrFork):
+		return "The log's signing key has signed two conflicting histories. This also happens if a vault is copied and both copies are written to. Keep both as evidence."
+	case errors.Is(err, graven.ErrUnfinished):
+		return "Run the sync again; it resumes where it stopped."
+	case errors.Is(err, graven.ErrVaultExists):
+		return "Use the existing vault with --vault NAME, or choose another name."
+	case errors.Is(err, graven.ErrNoStore):
+		return noStoreHint(a.Conf.Store)
+	case errors.Is(err, graven.ErrNotEmpty):
+		return "Choose a new or empty directory with --store DIR."
+	case errors.Is(err, graven.ErrStoreExists):
+		return "Nothing in the store was changed. To print its verifier keys again, run graven key with the same --store."
+	case errors.Is(err, graven.ErrNoVault):
+		return "Choose a vault with --vault NAME, or create one with: graven vault create NAME"
+	case errors.Is(err, graven.ErrLocked):
+		return "Wait for that process to end (--lock-wait sets how long), or stop it. Read-only commands still work. If the process is graven serve, write through it with --server URL."
+	case errors.Is(err, graven.ErrFull):
+		return "Free some disk space and try again. No part of the refused transaction was written."
+	case errors.Is(err, syscall.ENOSPC):
+		return "There is no disk space for the output. Any transaction that was already committed is durable; see graven log -n 2."
+	case errors.Is(err, graven.ErrRefused):
+		return "The signer does not know this vault yet, or the vault differs from what the signer last signed: it was rolled back, or another copy was written to. If the vault is new to the signer, or was restored and no newer checkpoint was ever given out, run this on the signer's machine: graven signer accept"
+	case errors.Is(err, graven.ErrNoSigner):
+		return "Start the signer with graven signer, or give its socket with --signer-socket. Read-only commands still work."
+	case errors.Is(err, graven.ErrPoisoned):
+		return "A disk write failed, so the vault stopped accepting writes. Fix the disk, then run graven status: the vault recovers when it is opened."
+	case errors.Is(err, graven.ErrPassphrase):
+		return "Give the passphrase with --passphrase-file FILE. If it is lost, restore unencrypted copies of the signing keys. Without them you can still read, verify and back up, but not write."
+	case errors.Is(err, graven.ErrDenied) && strings.Contains(err.Error(), "append-only"):
+		return "" // no signature or right helps, and the message has its own advice
+	case errors.Is(err, graven.ErrDenied):
+		return "See who may write with: graven policy. Actors listed there must sign their writes: --actor NAME --sign FILE."
+	case errors.Is(err, graven.ErrFuture):
+		return "See the newest record with: graven log -n 1"
+	case errors.Is(err, graven.ErrNotFound):
+		return "See the current keys with: graven list [PREFIX]. For earlier ones, add --at AT or use graven log."
+	case errors.Is(err, proof.ErrDamaged):
+		// Stored audit reports tell readers and scripts to look for the words before the colon.
+		return "The proof is sound, and the log contradicts itself: it has signed records that cannot all be true. Keep the file: it is evidence for anyone who has the log's verifier key."
+	case errors.Is(err, proof.ErrSubject):
+		return "The proof is valid, but it is about something else. Ask for a proof of the subject that you need."
+	case errors.Is(err, proof.ErrQuorum):
+		return "The log has signed this checkpoint, but too few of your witnesses have. Ask for a proof under a checkpoint that they have cosigned."
+	case errors.Is(err, proof.ErrSignature):
+		return "If the log's key has changed, ask its operator for the proof from graven key handover, and pass it to verify with --handover FILE."
+	case errors.Is(err, proof.ErrOrigin):
+		return "The proof and the verifier key or checkpoint belong to different logs. Each vault has its own verifier key, which graven key --vault NAME prints."
+	case errors.Is(err, proof.ErrTooOld):
+		return "Ask for a newer proof: this one dates from when the log had fewer records than you require."
+	case errors.Is(err, graven.ErrUnsupported), errors.Is(err, proof.ErrUnknownVersion):
+		return "This was probably written by a newer version of Graven and may be intact. Use a newer version to read it."
+	case errors.Is(err, graven.ErrDerived):
+		return "" // it says what makes it again
+	case errors.Is(err, graven.ErrDamaged):
+		return "List all damage with: graven check\n" + RepairHint
+	case errors.Is(err, fs.ErrExist):
+		return "Nothing was changed. Choose a file name that does not exist yet."
+	case errors.Is(err, graven.ErrNoLinks):
+		return "" // the error says what to do
+	case errors.Is(err, fs.ErrPermission):
+		return "Check the owner and permissions of the file or directory, or run the command as another user."
+	}
+	return ""
+}
+
+// noStoreHint looks around the directory that was named for the one that was meant.
+func noStoreHint(dir string) string {
+	has := func(parts ...string) bool {
+		_, err := os.Stat(filepath.Join(parts...))
+		return err == nil
+	}
+	switch {
+	case has(dir, "backup.txt"):
+		return fmt.Sprintf("%s is a backup, not a store. Restore it first, and then use the new store: graven restore %s --store NEWDIR", OneLine(dir), Quote(OneLine(dir)))
+	case has(dir, "log") && has(dir, "blocks"):
+		return fmt.Sprintf("%s is a vault's folder. Use the store that contains it: --store %s", dir, filepath.Join(dir, "..", ".."))
+	case filepath.Base(dir) == "vaults":
+		return fmt.Sprintf("Use the store that contains it: --store %s", filepath.Dir(dir))
+	case has(dir, DefaultStore, "vaults"):
+		return fmt.Sprintf("There is a store inside that directory: --store %s", filepath.Join(dir, DefaultStore))
+	}
+	return "Create a store with graven init, or choose an existing one with --store DIR or GRAVEN_STORE."
+}
+
+// ExitError ends the program with a code, as another program ended, in silence.
+type ExitError int
+
+func (e ExitError) Error() string { return fmt.Sprintf("the command exited with code %d", int(e)) }
+
+// StartError says that the command did not start.
+type StartError struct {
+	Name string
+	Err  error
+}
+
+func (e *StartError) Error() string {
+	why := e.Err
+	var look *exec.Error
+	if errors.As(why, &look) {
+		why = look.Err
+	}
+	var path *fs.PathError
+	if errors.As(why, &path) {
+		why = path.Err
+	}
+	return fmt.Sprintf("cannot start %s: %v; nothing was recorded", e.Name, why)
+}
+
+// code is that of shells.
+func (e *StartError) code() int {
+	if errors.Is(e.Err, exec.ErrNotFound) || errors.Is(e.Err, fs.ErrNotExist) {
+		return 127
+	}
+	return 126
+}

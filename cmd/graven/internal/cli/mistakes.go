@@ -1,0 +1,139 @@
+package cli
+
+// This file recognizes common mistakes on the command line and says how to correct them.
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"graven"
+	"graven/proof"
+	"graven/reads"
+)
+
+// WithUsageHint turns err into a usage error that prints hint and then points to cmd's help.
+func WithUsageHint(err error, cmd *cobra.Command, hint string) error {
+	return WithHint(&UsageError{err}, hint+"\nSee: "+cmd.CommandPath()+" --help")
+}
+
+// ArgsWithHint is like Args, and prints hint if the check fails.
+func ArgsWithHint(check cobra.PositionalArgs, hint string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, argv []string) error {
+		if err := Args(check)(cmd, argv); err != nil {
+			return WithUsageHint(err, cmd, hint)
+		}
+		return nil
+	}
+}
+
+// outputAdvice adds a hint to an invalid output format, since -o is easily mistaken for --out.
+func outputAdvice(cmd *cobra.Command, err error) error {
+	if cmd.Flags().Changed("output") && cmd.Flags().Lookup("out") != nil {
+		return WithUsageHint(err, cmd, "-o chooses the output format. To write to a file, use --out FILE.")
+	}
+	return err
+}
+
+// missingAtSign returns a usage error if s is not a verifier key but the name of a file.
+func missingAtSign(s string) error {
+	if _, err := proof.ParseVKey(s); err == nil {
+		return nil
+	}
+	if info, err := os.Stat(s); err == nil && !info.IsDir() {
+		return WithHint(
+			Usage("%q is a file name, not a verifier key", s),
+			"To read the key from that file, put @ before its name: "+Quote("@"+OneLine(s)),
+		)
+	}
+	return nil
+}
+
+// signingKeyAdvice adds a hint to the error for a --sign file that was written as @FILE.
+func signingKeyAdvice(name string, err error) error {
+	if file, ok := strings.CutPrefix(name, "@"); ok && errors.Is(err, os.ErrNotExist) {
+		return WithHint(err, "--sign takes a file name without @: --sign "+Quote(OneLine(file)))
+	}
+	return err
+}
+
+// SignerAdvice adds a hint to an error from checking a transaction's signature against --signer.
+func SignerAdvice(err error) error {
+	if errors.Is(err, proof.ErrSignature) {
+		return WithHint(err, "The transaction was not signed with the key in --signer. Check that this is the verifier key that the actor had at the time. If it is, do not accept the transaction as theirs.")
+	}
+	return err
+}
+
+// notAProofAdvice adds a hint to the error for a file whose first line is not that of a proof.
+func notAProofAdvice(err error) error {
+	if errors.Is(err, proof.ErrFormat) && strings.Contains(err.Error(), "proof file: line 1: ") {
+		return WithHint(err, "This is not a proof file. Give the file that graven prove wrote. To compare a file with the proven value, add --value FILE.")
+	}
+	return err
+}
+
+// ShowsAbsence reports whether claim says that a single key has no value.
+func ShowsAbsence(claim proof.Claim) bool {
+	switch c := claim.(type) {
+	case proof.Absent:
+		return true
+	case proof.Past:
+		return !c.Version.Live
+	}
+	return false
+}
+
+// isWriteOnceRefusal reports whether a write was denied because its key is write-once. It looks at
+// the message, because a server's error carries nothing else that tells denials apart.
+func isWriteOnceRefusal(err error) bool {
+	return errors.Is(err, graven.ErrDenied) && (strings.Contains(err.Error(), "the vault policy makes keys with the prefix") ||
+		strings.Contains(err.Error(), "is written once")) // from a 0.1.0 server
+}
+
+// addressHint returns advice for a wrong --server URL or a busy port, or "".
+func (a *App) addressHint(cmd *cobra.Command, err error) string {
+	if u, bad := url.Parse(a.Conf.Server); bad == nil && strings.Contains(err.Error(), "405 Method Not Allowed") {
+		if base, _, isConsole := strings.Cut(u.Path+"/", "/console/"); isConsole {
+			server := url.URL{Scheme: u.Scheme, Host: u.Host, Path: base}
+			return "That is the URL of the web console. Use the server's own URL: --server " + Quote(server.String())
+		}
+	}
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || !errors.Is(op, syscall.EADDRINUSE) {
+		return ""
+	}
+	busy, ok := op.Addr.(*net.TCPAddr)
+	if !ok {
+		return ""
+	}
+	hint := ""
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if strings.HasSuffix(f.Name, "listen") && strings.HasSuffix(f.Value.String(), ":"+strconv.Itoa(busy.Port)) {
+			hint = fmt.Sprintf("Port %d is already in use. Stop the process that uses it, or choose another port with --%s HOST:PORT.", busy.Port, f.Name)
+		}
+	})
+	return hint
+}
+
+// RestoreLedgerAdvice says how to get back the missing read ledger of a vault. A repair cannot do that.
+func (a *App) RestoreLedgerAdvice(vault string) string {
+	return fmt.Sprintf("Restore the read ledger from a backup that has it: graven restore BACKUP --store %s --vault %s",
+		Quote(OneLine(a.Conf.Store)), vault+reads.Suffix)
+}
+
+// SignedBy advises whose document was refused because too few keys have signed it.
+func SignedBy(err error) error {
+	if errors.Is(err, graven.ErrDenied) {
+		return WithHint(err, "See whose signatures are required with: graven authority. To collect them, start with graven authority propose, graven policy set --propose or graven witnesses set --propose.")
+	}
+	return err
+}

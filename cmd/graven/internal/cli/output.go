@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+
+	"graven"
+)
+
+// JSON reports whether output is to be JSON.
+func (a *App) JSON() bool { return a.Conf.Output == "json" }
+
+// Print writes v as JSON on one line, or what text writes.
+func (a *App) Print(v any, text func(w io.Writer)) error {
+	if a.JSON() {
+		line, err := MarshalJSON(v)
+		if err == nil {
+			_, err = a.Out.Write(append(line, '\n'))
+		}
+		return err
+	}
+	w := &ErrWriter{W: a.Out}
+	text(w)
+	return w.Err
+}
+
+// PrintStored writes v, which contains stored records, as JSON on one line. Scripts hash these
+// records, so their bytes change only on a terminal. A record never has a raw C0, DEL or C1 control, but
+// it may have bidirectional controls (docs/format.md, section 2).
+func (a *App) PrintStored(v any, terminal bool) error {
+	if terminal {
+		return a.Print(v, nil)
+	}
+	line, err := marshalVerbatim(v)
+	if err == nil {
+		_, err = a.Out.Write(append(line, '\n'))
+	}
+	return err
+}
+
+// ErrWriter keeps the first error, so that text may be printed line by line.
+type ErrWriter struct {
+	W   io.Writer
+	Err error
+}
+
+func (e *ErrWriter) Write(p []byte) (n int, err error) {
+	if e.Err == nil {
+		n, e.Err = e.W.Write(p)
+	}
+	return n, e.Err
+}
+
+// Receipt prints what a commit returned.
+func (a *App) Receipt(r *graven.Receipt) error {
+	return a.Print(ReceiptOf(r), func(w io.Writer) { fmt.Fprintf(w, "seq=%d size=%d root=%v\n", r.Seq, r.Size, r.Root) })
+}
+
+// ReceiptOf is a receipt's JSON.
+func ReceiptOf(r *graven.Receipt) any {
+	return struct {
+		Seq        uint64 `json:"seq"`
+		Size       uint64 `json:"size"`
+		Root       string `json:"root"`
+		Time       string `json:"time"`
+		Replayed   bool   `json:"replayed,omitempty"`
+		Commit     string `json:"commit"`
+		Checkpoint string `json:"checkpoint"`
+	}{r.Seq, r.Size, r.Root.String(), FormatTime(r.Time), r.Replayed, string(r.Commit), string(r.Checkpoint)}
+}

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestProgressOfSeveralVaults(t *testing.T) {
+	var out bytes.Buffer
+	sizes := map[string]int64{"a": 100, "b": 300}
+	p := (&App{Err: &out}).NewVaultsProgress("checked", []string{"a", "b"}, func(name string) int64 { return sizes[name] })
+	for _, step := range []struct {
+		vault       string
+		done, total int64
+		want        string
+	}{{"a", 50, 110, "checked 50 B of 410 B,"}, {"b", 300, 300, "checked 410 B of 410 B,"}} {
+		out.Reset()
+		p.Begin(step.vault)
+		p.shown = time.Time{}
+		if p.Progress(step.done, step.total); !strings.HasPrefix(out.String(), step.want) {
+			t.Errorf("got %q, expected %q", &out, step.want)
+		}
+	}
+}
+
+func TestProgress(t *testing.T) {
+	var out bytes.Buffer
+	a := &App{Err: &out}
+	p := a.NewProgress("imported")
+	if got, want := p.text(12, 3<<20, 9<<20, 3*time.Second), "imported 12 files, 3.0 MiB of 9.0 MiB, 1.0 MiB/s, 6s left"; got != want {
+		t.Errorf("progress %q, want %q", got, want)
+	}
+	if got, want := p.text(0, 0, 9<<20, time.Second), "imported 0 B of 9.0 MiB, 0 B/s"; got != want {
+		t.Errorf("progress %q, want %q", got, want)
+	}
+	p.Show(1, 1, 2)
+	if out.Len() > 0 {
+		t.Errorf("progress at once: %q", &out)
+	}
+	p.shown = time.Now().Add(-time.Minute)
+	p.Show(1, 1, 2)
+	a.Talk("done")
+	if got := out.String(); !strings.HasPrefix(got, "imported 1 file, 1 B of 2 B") || !strings.HasSuffix(got, "left\ndone\n") {
+		t.Errorf("progress %q", got)
+	}
+
+	out.Reset()
+	p.term, p.shown = true, time.Now().Add(-time.Second)
+	p.Show(1, 1, 2)
+	a.Talk("done")
+	if got := out.String(); !strings.HasPrefix(got, "\r\x1b[Kimported") || !strings.HasSuffix(got, "left\r\x1b[Kdone\n") {
+		t.Errorf("progress on a terminal %q", got)
+	}
+}

@@ -1,0 +1,405 @@
+package data
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/record"
+)
+
+func captureCommand(a *cli.App) *cobra.Command {
+	var id string
+	var env []string
+	var pty bool
+	cmd := &cobra.Command{
+		Use:   "capture KEY [--env NAME]… [--pty] -- CMD ARG…",
+		Short: "Run a command and record its output and exit status",
+		Long: "Run CMD, show its output as it runs, and commit these keys as one transaction:\n\n" +
+			"  KEY/stdout      its standard output\n" +
+			"  KEY/stderr      its standard error\n" +
+			"  KEY/run.json    the command, its exit code or signal, its start and end times, and the\n" +
+			"                  environment variables named with --env\n\n" +
+			"CMD does not start if the result would be refused: because of the actor's permissions, a write-once\n" +
+			"key, a read-only vault or a locked store. The store is not locked while CMD runs, so another writer\n" +
+			"can still get in between. The receipt is printed to standard error, as JSON with -o json.\n\n" +
+			"The exit code is that of CMD, or 128 plus the signal number if a signal ended it. It is 127 if CMD\n" +
+			"was not found and 126 if it cannot be executed; nothing is recorded in those two cases. If the\n" +
+			"result cannot be recorded, the error says where the output was saved, and the exit code is the one\n" +
+			"that \"graven --help\" lists for that error.\n\n" +
+			"With --id, a capture that is already recorded with the same command and KEY is not run again, and\n" +
+			"exits with the recorded code. Using the id for anything else is a conflict.\n\n" +
+			"With --pty, CMD runs on its own pseudo-terminal, which has the size of your terminal, or else 24\n" +
+			"rows and 80 columns. KEY/stdout holds everything written to that terminal, including CR LF, colours\n" +
+			"and the echo of typed input. A KEY/stderr from an earlier run is deleted, and run.json includes\n" +
+			"\"pty\":true and the initial size. Every keystroke is passed to CMD, including Ctrl-C. After CMD ends,\n" +
+			"output from processes that it left running is recorded for another half second.\n\n" +
+			"With --pty, input that does not come from a terminal is passed on as if it were typed. Control\n" +
+			"characters take effect, Linux truncates lines longer than 4,095 bytes, and more input may be read\n" +
+			"than CMD uses. Ctrl-D is sent at the end of the input, twice if the last line has no newline. A CMD\n" +
+			"in raw mode receives it as an ordinary byte, and the terminal may echo it as ^D.",
+		Example: "  graven capture builds/8813 --env CI --actor builder -- make test\n" +
+			"  graven capture sessions/17 --pty -- bash",
+		Args: cli.Args(cobra.MinimumNArgs(2)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			key, err := cli.ParseKey(argv[0])
+			if err != nil {
+				return err
+			}
+			if cmd.ArgsLenAtDash() != 1 {
+				return cli.Usage("expected KEY, then --, then the command")
+			}
+			if n := len(key) + len("/run.json"); n > record.MaxKey {
+				return cli.Usage("KEY/run.json has %d bytes; the limit for a key is %d, so KEY can have at most %d", n, record.MaxKey, record.MaxKey-len("/run.json"))
+			}
+			for _, name := range env {
+				if name == "" || strings.Contains(name, "=") {
+					return cli.Usage("--env %q: expected the NAME of a variable; its value is taken from the environment", name)
+				}
+				if strings.Contains(name, ",") {
+					a.Talk("note: --env %q names one variable; to record several, repeat the flag: --env HOME --env PATH", name)
+				}
+			}
+			noteUnexportable(a, string(key)+"/stdout")
+			c := &capture{a: a, key: string(key), argv: argv[1:], env: env, pty: pty, id: id}
+			return c.run(cmd.Context())
+		},
+	}
+	cmd.Flags().StringArrayVar(&env, "env", nil, "record this environment variable (repeatable)")
+	cmd.Flags().BoolVar(&pty, "pty", false, "run the command on its own pseudo-terminal")
+	cmd.Flags().Var((*idValue)(&id), "id", "idempotency id: a capture already recorded with this id is not run again")
+	return cmd
+}
+
+// capture is one command under way.
+type capture struct {
+	a    *cli.App
+	key  string
+	argv []string
+	env  []string
+	pty  bool
+	id   string
+}
+
+// runRecord is KEY/run.json.
+type runRecord struct {
+	Command []string           `json:"command"`
+	Exit    *int               `json:"exit,omitempty"`
+	Signal  string             `json:"signal,omitempty"`
+	Begin   string             `json:"begin"`
+	End     string             `json:"end"`
+	Env     map[string]*string `json:"env,omitempty"` // null: it was not set
+	Pty     bool               `json:"pty,omitempty"`
+	Rows    int                `json:"rows,omitempty"` // of the terminal when the command began
+	Columns int                `json:"columns,omitempty"`
+}
+
+func (c *capture) run(ctx context.Context) (err error) {
+	// What can be known before the command is better known then than after it.
+	err = target.WithLedger(ctx, c.a, false, c.check)
+	if errors.Is(err, graven.ErrLocked) { // a capture that is recorded already needs no lock
+		err = cmp.Or(target.WithLedger(ctx, c.a, true, c.check), fmt.Errorf("nothing was run: %w", err))
+	}
+	if err != nil {
+		return err
+	}
+	dir, err := cli.MakeTempDir("graven-capture-")
+	if err != nil {
+		return err
+	}
+	code, run, err := c.execute(ctx, dir)
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	if err := c.commit(context.WithoutCancel(ctx), dir, run); err != nil {
+		return fmt.Errorf("the command exited with code %d, but the result was not recorded; its output is in %s: %w", code, dir, err)
+	}
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	if code != 0 {
+		return cli.ExitError(code)
+	}
+	return nil
+}
+
+// check refuses what would be refused at the end. A capture that is recorded
+// already it answers, with the [cli.ExitError] of that.
+func (c *capture) check(v target.Ledger) error {
+	tx, err := v.Begin(c.id)
+	if err != nil {
+		return err
+	}
+	for _, name := range append(c.outputs(), "run.json") {
+		tx.Put([]byte(c.key+"/"+name), nil, graven.PutOptions{})
+	}
+	if err := c.dropOldStderr(v, tx); err != nil {
+		return err
+	}
+	seq, used, err := v.Admits(tx)
+	if err != nil {
+		return fmt.Errorf("nothing was run: %w", err)
+	}
+	if !used {
+		return nil
+	}
+	was, err := c.recorded(v, seq)
+	if err != nil {
+		return err
+	}
+	if was == nil || !slices.Equal(was.Command, inJSON(c.argv)) || was.Pty != c.pty {
+		return fmt.Errorf("nothing was run: %w", &graven.ConflictError{ID: c.id, Seq: seq})
+	}
+	if c.a.JSON() {
+		if err := c.json(map[string]any{"seq": seq, "replayed": true}); err != nil {
+			return err
+		}
+	} else {
+		c.a.Talk("recorded already: seq=%d; nothing was run", seq)
+	}
+	return cli.ExitError(was.code())
+}
+
+// recorded reads the run.json that a record wrote under our key; nil if it wrote none.
+func (c *capture) recorded(v target.Ledger, seq uint64) (*runRecord, error) {
+	w, err := v.View().At(seq)
+	if err != nil {
+		return nil, err
+	}
+	e, err := w.Get([]byte(c.key + "/run.json"))
+	if errors.Is(err, graven.ErrNotFound) || err == nil && e.Seq != seq {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	value, err := w.Value(e)
+	if err != nil {
+		return nil, err
+	}
+	var text bytes.Buffer
+	if _, err := value.WriteTo(&text); err != nil {
+		return nil, err
+	}
+	run := &runRecord{}
+	if json.Unmarshal(text.Bytes(), run) != nil {
+		return nil, nil // somebody else's
+	}
+	return run, nil
+}
+
+// code is what a capture that ended so exits with.
+func (r *runRecord) code() int {
+	if r.Exit != nil {
+		return *r.Exit
+	}
+	for s := syscall.Signal(1); s < 128; s++ {
+		if s.String() == r.Signal {
+			return 128 + int(s)
+		}
+	}
+	return cli.ExitOther
+}
+
+// json says something to the person as JSON: standard output is the command's.
+func (c *capture) json(v any) error {
+	line, err := cli.MarshalJSON(v)
+	if err == nil {
+		_, err = c.a.Err.Write(append(line, '\n'))
+	}
+	return err
+}
+
+// inJSON writes words that are not UTF-8 as keys are written that are not: JSON
+// would make them all alike.
+func inJSON(words []string) []string {
+	out := slices.Clone(words)
+	for i, s := range out {
+		if !utf8.ValidString(s) || strings.HasPrefix(s, cli.KeyPrefix) {
+			out[i] = cli.KeyPrefix + base64.StdEncoding.EncodeToString([]byte(s))
+		}
+	}
+	return out
+}
+
+// outputs are the keys below KEY, and the files, that a run writes.
+func (c *capture) outputs() []string {
+	if c.pty {
+		return []string{"stdout"}
+	}
+	return []string{"stdout", "stderr"}
+}
+
+// execute runs the command. Its error says that it was not started, or that its
+// output could not be kept.
+func (c *capture) execute(ctx context.Context, dir string) (code int, run runRecord, err error) {
+	cmd := exec.Command(c.argv[0], c.argv[1:]...)
+	run = runRecord{Command: inJSON(c.argv), Begin: cli.FormatTime(time.Now())}
+	if c.pty {
+		err = c.onTerminal(ctx, dir, cmd, &run)
+	} else {
+		err = c.onPipes(ctx, dir, cmd)
+	}
+	if cmd.ProcessState == nil {
+		return 0, run, err
+	}
+	run.End = cli.FormatTime(time.Now())
+	if code = cmd.ProcessState.ExitCode(); code >= 0 {
+		run.Exit = &code
+	} else if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok {
+		run.Signal, code = status.Signal().String(), 128+int(status.Signal())
+	}
+	for _, name := range c.env {
+		if run.Env == nil {
+			run.Env = map[string]*string{}
+		}
+		if value, ok := os.LookupEnv(name); ok {
+			run.Env[name] = &inJSON([]string{value})[0]
+		} else {
+			run.Env[name] = nil
+		}
+	}
+	var ended *exec.ExitError
+	if errors.As(err, &ended) {
+		err = nil
+	}
+	return code, run, err
+}
+
+// onPipes runs cmd with a pipe for each of its outputs.
+func (c *capture) onPipes(ctx context.Context, dir string, cmd *exec.Cmd) (err error) {
+	stdout, err1 := os.Create(dir + "/stdout")
+	stderr, err2 := os.Create(dir + "/stderr")
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, stdout.Close(), stderr.Close()) }()
+	cmd.Stdin = c.a.In
+	out, errOut := &keeper{file: stdout, show: c.a.Out}, &keeper{file: stderr, show: c.a.Err}
+	cmd.Stdout, cmd.Stderr = out, errOut
+	if err := cmd.Start(); err != nil {
+		return &cli.StartError{Name: c.argv[0], Err: err}
+	}
+	// An interrupt reaches the command too; it decides how to end.
+	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
+	defer stop()
+	err = cmd.Wait()
+	if fileErr := errors.Join(out.fileErr, errOut.fileErr); fileErr != nil {
+		return fmt.Errorf("the command ended, but its output could not be saved: %w", fileErr)
+	}
+	c.sayHidden(errors.Join(out.showErr, errOut.showErr))
+	return err
+}
+
+// keeper writes to the file that is recorded and shows it. The command is not
+// to hang or to be cut short because either fails.
+type keeper struct {
+	file, show       io.Writer
+	fileErr, showErr error
+}
+
+// Write implements [io.Writer] and never fails.
+func (k *keeper) Write(b []byte) (int, error) {
+	if len(b) == 0 {
+		return 0, nil
+	}
+	if k.fileErr == nil {
+		_, k.fileErr = k.file.Write(b)
+	}
+	if k.showErr == nil {
+		_, k.showErr = k.show.Write(b)
+	}
+	return len(b), nil
+}
+
+// sayHidden says that our own output failed meanwhile.
+func (c *capture) sayHidden(err error) {
+	if err != nil {
+		c.a.Talk("graven: part of the output was recorded but could not be shown: %v", err)
+	}
+}
+
+// dropOldStderr deletes, with --pty, the KEY/stderr of an earlier run, which would look like a part of
+// this one. A caller that may not read the key deletes it whether it exists or not.
+func (c *capture) dropOldStderr(v target.Ledger, tx target.Transaction) error {
+	if !c.pty {
+		return nil
+	}
+	key := []byte(c.key + "/stderr")
+	switch _, err := v.View().Get(key); {
+	case err == nil, errors.Is(err, graven.ErrDenied):
+		tx.Delete(key, graven.DeleteOptions{AllowAbsent: true})
+	case !errors.Is(err, graven.ErrNotFound):
+		return err
+	}
+	return nil
+}
+
+// commit records the outcome as one transaction.
+func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
+	text, err := json.Marshal(run)
+	if err != nil {
+		return err
+	}
+	return target.WithLedger(ctx, c.a, false, func(v target.Ledger) (err error) {
+		tx, err := v.Begin(c.id)
+		if err != nil {
+			return err
+		}
+		var staged []target.Content
+		defer func() {
+			if err != nil {
+				for _, s := range staged {
+					s.Discard() // does nothing if a transaction took it
+				}
+			}
+		}()
+		for _, name := range c.outputs() {
+			f, err := os.Open(dir + "/" + name)
+			if err != nil {
+				return err
+			}
+			value, err := v.Stage(ctx, f)
+			if err := errors.Join(err, f.Close()); err != nil {
+				return err
+			}
+			staged = append(staged, value)
+			tx.Put([]byte(c.key+"/"+name), value, graven.PutOptions{})
+		}
+		if err := c.dropOldStderr(v, tx); err != nil {
+			return err
+		}
+		value, err := v.Stage(ctx, bytes.NewReader(append(text, '\n'))) // a command line may be long
+		if err != nil {
+			return err
+		}
+		staged = append(staged, value)
+		tx.Put([]byte(c.key+"/run.json"), value, graven.PutOptions{Type: "application/json"})
+		r, err := v.Commit(ctx, tx)
+		if err != nil {
+			return err
+		}
+		if c.a.JSON() {
+			return c.json(cli.ReceiptOf(r))
+		}
+		c.a.Talk("recorded: seq=%d size=%d root=%v", r.Seq, r.Size, r.Root)
+		return nil
+	})
+}

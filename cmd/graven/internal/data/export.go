@@ -1,0 +1,122 @@
+package data
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/filetree"
+)
+
+func exportCommand(a *cli.App) *cobra.Command {
+	var prefix, at string
+	var tlog, noMetadata bool
+	cmd := &cobra.Command{
+		Use:   "export DIR [--prefix P] [--at AT] [--no-metadata] | export DIR --tlog",
+		Short: "Write values to files, or write the log for a web server to publish",
+		Long: "Write the value of every key that begins with P to a file in DIR. The file's path is the key without\n" +
+			"P. Each file is written completely or not at all. Existing files of the same name are replaced, and\n" +
+			"other files are left alone. A file that is replaced never becomes readable or writable by more users.\n\n" +
+			"Modes, modification times, symbolic links and empty folders are restored if \"graven import --metadata\"\n" +
+			"recorded them. Setuid and setgid bits of files are not.\n\n" +
+			"A key is listed as skipped, and the exit code is 7, if it is not a valid path inside DIR, if the\n" +
+			"same name would be both a file and a folder, if the disk refuses its name or does not distinguish it\n" +
+			"from another one, or if its path leads through a symbolic link or into a store or backup. Damaged\n" +
+			"values are listed and not written, and the exit code is 1. All other keys are still exported.\n\n" +
+			"With --tlog, write the log itself instead: its checkpoint, tiles and entries in the C2SP tlog-tiles\n" +
+			"layout. Publish DIR with any web server, and any tlog client can read the log and verify its\n" +
+			"signature. A later export resumes from the checkpoint file in DIR, or writes everything again if\n" +
+			"that file is missing.",
+		Example: "  graven export /tmp/then --prefix documents/ --at 2026-11-21\n  graven export /var/www/log --tlog",
+		Args:    cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			if tlog && (prefix != "" || at != "") {
+				return cli.Usage("--tlog writes the entire current log and cannot be used with --prefix or --at")
+			}
+			if tlog && noMetadata {
+				return cli.Usage("--tlog writes the log, not files of a tree, and cannot be used with --no-metadata")
+			}
+			if tlog && a.Conf.Server != "" {
+				return cli.Usage("--tlog cannot be used with --server; the server already publishes these files at %s/log/%s/", a.Conf.Server, a.Conf.Vault)
+			}
+			if tlog {
+				return target.WithVault(cmd.Context(), a, true, func(v *graven.Vault) error {
+					return (&logExporter{a: a, ctx: cmd.Context(), v: v, w: v.View()}).run(argv[0])
+				})
+			}
+			start, err := cli.ParsePrefix(prefix)
+			if err != nil {
+				return err
+			}
+			return target.WithLedgerAt(cmd.Context(), a, at, func(v target.Ledger, w target.View) error {
+				return exportTree(cmd.Context(), a, treeSource{w, v}, argv[0], filetree.ExportOptions{Prefix: string(start), NoMetadata: noMetadata})
+			})
+		},
+	}
+	cli.AtFlag(cmd, &at)
+	prefixFlag(cmd, &prefix)
+	cmd.Flags().BoolVar(&noMetadata, "no-metadata", false, "restore no modes, times, links or folders; write the keys that hold them as ordinary files")
+	cmd.Flags().BoolVar(&tlog, "tlog", false, "write the log as C2SP tlog-tiles")
+	return cmd
+}
+
+// hasPrefix reports whether a key is known to begin with prefix.
+func (s treeSource) hasPrefix(prefix string) bool {
+	for _, err := range s.List(graven.Query{Prefix: []byte(prefix)}) {
+		return err == nil
+	}
+	return false
+}
+
+// exportTree writes the keys to dir and prints the summary.
+func exportTree(ctx context.Context, a *cli.App, from treeSource, dir string, o filetree.ExportOptions) error {
+	if err := cli.Outside("DIR", dir); err != nil {
+		return err
+	}
+	p := a.NewProgress("exported")
+	o.Progress, o.Protected = p.Show, cli.Kept
+	o.Report = func(outcome filetree.Outcome, key, why string) {
+		name := dir
+		if key != "" {
+			name = cli.FormatKey([]byte(key))
+		}
+		a.Talk("%s %s: %s", outcome, name, cli.OneLine(why))
+	}
+	r, err := filetree.Export(ctx, from, dir, o)
+	p.End()
+	if err != nil {
+		return err
+	}
+	if o.Prefix != "" && r == (filetree.ExportResult{}) && !from.hasPrefix(o.Prefix) {
+		a.Talk("note: no key begins with %s at seq %d; see the keys with: graven list --at %[2]d", cli.FormatKey([]byte(o.Prefix)), from.Seq())
+	}
+	if folder := o.Prefix + "/"; r.Skipped > 0 && o.Prefix != "" && !strings.HasSuffix(o.Prefix, "/") && from.hasPrefix(folder) {
+		a.Talk("note: the prefix does not end with /; to export that folder, use --prefix %s", cli.Quote(cli.FormatKey([]byte(folder))))
+	}
+	seq, links := from.Seq(), ""
+	out := map[string]any{"files": r.Files, "bytes": r.Bytes, "skipped": r.Skipped, "damaged": r.Damaged, "seq": seq}
+	if r.Links > 0 {
+		out["links"], links = r.Links, fmt.Sprintf(" links=%d", r.Links)
+	}
+	if err := a.Print(out, func(w io.Writer) {
+		fmt.Fprintf(w, "files=%d bytes=%d skipped=%d damaged=%d seq=%d%s\n", r.Files, r.Bytes, r.Skipped, r.Damaged, seq, links)
+	}); err != nil {
+		return err
+	}
+	switch {
+	case r.Damaged > 0:
+		return fmt.Errorf("%w: %s could not be written; see above", cli.ErrDamage, cli.CountOf(r.Damaged, "value"))
+	case r.Denied > 0:
+		return fmt.Errorf("%w: %s could not be exported; see above", fs.ErrPermission, cli.CountOf(r.Skipped, "key"))
+	case r.Skipped > 0:
+		return fmt.Errorf("%s could not be exported; see above", cli.CountOf(r.Skipped, "key"))
+	}
+	return nil
+}

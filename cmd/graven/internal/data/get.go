@@ -1,0 +1,205 @@
+package data
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+)
+
+func getCommand(a *cli.App) *cobra.Command {
+	var at, out, seq, number, part string
+	cmd := &cobra.Command{
+		Use:   "get KEY [--at AT] | --record SEQ [--op N]  [--range FIRST-LAST] [--out FILE]",
+		Short: "Print or save a key's current or past value",
+		Long: "Write a key's value to standard output, or to a file with --out. With --record, write the value\n" +
+			"stored by that record's transaction; this is how to read an append, which has no key. If the\n" +
+			"transaction has several values, choose one with --op, counting from 0.\n\n" +
+			"Every byte is checked against its hash before it is written. Damaged bytes are never output, and the\n" +
+			"exit code is then 1. --out writes the complete file or nothing, but standard output may already have\n" +
+			"received the part before the damage. A file that --out replaces keeps its permissions.\n\n" +
+			"--range writes part of the value, and reads only the chunks that the range touches. With --server,\n" +
+			"the entire value is downloaded, because it can only be verified as a unit.",
+		Example: "  graven get notes/today\n  graven get notes/today --at 2d --out notes.txt\n  graven get --record 17\n  graven get film --range 0-1023",
+		Args:    cli.Args(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			if (len(argv) == 1) == (seq != "") || seq == "" && number != "" || seq != "" && at != "" {
+				return cli.Usage("expected KEY, or --record SEQ [--op N] without --at")
+			}
+			if seq != "" {
+				return getOp(cmd.Context(), a, seq, number, part, out)
+			}
+			key, err := cli.ParseKey(argv[0])
+			if err != nil {
+				return err
+			}
+			return target.WithView(cmd.Context(), a, at, func(w target.View) error {
+				e, err := w.Get(key)
+				if err != nil {
+					return err
+				}
+				val, err := w.Value(e)
+				if err != nil {
+					return err
+				}
+				return value(cmd.Context(), a, w, e, val, part, out)
+			})
+		},
+	}
+	cli.AtFlag(cmd, &at)
+	cmd.Flags().StringVar(&out, "out", "", "write to this file instead of standard output")
+	cmd.Flags().StringVar(&part, "range", "", "write only bytes FIRST-LAST, counting from 0; FIRST- reads to the end")
+	cmd.Flags().StringVar(&seq, "record", "", "write the value stored by the transaction in this record")
+	cmd.Flags().StringVar(&number, "op", "", "with --record: which operation to read, counting from 0")
+	return cmd
+}
+
+// getOp writes the value of an op; without a number of the one that carries any.
+func getOp(ctx context.Context, a *cli.App, record, number, part, out string) error {
+	seq, err := cli.ParseSeq(record)
+	if err != nil {
+		return err
+	}
+	wanted := -1
+	if number != "" {
+		if wanted, err = strconv.Atoi(number); err != nil || wanted < 0 {
+			return cli.Usage("op %q: expected a non-negative integer", number)
+		}
+	}
+	return target.WithView(ctx, a, "", func(w target.View) error {
+		if err := target.Reached(w, seq); err != nil {
+			return err
+		}
+		ops, err := w.Ops(seq)
+		if err != nil {
+			return err
+		}
+		if wanted >= len(ops) {
+			return fmt.Errorf("op %d of record %d: %w: the record has %d ops", wanted, seq, graven.ErrNotFound, len(ops))
+		}
+		values := 0
+		for i := range ops {
+			if ops[i].HasValue() {
+				values++
+				if number == "" {
+					wanted = i
+				}
+			}
+		}
+		if number == "" && values != 1 {
+			return cli.Usage("record %d has %d values; choose one with --op N, see graven show %d", seq, values, seq)
+		}
+		op := &ops[wanted]
+		val, err := w.ValueOf(seq, wanted, op)
+		if err != nil {
+			return fmt.Errorf("op %d of record %d: %w", wanted, seq, err)
+		}
+		e := graven.Entry{Key: op.Key, Seq: seq, N: op.N, Live: true, Value: op.Value, Size: op.Size, Type: op.Type}
+		return value(ctx, a, w, e, val, part, out)
+	})
+}
+
+// valueSource is what value writes: a value, or a part of one.
+type valueSource interface {
+	io.WriterTo
+	Size() uint64
+}
+
+// valuePart is a part of a value.
+type valuePart struct {
+	value       target.Value
+	first, size uint64
+}
+
+// partOf is the part of a value that a range names: first and last byte, counted from
+// 0, as in HTTP.
+func partOf(val target.Value, text string) (valueSource, error) {
+	if text == "" {
+		return val, nil
+	}
+	from, to, ok := strings.Cut(text, "-")
+	first, err := strconv.ParseUint(from, 10, 63)
+	last := max(val.Size(), 1) - 1
+	if err == nil && to != "" {
+		last, err = strconv.ParseUint(to, 10, 63)
+	}
+	if !ok || err != nil || to != "" && first > last {
+		return nil, cli.Usage("range %q: expected FIRST-LAST, or FIRST- to read to the end, counting from 0", text)
+	}
+	if first >= val.Size() {
+		return nil, cli.Usage("range %q: the value has %d bytes", text, val.Size())
+	}
+	return valuePart{val, first, min(last, val.Size()-1) - first + 1}, nil
+}
+
+// Size is how many bytes the part has.
+func (p valuePart) Size() uint64 { return p.size }
+
+// WriteTo writes the part, a chunk or so at a time.
+func (p valuePart) WriteTo(w io.Writer) (written int64, err error) {
+	buf := make([]byte, min(p.size, 8<<20))
+	for done := uint64(0); done < p.size; done += uint64(len(buf)) {
+		buf = buf[:min(uint64(len(buf)), p.size-done)]
+		if _, err := p.value.ReadAt(buf, int64(p.first+done)); err != nil && !errors.Is(err, io.EOF) {
+			return written, err
+		}
+		n, err := w.Write(buf)
+		if written += int64(n); err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}
+
+// value writes a value, or a part, to a file or to standard output. As JSON it is the
+// entry, and the bytes in base64 unless they go to a file.
+func value(ctx context.Context, a *cli.App, w target.View, e graven.Entry, whole target.Value, part, out string) error {
+	val, err := partOf(whole, part)
+	if err != nil {
+		return err
+	}
+	item, err := describe(w, e)
+	if err != nil {
+		return err
+	}
+	switch {
+	case out != "":
+		if err := cli.WriteFile(ctx, out, val); err != nil {
+			return fmt.Errorf("key %s: nothing was written: %w", item.Key, err)
+		}
+		if a.JSON() {
+			return a.Print(item, nil)
+		}
+		return nil
+	case a.JSON():
+		head, err := cli.MarshalJSON(item)
+		if err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintf(a.Out, `%s,"bytes":"`, strings.TrimSuffix(string(head), "}")); err != nil {
+			return err
+		}
+		to := base64.NewEncoder(base64.StdEncoding, &cli.CtxWriter{Ctx: ctx, W: a.Out})
+		if n, err := val.WriteTo(to); err != nil {
+			return fmt.Errorf("key %s: the output is incomplete, %d of %d bytes: %w", item.Key, n, val.Size(), err)
+		}
+		if err := to.Close(); err != nil {
+			return err
+		}
+		_, err = io.WriteString(a.Out, "\"}\n")
+		return err
+	}
+	if n, err := val.WriteTo(&cli.CtxWriter{Ctx: ctx, W: a.Out}); err != nil {
+		return fmt.Errorf("key %s: the output is incomplete, %d of %d bytes: %w", item.Key, n, val.Size(), err)
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package data
+
+import (
+	"errors"
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/local"
+)
+
+// endlessZeros never ends.
+type endlessZeros struct{}
+
+func (endlessZeros) Read(p []byte) (int, error) {
+	clear(p)
+	return len(p), nil
+}
+
+func TestFindLimitsItsInput(t *testing.T) {
+	dir, value := filepath.Join(t.TempDir(), "store"), strings.Repeat("v", 100)
+	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	v, err := store.Vault(t.Context(), "main")
+	if err != nil {
+		t.Fatal(err)
+	}
+	tx := &graven.Tx{}
+	tx.Put([]byte("k"), graven.Bytes([]byte(value)), graven.PutOptions{})
+	if _, err := v.Commit(t.Context(), tx); err != nil {
+		t.Fatal(err)
+	}
+	entry, err := v.View().Get([]byte("k"))
+	if err := errors.Join(err, v.Publish()); err != nil {
+		t.Fatal(err)
+	}
+	a := &cli.App{Out: io.Discard, Err: io.Discard, Conf: cli.Config{Store: dir, Vault: "main"}}
+	for _, small := range []int64{10, 100, 101} {
+		if id, err := hashInput(t.Context(), a, "-", strings.NewReader(value), small); err != nil || id != entry.Value {
+			t.Errorf("after %d bytes: %v, %v", small, id, err)
+		}
+		if _, err := hashInput(t.Context(), a, "-", endlessZeros{}, small); !errors.Is(err, graven.ErrNotFound) {
+			t.Errorf("endless input after %d bytes: %v", small, err)
+		}
+	}
+}

@@ -1,0 +1,203 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/filetree"
+	"graven/internal/treemeta"
+)
+
+func importCommand(a *cli.App) *cobra.Command {
+	var prefix string
+	var exclude []string
+	var o filetree.ImportOptions
+	cmd := &cobra.Command{
+		Use:   "import DIR [--prefix P] [--metadata] [--delete [--allow-empty]] [--exclude PATTERN]... [--type TYPE] [--dry-run]",
+		Short: "Store every file of a directory, with its path as the key",
+		Long: "Store every regular file under DIR. The key is P followed by the file's path relative to DIR, with /\n" +
+			"as the separator, and the media type follows from the file's extension. A file is not written again\n" +
+			"if its key already has the same bytes. DIR may be a symbolic link; links inside it are not followed.\n\n" +
+			"--metadata also records modes, modification times, symbolic links and empty folders, which\n" +
+			"\"graven export\" restores. Without it, links and empty folders are listed as skipped. Other file types\n" +
+			"and the store's own directory always are.\n\n" +
+			"--delete deletes the keys under P whose files are gone. P must end with /. Keys of paths that are\n" +
+			"excluded, skipped or unreadable are kept. Without --delete, no file's key is deleted. A DIR without\n" +
+			"files, such as a drive that is not mounted, is refused unless you add --allow-empty.\n\n" +
+			"--exclude takes a pattern as in .gitignore: '*.tmp' and '.git' match at any depth, 'build/' matches\n" +
+			"only folders, and a pattern with another / in it, such as 'a/**/b', is relative to DIR.\n\n" +
+			"A file that cannot be read, changes while it is read, or is refused by the vault is listed, and the\n" +
+			"others are still imported. The exit code is then 7, or 4 if a policy or grant refused a file.\n\n" +
+			"Files are committed in transactions of up to 256 files or 8 MiB, and each receipt is printed once\n" +
+			"its transaction is durable. If an import is interrupted, run it again to resume.",
+		Example: "  graven import ~/documents --prefix documents/\n" +
+			"  graven import site --prefix site/ --metadata --delete --exclude .git --exclude '*.tmp' --dry-run",
+		Args: cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			start, err := cli.ParsePrefix(prefix)
+			if err != nil {
+				return err
+			}
+			o.Prefix = string(start)
+			if err := checkImportFlags(cmd, o); err != nil {
+				return err
+			}
+			for _, text := range exclude {
+				pattern, err := filetree.ParsePattern(text)
+				if err != nil {
+					return cli.Usage("--exclude %q: %w", text, err)
+				}
+				o.Exclude = append(o.Exclude, pattern)
+			}
+			if info, err := os.Stat(argv[0]); err != nil {
+				return err
+			} else if !info.IsDir() {
+				return cli.Usage("%s is not a directory; use graven put for a single file", argv[0])
+			}
+			return target.WithLedger(cmd.Context(), a, o.DryRun, func(v target.Ledger) error {
+				if o.DryRun {
+					return a.Buffered(func() error { return importTree(cmd.Context(), a, v, argv[0], o) })
+				}
+				return importTree(cmd.Context(), a, v, argv[0], o)
+			})
+		},
+	}
+	prefixFlag(cmd, &prefix)
+	cmd.Flags().BoolVar(&o.Metadata, "metadata", false, "also record modes, modification times, symbolic links and empty folders")
+	cmd.Flags().BoolVar(&o.Delete, "delete", false, "delete the keys under the prefix whose files are gone")
+	cmd.Flags().BoolVar(&o.AllowEmpty, "allow-empty", false, "with --delete, accept a folder without files and delete the keys of all files")
+	cmd.Flags().StringArrayVar(&exclude, "exclude", nil, "leave out the paths that match this `pattern`; may be repeated")
+	cmd.Flags().StringVar(&o.Type, "type", "", "media type of all files, instead of the one for their extension")
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "list what would be stored and deleted, and write nothing")
+	return cmd
+}
+
+func prefixFlag(cmd *cobra.Command, prefix *string) {
+	cmd.Flags().StringVar(prefix, "prefix", "", "key prefix, written like a key")
+}
+
+func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
+	const maxType = 255
+	switch {
+	case o.Delete && o.Prefix == "" && cmd.Flags().Changed("prefix"):
+		return cli.Usage("--prefix is empty, so --delete would cover the entire vault; leave --prefix out if you mean that")
+	case o.Delete && o.Prefix != "" && !strings.HasSuffix(o.Prefix, "/"):
+		return cli.Usage("--delete requires a prefix that ends with /, because %q also covers keys such as %q", o.Prefix, o.Prefix+"2/file")
+	case o.AllowEmpty && !o.Delete:
+		return cli.Usage("--allow-empty applies only to --delete")
+	case len(o.Type) > maxType || !utf8.ValidString(o.Type):
+		return cli.Usage("--type: expected at most %d bytes of UTF-8", maxType)
+	case o.Type == treemeta.MediaType:
+		return cli.Usage("--type %s is reserved for what --metadata records", o.Type)
+	}
+	return cli.RefuseEmpty(cmd, "type")
+}
+
+// importTree imports dir and prints the summary.
+func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o filetree.ImportOptions) error {
+	if _, err := v.Begin(""); err != nil { // a wrong --actor or --sign is found before any file is read
+		return err
+	}
+	verb := "imported"
+	if o.DryRun {
+		verb = "would import"
+	}
+	o.Store, _ = os.Stat(a.Conf.Store) // with --server there may be none
+	o.Skipped = func(path, why string) { a.Talk("skipped %s: %s", cli.OneLine(path), cli.OneLine(why)) }
+	o.SigningKey = func(path string) {
+		a.Talk("warning: %s is a signing key. Once it is imported, every reader of the vault can get it, even after a delete. Leave it out with --exclude.", cli.OneLine(path))
+	}
+	o.Planned = func(action filetree.Action) error { return printAction(a, action) }
+	notePrefix(a, o.Prefix)
+	var p *cli.ProgressBar // starts after the scan, so that its rate is that of the files
+	o.Progress = func(files int, done, total int64) { p.Show(files, done, total) }
+	tree, err := filetree.Scan(ctx, dir, o)
+	if err != nil {
+		return err
+	}
+	defer tree.Close()
+	for _, text := range tree.Unmatched() {
+		a.Talk("note: --exclude %q matches nothing; a pattern with a / in it is relative to %s", text, cli.OneLine(dir))
+	}
+	p = a.NewProgress(verb)
+	r, err := tree.Import(ctx, treeVault{a, v, ctx})
+	p.End()
+	if errors.Is(err, filetree.ErrEmpty) {
+		return cli.WithHint(
+			cli.Usage("--delete: %s: %w, so the keys of all files would be deleted", dir, err),
+			"Nothing was changed. Check the path, and that its drive is mounted. If the files are really gone, add --allow-empty.",
+		)
+	}
+	if errors.Is(err, filetree.ErrUnrelated) {
+		return cli.Usage("--delete without --prefix: %w; give --prefix, or import without --delete first", err)
+	}
+	if err != nil && !errors.Is(err, ctx.Err()) {
+		return err
+	}
+	if r.StaleMetadata {
+		a.Talk("note: files changed since their metadata was recorded, so an export may restore old modes; import again with --metadata")
+	}
+	a.Talk("%s %s", verb, importSummary(r, o))
+	switch {
+	case err != nil:
+		return err
+	case r.Denied > 0:
+		return cli.WithHint(
+			fmt.Errorf("%w: %s could not be imported; see above", graven.ErrDenied, cli.CountOf(r.Failed, "file")),
+			"The other files are not affected. Leave out a refused file with --exclude, or store it under another key with graven put.",
+		)
+	case r.Failed > 0:
+		return fmt.Errorf("%s could not be imported; see above", cli.CountOf(r.Failed, "file"))
+	}
+	return nil
+}
+
+// notePrefix points out a prefix that probably does not give the intended keys.
+func notePrefix(a *cli.App, prefix string) {
+	example := prefix + "FILE"
+	if prefix != "" && !strings.HasSuffix(prefix, "/") {
+		a.Talk("note: the prefix does not end with /, so the keys look like %s; for a folder, use --prefix %s",
+			cli.FormatKey([]byte(example)), cli.Quote(cli.FormatKey([]byte(prefix+"/"))))
+	}
+	noteUnexportable(a, example)
+}
+
+// noteUnexportable points out a key that is not a valid path.
+func noteUnexportable(a *cli.App, key string) {
+	if why := filetree.BadName(key); why != "" {
+		a.Talk("note: an export of the entire vault will skip keys such as %s: %s", cli.FormatKey([]byte(key)), why)
+	}
+}
+
+func importSummary(r filetree.ImportResult, o filetree.ImportOptions) string {
+	text := fmt.Sprintf("%s, %d unchanged, %d skipped", cli.CountOf(r.Stored, "file"), r.Unchanged, r.Skipped+r.Failed)
+	if len(o.Exclude) > 0 {
+		text += fmt.Sprintf(", %d excluded", r.Excluded)
+	}
+	if o.Delete {
+		text += fmt.Sprintf(", %d deleted", r.Deleted)
+	}
+	if o.Metadata {
+		text += ", " + cli.CountOf(r.Recorded, "metadata change")
+	}
+	return text
+}
+
+// printAction prints one line of a dry run.
+func printAction(a *cli.App, action filetree.Action) error {
+	line := struct {
+		Action string `json:"action"`
+		Key    string `json:"key"`
+	}{action.Verb, cli.FormatKey([]byte(action.Key))}
+	return a.Print(line, func(w io.Writer) { fmt.Fprintln(w, line.Action, line.Key) })
+}

@@ -1,0 +1,148 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"regexp"
+	"strings"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/filetree"
+	"graven/record"
+)
+
+// treeSource is a view as package filetree exports it.
+type treeSource struct {
+	target.View
+	vault target.Ledger
+}
+
+func (s treeSource) WriteValue(w io.Writer, e graven.Entry) error {
+	val, err := s.Value(e)
+	if err == nil {
+		_, err = val.WriteTo(w)
+	}
+	return err
+}
+
+func (s treeSource) EverHeld(key []byte, id record.ID) bool {
+	for e, err := range s.vault.View().History(key) {
+		if err != nil {
+			break
+		}
+		if e.Live && e.Value == id {
+			return true
+		}
+	}
+	return false
+}
+
+// treeVault is a ledger as package filetree imports into it. Each commit prints its receipt.
+type treeVault struct {
+	a   *cli.App
+	v   target.Ledger
+	ctx context.Context
+}
+
+func (t treeVault) Get(key []byte) (graven.Entry, error) { return t.v.View().Get(key) }
+
+func (t treeVault) List(q graven.Query) iter.Seq2[graven.Entry, error] { return t.v.View().List(q) }
+
+func (t treeVault) WriteValue(w io.Writer, e graven.Entry) error {
+	return treeSource{t.v.View(), t.v}.WriteValue(w, e)
+}
+
+func (t treeVault) Stage(ctx context.Context, r io.Reader, progress func(int)) (filetree.Content, error) {
+	if _, local := t.v.(target.Stored); local { // an upload needs the file itself, to resume without a copy
+		r = io.TeeReader(r, byteCounter(progress))
+	}
+	return t.v.Stage(ctx, r)
+}
+
+// byteCounter is a writer that reports how much is written to it.
+type byteCounter func(n int)
+
+func (count byteCounter) Write(p []byte) (int, error) {
+	count(len(p))
+	return len(p), nil
+}
+
+func (t treeVault) begin(changes ...filetree.Change) (target.Transaction, error) {
+	tx, err := t.v.Begin("")
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range changes {
+		if c.Value == nil {
+			tx.Delete(c.Key, graven.DeleteOptions{If: c.If})
+		} else {
+			tx.Put(c.Key, c.Value, graven.PutOptions{Type: c.Type, If: c.If})
+		}
+	}
+	return tx, nil
+}
+
+// opNumber begins an error about one op: "op N" from the vault, "ops[N]" from a server's access check.
+// Unlike the rest of the text, it is the same in all versions of the server.
+var opNumber = regexp.MustCompile(`^(op \d+|ops\[\d+\]): `)
+
+func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error {
+	tx, err := t.begin(changes...)
+	if err != nil {
+		return err
+	}
+	return refusalOfChange(commit(ctx, t.a, t.v, tx))
+}
+
+// Admits gives every change a condition that can never be true. Grants and the policy are checked
+// before conditions, so a conflict means that they allow the changes.
+func (t treeVault) Admits(ctx context.Context, changes []filetree.Change) error {
+	tx, err := t.v.Begin("")
+	if err != nil {
+		return err
+	}
+	never := &record.Cond{Kind: record.AtSeq, Seq: record.MaxInt}
+	hasPut := false
+	for _, c := range changes {
+		if c.Value == nil {
+			tx.Delete(c.Key, graven.DeleteOptions{If: never})
+		} else {
+			tx.Put(c.Key, nil, graven.PutOptions{Type: c.Type, If: never})
+			hasPut = true
+		}
+	}
+	if _, local := t.v.(target.Stored); local || hasPut {
+		_, _, err = t.v.Admits(tx)
+	} else if _, err = t.v.Commit(ctx, tx); errors.Is(err, graven.ErrConflict) { // Admits asks no server about deletes alone
+		return nil
+	}
+	return refusalOfChange(err)
+}
+
+// refusalOfChange marks an error that one change of a transaction may have caused.
+func refusalOfChange(err error) error {
+	keyDenied := errors.Is(err, graven.ErrDenied) && opNumber.MatchString(err.Error())
+	if keyDenied || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrLimit) {
+		return &filetree.RefusedError{Err: &target.AnsweredError{Text: opNumber.ReplaceAllString(err.Error(), ""), Kind: err}}
+	}
+	return err
+}
+
+// WriteOnce asks about a delete whose condition can never be true. The policy is checked before
+// conditions, and nothing is written either way.
+func (t treeVault) WriteOnce(key []byte) bool {
+	tx, err := t.begin(filetree.Change{Key: key, If: &record.Cond{Kind: record.AtSeq, Seq: record.MaxInt}})
+	if err != nil {
+		return false
+	}
+	if _, local := t.v.(target.Stored); local {
+		_, _, err = t.v.Admits(tx) // this also works in a dry run, which opens the store for reading
+	} else {
+		_, err = t.v.Commit(t.ctx, tx)
+	}
+	return errors.Is(err, graven.ErrDenied) && strings.HasPrefix(err.Error(), "op 0: ") // a vault denies one op for no other reason
+}

@@ -1,0 +1,117 @@
+package data
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/record"
+)
+
+// listed is an entry as JSON.
+type listed struct {
+	Key  string `json:"key"`
+	Seq  uint64 `json:"seq"`
+	N    uint64 `json:"n"`
+	Time string `json:"time,omitempty"` // empty: he who asks may not see the record
+	ID   string `json:"value"`
+	Size uint64 `json:"size"`
+	Type string `json:"type,omitempty"`
+}
+
+// describe is an entry with the time of its record.
+func describe(w target.View, e graven.Entry) (listed, error) {
+	item, _, err := describeWithRecord(w, e)
+	return item, err
+}
+
+// describeWithRecord also returns the entry's record, or nil if the reader may not see it.
+func describeWithRecord(w target.View, e graven.Entry) (listed, *logRecord, error) {
+	item := listed{Key: cli.FormatKey(e.Key), Seq: e.Seq, N: e.N, ID: e.Value.String(), Size: e.Size, Type: e.Type}
+	line, err := w.Record(e.Seq)
+	if errors.Is(err, graven.ErrDenied) {
+		return item, nil, nil
+	}
+	if err != nil {
+		return listed{}, nil, err
+	}
+	f, err := record.ParseFrame(line)
+	if err != nil {
+		return listed{}, nil, fmt.Errorf("record %d: %w: %w", e.Seq, graven.ErrDamaged, err)
+	}
+	item.Time = cli.FormatTime(f.Time)
+	return item, &logRecord{Frame: f, line: line, view: w}, nil
+}
+
+// when is the item's time for people.
+func (i *listed) when() string { return cmp.Or(i.Time, "-") }
+
+func listCommand(a *cli.App) *cobra.Command {
+	var at, from, to string
+	var limit int
+	var reverse, long bool
+	cmd := &cobra.Command{
+		Use:   "list [PREFIX] [--from KEY] [--to KEY] [--at AT] [--limit N] [--reverse] [--long]",
+		Short: "List keys in byte order",
+		Long: "List the keys that begin with PREFIX, in byte order, one per line. --from (inclusive) and --to\n" +
+			"(exclusive) limit the range. With --long, the columns are the seq of the key's newest record, the\n" +
+			"version number, the size, the record's time, and the key.",
+		Example:     "  graven list notes/ --long\n  graven list --at 2026-11-21 --reverse --limit 10",
+		Args:        cli.Args(cobra.MaximumNArgs(1)),
+		Annotations: cli.CSVAnnotation(),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			q, err := cli.RangeQuery("", from, to)
+			if err != nil {
+				return err
+			}
+			q.Limit, q.Reverse = limit, reverse
+			if limit < 0 {
+				return cli.Usage("limit %d: expected at least 0", limit)
+			}
+			if len(argv) > 0 {
+				if q.Prefix, err = cli.ParsePrefix(argv[0]); err != nil {
+					return err
+				}
+			}
+			l := a.Listing("key", "seq", "n", "time", "value", "size", "type")
+			return l.End(target.WithView(cmd.Context(), a, at, func(w target.View) error {
+				for e, err := range w.List(q) {
+					if err == nil {
+						err = cmd.Context().Err()
+					}
+					if err != nil {
+						return err
+					}
+					if !long && !a.JSON() && !a.CSV() {
+						if _, err := fmt.Fprintln(a.Out, cli.FormatKey(e.Key)); err != nil {
+							return err
+						}
+						continue
+					}
+					item, err := describe(w, e)
+					if err != nil {
+						return err
+					}
+					if err := l.Print(item, func(o io.Writer) {
+						fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s\n", item.Seq, item.N, item.Size, item.when(), item.Key)
+					}, item.Key, item.Seq, item.N, item.Time, item.ID, item.Size, item.Type); err != nil {
+						return err
+					}
+				}
+				return nil
+			}))
+		},
+	}
+	cli.AtFlag(cmd, &at)
+	cli.RangeFlags(cmd, &from, &to)
+	cmd.Flags().IntVar(&limit, "limit", 0, "list at most this many keys (0 for all)")
+	cmd.Flags().BoolVar(&reverse, "reverse", false, "list in descending order")
+	cmd.Flags().BoolVarP(&long, "long", "l", false, "also show seq, version, size and time")
+	return cmd
+}

@@ -1,0 +1,195 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/record"
+)
+
+// commit commits a transaction and prints its receipt. An interrupt does not
+// reach into a transaction that is under way.
+func commit(ctx context.Context, a *cli.App, v target.Ledger, tx target.Transaction) error {
+	r, err := v.Commit(context.WithoutCancel(ctx), tx)
+	if err != nil {
+		return err
+	}
+	return a.Receipt(r)
+}
+
+// idFlag is the idempotency id of the verbs that write one transaction.
+func idFlag(cmd *cobra.Command, id *string) {
+	cmd.Flags().Var((*idValue)(id), "id", "idempotency id: repeating the command returns the first receipt; a different command with this id is a conflict")
+}
+
+// idValue is an idempotency id. An empty one is a variable that was not set, and
+// would be no id at all: whoever gives one relies on it.
+type idValue string
+
+func (v *idValue) String() string { return string(*v) }
+func (v *idValue) Type() string   { return "string" }
+
+func (v *idValue) Set(s string) error {
+	if s == "" {
+		return errors.New("at least one byte")
+	}
+	*v = idValue(s)
+	return nil
+}
+
+// stage reads a value from FILE or standard input and commits it.
+func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, add func(target.Transaction, target.Content)) error {
+	in, err := a.Input(ctx, argv, i)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w; give the value as a file or on standard input (echo TEXT | graven …)", err)
+	}
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	return target.WithLedger(ctx, a, false, func(v target.Ledger) error {
+		c, err := v.Stage(ctx, in)
+		if err != nil {
+			return err
+		}
+		tx, err := v.Begin(id)
+		if err != nil {
+			c.Discard()
+			return err
+		}
+		add(tx, c)
+		if err := commit(ctx, a, v, tx); err != nil {
+			c.Discard() // does nothing if a transaction took it
+			return err
+		}
+		return nil
+	})
+}
+
+// condFlags are the conditions on a verb's own key.
+type condFlags struct {
+	absent bool
+	seq    string
+}
+
+func (c *condFlags) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&c.absent, "if-absent", false, "write only if the key has no value; otherwise exit with 6")
+	cmd.Flags().StringVar(&c.seq, "if-seq", "", "write only if record N wrote the key's newest version (0 if it was never written); otherwise exit with 6")
+}
+
+// cond is the condition that the flags ask for, nil if none.
+func (c *condFlags) cond() (*record.Cond, error) {
+	switch {
+	case c.absent && c.seq != "":
+		return nil, cli.Usage("--if-absent and --if-seq cannot be used together")
+	case c.absent:
+		return &record.Cond{Kind: record.Absent}, nil
+	case c.seq != "":
+		n, err := cli.ParseSeq(c.seq)
+		if err != nil {
+			return nil, err
+		}
+		return &record.Cond{Kind: record.AtSeq, Seq: n}, nil
+	}
+	return nil, nil
+}
+
+func putCommand(a *cli.App) *cobra.Command {
+	var media, id string
+	var only condFlags
+	cmd := &cobra.Command{
+		Use:   "put KEY [FILE|-] [--if-absent | --if-seq N] [--id ID]",
+		Short: "Store a file or standard input under a key",
+		Long: "Set KEY to the contents of FILE, or of standard input. The value can have any length. It is durable\n" +
+			"and signed once the receipt is printed:\n\n" +
+			"  seq=N size=N root=BASE64\n\n" +
+			"seq is the number of the record that was written, size is the number of records in the log, and root\n" +
+			"is the Merkle root hash over those records.",
+		Example: "  graven put notes/today notes.txt --type text/plain --actor alice\n  date | graven put now",
+		Args:    cli.Args(cobra.RangeArgs(1, 2)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			key, err := cli.ParseKey(argv[0])
+			if err != nil {
+				return err
+			}
+			cond, err := only.cond()
+			if err != nil {
+				return err
+			}
+			return stage(cmd.Context(), a, argv, 1, id, func(tx target.Transaction, c target.Content) {
+				tx.Put(key, c, graven.PutOptions{Type: media, If: cond})
+			})
+		},
+	}
+	only.add(cmd)
+	cmd.Flags().StringVar(&media, "type", "", "media type of the value, up to 255 bytes")
+	idFlag(cmd, &id)
+	return cmd
+}
+
+func appendCommand(a *cli.App) *cobra.Command {
+	var media, id string
+	cmd := &cobra.Command{
+		Use:   "append [FILE|-]",
+		Short: "Store a value without a key",
+		Long: "Store the contents of FILE, or of standard input, without a key. To read the value back, pass the\n" +
+			"seq from the receipt to \"graven get --record\".",
+		Example: "  echo \"door opened\" | graven append --type text/plain",
+		Args:    cli.Args(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			return stage(cmd.Context(), a, argv, 0, id, func(tx target.Transaction, c target.Content) { tx.Append(c, media) })
+		},
+	}
+	cmd.Flags().StringVar(&media, "type", "", "media type of the value, up to 255 bytes")
+	idFlag(cmd, &id)
+	return cmd
+}
+
+func deleteCommand(a *cli.App) *cobra.Command {
+	var ifExists bool
+	var id string
+	var only condFlags
+	cmd := &cobra.Command{
+		Use:   "delete KEY [--if-exists] [--if-seq N] [--id ID]",
+		Short: "Delete a key; its history is kept",
+		Long: "Delete a key. Its earlier values are not erased: \"graven history\" lists them, and \"graven get --at\"\n" +
+			"reads them.",
+		Example: "  graven delete notes/today",
+		Args:    cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			key, err := cli.ParseKey(argv[0])
+			if err != nil {
+				return err
+			}
+			cond, err := only.cond()
+			if err != nil {
+				return err
+			}
+			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
+				if ifExists && id == "" && cond == nil {
+					if _, err := v.View().Get(key); errors.Is(err, graven.ErrNotFound) {
+						a.Talk("%s is absent: nothing to delete", cli.FormatKey(key))
+						return nil
+					}
+				}
+				tx, err := v.Begin(id)
+				if err != nil {
+					return err
+				}
+				tx.Delete(key, graven.DeleteOptions{AllowAbsent: ifExists, If: cond})
+				return commit(cmd.Context(), a, v, tx)
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "do nothing if the key is absent")
+	cmd.Flags().StringVar(&only.seq, "if-seq", "", "delete only if record N wrote the key's newest version; otherwise exit with 6")
+	idFlag(cmd, &id)
+	return cmd
+}

@@ -1,0 +1,197 @@
+package serve
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"graven"
+	"graven/cluster"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+)
+
+func askClusterHealth(ctx context.Context, a *cli.App) (st clusterHealth, err error) {
+	return st, target.AskNode(ctx, a, http.MethodGet, "/cluster/status", nil, &st)
+}
+
+func clusterStatus(ctx context.Context, a *cli.App) error {
+	st, err := askClusterHealth(ctx, a)
+	if err != nil {
+		return err
+	}
+	if a.CSV() {
+		return clusterStatusCSV(a, st)
+	}
+	return a.Print(st, func(w io.Writer) {
+		ready := "ready"
+		if !st.Ready {
+			ready = a.Bold("not ready")
+		}
+		if st.Removed {
+			ready = a.Bold("removed from the cluster")
+		}
+		fmt.Fprintf(w, "node    %s, %s; %d nodes\n", st.Self.Name, ready, len(st.Nodes))
+		for _, m := range st.Silent {
+			fmt.Fprintf(w, "        %s does not answer\n", m.Name)
+		}
+		for _, m := range st.Leaving {
+			fmt.Fprintf(w, "        %s was removed, but some groups still depend on it: keep it running\n", m.Name)
+		}
+		for _, g := range st.Groups {
+			what, leader := "directory", "nobody"
+			if g.Group != 0 {
+				what = "shard of " + regionName(g.Region)
+			}
+			for _, m := range st.Nodes {
+				if m.ID == g.Leader {
+					leader = m.Name
+				}
+			}
+			fmt.Fprintf(w, "group   %d, %s: led by %s, %d of %d entries applied here\n", g.Group, what, leader, g.Applied, g.Commit)
+			for _, m := range st.Nodes {
+				switch behind := g.Behind[m.ID]; {
+				case behind < 0:
+					fmt.Fprintf(w, "        no contact with %s\n", m.Name)
+				case behind > 0:
+					fmt.Fprintf(w, "        %s lags by %d entries\n", m.Name, behind)
+				}
+			}
+			if g.Broken != "" {
+				fmt.Fprintf(w, "        stopped on this node: %s\n", cli.OneLine(g.Broken))
+			}
+		}
+		for _, v := range st.Vaults {
+			fmt.Fprintf(w, "vault   %s, in %s, group %d: %s\n", v.Name, regionName(v.Region), v.Shard, v.State)
+		}
+	})
+}
+
+// clusterStatusCSV writes a row for each node, group, vault and lagging replica.
+func clusterStatusCSV(a *cli.App, st clusterHealth) error {
+	var rows [][]any
+	for _, m := range st.Nodes {
+		state := "answers"
+		switch {
+		case m.ID == st.Self.ID:
+			continue
+		case slices.ContainsFunc(st.Silent, func(silent cluster.Member) bool { return silent.ID == m.ID }):
+			state = "does not answer"
+		}
+		rows = append(rows, []any{"node", m.Name, m.Region, nil, state})
+	}
+	for _, m := range st.Leaving {
+		rows = append(rows, []any{"node", m.Name, m.Region, nil, "leaving"})
+	}
+	for _, g := range st.Groups {
+		name, state, leader := "directory", "running", ""
+		if g.Group != 0 {
+			name = "shard"
+		}
+		if g.Broken != "" {
+			state = "stopped: " + g.Broken
+		}
+		var lagging [][]any
+		for _, m := range st.Nodes {
+			switch behind := g.Behind[m.ID]; {
+			case m.ID == g.Leader:
+				leader = m.Name
+			case behind < 0:
+				lagging = append(lagging, []any{"replica", m.Name, m.Region, g.Group, "no contact"})
+			case behind > 0:
+				lagging = append(lagging, []any{"replica", m.Name, m.Region, g.Group, "lags", nil, nil, nil, behind})
+			}
+		}
+		rows = append(append(rows, []any{"group", name, g.Region, g.Group, state, leader, g.Applied, g.Commit}), lagging...)
+	}
+	for _, v := range st.Vaults {
+		rows = append(rows, []any{"vault", v.Name, v.Region, v.Shard, v.State})
+	}
+	own := "not ready"
+	if st.Removed {
+		own = "removed"
+	} else if st.Ready {
+		own = "ready"
+	}
+	l := a.Listing("type", "name", "region", "group", "state", "leader", "applied", "commit", "lag")
+	for _, row := range slices.Insert(rows, 0, []any{"node", st.Self.Name, st.Self.Region, nil, own}) {
+		if err := l.Row(row...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// regionName is a region as a person reads it; a cluster without regions has one without a name.
+func regionName(region string) string {
+	if region == "" {
+		return "the only region"
+	}
+	return "region " + region
+}
+
+func clusterMembers(ctx context.Context, a *cli.App) error {
+	st, err := askClusterHealth(ctx, a)
+	if err != nil {
+		return err
+	}
+	l := a.Listing("name", "address", "region", "api", "id")
+	for _, m := range st.Nodes {
+		if err := l.Print(m, func(w io.Writer) {
+			fmt.Fprintln(w, strings.TrimRight(fmt.Sprintf("%s\t%s\t%s\t%s", m.Name, m.Address, m.Region, m.API), "\t"))
+		}, m.Name, m.Address, m.Region, m.API, m.ID); err != nil {
+			return err
+		}
+	}
+	return l.End(nil)
+}
+
+// residency lists the nodes that have a copy of a vault, or are to get one.
+func residency(ctx context.Context, a *cli.App, vault string) error {
+	st, err := askClusterHealth(ctx, a)
+	if err != nil {
+		return err
+	}
+	at := slices.IndexFunc(st.Vaults, func(v cluster.VaultStatus) bool { return v.Name == vault })
+	if at < 0 {
+		return fmt.Errorf("vault %q: %w in the cluster", vault, graven.ErrNoVault)
+	}
+	v := st.Vaults[at]
+	members := map[string]string{} // name → part
+	for _, m := range st.Nodes {
+		if m.Region == v.Region {
+			members[m.Name] = "follows" // as the directory wants it
+		}
+	}
+	for _, g := range st.Groups {
+		if g.Group != v.Shard {
+			continue
+		}
+		clear(members) // this node belongs to the group, and knows who does
+		for _, m := range st.Nodes {
+			switch {
+			case m.ID == g.Leader:
+				members[m.Name] = "leads"
+			case slices.Contains(g.Members.Learners, m.ID):
+				members[m.Name] = "catches up"
+			case slices.Contains(g.Members.All(), m.ID):
+				members[m.Name] = "follows"
+			}
+		}
+	}
+	l := a.Listing("vault", "node", "region", "part")
+	for _, m := range st.Nodes {
+		part, has := members[m.Name]
+		if !has {
+			continue
+		}
+		item := map[string]string{"vault": vault, "node": m.Name, "region": m.Region, "part": part}
+		if err := l.Print(item, func(w io.Writer) { fmt.Fprintf(w, "%s\t%s\t%s\n", m.Name, m.Region, part) }, vault, m.Name, m.Region, part); err != nil {
+			return err
+		}
+	}
+	return l.End(nil)
+}

@@ -1,0 +1,50 @@
+package serve
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"sync"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/server"
+)
+
+// edgeList is the file of serve --edges, which is read again when it changes.
+type edgeList struct {
+	name string
+	talk func(format string, args ...any)
+
+	mu    sync.Mutex  // guards what follows
+	seen  fs.FileInfo // when it was read; nil: it was not there
+	edges []server.Edge
+}
+
+// load reads the file, unless it is as it was. Of one that is gone or has a mistake no line
+// counts: somebody may have wanted to take one away.
+func (l *edgeList) load() error {
+	was := l.seen
+	now, err := os.Stat(l.name)
+	if l.seen = now; was != nil && err == nil && os.SameFile(was, now) && was.Size() == now.Size() && was.ModTime().Equal(now.ModTime()) {
+		return nil
+	}
+	text, err := cli.ReadListFile(l.name)
+	if l.edges = nil; err == nil {
+		l.edges, err = server.ParseEdges(string(text))
+	}
+	if err != nil {
+		return fmt.Errorf("--edges %s: %w", l.name, err)
+	}
+	return nil
+}
+
+// now is for [server.Options.Edges].
+func (l *edgeList) now() []server.Edge {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	wasThere := l.seen != nil
+	if err := l.load(); err != nil && (wasThere || l.seen != nil) {
+		l.talk("%v; all edges are refused until the file is fixed", err)
+	}
+	return l.edges
+}

@@ -1,0 +1,446 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/pprof"
+	"net/url"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/net/netutil"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/console"
+	"graven/cosign"
+	"graven/local"
+	"graven/server"
+)
+
+// serveOptions are the flags of serve.
+type serveOptions struct {
+	listen, debug string
+	tokenFile     string
+	edges         string // file that says who may keep mirrors here; empty: nobody
+	tls           server.TLSFiles
+	issuer        string
+	audience      string
+	publicLogs    bool
+	console       bool
+	rate          float64
+	origins       []string
+	proxies       proxyList
+	drain         time.Duration
+	cluster       string // folder of a ticket; empty: this machine holds the vaults alone
+	clusterListen string
+	sqlListen     string // empty: no SQL
+	sqlTimeout    time.Duration
+	readCommitted bool
+	url           string // as others reach the server; empty: what it listens on
+	store         graven.Options
+	cosign        cosign.Options
+	tenants       string // folder with a store of each tenant; empty: there are none
+	apart         string // the least level at which a tenant is served
+	part          string // what this process is called that --tenants has started; empty: nobody has
+}
+
+func serveCommand(a *cli.App) *cobra.Command {
+	var o serveOptions
+	cmd := &cobra.Command{
+		Use:   "serve [--listen ADDRESS] [--token-file FILE] [--tls-cert FILE --tls-key FILE]",
+		Short: "Serve the store over HTTP",
+		Long: "Serve every vault in the store over HTTP until the process receives SIGINT or SIGTERM. The server\n" +
+			"provides a typed API (gRPC, gRPC-Web and JSON), uploads and downloads of values of any size, and\n" +
+			"each log as C2SP tlog-tiles. While it runs, other processes can read the store but cannot write to\n" +
+			"it. See docs/server.md.\n\n" +
+			"The server's own token allows everything. Without --token-file, a token is generated and printed\n" +
+			"once at startup. Access for everyone else is stored in the vaults; see graven grant. Listening on a\n" +
+			"non-loopback address requires TLS. See docs/access.md.",
+		Example: "  graven serve &\n  curl -H \"Authorization: Bearer $TOKEN\" -T report.pdf http://localhost:7410/values/main/report\n" +
+			"  graven serve --listen :7410 --tls-cert tls.crt --tls-key tls.key --token-file token",
+		Args: cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := o.checkFlags(cmd.Flags()); err != nil {
+				return err
+			}
+			for _, note := range o.idleFlags(cmd.Flags()) {
+				a.Talk("note: %s", note)
+			}
+			o.readCommitted = a.Conf.SQLReadCommitted
+			return serve(cmd.Context(), a, o)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.listen, "listen", "127.0.0.1:7410", "address and port to listen on; port 0 picks a free port")
+	f.StringVar(&o.debug, "debug-listen", "", "loopback address for Prometheus metrics and pprof profiles; open to all local users")
+	f.StringVar(&o.tokenFile, "token-file", "", "file with the server's own token (at least 16 bytes); must be readable only by its owner, or also by its group if root owns it")
+	f.StringVar(&o.tls.Cert, "tls-cert", "", "PEM file with the server's certificate; reloaded when it changes")
+	f.StringVar(&o.tls.Key, "tls-key", "", "PEM file with the certificate's private key")
+	f.StringVar(&o.tls.ClientCAs, "tls-client-ca", "", "PEM file with the CAs whose client certificates are accepted instead of a token")
+	f.StringVar(&o.issuer, "oidc-issuer", "", "URL of an OpenID Connect provider whose ID tokens are accepted")
+	f.StringVar(&o.audience, "oidc-audience", "", "audience (aud claim) that ID tokens must have")
+	f.StringVar(&o.edges, "edges", "", "file that lists the vaults that graven sync may push here, as lines of MIRROR VKEY CREDENTIAL; reloaded when it changes")
+	f.BoolVar(&o.console, "console", true, "serve the web console, which verifies data in the browser, at /console/; not available with --tenants")
+	f.BoolVar(&o.publicLogs, "public-logs", false, "let anyone who can reach the address read the logs without a token")
+	f.StringSliceVar(&o.origins, "allow-origin", nil, "web origin that may call the server (CORS), such as https://app.example.com")
+	f.DurationVar(&o.drain, "drain", time.Second, "at shutdown, how long to keep accepting requests after /readyz starts to fail")
+	f.IntVar(&o.store.BatchOps, "batch-ops", 0, "close a commit group when it reaches this many operations (default 4096)")
+	f.IntVar(&o.store.BatchBytes, "batch-bytes", 0, "close a commit group when it reaches this many bytes (default 8 MiB)")
+	f.IntVar(&o.store.Queue, "queue", 0, "maximum number of queued transactions (default 65536)")
+	f.Int64Var(&o.store.CacheBytes, "cache-bytes", 0, "read cache size per vault, in bytes (default 128 MiB)")
+	f.StringVar(&o.sqlListen, "sql-listen", "", "address and port for PostgreSQL clients such as psql; each vault is a database")
+	f.DurationVar(&o.sqlTimeout, "sql-timeout", 0, "time limit for a SQL statement if its session sets no statement_timeout (0: no limit)")
+	f.Bool("sql-read-committed", false, "give SQL transactions the isolation level that they ask for, by default READ COMMITTED, instead of always SERIALIZABLE; see docs/sql-transactions.md")
+	f.DurationVar(&o.cosign.Timeout, "witness-timeout", 0, "how long a witness has to cosign a checkpoint; see graven witnesses (default 5s)")
+	f.StringVar(&o.url, "public-url", "", "external URL of this server, used for proof links and the console (default: the listen address)")
+	f.StringVar(&o.cluster, "cluster", "", "run as a cluster node with this ticket directory, creating the store if missing; see graven cluster")
+	f.StringVar(&o.clusterListen, "cluster-listen", "", "address and port to listen on for other nodes (default: the address in the ticket)")
+	f.StringVar(&o.tenants, "tenants", "", "directory with one store per tenant, each served by its own process under /t/NAME; see docs/tenants.md")
+	f.StringVar(&o.apart, "apart", "W0", "minimum isolation level for serving a tenant: W0 (own process), W1 (also sandboxed) or W2 (also immutable files)")
+	f.StringVar(&o.part, "part", "", "")
+	_ = f.MarkHidden("part") // for processes that --tenants starts
+	f.Float64Var(&o.rate, "rate", 0, "maximum requests, and PostgreSQL statements, per second for each caller; anonymous readers count by address (0: no limit)")
+	f.Var(&o.proxies, "trusted-proxy", "IP address or CIDR network of a reverse proxy whose X-Forwarded-For header gives the address of anonymous readers; may be repeated")
+	return cmd
+}
+
+// EndWithin is how long a server that ends waits for requests that are under way.
+const EndWithin = 30 * time.Second
+
+// check refuses to serve others in the clear, or without a way to know them.
+func (o *serveOptions) check() error {
+	here, err := target.OnThisMachine(o.listen)
+	if err != nil {
+		return err
+	}
+	encrypted := o.tls.Cert != "" && o.tls.Key != ""
+	switch {
+	case !slices.Contains([]string{"W0", "W1", "W2"}, o.apart):
+		return cli.Usage("--apart %q: expected W0, W1 or W2", o.apart)
+	case o.apart != "W0" && o.tenants == "":
+		return cli.Usage("--apart sets the isolation level of tenants, so it requires --tenants")
+	case o.edges != "" && o.tenants+o.cluster != "":
+		return cli.Usage("--edges works only for a standalone store, not with --tenants or --cluster")
+	case (o.tls.Cert == "") != (o.tls.Key == ""):
+		return cli.Usage("--tls-cert and --tls-key must be used together")
+	case o.tls.ClientCAs != "" && !encrypted:
+		return cli.Usage("--tls-client-ca requires --tls-cert and --tls-key")
+	case (o.issuer == "") != (o.audience == ""):
+		return cli.Usage("--oidc-issuer and --oidc-audience must be used together")
+	case !here && !(encrypted && (o.tokenFile != "" || o.tls.ClientCAs != "" || o.issuer != "")):
+		return cli.WithHint(
+			cli.Usage("--listen %q is reachable from other machines, so it requires TLS and a way to authenticate clients (--token-file, --tls-client-ca or --oidc-issuer)", o.listen),
+			"To try it out, create a self-signed certificate and a token:\n"+
+				"  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -keyout tls.key -out tls.crt -subj \"/CN=$(hostname)\" -addext \"subjectAltName=DNS:$(hostname),DNS:localhost,IP:127.0.0.1\"\n"+
+				"  (umask 077; head -c 20 /dev/urandom | base64 > token)\n"+
+				"  graven serve --listen "+o.listen+" --tls-cert tls.crt --tls-key tls.key --token-file token",
+		)
+	}
+	if o.sqlListen != "" {
+		here, err := target.OnThisMachine(o.sqlListen)
+		if err != nil {
+			return cli.Usage("--sql-listen %q: expected an address and a port, such as 127.0.0.1:5432", o.sqlListen)
+		}
+		if !here && (!encrypted || o.tokenFile == "") {
+			return cli.Usage("--sql-listen %q is reachable from other machines, so it requires --tls-cert, --tls-key and --token-file", o.sqlListen)
+		}
+	}
+	return checkDebug(o.debug)
+}
+
+// checkDebug refuses to show others what is in memory.
+func checkDebug(address string) error {
+	if address == "" {
+		return nil
+	}
+	if here, err := target.OnThisMachine(address); err != nil || !here {
+		return errors.Join(err, cli.Usage("--debug-listen %q: expected 127.0.0.1, [::1] or localhost, because profiles expose the contents of memory", address))
+	}
+	return nil
+}
+
+func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
+	if o.part != "" {
+		return takePart(ctx, a, &o)
+	}
+	if err := o.check(); err != nil {
+		return err
+	}
+	if o.tenants != "" {
+		return serveTenants(ctx, a, &o)
+	}
+	options, secure, err := servedBy(ctx, a, &o)
+	if err != nil {
+		return err
+	}
+	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
+		return err
+	}
+	o.store.LockWait = a.Conf.LockWait
+	if o.cluster != "" && a.Conf.SignerSocket != "" {
+		return cli.Usage("--signer-socket works only for a standalone store: each cluster node does its own signing")
+	}
+	if o.store, err = target.WithKeys(ctx, a, o.store); err != nil {
+		return err
+	}
+	store, leave, err := openServed(ctx, a, &o, &options)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	if o.cluster == "" {
+		o.cosign.Logger = slog.New(slog.NewTextHandler(a.Err, nil))
+		options.Cosigning = cosign.New(o.cosign)
+		defer options.Cosigning.Close()
+	}
+	if o.console {
+		options.Console = console.New(hostOf(o.url))
+	}
+	handler, tables, err := newHandler(ctx, store, options, &o)
+	if err != nil {
+		return err
+	}
+	defer handler.Close()
+	l, err := net.Listen("tcp", o.listen)
+	if err != nil {
+		return err
+	}
+	l = netutil.LimitListener(l, maxConnections())
+	said := map[string]string{"url": o.scheme() + "://" + l.Addr().String()}
+	tables.url = cmp.Or(strings.TrimSuffix(o.url, "/"), said["url"])
+	if o.console {
+		said["web"] = tables.url + console.Path
+	}
+	if o.tokenFile == "" {
+		said["token"] = options.Token
+	}
+	if o.debug != "" {
+		debug, err := net.Listen("tcp", o.debug)
+		if err != nil {
+			return errors.Join(err, l.Close())
+		}
+		said["debug"] = "http://" + debug.Addr().String()
+		go func() { _ = http.Serve(debug, debugging(handler)) }() // until it is closed
+		defer debug.Close()
+	}
+	if o.sqlListen != "" {
+		forSQL, err := net.Listen("tcp", o.sqlListen)
+		if err != nil {
+			return errors.Join(err, l.Close())
+		}
+		defer tables.serve(ctx, forSQL, options.Token, secure, false)()
+		said["sql"] = "postgres://" + sqlAdmin + "@" + forSQL.Addr().String() + "/main"
+	}
+	if err := sayServed(a, said); err != nil {
+		return errors.Join(err, l.Close())
+	}
+	until, failed := ctx, func() error { return nil }
+	if n, ok := store.(*node); ok {
+		var end context.CancelFunc
+		until, end = context.WithCancel(ctx)
+		defer end()
+		failed = n.endsWith(until, end)
+	}
+	return errors.Join(serveUntil(until, l, handler, secure, o.drain, func(ctx context.Context) {
+		handler.Drain()
+		leave(ctx)
+	}), failed())
+}
+
+// hostOf is the name in an address; empty if it has none.
+func hostOf(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
+}
+
+// scheme is that of the server's address.
+func (o *serveOptions) scheme() string {
+	if o.tls.Cert != "" {
+		return "https"
+	}
+	return "http"
+}
+
+// sayServed says where the server answers.
+func sayServed(a *cli.App, said map[string]string) error {
+	return a.Print(said, func(w io.Writer) {
+		for _, name := range []string{"url", "token", "sql", "debug", "web"} {
+			if text, ok := said[name]; ok {
+				fmt.Fprintf(w, "%-6s %s\n", name, text)
+			}
+		}
+	})
+}
+
+// servedBy is what the flags say of who may ask, and how.
+func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.Options, secure *tls.Config, err error) {
+	options = server.Options{PublicLogs: o.publicLogs, Rate: o.rate, Origins: o.origins}
+	if options.Token, err = target.ReadToken(o.tokenFile); err != nil {
+		return options, nil, err
+	}
+	if o.edges != "" {
+		list := &edgeList{name: o.edges, talk: a.Talk}
+		if err := list.load(); err != nil {
+			return options, nil, err
+		}
+		options.Edges = list.now
+	}
+	if o.issuer != "" {
+		// The tenant gateway gives up its access to files before the provider may first answer.
+		_, _ = x509.SystemCertPool() // it is loaded once; a failure is reported by the first fetch
+		// Requests that arrive while the server drains still need keys.
+		if options.OIDC, err = server.StartOIDC(context.WithoutCancel(ctx), o.issuer, o.audience, slog.New(slog.NewTextHandler(a.Err, nil))); err != nil {
+			return options, nil, cli.Usage("--oidc-issuer: %w", err)
+		}
+	}
+	if o.tls.Cert != "" {
+		o.tls.Report = func(err error) { a.Talk("%v", err) }
+		secure, err = o.tls.Config()
+	}
+	return options, secure, err
+}
+
+// newHandler answers requests from a store, also in SQL.
+func newHandler(ctx context.Context, store server.Store, options server.Options, o *serveOptions) (*server.Server, *databases, error) {
+	tables := &databases{open: map[string]*database{}, rate: o.rate, timeout: o.sqlTimeout, readCommitted: o.readCommitted}
+	options.SQL, options.TrustedProxies = tables.answer, o.proxies
+	handler, err := server.New(store, options)
+	if err != nil {
+		return nil, nil, err
+	}
+	tables.server = handler
+	names, err := store.Vaults(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(names) >= manyVaults && os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(4 * runtime.NumCPU())
+	}
+	return handler, tables, nil
+}
+
+// offered is a store behind a server, which the command closes.
+type offered interface {
+	server.Store
+	Close() error
+}
+
+// openServed opens the store of this machine alone, or as a node of a cluster. Leave is to be
+// called when no new requests should come.
+func openServed(ctx context.Context, a *cli.App, o *serveOptions, options *server.Options) (s offered, leave func(context.Context), err error) {
+	if o.cluster != "" {
+		n, err := openNode(ctx, a, o)
+		if err != nil {
+			return nil, nil, err
+		}
+		options.Cluster = n
+		return n, n.leave, nil
+	}
+	if err := target.OfNoCluster(a.Conf.Store); err != nil {
+		return nil, nil, err
+	}
+	open := local.Open
+	if o.edges != "" {
+		open = local.OpenForSync // a centre needs no vault of its own
+	}
+	store, err := open(ctx, a.Conf.Store, o.store)
+	if err != nil {
+		return nil, nil, err
+	}
+	return store, func(context.Context) {}, openVaults(ctx, a, store)
+}
+
+// openVaults opens all vaults of a store. It closes the store if that cannot be.
+func openVaults(ctx context.Context, a *cli.App, store *graven.Store) error {
+	names, err := store.Vaults(ctx)
+	if err != nil {
+		return errors.Join(err, store.Close())
+	}
+	for _, name := range names {
+		if _, err := store.Vault(ctx, name); err != nil { // the others are served all the same
+			a.Talk("vault %s is not served: %s", name, cli.OneLine(err.Error()))
+		}
+	}
+	return nil
+}
+
+// debugging answers with metrics and profiles.
+func debugging(s *server.Server) http.Handler {
+	mux := profiles()
+	mux.Handle("GET /metrics", s.Metrics())
+	return mux
+}
+
+func profiles() *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	return mux
+}
+
+// manyVaults sync their logs at the same time so often that the runtime needs more processors
+// than there are: a goroutine that waits for a disk keeps its own for a while.
+const manyVaults = 16
+
+// maxConnections leaves half of the files that this process may have open to the store. Whoever
+// comes when there are so many waits.
+func maxConnections() int {
+	var files syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+		return 512
+	}
+	return int(min(files.Cur, 1<<20)/2) + 1
+}
+
+// serveUntil answers requests until ctx ends, and then those that are under way. It calls leave when
+// no new ones should come.
+func serveUntil(ctx context.Context, l net.Listener, handler http.Handler, secure *tls.Config, drain time.Duration, leave func(context.Context)) error {
+	h := &http.Server{Handler: server.CloseExpiredConnections(handler), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, Protocols: new(http.Protocols), TLSConfig: secure}
+	h.Protocols.SetHTTP1(true)
+	h.Protocols.SetHTTP2(true)
+	h.Protocols.SetUnencryptedHTTP2(secure == nil) // for gRPC
+	ended := make(chan error, 1)
+	go func() {
+		if secure != nil {
+			ended <- h.ServeTLS(l, "", "")
+			return
+		}
+		ended <- h.Serve(l)
+	}()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+	leave(ctx)
+	select { // who directs requests here hears of it before they are refused
+	case <-time.After(drain):
+	case err := <-ended:
+		return err
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), EndWithin)
+	defer cancel()
+	if err := h.Shutdown(last); err != nil {
+		return errors.Join(fmt.Errorf("requests were cut off after %v: %w", EndWithin, err), h.Close())
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package serve
+
+import (
+	"errors"
+	"maps"
+	"math"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/cli"
+)
+
+// maxBatchBytes is the largest value of --batch-bytes that the store honours.
+const maxBatchBytes = 512 << 20
+
+// idleFlags returns a note for each harmless flag of serve that has no effect with the others.
+func (o *serveOptions) idleFlags(f *pflag.FlagSet) []string {
+	if o.part != "" {
+		return nil // the supervisor has printed them
+	}
+	tenants := o.tenants != ""
+	return notesWhere(map[string]bool{
+		"--apart has no effect without --tenants":                                                   f.Changed("apart") && !tenants,
+		"--witness-timeout has no effect with --tenants or --cluster, where no witnesses are asked": f.Changed("witness-timeout") && (tenants || o.cluster != ""),
+		"--console has no effect with --tenants, which has no console":                              f.Changed("console") && o.console && tenants,
+		"--lock-wait has no effect with --tenants, where each worker waits 10s for its store":       f.Changed("lock-wait") && tenants,
+		"--batch-bytes has no effect above 512 MiB, which is used instead":                          o.store.BatchBytes > maxBatchBytes,
+	})
+}
+
+// notesWhere returns the notes that apply, in order.
+func notesWhere(applies map[string]bool) []string {
+	maps.DeleteFunc(applies, func(_ string, yes bool) bool { return !yes })
+	return slices.Sorted(maps.Keys(applies))
+}
+
+// checkFlags refuses values of serve's flags that make no sense, and flags that promise what the
+// server would not do.
+func (o *serveOptions) checkFlags(f *pflag.FlagSet) error {
+	switch {
+	case o.clusterListen != "" && o.cluster == "":
+		return cli.Usage("--cluster-listen sets the address for other nodes, so it requires --cluster")
+	case f.Changed("store") && o.tenants != "":
+		return cli.Usage("--store and --tenants cannot be used together: each tenant's store is a directory in %s", o.tenants)
+	case math.IsNaN(o.rate) || math.IsInf(o.rate, 0):
+		return cli.Usage("--rate %v: expected a number of requests per second, or 0 for no limit", o.rate)
+	}
+	for _, name := range []string{"rate", "drain", "sql-timeout", "witness-timeout", "batch-ops", "batch-bytes", "queue", "cache-bytes"} {
+		if value := f.Lookup(name).Value.String(); strings.HasPrefix(value, "-") {
+			return cli.Usage("--%s %s: expected a value that is not negative", name, value)
+		}
+	}
+	if o.url != "" {
+		u, err := url.Parse(o.url)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(o.url, "?#") {
+			return cli.Usage("--public-url %q: expected a URL such as https://ledger.example.com or https://example.com/graven", o.url)
+		}
+	}
+	for _, origin := range o.origins {
+		if err := checkOrigin(origin); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkOrigin refuses a value of --allow-origin that no browser would send in its Origin header.
+func checkOrigin(origin string) error {
+	if origin == "null" { // sent by pages that were opened from a file
+		return nil
+	}
+	u, err := url.Parse(origin)
+	if err != nil || u.Scheme == "" || u.Host == "" || strings.Contains(origin, "*") {
+		return cli.Usage("--allow-origin %q: expected a scheme and a host without wildcards, such as https://app.example.com", origin)
+	}
+	defaultPort := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
+	if sent := u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPort); sent != origin {
+		return cli.Usage("--allow-origin %q would never match: browsers send this origin as %s", origin, sent)
+	}
+	return nil
+}
+
+// proxyList is the value of --trusted-proxy. It implements [pflag.Value].
+type proxyList []netip.Prefix
+
+func (l *proxyList) Type() string { return "strings" }
+
+func (l *proxyList) String() string {
+	var texts []string
+	for _, network := range *l {
+		texts = append(texts, network.String())
+	}
+	return strings.Join(texts, ",")
+}
+
+func (l *proxyList) Set(list string) error {
+	for text := range strings.SplitSeq(list, ",") {
+		text = strings.TrimSpace(text)
+		network, err := netip.ParsePrefix(text)
+		if address, other := netip.ParseAddr(text); other == nil {
+			address = address.Unmap()
+			network, err = address.Prefix(address.BitLen())
+		}
+		if err != nil || network.Addr().Is4In6() { // clients are compared as plain IPv4
+			return errors.New("an IP address or a network, such as 127.0.0.1 or 10.0.0.0/8")
+		}
+		*l = append(*l, network)
+	}
+	return nil
+}

@@ -1,0 +1,229 @@
+package serve
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net"
+	"net/url"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/net/netutil"
+
+	"graven"
+	"graven/server"
+	"graven/sql"
+	"graven/sql/sqlstate"
+	"graven/sql/wire"
+)
+
+// sqlAdmin is the user of SQL whose password is the server's own token.
+const sqlAdmin = "admin"
+
+// databases are the vaults of a server as databases. Each is made when somebody asks for it first.
+type databases struct {
+	server  *server.Server
+	url     string        // of the server, as others reach it
+	rate    float64       // statements a second of each user; 0: any number
+	timeout time.Duration // of statements; 0: none
+
+	readCommitted bool // see sql.Options
+
+	mu   sync.Mutex
+	open map[string]*database // guarded by mu: by vault
+}
+
+// database is a vault for SQL. A cluster may make its replica here anew, so each statement brings the present one.
+type database struct {
+	*sql.DB
+	server *server.Server
+	vault  atomic.Pointer[graven.Vault]
+}
+
+// View implements [sql.Ledger].
+func (d *database) View() sql.View { return sql.Vault{Vault: d.vault.Load()}.View() }
+
+// Commit implements [sql.Ledger].
+func (d *database) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+	if err := wire.MayWrite(ctx); err != nil {
+		return nil, err
+	}
+	v := d.vault.Load()
+	if err := d.server.CanWait(v); err != nil {
+		return nil, err
+	}
+	return v.Commit(ctx, tx)
+}
+
+// confirm waits for the vault's witnesses, where receipts do.
+func (d *database) confirm(ctx context.Context, seq uint64) error {
+	_, err := d.server.Witnessed(ctx, d.vault.Load(), seq, 0)
+	return err
+}
+
+// StageBytes implements [sql.Ledger].
+func (d *database) StageBytes(ctx context.Context, b []byte, class string) (graven.Content, error) {
+	return d.vault.Load().StageBytes(ctx, b, class)
+}
+
+// Await implements [sql.Ledger].
+func (d *database) Await(ctx context.Context, seq uint64) error {
+	return sql.Vault{Vault: d.vault.Load()}.Await(ctx, seq)
+}
+
+// enter lets a user of SQL into a vault. His password is a token, as it would be in a request.
+func (ds *databases) enter(ctx context.Context, name, user, password string) (*wire.Guest, error) {
+	guest, err := ds.server.Guest(ctx, name, password)
+	if err != nil {
+		return nil, loginError(user, err)
+	}
+	return ds.connect(ctx, guest)
+}
+
+// enterAs is enter for a user whose ID token the tenant gateway has verified.
+func (ds *databases) enterAs(ctx context.Context, name, user, credential string) (*wire.Guest, error) {
+	guest, err := ds.server.GatewayGuest(ctx, name, credential)
+	if err != nil {
+		return nil, loginError(user, err)
+	}
+	return ds.connect(ctx, guest)
+}
+
+// connect opens the database of a guest who has logged in.
+func (ds *databases) connect(ctx context.Context, guest *server.Guest) (*wire.Guest, error) {
+	db, actor, may, err := ds.admit(ctx, guest)
+	if err != nil {
+		return nil, errors.Join(err, guest.Show(ctx, func() server.Shown {
+			return server.Shown{Query: "connect", Outcome: sqlstate.Of(err)}
+		}))
+	}
+	return &wire.Guest{DB: db, Actor: actor, May: may, Reads: guest.Reads, Bind: guest.Bind, Shown: func(ctx context.Context, what func() wire.Shown) error {
+		return guest.Show(ctx, func() server.Shown { return server.Shown(what()) })
+	}}, nil
+}
+
+// identifyWith lets the tenant gateway verify the ID tokens that SQL clients give as passwords. It returns nil without a provider.
+func identifyWith(provider *server.OIDC) func(context.Context, string) (string, error) {
+	if provider == nil {
+		return nil
+	}
+	return func(ctx context.Context, password string) (string, error) {
+		credential, err := server.GatewayTokenCredential(ctx, password, provider)
+		if err != nil {
+			return "", loginError("", err)
+		}
+		return credential, nil
+	}
+}
+
+// cannotConnectNow is PostgreSQL's code for a login that may succeed later.
+const cannotConnectNow = "57P03"
+
+// loginError tells a password that is wrong from one that cannot be checked at the moment.
+func loginError(user string, err error) error {
+	if errors.Is(err, graven.ErrBusy) {
+		return sqlstate.New(cannotConnectNow, "%v", err)
+	}
+	return wrongPassword(user)
+}
+
+func wrongPassword(user string) error {
+	return sqlstate.New(sqlstate.BadPassword, "password authentication failed for user %q: the password must be an access token for this server", user)
+}
+
+// answer runs SQL that comes over HTTP.
+func (ds *databases) answer(ctx context.Context, guest *server.Guest, body []byte) (any, error) {
+	db, actor, may, err := ds.admit(ctx, guest)
+	if err != nil {
+		return nil, err
+	}
+	if ds.timeout > 0 {
+		var end context.CancelFunc
+		ctx, end = context.WithTimeout(ctx, ds.timeout)
+		defer end()
+	}
+	bound, stop := guest.Bind(ctx)
+	defer stop()
+	answer, err := wire.AnswerJSON(bound, db, actor, may, guest.Keep, body)
+	if err != nil && bound.Err() != nil && ctx.Err() == nil && sqlstate.Of(err) != sqlstate.Unknown {
+		return nil, context.Cause(bound) // the credential has expired
+	}
+	return answer, err
+}
+
+// admit opens the database that a guest wants. may is asked before each statement.
+func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB, actor string, may func(context.Context, sql.Need) error, err error) {
+	name := guest.Vault()
+	v, actor, _, err := guest.EnterTables(ctx, false)
+	if errors.Is(err, graven.ErrNoVault) {
+		return nil, "", nil, sqlstate.New(sqlstate.NoDatabase, "database %q does not exist: a database is a vault of this server", name)
+	}
+	if err != nil {
+		return nil, "", nil, sqlstate.New(sqlstate.BadAuthorization, "%v", err)
+	}
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	d := ds.open[name]
+	if d == nil {
+		d = &database{server: ds.server}
+		d.vault.Store(v)
+		if d.DB, err = sql.Open(d, sql.Options{Rand: rand.Reader, Now: time.Now, Name: name, ReadCommitted: ds.readCommitted, Confirm: d.confirm, ProofURL: func(query string) string {
+			return ds.url + "/sql/" + url.PathEscape(name) + "/proof?" + url.Values{"query": {query}}.Encode()
+		}}); err != nil {
+			return nil, "", nil, err
+		}
+		ds.open[name] = d
+	}
+	return d.DB, actor, func(ctx context.Context, what sql.Need) error {
+		if what == sql.ToAudit {
+			return guest.Audit(ctx)
+		}
+		v, _, limits, err := guest.EnterTables(ctx, what == sql.ToWrite)
+		if err != nil {
+			return err
+		}
+		if d.vault.Store(v); limits != nil {
+			return restriction(limits)
+		}
+		return nil
+	}, nil
+}
+
+// restriction translates a guest's limits for a SQL session, which enforces them.
+func restriction(limits *server.TableLimits) *sql.RestrictedError {
+	actions := map[string]sql.Action{
+		"select": sql.ActionSelect, "insert": sql.ActionInsert, "update": sql.ActionUpdate, "delete": sql.ActionDelete, "ddl": sql.ActionDDL,
+	}
+	rights := &sql.RestrictedError{Tables: make(map[string]sql.Action, len(limits.Tables)), Keys: limits.Keys, Proofs: limits.Proofs}
+	for _, t := range limits.Tables {
+		for _, name := range t.Actions {
+			rights.Tables[t.Table] |= actions[name]
+		}
+	}
+	return rights
+}
+
+// serve answers clients of PostgreSQL until end is called.
+func (ds *databases) serve(ctx context.Context, l net.Listener, token string, secure *tls.Config, led bool) (end func()) {
+	return answerSQL(ctx, l, wire.Options{
+		Enter: ds.enter, EnterAs: ds.enterAs, TLS: secure, Led: led, Secret: func(user string) (string, bool) { return token, user == sqlAdmin },
+		Rate: ds.rate, Timeout: ds.timeout,
+	})
+}
+
+// answerSQL answers clients of PostgreSQL until end is called.
+func answerSQL(ctx context.Context, l net.Listener, o wire.Options) (end func()) {
+	o.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	l = netutil.LimitListener(l, maxConnections()/2) // requests have as many again, and more
+	w := wire.New(o)
+	go func() { _ = w.Serve(ctx, l) }() // until the listener is closed
+	return func() {
+		_ = l.Close()
+		w.Close()
+	}
+}

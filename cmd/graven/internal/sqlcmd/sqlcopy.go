@@ -1,0 +1,147 @@
+package sqlcmd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/sqlscript"
+	"graven/sql"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"graven/textfile"
+)
+
+// copyFrom runs a COPY FROM. line is the script's line that an error is about.
+func copyFrom(ctx context.Context, a *cli.App, s sqlSession, st *syntax.Copy, c *sqlscript.Command) (line int, err error) {
+	in, err := s.CopyIn(st)
+	if err != nil {
+		return c.Line, err
+	}
+	defer func() { err = errors.Join(err, in.Close()) }()
+	data := c.Data
+	if data == nil {
+		file, err := copyInput(ctx, a, c.File)
+		if err != nil {
+			return c.Line, err
+		}
+		defer file.Close()
+		if data = file; !st.Binary && st.Encoding == nil {
+			data = textfile.NewReader(file)
+		}
+	}
+	counted := &copyProgress{Reader: data, bar: a.NewProgress("copying")}
+	defer counted.bar.End()
+	// The session's notices come from another goroutine, so progress is shown only between batches.
+	tag, err := in.Load(ctx, counted, sql.CopyControl{Check: counted.show})
+	if err == nil {
+		a.Talk("%s", tag)
+		return c.Line, nil
+	}
+	err = in.Told(err)
+	switch line, _ = in.Failed(); {
+	case line == 0:
+		return c.Line, err
+	case c.Data != nil:
+		return c.DataLine + line - 1, err
+	case c.File != "":
+		return c.Line, fmt.Errorf("%s: line %d: %w", c.File, line, err)
+	}
+	return c.Line, fmt.Errorf("standard input: line %d: %w", line, err)
+}
+
+// copyInput opens the file of a \copy, or standard input if there is none.
+func copyInput(ctx context.Context, a *cli.App, file string) (io.ReadCloser, error) {
+	if file != "" {
+		return cli.OpenInput(ctx, expandHome(file))
+	}
+	if cli.IsTerminal(a.In) {
+		a.Talk("Type the rows; end them with Ctrl-D.")
+		return cli.UntilDone(ctx, a.In), nil
+	}
+	return a.Input(ctx, nil, 0)
+}
+
+// copyProgress counts the bytes that a COPY has read.
+type copyProgress struct {
+	io.Reader
+	bar  *cli.ProgressBar
+	done int64
+}
+
+func (c *copyProgress) Read(p []byte) (int, error) {
+	n, err := c.Reader.Read(p)
+	c.done += int64(n)
+	return n, err
+}
+
+func (c *copyProgress) show() error {
+	c.bar.Show(0, c.done, -1)
+	return nil
+}
+
+// copyTo runs a COPY TO, into a file or, if file is empty, to standard output.
+func copyTo(ctx context.Context, a *cli.App, s sqlSession, st *syntax.Copy, file string) (err error) {
+	if err := s.refresh(ctx); err != nil {
+		return err
+	}
+	out, err := s.CopyOut(st)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, out.Close()) }()
+	to := a.Out
+	if file != "" {
+		f, failed := os.Create(expandHome(file))
+		if failed != nil {
+			return failed
+		}
+		defer func() { err = errors.Join(err, f.Close()) }()
+		to = f
+	} else if a.JSON() || a.CSV() {
+		a.Talk("note: --output has no effect on COPY, which has its own FORMAT option")
+	}
+	terminal := cli.ReachesTerminal(to)
+	if terminal && st.Binary {
+		return cli.Usage("binary COPY data is not shown on a terminal; redirect it to a file")
+	}
+	w := bufio.NewWriterSize(to, 64<<10)
+	tag, err := out.Run(ctx, func(data []byte) error {
+		if terminal {
+			data = []byte(cli.EscapeText(string(data), "\t\n"))
+		}
+		_, err := w.Write(data)
+		return err
+	})
+	if err == nil {
+		err = w.Flush()
+	}
+	if err == nil {
+		a.Talk("%s", tag)
+	}
+	return err
+}
+
+// expandHome replaces ~/ at the start of a file name, as psql does.
+func expandHome(name string) string {
+	if rest, found := strings.CutPrefix(name, "~/"); found {
+		if home, err := os.UserHomeDir(); err == nil {
+			return filepath.Join(home, rest)
+		}
+	}
+	return name
+}
+
+// interruption returns the context's error in place of the SQL error that a signal has caused.
+func interruption(ctx context.Context, err error) error {
+	if ctx.Err() != nil && sqlstate.Of(err) == sqlstate.Canceled {
+		return ctx.Err()
+	}
+	return err
+}

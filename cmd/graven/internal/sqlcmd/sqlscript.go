@@ -1,0 +1,143 @@
+package sqlcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/sqlscript"
+	"graven/sql"
+	"graven/sql/syntax"
+	"graven/textfile"
+)
+
+// scriptSource says how errors refer to a script.
+type scriptSource struct {
+	file     string // empty: standard input, or an argument
+	numbered bool   // errors name their line
+}
+
+// runArgument runs the statements in a command-line argument.
+func runArgument(ctx context.Context, a *cli.App, text string) error {
+	source := scriptSource{numbered: strings.Contains(strings.TrimSpace(text), "\n")}
+	return runScript(ctx, a, strings.NewReader(text), source, sqlscript.Options{Argument: true})
+}
+
+// runFile runs the script in a file, or for "-" on standard input.
+func runFile(ctx context.Context, a *cli.App, name string) error {
+	in, err := a.Input(ctx, []string{name}, 0)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	source := scriptSource{numbered: true}
+	if name != "-" {
+		source.file = name
+	}
+	return runScript(ctx, a, textfile.NewReader(in), source, sqlscript.Options{OnStdin: name == "-"})
+}
+
+// runScript runs commands until one fails. A syntax error in the part that is read ahead lets none run.
+func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSource, o sqlscript.Options) error {
+	writes := false
+	o.Inspect = func(st sql.Statement) { writes = writes || sql.Writes(st) }
+	script, err := sqlscript.Open(in, o)
+	if err != nil {
+		return source.unreadable(err)
+	}
+	if a.Conf.Server != "" && writes {
+		return cli.Usage("with --server, graven sql can only read; to change tables, use psql with the address given to graven serve --sql-listen")
+	}
+	writes = writes || !script.Whole()
+	return withSQL(ctx, a, writes, func(ctx context.Context, s sqlSession) error {
+		for {
+			c, err := script.Next()
+			if errors.Is(err, io.EOF) {
+				break
+			} else if err != nil {
+				return source.unreadable(err)
+			}
+			if line, err := runCommand(ctx, a, s, &c); err != nil {
+				return source.failed(ctx, line, err)
+			}
+		}
+		if writes && s.Status() != 'I' {
+			a.Talk("note: the statements end inside a transaction, so its changes were rolled back; add COMMIT to keep them")
+		}
+		return nil
+	})
+}
+
+// runCommand runs one command of a script. line is the script's line that an error is about.
+func runCommand(ctx context.Context, a *cli.App, s sqlSession, c *sqlscript.Command) (line int, err error) {
+	if err := ctx.Err(); err != nil {
+		return c.Line, err
+	}
+	switch c.Kind {
+	case sqlscript.Skip:
+		a.Talk("note: skipped, because the vault is the database: %.100s", cli.OneLine(c.Text))
+		return c.Line, nil
+	case sqlscript.Connect:
+		return c.Line, reconnect(ctx, a, s, c.Text)
+	}
+	st, err := c.Parse()
+	if err != nil {
+		return c.Line, err
+	}
+	switch cp, isCopy := st.Statement.(*syntax.Copy); {
+	case !isCopy:
+		return c.Line, oneStatement(ctx, a, s, st)
+	case cp.From:
+		return copyFrom(ctx, a, s, cp, c)
+	default:
+		return c.Line, copyTo(ctx, a, s, cp, c.File)
+	}
+}
+
+// reconnect resets the session, as a new connection of psql would.
+func reconnect(ctx context.Context, a *cli.App, s sqlSession, database string) error {
+	if s.Status() != 'I' {
+		return errors.New(`\connect would roll back the open transaction; add COMMIT or ROLLBACK before it`)
+	}
+	if database != "" && database != a.Conf.Vault {
+		a.Talk(`note: \connect %s continues in vault %s; choose the vault with --vault`, cli.OneLine(database), a.Conf.Vault)
+	}
+	p, err := s.Prepare(sql.Statement{Statement: &syntax.Discard{What: "all"}}, nil)
+	if err != nil {
+		return err
+	}
+	_, err = p.Run(ctx, nil, nil)
+	return errors.Join(err, p.Close())
+}
+
+// unreadable turns a mistake in the script into a usage error.
+func (s scriptSource) unreadable(err error) error {
+	if mistake, ok := errors.AsType[*sqlscript.Error](err); ok {
+		return cli.Usage("%w", s.at(mistake.Line, mistake.Err))
+	}
+	if s.file == "" {
+		return cli.TextError("the SQL script", err)
+	}
+	return cli.TextError(s.file, err)
+}
+
+// failed adds the line to the error of a command.
+func (s scriptSource) failed(ctx context.Context, line int, err error) error {
+	if _, mistake := errors.AsType[*sqlscript.Error](err); mistake {
+		return s.unreadable(err)
+	}
+	return s.at(line, interruption(ctx, err))
+}
+
+func (s scriptSource) at(line int, err error) error {
+	switch {
+	case !s.numbered:
+		return err
+	case s.file != "":
+		return fmt.Errorf("%s: line %d: %w", s.file, line, err)
+	}
+	return fmt.Errorf("line %d: %w", line, err)
+}

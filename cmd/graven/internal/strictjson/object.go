@@ -1,0 +1,177 @@
+package strictjson
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"graven/cmd/graven/internal/cli"
+)
+
+// Object is a JSON object whose members are taken one by one. It is read strictly:
+// encoding/json would take a name in any case, the last of two members with one
+// name, null for nothing, and half of a surrogate pair for U+FFFD. What somebody
+// wrote and nobody reads must not look as if it held.
+type Object struct {
+	members map[string]json.RawMessage // not taken yet
+	known   []string                   // that were asked for
+	Err     error                      // the first
+}
+
+// maxMembers is more fields than any op has. It bounds the memory for one long line.
+const maxMembers = 64
+
+// ParseObject reads text that is one JSON object.
+func ParseObject(text []byte) (*Object, error) {
+	o := &Object{members: map[string]json.RawMessage{}}
+	if len(text) > 1<<20 && text[0] == '{' && !json.Valid(text) {
+		// The decoder would copy a long line several times before it found the error.
+		return nil, broken(json.Unmarshal(text, new(struct{})))
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+		return nil, cli.Usage("expected one JSON object {…}, got %s", cli.Shortened(text))
+	}
+	for d.More() {
+		t, err := d.Token()
+		name, _ := t.(string)
+		var value json.RawMessage
+		if err == nil {
+			err = d.Decode(&value)
+		}
+		if err != nil {
+			return nil, broken(err)
+		}
+		if _, twice := o.members[name]; twice {
+			return nil, cli.Usage("field %q appears twice", name)
+		}
+		if len(o.members) == maxMembers {
+			return nil, cli.Usage("the object has more than %d fields", maxMembers)
+		}
+		o.members[name] = value
+	}
+	if _, err := d.Token(); err != nil {
+		return nil, broken(err)
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return nil, cli.Usage("expected one JSON object with nothing after it")
+	}
+	return o, nil
+}
+
+func broken(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return cli.Usage("invalid JSON: the object is not closed")
+	}
+	return cli.Usage("invalid JSON: %w", err)
+}
+
+// take removes a member; ok is false if it is not there.
+func (o *Object) take(name string) (value json.RawMessage, ok bool) {
+	o.known = append(o.known, name)
+	value, ok = o.members[name]
+	delete(o.members, name)
+	return value, ok
+}
+
+func (o *Object) fail(name, wanted string, got []byte) {
+	if o.Err == nil {
+		o.Err = cli.Usage("%s: expected %s, got %s", name, wanted, cli.Shortened(got))
+	}
+}
+
+// Text takes a string; nil: it is not there.
+func (o *Object) Text(name string) *string {
+	value, ok := o.take(name)
+	if !ok {
+		return nil
+	}
+	var s string
+	if value[0] != '"' || json.Unmarshal(value, &s) != nil {
+		o.fail(name, "a string", value)
+	} else if !utf8.Valid(value) || halfSurrogate(value) {
+		o.fail(name, "valid Unicode text", value)
+	}
+	return &s
+}
+
+// halfSurrogate reports whether a JSON string has an escape that is half of a pair.
+func halfSurrogate(s []byte) bool {
+	escape := func(at int) rune { // of the form \uXXXX; -1: there is none
+		if at+6 > len(s) || s[at] != '\\' || s[at+1] != 'u' {
+			return -1
+		}
+		n, _ := strconv.ParseUint(string(s[at+2:at+6]), 16, 16)
+		return rune(n)
+	}
+	for i := 0; i < len(s); i++ {
+		if s[i] != '\\' {
+			continue
+		}
+		if r := escape(i); utf16.IsSurrogate(r) {
+			if utf16.DecodeRune(r, escape(i+6)) == utf8.RuneError {
+				return true
+			}
+			i += 6
+		}
+		i++ // the next byte is part of this escape, also where it is a backslash
+	}
+	return false
+}
+
+// Number takes a whole number; nil: it is not there.
+func (o *Object) Number(name string) *uint64 {
+	value, ok := o.take(name)
+	if !ok {
+		return nil
+	}
+	n, err := strconv.ParseUint(string(value), 10, 53)
+	if err != nil {
+		o.fail(name, "a non-negative integer", value)
+	}
+	return &n
+}
+
+// Flag takes a member that is true where it is there.
+func (o *Object) Flag(name string) bool {
+	value, ok := o.take(name)
+	if ok && string(value) != "true" {
+		o.fail(name, "true (or omit the field)", value)
+	}
+	return ok
+}
+
+// Object takes an object; nil: it is not there.
+func (o *Object) Object(name string) *Object {
+	value, ok := o.take(name)
+	if !ok {
+		return nil
+	}
+	inner, err := ParseObject(value)
+	if err != nil {
+		inner = &Object{}
+		if o.Err == nil {
+			o.Err = fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return inner
+}
+
+// End is the first error; a member that nobody took is one.
+func (o *Object) End() error {
+	if o.Err != nil {
+		return o.Err
+	}
+	if left := slices.Sorted(maps.Keys(o.members)); len(left) > 0 {
+		return cli.Usage("unknown field %q; the fields are %s", left[0], strings.Join(o.known, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,14 @@
+// Package target opens the vault that a command works on: one in a local store, or one on the server
+// that --server names.
+//
+// [Ledger] and [View] hide the difference, so that each command is written once. A remote view
+// verifies what it reads against the log's verifier key, which is saved in the user's state directory.
+// [Answered] maps a server's errors to those of a local store, so both give the same exit codes.
+//
+//	return target.WithView(ctx, a, at, func(w target.View) error {
+//		entry, err := w.Get(key)
+//		…
+//	})
+//
+// Commands that need the store's files use [WithStore] or [WithVault], which refuse --server.
+package target

@@ -1,0 +1,168 @@
+package target
+
+import (
+	"context"
+	"io"
+	"iter"
+	"time"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/proof"
+	"graven/record"
+	"graven/server"
+	"graven/sql/changes"
+)
+
+// Ledger is a vault as commands have it before them, so that each is written once: one of the
+// store, or one of a server (remote.go).
+type Ledger interface {
+	Name() string
+	Origin() string
+	VKeys() []string
+	View() View
+	Status() (graven.Status, error)
+
+	// Begin begins a transaction of whoever the settings say. An empty id is none.
+	Begin(id string) (Transaction, error)
+	Stage(ctx context.Context, r io.Reader) (Content, error)
+	Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error)
+	// Admits says whether the vault would take a transaction, and which record its id stands
+	// for already, if any.
+	Admits(tx Transaction) (seq uint64, used bool, err error)
+
+	Snapshots() ([]graven.SnapshotInfo, error)
+	Snapshot(ctx context.Context) (graven.SnapshotInfo, error)
+	DropSnapshot(ctx context.Context, number uint64) error
+	Grants() ([]server.Grant, error)
+	Grant(ctx context.Context, g server.Grant) (seq uint64, err error)
+	Revoke(ctx context.Context, credential string) (seq uint64, err error)
+}
+
+// View is a ledger at one position; see [graven.View].
+type View interface {
+	Seq() uint64
+	Size() uint64
+	Head() proof.Checkpoint
+	Checkpoint() []byte
+	At(seq uint64) (View, error)
+	AtTime(t time.Time) (View, error)
+	Cosigned() (View, error)
+
+	Get(key []byte) (graven.Entry, error)
+	List(q graven.Query) iter.Seq2[graven.Entry, error]
+	History(key []byte) iter.Seq2[graven.Entry, error]
+	Record(seq uint64) ([]byte, error)
+	Ops(seq uint64) ([]record.Op, error)
+	Value(e graven.Entry) (Value, error)
+	// ValueOf opens the value of an op of a record.
+	ValueOf(seq uint64, number int, op *record.Op) (Value, error)
+	Prove(subject string) ([]byte, error)
+	// Tables reads the space of SQL, at this position and earlier ones.
+	Tables() changes.Source
+}
+
+// Value is a value, of which no byte comes that was not hashed.
+type Value interface {
+	io.WriterTo
+	io.ReaderAt
+	Size() uint64
+}
+
+// Content is a value on its way into a transaction.
+type Content interface {
+	ID() record.ID
+	Size() uint64
+	Discard()
+}
+
+// Transaction is one under construction; see [graven.Tx].
+type Transaction interface {
+	// Put sets a key to a value; nil: one without a byte.
+	Put(key []byte, c Content, o graven.PutOptions)
+	Append(c Content, mediaType string)
+	Delete(key []byte, o graven.DeleteOptions)
+	Require(key []byte, c record.Cond)
+	RequireUnchanged(from, to []byte, since uint64)
+	Len() int
+}
+
+// Stored is a vault of the store.
+type Stored struct {
+	*graven.Vault
+	App *cli.App
+}
+
+func (v Stored) View() View                     { return StoredView{v.Vault.View()} }
+func (v Stored) Status() (graven.Status, error) { return v.Vault.Status(), nil }
+
+func (v Stored) Begin(id string) (Transaction, error) {
+	tx := &graven.Tx{ID: id}
+	return storedTx{tx}, v.App.Author(tx)
+}
+
+func (v Stored) Stage(ctx context.Context, r io.Reader) (Content, error) {
+	return v.Vault.Stage(ctx, r)
+}
+
+func (v Stored) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error) {
+	return v.Vault.Commit(ctx, tx.(storedTx).Tx)
+}
+
+func (v Stored) Admits(tx Transaction) (seq uint64, used bool, err error) {
+	t := tx.(storedTx).Tx
+	if err := v.Vault.Admits(t); err != nil || t.ID == "" {
+		return 0, false, err
+	}
+	return v.Used(t.Actor, t.ID)
+}
+
+func (v Stored) Grants() ([]server.Grant, error) { return server.Grants(v.Vault) }
+
+func (v Stored) Grant(ctx context.Context, g server.Grant) (uint64, error) {
+	return g.Put(ctx, v.Vault, v.App.Conf.Actor)
+}
+
+func (v Stored) Revoke(ctx context.Context, credential string) (uint64, error) {
+	return server.Revoke(ctx, v.Vault, v.App.Conf.Actor, credential)
+}
+
+// storedTx is a transaction for the store.
+type storedTx struct{ *graven.Tx }
+
+func (t storedTx) Put(key []byte, c Content, o graven.PutOptions) {
+	v, ok := c.(graven.Content)
+	if !ok {
+		v = graven.Bytes(nil)
+	}
+	t.Tx.Put(key, v, o)
+}
+
+func (t storedTx) Append(c Content, mediaType string) { t.Tx.Append(c.(graven.Content), mediaType) }
+
+// StoredView is a position of a vault of the store.
+type StoredView struct{ *graven.View }
+
+func asView(w *graven.View, err error) (View, error) {
+	if err != nil {
+		return nil, err
+	}
+	return StoredView{w}, nil
+}
+
+func (w StoredView) At(seq uint64) (View, error)      { return asView(w.View.At(seq)) }
+func (w StoredView) AtTime(t time.Time) (View, error) { return asView(w.View.AtTime(t)) }
+func (w StoredView) Cosigned() (View, error)          { return asView(w.View.Cosigned()) }
+
+func (w StoredView) Value(e graven.Entry) (Value, error) { return asValue(w.View.Value(e)) }
+
+func (w StoredView) ValueOf(_ uint64, _ int, op *record.Op) (Value, error) {
+	return asValue(w.View.ValueOf(op))
+}
+
+func asValue(v *graven.Value, err error) (Value, error) {
+	if err != nil {
+		return nil, err
+	}
+	return v, nil
+}

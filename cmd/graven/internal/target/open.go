@@ -1,0 +1,133 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/local"
+	"graven/reads"
+)
+
+// open opens the store, for reading or for writing.
+func open(ctx context.Context, a *cli.App, readOnly bool) (*graven.Store, error) {
+	o, err := WithKeys(ctx, a, graven.Options{
+		ReadOnly: readOnly, LockWait: a.Conf.LockWait,
+		// A command that ends soon records what it was asked for, and no more.
+		SnapshotCommits: -1, SnapshotEvery: -1,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return OpenWith(ctx, a, o)
+}
+
+// OpenWith opens the store of this machine alone.
+func OpenWith(ctx context.Context, a *cli.App, o graven.Options) (*graven.Store, error) {
+	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
+		return nil, err
+	}
+	if err := OfNoCluster(a.Conf.Store); err != nil && !o.ReadOnly {
+		return nil, err
+	}
+	return local.Open(ctx, a.Conf.Store, o)
+}
+
+// WithStore runs fn with the store and closes it.
+func WithStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Store) error) (err error) {
+	if a.Conf.Server != "" {
+		return cli.Usage("this command needs the store's files: run it on the machine that serves %s, with --store DIR", a.Conf.Server)
+	}
+	s, err := open(ctx, a, readOnly)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	return fn(s)
+}
+
+// WithVault runs fn with the chosen vault and closes the store.
+func WithVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vault) error) error {
+	if _, is := reads.Of(a.Conf.Vault); is && !readOnly {
+		return cli.Usage("vault %q is a read ledger: it records who read another vault, and only a server can write to it", a.Conf.Vault)
+	}
+	return WithStore(ctx, a, readOnly, func(s *graven.Store) error {
+		v, err := s.Vault(ctx, a.Conf.Vault)
+		if err != nil {
+			return err
+		}
+		st := v.Status()
+		for _, what := range st.Recovered {
+			a.Talk("recovered: %s", cli.OneLine(what))
+		}
+		for _, what := range st.Notes {
+			a.Talk("note: %s", cli.OneLine(what))
+		}
+		if err := checkRequiredKey(ctx, a, v); err != nil {
+			return err
+		}
+		return fn(v)
+	})
+}
+
+// WithLedger runs fn with the chosen vault, be it of the store or of a server.
+func WithLedger(ctx context.Context, a *cli.App, readOnly bool, fn func(Ledger) error) error {
+	if a.Conf.Server != "" {
+		r, err := Dial(ctx, a)
+		if err != nil {
+			return err
+		}
+		return fn(r)
+	}
+	return WithVault(ctx, a, readOnly, func(v *graven.Vault) error { return fn(Stored{v, a}) })
+}
+
+// WithView runs fn with the vault as of AT (empty: now). What fn prints is
+// buffered.
+func WithView(ctx context.Context, a *cli.App, at string, fn func(View) error) error {
+	return WithLedgerAt(ctx, a, at, func(_ Ledger, w View) error { return fn(w) })
+}
+
+// WithLedgerAt is WithView for who needs the vault too.
+func WithLedgerAt(ctx context.Context, a *cli.App, at string, fn func(Ledger, View) error) error {
+	return WithLedger(ctx, a, true, func(v Ledger) error {
+		w := v.View()
+		if at != "" {
+			var err error
+			if w, err = ViewAt(w, at, a.Now); err != nil {
+				return err
+			}
+		}
+		return a.Buffered(func() error { return fn(v, w) })
+	})
+}
+
+// nodeFile is in the store of each node.
+const nodeFile = "cluster/node.json"
+
+// OfNoCluster refuses to write to the store of a node by itself: the other nodes would not know.
+func OfNoCluster(store string) error {
+	if _, err := os.Stat(filepath.Join(store, nodeFile)); err != nil {
+		return nil // what else is wrong, whoever opens it says
+	}
+	return cli.WithHint(
+		fmt.Errorf("store %s: %w: it belongs to a cluster node", store, graven.ErrReadOnly),
+		"Run it with graven serve --cluster TICKET, and write through a node with --server URL.",
+	)
+}
+
+// Vaults are the names of those that the store or the server has.
+func Vaults(ctx context.Context, a *cli.App) (names []string, err error) {
+	if a.Conf.Server != "" {
+		return RemoteVaults(ctx, a)
+	}
+	err = WithStore(ctx, a, true, func(s *graven.Store) (err error) {
+		names, err = s.Vaults(ctx)
+		return err
+	})
+	return names, err
+}

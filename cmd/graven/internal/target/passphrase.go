@@ -1,0 +1,126 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+
+	"golang.org/x/term"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/local"
+	"graven/signer"
+	"graven/textfile"
+)
+
+// WithKeys adds to a store's options what opens encrypted signing keys and encrypts new ones, and
+// the signer that has those that are not there.
+func WithKeys(ctx context.Context, a *cli.App, o graven.Options) (graven.Options, error) {
+	if a.Conf.SignerSocket != "" {
+		o.Signer = signer.NewClient(a.Conf.SignerSocket)
+	}
+	if a.Conf.PassphraseFile == "" {
+		if !o.ReadOnly { // who reads is asked nothing
+			typed := &typedPassphrase{app: a, ctx: ctx}
+			o.OpenKey, o.SealKey = typed.openKey, typed.sealKey
+		}
+		return o, nil
+	}
+	pass, err := ReadPassphrase("--passphrase-file", a.Conf.PassphraseFile)
+	if err != nil {
+		return o, err
+	}
+	if long := (*textfile.LimitError)(nil); errors.As(pass.CanSeal(), &long) && !o.ReadOnly {
+		a.Talk("note: --passphrase-file %s: %v; only the first %d can open keys that are already encrypted", cli.OneLine(a.Conf.PassphraseFile), long, long.Limit)
+	}
+	o.OpenKey = pass.OpenKey
+	o.SealKey = func(text []byte) ([]byte, error) {
+		if err := pass.CanSeal(); err != nil {
+			return nil, cli.Usage("--passphrase-file %s: %w", a.Conf.PassphraseFile, err)
+		}
+		return pass.SealKey(text)
+	}
+	return o, nil
+}
+
+// ReadPassphrase reads a file with a passphrase.
+func ReadPassphrase(flag, name string) (*local.PassphraseFile, error) {
+	f, err := cli.OpenSecret(flag, name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	pass, err := local.ReadPassphrase(f)
+	if errors.Is(err, local.ErrEmptyPassphrase) {
+		err = cli.Usage("%s %s is empty: expected a passphrase", flag, name)
+	}
+	return pass, err
+}
+
+// typedPassphrase is asked for once, on a terminal, when a key is to be opened.
+type typedPassphrase struct {
+	app *cli.App
+	ctx context.Context
+
+	mu   sync.Mutex // a server opens several vaults at a time
+	pass local.Passphrase
+	good bool // it has opened a key
+}
+
+func (p *typedPassphrase) openKey(name string, file []byte) (text []byte, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.pass == "" {
+		if p.pass, err = Ask(p.ctx, p.app, "Passphrase of the signing keys: "); err != nil {
+			return nil, err
+		}
+	}
+	text, err = p.pass.OpenKey(name, file)
+	p.good = p.good || err == nil
+	return text, err
+}
+
+// sealKey encrypts new keys as the old ones were; they stay plain where none was encrypted.
+func (p *typedPassphrase) sealKey(text []byte) ([]byte, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.good {
+		return text, nil
+	}
+	return p.pass.SealKey(text)
+}
+
+// Ask asks for a passphrase on the terminal, where it is not shown.
+func Ask(ctx context.Context, a *cli.App, what string) (local.Passphrase, error) {
+	in, ok := a.In.(*os.File)
+	if !ok || !term.IsTerminal(int(in.Fd())) {
+		return "", errors.New("there is no terminal to ask for the passphrase; put it in a file and use --passphrase-file")
+	}
+	before, err := term.GetState(int(in.Fd()))
+	if err != nil {
+		return "", err
+	}
+	fmt.Fprint(a.Err, what)
+	defer fmt.Fprintln(a.Err)
+	type answer struct {
+		text []byte
+		err  error
+	}
+	answered := make(chan answer, 1)
+	go func() { // it may outlive an interrupt, and ends with the process
+		text, err := term.ReadPassword(int(in.Fd()))
+		answered <- answer{text, err}
+	}()
+	select {
+	case got := <-answered:
+		if got.err == nil && len(got.text) == 0 {
+			got.err = errors.New("no passphrase was given")
+		}
+		return local.Passphrase(got.text), got.err
+	case <-ctx.Done():
+		return "", errors.Join(ctx.Err(), term.Restore(int(in.Fd()), before))
+	}
+}

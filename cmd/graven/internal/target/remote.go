@@ -1,0 +1,423 @@
+package target
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"graven"
+	"graven/client"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/proxy"
+	"graven/proof"
+	"graven/server"
+	"graven/server/ledgerpb"
+	"graven/transport"
+)
+
+// Of each vault of a server two files are kept in the user's state directory: the log's key,
+// which was given or trusted once, and the newest checkpoint that was seen.
+const (
+	keptKey        = "log.vkey"
+	keptCheckpoint = "checkpoint"
+)
+
+// patience is how long a command waits for a server that does not answer: somebody looks on.
+const patience = 3 * time.Second
+
+// Options are how the server is reached.
+func Options(a *cli.App) (o client.Options, err error) {
+	// A variable that was filled from a file may have kept its byte order mark or carriage return.
+	o = client.Options{URL: a.Conf.Server, Vault: a.Conf.Vault, Token: strings.TrimSpace(strings.TrimPrefix(os.Getenv("GRAVEN_TOKEN"), "\ufeff")), Patience: patience}
+	if a.Conf.TokenFile != "" {
+		if o.Token, err = ReadToken(a.Conf.TokenFile); err != nil {
+			return o, err
+		}
+	}
+	secure := &tls.Config{}
+	if a.Conf.ServerCA != "" {
+		pem, err := cli.ReadListFile(a.Conf.ServerCA)
+		if err != nil {
+			return o, err
+		}
+		if secure.RootCAs = x509.NewCertPool(); !secure.RootCAs.AppendCertsFromPEM(pem) {
+			return o, cli.Usage("--server-ca %s: the file contains no certificate", a.Conf.ServerCA)
+		}
+	}
+	if a.Conf.ClientCert != "" || a.Conf.ClientKey != "" {
+		pair, err := readClientCert(a.Conf.ClientCert, a.Conf.ClientKey)
+		if err != nil {
+			return o, cli.Usage("--client-cert %q with --client-key %q: %w", a.Conf.ClientCert, a.Conf.ClientKey, err)
+		}
+		secure.Certificates = []tls.Certificate{pair}
+	}
+	way := http.DefaultTransport.(*http.Transport).Clone()
+	way.TLSClientConfig = secure
+	o.HTTP = &http.Client{Transport: roundTripper{way, a}}
+	return o, nil
+}
+
+func readClientCert(certFile, keyFile string) (tls.Certificate, error) {
+	if certFile == "" || keyFile == "" {
+		return tls.Certificate{}, errors.New("both are required")
+	}
+	cert, err := cli.ReadListFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := cli.ReadListFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
+// stateDir is where it is kept what is known of a vault of a server.
+func stateDir(a *cli.App) (string, error) {
+	base := os.Getenv("XDG_STATE_HOME")
+	if !filepath.IsAbs(base) { // the specification wants others ignored
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return "", cli.Usage("%w; set XDG_STATE_HOME to a directory in which to save the log's verifier key and newest checkpoint", err)
+		}
+		base = filepath.Join(home, ".local", "state")
+	}
+	return filepath.Join(base, "graven", url.PathEscape(strings.TrimSuffix(a.Conf.Server, "/")), url.PathEscape(a.Conf.Vault)), nil
+}
+
+// Dial reaches the vault of the server.
+func Dial(ctx context.Context, a *cli.App) (*Remote, error) {
+	o, err := Options(a)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := stateDir(a)
+	if err != nil {
+		return nil, err
+	}
+	known, err := cli.ReadListFile(filepath.Join(dir, keptKey))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	wanted, err := settledKey(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	if o.VKey = strings.TrimSpace(string(known)); o.VKey == "" {
+		if o.VKey, err = firstKey(ctx, a, o, wanted); err != nil {
+			return nil, err
+		}
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	o.State = filepath.Join(dir, keptCheckpoint)
+	r := &Remote{App: a, ctx: ctx}
+	if r.api, r.desk, err = client.Raw(o); err != nil {
+		return nil, cli.Usage("%w", err)
+	}
+	if r.Client, err = client.New(o); err != nil {
+		return nil, err
+	}
+	err = r.Client.Update(ctx)
+	// The log may have changed its key since: then the settings have the old one, or the new.
+	if wanted != "" && !r.Client.KnownBy(wanted) && (err == nil || errors.Is(err, client.ErrLie)) {
+		return nil, cli.WithHint(
+			fmt.Errorf("vault %q of %s: %w: --log-key differs from the saved verifier key, %s", a.Conf.Vault, a.Conf.Server, graven.ErrOtherKey, o.VKey),
+			fmt.Sprintf("Ask the server's operator why the key changed. If the log was replaced and you trust the new key, remove %s and the file %s next to it.", filepath.Join(dir, keptKey), keptCheckpoint),
+		)
+	}
+	if err != nil {
+		return nil, Answered(err)
+	}
+	if len(known) == 0 { // now it has signed something
+		err = cli.WriteFile(ctx, filepath.Join(dir, keptKey), cli.BytesTo(o.VKey+"\n"))
+	}
+	return r, err
+}
+
+// settledKey is the log's key in the settings; empty: there is none.
+func settledKey(ctx context.Context, a *cli.App) (string, error) {
+	if a.Conf.LogKey == "" {
+		return "", nil
+	}
+	key, err := a.ReadVKey(ctx, a.Conf.LogKey, proof.TypeEd25519)
+	if err != nil {
+		return "", err
+	}
+	if _, err := proof.NewVerifier(key); err != nil {
+		return "", cli.Usage("--log-key: %w", err)
+	}
+	return key, nil
+}
+
+// firstKey is the key that the log must have if none was kept: that of the settings, or what
+// the server says if that is to be trusted.
+func firstKey(ctx context.Context, a *cli.App, o client.Options, settled string) (string, error) {
+	switch {
+	case settled != "":
+		return settled, nil
+	case !a.Conf.TrustFirstKey:
+		return "", cli.WithHint(
+			cli.Usage("vault %q of %s: the log's verifier key is not known yet", a.Conf.Vault, a.Conf.Server),
+			"Run graven key on the server's machine to print it, then pass it once with --log-key VKEY or @FILE.\n"+
+				"Or use --trust-first-key to accept, without verification, the key that the server reports now.",
+		)
+	}
+	api, _, err := client.Raw(o)
+	if err != nil {
+		return "", cli.Usage("%w", err)
+	}
+	list, err := api.ListVaults(ctx, connect.NewRequest(&ledgerpb.ListVaultsRequest{}))
+	if err != nil {
+		return "", Answered(err)
+	}
+	for _, v := range list.Msg.Vaults {
+		if v.Name == a.Conf.Vault && len(v.Vkeys) > 0 {
+			a.Talk("Trusting the verifier key that the server reports. From now on the log must have this key: %s", cli.OneLine(v.Vkeys[0]))
+			return v.Vkeys[0], nil
+		}
+	}
+	// A node of a cluster says where else to ask.
+	if _, err := api.GetStatus(ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: a.Conf.Vault})); err != nil {
+		return "", Answered(err)
+	}
+	return "", fmt.Errorf("vault %q: %w at %s", a.Conf.Vault, graven.ErrNoVault, a.Conf.Server)
+}
+
+// RemoteVaults lists the vaults of the server. Nobody proves that these are all.
+func RemoteVaults(ctx context.Context, a *cli.App) (names []string, err error) {
+	o, err := Options(a)
+	if err != nil {
+		return nil, err
+	}
+	api, _, err := client.Raw(o)
+	if err != nil {
+		return nil, cli.Usage("%w", err)
+	}
+	list, err := api.ListVaults(ctx, connect.NewRequest(&ledgerpb.ListVaultsRequest{}))
+	if err != nil {
+		return nil, Answered(err)
+	}
+	for _, v := range list.Msg.Vaults {
+		names = append(names, v.Name)
+	}
+	return names, nil
+}
+
+// CreateRemote makes a vault on the server. Its key is what the server says.
+func CreateRemote(ctx context.Context, a *cli.App, name, origin string) (Made, error) {
+	o, err := Options(a)
+	if err != nil {
+		return Made{}, err
+	}
+	api, desk, err := client.Raw(o)
+	if err != nil {
+		return Made{}, cli.Usage("%w", err)
+	}
+	v, err := desk.CreateVault(ctx, connect.NewRequest(&ledgerpb.CreateVaultRequest{Name: name, Origin: origin}))
+	if err != nil {
+		return Made{}, Answered(err)
+	}
+	st, err := api.GetStatus(ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: name}))
+	if err != nil {
+		return Made{}, Answered(err)
+	}
+	return Made{name, st.Msg.Id, v.Msg.Vault.GetOrigin(), v.Msg.Vault.GetVkeys()}, nil
+}
+
+// AnsweredError is an error of a server as the store would have it.
+type AnsweredError struct {
+	Text string
+	Kind error
+}
+
+func (e *AnsweredError) Error() string { return e.Text }
+func (e *AnsweredError) Unwrap() error { return e.Kind }
+
+// kinds are the errors that a code can stand for: the first whose text is in the message, or
+// else the last.
+var kinds = map[connect.Code][]error{
+	connect.CodeFailedPrecondition: {graven.ErrReadOnly},
+	connect.CodeInvalidArgument:    {graven.ErrLimit, graven.ErrInvalid},
+	connect.CodeNotFound:           {graven.ErrNoVault, graven.ErrNotFound},
+	connect.CodeOutOfRange:         {graven.ErrFuture},
+	connect.CodeAlreadyExists:      {graven.ErrVaultExists},
+	connect.CodeResourceExhausted:  {graven.ErrFull},
+	connect.CodeUnavailable:        {graven.ErrPoisoned, graven.ErrBusy},
+	connect.CodeDeadlineExceeded:   {graven.ErrBusy},
+	connect.CodeDataLoss:           {graven.ErrDamaged},
+}
+
+// Answered makes an error of a client what the store's would be, so that it has the same exit
+// code and the same advice.
+func Answered(err error) error {
+	var said *connect.Error
+	var broken *url.Error
+	var unreachable *net.OpError
+	var stranger *tls.CertificateVerificationError
+	var signal cli.SignalError
+	switch {
+	case err == nil, errors.Is(err, client.ErrLie), errors.Is(err, context.Canceled), errors.As(err, &signal):
+		return err
+	case errors.Is(err, client.ErrNotFound):
+		return &AnsweredError{err.Error(), graven.ErrNotFound}
+	case errors.As(err, &stranger) && errors.As(err, new(x509.HostnameError)):
+		return cli.WithHint(stranger, "Use a host name that is listed in the server's certificate.")
+	case errors.As(err, &stranger):
+		return cli.WithHint(stranger, "Pass the CA that signed the server's certificate with --server-ca FILE.")
+	case errors.As(err, &unreachable):
+		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; a write with an --id is safe to repeat.")
+	case errors.As(err, &said):
+	case errors.As(err, &broken):
+		return &AnsweredError{err.Error(), graven.ErrBusy}
+	default:
+		return err
+	}
+	if page, ok := errors.AsType[*proxy.Error](said); ok {
+		return proxyAnswered(page)
+	}
+	switch said.Code() {
+	case connect.CodeUnauthenticated:
+		reason, _, _ := strings.Cut(said.Message(), "; send the header") // that advice is for HTTP clients
+		return cli.WithHint(&AnsweredError{reason, graven.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert.")
+	case connect.CodePermissionDenied:
+		return cli.WithHint(&AnsweredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant")
+	}
+	for _, d := range said.Details() {
+		if m, err := d.Value(); err == nil {
+			if c, ok := m.(*ledgerpb.Conflict); ok {
+				return &AnsweredError{said.Message(), &graven.ConflictError{Key: c.Key, Op: int(c.Op), Wanted: c.Wanted, Found: c.Found, ID: c.Id, Seq: c.Seq}}
+			}
+		}
+	}
+	var kind error
+	for _, kind = range kinds[said.Code()] {
+		if strings.Contains(said.Message(), kind.Error()) {
+			break
+		}
+	}
+	return &AnsweredError{said.Message(), kind}
+}
+
+// proxyAnswered gives an error page of a proxy its exit code. Advice about grants or locks would not fit.
+func proxyAnswered(page *proxy.Error) error {
+	var kind error
+	advice := "If a reverse proxy is in front of the server, see docs/proxy.md."
+	switch status := page.Status; {
+	case status == http.StatusUnauthorized, status == http.StatusForbidden:
+		kind = graven.ErrDenied
+	case status == http.StatusRequestEntityTooLarge:
+		kind = graven.ErrLimit
+	case status == http.StatusTooManyRequests, status >= http.StatusBadGateway:
+		kind, advice = graven.ErrBusy, "A write that was in flight may have been committed; a write with an --id is safe to repeat."
+	}
+	return cli.WithHint(&AnsweredError{page.Error(), kind}, advice)
+}
+
+// AskNode asks the node of --server about its cluster.
+func AskNode(ctx context.Context, a *cli.App, method, path string, body []byte, answer any) error {
+	if a.Conf.Server == "" {
+		return cli.Usage("--server is required: give the URL of a running cluster node, such as http://localhost:7410")
+	}
+	o, err := Options(a)
+	if err != nil {
+		return err
+	}
+	r, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(o.URL, "/")+path, bytes.NewReader(body))
+	if err != nil {
+		return cli.Usage("--server: %w", err)
+	}
+	if o.Token != "" {
+		r.Header.Set("Authorization", "Bearer "+o.Token)
+	}
+	resp, err := o.HTTP.Do(r)
+	if err != nil {
+		return Answered(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
+	if err != nil {
+		return Answered(err)
+	}
+	if resp.StatusCode != http.StatusOK {
+		var said struct {
+			Code    connect.Code
+			Message string
+		}
+		if json.Unmarshal(text, &said) != nil {
+			return fmt.Errorf("%s responded with %s: %.200q", a.Conf.Server, resp.Status, text)
+		}
+		if said.Code == connect.CodeFailedPrecondition {
+			return &AnsweredError{said.Message, graven.ErrConflict}
+		}
+		return Answered(connect.NewError(said.Code, errors.New(said.Message)))
+	}
+	if answer == nil {
+		return nil
+	}
+	return json.Unmarshal(text, answer)
+}
+
+// ReadToken reads the token from a file, or makes one.
+func ReadToken(name string) (string, error) {
+	if name == "" {
+		return server.NewToken(), nil
+	}
+	token, err := cli.ReadSecret("--token-file", name)
+	if err != nil {
+		return "", err
+	}
+	token = strings.TrimSpace(token)
+	if err := server.CheckToken(token); err != nil {
+		return "", cli.Usage("--token-file %s: %w", name, err)
+	}
+	return token, nil
+}
+
+// Made is a new vault.
+type Made struct {
+	Vault  string   `json:"vault"`
+	ID     string   `json:"id"`
+	Origin string   `json:"origin"`
+	Keys   []string `json:"keys"`
+}
+
+func IsURL(text string) bool {
+	return strings.HasPrefix(text, "https://") || strings.HasPrefix(text, "http://")
+}
+
+// CutVault parts the address of a log, SERVER/log/VAULT, or returns that of a server.
+func CutVault(address string) (server, vault string) {
+	address = strings.TrimSuffix(address, "/")
+	rest, vault := path.Split(address)
+	if server, is := strings.CutSuffix(rest, "/log/"); is && !strings.HasSuffix(server, ":/") {
+		return server, vault
+	}
+	return address, ""
+}
+
+// Reach is a vault of a server, with the token and the certificates of the settings.
+func Reach(a *cli.App, server, vault string) (*transport.Remote, error) {
+	o, err := Options(a)
+	if err != nil {
+		return nil, err
+	}
+	return &transport.Remote{URL: server, Vault: vault, Token: o.Token, Transport: o.HTTP.Transport}, nil
+}

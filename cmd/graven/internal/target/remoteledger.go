@@ -1,0 +1,309 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"graven"
+	"graven/client"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/steady"
+	"graven/merkle"
+	"graven/record"
+	"graven/server"
+	"graven/server/ledgerpb"
+	"graven/server/ledgerpb/ledgerpbconnect"
+)
+
+// Remote is a vault of a server. It lives as long as a command, whose context it keeps, since
+// the methods of a view have none.
+type Remote struct {
+	App    *cli.App
+	ctx    context.Context
+	Client *client.Client
+	api    ledgerpbconnect.LedgerServiceClient // what it says is not proven
+	desk   ledgerpbconnect.AdminServiceClient
+}
+
+func (r *Remote) Name() string    { return r.App.Conf.Vault }
+func (r *Remote) Origin() string  { known, _ := r.Client.Checkpoint(); return known.Origin }
+func (r *Remote) VKeys() []string { return []string{r.Client.VKey()} }
+
+// View implements [Ledger]: the newest position that is known, which has all that was written
+// here.
+func (r *Remote) View() View {
+	head, note := r.Client.Checkpoint()
+	return &remoteView{Remote: r, head: head, note: note, pos: head.Size - 1, window: &window{}}
+}
+
+// remoteTx is a transaction for a server.
+type remoteTx struct {
+	client.Tx
+	puts, deletes [][]byte // keys, for Admits
+}
+
+func sent(c Content) client.Content {
+	if c == nil {
+		return client.Bytes(nil)
+	}
+	return c.(remoteContent).Content
+}
+
+func (t *remoteTx) Put(key []byte, c Content, o graven.PutOptions) {
+	t.puts = append(t.puts, key)
+	t.Tx.Put(key, sent(c), client.PutOptions(o))
+}
+
+func (t *remoteTx) Append(c Content, mediaType string) { t.Tx.Append(sent(c), mediaType) }
+
+func (t *remoteTx) Delete(key []byte, o graven.DeleteOptions) {
+	t.deletes = append(t.deletes, key)
+	t.Tx.Delete(key, client.DeleteOptions(o))
+}
+
+func (t *remoteTx) Require(key []byte, c record.Cond) { t.Tx.Require(key, c) }
+
+func (t *remoteTx) RequireUnchanged(from, to []byte, since uint64) {
+	t.Tx.RequireUnchanged(from, to, since)
+}
+
+// Begin implements [Ledger].
+func (r *Remote) Begin(id string) (Transaction, error) {
+	if r.App.Conf.Actor != "" || r.App.Conf.Sign != "" {
+		return nil, cli.Usage("--actor and --sign work only with --store: a server records the actor that the token or certificate was granted to")
+	}
+	return &remoteTx{Tx: client.Tx{ID: id}}, nil
+}
+
+// remoteContent is a value that was sent ahead, or will go with its transaction.
+type remoteContent struct {
+	client.Content
+	r *Remote
+}
+
+// Discard implements [Content]. What the server does not hear it finds out in an hour.
+func (c remoteContent) Discard() { _ = c.r.Client.Discard(context.WithoutCancel(c.r.ctx), c.Content) }
+
+// Stage implements [Ledger]. To go on after a cut line it has to read again, which only a file
+// allows; and the server wants to know the length.
+func (r *Remote) Stage(ctx context.Context, from io.Reader) (Content, error) {
+	if file, ok := from.(*steady.Reader); ok {
+		all, err := file.Section()
+		if err != nil {
+			return nil, err
+		}
+		if all != nil {
+			return r.stageFile(ctx, file, all)
+		}
+	}
+	all, size, err := spool(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	c, err := r.Client.Stage(ctx, all, size)
+	return remoteContent{c, r}, Answered(err)
+}
+
+// stageFile uploads a file without copying it first, and discards the upload if the file changed.
+func (r *Remote) stageFile(ctx context.Context, file *steady.Reader, all *io.SectionReader) (Content, error) {
+	c, err := r.Client.Stage(ctx, all, all.Size())
+	if err != nil {
+		return nil, Answered(err)
+	}
+	staged := remoteContent{c, r}
+	if err := file.Confirm(c.ID()); err != nil {
+		staged.Discard()
+		return nil, err
+	}
+	return staged, nil
+}
+
+// Commit implements [Ledger].
+func (r *Remote) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error) {
+	got, err := r.Client.Commit(ctx, &tx.(*remoteTx).Tx)
+	if err != nil {
+		return nil, Answered(err)
+	}
+	out := &graven.Receipt{
+		Seq: got.Seq, Size: got.Checkpoint.Size, Root: got.Checkpoint.Root, Time: got.Time, Checkpoint: got.Note, Replayed: got.Replayed,
+	}
+	if r.App.JSON() { // which has the commit line
+		line, err := r.Client.Record(ctx, out.Size-1)
+		if err = Answered(err); errors.Is(err, graven.ErrDenied) {
+			return out, nil // who may not see it goes without
+		}
+		if err != nil {
+			return nil, fmt.Errorf("record %d is durable, but: %w", out.Seq, err)
+		}
+		out.Commit = line.Line
+	}
+	return out, nil
+}
+
+// Admits implements [Ledger]. It sends a transaction with a condition that never holds: the
+// server looks at who writes, then at the id, and at conditions last.
+func (r *Remote) Admits(tx Transaction) (seq uint64, used bool, err error) {
+	t := tx.(*remoteTx)
+	never := &record.Cond{Kind: record.AtSeq, Seq: record.MaxInt}
+	if len(t.puts) == 0 {
+		return 0, false, nil // without a put to carry the condition, asking would commit
+	}
+	probe := &client.Tx{ID: t.ID}
+	for _, key := range t.puts {
+		probe.Put(key, client.Bytes(nil), client.PutOptions{If: never})
+	}
+	for _, key := range t.deletes {
+		probe.Delete(key, client.DeleteOptions{AllowAbsent: true})
+	}
+	_, err = r.Client.Commit(r.ctx, probe)
+	err = Answered(err)
+	var conflict *graven.ConflictError
+	switch {
+	case err == nil:
+		return 0, false, fmt.Errorf("%w: it accepted a transaction whose condition can never be true", client.ErrLie)
+	case !errors.As(err, &conflict):
+		return 0, false, err
+	case conflict.ID == "":
+		return 0, false, nil
+	}
+	line, err := r.Client.Record(r.ctx, conflict.Seq)
+	if err != nil {
+		return 0, false, Answered(err)
+	}
+	if was, ok := line.Record.Body.(*record.Tx); !ok || was.ID != t.ID {
+		return 0, false, fmt.Errorf("%w: record %d does not have the id %q", client.ErrLie, conflict.Seq, t.ID)
+	}
+	return conflict.Seq, true, nil
+}
+
+// Status implements [Ledger].
+func (r *Remote) Status() (st graven.Status, err error) {
+	a, err := r.api.GetStatus(r.ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: r.Name()}))
+	if err != nil {
+		return st, Answered(err)
+	}
+	m := a.Msg
+	root, err1 := merkle.ParseHash(m.Root)
+	state, err2 := merkle.ParseHash(m.State)
+	st = graven.Status{
+		Name: m.Name, Vault: m.Id, Origin: m.Origin, Size: m.Size, Published: m.Published, Height: m.Height, Epoch: m.Epoch,
+		Root: root, State: state, Keys: m.KeysEver, Live: m.Keys, Versions: m.Versions, Artifacts: m.Artifacts,
+		LogBytes: int64(m.LogBytes), BlockBytes: int64(m.BlockBytes), Time: m.Time.AsTime(),
+		Writable: m.NotWritable == "", Why: m.NotWritable, Mirror: m.Mirror, Missing: m.Missing,
+	}
+	st.Scrub.Started, st.Scrub.Finished, st.Scrub.Done = timeOf(m.ScrubStarted), timeOf(m.ScrubFinished), m.ScrubDone
+	for _, what := range m.Findings {
+		st.Scrub.Findings = append(st.Scrub.Findings, graven.Finding{What: what, Offset: -1})
+	}
+	return st, errors.Join(err1, err2)
+}
+
+// timeOf is a time, zero if there is none.
+func timeOf(t *timestamppb.Timestamp) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return t.AsTime()
+}
+
+func snapshotOf(m *ledgerpb.Snapshot) (graven.SnapshotInfo, error) {
+	manifest, err := record.ParseID(m.Manifest)
+	return graven.SnapshotInfo{
+		Number: m.Number, Position: m.Position, Size: m.Position + 1, Seq: m.Seq, Time: m.Time.AsTime(), Manifest: manifest, Pages: m.Pages,
+	}, err
+}
+
+// Snapshots implements [Ledger].
+func (r *Remote) Snapshots() (list []graven.SnapshotInfo, err error) {
+	a, err := r.api.ListSnapshots(r.ctx, connect.NewRequest(&ledgerpb.ListSnapshotsRequest{Vault: r.Name()}))
+	if err != nil {
+		return nil, Answered(err)
+	}
+	for _, m := range a.Msg.Snapshots {
+		info, err := snapshotOf(m)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, info)
+	}
+	return list, nil
+}
+
+// Snapshot implements [Ledger].
+func (r *Remote) Snapshot(ctx context.Context) (graven.SnapshotInfo, error) {
+	a, err := r.desk.CreateSnapshot(ctx, connect.NewRequest(&ledgerpb.CreateSnapshotRequest{Vault: r.Name()}))
+	if err != nil {
+		return graven.SnapshotInfo{}, Answered(err)
+	}
+	return snapshotOf(a.Msg.Snapshot)
+}
+
+// DropSnapshot implements [Ledger].
+func (r *Remote) DropSnapshot(ctx context.Context, number uint64) error {
+	_, err := r.desk.DropSnapshot(ctx, connect.NewRequest(&ledgerpb.DropSnapshotRequest{Vault: r.Name(), Number: number}))
+	return Answered(err)
+}
+
+// Grants implements [Ledger].
+func (r *Remote) Grants() (list []server.Grant, err error) {
+	a, err := r.desk.ListGrants(r.ctx, connect.NewRequest(&ledgerpb.ListGrantsRequest{Vault: r.Name()}))
+	if err != nil {
+		return nil, Answered(err)
+	}
+	for _, m := range a.Msg.Grants {
+		list = append(list, server.Grant{Credential: m.Credential, Actor: m.Actor, Roles: slices.Clone(m.Roles), Prefix: m.Prefix, Expires: timeOf(m.Expires), Seq: m.Seq, Tables: tableGrantsOf(m)})
+	}
+	return list, nil
+}
+
+// Grant implements [Ledger].
+func (r *Remote) Grant(ctx context.Context, g server.Grant) (uint64, error) {
+	m := &ledgerpb.Grant{Credential: g.Credential, Actor: g.Actor, Roles: g.Roles, Prefix: g.Prefix, Tables: tableMessages(g.Tables)}
+	if !g.Expires.IsZero() {
+		m.Expires = timestamppb.New(g.Expires)
+	}
+	a, err := r.desk.CreateGrant(ctx, connect.NewRequest(&ledgerpb.CreateGrantRequest{Vault: r.Name(), Grant: m}))
+	if err != nil {
+		return 0, Answered(err)
+	}
+	return a.Msg.Grant.GetSeq(), tablesGranted(m, a.Msg.Grant)
+}
+
+// Revoke implements [Ledger].
+func (r *Remote) Revoke(ctx context.Context, credential string) (uint64, error) {
+	a, err := r.desk.RevokeGrant(ctx, connect.NewRequest(&ledgerpb.RevokeGrantRequest{Vault: r.Name(), Credential: credential}))
+	if err != nil {
+		return 0, Answered(err)
+	}
+	return a.Msg.Seq, nil
+}
+
+func tableMessages(list []server.TableGrant) (messages []*ledgerpb.TableGrant) {
+	for _, t := range list {
+		messages = append(messages, &ledgerpb.TableGrant{Table: t.Table, Actions: t.Actions})
+	}
+	return messages
+}
+
+func tableGrantsOf(m *ledgerpb.Grant) (list []server.TableGrant) {
+	for _, t := range m.Tables {
+		list = append(list, server.TableGrant{Table: t.Table, Actions: t.Actions})
+	}
+	return list
+}
+
+// tablesGranted refuses the answer of an older server, which has ignored the tables of a grant.
+func tablesGranted(asked, granted *ledgerpb.Grant) error {
+	if len(asked.Tables) == 0 || len(granted.GetTables()) > 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: the server does not support grants on tables, and record %d grants only the roles to %s; revoke that grant, and upgrade the server",
+		graven.ErrUnsupported, granted.GetSeq(), granted.GetCredential())
+}

@@ -1,0 +1,273 @@
+package target
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"strings"
+	"time"
+
+	"graven"
+	"graven/client"
+	"graven/cmd/graven/internal/cli"
+	"graven/proof"
+	"graven/record"
+)
+
+// remoteView is a vault of a server at one position, of which everything that it says is
+// proven. It keeps to the position: what is written meanwhile is not seen.
+type remoteView struct {
+	*Remote
+	head     proof.Checkpoint
+	note     []byte
+	pos      uint64 // the newest record that is visible
+	cosigned bool
+	window   *window
+}
+
+// window are lines that were fetched ahead.
+type window struct {
+	first uint64
+	lines [][]byte
+	last  uint64 // the record that was asked for last
+}
+
+// ViewWithLine returns the newest view. line is record seq, already verified, so the view does not fetch it again.
+func (r *Remote) ViewWithLine(seq uint64, line []byte) View {
+	w := r.View().(*remoteView)
+	w.window.first, w.window.lines = seq, [][]byte{line}
+	return w
+}
+
+func (w *remoteView) Seq() uint64            { return w.pos }
+func (w *remoteView) Size() uint64           { return w.head.Size }
+func (w *remoteView) Head() proof.Checkpoint { return w.head }
+func (w *remoteView) Checkpoint() []byte     { return w.note }
+
+func (w *remoteView) at() record.Moment { return record.Moment{At: w.pos} }
+
+// At implements [View].
+func (w *remoteView) At(seq uint64) (View, error) {
+	if seq > w.pos {
+		return nil, fmt.Errorf("seq %d: %w: the newest record is %d", seq, graven.ErrFuture, w.pos)
+	}
+	past := *w
+	past.pos = seq
+	return &past, nil
+}
+
+// AtTime implements [View].
+func (w *remoteView) AtTime(t time.Time) (View, error) {
+	seq, err := w.Client.SeqAt(w.ctx, t)
+	if err = Answered(err); errors.Is(err, graven.ErrDenied) {
+		return nil, cli.WithHint(err, "A grant that is limited to a key prefix cannot look up a position by time. Pass a seq to --at instead.")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return w.At(min(seq, w.pos))
+}
+
+// Cosigned implements [View].
+func (w *remoteView) Cosigned() (View, error) {
+	p, err := w.Client.Prove(w.ctx, fmt.Sprint("size:", w.head.Size), client.ProveOptions{Cosigned: true})
+	if err != nil {
+		return nil, Answered(err)
+	}
+	both := *w
+	both.head, both.note, both.cosigned = p.Checkpoint(), p.Note(), true
+	return &both, nil
+}
+
+// Prove implements [View].
+func (w *remoteView) Prove(subject string) ([]byte, error) {
+	p, err := w.Client.Prove(w.ctx, subject, client.ProveOptions{Cosigned: w.cosigned})
+	if size, ok := strings.CutPrefix(subject, "size:"); ok && errors.Is(err, client.ErrLie) {
+		if n, bad := cli.ParseSeq(size); bad == nil && n > w.head.Size {
+			return nil, cli.WithHint(err, fmt.Sprintf("The server's log has only %d records. Check the size that you gave. If you hold a checkpoint of size %d, the log has been rolled back.", w.head.Size, n))
+		}
+	}
+	if err != nil {
+		return nil, Answered(err)
+	}
+	return p.File, nil
+}
+
+func entryOf(key []byte, v *proof.Version) graven.Entry {
+	return graven.Entry{Key: key, Seq: v.Seq, N: v.N, Live: v.Live, Value: v.Value, Size: v.Size, Type: v.Type}
+}
+
+// Get implements [View].
+func (w *remoteView) Get(key []byte) (graven.Entry, error) {
+	if w.pos == 0 {
+		return graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
+	}
+	f, err := w.Client.Lookup(w.ctx, key, w.at())
+	if w.pos == w.head.Size-1 && errors.Is(Answered(err), graven.ErrDenied) {
+		// Who may see some keys only may see them as they are now; something was written since.
+		f, err = w.Client.Lookup(w.ctx, key, record.Moment{})
+	}
+	if err != nil {
+		return graven.Entry{}, Answered(err)
+	}
+	return entryOf(key, &f.Version), nil
+}
+
+// History implements [View].
+func (w *remoteView) History(key []byte) iter.Seq2[graven.Entry, error] {
+	return func(yield func(graven.Entry, error) bool) {
+		if w.pos == 0 {
+			yield(graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound))
+			return
+		}
+		versions, err := w.Client.History(w.ctx, key, w.at())
+		if err != nil {
+			yield(graven.Entry{}, Answered(err))
+			return
+		}
+		for i := range versions {
+			if !yield(entryOf(key, &versions[i]), nil) {
+				return
+			}
+		}
+	}
+}
+
+// List implements [View].
+func (w *remoteView) List(q graven.Query) iter.Seq2[graven.Entry, error] {
+	return func(yield func(graven.Entry, error) bool) {
+		if w.pos == 0 {
+			return
+		}
+		s := record.RangeSubject{Prefix: q.Prefix, From: q.From, To: q.To, Reverse: q.Reverse, At: w.pos, Limit: uint64(q.Limit)}
+		for it, err := range w.Client.List(w.ctx, s, client.ListOptions{}) {
+			if err != nil {
+				yield(graven.Entry{}, Answered(err))
+				return
+			}
+			v := client.VersionOf(it.Present)
+			if !yield(entryOf(it.Key, &v), nil) {
+				return
+			}
+		}
+	}
+}
+
+// Record implements [View]. Who asks for neighbours gets the next ones from what was fetched
+// together with them.
+func (w *remoteView) Record(seq uint64) ([]byte, error) {
+	if seq >= w.head.Size {
+		return nil, fmt.Errorf("record %d: %w: the newest is %d", seq, graven.ErrNotFound, w.head.Size-1)
+	}
+	f := w.window
+	last := f.last
+	f.last = seq
+	if seq >= f.first && seq < f.first+uint64(len(f.lines)) {
+		return f.lines[seq-f.first], nil
+	}
+	const most = 1000
+	first := seq
+	switch {
+	case seq == last+1:
+	case seq+1 == last:
+		first = max(seq, most-1) - (most - 1)
+	default:
+		r, err := w.Client.Record(w.ctx, seq)
+		if err != nil {
+			return nil, Answered(err)
+		}
+		return r.Line, nil
+	}
+	f.first, f.lines = first, nil
+	end := min(first+most, w.head.Size)
+	for line, err := range w.Client.Follow(w.ctx, first) {
+		if err != nil {
+			return nil, Answered(err)
+		}
+		if f.lines = append(f.lines, line); first+uint64(len(f.lines)) == end {
+			break
+		}
+	}
+	return f.lines[seq-first], nil
+}
+
+// Ops implements [View].
+func (w *remoteView) Ops(seq uint64) ([]record.Op, error) {
+	line, err := w.Record(seq)
+	if err != nil {
+		return nil, err
+	}
+	rec, err := record.Parse(line)
+	if err != nil {
+		return nil, err
+	}
+	tx, ok := rec.Body.(*record.Tx)
+	if !ok {
+		return nil, fmt.Errorf("%w: record %d is a %s, not a transaction", graven.ErrNotFound, seq, rec.Kind)
+	}
+	ops, err := w.Client.Ops(w.ctx, seq, tx)
+	return ops, Answered(err)
+}
+
+// Value implements [View].
+func (w *remoteView) Value(e graven.Entry) (Value, error) {
+	if !e.Live {
+		return nil, fmt.Errorf("key %q: %w: record %d deletes it", e.Key, graven.ErrNotFound, e.Seq)
+	}
+	return fetch(w.ctx, w.Client.Value(w.ctx, e.Key, proof.Version{Seq: e.Seq, Value: e.Value, Size: e.Size}), e.Size)
+}
+
+// ValueOf implements [View].
+func (w *remoteView) ValueOf(seq uint64, number int, op *record.Op) (Value, error) {
+	if !op.HasValue() {
+		return nil, fmt.Errorf("op %s: %w: it carries no value", op.Kind, graven.ErrNotFound)
+	}
+	return fetch(w.ctx, w.Client.ValueOf(w.ctx, seq, number, op), op.Size)
+}
+
+// fetched is a value that has come as a whole.
+type fetched struct {
+	io.ReaderAt
+	size uint64
+}
+
+func (v fetched) Size() uint64 { return v.size }
+
+func (v fetched) WriteTo(w io.Writer) (int64, error) {
+	return io.Copy(w, io.NewSectionReader(v.ReaderAt, 0, int64(v.size)))
+}
+
+// fetch reads a value to its end. Whether it is the right one shows its last byte, and none is
+// to come out before: so a long one waits in a file without a name.
+func fetch(ctx context.Context, from io.ReadCloser, size uint64) (Value, error) {
+	defer from.Close()
+	r, got, err := spool(ctx, from)
+	if err == nil && got != int64(size) {
+		err = io.ErrUnexpectedEOF
+	}
+	return fetched{r, size}, Answered(err)
+}
+
+// spool reads r to its end: into memory, or if that is too much into a file without a name.
+func spool(ctx context.Context, r io.Reader) (all io.ReaderAt, size int64, err error) {
+	const inMemory = 1 << 20
+	head, err := io.ReadAll(io.LimitReader(r, inMemory))
+	if err != nil || len(head) < inMemory {
+		return bytes.NewReader(head), int64(len(head)), err
+	}
+	f, err := cli.MakeTempFile("graven-")
+	if err != nil {
+		return nil, 0, err
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	if size, err = io.Copy(&cli.CtxWriter{Ctx: ctx, W: f}, io.MultiReader(bytes.NewReader(head), r)); err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return f, size, nil // it is closed when nobody has it any more
+}

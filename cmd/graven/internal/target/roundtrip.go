@@ -1,0 +1,59 @@
+package target
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+
+	"graven/cmd/graven/internal/cli"
+)
+
+// roundTripper sends all requests of a command. It says with each how new the answer must be, and what it is for, and
+// explains what comes of the wrong one of http and https.
+type roundTripper struct {
+	http.RoundTripper
+	a *cli.App
+}
+
+func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	c := &t.a.Conf
+	for name, value := range map[string]string{"Graven-Consistency": c.Consistency, "Graven-Purpose": c.ReadFor, "Graven-Case": c.ReadCase} {
+		if value != "" {
+			r.Header.Set(name, value)
+		}
+	}
+	if here, _ := OnThisMachine(net.JoinHostPort(r.URL.Hostname(), r.URL.Port())); !here && r.URL.Scheme == "http" && r.Header.Get("Authorization") != "" {
+		t.a.Exposed.Do(func() { // not by talk: this may be any goroutine
+			fmt.Fprintf(t.a.Err, "note: the access token is sent to http://%s unencrypted; use https://, and replace the token if it could have been intercepted\n", r.URL.Host)
+		})
+	}
+	answer, err := t.RoundTripper.RoundTrip(r)
+	if e, is := errors.AsType[tls.RecordHeaderError](err); is && string(e.RecordHeader[:]) == "HTTP/" {
+		return nil, fmt.Errorf("%s does not speak TLS: give the server a certificate, or use http://", r.URL.Host)
+	}
+	// So a server in Go refuses what is no handshake. None of our own answers is of HTTP/1.0.
+	if err == nil && answer.StatusCode == http.StatusBadRequest && !answer.ProtoAtLeast(1, 1) {
+		defer answer.Body.Close()
+		said, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10))
+		if bytes.Contains(said, []byte("HTTPS server")) {
+			return nil, fmt.Errorf("%s requires TLS: use https://", r.URL.Host)
+		}
+		answer.Body = io.NopCloser(bytes.NewReader(said))
+	}
+	return answer, err
+}
+
+// OnThisMachine reports whether nobody else can reach an address.
+func OnThisMachine(address string) (bool, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return false, cli.Usage("address %q: expected an address and a port, such as 127.0.0.1:7410", address)
+	}
+	ip := net.ParseIP(host)
+	return host == "localhost" || ip != nil && ip.IsLoopback(), nil
+}

@@ -1,0 +1,173 @@
+package trust
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/server"
+)
+
+func grantCommand(a *cli.App) *cobra.Command {
+	var roles, tables []string
+	var prefix, expires, cert, oidc string
+	cmd := &cobra.Command{
+		Use:   "grant ACTOR [--role ROLE[,ROLE…]] [--table NAME=ACTION[,ACTION…]]… [--prefix PREFIX] [--expires AGE|TIME] | grant list | grant revoke CREDENTIAL",
+		Short: "Grant, list and revoke access through graven serve",
+		Long: "Grant ACTOR access to the vault through graven serve, and print the access token. The token is shown\n" +
+			"only once; the vault stores only its hash. With --cert or --oidc, the actor authenticates with a\n" +
+			"client certificate or an ID token instead.\n\n" +
+			"Grants are records in the vault, in a separate key space, so the log shows who had which access and\n" +
+			"since when. The roles are:\n\n" +
+			"  append  write, and receive only a confirmation of the write\n" +
+			"  read    read keys, values and proofs\n" +
+			"  prove   get proofs, which show hashes, keys and sizes but no values\n" +
+			"  audit   read everything, change nothing\n" +
+			"  admin   do anything in this vault\n\n" +
+			"With --prefix, the roles apply only to keys with that prefix. A proof also reveals some other keys,\n" +
+			"so a grant with a prefix needs the prove role in addition to read to get proofs.\n\n" +
+			"--table allows actions on one SQL table, view or sequence: select, insert, update, delete, ddl, or\n" +
+			"all of them. NAME is written as in SQL; SCHEMA.* stands for everything in a schema, and * for everything.\n" +
+			"The grant applies to whichever table has that name. In SQL, the role read allows select on all\n" +
+			"tables, append allows insert, and both together allow everything.",
+		Example: "  graven grant ci --role append,read --prefix build/ --expires 90d\n" +
+			"  graven grant shop --table orders=select,insert --table products=select\n" +
+			"  graven grant auditor --role audit --cert auditor.example.com\n" +
+			"  graven grant list\n  graven grant revoke token:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08",
+		Args: cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			g := server.Grant{Actor: argv[0], Roles: roles, Prefix: prefix}
+			var err error
+			if g.Tables, err = parseTableGrants(tables); err != nil {
+				return err
+			}
+			token := ""
+			switch {
+			case cert != "" && oidc != "":
+				return cli.Usage("--cert and --oidc cannot be used together")
+			case cert != "":
+				if !strings.Contains(cert, ":") {
+					cert = "dns:" + cert
+				}
+				g.Credential = "cert:" + cert
+			case oidc != "":
+				g.Credential = "oidc:" + oidc
+			default:
+				token = server.NewToken()
+				g.Credential = server.TokenCredential(token)
+			}
+			if expires != "" {
+				if g.Expires, err = parseExpiry(expires, time.Now()); err != nil {
+					return err
+				}
+			}
+			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
+				seq, err := v.Grant(cmd.Context(), g)
+				if len(roles)+len(tables) == 0 && errors.Is(err, graven.ErrInvalid) {
+					return cli.WithHint(err, "Choose what the actor may do with --role, for example: graven grant "+cli.Quote(cli.OneLine(g.Actor))+" --role read")
+				}
+				if err != nil {
+					return err
+				}
+				a.Talk("Record %d grants access to %s.", seq, g.Credential)
+				if token == "" {
+					return a.Print(map[string]any{"seq": seq, "credential": g.Credential}, func(io.Writer) {})
+				}
+				return a.Print(map[string]any{"seq": seq, "credential": g.Credential, "token": token}, func(w io.Writer) { fmt.Fprintln(w, token) })
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringSliceVar(&roles, "role", nil, "roles to grant: "+strings.Join(server.Roles, ", "))
+	f.StringArrayVar(&tables, "table", nil, "allow actions on a SQL table: NAME=ACTION[,ACTION…], with "+strings.Join(server.TableActions(), ", ")+" or all")
+	f.StringVar(&prefix, "prefix", "", "limit the grant to keys with this prefix")
+	f.StringVar(&expires, "expires", "", "when the grant expires: a time, a date (end of that day, UTC) or a duration (30m, 2h, 90d)")
+	f.StringVar(&cert, "cert", "", "grant to the client certificate with this name: a host name, uri:…, dns:…, email:… or cn:…")
+	f.StringVar(&oidc, "oidc", "", `grant to the OpenID Connect identity "ISSUER SUBJECT"`)
+	list := &cobra.Command{
+		Use:         "list",
+		Short:       "List the current grants",
+		Args:        cli.Args(cobra.NoArgs),
+		Annotations: cli.CSVAnnotation(),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return listGrants(cmd.Context(), a) },
+	}
+	revoke := &cobra.Command{
+		Use:   "revoke CREDENTIAL",
+		Short: "Revoke a grant",
+		Long:  "Revoke a grant. CREDENTIAL is the last column that graven grant list prints.",
+		Args:  cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
+				seq, err := v.Revoke(cmd.Context(), argv[0])
+				if err != nil {
+					return err
+				}
+				return a.Print(map[string]any{"seq": seq, "credential": argv[0]}, func(w io.Writer) {
+					fmt.Fprintf(w, "ok: record %d revoked the grant for %s\n", seq, cli.OneLine(argv[0]))
+				})
+			})
+		},
+	}
+	for _, c := range []*cobra.Command{list, revoke} {
+		c.DisableFlagsInUseLine = true
+		cmd.AddCommand(c)
+	}
+	return cmd
+}
+
+// parseExpiry reads a time to come.
+func parseExpiry(s string, now time.Time) (time.Time, error) {
+	if d, err := cli.ParseAgo(s); err == nil && d > 0 {
+		return now.Add(d), nil
+	}
+	t, err := cli.ParseInstant(s)
+	if err != nil || !t.After(now) {
+		return t, cli.Usage("--expires %q: expected a time in the future, such as 90d or 2030-01-01", s)
+	}
+	return t, nil
+}
+
+func listGrants(ctx context.Context, a *cli.App) error {
+	return target.WithLedger(ctx, a, true, func(v target.Ledger) error {
+		list, err := v.Grants()
+		if err != nil {
+			return err
+		}
+		slices.SortStableFunc(list, func(x, y server.Grant) int { return strings.Compare(x.Actor, y.Actor) })
+		columns := []string{"actor", "roles", "prefix", "expires", "credential", "seq"}
+		if slices.ContainsFunc(list, func(g server.Grant) bool { return len(g.Tables) > 0 }) {
+			columns = append(columns, "tables")
+		}
+		l := a.Listing(columns...)
+		for _, g := range list {
+			item := map[string]any{"credential": g.Credential, "actor": g.Actor, "roles": g.Roles, "seq": g.Seq}
+			text := fmt.Sprintf("%s  %s", cli.OneLine(g.Actor), strings.Join(g.Roles, ","))
+			if len(g.Tables) > 0 {
+				item["tables"], item["roles"] = g.Tables, append([]string{}, g.Roles...)
+				text = strings.TrimRight(text, " ") + "  " + cli.OneLine(formatTableGrants(g.Tables))
+			}
+			if g.Prefix != "" {
+				item["prefix"] = g.Prefix
+				text += "  " + cli.FormatKey([]byte(g.Prefix)) + "…"
+			}
+			if !g.Expires.IsZero() {
+				item["expires"] = cli.FormatTime(g.Expires)
+				text += "  until " + cli.FormatTime(g.Expires)
+			}
+			cells := []any{g.Actor, strings.Join(g.Roles, ","), g.Prefix, item["expires"], g.Credential, g.Seq, formatTableGrants(g.Tables)}
+			if err := l.Print(item, func(w io.Writer) { fmt.Fprintf(w, "%s  %s\n", text, cli.OneLine(g.Credential)) }, cells[:len(columns)]...); err != nil {
+				return err
+			}
+		}
+		return l.End(nil)
+	})
+}

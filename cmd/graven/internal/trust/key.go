@@ -1,0 +1,153 @@
+package trust
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/local"
+)
+
+func keyEncryptCommand(a *cli.App) *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use:   "encrypt [--new-passphrase-file FILE]",
+		Short: "Encrypt the vault's signing keys, or change their passphrase",
+		Long: "Encrypt the vault's signing key files, in the same format as \"age -a -p\". The passphrase comes from\n" +
+			"--new-passphrase-file, else from --passphrase-file, else from a prompt. Keys that are already\n" +
+			"encrypted are first decrypted with --passphrase-file.\n\n" +
+			"After this, every command that writes needs the passphrase. Reading, verifying and backups do not.\n" +
+			"Keep the passphrase, or an unencrypted copy of the keys, in a safe place: if you lose both, you can\n" +
+			"no longer write to the vault.\n\n" +
+			"The unencrypted files are replaced, but not securely erased from the disk. To create keys that are\n" +
+			"never on disk unencrypted, use \"graven init --passphrase-file FILE\".",
+		Example: "  (umask 077; head -c 20 /dev/urandom | base64 >passphrase)\n  graven key encrypt --new-passphrase-file passphrase",
+		Args:    cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := cli.RefuseEmpty(cmd, "new-passphrase-file"); err != nil {
+				return err
+			}
+			o, err := target.WithKeys(cmd.Context(), a, graven.Options{})
+			if err != nil {
+				return err
+			}
+			if file == "" && a.Conf.PassphraseFile != "" {
+				return rewriteKeys(cmd.Context(), a, o, "encrypted")
+			}
+			pass, err := newPassphrase(cmd.Context(), a, file)
+			if err != nil {
+				return err
+			}
+			before := o.OpenKey
+			o.SealKey, o.OpenKey = pass.SealKey, func(name string, file []byte) ([]byte, error) {
+				if text, err := pass.OpenKey(name, file); err == nil {
+					return text, nil // an earlier run was cut off between the two files
+				}
+				return before(name, file)
+			}
+			return rewriteKeys(cmd.Context(), a, o, "encrypted")
+		},
+	}
+	cmd.Flags().StringVar(&file, "new-passphrase-file", "", "file with the new passphrase")
+	return cmd
+}
+
+// keyCipher encrypts and opens signing keys.
+type keyCipher interface {
+	SealKey(text []byte) ([]byte, error)
+	OpenKey(name string, file []byte) ([]byte, error)
+}
+
+// newPassphrase reads the file of --new-passphrase-file, or asks if there is none.
+func newPassphrase(ctx context.Context, a *cli.App, file string) (keyCipher, error) {
+	if file == "" {
+		return askTwice(ctx, a)
+	}
+	pass, err := target.ReadPassphrase("--new-passphrase-file", file)
+	if err != nil {
+		return nil, err
+	}
+	if err := pass.CanSeal(); err != nil {
+		return nil, cli.Usage("--new-passphrase-file %s: %w", file, err)
+	}
+	return pass, nil
+}
+
+func askTwice(ctx context.Context, a *cli.App) (local.Passphrase, error) {
+	pass, err := target.Ask(ctx, a, "New passphrase: ")
+	if err != nil {
+		return "", err
+	}
+	again, err := target.Ask(ctx, a, "Repeat the passphrase: ")
+	if err == nil && !bytes.Equal([]byte(pass), []byte(again)) {
+		err = cli.Usage("the two passphrases differ; nothing was changed")
+	}
+	return pass, err
+}
+
+func keyDecryptCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:     "decrypt",
+		Short:   "Remove the passphrase from the vault's signing keys",
+		Example: "  graven key decrypt --passphrase-file passphrase",
+		Args:    cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o, err := target.WithKeys(cmd.Context(), a, graven.Options{})
+			if err != nil {
+				return err
+			}
+			o.SealKey = nil
+			return rewriteKeys(cmd.Context(), a, o, "plain")
+		},
+	}
+}
+
+func rewriteKeys(ctx context.Context, a *cli.App, o graven.Options, become string) error {
+	if a.Conf.Server != "" {
+		return cli.Usage("a server's signing keys are in its store: run this command on the server's machine, with --store DIR")
+	}
+	o.LockWait = a.Conf.LockWait
+	s, err := target.OpenWith(ctx, a, o)
+	if err != nil {
+		return err
+	}
+	files, err := s.RewriteKeys(ctx, a.Conf.Vault)
+	if err = errors.Join(err, s.Close()); err != nil {
+		return err
+	}
+	return a.Print(map[string]any{"vault": a.Conf.Vault, "files": files, "now": become}, func(w io.Writer) {
+		fmt.Fprintf(w, "ok: %s of vault %s: now %s\n", strings.Join(files, ", "), a.Conf.Vault, become)
+	})
+}
+
+func keyCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "key [rotate | handover | encrypt | decrypt]",
+		Short: "Print the vault's verifier keys, or manage its signing keys",
+		Long: "Print the vault's verifier keys, one per line: the log's Ed25519 key, then the ML-DSA-44 key of its\n" +
+			"cosigner. \"graven verify\" needs the first. Send it through a channel that both sides trust, because\n" +
+			"every proof is checked against it.",
+		Example: "  graven key >ledger.vkey\n  graven verify proof --vkey @ledger.vkey",
+		Args:    cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
+				keys := v.VKeys()
+				out := map[string]any{"origin": v.Origin(), "log": keys[0], "cosigners": keys[1:]}
+				return a.Print(out, func(w io.Writer) { fmt.Fprintln(w, strings.Join(keys, "\n")) })
+			})
+		},
+	}
+	cmd.AddCommand(keyRotateCommand(a), keyHandoverCommand(a), keyEncryptCommand(a), keyDecryptCommand(a))
+	for _, c := range cmd.Commands() {
+		c.DisableFlagsInUseLine = true
+	}
+	return cmd
+}

@@ -1,0 +1,345 @@
+package trust
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/proof"
+	"graven/record"
+)
+
+func policyCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "policy [show | set …]",
+		Short: "Show or change who may write, and whose writes must be signed",
+		Long: "Show the current vault policy: the actors that it lists and their verifier keys, whether other\n" +
+			"actors may write, and the retention classes. A listed actor must sign every transaction with one of\n" +
+			"their keys.\n\n" +
+			"The vault policy is stored in the log. Each change is a signed record, and applies to the records\n" +
+			"after it.",
+		Args: cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error { return showPolicy(cmd.Context(), a) },
+	}
+	cmd.AddCommand(&cobra.Command{
+		Use:   "show",
+		Short: "Show the current vault policy",
+		Args:  cli.Args(cobra.NoArgs),
+		RunE:  func(cmd *cobra.Command, _ []string) error { return showPolicy(cmd.Context(), a) },
+	}, policySetCommand(a))
+	return cmd
+}
+
+// policyChange is what policy set asks for.
+type policyChange struct {
+	keys, retired, forgotten, classes []string
+	others, reads, purpose            string
+	once, again                       []string
+	propose                           string
+	appendOnly                        bool
+}
+
+func policySetCommand(a *cli.App) *cobra.Command {
+	var c policyChange
+	cmd := &cobra.Command{
+		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--propose FILE]",
+		Short: "Change the vault policy",
+		Long: "Change the vault policy. One command can make several changes.\n\n" +
+			"--key gives an actor a verifier key (Ed25519 or ML-DSA-44, as printed by \"graven keygen\"). From then\n" +
+			"on, writes under that name must be signed. --retire removes all keys of a listed actor, so nobody\n" +
+			"can write under that name. To replace a key, use --retire NAME --key NAME=VKEY. --forget removes an\n" +
+			"actor from the policy altogether. --others says whether actors that are not listed may write.\n\n" +
+			"--reads makes a server record every read in a separate read ledger; see \"graven reads\". With\n" +
+			"\"strict\", a read is recorded before it is answered. With \"bounded\", it is recorded shortly\n" +
+			"afterwards, so a crash can lose some entries. \"--purpose wanted\" refuses reads that do not state a\n" +
+			"purpose.\n\n" +
+			"--once makes keys that begin with PREFIX write-once: they cannot be overwritten or deleted.\n" +
+			"--not-once removes that rule. --class adds a retention class.\n\n" +
+			"--once does not cover SQL tables. To protect a table, create it WITH (append_only = on). The vault\n" +
+			"then adds the rule for such tables to its policy. --append-only-tables adds the rule in advance,\n" +
+			"which is needed if the authority's keys are held elsewhere. That rule can never be removed, and\n" +
+			"Graven 0.1.0 opens a vault that has it read-only.\n\n" +
+			"--propose writes the change to a file instead of applying it, so that authority keys held elsewhere\n" +
+			"can sign it; see \"graven authority\".",
+		Example: "  graven keygen alice --out alice.skey >alice.vkey\n  graven policy set --key alice=@alice.vkey --others refuse\n" +
+			"  graven put notes/today notes.txt --actor alice --sign alice.skey",
+		Args: cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly {
+				return cli.Usage("no change was given; usage: %s", cmd.UseLine())
+			}
+			if err := cli.RefuseEmpty(cmd, "propose", "others", "reads", "purpose"); err != nil {
+				return err
+			}
+			return setPolicy(cmd.Context(), a, c)
+		},
+	}
+	f := cmd.Flags()
+	f.StringArrayVar(&c.keys, "key", nil, "give an actor a verifier key: NAME=VKEY or NAME=@FILE")
+	f.StringArrayVar(&c.retired, "retire", nil, "remove all keys of this actor, so nobody can write under that name")
+	f.StringArrayVar(&c.forgotten, "forget", nil, "remove this actor from the policy")
+	f.StringArrayVar(&c.classes, "class", nil, "add a retention class")
+	f.StringVar(&c.others, "others", "", "whether actors that are not listed may write: allow or refuse")
+	f.StringVar(&c.reads, "reads", "", "how reads are recorded: "+strings.Join(record.ReadModes, ", ")+", or off")
+	f.StringArrayVar(&c.once, "once", nil, "make keys with this prefix write-once; this does not cover SQL tables")
+	f.StringArrayVar(&c.again, "not-once", nil, "remove the write-once rule for this key prefix")
+	f.BoolVar(&c.appendOnly, "append-only-tables", false, "allow append-only SQL tables, and enforce them permanently")
+	f.StringVar(&c.propose, "propose", "", "write the change to this file instead of applying it")
+	f.StringVar(&c.purpose, "purpose", "", "whether reads must state a purpose: wanted (they must) or free")
+	return cmd
+}
+
+func showPolicy(ctx context.Context, a *cli.App) error {
+	return target.WithVault(ctx, a, true, func(v *graven.Vault) error {
+		doc, number := v.Policy()
+		text, err := doc.Append(nil)
+		if err != nil { // it says nothing that this program knows
+			return fmt.Errorf("policy %d: %w: a newer version of Graven wrote it", number, graven.ErrUnsupported)
+		}
+		tables, err := v.AppendOnlyTables()
+		if err != nil {
+			return err
+		}
+		out := struct {
+			Number uint64          `json:"number"`
+			Policy json.RawMessage `json:"policy"`
+			Tables []string        `json:"appendOnlyTables,omitempty"`
+		}{number, text, tables}
+		return a.Print(out, func(w io.Writer) {
+			fmt.Fprintf(w, "policy     %d\n", number)
+			for i := range doc.Actors {
+				who := &doc.Actors[i]
+				if len(who.Keys) == 0 {
+					fmt.Fprintf(w, "actor      %s  retired: nobody can write under that name\n", cli.OneLine(cli.FormatActor(who.Actor)))
+				}
+				for _, key := range who.Keys {
+					fmt.Fprintf(w, "actor      %s  signs with %s\n", cli.OneLine(cli.FormatActor(who.Actor)), cli.OneLine(formatVKey(key)))
+				}
+			}
+			fmt.Fprintf(w, "others     %s\n", map[bool]string{false: "may write, and do not sign", true: "may not write"}[doc.Refuse])
+			fmt.Fprintf(w, "classes    %s\n", strings.Join(doc.Classes, " "))
+			for _, prefix := range doc.Once {
+				fmt.Fprintf(w, "once       %q: keys with this prefix are write-once\n", prefix)
+			}
+			for _, name := range tables {
+				fmt.Fprintf(w, "table      %s  append-only\n", cli.OneLine(name))
+			}
+			if len(tables) == 0 && slices.Contains(doc.Features, graven.FeatureAppendOnly) {
+				fmt.Fprintln(w, "tables     may be append-only; none is yet")
+			}
+			fmt.Fprintf(w, "reads      %s\n", cmp.Or(doc.Reads, "not recorded")+map[bool]string{true: ", with their purpose"}[doc.Purpose])
+		})
+	})
+}
+
+// formatVKey writes a verifier key, or of a long one what names it.
+func formatVKey(key string) string {
+	if k, err := proof.ParseVKey(key); err == nil && k.Type() == proof.TypeMLDSA44 {
+		return record.KeyIDOf(key) + " (ML-DSA-44; shown in full with -o json)"
+	}
+	return key
+}
+
+func setPolicy(ctx context.Context, a *cli.App, c policyChange) error {
+	if c.others != "" && c.others != "allow" && c.others != "refuse" {
+		return cli.Usage("--others %q: expected allow or refuse", c.others)
+	}
+	if c.purpose != "" && c.purpose != "wanted" && c.purpose != "free" {
+		return cli.Usage("--purpose %q: expected \"wanted\" or \"free\"", c.purpose)
+	}
+	return target.WithVault(ctx, a, false, func(v *graven.Vault) error {
+		doc, number := v.Policy()
+		before, err := doc.Append(nil)
+		if err != nil {
+			return err
+		}
+		if err := amend(ctx, a, &doc, c); err != nil {
+			return err
+		}
+		after, err := doc.Append(nil)
+		if err != nil {
+			return cli.Usage("policy: %w", err)
+		}
+		if string(before) == string(after) {
+			return cli.Usage("policy %d already has these settings; nothing was written", number)
+		}
+		if len(c.once) > 0 {
+			a.Talk("note: --once does not cover SQL tables; to protect one, run ALTER TABLE name SET (append_only = on)")
+		}
+		if c.appendOnly {
+			a.Talk("note: the rule for append-only tables cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
+		}
+		if c.propose != "" {
+			p, err := v.ProposePolicy(doc, number)
+			if err != nil {
+				return err
+			}
+			return proposed(ctx, a, p, c.propose)
+		}
+		r, err := v.SetPolicy(context.WithoutCancel(ctx), doc, number)
+		if err != nil {
+			return cli.SignedBy(err)
+		}
+		return a.Receipt(r)
+	})
+}
+
+// amend makes the changes in a fixed order: who goes, who is retired, who gets a key.
+func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) error {
+	place := func(name string) (int, bool) {
+		return slices.BinarySearchFunc(doc.Actors, name, func(x record.PolicyActor, name string) int { return strings.Compare(x.Actor, name) })
+	}
+	unknown := func(flag, name string) error {
+		return cli.Usage("--%s %q: the policy does not list that actor; it lists: %s", flag, name, actorNames(doc.Actors))
+	}
+	for _, name := range c.forgotten {
+		i, known := place(name)
+		if !known {
+			return unknown("forget", name)
+		}
+		doc.Actors = slices.Delete(doc.Actors, i, i+1)
+	}
+	for _, name := range c.retired {
+		i, known := place(name)
+		if !known {
+			return unknown("retire", name)
+		}
+		doc.Actors[i].Keys = nil
+	}
+	enter := func(name string) *record.PolicyActor {
+		i, known := place(name)
+		if !known {
+			doc.Actors = slices.Insert(doc.Actors, i, record.PolicyActor{Actor: name})
+		}
+		return &doc.Actors[i]
+	}
+	for _, pair := range c.keys {
+		// Names, keys and files may hold = themselves: what counts is the first one
+		// behind which stands a key or a file.
+		at := 0
+		for at = strings.Index(pair, "="); at >= 0 && !isKeyOrFile(pair[at+1:]); {
+			next := strings.Index(pair[at+1:], "=")
+			if next < 0 {
+				break
+			}
+			at += 1 + next
+		}
+		if at < 0 {
+			return cli.Usage("--key %q: expected NAME=VKEY or NAME=@FILE", pair)
+		}
+		key, err := a.ReadVKey(ctx, pair[at+1:], proof.TypeEd25519, proof.TypeMLDSA44)
+		if err != nil {
+			return err
+		}
+		if k, err := proof.ParseVKey(key); err != nil {
+			return cli.Usage("--key %q: %w", pair[:at], err)
+		} else if k.Type() != proof.TypeEd25519 && k.Type() != proof.TypeMLDSA44 {
+			return cli.Usage("--key %q: the key has type %d; expected 1 (Ed25519) or 6 (ML-DSA-44)", pair[:at], k.Type())
+		}
+		who := enter(pair[:at])
+		if i, there := slices.BinarySearch(who.Keys, key); !there {
+			who.Keys = slices.Insert(who.Keys, i, key)
+		}
+	}
+	for _, class := range c.classes {
+		if i, there := slices.BinarySearch(doc.Classes, class); !there {
+			doc.Classes = slices.Insert(doc.Classes, i, class)
+		}
+	}
+	for _, prefix := range c.again {
+		i, there := slices.BinarySearch(doc.Once, prefix)
+		if !there {
+			return cli.Usage("--not-once %q: not a write-once prefix; the policy has %q", prefix, doc.Once)
+		}
+		doc.Once = slices.Delete(doc.Once, i, i+1)
+	}
+	for _, prefix := range c.once {
+		if i, there := slices.BinarySearch(doc.Once, prefix); !there {
+			doc.Once = slices.Insert(doc.Once, i, prefix)
+		}
+	}
+	if i, there := slices.BinarySearch(doc.Features, graven.FeatureAppendOnly); c.appendOnly && !there {
+		doc.Features = slices.Insert(doc.Features, i, graven.FeatureAppendOnly)
+	}
+	if c.others != "" {
+		doc.Refuse = c.others == "refuse"
+	}
+	if c.reads != "" {
+		doc.Reads = strings.TrimPrefix(c.reads, "off")
+		doc.Purpose = doc.Purpose && doc.Reads != ""
+	}
+	if c.purpose != "" {
+		doc.Purpose = c.purpose == "wanted"
+	}
+	return nil
+}
+
+// actorNames lists actors, for a message.
+func actorNames(actors []record.PolicyActor) string {
+	if len(actors) == 0 {
+		return "none"
+	}
+	var names []string
+	for i := range actors {
+		names = append(names, cli.FormatActor(actors[i].Actor))
+	}
+	return strings.Join(names, ", ")
+}
+
+func isKeyOrFile(s string) bool {
+	_, err := proof.ParseVKey(s)
+	return err == nil || strings.HasPrefix(s, "@")
+}
+
+func keygenCommand(a *cli.App) *cobra.Command {
+	var out, kind string
+	cmd := &cobra.Command{
+		Use:   "keygen NAME --out FILE [--type ed25519|ml-dsa-44]",
+		Short: "Create a signing key and a verifier key for an actor",
+		Long: "Create a key pair with which an actor signs transactions. The signing key is written to FILE, which\n" +
+			"must not exist yet and will be readable only by its owner. The verifier key is printed. NAME labels\n" +
+			"the key and need not be the actor's name.",
+		Example: "  graven keygen alice --out alice.skey >alice.vkey",
+		Args:    cli.Args(cobra.ExactArgs(1)),
+		RunE: func(_ *cobra.Command, argv []string) error {
+			typ, ok := map[string]byte{"ed25519": proof.TypeEd25519, "ml-dsa-44": proof.TypeMLDSA44}[kind]
+			if !ok {
+				return cli.Usage("--type %q: expected ed25519 or ml-dsa-44", kind)
+			}
+			if out == "" {
+				return cli.Usage("--out FILE is missing: name the file to write the signing key to")
+			}
+			if proof.ValidOrigin(argv[0]) != nil {
+				return cli.Usage("name %q: expected 1 to %d bytes of UTF-8 without white space, control characters or +", argv[0], proof.MaxOrigin)
+			}
+			pair, err := proof.GenerateKey(argv[0], typ, rand.Reader)
+			if err != nil {
+				return err
+			}
+			f, err := os.OpenFile(out, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+			if err != nil {
+				return err
+			}
+			_, err = f.WriteString(pair.SKey + "\n")
+			if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+				return errors.Join(err, os.Remove(out))
+			}
+			return a.Print(map[string]string{"vkey": pair.VKey, "file": out}, func(w io.Writer) { fmt.Fprintln(w, pair.VKey) })
+		},
+	}
+	cmd.Flags().StringVar(&out, "out", "", "write the signing key to this new file")
+	cmd.Flags().StringVar(&kind, "type", "ed25519", "signature algorithm: ed25519 or ml-dsa-44")
+	return cmd
+}
