@@ -8,8 +8,13 @@
 //	graven verify p --vkey @key.txt      anywhere, without the store
 //
 // Data goes to standard output, talk and progress to standard error. Every
-// setting is a flag, a variable GRAVEN_… or a line of a TOML file (config.go).
-// Exit codes stand in exit.go.
+// setting is a flag, a variable GRAVEN_… or a line of a TOML file
+// (internal/cli/config.go). Exit codes are in internal/cli/exit.go.
+//
+// This package has the command tree, the help, and the checks of the command
+// line. The commands are in the packages admin, data, sqlcmd, trust, serve and
+// demo under internal/. These share the packages cli, target and strictjson,
+// and never import each other.
 //
 // The command holds no rules of its own about the ledger: it turns words into
 // calls of packages local, graven and proof, and their answers into words. It
@@ -19,89 +24,152 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
-	"sync"
+	"slices"
 	"syscall"
 	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/admin"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/data"
+	"graven/cmd/graven/internal/demo"
+	"graven/cmd/graven/internal/serve"
+	"graven/cmd/graven/internal/sqlcmd"
+	"graven/cmd/graven/internal/trust"
 )
 
 func main() {
 	// A broken pipe is an error of the write, so that the store is closed in
 	// order before the command ends without a word.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	os.Exit(run(untilSignal(context.Background()), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(run(cli.UntilSignal(context.Background()), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
-// signalError is why a context ended: somebody asked the process to.
-type signalError struct{ signal syscall.Signal }
-
-func (e signalError) Error() string { return fmt.Sprintf("interrupted by %v", e.signal) }
-
-// code is what a shell makes of a process that a signal ended.
-func (e signalError) code() int { return 128 + int(e.signal) }
-
-// echoWithin is for how long another signal counts as the first once more:
-// timeout(1) sends one to its child, and then to the child's group.
-const echoWithin = time.Second
-
-// untilSignal is a context that the first interrupt or request to terminate
-// ends: a transaction under way is then finished and nothing new begun. The
-// second ends the process at once, for the first may have to wait for a disk.
-// Signals that somebody has diverted count as neither.
-func untilSignal(parent context.Context) context.Context {
-	in := &interrupts{}
-	ctx, cancel := context.WithCancelCause(context.WithValue(parent, interruptsKey{}, in))
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	go func() {
-		var first syscall.Signal
-		var since time.Time
-		for s := range signals {
-			switch {
-			case in.diverted(s):
-			case first == 0:
-				first, _ = s.(syscall.Signal)
-				since = time.Now()
-				cancel(signalError{first})
-			case time.Since(since) > echoWithin:
-				os.Exit(signalError{first}.code())
-			}
+// run executes a command line and returns the exit code.
+func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
+	a := &cli.App{In: in, Out: out, Err: errOut, Now: time.Now()}
+	root := rootCommand(a)
+	load := root.PersistentPreRunE
+	root.PersistentPreRunE = func(cmd *cobra.Command, argv []string) error {
+		if err := load(cmd, argv); err != nil {
+			return err
 		}
-	}()
-	return ctx
+		return checkCommandLine(a, cmd, args)
+	}
+	root.SetArgs(args)
+	root.SetIn(in)
+	root.SetOut(out)
+	root.SetErr(errOut)
+	cmd, err := executeWithSuggestions(ctx, root)
+	return a.Finish(ctx, cmd, err)
 }
 
-// interrupts leads the signals of untilSignal to somebody else for a while: a
-// command that runs on a terminal of its own decides what they mean, and to end
-// at once would leave our terminal in a mode that no shell expects.
-type interrupts struct {
-	mu sync.Mutex
-	to chan<- os.Signal // nil: they are for the context
+const about = `Graven is a tamper-evident database. It records every transaction as one line of a signed,
+append-only text file, the log. Anyone who has the log's verifier key can check an answer without
+trusting whoever gave it. To get started:
+
+  graven init >ledger.vkey                       # create ./graven-data, save the verifier key
+  echo hello | graven put greeting               # store a value
+  graven prove greeting --out greeting.proof     # write a proof of it
+  graven verify greeting.proof --vkey @ledger.vkey --subject greeting
+
+Run "graven demo" for a guided tour. The terms used here are explained in docs/glossary.md, in
+Graven's source or package documentation.
+
+  KEY        the name of a value, 1 to 1,024 bytes; written as b64:BASE64 if it is not UTF-8
+             or cannot be shown on one line
+  AT         a point in the past: a record number (seq, that record included), a time
+             (2026-11-21T12:00:00Z), a date (the end of that day in UTC) or an age (30m, 2h, 3d)
+  -o json    prints one JSON value per line; records are printed as they are stored
+  -o csv     prints a listing for a spreadsheet
+
+Exit codes:
+
+  0  success                                4  permission denied
+  1  verification failed, or damage found   5  locked, disk full or otherwise unavailable
+  2  usage error                            6  already exists, or a conflict
+  3  not found                              7  any other error
+  130 (interrupted) and 143 (terminated): every acknowledged write is durable
+
+A setting is taken from its flag, else from its environment variable, else from a TOML file (see
+--config). The variables include GRAVEN_STORE, GRAVEN_VAULT, GRAVEN_OUTPUT, GRAVEN_ACTOR,
+GRAVEN_SIGN, GRAVEN_LOCK_WAIT, GRAVEN_PASSPHRASE_FILE, GRAVEN_SIGNER_SOCKET, GRAVEN_NO_COLOR and
+GRAVEN_CONFIG. A flag that has no effect on a command is named in a note on standard error.
+
+With --server URL (or GRAVEN_SERVER), commands work on a vault of a running "graven serve" and
+verify its answers. Give the log's verifier key once with --log-key, and the access token with
+GRAVEN_TOKEN or --token-file. Commands that need the store's files do not work with --server.`
+
+// rootCommand is the tree of commands.
+func rootCommand(a *cli.App) *cobra.Command {
+	root := &cobra.Command{
+		Use:           "graven",
+		Short:         "A tamper-evident database whose ledger is a text file",
+		Long:          about,
+		Version:       version(),
+		Args:          cli.Args(cobra.NoArgs),
+		SilenceUsage:  true,
+		SilenceErrors: true,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.Conf.Load(cmd); err != nil {
+				return err
+			}
+			return a.Conf.CheckServer(cmd)
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return cli.Usage("%w; usage: %s", flagError(err), cmd.UseLine())
+	})
+	root.SetUsageFunc(printUsage)
+	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveDefault)
+	cli.AddConfigFlags(root.PersistentFlags())
+	commands := map[string]*cobra.Command{}
+	for _, c := range slices.Concat(
+		admin.Commands(a), data.Commands(a), sqlcmd.Commands(a), trust.Commands(a), serve.Commands(a), demo.Commands(a, run),
+	) {
+		c.DisableFlagsInUseLine = true
+		root.AddCommand(c)
+		commands[c.Name()] = c
+	}
+	group := func(id, title string, names ...string) {
+		root.AddGroup(&cobra.Group{ID: id, Title: title})
+		for _, name := range names {
+			commands[name].GroupID = id
+		}
+	}
+	group("store", "Stores and vaults:", "init", "vault", "status", "key", "checkpoint", "policy", "authority", "witnesses", "keygen")
+	group("values", "Values:", "put", "get", "delete", "append", "apply", "capture", "list", "history", "diff", "find", "sql", "load")
+	group("trees", "Directories of files:", "import", "export")
+	group("log", "The log:", "log", "show")
+	group("trust", "Proofs and maintenance:", "prove", "verify", "check", "audit", "rebuild", "snapshot", "reads", "demo")
+	group("copies", "Backups and copies:", "backup", "restore", "adopt", "repair", "sync")
+	group("network", "Network services:", "serve", "grant", "cluster", "signer", "witness", "mirror")
+	root.AddCommand(versionCommand(a), manCommand(a))
+	addCompletions(a, root)
+	return root
 }
 
-type interruptsKey struct{}
-
-// divert sends the signals to a channel, or with nil back to the context. A
-// context that did not come from untilSignal has none.
-func divert(ctx context.Context, to chan<- os.Signal) {
-	if in, ok := ctx.Value(interruptsKey{}).(*interrupts); ok {
-		in.mu.Lock()
-		defer in.mu.Unlock()
-		in.to = to
+// flagError says of a value that a flag does not take what it takes, and not how the
+// parser failed.
+func flagError(err error) error {
+	var invalid *pflag.InvalidValueError
+	if !errors.As(err, &invalid) {
+		return err
 	}
-}
-
-func (in *interrupts) diverted(s os.Signal) bool {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if in.to == nil {
-		return false
+	f := invalid.GetFlag()
+	wanted, ok := map[string]string{
+		"int": "an integer", "uint64": "a non-negative integer", "duration": "a duration such as 500ms or 2s", "bool": "true or false",
+	}[f.Value.Type()]
+	if !ok {
+		wanted = invalid.Unwrap().Error()
 	}
-	select {
-	case in.to <- s:
-	default: // as with signal.Notify, who does not keep up misses some
-	}
-	return true
+	return fmt.Errorf("--%s %q: expected %s", f.Name, invalid.GetValue(), wanted)
 }
