@@ -54,13 +54,61 @@ var floors = map[string][]string{
 	// Of the cellar only the index has a room below it: the file that it is made of.
 	"graven/internal/statestore": {"graven/internal/cache", "graven/internal/fsx", "graven/merkle", "graven/record", "graven/state"},
 	"graven/internal/index":      {"graven/internal/cache", "graven/internal/fsx", "graven/internal/segment", "graven/merkle", "graven/record"},
-	// The hall alone knows them all and their order.
+	// The engine, from the bottom up; see TestEngineLayers. The root package is its public API.
+	"graven/internal/base": {
+		"graven/internal/block", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/state", "graven/textfile",
+	},
+	"graven/internal/vaultdir": {
+		"graven/internal/base",
+		"graven/internal/block", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
+	},
+	"graven/internal/logscan": {
+		"graven/internal/base", "graven/internal/vaultdir",
+		"graven/internal/fsx", "graven/internal/journal", "graven/internal/wal", "graven/merkle", "graven/record",
+	},
+	"graven/internal/rules": {
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan",
+		"graven/internal/appendonly", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record",
+	},
+	"graven/internal/ledger": {
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules",
+		"graven/internal/appendonly", "graven/internal/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/merkle", "graven/proof", "graven/record", "graven/state",
+	},
+	"graven/internal/prove": {
+		"graven/internal/base", "graven/internal/ledger",
+		"graven/internal/index", "graven/merkle", "graven/proof", "graven/record", "graven/state",
+	},
+	"graven/internal/vault": {
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove",
+		"graven/internal/appendonly", "graven/internal/block", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
+	},
+	"graven/internal/store": {
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/vault",
+		"graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
+	},
+	"graven/internal/check": {
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/vault", "graven/internal/store",
+		"graven/internal/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
+	},
+	"graven/internal/scrub": {
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/vault", "graven/internal/check",
+		"graven/internal/block", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/merkle", "graven/record",
+	},
+	"graven/internal/backup": {
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/ledger", "graven/internal/vault", "graven/internal/store", "graven/internal/check",
+		"graven/internal/block", "graven/internal/fsx", "graven/internal/journal", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/textfile",
+	},
+	"graven/internal/repair": {
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/store", "graven/internal/check", "graven/internal/backup",
+		"graven/internal/block", "graven/internal/fsx", "graven/internal/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
+	},
+	"graven/internal/delta": {
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/vault", "graven/internal/store",
+		"graven/internal/fsx", "graven/internal/journal", "graven/merkle", "graven/proof", "graven/record",
+	},
 	"graven": {
-		"graven/internal/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal",
-		"graven/internal/statestore", "graven/internal/tilestore", "graven/internal/wal",
-		"graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
-		"graven/textfile",
-		"graven/internal/appendonly",
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
+		"graven/internal/fsx", "graven/internal/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	// The wings stand on the hall, not on each other.
 	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile"},
@@ -189,6 +237,11 @@ var floors = map[string][]string{
 	// What make dist runs.
 	"graven/packaging/tarball": {},
 	// For tests alone.
+	"graven/internal/vaulttest": {
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
+		"graven/internal/fsx", "graven/internal/tally", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/state",
+	},
+	"graven/internal/e2e":          {},
 	"graven/faults":                {},
 	"graven/internal/simnet":       {},
 	"graven/internal/speed":        {},
@@ -207,7 +260,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/internal/forgetest", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/data", "graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd", "graven/cmd/graven/internal/trust", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
+var hosts = []string{"graven/internal/vaulttest", "graven/internal/forgetest", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/data", "graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd", "graven/cmd/graven/internal/trust", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}
@@ -374,5 +427,47 @@ func TestFilesStaySmall(t *testing.T) {
 	}
 	if files == 0 {
 		t.Fatal("no files were looked at")
+	}
+}
+
+// TestDiskIsPlain: only what travels is compressed, the archives of the command and what nodes
+// of a cluster read from each other. So nothing else needs a library for that.
+func TestDiskIsPlain(t *testing.T) {
+	travels := []string{"graven/cluster", "graven/cmd/graven/internal/admin"}
+	for _, r := range rooms(t) {
+		for _, i := range r.Imports {
+			if strings.HasPrefix(i, "github.com/klauspost/") && !slices.Contains(travels, r.ImportPath) {
+				t.Errorf("%s imports %s", r.ImportPath, i)
+			}
+		}
+	}
+}
+
+// engine lists the packages of the engine from the bottom up.
+var engine = []string{"base", "vaultdir", "logscan", "rules", "ledger", "prove", "vault", "store", "check", "scrub", "backup", "repair", "delta"}
+
+// TestEngineLayers keeps the engine's packages in their order, and of a size that one can read. Other packages use the
+// engine through the root package. Only the cluster, which replicates below that API, uses it directly.
+func TestEngineLayers(t *testing.T) {
+	layer := func(path string) int { return slices.Index(engine, strings.TrimPrefix(path, "graven/internal/")) }
+	direct := []string{"graven", "graven/cluster", "graven/internal/vaulttest"}
+	for _, r := range rooms(t) {
+		own := layer(r.ImportPath)
+		for _, i := range r.Imports {
+			if layer(i) > own && !slices.Contains(direct, r.ImportPath) || own >= 0 && i == "graven" {
+				t.Errorf("%s must not import %s", r.ImportPath, i)
+			}
+		}
+		lines := 0
+		for _, f := range r.GoFiles {
+			text, err := os.ReadFile(filepath.Join(r.Dir, f))
+			if err != nil {
+				t.Fatal(err)
+			}
+			lines += bytes.Count(text, []byte{'\n'})
+		}
+		if own >= 0 && lines > 8000 {
+			t.Errorf("%s has %d lines; take a job out of it", r.ImportPath, lines)
+		}
 	}
 }

@@ -6,8 +6,9 @@
 //
 // It reads the test files below the current folder, so there is no list to keep
 // up to date. A test is selected if it mentions testing.Short or package tally,
-// directly or through other declarations in the test files of its folder. Names
-// are matched without type information, which can select too many tests but not
+// directly or through other declarations in the test files of its folder, or in
+// a package of test helpers that they import. Names are
+// matched without type information, which can select too many tests but not
 // too few.
 package main
 
@@ -47,14 +48,14 @@ var testName = regexp.MustCompile(`^(Test|Fuzz)`)
 
 // find returns the sorted names of the sweeps in all folders of source.
 func find(source fs.FS) ([]string, error) {
-	folders := map[string]users{}
+	folders, fixtures, imports := map[string]users{}, map[string][]*ast.File{}, map[string][]string{}
 	err := fs.WalkDir(source, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case d.IsDir() && slices.Contains([]string{".git", "node_modules", "testdata"}, d.Name()):
 			return fs.SkipDir
-		case !strings.HasSuffix(name, "_test.go"):
+		case !strings.HasSuffix(name, "_test.go") && !isFixture(name):
 			return nil
 		}
 		text, err := fs.ReadFile(source, name)
@@ -65,6 +66,13 @@ func find(source fs.FS) ([]string, error) {
 		if err != nil {
 			return err
 		}
+		if !strings.HasSuffix(name, "_test.go") {
+			fixtures[path.Dir(name)] = append(fixtures[path.Dir(name)], file)
+			return nil
+		}
+		for _, spec := range file.Imports {
+			imports[path.Dir(name)] = append(imports[path.Dir(name)], strings.TrimPrefix(strings.Trim(spec.Path.Value, `"`), "graven/"))
+		}
 		if folders[path.Dir(name)] == nil {
 			folders[path.Dir(name)] = users{}
 		}
@@ -72,11 +80,24 @@ func find(source fs.FS) ([]string, error) {
 		return nil
 	})
 	var names []string
-	for _, u := range folders {
+	for folder, u := range folders {
+		for fixture, files := range fixtures {
+			if !slices.Contains(imports[folder], fixture) {
+				continue
+			}
+			for _, file := range files {
+				u.addFile(file)
+			}
+		}
 		names = append(names, u.tests()...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names), err
+}
+
+// isFixture reports whether a file belongs to a package of test helpers, such as internal/vaulttest.
+func isFixture(name string) bool {
+	return strings.HasSuffix(name, ".go") && strings.HasSuffix(path.Dir(name), "test")
 }
 
 func (u users) addFile(file *ast.File) {
