@@ -34,7 +34,7 @@ type broughtBlock struct {
 
 // take receives a block that the leader of a term brings.
 func (b *brought) take(v *graven.Vault, rec record.Block, term uint64, from fsx.File) error {
-	drop, err := v.Receive(rec, from)
+	drop, err := engine(v).Receive(rec, from)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (s *shard) sweep(term uint64) {
 	}
 	for _, r := range s.replicas() {
 		if v := r.vault.Load(); v != nil {
-			if err := v.SweepWaiting(); err != nil && s.node.ctx.Err() == nil {
+			if err := engine(v).SweepWaiting(); err != nil && s.node.ctx.Err() == nil {
 				s.node.opts.Logger.Warn("cannot remove blocks that are no longer needed", "vault", r.name, "err", err)
 			}
 		}

@@ -14,13 +14,14 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/vault"
 	"graven/proof"
 	"graven/record"
 )
 
 // command is an entry of a shard that is no group of a vault.
 type command struct {
-	Create *graven.Founding `json:"create,omitempty"`
+	Create *vault.Founding `json:"create,omitempty"`
 	// Size is how many records the vault has already, on one node; 0: it is new.
 	Size  uint64 `json:"size,omitempty"`
 	Moves uint64 `json:"moves,omitempty"` // how often it has moved
@@ -34,7 +35,7 @@ func (n *Node) CreateVault(ctx context.Context, c graven.CreateOptions) error {
 	if c.Region == "" {
 		c.Region = n.opts.Self.Region
 	}
-	draft, err := n.store.Draft(c) // what is wrong with it is to show before the name is taken
+	draft, err := draftVault(n.store, c) // what is wrong with it is to show before the name is taken
 	if err != nil {
 		return err
 	}
@@ -103,7 +104,7 @@ func (s *shard) create(ctx context.Context, c graven.CreateOptions) error {
 	if slices.Contains(names, c.Vault) {
 		return fmt.Errorf("vault %q: %w", c.Vault, graven.ErrVaultExists)
 	}
-	f, err := s.node.store.Draft(c)
+	f, err := draftVault(s.node.store, c)
 	if err != nil {
 		return err
 	}
@@ -126,7 +127,7 @@ func (s *shard) declare(ctx context.Context, term uint64, c command) error {
 
 // decide makes a vault one of the shard's, as its leader. [graven.ErrVaultExists]: there is
 // another one of that name.
-func (s *shard) decide(ctx context.Context, f *graven.Founding, size, moves uint64) error {
+func (s *shard) decide(ctx context.Context, f *vault.Founding, size, moves uint64) error {
 	term := s.leads.Load()
 	if term == 0 {
 		return fmt.Errorf("shard %d: %w", s.id, graven.ErrNotLeader)
@@ -190,7 +191,7 @@ func (s *shard) command(e groups.Entry) {
 
 // found makes a vault that was decided. Of two with one name the first counts. One that has
 // records already is read from who has them.
-func (s *shard) found(f *graven.Founding, size, moves, index uint64) error {
+func (s *shard) found(f *vault.Founding, size, moves, index uint64) error {
 	id, err := f.Vault()
 	if err != nil {
 		return err
@@ -224,7 +225,7 @@ func (s *shard) found(f *graven.Founding, size, moves, index uint64) error {
 
 // plant makes the vault of a replica, or opens it: after a restart the log says it again. Then nobody
 // has the keys apart from the vault.
-func (s *shard) plant(r *replica, f *graven.Founding, size uint64) error {
+func (s *shard) plant(r *replica, f *vault.Founding, size uint64) error {
 	v, err := s.reopen(r)
 	if errors.Is(err, graven.ErrNoVault) {
 		var text []byte
@@ -235,7 +236,7 @@ func (s *shard) plant(r *replica, f *graven.Founding, size uint64) error {
 			err = json.Unmarshal(text, &f.Keys)
 		}
 		if err == nil {
-			err = s.node.store.Plant(f)
+			err = storeEngine(s.node.store).Plant(f)
 		}
 		if err == nil {
 			v, err = s.open(s.node.ctx, r)
@@ -260,7 +261,7 @@ func (s *shard) setAside(r *replica) error {
 	if err != nil {
 		return err
 	}
-	aside, err := s.node.store.Retire(r.name)
+	aside, err := storeEngine(s.node.store).Retire(r.name)
 	if err == nil {
 		s.node.opts.Logger.Error("the cluster has a different vault with this name; the local vault was moved to another folder and is not served", "vault", r.name, "folder", aside)
 	}

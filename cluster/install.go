@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/vault"
 	"graven/internal/wal"
 )
 
@@ -204,7 +205,7 @@ func (s *shard) retire(r *replica) (aside string, err error) {
 	if err := s.release(r); err != nil {
 		return "", err
 	}
-	if aside, err = s.node.store.Retire(r.name); err == nil {
+	if aside, err = storeEngine(s.node.store).Retire(r.name); err == nil {
 		s.node.opts.Logger.Warn("the damaged replica was moved to another folder; delete that folder when you no longer need to inspect it", "vault", r.name, "folder", aside)
 	}
 	return aside, err
@@ -212,7 +213,7 @@ func (s *shard) retire(r *replica) (aside string, err error) {
 
 // putBack lets a damaged replica serve what is whole of it.
 func (s *shard) putBack(r *replica, aside string) error {
-	if err := s.node.store.Reinstate(r.name, aside); err != nil {
+	if err := storeEngine(s.node.store).Reinstate(r.name, aside); err != nil {
 		return err
 	}
 	v, err := s.open(s.node.ctx, r)
@@ -255,9 +256,9 @@ func (s *shard) catchUp(r *replica, from groups.NodeID) error {
 	if v == nil {
 		var err error
 		if v, err = s.reopen(r); errors.Is(err, graven.ErrNoVault) {
-			var f *graven.Founding
+			var f *vault.Founding
 			if f, err = e.founding(s.node.ctx); err == nil {
-				err = s.node.store.Plant(f)
+				err = storeEngine(s.node.store).Plant(f)
 			}
 			if err == nil {
 				v, err = s.open(s.node.ctx, r)
@@ -267,7 +268,7 @@ func (s *shard) catchUp(r *replica, from groups.NodeID) error {
 			return err
 		}
 	}
-	if err := v.CatchUp(s.node.ctx, e); err != nil {
+	if err := engine(v).CatchUp(s.node.ctx, e); err != nil {
 		r.broken = err
 		if errors.Is(err, graven.ErrPoisoned) { // it must be opened again before the next try
 			err = errors.Join(err, s.release(r))

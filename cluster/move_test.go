@@ -101,7 +101,7 @@ func TestLateTake(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, err := v.Founding()
+		f, err := engine(v).Founding()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,6 +17,7 @@ import (
 	"graven/cluster/groups"
 	"graven/internal/block"
 	"graven/internal/fsx"
+	"graven/internal/vault"
 	"graven/proof"
 	"graven/record"
 )
@@ -47,7 +48,7 @@ import (
 
 // foundingText is a founding with its keys, for the nodes of a vault's region alone.
 type foundingText struct {
-	graven.Founding
+	vault.Founding
 	Log      proof.KeyPair
 	Cosigner proof.KeyPair
 }
@@ -85,7 +86,7 @@ func (n *Node) getJSON(ctx context.Context, to groups.NodeID, path string, query
 	return json.NewDecoder(io.LimitReader(body, 64<<20)).Decode(answer)
 }
 
-// elder is a vault of a peer: a [graven.Elder].
+// elder is a vault of a peer: a [vault.Elder].
 type elder struct {
 	node  *Node
 	peer  groups.NodeID
@@ -94,7 +95,7 @@ type elder struct {
 
 func (e *elder) path(what string) string { return "/vaults/" + e.vault.String() + "/" + what }
 
-func (e *elder) founding(ctx context.Context) (*graven.Founding, error) {
+func (e *elder) founding(ctx context.Context) (*vault.Founding, error) {
 	var t foundingText
 	if err := e.node.getJSON(ctx, e.peer, e.path("founding"), nil, &t); err != nil {
 		return nil, err
@@ -122,7 +123,7 @@ func (e *elder) unpacked(ctx context.Context, method, what string, query url.Val
 	return io.ReadAll(io.LimitReader(z, maxAnswer))
 }
 
-// Head implements [graven.Elder].
+// Head implements [vault.Elder].
 func (e *elder) Head(ctx context.Context) ([]byte, error) {
 	body, _, err := e.node.request(ctx, e.peer, http.MethodGet, e.path("head"), nil, nil)
 	if err != nil {
@@ -132,12 +133,12 @@ func (e *elder) Head(ctx context.Context) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(body, 64<<10))
 }
 
-// Lines implements [graven.Elder].
+// Lines implements [vault.Elder].
 func (e *elder) Lines(ctx context.Context, from uint64) ([]byte, error) {
 	return e.unpacked(ctx, http.MethodGet, "lines", url.Values{"from": {strconv.FormatUint(from, 10)}}, nil)
 }
 
-// Artifacts implements [graven.Elder].
+// Artifacts implements [vault.Elder].
 func (e *elder) Artifacts(ctx context.Context, ids []record.ID) ([][]byte, error) {
 	var ask bytes.Buffer
 	for _, id := range ids {
@@ -162,14 +163,14 @@ func (e *elder) Artifacts(ctx context.Context, ids []record.ID) ([][]byte, error
 	return out, nil
 }
 
-// Ended implements [graven.Elder].
+// Ended implements [vault.Elder].
 func (e *elder) Ended(ctx context.Context, class string, number uint64) (uint64, bool, error) {
 	var b ended
 	err := e.node.getJSON(ctx, e.peer, e.path("ended"), url.Values{"class": {class}, "number": {strconv.FormatUint(number, 10)}}, &b)
 	return b.Count, b.Ended, err
 }
 
-// Block implements [graven.Elder].
+// Block implements [vault.Elder].
 func (e *elder) Block(ctx context.Context, b record.Block) (fsx.File, error) {
 	body, size, err := e.node.request(ctx, e.peer, http.MethodGet, e.path("blocks/"+b.ID.Hex()), nil, nil)
 	if err != nil {

@@ -99,7 +99,7 @@ func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Re
 	}
 	for _, name := range names { // one that was between two shards is in none
 		if !slices.ContainsFunc(list, func(r Remains) bool { return r.Vault == name }) {
-			_, size, err := n.store.Founded(ctx, name)
+			_, size, err := storeEngine(n.store).Founded(ctx, name)
 			list = append(list, Remains{Vault: name, Size: size, Alone: alone, Err: err})
 		}
 	}
@@ -118,7 +118,7 @@ func leave(ctx context.Context, host graven.Host, o graven.Options, alone bool) 
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.Leave(ctx, alone), s.Close())
+	return errors.Join(storeEngine(s).Leave(ctx, alone), s.Close())
 }
 
 // inherit finds out which vaults a shard carries, decided or not, and counts the groups of each

@@ -91,7 +91,7 @@ func (r *replica) Filed(traced func(*wal.Group) (bool, error)) error {
 	return err
 }
 
-// Read implements [graven.Persist].
+// Read implements [graven.Shared].
 func (r *replica) Read(fn func(wal.Group) error) (wal.Report, error) {
 	report := wal.Report{Files: 1, Groups: len(r.found)}
 	for i, g := range r.found {
@@ -109,7 +109,7 @@ func (r *replica) Read(fn func(wal.Group) error) (wal.Report, error) {
 	return report, nil
 }
 
-// Reset implements [graven.Persist].
+// Reset implements [graven.Shared].
 func (r *replica) Reset() error {
 	r.found = nil
 	return nil
@@ -123,7 +123,7 @@ func (*replica) Clear() error      { return nil }
 func (*replica) Shrink() error     { return nil }
 func (*replica) Close() error      { return nil }
 
-// Append implements [graven.Persist]: it prepares the entry.
+// Append implements [graven.Shared]: it prepares the entry.
 func (r *replica) Append(g *wal.Group) (err error) {
 	r.packed = r.term.Load()
 	r.frame, err = g.Pack(r.frame[:0], r.id, r.packed)
@@ -131,7 +131,7 @@ func (r *replica) Append(g *wal.Group) (err error) {
 	return err
 }
 
-// Sync implements [graven.Persist]: it returns when a majority has the group on its disks.
+// Sync implements [graven.Shared]: it returns when a majority has the group on its disks.
 func (r *replica) Sync() error {
 	// The log may be cut as soon as the entry is applied as far as the shard knows, which is
 	// before the vault has filed the group. So the group holds its place from now on.
@@ -209,10 +209,10 @@ func (r *replica) apply(v *graven.Vault, e groups.Entry) error {
 		r.hold(pendingGroup{g.Height, g.First, e.Index, int64(len(e.Data)), true})
 		r.newest.Store(g.First)
 	}
-	return v.Apply(&g)
+	return engine(v).Apply(&g)
 }
 
-// Oldest implements [graven.Persist].
+// Oldest implements [graven.Shared].
 func (r *replica) Oldest() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -222,7 +222,7 @@ func (r *replica) Oldest() uint64 {
 	return r.pending[0].first
 }
 
-// Forget implements [graven.Persist].
+// Forget implements [graven.Shared].
 func (r *replica) Forget(height uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -234,7 +234,7 @@ func (r *replica) Forget(height uint64) {
 	})
 }
 
-// Pending implements [graven.Persist].
+// Pending implements [graven.Shared].
 func (r *replica) Pending() (int, int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -343,7 +343,7 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 		if v == nil {
 			return errNotHere // it is being made again
 		}
-		seq, err = v.CommitForwarded(ctx, tx)
+		seq, err = engine(v).CommitForwarded(ctx, tx)
 		return err
 	}, func(peer groups.NodeID) error {
 		if r.gone.Load() {

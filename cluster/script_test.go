@@ -271,7 +271,7 @@ func TestResidency(t *testing.T) {
 			t.Fatal(err)
 		}
 		id := v.ID().String()
-		founding, err := v.Founding()
+		founding, err := engine(v).Founding()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -111,7 +111,7 @@ func serveCommit(v *graven.Vault, w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return err
 	}
-	seq, err := v.CommitForwarded(r.Context(), text)
+	seq, err := engine(v).CommitForwarded(r.Context(), text)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func serveCommit(v *graven.Vault, w http.ResponseWriter, r *http.Request) error 
 }
 
 func serveFounding(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
-	f, err := v.Founding()
+	f, err := engine(v).Founding()
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func serveFounding(v *graven.Vault, w http.ResponseWriter, _ *http.Request) erro
 }
 
 func serveHead(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
-	_, err := w.Write(v.Head())
+	_, err := w.Write(engine(v).Head())
 	return err
 }
 
@@ -136,7 +136,7 @@ func serveLines(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("from=%q: %w", r.URL.Query().Get("from"), graven.ErrInvalid)
 	}
-	lines, err := v.Lines(from)
+	lines, err := engine(v).Lines(from)
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func serveArtifacts(v *graven.Vault, w http.ResponseWriter, r *http.Request) err
 	}
 	var frames []byte // who asks sees to it that it is not too much
 	for _, id := range ids {
-		b, err := v.Artifacts([]record.ID{id})
+		b, err := engine(v).Artifacts([]record.ID{id})
 		if err != nil {
 			return err
 		}
@@ -188,7 +188,7 @@ func serveEnded(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
 		return fmt.Errorf("number=%q: %w", q.Get("number"), graven.ErrInvalid)
 	}
 	var e ended
-	e.Count, e.Ended = v.Ended(q.Get("class"), number)
+	e.Count, e.Ended = engine(v).Ended(q.Get("class"), number)
 	return json.NewEncoder(w).Encode(e)
 }
 
@@ -197,7 +197,7 @@ func serveBlock(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
-	f, err := v.OpenBlock(record.Block{ID: id})
+	f, err := engine(v).OpenBlock(record.Block{ID: id})
 	if err != nil {
 		return err
 	}
@@ -300,7 +300,7 @@ func (n *Node) keysOf(id record.VaultID) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := v.Founding()
+	f, err := engine(v).Founding()
 	if err != nil {
 		return nil, err
 	}

@@ -315,7 +315,7 @@ func (r *replica) lead(term uint64) {
 	if term != 0 {
 		r.term.Store(term)
 	}
-	v.Lead(term != 0 && !r.held.Load() && !r.leaving)
+	engine(v).Lead(term != 0 && !r.held.Load() && !r.leaving)
 }
 
 // entries reads all that the log holds of the shard, decided or not.

@@ -87,7 +87,7 @@ func (n *Node) offer(ctx context.Context, name string) error {
 	if d, left := s.departure(name); left && d.Moves == p.Moves {
 		return fmt.Errorf("vault %q is being moved to group %d: %w", name, p.To, graven.ErrBusy)
 	}
-	f, size, err := n.store.Founded(ctx, name)
+	f, size, err := storeEngine(n.store).Founded(ctx, name)
 	if err != nil {
 		return err
 	}

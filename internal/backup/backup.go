@@ -11,7 +11,6 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/fsx"
-	"graven/internal/store"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"
@@ -60,7 +59,7 @@ type Stream interface {
 // position, [base.ErrDamaged] if it holds a backup whose manifest is damaged, and
 // [base.ErrLocked] if another process backs up to it. A report that comes with an error
 // says in Before whether there is an earlier backup, which still counts.
-func Run(ctx context.Context, s *store.Store, name string, target fsx.Disk, o Options) (*Report, error) {
+func Run(ctx context.Context, s Store, name string, target fsx.Disk, o Options) (*Report, error) {
 	t, err := openBackup(target, s.Host().Owner)
 	if err != nil {
 		return nil, base.MarkFull(err)
@@ -72,7 +71,7 @@ func Run(ctx context.Context, s *store.Store, name string, target fsx.Disk, o Op
 // Begin marks an empty folder as an unfinished backup, so that other files can be put there
 // before [Run] runs. It leaves an existing backup as it is, and refuses every folder that
 // Backup would refuse whatever the vault.
-func Begin(s *store.Store, target fsx.Disk) error {
+func Begin(s Store, target fsx.Disk) error {
 	t, err := openBackup(target, s.Host().Owner)
 	if err != nil {
 		return base.MarkFull(err)
@@ -86,7 +85,7 @@ func Begin(s *store.Store, target fsx.Disk) error {
 
 // ToStream is Backup into a stream, of everything. If it fails, files that
 // the manifest promised are missing from the stream, and it cannot be restored.
-func ToStream(ctx context.Context, s *store.Store, name string, to Stream, o Options) (*Report, error) {
+func ToStream(ctx context.Context, s Store, name string, to Stream, o Options) (*Report, error) {
 	return backup(ctx, s, name, &backupStream{to: to}, o)
 }
 
@@ -102,7 +101,7 @@ type backupTarget interface {
 	finish(m *Manifest) (notes []string, err error)
 }
 
-func backup(ctx context.Context, s *store.Store, name string, t backupTarget, o Options) (report *Report, err error) {
+func backup(ctx context.Context, s Store, name string, t backupTarget, o Options) (report *Report, err error) {
 	earlier := t.before()
 	roots := map[uint64]merkle.Hash{}
 	if earlier != nil {
@@ -156,7 +155,7 @@ func backup(ctx context.Context, s *store.Store, name string, t backupTarget, o 
 // planWithTries opens the vault for reading and plans. Beside a writer an open
 // block may be sealed, and its file gone, between the look at the checkpoint and
 // the one at the block; then the next checkpoint knows of it.
-func planWithTries(ctx context.Context, s *store.Store, name string, o Options, roots map[uint64]merkle.Hash, progress *backupMeter) (*backupPlan, error) {
+func planWithTries(ctx context.Context, s Store, name string, o Options, roots map[uint64]merkle.Hash, progress *backupMeter) (*backupPlan, error) {
 	for tries := 8; ; {
 		v, err := s.ReaderOf(ctx, name)
 		if err != nil {

@@ -15,7 +15,6 @@ import (
 	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/logscan"
-	"graven/internal/vault"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"
@@ -37,7 +36,7 @@ type planned struct {
 // open blocks stay open, since the vault's owner may seal and remove them at any
 // time; close gives them back.
 type backupPlan struct {
-	v     *vault.Vault // open for reading at that position
+	v     Vault // open for reading at that position
 	head  proof.Checkpoint
 	note  []byte
 	time  time.Time
@@ -57,7 +56,7 @@ func (p *backupPlan) close() error {
 
 // planBackup verifies the log up to the vault's position and lists what belongs
 // to it. roots are those at sizes that the caller asks for. read is told the bytes of the log.
-func planBackup(ctx context.Context, v *vault.Vault, o Options, roots map[uint64]merkle.Hash, read func(n int64)) (*backupPlan, error) {
+func planBackup(ctx context.Context, v Vault, o Options, roots map[uint64]merkle.Hash, read func(n int64)) (*backupPlan, error) {
 	w := v.View()
 	p := &backupPlan{v: v, head: w.Head(), note: w.Note()}
 	if w.CosignedNote() != nil {

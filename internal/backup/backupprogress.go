@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/store"
 )
 
 // backupMeter reports the progress of a backup. Sealed blocks that the earlier backup has are not
@@ -16,7 +15,7 @@ type backupMeter struct {
 }
 
 // newBackupMeter takes its total from the files on disk, until the plan gives the exact one.
-func newBackupMeter(s *store.Store, name string, earlier *Manifest, o Options) *backupMeter {
+func newBackupMeter(s Store, name string, earlier *Manifest, o Options) *backupMeter {
 	m := &backupMeter{Meter: base.Meter{Tell: o.Progress}, earlier: earlier}
 	if o.Progress == nil {
 		return m

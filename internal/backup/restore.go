@@ -15,7 +15,6 @@ import (
 	"graven/internal/check"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
-	"graven/internal/store"
 	"graven/internal/vault"
 	"graven/internal/vaultdir"
 	"graven/merkle"
@@ -70,7 +69,7 @@ type RestoreReport struct {
 //
 // The vault cannot be written until it is adopted: records that it lost may
 // be known to others (rule 9). See [store.Store.Adopt].
-func Restore(ctx context.Context, s *store.Store, src Reader, o RestoreOptions) (*RestoreReport, error) {
+func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*RestoreReport, error) {
 	if s.Options().ReadOnly {
 		return nil, fmt.Errorf("store: %w", base.ErrReadOnly)
 	}
@@ -148,7 +147,7 @@ func firstManifest(src Reader) (*Manifest, error) {
 
 // restorer fills the folder of a vault that has no name yet.
 type restorer struct {
-	s      *store.Store
+	s      Store
 	ctx    context.Context
 	src    Reader
 	m      *Manifest
@@ -340,7 +339,7 @@ func (r *restorer) verify(d fsx.Disk) error {
 }
 
 // isWhat holds the opened vault against what the manifest and the caller say.
-func (r *restorer) isWhat(v *vault.Vault, w *ledger.View) error {
+func (r *restorer) isWhat(v Vault, w *ledger.View) error {
 	switch {
 	case v.Ledger().Genesis.Vault != r.m.vault:
 		return manifestError("the file names vault %v, but the log belongs to vault %v", r.m.vault, v.Ledger().Genesis.Vault)
@@ -353,7 +352,7 @@ func (r *restorer) isWhat(v *vault.Vault, w *ledger.View) error {
 // nothingElse demands that every sealed block is one that a record names, that every
 // open one is mentioned, and that nothing stands behind what is mentioned of it. Of
 // the other files the names are fixed, and the check has read the log's.
-func (r *restorer) nothingElse(v *vault.Vault) (err error) {
+func (r *restorer) nothingElse(v Vault) (err error) {
 	more := func(name, what string) {
 		if err == nil {
 			err = fmt.Errorf("%w: the backup holds %s, %s", base.ErrDamaged, name, what)

@@ -11,9 +11,7 @@ import (
 	"graven/internal/base"
 	"graven/internal/fsx"
 	"graven/internal/journal"
-	"graven/internal/store"
 	"graven/internal/tilestore"
-	"graven/internal/vault"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"
@@ -57,7 +55,7 @@ func (r *Report) Damaged() bool {
 // documents, which are derived. What that made again is among the findings, mended.
 // Files that this process may not read are no findings: the error matches
 // [fs.ErrPermission].
-func Run(ctx context.Context, s *store.Store, name string, o Options) (*Report, error) {
+func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) {
 	end, err := s.Claim(name)
 	if err != nil {
 		return nil, err
@@ -177,7 +175,7 @@ func (c *checker) note(format string, args ...any) {
 
 // openFirst lets an open bring everything into the files, and notes what it did.
 // It reports false if this process may not write here, which is no damage.
-func (c *checker) openFirst(s *store.Store, name string) bool {
+func (c *checker) openFirst(s Store, name string) bool {
 	if s.Opened(name) == nil {
 		c.lookBefore()
 	}
@@ -190,7 +188,7 @@ func (c *checker) openFirst(s *store.Store, name string) bool {
 		// This process may go on writing: what is published cannot change.
 		if v.Ledger().ReadOnly == "" {
 			c.live = v
-		} else if v.IsMirror() {
+		} else if v.Mirror() != "" {
 			c.mirror, c.store = v, s
 		}
 		if c.limit = v.Published(); v.Ledger().ReadOnly != "" {
@@ -233,9 +231,9 @@ type checker struct {
 	progress  checkRun
 	scratched bool                   // checkFolder is of this check
 	suspects  []base.Finding         // segments that are not what the replay gives
-	live      *vault.Vault           // opened for writing by this process, which may go on meanwhile; nil: nothing is mended
-	mirror    *vault.Vault           // a mirror that this process has alone: copies of documents are made again; nil: it is none
-	store     *store.Store           // that has the mirror, and may fill it meanwhile
+	live      Vault                  // opened for writing by this process, which may go on meanwhile; nil: nothing is mended
+	mirror    Vault                  // a mirror that this process has alone: copies of documents are made again; nil: it is none
+	store     Store                  // that has the mirror, and may fill it meanwhile
 	lines     uint64                 // of the log that were read
 	grid      []journal.Pos          // of every 256th line
 	lastFile  uint64                 // the log file that the last line stands in

@@ -13,8 +13,6 @@ import (
 	"graven/internal/index"
 	"graven/internal/ledger"
 	"graven/internal/statestore"
-	"graven/internal/store"
-	"graven/internal/vault"
 	"graven/internal/vaultdir"
 	"graven/record"
 )
@@ -77,7 +75,7 @@ func (c *checker) findDerived(file string, offset int64, format string, args ...
 
 // remake makes index and state pages again if that is asked for, or if something is
 // wrong with them and with nothing else. It needs a vault that this check has opened.
-func (c *checker) remake(s *store.Store) error {
+func (c *checker) remake(s Store) error {
 	if c.live == nil || !c.opened || c.broken != base.NoLimit || !c.opts.Rebuild && len(c.remakes) == 0 {
 		return nil
 	}
@@ -133,7 +131,7 @@ func (c *checker) derivedRooms() (*index.Index, *statestore.Store) {
 // again from the log. It lists the index files that have become others: segments
 // follow from the log, byte by byte. Besides other checks, for which it waits, nobody may
 // use the vault.
-func remake(ctx context.Context, s *store.Store, v *vault.Vault) (changed []base.Finding, err error) {
+func remake(ctx context.Context, s Store, v Vault) (changed []base.Finding, err error) {
 	defer s.ExcludeChecks()()
 	name := v.Ledger().Name
 	end, err := s.Claim(name)

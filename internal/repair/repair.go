@@ -18,7 +18,6 @@ import (
 	"graven/internal/check"
 	"graven/internal/fsx"
 	"graven/internal/logscan"
-	"graven/internal/store"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/record"
@@ -82,7 +81,7 @@ func (r *Report) Failed() bool {
 // Repair may be run again. What cannot be replaced is in the report, with why, and so is
 // what nobody has; the error is for what ended the work. It matches [base.ErrConflict] if the
 // copy is of another vault, or of another history where that is in question.
-func Run(ctx context.Context, s *store.Store, name string, from fsx.Disk, o Options) (*Report, error) {
+func Run(ctx context.Context, s Store, name string, from fsx.Disk, o Options) (*Report, error) {
 	if s.Options().ReadOnly {
 		return nil, fmt.Errorf("store: %w", base.ErrReadOnly)
 	}

@@ -25,7 +25,7 @@ import (
 // what is damaged it looks at once more, and mends, under the lock of whoever else
 // writes that file.
 type Scrubber struct {
-	v *vault.Vault
+	v Vault
 
 	// Of the goroutine that scrubs:
 	debt    float64   // bytes that were read and are not waited for

@@ -20,13 +20,13 @@ import (
 // the same bytes come out.
 type follower struct {
 	v    *Vault
-	from origin
+	from Origin
 	move Moved
 }
 
-// origin is where the groups of a follower come from: the source of a mirror, or the
+// Origin is where the groups of a follower come from: the source of a mirror, or the
 // leader of a cluster.
-type origin interface {
+type Origin interface {
 	// Artifact returns the bytes of one that a group mentions.
 	Artifact(id record.ID) ([]byte, error)
 	// ChunkBlock opens the file of a chunk block.

@@ -18,9 +18,6 @@ func (v *Vault) Published() uint64 { return v.publisher.published.Load() }
 // Closed reports whether the vault was closed. Its files may then be another process's.
 func (v *Vault) Closed() bool { return v.ended.Load() }
 
-// IsMirror reports whether the vault is a mirror.
-func (v *Vault) IsMirror() bool { return v.mirror != "" }
-
 // WALLost reports whether the vault was not closed cleanly and has no write-ahead log.
 func (v *Vault) WALLost() bool { return v.recovery.walLost }
 

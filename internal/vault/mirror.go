@@ -118,7 +118,7 @@ func (p *publisher) show(head proof.Checkpoint, note []byte) error {
 // The methods from here on are for a sync, on a mirror that was opened with [Config.Following].
 
 // Follow applies groups that the source has written, as many as become durable together. It returns how many.
-func (v *Vault) Follow(ctx context.Context, groups []*logscan.Group, from origin) (int, Moved, error) {
+func (v *Vault) Follow(ctx context.Context, groups []*logscan.Group, from Origin) (int, Moved, error) {
 	f := &follower{v: v, from: from}
 	n, err := f.apply(ctx, groups...)
 	return n, f.move, err

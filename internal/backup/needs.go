@@ -1,0 +1,29 @@
+package backup
+
+import (
+	"context"
+
+	"graven/internal/base"
+	"graven/internal/fsx"
+	"graven/internal/ledger"
+	"graven/internal/vault"
+	"graven/internal/vaultdir"
+)
+
+// Store is what a backup or a restore needs of a store. [store.Store] implements it, and documents the methods.
+type Store interface {
+	Describe(name string) vaultdir.VaultInfo
+	Dir() fsx.Dir
+	Host() base.Host
+	Options() *base.Options
+	ReaderOf(ctx context.Context, name string) (*vault.Vault, error)
+	VaultDir(name string) fsx.Dir
+}
+
+// Vault is what a backup or a restore needs of an open vault. [vault.Vault] implements it, and documents the methods.
+type Vault interface {
+	Close() error
+	Ledger() *ledger.Ledger
+	VKeys() []string
+	View() *ledger.View
+}

@@ -1,0 +1,41 @@
+package check
+
+import (
+	"context"
+
+	"graven/internal/base"
+	"graven/internal/fsx"
+	"graven/internal/ledger"
+	"graven/internal/vault"
+)
+
+// Store is what a check needs of a store. [store.Store] implements it, and documents the methods.
+type Store interface {
+	BeginCheck() (end func())
+	CheckVault(ctx context.Context, name string) error
+	Claim(name string) (end func(), err error)
+	CloseVault(name string) (err error)
+	ExcludeChecks() (end func())
+	HoldsLock() bool
+	IsClosed() bool
+	OpenClaimed(ctx context.Context, name string) (*vault.Vault, error)
+	OpenVault(ctx context.Context, name string) (v *vault.Vault, opened bool, err error)
+	Opened(name string) *vault.Vault
+	Options() *base.Options
+	VaultDir(name string) fsx.Dir
+}
+
+// Vault is what a check needs of an open vault. [vault.Vault] implements it, and documents the methods.
+type Vault interface {
+	ClaimScratch() bool
+	Closed() bool
+	Compact(ctx context.Context) error
+	FindSnapshot(w *ledger.View, number uint64) (vault.SnapshotInfo, error)
+	Ledger() *ledger.Ledger
+	PausePublishing() (authority uint64, resume func())
+	PauseWriting() (resume func())
+	Published() uint64
+	ReleaseScratch()
+	View() *ledger.View
+	Writable() error
+}

@@ -1,0 +1,41 @@
+package delta
+
+import (
+	"context"
+
+	"graven/internal/base"
+	"graven/internal/fsx"
+	"graven/internal/ledger"
+	"graven/internal/logscan"
+	"graven/internal/rules"
+	"graven/internal/vault"
+	"graven/proof"
+	"graven/record"
+)
+
+// Store is what a sync needs of a store. [store.Store] implements it, and documents the methods.
+type Store interface {
+	Claim(name string) (end func(), err error)
+	ClaimWithin(ctx context.Context, name string) (end func(), err error)
+	Dir() fsx.Dir
+	Following(name string) (v *vault.Vault, err error)
+	LetGo(name string)
+	MakeMirror(name, text string, g *record.Genesis, first *logscan.Group, authority, policy []byte, vkeys []string) error
+	Opened(name string) *vault.Vault
+	Options() *base.Options
+}
+
+// Vault is what a sync needs of an open vault. [vault.Vault] implements it, and documents the methods.
+type Vault interface {
+	Announce(a *rules.Authority) error
+	Behind(doing string, err error) error
+	Follow(ctx context.Context, groups []*logscan.Group, from vault.Origin) (int, vault.Moved, error)
+	Ledger() *ledger.Ledger
+	Mirror() string
+	Publish() error
+	Show(head proof.Checkpoint, note []byte) error
+	Shown() uint64
+	View() *ledger.View
+	ViewUnder(note []byte) (*ledger.View, error)
+	Writable() error
+}

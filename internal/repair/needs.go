@@ -1,0 +1,18 @@
+package repair
+
+import (
+	"context"
+
+	"graven/internal/base"
+	"graven/internal/vault"
+)
+
+// Store is what a repair needs of a store. [store.Store] implements it, and documents the methods.
+type Store interface {
+	CheckVault(ctx context.Context, name string) error
+	Claim(name string) (end func(), err error)
+	CloseVault(name string) (err error)
+	Host() base.Host
+	Opened(name string) *vault.Vault
+	Options() *base.Options
+}
