@@ -233,12 +233,12 @@ var planted = []row{
 		`if !BUG { c.ledger.Tip.Epoch++ }`,
 	},
 	{
-		"a repair takes a stranger's history", "internal/repair TestRepairTakesNoOtherHistory", "internal/repair/repairhistory.go",
+		"a repair takes a stranger's history", "internal/repair TestRepairTakesNoOtherHistory", "internal/repair/history.go",
 		`if !ok || c.Height >= w.commits ||`,
 		`if BUG || !ok || c.Height >= w.commits ||`,
 	},
 	{
-		"a mirror follows another history", "internal/delta TestFork", "internal/delta/sync_offer.go",
+		"a mirror follows another history", "internal/delta TestFork", "internal/delta/offer.go",
 		`case root != o.shown.Root:`,
 		`case !BUG && root != o.shown.Root:`,
 	},

@@ -15,7 +15,7 @@ import (
 
 // A Scrubber reads a whole vault again and again, each time over a set period, so
 // that what rots is found while there is still a copy of it. It goes through the
-// stations of scrub_walk.go in order, a little at a time. How far it has come and
+// stations of walk.go in order, a little at a time. How far it has come and
 // what it has found stands in meta/host/scrub, so it goes on after a restart.
 //
 // Damaged truth is reported and never touched. Derived data that is damaged is made
