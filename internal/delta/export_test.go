@@ -1,12 +1,14 @@
 package delta
 
+import "graven/internal/store"
+
 var SuccessionFrame = successionFrame
 
 var CheckpointFrame = checkpointFrame
 
 func (k frameKind) Append(dst, body []byte) []byte { return k.append(dst, body) }
 
-func (m *Mirror) S() Store { return m.s }
+func (m *Mirror) S() *store.Store { return m.s.(*store.Store) }
 
 func (m *Mirror) Name() *string { return &m.name }
 

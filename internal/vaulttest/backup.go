@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/backup"
+	"graven/internal/base"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
 	"graven/internal/vault"
@@ -86,4 +87,99 @@ func ValuesOf(t testing.TB, v *vault.Vault) map[string]string {
 		got[string(e.Key)] = b.String()
 	}
 	return got
+}
+
+// The crash tests keep both sides on one disk: the store with its vault under
+// "s", the backup under "b", the store that is restored into under "r". Each
+// story ends with marks of what was done by then.
+type (
+	BackupDone  struct{ Size uint64 } // Backup returned
+	RestoreDone struct{}              // Restore returned
+	AdoptDone   struct{}              // Adopt returned
+)
+
+func Folders(t testing.TB, mem *fsx.Mem, names ...string) {
+	t.Helper()
+	for _, n := range names {
+		if err := errors.Join(mem.Mkdir(n, false), mem.SyncDir(".")); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// EachCrash runs a test on what a cut of power after every operation leaves.
+func EachCrash(t *testing.T, mem *fsx.Mem, perPrefix int, examine func(state *fsx.CrashState, n int) error) {
+	t.Helper()
+	every := 1
+	if testing.Short() {
+		perPrefix, every = 1, 5
+	}
+	n := EachCut(t, Some(every, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 1}), nil), examine)
+	if n < len(mem.Ops())/every/2 {
+		t.Errorf("%d states are too few", n)
+	}
+}
+
+// Leftovers names what a folder holds that nobody needs: temporary names, and in
+// a backup files that the manifest does not list.
+func Leftovers(d fsx.Disk, folder string) error {
+	m, _ := backup.ManifestIn(fsx.NewDir(d, nil))
+	entries, err := d.ReadDir(folder)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		name := strings.TrimPrefix(folder+"/"+e.Name, "./")
+		if e.Dir {
+			if err := Leftovers(d, name); err != nil {
+				return err
+			}
+			continue
+		}
+		_, listed := m.File(name)
+		if strings.HasPrefix(e.Name, ".new-") || m != nil && !listed && name != backup.ManifestFile && name != backup.BackupLock {
+			return fmt.Errorf("%s is left over", name)
+		}
+	}
+	return nil
+}
+
+// OtherVault is a vault with another id.
+func OtherVault(t *testing.T) *Script {
+	s := &Script{T: t, Host: ScriptHost(fsx.NewMem(), 9)}
+	var err error
+	if s.Store, err = Create(context.Background(), s.Host, base.CreateOptions{Genesis: Small}, ScriptOptions()); err != nil {
+		t.Fatal(err)
+	}
+	s.Vault = s.Main()
+	s.Grow(1)
+	return s
+}
+
+func RewriteFile(t *testing.T, d fsx.Disk, name string, b []byte) {
+	t.Helper()
+	f, err := d.Open(name, fsx.ReadWrite)
+	if err == nil {
+		_, err = f.WriteAt(b, 0)
+		err = errors.Join(err, f.Truncate(int64(len(b))), f.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func MustRestore(t *testing.T, from fsx.Disk) *fsx.Mem {
+	t.Helper()
+	d, err := Restored(backup.In(from), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// Text is the manifest's file.
+func Text(m *backup.Manifest) []byte {
+	var b bytes.Buffer
+	_ = m.Write(&b)
+	return b.Bytes()
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"strings"
 	"testing"
 
+	"graven/internal/base"
 	"graven/internal/check"
 	"graven/internal/fsx"
 	"graven/internal/vault"
@@ -95,4 +97,41 @@ func CheckAll(t testing.TB, d fsx.Disk, readOnly bool) *check.Report {
 	}
 	_ = store.Close() // of a damaged vault
 	return report
+}
+
+// Fill writes some blocks full.
+func (s *Script) Fill(key string) {
+	s.T.Helper()
+	for i := range 40 {
+		s.Group(Put(fmt.Sprint(key, i), strings.Repeat("y", 40)+fmt.Sprint(key, i)))
+		s.Settle()
+	}
+}
+
+// SetFile gives a file other content.
+func SetFile(t testing.TB, d fsx.Disk, name string, content []byte) {
+	t.Helper()
+	if err := d.Remove(name); err != nil && content == nil {
+		t.Fatal(err)
+	}
+	f, err := d.Open(name, fsx.Create)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteAt(content, 0); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// typed are the kinds of error that a caller may meet when the disk fails.
+var typed = []error{base.ErrFull, base.ErrPoisoned, base.ErrDamaged, base.ErrReadOnly, fsx.ErrIO, fsx.ErrNoSpace, fsx.ErrTooManyFiles, fsx.ErrShort, fs.ErrNotExist}
+
+func IsTyped(err error) bool {
+	for _, t := range typed {
+		if errors.Is(err, t) {
+			return true
+		}
+	}
+	return false
 }

@@ -2,8 +2,10 @@ package vaulttest
 
 import (
 	"context"
+	"strings"
 
 	"graven/internal/base"
+	"graven/internal/fsx"
 	"graven/internal/scrub"
 	"graven/internal/store"
 )
@@ -26,4 +28,18 @@ func OpenForSync(ctx context.Context, host base.Host, o base.Options) (*store.St
 // OpenForRestore opens a store that a backup is to be restored into, or creates one.
 func OpenForRestore(ctx context.Context, host base.Host, o base.Options) (*store.Store, error) {
 	return store.OpenForRestore(ctx, host, o, scrub.New)
+}
+
+// HangingDisk lets files of one folder open only when it is told to go on.
+type HangingDisk struct {
+	fsx.Disk
+	Folder string
+	GoOn   chan bool // until it is closed
+}
+
+func (d HangingDisk) Open(name string, mode fsx.Mode) (fsx.File, error) {
+	if strings.HasPrefix(name, d.Folder) {
+		<-d.GoOn
+	}
+	return d.Disk.Open(name, mode)
 }

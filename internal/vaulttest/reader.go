@@ -2,6 +2,7 @@ package vaulttest
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -139,3 +140,5 @@ func FirstDifference(a, b string) string {
 	}
 	return fmt.Sprintf("%d bytes, wanted %d", len(a), len(b))
 }
+
+var Update = flag.Bool("update", false, "write the samples of docs/format.md again")

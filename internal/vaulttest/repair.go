@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path"
+	"slices"
 	"testing"
 
 	"graven/internal/backup"
@@ -69,4 +70,29 @@ func Repairable(t testing.TB) *fsx.Mem {
 	s.Group(Put("later", "than the backup"))
 	s.Close()
 	return mem
+}
+
+const MainVault = "vaults/main"
+
+// Remove takes files of the vault away.
+func Remove(t testing.TB, d fsx.Disk, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if err := d.Remove(MainVault + "/" + name); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// LastLog is the newest log file of a vault.
+func LastLog(t testing.TB, d fsx.Disk) string {
+	t.Helper()
+	names := FilesUnder(t, fsx.Under(d, MainVault), "log")
+	names = slices.DeleteFunc(names, func(n string) bool { return n == "log/current" })
+	return names[len(names)-1]
+}
+
+// Extend puts bytes behind a file of the vault.
+func Extend(t *testing.T, d fsx.Disk, name string, b []byte) {
+	RewriteFile(t, d, MainVault+"/"+name, append(ReadAll(d, MainVault+"/"+name), b...))
 }
