@@ -99,7 +99,7 @@ var floors = map[string][]string{
 		"graven/internal/block", "graven/internal/fsx", "graven/internal/journal", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/textfile",
 	},
 	"graven/internal/repair": {
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/store", "graven/internal/check", "graven/internal/backup",
+		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/backup",
 		"graven/internal/block", "graven/internal/fsx", "graven/internal/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven/internal/delta": {

@@ -52,6 +52,18 @@ func TestClientProgram(t *testing.T) {
 	checkOutput(t, dir, env, strings.Replace(expected, "version 1", "version 2", 1))
 }
 
+func TestOwnDisk(t *testing.T) {
+	t.Parallel()
+	program, err := os.ReadFile(filepath.Join("testdata", "disk.go"))
+	must(t, err)
+	checkOutput(t, build(t, string(program)), nil, `a second open is refused: true
+read 3000000 bytes after reopening
+a full disk refuses the write: true
+the next write is record 5
+damaged: false
+`)
+}
+
 // block returns the only code block of a language in a section of the page.
 func block(t *testing.T, section, language string) string {
 	t.Helper()

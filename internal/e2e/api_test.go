@@ -1,0 +1,128 @@
+package e2e_test
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"graven"
+	"graven/internal/base"
+	"graven/internal/check"
+	"graven/internal/fsx"
+	"graven/internal/ledger"
+	"graven/internal/vault"
+	"graven/record"
+)
+
+// Package graven declares its own types and converts them to those of the engine. These tests check the conversions.
+
+func memoryHost() graven.Host {
+	return graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader}
+}
+
+func publicVault(t *testing.T) (*graven.Store, *graven.Vault) {
+	t.Helper()
+	s, err := graven.Create(t.Context(), memoryHost(), graven.CreateOptions{}, graven.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	v, err := s.Vault(t.Context(), "main")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, v
+}
+
+func putTx(key string, o graven.PutOptions) *graven.Tx {
+	tx := &graven.Tx{}
+	tx.Put([]byte(key), graven.Bytes([]byte("value")), o)
+	return tx
+}
+
+func TestErrorsHavePublicTypes(t *testing.T) {
+	t.Parallel()
+	_, v := publicVault(t)
+	if _, err := v.Commit(t.Context(), putTx("key", graven.PutOptions{})); err != nil {
+		t.Fatal(err)
+	}
+
+	_, err := v.Commit(t.Context(), putTx("key", graven.PutOptions{If: &record.Cond{Kind: record.Absent}}))
+	if conflict, is := errors.AsType[*graven.ConflictError](err); !is || conflict.Key != `"key"` || !errors.Is(err, graven.ErrConflict) {
+		t.Errorf("a failed condition gives %#v", err)
+	}
+
+	long := putTx("other", graven.PutOptions{})
+	long.Actor = strings.Repeat("a", 300)
+	_, err = v.Commit(t.Context(), long)
+	if limit, is := err.(*graven.LimitError); !is || limit.Value != 300 || !errors.Is(err, graven.ErrLimit) {
+		t.Errorf("a long actor gives %#v", err)
+	}
+
+	second := putTx("first", graven.PutOptions{})
+	second.Put([]byte("large"), graven.Bytes(make([]byte, 1<<20)), graven.PutOptions{})
+	op, is := v.Admits(second).(*graven.OpError)
+	if !is || op.Op != 1 {
+		t.Fatalf("a large value that is not staged gives %#v", v.Admits(second))
+	}
+	if _, is := op.Err.(*graven.LimitError); !is {
+		t.Errorf("the cause is %#v", op.Err)
+	}
+}
+
+func TestWrappedErrorsConvertBothWays(t *testing.T) {
+	t.Parallel()
+	inner := fmt.Errorf("wrapped: %w", &base.OpError{Op: 3, Err: &base.LimitError{Field: "key", Value: 9, Limit: 8}})
+	if op, ok := errors.AsType[*graven.OpError](inner); !ok || op.Op != 3 {
+		t.Errorf("OpError: %v", op)
+	}
+	if limit, ok := errors.AsType[*graven.LimitError](inner); !ok || *limit != (graven.LimitError{Field: "key", Value: 9, Limit: 8}) {
+		t.Errorf("LimitError: %v", limit)
+	}
+	if conflict, ok := errors.AsType[*graven.ConflictError](inner); ok {
+		t.Errorf("it also is %v", conflict)
+	}
+	outer := fmt.Errorf("wrapped: %w", &graven.ForkError{Vault: "main"})
+	if fork, ok := errors.AsType[*base.ForkError](outer); !ok || fork.Vault != "main" {
+		t.Errorf("ForkError: %v", fork)
+	}
+}
+
+// A field that is added on one side only would be lost in a conversion that copies field by field.
+func TestPublicTypesHaveTheEnginesFields(t *testing.T) {
+	t.Parallel()
+	for _, pair := range []struct {
+		public, engine any
+		engineOnly     string
+	}{
+		{graven.Options{}, base.Options{}, "WALBytes StateBytes StatePuts ClosePuts SnapshotBytes Scripted"},
+		{graven.CreateOptions{}, base.CreateOptions{}, "Genesis"},
+		{graven.Host{}, base.Host{}, ""},
+		{graven.Status{}, vault.Status{}, ""},
+		{graven.ScrubStatus{}, base.ScrubStatus{}, ""},
+		{graven.Tx{}, vault.Tx{}, ""},
+		{graven.Receipt{}, vault.Receipt{}, ""},
+		{graven.Entry{}, ledger.Entry{}, "Place"},
+		{graven.Report{}, check.Report{}, ""},
+		{graven.SnapshotReport{}, check.SnapshotReport{}, ""},
+	} {
+		public, engine := exportedFields(pair.public), exportedFields(pair.engine)
+		if expected := strings.TrimSpace(public + " " + pair.engineOnly); engine != expected {
+			t.Errorf("%T has the fields\n%s\nexpected\n%s", pair.engine, engine, expected)
+		}
+	}
+}
+
+func exportedFields(value any) string {
+	var names []string
+	for field := range reflect.TypeOf(value).Fields() {
+		if field.IsExported() {
+			names = append(names, field.Name)
+		}
+	}
+	return strings.Join(names, " ")
+}
