@@ -13,7 +13,7 @@ import (
 // (docs/decisions/0031).
 //
 //	Mirror ── Position ──▶ Vault.WriteDelta ── delta ──▶ spool ──▶ Mirror.ReadDelta ──▶ follower
-//	       format.go     sync_send.go           sync_spool.go   sync_receive.go    follow.go
+//	       format.go          send.go                 spool.go        receive.go    vault/follow.go
 
 // Options say what a [Mirror] takes. The zero value is useful.
 type Options struct {

@@ -14,7 +14,7 @@ import (
 )
 
 // A bulk load writes many new keys in ascending order. The code in this file gives such a
-// transaction the same links, index and state as the general path in sequence.go, without a
+// transaction the same links, index and state as the general path in apply.go, without a
 // search from the root for each key.
 
 const (
