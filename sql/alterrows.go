@@ -137,7 +137,9 @@ func (d *alteration) stillHolds(t *tables.Table, k tables.Check) bool {
 // stillRefers reports whether all rows are known to satisfy a foreign key, without reading any.
 func (d *alteration) stillRefers(t *tables.Table, l link) bool {
 	f := l.key
-	converted := func(n int) bool { return d.using[n] != "" }
+	converted := func(n int) bool { // a deferred check may still find a row without its parent
+		return d.using[n] != "" || slices.Contains(d.typed, n) && t.ByNumber(n).Typ.IsInteger() && d.was.ByNumber(n).Typ != t.ByNumber(n).Typ && d.owesCheck(t, n)
+	}
 	if f.Table == t.Name && slices.ContainsFunc(f.Refs, converted) || l.table == t && slices.ContainsFunc(f.Columns, converted) {
 		return false
 	}

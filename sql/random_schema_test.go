@@ -155,6 +155,11 @@ func (s *series) both(k *kit, o *oracle, st statement) string {
 		// A foreign key rests here on any unique key over its columns, and a table may change while one waits for the COMMIT.
 		s.over = true
 		return ""
+	case theirCode == sqlstate.UndefinedFunction && code != theirCode && strings.Count(theirErr.Error(), "[]") == 2:
+		s.over = true // a documented difference: arrays with different element types can be compared here
+		return ""
+	case st.many && data(code) && theirCode == sqlstate.DatatypeMismatch:
+		return "" // one value is too long and another has the wrong type, and each has found another one first
 	case err == nil && (st.keys && theirCode == sqlstate.UniqueViolation || st.loop && theirCode == sqlstate.ForeignKeyViolation):
 		k.Fail()
 		return ""

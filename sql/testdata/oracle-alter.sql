@@ -152,3 +152,10 @@ BEGIN;
 INSERT INTO w VALUES (1, 'in this transaction', 1);
 ALTER TABLE w ADD parent int DEFAULT 99 REFERENCES v;
 ROLLBACK;
+
+CREATE TABLE small_parent (id smallint PRIMARY KEY);
+CREATE TABLE small_child (parent smallint REFERENCES small_parent DEFERRABLE INITIALLY DEFERRED);
+BEGIN;
+INSERT INTO small_child VALUES (6);
+ALTER TABLE small_parent ALTER id TYPE bigint;
+ROLLBACK;
