@@ -1,6 +1,9 @@
 package graven
 
 import (
+	"errors"
+	"reflect"
+
 	"graven/internal/base"
 )
 
@@ -165,15 +168,31 @@ func (e *ForkError) As(target any) bool { return base.AsTwin(e, target) }
 // public gives an error of the engine the type that this package has for it, so that a type assertion works.
 // Where such an error is wrapped in another, [errors.As] converts it.
 func public(err error) error {
+	_, converted := convertError(err)
+	return converted
+}
+
+var joinType = reflect.TypeOf(errors.Join(ErrInvalid))
+
+func convertError(err error) (changed bool, converted error) {
 	switch e := err.(type) {
 	case *base.OpError:
-		return &OpError{Op: e.Op, Err: public(e.Err)}
+		return true, &OpError{Op: e.Op, Err: public(e.Err)}
 	case *base.LimitError:
-		return (*LimitError)(e)
+		return true, (*LimitError)(e)
 	case *base.ConflictError:
-		return (*ConflictError)(e)
+		return true, (*ConflictError)(e)
 	case *base.ForkError:
-		return (*ForkError)(e)
+		return true, (*ForkError)(e)
+	case interface{ Unwrap() []error }:
+		parts := each(e.Unwrap(), func(part error) error {
+			differs, part := convertError(part)
+			changed = changed || differs
+			return part
+		})
+		if changed && reflect.TypeOf(err) == joinType {
+			return true, errors.Join(parts...)
+		}
 	}
-	return err
+	return false, err
 }

@@ -301,11 +301,11 @@ func TestFloors(t *testing.T) {
 	for _, r := range rooms(t) {
 		may, planned := floors[r.ImportPath]
 		if !planned {
-			t.Errorf("%s is not in the plan of the house", r.ImportPath)
+			t.Errorf("%s has no entry in the table of allowed imports", r.ImportPath)
 		}
 		for _, i := range r.Imports {
 			if (i == "graven" || strings.HasPrefix(i, "graven/")) && !slices.Contains(may, i) {
-				t.Errorf("%s imports %s, which is not below it", r.ImportPath, i)
+				t.Errorf("%s imports %s, which the table of allowed imports does not list for it", r.ImportPath, i)
 			}
 		}
 		if r.Doc == "" {

@@ -280,6 +280,8 @@ type AdoptReport struct {
 //
 // A vault that needs no adoption is [ErrInvalid], unless it lacks keys that are given. Then those are installed, and the
 // epoch stays. After a crash, call Adopt again.
+//
+// Adopt closes the vault if it is open, so call [Store.Vault] again afterwards.
 func (s *Store) Adopt(ctx context.Context, name string, o AdoptOptions) (*AdoptReport, error) {
 	r, err := s.engine().Adopt(ctx, name, vault.AdoptOptions(o))
 	return (*AdoptReport)(r), public(err)

@@ -59,6 +59,9 @@ type Options struct {
 }
 
 func (o *Options) engine() *base.Options {
+	if o == nil {
+		return nil
+	}
 	return &base.Options{
 		ReadOnly: o.ReadOnly, LockWait: o.LockWait, PublishEvery: o.PublishEvery,
 		BatchOps: o.BatchOps, BatchBytes: o.BatchBytes, Queue: o.Queue, CacheBytes: o.CacheBytes,
@@ -75,7 +78,7 @@ func (o *Options) ReadKey(name string, file []byte) (skey string, err error) {
 }
 
 // ReadKeys returns the signing keys in a folder by the names of their files, which end in .skey. A file that other
-// users can read is an error.
+// users can read is an error. Only packages of this module can make the argument; others use [Options.ReadKey].
 func (o *Options) ReadKeys(dir fsx.Dir) (map[string]string, error) { return o.engine().ReadKeys(dir) }
 
 // KeyFile returns the contents of the file for a signing key, encrypted with SealKey if that is set. For an empty key
@@ -109,6 +112,9 @@ type Signer interface {
 }
 
 // Host is all that a store uses of its environment. Package [graven/local] makes one for a directory of this machine.
+// Disk, Now and Rand are required:
+//
+//	graven.Host{Disk: disk, Now: time.Now, After: time.After, Rand: rand.Reader}
 type Host struct {
 	// Disk is the store's directory.
 	Disk Disk
@@ -140,8 +146,8 @@ func (h Host) engine() base.Host {
 // Disk is a folder of some storage. Implement it to keep a store elsewhere than in the machine's file system:
 //
 //	Open(name string, mode OpenMode) (File, error) // a regular file, or ErrNotRegular
-//	Link(old, new string) error                    // fs.ErrExist if new is taken
-//	Rename(old, new string) error                  // a file replaces a file; a folder is never replaced
+//	Link(old, new string) error                    // fs.ErrExist if new is taken; ErrNoLinks if unsupported
+//	Rename(old, new string) error                  // a file replaces a file; onto a folder, fs.ErrExist
 //	Remove(name string) error                      // a file, or an empty folder
 //	Mkdir(name string, private bool) error         // one folder; fs.ErrExist if the name is taken
 //	ReadDir(name string) ([]DirEntry, error)       // sorted by name
@@ -151,10 +157,12 @@ func (h Host) engine() base.Host {
 //	LockShared(name string) (io.Closer, error)     // the same for several owners at once
 //
 // Names are relative to the folder and valid as in [io/fs.ValidPath]. A missing name is [io/fs.ErrNotExist]. The
-// methods are called concurrently.
+// methods are called concurrently, and never create parent folders. Lock creates its file if necessary, and stores
+// text in it to name the owner to others. Closing a lock releases it, and so must the end of its process.
 //
 // Graven's durability rests on two rules. What was written to a file must survive a power cut after a successful Sync
-// of that file. What happened to a name must survive one after a successful SyncDir of its folder.
+// of that file. What happened to a name must survive one after a successful SyncDir of its folder. After a failed Sync,
+// the store assumes that nothing which was written before it is durable.
 type Disk = fsx.Disk
 
 // File is an open file of a [Disk]. It is used concurrently, and stays readable after its name is removed.
@@ -165,7 +173,7 @@ type Disk = fsx.Disk
 //	Size() (int64, error)
 //	Truncate(size int64) error   // cuts the file, or extends it with zeros
 //	Sync() error                 // makes the contents and the length durable
-//	Reserve(off, n int64) error  // allocates space without changing the length; it may do nothing
+//	Reserve(off, n int64) error  // allocates space without changing the length, or ErrNoSpace; it may do nothing
 type File = fsx.File
 
 // DirEntry is a name in a folder of a [Disk]. It has the fields Name, Dir and Regular.

@@ -30,7 +30,7 @@ type Persist interface {
 }
 
 // Shared is the log of a cluster as one replica of a vault sees it; see [Host.Share]. Package [graven/cluster]
-// implements it.
+// implements it, and no other module can.
 type Shared interface {
 	Persist
 	Filed(traced func(*wal.Group) (bool, error)) error

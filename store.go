@@ -66,7 +66,7 @@ func (s *Store) RewriteKeys(ctx context.Context, name string) (files []string, e
 // 0-9, '.', '_' and '-', starting with a letter or digit.
 func CheckName(name string) error { return base.CheckName(name) }
 
-// ReadsSuffix ends the name of a vault that records the reads of another; see package [graven/reads].
+// ReadsSuffix is ".reads". It ends the name of a vault that records the reads of another; see package [graven/reads].
 const ReadsSuffix = delta.ReadsSuffix
 
 // VaultInfo is what the files of a vault say about it. Nothing in it is verified.

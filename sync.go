@@ -85,10 +85,14 @@ type Position struct {
 	rest delta.Position
 }
 
-// MaxPosition is the longest text of a position, in bytes.
+// MaxPosition is the longest text of a position: 256 KiB.
 const MaxPosition = delta.MaxPosition
 
-func positionOf(p delta.Position) Position { return Position{p.Size, p.Root, p.Kept, p} }
+func positionOf(p delta.Position) Position {
+	rest := p
+	rest.Size, rest.Root, rest.Kept = 0, merkle.Hash{}, 0
+	return Position{p.Size, p.Root, p.Kept, rest}
+}
 
 func (p Position) engine() delta.Position {
 	p.rest.Size, p.rest.Root, p.rest.Kept = p.Size, p.Root, p.Kept

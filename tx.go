@@ -33,7 +33,10 @@ func (t *Tx) engine() *vault.Tx {
 	return &tx
 }
 
-// PutOptions are the optional parts of a put.
+// PutOptions are the optional parts of a put. [record.CondKind] lists the conditions. For example, this one holds if
+// the key is unchanged since entry was read:
+//
+//	&record.Cond{Kind: record.AtSeq, Seq: entry.Seq}
 type PutOptions struct {
 	Type string       // the media type, in up to 255 bytes
 	If   *record.Cond // must hold when the transaction commits
@@ -74,7 +77,7 @@ func (t *Tx) Len() int { return t.ops.Len() }
 // Grow reserves memory for n more ops.
 func (t *Tx) Grow(n int) { t.ops.Grow(n) }
 
-// MaxInline is the most bytes that the values in one transaction may have together, and also the most that its op
+// MaxInline is 64 MiB: the most that the values in one transaction may have together, and also the most that its op
 // lines may have. Values above the vault's value limit are staged on disk and do not count.
 const MaxInline = vault.MaxInline
 

@@ -98,7 +98,11 @@ func (v *Vault) Policy() (doc record.Policy, number uint64) { return v.engine().
 
 // SetPolicy replaces the policy that has the number after. If another one is in force, the error is a
 // [*ConflictError]. Features can be added, but never removed. The vault's own key signs the change; if more keys must
-// sign, use [Vault.ProposePolicy].
+// sign, use [Vault.ProposePolicy]. This makes keys with a prefix write-once; the prefix "" would cover all keys:
+//
+//	policy, number := vault.Policy()
+//	policy.Once = []string{"trades/"}
+//	receipt, err := vault.SetPolicy(ctx, policy, number)
 func (v *Vault) SetPolicy(ctx context.Context, doc record.Policy, after uint64) (*Receipt, error) {
 	return receiptOf(v.engine().SetPolicy(ctx, doc, after))
 }

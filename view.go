@@ -15,7 +15,7 @@ import (
 )
 
 // View is a vault at one position. It never changes, is safe for concurrent use, and needs no closing. All that one
-// view returns is from the same moment.
+// view returns is from the same moment. It can be used until its store is closed.
 type View ledger.View
 
 func (w *View) engine() *ledger.View { return (*ledger.View)(w) }
@@ -32,7 +32,8 @@ func (w *View) Time() (time.Time, error) { return w.engine().Time() }
 func (w *View) At(seq uint64) (*View, error) { return viewOf(w.engine().At(seq)) }
 
 // AtTime returns the vault as it was after the last record whose time is not after t. Its proofs of keys, lists and
-// counts are about t, not about that record. If no record of w is later than t, the result is w itself.
+// counts are about t, not about that record. If no record of w is later than t, the result is w itself. A time
+// before the first record is [ErrNotFound].
 func (w *View) AtTime(t time.Time) (*View, error) { return viewOf(w.engine().AtTime(t)) }
 
 // AsOf is [View.At] or [View.AtTime], whichever m gives. For the zero moment it returns w.
@@ -238,10 +239,15 @@ func (w *View) Endorsed(more ...proof.NoteSignature) (all *View, err error) {
 
 // ProveKey returns a proof of a key's version in this view, or that the key is absent. [proof.Verifier] checks it
 // without the vault, as it does all proofs. From an earlier view, the proof is about that position or time.
-func (w *View) ProveKey(key []byte) ([]byte, error) { return prove.Key(w.engine(), key) }
+// [record.FormatSubject] gives the subject to expect for any key.
+func (w *View) ProveKey(key []byte) ([]byte, error) {
+	return proofOf(prove.Key(w.engine(), key))
+}
 
 // ProveHistory returns a proof of all versions of a key up to this view, deletes included.
-func (w *View) ProveHistory(key []byte) ([]byte, error) { return prove.History(w.engine(), key) }
+func (w *View) ProveHistory(key []byte) ([]byte, error) {
+	return proofOf(prove.History(w.engine(), key))
+}
 
 // ProveList returns a proof that a query has exactly these live keys and versions, up to its limit. From an earlier
 // view it proves the state after the last commit at or before that position or time, which it must first rebuild.
@@ -255,19 +261,25 @@ func (w *View) ProveCount(q Query) ([]byte, error) {
 }
 
 // ProveRecord returns the C2SP tlog-proof that a record is in the log. Its extra line holds the record.
-func (w *View) ProveRecord(seq uint64) ([]byte, error) { return prove.Record(w.engine(), seq) }
+func (w *View) ProveRecord(seq uint64) ([]byte, error) {
+	return proofOf(prove.Record(w.engine(), seq))
+}
 
 // ProveOp returns a proof of one op of a transaction, counted from 0, that does not reveal the others of a wide one.
-func (w *View) ProveOp(seq, number uint64) ([]byte, error) { return prove.Op(w.engine(), seq, number) }
+func (w *View) ProveOp(seq, number uint64) ([]byte, error) {
+	return proofOf(prove.Op(w.engine(), seq, number))
+}
 
 // ProveSigned returns a proof that a transaction has its actor's signature, with all its ops.
 // [proof.Result.CheckActor] verifies the signature.
-func (w *View) ProveSigned(seq uint64) ([]byte, error) { return prove.Signed(w.engine(), seq) }
+func (w *View) ProveSigned(seq uint64) ([]byte, error) {
+	return proofOf(prove.Signed(w.engine(), seq))
+}
 
 // ProveConsistency returns a proof that the first oldSize records are unchanged. With an older checkpoint, it shows
 // that the log has only grown.
 func (w *View) ProveConsistency(oldSize uint64) ([]byte, error) {
-	return prove.Consistency(w.engine(), oldSize)
+	return proofOf(prove.Consistency(w.engine(), oldSize))
 }
 
 // ProveTransition returns a proof that the group of records after the first size leads to the state that its commit
@@ -278,7 +290,9 @@ func (w *View) ProveTransition(size uint64) ([]byte, error) {
 }
 
 // ProveHandover returns a proof of the log's present key, for those who know an older one; see [proof.Verifier.Follow].
-func (w *View) ProveHandover() ([]byte, error) { return prove.Handover(w.engine()) }
+func (w *View) ProveHandover() ([]byte, error) {
+	return proofOf(prove.Handover(w.engine()))
+}
 
 // Prove returns the proof of any kind whose [proof.Result.Subject] is subject.
 func (w *View) Prove(subject string) ([]byte, error) {

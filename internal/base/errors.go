@@ -160,11 +160,14 @@ func (e *ConflictError) As(target any) bool { return AsTwin(e, target) }
 // As implements the conversion for [errors.As].
 func (e *ForkError) As(target any) bool { return AsTwin(e, target) }
 
-// AsTwin stores err in the variable that target points to, if that is a pointer to a struct with the same name and the
-// same fields as err's. It reports whether it did.
+// AsTwin stores err in the variable that target points to, if that is a pointer to the struct of the same name in
+// this package or in package graven. It reports whether it did.
 func AsTwin[T any](err *T, target any) bool {
 	from, to := reflect.ValueOf(err), reflect.ValueOf(target).Elem()
 	if to.Kind() != reflect.Pointer || to.Type().Elem().Name() != from.Type().Elem().Name() || !from.CanConvert(to.Type()) {
+		return false
+	}
+	if in := to.Type().Elem().PkgPath(); in != "graven" && in != "graven/internal/base" {
 		return false
 	}
 	to.Set(from.Convert(to.Type()))

@@ -52,7 +52,7 @@ func TestErrorsHavePublicTypes(t *testing.T) {
 	}
 
 	_, err := v.Commit(t.Context(), putTx("key", graven.PutOptions{If: &record.Cond{Kind: record.Absent}}))
-	if conflict, is := errors.AsType[*graven.ConflictError](err); !is || conflict.Key != `"key"` || !errors.Is(err, graven.ErrConflict) {
+	if conflict, is := errors.AsType[*graven.ConflictError](err); !is || conflict.Key != `"key"` || !errors.Is(err, conflict) || !errors.Is(err, graven.ErrConflict) {
 		t.Errorf("a failed condition gives %#v", err)
 	}
 
@@ -71,6 +71,54 @@ func TestErrorsHavePublicTypes(t *testing.T) {
 	}
 	if _, is := op.Err.(*graven.LimitError); !is {
 		t.Errorf("the cause is %#v", op.Err)
+	}
+}
+
+func TestProofsRefuseLongKeysWithThePublicType(t *testing.T) {
+	t.Parallel()
+	_, v := publicVault(t)
+	for name, prove := range map[string]func([]byte) ([]byte, error){"ProveKey": v.View().ProveKey, "ProveHistory": v.View().ProveHistory} {
+		_, err := prove(make([]byte, 2000))
+		if _, is := err.(*graven.LimitError); !is {
+			t.Errorf("%s gives %#v", name, err)
+		}
+	}
+}
+
+// LimitError is a program's own type, which happens to look like Graven's.
+type LimitError graven.LimitError
+
+func (e *LimitError) Error() string { return "the program's own error" }
+
+func TestErrorsDoNotConvertToLookalikes(t *testing.T) {
+	t.Parallel()
+	if _, ok := errors.AsType[*LimitError](&graven.LimitError{}); ok {
+		t.Error("errors.As matches a type of another package")
+	}
+}
+
+func TestPublicValues(t *testing.T) {
+	t.Parallel()
+	if file, err := (*graven.Options)(nil).KeyFile(""); file != nil || err != nil {
+		t.Errorf("KeyFile of nil options returns %q, %v", file, err)
+	}
+	if _, err := graven.Create(t.Context(), graven.Host{Disk: fsx.NewMem()}, graven.CreateOptions{}, graven.Options{}); !errors.Is(err, graven.ErrInvalid) {
+		t.Errorf("a host without a clock gives %v", err)
+	}
+
+	_, source := publicVault(t)
+	target, _ := publicVault(t)
+	mirror := target.Mirror("copy", graven.SyncOptions{})
+	if _, err := graven.Sync(t.Context(), source, mirror); err != nil {
+		t.Fatal(err)
+	}
+	position, err := mirror.Position(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	position.Size++
+	if parsed, err := graven.ParsePosition(position.String()); err != nil || !reflect.DeepEqual(parsed, position) {
+		t.Errorf("%#v is read back as %#v, %v", position, parsed, err)
 	}
 }
 

@@ -42,6 +42,9 @@ type Store struct {
 
 // Create makes a store with its first vault, and opens it.
 func Create(ctx context.Context, host base.Host, c base.CreateOptions, o base.Options, task vault.NewTask) (*Store, error) {
+	if host.Disk == nil || host.Now == nil || host.Rand == nil {
+		return nil, fmt.Errorf("%w: the host must have Disk, Now and Rand", base.ErrInvalid)
+	}
 	s := newStore(host, o, task)
 	if err := s.vacant(ctx); err != nil {
 		return nil, err
