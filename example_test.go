@@ -41,7 +41,7 @@ func Example() {
 	check(err)
 	result, err := verifier.Verify(file)
 	check(err)
-	check(result.CheckSubject(record.FormatSubject(record.SpaceUser, []byte("order/7"))))
+	check(result.CheckSubject("order/7"))
 	fmt.Println("3 apples:", result.CheckValue(strings.NewReader("3 apples")) == nil)
 	fmt.Println("4 apples:", result.CheckValue(strings.NewReader("4 apples")) == nil)
 	// Output:

@@ -239,7 +239,7 @@ func (w *View) Endorsed(more ...proof.NoteSignature) (all *View, err error) {
 
 // ProveKey returns a proof of a key's version in this view, or that the key is absent. [proof.Verifier] checks it
 // without the vault, as it does all proofs. From an earlier view, the proof is about that position or time.
-// [record.FormatSubject] gives the subject to expect for any key.
+// Its subject is the key, or "b64:" and its base64 if it is not plain text; see [proof.Result.Subject].
 func (w *View) ProveKey(key []byte) ([]byte, error) {
 	return proofOf(prove.Key(w.engine(), key))
 }
