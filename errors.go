@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"graven/internal/base"
+	"graven/record/retention"
 )
 
 // Errors of opening a store or a vault.
@@ -71,6 +72,18 @@ var (
 	ErrNotLeader = base.ErrNotLeader
 	// ErrDiverged means that a replica differs from the others, and must be rebuilt.
 	ErrDiverged = base.ErrDiverged
+)
+
+// Errors of retention and erasure.
+var (
+	// ErrRetained means that a retention period or a legal hold forbids a destruction. It comes with ErrDenied.
+	ErrRetained = retention.ErrRetained
+	// ErrErased means that a value was destroyed on purpose. A [*retention.ErasedError] names the record.
+	ErrErased = retention.ErrErased
+	// ErrNoKey means that a value is encrypted, and that the keyring lacks its key or cannot be opened.
+	ErrNoKey = retention.ErrNoKey
+	// ErrClock means that the host's clock has leapt ahead; see [Retention.ConfirmClock]. It comes with ErrDenied.
+	ErrClock = retention.ErrClock
 )
 
 // Errors about signing keys.

@@ -67,10 +67,12 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/internal/journal", "graven/internal/wal", "graven/merkle", "graven/record",
 	},
 	"graven/internal/rules": {
+		"graven/internal/retain",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan",
 		"graven/internal/appendonly", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven/internal/ledger": {
+		"graven/internal/datakeys", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules",
 		"graven/internal/appendonly", "graven/internal/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/merkle", "graven/proof", "graven/record", "graven/state",
 	},
@@ -79,10 +81,24 @@ var floors = map[string][]string{
 		"graven/internal/index", "graven/merkle", "graven/proof", "graven/record", "graven/state",
 	},
 	"graven/internal/vault": {
+		"graven/internal/clockwatch", "graven/internal/datakeys", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove",
 		"graven/internal/appendonly", "graven/internal/block", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
+	// Retention, holds and erasure.
+	"graven/record/encryption":   {},
+	"graven/record/retention":    {"graven/record"},
+	"graven/internal/retain":     {"graven/record", "graven/record/encryption", "graven/record/retention"},
+	"graven/internal/clockwatch": {"graven/internal/fsx"},
+	"graven/internal/datakeys":   {"graven/internal/base", "graven/internal/fsx", "graven/record", "graven/record/encryption", "graven/record/retention"},
+	"graven/internal/retentionadmin": {
+		"graven/internal/base", "graven/internal/ledger", "graven/internal/vault",
+		"graven/internal/clockwatch", "graven/internal/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
+	},
+	"graven/internal/retentiontest": {"graven", "graven/internal/fsx", "graven/record/retention"},
+
 	"graven/internal/store": {
+		"graven/internal/datakeys",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/vault",
 		"graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
@@ -107,6 +123,7 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/internal/journal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven": {
+		"graven/internal/retain", "graven/internal/retentionadmin", "graven/record/encryption", "graven/record/retention",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
 		"graven/internal/fsx", "graven/internal/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
@@ -260,7 +277,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/internal/vaulttest", "graven/internal/forgetest", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/data", "graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd", "graven/cmd/graven/internal/trust", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
+var hosts = []string{"graven/internal/retentiontest", "graven/internal/vaulttest", "graven/internal/forgetest", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/data", "graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd", "graven/cmd/graven/internal/trust", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}
@@ -444,7 +461,7 @@ func TestDiskIsPlain(t *testing.T) {
 }
 
 // engine lists the packages of the engine from the bottom up.
-var engine = []string{"base", "vaultdir", "logscan", "rules", "ledger", "prove", "vault", "store", "check", "scrub", "backup", "repair", "delta"}
+var engine = []string{"base", "vaultdir", "logscan", "rules", "datakeys", "ledger", "prove", "vault", "retentionadmin", "store", "check", "scrub", "backup", "repair", "delta"}
 
 // TestEngineLayers keeps the engine's packages in their order, and of a size that one can read. Other packages use the
 // engine through the root package. Only the cluster, which replicates below that API, uses it directly.

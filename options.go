@@ -56,6 +56,11 @@ type Options struct {
 
 	// Logger receives what an operator should know. If it is nil, nothing is logged.
 	Logger *slog.Logger
+
+	// MasterKey returns a secret that protects a vault's keyring, such as one from a file on another disk or from the
+	// signer. If it is nil, the keyring's master key is protected like a signing key: by SealKey, or only by its file's
+	// permissions. An existing keyring changes its protection with [Keyring.Rotate].
+	MasterKey func(vault record.VaultID) ([32]byte, error)
 }
 
 func (o *Options) engine() *base.Options {
@@ -67,7 +72,7 @@ func (o *Options) engine() *base.Options {
 		BatchOps: o.BatchOps, BatchBytes: o.BatchBytes, Queue: o.Queue, CacheBytes: o.CacheBytes,
 		SnapshotCommits: o.SnapshotCommits, SnapshotEvery: o.SnapshotEvery, SnapshotKeep: o.SnapshotKeep,
 		ScrubPeriod: o.ScrubPeriod, ScrubRate: o.ScrubRate,
-		OpenKey: o.OpenKey, SealKey: o.SealKey, Signer: o.Signer, Logger: o.Logger,
+		OpenKey: o.OpenKey, SealKey: o.SealKey, MasterKey: o.MasterKey, Signer: o.Signer, Logger: o.Logger,
 	}
 }
 
@@ -133,10 +138,14 @@ type Host struct {
 	// Close releases Disk, and may be nil. It is called when the store is closed, also after a failed open. A second
 	// call must be harmless.
 	Close func() error
+	// Uptime names the machine's present run and says how long it has lasted, by a clock that cannot be set. A vault
+	// with retention uses it to notice when Now jumps. If it is nil, every pause of more than an hour between two
+	// records must be confirmed before a period can end; see [Retention.ConfirmClock].
+	Uptime func() (boot string, since time.Duration)
 }
 
 func (h Host) engine() base.Host {
-	host := base.Host{Disk: h.Disk, Now: h.Now, After: h.After, Rand: h.Rand, Owner: h.Owner, Close: h.Close}
+	host := base.Host{Disk: h.Disk, Now: h.Now, After: h.After, Rand: h.Rand, Owner: h.Owner, Close: h.Close, Uptime: h.Uptime}
 	if h.Share != nil {
 		host.Share = func(g *record.Genesis, synced uint64) (base.Shared, error) { return h.Share(g, synced) }
 	}

@@ -21,6 +21,10 @@ type Tx struct {
 	// digest; see [proof.MessageSigner]. The vault's policy says who must sign, and with which keys.
 	Sign func(vault record.VaultID, req record.ID) (record.Sig, error)
 
+	// DataSubject names the person whom the values are about, so that [Retention.Shred] can erase them. The class must
+	// be encrypted. The ledger stores only a pseudonym of the name.
+	DataSubject string
+
 	ops vault.Tx
 }
 
@@ -29,7 +33,7 @@ func (t *Tx) engine() *vault.Tx {
 		return nil
 	}
 	tx := t.ops
-	tx.Actor, tx.ID, tx.Class, tx.Sign = t.Actor, t.ID, t.Class, t.Sign
+	tx.Actor, tx.ID, tx.Class, tx.Sign, tx.DataSubject = t.Actor, t.ID, t.Class, t.Sign, t.DataSubject
 	return &tx
 }
 
@@ -88,7 +92,14 @@ type Content vault.Content
 // limit, which is 256 KiB by default, must be staged instead; [Vault.StageBytes] takes any size.
 func Bytes(b []byte) Content { return Content(vault.Bytes(b)) }
 
-// ID returns the SHA-256 of the value.
+// Encrypted returns the value with a data subject of its own, for a transaction about several people. In a key space
+// other than that of users, a value is encrypted only if it comes from here, and class may name any encrypted class.
+// An empty class or subject means that of the transaction. A value from [Bytes] may then have any size.
+func (c Content) Encrypted(class, dataSubject string) Content {
+	return Content(vault.Content(c).Encrypted(class, dataSubject))
+}
+
+// ID returns the SHA-256 of the value. In an encrypted class, the ledger has that of its ciphertext instead.
 func (c Content) ID() record.ID { return vault.Content(c).ID() }
 
 // Size returns the length of the value in bytes.

@@ -93,6 +93,10 @@ func (v *Vault) Status() Status {
 	}
 }
 
+// Warnings returns what needs an operator's attention: a clock that is wrong or unconfirmed, and data keys without a
+// backup.
+func (v *Vault) Warnings() []string { return v.Retention().engine().Warnings() }
+
 // Policy returns a copy of the policy in force, and its number. The first has the number 0.
 func (v *Vault) Policy() (doc record.Policy, number uint64) { return v.engine().Policy() }
 

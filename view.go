@@ -12,6 +12,7 @@ import (
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // View is a vault at one position. It never changes, is safe for concurrent use, and needs no closing. All that one
@@ -49,8 +50,8 @@ type Entry struct {
 	N      uint64     // the version's number, from 1
 	Prev   uint64     // the record that wrote the previous version; 0 if there is none
 	Live   bool       // false if the version is a delete
-	Value  record.ID  // the SHA-256 of the value; zero for a delete
-	Size   uint64     // of the value, in bytes
+	Value  record.ID  // the SHA-256 of the stored value, which may be ciphertext; zero for a delete
+	Size   uint64     // of the stored value, in bytes; encryption adds [encryption.Overhead]
 	Type   string     // the media type, if one was given
 	Chunks *record.ID // the list of chunks of a large value
 
@@ -138,7 +139,21 @@ func Diff(before, after iter.Seq2[Entry, error]) iter.Seq2[Change, error] {
 // Value is a stored value. Every byte that it returns was hashed again, and matches the id in the ledger.
 type Value ledger.Value
 
-// Value opens the value of an entry. For a delete the error is [ErrNotFound].
+// StoredValue opens a value as it is stored. For an encrypted value that is its ciphertext, which matches the entry's
+// Value and Size, and stays readable after its key is shredded.
+func (w *View) StoredValue(e Entry) (*Value, error) {
+	v, err := w.engine().StoredValue(e.engine())
+	return (*Value)(v), err
+}
+
+// StoredValueOf is [View.StoredValue] for a put or an append.
+func (w *View) StoredValueOf(op *record.Op) (*Value, error) {
+	v, err := w.engine().StoredValueOf(op)
+	return (*Value)(v), err
+}
+
+// Value opens the value of an entry, and decrypts it if its class is encrypted. For a delete the error is [ErrNotFound].
+// For an erased value it matches [ErrErased], and without the keyring [ErrNoKey].
 func (w *View) Value(e Entry) (*Value, error) {
 	v, err := w.engine().Value(e.engine())
 	return (*Value)(v), err
@@ -162,6 +177,10 @@ func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) e
 
 // Size returns the length of the value in bytes.
 func (v *Value) Size() uint64 { return (*ledger.Value)(v).Size() }
+
+// Key returns the key that turns the stored bytes into this value, or nil if it is not encrypted. Give it to whoever
+// must check the plaintext against a proof. It discloses this value only, but shredding cannot take it back.
+func (v *Value) Key() *encryption.ValueKey { return (*ledger.Value)(v).Key() }
 
 // Bytes returns the whole value, which must not be changed. Above 256 MiB the error is a [*LimitError]; use
 // [Value.WriteTo] for large values.

@@ -104,7 +104,7 @@ func hostThrough(dir string, names Names) (graven.Host, error) {
 		name = "this host"
 	}
 	return graven.Host{
-		Disk: disk, Now: time.Now, After: time.After, Rand: rand.Reader,
+		Disk: disk, Now: time.Now, After: time.After, Rand: rand.Reader, Uptime: uptime,
 		Owner: fmt.Sprintf("process %d on %s", os.Getpid(), name), Close: disk.Close,
 	}, nil
 }

@@ -30,6 +30,8 @@ type Host struct {
 	// Close, if there is one, gives Disk back. It is called when a store was closed, also
 	// one that could not be opened whole; a second call must do no harm.
 	Close func() error
+	// Uptime names the machine's present run, and says how long it has lasted. It may be nil.
+	Uptime func() (boot string, since time.Duration)
 }
 
 // Options are a store's settings. The zero value is useful.
@@ -76,6 +78,8 @@ type Options struct {
 	Signer Signer
 	// Logger receives what an operator should know. Nil: nothing is logged.
 	Logger *slog.Logger
+	// MasterKey returns the external key that protects a vault's keyring. It may be nil.
+	MasterKey func(vault record.VaultID) ([32]byte, error)
 
 	// WALBytes is the size of a write-ahead log file: 8 MiB, less in tests. It
 	// may not grow while a vault lives.

@@ -74,7 +74,9 @@ func VaultRules() Rules {
 		{"meta/keys/**", Publish},
 		{"meta/keys/pub/*", Replace | Discard}, // they stand in the authority
 		{"meta/keys/priv/**", Publish | Private},
-		{"meta/keys/priv/*.skey", Replace | Discard}, // also by the same key, encrypted or not
+		{"meta/keys/priv/*.skey", Replace | Discard},       // also by the same key, encrypted or not
+		{"meta/keys/data/**", Replace | Discard | Private}, // the keyring, from which shredding removes keys
+		{"meta/host/clock", Replace},
 		{"meta/host/clean", Replace},
 		{"meta/host/restored", Publish | Discard}, // docs/decisions/0017
 		{"meta/host/cut/*", Publish},

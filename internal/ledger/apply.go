@@ -29,7 +29,8 @@ type Tip struct {
 	Authority *rules.Authority // likewise, and for the next checkpoint
 	Witnesses *rules.Witnesses // of the next checkpoint; nil: there never were any
 
-	Tables *ProtectedTables // the append-only SQL tables before the next record; nil: not read yet
+	Tables    *ProtectedTables // the append-only SQL tables before the next record; nil: not read yet
+	Retention *Retention       // the retention facts before the next record; nil: not read yet
 
 	Run      run    // that the next record belongs to
 	Versions uint64 // of keys, since genesis

@@ -5,6 +5,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/record/encryption"
 )
 
 // ReadValues calls fn with the value of each entry in turn, and stops at the first error. It
@@ -17,7 +18,7 @@ func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) e
 		wanted[i] = w.ledger.locate(&entries[i])
 	}
 	return w.ledger.Blocks.ReadEach(wanted, func(i int, b []byte, ok bool) error {
-		if !ok {
+		if _, encrypted := encryption.KeyIDOf(b); !ok || encrypted {
 			v, err := w.Value(entries[i])
 			if err != nil {
 				return err

@@ -52,7 +52,7 @@ func (w *View) holdsLargeOf(ctx context.Context, line []byte) error {
 			continue
 		}
 		var value *Value
-		if value, err = w.ValueOf(&ops[i]); err == nil {
+		if value, err = w.StoredValueOf(&ops[i]); err == nil {
 			_, err = value.WriteTo(discardUntil{ctx})
 		}
 	}

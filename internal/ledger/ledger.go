@@ -43,6 +43,8 @@ type Ledger struct {
 	read     *cache.Pages // of index and pages, and of places of op lines:
 	opPlaces uint64       // their number as a file in it
 
+	DataKeys *DataKeys // fixed: nil in a ledger that only replays
+
 	Startup startup // fixed
 	Notes   Notes   // fixed
 
@@ -148,6 +150,7 @@ func (l *Ledger) Share(why string, owner Owner) *Ledger {
 	s := New(l.Name, l.Dir, l.Host, l.Options, owner)
 	s.Options.ReadOnly, s.ReadOnly = true, why
 	s.Genesis, s.Docs.First, s.Docs.Founder, s.Recent = l.Genesis, l.Docs.First, l.Docs.Founder, l.Recent
+	s.DataKeys = l.DataKeys
 	s.Notes.Recovered, s.Notes.Found, s.Notes.Remade = l.Notes.Recovered, l.Notes.Found, l.Notes.Remade
 	s.Journal, s.Blocks, s.Tiles, s.Index, s.Pages, s.read, s.opPlaces = l.Journal, l.Blocks, l.Tiles, l.Index, l.Pages, l.read, l.opPlaces
 	return s

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"fmt"
+	"time"
 
 	"graven/internal/base"
 	"graven/internal/block"
@@ -177,7 +178,7 @@ func (r *Replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 			err = l.Docs.replayAuthority(seq, line, b)
 		}
 	case *record.Tx:
-		if err := r.transaction(line, seq, b); err != nil {
+		if err := r.transaction(line, seq, rec.Time, b); err != nil {
 			at := r.at(seq)
 			return fmt.Errorf("%s, offset %d: %w", vaultdir.LogName(at.File), at.Offset, err)
 		}
@@ -198,9 +199,9 @@ func (r *Replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 }
 
 // transaction applies a transaction, and remembers it.
-func (r *Replayer) transaction(line []byte, seq uint64, tx *record.Tx) error {
+func (r *Replayer) transaction(line []byte, seq uint64, at time.Time, tx *record.Tx) error {
 	l := r.Ledger
-	if err := r.tx(line, seq, tx); err != nil {
+	if err := r.tx(line, seq, at, tx); err != nil {
 		return err
 	}
 	if seq < l.Startup.indexed {
@@ -321,7 +322,7 @@ func (a *Audit) missed(seq uint64, err error) { a.Missing = append(a.Missing, Mi
 // tx applies a transaction after holding its op lines against what the
 // ledger knows: the rules of wide transactions and chunked values, the links of
 // every version, and in a check the request's digest.
-func (r *Replayer) tx(line []byte, seq uint64, tx *record.Tx) error {
+func (r *Replayer) tx(line []byte, seq uint64, at time.Time, tx *record.Tx) error {
 	l, covered := r.Ledger, seq < r.Ledger.Startup.indexed
 	if tx.Wide != nil && !covered {
 		if err := r.mention(tx); err != nil {
@@ -370,6 +371,9 @@ func (r *Replayer) tx(line []byte, seq uint64, tx *record.Tx) error {
 		}
 	}
 	if l.Tip.Tables, err = r.replayTables(seq, ops, chain, l.Tip.Tables); err != nil {
+		return err
+	}
+	if l.Tip.Retention, err = r.replayRetention(seq, at, tx, ops); err != nil {
 		return err
 	}
 	return l.ApplyOps(r.Edit, seq, ops, DigestsOf(lines), chain, r.Touched)

@@ -9,18 +9,20 @@ import (
 	"graven/internal/block"
 	"graven/merkle"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // Value is a stored value, ready to be read. Every byte that it hands out has
 // been hashed again and belongs to the id that the ledger names.
 type Value struct {
 	size   uint64
-	whole  []byte       // a value that lies in one artifact
-	chunks *block.Value // a chunked one
+	whole  []byte               // a value that lies in one artifact
+	chunks *block.Value         // a chunked one
+	key    *encryption.ValueKey // of an encrypted value; size and whole are then those of its plaintext
 }
 
-// Value opens the value of an entry.
-func (w *View) Value(e Entry) (*Value, error) {
+// StoredValue opens the value of an entry as it is stored, which for an encrypted value is its ciphertext.
+func (w *View) StoredValue(e Entry) (*Value, error) {
 	if !e.Live {
 		return nil, fmt.Errorf("key %s: %w: record %d deletes it", base.KeyText(e.Key), base.ErrNotFound, e.Seq)
 	}
@@ -33,8 +35,8 @@ func (w *View) Value(e Entry) (*Value, error) {
 	return w.ledger.Value(e.Value, e.Size, e.Chunks)
 }
 
-// ValueOf opens the value that an op carries, of a put or an append.
-func (w *View) ValueOf(op *record.Op) (*Value, error) {
+// StoredValueOf is [View.StoredValue] for the value that an op carries, of a put or an append.
+func (w *View) StoredValueOf(op *record.Op) (*Value, error) {
 	if !op.HasValue() {
 		return nil, fmt.Errorf("op %s: %w: this kind of op has no value", op.Kind, base.ErrNotFound)
 	}
@@ -83,6 +85,9 @@ func (v *Value) Bytes() ([]byte, error) {
 // WriteTo writes the whole value. Of a chunked value it writes each chunk once
 // that chunk is verified, so after an error w holds a correct prefix.
 func (v *Value) WriteTo(w io.Writer) (int64, error) {
+	if v.chunks != nil && v.key != nil {
+		return v.decryptTo(w)
+	}
 	if v.chunks != nil {
 		n, err := v.chunks.WriteTo(w)
 		return n, base.WrapDamage(err)
@@ -94,6 +99,9 @@ func (v *Value) WriteTo(w io.Writer) (int64, error) {
 // ReadAt reads a range. Of a chunked value it reads and verifies only the
 // chunks that the range touches.
 func (v *Value) ReadAt(p []byte, off int64) (int, error) {
+	if v.chunks != nil && v.key != nil {
+		return v.decryptAt(p, off)
+	}
 	if v.chunks != nil {
 		n, err := v.chunks.ReadAt(p, off)
 		return n, base.WrapDamage(err)

@@ -44,6 +44,7 @@ type View struct {
 
 	authority *rules.Authority // in force behind commit; it has signed head
 	witnesses *rules.Witnesses // who are to cosign head; nil: there never were any
+	retention *Retention       // after commit; nil: not read yet
 }
 
 // SignedCheckpoint is a checkpoint with its notes, as a [View] has them.
@@ -57,7 +58,7 @@ type SignedCheckpoint struct {
 func (l *Ledger) ViewAt(t *Tip, commit []byte, c SignedCheckpoint) *View {
 	return &View{
 		ledger: l, head: c.Head, note: c.Note, both: c.Both, at: t.Time, commit: commit, pos: t.Next - 1,
-		state: t.State, tree: l.Tiles.Snapshot(), height: t.Height, epoch: t.Epoch, policy: t.Policy, authority: t.Authority, witnesses: t.Witnesses, space: record.SpaceUser, versions: t.Versions, newest: true,
+		state: t.State, tree: l.Tiles.Snapshot(), height: t.Height, epoch: t.Epoch, policy: t.Policy, authority: t.Authority, witnesses: t.Witnesses, retention: t.Retention, space: record.SpaceUser, versions: t.Versions, newest: true,
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"graven/internal/appendonly"
 	"graven/internal/base"
 	"graven/internal/logscan"
+	"graven/internal/retain"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -56,6 +57,8 @@ func (p *Policy) Allows(vault record.VaultID, actor, class string, req record.ID
 	keys, known := p.Keys(actor)
 	switch {
 	case p.Reads != "" && actor == "" && sig == nil && isNotice(ops):
+		return nil
+	case actor == "" && sig == nil && retain.OnlyBookkeeping(ops) && p.Retains():
 		return nil
 	case !known && p.Refuse:
 		return fmt.Errorf("%w: the vault policy does not allow actor %q to write; allowed actors: %s", base.ErrDenied, actor, p.names())
@@ -150,8 +153,11 @@ const FeatureAppendOnly = "append-only/1"
 
 // KnowsFeature reports whether this program applies a feature that a policy lists.
 func KnowsFeature(f string) bool {
-	return f == FeatureAppendOnly || slices.Contains(logscan.KnownFeatures, f)
+	return f == FeatureAppendOnly || f == retain.Feature || slices.Contains(logscan.KnownFeatures, f)
 }
+
+// Retains reports whether the rule of package [retain] is in force.
+func (p *Policy) Retains() bool { return slices.Contains(p.Features, retain.Feature) }
 
 func (p *Policy) ProtectsTables() bool { return slices.Contains(p.Features, FeatureAppendOnly) }
 

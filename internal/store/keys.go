@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"graven/internal/base"
+	"graven/internal/datakeys"
 	"graven/internal/vault"
 	"graven/internal/vaultdir"
 )
@@ -54,10 +55,22 @@ func (s *Store) RewriteKeys(ctx context.Context, name string) (files []string, e
 	if len(files) == 0 {
 		return nil, fmt.Errorf("vault %q: %w: %s", name, base.ErrReadOnly, vaultdir.NoSigner)
 	}
+	genesis, err := vaultdir.ReadGenesis(dir)
+	if err != nil {
+		return nil, err
+	}
+	ring := datakeys.New(datakeys.Config{Dir: dir.Sub(datakeys.Folder), Vault: genesis.Vault, Rand: s.host.Rand, Options: s.opts})
+	master, err := ring.Reprotect() // first, since it can still fail for want of a passphrase
+	if err != nil {
+		return nil, base.OfVault(name, err)
+	}
 	for _, file := range files {
 		if err := dir.Replace(file, sealed[file]); err != nil {
 			return nil, err
 		}
+	}
+	if master {
+		files = append(files, datakeys.Folder+"/master")
 	}
 	return files, nil
 }

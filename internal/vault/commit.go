@@ -24,7 +24,9 @@ type committer struct {
 
 	room       []byte                   // loop: memory for the lines of the next group
 	pending    map[artifactKey]struct{} // loop: on their way into blocks
-	markedOpen bool                     // persist: meta/host/clean says open
+	held       *Request                 // loop: it is claimed, and waits until it can begin a group
+	clock      clock
+	markedOpen bool // persist: meta/host/clean says open
 
 	filing sync.Mutex // held by whoever writes to the log files
 }
@@ -48,6 +50,14 @@ func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	if tx != nil && (tx.DataSubject != "" || tx.encrypts || v.View().Policy().Retains()) {
+		return v.commitEncrypted(ctx, tx)
+	}
+	return v.commit(ctx, tx)
+}
+
+// commit is Commit for a transaction whose values are as they will be stored.
+func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	r, err := v.Encode(tx)
 	if err != nil {
 		return nil, err
@@ -142,11 +152,16 @@ func (com *committer) commitLoop() {
 			}
 			continue
 		}
+		if r := com.held; r != nil && filling == nil && syncing == nil {
+			com.held, filling = nil, com.NewGroup()
+			com.place(filling, r)
+			continue
+		}
 		if stop == nil && filling == nil && syncing == nil {
 			return
 		}
 		queue, chores := com.queue, com.chores
-		if stop == nil || filling != nil && com.closed(filling) {
+		if stop == nil || com.held != nil || filling != nil && com.closed(filling) {
 			queue = nil
 		}
 		if filling != nil || syncing != nil {
@@ -185,7 +200,7 @@ func (com *committer) commitLoop() {
 
 // closed reports whether a group has reached a cap.
 func (c *committer) closed(g *group) bool {
-	return g.broken != nil || g.ops >= c.ledger.Options.BatchOps || g.bytes >= c.ledger.Options.BatchBytes
+	return g.broken != nil || c.held != nil || g.ops >= c.ledger.Options.BatchOps || g.bytes >= c.ledger.Options.BatchBytes
 }
 
 // drain takes what waits, up to the caps.
@@ -256,11 +271,18 @@ func (c *committer) Take(g *group, r *Request) {
 	if !r.claim() {
 		return // its caller gave up before it had a place
 	}
+	c.place(g, r)
+}
+
+// place is Take for a request that the committer has claimed.
+func (c *committer) place(g *group, r *Request) {
 	if !c.vault.replica.leads() {
 		r.answer(nil, fmt.Errorf("vault %q: %w", c.ledger.Name, base.ErrNotLeader))
 		return
 	}
-	if err := c.sequence(g, r); err != nil {
+	if err := c.sequence(g, r); errors.Is(err, errNotFirst) {
+		c.held = r
+	} else if err != nil {
 		// What it was judged against may not be durable yet: it hears of it
 		// with the group, or that the group itself was refused.
 		g.waiting = append(g.waiting, waiter{r: r, err: err})

@@ -11,6 +11,7 @@ import (
 	"graven/internal/journal"
 	"graven/internal/ledger"
 	"graven/internal/logscan"
+	"graven/internal/retain"
 	"graven/internal/vaultdir"
 	"graven/record"
 )
@@ -81,6 +82,9 @@ func (f *follower) apply(ctx context.Context, groups ...*logscan.Group) (n int, 
 func (e *arrivals) joins(next *logscan.Group) bool {
 	v, g := e.f.v, e.g
 	if g.ended != nil || len(next.Blocks)+len(g.admits)+len(g.seals) > 0 || v.ledger.Journal.Fills(len(g.lines), g.records) {
+		return false
+	}
+	if v.ledger.Tip.Policy.Retains() && retain.ReadsBack(next.Lines) {
 		return false
 	}
 	for _, class := range g.classes {

@@ -9,6 +9,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/retain"
 	"graven/record"
 )
 
@@ -30,11 +31,14 @@ type forwarded struct {
 	Ops      int                    `json:"ops"`
 	AbsentOK []int                  `json:"absentOK,omitempty"` // ops that may delete what is absent
 	Staged   map[int]block.Uploaded `json:"staged,omitempty"`   // values that went ahead, by op
+
+	Retention bool                      `json:"retention,omitempty"`
+	Bindings  map[string]retain.Binding `json:"bindings,omitempty"`
 }
 
 // forward lets the leader commit a request, and waits until this replica has it.
 func (rep *replication) forward(ctx context.Context, r *Request) (*Receipt, error) {
-	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops)}
+	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, Bindings: r.bindings}
 	var blocks []record.Block
 	for i := range r.Ops {
 		if r.absentOK[i] {
@@ -115,7 +119,7 @@ func (r *replication) unforward(text []byte) (*Tx, error) {
 	if err := json.Unmarshal(first, &head); err != nil {
 		return nil, err
 	}
-	tx := &Tx{Actor: head.Actor, ID: head.ID, Class: head.Class}
+	tx := &Tx{Actor: head.Actor, ID: head.ID, Class: head.Class, retention: head.Retention, bindings: head.Bindings}
 	if head.Sig != nil {
 		tx.Sign = func(record.VaultID, record.ID) (record.Sig, error) { return *head.Sig, nil }
 	}

@@ -1,6 +1,11 @@
 package vault
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
 	"graven/internal/base"
 	"graven/internal/ledger"
 )
@@ -47,4 +52,34 @@ func (c *committer) seenBefore(g *group, r *Request) (bool, error) {
 func (c *committer) noteTransaction(g *group, r *Request, seq uint64) {
 	c.ledger.Recent.Transaction(ledger.IdemKey{Actor: r.actor, Id: r.id}, seq, r.req, r.sig != nil)
 	g.txs++
+}
+
+// answerRetry answers a transaction with encrypted values whose idempotency id may be in use. Each attempt has other
+// ciphertext, so the committer takes a retry for another request. If the first record has the same plaintext, the answer
+// is its receipt. Otherwise it is refusal.
+func (v *Vault) answerRetry(ctx context.Context, tx *Tx, refusal error) (*Receipt, error) {
+	if conflict, is := errors.AsType[*base.ConflictError](refusal); is && conflict.ID != "" {
+		if _, err := v.Await(ctx, conflict.Seq); err != nil { // a replica may not have the record yet
+			return nil, errors.Join(refusal, err)
+		}
+	}
+	seq, used, err := v.Used(tx.Actor, tx.ID)
+	if err != nil || !used {
+		return nil, cmp.Or(err, refusal)
+	}
+	w := v.View()
+	same, err := w.HasRequest(seq, tx.Class, tx.ops, func(op int) ledger.Plaintext {
+		c := tx.contents[op]
+		return ledger.Plaintext{ID: c.ID(), Size: c.Size(), Subject: cmp.Or(cmp.Or(c.secret, &secret{}).subject, tx.DataSubject)}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w; its values could not be compared: %v", refusal, err)
+	}
+	if !same {
+		return nil, refusal
+	}
+	for _, c := range tx.contents {
+		c.Discard()
+	}
+	return firstReceipt(w, seq)
 }

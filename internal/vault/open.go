@@ -32,6 +32,7 @@ func (v *Vault) open(alone bool) error {
 		return err
 	}
 	v.ledger.Genesis = genesis
+	v.ledger.OpenDataKeys()
 	if genesis.Name != v.ledger.Name && v.mirror == "" { // a mirror writes nothing, and is called what its keeper likes
 		return fmt.Errorf("%w: this directory holds the vault %q, not %q; vault directories were swapped or copied, and two vaults that write with one signing key would fork the log", base.ErrDamaged, genesis.Name, v.ledger.Name)
 	}
@@ -127,6 +128,7 @@ func (r *recovery) openWriting() error {
 	if r.vault.replica.shared != nil {
 		r.ledger.Blocks.SetHealer(r.vault.replica.shared.Heal)
 	}
+	r.vault.finishShreds()
 	if err := r.ledger.MendTiles(view); err != nil {
 		return r.ledger.Damaged(err)
 	}

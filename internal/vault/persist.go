@@ -53,6 +53,7 @@ func (c *committer) persist(g *group) error {
 		return c.vault.poisoned("signing a checkpoint", err)
 	}
 	c.ledger.Current.Store(view)
+	c.finishShreds(g)
 	c.vault.grown.ring()
 	c.vault.compactor.leaveOldGround(view)
 	c.reply(g, view)

@@ -85,6 +85,11 @@ func (c *committer) sequencePolicy(g *group, r *Request) error {
 	if err := c.ledger.Docs.Succeeds(&next, now); err != nil {
 		return fmt.Errorf("%w: policy: %w", base.ErrInvalid, err)
 	}
+	if next.Retains() && !now.Retains() {
+		if err := c.canBeginRetention(); err != nil {
+			return err
+		}
+	}
 	doc := &record.Document{Kind: record.KindPolicy, Number: next.Number, Doc: record.IDOf(next.Text)}
 	var err error
 	if next.Seq, next.Leaf, err = c.sequenceDocument(g, r, doc, next.Text, doc.SignedMessage(c.ledger.Genesis.Vault, now.Seq, now.Leaf)); err != nil {

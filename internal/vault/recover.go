@@ -7,6 +7,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/datakeys"
 	"graven/internal/journal"
 	"graven/internal/logscan"
 	"graven/internal/vaultdir"
@@ -85,6 +86,9 @@ func (r *recovery) openWAL() error {
 		log, err := r.ledger.Host.Share(r.ledger.Genesis, head.Size)
 		if err != nil {
 			return err
+		}
+		if peers, ok := log.(datakeys.Peers); ok {
+			r.ledger.DataKeys.SetPeers(peers)
 		}
 		r.vault.replica.shared = &sharedLog{Shared: log}
 		r.vault.committer.wal = r.vault.replica.shared

@@ -67,12 +67,13 @@ func (c *committer) NewGroup() *group {
 	c.vault.compactor.changeGround()
 	g := &group{before: c.ledger.Tip, edit: c.ledger.Tip.State.Edit(), artifacts: map[string][]block.Artifact{}, lines: c.room}
 	c.room = nil
+	c.acceptSteadyClock()
 	return g
 }
 
 // now is the time of the next record: the host's, in nanoseconds, never going back.
 func (c *committer) now() time.Time {
-	if t := c.ledger.Host.Now().UTC().Round(0); t.After(c.ledger.Tip.Time) {
+	if t := c.hostTime(); t.After(c.ledger.Tip.Time) {
 		return t
 	}
 	return c.ledger.Tip.Time
@@ -137,6 +138,9 @@ func (com *committer) sequence(g *group, r *Request) error {
 	if err := com.ledger.Tip.Policy.AllowsOnce(r.Ops, nil); err != nil { // before it is asked whether there is something to delete
 		return err
 	}
+	if err := com.beforeRetention(g, r); err != nil {
+		return err
+	}
 	if err := errors.Join(com.deletesExist(r, g.edit), com.ledger.Conditions(r.Ops, com.ledger.Tip.Next, g.edit)); err != nil {
 		return err
 	}
@@ -147,16 +151,21 @@ func (com *committer) sequence(g *group, r *Request) error {
 	if err := com.ledger.Tip.Policy.AllowsOnce(r.Ops, chain); err != nil {
 		return err
 	}
+	full, joined := opLines(r, chain)
+	size := len(joined)
+	isWide := uint64(size) > com.ledger.Genesis.OpLines
+	facts, err := com.sequenceRetention(g, r, isWide)
+	if err != nil {
+		return err
+	}
 	tables, err := com.sequenceTables(g, r, chain, com.ledger.Tip.Tables)
 	if err != nil {
 		return err
 	}
-	full, joined := opLines(r, chain)
-	size := len(joined)
 	tx := &record.Tx{Actor: r.actor, ID: r.id, Class: r.class, Req: r.req, Sig: r.sig}
 	digests := ledger.DigestsOf(full)
 	var wide, inline []byte
-	if uint64(size) > com.ledger.Genesis.OpLines {
+	if isWide {
 		wide = joined
 		tx.Wide = &record.Wide{Lines: record.IDOf(wide), Size: uint64(size), Count: uint64(len(full)), Root: merkle.RootOf(digests)}
 	} else {
@@ -169,6 +178,11 @@ func (com *committer) sequence(g *group, r *Request) error {
 			return err
 		}
 	}
+	marked, err := com.markUses(g, r, isWide)
+	if err != nil {
+		com.backTo(g, mark)
+		return err
+	}
 	seq := com.ledger.Tip.Next
 	at := com.now()
 	encode := record.New(seq, at, tx).Append
@@ -176,7 +190,11 @@ func (com *committer) sequence(g *group, r *Request) error {
 		encode = func(dst []byte) ([]byte, error) { return record.AppendTx(dst, seq, at, tx, inline) }
 	}
 	if err := com.append(g, at, encode); err != nil {
-		com.backTo(g, mark)
+		if marked { // the markers are in the index and the state already
+			g.broken = err
+		} else {
+			com.backTo(g, mark)
+		}
 		return err
 	}
 	if wide != nil {
@@ -187,7 +205,7 @@ func (com *committer) sequence(g *group, r *Request) error {
 			com.mention(g, com.ledger.ClassName(r.class), block.Artifact{ID: c.id, Bytes: c.bytes}, r.lookedFor(i))
 		}
 	}
-	com.ledger.Tip.Tables = tables
+	com.ledger.Tip.Tables, com.ledger.Tip.Retention = tables, facts
 	com.ledger.Tip.Run.Ops += uint64(len(r.Ops))
 	com.ledger.Tip.Run.Bytes += uint64(size)
 	if err := com.ledger.ApplyOps(g.edit, seq, r.Ops, digests, chain, &g.touched); err != nil {

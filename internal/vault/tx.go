@@ -11,6 +11,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/retain"
 	"graven/internal/rules"
 	"graven/record"
 )
@@ -29,6 +30,7 @@ type Content struct {
 	upload *block.Uploaded // nil if the bytes travel with the transaction
 	vault  *Vault          // the vault that staged it; nil for Bytes
 	use    *use            // of upload; shared by all copies of the Content
+	secret *secret         // nil unless it has a class or a data subject of its own, or was staged encrypted
 }
 
 // use counts who needs a staged value, so that giving it up never takes it from
@@ -117,10 +119,20 @@ func (c Content) Mislabeled(id record.ID, size uint64) Content {
 }
 
 // ID is the SHA-256 of the value.
-func (c Content) ID() record.ID { return c.id }
+func (c Content) ID() record.ID {
+	if c.stagedKey() != nil {
+		return c.secret.plainID
+	}
+	return c.id
+}
 
 // Size is the length of the value in bytes.
-func (c Content) Size() uint64 { return c.size }
+func (c Content) Size() uint64 {
+	if c.stagedKey() != nil {
+		return c.secret.plainSize
+	}
+	return c.size
+}
 
 // Chunks is the id of the list of the value's chunks; nil: it is in one piece.
 func (c Content) Chunks() *record.ID {
@@ -143,6 +155,14 @@ type Tx struct {
 	// the vault's id and the request's digest (see proof.MessageSigner). The vault's
 	// policy says whose requests must be signed, and by which keys.
 	Sign func(vault record.VaultID, req record.ID) (record.Sig, error)
+
+	// DataSubject is whom the values are about, if their class is encrypted.
+	DataSubject string
+
+	retention bool                      // see AllowFacts
+	encrypts  bool                      // a value asks for encryption
+	own       bool                      // the vault's own bookkeeping, which the committer writes
+	bindings  map[string]retain.Binding // the data keys of the ops, by their names
 
 	ops      []record.Op
 	contents contents // of ops[i]; the zero Content for deletes and conditions
@@ -170,11 +190,15 @@ func (t *Tx) Add(op record.Op, c Content, absentOK bool) {
 	t.ops = append(t.ops, op)
 	t.contents = append(t.contents, c)
 	t.absentOK = append(t.absentOK, absentOK)
+	t.encrypts = t.encrypts || c.secret != nil
 }
 
 // In lets what is added from now on be about keys of another space than users', such as
 // [record.SpaceSystem].
 func (t *Tx) In(space byte) { t.space = &space }
+
+// AllowFacts lets the transaction write retention facts, and switch the feature on.
+func (t *Tx) AllowFacts() { t.retention = true }
 
 func (t *Tx) spaceNow() byte {
 	if t.space != nil {
@@ -249,6 +273,9 @@ type Request struct {
 	absent    []bool
 	forgotten uint64
 
+	own, retention bool // as in its Tx
+	bindings       map[string]retain.Binding
+
 	claimed atomic.Bool      // who sets it owns the request: the committer, or a caller that gave up
 	Done    chan requestDone // buffered 1
 
@@ -279,6 +306,7 @@ func (v *Vault) Encode(tx *Tx) (*Request, error) {
 	r := &Request{
 		actor: tx.Actor, id: tx.ID, class: tx.Class,
 		Ops: tx.ops, Contents: tx.contents, absentOK: tx.absentOK,
+		own: tx.own, retention: tx.retention, bindings: tx.bindings,
 		Done: make(chan requestDone, 1),
 	}
 	if r.class == v.ledger.Genesis.Class {
@@ -319,6 +347,9 @@ func (v *Vault) Encode(tx *Tx) (*Request, error) {
 		}
 		sig.Sig = bytes.Clone(sig.Sig) // the signer's buffer is its own
 		r.sig = &sig
+	}
+	if r.own {
+		return r, nil // the committer asks the policy at its tip
 	}
 	r.judged = v.View().Policy()
 	r.denied = r.judged.Allows(v.ledger.Genesis.Vault, r.actor, r.class, r.req, r.sig, r.Ops)
@@ -414,6 +445,11 @@ func (v *Vault) checkLimits(r *Request) error {
 		}
 		if c.upload != nil && c.upload.Class != v.ledger.ClassName(r.class) {
 			return &base.OpError{Op: i, Err: fmt.Errorf("%w: the value was staged for class %q, but the transaction has class %q", base.ErrInvalid, c.upload.Class, v.ledger.ClassName(r.class))}
+		}
+		if op.Enc == "" {
+			if err := v.refuseCiphertext(c.bytes); err != nil {
+				return &base.OpError{Op: i, Err: err}
+			}
 		}
 		inline += len(c.bytes)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/clockwatch"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
 	"graven/internal/vaultdir"
@@ -67,6 +68,7 @@ func (v *Vault) attach(l *ledger.Ledger) {
 	}
 	v.recovery.component, v.keyring.component, v.compactor.component, v.snapshots.component, v.replica.component = p, p, p, p, p
 	v.committer.component, v.committer.pending = p, map[artifactKey]struct{}{}
+	v.committer.clock.watch = clockwatch.New(l.Dir, l.Host.Now, l.Host.Uptime)
 	v.publisher.component, v.publisher.sealing, v.publisher.unsealed = p, map[block.OpenBlock]bool{}, map[string]unsealed{}
 }
 
@@ -196,11 +198,7 @@ func (v *Vault) StageFor(ctx context.Context, r io.Reader, class string) (Conten
 	if uint64(len(head)) <= v.ledger.Genesis.ValueLimit {
 		return Bytes(head), nil
 	}
-	up, err := v.upload(ctx, io.MultiReader(bytes.NewReader(head), r), v.ledger.ClassName(class))
-	if err != nil {
-		return Content{}, err
-	}
-	return Content{id: up.Whole, size: up.Size, upload: up, vault: v, use: &use{}}, nil
+	return v.stageLarge(ctx, head, r, v.ledger.ClassName(class))
 }
 
 // StageBytes is StageFor of bytes that are in memory, and stay as they are until the

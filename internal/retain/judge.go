@@ -1,0 +1,168 @@
+package retain
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// Breach is the error for a transaction that the rule forbids.
+type Breach struct {
+	Text string
+	// Rules are the periods and holds that forbid a destruction. The error then matches [retention.ErrRetained].
+	Rules []retention.Rule
+	// Stale is set if the transaction was right for an earlier state of the vault, and should be encrypted again.
+	Stale bool
+}
+
+func (b *Breach) Error() string { return b.Text }
+
+// Is implements [errors.Is].
+func (b *Breach) Is(target error) bool { return target == retention.ErrRetained && len(b.Rules) > 0 }
+
+func breach(format string, args ...any) *Breach { return &Breach{Text: fmt.Sprintf(format, args...)} }
+
+// Retained returns the error for something that rules forbid to destroy.
+func Retained(what string, rules []retention.Rule) *Breach {
+	const most = 5
+	var texts []string
+	for _, r := range rules[:min(most, len(rules))] {
+		texts = append(texts, r.Text)
+	}
+	if len(rules) > most {
+		texts = append(texts, fmt.Sprintf("and %d more rules apply", len(rules)-most))
+	}
+	return &Breach{Text: what + " must be kept: " + strings.Join(texts, "; "), Rules: rules}
+}
+
+// Tx is the transaction that follows a log.
+type Tx struct {
+	Actor string
+	// Class is the name of its class, and DefaultClass that of the vault's default.
+	Class, DefaultClass string
+	Ops                 []record.Op
+	Wide                bool
+	// Time is the record's time. A writer passes an earlier one if it trusts its clock less.
+	Time time.Time
+	// Value returns the value of an op that puts a fact.
+	Value func(op int) ([]byte, error)
+	// Bindings is set by the vault that writes the transaction. It has the data keys of the ops by their names. The
+	// rule then leaves the markers to the vault, see [Unmarked].
+	Bindings map[string]Binding
+}
+
+// Judge decides whether a transaction may follow a log, and returns the classes after it. The error is a [*Breach], or
+// one of the log.
+func (s Classes) Judge(log Log, tx *Tx) (Classes, error) {
+	encrypted, err := s.judgeValues(log, tx)
+	if err != nil {
+		return s, err
+	}
+	if encrypted && readsFacts(tx.Ops) {
+		return s, breach("a transaction with encrypted values cannot have conditions on the system space")
+	}
+	if !HasFacts(tx.Ops) {
+		return s, nil
+	}
+	j := &factJudge{log: log, tx: tx, before: s, after: s, encrypted: encrypted, written: map[string]record.OpKind{}}
+	return j.run()
+}
+
+// readsFacts reports whether a condition could be broken by the markers that are written ahead of the transaction.
+func readsFacts(ops []record.Op) bool {
+	for i := 0; i < len(ops) && ops[i].Kind == record.OpIf; i++ {
+		if ops[i].Space == record.SpaceSystem {
+			return true
+		}
+	}
+	return false
+}
+
+// IsUsers reports whether an op's value must be encrypted if its class is. Other key spaces decide for each value.
+func IsUsers(op *record.Op) bool {
+	return op.Kind == record.OpAppend || op.Kind == record.OpPut && op.Space == record.SpaceUser
+}
+
+// judgeValues checks that the values of a transaction are encrypted as their class demands, and reports whether any is.
+func (s Classes) judgeValues(log Log, tx *Tx) (encrypted bool, err error) {
+	class, bindings := s.Get(tx.Class), tx.Bindings
+	for i := range tx.Ops {
+		op := &tx.Ops[i]
+		switch {
+		case !op.HasValue():
+			continue
+		case class != nil && class.Closed:
+			return false, breach("class %q is closed, and takes no more values", tx.Class)
+		case op.Enc == "" && class != nil && class.Encrypt && IsUsers(op):
+			return false, &Breach{Text: fmt.Sprintf("op %d is not encrypted, but class %q requires that", i, tx.Class), Stale: true}
+		case op.Enc == "":
+			continue
+		case op.Size < encryption.Overhead || IsFact(op):
+			return false, breach("op %d cannot be an encrypted value", i)
+		}
+		b, known := bindings[op.Enc]
+		if !known && tx.Bindings != nil {
+			return false, breach("op %d is encrypted with an unknown data key", i)
+		}
+		if !known {
+			if b, err = marked(log, tx, op.Enc); err != nil {
+				return false, err
+			}
+			if bindings == nil {
+				bindings = map[string]Binding{}
+			}
+			bindings[op.Enc] = b
+		}
+		if own := s.Get(b.Class); own == nil || !own.Encrypt || own.Closed || IsUsers(op) && b.Class != tx.Class {
+			return false, breach("op %d is encrypted for class %q, which must be an open, encrypted class, and for a user's value the class of the transaction", i, b.Class)
+		}
+		encrypted = true
+	}
+	return encrypted, nil
+}
+
+// marked returns the binding of a data key whose marker allows the next record to use it.
+func marked(log Log, tx *Tx, name string) (Binding, error) {
+	id, err := encryption.ParseName(name)
+	if err != nil {
+		return Binding{}, breach("%v", err)
+	}
+	b, marker, err := MarkerOf(log, id)
+	switch {
+	case err != nil:
+		return b, err
+	case marker.Seq != 0 && !marker.Live:
+		return b, breach("data key %v is used after record %d shredded it", id, marker.Seq)
+	case !licenses(marker, log.Next(), tx.Wide):
+		return b, breach("data key %v is used without a marker before it", id)
+	}
+	return b, nil
+}
+
+func licenses(marker Fact, seq uint64, wide bool) bool {
+	return marker.Live && (seq == marker.Seq+1 || !wide && seq <= marker.Seq+Window)
+}
+
+// Unmarked returns the facts that must be put, in one transaction, directly before a transaction that uses the given
+// data keys. now is the time of the records.
+func Unmarked(log Log, bindings map[string]Binding, wide bool, now time.Time) (keys []string, err error) {
+	for _, b := range bindings {
+		name := b.Marker()
+		marker, err := log.Fact(name)
+		switch {
+		case err != nil:
+			return nil, err
+		case marker.Seq == 0:
+			keys = append(keys, name, b.Listing(now))
+		case !marker.Live:
+			return nil, &Breach{Text: fmt.Sprintf("data key %v was shredded by record %d", b.ID, marker.Seq), Stale: true}
+		case !licenses(marker, log.Next()+1, wide): // the other keys' markers may move the transaction by one record
+			keys = append(keys, name)
+		}
+	}
+	return keys, nil
+}

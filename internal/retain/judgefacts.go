@@ -1,0 +1,311 @@
+package retain
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// factJudge decides about the facts of one transaction. Every rule looks at the log before the transaction.
+type factJudge struct {
+	log           Log
+	tx            *Tx
+	before, after Classes
+	encrypted     bool                     // the transaction has encrypted values
+	written       map[string]record.OpKind // its facts
+	listed        map[Binding]bool         // the data keys that it lists under their subjects
+	marked        map[encryption.KeyID]bool
+	reader        *Reader // made when it is needed
+}
+
+// change is one op on a fact.
+type change struct {
+	op   int
+	key  string
+	put  bool
+	last Fact // the version before
+}
+
+func (j *factJudge) run() (Classes, error) {
+	j.listed, j.marked = map[Binding]bool{}, map[encryption.KeyID]bool{}
+	for i := range j.tx.Ops {
+		if op := &j.tx.Ops[i]; IsFact(op) {
+			j.written[string(op.Key)] = op.Kind
+			if b, _, err := ParseListing(string(op.Key)); err == nil && strings.HasPrefix(string(op.Key), SubjectPrefix) {
+				j.listed[b] = true
+			}
+		}
+	}
+	if j.tx.Class != j.tx.DefaultClass {
+		return j.before, breach("a transaction with retention facts must have the vault's default class")
+	}
+	for i := range j.tx.Ops {
+		op := &j.tx.Ops[i]
+		if !IsFact(op) {
+			continue
+		}
+		c := change{op: i, key: string(op.Key), put: op.Kind == record.OpPut}
+		var err error
+		if c.last, err = j.log.Fact(c.key); err == nil {
+			err = j.judge(c)
+		}
+		if err != nil {
+			return j.before, err
+		}
+	}
+	return j.after, nil
+}
+
+// malformed is the breach of a fact that no version of this program writes.
+func (c change) malformed(why any) error { return breach("the fact %q is not valid: %v", c.key, why) }
+
+func (j *factJudge) judge(c change) error {
+	under := func(prefix string) bool { return strings.HasPrefix(c.key, prefix) }
+	switch {
+	case !c.put && !c.last.Live && c.key != ClockJumpKey: // a confirmation need not know whether there was a jump
+		return c.malformed("it is deleted although it does not exist")
+	case under(HoldPrefix):
+		return j.hold(c)
+	case under(MarkerPrefix):
+		return j.marker(c)
+	case c.key == ClockJumpKey || c.key == ClockBehindKey:
+		return j.clock(c)
+	case !c.put:
+		return c.malformed("it cannot be deleted")
+	case under(SubjectPrefix):
+		return j.listing(c)
+	case under(ShredPrefix):
+		return j.shred(c)
+	}
+	n, err := j.note(c)
+	switch {
+	case err != nil:
+		return err
+	case under(ClassPrefix):
+		return j.class(c, n.Class)
+	case under(UntilPrefix):
+		return j.extension(c, n)
+	case under(EventPrefix):
+		return j.event(c)
+	case under(ReleasePrefix), c.key == OverrideKey:
+		return needsReason(n)
+	case c.key == PseudonymKey:
+		return j.pseudonyms(c, n)
+	case c.key == ErasureKey, c.key == ClockConfirmKey:
+		return nil
+	}
+	return c.malformed("it is of no known kind")
+}
+
+func (j *factJudge) note(c change) (Note, error) {
+	if op := &j.tx.Ops[c.op]; op.Size > MaxFact || op.Chunks != nil {
+		return Note{}, c.malformed("its value is too long")
+	}
+	text, err := j.tx.Value(c.op)
+	if err != nil {
+		return Note{}, err
+	}
+	n, err := ParseNote(text)
+	if err != nil {
+		return n, c.malformed(err)
+	}
+	return n, nil
+}
+
+// puts reports whether the transaction puts a fact.
+func (j *factJudge) puts(key string) bool { return j.written[key] == record.OpPut }
+
+func needsReason(n Note) error {
+	if strings.TrimSpace(n.Reason) == "" {
+		return breach("a hold, a release and an override each require a reason")
+	}
+	return nil
+}
+
+func (j *factJudge) class(c change, next *retention.Class) error {
+	if next == nil || c.key != ClassPrefix+next.Name {
+		return c.malformed("its value is not that class")
+	}
+	if err := next.Check(); err != nil {
+		return c.malformed(err)
+	}
+	if next.Closed && next.Name == j.tx.DefaultClass {
+		return breach("the default class %q cannot be closed", next.Name)
+	}
+	if next.Encrypt && !j.puts(PseudonymKey) {
+		if f, err := j.log.Fact(PseudonymKey); err != nil {
+			return err
+		} else if !f.Live {
+			return c.malformed("an encrypted class requires the fact " + PseudonymKey)
+		}
+	}
+	j.after = j.after.with(next, j.log.Next())
+	earlier := j.before.Get(next.Name)
+	if earlier == nil {
+		return nil
+	}
+	weaker := next.Weakens(earlier)
+	switch {
+	case earlier.Encrypt && !next.Encrypt:
+		return breach("class %q is encrypted, and that cannot be switched off", next.Name)
+	case earlier.Closed && !next.Closed:
+		return breach("class %q is closed, and cannot be opened again", next.Name)
+	case weaker == "":
+		return nil
+	case earlier.Mode == retention.Compliance:
+		return breach("class %q is in compliance mode, so nobody can make this change: %s", next.Name, weaker)
+	case !j.puts(OverrideKey):
+		return breach("class %q is in governance mode, so this change requires an override with a reason: %s", next.Name, weaker)
+	case len(earlier.Officers) > 0 && !slices.Contains(earlier.Officers, j.tx.Actor):
+		return breach("actor %q is not among the officers %q, who alone can override class %q", j.tx.Actor, earlier.Officers, next.Name)
+	}
+	return nil
+}
+
+func (j *factJudge) pseudonyms(c change, n Note) error {
+	if _, err := encryption.ParseKeyID(n.DataKey); err != nil {
+		return c.malformed(err)
+	}
+	if c.last.Seq != 0 {
+		return c.malformed("it can be written only once")
+	}
+	return nil
+}
+
+func (j *factJudge) hold(c change) error {
+	matter, s, err := ParseHoldKey(c.key)
+	switch {
+	case err != nil:
+		return c.malformed(err)
+	case !c.put && !j.puts(ReleasePrefix+matter):
+		return c.malformed("it is deleted without a release")
+	case !c.put:
+		return nil
+	case c.last.Live:
+		return breach("the legal hold %q already covers %v, since record %d", matter, s, c.last.Seq)
+	}
+	n, err := j.note(c)
+	if err != nil {
+		return err
+	}
+	return needsReason(n)
+}
+
+func (j *factJudge) extension(c change, n Note) error {
+	s, err := parseScope(strings.TrimPrefix(c.key, UntilPrefix))
+	if err == nil && n.Until.IsZero() {
+		err = errors.New("it has no time")
+	}
+	if err != nil {
+		return c.malformed(err)
+	}
+	if !c.last.Live {
+		return nil
+	}
+	earlier, err := NoteOf(j.log, c.last)
+	if err == nil && n.Until.Before(earlier.Until) {
+		return breach("record %d keeps %v until %s, and that cannot be shortened", c.last.Seq, s, timeText(earlier.Until))
+	}
+	return err
+}
+
+func (j *factJudge) event(c change) error {
+	s, err := parseScope(strings.TrimPrefix(c.key, EventPrefix))
+	if err != nil {
+		return c.malformed(err)
+	}
+	if c.last.Seq != 0 {
+		return breach("record %d already has the event for %v", c.last.Seq, s)
+	}
+	return nil
+}
+
+func (j *factJudge) clock(c change) error {
+	switch {
+	case !c.put && c.key == ClockJumpKey && !j.puts(ClockConfirmKey):
+		return c.malformed("it is deleted without a confirmation")
+	case !c.put:
+		return nil
+	case c.last.Live:
+		return c.malformed("it exists already")
+	}
+	_, err := j.note(c)
+	return err
+}
+
+func (j *factJudge) marker(c change) error {
+	b, err := ParseMarker(c.key)
+	switch {
+	case err != nil:
+		return c.malformed(err)
+	case !c.put && !j.puts(ShredPrefix+b.ID.String()):
+		return c.malformed("it is deleted without a shred")
+	case !c.put || c.last.Live:
+		return nil
+	}
+	_, earlier, err := MarkerOf(j.log, b.ID)
+	if err != nil {
+		return err
+	}
+	pseudonyms, err := j.log.Fact(PseudonymKey)
+	reserved, _ := Note{DataKey: b.ID.String()}.Encode() // it has no reason that could be too long
+	switch class := j.before.Get(b.Class); {
+	case err != nil:
+		return err
+	case earlier.Seq != 0 || j.marked[b.ID] || pseudonyms.Value == record.IDOf(reserved):
+		return c.malformed("the data key is taken")
+	case class == nil || !class.Encrypt:
+		return c.malformed("its class is not encrypted")
+	case !j.listed[b]:
+		return c.malformed("the data key is not listed under its subject")
+	}
+	j.marked[b.ID] = true
+	return nil
+}
+
+func (j *factJudge) listing(c change) error {
+	b, _, err := ParseListing(c.key)
+	if err != nil {
+		return c.malformed(err)
+	}
+	marker, err := j.log.Fact(b.Marker())
+	if err == nil && (marker.Seq != 0 || !j.puts(b.Marker())) {
+		return c.malformed("it is not written together with the first marker of its data key")
+	}
+	return err
+}
+
+func (j *factJudge) shred(c change) error {
+	id, err := encryption.ParseKeyID(strings.TrimPrefix(c.key, ShredPrefix))
+	if err != nil {
+		return c.malformed(err)
+	}
+	b, marker, err := MarkerOf(j.log, id)
+	switch {
+	case err != nil:
+		return err
+	case !marker.Live:
+		return &Breach{Text: fmt.Sprintf("data key %v is not in use, or is shredded already", id), Stale: true}
+	case j.written[marker.Key] != record.OpDelete || !j.puts(ErasureKey) || j.encrypted:
+		return c.malformed("a shred must delete the key's marker and put " + ErasureKey + ", and cannot write encrypted values")
+	}
+	if j.reader == nil {
+		if j.reader, err = NewReader(j.log, j.before); err != nil {
+			return err
+		}
+	}
+	now, err := j.reader.Now(j.tx.Time)
+	if err != nil {
+		return err
+	}
+	rules, err := j.reader.Obstacles(b, now)
+	if err == nil && len(rules) > 0 {
+		return Retained("data key "+id.String(), rules)
+	}
+	return err
+}

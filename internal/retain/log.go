@@ -1,0 +1,133 @@
+package retain
+
+import (
+	"bytes"
+	"fmt"
+	"iter"
+	"time"
+
+	"graven/record"
+	"graven/record/encryption"
+)
+
+// Fact is a version of a fact. The zero Seq means that the key was never written.
+type Fact struct {
+	Key   string
+	Seq   uint64
+	Live  bool
+	Value record.ID
+}
+
+// Log is a ledger up to some record. All that it returns must have been verified.
+type Log interface {
+	// Next returns the number of the record that follows.
+	Next() uint64
+	// Fact returns the newest version of a fact.
+	Fact(key string) (Fact, error)
+	// Facts yields the newest version of each fact with a prefix, deleted ones included, in the order of keys.
+	Facts(prefix string) iter.Seq2[Fact, error]
+	// History yields the versions of a fact, from the newest to the oldest.
+	History(key string) iter.Seq2[Fact, error]
+	// Value returns the value of a live fact.
+	Value(f Fact) ([]byte, error)
+	// Line returns a record.
+	Line(seq uint64) ([]byte, error)
+	// Ops returns the ops of a transaction.
+	Ops(seq uint64) ([]record.Op, error)
+}
+
+// NoteOf returns the value of a live fact.
+func NoteOf(log Log, f Fact) (Note, error) {
+	text, err := log.Value(f)
+	if err != nil {
+		return Note{}, fmt.Errorf("the fact %q: %w", f.Key, err)
+	}
+	n, err := ParseNote(text)
+	if err != nil {
+		return n, breach("the fact %q: %v", f.Key, err)
+	}
+	return n, nil
+}
+
+// TimeOf returns the time of a record.
+func TimeOf(log Log, seq uint64) (time.Time, error) {
+	line, err := log.Line(seq)
+	if err != nil {
+		return time.Time{}, err
+	}
+	f, err := record.ParseFrame(line)
+	return f.Time, err
+}
+
+// first returns the first fact with a prefix, or the zero value.
+func first(log Log, prefix string) (Fact, error) {
+	for f, err := range log.Facts(prefix) {
+		return f, err
+	}
+	return Fact{}, nil
+}
+
+// MarkerOf returns the newest version of a data key's marker, and what it says. The version is deleted if the key was
+// shredded, and the zero value if the key was never used.
+func MarkerOf(log Log, id encryption.KeyID) (Binding, Fact, error) {
+	f, err := first(log, MarkerPrefix+id.String()+"/")
+	if err != nil || f.Seq == 0 {
+		return Binding{}, f, err
+	}
+	b, err := ParseMarker(f.Key)
+	return b, f, err
+}
+
+// Use is a value in the log, with all that decides how long it is kept.
+type Use struct {
+	Seq       uint64
+	Time      time.Time
+	Op        *record.Op
+	Class     string
+	Pseudonym string // empty or [NoSubject] if it has none
+}
+
+// Uses yields the values under a data key, from the newest record to the oldest.
+func Uses(log Log, b Binding) iter.Seq2[Use, error] {
+	name := b.ID.Name()
+	named, wide := []byte(`"enc":"`+name+`"`), []byte(`,"wide":{`) // a record has one spelling
+	return func(yield func(Use, error) bool) {
+		end := log.Next()
+		for marker, err := range log.History(b.Marker()) {
+			if err != nil {
+				yield(Use{}, err)
+				return
+			}
+			for seq := min(end-1, marker.Seq+Window); marker.Live && seq > marker.Seq; seq-- {
+				line, err := log.Line(seq)
+				if err == nil && !bytes.Contains(line, named) && (seq != marker.Seq+1 || !bytes.Contains(line, wide)) {
+					continue
+				}
+				at, ops, err := opsIn(log, seq, line, err)
+				if err != nil {
+					yield(Use{}, err)
+					return
+				}
+				for i := range ops {
+					if ops[i].Enc == name && !yield(Use{seq, at, &ops[i], b.Class, b.Pseudonym}, nil) {
+						return
+					}
+				}
+			}
+			end = marker.Seq
+		}
+	}
+}
+
+// opsIn returns the time and the ops of a line that was read with the given error. Other records have no ops.
+func opsIn(log Log, seq uint64, line []byte, err error) (time.Time, []record.Op, error) {
+	if err != nil {
+		return time.Time{}, nil, err
+	}
+	f, err := record.ParseFrame(line)
+	if err != nil || f.Kind != record.KindTx || f.V != record.Version {
+		return f.Time, nil, err
+	}
+	ops, err := log.Ops(seq)
+	return f.Time, ops, err
+}

@@ -1,0 +1,250 @@
+package retain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"graven/record"
+	"graven/record/retention"
+)
+
+// Reader explains what keeps the values of a log. It is for one goroutine.
+type Reader struct {
+	log     Log
+	classes Classes
+	holds   map[retention.Scope][]retention.Rule
+	// prefixes are the held key prefixes.
+	prefixes []string
+	// used has the prefixes of extensions and events, up to the kind of their scope, under which a fact exists.
+	used map[string]bool
+	// behind is the history of [ClockBehindKey], from the newest version to the oldest.
+	behind []Fact
+	// perKey is set if some rule depends on the key of a value.
+	perKey bool
+}
+
+// NewReader reads the holds of a log. classes are those that are in force at its end.
+func NewReader(log Log, classes Classes) (*Reader, error) {
+	r := &Reader{log: log, classes: classes, holds: map[retention.Scope][]retention.Rule{}, used: map[string]bool{}}
+	for f, err := range log.Facts(HoldPrefix) {
+		if err == nil && f.Live {
+			err = r.addHold(f)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, prefix := range []string{UntilPrefix, EventPrefix} {
+		for _, kind := range []retention.ScopeKind{retention.OfClass, retention.OfPseudonym, retention.OfKey, retention.OfPrefix} {
+			f, err := first(log, prefix+string(kind)+":")
+			if err != nil {
+				return nil, err
+			}
+			r.used[prefix+string(kind)] = f.Seq != 0
+			r.perKey = r.perKey || f.Seq != 0 && byKey(kind)
+		}
+	}
+	for f, err := range log.History(ClockBehindKey) {
+		if err != nil {
+			return nil, err
+		}
+		r.behind = append(r.behind, f)
+	}
+	return r, nil
+}
+
+func byKey(kind retention.ScopeKind) bool {
+	return kind == retention.OfKey || kind == retention.OfPrefix
+}
+
+func (r *Reader) addHold(f Fact) error {
+	matter, s, err := ParseHoldKey(f.Key)
+	if err != nil {
+		return breach("the fact %q: %v", f.Key, err)
+	}
+	if s.Kind == retention.OfPrefix && r.holds[s] == nil {
+		r.prefixes = append(r.prefixes, s.Value)
+	}
+	r.perKey = r.perKey || byKey(s.Kind)
+	r.holds[s] = append(r.holds[s], retention.Rule{
+		Kind: retention.ByHold, Scope: s, Matter: matter, Seq: f.Seq,
+		Text: fmt.Sprintf("the legal hold %q covers %v (record %d)", matter, s, f.Seq),
+	})
+	return nil
+}
+
+// userKey returns the key by which prefixes and keys select a value. It is empty outside the users' key space.
+func (u *Use) userKey() string {
+	if u.Op.Kind == record.OpPut && u.Op.Space == record.SpaceUser {
+		return string(u.Op.Key)
+	}
+	return ""
+}
+
+// scopes returns those that select a value, except for prefixes.
+func (u *Use) scopes() []retention.Scope {
+	return []retention.Scope{{Kind: retention.OfClass, Value: u.Class}, {Kind: retention.OfPseudonym, Value: u.Pseudonym}, {Kind: retention.OfKey, Value: u.userKey()}}
+}
+
+// covering returns the extensions or the events whose scope selects a value.
+func (r *Reader) covering(prefix string, u *Use) (facts []Fact, scopes []retention.Scope, err error) {
+	candidates := u.scopes()
+	if key := u.userKey(); r.used[prefix+string(retention.OfPrefix)] {
+		for n := range min(len(key), retention.MaxScope) + 1 {
+			candidates = append(candidates, retention.Scope{Kind: retention.OfPrefix, Value: key[:n]})
+		}
+	}
+	for _, s := range candidates {
+		if !r.used[prefix+string(s.Kind)] || len(s.Value) > retention.MaxScope {
+			continue
+		}
+		f, err := r.log.Fact(prefix + ScopeText(s))
+		if err != nil {
+			return nil, nil, err
+		}
+		if f.Live {
+			facts, scopes = append(facts, f), append(scopes, s)
+		}
+	}
+	return facts, scopes, nil
+}
+
+// Rules returns all periods and holds that cover a value, those that have ended included.
+func (r *Reader) Rules(u Use) ([]retention.Rule, error) {
+	var rules []retention.Rule
+	if c, ok := r.classes.byName[u.Class]; ok && (c.FromEvent || !c.Keep.IsZero()) {
+		rule, err := r.period(c, &u)
+		if err != nil {
+			return nil, err
+		}
+		rules = append(rules, rule)
+	}
+	facts, scopes, err := r.covering(UntilPrefix, &u)
+	if err != nil {
+		return nil, err
+	}
+	for i, f := range facts {
+		n, err := NoteOf(r.log, f)
+		if err != nil {
+			return nil, err
+		}
+		rules = append(rules, retention.Rule{
+			Kind: retention.ByExtension, Scope: scopes[i], Until: n.Until, Seq: f.Seq,
+			Text: fmt.Sprintf("record %d keeps %v until %s", f.Seq, scopes[i], timeText(n.Until)),
+		})
+	}
+	for _, s := range u.scopes() {
+		rules = append(rules, r.holds[s]...)
+	}
+	key := u.userKey()
+	for _, prefix := range r.prefixes {
+		if strings.HasPrefix(key, prefix) {
+			rules = append(rules, r.holds[retention.Scope{Kind: retention.OfPrefix, Value: prefix}]...)
+		}
+	}
+	return rules, nil
+}
+
+// timeText rounds up, so that a value is free at the time that it shows.
+func timeText(t time.Time) string {
+	return t.Add(time.Second - 1).Truncate(time.Second).UTC().Format(time.RFC3339)
+}
+
+// period returns the rule that a class makes for a value.
+func (r *Reader) period(c classFact, u *Use) (retention.Rule, error) {
+	rule := retention.Rule{Kind: retention.ByPeriod, Scope: retention.Scope{Kind: retention.OfClass, Value: c.Name}, Mode: c.Mode, Seq: c.seq}
+	keeps := fmt.Sprintf("class %q keeps values in %s mode", c.Name, c.Mode)
+	if c.Keep.Unlimited {
+		rule.Text = keeps + " without a limit"
+		return rule, nil
+	}
+	keeps += " for " + c.Keep.Words()
+	seq, at := u.Seq, u.Time
+	if c.FromEvent {
+		events, _, err := r.covering(EventPrefix, u)
+		if rule.Text = keeps + " after an event, which has not been recorded"; err != nil || len(events) == 0 {
+			return rule, err
+		}
+		event := slices.MinFunc(events, func(a, b Fact) int { return cmp.Compare(a.Seq, b.Seq) })
+		keeps += fmt.Sprintf(" after the event of record %d", event.Seq)
+		if event.Seq > seq {
+			seq = event.Seq
+			if at, err = TimeOf(r.log, seq); err != nil {
+				return rule, err
+			}
+		}
+	}
+	start, known, err := r.reliableTime(seq, at)
+	if rule.Text = keeps + ", which start when the host's clock is no longer behind"; err != nil || !known {
+		return rule, err
+	}
+	rule.Until = c.Keep.End(start)
+	rule.Text = keeps + ", until " + timeText(rule.Until)
+	return rule, nil
+}
+
+// reliableTime returns a time that is not before a record was really written. A record's own time is too early if the
+// clock was behind. The time at which the clock had recovered counts then.
+func (r *Reader) reliableTime(seq uint64, at time.Time) (t time.Time, known bool, err error) {
+	i := slices.IndexFunc(r.behind, func(f Fact) bool { return f.Seq < seq })
+	switch {
+	case i < 0 || !r.behind[i].Live:
+		return at, true, nil
+	case i == 0:
+		return t, false, nil
+	}
+	t, err = TimeOf(r.log, r.behind[i-1].Seq)
+	return t, true, err
+}
+
+// Now returns the time against which periods are compared when the clock shows now. After a jump that nobody has
+// confirmed, it is the last time that the vault could vouch for.
+func (r *Reader) Now(now time.Time) (time.Time, error) {
+	f, err := r.log.Fact(ClockJumpKey)
+	if err != nil || !f.Live {
+		return now, err
+	}
+	n, err := NoteOf(r.log, f)
+	if n.From.Before(now) {
+		now = n.From
+	}
+	return now, err
+}
+
+// Obstacles returns the rules that forbid shredding a data key at a time from [Reader.Now]. Of each period it returns
+// the latest end.
+func (r *Reader) Obstacles(b Binding, now time.Time) ([]retention.Rule, error) {
+	var found []retention.Rule
+	for u, err := range Uses(r.log, b) {
+		if err != nil {
+			return nil, err
+		}
+		rules, err := r.Rules(u)
+		if err != nil {
+			return nil, err
+		}
+		if found = AppendBinding(found, rules, now); !r.perKey {
+			break // the same rules cover all values, and the newest is kept longest
+		}
+	}
+	return found, nil
+}
+
+// AppendBinding adds the rules that still bind at a time to a list, which has each rule once, with its latest end.
+func AppendBinding(list, rules []retention.Rule, now time.Time) []retention.Rule {
+	for _, rule := range rules {
+		if !rule.Binds(now) {
+			continue
+		}
+		i := slices.IndexFunc(list, func(o retention.Rule) bool { return o.Kind == rule.Kind && o.Seq == rule.Seq && o.Scope == rule.Scope })
+		if i < 0 {
+			list = append(list, rule)
+		} else if !list[i].Until.IsZero() && rule.Binds(list[i].Until) {
+			list[i] = rule
+		}
+	}
+	return list
+}

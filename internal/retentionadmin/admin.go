@@ -1,0 +1,189 @@
+// Package retentionadmin implements [retention.Manager] for an open vault.
+//
+// It stands above the engine. Each change is an ordinary transaction of facts, so it takes the same path on one machine
+// and in a cluster. The committer applies the rule of package [retain] to it; the checks here only give better errors.
+package retentionadmin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"graven/internal/base"
+	"graven/internal/retain"
+	"graven/internal/vault"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// Admin administers the retention of one vault. It is safe for concurrent use.
+type Admin struct{ vault *vault.Vault }
+
+// New returns the administration of a vault.
+func New(v *vault.Vault) *Admin { return &Admin{v} }
+
+// hostClock is the only source of time so far.
+const hostClock = "host"
+
+func invalid(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", base.ErrInvalid, err)
+}
+
+// facts is a transaction of facts under construction.
+type facts struct {
+	vault.Tx
+	err error // the first one
+}
+
+func newFacts(by retention.Change) *facts {
+	f := &facts{Tx: vault.Tx{Actor: by.Actor, Sign: by.Sign}}
+	f.AllowFacts()
+	f.In(record.SpaceSystem)
+	return f
+}
+
+func (f *facts) note(key string, n retain.Note, cond *record.Cond) {
+	text, err := n.Encode()
+	if f.err == nil {
+		f.err = invalid(err)
+	}
+	f.Put([]byte(key), vault.Bytes(text), vault.PutOptions{Type: "application/json", If: cond})
+}
+
+func (a *Admin) commit(ctx context.Context, f *facts) (uint64, error) {
+	if f.err != nil {
+		return 0, f.err
+	}
+	r, err := a.vault.Commit(ctx, &f.Tx)
+	if err != nil {
+		return 0, err
+	}
+	return r.Seq, nil
+}
+
+func needsReason(by retention.Change, what string) error {
+	if strings.TrimSpace(by.Reason) == "" {
+		return fmt.Errorf("%w: %s requires a reason", base.ErrInvalid, what)
+	}
+	return nil
+}
+
+// Overview implements [retention.Manager].
+func (a *Admin) Overview(context.Context) (*retention.Overview, error) {
+	s, err := a.read()
+	if err != nil {
+		return nil, err
+	}
+	o := &retention.Overview{Classes: s.facts.All(), Clock: hostClock, Now: s.now, Warnings: a.Warnings()}
+	for f, err := range s.list(retain.HoldPrefix) {
+		if err != nil {
+			return nil, err
+		}
+		if f.Live {
+			o.Holds++
+		}
+	}
+	o.Keyring, err = a.vault.Ledger().DataKeys.Describe()
+	return o, err
+}
+
+// SetClass implements [retention.Manager].
+func (a *Admin) SetClass(ctx context.Context, c retention.Class, by retention.Change) (uint64, error) {
+	c.Officers = slices.Compact(slices.Sorted(slices.Values(c.Officers)))
+	if err := c.Check(); err != nil {
+		return 0, invalid(err)
+	}
+	if err := a.vault.Writable(); err != nil {
+		return 0, err
+	}
+	f := newFacts(by)
+	f.note(retain.ClassPrefix+c.Name, retain.Note{Class: &c, Reason: by.Reason}, nil)
+	if by.Override {
+		if err := needsReason(by, "an override"); err != nil {
+			return 0, err
+		}
+		f.note(retain.OverrideKey, retain.Note{Reason: by.Reason}, nil)
+	}
+	known, err := a.vault.View().Facts().Fact(retain.PseudonymKey)
+	if err != nil {
+		return 0, err
+	}
+	if c.Encrypt && !known.Live {
+		key, err := a.vault.Ledger().DataKeys.Fresh(ctx)
+		if err != nil {
+			return 0, err
+		}
+		f.note(retain.PseudonymKey, retain.Note{DataKey: key.ID.String()}, &record.Cond{Kind: record.Absent})
+	}
+	return a.commit(ctx, f)
+}
+
+// stored returns a scope as the ledger has it. It refuses a class that does not exist, which would select nothing.
+func (a *Admin) stored(s retention.Scope) (_ retention.Scope, err error) {
+	if err := s.Check(); err != nil {
+		return s, invalid(err)
+	}
+	switch s.Kind {
+	case retention.OfDataSubject:
+		s.Kind = retention.OfPseudonym
+		s.Value, err = a.vault.Ledger().DataKeys.Pseudonym(s.Value)
+	case retention.OfClass:
+		err = a.knowsClass(s.Value)
+	}
+	return s, err
+}
+
+func (a *Admin) knowsClass(name string) error {
+	w := a.vault.View()
+	facts, err := w.Retention()
+	if err == nil && facts.Get(name) == nil && !slices.Contains(w.Policy().Classes, name) {
+		return fmt.Errorf("class %q: %w: the vault has the classes %q", name, base.ErrNotFound, w.Policy().Classes)
+	}
+	return err
+}
+
+// Extend implements [retention.Manager].
+func (a *Admin) Extend(ctx context.Context, s retention.Scope, until time.Time, by retention.Change) (uint64, error) {
+	s, err := a.stored(s)
+	if err != nil {
+		return 0, err
+	}
+	if !until.After(a.vault.Clock().Now) {
+		return 0, fmt.Errorf("%w: the time %s is not in the future", base.ErrInvalid, until.Format(time.RFC3339))
+	}
+	f := newFacts(by)
+	f.note(retain.UntilPrefix+retain.ScopeText(s), retain.Note{Until: until, Reason: by.Reason}, nil)
+	return a.commit(ctx, f)
+}
+
+// Event implements [retention.Manager].
+func (a *Admin) Event(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
+	s, err := a.stored(s)
+	if err != nil {
+		return 0, err
+	}
+	facts, err := a.vault.View().Retention()
+	if err != nil {
+		return 0, err
+	}
+	if !slices.ContainsFunc(facts.All(), func(c retention.Class) bool { return c.FromEvent }) {
+		return 0, fmt.Errorf("%w: no class starts its period with an event", base.ErrInvalid)
+	}
+	f := newFacts(by)
+	f.note(retain.EventPrefix+retain.ScopeText(s), retain.Note{Reason: by.Reason}, nil)
+	return a.commit(ctx, f)
+}
+
+// ConfirmClock implements [retention.Manager].
+func (a *Admin) ConfirmClock(ctx context.Context, by retention.Change) (uint64, error) {
+	now := a.vault.Clock()
+	f := newFacts(by)
+	f.note(retain.ClockConfirmKey, retain.Note{From: now.Expected, To: now.Now, Reason: by.Reason}, nil)
+	f.Delete([]byte(retain.ClockJumpKey), vault.DeleteOptions{AllowAbsent: true})
+	return a.commit(ctx, f)
+}

@@ -1,0 +1,114 @@
+package retentionadmin
+
+import (
+	"context"
+	"fmt"
+
+	"graven/internal/base"
+	"graven/internal/ledger"
+	"graven/internal/retain"
+	"graven/internal/vault"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// PlaceHold implements [retention.Manager].
+func (a *Admin) PlaceHold(ctx context.Context, matter string, s retention.Scope, by retention.Change) (uint64, error) {
+	if err := retention.CheckMatter(matter); err != nil {
+		return 0, invalid(err)
+	}
+	if err := needsReason(by, "a hold"); err != nil {
+		return 0, err
+	}
+	stored, err := a.stored(s)
+	if err != nil {
+		return 0, err
+	}
+	key := retain.HoldKey(matter, stored)
+	if earlier, err := a.vault.View().Facts().Fact(key); err != nil {
+		return 0, err
+	} else if earlier.Live {
+		return 0, fmt.Errorf("%w: the legal hold %q already covers %v, since record %d", base.ErrConflict, matter, s, earlier.Seq)
+	}
+	f := newFacts(by)
+	f.note(key, retain.Note{Reason: by.Reason}, nil)
+	return a.commit(ctx, f)
+}
+
+// ReleaseHold implements [retention.Manager].
+func (a *Admin) ReleaseHold(ctx context.Context, matter string, only *retention.Scope, by retention.Change) (uint64, error) {
+	if err := retention.CheckMatter(matter); err != nil {
+		return 0, invalid(err)
+	}
+	if err := needsReason(by, "a release"); err != nil {
+		return 0, err
+	}
+	wanted, missing := "", fmt.Errorf("the legal hold %q: %w", matter, base.ErrNotFound)
+	if only != nil {
+		stored, err := a.stored(*only)
+		if err != nil {
+			return 0, err
+		}
+		wanted, missing = retain.HoldKey(matter, stored), fmt.Errorf("the legal hold %q on %v: %w", matter, *only, base.ErrNotFound)
+	}
+	s, err := a.read()
+	if err != nil {
+		return 0, err
+	}
+	f := newFacts(by)
+	for hold, err := range s.list(retain.HoldPrefix + matter + "/") {
+		if err != nil {
+			return 0, err
+		}
+		if hold.Live && (only == nil || hold.Key == wanted) {
+			f.Delete([]byte(hold.Key), vault.DeleteOptions{If: &record.Cond{Kind: record.AtSeq, Seq: hold.Seq}})
+		}
+	}
+	if f.Len() == 0 {
+		return 0, missing
+	}
+	f.note(retain.ReleasePrefix+matter, retain.Note{Reason: by.Reason}, nil)
+	return a.commit(ctx, f)
+}
+
+// Holds implements [retention.Manager].
+func (a *Admin) Holds(_ context.Context, at uint64) (holds []retention.Hold, err error) {
+	w := a.vault.View()
+	if at != 0 {
+		if w, err = w.At(at); err != nil {
+			return nil, err
+		}
+	}
+	holds = []retention.Hold{}
+	for f, err := range (&state{view: w}).list(retain.HoldPrefix) {
+		if err != nil {
+			return nil, err
+		}
+		if !f.Live {
+			continue
+		}
+		h, err := holdOf(w, f)
+		if err != nil {
+			return nil, err
+		}
+		holds = append(holds, h)
+	}
+	return holds, nil
+}
+
+func holdOf(w *ledger.View, f retain.Fact) (h retention.Hold, err error) {
+	if h.Matter, h.Scope, err = retain.ParseHoldKey(f.Key); err != nil {
+		return h, fmt.Errorf("%w: the fact %q: %w", base.ErrDamaged, f.Key, err)
+	}
+	n, err := retain.NoteOf(w.Facts(), f)
+	if err != nil {
+		return h, err
+	}
+	_, tx, err := w.Transaction(f.Seq)
+	if err != nil {
+		return h, err
+	}
+	h.Reason, h.Actor, h.Seq = n.Reason, tx.Actor, f.Seq
+	h.Time, err = w.TimeOf(f.Seq)
+	return h, err
+}

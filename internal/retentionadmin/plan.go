@@ -1,0 +1,136 @@
+package retentionadmin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"graven/internal/base"
+	"graven/internal/retain"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// plan is what a request would shred at one moment.
+type plan struct {
+	*state
+	report *retention.Report
+	free   []retain.Binding // of report.Shredded, in its order
+}
+
+func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, err error) {
+	p = &plan{}
+	if p.state, err = a.read(); err != nil {
+		return nil, err
+	}
+	p.report = &retention.Report{DryRun: r.DryRun, Clock: hostClock, Now: p.now, Shredded: []retention.KeyReport{}, Blocked: []retention.KeyReport{}}
+	if r.Expired {
+		return p, p.addExpired(ctx, r.Class)
+	}
+	if p.report.Pseudonym, err = a.vault.Ledger().DataKeys.Pseudonym(r.DataSubject); err != nil {
+		return nil, err
+	}
+	if err := p.addSubject(ctx, r.Class); err != nil {
+		return nil, err
+	}
+	if len(p.report.Shredded)+len(p.report.Blocked)+len(p.report.Earlier) == 0 {
+		return nil, fmt.Errorf("data subject %q: %w: no encrypted value was written for it", r.DataSubject, base.ErrNotFound)
+	}
+	if len(p.report.Blocked) > 0 && !r.Partial {
+		p.report.Waiting, p.report.Shredded, p.free = p.report.Shredded, []retention.KeyReport{}, nil
+	}
+	return p, nil
+}
+
+// subjectPrefix is that of the facts that list the subject's keys.
+func (p *plan) subjectPrefix() string { return retain.SubjectPrefix + p.report.Pseudonym + "/" }
+
+func (p *plan) addSubject(ctx context.Context, class string) error {
+	for f, err := range p.list(p.subjectPrefix()) {
+		if err != nil {
+			return err
+		}
+		b, _, err := retain.ParseListing(f.Key)
+		if err != nil {
+			return fmt.Errorf("%w: the fact %q: %w", base.ErrDamaged, f.Key, err)
+		}
+		if class != "" && b.Class != class {
+			continue
+		}
+		marker, err := p.view.Facts().Fact(b.Marker())
+		if err != nil {
+			return err
+		}
+		k, _, err := p.describe(ctx, b, false)
+		if err != nil {
+			return err
+		}
+		if marker.Live {
+			p.add(b, k)
+			continue
+		}
+		k.Seq, k.Rules = marker.Seq, nil
+		p.report.Earlier = append(p.report.Earlier, k)
+	}
+	return nil
+}
+
+func (p *plan) addExpired(ctx context.Context, class string) error {
+	for f, err := range p.list(retain.MarkerPrefix) {
+		if err != nil {
+			return err
+		}
+		b, err := retain.ParseMarker(f.Key)
+		if err != nil {
+			return fmt.Errorf("%w: the fact %q: %w", base.ErrDamaged, f.Key, err)
+		}
+		if c := p.facts.Get(b.Class); !f.Live || c == nil || !c.Expires() || class != "" && b.Class != class {
+			continue
+		}
+		k, expired, err := p.describe(ctx, b, true)
+		if err != nil {
+			return err
+		}
+		if expired {
+			p.add(b, k)
+		}
+	}
+	return nil
+}
+
+func (p *plan) add(b retain.Binding, k retention.KeyReport) {
+	if len(k.Rules) > 0 {
+		p.report.Blocked = append(p.report.Blocked, k)
+		return
+	}
+	p.report.Shredded, p.free = append(p.report.Shredded, k), append(p.free, b)
+}
+
+// describe counts the values under a data key, and finds what keeps them. With onlyExpired, it gives up at the first
+// value whose class still keeps it.
+func (p *plan) describe(ctx context.Context, b retain.Binding, onlyExpired bool) (k retention.KeyReport, complete bool, err error) {
+	k = retention.KeyReport{DataKey: b.ID.String(), Class: b.Class, Keys: []string{}}
+	for u, err := range retain.Uses(p.view.Facts(), b) {
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err != nil {
+			return k, false, err
+		}
+		rules, err := p.reader.Rules(u)
+		if err != nil {
+			return k, false, err
+		}
+		k.Rules = retain.AppendBinding(k.Rules, rules, p.now)
+		if onlyExpired && slices.ContainsFunc(k.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod }) {
+			return k, false, nil
+		}
+		k.Values, k.Bytes = k.Values+1, k.Bytes+u.Op.Size
+		if len(k.Keys) < retention.MaxListed && u.Op.Kind == record.OpPut && u.Op.Space == record.SpaceUser {
+			if key := record.FormatSubject(record.SpaceUser, u.Op.Key); !slices.Contains(k.Keys, key) {
+				k.Keys = append(k.Keys, key)
+			}
+		}
+	}
+	return k, true, nil
+}

@@ -1,0 +1,146 @@
+package retentionadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"graven/internal/base"
+	"graven/internal/ledger"
+	"graven/internal/retain"
+	"graven/internal/vault"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// maxShreds bounds the keys of one transaction. Each takes two ops.
+const maxShreds = 20_000
+
+// Companion adds ops of its own to a transaction that shreds keys. w is the view on which the shred was planned.
+type Companion func(w *ledger.View, tx *vault.Tx, keys []encryption.KeyID) error
+
+// Shred implements [retention.Manager]. with may be nil.
+func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Companion) (*retention.Report, error) {
+	if r.Expired == (r.DataSubject != "") {
+		return nil, fmt.Errorf("%w: name either a data subject or the expired values", base.ErrInvalid)
+	}
+	if r.Class != "" {
+		if err := a.knowsClass(r.Class); err != nil {
+			return nil, err
+		}
+	}
+	if !r.DryRun {
+		if err := a.vault.Writable(); err != nil {
+			return nil, err
+		}
+		_ = a.vault.Ledger().DataKeys.FinishShreds() // after an earlier failure; the report says if it failed again
+	}
+	const attempts = 5
+	for attempt := 1; ; attempt++ {
+		p, err := a.plan(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		done := 0
+		if !r.DryRun {
+			done, err = a.carryOut(ctx, p, r, with)
+		}
+		// What the vault refuses although the plan allowed it has changed meanwhile.
+		if changed := errors.Is(err, base.ErrConflict) || errors.As(err, new(*retain.Breach)); changed && done == 0 && attempt < attempts {
+			continue
+		}
+		if err == nil && !r.DryRun && !r.Expired && !r.Partial {
+			err = refusal(r.DataSubject, p.report.Blocked)
+		}
+		if !r.DryRun {
+			p.report.Waiting = append(p.report.Waiting, p.report.Shredded[done:]...)
+			p.report.Shredded = p.report.Shredded[:done]
+		}
+		p.report.Pending, p.report.Warnings = a.pending(ctx, p.report), a.Warnings()
+		return p.report, err
+	}
+}
+
+// refusal returns the error for a subject that has blocked keys, or nil.
+func refusal(subject string, blocked []retention.KeyReport) error {
+	var rules []retention.Rule
+	for _, k := range blocked {
+		rules = retain.AppendBinding(rules, k.Rules, time.Time{})
+	}
+	if len(rules) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: %w; nothing was shredded", base.ErrDenied, retain.Retained(fmt.Sprintf("the values of data subject %q", subject), rules))
+}
+
+// carryOut commits the shreds of a plan, and returns how many keys they have destroyed.
+func (a *Admin) carryOut(ctx context.Context, p *plan, r retention.ShredRequest, with Companion) (done int, err error) {
+	for batch := range slices.Chunk(p.free, maxShreds) {
+		f := newFacts(r.Change)
+		if !r.Expired && done == 0 { // a key that the subject got meanwhile must not be left out
+			prefix := p.subjectPrefix()
+			f.RequireUnchanged([]byte(prefix), []byte(prefix[:len(prefix)-1]+"0"), p.view.Seq())
+		}
+		f.note(retain.ErasureKey, retain.Note{Reason: r.Reason}, nil)
+		keys := make([]encryption.KeyID, len(batch))
+		for i, b := range batch {
+			keys[i] = b.ID
+			f.Put([]byte(retain.ShredPrefix+b.ID.String()), vault.Bytes(nil), vault.PutOptions{})
+			f.Delete([]byte(b.Marker()), vault.DeleteOptions{If: &record.Cond{Kind: record.Present}, AllowAbsent: true})
+		}
+		if with != nil {
+			f.In(record.SpaceUser)
+			if err := with(p.view, &f.Tx, keys); err != nil {
+				return done, err
+			}
+		}
+		seq, err := a.commit(ctx, f)
+		if err != nil {
+			return done, err
+		}
+		for range batch {
+			p.report.Shredded[done].Seq = seq
+			done++
+		}
+	}
+	return done, nil
+}
+
+// pending names the places where the shredded keys of a report may still exist.
+func (a *Admin) pending(ctx context.Context, r *retention.Report) []string {
+	var seq uint64
+	for _, k := range slices.Concat(r.Shredded, r.Earlier) {
+		seq = max(seq, k.Seq)
+	}
+	pending := []string{}
+	if seq == 0 {
+		return pending
+	}
+	keys := a.vault.Ledger().DataKeys
+	if !r.DryRun {
+		if err := keys.FinishShreds(); err != nil { // a replica may still be at it
+			pending = append(pending, fmt.Sprintf("the keyring could not be rewritten: %v; fix that and run this again", err))
+		}
+	}
+	ring, err := keys.Describe()
+	if err != nil {
+		return append(pending, fmt.Sprintf("the keyring cannot be read: %v", err))
+	}
+	if r.DryRun && ring.Shredded < seq {
+		pending = append(pending, "the keyring has not been rewritten yet; that happens when the vault is next opened for writing")
+	}
+	pending = append(pending, keys.PendingElsewhere(ctx, seq)...)
+	for _, b := range ring.Backups {
+		if b.Shredded < seq {
+			pending = append(pending, fmt.Sprintf(`the keyring backup %s of %s may have the keys; back up to it again, or destroy it and run "graven keyring forget"`,
+				b.Name, b.Time.Format(time.RFC3339)))
+		}
+	}
+	if ring.Rotated < seq {
+		pending = append(pending, `freed disk sectors may hold an earlier version of the keyring; run "graven keyring rotate", and destroy the key or passphrase that protected it`)
+	}
+	return pending
+}

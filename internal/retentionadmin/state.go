@@ -1,0 +1,37 @@
+package retentionadmin
+
+import (
+	"iter"
+	"time"
+
+	"graven/internal/ledger"
+	"graven/internal/retain"
+)
+
+// state is the retention of a vault at one moment.
+type state struct {
+	view   *ledger.View
+	facts  *ledger.Retention
+	reader *retain.Reader
+	now    time.Time // against which periods are compared
+}
+
+func (a *Admin) read() (s *state, err error) {
+	s = &state{view: a.vault.View()}
+	if s.facts, err = s.view.Retention(); err != nil {
+		return nil, err
+	}
+	if s.reader, err = retain.NewReader(s.view.Facts(), s.facts.Classes); err != nil {
+		return nil, err
+	}
+	s.now, err = s.reader.Now(a.vault.Clock().Trusted())
+	return s, err
+}
+
+// list yields the facts with a prefix. Without the feature, such keys are no facts.
+func (s *state) list(prefix string) iter.Seq2[retain.Fact, error] {
+	if !s.view.Policy().Retains() {
+		return func(func(retain.Fact, error) bool) {}
+	}
+	return s.view.Facts().Facts(prefix)
+}

@@ -1,0 +1,41 @@
+package retentionadmin
+
+import (
+	"fmt"
+	"time"
+
+	"graven/internal/clockwatch"
+)
+
+// Warnings returns what an operator must know about the clock and the keyring.
+func (a *Admin) Warnings() (warnings []string) {
+	v := a.vault
+	w, now := v.View(), v.Clock()
+	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+	text := func(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+	if now.Now.Before(w.CommitTime().Add(-clockwatch.Tolerance)) {
+		warn("the newest record is dated %s, but this host's clock shows %s; new records get the later time until the clock catches up", text(w.CommitTime()), text(now.Now))
+	}
+	if !w.Policy().Retains() {
+		return warnings
+	}
+	const confirm = `if the clock is right, run "graven retention confirm-clock"`
+	switch facts, err := w.Retention(); {
+	case err != nil:
+		warn("the retention rules cannot be read: %v", err)
+	case v.Mirror() != "":
+	case now.Leaps() && v.DatesRecords():
+		warn("this host's clock shows %s, but the vault expected about %s, and refuses writes; %s", text(now.Now), text(now.Expected), confirm)
+	case facts.Jumped || now.Jumped && v.DatesRecords():
+		warn("time has passed that the vault could not observe, as after a restart or a change of the clock, so no period ends for now; %s", confirm)
+	case now.Behind && len(warnings) == 0:
+		warn("this host's clock shows %s, but the vault expected about %s, so the periods of new values do not start; %s", text(now.Now), text(now.Expected), confirm)
+	}
+	switch keys, err := v.Ledger().DataKeys.Describe(); {
+	case err != nil:
+		warn("the keyring cannot be read: %v", err)
+	case keys.Unbacked > 0:
+		warn(`%d of %d files of the keyring have no backup, and losing them loses the encrypted values; run "graven keyring backup DIR"`, keys.Unbacked, keys.Files)
+	}
+	return warnings
+}

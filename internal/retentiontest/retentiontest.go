@@ -1,0 +1,193 @@
+// Package retentiontest has the fixtures for tests of retention: a vault on a simulated disk, and a clock that a test
+// can advance or set wrong. Its own tests exercise the feature through the public API.
+package retentiontest
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"path"
+	"sync"
+	"testing"
+	"time"
+
+	"graven"
+	"graven/internal/fsx"
+	"graven/record/retention"
+)
+
+// Clock is a machine's wall clock and its uptime. It is safe for concurrent use.
+type Clock struct {
+	mu     sync.Mutex
+	real   time.Time
+	wrong  time.Duration
+	boots  int
+	booted time.Time
+}
+
+// NewClock returns a clock that is right.
+func NewClock() *Clock {
+	start := time.Date(2030, 1, 15, 12, 0, 0, 0, time.UTC)
+	return &Clock{real: start, booted: start}
+}
+
+func (c *Clock) locked(do func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	do()
+}
+
+// Now returns what the wall clock shows.
+func (c *Clock) Now() (t time.Time) {
+	c.locked(func() { t = c.real.Add(c.wrong) })
+	return t
+}
+
+// Real returns the true time.
+func (c *Clock) Real() (t time.Time) {
+	c.locked(func() { t = c.real })
+	return t
+}
+
+// Uptime implements [graven.Host.Uptime].
+func (c *Clock) Uptime() (boot string, since time.Duration) {
+	c.locked(func() { boot, since = fmt.Sprint("boot ", c.boots), c.real.Sub(c.booted) })
+	return boot, since
+}
+
+// Pass lets time pass.
+func (c *Clock) Pass(d time.Duration) { c.locked(func() { c.real = c.real.Add(d) }) }
+
+// SetWrong makes the wall clock differ from the true time by d.
+func (c *Clock) SetWrong(d time.Duration) { c.locked(func() { c.wrong = d }) }
+
+// Reboot begins a new run of the machine.
+func (c *Clock) Reboot() { c.locked(func() { c.boots, c.booted = c.boots+1, c.real }) }
+
+// Fixture is an open store with the vault "main".
+type Fixture struct {
+	T       testing.TB
+	Disk    fsx.Disk
+	Clock   *Clock
+	Options graven.Options
+	Store   *graven.Store
+	Vault   *graven.Vault
+}
+
+// By is the author of changes in tests.
+var By = retention.Change{Actor: "officer", Reason: "a test"}
+
+// New creates a store in memory, and closes it when the test ends.
+func New(t testing.TB, o graven.Options) *Fixture {
+	t.Helper()
+	f := &Fixture{T: t, Disk: fsx.NewMem(), Clock: NewClock(), Options: o}
+	f.use(graven.Create(context.Background(), f.Host(), graven.CreateOptions{}, o))
+	t.Cleanup(func() { _ = f.Store.Close() }) // the test may have closed it
+	return f
+}
+
+// Host returns the fixture's disk and clock.
+func (f *Fixture) Host() graven.Host {
+	return graven.Host{Disk: f.Disk, Now: f.Clock.Now, Uptime: f.Clock.Uptime, Rand: rand.Reader}
+}
+
+func (f *Fixture) use(s *graven.Store, err error) {
+	f.T.Helper()
+	f.Must(err)
+	f.Store = s
+	f.Vault, err = s.Vault(context.Background(), "main")
+	f.Must(err)
+}
+
+// Must ends the test if there is an error.
+func (f *Fixture) Must(err error) {
+	f.T.Helper()
+	if err != nil {
+		f.T.Fatal(err)
+	}
+}
+
+// Reopen closes the store and opens it again with the fixture's options.
+func (f *Fixture) Reopen() {
+	f.T.Helper()
+	f.Must(f.Store.Close())
+	f.use(graven.Open(context.Background(), f.Host(), f.Options))
+}
+
+// Class sets a class that keeps its values for a period such as "6y".
+func (f *Fixture) Class(name, keep string, mode retention.Mode, encrypt bool) {
+	f.T.Helper()
+	period, err := retention.ParsePeriod(keep)
+	f.Must(err)
+	_, err = f.Vault.Retention().SetClass(context.Background(), retention.Class{Name: name, Keep: period, Mode: mode, Encrypt: encrypt}, By)
+	f.Must(err)
+}
+
+// TryPut writes a value of any size.
+func (f *Fixture) TryPut(key string, value []byte, class, subject string) (*graven.Receipt, error) {
+	c, err := f.Vault.StageBytes(context.Background(), value, class)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Discard()
+	tx := &graven.Tx{Class: class, DataSubject: subject}
+	tx.Put([]byte(key), c, graven.PutOptions{})
+	return f.Vault.Commit(context.Background(), tx)
+}
+
+// Put writes a value of any size, and returns its record.
+func (f *Fixture) Put(key string, value []byte, class, subject string) uint64 {
+	f.T.Helper()
+	r, err := f.TryPut(key, value, class, subject)
+	f.Must(err)
+	return r.Seq
+}
+
+// Get reads the value of a key.
+func Get(w *graven.View, key string) ([]byte, error) {
+	e, err := w.Get([]byte(key))
+	if err != nil {
+		return nil, err
+	}
+	v, err := w.Value(e)
+	if err != nil {
+		return nil, err
+	}
+	return v.Bytes()
+}
+
+// Files returns every file of a disk by its path.
+func Files(t testing.TB, disk fsx.Disk) map[string][]byte {
+	t.Helper()
+	files := map[string][]byte{}
+	var walk func(folder string) error
+	walk = func(folder string) error {
+		entries, err := disk.ReadDir(folder)
+		for i := 0; i < len(entries) && err == nil; i++ {
+			if name := path.Join(folder, entries[i].Name); entries[i].Dir {
+				err = walk(name)
+			} else {
+				files[name], err = readFile(disk, name)
+			}
+		}
+		return err
+	}
+	if err := walk("."); err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func readFile(disk fsx.Disk, name string) ([]byte, error) {
+	f, err := disk.Open(name, fsx.Read)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.NewSectionReader(f, 0, size))
+}

@@ -1,0 +1,152 @@
+package graven
+
+import (
+	"context"
+	"time"
+
+	"graven/internal/ledger"
+	"graven/internal/retain"
+	"graven/internal/retentionadmin"
+	"graven/internal/vault"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// FeatureRetention is the policy feature for retention classes, legal holds and encryption. Programs that do not know
+// it open the vault read-only.
+//
+// The vault adds the feature, and each new class, to its policy if its own key is enough to sign one. Otherwise add them
+// to [record.Policy] with [Vault.ProposePolicy] first.
+const FeatureRetention = retain.Feature
+
+// Retention administers a vault's retention classes, legal holds and erasure. It implements [retention.Manager], which
+// documents the methods. A refusal is [ErrDenied].
+type Retention retentionadmin.Admin
+
+var _ retention.Manager = (*Retention)(nil)
+
+// Retention returns the administration of the vault's retention.
+func (v *Vault) Retention() *Retention { return (*Retention)(retentionadmin.New(v.engine())) }
+
+func (r *Retention) engine() *retentionadmin.Admin { return (*retentionadmin.Admin)(r) }
+
+func publicResult[T any](result T, err error) (T, error) { return result, public(err) }
+
+// Overview returns the classes, and the state of the clock and the keyring.
+func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
+	return r.engine().Overview(ctx)
+}
+
+// SetClass creates a class or replaces its rules. Transactions name it in [Tx.Class].
+func (r *Retention) SetClass(ctx context.Context, c retention.Class, by retention.Change) (uint64, error) {
+	return publicResult(r.engine().SetClass(ctx, c, by))
+}
+
+// Show explains how long the versions of a key are kept.
+func (r *Retention) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
+	return r.engine().Show(ctx, key)
+}
+
+// Extend keeps the values of a scope at least until a time.
+func (r *Retention) Extend(ctx context.Context, s retention.Scope, until time.Time, by retention.Change) (uint64, error) {
+	return publicResult(r.engine().Extend(ctx, s, until, by))
+}
+
+// Event starts the periods that wait for an event, for the values of a scope.
+func (r *Retention) Event(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
+	return publicResult(r.engine().Event(ctx, s, by))
+}
+
+// PlaceHold keeps the values of a scope until the matter is released.
+func (r *Retention) PlaceHold(ctx context.Context, matter string, s retention.Scope, by retention.Change) (uint64, error) {
+	return publicResult(r.engine().PlaceHold(ctx, matter, s, by))
+}
+
+// ReleaseHold ends a matter's hold on one scope, or on all its scopes if s is nil.
+func (r *Retention) ReleaseHold(ctx context.Context, matter string, s *retention.Scope, by retention.Change) (uint64, error) {
+	return publicResult(r.engine().ReleaseHold(ctx, matter, s, by))
+}
+
+// Holds lists the holds that were in force after a record, or now if at is 0. To prove the list, use [View.ProveList]
+// with [retention.HoldPrefix] in [record.SpaceSystem].
+func (r *Retention) Holds(ctx context.Context, at uint64) ([]retention.Hold, error) {
+	return r.engine().Holds(ctx, at)
+}
+
+// Shred destroys the data keys of a data subject, or those that have expired. When it returns, their values are
+// [ErrErased]. The report says where copies of the keys may remain.
+func (r *Retention) Shred(ctx context.Context, request retention.ShredRequest) (*retention.Report, error) {
+	return publicResult(r.engine().Shred(ctx, request, nil))
+}
+
+// ShredWith is [Retention.Shred], and lets add put further ops into each transaction that shreds, such as the deletion
+// of rows. w is the view on which the shred was planned. After a conflict it plans again, and calls add again.
+func (r *Retention) ShredWith(ctx context.Context, request retention.ShredRequest, add func(w *View, tx *Tx, keys []encryption.KeyID) error) (*retention.Report, error) {
+	return publicResult(r.engine().Shred(ctx, request, func(w *ledger.View, tx *vault.Tx, keys []encryption.KeyID) error {
+		outer := &Tx{ops: *tx}
+		err := add((*View)(w), outer, keys)
+		*tx = outer.ops
+		return err
+	}))
+}
+
+// ConfirmClock records that the host's clock is right. After a jump of the clock, or a pause across a restart of the
+// machine, no period ends until then. After a leap of 90 days or more, writes fail with [ErrClock] until then.
+func (r *Retention) ConfirmClock(ctx context.Context, by retention.Change) (uint64, error) {
+	return publicResult(r.engine().ConfirmClock(ctx, by))
+}
+
+// Keyring holds the data keys of a vault on this machine. It is not part of the ledger, so backups and mirrors of the
+// ledger lack it. Losing it loses the encrypted values.
+type Keyring vault.Vault
+
+// Keyring returns the vault's keyring, which is created with its first encrypted class.
+func (v *Vault) Keyring() *Keyring { return (*Keyring)(v) }
+
+func (k *Keyring) engine() (*ledger.DataKeys, time.Time) {
+	l := (*vault.Vault)(k).Ledger()
+	return l.DataKeys, l.Host.Now()
+}
+
+// Describe counts the files of the keyring and lists its backups.
+func (k *Keyring) Describe() (retention.Keyring, error) {
+	keys, _ := k.engine()
+	return keys.Describe()
+}
+
+// Backup copies the keyring to a disk, into a folder named after the vault's id, and remembers that under a name. An
+// earlier backup there is brought up to date, and so loses the keys that were shredded since. The master key is
+// protected in the backup as it is in the vault. It also works on a vault that another process is writing.
+func (k *Keyring) Backup(ctx context.Context, to Disk, name string) (retention.KeyringBackup, error) {
+	keys, now := k.engine()
+	return keys.Backup(ctx, to, name, now)
+}
+
+// Restore adds the files of a backup that the keyring lacks, or that are damaged in it, and returns their number. Keys
+// that the ledger has shredded are left out. It also works on a restored vault and on a mirror. No other process may be
+// writing the vault.
+func (k *Keyring) Restore(ctx context.Context, from Disk, name string) (added int, err error) {
+	keys, now := k.engine()
+	return keys.Restore(ctx, from, name, now)
+}
+
+// ForgetBackup records that a backup was destroyed, so that erasure reports no longer list it as pending.
+func (k *Keyring) ForgetBackup(name string) error {
+	keys, _ := k.engine()
+	return keys.ForgetBackup(name)
+}
+
+// Rotate wraps all data keys under a new master key. From then on external protects it, as [Options.MasterKey] does;
+// if that is nil, [Options.SealKey] does. Old disk sectors and old backups of the keyring become unreadable once what
+// protected the old master key is destroyed.
+func (k *Keyring) Rotate(external func(vault record.VaultID) ([32]byte, error)) error {
+	if err := (*vault.Vault)(k).Writable(); err != nil {
+		return err
+	}
+	keys, _ := k.engine()
+	if err := keys.FinishShreds(); err != nil {
+		return err
+	}
+	return keys.Rotate(external)
+}
