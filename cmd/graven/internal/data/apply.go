@@ -68,7 +68,7 @@ type batch struct {
 // apply commits the ops of in.
 func apply(ctx context.Context, a *cli.App, v target.Ledger, in io.Reader, id string) (err error) {
 	b := &batch{v: v, keys: map[record.ID]int{}}
-	if b.tx, err = v.Begin(id); err != nil {
+	if b.tx, err = v.Begin(id, target.Filing{}); err != nil {
 		return err
 	}
 	defer func() {
@@ -370,19 +370,19 @@ func (b *batch) value(ctx context.Context, op *appliedOp) (c target.Content, err
 	}
 	switch {
 	case op.text != nil:
-		c, err = b.v.Stage(ctx, strings.NewReader(*op.text))
+		c, err = b.v.Stage(ctx, strings.NewReader(*op.text), "")
 	case op.bytes != nil:
 		raw, bad := base64.StdEncoding.DecodeString(*op.bytes)
 		if bad != nil {
 			return c, cli.Usage("bytes: %w", bad)
 		}
-		c, err = b.v.Stage(ctx, bytes.NewReader(raw))
+		c, err = b.v.Stage(ctx, bytes.NewReader(raw), "")
 	default:
 		in, bad := cli.OpenInput(ctx, *op.file)
 		if bad != nil {
 			return c, bad
 		}
-		c, err = b.v.Stage(ctx, in)
+		c, err = b.v.Stage(ctx, in, "")
 		err = errors.Join(err, in.Close())
 	}
 	if err != nil {

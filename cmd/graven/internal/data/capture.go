@@ -143,7 +143,7 @@ func (c *capture) run(ctx context.Context) (err error) {
 // check refuses what would be refused at the end. A capture that is recorded
 // already it answers, with the [cli.ExitError] of that.
 func (c *capture) check(v target.Ledger) error {
-	tx, err := v.Begin(c.id)
+	tx, err := v.Begin(c.id, target.Filing{})
 	if err != nil {
 		return err
 	}
@@ -359,7 +359,7 @@ func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
 		return err
 	}
 	return target.WithLedger(ctx, c.a, false, func(v target.Ledger) (err error) {
-		tx, err := v.Begin(c.id)
+		tx, err := v.Begin(c.id, target.Filing{})
 		if err != nil {
 			return err
 		}
@@ -376,7 +376,7 @@ func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
 			if err != nil {
 				return err
 			}
-			value, err := v.Stage(ctx, f)
+			value, err := v.Stage(ctx, f, "")
 			if err := errors.Join(err, f.Close()); err != nil {
 				return err
 			}
@@ -386,7 +386,7 @@ func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
 		if err := c.dropOldStderr(v, tx); err != nil {
 			return err
 		}
-		value, err := v.Stage(ctx, bytes.NewReader(append(text, '\n'))) // a command line may be long
+		value, err := v.Stage(ctx, bytes.NewReader(append(text, '\n')), "") // a command line may be long
 		if err != nil {
 			return err
 		}

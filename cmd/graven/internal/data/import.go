@@ -105,7 +105,7 @@ func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
 
 // importTree imports dir and prints the summary.
 func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o filetree.ImportOptions) error {
-	if _, err := v.Begin(""); err != nil { // a wrong --actor or --sign is found before any file is read
+	if _, err := v.Begin("", target.Filing{}); err != nil { // a wrong --actor or --sign is found before any file is read
 		return err
 	}
 	verb := "imported"

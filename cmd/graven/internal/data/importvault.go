@@ -60,7 +60,7 @@ func (t treeVault) Stage(ctx context.Context, r io.Reader, progress func(int)) (
 	if _, local := t.v.(target.Stored); local { // an upload needs the file itself, to resume without a copy
 		r = io.TeeReader(r, byteCounter(progress))
 	}
-	return t.v.Stage(ctx, r)
+	return t.v.Stage(ctx, r, "")
 }
 
 // byteCounter is a writer that reports how much is written to it.
@@ -72,7 +72,7 @@ func (count byteCounter) Write(p []byte) (int, error) {
 }
 
 func (t treeVault) begin(changes ...filetree.Change) (target.Transaction, error) {
-	tx, err := t.v.Begin("")
+	tx, err := t.v.Begin("", target.Filing{})
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error 
 // Admits gives every change a condition that can never be true. Grants and the policy are checked
 // before conditions, so a conflict means that they allow the changes.
 func (t treeVault) Admits(ctx context.Context, changes []filetree.Change) error {
-	tx, err := t.v.Begin("")
+	tx, err := t.v.Begin("", target.Filing{})
 	if err != nil {
 		return err
 	}

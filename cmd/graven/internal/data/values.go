@@ -55,11 +55,11 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, add
 	}
 	defer in.Close()
 	return target.WithLedger(ctx, a, false, func(v target.Ledger) error {
-		c, err := v.Stage(ctx, in)
+		c, err := v.Stage(ctx, in, "")
 		if err != nil {
 			return err
 		}
-		tx, err := v.Begin(id)
+		tx, err := v.Begin(id, target.Filing{})
 		if err != nil {
 			c.Discard()
 			return err
@@ -179,7 +179,7 @@ func deleteCommand(a *cli.App) *cobra.Command {
 						return nil
 					}
 				}
-				tx, err := v.Begin(id)
+				tx, err := v.Begin(id, target.Filing{})
 				if err != nil {
 					return err
 				}

@@ -10,6 +10,8 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/proof"
 	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
 	"graven/server"
 	"graven/sql/changes"
 )
@@ -24,8 +26,11 @@ type Ledger interface {
 	Status() (graven.Status, error)
 
 	// Begin begins a transaction of whoever the settings say. An empty id is none.
-	Begin(id string) (Transaction, error)
-	Stage(ctx context.Context, r io.Reader) (Content, error)
+	Begin(id string, f Filing) (Transaction, error)
+	// Stage reads a value for a transaction of a class. An empty class is the vault's default.
+	Stage(ctx context.Context, r io.Reader, class string) (Content, error)
+	// Encrypted gives one value a class or a data subject of its own; see [graven.Content.Encrypted].
+	Encrypted(c Content, f Filing) Content
 	Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error)
 	// Admits says whether the vault would take a transaction, and which record its id stands
 	// for already, if any.
@@ -37,7 +42,16 @@ type Ledger interface {
 	Grants() ([]server.Grant, error)
 	Grant(ctx context.Context, g server.Grant) (seq uint64, err error)
 	Revoke(ctx context.Context, credential string) (seq uint64, err error)
+
+	// Retention administers classes, holds and erasure. Its errors match those of a local store. After a change,
+	// View includes the new record.
+	Retention() retention.Manager
+	// Warnings returns what the vault's operator must attend to; see [graven.Vault.Warnings].
+	Warnings() ([]string, error)
 }
+
+// Filing names the retention class and the data subject of values. The zero value is the default class and no subject.
+type Filing struct{ Class, DataSubject string }
 
 // View is a ledger at one position; see [graven.View].
 type View interface {
@@ -66,7 +80,9 @@ type View interface {
 type Value interface {
 	io.WriterTo
 	io.ReaderAt
-	Size() uint64
+	Size() uint64 // of the plaintext
+	// Key returns the key of an encrypted value, and nil for any other.
+	Key() *encryption.ValueKey
 }
 
 // Content is a value on its way into a transaction.
@@ -96,14 +112,21 @@ type Stored struct {
 func (v Stored) View() View                     { return StoredView{v.Vault.View()} }
 func (v Stored) Status() (graven.Status, error) { return v.Vault.Status(), nil }
 
-func (v Stored) Begin(id string) (Transaction, error) {
-	tx := &graven.Tx{ID: id}
+func (v Stored) Begin(id string, f Filing) (Transaction, error) {
+	tx := &graven.Tx{ID: id, Class: f.Class, DataSubject: f.DataSubject}
 	return storedTx{tx}, v.App.Author(tx)
 }
 
-func (v Stored) Stage(ctx context.Context, r io.Reader) (Content, error) {
-	return v.Vault.Stage(ctx, r)
+func (v Stored) Stage(ctx context.Context, r io.Reader, class string) (Content, error) {
+	return v.StageFor(ctx, r, class)
 }
+
+func (v Stored) Encrypted(c Content, f Filing) Content {
+	return c.(graven.Content).Encrypted(f.Class, f.DataSubject)
+}
+
+func (v Stored) Retention() retention.Manager { return v.Vault.Retention() }
+func (v Stored) Warnings() ([]string, error)  { return v.Vault.Warnings(), nil }
 
 func (v Stored) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error) {
 	return v.Vault.Commit(ctx, tx.(storedTx).Tx)

@@ -17,6 +17,7 @@ import (
 	"graven/internal/steady"
 	"graven/merkle"
 	"graven/record"
+	"graven/record/retention"
 	"graven/server"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -75,7 +76,10 @@ func (t *remoteTx) RequireUnchanged(from, to []byte, since uint64) {
 }
 
 // Begin implements [Ledger].
-func (r *Remote) Begin(id string) (Transaction, error) {
+func (r *Remote) Begin(id string, f Filing) (Transaction, error) {
+	if f != (Filing{}) {
+		return nil, cli.Usage("--class and --data-subject work only with --store")
+	}
 	if r.App.Conf.Actor != "" || r.App.Conf.Sign != "" {
 		return nil, cli.Usage("--actor and --sign work only with --store: a server records the actor that the token or certificate was granted to")
 	}
@@ -93,7 +97,7 @@ func (c remoteContent) Discard() { _ = c.r.Client.Discard(context.WithoutCancel(
 
 // Stage implements [Ledger]. To go on after a cut line it has to read again, which only a file
 // allows; and the server wants to know the length.
-func (r *Remote) Stage(ctx context.Context, from io.Reader) (Content, error) {
+func (r *Remote) Stage(ctx context.Context, from io.Reader, _ string) (Content, error) {
 	if file, ok := from.(*steady.Reader); ok {
 		all, err := file.Section()
 		if err != nil {
@@ -110,6 +114,15 @@ func (r *Remote) Stage(ctx context.Context, from io.Reader) (Content, error) {
 	c, err := r.Client.Stage(ctx, all, size)
 	return remoteContent{c, r}, Answered(err)
 }
+
+// Encrypted implements [Ledger].
+func (r *Remote) Encrypted(c Content, _ Filing) Content { return c }
+
+// Retention implements [Ledger].
+func (r *Remote) Retention() retention.Manager { return nil }
+
+// Warnings implements [Ledger].
+func (r *Remote) Warnings() ([]string, error) { return nil, nil }
 
 // stageFile uploads a file without copying it first, and discards the upload if the file changed.
 func (r *Remote) stageFile(ctx context.Context, file *steady.Reader, all *io.SectionReader) (Content, error) {

@@ -16,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/proof"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // remoteView is a vault of a server at one position, of which everything that it says is
@@ -236,6 +237,8 @@ type fetched struct {
 }
 
 func (v fetched) Size() uint64 { return v.size }
+
+func (v fetched) Key() *encryption.ValueKey { return nil }
 
 func (v fetched) WriteTo(w io.Writer) (int64, error) {
 	return io.Copy(w, io.NewSectionReader(v.ReaderAt, 0, int64(v.size)))
