@@ -59,6 +59,8 @@ type Reading struct {
 	Anchored bool
 	// Jumped says that Now is too far after Expected. Behind says that it is too far before it, or before the newest record.
 	Jumped, Behind bool
+	// Baseless says that there is nothing to compare with: no anchor, and a newest record whose time is in doubt.
+	Baseless bool
 
 	boot   string
 	uptime time.Duration
@@ -69,14 +71,18 @@ func (r Reading) Leaps() bool { return r.Jumped && !r.Now.Before(r.Expected.Add(
 
 // Trusted returns the time that may authorise a destruction, unless the ledger records an unconfirmed jump.
 func (r Reading) Trusted() time.Time {
+	if r.Baseless {
+		return time.Time{}
+	}
 	if (r.Anchored || r.Jumped) && r.Expected.Before(r.Now) {
 		return r.Expected
 	}
 	return r.Now
 }
 
-// Read compares the clock with the anchor, and with the time of the newest record.
-func (w *Watch) Read(newest time.Time) Reading {
+// Read compares the clock with the anchor, and with the time of the newest record. wasBehind says that the clock was
+// behind when that record was written, so that its time may be wrong in either direction.
+func (w *Watch) Read(newest time.Time, wasBehind bool) Reading {
 	r := Reading{Now: w.now().UTC().Round(0), Expected: newest}
 	tolerance := Pause
 	if w.uptime != nil {
@@ -87,6 +93,7 @@ func (w *Watch) Read(newest time.Time) Reading {
 	}
 	r.Jumped = r.Now.After(r.Expected.Add(tolerance))
 	r.Behind = r.Now.Before(r.Expected.Add(-Tolerance)) || r.Now.Before(newest.Add(-Tolerance))
+	r.Baseless = !r.Anchored && (r.Behind || wasBehind)
 	return r
 }
 

@@ -26,7 +26,7 @@ func (a *Admin) Warnings() (warnings []string) {
 	case v.Mirror() != "":
 	case now.Leaps() && v.DatesRecords():
 		warn("this host's clock shows %s, but the vault expected about %s, and refuses writes; %s", text(now.Now), text(now.Expected), confirm)
-	case facts.Jumped || now.Jumped && v.DatesRecords():
+	case facts.Jumped || (now.Jumped || now.Baseless) && v.DatesRecords():
 		warn("time has passed that the vault could not observe, as after a restart or a change of the clock, so no period ends for now; %s", confirm)
 	case now.Behind && len(warnings) == 0:
 		warn("this host's clock shows %s, but the vault expected about %s, so the periods of new values do not start; %s", text(now.Now), text(now.Expected), confirm)

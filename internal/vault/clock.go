@@ -22,7 +22,9 @@ type clock struct {
 
 // Clock compares the host's clock with the vault's newest record.
 func (v *Vault) Clock() clockwatch.Reading {
-	return v.committer.clock.watch.Read(v.View().CommitTime())
+	w := v.View()
+	facts, err := w.Retention()
+	return v.committer.clock.watch.Read(w.CommitTime(), err != nil || facts.Behind)
 }
 
 // hostTime returns the time for the next record, before it is compared with the last one. With retention, only a
@@ -45,7 +47,7 @@ func (c *committer) hostTime() time.Time {
 func (c *committer) acceptSteadyClock() {
 	if c.ledger.Tip.Policy.Retains() {
 		c.clock.accepted = time.Time{}
-		if now := c.clock.watch.Read(c.ledger.Tip.Time); !now.Jumped {
+		if now := c.clock.watch.Read(c.ledger.Tip.Time, false); !now.Jumped {
 			c.clock.accepted = now.Now
 		}
 	}
@@ -55,7 +57,7 @@ func (c *committer) acceptSteadyClock() {
 // that the rule counts neither toward a period.
 func (c *committer) watchClock(g *group, r *Request) error {
 	tip := &c.ledger.Tip
-	now := c.clock.watch.Read(tip.Time)
+	now := c.clock.watch.Read(tip.Time, tip.Policy.Retains() && tip.Retention.Behind)
 	confirms := r.retention && slices.ContainsFunc(r.Ops, func(op record.Op) bool { return retain.IsFact(&op) && string(op.Key) == retain.ClockConfirmKey })
 	if now.Leaps() && !confirms {
 		return fmt.Errorf(`%w: %w: it shows %s, but the vault expected about %s; correct the clock, or if it is right, run "graven retention confirm-clock"`,
@@ -64,11 +66,13 @@ func (c *committer) watchClock(g *group, r *Request) error {
 	c.clock.trusted = now.Trusted()
 	if !tip.Policy.Retains() {
 		c.clock.accepted = now.Now
-		c.anchor(now)
+		if !now.Anchored && !now.Behind || confirms {
+			c.anchor(now)
+		}
 		return nil
 	}
-	if now.Jumped && !confirms && !tip.Retention.Jumped {
-		if err := c.noteClock(g, retain.ClockJumpKey, now); err != nil {
+	if (now.Jumped || now.Baseless) && !confirms && !tip.Retention.Jumped {
+		if err := c.noteClock(g, retain.ClockJumpKey, now.Trusted(), now.Now); err != nil {
 			return err
 		}
 	}
@@ -81,7 +85,7 @@ func (c *committer) watchClock(g *group, r *Request) error {
 	case now.Behind == tip.Retention.Behind:
 		return nil
 	case now.Behind:
-		return c.noteClock(g, retain.ClockBehindKey, now)
+		return c.noteClock(g, retain.ClockBehindKey, now.Expected, now.Now)
 	}
 	tx := ownTx()
 	tx.Delete([]byte(retain.ClockBehindKey), DeleteOptions{})
@@ -94,9 +98,9 @@ func (c *committer) anchor(now clockwatch.Reading) {
 	}
 }
 
-func (c *committer) noteClock(g *group, key string, now clockwatch.Reading) error {
-	c.ledger.Options.Logger.Warn("the host's clock is not where the vault expected it", "vault", c.ledger.Name, "fact", key, "clock", now.Now, "expected", now.Expected)
-	note, err := retain.Note{From: now.Expected, To: now.Now}.Encode()
+func (c *committer) noteClock(g *group, key string, expected, now time.Time) error {
+	c.ledger.Options.Logger.Warn("the host's clock is not where the vault expected it", "vault", c.ledger.Name, "fact", key, "clock", now, "expected", expected)
+	note, err := retain.Note{From: expected, To: now}.Encode()
 	if err != nil {
 		return err
 	}
