@@ -81,7 +81,11 @@ func (d *definer) alter(st *syntax.Alter) error {
 			return err
 		}
 	}
-	return a.finish(t)
+	if err := a.finish(t); err != nil {
+		return err
+	}
+	d.session.tellClearText(old, t)
+	return nil
 }
 
 func (d *alteration) change(t *tables.Table, c syntax.Change) error {

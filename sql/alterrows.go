@@ -12,7 +12,7 @@ import (
 
 // rewrites reports whether the statement gives the rows other keys or other stored values.
 func (d *alteration) rewrites(t *tables.Table) bool {
-	return len(d.using) > 0 || len(d.fresh) > 0 || !slices.Equal(d.was.Primary, t.Primary)
+	return len(d.using) > 0 || len(d.fresh) > 0 || !slices.Equal(d.was.Primary, t.Primary) || reencrypts(d.was, t)
 }
 
 // finish saves the new definition and makes the rows agree with it. It reads them only if they might not.
@@ -186,7 +186,7 @@ func (d *definer) recheck(t *tables.Table) error {
 	if err != nil {
 		return err
 	}
-	err = d.inBatches(t, func(_ [][]byte, rows [][]any) error { return r.check(d.writer, rows) })
+	err = d.inBatches(t, d.session.leaveOut, func(_ [][]byte, rows [][]any) error { return r.check(d.writer, rows) })
 	return errors.Join(err, r.close(d.session.conn))
 }
 
@@ -213,7 +213,7 @@ func (d *definer) storedRules(t *tables.Table, fresh []int) (*rules, error) {
 
 // referAll checks all rows against a foreign key.
 func (d *definer) referAll(t *tables.Table, f tables.ForeignKey) error {
-	return d.inBatches(t, func(_ [][]byte, rows [][]any) error {
+	return d.inBatches(t, d.session.leaveOut, func(_ [][]byte, rows [][]any) error {
 		for _, row := range rows {
 			// Without its key, the row is checked even if its document does not have a new column yet.
 			if err := d.refers(touched{table: t, now: row}, f); err != nil {

@@ -124,6 +124,9 @@ func (d *definer) fillSome(t *tables.Table, x *tables.Index, from []byte, some i
 		}
 		d.reader.Points[string(it.Key)] = it.Entry.Seq
 		text, err := d.reader.Text(it)
+		if tables.Erasure(err) != nil {
+			continue
+		}
 		if err != nil {
 			return nil, false, err
 		}

@@ -64,7 +64,7 @@ func (d *definer) fillSorted(ctx context.Context, t *tables.Table, x *tables.Ind
 	s := d.session
 	b := &sortedBuild{session: s, limits: limits, table: t, index: x, rows: tables.Span{From: from, To: tables.After(t.RowPrefix(0))}}
 	var local bool
-	if b.view, local = d.reader.Local(b.rows); !local || len(x.Columns) == 0 {
+	if b.view, local = d.reader.Local(b.rows); !local || len(x.Columns) == 0 || t.Encrypted() {
 		return b.rows.To, false, nil
 	}
 	if b.defined, err = b.view.Get(tables.DocKey(tables.TablePrefix, t.Name)); err != nil {

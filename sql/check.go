@@ -3,6 +3,8 @@ package sql
 import (
 	"bytes"
 
+	"graven"
+	"graven/record/retention"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -36,7 +38,12 @@ func checkFunctions(m builtin.Registry) {
 // its values make, and have its entry in each index; then as many entries as rows are all that there may be.
 func (s *Session) checkTable(r *tables.Reader, c *tables.Catalog, t *tables.Table) (rows int64, err error) {
 	indexed := make([]int64, len(t.Indexes)) // rows that have an entry
-	err = r.Each(t, func(key []byte, row []any) error {
+	erased := map[string]bool{}              // keys of rows, whose entries cannot be checked
+	leaveOut := func(t *tables.Table, row *graven.Entry, by *retention.ErasedError) error {
+		erased[string(row.Key)] = true
+		return s.leaveOut(t, row, by)
+	}
+	err = r.Each(t, leaveOut, func(key []byte, row []any) error {
 		rows++
 		if err := t.Belongs(key, row); err != nil {
 			return err
@@ -77,11 +84,18 @@ func (s *Session) checkTable(r *tables.Reader, c *tables.Catalog, t *tables.Tabl
 			continue
 		}
 		entries, prefix := int64(0), t.RowPrefix(x.Number)
-		for _, err := range r.Scan(prefix, tables.After(prefix), false) {
+		index := &cursor{source: &source{table: t}, reader: r, index: x.Number, skip: max(len(x.Columns), len(x.Keys))}
+		for it, err := range r.Scan(prefix, tables.After(prefix), false) {
+			var row []byte
+			if err == nil && len(erased) > 0 {
+				row, err = index.rowKey(it)
+			}
 			if err != nil {
 				return 0, err
 			}
-			entries++
+			if !erased[string(row)] {
+				entries++
+			}
 		}
 		if entries != indexed[i] {
 			return 0, sqlstate.New(sqlstate.IndexCorrupted, "index %q of table %q has %d entries for %d rows", x.Name, t.Name, entries, indexed[i])

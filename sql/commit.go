@@ -38,7 +38,8 @@ func (s *Session) submit(ctx context.Context, r *tables.Reader) error {
 
 // record commits the permanent writes of a reader to the ledger.
 func (s *Session) record(ctx context.Context, r *tables.Reader) error {
-	tx, err := r.Transaction(func(text []byte) (graven.Content, error) { return s.db.ledger.StageBytes(ctx, text, "") })
+	tx := &graven.Tx{}
+	err := r.AddTo(ctx, tx, outlet{s}.Stage)
 	if r.Reserved() > 0 {
 		s.largeTries++
 	}

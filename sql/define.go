@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -97,8 +98,11 @@ func (s *Session) definer(ctx context.Context, r *tables.Reader) (d *definer, en
 
 // save writes the document of a table or view, and that the catalogue is another one.
 func (d *definer) save(prefix, name string, doc any) error {
-	if t, is := doc.(*tables.Table); is && t.Known() != nil {
-		return t.Known()
+	if t, is := doc.(*tables.Table); is {
+		t.Public = slices.DeleteFunc(slices.Clone(t.Public), func(n int) bool { return t.ByNumber(n) == nil })
+		if err := cmp.Or(t.Known(), checkEncryption(t)); err != nil {
+			return err
+		}
 	}
 	text, err := json.Marshal(doc)
 	if err != nil {
@@ -268,7 +272,11 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 	if err := d.setOptions(t, st.Options); err != nil {
 		return err
 	}
-	return d.save(tables.TablePrefix, t.Name, t)
+	if err := d.save(tables.TablePrefix, t.Name, t); err != nil {
+		return err
+	}
+	d.session.tellClearText(nil, t)
+	return nil
 }
 
 // inCreationOrder returns constraints with the foreign keys last, since they may refer to the table's own keys.
@@ -463,7 +471,10 @@ func (d *definer) verify(t *tables.Table) error {
 
 // fill makes the entries of a new index.
 func (d *definer) fill(t *tables.Table, x *tables.Index) error {
-	return d.reader.Each(t, func(key []byte, row []any) error {
+	if err := checkEncryption(t); err != nil {
+		return err
+	}
+	return d.reader.Each(t, d.session.leaveOut, func(key []byte, row []any) error {
 		at, text, err := d.session.entry(d.catalog, t, x, row, key)
 		if err != nil || at == nil {
 			return err

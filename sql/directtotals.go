@@ -170,7 +170,7 @@ func (t *totalling) scan(r *tables.Reader, known []driver.Value) error {
 		r.Read(keys.From, keys.To) // which may wait for a lock, and then move the reader
 	}
 	w, local := r.Local(keys)
-	if !local {
+	if !local || table.Encrypted() { // kept columns would outlive an erasure
 		return t.scanRows(known)
 	}
 	for chunk, err := range s.db.memo.Columns.Chunks(w, table, keys, t.places()) {

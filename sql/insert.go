@@ -264,7 +264,7 @@ func (k *conflict) find(w *writer, t *tables.Table, row []any) (old []any, key [
 		if _, err := w.lock(t, key, locks.Write); err != nil {
 			return nil, nil, err
 		}
-		if old, err = w.row(t, key); old != nil || err != nil {
+		if old, err = k.inTheWay(w, t, key, row); old != nil || err != nil {
 			return old, key, err
 		}
 	}
@@ -295,7 +295,7 @@ func (k *conflict) find(w *writer, t *tables.Table, row []any) (old []any, key [
 			return nil, nil, err
 		}
 		key = append(t.RowPrefix(0), id...)
-		old, err = w.row(t, key)
+		old, err = k.inTheWay(w, t, key, row)
 		return old, key, err
 	}
 	return nil, nil, nil

@@ -99,6 +99,11 @@ func (w *writer) small(t *tables.Table) (bool, error) {
 		if rows, size = rows+1, size+e.Size; err != nil || rows > limits.Keys || size > uint64(limits.Bytes) {
 			return false, tables.LedgerError(err)
 		}
+		if t.Encrypted() { // an erased row cannot be copied
+			if _, err := w.reader.View.Bytes(e); tables.Erasure(err) != nil {
+				return false, nil
+			}
+		}
 	}
 	return true, nil
 }

@@ -122,6 +122,7 @@ func (b *binder) past(p *pastRows) (text string, columns []*attribute, err error
 	if err := b.maySelect(p.table); err != nil {
 		return "", nil, err
 	}
+	p.erased = b.session.leaveOut
 	var declared []string
 	add := func(name string, t types.Type) *attribute {
 		a := &attribute{name: name, typ: t, text: "c" + itoa(len(declared)+1)}

@@ -320,6 +320,7 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 			t.hashed = nil
 		}
 		s.hashing = s.hashing[:0]
+		s.tellErased()
 		if closed := s.programs.release(s.conn); err == nil {
 			err = closed
 		}

@@ -16,7 +16,7 @@ const (
 )
 
 // inBatches reads all rows of a table in key order. do may write to other tables, and to t under another number.
-func (d *definer) inBatches(t *tables.Table, do func(keys [][]byte, rows [][]any) error) error {
+func (d *definer) inBatches(t *tables.Table, erased tables.LeaveOut, do func(keys [][]byte, rows [][]any) error) error {
 	prefix := t.RowPrefix(0)
 	next, stop := d.reader.Walk(prefix, tables.After(prefix), false, nil)
 	defer stop()
@@ -31,6 +31,11 @@ func (d *definer) inBatches(t *tables.Table, do func(keys [][]byte, rows [][]any
 				break
 			}
 			text, err := d.reader.Text(it)
+			if by := tables.Erasure(err); by != nil {
+				if err = erased(t, &it.Entry, by); err == nil {
+					continue
+				}
+			}
 			if err != nil {
 				return err
 			}
@@ -68,7 +73,7 @@ func (d *definer) copyRows(was, t *tables.Table, convert func(rows [][]any) ([][
 		return err
 	}
 	oldPrefix := len(was.RowPrefix(0))
-	return d.inBatches(was, func(keys [][]byte, rows [][]any) error {
+	return d.inBatches(was, d.dropErased, func(keys [][]byte, rows [][]any) error {
 		rows, err := convert(rows)
 		if err != nil {
 			return err

@@ -273,6 +273,14 @@ func (c *cursor) single(key []byte) (engine.Cursor, error) {
 
 // Next implements [engine.Cursor].
 func (c *cursor) Next() (bool, error) {
+	if c.source.table.Encrypted() {
+		return c.nextReadable()
+	}
+	return c.advance()
+}
+
+// advance moves to the next key.
+func (c *cursor) advance() (bool, error) {
 	it, err, ok := c.next()
 	if err != nil || !ok {
 		return false, err
@@ -299,6 +307,9 @@ const (
 
 // load reads the row that the cursor is at.
 func (c *cursor) load() error {
+	if c.loaded {
+		return nil
+	}
 	if c.loads++; c.early != nil {
 		c.members, c.loaded = c.early, true
 		return nil
@@ -309,21 +320,28 @@ func (c *cursor) load() error {
 		}
 		c.ahead = c.reader.RowsAhead(c.source.table, c.coming[:min(len(c.coming), c.loads)], c.loads < rememberedRows)
 	}
-	it := c.at
-	if c.index != 0 {
-		key, err := c.rowKey(c.at)
-		if err != nil {
-			return err
-		}
-		var there bool
-		if it, there, err = c.reader.Get(key); err != nil || !there {
-			return fmt.Errorf("index entry %q refers to row %q, which does not exist: %w", c.at.Key, key, err)
-		}
+	it, err := c.row()
+	if err == nil {
+		c.members, err = c.reader.Row(c.source.table, it)
 	}
-	var err error
-	c.members, err = c.reader.Row(c.source.table, it)
 	c.loaded = err == nil
 	return err
+}
+
+// row finds the row that the cursor is at.
+func (c *cursor) row() (tables.Item, error) {
+	if c.index == 0 {
+		return c.at, nil
+	}
+	key, err := c.rowKey(c.at)
+	if err != nil {
+		return c.at, err
+	}
+	it, there, err := c.reader.Get(key)
+	if err != nil || !there {
+		return it, fmt.Errorf("index entry %q refers to row %q, which does not exist: %w", c.at.Key, key, err)
+	}
+	return it, nil
 }
 
 // announce tells a view that is far away which rows the entries of an index name. In a scan of the table itself it

@@ -127,24 +127,25 @@ type Session struct {
 	first configured // what it began with
 	isolated
 
-	txn         *transaction       // nil: none was begun
-	statement   *tables.Reader     // of the statement that runs outside of a transaction; nil: none does
-	readers     []*tables.Reader   // what the statement that runs reads: the present, then older positions
-	tables      map[tableAt]string // tables that the engine knows, by their names there
-	numbered    []int64            // and their numbers
-	tidied      int                // how often it has forgotten them
-	rows        int64              // that the statement has looked at
-	start       time.Time          // of the statement, outside of a transaction
-	insists     bool               // if its commit loses, it claims what it has read
-	endClaim    context.CancelFunc // nil: it has no claim
-	ctx         context.Context    // of the statement that runs
-	indirect    bool               // tests: the engine runs all queries
-	may         *userRights        // nil if the user may do everything; the sessions of cursors and proofs share it
-	defining    *tables.Catalog    // that a statement is changing; nil: none is
-	written     uint64             // the last record that it has written
-	numbers     map[int64]int64    // that it took last, by sequence; 0: of whichever
-	made        made               // by functions, for the value that is computed
-	hashing     []*source          // tables whose rows the statement has hashed
+	txn         *transaction        // nil: none was begun
+	statement   *tables.Reader      // of the statement that runs outside of a transaction; nil: none does
+	readers     []*tables.Reader    // what the statement that runs reads: the present, then older positions
+	tables      map[tableAt]string  // tables that the engine knows, by their names there
+	numbered    []int64             // and their numbers
+	tidied      int                 // how often it has forgotten them
+	rows        int64               // that the statement has looked at
+	start       time.Time           // of the statement, outside of a transaction
+	insists     bool                // if its commit loses, it claims what it has read
+	endClaim    context.CancelFunc  // nil: it has no claim
+	ctx         context.Context     // of the statement that runs
+	indirect    bool                // tests: the engine runs all queries
+	may         *userRights         // nil if the user may do everything; the sessions of cursors and proofs share it
+	defining    *tables.Catalog     // that a statement is changing; nil: none is
+	written     uint64              // the last record that it has written
+	numbers     map[int64]int64     // that it took last, by sequence; 0: of whichever
+	made        made                // by functions, for the value that is computed
+	hashing     []*source           // tables whose rows the statement has hashed
+	erased      map[string]*leftOut // by table: the rows that the statement has left out
 	naming      naming
 	temporaries temporaries
 	programs    programs

@@ -19,16 +19,23 @@ const appendOnly = "append_only"
 func (d *definer) setOptions(t *tables.Table, options []syntax.Option) (err error) {
 	var storage []syntax.Option
 	for i, o := range options {
-		if o.Name != appendOnly && o.Name != "oids" {
+		if o.Name != appendOnly && o.Name != "oids" && !isEncryptionOption(o) {
 			storage = append(storage, o)
+			continue
+		}
+		if slices.ContainsFunc(options[:i], func(earlier syntax.Option) bool { return earlier.Name == o.Name }) {
+			return sqlstate.New(sqlstate.InvalidParameter, "parameter %q specified more than once", o.Name)
+		}
+		if isEncryptionOption(o) {
+			if err := d.setEncryption(t, o); err != nil {
+				return err
+			}
 			continue
 		}
 		on, err := types.Parse(types.Of(types.Bool), o.Value)
 		switch {
 		case err != nil:
 			return sqlstate.New(sqlstate.InvalidParameter, "invalid value for boolean option %q: %.100s", o.Name, o.Value)
-		case slices.ContainsFunc(options[:i], func(earlier syntax.Option) bool { return earlier.Name == o.Name }):
-			return sqlstate.New(sqlstate.InvalidParameter, "parameter %q specified more than once", o.Name)
 		case o.Name == "oids" && on == true:
 			return sqlstate.New(sqlstate.FeatureNotSupported, "tables declared WITH OIDS are not supported")
 		case o.Name == "oids" || on == t.AppendOnly:
@@ -48,6 +55,11 @@ func (d *definer) setOptions(t *tables.Table, options []syntax.Option) (err erro
 func resetOptions(t *tables.Table, options []syntax.Option) error {
 	if slices.ContainsFunc(options, func(o syntax.Option) bool { return o.Name == appendOnly }) && t.AppendOnly {
 		return onlyGrows(t, "switch off append_only for")
+	}
+	for _, o := range options {
+		if err := resetEncryption(t, o); err != nil {
+			return err
+		}
 	}
 	t.Options = tables.ResetOptions(t.Options, options)
 	return nil

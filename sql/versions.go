@@ -22,6 +22,8 @@ type pastRows struct {
 	last  bool     // that stands behind the columns of the table, and not before them
 	keyed bool     // all versions have the keys that the table's primary key gives them
 	rows  func(tables.Span) (versions, describer)
+
+	erased tables.LeaveOut
 }
 
 type versions = iter.Seq2[*lineage.Version, error]
@@ -66,8 +68,18 @@ type pastCursor struct {
 
 // Next implements [engine.Cursor].
 func (c *pastCursor) Next() (there bool, err error) {
-	c.at, err, there = c.next()
-	return there && err == nil, err
+	for {
+		if c.at, err, there = c.next(); err != nil || !there {
+			return false, err
+		}
+		by := c.at.Erased()
+		if by == nil {
+			return true, nil
+		}
+		if err := c.of.erased(c.of.table, &c.at.Entry, by); err != nil {
+			return false, err
+		}
+	}
 }
 
 // Column implements [engine.Cursor].

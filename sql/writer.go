@@ -111,7 +111,7 @@ func (w *writer) place(t *tables.Table, key []byte, before, row []any) error {
 		}
 	}
 	w.added = append(w.added, touched{t, key, before, row})
-	return w.reader.Put(key, t.EncodeRow(row), false)
+	return w.reader.PutRow(t, key, row)
 }
 
 // newest is the key of the row that was written last.
@@ -437,7 +437,7 @@ func (w *writer) referring(g touched, t *tables.Table, f tables.ForeignKey, fina
 	if final && w.reader.Exact {
 		w.reader.Read(from, tables.After(from))
 	}
-	return keys, nil
+	return w.readable(t, keys) // an erased row refers to nothing
 }
 
 // rowKeys are the keys of the rows whose entries in an index of so many columns begin with a prefix.

@@ -186,6 +186,9 @@ func (c *comparison) unequal(do func(side int, v *Version) error) error {
 // positions counts as having had its default before. One that was dropped between them does not count. Values of a
 // column whose type has changed are compared in the type that holds both, so 1.5 equals 1.50.
 func (c *comparison) fingerprint(v *Version) (Fingerprint, error) {
+	if v.Erased() != nil {
+		return v.erasedPrint(), nil
+	}
 	if err := v.read(); err != nil {
 		return Fingerprint{}, err
 	}

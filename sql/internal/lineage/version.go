@@ -2,6 +2,7 @@ package lineage
 
 import (
 	"graven"
+	"graven/record/retention"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -55,6 +56,17 @@ func (v *Version) read() error {
 	return err
 }
 
+// Erased returns what has erased the version, or nil. Such a version has no values.
+func (v *Version) Erased() *retention.ErasedError {
+	if !v.table.Encrypted() {
+		return nil
+	}
+	return tables.Erasure(v.read())
+}
+
+// erasedPrint is the fingerprint of an erased version, which equals no other version.
+func (v *Version) erasedPrint() Fingerprint { return Fingerprint(v.Entry.Value[:]) }
+
 // Value returns what the version has in a column of [Lineage.Table] or [Difference.Table], in that column's type.
 func (v *Version) Value(c *tables.Column) (any, error) {
 	if err := v.read(); err != nil {
@@ -97,6 +109,9 @@ func (v *Version) stored(column int) (text *string, ok bool) {
 
 // fingerprint identifies the stored values that the version has, or would have, under a later definition.
 func (v *Version) fingerprint(later *tables.Table) (Fingerprint, error) {
+	if v.Erased() != nil {
+		return v.erasedPrint(), nil
+	}
 	if err := v.read(); err != nil {
 		return Fingerprint{}, err
 	}

@@ -202,6 +202,7 @@ func classRows(c *Catalog) (rows [][]any) {
 		switch r.kind {
 		case "r":
 			row.method, row.checks, row.indexed, row.options = heapOID, len(r.table.Checks), len(r.table.AllIndexes()) > 0, r.table.Options
+			row.options = slices.Concat(row.options, r.table.EncryptionOptions(builtin.QuoteName))
 			if r.table.AppendOnly && !c.Dumping() {
 				row.options = append(slices.Clone(row.options), "append_only=on")
 			}

@@ -44,6 +44,10 @@ type Table struct {
 	PrimaryInclude      []int    `json:"primaryInclude,omitempty"` // as Include of an index
 	PrimaryOptions      []string `json:"primaryOptions,omitempty"`
 
+	Class   string `json:"class,omitempty"`         // the encrypted retention class of its rows
+	Subject int    `json:"dataSubject,omitempty"`   // the number of the column that names each row's data subject
+	Public  []int  `json:"publicColumns,omitempty"` // numbers of columns that may be indexed although it has a class
+
 	newer bool // a later program gave it rules that this one does not know
 }
 

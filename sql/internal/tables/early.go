@@ -251,7 +251,9 @@ func (r *Reader) restore(prefix string, to View) error {
 			was, err := to.Get(now.Key)
 			if err == nil {
 				w.Deleted = false
-				w.Text, err = to.Bytes(was)
+				if w.Text, err = to.Bytes(was); err == nil {
+					w.secret, err = r.secretAgain(now.Key, w.Text)
+				}
 			}
 			if err != nil && !(w.Deleted && errors.Is(err, graven.ErrNotFound)) {
 				return LedgerError(err)

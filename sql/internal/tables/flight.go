@@ -92,7 +92,7 @@ func commitBatch(ctx context.Context, out Outlet, batch []keyed) (uint64, error)
 			tx.Delete(key, graven.DeleteOptions{AllowAbsent: true})
 			continue
 		}
-		c, err := out.Stage(ctx, k.write.Text)
+		c, err := k.write.content(ctx, out.Stage)
 		if err != nil {
 			return 0, err
 		}

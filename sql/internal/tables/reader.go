@@ -3,6 +3,7 @@ package tables
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"iter"
 	"slices"
@@ -41,6 +42,8 @@ type Reader struct {
 	early  *early // nil: no number is reserved
 	retry  int    // the Size at which Put tries to relieve the transaction again
 
+	encrypted map[int64]*Table // by number: the encrypted tables into which it has put rows
+
 	*notes
 }
 
@@ -48,7 +51,8 @@ type Reader struct {
 type Write struct {
 	Text    []byte
 	Deleted bool
-	fresh   bool // the ledger had no such key
+	fresh   bool    // the ledger had no such key
+	secret  *secret // nil: it is stored in clear text
 }
 
 // MaxWrites bounds what a transaction keeps until its end, in bytes. The ledger takes less of it, but may say so late.
@@ -283,6 +287,10 @@ func (r *Reader) Own(from, to []byte, reverse bool) []string {
 
 // Put gives a key a value; text nil and deleted: it takes it away.
 func (r *Reader) Put(key, text []byte, deleted bool) error {
+	return r.put(key, &Write{Text: text, Deleted: deleted})
+}
+
+func (r *Reader) put(key []byte, w *Write) error {
 	if r.Size+r.undoes > MaxWrites {
 		return tooMuch
 	}
@@ -298,10 +306,10 @@ func (r *Reader) Put(key, text []byte, deleted bool) error {
 	}
 	name := string(key)
 	if r.Owns(key) {
-		return r.putEarly(name, &Write{Text: text, Deleted: deleted})
+		return r.putEarly(name, w)
 	}
 	old := r.Writes[name]
-	w := &Write{Text: text, Deleted: deleted, fresh: old != nil && old.fresh}
+	w.fresh = old != nil && old.fresh
 	if old == nil {
 		seq, read := r.Points[name]
 		if w.fresh = seq == 0; !read {
@@ -320,18 +328,17 @@ func (r *Reader) Put(key, text []byte, deleted bool) error {
 	return nil
 }
 
-// Transaction makes what the ledger is to commit: all writes, on condition that nothing changed which was read.
-func (r *Reader) Transaction(stage func(text []byte) (graven.Content, error)) (*graven.Tx, error) {
+// AddTo adds to tx what the ledger is to commit: all writes, on condition that nothing changed which was read.
+func (r *Reader) AddTo(ctx context.Context, tx *graven.Tx, stage Stager) error {
 	if err := r.finishEarly(); err != nil {
-		return nil, err
+		return err
 	}
-	tx := &graven.Tx{}
 	keys := slices.DeleteFunc(r.Own(nil, nil, false), func(key string) bool {
 		w := r.Writes[key]
 		return w.Deleted && w.fresh || IsTemporary(key) // it came and went, or it is not for the ledger
 	})
 	if len(keys) == 0 {
-		return tx, nil
+		return nil
 	}
 	tx.Grow(len(keys) + 8)
 	if r.Exact {
@@ -350,13 +357,13 @@ func (r *Reader) Transaction(stage func(text []byte) (graven.Content, error)) (*
 			tx.Delete([]byte(key), graven.DeleteOptions{If: cond})
 			continue
 		}
-		c, err := stage(w.Text)
+		c, err := w.content(ctx, stage)
 		if err != nil {
-			return nil, LedgerError(err)
+			return LedgerError(err)
 		}
 		tx.Put([]byte(key), c, graven.PutOptions{If: cond})
 	}
-	return tx, nil
+	return nil
 }
 
 func condition(seq uint64) *record.Cond {
@@ -378,6 +385,8 @@ func LedgerError(err error) error {
 		e := sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
 		e.Detail, e.Hint, e.Cause = err.Error(), "The transaction might succeed if retried.", err
 		return e
+	case errors.Is(err, graven.ErrErased), errors.Is(err, graven.ErrNoKey), errors.Is(err, graven.ErrClock):
+		code = sqlstate.NotInState
 	case errors.Is(err, graven.ErrDamaged):
 		code = sqlstate.DataCorrupted
 	case errors.Is(err, graven.ErrFull):

@@ -143,7 +143,7 @@ func (r *Reader) Row(t *Table, it Item) ([]Member, error) {
 
 // Remembered is [Reader.Row] for a row that was read recently; false: it must be read.
 func (t *Table) Remembered(it *Item) ([]Member, bool) {
-	if it.Own != nil {
+	if it.Own != nil || t.Encrypted() {
 		return nil, false
 	}
 	row, ok := decoded.Get(rowOf{t, it.Entry.Value})
@@ -152,6 +152,9 @@ func (t *Table) Remembered(it *Item) ([]Member, bool) {
 
 // remember keeps a row that was checked.
 func (t *Table) remember(key []byte, e *graven.Entry, row []Member) {
+	if t.Encrypted() {
+		return
+	}
 	at := rowAt{members: row}
 	if len(t.Primary) > 0 {
 		at.key = string(key)
@@ -161,13 +164,18 @@ func (t *Table) remember(key []byte, e *graven.Entry, row []Member) {
 }
 
 // Each calls do for all rows of a table, which it must not change.
-func (r *Reader) Each(t *Table, do func(key []byte, row []any) error) error {
+func (r *Reader) Each(t *Table, erased LeaveOut, do func(key []byte, row []any) error) error {
 	prefix := t.RowPrefix(0)
 	for it, err := range r.Scan(prefix, After(prefix), false) {
 		if err != nil {
 			return err
 		}
 		text, err := r.Text(it)
+		if by := Erasure(err); by != nil {
+			if err = erased(t, &it.Entry, by); err == nil {
+				continue
+			}
+		}
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,189 @@
+package sql
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"graven"
+	"graven/internal/retain"
+	"graven/record"
+	"graven/record/retention"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+// The options of an encrypted table.
+const (
+	classOption   = "class"
+	subjectOption = "data_subject"
+	publicOption  = "public_columns"
+)
+
+func isEncryptionOption(o syntax.Option) bool {
+	return o.Name == classOption || o.Name == subjectOption || o.Name == publicOption
+}
+
+// setEncryption applies one of those options.
+func (d *definer) setEncryption(t *tables.Table, o syntax.Option) error {
+	if t.Temporary() {
+		return sqlstate.New(sqlstate.InvalidParameter, "a temporary table cannot have the option %q, because it is not in the ledger", o.Name)
+	}
+	if o.Name == classOption {
+		t.Class = o.Value
+		return d.checkClass(o.Value)
+	}
+	columns, err := optionColumns(t, o)
+	switch {
+	case err != nil:
+		return err
+	case o.Name == publicOption:
+		t.Public = columns
+	case len(columns) != 1:
+		return sqlstate.New(sqlstate.InvalidParameter, "option %q must name one column", o.Name)
+	default:
+		t.Subject = columns[0]
+		t.ByNumber(t.Subject).NotNull = true
+	}
+	return nil
+}
+
+// resetEncryption applies RESET to one of those options.
+func resetEncryption(t *tables.Table, o syntax.Option) error {
+	switch {
+	case o.Name == publicOption:
+		t.Public = nil
+	case o.Name == classOption && t.Encrypted(), o.Name == subjectOption && t.Subject != 0:
+		e := sqlstate.New(sqlstate.FeatureNotSupported, "cannot reset option %q of table %q, because its rows could not be erased as before", o.Name, t.Name)
+		e.Hint = "Copy the rows into another table if that is what you want."
+		return e
+	}
+	return nil
+}
+
+// optionColumns reads a list of columns, whose names are folded and quoted as elsewhere in SQL.
+func optionColumns(t *tables.Table, o syntax.Option) ([]int, error) {
+	if strings.TrimSpace(o.Value) == "" {
+		return nil, nil
+	}
+	var names []string
+	quoted := false
+	for _, part := range strings.FieldsFunc(o.Value, func(r rune) bool { quoted = quoted != (r == '"'); return r == ',' && !quoted }) {
+		name := strings.TrimSpace(part)
+		if len(name) > 1 && name[0] == '"' && name[len(name)-1] == '"' {
+			name = strings.ReplaceAll(name[1:len(name)-1], `""`, `"`)
+		} else if t.Column(strings.ToLower(name)) != nil {
+			name = strings.ToLower(name)
+		}
+		names = append(names, name)
+	}
+	return t.NumbersOf(names)
+}
+
+// checkClass refuses a class that cannot take the rows of a table.
+func (d *definer) checkClass(name string) error {
+	if err := retention.CheckClassName(name); err != nil {
+		return sqlstate.New(sqlstate.InvalidParameter, "invalid value for option %q: %v", classOption, err)
+	}
+	facts := d.session.db.view().In(record.SpaceSystem)
+	entry, err := facts.Get([]byte(retain.ClassPrefix + name))
+	if errors.Is(err, graven.ErrNotFound) {
+		e := sqlstate.New(sqlstate.UndefinedObject, "retention class %q does not exist", name)
+		e.Hint = "Create it with: graven retention set " + name + " --encrypt"
+		return e
+	}
+	var text []byte
+	if err == nil {
+		text, err = facts.Bytes(entry)
+	}
+	if err != nil {
+		return tables.LedgerError(err)
+	}
+	switch note, err := retain.ParseNote(text); {
+	case err != nil || note.Class == nil:
+		return sqlstate.New(sqlstate.DataCorrupted, "retention class %q cannot be read: %v", name, err)
+	case note.Class.Closed:
+		return sqlstate.New(sqlstate.NotInState, "retention class %q is closed, and takes no more values", name)
+	case !note.Class.Encrypt:
+		e := sqlstate.New(sqlstate.FeatureNotSupported, "retention class %q is not encrypted, and a table can only have an encrypted class", name)
+		e.Detail = "Without encryption a class covers whole transactions, which also hold definitions and the rows of other tables."
+		e.Hint = "Name a class that was set with --encrypt."
+		return e
+	}
+	return nil
+}
+
+// checkEncryption refuses a definition that would put a private column into keys, or leave rows without their subject.
+// It must be called before an entry of a new index is written, because large transactions write before they commit.
+func checkEncryption(t *tables.Table) error {
+	if !t.Encrypted() {
+		if t.Subject != 0 || len(t.Public) > 0 {
+			return sqlstate.New(sqlstate.InvalidParameter, "the options %q and %q require the option %q", subjectOption, publicOption, classOption)
+		}
+		return nil
+	}
+	if c := t.ByNumber(t.Subject); t.Subject != 0 && (c == nil || !c.NotNull) {
+		return sqlstate.New(sqlstate.DependentObjects, "the data subject column of table %q must exist and be NOT NULL", t.Name)
+	}
+	for _, f := range t.Foreign {
+		if err := onlyPublic(t, "foreign key", f.Name, t.ColumnNames(f.Columns)); err != nil {
+			return err
+		}
+	}
+	for _, x := range t.Indexes {
+		names := slices.Concat(t.ColumnNames(x.Columns), t.ColumnNames(x.Include), columnsIn(x.Where))
+		for _, k := range x.Keys {
+			names = append(names, columnsIn(k.Expr)...)
+		}
+		if err := onlyPublic(t, "index", x.Name, names); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func onlyPublic(t *tables.Table, kind, name string, columns []string) error {
+	for _, column := range columns {
+		if c := t.Column(column); c == nil || !t.InClearText(c.Number) {
+			e := sqlstate.New(sqlstate.BadTableDefinition, "%s %q would store column %q of encrypted table %q in clear text", kind, name, column, t.Name)
+			e.Detail = "Index entries are keys of the ledger, which can be neither encrypted nor erased."
+			e.Hint = "If the column holds no personal data, list it in the table's option " + publicOption + "."
+			return e
+		}
+	}
+	return nil
+}
+
+// reencrypts reports whether the rows of was must be written again to be encrypted as t says.
+func reencrypts(was, t *tables.Table) bool { return was.Class != t.Class || was.Subject != t.Subject }
+
+// tellClearText says what a new definition does not protect. was is nil for a new table.
+func (s *Session) tellClearText(was, t *tables.Table) {
+	if !t.Encrypted() {
+		return
+	}
+	var names []string
+	changed := was == nil || reencrypts(was, t)
+	for _, c := range t.Columns {
+		if t.InClearText(c.Number) {
+			names, changed = append(names, c.Name), changed || !was.InClearText(c.Number)
+		}
+	}
+	if changed {
+		n := sqlstate.New(sqlstate.Success, "the rows of table %q are encrypted; columns that stay in clear text and cannot be erased: %s",
+			t.Name, cmp.Or(strings.Join(names, ", "), "none"))
+		if t.Subject != 0 && t.InClearText(t.Subject) {
+			n.Detail = "The data subject is one of them, so it should be an id that means nothing by itself."
+		}
+		s.tell("NOTICE", n)
+	}
+	switch {
+	case was == nil || !reencrypts(was, t):
+	case was.Encrypted():
+		s.warn(sqlstate.Success, "earlier versions of the rows keep the class and the data subject that they were written with")
+	default:
+		s.warn(sqlstate.Success, "earlier versions of the rows stay in the ledger in clear text, and cannot be erased")
+	}
+}

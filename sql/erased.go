@@ -1,0 +1,139 @@
+package sql
+
+import (
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"slices"
+
+	"graven"
+	"graven/record/retention"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+)
+
+// A row whose data key was shredded cannot be read. Statements leave it out and say so in a notice. If it is still
+// current, its keys stay taken.
+
+// leftOut describes the erased rows of one table that a statement has met.
+type leftOut struct {
+	rows        map[uint64]struct{} // by hash, since a join may meet a row many times
+	first, last uint64              // the records that erased them
+}
+
+// maxLeftOut is the number at which counting stops.
+const maxLeftOut = 1 << 20
+
+// leaveOut implements [tables.LeaveOut].
+func (s *Session) leaveOut(t *tables.Table, row *graven.Entry, by *retention.ErasedError) error {
+	if s.erased == nil {
+		s.erased = map[string]*leftOut{}
+	}
+	l := s.erased[t.Name]
+	if l == nil {
+		l = &leftOut{rows: map[uint64]struct{}{}, first: by.Seq}
+		s.erased[t.Name] = l
+	}
+	if l.first, l.last = min(l.first, by.Seq), max(l.last, by.Seq); len(l.rows) < maxLeftOut {
+		l.rows[maphash.Bytes(ids, row.Value[:])] = struct{}{} // each encrypted value has its own salt
+	}
+	return nil
+}
+
+// tellErased reports the rows that were left out since the last call.
+func (s *Session) tellErased() {
+	if s.erased == nil {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.erased)) {
+		l := s.erased[name]
+		rows, by := fmt.Sprintf("%d erased rows of table %q were", len(l.rows), name), fmt.Sprintf("record %d", l.first)
+		switch len(l.rows) {
+		case 1:
+			rows = fmt.Sprintf("1 erased row of table %q was", name)
+		case maxLeftOut:
+			rows = "at least " + rows
+		}
+		if l.last > l.first {
+			by = fmt.Sprintf("records from %d to %d", l.first, l.last)
+		}
+		s.tell("NOTICE", sqlstate.New(sqlstate.Success, "%s left out (erased by %s)", rows, by))
+	}
+	s.erased = nil
+}
+
+// nextReadable is Next for an encrypted table. It reads each row, since nothing else tells whether it was erased.
+func (c *cursor) nextReadable() (bool, error) {
+	for {
+		there, err := c.advance()
+		if err != nil || !there {
+			return false, err
+		}
+		if err = c.load(); tables.Erasure(err) == nil {
+			return err == nil, err
+		}
+		row, failed := c.row()
+		if failed == nil {
+			failed = c.source.session.leaveOut(c.source.table, &row.Entry, tables.Erasure(err))
+		}
+		if failed != nil {
+			return false, failed
+		}
+	}
+}
+
+// isErased reports whether there is an erased row at a key.
+func isErased(r *tables.Reader, t *tables.Table, key []byte) (bool, error) {
+	if !t.Encrypted() {
+		return false, nil
+	}
+	it, there, err := r.Get(key)
+	if there {
+		_, err = r.Text(it)
+	}
+	if tables.Erasure(err) != nil {
+		return true, nil
+	}
+	return false, err
+}
+
+// dropErased is the [tables.LeaveOut] of a rewrite, which cannot copy an erased row.
+func (d *definer) dropErased(t *tables.Table, row *graven.Entry, by *retention.ErasedError) error {
+	for _, o := range sorted(d.catalog.Tables) {
+		for _, f := range o.Foreign {
+			if parent := d.catalog.Tables[f.Table]; parent != nil && parent.Identity() == t.Identity() && !f.NotValid {
+				e := sqlstate.New(sqlstate.DependentObjects, "cannot rewrite table %q, because foreign key %q of table %q may refer to a row that record %d erased", t.Name, f.Name, o.Name, by.Seq)
+				e.Hint = "Drop the foreign key, and add it again afterwards. Add it as NOT VALID if rows still refer to erased ones."
+				return e
+			}
+		}
+	}
+	return d.session.leaveOut(t, row, by)
+}
+
+// readable removes the keys of erased rows from a list.
+func (w *writer) readable(t *tables.Table, keys [][]byte) ([][]byte, error) {
+	kept := keys[:0]
+	for _, key := range keys {
+		erased, err := isErased(w.reader, t, key)
+		if err != nil {
+			return nil, err
+		}
+		if !erased {
+			kept = append(kept, key)
+		}
+	}
+	return kept, nil
+}
+
+// inTheWay returns the row at a key for ON CONFLICT. An erased row is a conflict too, but cannot be updated.
+func (k *conflict) inTheWay(w *writer, t *tables.Table, key []byte, row []any) ([]any, error) {
+	old, err := w.row(t, key)
+	switch by := tables.Erasure(err); {
+	case by == nil:
+		return old, err
+	case k.update != nil:
+		return nil, sqlstate.New(sqlstate.UniqueViolation, "the conflicting row of table %q was erased by record %d; it cannot be updated, and its keys stay taken", t.Name, by.Seq)
+	}
+	return row, nil
+}

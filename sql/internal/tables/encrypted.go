@@ -1,0 +1,113 @@
+package tables
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"graven"
+	"graven/record/retention"
+	"graven/sql/sqlstate"
+)
+
+// The rows of a table with a class are encrypted by the vault. Its keys, its index entries and its definition are not.
+// No cache keeps such a row, so it cannot be read any more once its data key is shredded.
+
+// Encrypted reports whether the vault encrypts the table's rows.
+func (t *Table) Encrypted() bool { return t.Class != "" }
+
+// InClearText reports whether the values of a column may be in the keys of an encrypted table.
+func (t *Table) InClearText(column int) bool {
+	return slices.Contains(t.Primary, column) || slices.Contains(t.Public, column)
+}
+
+// EncryptionOptions returns the options of an encrypted table as name=value. quote writes a name as SQL does.
+func (t *Table) EncryptionOptions(quote func(string) string) (list []string) {
+	if t.Encrypted() {
+		list = append(list, "class="+t.Class)
+	}
+	if t.Subject != 0 {
+		list = append(list, "data_subject="+quote(t.ByNumber(t.Subject).Name))
+	}
+	if names := t.ColumnNames(t.Public); names != nil {
+		for i := range names {
+			names[i] = quote(names[i])
+		}
+		list = append(list, "public_columns="+strings.Join(names, ", "))
+	}
+	return list
+}
+
+// secret says how the vault is to encrypt a row.
+type secret struct{ class, subject string }
+
+// Stager turns a value into one for a transaction of the default class.
+type Stager func(ctx context.Context, value []byte) (graven.Content, error)
+
+// content returns the value of a write. An encrypted row of any size stays in memory until the vault encrypts it.
+func (w *Write) content(ctx context.Context, stage Stager) (graven.Content, error) {
+	if w.secret != nil {
+		return graven.Bytes(w.Text).Encrypted(w.secret.class, w.secret.subject), nil
+	}
+	return stage(ctx, w.Text)
+}
+
+// secretOf returns how a row of an encrypted table is encrypted.
+func (t *Table) secretOf(row []any) (*secret, error) {
+	s := &secret{class: t.Class}
+	if t.Subject == 0 {
+		return s, nil
+	}
+	i := t.Place(t.Subject)
+	if row[i] != nil {
+		s.subject = StoredText(t.Columns[i].Typ, row[i])
+	}
+	if err := (retention.Scope{Kind: retention.OfDataSubject, Value: s.subject}).Check(); err != nil {
+		e := sqlstate.New(sqlstate.CheckViolation, "column %q of relation %q must name a data subject: %v", t.Columns[i].Name, t.Name, err)
+		e.Column = t.Columns[i].Name
+		return nil, e
+	}
+	return s, nil
+}
+
+// PutRow writes a row. Every row must be written this way, because [Reader.Put] does not encrypt.
+func (r *Reader) PutRow(t *Table, key []byte, row []any) (err error) {
+	w := Write{Text: t.EncodeRow(row)}
+	if t.Encrypted() {
+		if w.secret, err = t.secretOf(row); err != nil {
+			return err
+		}
+		if r.encrypted == nil {
+			r.encrypted = map[int64]*Table{}
+		}
+		r.encrypted[t.Number] = t
+	}
+	return r.put(key, &w)
+}
+
+// secretAgain returns how to encrypt an earlier value of a key that the transaction has written.
+func (r *Reader) secretAgain(key, text []byte) (*secret, error) {
+	t := r.encrypted[numberOf(key)]
+	if t == nil || IndexOf(string(key)) != string(t.RowPrefix(0)) {
+		return nil, nil
+	}
+	members, err := t.decodeRow(text)
+	if err != nil {
+		return nil, err
+	}
+	s := &secret{class: t.Class}
+	if t.Subject != 0 {
+		s.subject = members[t.Place(t.Subject)].Text
+	}
+	return s, nil
+}
+
+// Erasure returns what has erased a value, if that is why it could not be read.
+func Erasure(err error) *retention.ErasedError {
+	e, _ := errors.AsType[*retention.ErasedError](err)
+	return e
+}
+
+// LeaveOut is told of each erased row that a pass over a table skips. Its error ends the pass.
+type LeaveOut func(t *Table, row *graven.Entry, by *retention.ErasedError) error
