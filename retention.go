@@ -144,6 +144,12 @@ func (k *Keyring) Rotate(external func(vault record.VaultID) ([32]byte, error)) 
 	if err := (*vault.Vault)(k).Writable(); err != nil {
 		return err
 	}
+	return k.RotateOffline(external)
+}
+
+// RotateOffline is [Keyring.Rotate] for a vault that was opened for reading, such as a mirror or that of a stopped
+// cluster node. The caller must keep all other writers out, for example by opening the store for writing first.
+func (k *Keyring) RotateOffline(external func(vault record.VaultID) ([32]byte, error)) error {
 	keys, _ := k.engine()
 	if err := keys.FinishShreds(); err != nil {
 		return err
