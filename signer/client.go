@@ -46,6 +46,11 @@ func NewClient(socket string) *Client {
 
 // ask sends a request and returns the answer.
 func (c *Client) ask(method, path string, body []byte) (status int, answer string, err error) {
+	return c.askWithin(context.Background(), method, path, body)
+}
+
+// askWithin is ask with a context. An unexpected status is returned with its error.
+func (c *Client) askWithin(ctx context.Context, method, path string, body []byte) (status int, answer string, err error) {
 	away := func(err error) error {
 		if u := (*url.Error)(nil); errors.As(err, &u) {
 			err = u.Err
@@ -53,7 +58,7 @@ func (c *Client) ask(method, path string, body []byte) (status int, answer strin
 		// That a socket is not there must not look as if a file of the vault were not.
 		return fmt.Errorf("%w: %s: %v", graven.ErrNoSigner, c.socket, err) //nolint:errorlint
 	}
-	r, err := http.NewRequest(method, "http://signer"+path, bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, method, "http://signer"+path, bytes.NewReader(body))
 	if err != nil {
 		return 0, "", err
 	}
@@ -73,7 +78,7 @@ func (c *Client) ask(method, path string, body []byte) (status int, answer strin
 	case http.StatusForbidden, http.StatusUnprocessableEntity, http.StatusBadRequest:
 		return 0, "", fmt.Errorf("%w: %s", graven.ErrRefused, answer)
 	}
-	return 0, "", away(fmt.Errorf("%s: %s", got.Status, answer)) // its disk may have failed it: it has to be started again
+	return got.StatusCode, "", away(fmt.Errorf("%s: %s", got.Status, answer)) // its disk may have failed it: it has to be started again
 }
 
 // Ready implements [graven.Signer].

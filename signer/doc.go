@@ -32,6 +32,10 @@
 //	                               an empty line
 //	<message>                 422  it is not the message of a record.Document, or of an authority
 //
+//	POST /master-key          200  the master key of that vault's keyring, in base64:
+//	<vault id, 32 hex>             HMAC-SHA256(secret, "graven-master-key 1 " ‖ vault id in hex)
+//	                          404  the signer's folder has no secret in the file master.key
+//
 // Who speaks for the log is a person's word too: with a document that names another key for it, whoever
 // is in the server would have a second history signed elsewhere, and the old key's word for it.
 //

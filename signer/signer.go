@@ -21,6 +21,7 @@ type Signer struct {
 	keys   map[string]*key        // fixed: by NAME+HHHHHHHH
 	vkeys  []string               // fixed: of keys, in the order of their files
 	turns  map[string]*sync.Mutex // fixed: by origin; held from the look at what was signed last to the signature
+	master []byte                 // fixed: the secret for the master keys of keyrings; nil if there is none
 }
 
 // key is a log's key or a cosigner's.
@@ -45,6 +46,9 @@ func Open(host graven.Host, o graven.Options) (s *Signer, err error) {
 		return nil, err
 	}
 	if err = s.loadKeys(dir, o); err == nil {
+		err = s.loadMaster(dir, o)
+	}
+	if err == nil {
 		s.memory, err = openMemory(dir, headsRoom)
 	}
 	if err != nil {
