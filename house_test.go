@@ -168,7 +168,7 @@ var floors = map[string][]string{
 	// Who asks them for a server.
 	"graven/cosign": {"graven", "graven/merkle", "graven/proof", "graven/record", "graven/tlog"},
 	// Keys in a process of their own.
-	"graven/signer": {"graven", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record"},
+	"graven/signer": {"graven/local", "graven", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record"},
 	// What watches logs, of any program.
 	"graven/witness": {"graven", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/tlog"},
 	// A mirror is a witness that also keeps the entries.
@@ -184,11 +184,11 @@ var floors = map[string][]string{
 		"graven/internal/appendonly",
 	},
 	// The host, and the command on top.
-	"graven/local": {"graven", "graven/internal/fsx/osfs", "graven/proof", "graven/textfile"},
+	"graven/local": {"graven", "graven/internal/fsx/osfs", "graven/proof", "graven/record/retention", "graven/textfile"},
 	"graven/cmd/graven": {
 		"graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/data",
 		"graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd",
-		"graven/cmd/graven/internal/target", "graven/cmd/graven/internal/trust",
+		"graven/cmd/graven/internal/retentioncmd", "graven/cmd/graven/internal/target", "graven/cmd/graven/internal/trust",
 		"graven",
 	},
 	// What the commands share.
@@ -205,7 +205,7 @@ var floors = map[string][]string{
 		"graven", "graven/client", "graven/client/sqlview", "graven/internal/proxy", "graven/internal/steady", "graven/local",
 		"graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/server", "graven/server/ledgerpb",
 		"graven/server/ledgerpb/ledgerpbconnect", "graven/signer", "graven/sql", "graven/sql/changes", "graven/textfile",
-		"graven/transport",
+		"graven/transport", "graven/record/encryption", "graven/record/retention",
 	},
 	// The commands, which never import each other.
 	"graven/cmd/graven/internal/admin": {
@@ -220,6 +220,10 @@ var floors = map[string][]string{
 	},
 	"graven/cmd/graven/internal/demo": {
 		"graven/cmd/graven/internal/cli",
+	},
+	"graven/cmd/graven/internal/retentioncmd": {
+		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
+		"graven", "graven/local", "graven/proof", "graven/record", "graven/record/retention", "graven/signer",
 	},
 	"graven/cmd/graven/internal/serve": {
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
@@ -277,7 +281,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/internal/retentiontest", "graven/internal/vaulttest", "graven/internal/forgetest", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/data", "graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd", "graven/cmd/graven/internal/trust", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
+var hosts = []string{"graven/internal/retentiontest", "graven/internal/vaulttest", "graven/internal/forgetest", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/data", "graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/retentioncmd", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd", "graven/cmd/graven/internal/trust", "graven/client", "graven/client/sqldriver", "graven/server", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}

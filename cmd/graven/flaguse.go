@@ -18,7 +18,7 @@ import (
 
 // Groups of global flags, separated by spaces.
 const (
-	keyFlags    = " passphrase-file signer-socket"
+	keyFlags    = " passphrase-file signer-socket master-key-file"
 	storeFlags  = " store lock-wait" + keyFlags
 	callFlags   = cli.LoginFlags + " consistency read-for read-case"
 	trustFlags  = " log-key trust-first-key"
@@ -39,6 +39,12 @@ var flagUses = []flagUse{
 		"put, append, delete, apply, capture, import, sql",
 		"vault output", storeFlags + " actor sign", serverFlags,
 	},
+	{
+		"retention set, retention extend, retention event, retention confirm-clock, hold place, hold release, shred",
+		"vault output", storeFlags + " actor sign", serverFlags,
+	},
+	{"retention, retention list, retention show, hold, hold list, keyring, keyring status", "vault output", storeFlags, serverFlags},
+	{"keyring backup, keyring restore, keyring forget, keyring rotate", "vault output" + storeFlags, "", ""},
 	{"grant, grant revoke", "vault output", storeFlags + " actor", serverFlags},
 	{"load", "vault output actor sign server" + storeFlags, "", ""}, // it refuses --server
 	{"log", "vault output actor", storeFlags, serverFlags},

@@ -12,8 +12,8 @@
 // (internal/cli/config.go). Exit codes are in internal/cli/exit.go.
 //
 // This package has the command tree, the help, and the checks of the command
-// line. The commands are in the packages admin, data, sqlcmd, trust, serve and
-// demo under internal/. These share the packages cli, target and strictjson,
+// line. The commands are in the packages admin, data, sqlcmd, trust, serve,
+// retentioncmd and demo under internal/. These share the packages cli, target and strictjson,
 // and never import each other.
 //
 // The command holds no rules of its own about the ledger: it turns words into
@@ -40,6 +40,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/data"
 	"graven/cmd/graven/internal/demo"
+	"graven/cmd/graven/internal/retentioncmd"
 	"graven/cmd/graven/internal/serve"
 	"graven/cmd/graven/internal/sqlcmd"
 	"graven/cmd/graven/internal/trust"
@@ -92,10 +93,10 @@ Graven's source or package documentation.
 
 Exit codes:
 
-  0  success                                4  permission denied
+  0  success                                4  denied, retained, or a data key is missing
   1  verification failed, or damage found   5  locked, disk full or otherwise unavailable
   2  usage error                            6  already exists, or a conflict
-  3  not found                              7  any other error
+  3  not found, or erased                   7  any other error
   130 (interrupted) and 143 (terminated): every acknowledged write is durable
 
 A setting is taken from its flag, else from its environment variable, else from a TOML file (see
@@ -133,7 +134,8 @@ func rootCommand(a *cli.App) *cobra.Command {
 	cli.AddConfigFlags(root.PersistentFlags())
 	commands := map[string]*cobra.Command{}
 	for _, c := range slices.Concat(
-		admin.Commands(a), data.Commands(a), sqlcmd.Commands(a), trust.Commands(a), serve.Commands(a), demo.Commands(a, run),
+		admin.Commands(a), data.Commands(a), sqlcmd.Commands(a), trust.Commands(a), retentioncmd.Commands(a),
+		serve.Commands(a), demo.Commands(a, run),
 	) {
 		c.DisableFlagsInUseLine = true
 		root.AddCommand(c)
@@ -150,6 +152,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	group("trees", "Directories of files:", "import", "export")
 	group("log", "The log:", "log", "show")
 	group("trust", "Proofs and maintenance:", "prove", "verify", "check", "audit", "rebuild", "snapshot", "reads", "demo")
+	group("retention", "Retention and erasure:", "retention", "hold", "shred", "keyring")
 	group("copies", "Backups and copies:", "backup", "restore", "adopt", "repair", "sync")
 	group("network", "Network services:", "serve", "grant", "cluster", "signer", "witness", "mirror")
 	root.AddCommand(versionCommand(a), manCommand(a))

@@ -31,6 +31,7 @@ import (
 //	no-color = false
 //	signer-socket = "socket"  of the graven signer that has the vaults' signing keys
 //	passphrase-file = "pass"  opens the vaults' signing keys; new ones are encrypted with it
+//	master-key-file = "key"   protects the keyrings of encrypted values
 //	sql-read-committed = true for serve: SQL transactions get the isolation level that they ask for
 //
 // Instead of a store:
@@ -72,6 +73,8 @@ type Config struct {
 	LockWait time.Duration `koanf:"lock-wait"`
 	// PassphraseFile holds the passphrase of the vaults' signing keys; empty: a person is asked.
 	PassphraseFile string `koanf:"passphrase-file"`
+	// MasterKeyFile holds the secret that protects the vaults' keyrings.
+	MasterKeyFile string `koanf:"master-key-file"`
 	// SignerSocket is where a graven signer listens, for vaults whose keys are not in the store.
 	SignerSocket string `koanf:"signer-socket"`
 	NoColor      bool   `koanf:"no-color"`
@@ -80,7 +83,7 @@ type Config struct {
 }
 
 // Settings are the keys that may stand in a file.
-var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket", "sql-read-committed"}
+var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket", "master-key-file", "sql-read-committed"}
 
 // LoginFlags are the global flags for connecting and logging in to a server, each after a space.
 const LoginFlags = " token-file server-ca client-cert client-key"
@@ -112,6 +115,7 @@ func AddConfigFlags(f *pflag.FlagSet) {
 	f.Duration("lock-wait", 2*time.Second, "how long to wait for a store that another process has locked")
 	f.String("passphrase-file", "", "file with the passphrase that decrypts the vault's signing keys and encrypts new ones")
 	f.String("signer-socket", "", "socket of the graven signer process that holds the vault's signing keys")
+	f.String("master-key-file", "", "file with the 32 bytes that protect the keyring; see graven keyring")
 	f.String("server", "", "URL of a Graven server to use instead of a local store")
 	f.String("token-file", "", "file with the access token (or put the token itself in GRAVEN_TOKEN)")
 	f.String("server-ca", "", "PEM file with the certificate authorities to trust for the server")
@@ -249,7 +253,7 @@ func (c *Config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Prov
 			return Usage("settings file %s: a settings file inside a store cannot set \"store\"", name)
 		}
 	}
-	for _, key := range []string{"store", "sign", "passphrase-file", "signer-socket", "token-file", "server-ca", "client-cert", "client-key"} {
+	for _, key := range []string{"store", "sign", "passphrase-file", "signer-socket", "master-key-file", "token-file", "server-ca", "client-cert", "client-key"} {
 		if path := f.String(key); path != "" && !filepath.IsAbs(path) {
 			if err := f.Set(key, filepath.Join(filepath.Dir(name), path)); err != nil {
 				return err
@@ -265,6 +269,9 @@ func (c *Config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Prov
 // CoversAllVaults reports whether a command works on every vault unless one is chosen. For such a
 // command, an empty --vault overrides a setting and means all vaults.
 func CoversAllVaults(cmd *cobra.Command) bool {
+	if cmd.HasParent() && cmd.Parent().Name() == "keyring" {
+		return cmd.Name() != "status"
+	}
 	return cmd.Parent() == cmd.Root() && slices.Contains([]string{"check", "rebuild", "backup", "restore", "repair"}, cmd.Name())
 }
 
@@ -286,6 +293,7 @@ func Must(err error) {
 // onFiles are commands that work on the files of a store, and so on its machine alone.
 var onFiles = []string{
 	"init", "check", "rebuild", "repair", "backup", "restore", "adopt", "serve", "policy", "snapshot verify",
+	"keyring backup", "keyring restore", "keyring forget", "keyring rotate",
 }
 
 // CheckServer refuses what cannot be done over a network.

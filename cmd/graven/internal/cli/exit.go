@@ -26,8 +26,8 @@ const (
 	ExitOK          = iota
 	ExitDamage      // verification failed, or damage was found
 	ExitUsage       // wrong use: the command line, the settings, a value over its limit
-	ExitNotFound    // no such store, vault, key, record, file
-	ExitDenied      // no permission, or read-only
+	ExitNotFound    // no such store, vault, key, record, file; or an erased value
+	ExitDenied      // no permission, read-only, under retention, or without the data key
 	ExitUnavailable // locked, disk full, poisoned: try again later
 	ExitConflict    // it exists already, or an idempotency id was used for something else
 	ExitOther
@@ -77,8 +77,8 @@ func Code(err error) int {
 		{ExitUsage, []error{graven.ErrLimit, graven.ErrInvalid}},
 		{ExitUnavailable, []error{graven.ErrLocked, graven.ErrBusy, graven.ErrFull, graven.ErrPoisoned, graven.ErrUnfinished, graven.ErrInterrupted, syscall.ENOSPC}},
 		{ExitConflict, []error{graven.ErrConflict, graven.ErrStoreExists, graven.ErrNotEmpty, graven.ErrVaultExists, fs.ErrExist}},
-		{ExitDenied, []error{graven.ErrDenied, graven.ErrReadOnly, fs.ErrPermission, syscall.EROFS}},
-		{ExitNotFound, []error{graven.ErrNoStore, graven.ErrNoVault, graven.ErrNotFound, graven.ErrFuture, fs.ErrNotExist, syscall.ENOTDIR}},
+		{ExitDenied, []error{graven.ErrDenied, graven.ErrReadOnly, graven.ErrNoKey, fs.ErrPermission, syscall.EROFS}},
+		{ExitNotFound, []error{graven.ErrNoStore, graven.ErrNoVault, graven.ErrNotFound, graven.ErrErased, graven.ErrFuture, fs.ErrNotExist, syscall.ENOTDIR}},
 	} {
 		for _, e := range row.errors {
 			if errors.Is(err, e) {
@@ -130,6 +130,9 @@ func (a *App) Hint(err error) string {
 	var advised *advisedError
 	var conflict *graven.ConflictError
 	var fork *client.ForkError
+	if hint, is := retentionHint(err); is {
+		return hint
+	}
 	switch {
 	case isWriteOnceRefusal(err): // first, because a server's refusal comes with advice about grants
 		return "Nothing was written. A write-once key cannot be changed or deleted. Store the new value under another key."

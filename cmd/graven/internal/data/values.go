@@ -44,8 +44,14 @@ func (v *idValue) Set(s string) error {
 	return nil
 }
 
+// filingFlags are the retention class and the data subject of the values that a verb writes.
+func filingFlags(cmd *cobra.Command, f *target.Filing) {
+	cmd.Flags().StringVar(&f.Class, "class", "", "retention class of what is written; see graven retention")
+	cmd.Flags().StringVar(&f.DataSubject, "data-subject", "", "whom the data is about, so that graven shred can erase it; the class must be encrypted")
+}
+
 // stage reads a value from FILE or standard input and commits it.
-func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, add func(target.Transaction, target.Content)) error {
+func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, f target.Filing, add func(target.Transaction, target.Content)) error {
 	in, err := a.Input(ctx, argv, i)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w; give the value as a file or on standard input (echo TEXT | graven …)", err)
@@ -55,11 +61,11 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, add
 	}
 	defer in.Close()
 	return target.WithLedger(ctx, a, false, func(v target.Ledger) error {
-		c, err := v.Stage(ctx, in, "")
+		c, err := v.Stage(ctx, in, f.Class)
 		if err != nil {
 			return err
 		}
-		tx, err := v.Begin(id, target.Filing{})
+		tx, err := v.Begin(id, f)
 		if err != nil {
 			c.Discard()
 			return err
@@ -104,16 +110,18 @@ func (c *condFlags) cond() (*record.Cond, error) {
 func putCommand(a *cli.App) *cobra.Command {
 	var media, id string
 	var only condFlags
+	var filing target.Filing
 	cmd := &cobra.Command{
-		Use:   "put KEY [FILE|-] [--if-absent | --if-seq N] [--id ID]",
+		Use:   "put KEY [FILE|-] [--if-absent | --if-seq N] [--id ID] [--class CLASS [--data-subject SUBJECT]]",
 		Short: "Store a file or standard input under a key",
 		Long: "Set KEY to the contents of FILE, or of standard input. The value can have any length. It is durable\n" +
 			"and signed once the receipt is printed:\n\n" +
 			"  seq=N size=N root=BASE64\n\n" +
 			"seq is the number of the record that was written, size is the number of records in the log, and root\n" +
 			"is the Merkle root hash over those records.",
-		Example: "  graven put notes/today notes.txt --type text/plain --actor alice\n  date | graven put now",
-		Args:    cli.Args(cobra.RangeArgs(1, 2)),
+		Example: "  graven put notes/today notes.txt --type text/plain --actor alice\n  date | graven put now\n" +
+			"  graven put t/1 trade.json --class trades --data-subject c-4711",
+		Args: cli.Args(cobra.RangeArgs(1, 2)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			key, err := cli.ParseKey(argv[0])
 			if err != nil {
@@ -123,7 +131,7 @@ func putCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return stage(cmd.Context(), a, argv, 1, id, func(tx target.Transaction, c target.Content) {
+			return stage(cmd.Context(), a, argv, 1, id, filing, func(tx target.Transaction, c target.Content) {
 				tx.Put(key, c, graven.PutOptions{Type: media, If: cond})
 			})
 		},
@@ -131,24 +139,27 @@ func putCommand(a *cli.App) *cobra.Command {
 	only.add(cmd)
 	cmd.Flags().StringVar(&media, "type", "", "media type of the value, up to 255 bytes")
 	idFlag(cmd, &id)
+	filingFlags(cmd, &filing)
 	return cmd
 }
 
 func appendCommand(a *cli.App) *cobra.Command {
+	var filing target.Filing
 	var media, id string
 	cmd := &cobra.Command{
-		Use:   "append [FILE|-]",
+		Use:   "append [FILE|-] [--class CLASS [--data-subject SUBJECT]]",
 		Short: "Store a value without a key",
 		Long: "Store the contents of FILE, or of standard input, without a key. To read the value back, pass the\n" +
 			"seq from the receipt to \"graven get --record\".",
 		Example: "  echo \"door opened\" | graven append --type text/plain",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			return stage(cmd.Context(), a, argv, 0, id, func(tx target.Transaction, c target.Content) { tx.Append(c, media) })
+			return stage(cmd.Context(), a, argv, 0, id, filing, func(tx target.Transaction, c target.Content) { tx.Append(c, media) })
 		},
 	}
 	cmd.Flags().StringVar(&media, "type", "", "media type of the value, up to 255 bytes")
 	idFlag(cmd, &id)
+	filingFlags(cmd, &filing)
 	return cmd
 }
 

@@ -36,7 +36,10 @@ func signerCommand(a *cli.App) *cobra.Command {
 			"that end in .skey.\n\n" +
 			"DIR/heads records the last checkpoint signed for each log. The signer signs only what is proven to\n" +
 			"be consistent with that checkpoint, so it refuses a vault that was rolled back and a second copy of\n" +
-			"a vault. Use graven signer accept to set the starting point for a new log or a restored vault.",
+			"a vault. Use graven signer accept to set the starting point for a new log or a restored vault.\n\n" +
+			"If DIR has the file master.key, made with \"openssl rand -hex 32\", the signer also supplies a master key\n" +
+			"for each vault's keyring; see \"graven keyring\". Keep a copy of that file: losing it loses the\n" +
+			"encrypted values.",
 		Example: "  graven signer --dir /var/lib/graven-signer --socket /run/graven-signer/socket --group graven &\n" +
 			"  graven serve --signer-socket /run/graven-signer/socket",
 		Args: cli.Args(cobra.NoArgs),

@@ -29,6 +29,9 @@ func serveTenants(ctx context.Context, a *cli.App, o *serveOptions) error {
 	if o.cluster != "" {
 		return cli.Usage("--tenants and --cluster cannot be used together yet: run a node for each tenant, or make each tenant a vault in one cluster")
 	}
+	if a.Conf.MasterKeyFile != "" {
+		return cli.Usage("--tenants does not support --master-key-file yet: each tenant's master key is stored unencrypted in its store")
+	}
 	if a.Conf.SignerSocket != "" || a.Conf.PassphraseFile != "" {
 		return cli.Usage("--tenants does not support --signer-socket or --passphrase-file yet: each tenant's signing keys are stored unencrypted in its store")
 	}

@@ -70,6 +70,10 @@ func WithVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.V
 		if err := checkRequiredKey(ctx, a, v); err != nil {
 			return err
 		}
+		if !readOnly {
+			warnOfClock(a, v)
+			warnOfUnusedMasterKey(a, v)
+		}
 		return fn(v)
 	})
 }

@@ -17,15 +17,20 @@ import (
 )
 
 // WithKeys adds to a store's options what opens encrypted signing keys and encrypts new ones, and
-// the signer that has those that are not there.
-func WithKeys(ctx context.Context, a *cli.App, o graven.Options) (graven.Options, error) {
+// the signer that has those that are not there. It also adds the master key of the keyrings.
+func WithKeys(ctx context.Context, a *cli.App, o graven.Options) (_ graven.Options, err error) {
+	var remote *signer.Client
 	if a.Conf.SignerSocket != "" {
-		o.Signer = signer.NewClient(a.Conf.SignerSocket)
+		remote = signer.NewClient(a.Conf.SignerSocket)
+		o.Signer = remote
+	}
+	if o.MasterKey, err = masterKeyOf(ctx, a, remote, o.ReadOnly); err != nil {
+		return o, err
 	}
 	if a.Conf.PassphraseFile == "" {
-		if !o.ReadOnly { // who reads is asked nothing
-			typed := &typedPassphrase{app: a, ctx: ctx}
-			o.OpenKey, o.SealKey = typed.openKey, typed.sealKey
+		typed := &typedPassphrase{app: a, ctx: ctx}
+		if o.OpenKey, o.SealKey = typed.openKey, typed.sealKey; o.ReadOnly {
+			o = ForReading(a, o)
 		}
 		return o, nil
 	}

@@ -25,6 +25,8 @@ func keyEncryptCommand(a *cli.App) *cobra.Command {
 			"--new-passphrase-file, else from --passphrase-file, else from a prompt. Keys that are already\n" +
 			"encrypted are first decrypted with --passphrase-file.\n\n" +
 			"After this, every command that writes needs the passphrase. Reading, verifying and backups do not.\n" +
+			"The passphrase also protects the keyring, unless a master key file or the signer does. Reading an\n" +
+			"encrypted value then needs it, and losing it loses those values.\n\n" +
 			"Keep the passphrase, or an unencrypted copy of the keys, in a safe place: if you lose both, you can\n" +
 			"no longer write to the vault.\n\n" +
 			"The unencrypted files are replaced, but not securely erased from the disk. To create keys that are\n" +

@@ -1,0 +1,37 @@
+package cli
+
+import (
+	"errors"
+	"strings"
+
+	"graven"
+)
+
+// retentionHint returns the advice for an error of retention or encryption. It replaces that for the error's general
+// kind, because neither a grant nor a signature helps. Refusals by the rules have no type that a server passes on.
+func retentionHint(err error) (hint string, is bool) {
+	text := err.Error()
+	denied := func(part string) bool { return errors.Is(err, graven.ErrDenied) && strings.Contains(text, part) }
+	switch {
+	case errors.Is(err, graven.ErrErased):
+		return "The value was destroyed on purpose, and its proofs still verify. To see who erased it and why, run graven show with that record.", true
+	case errors.Is(err, graven.ErrRetained):
+		return "See what keeps a value with: graven retention show KEY. See the legal holds with: graven hold list", true
+	case errors.Is(err, graven.ErrPassphrase) && strings.Contains(text, "master key"):
+		return "Encrypted values need the passphrase of the keyring. Give it with --passphrase-file FILE.", true
+	case errors.Is(err, graven.ErrNoKey) && strings.Contains(text, "external master key"):
+		return "Give the master key with --master-key-file FILE, or the signer that has it with --signer-socket FILE.", true
+	case errors.Is(err, graven.ErrNoKey) && strings.Contains(text, "restore"):
+		return "Restore the keyring with: graven keyring restore DIR", true
+	case errors.Is(err, graven.ErrClock), denied("policy set --retention"):
+		return "", true // the message says what to do
+	case denied("requires an override"):
+		return "Nothing was written. To make this change anyway, add: --override --reason TEXT", true
+	case denied("is in compliance mode"), denied("not among the officers"), denied("is closed, and"), denied("cannot be closed"),
+		denied("cannot be switched off"):
+		return "Nothing was written. See the rules with: graven retention list", true
+	case denied("cannot be shortened"), denied("already has the event"):
+		return "Nothing was written. See what keeps a value with: graven retention show KEY", true
+	}
+	return "", false
+}

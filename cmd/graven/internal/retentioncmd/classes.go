@@ -1,0 +1,221 @@
+package retentioncmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/record/retention"
+)
+
+const hostClockNote = "Periods are measured by the clock of the host that writes the vault."
+
+func retentionCommand(a *cli.App) *cobra.Command {
+	list := func(cmd *cobra.Command, _ []string) error { return listClasses(cmd.Context(), a) }
+	return withSubcommands(&cobra.Command{
+		Use:   "retention [list | set | show | extend | event | confirm-clock]",
+		Short: "Set how long values are kept, and whether they are encrypted",
+		Long: "Every write has a retention class, which --class names. A class says how long its values must be kept\n" +
+			"and whether they are encrypted. Nothing can be shredded or disposed of while a period or a legal\n" +
+			"hold covers it. See docs/retention.md.",
+		Example: "  graven retention set trades --keep 6y --mode compliance --encrypt\n" +
+			"  graven put t/1 trade.json --class trades --data-subject c-4711\n  graven retention show t/1",
+		Args: cli.Args(cobra.NoArgs),
+		RunE: list,
+	}, &cobra.Command{
+		Use:     "list",
+		Short:   "List the classes and their rules",
+		Long:    "List the classes that have rules, the number of legal holds, and the state of the clock and the keyring.",
+		Example: "  graven retention list\n  graven retention list -o json",
+		Args:    cli.Args(cobra.NoArgs),
+		RunE:    list,
+	}, setCommand(a), showCommand(a), extendCommand(a), eventCommand(a), confirmClockCommand(a))
+}
+
+// classFlags are the rules that retention set was given.
+type classFlags struct {
+	keep, mode, reason                              string
+	encrypt, fromEvent, close, noOfficers, override bool
+	officers                                        []string
+}
+
+func setCommand(a *cli.App) *cobra.Command {
+	var o classFlags
+	cmd := &cobra.Command{
+		Use: "set CLASS [--keep PERIOD] [--mode compliance|governance] [--encrypt] [--from-event] [--close] " +
+			"[--officer ACTOR]… [--no-officers] [--override --reason TEXT]",
+		Short: "Create a class, or change its rules",
+		Long: "Create a retention class, or change its rules. Rules that you do not name stay as they are. The period\n" +
+			"and the mode also apply to the values that the class already has. Encryption applies to new values.\n\n" +
+			"PERIOD has whole numbers with the units y, mo, w, d, h, m (minutes) and s, such as 6y or 1y6mo. It\n" +
+			"can also be \"unlimited\", or \"none\", which is the default.\n\n" +
+			"In compliance mode, nobody can shorten the period or leave the mode. In governance mode, which is the\n" +
+			"default, --override with a --reason can. If the class has officers, only they can override it.\n\n" +
+			"--encrypt and --close cannot be undone. The first class switches retention on for the vault, and\n" +
+			"Graven 0.1.0 then opens the vault read-only.",
+		Example: "  graven retention set trades --keep 6y --mode compliance --encrypt\n" +
+			"  graven retention set accounts --keep 5y --from-event --officer carol\n" +
+			"  graven retention set accounts --keep 3y --override --reason 'new schedule' --actor carol",
+		Args: cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			if err := retention.CheckClassName(argv[0]); err != nil {
+				return cli.Usage("%w", err)
+			}
+			if o.override && strings.TrimSpace(o.reason) == "" {
+				return cli.Usage("--override requires --reason TEXT")
+			}
+			if o.noOfficers && len(o.officers) > 0 {
+				return cli.Usage("--officer and --no-officers cannot be used together")
+			}
+			return change(cmd.Context(), a, o.reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+				by.Override = o.override
+				return setClass(ctx, a, m, argv[0], by, func(c *retention.Class) error { return o.apply(cmd.Flags(), c) })
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.keep, "keep", "", "how long values must be kept, such as 6y, 90d, unlimited or none")
+	f.StringVar(&o.mode, "mode", "", "who can shorten the period: compliance (nobody) or governance (an override)")
+	f.BoolVar(&o.encrypt, "encrypt", false, "encrypt new values, so that they can be shredded")
+	f.BoolVar(&o.fromEvent, "from-event", false, "start the period with graven retention event instead of with the write")
+	f.BoolVar(&o.close, "close", false, "accept no more values in this class, permanently")
+	f.StringArrayVar(&o.officers, "officer", nil, "an actor who may override governance mode; repeat it to name all of them")
+	f.BoolVar(&o.noOfficers, "no-officers", false, "let any actor override governance mode again")
+	f.BoolVar(&o.override, "override", false, "allow a change that weakens a class in governance mode")
+	reasonFlag(cmd, &o.reason)
+	return cmd
+}
+
+// apply changes the rules of c that the command line names.
+func (o *classFlags) apply(flags *pflag.FlagSet, c *retention.Class) (err error) {
+	if flags.Changed("keep") {
+		if c.Keep, err = retention.ParsePeriod(o.keep); err != nil {
+			return cli.Usage("--keep: %w", err)
+		}
+	}
+	if flags.Changed("mode") {
+		c.Mode = retention.Mode(o.mode)
+	}
+	if flags.Changed("encrypt") {
+		c.Encrypt = o.encrypt
+	}
+	if flags.Changed("from-event") {
+		c.FromEvent = o.fromEvent
+	}
+	if flags.Changed("close") {
+		c.Closed = o.close
+	}
+	if o.noOfficers || len(o.officers) > 0 {
+		c.Officers = slices.Compact(slices.Sorted(slices.Values(o.officers)))
+	}
+	if err := c.Check(); err != nil {
+		return cli.Usage("%w", err)
+	}
+	return nil
+}
+
+func setClass(ctx context.Context, a *cli.App, m retention.Manager, name string, by retention.Change, amend func(*retention.Class) error) (uint64, error) {
+	o, err := m.Overview(ctx)
+	if err != nil {
+		return 0, err
+	}
+	before := retention.Class{Name: name, Mode: retention.Governance}
+	i := slices.IndexFunc(o.Classes, func(c retention.Class) bool { return c.Name == name })
+	if i >= 0 {
+		before = o.Classes[i]
+	}
+	c := before
+	if err := amend(&c); err != nil {
+		return 0, err
+	}
+	if i >= 0 && reflect.DeepEqual(c, before) {
+		a.Talk("Class %s already has these rules, so nothing was written: %s.", name, describeClass(c))
+		return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
+	}
+	seq, err := m.SetClass(ctx, c, by)
+	if err != nil {
+		return 0, err
+	}
+	a.Talk("Class %s: %s.", name, describeClass(c))
+	if c.Expires() {
+		a.Talk(hostClockNote)
+	}
+	if len(o.Classes) == 0 {
+		a.Talk("note: retention is now switched on for this vault, so Graven 0.1.0 opens it read-only")
+	}
+	if c.Encrypt && !before.Encrypt {
+		a.Talk("The data keys are in the vault's keyring, which graven backup does not copy. Losing the keyring loses the\n" +
+			"encrypted values, so back it up after you write: graven keyring backup DIR")
+	}
+	return seq, nil
+}
+
+// describeClass says the rules of a class in words.
+func describeClass(c retention.Class) string {
+	var period string
+	switch {
+	case c.Keep.Unlimited:
+		period = "kept without a limit"
+	case c.FromEvent && c.Keep.IsZero():
+		period = "kept until an event"
+	case c.FromEvent:
+		period = "kept for " + c.Keep.Words() + " after an event"
+	case c.Keep.IsZero():
+		period = "no retention period"
+	default:
+		period = "kept for " + c.Keep.Words() + " after the write"
+	}
+	parts := []string{period, string(c.Mode) + " mode", "not encrypted"}
+	if c.Encrypt {
+		parts[2] = "encrypted"
+	}
+	if c.Closed {
+		parts = append(parts, "closed")
+	}
+	if len(c.Officers) > 0 {
+		parts = append(parts, "officers: "+strings.Join(c.Officers, ", "))
+	}
+	return cli.OneLine(strings.Join(parts, ", "))
+}
+
+func listClasses(ctx context.Context, a *cli.App) error {
+	return read(ctx, a, func(m retention.Manager) error {
+		o, err := m.Overview(ctx)
+		if err != nil {
+			return err
+		}
+		if o.Classes == nil {
+			o.Classes = []retention.Class{}
+		}
+		return a.Print(o, func(w io.Writer) {
+			for _, c := range o.Classes {
+				field(w, "class", "%s: %s", c.Name, describeClass(c))
+			}
+			if len(o.Classes) == 0 {
+				field(w, "class", "none has rules; create one with: graven retention set CLASS --keep PERIOD")
+			}
+			field(w, "holds", "%d", o.Holds)
+			field(w, "clock", "%s, by the %s's clock", formatTime(o.Now), o.Clock)
+			field(w, "keyring", "%s", describeKeyring(o.Keyring))
+			printWarnings(w, o.Warnings)
+		})
+	})
+}
+
+// field writes one labelled line, as graven status does.
+func field(w io.Writer, label, format string, args ...any) {
+	fmt.Fprintf(w, "%-10s %s\n", label, cli.OneLine(fmt.Sprintf(format, args...)))
+}
+
+func printWarnings(w io.Writer, warnings []string) {
+	for _, text := range warnings {
+		field(w, "warning", "%s", text)
+	}
+}

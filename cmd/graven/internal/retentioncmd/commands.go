@@ -1,0 +1,106 @@
+// Package retentioncmd implements the commands for retention classes, legal holds, erasure and the keyring.
+//
+// They are written against [retention.Manager], so they work on a local store and through a server alike. Only the
+// commands that copy or rewrite the keyring need the store's files.
+//
+// A command that changes something prints its receipt on standard output, and what the change means on standard error.
+package retentioncmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// Commands returns the top-level commands of this package, which run with a's streams and settings.
+func Commands(a *cli.App) []*cobra.Command {
+	return []*cobra.Command{retentionCommand(a), holdCommand(a), shredCommand(a), keyringCommand(a)}
+}
+
+func withSubcommands(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
+	for _, c := range subcommands {
+		c.DisableFlagsInUseLine = true
+		cmd.AddCommand(c)
+	}
+	return cmd
+}
+
+func reasonFlag(cmd *cobra.Command, reason *string) {
+	cmd.Flags().StringVar(reason, "reason", "", "why you make this change; it is stored in clear text, permanently")
+}
+
+// author returns a change by the actor of the settings, with its signature if there is a key.
+func author(a *cli.App, v target.Ledger, reason string) (retention.Change, error) {
+	if _, local := v.(target.Stored); !local {
+		_, err := v.Begin("", target.Filing{}) // a server refuses --actor and --sign
+		return retention.Change{Reason: reason}, err
+	}
+	var tx graven.Tx
+	err := a.Author(&tx)
+	return retention.Change{Actor: tx.Actor, Sign: tx.Sign, Reason: reason}, err
+}
+
+// changeFunc makes one change and returns its record, or 0 if there was nothing to change.
+type changeFunc func(ctx context.Context, m retention.Manager, by retention.Change) (seq uint64, err error)
+
+// change runs fn on the chosen vault and prints the receipt. An interrupt does not reach into fn.
+func change(ctx context.Context, a *cli.App, reason string, fn changeFunc) error {
+	return target.WithLedger(ctx, a, false, func(v target.Ledger) error {
+		by, err := author(a, v, reason)
+		if err != nil {
+			return err
+		}
+		seq, err := fn(context.WithoutCancel(ctx), v.Retention(), by)
+		if err != nil || seq == 0 {
+			return err
+		}
+		r, err := receipt(a, v.View(), seq)
+		if err != nil {
+			return fmt.Errorf("record %d is durable, but: %w", seq, err)
+		}
+		return a.Receipt(r)
+	})
+}
+
+// receipt describes a record under the checkpoint of w.
+func receipt(a *cli.App, w target.View, seq uint64) (*graven.Receipt, error) {
+	r := &graven.Receipt{Seq: seq, Size: w.Size(), Root: w.Head().Root, Checkpoint: w.Checkpoint()}
+	if !a.JSON() {
+		return r, nil
+	}
+	line, err := w.Record(seq)
+	if errors.Is(err, graven.ErrDenied) {
+		return r, nil // a caller may be allowed to make the change, but not to read the log
+	}
+	if err != nil {
+		return nil, err
+	}
+	frame, err := record.ParseFrame(line)
+	if err != nil {
+		return nil, err
+	}
+	r.Time = frame.Time
+	r.Commit, err = w.Record(r.Size - 1)
+	return r, err
+}
+
+// read runs fn on the chosen vault without locking it.
+func read(ctx context.Context, a *cli.App, fn func(retention.Manager) error) error {
+	return target.WithLedgerAt(ctx, a, "", func(v target.Ledger, _ target.View) error { return fn(v.Retention()) })
+}
+
+// notFound gives an error about a missing class, hold or data subject advice that is not about keys.
+func notFound(err error, hint string) error {
+	if errors.Is(err, graven.ErrNotFound) {
+		return cli.WithHint(err, hint)
+	}
+	return err
+}

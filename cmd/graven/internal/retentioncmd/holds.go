@@ -1,0 +1,221 @@
+package retentioncmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/proof"
+	"graven/record"
+	"graven/record/retention"
+)
+
+func holdCommand(a *cli.App) *cobra.Command {
+	return withSubcommands(&cobra.Command{
+		Use:   "hold [list | place | release]",
+		Short: "Place, release and prove legal holds",
+		Long: "A legal hold keeps values from being shredded or disposed of until it is released, even after their\n" +
+			"period has ended. Each hold belongs to a matter, such as a lawsuit. Any number of matters can cover\n" +
+			"the same value. Placing and releasing are records with an actor and a reason.",
+		Example: "  graven hold place case-17 --prefix t/ --reason 'subpoena of 3 May'\n  graven hold list\n" +
+			"  graven hold release case-17 --reason settled",
+		Args:        cli.Args(cobra.NoArgs),
+		Annotations: cli.CSVAnnotation(),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return listHolds(cmd.Context(), a, "", "") },
+	}, holdListCommand(a), placeCommand(a), releaseCommand(a))
+}
+
+// checkHold refuses a bad matter or a missing reason before the store is opened.
+func checkHold(matter, reason string) error {
+	if err := retention.CheckMatter(matter); err != nil {
+		return cli.Usage("%w", err)
+	}
+	if strings.TrimSpace(reason) == "" {
+		return cli.Usage("--reason TEXT is missing: placing and releasing a legal hold each require one")
+	}
+	return nil
+}
+
+func placeCommand(a *cli.App) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "place MATTER (" + scopeSynopsis + ") --reason TEXT",
+		Short: "Place a legal hold",
+		Long: "Keep the selected values, present and future, until MATTER is released. Run the command again to add\n" +
+			"another selection to the same matter.\n\n" +
+			"The matter and the reason are stored in clear text and can never be erased, so keep personal data out\n" +
+			"of them. Of a data subject, only a pseudonym is stored.",
+		Example: "  graven hold place case-17 --prefix t/ --reason 'subpoena of 3 May'\n" +
+			"  graven hold place case-17 --data-subject c-4711 --reason 'named in the complaint'",
+		Args: cli.Args(cobra.ExactArgs(1)),
+	}
+	scope := addScopeFlags(cmd)
+	reasonFlag(cmd, &reason)
+	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
+		s, err := scope.required()
+		if err == nil {
+			err = checkHold(argv[0], reason)
+		}
+		if err != nil {
+			return err
+		}
+		return change(cmd.Context(), a, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			seq, err := m.PlaceHold(ctx, argv[0], s, by)
+			if err == nil {
+				a.Talk("The legal hold %q covers %s until it is released.", argv[0], cli.OneLine(s.String()))
+			}
+			return seq, notFound(err, scopeHint)
+		})
+	}
+	return cmd
+}
+
+func releaseCommand(a *cli.App) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "release MATTER [" + scopeSynopsis + "] --reason TEXT",
+		Short: "Release a legal hold",
+		Long: "Release every hold of MATTER. With a selection, release only the hold that was placed with the same\n" +
+			"selection. Periods and the holds of other matters still apply.",
+		Example: "  graven hold release case-17 --reason settled\n  graven hold release case-17 --prefix t/ --reason 'out of scope'",
+		Args:    cli.Args(cobra.ExactArgs(1)),
+	}
+	scope := addScopeFlags(cmd)
+	cmd.Flags().Lookup("all").Usage = "select the hold that was placed with --all"
+	reasonFlag(cmd, &reason)
+	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
+		s, err := scope.optional()
+		if err == nil {
+			err = checkHold(argv[0], reason)
+		}
+		if err != nil {
+			return err
+		}
+		return change(cmd.Context(), a, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			seq, err := m.ReleaseHold(ctx, argv[0], s, by)
+			if err == nil && s == nil {
+				a.Talk("The legal hold %q is released.", argv[0])
+			} else if err == nil {
+				a.Talk("The legal hold %q is released for %s.", argv[0], cli.OneLine(s.String()))
+			}
+			return seq, notFound(err, "See the holds that are in force with: graven hold list. To release all of a matter, give no selection.")
+		})
+	}
+	return cmd
+}
+
+func holdListCommand(a *cli.App) *cobra.Command {
+	var at, file string
+	cmd := &cobra.Command{
+		Use:   "list [--at AT] [--prove FILE]",
+		Short: "List the legal holds, now or at a point in the past",
+		Long: "List the legal holds that are in force, or that were at AT. The columns are the seq and the time of the\n" +
+			"record that placed the hold, the matter, what it covers, the actor and the reason.\n\n" +
+			"--prove also writes a proof that this list is complete. It shows that a hold did or did not exist at\n" +
+			"that point, and anyone can check it with \"graven verify\". The proof and the list are then about a\n" +
+			"commit: the one that made record AT durable, or the last one at or before the time AT.",
+		Example: "  graven hold list\n  graven hold list --at 2026-11-21 --prove holds.proof\n" +
+			"  graven verify holds.proof --vkey @ledger.vkey",
+		Args:        cli.Args(cobra.NoArgs),
+		Annotations: cli.CSVAnnotation(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := cli.RefuseEmpty(cmd, "prove"); err != nil {
+				return err
+			}
+			return listHolds(cmd.Context(), a, at, file)
+		},
+	}
+	cli.AtFlag(cmd, &at)
+	cmd.Flags().StringVar(&file, "prove", "", "write a proof of the list to this `FILE`")
+	return cmd
+}
+
+func listHolds(ctx context.Context, a *cli.App, at, file string) error {
+	l := a.Listing("seq", "time", "matter", "scope", "value", "actor", "reason")
+	return l.End(target.WithLedgerAt(ctx, a, at, func(v target.Ledger, w target.View) (err error) {
+		seq := w.Seq()
+		if file != "" {
+			if seq, err = proveHolds(ctx, a, v, w, at, file); err != nil {
+				return err
+			}
+		}
+		var holds []retention.Hold
+		if seq > 0 { // Holds takes 0 for now
+			if holds, err = v.Retention().Holds(ctx, seq); err != nil {
+				return err
+			}
+		}
+		if len(holds) == 0 {
+			a.Talk("No legal hold is in force as of record %d.", seq)
+		}
+		for _, h := range holds {
+			if err := l.Print(h, func(o io.Writer) {
+				text := fmt.Sprintf("%s  %v  %s: %s", h.Matter, h.Scope, cli.FormatActor(h.Actor), h.Reason)
+				fmt.Fprintf(o, "%-8d %s  %s\n", h.Seq, formatTime(h.Time), cli.OneLine(text))
+			}, h.Seq, cli.FormatTime(h.Time), h.Matter, h.Scope.Kind, h.Scope.Value, h.Actor, h.Reason); err != nil {
+				return err
+			}
+		}
+		return nil
+	}))
+}
+
+// proveHolds writes the proof of the holds at the position of w, and returns the commit that it is about.
+func proveHolds(ctx context.Context, a *cli.App, v target.Ledger, w target.View, at, file string) (seq uint64, err error) {
+	subject, newest := record.RangeSubject{Space: record.SpaceSystem, Prefix: []byte(retention.HoldPrefix)}, v.View()
+	switch {
+	case at == "":
+	case cli.AllDigits(at):
+		subject.At, err = commitOf(newest, w.Seq())
+	case w.Seq() == newest.Seq():
+		a.Talk("No record is later than %s: the proof is about the current state, and not about that time.", cli.OneLine(at))
+	default:
+		subject.Time, err = cli.ParseTime(at, a.Now)
+		subject.Time = subject.Time.UTC().Round(0)
+	}
+	if err != nil {
+		return 0, err
+	}
+	text, err := newest.Prove("list:" + subject.Format())
+	if errors.Is(err, graven.ErrNotFound) {
+		return 0, cli.WithHint(err, "Choose a point after the vault's first commit.")
+	}
+	if err != nil {
+		return 0, err
+	}
+	verifier, err := proof.NewVerifier(v.VKeys()[0])
+	if err != nil {
+		return 0, err
+	}
+	r, err := verifier.Verify(text)
+	if err != nil {
+		return 0, err
+	}
+	if err := cli.WriteFile(ctx, file, cli.BytesTo(text)); err != nil {
+		return 0, err
+	}
+	a.Talk("%s: %d bytes; verify it with: graven verify %s --vkey @FILE --subject %s", cli.OneLine(file), len(text), cli.Quote(cli.OneLine(file)), cli.Quote(r.Subject()))
+	commit, _ := r.Commit() // every list proof has one
+	return commit.Seq, nil
+}
+
+// commitOf returns the commit that made a record durable.
+func commitOf(w target.View, seq uint64) (uint64, error) {
+	for ; seq < w.Seq(); seq++ {
+		line, err := w.Record(seq)
+		if err != nil {
+			return 0, err
+		}
+		if f, err := record.ParseFrame(line); err != nil || f.Kind == record.KindCommit {
+			return seq, err
+		}
+	}
+	return seq, nil
+}

@@ -1,0 +1,112 @@
+package retentioncmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/record/retention"
+)
+
+// What protects a master key, as [retention.Keyring] names it.
+const (
+	byFile       = "file"
+	byPassphrase = "passphrase"
+	byExternal   = "external"
+)
+
+func keyringCommand(a *cli.App) *cobra.Command {
+	status := func(cmd *cobra.Command, _ []string) error { return keyringStatus(cmd.Context(), a) }
+	return withSubcommands(&cobra.Command{
+		Use:   "keyring [status | backup DIR | restore DIR | forget DIR | rotate]",
+		Short: "Back up, restore and protect the data keys of encrypted values",
+		Long: "The keyring holds the data keys of a vault's encrypted values. It is in meta/keys/data in the vault's\n" +
+			"folder, outside the ledger, so that a key can be destroyed. Ledger backups and mirrors do not have it.\n" +
+			"Losing the keyring loses the encrypted values.\n\n" +
+			"A master key wraps the data keys. A new keyring protects it with the first of these that is given:\n\n" +
+			"  --master-key-file FILE   32 bytes as hex, base64 or raw: openssl rand -hex 32\n" +
+			"  --signer-socket FILE     a signer that has the file master.key in its directory\n" +
+			"  --passphrase-file FILE   the passphrase of the signing keys\n" +
+			"  none of them             only the permissions of its file\n\n" +
+			"\"graven keyring rotate\" changes the protection of an existing keyring.",
+		Example: "  graven keyring backup /mnt/keys/ledger\n  graven keyring status",
+		Args:    cli.Args(cobra.NoArgs),
+		RunE:    status,
+	}, &cobra.Command{
+		Use:     "status",
+		Short:   "Show the keyring's protection and its backups",
+		Long:    "Show what protects the master key of the vault's keyring, and which backups of the keyring are known.",
+		Example: "  graven keyring status\n  graven keyring status --vault finance -o json",
+		Args:    cli.Args(cobra.NoArgs),
+		RunE:    status,
+	}, keyringBackupCommand(a), keyringRestoreCommand(a), keyringForgetCommand(a), rotateCommand(a))
+}
+
+func describeKeyring(k retention.Keyring) string {
+	if k.Files == 0 && k.Master == "" {
+		return "none on this machine"
+	}
+	return fmt.Sprintf("%s of data keys, %d without a backup", cli.CountOf(k.Files, "file"), k.Unbacked)
+}
+
+func describeMaster(how string) string {
+	switch how {
+	case byFile:
+		return "protected only by the permissions of its file"
+	case byPassphrase:
+		return "protected by a passphrase"
+	case byExternal:
+		return "protected by a master key file or the signer"
+	}
+	return "missing"
+}
+
+func keyringStatus(ctx context.Context, a *cli.App) error {
+	return read(ctx, a, func(m retention.Manager) error {
+		o, err := m.Overview(ctx)
+		if err != nil {
+			return err
+		}
+		k := o.Keyring
+		out := struct {
+			Vault string `json:"vault"`
+			retention.Keyring
+			Warnings []string `json:"warnings,omitempty"`
+		}{a.Conf.Vault, k, o.Warnings}
+		if k.Files == 0 && encrypts(o) {
+			out.Warnings = append(out.Warnings, `the vault has encrypted classes, but no keyring here; run "graven keyring restore DIR"`)
+		}
+		if k.Master != "" && k.Master != byExternal && a.Conf.MasterKeyFile != "" && a.Conf.Server == "" {
+			out.Warnings = append(out.Warnings, `--master-key-file does not protect this keyring yet; run "graven keyring rotate --new-master-key-file FILE"`)
+		}
+		return a.Print(out, func(w io.Writer) {
+			field(w, "keyring", "%s", describeKeyring(k))
+			if k.Files > 0 || k.Master != "" {
+				field(w, "master key", "%s", describeMaster(k.Master))
+			}
+			for _, b := range k.Backups {
+				stale := ""
+				if b.Shredded < k.Shredded {
+					stale = "; it may still have shredded keys, so back up to it again"
+				}
+				field(w, "backup", "%s: %s at %s%s", b.Name, cli.CountOf(b.Files, "file"), formatTime(b.Time), stale)
+			}
+			if k.Rotated < k.Shredded {
+				field(w, "pending", "the master key has not been rotated since record %d shredded keys", k.Shredded)
+			}
+			printWarnings(w, out.Warnings)
+		})
+	})
+}
+
+func encrypts(o *retention.Overview) bool {
+	for _, c := range o.Classes {
+		if c.Encrypt {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,245 @@
+package retentioncmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/local"
+)
+
+// keyrings runs one command on the keyring of the chosen vault, or else of every vault.
+type keyrings struct {
+	a       *cli.App
+	options graven.Options
+}
+
+// newKeyrings reads the passphrase and the master key once for all vaults. The store is opened for reading, so the
+// commands also work on mirrors, restored vaults and cluster nodes.
+func newKeyrings(ctx context.Context, a *cli.App) (*keyrings, error) {
+	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait})
+	return &keyrings{a, target.ForReading(a, o)}, err
+}
+
+// with opens one vault. The store is opened once for each, so that memory does not grow with their number.
+func (k *keyrings) with(ctx context.Context, name string, o graven.Options, fn func(*graven.Vault) error) (err error) {
+	s, err := target.OpenWith(ctx, k.a, o)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	v, err := s.Vault(ctx, name)
+	if err != nil {
+		return err
+	}
+	return fn(v)
+}
+
+// exclusively is with for a command that rewrites the keyring. It holds the store's lock, and opens no vault under it,
+// because a cluster node's vaults must not be opened for writing.
+func (k *keyrings) exclusively(ctx context.Context, name string, o graven.Options, fn func(*graven.Vault) error) (err error) {
+	// A reader recovers the vault after a crash, but only while the lock is free.
+	if err := k.with(ctx, name, o, func(*graven.Vault) error { return nil }); err != nil {
+		return err
+	}
+	lock, err := local.Open(ctx, k.a.Conf.Store, graven.Options{LockWait: o.LockWait})
+	if errors.Is(err, graven.ErrLocked) {
+		return cli.WithHint(err, "Stop that process first, or wait for it to end (--lock-wait sets how long).")
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	return k.with(ctx, name, o, fn)
+}
+
+// each calls fn with the name of each vault. A failure in one vault does not stop the others.
+func (k *keyrings) each(ctx context.Context, fn func(name string) error) error {
+	conf := &k.a.Conf
+	names, err := target.Vaults(ctx, k.a)
+	if err != nil {
+		return err
+	}
+	if conf.VaultGiven {
+		if left := slices.DeleteFunc(names, func(name string) bool { return name == conf.Vault }); len(left) > 0 && !conf.VaultFlag {
+			k.a.Talk("note: %s selects vault %s and leaves out %s; to cover all vaults, pass --vault ''",
+				cli.OneLine(conf.VaultSetting), cli.OneLine(conf.Vault), strings.Join(left, ", "))
+		}
+		names = []string{conf.Vault}
+	}
+	var errs []error
+	for _, name := range names {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := fn(name); err != nil {
+			errs = append(errs, fmt.Errorf("keyring of vault %q: %w", name, err))
+			if errors.Is(err, graven.ErrLocked) {
+				break
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// eachVault is each for a command that needs the vault open.
+func (k *keyrings) eachVault(ctx context.Context, fn func(*graven.Vault) error) error {
+	return k.each(ctx, func(name string) error { return k.with(ctx, name, k.options, fn) })
+}
+
+// dirCommand completes a command whose argument is the directory of a keyring backup. A backup is known by its
+// absolute path.
+func dirCommand(a *cli.App, cmd *cobra.Command, run func(k *keyrings, ctx context.Context, dir string) error) *cobra.Command {
+	cmd.Args = cli.Args(cobra.ExactArgs(1))
+	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
+		if argv[0] == "" || argv[0] == "-" {
+			return cli.Usage("DIR %q: expected the directory of a keyring backup", argv[0])
+		}
+		dir, err := filepath.Abs(argv[0])
+		if err != nil {
+			return err
+		}
+		k, err := newKeyrings(cmd.Context(), a)
+		if err != nil {
+			return err
+		}
+		return run(k, cmd.Context(), dir)
+	}
+	return cmd
+}
+
+func keyringBackupCommand(a *cli.App) *cobra.Command {
+	return dirCommand(a, &cobra.Command{
+		Use:   "backup DIR",
+		Short: "Back up the keyring of every vault",
+		Long: "Copy the keyring of every vault, or of --vault, to a folder in DIR that is named after the vault's id.\n" +
+			"The store can stay in use. New data keys are made as values are written, so back up the keyring after\n" +
+			"every \"graven backup\".\n\n" +
+			"An earlier backup in DIR is brought up to date, and so loses the keys that were shredded since. Keep\n" +
+			"DIR apart from the ledger's backups, on storage that allows files to be replaced.\n\n" +
+			"The master key is protected in the backup as it is in the store. Its passphrase, master key file or\n" +
+			"signer is needed to make the backup and to restore it.",
+		Example: "  graven backup /mnt/backup/ledger\n  graven keyring backup /mnt/keys/ledger",
+	}, (*keyrings).backup)
+}
+
+func (k *keyrings) backup(ctx context.Context, dir string) error {
+	if err := cli.WantDirectory("DIR", dir); err != nil {
+		return err
+	}
+	if err := cli.Outside("DIR", dir); err != nil {
+		return err
+	}
+	found, unprotected := false, false
+	err := k.eachVault(ctx, func(v *graven.Vault) error {
+		ring, err := v.Keyring().Describe()
+		if err != nil || ring.Files == 0 {
+			return err
+		}
+		found = true
+		done, err := local.BackupKeyring(ctx, v, dir)
+		if errors.Is(err, graven.ErrConflict) {
+			return cli.WithHint(err, "")
+		}
+		if err != nil {
+			return err
+		}
+		unprotected = unprotected || ring.Master == byFile
+		out := map[string]any{"vault": v.Name(), "id": v.ID().String(), "backup": done.Name, "files": done.Files, "master": ring.Master}
+		return k.a.Print(out, func(w io.Writer) {
+			fmt.Fprintf(w, "ok: vault %s, %s of data keys in %s\n", v.Name(), cli.CountOf(done.Files, "file"), cli.OneLine(dir))
+		})
+	})
+	if unprotected {
+		k.a.Talk("The master key in this backup is not protected: anyone who can read it and the ledger can read the encrypted values. " +
+			"To protect it, run graven keyring rotate with --new-master-key-file FILE or --to passphrase, and back up again.")
+	}
+	if err == nil && !found {
+		k.a.Talk("There is no keyring, so nothing was backed up. A vault gets one with its first encrypted class.")
+	}
+	return err
+}
+
+func keyringRestoreCommand(a *cli.App) *cobra.Command {
+	return dirCommand(a, &cobra.Command{
+		Use:   "restore DIR",
+		Short: "Add the data keys of a backup to the keyring of every vault",
+		Long: "Add the files of a keyring backup that the keyring lacks, or that are damaged in it. Nothing is removed,\n" +
+			"and keys that the ledger has shredded are left out. Without --vault, every vault is restored.\n\n" +
+			"Run it after \"graven restore\", before or after \"graven adopt\". It also gives a mirror the keys to read\n" +
+			"encrypted values. No other process may be writing to the store.",
+		Example: "  graven restore /mnt/backup/ledger --store ledger\n  graven keyring restore /mnt/keys/ledger --store ledger",
+	}, (*keyrings).restore)
+}
+
+func (k *keyrings) restore(ctx context.Context, dir string) error {
+	if _, err := os.Stat(dir); err != nil {
+		return err
+	}
+	found := false
+	restore := func(v *graven.Vault) error {
+		o, err := v.Retention().Overview(ctx)
+		if err != nil {
+			return err
+		}
+		if _, err := os.Stat(filepath.Join(dir, v.ID().String())); err != nil && !encrypts(o) {
+			return nil
+		}
+		found = true
+		added, err := local.RestoreKeyring(ctx, v, dir)
+		if err != nil {
+			return notFound(err, "Give the directory that graven keyring backup wrote. It has a folder for the id of each vault, which graven status shows.")
+		}
+		return k.a.Print(map[string]any{"vault": v.Name(), "id": v.ID().String(), "added": added}, func(w io.Writer) {
+			fmt.Fprintf(w, "ok: vault %s, %s of data keys added\n", v.Name(), cli.CountOf(added, "file"))
+		})
+	}
+	err := k.each(ctx, func(name string) error { return k.exclusively(ctx, name, k.options, restore) })
+	if err == nil && !found {
+		k.a.Talk("No vault has an encrypted class, so nothing was restored.")
+	}
+	return err
+}
+
+func keyringForgetCommand(a *cli.App) *cobra.Command {
+	return dirCommand(a, &cobra.Command{
+		Use:   "forget DIR",
+		Short: "Record that a backup of the keyring was destroyed",
+		Long: "Record that you have destroyed the keyring backup in DIR, so that erasure reports no longer list it as\n" +
+			"pending. This command deletes nothing. \"graven keyring status\" lists the known backups.",
+		Example: "  graven keyring forget /mnt/keys/old",
+	}, (*keyrings).forget)
+}
+
+func (k *keyrings) forget(ctx context.Context, dir string) error {
+	found := false
+	err := k.eachVault(ctx, func(v *graven.Vault) error {
+		if err := v.Keyring().ForgetBackup(dir); errors.Is(err, graven.ErrNotFound) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		found = true
+		folder := filepath.Join(dir, v.ID().String())
+		if _, err := os.Stat(folder); err == nil {
+			k.a.Talk("warning: %s still exists, and erasure reports will no longer name it; destroy it", cli.OneLine(folder))
+		}
+		return k.a.Print(map[string]any{"vault": v.Name(), "forgotten": dir}, func(w io.Writer) {
+			fmt.Fprintf(w, "ok: vault %s has forgotten the backup in %s\n", v.Name(), cli.OneLine(dir))
+		})
+	})
+	if err == nil && !found {
+		return cli.WithHint(fmt.Errorf("keyring backup %s: %w", dir, graven.ErrNotFound), "See the known backups with: graven keyring status")
+	}
+	return err
+}

@@ -1,0 +1,205 @@
+package retentioncmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/record/retention"
+)
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// formatEnd rounds up, so that a value is free at the time that is shown.
+func formatEnd(t time.Time) string { return formatTime(t.Add(time.Second - time.Nanosecond)) }
+
+func showCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show KEY",
+		Short: "Show until when a key's values are kept, and why",
+		Long: "Show each version of KEY, newest first: its class, whether it is encrypted, until when it must be kept,\n" +
+			"and every period and legal hold that covers it. For an erased version, show the record that erased it.",
+		Example: "  graven retention show t/1",
+		Args:    cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			key, err := cli.ParseKey(argv[0])
+			if err != nil {
+				return err
+			}
+			return read(cmd.Context(), a, func(m retention.Manager) error {
+				versions, err := m.Show(cmd.Context(), key)
+				if err != nil {
+					return err
+				}
+				for i, v := range versions {
+					item := struct {
+						Key string `json:"key"`
+						retention.Version
+					}{cli.FormatKey(key), v}
+					if err := a.Print(item, func(w io.Writer) {
+						if i > 0 {
+							fmt.Fprintln(w)
+						}
+						printVersion(w, v)
+					}); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+		},
+	}
+}
+
+func printVersion(w io.Writer, v retention.Version) {
+	field(w, "version", "%d, written by record %d at %s", v.N, v.Seq, formatTime(v.Written))
+	if v.DataKey == "" {
+		field(w, "class", "%s, not encrypted", v.Class)
+	} else {
+		field(w, "class", "%s, encrypted with data key %s", v.Class, v.DataKey)
+	}
+	if v.Pseudonym != "" {
+		field(w, "subject", "pseudonym %s", v.Pseudonym)
+	}
+	if v.Erased != nil {
+		field(w, "erased", "%v", v.Erased)
+		return
+	}
+	field(w, "kept", "%s", keptText(v))
+	for _, r := range v.Rules {
+		field(w, string(r.Kind), "%s", r.Text)
+	}
+}
+
+// keptText sums up the rules of a version.
+func keptText(v retention.Version) string {
+	isHold := func(r retention.Rule) bool { return r.Kind == retention.ByHold }
+	open := slices.ContainsFunc(v.Rules, func(r retention.Rule) bool { return !isHold(r) && r.Until.IsZero() })
+	held, end := slices.ContainsFunc(v.Rules, isHold), formatEnd(v.Until)+" by the host's clock"
+	switch {
+	case len(v.Rules) == 0:
+		return "no: neither a period nor a legal hold covers it"
+	case !v.Kept:
+		return "no longer: its period ended at " + end
+	case open:
+		return "without an end date"
+	case held && v.Until.IsZero():
+		return "until every legal hold is released"
+	case held:
+		return "until every legal hold is released, and at least until " + end
+	}
+	return "until " + end
+}
+
+func extendCommand(a *cli.App) *cobra.Command {
+	var until, reason string
+	cmd := &cobra.Command{
+		Use:   "extend (" + scopeSynopsis + ") --until DATE [--reason TEXT]",
+		Short: "Keep some values at least until a date",
+		Long: "Keep the selected values at least until DATE, whatever their class says. That includes values that are\n" +
+			"written later. DATE is a date (its end in UTC), a time, or a period from now such as 2y.\n\n" +
+			"Nobody can move that date closer again. To keep values for a time that is not known yet, use\n" +
+			"\"graven hold place\".",
+		Example: "  graven retention extend --key t/1 --until 2040-12-31\n  graven retention extend --prefix t/ --until 10y --reason 'tax audit'",
+		Args:    cli.Args(cobra.NoArgs),
+	}
+	scope := addScopeFlags(cmd)
+	cmd.Flags().StringVar(&until, "until", "", "a date (its end in UTC), a time, or a period from now")
+	reasonFlag(cmd, &reason)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		s, err := scope.required()
+		if err != nil {
+			return err
+		}
+		end, err := parseEnd(until, a.Now)
+		if err != nil {
+			return err
+		}
+		return change(cmd.Context(), a, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			seq, err := m.Extend(ctx, s, end, by)
+			if err == nil {
+				a.Talk("The values of %s are kept at least until %s.\n%s", cli.OneLine(s.String()), formatEnd(end), hostClockNote)
+			}
+			return seq, notFound(err, scopeHint)
+		})
+	}
+	return cmd
+}
+
+func parseEnd(text string, now time.Time) (time.Time, error) {
+	if t, err := cli.ParseInstant(text); err == nil {
+		return t, nil
+	}
+	if p, err := retention.ParsePeriod(text); err == nil && !p.Unlimited && !p.IsZero() {
+		return p.End(now), nil
+	}
+	return time.Time{}, cli.Usage("--until %q: expected a date (2040-12-31), a time (2040-12-31T12:00:00Z) or a period from now (10y)", text)
+}
+
+func eventCommand(a *cli.App) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "event (" + scopeSynopsis + ") [--reason TEXT]",
+		Short: "Start the periods that wait for an event",
+		Long: "Record the event, such as the closing of an account, that starts the period of the selected values. It\n" +
+			"concerns only classes that were set with --from-event. Each selection can have one event, which\n" +
+			"cannot be withdrawn.",
+		Example: "  graven retention event --data-subject c-4711 --reason 'account closed'",
+		Args:    cli.Args(cobra.NoArgs),
+	}
+	scope := addScopeFlags(cmd)
+	reasonFlag(cmd, &reason)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		s, err := scope.required()
+		if err != nil {
+			return err
+		}
+		return change(cmd.Context(), a, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			seq, err := m.Event(ctx, s, by)
+			if err == nil {
+				a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), hostClockNote)
+			}
+			return seq, notFound(err, scopeHint)
+		})
+	}
+	return cmd
+}
+
+func confirmClockCommand(a *cli.App) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "confirm-clock [--reason TEXT]",
+		Short: "Confirm that the host's clock is right after it has jumped",
+		Long: "A vault with retention notices when the host's clock jumps ahead, or when time has passed that it could\n" +
+			"not observe, as across a restart of the machine. No period ends until somebody confirms the clock.\n" +
+			"After a jump of 90 days or more, the vault also refuses writes.\n\n" +
+			"Check the time that \"graven status\" warns about before you confirm it. A wrong time lets periods end\n" +
+			"early, and dates all later records.",
+		Example: "  graven retention confirm-clock --reason 'compared with NTP after the reboot'",
+		Args:    cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return change(cmd.Context(), a, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+				o, err := m.Overview(ctx)
+				if err != nil {
+					return 0, err
+				}
+				if len(o.Classes) == 0 && o.Holds == 0 && len(o.Warnings) == 0 { // a confirmation would switch retention on
+					a.Talk("The vault has no retention rules and no warning about its clock, so nothing was written.")
+					return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
+				}
+				seq, err := m.ConfirmClock(ctx, by)
+				if err == nil {
+					a.Talk("The host's clock is confirmed.")
+				}
+				return seq, err
+			})
+		},
+	}
+	reasonFlag(cmd, &reason)
+	return cmd
+}

@@ -1,0 +1,151 @@
+package retentioncmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/record/retention"
+)
+
+func shredCommand(a *cli.App) *cobra.Command {
+	var r retention.ShredRequest
+	cmd := &cobra.Command{
+		Use:   "shred (--data-subject SUBJECT [--partial] | --expired) [--class CLASS] [--dry-run] [--reason TEXT]",
+		Short: "Erase encrypted values by destroying their data keys",
+		Long: "Destroy the data keys of one data subject, or those whose values have all outlived the period of their\n" +
+			"class. The values can then no longer be read in this store, its replicas or its ledger backups. This\n" +
+			"cannot be undone. Every proof still verifies.\n\n" +
+			"Shredding is deletion. If a period or a legal hold covers any value of the subject, nothing is\n" +
+			"shredded and the exit code is 4. With --partial, the keys that are free are shredded anyway. With\n" +
+			"--expired, held keys are listed and left alone. --dry-run changes nothing, and exits with 0 even if\n" +
+			"keys are blocked.\n\n" +
+			"The report says what is gone, what is blocked and why, and where copies of the keys may remain. Run\n" +
+			"the command again for a subject to see what is still pending.\n\n" +
+			"Shredding does not erase keys, actors, times, sizes, media types, indexed columns, or values that\n" +
+			"were written without encryption.",
+		Example: "  graven shred --data-subject c-4711 --dry-run\n  graven shred --data-subject c-4711 --reason 'request 2031-114'\n" +
+			"  graven shred --expired --class trades",
+		Args: cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if r.Expired == (r.DataSubject != "") {
+				return cli.Usage("expected either --data-subject SUBJECT or --expired")
+			}
+			if r.Expired && r.Partial {
+				return cli.Usage("--partial applies only to --data-subject; --expired always shreds what is free")
+			}
+			return target.WithLedger(cmd.Context(), a, r.DryRun, func(v target.Ledger) (err error) {
+				if r.Change, err = author(a, v, r.Reason); err != nil {
+					return err
+				}
+				report, err := shred(cmd.Context(), v, r)
+				err = notFound(err, "Check the spelling, --class and --vault. Only values that were written with a data subject can be shredded by one.")
+				if report == nil {
+					return err
+				}
+				return errors.Join(err, printReport(a, report, r))
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&r.DataSubject, "data-subject", "", "shred the values of this data subject")
+	f.BoolVar(&r.Expired, "expired", false, "shred the values whose period has ended")
+	f.StringVar(&r.Class, "class", "", "shred only values of this class")
+	f.BoolVar(&r.Partial, "partial", false, "shred the subject's free values even if others must be kept")
+	f.BoolVar(&r.DryRun, "dry-run", false, "report what would be shredded and what blocks it, and change nothing")
+	reasonFlag(cmd, &r.Reason)
+	return cmd
+}
+
+// shred carries out a request. A refusal comes with its report.
+func shred(ctx context.Context, v target.Ledger, r retention.ShredRequest) (*retention.Report, error) {
+	return v.Retention().Shred(ctx, r)
+}
+
+// notErased is what no shred removes.
+var notErased = []string{"keys", "actors", "times", "sizes", "media types", "indexed columns", "values written without encryption", "copies that readers have made"}
+
+func printReport(a *cli.App, r *retention.Report, request retention.ShredRequest) error {
+	out := struct {
+		*retention.Report
+		NotErased []string `json:"notErased"`
+	}{r, notErased}
+	return a.Print(out, func(w io.Writer) {
+		if r.Pseudonym != "" {
+			field(w, "subject", "pseudonym %s", r.Pseudonym)
+		}
+		field(w, "clock", "%s, by the %s's clock", formatTime(r.Now), r.Clock)
+		gone := "shredded"
+		if r.DryRun {
+			gone = "would go"
+		}
+		printKeys(w, gone, r.Shredded)
+		printKeys(w, "earlier", r.Earlier)
+		printKeys(w, "blocked", r.Blocked)
+		printKeys(w, "waiting", r.Waiting)
+		for _, text := range r.Pending {
+			field(w, "pending", "%s", text)
+		}
+		printWarnings(w, r.Warnings)
+		if len(r.Shredded)+len(r.Earlier) > 0 {
+			field(w, "remains", "%s", strings.Join(notErased, ", "))
+		}
+		field(w, "result", "%s", reportResult(r, request))
+	})
+}
+
+// printKeys writes a line for each data key, and below it the keys of its values and what keeps them.
+func printKeys(w io.Writer, label string, list []retention.KeyReport) {
+	const mostKeys = 10 // the JSON has more
+	for _, k := range list {
+		by := ""
+		if k.Seq != 0 {
+			by = fmt.Sprintf(", shredded by record %d", k.Seq)
+		}
+		field(w, label, "%s of class %s, %s, data key %s%s", cli.CountOf(k.Values, "value"), k.Class, cli.FormatBytes(int64(k.Bytes)), k.DataKey, by)
+		if len(k.Keys) > mostKeys {
+			field(w, "", "  keys: %s, …", strings.Join(k.Keys[:mostKeys], ", "))
+		} else if len(k.Keys) > 0 {
+			field(w, "", "  keys: %s", strings.Join(k.Keys, ", "))
+		}
+		for _, rule := range k.Rules {
+			field(w, "", "  %s", rule.Text)
+		}
+	}
+}
+
+func countValues(list []retention.KeyReport) string {
+	var n uint64
+	for _, k := range list {
+		n += k.Values
+	}
+	return cli.CountOf(n, "value")
+}
+
+func reportResult(r *retention.Report, request retention.ShredRequest) string {
+	parts := []string{countValues(r.Shredded) + " erased"}
+	if r.DryRun {
+		parts[0] = "dry run: " + countValues(r.Shredded) + " would be erased"
+	}
+	if len(r.Earlier) > 0 {
+		parts = append(parts, countValues(r.Earlier)+" erased earlier")
+	}
+	if len(r.Blocked) > 0 {
+		parts = append(parts, countValues(r.Blocked)+" blocked")
+	}
+	if len(r.Waiting) > 0 && len(r.Blocked) > 0 && !request.Partial && !request.Expired {
+		parts = append(parts, countValues(r.Waiting)+" that --partial would erase")
+	} else if len(r.Waiting) > 0 {
+		parts = append(parts, countValues(r.Waiting)+" left because of an error")
+	}
+	if len(r.Pending) > 0 {
+		parts = append(parts, cli.CountOf(len(r.Pending), "step")+" pending")
+	}
+	return strings.Join(parts, ", ")
+}
