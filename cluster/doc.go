@@ -35,6 +35,8 @@
 //   - A replica that finds itself different from the others stops, says so, and is made again.
 //   - Private keys of vaults travel between nodes of a region, over the mesh; they are in no log
 //     and no snapshot. The cosigning key of a node never leaves it.
+//   - So do data keys. Each is on a majority before a value uses it, and stays so when members change.
+//   - A leader whose clock is in doubt asks its peers before it dates a record of a vault with retention.
 //   - A node cosigns what its replica has, and never two histories of one log.
 //
 // # Entries of a shard

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/retain"
 )
 
 // Errors of this package are those of package graven, so that whoever serves a vault need not
@@ -21,6 +22,8 @@ var (
 	errSuperseded = fmt.Errorf("a new leader replaced the proposal: %w", graven.ErrNotLeader)
 	// errNotHere: the vault belongs to this node, which has not caught up with it yet.
 	errNotHere = fmt.Errorf("the replica on this node is not ready yet: %w", graven.ErrBusy)
+	// errOldRelease: the peer does not know the request.
+	errOldRelease = errors.New("the node runs an older release")
 )
 
 // hallError makes an error of package groups one that vaults know.
@@ -54,11 +57,25 @@ var kinds = []struct {
 	{"invalid", graven.ErrInvalid},
 }
 
+// causes are the errors that say more about a kind, and cross with it.
+var causes = []struct {
+	name string
+	err  error
+}{
+	{"clock", graven.ErrClock},
+	{"no-key", graven.ErrNoKey},
+}
+
+// maxRules bounds the rules of a breach that cross, so that the answer stays short enough to be read.
+const maxRules = 5
+
 // errorText is an error as it goes between nodes.
 type errorText struct {
 	Kind     string                `json:"kind,omitempty"`
 	Text     string                `json:"text"`
 	Conflict *graven.ConflictError `json:"conflict,omitempty"`
+	Cause    string                `json:"cause,omitempty"`
+	Breach   *retain.Breach        `json:"breach,omitempty"`
 }
 
 // refuse answers with an error.
@@ -71,6 +88,14 @@ func refuse(w http.ResponseWriter, err error) {
 		}
 	}
 	errors.As(err, &text.Conflict)
+	for _, c := range causes {
+		if errors.Is(err, c.err) {
+			text.Cause = c.name
+		}
+	}
+	if b, is := errors.AsType[*retain.Breach](err); is {
+		text.Breach = &retain.Breach{Text: b.Text, Rules: b.Rules[:min(len(b.Rules), maxRules)], Stale: b.Stale}
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusInternalServerError)
 	_ = json.NewEncoder(w).Encode(text) // who does not hear it asks again
@@ -82,6 +107,9 @@ func readError(r *http.Response) error {
 	if err != nil {
 		return err
 	}
+	if r.StatusCode == http.StatusNotFound {
+		return errOldRelease
+	}
 	var text errorText
 	if json.Unmarshal(b, &text) != nil {
 		return fmt.Errorf("%s: %.200q", r.Status, b) // it is of the mesh
@@ -91,11 +119,27 @@ func readError(r *http.Response) error {
 	}
 	for _, k := range kinds {
 		if k.name == text.Kind {
-			return &peerError{text.Text, k.err}
+			return &peerError{text.Text, errors.Join(k.err, text.cause())}
 		}
 	}
 	return errors.New(text.Text)
 }
+
+// cause returns what the text has besides its kind, or nil.
+func (t *errorText) cause() error {
+	if t.Breach != nil {
+		return t.Breach
+	}
+	for _, c := range causes {
+		if c.name == t.Cause {
+			return c.err
+		}
+	}
+	return nil
+}
+
+// breaches reports whether the retention rules refused a transaction. Sending the same one again cannot help.
+func breaches(err error) bool { return errors.As(err, new(*retain.Breach)) }
 
 // peerError is an error of a peer. Its text says already what kind it is of.
 type peerError struct {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -185,9 +186,12 @@ func (s *shard) openAgain(r *replica, index uint64) (works bool) {
 
 // release closes the vault of a replica.
 func (s *shard) release(r *replica) error {
-	r.vault.Store(nil)
-	r.open.Store(nil)
-	if err := s.node.store.Release(r.name); err != nil {
+	open := cmp.Or(r.vault.Swap(nil), r.open.Swap(nil))
+	err := s.node.store.Release(r.name)
+	if open != nil {
+		keyringOf(open).Close()
+	}
+	if err != nil {
 		return err
 	}
 	r.mu.Lock()
@@ -268,6 +272,12 @@ func (s *shard) catchUp(r *replica, from groups.NodeID) error {
 			return err
 		}
 	}
+	if r.held.Load() && r.moves == 0 {
+		// It is being taken in, and may be written once a majority has its records. So its keys come first.
+		if _, err := e.pullKeys(s.node.ctx, v); err != nil && !errors.Is(err, errOldRelease) {
+			return fmt.Errorf("copying the keyring of vault %q: %w", r.name, err)
+		}
+	}
 	if err := engine(v).CatchUp(s.node.ctx, e); err != nil {
 		r.broken = err
 		if errors.Is(err, graven.ErrPoisoned) { // it must be opened again before the next try
@@ -281,6 +291,7 @@ func (s *shard) catchUp(r *replica, from groups.NodeID) error {
 
 // serve takes a vault into service that has everything that the shard has applied.
 func (r *replica) serve(v *graven.Vault) {
+	r.shard.node.salvage(v) // what remains is tried again by the exchange
 	r.vault.Store(v)
 	r.broken = nil
 	r.lead(r.shard.leads.Load())

@@ -27,6 +27,8 @@ type lab struct {
 	work sync.WaitGroup // processes that begin or end
 	tune func(*Options, *graven.Options)
 
+	skipped atomic.Int64 // nanoseconds that have passed on all machines without being simulated
+
 	vaults   []string   // their names
 	mu       sync.Mutex // guards what follows
 	random   *rand.Rand
@@ -44,6 +46,7 @@ type machine struct {
 
 	disk    *fsx.Mem // guarded by lab.mu
 	life    *life    // guarded by lab.mu; nil: it is off
+	boots   int      // guarded by lab.mu
 	removed bool     // guarded by lab.mu: it does not belong to the cluster any more
 }
 
@@ -161,11 +164,13 @@ func (m *machine) boot() *life {
 	p := &life{machine: m, ready: make(chan struct{}), over: make(chan struct{})}
 	p.disk.begin(p, m.disk)
 	m.life = p
-	id := m.member.ID
+	m.boots++
+	id, boot := m.member.ID, fmt.Sprint(m.boots)
 	host := graven.Host{
 		Disk: &p.disk, Owner: "a lab", After: p.after,
-		Now:  func() time.Time { return time.Now().Add(time.Duration(p.clock.Load())) },
-		Rand: rand.NewChaCha8([32]byte{byte(id), byte(l.random.Uint64()), byte(l.random.Uint64())}),
+		Now:    func() time.Time { return time.Now().Add(time.Duration(p.clock.Load() + l.skipped.Load())) },
+		Uptime: func() (string, time.Duration) { return boot, time.Since(l.began) + time.Duration(l.skipped.Load()) },
+		Rand:   rand.NewChaCha8([32]byte{byte(id), byte(l.random.Uint64()), byte(l.random.Uint64())}),
 	}
 	logger := slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {

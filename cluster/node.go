@@ -205,6 +205,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.work.Go(n.loop.run)
 	n.work.Go(n.settle)
 	n.work.Go(n.notarize)
+	n.work.Go(n.exchange)
 	return nil
 }
 

@@ -42,6 +42,11 @@ import (
 //	GET  /vaults/{vault}/ended?class=&number=   ended
 //	GET  /vaults/{vault}/blocks/{id}            the file of a chunk block
 //	PUT  /vaults/{vault}/blocks/{id}?class=&size=&count=&term=   one that goes ahead of its group
+//	GET  /vaults/{vault}/keyring?digest=        batchList: the files of its keyring
+//	GET  /vaults/{vault}/keyring/{batch}        one of them, exported; see keyring.go
+//	PUT  /vaults/{vault}/keyring/{batch}        the same, for the peer's keyring
+//	GET  /vaults/{vault}/shredded?seq=          shredState: waits briefly until the peer has that record
+//	GET  /vaults/{vault}/clock                  peerClock
 //	PUT  /keys/{vault}                          the keys of a vault that will be founded
 //	GET  /keys/{vault}                          the same
 //	POST /cosign                                checkpoints to cosign, see cosign.go

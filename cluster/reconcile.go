@@ -64,10 +64,14 @@ func (n *Node) nextVoter(g groups.GroupID, now groups.Status, learns []groups.Pe
 	if all.Vaults, err = n.held(limited, g, all); err != nil {
 		return step, err
 	}
+	withKeys, err := n.secureKeys(g, now.Members, all)
+	if err != nil {
+		return step, fmt.Errorf("group %d: its members cannot change until a majority has all data keys: %w", g, err)
+	}
 	has := func(ctx context.Context, peer groups.NodeID) error { return n.caughtUp(ctx, g, peer, all) }
 	enough := n.majorityOf(n.ctx, now.Members, has)
 	for _, p := range learns {
-		if enough == nil && has(n.ctx, p.Node) == nil {
+		if enough == nil && n.caughtUp(n.ctx, g, p.Node, withKeys) == nil {
 			return groups.Change{Voters: []groups.NodeID{p.Node}}, nil
 		}
 	}
@@ -89,6 +93,7 @@ func (n *Node) nextVoter(g groups.GroupID, now groups.Status, learns []groups.Pe
 type holding struct {
 	Index  uint64           `json:"index"`
 	Vaults []record.VaultID `json:"vaults,omitempty"`
+	Keys   bool             `json:"keys,omitempty"` // and the data keys that a majority has
 }
 
 // caughtUp asks a peer whether it has as much of a group.
@@ -156,6 +161,9 @@ func (n *Node) held(ctx context.Context, g groups.GroupID, all holding) (vaults 
 		if err == nil && !slices.Contains(vaults, id) {
 			err = fmt.Errorf("vault %v: %w", id, errNotHere)
 		}
+	}
+	if err == nil && all.Keys {
+		err = s.gatherKeys(ctx)
 	}
 	return vaults, err
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -38,7 +39,7 @@ type Remains struct {
 // acknowledged; nothing here can tell. So the vaults are read-only until each is adopted, with
 // the newest checkpoint that anybody has, and that begins a new epoch. The node must not run.
 func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Remains, err error) {
-	n := &Node{vaults: o, host: host, shards: map[groups.GroupID]*shard{}}
+	n := &Node{opts: Options{Logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}, vaults: o, host: host, shards: map[groups.GroupID]*shard{}}
 	n.dir = fsx.NewDir(fsx.Under(host.Disk, "cluster"), rules())
 	host.Share, host.Close = n.bequeath, nil // the disk is needed once more
 	if n.store, err = graven.OpenForSync(ctx, host, o); err != nil {
@@ -78,6 +79,7 @@ func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Re
 			return nil, err
 		}
 	}
+	others := otherNodes(h, id.ID)
 	known := map[record.VaultID]bool{} // one that was moving is in two shards
 	for _, s := range n.shards {
 		for _, r := range s.replicas() {
@@ -90,7 +92,7 @@ func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Re
 				list = append(list, Remains{Vault: r.name, Err: err})
 				continue
 			}
-			list = append(list, Remains{Vault: r.name, Size: v.View().Size(), Doubtful: doubtful[r.id]})
+			list = append(list, Remains{Vault: r.name, Size: v.View().Size(), Doubtful: doubtful[r.id], Err: n.leaveKeyrings(v, others)})
 		}
 	}
 	names, err := n.store.Vaults(ctx)

@@ -56,6 +56,8 @@ type replica struct {
 
 	fresh atomic.Pointer[time.Time] // the vault shows what was acknowledged until then; nil: nobody has asked yet
 
+	clockBacked atomic.Pointer[time.Time] // what this node's clock showed when it last passed CompareClock
+
 	mu      sync.Mutex
 	pending []pendingGroup // guarded by mu: in the vault, not settled there; heights ascend
 	bytes   int64          // guarded by mu: of pending
@@ -383,6 +385,9 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 		}
 		return nil
 	})
+	if breaches(err) { // the caller encrypts or plans again, and must see what the leader saw
+		_ = n.upToDate(ctx, r.shard.id, r.shard.await) // otherwise it is refused again
+	}
 	return seq, err
 }
 

@@ -74,6 +74,11 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	vault("GET /vaults/{vault}/ended", serveEnded)
 	vault("GET /vaults/{vault}/blocks/{id}", serveBlock)
 	inRegion("PUT /vaults/{vault}/blocks/{id}", n.serveBrought)
+	vault("GET /vaults/{vault}/keyring", n.serveBatches)
+	vault("GET /vaults/{vault}/keyring/{batch}", serveBatch)
+	vault("PUT /vaults/{vault}/keyring/{batch}", serveTakeBatch)
+	vault("GET /vaults/{vault}/shredded", n.serveShredded)
+	vault("GET /vaults/{vault}/clock", serveClock)
 	return mux
 }
 

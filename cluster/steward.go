@@ -309,5 +309,8 @@ func repeatable(err error) error {
 // tryAgain reports whether an error says that somebody else should have been asked, or that it
 // was too early, and that nothing was done.
 func tryAgain(err error) bool {
+	if breaches(err) {
+		return false
+	}
 	return errors.Is(err, graven.ErrNotLeader) || errors.Is(err, graven.ErrBusy) || errors.Is(err, groups.ErrBusy)
 }

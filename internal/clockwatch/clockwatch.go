@@ -39,6 +39,7 @@ type Watch struct {
 	dir    fsx.Dir
 	now    func() time.Time
 	uptime func() (string, time.Duration)
+	peers  Peers // nil outside a cluster
 
 	mu     sync.Mutex
 	loaded bool

@@ -20,6 +20,7 @@ const (
 	progressFile = "shredded.json"
 	rotatedFile  = "rotated.json"
 	backupsFile  = "backups.json"
+	formerFile   = "former.json"
 )
 
 // Progress names the newest shred record that a keyring has carried out, with all before it.
@@ -51,6 +52,9 @@ func (r *Ring) Progress() Progress { return readJSON[Progress](r.Dir, progressFi
 func (r *Ring) SetProgress(p Progress) error {
 	r.files.Lock()
 	defer r.files.Unlock()
+	if r.closed {
+		return errClosed
+	}
 	return writeJSON(r.Dir, progressFile, p)
 }
 
@@ -157,8 +161,13 @@ func (r *Ring) backUpBatch(to fsx.Dir, id BatchID) error {
 	return to.Replace(id.file(), text)
 }
 
-// ForgetBackup records that a backup was destroyed, so that reports no longer name it.
-func (r *Ring) ForgetBackup(name string) error { return r.noteBackup(name, nil) }
+// ForgetBackup records that a backup, or the keyring of a former node, was destroyed, so that reports no longer name it.
+func (r *Ring) ForgetBackup(name string) error {
+	if _, former := r.Former()[name]; former {
+		return r.NoteFormer(FormerNodes{name: true})
+	}
+	return r.noteBackup(name, nil)
+}
 
 func (r *Ring) noteBackup(name string, done *retention.KeyringBackup) error {
 	r.files.Lock()

@@ -98,6 +98,9 @@ func (r *Ring) writeMasters(masters []secret, o *base.Options) error {
 
 // loadMasters returns the ring's master keys. With create, it makes the first one of an empty keyring.
 func (r *Ring) loadMasters(create bool) ([]secret, error) {
+	if create && r.closed {
+		return nil, errClosed
+	}
 	if r.masters == nil {
 		masters, err := readMasters(r.Dir, masterFile, r.Vault, &r.Options)
 		if errors.Is(err, fs.ErrNotExist) {

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
+	"slices"
 
 	"graven/internal/base"
+	"graven/record/retention"
 )
 
 // Peers are the keyrings of a vault on the other nodes of a cluster. What they exchange is from [Ring.Export]. It
@@ -22,12 +25,48 @@ type Peers interface {
 	PendingShreds(ctx context.Context, seq uint64) []string
 }
 
-// PendingElsewhere is [Peers.PendingShreds], and nothing outside a cluster.
-func (r *Ring) PendingElsewhere(ctx context.Context, seq uint64) []string {
+// PendingElsewhere is [Peers.PendingShreds], followed by the former nodes whose disks may still have a keyring.
+func (r *Ring) PendingElsewhere(ctx context.Context, seq uint64) (pending []string) {
 	if peers := r.peers.Load(); peers != nil {
-		return (*peers).PendingShreds(ctx, seq)
+		pending = (*peers).PendingShreds(ctx, seq)
 	}
-	return nil
+	former := r.Former()
+	for _, name := range slices.Sorted(maps.Keys(former)) {
+		if !former[name] {
+			pending = append(pending, fmt.Sprintf(`%s has left the cluster, and its disk may have the keys; destroy the folder %s of this vault there, `+
+				`and its backups, and run "graven keyring forget %[1]s"`, name, Folder))
+		}
+	}
+	return pending
+}
+
+// FormerNodes are the nodes that had a replica and have left the cluster. The value says whether an operator has
+// declared the node's keyring destroyed, with [Ring.ForgetBackup].
+type FormerNodes map[string]bool
+
+// Former returns the former nodes that this keyring knows of.
+func (r *Ring) Former() FormerNodes { return readJSON[FormerNodes](r.Dir, formerFile) }
+
+// NoteFormer adds to them. A node whose keyring was destroyed stays so.
+func (r *Ring) NoteFormer(nodes FormerNodes) error {
+	r.files.Lock()
+	defer r.files.Unlock()
+	if r.closed {
+		return errClosed
+	}
+	return r.mergeFormer(nodes)
+}
+
+func (r *Ring) mergeFormer(nodes FormerNodes) error {
+	known, all := r.Former(), FormerNodes{}
+	maps.Copy(all, known)
+	for name, destroyed := range nodes {
+		all[name] = all[name] || destroyed
+	}
+	if maps.Equal(all, known) {
+		return nil
+	}
+	return writeJSON(r.Dir, formerFile, all)
 }
 
 // SetPeers makes the ring share its keys.
@@ -43,6 +82,11 @@ func (r *Ring) spread(ctx context.Context, id BatchID) error {
 		return err
 	}
 	return (*peers).SpreadKeys(ctx, id, exported)
+}
+
+// unusable reports whether an error is about a file that another node could replace.
+func unusable(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, base.ErrDamaged) && errors.Is(err, retention.ErrNoKey)
 }
 
 func (r *Ring) fetch(peers Peers, id BatchID) error {

@@ -45,6 +45,7 @@ type Ring struct {
 	files        sync.Mutex
 	masters      []secret // files; nil until they are read
 	masterSynced bool     // files
+	closed       bool     // files
 
 	cacheMu sync.RWMutex // taken last
 	cache   map[encryption.KeyID]*encryption.DataKey
@@ -82,7 +83,7 @@ func (r *Ring) Key(id encryption.KeyID) (*encryption.DataKey, error) {
 		return key, nil
 	}
 	key, err := r.load(id)
-	if peers := r.peers.Load(); errors.Is(err, fs.ErrNotExist) && peers != nil {
+	if peers := r.peers.Load(); unusable(err) && peers != nil {
 		if err := r.fetch(*peers, BatchOf(id)); err != nil {
 			return nil, fmt.Errorf("%w: no node has supplied data key %v: %v", retention.ErrNoKey, id, err)
 		}
@@ -180,6 +181,9 @@ func (r *Ring) store(b *batch, under []secret) error {
 }
 
 func (r *Ring) write(b *batch) error {
+	if r.closed {
+		return errClosed
+	}
 	err := r.Dir.Replace(b.id.file(), b.encode(r.Vault))
 	if errors.Is(err, fsx.ErrNoSpace) {
 		return fmt.Errorf("%w: writing the keyring: %w", base.ErrFull, err)

@@ -57,8 +57,11 @@ func (c *committer) acceptSteadyClock() {
 // that the rule counts neither toward a period.
 func (c *committer) watchClock(g *group, r *Request) error {
 	tip := &c.ledger.Tip
-	now := c.clock.watch.Read(tip.Time, tip.Policy.Retains() && tip.Retention.Behind)
 	confirms := r.retention && slices.ContainsFunc(r.Ops, func(op record.Op) bool { return retain.IsFact(&op) && string(op.Key) == retain.ClockConfirmKey })
+	now, err := c.clock.watch.Consult(tip.Time, tip.Policy.Retains() && tip.Retention.Behind, confirms || !tip.Policy.Retains())
+	if err != nil {
+		return err
+	}
 	if now.Leaps() && !confirms {
 		return fmt.Errorf(`%w: %w: it shows %s, but the vault expected about %s; correct the clock, or if it is right, run "graven retention confirm-clock"`,
 			base.ErrDenied, retention.ErrClock, now.Now.Format(time.RFC3339), now.Expected.Format(time.RFC3339))
@@ -111,3 +114,6 @@ func (c *committer) noteClock(g *group, key string, expected, now time.Time) err
 
 // DatesRecords reports whether this host's clock counts, which it does not on a replica that follows.
 func (v *Vault) DatesRecords() bool { return v.replica.leads() }
+
+// ClockWatch returns the watch of this host's clock, which a cluster anchors on its followers.
+func (v *Vault) ClockWatch() *clockwatch.Watch { return v.committer.clock.watch }

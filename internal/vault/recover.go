@@ -7,6 +7,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/clockwatch"
 	"graven/internal/datakeys"
 	"graven/internal/journal"
 	"graven/internal/logscan"
@@ -89,6 +90,9 @@ func (r *recovery) openWAL() error {
 		}
 		if peers, ok := log.(datakeys.Peers); ok {
 			r.ledger.DataKeys.SetPeers(peers)
+		}
+		if peers, ok := log.(clockwatch.Peers); ok {
+			r.vault.ClockWatch().SetPeers(peers)
 		}
 		r.vault.replica.shared = &sharedLog{Shared: log}
 		r.vault.committer.wal = r.vault.replica.shared
