@@ -187,6 +187,8 @@ func kinds() []kind {
 		kindOf("graven", "", openGraven(graven.Options{})),
 		// With as much memory as immudb takes for a million entries.
 		kindOf("graven-384M", "", openGraven(graven.Options{CacheBytes: 384 << 20})),
+		kindOf("graven-encrypted", "", openEncrypted(0)),
+		kindOf("graven-subjects", "", openEncrypted(1000)),
 		kindOf("graven-server", "", openGravenServer),
 		kindOf("graven-node", "", openGravenNodes(1, false)),
 		kindOf("graven-cluster", "", openGravenNodes(3, false)),

@@ -47,6 +47,7 @@ func workloads() []workload {
 			{label: "transactions of 1", equal: true, measure: verifyNarrow},
 		}},
 		{"list", can[Lister], []part{{loaded: true, measure: lists}}},
+		{"shred", can[Shredder], []part{{share: 100, measure: shreds}, {share: 1, measure: shreds}}},
 		{"sql", can[Relational], []part{{measure: relational}}},
 		{"bulk", can[BulkLoader], []part{{measure: bulkCopy}, {measure: bulkInsert}}},
 		{"open", can[Store], []part{

@@ -32,7 +32,7 @@ func readMasters(dir fsx.Dir, name string, vault record.VaultID, o *base.Options
 	}
 	all := lines([]byte(text))
 	if all[0] != masterHeader+vault.String() || len(all) < 2 {
-		return nil, fmt.Errorf("%w: the keyring's file %s is not a master key of vault %v", base.ErrDamaged, name, vault)
+		return nil, fmt.Errorf("%w: %w: the keyring's file %s is not a master key of version 1 for vault %v", base.ErrDamaged, retention.ErrNoKey, name, vault)
 	}
 	masters := make([]secret, len(all)-1)
 	for i, line := range all[1:] {
@@ -49,11 +49,11 @@ func parseMaster(words []string, vault record.VaultID, o *base.Options) (master 
 	}
 	var salt [16]byte
 	if len(words) != 4 || words[0] != "external" || !unhex(salt[:], words[1]) {
-		return master, fmt.Errorf("%w: it is not a master key", base.ErrDamaged)
+		return master, fmt.Errorf("%w: %w: it is not a master key", base.ErrDamaged, retention.ErrNoKey)
 	}
 	w, ok := parseWrapped(words[2], words[3])
 	if !ok {
-		return master, fmt.Errorf("%w: it is not a master key", base.ErrDamaged)
+		return master, fmt.Errorf("%w: %w: it is not a master key", base.ErrDamaged, retention.ErrNoKey)
 	}
 	if o.MasterKey == nil {
 		return master, fmt.Errorf("%w: %w: the keyring is protected by an external master key, and none was given", base.ErrReadOnly, retention.ErrNoKey)

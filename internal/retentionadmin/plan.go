@@ -2,8 +2,10 @@ package retentionadmin
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"graven/internal/base"
 	"graven/internal/retain"
@@ -127,10 +129,18 @@ func (p *plan) describe(ctx context.Context, b retain.Binding, onlyExpired bool)
 		}
 		k.Values, k.Bytes = k.Values+1, k.Bytes+u.Op.Size
 		if len(k.Keys) < retention.MaxListed && u.Op.Kind == record.OpPut && u.Op.Space == record.SpaceUser {
-			if key := record.FormatSubject(record.SpaceUser, u.Op.Key); !slices.Contains(k.Keys, key) {
+			if key := keyText(u.Op.Key); !slices.Contains(k.Keys, key) {
 				k.Keys = append(k.Keys, key)
 			}
 		}
 	}
 	return k, true, nil
+}
+
+// keyText returns a key as JSON can carry it.
+func keyText(key []byte) string {
+	if utf8.Valid(key) {
+		return string(key)
+	}
+	return "b64:" + base64.StdEncoding.EncodeToString(key)
 }

@@ -1,0 +1,165 @@
+package retentiontest
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/internal/fsx"
+	"graven/internal/vault"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// on returns a fixture with the same clock on an empty disk, whose store is yet to be opened.
+func (f *Fixture) on(o graven.Options) *Fixture {
+	other := &Fixture{T: f.T, Disk: fsx.NewMem(), Clock: f.Clock, Options: o}
+	f.T.Cleanup(func() {
+		if other.Store != nil {
+			_ = other.Store.Close()
+		}
+	})
+	return other
+}
+
+// restored returns a new store with the ledger of a backup.
+func (f *Fixture) restored(backup fsx.Disk) *Fixture {
+	other := f.on(f.Options)
+	s, err := graven.OpenForRestore(f.T.Context(), other.Host(), other.Options)
+	f.Must(err)
+	_, err = s.Restore(f.T.Context(), graven.BackupIn(backup), graven.RestoreOptions{})
+	other.use(s, err)
+	return other
+}
+
+func (f *Fixture) dataKeyOf(key string) *encryption.DataKey {
+	f.T.Helper()
+	versions, err := f.Vault.Retention().Show(f.T.Context(), []byte(key))
+	f.Must(err)
+	id, err := encryption.ParseKeyID(versions[0].DataKey)
+	f.Must(err)
+	data, err := (*vault.Vault)(f.Vault).Ledger().DataKeys.Key(id)
+	f.Must(err)
+	return data
+}
+
+// requireAbsent searches bytes for a secret, also in hex and base64.
+func requireAbsent(t *testing.T, where string, text []byte, secrets ...[]byte) {
+	t.Helper()
+	for _, secret := range secrets {
+		for _, form := range []string{string(secret), hex.EncodeToString(secret), base64.RawStdEncoding.EncodeToString(secret[:len(secret)/3*3])} {
+			if bytes.Contains(text, []byte(form)) {
+				t.Errorf("%s contains %.40q", where, form)
+			}
+		}
+	}
+}
+
+// TestNoPlaintextOnAnyDisk searches every byte that was ever written to the store, its mirror and its backup. That covers
+// the WAL and temporary files, also those that are gone again.
+func TestNoPlaintextOnAnyDisk(t *testing.T) {
+	t.Parallel()
+	ctx, f := t.Context(), New(t, graven.Options{})
+	mirror, backup := f.on(graven.Options{}), fsx.NewMem()
+	disks := map[string]*fsx.Mem{"store": f.Disk.(*fsx.Mem), "mirror": mirror.Disk.(*fsx.Mem), "backup": backup}
+	for _, disk := range disks {
+		disk.Record()
+	}
+	const subject = "customer-4711"
+	secret := []byte("the diagnosis is confidential")
+	f.Class("people", "none", retention.Governance, true)
+	f.Put("open", []byte("this value is in clear text"), "", "")
+	f.Put("small", secret, "people", subject)
+	f.Put("large", bytes.Repeat(secret, 20_000), "people", subject)
+	f.Put("border", bytes.Repeat(secret, 10_000)[:256<<10], "people", subject)
+	wide := &graven.Tx{Class: "people", DataSubject: subject}
+	for range 100 {
+		wide.Append(graven.Bytes(secret), "")
+	}
+	_, err := f.Vault.Commit(ctx, wide)
+	f.Must(err)
+	f.Put("other", []byte("another person"), "people", "somebody else")
+	keys := []*encryption.DataKey{f.dataKeyOf("small"), f.dataKeyOf("large")}
+
+	mirror.Store, err = graven.OpenForSync(ctx, mirror.Host(), graven.Options{})
+	f.Must(err)
+	sync := func() {
+		f.Must(f.Vault.Publish())
+		_, err := graven.Sync(ctx, f.Vault, mirror.Store.Mirror("main", graven.SyncOptions{}))
+		f.Must(err)
+	}
+	sync()
+	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{WithKeys: true})
+	f.Must(err)
+	seq := f.shreds(subject, 2)
+	sync()
+
+	for name, disk := range disks {
+		var all []byte
+		for _, op := range disk.Ops() {
+			all = append(all, op.Data...)
+		}
+		if !bytes.Contains(all, []byte("this value is in clear text")) {
+			t.Fatalf("the search does not see what is written to the %s", name)
+		}
+		requireAbsent(t, "what was written to the "+name, all, secret, []byte(subject), keys[0].Secret[:], keys[1].Secret[:])
+		if name != "store" && bytes.Contains(all, []byte("graven-keyring")) {
+			t.Errorf("the %s has a keyring", name)
+		}
+	}
+	for _, key := range keys {
+		if name := fileWithKey(t, f.Disk, key.ID.String()); name != "" {
+			t.Errorf("%s still has the shredded data key %v", name, key.ID)
+		}
+	}
+
+	// The older backup of the ledger, alone and with the present keyring, does not bring the value back.
+	old, keyring := f.restored(backup), fsx.NewMem()
+	if _, err := Get(old.Vault.View(), "small"); !errors.Is(err, graven.ErrNoKey) {
+		t.Errorf("a restored backup gives %v", err)
+	}
+	_, err = f.Vault.Keyring().Backup(ctx, keyring, "safe")
+	f.Must(err)
+	_, err = old.Vault.Keyring().Restore(ctx, keyring, "safe")
+	f.Must(err)
+	old.erased("small", seq)
+	old.erased("large", seq)
+	old.reads("other", []byte("another person"))
+
+	mirror.Reopen()
+	mirror.erased("small", seq)
+	if _, err := Get(mirror.Vault.View(), "other"); !errors.Is(err, graven.ErrNoKey) {
+		t.Errorf("a mirror gives %v", err)
+	}
+}
+
+// A read would decrypt ciphertext wherever it is stored, so whoever has only the blocks must not be able to put it back.
+func TestCiphertextIsNoPlainValue(t *testing.T) {
+	t.Parallel()
+	f := New(t, graven.Options{})
+	f.Class("people", "none", retention.Governance, true)
+	for key, size := range map[string]int{"small": 1, "large": 100_000} {
+		f.Put(key, bytes.Repeat([]byte("secret"), size), "people", "")
+		f.Reopen()
+		e, err := f.Vault.View().Get([]byte(key))
+		f.Must(err)
+		v, err := f.Vault.View().StoredValue(e)
+		f.Must(err)
+		stored, err := v.Bytes()
+		f.Must(err)
+		if _, err := f.TryPut("copy", stored, "", ""); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), "ciphertext") {
+			t.Errorf("storing the ciphertext of a %s value gives %v", key, err)
+		}
+		f.Put("copy", stored, "people", "")
+		f.reads("copy", stored)
+
+		elsewhere := New(t, graven.Options{})
+		elsewhere.Class("people", "none", retention.Governance, true)
+		elsewhere.Put("foreign", stored, "", "")
+		elsewhere.reads("foreign", stored)
+	}
+}
