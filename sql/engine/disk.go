@@ -18,7 +18,7 @@ const maxDisk = 8 << 30
 
 // disk bounds the temporary files of SQLite, which itself has a bound for none that it makes for a query. It stands
 // between SQLite and its files as a VFS (https://www.sqlite.org/vfs.html). Behind each file's own bytes in memory it
-// keeps how long the file is.
+// keeps how long the file is. It also encrypts each file: see cipherFile.
 type disk struct {
 	Room
 	name string // of the VFS
@@ -28,10 +28,13 @@ type disk struct {
 	methods uintptr // what files have, with shut and write of ours
 	before  struct {
 		open  opener
+		read  writer
 		write writer
 		shut  closer
 	}
-	open  opener // these three are here so that they live as long as SQLite calls them
+	files sync.Map // by the address of an open file: its *cipherFile
+	read  writer
+	open  opener // these four are here so that they live as long as SQLite calls them
 	write writer
 	shut  closer
 }
@@ -55,7 +58,7 @@ func newDisk() (*disk, error) {
 	defer tls.Close()
 	d := &disk{Room: Room{most: maxDisk}}
 	d.name = fmt.Sprintf("graven%p", d)
-	d.open, d.write, d.shut = d.opens, d.writes, d.shuts
+	d.open, d.read, d.write, d.shut = d.opens, d.reads, d.writes, d.shuts
 	name, err := libc.CString(d.name)
 	own := libc.Xmalloc(tls, libc.Tsize_t(unsafe.Sizeof(sqlite3.Tsqlite3_vfs{})))
 	d.methods = libc.Xmalloc(tls, libc.Tsize_t(unsafe.Sizeof(sqlite3.Tsqlite3_io_methods{})))
@@ -82,7 +85,10 @@ func (d *disk) opens(tls *libc.TLS, vfs, name, file uintptr, flags int32, out ui
 			*m = *inC[sqlite3.Tsqlite3_io_methods](f.FpMethods)
 			d.before.write, d.before.shut = fromC[writer](m.FxWrite), fromC[closer](m.FxClose)
 			m.FxWrite, m.FxClose = forC(d.write), forC(d.shut)
+			d.before.read, m.FxRead = fromC[writer](m.FxRead), forC(d.read)
+			m.FiVersion = 1 // later versions map files into memory
 		})
+		d.files.Store(file, newCipherFile())
 		f.FpMethods = d.methods
 	}
 	return code
@@ -96,10 +102,42 @@ func (d *disk) writes(tls *libc.TLS, file, from uintptr, n int32, at int64) int3
 		}
 		*size = now
 	}
-	return d.before.write(tls, file, from, n, at)
+	return d.cipherOf(file).write(osFile{d, tls, file}, unsafe.Slice(inC[byte](from), n), at)
+}
+
+func (d *disk) reads(tls *libc.TLS, file, to uintptr, n int32, at int64) int32 {
+	return d.cipherOf(file).read(osFile{d, tls, file}, unsafe.Slice(inC[byte](to), n), at)
+}
+
+func (d *disk) cipherOf(file uintptr) *cipherFile {
+	f, _ := d.files.Load(file)
+	return f.(*cipherFile)
+}
+
+// osFile is a file of SQLite's own VFS as a rawFile. The bytes pass through SQLite's memory, which does not move.
+type osFile struct {
+	disk *disk
+	tls  *libc.TLS
+	file uintptr
+}
+
+func (f osFile) read(p []byte, at int64) int32 {
+	to := f.tls.Alloc(len(p))
+	defer f.tls.Free(len(p))
+	code := f.disk.before.read(f.tls, f.file, to, int32(len(p)), at)
+	copy(p, unsafe.Slice(inC[byte](to), len(p)))
+	return code
+}
+
+func (f osFile) write(p []byte, at int64) int32 {
+	from := f.tls.Alloc(len(p))
+	defer f.tls.Free(len(p))
+	copy(unsafe.Slice(inC[byte](from), len(p)), p)
+	return f.disk.before.write(f.tls, f.file, from, int32(len(p)), at)
 }
 
 func (d *disk) shuts(tls *libc.TLS, file uintptr) int32 {
 	d.Change(*inC[int64](file + d.end), 0)
+	d.files.Delete(file)
 	return d.before.shut(tls, file)
 }
