@@ -136,10 +136,10 @@ var floors = map[string][]string{
 	"graven/cluster/groups": {"graven/internal/fsx", "graven/internal/wal", "graven/record"},
 	"graven/cluster/mesh":   {"graven/textfile"},
 	// So does SQL: what it is made of knows nothing of the ledger.
-	"graven/reads":                  {"graven", "graven/merkle", "graven/proof", "graven/record"},
+	"graven/reads":                  {"graven", "graven/internal/retain", "graven/sql/syntax", "graven/merkle", "graven/proof", "graven/record"},
 	"graven/sql/internal/pgfmt":     {"graven/sql/sqlstate", "graven/sql/types"},
 	"graven/sql/internal/builtin":   {"graven/sql/engine", "graven/sql/internal/pgfmt", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types", "graven/sql/internal/datetime"},
-	"graven/sql/internal/tables":    {"graven", "graven/record/retention", "graven/internal/cache", "graven/record", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/sql/internal/tables":    {"graven", "graven/record/encryption", "graven/record/retention", "graven/internal/cache", "graven/record", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	"graven/sql/internal/copyfmt":   {"graven/sql/sqlstate"},
 	"graven/sql/internal/datetime":  {"graven/sql/sqlstate", "graven/sql/types"},
 	"graven/sql/internal/deparse":   {"graven/sql/internal/builtin", "graven/sql/syntax", "graven/sql/types"},
@@ -232,6 +232,7 @@ var floors = map[string][]string{
 		"graven/tenants", "graven/witness",
 	},
 	"graven/cmd/graven/internal/sqlcmd": {
+		"graven/record/encryption",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
 		"graven", "graven/client", "graven/client/sqlview", "graven/internal/sqlscript", "graven/internal/tableload",
 		"graven/internal/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/textfile",
@@ -254,7 +255,7 @@ var floors = map[string][]string{
 	"graven/server/conditional":       {},
 	"graven/server/digest":            {},
 	"graven/server/idtoken":           {},
-	"graven/sql/changes":              {"graven", "graven/record", "graven/sql/proven", "graven/sql/types", "graven/sql/internal/lineage"},
+	"graven/sql/changes":              {"graven", "graven/record/retention", "graven/record", "graven/sql/proven", "graven/sql/types", "graven/sql/internal/lineage"},
 	// What make dist runs.
 	"graven/packaging/tarball": {},
 	// For tests alone.

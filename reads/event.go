@@ -46,6 +46,8 @@ func (e *Event) Show(s *Items) { e.Count, e.Bytes, e.Items = s.Count(), s.bytes,
 type Items struct {
 	tree  merkle.Tree
 	bytes uint64
+
+	withheld bool // see [Event.Conceal]
 }
 
 // Entry adds a version of a key. given: its value was there too, which has size bytes.
@@ -72,8 +74,13 @@ func (s *Items) Line(line []byte) {
 // Count is how many there are.
 func (s *Items) Count() uint64 { return s.tree.Size() }
 
-// Root is the RFC 6962 root over them.
-func (s *Items) Root() merkle.Hash { return s.tree.Root() }
+// Root is the RFC 6962 root over them, or that of the empty tree if it is withheld.
+func (s *Items) Root() merkle.Hash {
+	if s.withheld {
+		return new(merkle.Tree).Root()
+	}
+	return s.tree.Root()
+}
 
 // appendBytes appends a member that is text, or in base64 with 64 behind its name.
 func appendBytes(dst []byte, name string, b []byte) []byte {

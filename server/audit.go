@@ -102,6 +102,7 @@ func (b *body) record(e reads.Event, items *reads.Items) error {
 		return nil
 	}
 	e.Purpose, e.Case = b.request.Header.Get(purposeHeader), b.request.Header.Get(caseHeader)
+	concealSQL(d, b.request, &e, items)
 	r, err := b.s.record(b.request.Context(), d, e, items)
 	if err != nil {
 		return err

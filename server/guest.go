@@ -185,6 +185,10 @@ func (g *Guest) Show(ctx context.Context, what func() Shown) error {
 	for _, row := range s.Rows {
 		items.Line(row)
 	}
-	_, err = g.server.record(ctx, d, reads.Event{How: "SQL", Query: s.Query, Outcome: s.Outcome, Purpose: s.Purpose, Case: s.Case}, &items)
+	e := reads.Event{How: "SQL", Query: s.Query, Outcome: s.Outcome, Purpose: s.Purpose, Case: s.Case}
+	if reads.Encrypts(d.open.View()) {
+		e.Conceal(&items, s.Query)
+	}
+	_, err = g.server.record(ctx, d, e, &items)
 	return err
 }
