@@ -230,5 +230,6 @@ func (l *Load) createStatement() (string, error) {
 	if key != nil {
 		parts = append(parts, "PRIMARY KEY ("+strings.Join(key, ", ")+")")
 	}
-	return "CREATE TABLE " + l.Table() + " (" + strings.Join(parts, ", ") + ")", nil
+	options, err := l.encryptionClause(list)
+	return "CREATE TABLE " + l.Table() + " (" + strings.Join(parts, ", ") + ")" + options, err
 }

@@ -37,6 +37,9 @@ type Options struct {
 	Key    []string // the primary key of a new table
 	Types  []string // COLUMN=TYPE, for a new table
 
+	Class         string // the encrypted retention class of a new table; a table that exists must have it
+	SubjectColumn string // likewise, the column that names each row's data subject
+
 	Columns []string // names for the file's columns, in place of its header
 	Ignore  []string // columns of the file that are not loaded
 
@@ -81,6 +84,11 @@ func Prepare(ctx context.Context, s *sql.Session, data *io.SectionReader, o Opti
 	existing, err := l.describeTable(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if existing != nil {
+		if err := l.checkEncryption(ctx, existing); err != nil {
+			return nil, err
+		}
 	}
 	if existing != nil && o.Columns == nil {
 		o.Known = func(name string) bool { return existing.find(name) != nil }

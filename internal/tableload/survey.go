@@ -40,6 +40,8 @@ func (l *Load) checkOptions() (err error) {
 		return mistake("--again and --resume exclude each other")
 	case !o.Create && len(o.Key)+len(o.Types) > 0:
 		return mistake("--key and --type describe a new table, so they require --create")
+	case o.SubjectColumn != "" && o.Class == "":
+		return mistake("--data-subject-column requires --class")
 	case o.TimeZone == "":
 		return nil
 	}

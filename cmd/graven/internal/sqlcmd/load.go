@@ -45,6 +45,8 @@ func loadCommand(a *cli.App) *cobra.Command {
 	f.BoolVar(&o.Create, "create", false, "create the table from the file, unless it exists")
 	f.StringSliceVar(&o.Key, "key", nil, "with --create, make these `COLUMNS` the primary key")
 	f.StringArrayVar(&o.Types, "type", nil, "with --create, set a column's type as `COLUMN=TYPE`; can be repeated")
+	f.StringVar(&o.Class, "class", "", "with --create, encrypt the rows in this retention `CLASS`")
+	f.StringVar(&o.SubjectColumn, "data-subject-column", "", "with --class, the `COLUMN` that names the person whom each row is about")
 	f.BoolVar(&dryRun, "dry-run", false, "examine the file and report what would be loaded, without writing")
 	f.StringVar(&o.Format, "format", "", "read the file in this `FORMAT`: csv, tsv or jsonl")
 	f.StringVar(&o.Encoding, "encoding", "", "the `NAME` of the file's encoding, such as utf-8, windows-1250 or shift_jis")
@@ -139,7 +141,7 @@ func loadError(name string, err error) error {
 }
 
 // rereadable opens a file, or standard input for "-", so that it can be read several times. Anything
-// but a regular file is first copied to a temporary file, and has no path.
+// but a regular file is first copied to an encrypted temporary file, and has no path.
 func rereadable(ctx context.Context, a *cli.App, name string) (data *io.SectionReader, path string, release func(), err error) {
 	if info, err := os.Stat(name); name != "-" && err == nil && info.Mode().IsRegular() && !strings.HasPrefix(name, "/dev/") {
 		f, err := os.Open(name)
@@ -164,10 +166,9 @@ func rereadable(ctx context.Context, a *cli.App, name string) (data *io.SectionR
 			_ = os.Remove(f.Name())
 		}
 	}
-	size, err := io.Copy(f, in)
-	if err != nil {
+	if data, err = fillSpool(f, in); err != nil {
 		release()
 		return nil, "", nil, err
 	}
-	return io.NewSectionReader(f, 0, size), "", release, nil
+	return data, "", release, nil
 }
