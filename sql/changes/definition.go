@@ -53,6 +53,10 @@ type document struct {
 	AppendOnly bool
 	Options    []string
 
+	Class         string
+	DataSubject   int
+	PublicColumns []int
+
 	Columns []column
 	Primary []int
 	Indexes []struct {
@@ -221,6 +225,15 @@ func (d *definition) lines() []string {
 	}
 	for _, option := range d.Options {
 		add("option ", option)
+	}
+	if d.Class != "" {
+		add("option class=", d.Class)
+	}
+	if d.DataSubject != 0 {
+		add("option data_subject=", proven.Quote(d.column(d.DataSubject).Name))
+	}
+	if len(d.PublicColumns) > 0 {
+		add("option public_columns=", d.names(d.PublicColumns))
 	}
 	if d.AppendOnly {
 		add("option append_only=on")

@@ -1,9 +1,11 @@
 package changes
 
 import (
+	"errors"
 	"fmt"
 
 	"graven"
+	"graven/record/retention"
 	"graven/sql/proven"
 )
 
@@ -40,6 +42,9 @@ func (d *Decoder) row(table *definition, e *graven.Entry) (State, error) {
 		return unavailable("the row of record %d has %d bytes, and the limit for showing it is %d; read it with graven sql", e.Seq, e.Size, MaxDocument), nil
 	}
 	text, err := d.source.Bytes(*e)
+	if isUnreadable(err) {
+		return unavailable("the row of record %d cannot be read: %v", e.Seq, whyUnreadable(err)), nil
+	}
 	if err != nil {
 		return State{}, err
 	}
@@ -59,4 +64,17 @@ func (d *Decoder) row(table *definition, e *graven.Entry) (State, error) {
 func unavailable(format string, args ...any) State {
 	problem := fmt.Sprintf(format, args...)
 	return State{Lines: []string{"(" + problem + ")"}, Problem: problem}
+}
+
+// isUnreadable reports whether an error says that an encrypted row is intact, but that its key is gone.
+func isUnreadable(err error) bool {
+	return errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrNoKey)
+}
+
+// whyUnreadable returns the cause of such an error without the stored key.
+func whyUnreadable(err error) error {
+	if erased, is := errors.AsType[*retention.ErasedError](err); is {
+		return erased
+	}
+	return graven.ErrNoKey
 }

@@ -187,13 +187,16 @@ func (d *Decoder) unmatched(pairs iter.Seq2[graven.Change, error], was, now *def
 }
 
 // fingerprint identifies the values that a row of table has, or would have, in the columns of a later definition. A
-// row that is too large or cannot be decoded is identified by its bytes.
+// row that is too large, erased or cannot be decoded is identified by its bytes.
 func (d *Decoder) fingerprint(e *graven.Entry, table, later *definition) (lineage.Fingerprint, error) {
 	opaque := lineage.Fingerprint(e.Value[:len(lineage.Fingerprint{})])
 	if e.Size > MaxDocument {
 		return opaque, nil
 	}
 	text, err := d.source.Bytes(*e)
+	if isUnreadable(err) {
+		return opaque, nil
+	}
 	if err != nil {
 		return opaque, err
 	}
