@@ -28,6 +28,18 @@ func Shred(ctx context.Context, v *graven.Vault, request retention.ShredRequest)
 	return shredWithin(ctx, v, request, record.MaxOps/4) // the facts and the conditions need the rest
 }
 
+// Retention returns the vault's [graven.Retention], with [Shred] in place of its own method.
+func Retention(v *graven.Vault) retention.Manager { return tableRetention{v.Retention(), v} }
+
+type tableRetention struct {
+	*graven.Retention
+	vault *graven.Vault
+}
+
+func (r tableRetention) Shred(ctx context.Context, request retention.ShredRequest) (*retention.Report, error) {
+	return Shred(ctx, r.vault, request)
+}
+
 // shredWithin is Shred with about so many deletes in a transaction.
 func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRequest, deletes int) (*retention.Report, error) {
 	kept := map[encryption.KeyID][]string{} // warnings, by the first key of a transaction, which may be planned again

@@ -13,6 +13,7 @@ import (
 	"graven/record/encryption"
 	"graven/record/retention"
 	"graven/server"
+	"graven/sql"
 	"graven/sql/changes"
 )
 
@@ -125,7 +126,7 @@ func (v Stored) Encrypted(c Content, f Filing) Content {
 	return c.(graven.Content).Encrypted(f.Class, f.DataSubject)
 }
 
-func (v Stored) Retention() retention.Manager { return v.Vault.Retention() }
+func (v Stored) Retention() retention.Manager { return sql.Retention(v.Vault) }
 func (v Stored) Warnings() ([]string, error)  { return v.Vault.Warnings(), nil }
 
 func (v Stored) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error) {
