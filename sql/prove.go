@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/proven"
@@ -146,7 +147,7 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 	if err := unchanged(tables.NewReader(asked, false), r, from, to); err != nil {
 		return nil, err
 	}
-	return proveRange(t, r, from, to, n)
+	return s.proveRange(t, r, from, to, n)
 }
 
 // committed is the position of the commit that a record is part of. What the log has signed is what the vault was after
@@ -243,14 +244,23 @@ func readRange(t *tables.Table, r *tables.Reader) (from, to []byte, err error) {
 var errManyRanges = sqlstate.New(sqlstate.FeatureNotSupported, "only a query that reads one range of the table's primary key can be proven; select all rows, one key, or the keys between two bounds")
 
 // proveRange proves all rows of a range. wanted is how many the query has given.
-func proveRange(t *tables.Table, r *tables.Reader, from, to []byte, wanted int) (any, error) {
+func (s *Session) proveRange(t *tables.Table, r *tables.Reader, from, to []byte, wanted int) (any, error) {
 	r.Watched = false
 	var rows [][]byte
+	var keys []*encryption.ValueKey
 	for it, err := range r.Scan(from, to, false) {
 		if err != nil {
 			return nil, err
 		}
 		text, err := r.Text(it)
+		if err == nil && t.Encrypted() {
+			var key *encryption.ValueKey
+			key, err = s.db.valueKey(it.Entry)
+			keys = append(keys, key)
+		}
+		if by := tables.Erasure(err); by != nil {
+			return nil, sqlstate.New(sqlstate.NotInState, "the range has a row of table %q that record %d erased, so its rows cannot be proven; prove the ranges around it", t.Name, by.Seq)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -275,6 +285,9 @@ func proveRange(t *tables.Table, r *tables.Reader, from, to []byte, wanted int) 
 	list, err := r.View.ProveList(graven.Query{From: from, To: to})
 	if err != nil {
 		return nil, tables.LedgerError(err)
+	}
+	if t.Encrypted() {
+		return string(proven.MakeEncrypted(table, rows, keys, schema, list)), nil
 	}
 	return string(proven.Make(table, rows, schema, list)), nil
 }

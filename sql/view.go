@@ -6,7 +6,10 @@ import (
 	"time"
 
 	"graven"
+	"graven/record"
+	"graven/record/encryption"
 	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
 )
 
 // View is a vault at one position, in one key space: all that SQL reads. It may read the ledger's own files,
@@ -31,6 +34,28 @@ type View interface {
 
 	ProveKey(key []byte) ([]byte, error)
 	ProveList(q graven.Query) ([]byte, error)
+}
+
+// ValueKeys is a [View] that also gives the keys of encrypted values. Without it, encrypted rows cannot be proven.
+type ValueKeys interface {
+	// ValueKey returns the key of an entry's value, or nil if that is not encrypted. The entry may be of an earlier position.
+	ValueKey(e graven.Entry) (*encryption.ValueKey, error)
+}
+
+// valueKey returns the key of an encrypted row.
+func (db *DB) valueKey(e graven.Entry) (key *encryption.ValueKey, err error) {
+	var w any = db.ledger.View().In(record.SpaceSQL)
+	if own, is := w.(ownView); is {
+		w = own.View
+	}
+	keys, has := w.(ValueKeys)
+	if !has {
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "the rows of an encrypted table cannot be proven here")
+	}
+	if key, err = keys.ValueKey(e); err == nil && key == nil {
+		return nil, sqlstate.New(sqlstate.DataCorrupted, "the row at %q is not encrypted, although its table is", e.Key)
+	}
+	return key, tables.LedgerError(err)
 }
 
 // Vault is a vault of this process as a [Ledger].

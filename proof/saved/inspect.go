@@ -34,8 +34,8 @@ func isHeader(line []byte) bool {
 // have become a no-break space.
 func headerIndex(text []byte) int {
 	first := -1
-	for _, header := range []string{keyHeader, recordHeader, rowsHeader, proposalHeader} {
-		for _, form := range [][]byte{[]byte(header + "1"), bytes.Replace([]byte(header+"1"), []byte(" "), []byte("\u00a0"), 1)} {
+	for _, header := range []string{keyHeader + "1", recordHeader + "1", rowsHeader + "1", rowsHeader + "2", proposalHeader + "1"} {
+		for _, form := range [][]byte{[]byte(header), bytes.Replace([]byte(header), []byte(" "), []byte("\u00a0"), 1)} {
 			if i := bytes.Index(text, form); i >= 0 {
 				first, text = i, text[:i]
 			}

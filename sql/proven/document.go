@@ -180,6 +180,7 @@ func checkNames(v any) error {
 type document struct {
 	number  int64
 	name    string
+	class   string // empty: it is not encrypted
 	columns []column
 	primary []int // where its columns stand; none: rows have ids of their own
 }
@@ -204,6 +205,7 @@ func readTable(text []byte) (*document, error) {
 		return nil, fmt.Errorf("%w: it requires the members table, name and columns", errDocument)
 	}
 	d := &document{number: int64(number), name: name}
+	d.class, _ = o["class"].(string)
 	places := map[any]int{}
 	for i, x := range columns {
 		c, _ := x.(object)

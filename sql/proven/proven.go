@@ -12,7 +12,8 @@
 //	rows <bytes>                            the proof that these are all rows of the range
 //	<proof file>
 //
-// Both proofs are lists (docs/format.md, section 10) of the space of SQL, under one checkpoint and one commit.
+// Both proofs are lists (docs/format.md, section 10) of the space of SQL, under one checkpoint and one commit. The rows
+// of an encrypted table are in version 2 of the file: see [MagicEncrypted].
 package proven
 
 import (
@@ -70,8 +71,12 @@ func Verify(v *proof.Verifier, file []byte) (*Rows, error) {
 		return fmt.Errorf("%w: "+format, append([]any{ErrRows}, args...)...)
 	}
 	rest, ok := bytes.CutPrefix(file, []byte(Magic))
+	encrypted := false
 	if !ok {
-		return nil, wrong("the file does not begin with %q", Magic)
+		rest, encrypted = bytes.CutPrefix(file, []byte(MagicEncrypted))
+	}
+	if !ok && !encrypted {
+		return nil, wrong("the file does not begin with %q or %q", Magic, MagicEncrypted)
 	}
 	take := func(word string) ([]byte, bool) {
 		line, more, ended := bytes.Cut(rest, []byte("\n"))
@@ -133,6 +138,9 @@ func Verify(v *proof.Verifier, file []byte) (*Rows, error) {
 	if len(schema.Entries) != 1 || !same(schema.Entries[0], table) || string(schema.Entries[0].Key) != string(TableKey(doc.name)) {
 		return nil, wrong("the table definition does not match its proof")
 	}
+	if encrypted && doc.class == "" {
+		return nil, wrong("the file has version 2, but the table is not encrypted")
+	}
 	out := &Rows{Table: doc.name, At: list.At, Time: c2.Time, Checkpoint: r2.Checkpoint()}
 	for _, c := range doc.columns {
 		out.Columns = append(out.Columns, Column{c.name, c.kind})
@@ -158,7 +166,12 @@ func Verify(v *proof.Verifier, file []byte) (*Rows, error) {
 		return nil, wrong("the file has %d rows, but %d were proven", len(rows), len(list.Entries))
 	}
 	for i, text := range rows {
-		if !same(list.Entries[i], text) {
+		if encrypted {
+			text, ok = openEncrypted(list.Entries[i], text)
+		} else {
+			ok = same(list.Entries[i], text)
+		}
+		if !ok {
 			return nil, wrong("row %d does not match its proof", i+1)
 		}
 		row, err := doc.row(text)

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // View is a vault at one position, and a space of its keys: all that SQL reads. What it gives may be the ledger's own
@@ -132,4 +133,13 @@ func (w stored) Bytes(e graven.Entry) ([]byte, error) {
 		return nil, err
 	}
 	return v.Bytes()
+}
+
+// ValueKey returns the key of an encrypted value, or nil.
+func (w stored) ValueKey(e graven.Entry) (*encryption.ValueKey, error) {
+	v, err := w.Value(e)
+	if err != nil {
+		return nil, err
+	}
+	return v.Key(), nil
 }

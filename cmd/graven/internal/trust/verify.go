@@ -1,7 +1,6 @@
 package trust
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -118,7 +117,7 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 	r, err := cli.ReadProof(ctx, a, name, func(file []byte) (*proof.Result, error) {
 		exact = file
 		v := t.verifier.AtLeast(o.minSize)
-		if !bytes.HasPrefix(file, []byte(proven.Magic)) {
+		if !proven.IsRows(file) {
 			return v.Verify(file)
 		}
 		_, err := proven.Verify(v, file)
