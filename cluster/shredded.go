@@ -173,7 +173,7 @@ func (n *Node) leaveKeyrings(v *graven.Vault, others []Member) error {
 	}
 	former := formerNodes(others)
 	for _, folder := range n.salvage(v) {
-		former[folder] = false
+		former["node:this:"+folder] = false
 	}
 	return keyringOf(v).NoteFormer(former)
 }

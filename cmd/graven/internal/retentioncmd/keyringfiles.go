@@ -109,6 +109,9 @@ func dirCommand(a *cli.App, cmd *cobra.Command, run func(k *keyrings, ctx contex
 		if err != nil {
 			return err
 		}
+		if cmd.Name() == "forget" && strings.HasPrefix(argv[0], "node:") { // a node that has left its cluster
+			dir = argv[0]
+		}
 		k, err := newKeyrings(cmd.Context(), a)
 		if err != nil {
 			return err
@@ -216,7 +219,8 @@ func keyringForgetCommand(a *cli.App) *cobra.Command {
 		Use:   "forget DIR",
 		Short: "Record that a backup of the keyring was destroyed",
 		Long: "Record that you have destroyed the keyring backup in DIR, so that erasure reports no longer list it as\n" +
-			"pending. This command deletes nothing. \"graven keyring status\" lists the known backups.",
+			"pending. This command deletes nothing. \"graven keyring status\" lists the known backups.\n\n" +
+			"For the keyring of a node that has left a cluster, give the name from the report: node:NAME:ID.",
 		Example: "  graven keyring forget /mnt/keys/old",
 	}, (*keyrings).forget)
 }
