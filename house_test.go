@@ -217,6 +217,7 @@ var floors = map[string][]string{
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
 		"graven", "graven/client", "graven/internal/filetree", "graven/internal/replace", "graven/internal/treemeta", "graven/local",
 		"graven/merkle", "graven/proof", "graven/record", "graven/sql/changes", "graven/sql/proven", "graven/textfile",
+		"graven/internal/retain", "graven/record/encryption", "graven/record/retention",
 	},
 	"graven/cmd/graven/internal/demo": {
 		"graven/cmd/graven/internal/cli",
@@ -240,11 +241,11 @@ var floors = map[string][]string{
 	"graven/cmd/graven/internal/trust": {
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
 		"graven", "graven/cosign", "graven/local", "graven/proof", "graven/proof/saved", "graven/reads", "graven/record",
-		"graven/server", "graven/sql/proven",
+		"graven/server", "graven/sql/proven", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",
 	},
 	// Packages with one job, for the command, the server and the client.
 	"graven/internal/backupset":       {"graven", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/textfile"},
-	"graven/internal/filetree":        {"graven", "graven/internal/replace", "graven/internal/steady", "graven/internal/treemeta", "graven/record"},
+	"graven/internal/filetree":        {"graven", "graven/internal/replace", "graven/internal/steady", "graven/internal/treemeta", "graven/record", "graven/record/encryption"},
 	"graven/internal/proxy":           {},
 	"graven/internal/proxy/proxytest": {"graven/internal/proxy"},
 	"graven/internal/replace":         {},

@@ -51,6 +51,7 @@ func TestScripts(t *testing.T) {
 			"code": scriptCode, "json": scriptJSON, "oddtree": scriptOddTree, "sametree": scriptSameTree,
 			"flip": scriptFlip, "edit": scriptEdit, "hold": scriptHold, "commits": scriptCommits, "save": scriptSave,
 			"witness": scriptWitness, "cosign": scriptCosign, "serve": scriptServe, "same": scriptSame, "alike": scriptAlike, "big": scriptBig,
+			"sleep": scriptSleep,
 		},
 	})
 }
@@ -84,6 +85,13 @@ func scriptCode(ts *testscript.TestScript, neg bool, args []string) {
 	if stderr := ts.ReadFile("stderr"); want != 0 && args[1] == "graven" && !strings.Contains("\n"+stderr, "\ngraven: ") && !strings.Contains(stderr, "recorded") {
 		ts.Fatalf("standard error has no line that begins with %q", "graven: ")
 	}
+}
+
+// scriptSleep: sleep DURATION; lets a retention period pass, which the command measures by the real clock.
+func scriptSleep(ts *testscript.TestScript, _ bool, args []string) {
+	d, err := time.ParseDuration(args[0])
+	ts.Check(err)
+	time.Sleep(d)
 }
 
 // scriptJSON: json FILE N; each of N lines is a JSON value.

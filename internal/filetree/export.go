@@ -45,6 +45,7 @@ type ExportResult struct {
 	Bytes            int64
 	Skipped, Damaged int
 	Denied           int // those of Skipped that could not be written for lack of permission
+	Erased, Keyless  int // those of Skipped that were erased, or whose data key is missing
 }
 
 // exporter is one export in progress.
@@ -176,8 +177,12 @@ func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
 		o.Mode = &r.Mode
 	}
 	var readErr error
+	var size int64 // of the plaintext
 	mode, err := replace.File(f.root, name, o, func(w io.Writer) error {
-		to := &meteredWriter{ctx: ex.ctx, w: w, add: ex.meter.add}
+		to := &meteredWriter{ctx: ex.ctx, w: w, add: func(n int) {
+			size += int64(n)
+			ex.meter.add(n)
+		}}
 		err := ex.source.WriteValue(to, e)
 		if to.err == nil {
 			readErr = err
@@ -187,6 +192,9 @@ func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
 	switch {
 	case errors.Is(readErr, graven.ErrDamaged):
 		ex.damaged(key, readErr)
+		return nil
+	case errors.Is(readErr, graven.ErrErased), errors.Is(readErr, graven.ErrNoKey):
+		ex.skip(key, readErr)
 		return nil
 	case readErr != nil:
 		return err
@@ -198,7 +206,7 @@ func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
 	}
 	f.names.Add(name)
 	ex.result.Files++
-	ex.result.Bytes += int64(e.Size)
+	ex.result.Bytes += size
 	if r.Kind == treemeta.File {
 		ex.noteMode(key, r.Mode, mode)
 		if r.seq >= e.Seq { // otherwise the time is that of an earlier value
@@ -244,6 +252,11 @@ func (ex *exporter) skipOrStop(key string, err error) error {
 
 func (ex *exporter) skip(key string, why error) {
 	ex.result.Skipped++
+	if errors.Is(why, graven.ErrErased) {
+		ex.result.Erased++
+	} else if errors.Is(why, graven.ErrNoKey) {
+		ex.result.Keyless++
+	}
 	ex.report(Skipped, key, why.Error())
 }
 

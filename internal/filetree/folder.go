@@ -77,7 +77,7 @@ func (ex *exporter) load(f *folder) error {
 	for _, part := range ex.parts[folderOf(f.stem)] {
 		key := string(part.Key)
 		entries, err := readPart(ex.source, part)
-		if _, bad := errors.AsType[*partError](err); bad {
+		if _, bad := errors.AsType[*partError](err); bad || errors.Is(err, graven.ErrNoKey) {
 			ex.skip(key, err)
 		} else if errors.Is(err, graven.ErrDamaged) {
 			ex.damaged(key, err)

@@ -17,6 +17,7 @@ import (
 	"graven/internal/steady"
 	"graven/internal/treemeta"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // ImportOptions say what an import does. The functions may be nil.
@@ -31,6 +32,10 @@ type ImportOptions struct {
 	AllowEmpty bool // with Delete: accept a tree without files
 
 	Store fs.FileInfo // the store's own folder, which is skipped; may be nil
+
+	// Filed reports whether the version of a key that record seq wrote has the class and the data subject of this
+	// import. If not, the file is stored again.
+	Filed func(key string, seq uint64) bool
 
 	// SigningKey is called for a file that holds a signing key, before the file is stored.
 	SigningKey func(path string)
@@ -259,7 +264,14 @@ func (im *importer) lookup(key string) *version {
 // unchanged reports whether old is the file's contents. A media type counts only if it was asked for,
 // so that values stored without one are not written again. The file is left at its start.
 func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, error) {
-	if old == nil || old.size != uint64(size) || im.o.Type != "" && im.o.Type != old.mediaType {
+	if old == nil || im.o.Type != "" && im.o.Type != old.mediaType {
+		return false, nil
+	}
+	id, known := old.value, old.size == uint64(size)
+	if old.size == uint64(size)+encryption.Overhead {
+		id, known = im.plainID(old)
+	}
+	if !known || im.o.Filed != nil && !im.o.Filed(old.key, old.seq) {
 		return false, nil
 	}
 	h := sha256.New()
@@ -268,7 +280,18 @@ func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, erro
 		return false, err
 	}
 	_, err := in.Seek(0, io.SeekStart)
-	return record.ID(h.Sum(nil)) == old.value, err
+	return record.ID(h.Sum(nil)) == id, err
+}
+
+// plainID hashes a value that may be encrypted, since the ledger has only the id of its ciphertext. ok is false if the
+// value cannot be read.
+func (im *importer) plainID(old *version) (id record.ID, ok bool) {
+	h := sha256.New()
+	e, err := im.vault.Get([]byte(old.key))
+	if err == nil {
+		err = im.vault.WriteValue(&meteredWriter{ctx: im.ctx, w: h, add: func(int) {}}, e)
+	}
+	return record.ID(h.Sum(nil)), err == nil
 }
 
 // pathOf returns the path of a key that an import with this prefix could have written as a file.

@@ -117,8 +117,9 @@ func (ex *exporter) obsolete(dir *os.Root, name, key string, replacedAt uint64) 
 	}
 	defer in.Close()
 	h := sha256.New()
-	if _, err := io.Copy(&meteredWriter{ctx: ex.ctx, w: h, add: func(int) {}}, in); err != nil {
+	size, err := io.Copy(&meteredWriter{ctx: ex.ctx, w: h, add: func(int) {}}, in)
+	if err != nil {
 		return false
 	}
-	return ex.source.EverHeld([]byte(key), record.ID(h.Sum(nil)))
+	return ex.source.EverHeld([]byte(key), record.ID(h.Sum(nil)), uint64(size))
 }

@@ -3,6 +3,7 @@ package filetree
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -11,6 +12,7 @@ import (
 	"graven"
 	"graven/internal/treemeta"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // Reader reads a vault, local or remote. Its methods are those of [graven.View].
@@ -24,8 +26,9 @@ type Reader interface {
 // Source is a vault to export from, at one position.
 type Source interface {
 	Reader
-	// EverHeld reports whether any version of key has this value, also one after the position.
-	EverHeld(key []byte, value record.ID) bool
+	// EverHeld reports whether any version of key has this value, also one after the position. value and
+	// size are those of the plaintext.
+	EverHeld(key []byte, value record.ID, size uint64) bool
 }
 
 // Vault is a vault to import into.
@@ -77,14 +80,19 @@ type recorded struct {
 	seq uint64
 }
 
-// readPart returns the entries of a part.
+// readPart returns the entries of a part. An erased part has none.
 func readPart(r Reader, part graven.Entry) ([]treemeta.Entry, error) {
-	if part.Size > treemeta.MaxSize {
+	if part.Size > treemeta.MaxSize+encryption.Overhead {
 		return nil, &partError{fmt.Errorf("it has %d bytes, the limit is %d", part.Size, treemeta.MaxSize)}
 	}
 	var text bytes.Buffer
-	if err := r.WriteValue(&text, part); err != nil {
+	if err := r.WriteValue(&text, part); errors.Is(err, graven.ErrErased) {
+		return nil, nil
+	} else if err != nil {
 		return nil, err
+	}
+	if text.Len() > treemeta.MaxSize {
+		return nil, &partError{fmt.Errorf("it has %d bytes, the limit is %d", text.Len(), treemeta.MaxSize)}
 	}
 	entries, err := treemeta.Parse(text.Bytes())
 	if err != nil {

@@ -37,7 +37,8 @@ func backupCommand(a *cli.App) *cobra.Command {
 			"to them. To verify a backup, run sha256sum -c backup.txt in TARGET and in each other-vaults/NAME. To\n" +
 			"repair it while the store is intact, delete the damaged files and back up again.\n\n" +
 			"The signing keys are included only with --with-keys, because anyone who has them can sign as this\n" +
-			"log.",
+			"log. The keyring of encrypted values is never included, so that erasure also reaches this backup.\n" +
+			"Back it up with \"graven keyring backup\".",
 		Example: "  graven backup /mnt/backup/ledger\n  (cd /mnt/backup/ledger && sha256sum -c backup.txt)\n  graven backup - | ssh elsewhere 'cat >ledger.tar.zst'",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -131,7 +132,7 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 			b.fail(name, cli.WithHint(fmt.Errorf("%w: the read ledger was left out, because the backup of vault %q is of another history", graven.ErrConflict, of), ""))
 			continue
 		}
-		r, err := b.vault(name, func(s *graven.Store, o graven.BackupOptions) (*graven.BackupReport, error) {
+		r, err := b.vault(ctx, name, func(s *graven.Store, o graven.BackupOptions) (*graven.BackupReport, error) {
 			return local.Backup(ctx, s, name, folder.Dir(name), o)
 		})
 		diverged[name] = errors.Is(err, graven.ErrConflict)
@@ -160,7 +161,7 @@ func (b *backupRun) beginSet(target string) (*backupset.Writer, error) {
 }
 
 // vault backs up one vault, and records the result if there is no error.
-func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, error) {
+func (b *backupRun) vault(ctx context.Context, name string, copyTo copyFunc) (*graven.BackupReport, error) {
 	b.progress.Begin(name)
 	defer b.progress.End()
 	s, err := b.open(true)
@@ -170,6 +171,12 @@ func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, e
 	// One of several vaults is still backed up if its keys are elsewhere.
 	noKeys := b.withKeys && b.several && !b.info[name].Keys
 	r, err := copyTo(s, graven.BackupOptions{WithKeys: b.withKeys && !noKeys, Progress: b.progress.Progress})
+	var warnings []string
+	if err == nil {
+		if v, err := s.Vault(ctx, name); err == nil { // the backup is good even if this fails
+			warnings = v.Warnings()
+		}
+	}
 	if err = errors.Join(err, s.Close()); err != nil {
 		return r, err
 	}
@@ -185,10 +192,17 @@ func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, e
 	if r.Before > 0 {
 		text += fmt.Sprintf(" after the backup of size %d", r.Before)
 	}
-	b.add(map[string]any{
+	item := map[string]any{
 		"vault": r.Vault, "id": r.ID, "origin": r.Origin, "size": r.Size, "root": r.Root.String(), "time": cli.FormatTime(r.Time),
 		"before": r.Before, "files": r.Files, "bytes": r.Bytes, "written": r.Written, "keys": r.Keys,
-	}, text)
+	}
+	if len(warnings) > 0 {
+		item["warnings"] = warnings
+	}
+	for _, warning := range warnings {
+		b.a.Talk("warning: vault %q: %s", name, cli.OneLine(warning))
+	}
+	b.add(item, text)
 	if noKeys && !r.Keys && !b.info[name].Mirror { // a mirror never has keys
 		b.fail(name, cli.WithHint(
 			fmt.Errorf("the vault was backed up without its signing keys, because meta/keys/priv/log.skey is not in the store: %w", fs.ErrNotExist),

@@ -138,7 +138,8 @@ func statusCommand(a *cli.App) *cobra.Command {
 		Short: "Show a vault's size, roots and health",
 		Long: "Show a vault's size, the time of its newest record, the roots of its log and state, and the findings\n" +
 			"of the scrub (the background integrity check). If derived files are missing or the vault cannot be\n" +
-			"written to, the output says why and what to do.",
+			"written to, the output says why and what to do. It also warns of a wrong clock, and of data keys that\n" +
+			"have no backup.",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
@@ -157,6 +158,13 @@ func statusCommand(a *cli.App) *cobra.Command {
 				}
 				if len(st.Missing) > 0 {
 					out["missing"] = st.Missing
+				}
+				warnings, err := v.Warnings()
+				if err != nil {
+					return err
+				}
+				if len(warnings) > 0 {
+					out["warnings"] = warnings
 				}
 				out["scrub"] = scrubJSON(st.Scrub)
 				if why := notWritable(st); why != "" {
@@ -187,6 +195,9 @@ func statusCommand(a *cli.App) *cobra.Command {
 					}
 					if why := notWritable(st); why != "" {
 						fmt.Fprintf(w, "writing    not possible: %s\n", cli.OneLine(why))
+					}
+					for _, text := range warnings {
+						fmt.Fprintf(w, "warning    %s\n", cli.OneLine(text))
 					}
 				})
 			})

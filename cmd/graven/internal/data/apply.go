@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,8 +22,9 @@ import (
 
 func applyCommand(a *cli.App) *cobra.Command {
 	var id string
+	var filing target.Filing
 	cmd := &cobra.Command{
-		Use:   "apply [FILE|-] [--id ID]",
+		Use:   "apply [FILE|-] [--id ID] [--class CLASS] [--data-subject SUBJECT]",
 		Short: "Commit several operations as one transaction",
 		Long: "Read operations (ops) from FILE or standard input, one JSON object per line, and commit them as one\n" +
 			"transaction: all of them or none.\n\n" +
@@ -35,6 +37,8 @@ func applyCommand(a *cli.App) *cobra.Command {
 			"  {\"op\":\"if\",\"from\":\"f/\",\"to\":\"f0\",\"since\":17}    no key in the range changed after record 17\n\n" +
 			"Write a key that is not UTF-8 as b64:BASE64. If a condition fails, nothing is written, the error\n" +
 			"says what was found instead, and the exit code is 6.\n\n" +
+			"A put or an append can have the fields \"class\" and \"data_subject\", which replace the flags for that\n" +
+			"value. All values of one transaction must have the same class, but each can have its own subject.\n\n" +
 			"A transaction can have 100,000 ops and 64 MiB of small values. A line can have 96 MiB. The input is\n" +
 			"refused at the line that passes a limit.",
 		Example: "  graven apply order.jsonl --id order-4711",
@@ -45,10 +49,11 @@ func applyCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			defer in.Close()
-			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error { return apply(cmd.Context(), a, v, in, id) })
+			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error { return apply(cmd.Context(), a, v, in, id, filing) })
 		},
 	}
 	idFlag(cmd, &id)
+	filingFlags(cmd, &filing)
 	return cmd
 }
 
@@ -61,14 +66,17 @@ type batch struct {
 	keys   map[record.ID]int // the line that has a key, by its hash
 	// The lines of the transaction's ops: conditions on what is only read come first.
 	conds, ops []int
-	writes     []func() // see later
+	requires   []func()      // the conditions, which wait for the transaction's class
+	writes     []func()      // see later
+	filing     target.Filing // from the flags
+	class      string        // of the values so far
 	budget     applyBudget
 }
 
 // apply commits the ops of in.
-func apply(ctx context.Context, a *cli.App, v target.Ledger, in io.Reader, id string) (err error) {
-	b := &batch{v: v, keys: map[record.ID]int{}}
-	if b.tx, err = v.Begin(id, target.Filing{}); err != nil {
+func apply(ctx context.Context, a *cli.App, v target.Ledger, in io.Reader, id string, f target.Filing) (err error) {
+	b := &batch{v: v, keys: map[record.ID]int{}, filing: f, class: f.Class}
+	if _, err = v.Begin(id, f); err != nil { // a wrong --actor or --sign is found before the input is read
 		return err
 	}
 	defer func() {
@@ -81,8 +89,11 @@ func apply(ctx context.Context, a *cli.App, v target.Ledger, in io.Reader, id st
 	if err := b.readAll(ctx, in); err != nil {
 		return err
 	}
-	for _, write := range b.writes {
-		write()
+	if b.tx, err = v.Begin(id, target.Filing{Class: b.class, DataSubject: f.DataSubject}); err != nil {
+		return err
+	}
+	for _, add := range slices.Concat(b.requires, b.writes) {
+		add()
 	}
 	if b.tx.Len() == 0 {
 		return cli.Usage("the input has no operations: expected one JSON object per line")
@@ -156,6 +167,8 @@ type appliedOp struct {
 	// The value of a put or an append, one of:
 	text, bytes, file *string
 
+	class, subject *string // of the value
+
 	own   appliedCond  // of an if
 	cond  *appliedCond // the member if, of a put or delete on its own key
 	from  *string
@@ -184,6 +197,7 @@ func parseApplied(line []byte) (op appliedOp, err error) {
 	}
 	op.key, op.mediaType = o.Text("key"), o.Text("type")
 	op.text, op.bytes, op.file = o.Text("text"), o.Text("bytes"), o.Text("file")
+	op.class, op.subject = o.Text("class"), o.Text("data_subject")
 	inner := o.Object("if")
 	op.own = takeCond(o)
 	op.from, op.to, op.since = o.Text("from"), o.Text("to"), o.Number("since")
@@ -231,6 +245,9 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 	own, err := op.own.cond()
 	if err != nil {
 		return err
+	}
+	if (op.op == "if" || op.op == "delete") && (op.class != nil || op.subject != nil) {
+		return cli.Usage("only a put or an append can have a class or a data_subject")
 	}
 	if op.op == "if" {
 		return b.require(op, own)
@@ -328,7 +345,7 @@ func (b *batch) require(op *appliedOp, own *record.Cond) error {
 	if err != nil {
 		return err
 	}
-	b.tx.Require(key, *own)
+	b.requires = append(b.requires, func() { b.tx.Require(key, *own) })
 	b.conds = append(b.conds, b.line)
 	return nil
 }
@@ -352,7 +369,8 @@ func (b *batch) requireRange(op *appliedOp) error {
 	if newest := b.v.View().Seq(); *op.since > newest {
 		return cli.Usage("since %d: the newest record is %d", *op.since, newest)
 	}
-	b.tx.RequireUnchanged(from, to, *op.since)
+	since := *op.since
+	b.requires = append(b.requires, func() { b.tx.RequireUnchanged(from, to, since) })
 	b.conds = append(b.conds, b.line)
 	return nil
 }
@@ -368,26 +386,48 @@ func (b *batch) value(ctx context.Context, op *appliedOp) (c target.Content, err
 	if given != 1 {
 		return c, cli.Usage("expected exactly one of text, bytes and file")
 	}
+	if err := b.settleClass(op); err != nil {
+		return c, err
+	}
 	switch {
 	case op.text != nil:
-		c, err = b.v.Stage(ctx, strings.NewReader(*op.text), "")
+		c, err = b.v.Stage(ctx, strings.NewReader(*op.text), b.class)
 	case op.bytes != nil:
 		raw, bad := base64.StdEncoding.DecodeString(*op.bytes)
 		if bad != nil {
 			return c, cli.Usage("bytes: %w", bad)
 		}
-		c, err = b.v.Stage(ctx, bytes.NewReader(raw), "")
+		c, err = b.v.Stage(ctx, bytes.NewReader(raw), b.class)
 	default:
 		in, bad := cli.OpenInput(ctx, *op.file)
 		if bad != nil {
 			return c, bad
 		}
-		c, err = b.v.Stage(ctx, in, "")
+		c, err = b.v.Stage(ctx, in, b.class)
 		err = errors.Join(err, in.Close())
 	}
 	if err != nil {
 		return c, err
 	}
 	b.staged = append(b.staged, c)
+	if op.subject != nil {
+		c = b.v.Encrypted(c, target.Filing{DataSubject: *op.subject})
+	}
 	return c, b.budget.addValue(c)
+}
+
+// settleClass takes the class of the first value for the transaction, and refuses a later value of another.
+func (b *batch) settleClass(op *appliedOp) error {
+	if op.class != nil && *op.class == "" || op.subject != nil && *op.subject == "" {
+		return cli.Usage("class and data_subject must not be empty; give a value or leave the field out")
+	}
+	class := b.filing.Class
+	if op.class != nil {
+		class = *op.class
+	}
+	if len(b.staged) > 0 && class != b.class {
+		return cli.Usage("this value has the class %q, but earlier ones have %q; all values of a transaction must name the same class", class, b.class)
+	}
+	b.class = class
+	return nil
 }

@@ -29,8 +29,9 @@ func captureCommand(a *cli.App) *cobra.Command {
 	var id string
 	var env []string
 	var pty bool
+	var filing target.Filing
 	cmd := &cobra.Command{
-		Use:   "capture KEY [--env NAME]… [--pty] -- CMD ARG…",
+		Use:   "capture KEY [--env NAME]… [--pty] [--class CLASS [--data-subject SUBJECT]] -- CMD ARG…",
 		Short: "Run a command and record its output and exit status",
 		Long: "Run CMD, show its output as it runs, and commit these keys as one transaction:\n\n" +
 			"  KEY/stdout      its standard output\n" +
@@ -44,6 +45,8 @@ func captureCommand(a *cli.App) *cobra.Command {
 			"was not found and 126 if it cannot be executed; nothing is recorded in those two cases. If the\n" +
 			"result cannot be recorded, the error says where the output was saved, and the exit code is the one\n" +
 			"that \"graven --help\" lists for that error.\n\n" +
+			"Until the result is recorded, the output is kept in a private temporary directory. It is not\n" +
+			"encrypted there, even if --class is.\n\n" +
 			"With --id, a capture that is already recorded with the same command and KEY is not run again, and\n" +
 			"exits with the recorded code. Using the id for anything else is a conflict.\n\n" +
 			"With --pty, CMD runs on its own pseudo-terminal, which has the size of your terminal, or else 24\n" +
@@ -78,13 +81,14 @@ func captureCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			noteUnexportable(a, string(key)+"/stdout")
-			c := &capture{a: a, key: string(key), argv: argv[1:], env: env, pty: pty, id: id}
+			c := &capture{a: a, key: string(key), argv: argv[1:], env: env, pty: pty, id: id, filing: filing}
 			return c.run(cmd.Context())
 		},
 	}
 	cmd.Flags().StringArrayVar(&env, "env", nil, "record this environment variable (repeatable)")
 	cmd.Flags().BoolVar(&pty, "pty", false, "run the command on its own pseudo-terminal")
 	cmd.Flags().Var((*idValue)(&id), "id", "idempotency id: a capture already recorded with this id is not run again")
+	filingFlags(cmd, &filing)
 	return cmd
 }
 
@@ -96,6 +100,8 @@ type capture struct {
 	env  []string
 	pty  bool
 	id   string
+
+	filing target.Filing
 }
 
 // runRecord is KEY/run.json.
@@ -113,9 +119,10 @@ type runRecord struct {
 
 func (c *capture) run(ctx context.Context) (err error) {
 	// What can be known before the command is better known then than after it.
-	err = target.WithLedger(ctx, c.a, false, c.check)
+	check := func(v target.Ledger) error { return c.check(ctx, v) }
+	err = target.WithLedger(ctx, c.a, false, check)
 	if errors.Is(err, graven.ErrLocked) { // a capture that is recorded already needs no lock
-		err = cmp.Or(target.WithLedger(ctx, c.a, true, c.check), fmt.Errorf("nothing was run: %w", err))
+		err = cmp.Or(target.WithLedger(ctx, c.a, true, check), fmt.Errorf("nothing was run: %w", err))
 	}
 	if err != nil {
 		return err
@@ -142,8 +149,8 @@ func (c *capture) run(ctx context.Context) (err error) {
 
 // check refuses what would be refused at the end. A capture that is recorded
 // already it answers, with the [cli.ExitError] of that.
-func (c *capture) check(v target.Ledger) error {
-	tx, err := v.Begin(c.id, target.Filing{})
+func (c *capture) check(ctx context.Context, v target.Ledger) error {
+	tx, err := v.Begin(c.id, c.filing)
 	if err != nil {
 		return err
 	}
@@ -154,6 +161,9 @@ func (c *capture) check(v target.Ledger) error {
 		return err
 	}
 	seq, used, err := v.Admits(tx)
+	if err == nil && !used {
+		err = checkFiling(ctx, v, c.filing)
+	}
 	if err != nil {
 		return fmt.Errorf("nothing was run: %w", err)
 	}
@@ -359,7 +369,7 @@ func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
 		return err
 	}
 	return target.WithLedger(ctx, c.a, false, func(v target.Ledger) (err error) {
-		tx, err := v.Begin(c.id, target.Filing{})
+		tx, err := v.Begin(c.id, c.filing)
 		if err != nil {
 			return err
 		}
@@ -376,7 +386,7 @@ func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
 			if err != nil {
 				return err
 			}
-			value, err := v.Stage(ctx, f, "")
+			value, err := v.Stage(ctx, f, c.filing.Class)
 			if err := errors.Join(err, f.Close()); err != nil {
 				return err
 			}
@@ -386,7 +396,7 @@ func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
 		if err := c.dropOldStderr(v, tx); err != nil {
 			return err
 		}
-		value, err := v.Stage(ctx, bytes.NewReader(append(text, '\n')), "") // a command line may be long
+		value, err := v.Stage(ctx, bytes.NewReader(append(text, '\n')), c.filing.Class) // a command line may be long
 		if err != nil {
 			return err
 		}

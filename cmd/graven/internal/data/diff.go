@@ -33,7 +33,8 @@ func diffCommand(a *cli.App) *cobra.Command {
 			"  -  the key was deleted\n" +
 			"  ~  its value changed\n\n" +
 			"--to defaults to now. --values also prints the ids of the old and new values. A key that was\n" +
-			"rewritten with the same bytes does not count as changed.\n\n" +
+			"rewritten with the same bytes does not count as changed, unless it is encrypted: each write has\n" +
+			"another ciphertext, and only --text reads the values.\n\n" +
 			"Without PREFIX, the changes made in SQL follow the keys, with their table and primary key. --table\n" +
 			"lists only the changes to one table. With -o json, they are included only with --sql or --table.\n\n" +
 			"--text adds a unified diff of each value, row or table definition. Invisible characters are shown as\n" +
@@ -211,9 +212,19 @@ func (d *difference) compareValues(w target.View) error {
 		if err == nil {
 			_, err = v.WriteTo(&texts[i])
 		}
+		if unreadable(err) {
+			d.skipped = fmt.Sprintf("the version of record %d cannot be compared: %s", e.Seq, cli.OneLine(err.Error()))
+			return nil
+		}
 		if err != nil {
 			return err
 		}
+	}
+	if d.old != nil && d.now != nil && bytes.Equal(texts[0].Bytes(), texts[1].Bytes()) {
+		d.skipped = "the same bytes, encrypted differently"
+		return nil
+	}
+	for i := range texts {
 		if b := texts[i].Bytes(); !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 {
 			d.skipped = fmt.Sprintf("binary value (%s)", size)
 			return nil

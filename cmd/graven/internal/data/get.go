@@ -17,9 +17,10 @@ import (
 )
 
 func getCommand(a *cli.App) *cobra.Command {
-	var at, out, seq, number, part string
+	var at, seq, number string
+	var o getOptions
 	cmd := &cobra.Command{
-		Use:   "get KEY [--at AT] | --record SEQ [--op N]  [--range FIRST-LAST] [--out FILE]",
+		Use:   "get KEY [--at AT] | --record SEQ [--op N]  [--range FIRST-LAST | --value-key] [--out FILE]",
 		Short: "Print or save a key's current or past value",
 		Long: "Write a key's value to standard output, or to a file with --out. With --record, write the value\n" +
 			"stored by that record's transaction; this is how to read an append, which has no key. If the\n" +
@@ -28,15 +29,21 @@ func getCommand(a *cli.App) *cobra.Command {
 			"exit code is then 1. --out writes the complete file or nothing, but standard output may already have\n" +
 			"received the part before the damage. A file that --out replaces keeps its permissions.\n\n" +
 			"--range writes part of the value, and reads only the chunks that the range touches. With --server,\n" +
-			"the entire value is downloaded, because it can only be verified as a unit.",
+			"the entire value is downloaded, because it can only be verified as a unit.\n\n" +
+			"An encrypted value is decrypted. The exit code is 3 if it was erased, and 4 if its data key is missing.\n" +
+			"Its proofs are about the ciphertext. --value-key writes the key with which \"graven verify\" compares\n" +
+			"the plaintext with a proof. That key discloses this one value, even after it is shredded.",
 		Example: "  graven get notes/today\n  graven get notes/today --at 2d --out notes.txt\n  graven get --record 17\n  graven get film --range 0-1023",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if (len(argv) == 1) == (seq != "") || seq == "" && number != "" || seq != "" && at != "" {
 				return cli.Usage("expected KEY, or --record SEQ [--op N] without --at")
 			}
+			if o.valueKey && o.part != "" {
+				return cli.Usage("--range and --value-key cannot be used together")
+			}
 			if seq != "" {
-				return getOp(cmd.Context(), a, seq, number, part, out)
+				return getOp(cmd.Context(), a, seq, number, o)
 			}
 			key, err := cli.ParseKey(argv[0])
 			if err != nil {
@@ -51,20 +58,27 @@ func getCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return value(cmd.Context(), a, w, e, val, part, out)
+				return value(cmd.Context(), a, w, e, val, o)
 			})
 		},
 	}
 	cli.AtFlag(cmd, &at)
-	cmd.Flags().StringVar(&out, "out", "", "write to this file instead of standard output")
-	cmd.Flags().StringVar(&part, "range", "", "write only bytes FIRST-LAST, counting from 0; FIRST- reads to the end")
+	cmd.Flags().StringVar(&o.out, "out", "", "write to this file instead of standard output")
+	cmd.Flags().StringVar(&o.part, "range", "", "write only bytes FIRST-LAST, counting from 0; FIRST- reads to the end")
 	cmd.Flags().StringVar(&seq, "record", "", "write the value stored by the transaction in this record")
 	cmd.Flags().StringVar(&number, "op", "", "with --record: which operation to read, counting from 0")
+	cmd.Flags().BoolVar(&o.valueKey, "value-key", false, "write the key of an encrypted value instead, for graven verify --value-key")
 	return cmd
 }
 
+// getOptions say what get writes of a value, and where.
+type getOptions struct {
+	part, out string
+	valueKey  bool
+}
+
 // getOp writes the value of an op; without a number of the one that carries any.
-func getOp(ctx context.Context, a *cli.App, record, number, part, out string) error {
+func getOp(ctx context.Context, a *cli.App, record, number string, o getOptions) error {
 	seq, err := cli.ParseSeq(record)
 	if err != nil {
 		return err
@@ -104,7 +118,7 @@ func getOp(ctx context.Context, a *cli.App, record, number, part, out string) er
 			return fmt.Errorf("op %d of record %d: %w", wanted, seq, err)
 		}
 		e := graven.Entry{Key: op.Key, Seq: seq, N: op.N, Live: true, Value: op.Value, Size: op.Size, Type: op.Type}
-		return value(ctx, a, w, e, val, part, out)
+		return value(ctx, a, w, e, val, o)
 	})
 }
 
@@ -160,10 +174,25 @@ func (p valuePart) WriteTo(w io.Writer) (written int64, err error) {
 	return written, nil
 }
 
+// valueKey writes the key of an encrypted value.
+func valueKey(ctx context.Context, a *cli.App, v target.Value, out string) error {
+	key := v.Key()
+	if key == nil {
+		return cli.Usage("--value-key: the value is not encrypted, so graven verify --value needs no key for it")
+	}
+	if out != "" {
+		return cli.WriteFile(ctx, out, cli.BytesTo(key.Text()+"\n"))
+	}
+	return a.Print(map[string]string{"value_key": key.Text()}, func(w io.Writer) { fmt.Fprintln(w, key.Text()) })
+}
+
 // value writes a value, or a part, to a file or to standard output. As JSON it is the
 // entry, and the bytes in base64 unless they go to a file.
-func value(ctx context.Context, a *cli.App, w target.View, e graven.Entry, whole target.Value, part, out string) error {
-	val, err := partOf(whole, part)
+func value(ctx context.Context, a *cli.App, w target.View, e graven.Entry, whole target.Value, o getOptions) error {
+	if o.valueKey {
+		return valueKey(ctx, a, whole, o.out)
+	}
+	val, err := partOf(whole, o.part)
 	if err != nil {
 		return err
 	}
@@ -171,9 +200,12 @@ func value(ctx context.Context, a *cli.App, w target.View, e graven.Entry, whole
 	if err != nil {
 		return err
 	}
+	if whole.Key() != nil {
+		item.PlainSize = new(whole.Size())
+	}
 	switch {
-	case out != "":
-		if err := cli.WriteFile(ctx, out, val); err != nil {
+	case o.out != "":
+		if err := cli.WriteFile(ctx, o.out, val); err != nil {
 			return fmt.Errorf("key %s: nothing was written: %w", item.Key, err)
 		}
 		if a.JSON() {

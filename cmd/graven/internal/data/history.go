@@ -16,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 func historyCommand(a *cli.App) *cobra.Command {
@@ -26,7 +27,8 @@ func historyCommand(a *cli.App) *cobra.Command {
 		Short: "List the versions of a key, newest first",
 		Long: "List the versions of a key, newest first, including deletions. The columns are the seq of the record\n" +
 			"that wrote the version, the version number, the size, the record's time, the value's id (its\n" +
-			"SHA-256 hash) or the word \"deleted\", and the actor, if the record names one.",
+			"SHA-256 hash) or the word \"deleted\", and the actor, if the record names one. For an encrypted value,\n" +
+			"the size and the id are those of its ciphertext.",
 		Example:     "  graven history notes/today\n  graven get notes/today --at 17   # the value that record 17 wrote",
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.Args(cobra.ExactArgs(1)),
@@ -106,41 +108,43 @@ func findCommand(a *cli.App) *cobra.Command {
 		Short: "Find every record and key that stored a given value",
 		Long: "Find every put and append of a value. Give the value's id, or a FILE with the same bytes (- for\n" +
 			"standard input). The columns are the record's seq, its time, and the key or the word \"append\". A\n" +
-			"line begins with * if the key still has this value.",
+			"line begins with * if the key still has this value.\n\n" +
+			"To find FILE among encrypted values, those of its size are decrypted and compared. An id finds an\n" +
+			"encrypted value only if it is the id of the ciphertext, as \"graven history\" prints it.",
 		Example:     "  graven find build/output.tar\n  graven find sha256:2c26b46b68ffc68ff99b453c1d30413413422d706483bfa0f98a5e886266e7ae",
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			id, err := valueID(cmd.Context(), a, argv[0])
+			id, size, err := valueID(cmd.Context(), a, argv[0])
 			if err != nil {
 				return err
 			}
 			l := a.Listing("seq", "time", "key", "n", "size", "current")
-			return l.End(target.WithView(cmd.Context(), a, "", func(w target.View) error { return findValue(cmd.Context(), l, w, id) }))
+			return l.End(target.WithView(cmd.Context(), a, "", func(w target.View) error { return findValue(cmd.Context(), l, w, id, size) }))
 		},
 	}
 }
 
-// valueID is the id that an argument of find names.
-func valueID(ctx context.Context, a *cli.App, s string) (id record.ID, err error) {
+// valueID is the id that an argument of find names. size is that of a file, and -1 for an id.
+func valueID(ctx context.Context, a *cli.App, s string) (id record.ID, size int64, err error) {
 	if strings.HasPrefix(s, "sha256:") {
 		if id, err = record.ParseID(s); err != nil {
-			return id, cli.Usage("%w", err)
+			return id, 0, cli.Usage("%w", err)
 		}
-		return id, nil
+		return id, -1, nil
 	}
 	if info, err := os.Stat(s); err == nil && info.IsDir() {
-		return id, cli.Usage("%s is a directory; expected a file, or the id of a value: sha256:HEX", s)
+		return id, 0, cli.Usage("%s is a directory; expected a file, or the id of a value: sha256:HEX", s)
 	}
 	in, err := a.Input(ctx, []string{s}, 0)
 	if _, bare := record.ParseID("sha256:" + s); bare == nil && errors.Is(err, fs.ErrNotExist) {
-		return id, cli.Usage("there is no file %s; the id of a value is written sha256:%s", s, s)
+		return id, 0, cli.Usage("there is no file %s; the id of a value is written sha256:%s", s, s)
 	}
 	if err != nil {
-		return id, err
+		return id, 0, err
 	}
-	id, err = hashInput(ctx, a, s, in, smallInput)
-	return id, errors.Join(err, in.Close())
+	id, err = hashInput(ctx, a, s, io.TeeReader(in, byteCounter(func(n int) { size += int64(n) })), smallInput)
+	return id, size, errors.Join(err, in.Close())
 }
 
 // smallInput is how many bytes find reads before it asks how long a stored value can be.
@@ -183,16 +187,47 @@ func hashInput(ctx context.Context, a *cli.App, name string, in io.Reader, small
 }
 
 // findValue looks through all transactions. The error may be that nothing was found.
-func findValue(ctx context.Context, l *cli.Listing, w target.View, id record.ID) error {
-	found := 0
-	for h, err := range graven.Find(ctx, w, id) {
+func findValue(ctx context.Context, l *cli.Listing, w target.View, id record.ID, size int64) error {
+	found, uncompared := 0, 0
+	for seq := range w.Seq() + 1 {
+		r, err := readLogRecord(ctx, w, seq)
 		if err != nil {
 			return err
 		}
-		found++
-		if err := printHit(l, w, &h); err != nil {
+		if r.V != record.Version {
+			continue
+		}
+		ops, err := r.readOps()
+		if err != nil {
 			return err
 		}
+		for i := range ops {
+			op := &ops[i]
+			same := op.HasValue() && op.Value == id
+			if !same && op.Enc != "" && size < 0 {
+				uncompared++
+			} else if !same && op.Enc != "" && op.Size == uint64(size)+encryption.Overhead {
+				plain, err := plainID(w.ValueOf(seq, i, op))
+				if unreadable(err) || errors.Is(err, graven.ErrDenied) {
+					uncompared++
+				} else if err != nil {
+					return err
+				}
+				same = err == nil && plain == id
+			}
+			if !same {
+				continue
+			}
+			found++
+			if err := printHit(l, w, &graven.Hit{Seq: seq, Number: i, Time: r.Time, Op: *op}); err != nil {
+				return err
+			}
+		}
+	}
+	if uncompared > 0 && size < 0 {
+		l.App.Talk("note: %s not compared as plaintext; to include them, give the file instead of its id", cli.CountOf(uncompared, "encrypted value"))
+	} else if uncompared > 0 {
+		l.App.Talk("note: %s of that size could not be compared: erased, or not readable here", cli.CountOf(uncompared, "encrypted value"))
 	}
 	if found == 0 {
 		return fmt.Errorf("value %s: %w in any of %d records", id, graven.ErrNotFound, w.Size())

@@ -21,9 +21,10 @@ import (
 func importCommand(a *cli.App) *cobra.Command {
 	var prefix string
 	var exclude []string
+	var filing target.Filing
 	var o filetree.ImportOptions
 	cmd := &cobra.Command{
-		Use:   "import DIR [--prefix P] [--metadata] [--delete [--allow-empty]] [--exclude PATTERN]... [--type TYPE] [--dry-run]",
+		Use:   "import DIR [--prefix P] [--metadata] [--delete [--allow-empty]] [--exclude PATTERN]... [--type TYPE] [--class CLASS [--data-subject SUBJECT]] [--dry-run]",
 		Short: "Store every file of a directory, with its path as the key",
 		Long: "Store every regular file under DIR. The key is P followed by the file's path relative to DIR, with /\n" +
 			"as the separator, and the media type follows from the file's extension. A file is not written again\n" +
@@ -36,6 +37,8 @@ func importCommand(a *cli.App) *cobra.Command {
 			"files, such as a drive that is not mounted, is refused unless you add --allow-empty.\n\n" +
 			"--exclude takes a pattern as in .gitignore: '*.tmp' and '.git' match at any depth, 'build/' matches\n" +
 			"only folders, and a pattern with another / in it, such as 'a/**/b', is relative to DIR.\n\n" +
+			"--class and --data-subject apply to all files. A file with the same bytes is written again if its key\n" +
+			"has another class or subject, or if its value was erased.\n\n" +
 			"A file that cannot be read, changes while it is read, or is refused by the vault is listed, and the\n" +
 			"others are still imported. The exit code is then 7, or 4 if a policy or grant refused a file.\n\n" +
 			"Files are committed in transactions of up to 256 files or 8 MiB, and each receipt is printed once\n" +
@@ -66,9 +69,9 @@ func importCommand(a *cli.App) *cobra.Command {
 			}
 			return target.WithLedger(cmd.Context(), a, o.DryRun, func(v target.Ledger) error {
 				if o.DryRun {
-					return a.Buffered(func() error { return importTree(cmd.Context(), a, v, argv[0], o) })
+					return a.Buffered(func() error { return importTree(cmd.Context(), a, v, argv[0], o, filing) })
 				}
-				return importTree(cmd.Context(), a, v, argv[0], o)
+				return importTree(cmd.Context(), a, v, argv[0], o, filing)
 			})
 		},
 	}
@@ -79,6 +82,7 @@ func importCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringArrayVar(&exclude, "exclude", nil, "leave out the paths that match this `pattern`; may be repeated")
 	cmd.Flags().StringVar(&o.Type, "type", "", "media type of all files, instead of the one for their extension")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "list what would be stored and deleted, and write nothing")
+	filingFlags(cmd, &filing)
 	return cmd
 }
 
@@ -104,9 +108,15 @@ func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
 }
 
 // importTree imports dir and prints the summary.
-func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o filetree.ImportOptions) error {
-	if _, err := v.Begin("", target.Filing{}); err != nil { // a wrong --actor or --sign is found before any file is read
+func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o filetree.ImportOptions, f target.Filing) error {
+	if _, err := v.Begin("", f); err != nil { // a wrong --actor or --sign is found before any file is read
 		return err
+	}
+	if err := checkFiling(ctx, v, f); err != nil {
+		return err
+	}
+	if f != (target.Filing{}) {
+		o.Filed = (&filingCheck{ctx: ctx, vault: v, wanted: f}).matches
 	}
 	verb := "imported"
 	if o.DryRun {
@@ -130,7 +140,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 		a.Talk("note: --exclude %q matches nothing; a pattern with a / in it is relative to %s", text, cli.OneLine(dir))
 	}
 	p = a.NewProgress(verb)
-	r, err := tree.Import(ctx, treeVault{a, v, ctx})
+	r, err := tree.Import(ctx, treeVault{a, v, ctx, f})
 	p.End()
 	if errors.Is(err, filetree.ErrEmpty) {
 		return cli.WithHint(

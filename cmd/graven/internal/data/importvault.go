@@ -13,6 +13,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/filetree"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // treeSource is a view as package filetree exports it.
@@ -29,7 +30,7 @@ func (s treeSource) WriteValue(w io.Writer, e graven.Entry) error {
 	return err
 }
 
-func (s treeSource) EverHeld(key []byte, id record.ID) bool {
+func (s treeSource) EverHeld(key []byte, id record.ID, size uint64) bool {
 	for e, err := range s.vault.View().History(key) {
 		if err != nil {
 			break
@@ -37,15 +38,21 @@ func (s treeSource) EverHeld(key []byte, id record.ID) bool {
 		if e.Live && e.Value == id {
 			return true
 		}
+		if e.Live && e.Size == size+encryption.Overhead {
+			if plain, err := plainID(s.Value(e)); err == nil && plain == id {
+				return true
+			}
+		}
 	}
 	return false
 }
 
 // treeVault is a ledger as package filetree imports into it. Each commit prints its receipt.
 type treeVault struct {
-	a   *cli.App
-	v   target.Ledger
-	ctx context.Context
+	a      *cli.App
+	v      target.Ledger
+	ctx    context.Context
+	filing target.Filing
 }
 
 func (t treeVault) Get(key []byte) (graven.Entry, error) { return t.v.View().Get(key) }
@@ -60,7 +67,7 @@ func (t treeVault) Stage(ctx context.Context, r io.Reader, progress func(int)) (
 	if _, local := t.v.(target.Stored); local { // an upload needs the file itself, to resume without a copy
 		r = io.TeeReader(r, byteCounter(progress))
 	}
-	return t.v.Stage(ctx, r, "")
+	return t.v.Stage(ctx, r, t.filing.Class)
 }
 
 // byteCounter is a writer that reports how much is written to it.
@@ -72,7 +79,7 @@ func (count byteCounter) Write(p []byte) (int, error) {
 }
 
 func (t treeVault) begin(changes ...filetree.Change) (target.Transaction, error) {
-	tx, err := t.v.Begin("", target.Filing{})
+	tx, err := t.v.Begin("", t.filing)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +108,7 @@ func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error 
 // Admits gives every change a condition that can never be true. Grants and the policy are checked
 // before conditions, so a conflict means that they allow the changes.
 func (t treeVault) Admits(ctx context.Context, changes []filetree.Change) error {
-	tx, err := t.v.Begin("", target.Filing{})
+	tx, err := t.v.Begin("", t.filing)
 	if err != nil {
 		return err
 	}

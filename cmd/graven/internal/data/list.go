@@ -23,6 +23,8 @@ type listed struct {
 	ID   string `json:"value"`
 	Size uint64 `json:"size"`
 	Type string `json:"type,omitempty"`
+	// PlainSize is set by get for an encrypted value, whose ID and Size are those of its ciphertext.
+	PlainSize *uint64 `json:"plain_size,omitempty"`
 }
 
 // describe is an entry with the time of its record.
@@ -61,7 +63,8 @@ func listCommand(a *cli.App) *cobra.Command {
 		Short: "List keys in byte order",
 		Long: "List the keys that begin with PREFIX, in byte order, one per line. --from (inclusive) and --to\n" +
 			"(exclusive) limit the range. With --long, the columns are the seq of the key's newest record, the\n" +
-			"version number, the size, the record's time, and the key.",
+			"version number, the size, the record's time, and the key. The size of an encrypted value is that of\n" +
+			"its ciphertext, which is 72 bytes longer.",
 		Example:     "  graven list notes/ --long\n  graven list --at 2026-11-21 --reverse --limit 10",
 		Args:        cli.Args(cobra.MaximumNArgs(1)),
 		Annotations: cli.CSVAnnotation(),

@@ -19,6 +19,9 @@ func summary(rec *record.Record) string {
 		if b.Wide != nil {
 			return fmt.Sprintf("%d ops", b.Wide.Count)
 		}
+		if text := factsSummary(b.Ops); text != "" {
+			return text
+		}
 		// What it did says more than what it demanded.
 		return opsText(b.Ops, max(0, slices.IndexFunc(b.Ops, func(op record.Op) bool { return op.Kind != record.OpIf })))
 	case *record.Block:
@@ -47,17 +50,23 @@ func keyOf(op *record.Op) string {
 }
 
 func opText(op *record.Op) string {
-	only := ""
+	if text := factText(op); text != "" {
+		return text
+	}
+	only, encrypted := "", ""
+	if op.Enc != "" {
+		encrypted = " encrypted"
+	}
 	if op.If != nil {
 		only = " if " + condText(op.If)
 	}
 	switch op.Kind {
 	case record.OpPut:
-		return fmt.Sprintf("put %s (%d bytes, version %d)%s", keyOf(op), op.Size, op.N, only)
+		return fmt.Sprintf("put %s (%d bytes%s, version %d)%s", keyOf(op), op.Size, encrypted, op.N, only)
 	case record.OpDelete:
 		return "delete " + keyOf(op) + only
 	case record.OpAppend:
-		return fmt.Sprintf("append %v (%d bytes)", op.Value, op.Size)
+		return fmt.Sprintf("append %v (%d bytes%s)", op.Value, op.Size, encrypted)
 	case record.OpIf:
 		if op.If != nil {
 			return "if " + keyOf(op) + " is " + condText(op.If)

@@ -176,6 +176,9 @@ func showFields(o io.Writer, rec *record.Record, line []byte) {
 	if tx.ID != "" {
 		showField(o, "id", tx.ID)
 	}
+	if tx.Class != "" {
+		showField(o, "class", tx.Class)
+	}
 	showField(o, "req", tx.Req)
 	if tx.Sig != nil {
 		showField(o, "signed", tx.Sig.Key)
@@ -186,7 +189,13 @@ func (s *recordShower) printText(ctx context.Context) error {
 	o := &cli.ErrWriter{W: s.out.App.Out}
 	hidden, err := s.each(ctx, func(item shownOp) error {
 		text := item.summary()
-		if item.op.Kind == record.OpPut && item.change == nil {
+		if factText(item.op) != "" {
+			note, err := factValue(s.view, s.Seq, item.number, item.op)
+			if err != nil {
+				return err
+			}
+			text = strings.TrimSpace(text + "  " + note)
+		} else if item.op.Kind == record.OpPut && item.change == nil {
 			text += fmt.Sprintf("  %v", item.op.Value)
 		}
 		showField(o, fmt.Sprintf("op %d", item.number), text)

@@ -48,13 +48,13 @@ type policyChange struct {
 	others, reads, purpose            string
 	once, again                       []string
 	propose                           string
-	appendOnly                        bool
+	appendOnly, retention             bool
 }
 
 func policySetCommand(a *cli.App) *cobra.Command {
 	var c policyChange
 	cmd := &cobra.Command{
-		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--propose FILE]",
+		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--retention] [--propose FILE]",
 		Short: "Change the vault policy",
 		Long: "Change the vault policy. One command can make several changes.\n\n" +
 			"--key gives an actor a verifier key (Ed25519 or ML-DSA-44, as printed by \"graven keygen\"). From then\n" +
@@ -71,13 +71,16 @@ func policySetCommand(a *cli.App) *cobra.Command {
 			"then adds the rule for such tables to its policy. --append-only-tables adds the rule in advance,\n" +
 			"which is needed if the authority's keys are held elsewhere. That rule can never be removed, and\n" +
 			"Graven 0.1.0 opens a vault that has it read-only.\n\n" +
+			"\"graven retention set\" adds the rule for retention, and each new class, to the policy by itself. If the\n" +
+			"authority's keys are held elsewhere, add them first with --retention and --class. That rule cannot be\n" +
+			"removed either, and Graven 0.1.0 opens a vault that has it read-only.\n\n" +
 			"--propose writes the change to a file instead of applying it, so that authority keys held elsewhere\n" +
 			"can sign it; see \"graven authority\".",
 		Example: "  graven keygen alice --out alice.skey >alice.vkey\n  graven policy set --key alice=@alice.vkey --others refuse\n" +
 			"  graven put notes/today notes.txt --actor alice --sign alice.skey",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly {
+			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention {
 				return cli.Usage("no change was given; usage: %s", cmd.UseLine())
 			}
 			if err := cli.RefuseEmpty(cmd, "propose", "others", "reads", "purpose"); err != nil {
@@ -96,6 +99,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 	f.StringArrayVar(&c.once, "once", nil, "make keys with this prefix write-once; this does not cover SQL tables")
 	f.StringArrayVar(&c.again, "not-once", nil, "remove the write-once rule for this key prefix")
 	f.BoolVar(&c.appendOnly, "append-only-tables", false, "allow append-only SQL tables, and enforce them permanently")
+	f.BoolVar(&c.retention, "retention", false, "allow retention classes, legal holds and encryption, and enforce them permanently")
 	f.StringVar(&c.propose, "propose", "", "write the change to this file instead of applying it")
 	f.StringVar(&c.purpose, "purpose", "", "whether reads must state a purpose: wanted (they must) or free")
 	return cmd
@@ -139,6 +143,9 @@ func showPolicy(ctx context.Context, a *cli.App) error {
 			if len(tables) == 0 && slices.Contains(doc.Features, graven.FeatureAppendOnly) {
 				fmt.Fprintln(w, "tables     may be append-only; none is yet")
 			}
+			if slices.Contains(doc.Features, graven.FeatureRetention) {
+				fmt.Fprintf(w, "retention  enforced (feature %s); see graven retention list\n", graven.FeatureRetention)
+			}
 			fmt.Fprintf(w, "reads      %s\n", cmp.Or(doc.Reads, "not recorded")+map[bool]string{true: ", with their purpose"}[doc.Purpose])
 		})
 	})
@@ -180,6 +187,9 @@ func setPolicy(ctx context.Context, a *cli.App, c policyChange) error {
 		}
 		if c.appendOnly {
 			a.Talk("note: the rule for append-only tables cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
+		}
+		if c.retention {
+			a.Talk("note: the rule for retention cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
 		}
 		if c.propose != "" {
 			p, err := v.ProposePolicy(doc, number)
@@ -272,6 +282,9 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 	}
 	if i, there := slices.BinarySearch(doc.Features, graven.FeatureAppendOnly); c.appendOnly && !there {
 		doc.Features = slices.Insert(doc.Features, i, graven.FeatureAppendOnly)
+	}
+	if i, there := slices.BinarySearch(doc.Features, graven.FeatureRetention); c.retention && !there {
+		doc.Features = slices.Insert(doc.Features, i, graven.FeatureRetention)
 	}
 	if c.others != "" {
 		doc.Refuse = c.others == "refuse"

@@ -170,6 +170,9 @@ func prove(a *cli.App, cmd *cobra.Command, v target.Ledger, w target.View, argv 
 	if cli.ShowsAbsence(r.Claim()) {
 		a.Talk("note: the key has no value, so this proof shows that it is absent")
 	}
+	if encryptionOf(r.Claim()) != "" {
+		a.Talk("note: the value is encrypted, so the proof is about its ciphertext; to check the plaintext, a verifier also needs the output of graven get --value-key")
+	}
 	if o.armor {
 		file = saved.Armor(file)
 	}

@@ -19,7 +19,7 @@ import (
 
 type verifyOptions struct {
 	vkey, subject, value string
-	old                  string
+	old, valueKey        string
 	cosigner, policy     string
 	signer               string
 	handover             string
@@ -29,7 +29,7 @@ type verifyOptions struct {
 func verifyCommand(a *cli.App) *cobra.Command {
 	var o verifyOptions
 	cmd := &cobra.Command{
-		Use: "verify FILE (--vkey VKEY|@FILE [--cosigner VKEY|@FILE] | --policy FILE) [--subject SUBJECT] [--value FILE] " +
+		Use: "verify FILE (--vkey VKEY|@FILE [--cosigner VKEY|@FILE] | --policy FILE) [--subject SUBJECT] [--value FILE [--value-key KEY|@FILE]] " +
 			"[--signer VKEY|@FILE] [--old FILE] [--handover FILE] [--min-size N]",
 		Short: "Verify a proof, without a store or a network",
 		Long: "Verify the proof in FILE (- for standard input) with the log's verifier key. Get that key from a\n" +
@@ -62,6 +62,8 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			"--handover. The old key in --vkey is then accepted only for the checkpoint in --old. Use --min-size\n" +
 			"to reject a proof from when the log had fewer records than you know it has. Use --cosigner to\n" +
 			"require a second signature on the checkpoint.\n\n" +
+			"A proof of an encrypted value is about its ciphertext. To check the plaintext with --value, also give\n" +
+			"--value-key, which \"graven get --value-key\" prints.\n\n" +
 			"--policy replaces --vkey with a witness policy (a C2SP tlog-policy file). The file lists logs and\n" +
 			"witnesses, and says how many witnesses must have cosigned the proof's checkpoint:\n\n" +
 			"  log VKEY\n" +
@@ -80,6 +82,9 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			if err := cli.RefuseEmpty(cmd, "vkey", "cosigner", "policy", "subject", "value", "signer", "old", "handover"); err != nil {
 				return err
 			}
+			if o.valueKey != "" && o.value == "" {
+				return cli.Usage("--value-key requires --value FILE")
+			}
 			if inputs := []string{argv[0], o.value, o.old, o.handover}; len(slices.DeleteFunc(inputs, func(s string) bool { return s != "-" })) > 1 {
 				return cli.Usage("only one of FILE, --value, --old and --handover can be - (standard input)")
 			}
@@ -90,6 +95,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.vkey, "vkey", "", "verifier key of the log, or @FILE to read it from a file")
 	f.StringVar(&o.subject, "subject", "", "what the proof must be about: a key, record:SEQ, list:PREFIX and so on (see above)")
 	f.StringVar(&o.value, "value", "", "check that this file is exactly the proven value (- for standard input)")
+	f.StringVar(&o.valueKey, "value-key", "", "key, or @FILE, of the encrypted value whose plaintext is in --value")
 	f.StringVar(&o.cosigner, "cosigner", "", "verifier key, or @FILE, of a cosigner that must also have signed the checkpoint")
 	f.StringVar(&o.signer, "signer", "", "verifier key, or @FILE, of the actor who must have signed the transaction (signed:SEQ)")
 	f.StringVar(&o.policy, "policy", "", "witness policy file: the trusted logs, and the witnesses that must have cosigned")
@@ -152,12 +158,8 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 		}
 	}
 	if o.value != "" {
-		in, err := a.Input(ctx, []string{o.value}, 0)
-		if err != nil {
+		if err := checkValue(ctx, a, r, o); err != nil {
 			return err
-		}
-		if err := errors.Join(r.CheckValue(in), in.Close()); err != nil {
-			return fmt.Errorf("%s: %w", o.value, err)
 		}
 	}
 	return verdict(a, r, t, o)
@@ -209,6 +211,7 @@ func verdict(a *cli.App, r *proof.Result, t trust, o verifyOptions) error {
 		"root": r.Checkpoint().Root.String(), "says": says,
 	}
 	claim := claimWords(r.Claim(), o, out)
+	holds := explainHolds(r.Claim(), out)
 	if c, ok := r.Commit(); ok {
 		out["commit"], out["time"] = c.Seq, cli.FormatTime(c.Time)
 	}
@@ -230,10 +233,12 @@ func verdict(a *cli.App, r *proof.Result, t trust, o verifyOptions) error {
 			fmt.Fprintf(w, "\n%s\n\n    %s%s\n    %s\n\n%s\n\n", bar, a.Bold(subject), beside, claim, bar)
 			a.Talk("No --subject was given. The proof covers only the subject shown: check that it is the one you asked about.")
 		}
-		for _, line := range says {
+		for _, line := range slices.Concat(holds, says) {
 			fmt.Fprintln(w, cli.OneLine(line))
 		}
-		if o.value != "" {
+		if o.valueKey != "" {
+			fmt.Fprintf(w, "Also checked: the file %s is byte for byte the plaintext of the proven value.\n", cli.OneLine(o.value))
+		} else if o.value != "" {
 			fmt.Fprintf(w, "Also checked: the file %s is byte for byte the proven value.\n", cli.OneLine(o.value))
 		}
 		if o.signer != "" {
