@@ -6,7 +6,9 @@ package retentionadmin
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -40,8 +42,13 @@ type facts struct {
 	err error // the first one
 }
 
-func newFacts(by retention.Change) *facts {
+func (a *Admin) newFacts(by retention.Change) *facts {
 	f := &facts{Tx: vault.Tx{Actor: by.Actor, Sign: by.Sign}}
+	if by.Sign != nil { // a signature counts once, and a hold may be placed again with the same words
+		var id [16]byte
+		_, f.err = io.ReadFull(a.vault.Ledger().Host.Rand, id[:])
+		f.ID = hex.EncodeToString(id[:])
+	}
 	f.AllowFacts()
 	f.In(record.SpaceSystem)
 	return f
@@ -101,7 +108,7 @@ func (a *Admin) SetClass(ctx context.Context, c retention.Class, by retention.Ch
 	if err := a.vault.Writable(); err != nil {
 		return 0, err
 	}
-	f := newFacts(by)
+	f := a.newFacts(by)
 	f.note(retain.ClassPrefix+c.Name, retain.Note{Class: &c, Reason: by.Reason}, nil)
 	if by.Override {
 		if err := needsReason(by, "an override"); err != nil {
@@ -156,7 +163,7 @@ func (a *Admin) Extend(ctx context.Context, s retention.Scope, until time.Time, 
 	if !until.After(a.vault.Clock().Now) {
 		return 0, fmt.Errorf("%w: the time %s is not in the future", base.ErrInvalid, until.Format(time.RFC3339))
 	}
-	f := newFacts(by)
+	f := a.newFacts(by)
 	f.note(retain.UntilPrefix+retain.ScopeText(s), retain.Note{Until: until, Reason: by.Reason}, nil)
 	return a.commit(ctx, f)
 }
@@ -174,7 +181,7 @@ func (a *Admin) Event(ctx context.Context, s retention.Scope, by retention.Chang
 	if !slices.ContainsFunc(facts.All(), func(c retention.Class) bool { return c.FromEvent }) {
 		return 0, fmt.Errorf("%w: no class starts its period with an event", base.ErrInvalid)
 	}
-	f := newFacts(by)
+	f := a.newFacts(by)
 	f.note(retain.EventPrefix+retain.ScopeText(s), retain.Note{Reason: by.Reason}, nil)
 	return a.commit(ctx, f)
 }
@@ -182,7 +189,7 @@ func (a *Admin) Event(ctx context.Context, s retention.Scope, by retention.Chang
 // ConfirmClock implements [retention.Manager].
 func (a *Admin) ConfirmClock(ctx context.Context, by retention.Change) (uint64, error) {
 	now := a.vault.Clock()
-	f := newFacts(by)
+	f := a.newFacts(by)
 	f.note(retain.ClockConfirmKey, retain.Note{From: now.Expected, To: now.Now, Reason: by.Reason}, nil)
 	f.Delete([]byte(retain.ClockJumpKey), vault.DeleteOptions{AllowAbsent: true})
 	return a.commit(ctx, f)

@@ -30,7 +30,7 @@ func (a *Admin) PlaceHold(ctx context.Context, matter string, s retention.Scope,
 	} else if earlier.Live {
 		return 0, fmt.Errorf("%w: the legal hold %q already covers %v, since record %d", base.ErrConflict, matter, s, earlier.Seq)
 	}
-	f := newFacts(by)
+	f := a.newFacts(by)
 	f.note(key, retain.Note{Reason: by.Reason}, nil)
 	return a.commit(ctx, f)
 }
@@ -55,7 +55,7 @@ func (a *Admin) ReleaseHold(ctx context.Context, matter string, only *retention.
 	if err != nil {
 		return 0, err
 	}
-	f := newFacts(by)
+	f := a.newFacts(by)
 	for hold, err := range s.list(retain.HoldPrefix + matter + "/") {
 		if err != nil {
 			return 0, err

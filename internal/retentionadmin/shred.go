@@ -79,7 +79,7 @@ func refusal(subject string, blocked []retention.KeyReport) error {
 // carryOut commits the shreds of a plan, and returns how many keys they have destroyed.
 func (a *Admin) carryOut(ctx context.Context, p *plan, r retention.ShredRequest, with Companion) (done int, err error) {
 	for batch := range slices.Chunk(p.free, maxShreds) {
-		f := newFacts(r.Change)
+		f := a.newFacts(r.Change)
 		if !r.Expired && done == 0 { // a key that the subject got meanwhile must not be left out
 			prefix := p.subjectPrefix()
 			f.RequireUnchanged([]byte(prefix), []byte(prefix[:len(prefix)-1]+"0"), p.view.Seq())

@@ -1,0 +1,32 @@
+package retentiontest
+
+import (
+	"crypto/rand"
+	"testing"
+
+	"graven"
+	"graven/proof"
+	"graven/record"
+	"graven/record/retention"
+)
+
+func TestSignedChangeCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	ctx, f := t.Context(), New(t, graven.Options{})
+	pair, err := proof.GenerateKey("counsel", proof.TypeEd25519, rand.Reader)
+	f.Must(err)
+	key, err := proof.NewMessageSigner(pair.SKey)
+	f.Must(err)
+	policy, number := f.Vault.Policy()
+	policy.Actors = []record.PolicyActor{{Actor: "counsel", Keys: []string{pair.VKey}}}
+	_, err = f.Vault.SetPolicy(ctx, policy, number)
+	f.Must(err)
+	by := retention.Change{Actor: "counsel", Reason: "the same words", Sign: key.SignRequest}
+	for range 2 {
+		_, err := f.Vault.Retention().PlaceHold(ctx, "case-17", retention.Scope{Kind: retention.OfPrefix}, by)
+		f.Must(err)
+		_, err = f.Vault.Retention().ReleaseHold(ctx, "case-17", nil, by)
+		f.Must(err)
+	}
+	f.check()
+}
