@@ -8,6 +8,7 @@ import (
 	"graven/internal/vault"
 	"graven/merkle"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // Tx is a transaction under construction: puts, deletes and appends that happen together or not at all. A key may
@@ -107,6 +108,9 @@ func (c Content) Size() uint64 { return vault.Content(c).Size() }
 
 // Chunks returns the id of the value's list of chunks, or nil if it is stored in one piece.
 func (c Content) Chunks() *record.ID { return vault.Content(c).Chunks() }
+
+// Key returns the key of a large value that was encrypted while it was staged, and nil for any other; see [Value.Key].
+func (c Content) Key() *encryption.ValueKey { return vault.Content(c).Key() }
 
 // Discard releases a staged value. A transaction that is being committed, or is durable, keeps it. A second call does
 // nothing.

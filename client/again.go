@@ -45,7 +45,7 @@ func (a *attempts) again(ctx context.Context, err error) bool {
 			wait = max(wait, time.Duration(min(seconds, 10))*time.Second)
 		}
 	}
-	if refused || errors.Is(err, ErrLie) || ctx.Err() != nil || time.Since(a.since)+wait > a.patience {
+	if refused || errors.Is(err, ErrLie) || errors.As(err, new(*finalError)) || ctx.Err() != nil || time.Since(a.since)+wait > a.patience {
 		return false
 	}
 	select {

@@ -52,6 +52,7 @@ import (
 	"graven/internal/proxy"
 	"graven/proof"
 	"graven/proof/saved"
+	"graven/record/retention"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
@@ -103,7 +104,7 @@ func New(o Options) (*Client, error) {
 	if o.Vault == "" {
 		return nil, errors.New("client: a vault name is required")
 	}
-	c := &Client{vault: o.Vault, line: l, api: ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, patient(l.patience))}
+	c := &Client{vault: o.Vault, line: l, api: ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, explained, patient(l.patience))}
 	vkey, err := saved.ReadVKey(strings.NewReader(o.VKey), proof.TypeEd25519)
 	if err != nil {
 		vkey = o.VKey // NewVerifier says what is wrong with it
@@ -201,11 +202,15 @@ func (l line) Do(r *http.Request) (*http.Response, error) {
 	return a, err
 }
 
+// userAgent tells the server that this client, unlike that of Graven 0.1.0, can verify encrypted values.
+const userAgent = "graven-client/2"
+
 // send shows the token with every request.
 func (l line) send(r *http.Request) (*http.Response, error) {
 	if l.token != "" {
 		r.Header.Set("Authorization", "Bearer "+l.token)
 	}
+	r.Header.Set("User-Agent", userAgent)
 	return l.http.Do(r)
 }
 
@@ -231,11 +236,13 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 	said := struct {
 		Code    connect.Code
 		Message string
-	}{plainCode(a.StatusCode), method + " " + path + ": " + a.Status}
+		Reason  string
+		Erased  *retention.ErasedError
+	}{Code: plainCode(a.StatusCode), Message: method + " " + path + ": " + a.Status}
 	_ = json.NewDecoder(io.LimitReader(a.Body, 64<<10)).Decode(&said) // somebody on the way may have answered in its place
 	refused := connect.NewError(said.Code, errors.New(said.Message))
 	refused.Meta().Set("Retry-After", a.Header.Get("Retry-After"))
-	return nil, &refusal{a.StatusCode, refused}
+	return nil, explain(&refusal{a.StatusCode, refused}, said.Reason, said.Erased)
 }
 
 // refusal is the server's word that it does not do something.

@@ -20,10 +20,16 @@ import (
 type Tx struct {
 	// ID is the idempotency id. Empty: the client makes one.
 	ID string
+	// Class is the retention class of the values; empty means the vault's default. Stage values with [Client.StageFor].
+	Class string
+	// DataSubject names the person whom the values are about, so that [Retention.Shred] can erase them. The class must
+	// be encrypted. The ledger has only a pseudonym, so a receipt proves that the values are encrypted, but not for whom.
+	DataSubject string
 
-	ops    []record.Op
-	sent   []*ledgerpb.Op
-	staged []Content // uploads
+	ops      []record.Op
+	contents []Content // of each op
+	sent     []*ledgerpb.Op
+	staged   []Content // uploads
 }
 
 // PutOptions are the optional parts of a put.
@@ -46,13 +52,13 @@ func (t *Tx) add(op record.Op, v Content, sent *ledgerpb.Op) *Tx {
 	if v.upload != "" {
 		t.staged = append(t.staged, v)
 	}
-	t.ops, t.sent = append(t.ops, op), append(t.sent, sent)
+	t.ops, t.sent, t.contents = append(t.ops, op), append(t.sent, sent), append(t.contents, v)
 	return t
 }
 
 // Put sets a key to a value, and returns t.
 func (t *Tx) Put(key []byte, v Content, o PutOptions) *Tx {
-	put := &ledgerpb.Put{Key64: key, Value: &ledgerpb.Put_Bytes{Bytes: v.bytes}, Type: o.Type, If: condOf(o.If)}
+	put := &ledgerpb.Put{Key64: key, Value: &ledgerpb.Put_Bytes{Bytes: v.bytes}, Type: o.Type, If: condOf(o.If), Class: v.class, DataSubject: v.subject}
 	if v.upload != "" {
 		put.Value = &ledgerpb.Put_Upload{Upload: path.Base(v.upload)}
 	}
@@ -67,7 +73,7 @@ func (t *Tx) Delete(key []byte, o DeleteOptions) *Tx {
 
 // Append records a value without a key, and returns t.
 func (t *Tx) Append(v Content, mediaType string) *Tx {
-	a := &ledgerpb.Append{Value: &ledgerpb.Append_Bytes{Bytes: v.bytes}, Type: mediaType}
+	a := &ledgerpb.Append{Value: &ledgerpb.Append_Bytes{Bytes: v.bytes}, Type: mediaType, Class: v.class, DataSubject: v.subject}
 	if v.upload != "" {
 		a.Value = &ledgerpb.Append_Upload{Upload: path.Base(v.upload)}
 	}
@@ -91,6 +97,7 @@ func (t *Tx) RequireUnchanged(from, to []byte, since uint64) *Tx {
 func (t *Tx) require(op record.Op, sent *ledgerpb.Op) *Tx {
 	at := sort.Search(len(t.ops), func(i int) bool { return t.ops[i].Kind != record.OpIf })
 	t.ops, t.sent = slices.Insert(t.ops, at, op), slices.Insert(t.sent, at, sent)
+	t.contents = slices.Insert(t.contents, at, Content{})
 	return t
 }
 
@@ -136,11 +143,14 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 			return nil, fmt.Errorf("client: op %d: an inline value has %d bytes, but the limit is %d; stage larger values before the commit", i, inline, MaxInline)
 		}
 	}
+	if err := t.checkStaging(); err != nil {
+		return nil, err
+	}
 	if t.ID == "" {
 		t.ID = rand.Text()
 	}
 	known := c.memory.newest().Size
-	a, err := c.sendCommit(ctx, &ledgerpb.CommitRequest{Vault: c.vault, Id: t.ID, Ops: t.sent, Prove: true, KnownSize: known})
+	a, err := c.sendCommit(ctx, &ledgerpb.CommitRequest{Vault: c.vault, Id: t.ID, Ops: t.sent, Prove: true, KnownSize: known, Class: t.Class, DataSubject: t.DataSubject})
 	if err != nil {
 		return nil, errors.Join(err, ctx.Err())
 	}
@@ -168,7 +178,14 @@ func (c *Client) receipt(ctx context.Context, t *Tx, size uint64, a *ledgerpb.Co
 	if !ok || tx.ID != t.ID {
 		return nil, lie(fmt.Errorf("record %d is not the transaction with id %q", claim.Seq, t.ID))
 	}
-	if err := t.sameOps(&claim, tx); err != nil {
+	if err := c.checkClass(ctx, claim.Seq, t.Class, tx.Class); err != nil {
+		return nil, err
+	}
+	ops, err := c.storedOps(ctx, t, claim.Seq, a.Encrypted)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.sameOps(&claim, tx, ops); err != nil {
 		return nil, err
 	}
 	out := &Receipt{Seq: claim.Seq, Time: claim.Record.Time, Checkpoint: r.Checkpoint(), Note: r.Note(), Replayed: a.Replayed, Proof: []byte(a.Proof)}
@@ -189,10 +206,10 @@ func (c *Client) receipt(ctx context.Context, t *Tx, size uint64, a *ledgerpb.Co
 	return out, nil
 }
 
-// sameOps refuses a record that has other ops than the transaction that was sent.
-func (t *Tx) sameOps(claim *proof.RecordProven, tx *record.Tx) error {
-	digest := record.NewReq(tx.Actor, t.ID, "", len(t.ops)) // in the vault's own class
-	for i, op := range t.ops {
+// sameOps refuses a record that has other ops than the transaction that was sent. ops are those as they must be stored.
+func (t *Tx) sameOps(claim *proof.RecordProven, tx *record.Tx, ops []record.Op) error {
+	digest := record.NewReq(tx.Actor, t.ID, tx.Class, len(ops)) // the class was checked
+	for i, op := range ops {
 		if i < len(tx.Ops) { // the vault may cut values that are shorter
 			op.Chunks = tx.Ops[i].Chunks
 		}

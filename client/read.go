@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -11,6 +12,8 @@ import (
 
 	"graven/proof"
 	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
 	"graven/server/ledgerpb"
 )
 
@@ -28,7 +31,7 @@ type Proof struct {
 	*proof.Result
 	File []byte
 	// Values are those of the keys that it is about, by their hashes, if they were asked for and
-	// an answer held them. For others see [Client.ValueOf].
+	// an answer held them. An encrypted one is its plaintext, under the hash of its ciphertext. For others see [Client.ValueOf].
 	Values map[record.ID][]byte
 }
 
@@ -95,9 +98,9 @@ func (c *Client) Prove(ctx context.Context, subject string, o ProveOptions) (*Pr
 			return nil, err
 		}
 	}
-	p := &Proof{Result: r, File: []byte(a.Msg.Proof), Values: make(map[record.ID][]byte, len(a.Msg.Values))}
-	for _, v := range a.Msg.Values {
-		p.Values[record.IDOf(v)] = v
+	p := &Proof{Result: r, File: []byte(a.Msg.Proof)}
+	if p.Values, err = provenValues(r, a.Msg); err != nil {
+		return nil, err
 	}
 	return p, nil
 }
@@ -143,10 +146,13 @@ type Found struct {
 	Content []byte
 	// Proof is the file that shows it to others.
 	Proof []byte
+	// Key is set with the Content of an encrypted value. Content is then the plaintext, while Value, Size and the proof
+	// are about the ciphertext. Others need the key to check Content against the proof.
+	Key *encryption.ValueKey
 }
 
 // Get returns the version of a key that is in force now, or was at a moment. [ErrNotFound] is
-// proven too.
+// proven too, and so is [retention.ErrErased], unless it comes with [ErrUnproven].
 func (c *Client) Get(ctx context.Context, key []byte, at record.Moment) (*Found, error) {
 	return c.find(ctx, key, at, false)
 }
@@ -167,6 +173,11 @@ func (c *Client) find(ctx context.Context, key []byte, at record.Moment, without
 		q.At = &ledgerpb.At{At: &ledgerpb.At_Seq{Seq: at.At}}
 	}
 	a, err := c.api.Get(ctx, connect.NewRequest(q))
+	if errors.Is(err, retention.ErrErased) && withoutValue {
+		return nil, lie(errors.New("the server withholds the proof of a key, and says that its value is erased"))
+	} else if errors.Is(err, retention.ErrErased) {
+		return c.findErased(ctx, key, at)
+	}
 	if err != nil {
 		return nil, denied(err, known > 0 && at.Time.IsZero()) // an absent key has a proof; not so that the log is younger
 	}
@@ -187,7 +198,14 @@ func (c *Client) find(ctx context.Context, key []byte, at record.Moment, without
 		return f, nil
 	}
 	f.Content = a.Msg.Value
-	if id := record.IDOf(f.Content); id != f.Value {
+	stored := f.Content
+	if f.Enc != "" {
+		if f.Key, err = parseKey(a.Msg.ValueKey, f.Enc); err != nil {
+			return nil, err
+		}
+		stored = f.Key.Encrypt(f.Content)
+	}
+	if id := record.IDOf(stored); id != f.Value {
 		return nil, lie(fmt.Errorf("%w: received %d bytes with id %v, but the proof says %d bytes with id %v", proof.ErrValue, len(f.Content), id, f.Size, f.Value))
 	}
 	return f, nil

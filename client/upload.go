@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"hash"
@@ -16,6 +15,7 @@ import (
 
 	"graven/internal/proxy"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // MaxInline is how many bytes a value may have that travels with its transaction.
@@ -28,9 +28,16 @@ type Content struct {
 	bytes  []byte
 	upload string     // path on the server; empty: there is none
 	chunks *record.ID // of an upload, as the server says; the record shows whether it is so
+
+	class, subject string // see [Content.Encrypted]
+	stagedFor      string // the class that [Client.StageFor] was given
+
+	source   io.ReaderAt          // of an upload
+	key      *encryption.ValueKey // with which the server says it encrypted the upload, or nil
+	storedID record.ID            // of the ciphertext under key
 }
 
-// ID is the SHA-256 of the value.
+// ID is the SHA-256 of the value. In an encrypted class, the ledger has that of its ciphertext instead.
 func (c Content) ID() record.ID { return c.id }
 
 // Size is the length of the value in bytes.
@@ -42,18 +49,7 @@ func Bytes(b []byte) Content { return Content{id: record.IDOf(b), size: uint64(l
 // Stage reads a value for a transaction. A long one it sends ahead, in parts that a proxy accepts,
 // and goes on where the line was cut. Use the Content in one transaction, or discard it.
 func (c *Client) Stage(ctx context.Context, r io.ReaderAt, size int64) (Content, error) {
-	if size <= MaxInline {
-		b := make([]byte, size)
-		if n, err := r.ReadAt(b, 0); int64(n) < size {
-			return Content{}, fmt.Errorf("client: reading a value of %d bytes: %w", size, err)
-		}
-		return Bytes(b), nil
-	}
-	up := &upload{line: c.line, vault: c.vault, from: r, size: size, sum: sha256.New()}
-	if err := c.send(ctx, up); err != nil {
-		return Content{}, err
-	}
-	return Content{id: record.ID(up.sum.Sum(nil)), size: uint64(size), upload: up.path, chunks: up.chunks}, nil
+	return c.StageFor(ctx, r, size, "")
 }
 
 // send runs an upload to its end, or discards it.
@@ -94,15 +90,17 @@ func (c *Client) Discard(ctx context.Context, v Content) error {
 type upload struct {
 	line  line
 	vault string
+	class string // empty: the vault's default
 	from  io.ReaderAt
 	size  int64
 	// request is set if the bytes are the body of a request, not a value.
 	request bool
 
-	partSize int64      // how many bytes the next request should carry
-	path     string     // on the server; empty: it has not begun
-	arrived  int64      // bytes that the server said it has, at most
-	chunks   *record.ID // as of Content
+	partSize int64                // how many bytes the next request should carry
+	path     string               // on the server; empty: it has not begun
+	arrived  int64                // bytes that the server said it has, at most
+	chunks   *record.ID           // as of Content
+	key      *encryption.ValueKey // as of Content
 
 	mu   sync.Mutex
 	part *part     // that is being sent; an older one may still be asked for more
@@ -166,6 +164,9 @@ func (u *upload) create(ctx context.Context) error {
 	if u.request {
 		headers = append(headers, "Graven-Upload", "request")
 	}
+	if u.class != "" {
+		headers = append(headers, "Graven-Class", u.class)
+	}
 	a, err := u.line.ask(ctx, "POST", "/uploads/"+u.vault, nil, 0, headers...)
 	if err != nil {
 		return err
@@ -210,6 +211,9 @@ func (u *upload) hear(a *http.Response) {
 	_ = a.Body.Close()
 	if id, err := record.ParseID(a.Header.Get("Graven-Chunks")); err == nil {
 		u.chunks = &id
+	}
+	if key, err := encryption.ParseValueKey(a.Header.Get(valueKeyHeader)); err == nil {
+		u.key = &key
 	}
 }
 

@@ -9,17 +9,26 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"graven/proof"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // Value reads the value of a version of a key, of any size. It is hashed on the way, and the
 // last bytes come only if all of them are those that are proven: until then nothing is known of
 // what has come. A reading that was cut off goes on where it was.
+//
+// If v.Enc says that the value is encrypted, it yields the plaintext, which is [encryption.Overhead] bytes shorter than
+// v.Size. For an erased value the error is a [*retention.ErasedError], and without its key it is [retention.ErrNoKey].
 func (c *Client) Value(ctx context.Context, key []byte, v proof.Version) io.ReadCloser {
+	return c.valueStream(ctx, key, v)
+}
+
+func (c *Client) valueStream(ctx context.Context, key []byte, v proof.Version) *stream {
 	path := fmt.Sprintf("/values/%s/%s?seq=%d", c.vault, escape(key), v.Seq)
-	s := &stream{ctx: ctx, line: c.line, path: path, id: v.Value, size: v.Size, sum: sha256.New(), tries: attempts{patience: c.line.patience}}
+	s := c.newStream(ctx, path, v.Value, v.Size, v.Enc)
 	if !survivesProxy(key) {
 		s.path, s.oldPath = fmt.Sprintf("/values/%s?key=%s&seq=%d", c.vault, url.QueryEscape(string(key)), v.Seq), path
 	}
@@ -28,8 +37,21 @@ func (c *Client) Value(ctx context.Context, key []byte, v proof.Version) io.Read
 
 // ValueOf reads the value that an op of a record carries, as [Client.Value] does.
 func (c *Client) ValueOf(ctx context.Context, seq uint64, number int, op *record.Op) io.ReadCloser {
-	path := fmt.Sprintf("/records/%s/%d/%d", c.vault, seq, number)
-	return &stream{ctx: ctx, line: c.line, path: path, id: op.Value, size: op.Size, sum: sha256.New(), tries: attempts{patience: c.line.patience}}
+	return c.opStream(ctx, seq, number, op)
+}
+
+func (c *Client) opStream(ctx context.Context, seq uint64, number int, op *record.Op) *stream {
+	return c.newStream(ctx, fmt.Sprintf("/records/%s/%d/%d", c.vault, seq, number), op.Value, op.Size, op.Enc)
+}
+
+func (c *Client) newStream(ctx context.Context, path string, id record.ID, size uint64, enc string) *stream {
+	return &stream{ctx: ctx, client: c, path: path, id: id, size: size, enc: enc, sum: sha256.New(), tries: attempts{patience: c.line.patience}}
+}
+
+// asStored makes a stream that has not begun read the stored bytes.
+func (s *stream) asStored() *stream {
+	s.stored = true
+	return s
 }
 
 // escape writes a key as one part of a path.
@@ -46,13 +68,16 @@ func escape(key []byte) string {
 
 // stream is a value on its way here.
 type stream struct {
-	ctx  context.Context
-	line line
-	path string
+	ctx    context.Context
+	client *Client
+	path   string
 	// oldPath replaces path if the server refuses that. Graven 0.1.0 takes no key in the query.
 	oldPath string
 	id      record.ID
-	size    uint64
+	size    uint64               // as stored; of the plaintext once key is set
+	enc     string               // how the value is encrypted; empty: it is not, or the caller has not said
+	stored  bool                 // yield ciphertext
+	key     *encryption.ValueKey // from the first response, if it is plaintext of an encrypted value
 
 	at    uint64 // bytes that have come
 	sum   hash.Hash
@@ -82,7 +107,7 @@ func (s *stream) Read(p []byte) (n int, err error) {
 		if err != nil {
 			_ = s.Close() // the line is of no use any more
 			if !s.tries.again(s.ctx, err) {
-				s.err = err
+				s.err = s.client.checkErasure(s.ctx, err, s.enc)
 			}
 		}
 	}
@@ -95,7 +120,7 @@ func (s *stream) Read(p []byte) (n int, err error) {
 // some reads from the line, or from a new one.
 func (s *stream) some(p []byte) (int, error) {
 	if s.body == nil {
-		a, err := s.line.ask(s.ctx, "GET", s.path, nil, 0, "Range", fmt.Sprintf("bytes=%d-", s.at))
+		a, err := s.request()
 		if hasStatus(err, http.StatusBadRequest) && s.oldPath != "" {
 			s.path, s.oldPath = s.oldPath, ""
 			return s.some(p)
@@ -106,6 +131,12 @@ func (s *stream) some(p []byte) (int, error) {
 		if s.body = a.Body; s.at > 0 && a.StatusCode != http.StatusPartialContent {
 			return 0, lie(fmt.Errorf("requested the bytes from offset %d, but the server sent the entire value", s.at))
 		}
+		if err := s.takeKey(a.Header.Get(valueKeyHeader)); err != nil {
+			return 0, err
+		}
+	}
+	if p = p[:min(uint64(len(p)), s.size-s.at)]; len(p) == 0 { // the plaintext is empty
+		return 0, nil
 	}
 	n, err := s.body.Read(p)
 	if n == 0 && errors.Is(err, io.EOF) {
@@ -113,6 +144,41 @@ func (s *stream) some(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+func (s *stream) request() (*http.Response, error) {
+	path, headers := s.path, []string{"Range", fmt.Sprintf("bytes=%d-", s.at)}
+	switch {
+	case s.stored && strings.Contains(path, "?"):
+		path += "&form=stored"
+	case s.stored:
+		path += "?form=stored"
+	case s.at == 0 && s.size == encryption.Overhead: // the plaintext may be empty, and then has no range
+		headers = nil
+	}
+	return s.client.line.ask(s.ctx, "GET", path, nil, 0, headers...)
+}
+
+// takeKey prepares for the plaintext of an encrypted value. A resumed download is checked with the first key.
+func (s *stream) takeKey(text string) (err error) {
+	switch {
+	case s.stored || s.key != nil || s.enc == "" && text == "":
+		return nil
+	case s.enc == "":
+		return &finalError{errors.New("client: the server sent an encrypted value for a version without Enc; pass the version that a proof gave, or use StoredValue")}
+	case s.size < encryption.Overhead:
+		return lie(fmt.Errorf("an encrypted value cannot have %d bytes", s.size))
+	}
+	if s.key, err = parseKey(text, s.enc); err != nil {
+		return &finalError{err}
+	}
+	s.size, s.sum = s.size-encryption.Overhead, encryptInto(s.sum, s.key)
+	return nil
+}
+
+// finalError is one that another attempt cannot change.
+type finalError struct{ error }
+
+func (e *finalError) Unwrap() error { return e.error }
 
 // Close implements [io.Closer].
 func (s *stream) Close() error {

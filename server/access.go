@@ -22,12 +22,13 @@ import (
 type action int
 
 const (
-	look    action = iota // at checkpoints and hashes, and that the log has only grown
-	write                 // commit ops
-	read                  // keys and their values
-	prove                 // anything about keys and records, without values
-	readLog               // the records as they are, and how the vault is
-	manage                // grants and snapshots
+	look     action = iota // at checkpoints and hashes, and that the log has only grown
+	write                  // commit ops
+	read                   // keys and their values
+	prove                  // anything about keys and records, without values
+	readLog                // the records as they are, and how the vault is
+	manage                 // grants and snapshots, and retention
+	override               // weaken a class in governance mode
 )
 
 // Roles are what a grant can give. Nobody may do what is not said here:
@@ -36,12 +37,14 @@ const (
 //	read    keys, values and proofs
 //	prove   proofs: hashes, keys and sizes, and no values
 //	audit   everything, and change nothing
-//	admin   everything
+//	admin   everything, except what governance allows
+//
+// The role governance lets an admin weaken a retention class in governance mode. Alone it allows nothing.
 //
 // With a prefix it is so for the keys that begin with it. A proof names some keys beside those
 // that it is about, so then nobody gets one whose grant does not name the role prove, and who
 // does gets those of the newest state alone: the others hold whole transactions.
-var Roles = []string{"append", "read", "prove", "audit", "admin"}
+var Roles = []string{"append", "read", "prove", "audit", "admin", "governance"}
 
 var roles = map[string][]action{
 	"append": {look, write},
@@ -49,6 +52,8 @@ var roles = map[string][]action{
 	"prove":  {look, prove},
 	"audit":  {look, read, prove, readLog},
 	"admin":  {look, read, prove, readLog, write, manage},
+
+	"governance": {override},
 }
 
 // caller is who sends a request, by what he showed.

@@ -17,6 +17,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven"
+	"graven/internal/retain"
+	"graven/internal/retentionwire"
 	"graven/reads"
 	"graven/record"
 	"graven/server/ledgerpb"
@@ -220,7 +222,7 @@ func shown(ask, answer any, items *reads.Items) (e reads.Event, shows bool, err 
 	case *ledgerpb.GetRequest:
 		e.Key = append([]byte(q.Key), q.Key64...)
 		if a, ok := answer.(*ledgerpb.GetResponse); ok && a != nil {
-			entry(a.Entry, a.Value != nil)
+			entry(a.Entry, a.Value != nil || a.ValueKey != "")
 		}
 	case *ledgerpb.ListRequest:
 		e.Key, e.Range = append([]byte(q.Prefix), q.Prefix64...), true
@@ -263,8 +265,24 @@ func shown(ask, answer any, items *reads.Items) (e reads.Event, shows bool, err 
 			for _, x := range a.Values {
 				items.Line(x)
 			}
+			for _, x := range a.Decrypted {
+				items.Line(storedForm(x))
+			}
 		}
-	case *ledgerpb.GetStatusRequest, *ledgerpb.ListSnapshotsRequest, *ledgerpb.ListVaultsRequest:
+	case *ledgerpb.ShowRetentionRequest:
+		e.Key = append([]byte(q.Key), q.Key64...)
+		if a, ok := answer.(*ledgerpb.ShowRetentionResponse); ok && a != nil {
+			for _, x := range a.Versions {
+				items.Entry(e.Key, x.Seq, false, 0)
+			}
+		}
+	case *ledgerpb.ListHoldsRequest:
+		if a, ok := answer.(*ledgerpb.ListHoldsResponse); ok && a != nil {
+			for _, x := range a.Holds {
+				items.Entry([]byte(retain.HoldKey(x.Matter, retentionwire.FromScope(x.Scope))), x.Seq, false, 0)
+			}
+		}
+	case *ledgerpb.GetRetentionRequest, *ledgerpb.GetStatusRequest, *ledgerpb.ListSnapshotsRequest, *ledgerpb.ListVaultsRequest:
 		return e, false, nil
 	default:
 		return e, false, errUnrecorded

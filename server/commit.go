@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,9 +113,9 @@ func (l *ledger) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledger
 		return nil, err
 	}
 	defer l.s.charge(d.who, -ops)
-	b := &builder{uploads: &l.s.uploads, desk: d, tx: &graven.Tx{Actor: d.actor(), ID: r.Id, Class: r.Class}}
+	b := &builder{uploads: &l.s.uploads, desk: d, tx: &graven.Tx{Actor: d.actor(), ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
 	defer l.s.metrics.wrote(time.Now())
-	receipt, err := b.commit(ctx, r.Ops)
+	receipt, err := b.commit(ctx, r)
 	if errors.Is(err, errEnded) {
 		err = b.happened(err)
 	}
@@ -143,6 +144,9 @@ func (l *ledger) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledger
 	}
 	// The proof is of nothing but what the caller wrote.
 	out.Proof, out.Consistency, err = proofIf(r.Prove, w, r.KnownSize, func() ([]byte, error) { return w.ProveRecord(receipt.Seq) })
+	if err == nil && r.Prove {
+		out.Encrypted, err = l.s.encryptedOps(ctx, d.open, receipt.Seq)
+	}
 	return out, err
 }
 
@@ -155,11 +159,14 @@ type builder struct {
 	sent    []*upload
 }
 
-func (b *builder) commit(ctx context.Context, ops []*ledgerpb.Op) (*graven.Receipt, error) {
+func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*graven.Receipt, error) {
 	if _, err := b.desk.may(write, []byte(b.desk.grant.Prefix)); err != nil { // conditions alone are a record too
 		return nil, err
 	}
-	ranges := 0
+	if err := refuseOldCommit(ctx, b.desk.open, r); err != nil {
+		return nil, err
+	}
+	ops, ranges := r.Ops, 0
 	for i, op := range ops {
 		if op.GetRequireUnchanged() != nil {
 			ranges++
@@ -216,31 +223,49 @@ type valued interface {
 	GetText() string
 	GetBytes() []byte
 	GetUpload() string
+	GetClass() string
+	GetDataSubject() string
 }
 
 // content is the value of a message, which goes into a vault.
 func (b *builder) content(ctx context.Context, v *graven.Vault, m valued) (graven.Content, error) {
+	filed := func(c graven.Content) graven.Content {
+		if m.GetClass() == "" && m.GetDataSubject() == "" {
+			return c
+		}
+		return c.Encrypted(m.GetClass(), m.GetDataSubject())
+	}
 	fields := m.ProtoReflect()
 	switch one := fields.WhichOneof(fields.Descriptor().Oneofs().ByName("value")); {
 	case one == nil: // a slip of the pen must not empty a key
 		return graven.Content{}, invalid("expected a value in the field text, bytes or upload")
 	case one.Name() == "upload":
 		up, err := b.uploads.whole(ctx, v, b.desk.who, m.GetUpload())
+		if err == nil {
+			err = up.checkClass(b.tx.Class)
+		}
 		if err != nil {
 			return graven.Content{}, err
 		}
 		b.sent = append(b.sent, up)
-		return up.content, nil
+		return filed(up.content), nil
 	}
 	value := m.GetBytes()
 	if text := m.GetText(); text != "" {
 		value = []byte(text)
 	}
+	if cmp.Or(m.GetClass(), m.GetDataSubject(), b.tx.DataSubject) != "" && retains(v) {
+		// The commit encrypts it or refuses it. Staging it for a class without encryption would write it to the disk.
+		return graven.Bytes(value).Encrypted(m.GetClass(), m.GetDataSubject()), nil
+	}
+	if err := checkFiling(v, m.GetClass(), cmp.Or(m.GetDataSubject(), b.tx.DataSubject)); err != nil {
+		return graven.Content{}, err
+	}
 	c, err := v.StageBytes(ctx, value, b.tx.Class)
 	if err == nil {
 		b.staged = append(b.staged, c)
 	}
-	return c, err
+	return filed(c), err
 }
 
 // target is a key that an op writes or depends on, which the caller may do to it, and the

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/internal/retentionwire"
 	"graven/proof"
 	"graven/server/ledgerpb"
 )
@@ -27,6 +28,8 @@ var codes = []struct {
 	{context.Canceled, connect.CodeCanceled},
 	{context.DeadlineExceeded, connect.CodeDeadlineExceeded},
 	{os.ErrDeadlineExceeded, connect.CodeDeadlineExceeded}, // of a body that stood still
+	{graven.ErrErased, connect.CodeFailedPrecondition},     // never "not found": the key has the value
+	{graven.ErrNoKey, connect.CodeFailedPrecondition},
 	{graven.ErrConflict, connect.CodeFailedPrecondition},
 	{graven.ErrFork, connect.CodeFailedPrecondition},
 	{graven.ErrLost, connect.CodeFailedPrecondition},
@@ -93,6 +96,7 @@ func asConnect(err error) error {
 	if e.Code() == connect.CodeUnavailable {
 		e.Meta().Set("Retry-After", retryAfter)
 	}
+	addRetentionDetail(e, err)
 	c := &graven.ConflictError{} // empty for who may not know what is there
 	if errors.As(err, &c) || errors.Is(err, graven.ErrConflict) {
 		detail, bad := connect.NewErrorDetail(&ledgerpb.Conflict{Key: c.Key, Wanted: c.Wanted, Found: c.Found, Op: uint32(c.Op), Id: c.ID, Seq: c.Seq})
@@ -113,8 +117,13 @@ func fail(w http.ResponseWriter, err error) {
 	if !ok {
 		status = http.StatusInternalServerError
 	}
-	if errors.Is(err, errType) {
+	switch {
+	case errors.Is(err, errType):
 		status = http.StatusUnsupportedMediaType
+	case errors.Is(err, graven.ErrErased):
+		status = http.StatusGone
+	case errors.Is(err, graven.ErrNoKey): // until the operator restores or unlocks the keyring
+		status = http.StatusServiceUnavailable
 	}
 	if of := stater(nil); errors.As(err, &of) {
 		status, code = ofSQL(of.SQLState())
@@ -150,9 +159,14 @@ func refuseAs(w http.ResponseWriter, r *http.Request, err error) {
 func refuse(w http.ResponseWriter, status int, code connect.Code, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	said := map[string]string{"code": code.String(), "message": err.Error()}
+	said := map[string]any{"code": code.String(), "message": err.Error()}
 	if of := stater(nil); errors.As(err, &of) {
 		said["sqlstate"] = of.SQLState()
+	}
+	if reason, erased := retentionwire.Reason(err); reason != "" {
+		if said["reason"] = reason; erased != nil {
+			said["erased"] = erased
+		}
 	}
 	_ = json.NewEncoder(w).Encode(said) // who has gone hears nothing
 }

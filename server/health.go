@@ -77,7 +77,7 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) serving(service string) ledgerpb.HealthCheckResponse_ServingStatus {
 	switch {
-	case service != "" && service != ledgerpbconnect.LedgerServiceName && service != ledgerpbconnect.AdminServiceName:
+	case service != "" && service != ledgerpbconnect.LedgerServiceName && service != ledgerpbconnect.AdminServiceName && service != ledgerpbconnect.RetentionServiceName:
 		return ledgerpb.HealthCheckResponse_SERVICE_UNKNOWN
 	case s.problem() != nil:
 		return ledgerpb.HealthCheckResponse_NOT_SERVING

@@ -42,6 +42,10 @@ var (
 	keyInQuery     = "query key: the key, if the path has none; unlike a path, a query passes through every proxy unchanged"
 	atSeq          = "query seq: read the value as of this record"
 	atTime         = "query time: read the value as of this time, such as 2026-11-21T12:00:00Z"
+	valueForm      = "query form: plain, the default, or stored for the ciphertext of an encrypted value, which stays readable after a shred"
+	valueClass     = "header " + classHeader + ": the retention class of the value; if omitted, the vault's default"
+	valueSubject   = "header " + subjectHeader + ": the person whom the value is about; the class must be encrypted"
+	uploadClass    = "header " + classHeader + ": the class of the transaction that will take the value; required for an encrypted class"
 	edgeKey        = "query vkey: the verifier key that the log must have; for an edge it must agree with the server's list of edges"
 	uploadChecksum = "header Upload-Checksum: algorithm and base64 digest of the body"
 	tus            = "header Tus-Resumable: 1.0.0"
@@ -53,22 +57,22 @@ var routes = []route{
 	{pattern: "GET /readyz", does: "Readiness check: returns 503 when the server should not receive new requests.", status: "200", gives: plainText, open: true},
 	{pattern: "GET /openapi.json", does: "This document.", status: "200", gives: object{"application/json": object{}}, open: true},
 	{
-		pattern: "GET /values/{vault}/{key...}", does: "Returns the value of a key, or a byte range of it. ETag is the id of the value, and Graven-Seq is the record that wrote it. HEAD is also supported.",
-		takes: []string{keyInQuery, atSeq, atTime}, status: "200", gives: anyBytes,
+		pattern: "GET /values/{vault}/{key...}", does: "Returns the value of a key, or a byte range of it. ETag is the id of the stored value, and Graven-Seq is the record that wrote it. An encrypted value is decrypted, and Graven-Value-Key has its key. An erased value is 410. HEAD is also supported.",
+		takes: []string{keyInQuery, atSeq, atTime, valueForm}, status: "200", gives: anyBytes,
 	},
 	{
 		pattern: "PUT /values/{vault}/{key...}", does: "Sets the key to the request body, which may have any size, and stores its Content-Type. Responds when the write is durable.",
-		takes: []string{keyInQuery, requestID}, body: anyBytes, use: readToEnd, status: "200", gives: inJSON("CommitResponse"),
+		takes: []string{keyInQuery, requestID, valueClass, valueSubject}, body: anyBytes, use: readToEnd, status: "200", gives: inJSON("CommitResponse"),
 	},
 	{
 		pattern: "DELETE /values/{vault}/{key...}", does: "Deletes the key. Its history is kept.",
 		takes: []string{keyInQuery, requestID}, status: "200", gives: inJSON("CommitResponse"),
 	},
-	{pattern: "GET /values/{vault}", does: "The same as GET /values/{vault}/{key}, with the key in the query.", takes: []string{keyInQuery, atSeq, atTime}, status: "200", gives: anyBytes},
-	{pattern: "PUT /values/{vault}", does: "The same as PUT /values/{vault}/{key}, with the key in the query.", takes: []string{keyInQuery, requestID}, body: anyBytes, use: readToEnd, status: "200", gives: inJSON("CommitResponse")},
+	{pattern: "GET /values/{vault}", does: "The same as GET /values/{vault}/{key}, with the key in the query.", takes: []string{keyInQuery, atSeq, atTime, valueForm}, status: "200", gives: anyBytes},
+	{pattern: "PUT /values/{vault}", does: "The same as PUT /values/{vault}/{key}, with the key in the query.", takes: []string{keyInQuery, requestID, valueClass, valueSubject}, body: anyBytes, use: readToEnd, status: "200", gives: inJSON("CommitResponse")},
 	{pattern: "DELETE /values/{vault}", does: "The same as DELETE /values/{vault}/{key}, with the key in the query.", takes: []string{keyInQuery, requestID}, status: "200", gives: inJSON("CommitResponse")},
 	{pattern: "GET /records/{vault}/{seq}", does: "Returns the op lines of a transaction, one JSON object per line, even if the record holds only their hash.", status: "200", gives: anyBytes},
-	{pattern: "GET /records/{vault}/{seq}/{op}", does: "Returns the value of one op of a record. Ops are numbered from 0. HEAD and Range are also supported.", status: "200", gives: anyBytes},
+	{pattern: "GET /records/{vault}/{seq}/{op}", does: "Returns the value of one op of a record. Ops are numbered from 0. HEAD and Range are also supported.", takes: []string{valueForm}, status: "200", gives: anyBytes},
 	{
 		pattern: "GET /reads/{vault}", does: "Returns the caller's own events from the vault's read ledger, newest first: one JSON object per line, with seq, time and event. A line with gap marks a period in which responses may have been sent without being recorded.",
 		takes: []string{"query before: return only events older than this record of the read ledger; a response has at most 1,000 events"}, status: "200", gives: anyBytes,
@@ -76,19 +80,19 @@ var routes = []route{
 	{
 		pattern: "POST /uploads/{vault}", does: "Starts a resumable upload (tus 1.0). Location is the URL of the upload. Its last path segment is the id to put in the upload field of an op.",
 		takes: []string{
-			tus, "header Upload-Length: size of the value in bytes", "header Upload-Metadata: returned by HEAD", uploadChecksum,
+			tus, "header Upload-Length: size of the value in bytes", "header Upload-Metadata: returned by HEAD", uploadChecksum, uploadClass,
 			"header Graven-Upload: request, if the upload is the body of a Commit that a proxy refuses as too large",
 		},
 		body: object{"application/offset+octet-stream": object{}}, use: piecewise, status: "201",
 	},
 	{pattern: "OPTIONS /uploads/{vault}", does: "Returns the version and extensions of tus that the server supports.", status: "204", open: true},
 	{pattern: "OPTIONS /uploads/{vault}/{id}", does: "The same as OPTIONS /uploads/{vault}.", status: "204", open: true},
-	{pattern: "HEAD /uploads/{vault}/{id}", does: "Returns the number of bytes received in Upload-Offset.", takes: []string{tus}, status: "200"},
+	{pattern: "HEAD /uploads/{vault}/{id}", does: "Returns the number of bytes received in Upload-Offset.", takes: []string{tus, uploadClass}, status: "200"},
 	{
 		pattern: "PATCH /uploads/{vault}/{id}", does: "Sends the bytes that start at Upload-Offset. Returns 409 if that offset is not the number of bytes received.",
-		takes: []string{tus, "header Upload-Offset: number of bytes that the server has received", uploadChecksum}, body: object{"application/offset+octet-stream": object{}}, use: piecewise, status: "204",
+		takes: []string{tus, "header Upload-Offset: number of bytes that the server has received", uploadChecksum, uploadClass}, body: object{"application/offset+octet-stream": object{}}, use: piecewise, status: "204",
 	},
-	{pattern: "DELETE /uploads/{vault}/{id}", does: "Cancels an upload.", takes: []string{tus}, status: "204"},
+	{pattern: "DELETE /uploads/{vault}/{id}", does: "Cancels an upload.", takes: []string{tus, uploadClass}, status: "204"},
 	{pattern: "GET /log/{vault}/{path...}", does: "Serves the log in the C2SP tlog-tiles layout: checkpoint, tile/… and tile/entries/…. The path handover serves the proof of the log's current key. HEAD is also supported.", status: "200", gives: anyBytes},
 	{pattern: "POST /keys/{vault}", does: "Rotates the signing keys of the log and its cosigner, and returns the new verifier keys. Requires the server's own token. GET /log/{vault}/handover proves the new key to clients that have an old one.", status: "200", gives: anyJSON},
 	{pattern: "GET /witnesses/{vault}", does: "Returns the vault's witnesses, the status of each, and the quorum that recent checkpoints have reached. Requires the right to manage the vault.", status: "200", gives: anyJSON},
@@ -165,7 +169,7 @@ var openAPI = sync.OnceValue(func() []byte {
 		}
 	}
 	text := object{"type": "string"}
-	schemas := object{"Error": object{"type": "object", "required": []string{"code", "message"}, "properties": object{"code": text, "message": text}}}
+	schemas := object{"Error": object{"type": "object", "required": []string{"code", "message"}, "properties": object{"code": text, "message": text, "reason": text, "erased": reference("Erased")}}}
 	for m := range each(file.Messages()) {
 		schemas[string(m.Name())] = messageSchema(m, said)
 	}

@@ -135,9 +135,11 @@ func (l *ledger) Get(ctx context.Context, r *connect.Request[ledgerpb.GetRequest
 	if !withValue {
 		return connect.NewResponse(out), nil
 	}
-	value, err := w.Value(e)
-	if err == nil {
-		out.Value, err = value.Bytes()
+	out.Value, out.ValueKey, err = readValue(w, e)
+	if !r.Msg.Prove {
+		out.ValueKey = ""
+	} else if out.ValueKey != "" && isOldCall(ctx) {
+		return nil, errOldClient
 	}
 	return connect.NewResponse(out), err
 }
@@ -382,7 +384,7 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 		if _, err := l.vault(ctx, r.Msg.Vault, read, prefix); err != nil {
 			return nil, err
 		}
-		out.Values, err = valuesOf(w, r.Msg.Subject)
+		out.Values, out.Decrypted, err = valuesOf(w, r.Msg.Subject)
 	}
 	return connect.NewResponse(out), err
 }
@@ -396,7 +398,7 @@ func hasTables(v *graven.Vault) bool {
 }
 
 // valuesOf reads the values of the keys that a subject is about, as many as an answer holds.
-func valuesOf(w *graven.View, subject string) (values [][]byte, err error) {
+func valuesOf(w *graven.View, subject string) (values [][]byte, decrypted []*ledgerpb.DecryptedValue, err error) {
 	word, rest, _ := strings.Cut(subject, ":")
 	var s record.RangeSubject
 	switch word {
@@ -410,10 +412,10 @@ func valuesOf(w *graven.View, subject string) (values [][]byte, err error) {
 		err = fmt.Errorf("subject %q: expected a list subject, or a key at a record or time", subject)
 	}
 	if err != nil {
-		return nil, invalid("values: %v", err)
+		return nil, nil, invalid("values: %v", err)
 	}
 	if w, err = w.AsOf(record.Moment{At: s.At, Time: s.Time}); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	w = w.In(s.Space)
 	entries := w.History(s.From)
@@ -430,23 +432,23 @@ func valuesOf(w *graven.View, subject string) (values [][]byte, err error) {
 			break
 		}
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if !e.Live || has[e.Value] || size+e.Size > maxValue {
 			continue
 		}
 		has[e.Value], size = true, size+e.Size
-		v, err := w.Value(e)
-		if err != nil {
-			return nil, err
+		switch b, key, err := readValue(w, e); {
+		case errors.Is(err, graven.ErrErased), errors.Is(err, graven.ErrNoKey): // a request for this value alone says why
+		case err != nil:
+			return nil, nil, err
+		case key != "":
+			decrypted = append(decrypted, &ledgerpb.DecryptedValue{Value: b, ValueKey: key})
+		default:
+			values = append(values, b)
 		}
-		b, err := v.Bytes()
-		if err != nil {
-			return nil, err
-		}
-		values = append(values, b)
 	}
-	return values, nil
+	return values, decrypted, nil
 }
 
 // scopeOf says what a proof shows: what all keys in it begin with, nil if it shows others
@@ -462,13 +464,15 @@ func scopeOf(subject string) (a action, prefix []byte) {
 		return look, nil
 	case "list", "count":
 		if s, err := record.ParseRangeSubject(rest); err == nil {
-			space, prefix = s.Space, s.Prefix
+			if space, prefix = s.Space, s.Prefix; isFact(space, prefix) {
+				return prove, nil
+			}
 			if !s.Time.IsZero() { // the two records around it are shown whole
 				prefix = nil
 			}
 		}
 	case "history", "past": // which show whole records
-		if of, _, _, err := record.ParseSubjectAt(rest); err == nil {
+		if of, key, _, err := record.ParseSubjectAt(rest); err == nil && !isFact(of, key) {
 			space = of
 		}
 	case "b64":
@@ -530,6 +534,7 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 		Root: st.Root.String(), State: st.State.String(), Keys: st.Live, KeysEver: st.Keys, Versions: st.Versions, Artifacts: st.Artifacts,
 		LogBytes: uint64(st.LogBytes), BlockBytes: uint64(st.BlockBytes), Time: timestamppb.New(st.Time), NotWritable: st.Why,
 		ScrubStarted: timeOf(st.Scrub.Started), ScrubFinished: timeOf(st.Scrub.Finished), ScrubDone: st.Scrub.Done, Missing: st.Missing, Mirror: st.Mirror,
+		Warnings: v.Warnings(),
 	}
 	for _, f := range st.Scrub.Findings {
 		out.Findings = append(out.Findings, f.String())

@@ -15,7 +15,7 @@ import (
 // describe the API and nothing in the store, so they require no credential.
 func (s *Server) offerReflection() {
 	reflector := grpcreflect.NewStaticReflector(
-		ledgerpbconnect.LedgerServiceName, ledgerpbconnect.AdminServiceName, healthService,
+		ledgerpbconnect.LedgerServiceName, ledgerpbconnect.AdminServiceName, ledgerpbconnect.RetentionServiceName, healthService,
 		grpcreflect.ReflectV1ServiceName, grpcreflect.ReflectV1AlphaServiceName,
 	)
 	for _, version := range []func(*grpcreflect.Reflector, ...connect.HandlerOption) (string, http.Handler){grpcreflect.NewHandlerV1, grpcreflect.NewHandlerV1Alpha} {

@@ -42,6 +42,8 @@ type selection struct {
 	status int   // 304, 412 or 416; 0: content is sent
 	reason error // for 412 and 416
 	ranges []conditional.Range
+	// digest returns the SHA-256 of the content, or nil if it is unknown. If digest is nil, the entity tag is that hash.
+	digest func() *record.ID
 }
 
 func selectFrom(r *http.Request, state conditional.State, size int64) (*selection, error) {
@@ -105,7 +107,11 @@ func (s *selection) addDigests(h http.Header, r *http.Request) {
 		if !digest.WantsSHA256(r.Header["Want-"+field]) || field == "Content-Digest" && (s.ranges != nil || r.Method != http.MethodGet) {
 			continue
 		}
-		if id, err := record.ParseID(strings.Trim(s.state.ETag, `"`)); err == nil {
+		if s.digest != nil {
+			if id := s.digest(); id != nil {
+				h.Set(field, digest.SHA256(*id))
+			}
+		} else if id, err := record.ParseID(strings.Trim(s.state.ETag, `"`)); err == nil {
 			h.Set(field, digest.SHA256(id))
 		}
 	}

@@ -45,6 +45,8 @@ type entry struct {
 
 const ledgerAPI, adminAPI = "/graven.v1.LedgerService/", "/graven.v1.AdminService/"
 
+const retentionAPI = "/graven.v1.RetentionService/"
+
 // entries has one for each route: TestRights fails if one is missing.
 var entries = map[string]entry{
 	"GET /log/{vault}/{path...}":        {right: looks, path: "/log/VAULT/checkpoint"},
@@ -102,6 +104,17 @@ var entries = map[string]entry{
 	adminAPI + "CreateGrant":    {right: manages, body: `{"vault":"VAULT","grant":{"actor":"x","roles":["read"]}}`},
 	adminAPI + "ListGrants":     {right: manages, body: `{"vault":"VAULT"}`},
 	adminAPI + "RevokeGrant":    {right: manages, body: `{"vault":"VAULT","credential":"cert:dns:none"}`, gone: "not_found"},
+
+	retentionAPI + "GetRetention":    {right: readAll, body: `{"vault":"VAULT"}`},
+	retentionAPI + "ListHolds":       {right: readAll, body: `{"vault":"VAULT"}`},
+	retentionAPI + "ShowRetention":   {right: reads, body: `{"vault":"VAULT","key":"p/a"}`},
+	retentionAPI + "SetClass":        {right: manages, body: `{"vault":"VAULT"}`, gone: "invalid_argument"},
+	retentionAPI + "ExtendRetention": {right: manages, body: `{"vault":"VAULT"}`, gone: "invalid_argument"},
+	retentionAPI + "RecordEvent":     {right: manages, body: `{"vault":"VAULT"}`, gone: "invalid_argument"},
+	retentionAPI + "PlaceHold":       {right: manages, body: `{"vault":"VAULT"}`, gone: "invalid_argument"},
+	retentionAPI + "ReleaseHold":     {right: manages, body: `{"vault":"VAULT","matter":"m","reason":"r"}`, gone: "not_found"},
+	retentionAPI + "Shred":           {right: manages, body: `{"vault":"VAULT","expired":true}`},
+	retentionAPI + "ConfirmClock":    {right: manages, body: `{"vault":"VAULT"}`},
 }
 
 // tusHeaders are the headers that a request to a route of uploads needs.

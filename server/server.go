@@ -154,6 +154,7 @@ func New(store Store, o Options) (*Server, error) {
 	services := map[string]http.Handler{}
 	_, services[ledgerpbconnect.LedgerServiceName] = ledgerpbconnect.NewLedgerServiceHandler(&ledger{s}, with)
 	_, services[ledgerpbconnect.AdminServiceName] = ledgerpbconnect.NewAdminServiceHandler(&administration{ledger{s}}, with)
+	_, services[ledgerpbconnect.RetentionServiceName] = ledgerpbconnect.NewRetentionServiceHandler(&retentionService{ledger{s}}, with)
 	for service := range each(ledgerpb.File_server_ledgerpb_ledger_proto.Services()) {
 		for m := range each(service.Methods()) {
 			h := s.checked(typedRules(m), services[string(service.FullName())])
@@ -231,7 +232,7 @@ func (s *Server) routes() map[string]http.HandlerFunc {
 
 // exposed are the response headers that pages of other origins may read.
 const exposed = "Accept-Ranges, Content-Digest, Content-Range, ETag, Graven-Chunks, Graven-Error, Graven-Node, Graven-Position, Graven-Read, " +
-	"Graven-Read-Checkpoint, Graven-Seq, Graven-Upload, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Repr-Digest, Retry-After, " +
+	"Graven-Read-Checkpoint, Graven-Seq, Graven-Upload, Graven-Value-Key, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Repr-Digest, Retry-After, " +
 	"Tus-Checksum-Algorithm, Tus-Extension, Tus-Resumable, Tus-Version, Upload-Expires, Upload-Length, Upload-Metadata, Upload-Offset"
 
 // lets tells a browser which pages may talk to the server. It reports whether that was all that

@@ -48,6 +48,7 @@ type upload struct {
 	to     *io.PipeWriter
 	idle   time.Duration // how long it is kept after its last byte
 
+	class    string // that the value is staged for; empty: the vault's default
 	metadata string // Upload-Metadata, as the client sent it
 	request  []byte // the buffer of an uploaded request body; nil for a value
 	release  func() // returns the memory that was reserved for request; may be called twice
@@ -84,7 +85,7 @@ func (u *uploads) begin(up *upload, now time.Time) (id string, err error) {
 		if up.request != nil {
 			_, up.err = io.ReadFull(from, up.request)
 		} else {
-			up.content, up.err = up.vault.Stage(context.Background(), from) // until the pipe ends
+			up.content, up.err = up.vault.StageFor(context.Background(), from, up.class) // until the pipe ends
 		}
 		from.CloseWithError(errors.Join(up.err, io.ErrClosedPipe)) // whoever still sends hears why
 	}()
@@ -245,6 +246,19 @@ func (u *uploads) finished(ctx context.Context, v *graven.Vault, who caller, id 
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// checkClass refuses a transaction of another class than the upload was created for. The vault checks that only for
+// large values, and would store a small one in clear text.
+func (up *upload) checkClass(class string) error {
+	if up.class == "" {
+		return nil
+	}
+	name, err := className(up.vault, class)
+	if err == nil && name != up.class {
+		err = invalid("the upload is for class %q, but the transaction has class %q; set the field class", up.class, name)
+	}
+	return err
 }
 
 // taken says that the value is in a durable transaction.

@@ -120,6 +120,10 @@ func (s *Server) describeUpload(r *http.Request) (up *upload, first io.Reader, e
 	if up.metadata, err = uploadMetadata(r); err != nil {
 		return nil, nil, err
 	}
+	up.class = r.Header.Get(classHeader)
+	if err := checkFiling(up.vault, up.class, ""); err != nil {
+		return nil, nil, err
+	}
 	if hasTusType(r) {
 		first, err = checkedPart(r, r.Body)
 	} else if n, _ := r.Body.Read(make([]byte, 1)); n > 0 {
@@ -164,6 +168,9 @@ func (s *Server) asksForUpload(r *http.Request) (*upload, error) {
 	if metadata, given := headerValue(r, "Upload-Metadata"); given && metadata != up.metadata {
 		return nil, invalid("Upload-Metadata differs from the metadata that the upload was created with, which cannot change")
 	}
+	if class := r.Header.Get(classHeader); class != "" && class != up.class {
+		return nil, invalid("%s %.70q differs from the class that the upload was created with, which cannot change", classHeader, class)
+	}
 	return up, checkUploadHeaders(r)
 }
 
@@ -185,7 +192,7 @@ func (up *upload) checkOffset(w http.ResponseWriter, r *http.Request) error {
 }
 
 // sayProgress sets the headers that tell how far an upload is. For a finished value they name its list
-// of chunks, which a client needs to verify the digest of its transaction.
+// of chunks and its key, which a client needs to verify the digest of its transaction.
 func (up *upload) sayProgress(w http.ResponseWriter) {
 	h, at := w.Header(), up.at()
 	h.Set("Upload-Offset", strconv.FormatInt(at, 10))
@@ -198,6 +205,9 @@ func (up *upload) sayProgress(w http.ResponseWriter) {
 	}
 	if <-up.staged; up.err == nil && up.content.Chunks() != nil {
 		h.Set("Graven-Chunks", up.content.Chunks().String())
+		if key := up.content.Key(); key != nil {
+			h.Set(valueKeyHeader, key.Text())
+		}
 	}
 }
 

@@ -134,7 +134,7 @@ func (g *guardedWrite) commit(d *desk, key []byte, add func(*graven.Tx, *record.
 				return nil, err
 			}
 		}
-		tx := &graven.Tx{Actor: d.actor(), ID: g.r.Header.Get(idempotencyHeader)}
+		tx := &graven.Tx{Actor: d.actor(), ID: g.r.Header.Get(idempotencyHeader), Class: g.r.Header.Get(classHeader), DataSubject: g.r.Header.Get(subjectHeader)}
 		add(tx, cond)
 		receipt, err = g.s.commit(g.r.Context(), d.open, tx)
 		if conflict, ok := errors.AsType[*graven.ConflictError](err); !ok || conflict.Key == "" {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/record/encryption"
 	"graven/server/budget"
 )
 
@@ -82,6 +83,20 @@ func (v *valueReader) close() {
 	defer v.mu.Unlock()
 	v.drop()
 	v.closed = true
+}
+
+// key opens the value, and returns its key if it is being decrypted.
+func (v *valueReader) key() (*encryption.ValueKey, error) {
+	ctx, cancel := v.s.briefly(v.ctx)
+	defer cancel()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for v.value == nil {
+		if err := v.load(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return v.value.Key(), nil
 }
 
 // probe reads the first byte of a response. Once a response has begun, damage and a lack of memory

@@ -10,11 +10,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
 	"graven"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/server/conditional"
 )
 
@@ -92,17 +94,37 @@ func (s *Server) getValue(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Graven-Seq", fmt.Sprint(e.Seq))
-	s.serveValue(w, r, e, state, func() (*graven.Value, error) { return v.View().Value(e) })
+	s.serveValue(w, r, v, e, state, func(stored bool) (*graven.Value, error) {
+		if stored {
+			return v.View().StoredValue(e)
+		}
+		return v.View().Value(e)
+	})
 }
 
 // serveValue answers with a value, or the ranges of it that are asked for. It may call open more than once.
-func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, e graven.Entry, state conditional.State, open func() (*graven.Value, error)) {
-	value := &valueReader{s: s, ctx: r.Context(), open: open, memory: int64(e.Size)}
+func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *graven.Vault, e graven.Entry, state conditional.State, open func(stored bool) (*graven.Value, error)) {
+	stored, err := wantsStored(r)
+	value := &valueReader{s: s, ctx: r.Context(), open: func() (*graven.Value, error) { return open(stored) }, memory: int64(e.Size)}
 	defer value.close()
 	if e.Chunks != nil {
 		value.memory = min(value.memory, maxChunk)
 	}
-	selected, err := selectFrom(r, state, int64(e.Size))
+	var key *encryption.ValueKey
+	if err == nil && retains(v) { // before the preconditions: an erased value is gone, whatever a cache holds
+		key, err = value.key()
+	}
+	size := int64(e.Size)
+	if key != nil {
+		if size -= encryption.Overhead; isOldDownload(r) {
+			err = errOldClient
+		}
+	}
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	selected, err := selectFrom(r, state, size)
 	if err == nil && selected.status == 0 && (r.Method == http.MethodGet || e.Chunks == nil) {
 		var first int64
 		if selected.ranges != nil {
@@ -125,7 +147,15 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, e graven.Ent
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "sandbox") // a value is not a page of this server
 	unbuffered(h)
-	private(w, r, "no-cache")
+	policy := "no-cache"
+	if key != nil {
+		policy = "no-store" // a shred cannot reach a cache
+		selected.digest = sync.OnceValue(func() *record.ID { return plainDigest(value, size) })
+		if r.Method == http.MethodGet && selected.status == 0 {
+			h.Set(valueKeyHeader, key.Text())
+		}
+	}
+	private(w, r, policy)
 	selected.respond(w, r, value)
 }
 
@@ -159,7 +189,7 @@ func (s *Server) opsOf(r *http.Request, from, to uint64) (v *graven.Vault, seq u
 	}
 	ops, err = view.Ops(seq)
 	grants := func(op record.Op) bool {
-		return op.Kind.WritesKey() && op.Space != record.SpaceUser && op.Space != record.SpaceSQL
+		return op.Kind.WritesKey() && op.Space != record.SpaceUser && op.Space != record.SpaceSQL && !isFact(op.Space, op.Key)
 	}
 	if n := uint64(len(ops)); err == nil && slices.ContainsFunc(ops[min(from, n):min(to, n)], grants) {
 		_, err = d.vault(manage, nil)
@@ -207,16 +237,21 @@ func (s *Server) getOp(w http.ResponseWriter, r *http.Request) {
 	}
 	op := ops[number] // a copy, so that the other ops do not stay in memory
 	downloadOf(r.Context()).release()
-	open := func() (*graven.Value, error) { return v.View().ValueOf(&op) }
+	open := func(stored bool) (*graven.Value, error) {
+		if stored {
+			return v.View().StoredValueOf(&op)
+		}
+		return v.View().ValueOf(&op)
+	}
 	state := conditional.State{ETag: etag(op.Value), OnlyChange: func() bool { return true }}
 	if state.Modified, err = timeOfRecord(v, seq); err == nil && !op.HasValue() {
-		_, err = open() // says why there is none
+		_, err = open(true) // says why there is none
 	}
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	s.serveValue(w, r, graven.Entry{Value: op.Value, Size: op.Size, Type: op.Type, Chunks: op.Chunks}, state, open)
+	s.serveValue(w, r, v, graven.Entry{Value: op.Value, Size: op.Size, Type: op.Type, Chunks: op.Chunks}, state, open)
 }
 
 func etag(id record.ID) string { return `"` + id.String() + `"` }
@@ -232,11 +267,15 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = guarded.beforeBody(v, key)
 	}
+	class := r.Header.Get(classHeader)
+	if err == nil {
+		err = checkFiling(v, class, r.Header.Get(subjectHeader))
+	}
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	content, err := v.Stage(r.Context(), r.Body)
+	content, err := v.StageFor(r.Context(), r.Body, class)
 	if err != nil {
 		fail(w, cutOff(err))
 		return
@@ -255,7 +294,9 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	w.Header().Set("ETag", etag(content.ID()))
+	if id, err := storedID(d.open, receipt.Seq, content); err == nil { // the write is durable even if its record cannot be read
+		w.Header().Set("ETag", etag(id))
+	}
 	s.answer(w, r, receipt)
 }
 

@@ -21,6 +21,7 @@ type secret struct {
 	class, subject string // as the caller asked; empty: those of the transaction
 
 	key       *encryption.KeyID // of a staged value, whose Content describes the ciphertext
+	valueKey  *encryption.ValueKey
 	plainID   record.ID
 	plainSize uint64
 }
@@ -32,6 +33,9 @@ func (c Content) Encrypted(class, subject string) Content {
 	c.secret = &s
 	return c
 }
+
+// Key returns the key with which the value was encrypted while it was staged, or nil.
+func (c Content) Key() *encryption.ValueKey { return cmp.Or(c.secret, &secret{}).valueKey }
 
 func (c *Content) stagedKey() *encryption.KeyID {
 	if c.secret == nil {
@@ -67,7 +71,7 @@ func (v *Vault) stageLarge(ctx context.Context, head []byte, rest io.Reader, cla
 	if err != nil {
 		return Content{}, err
 	}
-	c.secret = &secret{key: &key.KeyID, plainID: record.ID(sum.Sum(nil)), plainSize: c.size - encryption.Overhead}
+	c.secret = &secret{key: &key.KeyID, valueKey: &key, plainID: record.ID(sum.Sum(nil)), plainSize: c.size - encryption.Overhead}
 	return c, nil
 }
 

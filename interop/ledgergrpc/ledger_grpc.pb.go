@@ -981,3 +981,475 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "server/ledgerpb/ledger.proto",
 }
+
+const (
+	RetentionService_GetRetention_FullMethodName    = "/graven.v1.RetentionService/GetRetention"
+	RetentionService_SetClass_FullMethodName        = "/graven.v1.RetentionService/SetClass"
+	RetentionService_ShowRetention_FullMethodName   = "/graven.v1.RetentionService/ShowRetention"
+	RetentionService_ExtendRetention_FullMethodName = "/graven.v1.RetentionService/ExtendRetention"
+	RetentionService_RecordEvent_FullMethodName     = "/graven.v1.RetentionService/RecordEvent"
+	RetentionService_PlaceHold_FullMethodName       = "/graven.v1.RetentionService/PlaceHold"
+	RetentionService_ReleaseHold_FullMethodName     = "/graven.v1.RetentionService/ReleaseHold"
+	RetentionService_ListHolds_FullMethodName       = "/graven.v1.RetentionService/ListHolds"
+	RetentionService_Shred_FullMethodName           = "/graven.v1.RetentionService/Shred"
+	RetentionService_ConfirmClock_FullMethodName    = "/graven.v1.RetentionService/ConfirmClock"
+)
+
+// RetentionServiceClient is the client API for RetentionService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// RetentionService administers retention classes, legal holds and erasure. Changes require the
+// role admin, and are recorded with the caller as their actor. If a rule refuses a request, the
+// error has a RetentionError as a detail.
+type RetentionServiceClient interface {
+	// GetRetention returns the classes. With the role audit it also describes the keyring.
+	GetRetention(ctx context.Context, in *GetRetentionRequest, opts ...grpc.CallOption) (*GetRetentionResponse, error)
+	// SetClass creates a class or replaces its rules. The first class switches retention on, for good.
+	SetClass(ctx context.Context, in *SetClassRequest, opts ...grpc.CallOption) (*RetentionReceipt, error)
+	// ShowRetention explains how long the versions of a key are kept, the newest first.
+	ShowRetention(ctx context.Context, in *ShowRetentionRequest, opts ...grpc.CallOption) (*ShowRetentionResponse, error)
+	// ExtendRetention keeps the values of a scope at least until a time.
+	ExtendRetention(ctx context.Context, in *ExtendRetentionRequest, opts ...grpc.CallOption) (*RetentionReceipt, error)
+	// RecordEvent starts the periods that wait for an event, for the values of a scope.
+	RecordEvent(ctx context.Context, in *RecordEventRequest, opts ...grpc.CallOption) (*RetentionReceipt, error)
+	// PlaceHold keeps the values of a scope until the matter is released.
+	PlaceHold(ctx context.Context, in *PlaceHoldRequest, opts ...grpc.CallOption) (*RetentionReceipt, error)
+	// ReleaseHold ends a matter's hold on one scope, or on all its scopes.
+	ReleaseHold(ctx context.Context, in *ReleaseHoldRequest, opts ...grpc.CallOption) (*RetentionReceipt, error)
+	// ListHolds lists the holds that are or were in force.
+	ListHolds(ctx context.Context, in *ListHoldsRequest, opts ...grpc.CallOption) (*ListHoldsResponse, error)
+	// Shred destroys the data keys of a data subject, or those that have expired.
+	Shred(ctx context.Context, in *ShredRequest, opts ...grpc.CallOption) (*ShredReport, error)
+	// ConfirmClock records that the server's clock is right, after it has jumped.
+	ConfirmClock(ctx context.Context, in *ConfirmClockRequest, opts ...grpc.CallOption) (*RetentionReceipt, error)
+}
+
+type retentionServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewRetentionServiceClient(cc grpc.ClientConnInterface) RetentionServiceClient {
+	return &retentionServiceClient{cc}
+}
+
+func (c *retentionServiceClient) GetRetention(ctx context.Context, in *GetRetentionRequest, opts ...grpc.CallOption) (*GetRetentionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetRetentionResponse)
+	err := c.cc.Invoke(ctx, RetentionService_GetRetention_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *retentionServiceClient) SetClass(ctx context.Context, in *SetClassRequest, opts ...grpc.CallOption) (*RetentionReceipt, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RetentionReceipt)
+	err := c.cc.Invoke(ctx, RetentionService_SetClass_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *retentionServiceClient) ShowRetention(ctx context.Context, in *ShowRetentionRequest, opts ...grpc.CallOption) (*ShowRetentionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ShowRetentionResponse)
+	err := c.cc.Invoke(ctx, RetentionService_ShowRetention_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *retentionServiceClient) ExtendRetention(ctx context.Context, in *ExtendRetentionRequest, opts ...grpc.CallOption) (*RetentionReceipt, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RetentionReceipt)
+	err := c.cc.Invoke(ctx, RetentionService_ExtendRetention_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *retentionServiceClient) RecordEvent(ctx context.Context, in *RecordEventRequest, opts ...grpc.CallOption) (*RetentionReceipt, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RetentionReceipt)
+	err := c.cc.Invoke(ctx, RetentionService_RecordEvent_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *retentionServiceClient) PlaceHold(ctx context.Context, in *PlaceHoldRequest, opts ...grpc.CallOption) (*RetentionReceipt, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RetentionReceipt)
+	err := c.cc.Invoke(ctx, RetentionService_PlaceHold_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *retentionServiceClient) ReleaseHold(ctx context.Context, in *ReleaseHoldRequest, opts ...grpc.CallOption) (*RetentionReceipt, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RetentionReceipt)
+	err := c.cc.Invoke(ctx, RetentionService_ReleaseHold_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *retentionServiceClient) ListHolds(ctx context.Context, in *ListHoldsRequest, opts ...grpc.CallOption) (*ListHoldsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListHoldsResponse)
+	err := c.cc.Invoke(ctx, RetentionService_ListHolds_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *retentionServiceClient) Shred(ctx context.Context, in *ShredRequest, opts ...grpc.CallOption) (*ShredReport, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ShredReport)
+	err := c.cc.Invoke(ctx, RetentionService_Shred_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *retentionServiceClient) ConfirmClock(ctx context.Context, in *ConfirmClockRequest, opts ...grpc.CallOption) (*RetentionReceipt, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RetentionReceipt)
+	err := c.cc.Invoke(ctx, RetentionService_ConfirmClock_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// RetentionServiceServer is the server API for RetentionService service.
+// All implementations must embed UnimplementedRetentionServiceServer
+// for forward compatibility.
+//
+// RetentionService administers retention classes, legal holds and erasure. Changes require the
+// role admin, and are recorded with the caller as their actor. If a rule refuses a request, the
+// error has a RetentionError as a detail.
+type RetentionServiceServer interface {
+	// GetRetention returns the classes. With the role audit it also describes the keyring.
+	GetRetention(context.Context, *GetRetentionRequest) (*GetRetentionResponse, error)
+	// SetClass creates a class or replaces its rules. The first class switches retention on, for good.
+	SetClass(context.Context, *SetClassRequest) (*RetentionReceipt, error)
+	// ShowRetention explains how long the versions of a key are kept, the newest first.
+	ShowRetention(context.Context, *ShowRetentionRequest) (*ShowRetentionResponse, error)
+	// ExtendRetention keeps the values of a scope at least until a time.
+	ExtendRetention(context.Context, *ExtendRetentionRequest) (*RetentionReceipt, error)
+	// RecordEvent starts the periods that wait for an event, for the values of a scope.
+	RecordEvent(context.Context, *RecordEventRequest) (*RetentionReceipt, error)
+	// PlaceHold keeps the values of a scope until the matter is released.
+	PlaceHold(context.Context, *PlaceHoldRequest) (*RetentionReceipt, error)
+	// ReleaseHold ends a matter's hold on one scope, or on all its scopes.
+	ReleaseHold(context.Context, *ReleaseHoldRequest) (*RetentionReceipt, error)
+	// ListHolds lists the holds that are or were in force.
+	ListHolds(context.Context, *ListHoldsRequest) (*ListHoldsResponse, error)
+	// Shred destroys the data keys of a data subject, or those that have expired.
+	Shred(context.Context, *ShredRequest) (*ShredReport, error)
+	// ConfirmClock records that the server's clock is right, after it has jumped.
+	ConfirmClock(context.Context, *ConfirmClockRequest) (*RetentionReceipt, error)
+	mustEmbedUnimplementedRetentionServiceServer()
+}
+
+// UnimplementedRetentionServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedRetentionServiceServer struct{}
+
+func (UnimplementedRetentionServiceServer) GetRetention(context.Context, *GetRetentionRequest) (*GetRetentionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetRetention not implemented")
+}
+func (UnimplementedRetentionServiceServer) SetClass(context.Context, *SetClassRequest) (*RetentionReceipt, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetClass not implemented")
+}
+func (UnimplementedRetentionServiceServer) ShowRetention(context.Context, *ShowRetentionRequest) (*ShowRetentionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ShowRetention not implemented")
+}
+func (UnimplementedRetentionServiceServer) ExtendRetention(context.Context, *ExtendRetentionRequest) (*RetentionReceipt, error) {
+	return nil, status.Error(codes.Unimplemented, "method ExtendRetention not implemented")
+}
+func (UnimplementedRetentionServiceServer) RecordEvent(context.Context, *RecordEventRequest) (*RetentionReceipt, error) {
+	return nil, status.Error(codes.Unimplemented, "method RecordEvent not implemented")
+}
+func (UnimplementedRetentionServiceServer) PlaceHold(context.Context, *PlaceHoldRequest) (*RetentionReceipt, error) {
+	return nil, status.Error(codes.Unimplemented, "method PlaceHold not implemented")
+}
+func (UnimplementedRetentionServiceServer) ReleaseHold(context.Context, *ReleaseHoldRequest) (*RetentionReceipt, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReleaseHold not implemented")
+}
+func (UnimplementedRetentionServiceServer) ListHolds(context.Context, *ListHoldsRequest) (*ListHoldsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListHolds not implemented")
+}
+func (UnimplementedRetentionServiceServer) Shred(context.Context, *ShredRequest) (*ShredReport, error) {
+	return nil, status.Error(codes.Unimplemented, "method Shred not implemented")
+}
+func (UnimplementedRetentionServiceServer) ConfirmClock(context.Context, *ConfirmClockRequest) (*RetentionReceipt, error) {
+	return nil, status.Error(codes.Unimplemented, "method ConfirmClock not implemented")
+}
+func (UnimplementedRetentionServiceServer) mustEmbedUnimplementedRetentionServiceServer() {}
+func (UnimplementedRetentionServiceServer) testEmbeddedByValue()                          {}
+
+// UnsafeRetentionServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to RetentionServiceServer will
+// result in compilation errors.
+type UnsafeRetentionServiceServer interface {
+	mustEmbedUnimplementedRetentionServiceServer()
+}
+
+func RegisterRetentionServiceServer(s grpc.ServiceRegistrar, srv RetentionServiceServer) {
+	// If the following call panics, it indicates UnimplementedRetentionServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&RetentionService_ServiceDesc, srv)
+}
+
+func _RetentionService_GetRetention_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetRetentionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).GetRetention(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_GetRetention_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).GetRetention(ctx, req.(*GetRetentionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RetentionService_SetClass_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetClassRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).SetClass(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_SetClass_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).SetClass(ctx, req.(*SetClassRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RetentionService_ShowRetention_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ShowRetentionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).ShowRetention(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_ShowRetention_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).ShowRetention(ctx, req.(*ShowRetentionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RetentionService_ExtendRetention_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExtendRetentionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).ExtendRetention(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_ExtendRetention_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).ExtendRetention(ctx, req.(*ExtendRetentionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RetentionService_RecordEvent_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RecordEventRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).RecordEvent(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_RecordEvent_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).RecordEvent(ctx, req.(*RecordEventRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RetentionService_PlaceHold_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PlaceHoldRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).PlaceHold(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_PlaceHold_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).PlaceHold(ctx, req.(*PlaceHoldRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RetentionService_ReleaseHold_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReleaseHoldRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).ReleaseHold(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_ReleaseHold_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).ReleaseHold(ctx, req.(*ReleaseHoldRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RetentionService_ListHolds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListHoldsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).ListHolds(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_ListHolds_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).ListHolds(ctx, req.(*ListHoldsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RetentionService_Shred_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ShredRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).Shred(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_Shred_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).Shred(ctx, req.(*ShredRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RetentionService_ConfirmClock_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ConfirmClockRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).ConfirmClock(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_ConfirmClock_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).ConfirmClock(ctx, req.(*ConfirmClockRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// RetentionService_ServiceDesc is the grpc.ServiceDesc for RetentionService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var RetentionService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "graven.v1.RetentionService",
+	HandlerType: (*RetentionServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "GetRetention",
+			Handler:    _RetentionService_GetRetention_Handler,
+		},
+		{
+			MethodName: "SetClass",
+			Handler:    _RetentionService_SetClass_Handler,
+		},
+		{
+			MethodName: "ShowRetention",
+			Handler:    _RetentionService_ShowRetention_Handler,
+		},
+		{
+			MethodName: "ExtendRetention",
+			Handler:    _RetentionService_ExtendRetention_Handler,
+		},
+		{
+			MethodName: "RecordEvent",
+			Handler:    _RetentionService_RecordEvent_Handler,
+		},
+		{
+			MethodName: "PlaceHold",
+			Handler:    _RetentionService_PlaceHold_Handler,
+		},
+		{
+			MethodName: "ReleaseHold",
+			Handler:    _RetentionService_ReleaseHold_Handler,
+		},
+		{
+			MethodName: "ListHolds",
+			Handler:    _RetentionService_ListHolds_Handler,
+		},
+		{
+			MethodName: "Shred",
+			Handler:    _RetentionService_Shred_Handler,
+		},
+		{
+			MethodName: "ConfirmClock",
+			Handler:    _RetentionService_ConfirmClock_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "server/ledgerpb/ledger.proto",
+}

@@ -85,7 +85,7 @@ func (x HealthCheckResponse_ServingStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthCheckResponse_ServingStatus.Descriptor instead.
 func (HealthCheckResponse_ServingStatus) EnumDescriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55, 0}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82, 0}
 }
 
 type ListVaultsRequest struct {
@@ -273,9 +273,11 @@ type CommitRequest struct {
 	Id  string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	Ops []*Op  `protobuf:"bytes,3,rep,name=ops,proto3" json:"ops,omitempty"`
 	// Answer with a proof that the record is in the log.
-	Prove         bool   `protobuf:"varint,4,opt,name=prove,proto3" json:"prove,omitempty"`
-	KnownSize     uint64 `protobuf:"varint,5,opt,name=known_size,json=knownSize,proto3" json:"known_size,omitempty"`
-	Class         string `protobuf:"bytes,6,opt,name=class,proto3" json:"class,omitempty"` // retention class of the values; empty: the vault's default
+	Prove     bool   `protobuf:"varint,4,opt,name=prove,proto3" json:"prove,omitempty"`
+	KnownSize uint64 `protobuf:"varint,5,opt,name=known_size,json=knownSize,proto3" json:"known_size,omitempty"`
+	Class     string `protobuf:"bytes,6,opt,name=class,proto3" json:"class,omitempty"` // retention class of the values; empty: the vault's default
+	// The person whom the values are about, so that Shred can erase them. The class must be encrypted.
+	DataSubject   string `protobuf:"bytes,7,opt,name=data_subject,json=dataSubject,proto3" json:"data_subject,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +350,13 @@ func (x *CommitRequest) GetKnownSize() uint64 {
 func (x *CommitRequest) GetClass() string {
 	if x != nil {
 		return x.Class
+	}
+	return ""
+}
+
+func (x *CommitRequest) GetDataSubject() string {
+	if x != nil {
+		return x.DataSubject
 	}
 	return ""
 }
@@ -553,9 +562,12 @@ type Put struct {
 	//	*Put_Text
 	//	*Put_Bytes
 	//	*Put_Upload
-	Value         isPut_Value `protobuf_oneof:"value"`
-	Type          string      `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"` // media type
-	If            *Condition  `protobuf:"bytes,6,opt,name=if,proto3" json:"if,omitempty"`
+	Value isPut_Value `protobuf_oneof:"value"`
+	Type  string      `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"` // media type
+	If    *Condition  `protobuf:"bytes,6,opt,name=if,proto3" json:"if,omitempty"`
+	// A data subject or an encrypted class for this value alone; empty: that of the transaction.
+	DataSubject   string `protobuf:"bytes,8,opt,name=data_subject,json=dataSubject,proto3" json:"data_subject,omitempty"`
+	Class         string `protobuf:"bytes,9,opt,name=class,proto3" json:"class,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -650,6 +662,20 @@ func (x *Put) GetIf() *Condition {
 		return x.If
 	}
 	return nil
+}
+
+func (x *Put) GetDataSubject() string {
+	if x != nil {
+		return x.DataSubject
+	}
+	return ""
+}
+
+func (x *Put) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
 }
 
 type isPut_Value interface {
@@ -753,6 +779,8 @@ type Append struct {
 	//	*Append_Upload
 	Value         isAppend_Value `protobuf_oneof:"value"`
 	Type          string         `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
+	DataSubject   string         `protobuf:"bytes,5,opt,name=data_subject,json=dataSubject,proto3" json:"data_subject,omitempty"` // as of Put
+	Class         string         `protobuf:"bytes,6,opt,name=class,proto3" json:"class,omitempty"`                                // as of Put
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -824,6 +852,20 @@ func (x *Append) GetUpload() string {
 func (x *Append) GetType() string {
 	if x != nil {
 		return x.Type
+	}
+	return ""
+}
+
+func (x *Append) GetDataSubject() string {
+	if x != nil {
+		return x.DataSubject
+	}
+	return ""
+}
+
+func (x *Append) GetClass() string {
+	if x != nil {
+		return x.Class
 	}
 	return ""
 }
@@ -1177,15 +1219,18 @@ func (x *Conflict) GetSeq() uint64 {
 
 // CommitResponse is the receipt: the commit and the checkpoint are durable and signed.
 type CommitResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`   // the transaction's record
-	Size          uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"` // of the log, right after the commit
-	Root          string                 `protobuf:"bytes,3,opt,name=root,proto3" json:"root,omitempty"`  // of its tree, in base64
-	Time          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
-	Checkpoint    string                 `protobuf:"bytes,5,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // a signed note over size and root
-	Replayed      bool                   `protobuf:"varint,6,opt,name=replayed,proto3" json:"replayed,omitempty"`    // the first receipt again: the id was used for the same request
-	Proof         string                 `protobuf:"bytes,7,opt,name=proof,proto3" json:"proof,omitempty"`           // if it was asked for
-	Consistency   string                 `protobuf:"bytes,8,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Seq         uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`   // the transaction's record
+	Size        uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"` // of the log, right after the commit
+	Root        string                 `protobuf:"bytes,3,opt,name=root,proto3" json:"root,omitempty"`  // of its tree, in base64
+	Time        *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	Checkpoint  string                 `protobuf:"bytes,5,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // a signed note over size and root
+	Replayed    bool                   `protobuf:"varint,6,opt,name=replayed,proto3" json:"replayed,omitempty"`    // the first receipt again: the id was used for the same request
+	Proof       string                 `protobuf:"bytes,7,opt,name=proof,proto3" json:"proof,omitempty"`           // if it was asked for
+	Consistency string                 `protobuf:"bytes,8,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	// With a proof: how each encrypted value was stored, so that its plaintext can be checked
+	// against the record.
+	Encrypted     []*EncryptedOp `protobuf:"bytes,9,rep,name=encrypted,proto3" json:"encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1276,6 +1321,82 @@ func (x *CommitResponse) GetConsistency() string {
 	return ""
 }
 
+func (x *CommitResponse) GetEncrypted() []*EncryptedOp {
+	if x != nil {
+		return x.Encrypted
+	}
+	return nil
+}
+
+// EncryptedOp says how the value of an op was encrypted.
+type EncryptedOp struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Op            uint32                 `protobuf:"varint,1,opt,name=op,proto3" json:"op,omitempty"`                            // its number in the record, from 0
+	ValueKey      string                 `protobuf:"bytes,2,opt,name=value_key,json=valueKey,proto3" json:"value_key,omitempty"` // as in GetResponse
+	Value         string                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`                       // id of the ciphertext
+	Chunks        string                 `protobuf:"bytes,4,opt,name=chunks,proto3" json:"chunks,omitempty"`                     // id of its list of chunks, if it has one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EncryptedOp) Reset() {
+	*x = EncryptedOp{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EncryptedOp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EncryptedOp) ProtoMessage() {}
+
+func (x *EncryptedOp) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EncryptedOp.ProtoReflect.Descriptor instead.
+func (*EncryptedOp) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *EncryptedOp) GetOp() uint32 {
+	if x != nil {
+		return x.Op
+	}
+	return 0
+}
+
+func (x *EncryptedOp) GetValueKey() string {
+	if x != nil {
+		return x.ValueKey
+	}
+	return ""
+}
+
+func (x *EncryptedOp) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *EncryptedOp) GetChunks() string {
+	if x != nil {
+		return x.Chunks
+	}
+	return ""
+}
+
 // At says as of when: right after a record, or at a time. Neither: now.
 type At struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1290,7 +1411,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[14]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1302,7 +1423,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[14]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1315,7 +1436,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{14}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *At) GetAt() isAt_At {
@@ -1375,7 +1496,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[15]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1387,7 +1508,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[15]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1400,7 +1521,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{15}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetRequest) GetVault() string {
@@ -1456,16 +1577,19 @@ type GetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Entry *Entry                 `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"` // none: the key is absent
 	// The value, if it has at most 3 MiB; get larger ones from /values/.
-	Value         []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	Proof         string `protobuf:"bytes,3,opt,name=proof,proto3" json:"proof,omitempty"`
-	Consistency   string `protobuf:"bytes,4,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	Value       []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	Proof       string `protobuf:"bytes,3,opt,name=proof,proto3" json:"proof,omitempty"`
+	Consistency string `protobuf:"bytes,4,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	// With the proof of an encrypted value: the key, in base64, that turns the plaintext in value
+	// into the ciphertext that the proof is about.
+	ValueKey      string `protobuf:"bytes,5,opt,name=value_key,json=valueKey,proto3" json:"value_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[16]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1601,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[16]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1614,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{16}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetResponse) GetEntry() *Entry {
@@ -1521,6 +1645,13 @@ func (x *GetResponse) GetConsistency() string {
 	return ""
 }
 
+func (x *GetResponse) GetValueKey() string {
+	if x != nil {
+		return x.ValueKey
+	}
+	return ""
+}
+
 // Entry is a version of a key.
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1529,8 +1660,8 @@ type Entry struct {
 	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"` // the record that wrote it
 	N             uint64                 `protobuf:"varint,4,opt,name=n,proto3" json:"n,omitempty"`     // its number, from 1
 	Deleted       bool                   `protobuf:"varint,5,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	Value         string                 `protobuf:"bytes,6,opt,name=value,proto3" json:"value,omitempty"` // id of the value, sha256:<hex>
-	Size          uint64                 `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`  // in bytes
+	Value         string                 `protobuf:"bytes,6,opt,name=value,proto3" json:"value,omitempty"` // id of the stored value, sha256:<hex>; in an encrypted class, of the ciphertext
+	Size          uint64                 `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`  // of the stored value, in bytes; encryption adds 72
 	Type          string                 `protobuf:"bytes,8,opt,name=type,proto3" json:"type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1538,7 +1669,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[17]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1681,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[17]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1694,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{17}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Entry) GetKey() string {
@@ -1645,7 +1776,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[18]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1657,7 +1788,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[18]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1670,7 +1801,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{18}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListRequest) GetVault() string {
@@ -1763,7 +1894,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[19]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1775,7 +1906,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[19]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1788,7 +1919,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{19}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -1835,7 +1966,7 @@ type ListVersionsRequest struct {
 
 func (x *ListVersionsRequest) Reset() {
 	*x = ListVersionsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[20]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1978,7 @@ func (x *ListVersionsRequest) String() string {
 func (*ListVersionsRequest) ProtoMessage() {}
 
 func (x *ListVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[20]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1991,7 @@ func (x *ListVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsRequest.ProtoReflect.Descriptor instead.
 func (*ListVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{20}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListVersionsRequest) GetVault() string {
@@ -1916,7 +2047,7 @@ type ListVersionsResponse struct {
 
 func (x *ListVersionsResponse) Reset() {
 	*x = ListVersionsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[21]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2059,7 @@ func (x *ListVersionsResponse) String() string {
 func (*ListVersionsResponse) ProtoMessage() {}
 
 func (x *ListVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[21]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2072,7 @@ func (x *ListVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsResponse.ProtoReflect.Descriptor instead.
 func (*ListVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{21}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListVersionsResponse) GetVersions() []*Entry {
@@ -1981,7 +2112,7 @@ type ListRecordsRequest struct {
 
 func (x *ListRecordsRequest) Reset() {
 	*x = ListRecordsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[22]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2124,7 @@ func (x *ListRecordsRequest) String() string {
 func (*ListRecordsRequest) ProtoMessage() {}
 
 func (x *ListRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[22]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2137,7 @@ func (x *ListRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{22}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListRecordsRequest) GetVault() string {
@@ -2063,7 +2194,7 @@ type ListRecordsResponse struct {
 
 func (x *ListRecordsResponse) Reset() {
 	*x = ListRecordsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[23]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2206,7 @@ func (x *ListRecordsResponse) String() string {
 func (*ListRecordsResponse) ProtoMessage() {}
 
 func (x *ListRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[23]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2219,7 @@ func (x *ListRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{23}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListRecordsResponse) GetRecords() []string {
@@ -2130,7 +2261,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[24]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2273,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[24]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2286,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{24}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Change) GetBefore() *Entry {
@@ -2187,7 +2318,7 @@ type DiffRequest struct {
 
 func (x *DiffRequest) Reset() {
 	*x = DiffRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[25]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2199,7 +2330,7 @@ func (x *DiffRequest) String() string {
 func (*DiffRequest) ProtoMessage() {}
 
 func (x *DiffRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[25]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2212,7 +2343,7 @@ func (x *DiffRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRequest.ProtoReflect.Descriptor instead.
 func (*DiffRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{25}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DiffRequest) GetVault() string {
@@ -2274,7 +2405,7 @@ type DiffResponse struct {
 
 func (x *DiffResponse) Reset() {
 	*x = DiffResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[26]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2286,7 +2417,7 @@ func (x *DiffResponse) String() string {
 func (*DiffResponse) ProtoMessage() {}
 
 func (x *DiffResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[26]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2299,7 +2430,7 @@ func (x *DiffResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffResponse.ProtoReflect.Descriptor instead.
 func (*DiffResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{26}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DiffResponse) GetChanges() []*Change {
@@ -2326,7 +2457,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[27]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2469,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[27]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2482,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{27}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FindRequest) GetVault() string {
@@ -2383,7 +2514,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[28]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2526,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[28]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2539,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{28}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FindResponse) GetSeq() uint64 {
@@ -2463,7 +2594,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[29]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +2606,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[29]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +2619,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{29}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FollowRequest) GetVault() string {
@@ -2520,7 +2651,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2532,7 +2663,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2545,7 +2676,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{30}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FollowResponse) GetFirst() uint64 {
@@ -2595,7 +2726,7 @@ type ProveRequest struct {
 
 func (x *ProveRequest) Reset() {
 	*x = ProveRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2738,7 @@ func (x *ProveRequest) String() string {
 func (*ProveRequest) ProtoMessage() {}
 
 func (x *ProveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2751,7 @@ func (x *ProveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveRequest.ProtoReflect.Descriptor instead.
 func (*ProveRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{31}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ProveRequest) GetVault() string {
@@ -2664,14 +2795,16 @@ type ProveResponse struct {
 	Consistency string                 `protobuf:"bytes,2,opt,name=consistency,proto3" json:"consistency,omitempty"`
 	// Values, each once and in any order: the proof has their hashes. Those that do not fit into
 	// 3 MiB are left out.
-	Values        [][]byte `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
+	Values [][]byte `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
+	// The same for encrypted values. Those that are erased, or whose key is missing, are left out.
+	Decrypted     []*DecryptedValue `protobuf:"bytes,4,rep,name=decrypted,proto3" json:"decrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProveResponse) Reset() {
 	*x = ProveResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2683,7 +2816,7 @@ func (x *ProveResponse) String() string {
 func (*ProveResponse) ProtoMessage() {}
 
 func (x *ProveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2696,7 +2829,7 @@ func (x *ProveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveResponse.ProtoReflect.Descriptor instead.
 func (*ProveResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{32}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ProveResponse) GetProof() string {
@@ -2720,6 +2853,66 @@ func (x *ProveResponse) GetValues() [][]byte {
 	return nil
 }
 
+func (x *ProveResponse) GetDecrypted() []*DecryptedValue {
+	if x != nil {
+		return x.Decrypted
+	}
+	return nil
+}
+
+// DecryptedValue is the plaintext of an encrypted value.
+type DecryptedValue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Value         []byte                 `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
+	ValueKey      string                 `protobuf:"bytes,2,opt,name=value_key,json=valueKey,proto3" json:"value_key,omitempty"` // as in GetResponse
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecryptedValue) Reset() {
+	*x = DecryptedValue{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecryptedValue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecryptedValue) ProtoMessage() {}
+
+func (x *DecryptedValue) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecryptedValue.ProtoReflect.Descriptor instead.
+func (*DecryptedValue) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *DecryptedValue) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *DecryptedValue) GetValueKey() string {
+	if x != nil {
+		return x.ValueKey
+	}
+	return ""
+}
+
 type ProveConsistencyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
@@ -2730,7 +2923,7 @@ type ProveConsistencyRequest struct {
 
 func (x *ProveConsistencyRequest) Reset() {
 	*x = ProveConsistencyRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2742,7 +2935,7 @@ func (x *ProveConsistencyRequest) String() string {
 func (*ProveConsistencyRequest) ProtoMessage() {}
 
 func (x *ProveConsistencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2755,7 +2948,7 @@ func (x *ProveConsistencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveConsistencyRequest.ProtoReflect.Descriptor instead.
 func (*ProveConsistencyRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{33}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ProveConsistencyRequest) GetVault() string {
@@ -2781,7 +2974,7 @@ type ProveConsistencyResponse struct {
 
 func (x *ProveConsistencyResponse) Reset() {
 	*x = ProveConsistencyResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +2986,7 @@ func (x *ProveConsistencyResponse) String() string {
 func (*ProveConsistencyResponse) ProtoMessage() {}
 
 func (x *ProveConsistencyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +2999,7 @@ func (x *ProveConsistencyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveConsistencyResponse.ProtoReflect.Descriptor instead.
 func (*ProveConsistencyResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{34}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ProveConsistencyResponse) GetProofs() []string {
@@ -2825,7 +3018,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +3030,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +3043,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{35}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetStatusRequest) GetVault() string {
@@ -2887,13 +3080,14 @@ type GetStatusResponse struct {
 	ScrubDone     float64                `protobuf:"fixed64,21,opt,name=scrub_done,json=scrubDone,proto3" json:"scrub_done,omitempty"` // share of the pass, 0 to 1
 	Missing       []string               `protobuf:"bytes,22,rep,name=missing,proto3" json:"missing,omitempty"`                        // folders that lack derived files: opens take longer
 	Mirror        string                 `protobuf:"bytes,23,opt,name=mirror,proto3" json:"mirror,omitempty"`                          // of what it is a mirror; empty: of nothing
+	Warnings      []string               `protobuf:"bytes,24,rep,name=warnings,proto3" json:"warnings,omitempty"`                      // about the clock and the keyring
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2905,7 +3099,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2918,7 +3112,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{36}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetStatusResponse) GetName() string {
@@ -3082,6 +3276,13 @@ func (x *GetStatusResponse) GetMirror() string {
 	return ""
 }
 
+func (x *GetStatusResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type Snapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -3096,7 +3297,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3108,7 +3309,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3121,7 +3322,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{37}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Snapshot) GetNumber() uint64 {
@@ -3175,7 +3376,7 @@ type ListSnapshotsRequest struct {
 
 func (x *ListSnapshotsRequest) Reset() {
 	*x = ListSnapshotsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3187,7 +3388,7 @@ func (x *ListSnapshotsRequest) String() string {
 func (*ListSnapshotsRequest) ProtoMessage() {}
 
 func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3200,7 +3401,7 @@ func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{38}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListSnapshotsRequest) GetVault() string {
@@ -3219,7 +3420,7 @@ type ListSnapshotsResponse struct {
 
 func (x *ListSnapshotsResponse) Reset() {
 	*x = ListSnapshotsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3432,7 @@ func (x *ListSnapshotsResponse) String() string {
 func (*ListSnapshotsResponse) ProtoMessage() {}
 
 func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3445,7 @@ func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{39}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListSnapshotsResponse) GetSnapshots() []*Snapshot {
@@ -3264,7 +3465,7 @@ type CreateVaultRequest struct {
 
 func (x *CreateVaultRequest) Reset() {
 	*x = CreateVaultRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3477,7 @@ func (x *CreateVaultRequest) String() string {
 func (*CreateVaultRequest) ProtoMessage() {}
 
 func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3490,7 @@ func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultRequest.ProtoReflect.Descriptor instead.
 func (*CreateVaultRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CreateVaultRequest) GetName() string {
@@ -3315,7 +3516,7 @@ type CreateVaultResponse struct {
 
 func (x *CreateVaultResponse) Reset() {
 	*x = CreateVaultResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3528,7 @@ func (x *CreateVaultResponse) String() string {
 func (*CreateVaultResponse) ProtoMessage() {}
 
 func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3541,7 @@ func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultResponse.ProtoReflect.Descriptor instead.
 func (*CreateVaultResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CreateVaultResponse) GetVault() *Vault {
@@ -3359,7 +3560,7 @@ type CreateSnapshotRequest struct {
 
 func (x *CreateSnapshotRequest) Reset() {
 	*x = CreateSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3371,7 +3572,7 @@ func (x *CreateSnapshotRequest) String() string {
 func (*CreateSnapshotRequest) ProtoMessage() {}
 
 func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3384,7 +3585,7 @@ func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CreateSnapshotRequest) GetVault() string {
@@ -3403,7 +3604,7 @@ type CreateSnapshotResponse struct {
 
 func (x *CreateSnapshotResponse) Reset() {
 	*x = CreateSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3415,7 +3616,7 @@ func (x *CreateSnapshotResponse) String() string {
 func (*CreateSnapshotResponse) ProtoMessage() {}
 
 func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3629,7 @@ func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CreateSnapshotResponse) GetSnapshot() *Snapshot {
@@ -3448,7 +3649,7 @@ type DropSnapshotRequest struct {
 
 func (x *DropSnapshotRequest) Reset() {
 	*x = DropSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3661,7 @@ func (x *DropSnapshotRequest) String() string {
 func (*DropSnapshotRequest) ProtoMessage() {}
 
 func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3674,7 @@ func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*DropSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DropSnapshotRequest) GetVault() string {
@@ -3498,7 +3699,7 @@ type DropSnapshotResponse struct {
 
 func (x *DropSnapshotResponse) Reset() {
 	*x = DropSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3510,7 +3711,7 @@ func (x *DropSnapshotResponse) String() string {
 func (*DropSnapshotResponse) ProtoMessage() {}
 
 func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3523,7 +3724,7 @@ func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*DropSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
 }
 
 // Grant lets whoever shows a credential do something in a vault.
@@ -3533,7 +3734,7 @@ type Grant struct {
 	// the client certificate, where the kind is uri, dns, email or cn, or oidc:<issuer> <subject>.
 	Credential    string                 `protobuf:"bytes,1,opt,name=credential,proto3" json:"credential,omitempty"`
 	Actor         string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`     // who it is, in the records that he writes
-	Roles         []string               `protobuf:"bytes,3,rep,name=roles,proto3" json:"roles,omitempty"`     // of append, read, prove, audit, admin
+	Roles         []string               `protobuf:"bytes,3,rep,name=roles,proto3" json:"roles,omitempty"`     // of append, read, prove, audit, admin, governance
 	Prefix        string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`   // only keys that begin with it
 	Expires       *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=expires,proto3" json:"expires,omitempty"` // none: it does not
 	Seq           uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`        // the record that granted it
@@ -3544,7 +3745,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3556,7 +3757,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3569,7 +3770,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Grant) GetCredential() string {
@@ -3632,7 +3833,7 @@ type TableGrant struct {
 
 func (x *TableGrant) Reset() {
 	*x = TableGrant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3644,7 +3845,7 @@ func (x *TableGrant) String() string {
 func (*TableGrant) ProtoMessage() {}
 
 func (x *TableGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3657,7 +3858,7 @@ func (x *TableGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableGrant.ProtoReflect.Descriptor instead.
 func (*TableGrant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TableGrant) GetTable() string {
@@ -3685,7 +3886,7 @@ type CreateGrantRequest struct {
 
 func (x *CreateGrantRequest) Reset() {
 	*x = CreateGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3697,7 +3898,7 @@ func (x *CreateGrantRequest) String() string {
 func (*CreateGrantRequest) ProtoMessage() {}
 
 func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3710,7 +3911,7 @@ func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantRequest.ProtoReflect.Descriptor instead.
 func (*CreateGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CreateGrantRequest) GetVault() string {
@@ -3737,7 +3938,7 @@ type CreateGrantResponse struct {
 
 func (x *CreateGrantResponse) Reset() {
 	*x = CreateGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3749,7 +3950,7 @@ func (x *CreateGrantResponse) String() string {
 func (*CreateGrantResponse) ProtoMessage() {}
 
 func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3762,7 +3963,7 @@ func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantResponse.ProtoReflect.Descriptor instead.
 func (*CreateGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CreateGrantResponse) GetGrant() *Grant {
@@ -3788,7 +3989,7 @@ type ListGrantsRequest struct {
 
 func (x *ListGrantsRequest) Reset() {
 	*x = ListGrantsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3800,7 +4001,7 @@ func (x *ListGrantsRequest) String() string {
 func (*ListGrantsRequest) ProtoMessage() {}
 
 func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3813,7 +4014,7 @@ func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsRequest.ProtoReflect.Descriptor instead.
 func (*ListGrantsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListGrantsRequest) GetVault() string {
@@ -3832,7 +4033,7 @@ type ListGrantsResponse struct {
 
 func (x *ListGrantsResponse) Reset() {
 	*x = ListGrantsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3844,7 +4045,7 @@ func (x *ListGrantsResponse) String() string {
 func (*ListGrantsResponse) ProtoMessage() {}
 
 func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3857,7 +4058,7 @@ func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsResponse.ProtoReflect.Descriptor instead.
 func (*ListGrantsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListGrantsResponse) GetGrants() []*Grant {
@@ -3877,7 +4078,7 @@ type RevokeGrantRequest struct {
 
 func (x *RevokeGrantRequest) Reset() {
 	*x = RevokeGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3889,7 +4090,7 @@ func (x *RevokeGrantRequest) String() string {
 func (*RevokeGrantRequest) ProtoMessage() {}
 
 func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3902,7 +4103,7 @@ func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantRequest.ProtoReflect.Descriptor instead.
 func (*RevokeGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RevokeGrantRequest) GetVault() string {
@@ -3928,7 +4129,7 @@ type RevokeGrantResponse struct {
 
 func (x *RevokeGrantResponse) Reset() {
 	*x = RevokeGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3940,7 +4141,7 @@ func (x *RevokeGrantResponse) String() string {
 func (*RevokeGrantResponse) ProtoMessage() {}
 
 func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3953,7 +4154,7 @@ func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantResponse.ProtoReflect.Descriptor instead.
 func (*RevokeGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RevokeGrantResponse) GetSeq() uint64 {
@@ -3961,6 +4162,1789 @@ func (x *RevokeGrantResponse) GetSeq() uint64 {
 		return x.Seq
 	}
 	return 0
+}
+
+// RetentionClass holds the rules for the values of one class.
+type RetentionClass struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Keep          string                 `protobuf:"bytes,2,opt,name=keep,proto3" json:"keep,omitempty"`                             // such as 6y, 1y6mo or 30s; or unlimited, or none
+	FromEvent     bool                   `protobuf:"varint,3,opt,name=from_event,json=fromEvent,proto3" json:"from_event,omitempty"` // the period starts with RecordEvent instead of with the write
+	Mode          string                 `protobuf:"bytes,4,opt,name=mode,proto3" json:"mode,omitempty"`                             // compliance or governance
+	Encrypt       bool                   `protobuf:"varint,5,opt,name=encrypt,proto3" json:"encrypt,omitempty"`                      // it cannot be switched off again
+	Closed        bool                   `protobuf:"varint,6,opt,name=closed,proto3" json:"closed,omitempty"`                        // the class takes no more values, for good
+	Officers      []string               `protobuf:"bytes,7,rep,name=officers,proto3" json:"officers,omitempty"`                     // the only actors who may override governance mode; none: any
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetentionClass) Reset() {
+	*x = RetentionClass{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetentionClass) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetentionClass) ProtoMessage() {}
+
+func (x *RetentionClass) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetentionClass.ProtoReflect.Descriptor instead.
+func (*RetentionClass) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *RetentionClass) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RetentionClass) GetKeep() string {
+	if x != nil {
+		return x.Keep
+	}
+	return ""
+}
+
+func (x *RetentionClass) GetFromEvent() bool {
+	if x != nil {
+		return x.FromEvent
+	}
+	return false
+}
+
+func (x *RetentionClass) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *RetentionClass) GetEncrypt() bool {
+	if x != nil {
+		return x.Encrypt
+	}
+	return false
+}
+
+func (x *RetentionClass) GetClosed() bool {
+	if x != nil {
+		return x.Closed
+	}
+	return false
+}
+
+func (x *RetentionClass) GetOfficers() []string {
+	if x != nil {
+		return x.Officers
+	}
+	return nil
+}
+
+// Scope selects present and future values.
+type Scope struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // class, prefix, key, data-subject or pseudonym
+	Value         string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Scope) Reset() {
+	*x = Scope{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Scope) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Scope) ProtoMessage() {}
+
+func (x *Scope) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Scope.ProtoReflect.Descriptor instead.
+func (*Scope) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *Scope) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Scope) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+// RetentionReceipt names the record of a change. Prove gives its proof.
+type RetentionReceipt struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetentionReceipt) Reset() {
+	*x = RetentionReceipt{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetentionReceipt) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetentionReceipt) ProtoMessage() {}
+
+func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetentionReceipt.ProtoReflect.Descriptor instead.
+func (*RetentionReceipt) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *RetentionReceipt) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+type GetRetentionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRetentionRequest) Reset() {
+	*x = GetRetentionRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRetentionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRetentionRequest) ProtoMessage() {}
+
+func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRetentionRequest.ProtoReflect.Descriptor instead.
+func (*GetRetentionRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *GetRetentionRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+type GetRetentionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Classes       []*RetentionClass      `protobuf:"bytes,1,rep,name=classes,proto3" json:"classes,omitempty"`
+	Holds         uint64                 `protobuf:"varint,2,opt,name=holds,proto3" json:"holds,omitempty"` // how many are in force
+	Clock         string                 `protobuf:"bytes,3,opt,name=clock,proto3" json:"clock,omitempty"`  // the source of time: host
+	Now           *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=now,proto3" json:"now,omitempty"`      // against which periods are compared
+	Keyring       *Keyring               `protobuf:"bytes,5,opt,name=keyring,proto3" json:"keyring,omitempty"`
+	Warnings      []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRetentionResponse) Reset() {
+	*x = GetRetentionResponse{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRetentionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRetentionResponse) ProtoMessage() {}
+
+func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRetentionResponse.ProtoReflect.Descriptor instead.
+func (*GetRetentionResponse) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *GetRetentionResponse) GetClasses() []*RetentionClass {
+	if x != nil {
+		return x.Classes
+	}
+	return nil
+}
+
+func (x *GetRetentionResponse) GetHolds() uint64 {
+	if x != nil {
+		return x.Holds
+	}
+	return 0
+}
+
+func (x *GetRetentionResponse) GetClock() string {
+	if x != nil {
+		return x.Clock
+	}
+	return ""
+}
+
+func (x *GetRetentionResponse) GetNow() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Now
+	}
+	return nil
+}
+
+func (x *GetRetentionResponse) GetKeyring() *Keyring {
+	if x != nil {
+		return x.Keyring
+	}
+	return nil
+}
+
+func (x *GetRetentionResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// Keyring describes the data keys of a vault on this server.
+type Keyring struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         uint64                 `protobuf:"varint,1,opt,name=files,proto3" json:"files,omitempty"`
+	Unbacked      uint64                 `protobuf:"varint,2,opt,name=unbacked,proto3" json:"unbacked,omitempty"` // files that are in no backup
+	Master        string                 `protobuf:"bytes,3,opt,name=master,proto3" json:"master,omitempty"`      // what protects the master key: file, passphrase or external
+	Backups       []*KeyringBackup       `protobuf:"bytes,4,rep,name=backups,proto3" json:"backups,omitempty"`
+	Shredded      uint64                 `protobuf:"varint,5,opt,name=shredded,proto3" json:"shredded,omitempty"` // the newest shred record that it has carried out
+	Rotated       uint64                 `protobuf:"varint,6,opt,name=rotated,proto3" json:"rotated,omitempty"`   // what shredded was when the master key was last replaced
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Keyring) Reset() {
+	*x = Keyring{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Keyring) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Keyring) ProtoMessage() {}
+
+func (x *Keyring) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Keyring.ProtoReflect.Descriptor instead.
+func (*Keyring) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *Keyring) GetFiles() uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *Keyring) GetUnbacked() uint64 {
+	if x != nil {
+		return x.Unbacked
+	}
+	return 0
+}
+
+func (x *Keyring) GetMaster() string {
+	if x != nil {
+		return x.Master
+	}
+	return ""
+}
+
+func (x *Keyring) GetBackups() []*KeyringBackup {
+	if x != nil {
+		return x.Backups
+	}
+	return nil
+}
+
+func (x *Keyring) GetShredded() uint64 {
+	if x != nil {
+		return x.Shredded
+	}
+	return 0
+}
+
+func (x *Keyring) GetRotated() uint64 {
+	if x != nil {
+		return x.Rotated
+	}
+	return 0
+}
+
+// KeyringBackup is a place to which the keyring was copied.
+type KeyringBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	Files         uint64                 `protobuf:"varint,3,opt,name=files,proto3" json:"files,omitempty"`
+	Shredded      uint64                 `protobuf:"varint,4,opt,name=shredded,proto3" json:"shredded,omitempty"` // it still has the keys that later records shredded
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyringBackup) Reset() {
+	*x = KeyringBackup{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyringBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyringBackup) ProtoMessage() {}
+
+func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyringBackup.ProtoReflect.Descriptor instead.
+func (*KeyringBackup) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *KeyringBackup) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *KeyringBackup) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *KeyringBackup) GetFiles() uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *KeyringBackup) GetShredded() uint64 {
+	if x != nil {
+		return x.Shredded
+	}
+	return 0
+}
+
+type SetClassRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Vault  string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	Class  *RetentionClass        `protobuf:"bytes,2,opt,name=class,proto3" json:"class,omitempty"`
+	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Weaken a class in governance mode. It requires a reason, and also the role governance.
+	Override      bool `protobuf:"varint,4,opt,name=override,proto3" json:"override,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetClassRequest) Reset() {
+	*x = SetClassRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetClassRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetClassRequest) ProtoMessage() {}
+
+func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetClassRequest.ProtoReflect.Descriptor instead.
+func (*SetClassRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *SetClassRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *SetClassRequest) GetClass() *RetentionClass {
+	if x != nil {
+		return x.Class
+	}
+	return nil
+}
+
+func (x *SetClassRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *SetClassRequest) GetOverride() bool {
+	if x != nil {
+		return x.Override
+	}
+	return false
+}
+
+type ShowRetentionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Key64         []byte                 `protobuf:"bytes,3,opt,name=key64,proto3" json:"key64,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShowRetentionRequest) Reset() {
+	*x = ShowRetentionRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShowRetentionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShowRetentionRequest) ProtoMessage() {}
+
+func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShowRetentionRequest.ProtoReflect.Descriptor instead.
+func (*ShowRetentionRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *ShowRetentionRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *ShowRetentionRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ShowRetentionRequest) GetKey64() []byte {
+	if x != nil {
+		return x.Key64
+	}
+	return nil
+}
+
+type ShowRetentionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Versions      []*RetainedVersion     `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShowRetentionResponse) Reset() {
+	*x = ShowRetentionResponse{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShowRetentionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShowRetentionResponse) ProtoMessage() {}
+
+func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShowRetentionResponse.ProtoReflect.Descriptor instead.
+func (*ShowRetentionResponse) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *ShowRetentionResponse) GetVersions() []*RetainedVersion {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+// RetainedVersion explains the retention of one value.
+type RetainedVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
+	N             uint64                 `protobuf:"varint,2,opt,name=n,proto3" json:"n,omitempty"`
+	Written       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=written,proto3" json:"written,omitempty"`
+	Class         string                 `protobuf:"bytes,4,opt,name=class,proto3" json:"class,omitempty"`
+	DataKey       string                 `protobuf:"bytes,5,opt,name=data_key,json=dataKey,proto3" json:"data_key,omitempty"` // id of the key that encrypts it; empty for clear text
+	Pseudonym     string                 `protobuf:"bytes,6,opt,name=pseudonym,proto3" json:"pseudonym,omitempty"`            // of its data subject
+	Kept          bool                   `protobuf:"varint,7,opt,name=kept,proto3" json:"kept,omitempty"`                     // a rule forbids destroying it now
+	Until         *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=until,proto3" json:"until,omitempty"`                    // when its last period ends, if that is known
+	Rules         []*RetentionRule       `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
+	Erased        *Erased                `protobuf:"bytes,10,opt,name=erased,proto3" json:"erased,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetainedVersion) Reset() {
+	*x = RetainedVersion{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetainedVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetainedVersion) ProtoMessage() {}
+
+func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetainedVersion.ProtoReflect.Descriptor instead.
+func (*RetainedVersion) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *RetainedVersion) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *RetainedVersion) GetN() uint64 {
+	if x != nil {
+		return x.N
+	}
+	return 0
+}
+
+func (x *RetainedVersion) GetWritten() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Written
+	}
+	return nil
+}
+
+func (x *RetainedVersion) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
+}
+
+func (x *RetainedVersion) GetDataKey() string {
+	if x != nil {
+		return x.DataKey
+	}
+	return ""
+}
+
+func (x *RetainedVersion) GetPseudonym() string {
+	if x != nil {
+		return x.Pseudonym
+	}
+	return ""
+}
+
+func (x *RetainedVersion) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
+}
+
+func (x *RetainedVersion) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *RetainedVersion) GetRules() []*RetentionRule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *RetainedVersion) GetErased() *Erased {
+	if x != nil {
+		return x.Erased
+	}
+	return nil
+}
+
+// RetentionRule is one reason to keep a value.
+type RetentionRule struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // period, extension or hold
+	Scope         *Scope                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
+	Matter        string                 `protobuf:"bytes,3,opt,name=matter,proto3" json:"matter,omitempty"`
+	Mode          string                 `protobuf:"bytes,4,opt,name=mode,proto3" json:"mode,omitempty"`
+	Until         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"` // none: it has no end, or none yet
+	Seq           uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`    // the record that made the rule
+	Text          string                 `protobuf:"bytes,7,opt,name=text,proto3" json:"text,omitempty"`   // the same in a sentence
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetentionRule) Reset() {
+	*x = RetentionRule{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetentionRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetentionRule) ProtoMessage() {}
+
+func (x *RetentionRule) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
+func (*RetentionRule) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *RetentionRule) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *RetentionRule) GetScope() *Scope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
+func (x *RetentionRule) GetMatter() string {
+	if x != nil {
+		return x.Matter
+	}
+	return ""
+}
+
+func (x *RetentionRule) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *RetentionRule) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *RetentionRule) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *RetentionRule) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+// Erased names the record that destroyed a value.
+type Erased struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	DataKey       string                 `protobuf:"bytes,3,opt,name=data_key,json=dataKey,proto3" json:"data_key,omitempty"` // that was shredded; empty if the value's block was disposed of
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Erased) Reset() {
+	*x = Erased{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Erased) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Erased) ProtoMessage() {}
+
+func (x *Erased) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Erased.ProtoReflect.Descriptor instead.
+func (*Erased) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *Erased) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *Erased) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Erased) GetDataKey() string {
+	if x != nil {
+		return x.DataKey
+	}
+	return ""
+}
+
+type ExtendRetentionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	Scope         *Scope                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
+	Until         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExtendRetentionRequest) Reset() {
+	*x = ExtendRetentionRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExtendRetentionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExtendRetentionRequest) ProtoMessage() {}
+
+func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExtendRetentionRequest.ProtoReflect.Descriptor instead.
+func (*ExtendRetentionRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *ExtendRetentionRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *ExtendRetentionRequest) GetScope() *Scope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
+func (x *ExtendRetentionRequest) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *ExtendRetentionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type RecordEventRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	Scope         *Scope                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordEventRequest) Reset() {
+	*x = RecordEventRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordEventRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordEventRequest) ProtoMessage() {}
+
+func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordEventRequest.ProtoReflect.Descriptor instead.
+func (*RecordEventRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *RecordEventRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *RecordEventRequest) GetScope() *Scope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
+func (x *RecordEventRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type PlaceHoldRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	Matter        string                 `protobuf:"bytes,2,opt,name=matter,proto3" json:"matter,omitempty"`
+	Scope         *Scope                 `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // required
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlaceHoldRequest) Reset() {
+	*x = PlaceHoldRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlaceHoldRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlaceHoldRequest) ProtoMessage() {}
+
+func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlaceHoldRequest.ProtoReflect.Descriptor instead.
+func (*PlaceHoldRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *PlaceHoldRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *PlaceHoldRequest) GetMatter() string {
+	if x != nil {
+		return x.Matter
+	}
+	return ""
+}
+
+func (x *PlaceHoldRequest) GetScope() *Scope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
+func (x *PlaceHoldRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type ReleaseHoldRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	Matter        string                 `protobuf:"bytes,2,opt,name=matter,proto3" json:"matter,omitempty"`
+	Scope         *Scope                 `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`   // none: all scopes of the matter
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // required
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseHoldRequest) Reset() {
+	*x = ReleaseHoldRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseHoldRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseHoldRequest) ProtoMessage() {}
+
+func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *ReleaseHoldRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *ReleaseHoldRequest) GetMatter() string {
+	if x != nil {
+		return x.Matter
+	}
+	return ""
+}
+
+func (x *ReleaseHoldRequest) GetScope() *Scope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
+func (x *ReleaseHoldRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type ListHoldsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	At            uint64                 `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"` // as of this record; 0: now
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListHoldsRequest) Reset() {
+	*x = ListHoldsRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListHoldsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListHoldsRequest) ProtoMessage() {}
+
+func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListHoldsRequest.ProtoReflect.Descriptor instead.
+func (*ListHoldsRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *ListHoldsRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *ListHoldsRequest) GetAt() uint64 {
+	if x != nil {
+		return x.At
+	}
+	return 0
+}
+
+type ListHoldsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Holds         []*Hold                `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListHoldsResponse) Reset() {
+	*x = ListHoldsResponse{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListHoldsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListHoldsResponse) ProtoMessage() {}
+
+func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListHoldsResponse.ProtoReflect.Descriptor instead.
+func (*ListHoldsResponse) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
+}
+
+func (x *ListHoldsResponse) GetHolds() []*Hold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+// Hold is a legal hold.
+type Hold struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Matter        string                 `protobuf:"bytes,1,opt,name=matter,proto3" json:"matter,omitempty"`
+	Scope         *Scope                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Actor         string                 `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
+	Seq           uint64                 `protobuf:"varint,5,opt,name=seq,proto3" json:"seq,omitempty"` // the record that placed it
+	Time          *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Hold) Reset() {
+	*x = Hold{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Hold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Hold) ProtoMessage() {}
+
+func (x *Hold) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Hold.ProtoReflect.Descriptor instead.
+func (*Hold) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *Hold) GetMatter() string {
+	if x != nil {
+		return x.Matter
+	}
+	return ""
+}
+
+func (x *Hold) GetScope() *Scope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
+func (x *Hold) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Hold) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *Hold) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *Hold) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+// ShredRequest selects the data keys to destroy. Set either data_subject or expired.
+type ShredRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	DataSubject   string                 `protobuf:"bytes,2,opt,name=data_subject,json=dataSubject,proto3" json:"data_subject,omitempty"`
+	Expired       bool                   `protobuf:"varint,3,opt,name=expired,proto3" json:"expired,omitempty"`
+	Class         string                 `protobuf:"bytes,4,opt,name=class,proto3" json:"class,omitempty"`                  // only keys of this class
+	Partial       bool                   `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`             // destroy the subject's free keys even if others must be kept
+	DryRun        bool                   `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // write nothing, and report what would happen
+	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShredRequest) Reset() {
+	*x = ShredRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShredRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShredRequest) ProtoMessage() {}
+
+func (x *ShredRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShredRequest.ProtoReflect.Descriptor instead.
+func (*ShredRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *ShredRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *ShredRequest) GetDataSubject() string {
+	if x != nil {
+		return x.DataSubject
+	}
+	return ""
+}
+
+func (x *ShredRequest) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
+}
+
+func (x *ShredRequest) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
+}
+
+func (x *ShredRequest) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *ShredRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *ShredRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// ShredReport says what an erasure has destroyed, and what remains.
+type ShredReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DryRun        bool                   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Pseudonym     string                 `protobuf:"bytes,2,opt,name=pseudonym,proto3" json:"pseudonym,omitempty"`
+	Clock         string                 `protobuf:"bytes,3,opt,name=clock,proto3" json:"clock,omitempty"`
+	Now           *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=now,proto3" json:"now,omitempty"`
+	Shredded      []*DataKeyReport       `protobuf:"bytes,5,rep,name=shredded,proto3" json:"shredded,omitempty"`
+	Blocked       []*DataKeyReport       `protobuf:"bytes,6,rep,name=blocked,proto3" json:"blocked,omitempty"` // they must be kept
+	Waiting       []*DataKeyReport       `protobuf:"bytes,7,rep,name=waiting,proto3" json:"waiting,omitempty"` // they are free, but stay because others are blocked
+	Earlier       []*DataKeyReport       `protobuf:"bytes,8,rep,name=earlier,proto3" json:"earlier,omitempty"` // an earlier request destroyed them
+	Pending       []string               `protobuf:"bytes,9,rep,name=pending,proto3" json:"pending,omitempty"` // where a destroyed key may still exist, and what to do
+	Warnings      []string               `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShredReport) Reset() {
+	*x = ShredReport{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShredReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShredReport) ProtoMessage() {}
+
+func (x *ShredReport) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShredReport.ProtoReflect.Descriptor instead.
+func (*ShredReport) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
+}
+
+func (x *ShredReport) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *ShredReport) GetPseudonym() string {
+	if x != nil {
+		return x.Pseudonym
+	}
+	return ""
+}
+
+func (x *ShredReport) GetClock() string {
+	if x != nil {
+		return x.Clock
+	}
+	return ""
+}
+
+func (x *ShredReport) GetNow() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Now
+	}
+	return nil
+}
+
+func (x *ShredReport) GetShredded() []*DataKeyReport {
+	if x != nil {
+		return x.Shredded
+	}
+	return nil
+}
+
+func (x *ShredReport) GetBlocked() []*DataKeyReport {
+	if x != nil {
+		return x.Blocked
+	}
+	return nil
+}
+
+func (x *ShredReport) GetWaiting() []*DataKeyReport {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+func (x *ShredReport) GetEarlier() []*DataKeyReport {
+	if x != nil {
+		return x.Earlier
+	}
+	return nil
+}
+
+func (x *ShredReport) GetPending() []string {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
+}
+
+func (x *ShredReport) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// DataKeyReport describes one data key and its values.
+type DataKeyReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DataKey       string                 `protobuf:"bytes,1,opt,name=data_key,json=dataKey,proto3" json:"data_key,omitempty"`
+	Class         string                 `protobuf:"bytes,2,opt,name=class,proto3" json:"class,omitempty"`
+	Values        uint64                 `protobuf:"varint,3,opt,name=values,proto3" json:"values,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Keys          []string               `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`   // of its newest values, at most 100
+	Rules         []*RetentionRule       `protobuf:"bytes,6,rep,name=rules,proto3" json:"rules,omitempty"` // what blocks it
+	Seq           uint64                 `protobuf:"varint,7,opt,name=seq,proto3" json:"seq,omitempty"`    // the record that shredded it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DataKeyReport) Reset() {
+	*x = DataKeyReport{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DataKeyReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DataKeyReport) ProtoMessage() {}
+
+func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DataKeyReport.ProtoReflect.Descriptor instead.
+func (*DataKeyReport) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
+}
+
+func (x *DataKeyReport) GetDataKey() string {
+	if x != nil {
+		return x.DataKey
+	}
+	return ""
+}
+
+func (x *DataKeyReport) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
+}
+
+func (x *DataKeyReport) GetValues() uint64 {
+	if x != nil {
+		return x.Values
+	}
+	return 0
+}
+
+func (x *DataKeyReport) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *DataKeyReport) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *DataKeyReport) GetRules() []*RetentionRule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *DataKeyReport) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+type ConfirmClockRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmClockRequest) Reset() {
+	*x = ConfirmClockRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmClockRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmClockRequest) ProtoMessage() {}
+
+func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmClockRequest.ProtoReflect.Descriptor instead.
+func (*ConfirmClockRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *ConfirmClockRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *ConfirmClockRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// RetentionError is a detail of an error that has to do with retention or erasure.
+type RetentionError struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// retained: a period or a hold forbids the destruction. rule: another rule of retention forbids
+	// the change. erased: the value was destroyed. no_key: the keyring lacks the value's key.
+	// clock: the server's clock has jumped. Empty: another error interrupted a shred.
+	Reason string  `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	Erased *Erased `protobuf:"bytes,2,opt,name=erased,proto3" json:"erased,omitempty"`
+	// Of a shred. gRPC sends errors in headers, so it leaves out a report of more than 4 KiB; repeat
+	// the request with dry_run to get it.
+	Report        *ShredReport `protobuf:"bytes,3,opt,name=report,proto3" json:"report,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetentionError) Reset() {
+	*x = RetentionError{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetentionError) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetentionError) ProtoMessage() {}
+
+func (x *RetentionError) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetentionError.ProtoReflect.Descriptor instead.
+func (*RetentionError) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *RetentionError) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RetentionError) GetErased() *Erased {
+	if x != nil {
+		return x.Erased
+	}
+	return nil
+}
+
+func (x *RetentionError) GetReport() *ShredReport {
+	if x != nil {
+		return x.Report
+	}
+	return nil
 }
 
 // HealthCheckRequest is that of grpc.health.v1.Health, byte for byte. It has another name here
@@ -3974,7 +5958,7 @@ type HealthCheckRequest struct {
 
 func (x *HealthCheckRequest) Reset() {
 	*x = HealthCheckRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3986,7 +5970,7 @@ func (x *HealthCheckRequest) String() string {
 func (*HealthCheckRequest) ProtoMessage() {}
 
 func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3999,7 +5983,7 @@ func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckRequest.ProtoReflect.Descriptor instead.
 func (*HealthCheckRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *HealthCheckRequest) GetService() string {
@@ -4019,7 +6003,7 @@ type HealthCheckResponse struct {
 
 func (x *HealthCheckResponse) Reset() {
 	*x = HealthCheckResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +6015,7 @@ func (x *HealthCheckResponse) String() string {
 func (*HealthCheckResponse) ProtoMessage() {}
 
 func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +6028,7 @@ func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckResponse.ProtoReflect.Descriptor instead.
 func (*HealthCheckResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *HealthCheckResponse) GetStatus() HealthCheckResponse_ServingStatus {
@@ -4071,7 +6055,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
 	"checkpoint\x18\x06 \x01(\tR\n" +
 	"checkpoint\x12!\n" +
-	"\fnot_writable\x18\a \x01(\tR\vnotWritable\"\xa1\x01\n" +
+	"\fnot_writable\x18\a \x01(\tR\vnotWritable\"\xc4\x01\n" +
 	"\rCommitRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1f\n" +
@@ -4079,7 +6063,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05prove\x18\x04 \x01(\bR\x05prove\x12\x1d\n" +
 	"\n" +
 	"known_size\x18\x05 \x01(\x04R\tknownSize\x12\x14\n" +
-	"\x05class\x18\x06 \x01(\tR\x05class\"y\n" +
+	"\x05class\x18\x06 \x01(\tR\x05class\x12!\n" +
+	"\fdata_subject\x18\a \x01(\tR\vdataSubject\"y\n" +
 	"\x14CommitStreamResponse\x123\n" +
 	"\areceipt\x18\x01 \x01(\v2\x19.graven.v1.CommitResponseR\areceipt\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
@@ -4090,7 +6075,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x06append\x18\x03 \x01(\v2\x11.graven.v1.AppendH\x00R\x06append\x12.\n" +
 	"\arequire\x18\x04 \x01(\v2\x12.graven.v1.RequireH\x00R\arequire\x12J\n" +
 	"\x11require_unchanged\x18\x05 \x01(\v2\x1b.graven.v1.RequireUnchangedH\x00R\x10requireUnchangedB\x04\n" +
-	"\x02op\"\xb8\x01\n" +
+	"\x02op\"\xf1\x01\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05key64\x18\x02 \x01(\fR\x05key64\x12\x14\n" +
@@ -4098,18 +6083,22 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05bytes\x18\x04 \x01(\fH\x00R\x05bytes\x12\x18\n" +
 	"\x06upload\x18\a \x01(\tH\x00R\x06upload\x12\x12\n" +
 	"\x04type\x18\x05 \x01(\tR\x04type\x12$\n" +
-	"\x02if\x18\x06 \x01(\v2\x14.graven.v1.ConditionR\x02ifB\a\n" +
+	"\x02if\x18\x06 \x01(\v2\x14.graven.v1.ConditionR\x02if\x12!\n" +
+	"\fdata_subject\x18\b \x01(\tR\vdataSubject\x12\x14\n" +
+	"\x05class\x18\t \x01(\tR\x05classB\a\n" +
 	"\x05value\"y\n" +
 	"\x06Delete\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05key64\x18\x02 \x01(\fR\x05key64\x12$\n" +
 	"\x02if\x18\x03 \x01(\v2\x14.graven.v1.ConditionR\x02if\x12!\n" +
-	"\fallow_absent\x18\x04 \x01(\bR\vallowAbsent\"m\n" +
+	"\fallow_absent\x18\x04 \x01(\bR\vallowAbsent\"\xa6\x01\n" +
 	"\x06Append\x12\x14\n" +
 	"\x04text\x18\x01 \x01(\tH\x00R\x04text\x12\x16\n" +
 	"\x05bytes\x18\x02 \x01(\fH\x00R\x05bytes\x12\x18\n" +
 	"\x06upload\x18\x04 \x01(\tH\x00R\x06upload\x12\x12\n" +
-	"\x04type\x18\x03 \x01(\tR\x04typeB\a\n" +
+	"\x04type\x18\x03 \x01(\tR\x04type\x12!\n" +
+	"\fdata_subject\x18\x05 \x01(\tR\vdataSubject\x12\x14\n" +
+	"\x05class\x18\x06 \x01(\tR\x05classB\a\n" +
 	"\x05value\"W\n" +
 	"\aRequire\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -4131,7 +6120,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05found\x18\x03 \x01(\tR\x05found\x12\x0e\n" +
 	"\x02op\x18\x04 \x01(\rR\x02op\x12\x0e\n" +
 	"\x02id\x18\x05 \x01(\tR\x02id\x12\x10\n" +
-	"\x03seq\x18\x06 \x01(\x04R\x03seq\"\xee\x01\n" +
+	"\x03seq\x18\x06 \x01(\x04R\x03seq\"\xa4\x02\n" +
 	"\x0eCommitResponse\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -4142,7 +6131,13 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"checkpoint\x12\x1a\n" +
 	"\breplayed\x18\x06 \x01(\bR\breplayed\x12\x14\n" +
 	"\x05proof\x18\a \x01(\tR\x05proof\x12 \n" +
-	"\vconsistency\x18\b \x01(\tR\vconsistency\"P\n" +
+	"\vconsistency\x18\b \x01(\tR\vconsistency\x124\n" +
+	"\tencrypted\x18\t \x03(\v2\x16.graven.v1.EncryptedOpR\tencrypted\"h\n" +
+	"\vEncryptedOp\x12\x0e\n" +
+	"\x02op\x18\x01 \x01(\rR\x02op\x12\x1b\n" +
+	"\tvalue_key\x18\x02 \x01(\tR\bvalueKey\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\tR\x05value\x12\x16\n" +
+	"\x06chunks\x18\x04 \x01(\tR\x06chunks\"P\n" +
 	"\x02At\x12\x12\n" +
 	"\x03seq\x18\x01 \x01(\x04H\x00R\x03seq\x120\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\x04timeB\x04\n" +
@@ -4156,12 +6151,13 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05prove\x18\x05 \x01(\bR\x05prove\x12#\n" +
 	"\rwithout_value\x18\x06 \x01(\bR\fwithoutValue\x12\x1d\n" +
 	"\n" +
-	"known_size\x18\a \x01(\x04R\tknownSize\"\x83\x01\n" +
+	"known_size\x18\a \x01(\x04R\tknownSize\"\xa0\x01\n" +
 	"\vGetResponse\x12&\n" +
 	"\x05entry\x18\x01 \x01(\v2\x10.graven.v1.EntryR\x05entry\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x14\n" +
 	"\x05proof\x18\x03 \x01(\tR\x05proof\x12 \n" +
-	"\vconsistency\x18\x04 \x01(\tR\vconsistency\"\xa7\x01\n" +
+	"\vconsistency\x18\x04 \x01(\tR\vconsistency\x12\x1b\n" +
+	"\tvalue_key\x18\x05 \x01(\tR\bvalueKey\"\xa7\x01\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05key64\x18\x02 \x01(\fR\x05key64\x12\x10\n" +
@@ -4251,18 +6247,22 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
 	"known_size\x18\x03 \x01(\x04R\tknownSize\x12\x1a\n" +
 	"\bcosigned\x18\x04 \x01(\bR\bcosigned\x12\x16\n" +
-	"\x06values\x18\x05 \x01(\bR\x06values\"_\n" +
+	"\x06values\x18\x05 \x01(\bR\x06values\"\x98\x01\n" +
 	"\rProveResponse\x12\x14\n" +
 	"\x05proof\x18\x01 \x01(\tR\x05proof\x12 \n" +
 	"\vconsistency\x18\x02 \x01(\tR\vconsistency\x12\x16\n" +
-	"\x06values\x18\x03 \x03(\fR\x06values\"L\n" +
+	"\x06values\x18\x03 \x03(\fR\x06values\x127\n" +
+	"\tdecrypted\x18\x04 \x03(\v2\x19.graven.v1.DecryptedValueR\tdecrypted\"C\n" +
+	"\x0eDecryptedValue\x12\x14\n" +
+	"\x05value\x18\x01 \x01(\fR\x05value\x12\x1b\n" +
+	"\tvalue_key\x18\x02 \x01(\tR\bvalueKey\"L\n" +
 	"\x17ProveConsistencyRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x1b\n" +
 	"\told_sizes\x18\x02 \x03(\x04R\boldSizes\"2\n" +
 	"\x18ProveConsistencyResponse\x12\x16\n" +
 	"\x06proofs\x18\x01 \x03(\tR\x06proofs\"(\n" +
 	"\x10GetStatusRequest\x12\x14\n" +
-	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xc6\x05\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xe2\x05\n" +
 	"\x11GetStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -4289,7 +6289,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
 	"scrub_done\x18\x15 \x01(\x01R\tscrubDone\x12\x18\n" +
 	"\amissing\x18\x16 \x03(\tR\amissing\x12\x16\n" +
-	"\x06mirror\x18\x17 \x01(\tR\x06mirror\"\xb2\x01\n" +
+	"\x06mirror\x18\x17 \x01(\tR\x06mirror\x12\x1a\n" +
+	"\bwarnings\x18\x18 \x03(\tR\bwarnings\"\xb2\x01\n" +
 	"\bSnapshot\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\x04R\bposition\x12.\n" +
@@ -4344,7 +6345,143 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"credential\x18\x02 \x01(\tR\n" +
 	"credential\"'\n" +
 	"\x13RevokeGrantResponse\x12\x10\n" +
-	"\x03seq\x18\x01 \x01(\x04R\x03seq\".\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\"\xb9\x01\n" +
+	"\x0eRetentionClass\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04keep\x18\x02 \x01(\tR\x04keep\x12\x1d\n" +
+	"\n" +
+	"from_event\x18\x03 \x01(\bR\tfromEvent\x12\x12\n" +
+	"\x04mode\x18\x04 \x01(\tR\x04mode\x12\x18\n" +
+	"\aencrypt\x18\x05 \x01(\bR\aencrypt\x12\x16\n" +
+	"\x06closed\x18\x06 \x01(\bR\x06closed\x12\x1a\n" +
+	"\bofficers\x18\a \x03(\tR\bofficers\"1\n" +
+	"\x05Scope\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"$\n" +
+	"\x10RetentionReceipt\x12\x10\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\"+\n" +
+	"\x13GetRetentionRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xef\x01\n" +
+	"\x14GetRetentionResponse\x123\n" +
+	"\aclasses\x18\x01 \x03(\v2\x19.graven.v1.RetentionClassR\aclasses\x12\x14\n" +
+	"\x05holds\x18\x02 \x01(\x04R\x05holds\x12\x14\n" +
+	"\x05clock\x18\x03 \x01(\tR\x05clock\x12,\n" +
+	"\x03now\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12,\n" +
+	"\akeyring\x18\x05 \x01(\v2\x12.graven.v1.KeyringR\akeyring\x12\x1a\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\"\xbd\x01\n" +
+	"\aKeyring\x12\x14\n" +
+	"\x05files\x18\x01 \x01(\x04R\x05files\x12\x1a\n" +
+	"\bunbacked\x18\x02 \x01(\x04R\bunbacked\x12\x16\n" +
+	"\x06master\x18\x03 \x01(\tR\x06master\x122\n" +
+	"\abackups\x18\x04 \x03(\v2\x18.graven.v1.KeyringBackupR\abackups\x12\x1a\n" +
+	"\bshredded\x18\x05 \x01(\x04R\bshredded\x12\x18\n" +
+	"\arotated\x18\x06 \x01(\x04R\arotated\"\x85\x01\n" +
+	"\rKeyringBackup\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
+	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
+	"\x05files\x18\x03 \x01(\x04R\x05files\x12\x1a\n" +
+	"\bshredded\x18\x04 \x01(\x04R\bshredded\"\x8c\x01\n" +
+	"\x0fSetClassRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\x12/\n" +
+	"\x05class\x18\x02 \x01(\v2\x19.graven.v1.RetentionClassR\x05class\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1a\n" +
+	"\boverride\x18\x04 \x01(\bR\boverride\"T\n" +
+	"\x14ShowRetentionRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
+	"\x05key64\x18\x03 \x01(\fR\x05key64\"O\n" +
+	"\x15ShowRetentionResponse\x126\n" +
+	"\bversions\x18\x01 \x03(\v2\x1a.graven.v1.RetainedVersionR\bversions\"\xd7\x02\n" +
+	"\x0fRetainedVersion\x12\x10\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\f\n" +
+	"\x01n\x18\x02 \x01(\x04R\x01n\x124\n" +
+	"\awritten\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\awritten\x12\x14\n" +
+	"\x05class\x18\x04 \x01(\tR\x05class\x12\x19\n" +
+	"\bdata_key\x18\x05 \x01(\tR\adataKey\x12\x1c\n" +
+	"\tpseudonym\x18\x06 \x01(\tR\tpseudonym\x12\x12\n" +
+	"\x04kept\x18\a \x01(\bR\x04kept\x120\n" +
+	"\x05until\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12.\n" +
+	"\x05rules\x18\t \x03(\v2\x18.graven.v1.RetentionRuleR\x05rules\x12)\n" +
+	"\x06erased\x18\n" +
+	" \x01(\v2\x11.graven.v1.ErasedR\x06erased\"\xcf\x01\n" +
+	"\rRetentionRule\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12&\n" +
+	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
+	"\x06matter\x18\x03 \x01(\tR\x06matter\x12\x12\n" +
+	"\x04mode\x18\x04 \x01(\tR\x04mode\x120\n" +
+	"\x05until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x10\n" +
+	"\x03seq\x18\x06 \x01(\x04R\x03seq\x12\x12\n" +
+	"\x04text\x18\a \x01(\tR\x04text\"e\n" +
+	"\x06Erased\x12\x10\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12.\n" +
+	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x19\n" +
+	"\bdata_key\x18\x03 \x01(\tR\adataKey\"\xa0\x01\n" +
+	"\x16ExtendRetentionRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\x12&\n" +
+	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x120\n" +
+	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"j\n" +
+	"\x12RecordEventRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\x12&\n" +
+	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x80\x01\n" +
+	"\x10PlaceHoldRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x16\n" +
+	"\x06matter\x18\x02 \x01(\tR\x06matter\x12&\n" +
+	"\x05scope\x18\x03 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x82\x01\n" +
+	"\x12ReleaseHoldRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x16\n" +
+	"\x06matter\x18\x02 \x01(\tR\x06matter\x12&\n" +
+	"\x05scope\x18\x03 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"8\n" +
+	"\x10ListHoldsRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x0e\n" +
+	"\x02at\x18\x02 \x01(\x04R\x02at\":\n" +
+	"\x11ListHoldsResponse\x12%\n" +
+	"\x05holds\x18\x01 \x03(\v2\x0f.graven.v1.HoldR\x05holds\"\xb6\x01\n" +
+	"\x04Hold\x12\x16\n" +
+	"\x06matter\x18\x01 \x01(\tR\x06matter\x12&\n" +
+	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x10\n" +
+	"\x03seq\x18\x05 \x01(\x04R\x03seq\x12.\n" +
+	"\x04time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\xc2\x01\n" +
+	"\fShredRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\x12!\n" +
+	"\fdata_subject\x18\x02 \x01(\tR\vdataSubject\x12\x18\n" +
+	"\aexpired\x18\x03 \x01(\bR\aexpired\x12\x14\n" +
+	"\x05class\x18\x04 \x01(\tR\x05class\x12\x18\n" +
+	"\apartial\x18\x05 \x01(\bR\apartial\x12\x17\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12\x16\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\"\x90\x03\n" +
+	"\vShredReport\x12\x17\n" +
+	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1c\n" +
+	"\tpseudonym\x18\x02 \x01(\tR\tpseudonym\x12\x14\n" +
+	"\x05clock\x18\x03 \x01(\tR\x05clock\x12,\n" +
+	"\x03now\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x124\n" +
+	"\bshredded\x18\x05 \x03(\v2\x18.graven.v1.DataKeyReportR\bshredded\x122\n" +
+	"\ablocked\x18\x06 \x03(\v2\x18.graven.v1.DataKeyReportR\ablocked\x122\n" +
+	"\awaiting\x18\a \x03(\v2\x18.graven.v1.DataKeyReportR\awaiting\x122\n" +
+	"\aearlier\x18\b \x03(\v2\x18.graven.v1.DataKeyReportR\aearlier\x12\x18\n" +
+	"\apending\x18\t \x03(\tR\apending\x12\x1a\n" +
+	"\bwarnings\x18\n" +
+	" \x03(\tR\bwarnings\"\xc4\x01\n" +
+	"\rDataKeyReport\x12\x19\n" +
+	"\bdata_key\x18\x01 \x01(\tR\adataKey\x12\x14\n" +
+	"\x05class\x18\x02 \x01(\tR\x05class\x12\x16\n" +
+	"\x06values\x18\x03 \x01(\x04R\x06values\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x12\n" +
+	"\x04keys\x18\x05 \x03(\tR\x04keys\x12.\n" +
+	"\x05rules\x18\x06 \x03(\v2\x18.graven.v1.RetentionRuleR\x05rules\x12\x10\n" +
+	"\x03seq\x18\a \x01(\x04R\x03seq\"C\n" +
+	"\x13ConfirmClockRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x83\x01\n" +
+	"\x0eRetentionError\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\x12)\n" +
+	"\x06erased\x18\x02 \x01(\v2\x11.graven.v1.ErasedR\x06erased\x12.\n" +
+	"\x06report\x18\x03 \x01(\v2\x16.graven.v1.ShredReportR\x06report\".\n" +
 	"\x12HealthCheckRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\"\xac\x01\n" +
 	"\x13HealthCheckResponse\x12D\n" +
@@ -4377,7 +6514,18 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\vCreateGrant\x12\x1d.graven.v1.CreateGrantRequest\x1a\x1e.graven.v1.CreateGrantResponse\x12N\n" +
 	"\n" +
 	"ListGrants\x12\x1c.graven.v1.ListGrantsRequest\x1a\x1d.graven.v1.ListGrantsResponse\"\x03\x90\x02\x01\x12L\n" +
-	"\vRevokeGrant\x12\x1d.graven.v1.RevokeGrantRequest\x1a\x1e.graven.v1.RevokeGrantResponseB\x18Z\x16graven/server/ledgerpbb\x06proto3"
+	"\vRevokeGrant\x12\x1d.graven.v1.RevokeGrantRequest\x1a\x1e.graven.v1.RevokeGrantResponse2\x8a\x06\n" +
+	"\x10RetentionService\x12T\n" +
+	"\fGetRetention\x12\x1e.graven.v1.GetRetentionRequest\x1a\x1f.graven.v1.GetRetentionResponse\"\x03\x90\x02\x01\x12C\n" +
+	"\bSetClass\x12\x1a.graven.v1.SetClassRequest\x1a\x1b.graven.v1.RetentionReceipt\x12W\n" +
+	"\rShowRetention\x12\x1f.graven.v1.ShowRetentionRequest\x1a .graven.v1.ShowRetentionResponse\"\x03\x90\x02\x01\x12Q\n" +
+	"\x0fExtendRetention\x12!.graven.v1.ExtendRetentionRequest\x1a\x1b.graven.v1.RetentionReceipt\x12I\n" +
+	"\vRecordEvent\x12\x1d.graven.v1.RecordEventRequest\x1a\x1b.graven.v1.RetentionReceipt\x12E\n" +
+	"\tPlaceHold\x12\x1b.graven.v1.PlaceHoldRequest\x1a\x1b.graven.v1.RetentionReceipt\x12I\n" +
+	"\vReleaseHold\x12\x1d.graven.v1.ReleaseHoldRequest\x1a\x1b.graven.v1.RetentionReceipt\x12K\n" +
+	"\tListHolds\x12\x1b.graven.v1.ListHoldsRequest\x1a\x1c.graven.v1.ListHoldsResponse\"\x03\x90\x02\x01\x128\n" +
+	"\x05Shred\x12\x17.graven.v1.ShredRequest\x1a\x16.graven.v1.ShredReport\x12K\n" +
+	"\fConfirmClock\x12\x1e.graven.v1.ConfirmClockRequest\x1a\x1b.graven.v1.RetentionReceiptB\x18Z\x16graven/server/ledgerpbb\x06proto3"
 
 var (
 	file_server_ledgerpb_ledger_proto_rawDescOnce sync.Once
@@ -4392,7 +6540,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -4409,49 +6557,76 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*Condition)(nil),                      // 12: graven.v1.Condition
 	(*Conflict)(nil),                       // 13: graven.v1.Conflict
 	(*CommitResponse)(nil),                 // 14: graven.v1.CommitResponse
-	(*At)(nil),                             // 15: graven.v1.At
-	(*GetRequest)(nil),                     // 16: graven.v1.GetRequest
-	(*GetResponse)(nil),                    // 17: graven.v1.GetResponse
-	(*Entry)(nil),                          // 18: graven.v1.Entry
-	(*ListRequest)(nil),                    // 19: graven.v1.ListRequest
-	(*ListResponse)(nil),                   // 20: graven.v1.ListResponse
-	(*ListVersionsRequest)(nil),            // 21: graven.v1.ListVersionsRequest
-	(*ListVersionsResponse)(nil),           // 22: graven.v1.ListVersionsResponse
-	(*ListRecordsRequest)(nil),             // 23: graven.v1.ListRecordsRequest
-	(*ListRecordsResponse)(nil),            // 24: graven.v1.ListRecordsResponse
-	(*Change)(nil),                         // 25: graven.v1.Change
-	(*DiffRequest)(nil),                    // 26: graven.v1.DiffRequest
-	(*DiffResponse)(nil),                   // 27: graven.v1.DiffResponse
-	(*FindRequest)(nil),                    // 28: graven.v1.FindRequest
-	(*FindResponse)(nil),                   // 29: graven.v1.FindResponse
-	(*FollowRequest)(nil),                  // 30: graven.v1.FollowRequest
-	(*FollowResponse)(nil),                 // 31: graven.v1.FollowResponse
-	(*ProveRequest)(nil),                   // 32: graven.v1.ProveRequest
-	(*ProveResponse)(nil),                  // 33: graven.v1.ProveResponse
-	(*ProveConsistencyRequest)(nil),        // 34: graven.v1.ProveConsistencyRequest
-	(*ProveConsistencyResponse)(nil),       // 35: graven.v1.ProveConsistencyResponse
-	(*GetStatusRequest)(nil),               // 36: graven.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),              // 37: graven.v1.GetStatusResponse
-	(*Snapshot)(nil),                       // 38: graven.v1.Snapshot
-	(*ListSnapshotsRequest)(nil),           // 39: graven.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),          // 40: graven.v1.ListSnapshotsResponse
-	(*CreateVaultRequest)(nil),             // 41: graven.v1.CreateVaultRequest
-	(*CreateVaultResponse)(nil),            // 42: graven.v1.CreateVaultResponse
-	(*CreateSnapshotRequest)(nil),          // 43: graven.v1.CreateSnapshotRequest
-	(*CreateSnapshotResponse)(nil),         // 44: graven.v1.CreateSnapshotResponse
-	(*DropSnapshotRequest)(nil),            // 45: graven.v1.DropSnapshotRequest
-	(*DropSnapshotResponse)(nil),           // 46: graven.v1.DropSnapshotResponse
-	(*Grant)(nil),                          // 47: graven.v1.Grant
-	(*TableGrant)(nil),                     // 48: graven.v1.TableGrant
-	(*CreateGrantRequest)(nil),             // 49: graven.v1.CreateGrantRequest
-	(*CreateGrantResponse)(nil),            // 50: graven.v1.CreateGrantResponse
-	(*ListGrantsRequest)(nil),              // 51: graven.v1.ListGrantsRequest
-	(*ListGrantsResponse)(nil),             // 52: graven.v1.ListGrantsResponse
-	(*RevokeGrantRequest)(nil),             // 53: graven.v1.RevokeGrantRequest
-	(*RevokeGrantResponse)(nil),            // 54: graven.v1.RevokeGrantResponse
-	(*HealthCheckRequest)(nil),             // 55: graven.v1.HealthCheckRequest
-	(*HealthCheckResponse)(nil),            // 56: graven.v1.HealthCheckResponse
-	(*timestamppb.Timestamp)(nil),          // 57: google.protobuf.Timestamp
+	(*EncryptedOp)(nil),                    // 15: graven.v1.EncryptedOp
+	(*At)(nil),                             // 16: graven.v1.At
+	(*GetRequest)(nil),                     // 17: graven.v1.GetRequest
+	(*GetResponse)(nil),                    // 18: graven.v1.GetResponse
+	(*Entry)(nil),                          // 19: graven.v1.Entry
+	(*ListRequest)(nil),                    // 20: graven.v1.ListRequest
+	(*ListResponse)(nil),                   // 21: graven.v1.ListResponse
+	(*ListVersionsRequest)(nil),            // 22: graven.v1.ListVersionsRequest
+	(*ListVersionsResponse)(nil),           // 23: graven.v1.ListVersionsResponse
+	(*ListRecordsRequest)(nil),             // 24: graven.v1.ListRecordsRequest
+	(*ListRecordsResponse)(nil),            // 25: graven.v1.ListRecordsResponse
+	(*Change)(nil),                         // 26: graven.v1.Change
+	(*DiffRequest)(nil),                    // 27: graven.v1.DiffRequest
+	(*DiffResponse)(nil),                   // 28: graven.v1.DiffResponse
+	(*FindRequest)(nil),                    // 29: graven.v1.FindRequest
+	(*FindResponse)(nil),                   // 30: graven.v1.FindResponse
+	(*FollowRequest)(nil),                  // 31: graven.v1.FollowRequest
+	(*FollowResponse)(nil),                 // 32: graven.v1.FollowResponse
+	(*ProveRequest)(nil),                   // 33: graven.v1.ProveRequest
+	(*ProveResponse)(nil),                  // 34: graven.v1.ProveResponse
+	(*DecryptedValue)(nil),                 // 35: graven.v1.DecryptedValue
+	(*ProveConsistencyRequest)(nil),        // 36: graven.v1.ProveConsistencyRequest
+	(*ProveConsistencyResponse)(nil),       // 37: graven.v1.ProveConsistencyResponse
+	(*GetStatusRequest)(nil),               // 38: graven.v1.GetStatusRequest
+	(*GetStatusResponse)(nil),              // 39: graven.v1.GetStatusResponse
+	(*Snapshot)(nil),                       // 40: graven.v1.Snapshot
+	(*ListSnapshotsRequest)(nil),           // 41: graven.v1.ListSnapshotsRequest
+	(*ListSnapshotsResponse)(nil),          // 42: graven.v1.ListSnapshotsResponse
+	(*CreateVaultRequest)(nil),             // 43: graven.v1.CreateVaultRequest
+	(*CreateVaultResponse)(nil),            // 44: graven.v1.CreateVaultResponse
+	(*CreateSnapshotRequest)(nil),          // 45: graven.v1.CreateSnapshotRequest
+	(*CreateSnapshotResponse)(nil),         // 46: graven.v1.CreateSnapshotResponse
+	(*DropSnapshotRequest)(nil),            // 47: graven.v1.DropSnapshotRequest
+	(*DropSnapshotResponse)(nil),           // 48: graven.v1.DropSnapshotResponse
+	(*Grant)(nil),                          // 49: graven.v1.Grant
+	(*TableGrant)(nil),                     // 50: graven.v1.TableGrant
+	(*CreateGrantRequest)(nil),             // 51: graven.v1.CreateGrantRequest
+	(*CreateGrantResponse)(nil),            // 52: graven.v1.CreateGrantResponse
+	(*ListGrantsRequest)(nil),              // 53: graven.v1.ListGrantsRequest
+	(*ListGrantsResponse)(nil),             // 54: graven.v1.ListGrantsResponse
+	(*RevokeGrantRequest)(nil),             // 55: graven.v1.RevokeGrantRequest
+	(*RevokeGrantResponse)(nil),            // 56: graven.v1.RevokeGrantResponse
+	(*RetentionClass)(nil),                 // 57: graven.v1.RetentionClass
+	(*Scope)(nil),                          // 58: graven.v1.Scope
+	(*RetentionReceipt)(nil),               // 59: graven.v1.RetentionReceipt
+	(*GetRetentionRequest)(nil),            // 60: graven.v1.GetRetentionRequest
+	(*GetRetentionResponse)(nil),           // 61: graven.v1.GetRetentionResponse
+	(*Keyring)(nil),                        // 62: graven.v1.Keyring
+	(*KeyringBackup)(nil),                  // 63: graven.v1.KeyringBackup
+	(*SetClassRequest)(nil),                // 64: graven.v1.SetClassRequest
+	(*ShowRetentionRequest)(nil),           // 65: graven.v1.ShowRetentionRequest
+	(*ShowRetentionResponse)(nil),          // 66: graven.v1.ShowRetentionResponse
+	(*RetainedVersion)(nil),                // 67: graven.v1.RetainedVersion
+	(*RetentionRule)(nil),                  // 68: graven.v1.RetentionRule
+	(*Erased)(nil),                         // 69: graven.v1.Erased
+	(*ExtendRetentionRequest)(nil),         // 70: graven.v1.ExtendRetentionRequest
+	(*RecordEventRequest)(nil),             // 71: graven.v1.RecordEventRequest
+	(*PlaceHoldRequest)(nil),               // 72: graven.v1.PlaceHoldRequest
+	(*ReleaseHoldRequest)(nil),             // 73: graven.v1.ReleaseHoldRequest
+	(*ListHoldsRequest)(nil),               // 74: graven.v1.ListHoldsRequest
+	(*ListHoldsResponse)(nil),              // 75: graven.v1.ListHoldsResponse
+	(*Hold)(nil),                           // 76: graven.v1.Hold
+	(*ShredRequest)(nil),                   // 77: graven.v1.ShredRequest
+	(*ShredReport)(nil),                    // 78: graven.v1.ShredReport
+	(*DataKeyReport)(nil),                  // 79: graven.v1.DataKeyReport
+	(*ConfirmClockRequest)(nil),            // 80: graven.v1.ConfirmClockRequest
+	(*RetentionError)(nil),                 // 81: graven.v1.RetentionError
+	(*HealthCheckRequest)(nil),             // 82: graven.v1.HealthCheckRequest
+	(*HealthCheckResponse)(nil),            // 83: graven.v1.HealthCheckResponse
+	(*timestamppb.Timestamp)(nil),          // 84: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,  // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
@@ -4465,77 +6640,129 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12, // 8: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12, // 9: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12, // 10: graven.v1.Require.if:type_name -> graven.v1.Condition
-	57, // 11: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
-	57, // 12: graven.v1.At.time:type_name -> google.protobuf.Timestamp
-	15, // 13: graven.v1.GetRequest.at:type_name -> graven.v1.At
-	18, // 14: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
-	15, // 15: graven.v1.ListRequest.at:type_name -> graven.v1.At
-	18, // 16: graven.v1.ListResponse.entries:type_name -> graven.v1.Entry
-	18, // 17: graven.v1.ListVersionsResponse.versions:type_name -> graven.v1.Entry
-	18, // 18: graven.v1.Change.before:type_name -> graven.v1.Entry
-	18, // 19: graven.v1.Change.after:type_name -> graven.v1.Entry
-	15, // 20: graven.v1.DiffRequest.from:type_name -> graven.v1.At
-	15, // 21: graven.v1.DiffRequest.to:type_name -> graven.v1.At
-	25, // 22: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	57, // 23: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
-	57, // 24: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	57, // 25: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	57, // 26: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
-	57, // 27: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
-	38, // 28: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
-	3,  // 29: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
-	38, // 30: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	57, // 31: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	48, // 32: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
-	47, // 33: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	47, // 34: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	47, // 35: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	0,  // 36: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	1,  // 37: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,  // 38: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,  // 39: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	16, // 40: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	19, // 41: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	21, // 42: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	26, // 43: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	28, // 44: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	23, // 45: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	30, // 46: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	32, // 47: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	34, // 48: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	36, // 49: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	39, // 50: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	41, // 51: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	43, // 52: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	45, // 53: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	49, // 54: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	51, // 55: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	53, // 56: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	2,  // 57: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14, // 58: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,  // 59: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	17, // 60: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	20, // 61: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	22, // 62: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	27, // 63: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	29, // 64: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	24, // 65: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	31, // 66: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	33, // 67: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	35, // 68: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	37, // 69: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	40, // 70: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	42, // 71: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	44, // 72: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	46, // 73: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	50, // 74: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	52, // 75: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	54, // 76: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	57, // [57:77] is the sub-list for method output_type
-	37, // [37:57] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	84, // 11: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	15, // 12: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
+	84, // 13: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	16, // 14: graven.v1.GetRequest.at:type_name -> graven.v1.At
+	19, // 15: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
+	16, // 16: graven.v1.ListRequest.at:type_name -> graven.v1.At
+	19, // 17: graven.v1.ListResponse.entries:type_name -> graven.v1.Entry
+	19, // 18: graven.v1.ListVersionsResponse.versions:type_name -> graven.v1.Entry
+	19, // 19: graven.v1.Change.before:type_name -> graven.v1.Entry
+	19, // 20: graven.v1.Change.after:type_name -> graven.v1.Entry
+	16, // 21: graven.v1.DiffRequest.from:type_name -> graven.v1.At
+	16, // 22: graven.v1.DiffRequest.to:type_name -> graven.v1.At
+	26, // 23: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
+	84, // 24: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	35, // 25: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
+	84, // 26: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	84, // 27: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	84, // 28: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	84, // 29: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	40, // 30: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
+	3,  // 31: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
+	40, // 32: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
+	84, // 33: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	50, // 34: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	49, // 35: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	49, // 36: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	49, // 37: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	57, // 38: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
+	84, // 39: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	62, // 40: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
+	63, // 41: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
+	84, // 42: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	57, // 43: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
+	67, // 44: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
+	84, // 45: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	84, // 46: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	68, // 47: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
+	69, // 48: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
+	58, // 49: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	84, // 50: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	84, // 51: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	58, // 52: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	84, // 53: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	58, // 54: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	58, // 55: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	58, // 56: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	76, // 57: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	58, // 58: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	84, // 59: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	84, // 60: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	79, // 61: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	79, // 62: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	79, // 63: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	79, // 64: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	68, // 65: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	69, // 66: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	78, // 67: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,  // 68: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	1,  // 69: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,  // 70: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,  // 71: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17, // 72: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	20, // 73: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	22, // 74: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	27, // 75: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	29, // 76: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	24, // 77: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	31, // 78: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	33, // 79: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	36, // 80: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	38, // 81: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	41, // 82: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	43, // 83: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	45, // 84: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	47, // 85: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	51, // 86: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	53, // 87: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	55, // 88: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	60, // 89: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	64, // 90: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	65, // 91: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	70, // 92: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	71, // 93: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	72, // 94: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	73, // 95: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	74, // 96: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	77, // 97: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	80, // 98: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,  // 99: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14, // 100: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,  // 101: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18, // 102: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	21, // 103: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	23, // 104: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	28, // 105: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	30, // 106: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	25, // 107: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	32, // 108: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	34, // 109: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	37, // 110: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	39, // 111: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	42, // 112: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	44, // 113: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	46, // 114: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	48, // 115: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	52, // 116: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	54, // 117: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	56, // 118: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	61, // 119: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	59, // 120: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	66, // 121: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	59, // 122: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	59, // 123: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	59, // 124: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	59, // 125: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	75, // 126: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	78, // 127: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	59, // 128: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	99, // [99:129] is the sub-list for method output_type
+	69, // [69:99] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -4566,7 +6793,7 @@ func file_server_ledgerpb_ledger_proto_init() {
 		(*Condition_Seq)(nil),
 		(*Condition_Value)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[14].OneofWrappers = []any{
+	file_server_ledgerpb_ledger_proto_msgTypes[15].OneofWrappers = []any{
 		(*At_Seq)(nil),
 		(*At_Time)(nil),
 	}
@@ -4576,9 +6803,9 @@ func file_server_ledgerpb_ledger_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   56,
+			NumMessages:   83,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_server_ledgerpb_ledger_proto_goTypes,
 		DependencyIndexes: file_server_ledgerpb_ledger_proto_depIdxs,

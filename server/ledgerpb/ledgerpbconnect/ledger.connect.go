@@ -38,6 +38,8 @@ const (
 	LedgerServiceName = "graven.v1.LedgerService"
 	// AdminServiceName is the fully-qualified name of the AdminService service.
 	AdminServiceName = "graven.v1.AdminService"
+	// RetentionServiceName is the fully-qualified name of the RetentionService service.
+	RetentionServiceName = "graven.v1.RetentionService"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -99,6 +101,35 @@ const (
 	// AdminServiceRevokeGrantProcedure is the fully-qualified name of the AdminService's RevokeGrant
 	// RPC.
 	AdminServiceRevokeGrantProcedure = "/graven.v1.AdminService/RevokeGrant"
+	// RetentionServiceGetRetentionProcedure is the fully-qualified name of the RetentionService's
+	// GetRetention RPC.
+	RetentionServiceGetRetentionProcedure = "/graven.v1.RetentionService/GetRetention"
+	// RetentionServiceSetClassProcedure is the fully-qualified name of the RetentionService's SetClass
+	// RPC.
+	RetentionServiceSetClassProcedure = "/graven.v1.RetentionService/SetClass"
+	// RetentionServiceShowRetentionProcedure is the fully-qualified name of the RetentionService's
+	// ShowRetention RPC.
+	RetentionServiceShowRetentionProcedure = "/graven.v1.RetentionService/ShowRetention"
+	// RetentionServiceExtendRetentionProcedure is the fully-qualified name of the RetentionService's
+	// ExtendRetention RPC.
+	RetentionServiceExtendRetentionProcedure = "/graven.v1.RetentionService/ExtendRetention"
+	// RetentionServiceRecordEventProcedure is the fully-qualified name of the RetentionService's
+	// RecordEvent RPC.
+	RetentionServiceRecordEventProcedure = "/graven.v1.RetentionService/RecordEvent"
+	// RetentionServicePlaceHoldProcedure is the fully-qualified name of the RetentionService's
+	// PlaceHold RPC.
+	RetentionServicePlaceHoldProcedure = "/graven.v1.RetentionService/PlaceHold"
+	// RetentionServiceReleaseHoldProcedure is the fully-qualified name of the RetentionService's
+	// ReleaseHold RPC.
+	RetentionServiceReleaseHoldProcedure = "/graven.v1.RetentionService/ReleaseHold"
+	// RetentionServiceListHoldsProcedure is the fully-qualified name of the RetentionService's
+	// ListHolds RPC.
+	RetentionServiceListHoldsProcedure = "/graven.v1.RetentionService/ListHolds"
+	// RetentionServiceShredProcedure is the fully-qualified name of the RetentionService's Shred RPC.
+	RetentionServiceShredProcedure = "/graven.v1.RetentionService/Shred"
+	// RetentionServiceConfirmClockProcedure is the fully-qualified name of the RetentionService's
+	// ConfirmClock RPC.
+	RetentionServiceConfirmClockProcedure = "/graven.v1.RetentionService/ConfirmClock"
 )
 
 // LedgerServiceClient is a client for the graven.v1.LedgerService service.
@@ -781,4 +812,334 @@ func (UnimplementedAdminServiceHandler) ListGrants(context.Context, *connect.Req
 
 func (UnimplementedAdminServiceHandler) RevokeGrant(context.Context, *connect.Request[ledgerpb.RevokeGrantRequest]) (*connect.Response[ledgerpb.RevokeGrantResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.AdminService.RevokeGrant is not implemented"))
+}
+
+// RetentionServiceClient is a client for the graven.v1.RetentionService service.
+type RetentionServiceClient interface {
+	// GetRetention returns the classes. With the role audit it also describes the keyring.
+	GetRetention(context.Context, *connect.Request[ledgerpb.GetRetentionRequest]) (*connect.Response[ledgerpb.GetRetentionResponse], error)
+	// SetClass creates a class or replaces its rules. The first class switches retention on, for good.
+	SetClass(context.Context, *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+	// ShowRetention explains how long the versions of a key are kept, the newest first.
+	ShowRetention(context.Context, *connect.Request[ledgerpb.ShowRetentionRequest]) (*connect.Response[ledgerpb.ShowRetentionResponse], error)
+	// ExtendRetention keeps the values of a scope at least until a time.
+	ExtendRetention(context.Context, *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+	// RecordEvent starts the periods that wait for an event, for the values of a scope.
+	RecordEvent(context.Context, *connect.Request[ledgerpb.RecordEventRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+	// PlaceHold keeps the values of a scope until the matter is released.
+	PlaceHold(context.Context, *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+	// ReleaseHold ends a matter's hold on one scope, or on all its scopes.
+	ReleaseHold(context.Context, *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+	// ListHolds lists the holds that are or were in force.
+	ListHolds(context.Context, *connect.Request[ledgerpb.ListHoldsRequest]) (*connect.Response[ledgerpb.ListHoldsResponse], error)
+	// Shred destroys the data keys of a data subject, or those that have expired.
+	Shred(context.Context, *connect.Request[ledgerpb.ShredRequest]) (*connect.Response[ledgerpb.ShredReport], error)
+	// ConfirmClock records that the server's clock is right, after it has jumped.
+	ConfirmClock(context.Context, *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+}
+
+// NewRetentionServiceClient constructs a client for the graven.v1.RetentionService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewRetentionServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RetentionServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	retentionServiceMethods := ledgerpb.File_server_ledgerpb_ledger_proto.Services().ByName("RetentionService").Methods()
+	return &retentionServiceClient{
+		getRetention: connect.NewClient[ledgerpb.GetRetentionRequest, ledgerpb.GetRetentionResponse](
+			httpClient,
+			baseURL+RetentionServiceGetRetentionProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("GetRetention")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		setClass: connect.NewClient[ledgerpb.SetClassRequest, ledgerpb.RetentionReceipt](
+			httpClient,
+			baseURL+RetentionServiceSetClassProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("SetClass")),
+			connect.WithClientOptions(opts...),
+		),
+		showRetention: connect.NewClient[ledgerpb.ShowRetentionRequest, ledgerpb.ShowRetentionResponse](
+			httpClient,
+			baseURL+RetentionServiceShowRetentionProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("ShowRetention")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		extendRetention: connect.NewClient[ledgerpb.ExtendRetentionRequest, ledgerpb.RetentionReceipt](
+			httpClient,
+			baseURL+RetentionServiceExtendRetentionProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("ExtendRetention")),
+			connect.WithClientOptions(opts...),
+		),
+		recordEvent: connect.NewClient[ledgerpb.RecordEventRequest, ledgerpb.RetentionReceipt](
+			httpClient,
+			baseURL+RetentionServiceRecordEventProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("RecordEvent")),
+			connect.WithClientOptions(opts...),
+		),
+		placeHold: connect.NewClient[ledgerpb.PlaceHoldRequest, ledgerpb.RetentionReceipt](
+			httpClient,
+			baseURL+RetentionServicePlaceHoldProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("PlaceHold")),
+			connect.WithClientOptions(opts...),
+		),
+		releaseHold: connect.NewClient[ledgerpb.ReleaseHoldRequest, ledgerpb.RetentionReceipt](
+			httpClient,
+			baseURL+RetentionServiceReleaseHoldProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("ReleaseHold")),
+			connect.WithClientOptions(opts...),
+		),
+		listHolds: connect.NewClient[ledgerpb.ListHoldsRequest, ledgerpb.ListHoldsResponse](
+			httpClient,
+			baseURL+RetentionServiceListHoldsProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("ListHolds")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		shred: connect.NewClient[ledgerpb.ShredRequest, ledgerpb.ShredReport](
+			httpClient,
+			baseURL+RetentionServiceShredProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("Shred")),
+			connect.WithClientOptions(opts...),
+		),
+		confirmClock: connect.NewClient[ledgerpb.ConfirmClockRequest, ledgerpb.RetentionReceipt](
+			httpClient,
+			baseURL+RetentionServiceConfirmClockProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("ConfirmClock")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// retentionServiceClient implements RetentionServiceClient.
+type retentionServiceClient struct {
+	getRetention    *connect.Client[ledgerpb.GetRetentionRequest, ledgerpb.GetRetentionResponse]
+	setClass        *connect.Client[ledgerpb.SetClassRequest, ledgerpb.RetentionReceipt]
+	showRetention   *connect.Client[ledgerpb.ShowRetentionRequest, ledgerpb.ShowRetentionResponse]
+	extendRetention *connect.Client[ledgerpb.ExtendRetentionRequest, ledgerpb.RetentionReceipt]
+	recordEvent     *connect.Client[ledgerpb.RecordEventRequest, ledgerpb.RetentionReceipt]
+	placeHold       *connect.Client[ledgerpb.PlaceHoldRequest, ledgerpb.RetentionReceipt]
+	releaseHold     *connect.Client[ledgerpb.ReleaseHoldRequest, ledgerpb.RetentionReceipt]
+	listHolds       *connect.Client[ledgerpb.ListHoldsRequest, ledgerpb.ListHoldsResponse]
+	shred           *connect.Client[ledgerpb.ShredRequest, ledgerpb.ShredReport]
+	confirmClock    *connect.Client[ledgerpb.ConfirmClockRequest, ledgerpb.RetentionReceipt]
+}
+
+// GetRetention calls graven.v1.RetentionService.GetRetention.
+func (c *retentionServiceClient) GetRetention(ctx context.Context, req *connect.Request[ledgerpb.GetRetentionRequest]) (*connect.Response[ledgerpb.GetRetentionResponse], error) {
+	return c.getRetention.CallUnary(ctx, req)
+}
+
+// SetClass calls graven.v1.RetentionService.SetClass.
+func (c *retentionServiceClient) SetClass(ctx context.Context, req *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return c.setClass.CallUnary(ctx, req)
+}
+
+// ShowRetention calls graven.v1.RetentionService.ShowRetention.
+func (c *retentionServiceClient) ShowRetention(ctx context.Context, req *connect.Request[ledgerpb.ShowRetentionRequest]) (*connect.Response[ledgerpb.ShowRetentionResponse], error) {
+	return c.showRetention.CallUnary(ctx, req)
+}
+
+// ExtendRetention calls graven.v1.RetentionService.ExtendRetention.
+func (c *retentionServiceClient) ExtendRetention(ctx context.Context, req *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return c.extendRetention.CallUnary(ctx, req)
+}
+
+// RecordEvent calls graven.v1.RetentionService.RecordEvent.
+func (c *retentionServiceClient) RecordEvent(ctx context.Context, req *connect.Request[ledgerpb.RecordEventRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return c.recordEvent.CallUnary(ctx, req)
+}
+
+// PlaceHold calls graven.v1.RetentionService.PlaceHold.
+func (c *retentionServiceClient) PlaceHold(ctx context.Context, req *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return c.placeHold.CallUnary(ctx, req)
+}
+
+// ReleaseHold calls graven.v1.RetentionService.ReleaseHold.
+func (c *retentionServiceClient) ReleaseHold(ctx context.Context, req *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return c.releaseHold.CallUnary(ctx, req)
+}
+
+// ListHolds calls graven.v1.RetentionService.ListHolds.
+func (c *retentionServiceClient) ListHolds(ctx context.Context, req *connect.Request[ledgerpb.ListHoldsRequest]) (*connect.Response[ledgerpb.ListHoldsResponse], error) {
+	return c.listHolds.CallUnary(ctx, req)
+}
+
+// Shred calls graven.v1.RetentionService.Shred.
+func (c *retentionServiceClient) Shred(ctx context.Context, req *connect.Request[ledgerpb.ShredRequest]) (*connect.Response[ledgerpb.ShredReport], error) {
+	return c.shred.CallUnary(ctx, req)
+}
+
+// ConfirmClock calls graven.v1.RetentionService.ConfirmClock.
+func (c *retentionServiceClient) ConfirmClock(ctx context.Context, req *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return c.confirmClock.CallUnary(ctx, req)
+}
+
+// RetentionServiceHandler is an implementation of the graven.v1.RetentionService service.
+type RetentionServiceHandler interface {
+	// GetRetention returns the classes. With the role audit it also describes the keyring.
+	GetRetention(context.Context, *connect.Request[ledgerpb.GetRetentionRequest]) (*connect.Response[ledgerpb.GetRetentionResponse], error)
+	// SetClass creates a class or replaces its rules. The first class switches retention on, for good.
+	SetClass(context.Context, *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+	// ShowRetention explains how long the versions of a key are kept, the newest first.
+	ShowRetention(context.Context, *connect.Request[ledgerpb.ShowRetentionRequest]) (*connect.Response[ledgerpb.ShowRetentionResponse], error)
+	// ExtendRetention keeps the values of a scope at least until a time.
+	ExtendRetention(context.Context, *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+	// RecordEvent starts the periods that wait for an event, for the values of a scope.
+	RecordEvent(context.Context, *connect.Request[ledgerpb.RecordEventRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+	// PlaceHold keeps the values of a scope until the matter is released.
+	PlaceHold(context.Context, *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+	// ReleaseHold ends a matter's hold on one scope, or on all its scopes.
+	ReleaseHold(context.Context, *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+	// ListHolds lists the holds that are or were in force.
+	ListHolds(context.Context, *connect.Request[ledgerpb.ListHoldsRequest]) (*connect.Response[ledgerpb.ListHoldsResponse], error)
+	// Shred destroys the data keys of a data subject, or those that have expired.
+	Shred(context.Context, *connect.Request[ledgerpb.ShredRequest]) (*connect.Response[ledgerpb.ShredReport], error)
+	// ConfirmClock records that the server's clock is right, after it has jumped.
+	ConfirmClock(context.Context, *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
+}
+
+// NewRetentionServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewRetentionServiceHandler(svc RetentionServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	retentionServiceMethods := ledgerpb.File_server_ledgerpb_ledger_proto.Services().ByName("RetentionService").Methods()
+	retentionServiceGetRetentionHandler := connect.NewUnaryHandler(
+		RetentionServiceGetRetentionProcedure,
+		svc.GetRetention,
+		connect.WithSchema(retentionServiceMethods.ByName("GetRetention")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	retentionServiceSetClassHandler := connect.NewUnaryHandler(
+		RetentionServiceSetClassProcedure,
+		svc.SetClass,
+		connect.WithSchema(retentionServiceMethods.ByName("SetClass")),
+		connect.WithHandlerOptions(opts...),
+	)
+	retentionServiceShowRetentionHandler := connect.NewUnaryHandler(
+		RetentionServiceShowRetentionProcedure,
+		svc.ShowRetention,
+		connect.WithSchema(retentionServiceMethods.ByName("ShowRetention")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	retentionServiceExtendRetentionHandler := connect.NewUnaryHandler(
+		RetentionServiceExtendRetentionProcedure,
+		svc.ExtendRetention,
+		connect.WithSchema(retentionServiceMethods.ByName("ExtendRetention")),
+		connect.WithHandlerOptions(opts...),
+	)
+	retentionServiceRecordEventHandler := connect.NewUnaryHandler(
+		RetentionServiceRecordEventProcedure,
+		svc.RecordEvent,
+		connect.WithSchema(retentionServiceMethods.ByName("RecordEvent")),
+		connect.WithHandlerOptions(opts...),
+	)
+	retentionServicePlaceHoldHandler := connect.NewUnaryHandler(
+		RetentionServicePlaceHoldProcedure,
+		svc.PlaceHold,
+		connect.WithSchema(retentionServiceMethods.ByName("PlaceHold")),
+		connect.WithHandlerOptions(opts...),
+	)
+	retentionServiceReleaseHoldHandler := connect.NewUnaryHandler(
+		RetentionServiceReleaseHoldProcedure,
+		svc.ReleaseHold,
+		connect.WithSchema(retentionServiceMethods.ByName("ReleaseHold")),
+		connect.WithHandlerOptions(opts...),
+	)
+	retentionServiceListHoldsHandler := connect.NewUnaryHandler(
+		RetentionServiceListHoldsProcedure,
+		svc.ListHolds,
+		connect.WithSchema(retentionServiceMethods.ByName("ListHolds")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	retentionServiceShredHandler := connect.NewUnaryHandler(
+		RetentionServiceShredProcedure,
+		svc.Shred,
+		connect.WithSchema(retentionServiceMethods.ByName("Shred")),
+		connect.WithHandlerOptions(opts...),
+	)
+	retentionServiceConfirmClockHandler := connect.NewUnaryHandler(
+		RetentionServiceConfirmClockProcedure,
+		svc.ConfirmClock,
+		connect.WithSchema(retentionServiceMethods.ByName("ConfirmClock")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/graven.v1.RetentionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case RetentionServiceGetRetentionProcedure:
+			retentionServiceGetRetentionHandler.ServeHTTP(w, r)
+		case RetentionServiceSetClassProcedure:
+			retentionServiceSetClassHandler.ServeHTTP(w, r)
+		case RetentionServiceShowRetentionProcedure:
+			retentionServiceShowRetentionHandler.ServeHTTP(w, r)
+		case RetentionServiceExtendRetentionProcedure:
+			retentionServiceExtendRetentionHandler.ServeHTTP(w, r)
+		case RetentionServiceRecordEventProcedure:
+			retentionServiceRecordEventHandler.ServeHTTP(w, r)
+		case RetentionServicePlaceHoldProcedure:
+			retentionServicePlaceHoldHandler.ServeHTTP(w, r)
+		case RetentionServiceReleaseHoldProcedure:
+			retentionServiceReleaseHoldHandler.ServeHTTP(w, r)
+		case RetentionServiceListHoldsProcedure:
+			retentionServiceListHoldsHandler.ServeHTTP(w, r)
+		case RetentionServiceShredProcedure:
+			retentionServiceShredHandler.ServeHTTP(w, r)
+		case RetentionServiceConfirmClockProcedure:
+			retentionServiceConfirmClockHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedRetentionServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedRetentionServiceHandler struct{}
+
+func (UnimplementedRetentionServiceHandler) GetRetention(context.Context, *connect.Request[ledgerpb.GetRetentionRequest]) (*connect.Response[ledgerpb.GetRetentionResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.GetRetention is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) SetClass(context.Context, *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.SetClass is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) ShowRetention(context.Context, *connect.Request[ledgerpb.ShowRetentionRequest]) (*connect.Response[ledgerpb.ShowRetentionResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.ShowRetention is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) ExtendRetention(context.Context, *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.ExtendRetention is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) RecordEvent(context.Context, *connect.Request[ledgerpb.RecordEventRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.RecordEvent is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) PlaceHold(context.Context, *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.PlaceHold is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) ReleaseHold(context.Context, *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.ReleaseHold is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) ListHolds(context.Context, *connect.Request[ledgerpb.ListHoldsRequest]) (*connect.Response[ledgerpb.ListHoldsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.ListHolds is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) Shred(context.Context, *connect.Request[ledgerpb.ShredRequest]) (*connect.Response[ledgerpb.ShredReport], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.Shred is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) ConfirmClock(context.Context, *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.ConfirmClock is not implemented"))
 }

@@ -293,6 +293,9 @@ func Answered(err error) error {
 	if page, ok := errors.AsType[*proxy.Error](said); ok {
 		return proxyAnswered(page)
 	}
+	if meaning := retentionMeaning(err); meaning != nil {
+		return &AnsweredError{said.Message(), meaning}
+	}
 	switch said.Code() {
 	case connect.CodeUnauthenticated:
 		reason, _, _ := strings.Cut(said.Message(), "; send the header") // that advice is for HTTP clients

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -31,6 +32,8 @@ type Remote struct {
 	Client *client.Client
 	api    ledgerpbconnect.LedgerServiceClient // what it says is not proven
 	desk   ledgerpbconnect.AdminServiceClient
+	// encrypted maps the id of each encrypted value that a proof has shown to its Enc, which a [graven.Entry] lacks.
+	encrypted sync.Map
 }
 
 func (r *Remote) Name() string    { return r.App.Conf.Vault }
@@ -77,13 +80,10 @@ func (t *remoteTx) RequireUnchanged(from, to []byte, since uint64) {
 
 // Begin implements [Ledger].
 func (r *Remote) Begin(id string, f Filing) (Transaction, error) {
-	if f != (Filing{}) {
-		return nil, cli.Usage("--class and --data-subject work only with --store")
-	}
 	if r.App.Conf.Actor != "" || r.App.Conf.Sign != "" {
 		return nil, cli.Usage("--actor and --sign work only with --store: a server records the actor that the token or certificate was granted to")
 	}
-	return &remoteTx{Tx: client.Tx{ID: id}}, nil
+	return &remoteTx{Tx: client.Tx{ID: id, Class: f.Class, DataSubject: f.DataSubject}}, nil
 }
 
 // remoteContent is a value that was sent ahead, or will go with its transaction.
@@ -97,36 +97,44 @@ func (c remoteContent) Discard() { _ = c.r.Client.Discard(context.WithoutCancel(
 
 // Stage implements [Ledger]. To go on after a cut line it has to read again, which only a file
 // allows; and the server wants to know the length.
-func (r *Remote) Stage(ctx context.Context, from io.Reader, _ string) (Content, error) {
+func (r *Remote) Stage(ctx context.Context, from io.Reader, class string) (Content, error) {
 	if file, ok := from.(*steady.Reader); ok {
 		all, err := file.Section()
 		if err != nil {
 			return nil, err
 		}
 		if all != nil {
-			return r.stageFile(ctx, file, all)
+			return r.stageFile(ctx, file, all, class)
 		}
 	}
 	all, size, err := spool(ctx, from)
 	if err != nil {
 		return nil, err
 	}
-	c, err := r.Client.Stage(ctx, all, size)
+	c, err := r.Client.StageFor(ctx, all, size, class)
 	return remoteContent{c, r}, Answered(err)
 }
 
 // Encrypted implements [Ledger].
-func (r *Remote) Encrypted(c Content, _ Filing) Content { return c }
+func (r *Remote) Encrypted(c Content, f Filing) Content {
+	return remoteContent{sent(c).Encrypted(f.Class, f.DataSubject), r}
+}
 
 // Retention implements [Ledger].
-func (r *Remote) Retention() retention.Manager { return nil }
+func (r *Remote) Retention() retention.Manager { return remoteRetention{r.Client.Retention()} }
 
 // Warnings implements [Ledger].
-func (r *Remote) Warnings() ([]string, error) { return nil, nil }
+func (r *Remote) Warnings() ([]string, error) {
+	a, err := r.api.GetStatus(r.ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: r.Name()}))
+	if err != nil {
+		return nil, Answered(err)
+	}
+	return a.Msg.Warnings, nil
+}
 
 // stageFile uploads a file without copying it first, and discards the upload if the file changed.
-func (r *Remote) stageFile(ctx context.Context, file *steady.Reader, all *io.SectionReader) (Content, error) {
-	c, err := r.Client.Stage(ctx, all, all.Size())
+func (r *Remote) stageFile(ctx context.Context, file *steady.Reader, all *io.SectionReader, class string) (Content, error) {
+	c, err := r.Client.StageFor(ctx, all, all.Size(), class)
 	if err != nil {
 		return nil, Answered(err)
 	}
@@ -168,7 +176,7 @@ func (r *Remote) Admits(tx Transaction) (seq uint64, used bool, err error) {
 	if len(t.puts) == 0 {
 		return 0, false, nil // without a put to carry the condition, asking would commit
 	}
-	probe := &client.Tx{ID: t.ID}
+	probe := &client.Tx{ID: t.ID, Class: t.Class, DataSubject: t.DataSubject}
 	for _, key := range t.puts {
 		probe.Put(key, client.Bytes(nil), client.PutOptions{If: never})
 	}

@@ -98,7 +98,10 @@ func (w *remoteView) Prove(subject string) ([]byte, error) {
 	return p.File, nil
 }
 
-func entryOf(key []byte, v *proof.Version) graven.Entry {
+func (r *Remote) entryOf(key []byte, v *proof.Version) graven.Entry {
+	if v.Enc != "" {
+		r.encrypted.Store(v.Value, v.Enc)
+	}
 	return graven.Entry{Key: key, Seq: v.Seq, N: v.N, Live: v.Live, Value: v.Value, Size: v.Size, Type: v.Type}
 }
 
@@ -115,7 +118,7 @@ func (w *remoteView) Get(key []byte) (graven.Entry, error) {
 	if err != nil {
 		return graven.Entry{}, Answered(err)
 	}
-	return entryOf(key, &f.Version), nil
+	return w.entryOf(key, &f.Version), nil
 }
 
 // History implements [View].
@@ -131,7 +134,7 @@ func (w *remoteView) History(key []byte) iter.Seq2[graven.Entry, error] {
 			return
 		}
 		for i := range versions {
-			if !yield(entryOf(key, &versions[i]), nil) {
+			if !yield(w.entryOf(key, &versions[i]), nil) {
 				return
 			}
 		}
@@ -151,7 +154,7 @@ func (w *remoteView) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 				return
 			}
 			v := client.VersionOf(it.Present)
-			if !yield(entryOf(it.Key, &v), nil) {
+			if !yield(w.entryOf(it.Key, &v), nil) {
 				return
 			}
 		}
@@ -219,7 +222,15 @@ func (w *remoteView) Value(e graven.Entry) (Value, error) {
 	if !e.Live {
 		return nil, fmt.Errorf("key %q: %w: record %d deletes it", e.Key, graven.ErrNotFound, e.Seq)
 	}
-	return fetch(w.ctx, w.Client.Value(w.ctx, e.Key, proof.Version{Seq: e.Seq, Value: e.Value, Size: e.Size}), e.Size)
+	v := proof.Version{Seq: e.Seq, Value: e.Value, Size: e.Size}
+	if enc, ok := w.encrypted.Load(e.Value); ok {
+		v.Enc = enc.(string)
+	}
+	value, err := fetch(w.ctx, w.Client.Value(w.ctx, e.Key, v))
+	if errors.Is(err, graven.ErrErased) {
+		err = fmt.Errorf("key %q: %w", e.Key, err)
+	}
+	return value, err
 }
 
 // ValueOf implements [View].
@@ -227,18 +238,19 @@ func (w *remoteView) ValueOf(seq uint64, number int, op *record.Op) (Value, erro
 	if !op.HasValue() {
 		return nil, fmt.Errorf("op %s: %w: it carries no value", op.Kind, graven.ErrNotFound)
 	}
-	return fetch(w.ctx, w.Client.ValueOf(w.ctx, seq, number, op), op.Size)
+	return fetch(w.ctx, w.Client.ValueOf(w.ctx, seq, number, op))
 }
 
 // fetched is a value that has come as a whole.
 type fetched struct {
 	io.ReaderAt
 	size uint64
+	key  *encryption.ValueKey
 }
 
 func (v fetched) Size() uint64 { return v.size }
 
-func (v fetched) Key() *encryption.ValueKey { return nil }
+func (v fetched) Key() *encryption.ValueKey { return v.key }
 
 func (v fetched) WriteTo(w io.Writer) (int64, error) {
 	return io.Copy(w, io.NewSectionReader(v.ReaderAt, 0, int64(v.size)))
@@ -246,13 +258,10 @@ func (v fetched) WriteTo(w io.Writer) (int64, error) {
 
 // fetch reads a value to its end. Whether it is the right one shows its last byte, and none is
 // to come out before: so a long one waits in a file without a name.
-func fetch(ctx context.Context, from io.ReadCloser, size uint64) (Value, error) {
+func fetch(ctx context.Context, from io.ReadCloser) (Value, error) {
 	defer from.Close()
-	r, got, err := spool(ctx, from)
-	if err == nil && got != int64(size) {
-		err = io.ErrUnexpectedEOF
-	}
-	return fetched{r, size}, Answered(err)
+	r, size, err := spool(ctx, from)
+	return fetched{r, uint64(size), client.KeyOf(from)}, Answered(err)
 }
 
 // spool reads r to its end: into memory, or if that is too much into a file without a name.

@@ -1,0 +1,133 @@
+package client
+
+import (
+	"context"
+	"crypto/cipher"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+
+	"graven/proof"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/server/ledgerpb"
+)
+
+// A proof is about the ciphertext of an encrypted value. The server sends the plaintext and the value's key, and the
+// client encrypts the plaintext again. The ciphertext commits to its key, so no other pair gives the proven id.
+
+const valueKeyHeader = "Graven-Value-Key"
+
+// StoredValue is [Client.Value] for the bytes as they are stored. For an encrypted value that is its ciphertext, which
+// needs no key, and stays readable after a shred.
+func (c *Client) StoredValue(ctx context.Context, key []byte, v proof.Version) io.ReadCloser {
+	return c.valueStream(ctx, key, v).asStored()
+}
+
+// StoredValueOf is [Client.StoredValue] for the value that an op of a record carries.
+func (c *Client) StoredValueOf(ctx context.Context, seq uint64, number int, op *record.Op) io.ReadCloser {
+	return c.opStream(ctx, seq, number, op).asStored()
+}
+
+// KeyOf returns the key of a value that [Client.Value] or [Client.ValueOf] has read to its end without an error. It is
+// nil if the value is not encrypted, and for any other reader.
+func KeyOf(value io.Reader) *encryption.ValueKey {
+	if s, ok := value.(*stream); ok && errors.Is(s.err, io.EOF) {
+		return s.key
+	}
+	return nil
+}
+
+// parseKey reads the key that a server gives for a value that is proven to be encrypted as enc says.
+func parseKey(text, enc string) (*encryption.ValueKey, error) {
+	if _, err := encryption.ParseName(enc); err != nil {
+		return nil, fmt.Errorf("client: %w; a newer release may be able to read it", err)
+	}
+	key, err := encryption.ParseValueKey(text)
+	if err != nil || key.KeyID.Name() != enc {
+		return nil, lie(fmt.Errorf("%w: the value is encrypted with %s, but the server gave no such key", proof.ErrValue, enc))
+	}
+	return &key, nil
+}
+
+// encryptingHash takes plaintext, and hashes the stored form of it.
+type encryptingHash struct {
+	hash.Hash
+	stream cipher.Stream
+	buf    []byte
+}
+
+// encryptInto returns a hash that passes ciphertext on to sum, which must be empty.
+func encryptInto(sum hash.Hash, key *encryption.ValueKey) hash.Hash {
+	sum.Write(key.AppendHeader(nil))
+	return &encryptingHash{Hash: sum, stream: key.Stream(0), buf: make([]byte, 16<<10)}
+}
+
+func (h *encryptingHash) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		part := h.buf[:min(len(h.buf), len(rest))]
+		h.stream.XORKeyStream(part, rest[:len(part)])
+		h.Hash.Write(part)
+		rest = rest[len(part):]
+	}
+	return len(p), nil
+}
+
+// provenValues returns the plaintexts in an answer by the ids of their stored forms. Ciphertext cannot pass as the
+// plaintext of an encrypted value, nor can a value in clear text be replaced by what it would decrypt to.
+func provenValues(r *proof.Result, a *ledgerpb.ProveResponse) (map[record.ID][]byte, error) {
+	enc := map[record.ID]string{}
+	var versions []proof.Version
+	switch claim := r.Claim().(type) {
+	case proof.Listed:
+		for _, e := range claim.Entries {
+			versions = append(versions, VersionOf(e))
+		}
+	case proof.History:
+		versions = claim.Versions
+	default:
+		versions = append(versions, versionOf(r))
+	}
+	for _, v := range versions {
+		if v.Enc != "" {
+			enc[v.Value] = v.Enc
+		}
+	}
+	values := make(map[record.ID][]byte, len(a.Values)+len(a.Decrypted))
+	for _, v := range a.Values {
+		if id := record.IDOf(v); enc[id] == "" {
+			values[id] = v
+		}
+	}
+	for _, v := range a.Decrypted {
+		key, err := encryption.ParseValueKey(v.ValueKey)
+		if err != nil {
+			return nil, lie(err)
+		}
+		if id := record.IDOf(key.Encrypt(v.Value)); enc[id] != "" { // a list between two commits may have values that its proof lacks
+			values[id] = append([]byte{}, v.Value...) // not nil, which would mean that it was left out
+		}
+	}
+	return values, nil
+}
+
+// findErased is Get after the server has said that the value is erased. Checking that takes the version's proof.
+func (c *Client) findErased(ctx context.Context, key []byte, at record.Moment) (*Found, error) {
+	f, err := c.Lookup(ctx, key, at)
+	if err != nil {
+		return nil, err
+	}
+	value := c.valueStream(ctx, key, f.Version)
+	defer value.Close()
+	if f.Size > maxContent {
+		_, err = value.Read(make([]byte, 1))
+	} else { // it succeeds if the key was written again meanwhile
+		f.Content, err = io.ReadAll(value)
+		f.Key = value.key
+	}
+	if err != nil {
+		return nil, fmt.Errorf("key %q: %w", key, err)
+	}
+	return f, nil
+}

@@ -1,0 +1,92 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"graven/internal/retain"
+	"graven/record"
+)
+
+// fact is a proven key under retention/ in the system space, with the record that wrote it.
+type fact struct {
+	key  string
+	note retain.Note
+	seq  uint64
+	time time.Time
+	tx   *record.Tx
+}
+
+// facts yields all facts with a prefix, as of a record, or now if at is 0.
+func (c *Client) facts(ctx context.Context, prefix string, at uint64) iter.Seq2[fact, error] {
+	return func(yield func(fact, error) bool) {
+		for it, err := range c.List(ctx, record.RangeSubject{Space: record.SpaceSystem, Prefix: []byte(prefix), At: at}, ListOptions{Values: true}) {
+			var f fact
+			if err == nil {
+				f, err = c.readFact(ctx, it)
+			}
+			if !yield(f, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+func (c *Client) readFact(ctx context.Context, it Item) (f fact, err error) {
+	f = fact{key: string(it.Key), seq: it.Seq}
+	if f.tx, f.time, err = c.transaction(ctx, it.Seq); err != nil {
+		return f, err
+	}
+	if it.Content == nil { // it did not fit into the answer
+		ops, err := c.Ops(ctx, it.Seq, f.tx)
+		if err != nil {
+			return f, err
+		}
+		i := slices.IndexFunc(ops, func(op record.Op) bool { return retain.IsFact(&op) && bytes.Equal(op.Key, it.Key) })
+		if i < 0 || ops[i].Size > retain.MaxFact {
+			return f, lie(fmt.Errorf("record %d does not write the fact %q", it.Seq, it.Key))
+		}
+		value := c.ValueOf(ctx, it.Seq, i, &ops[i])
+		defer value.Close()
+		if it.Content, err = io.ReadAll(value); err != nil {
+			return f, err
+		}
+	}
+	if f.note, err = retain.ParseNote(it.Content); err != nil {
+		return f, fmt.Errorf("client: the fact %q: %w", it.Key, err)
+	}
+	return f, nil
+}
+
+// transaction proves a record of which the server has said that it is a transaction.
+func (c *Client) transaction(ctx context.Context, seq uint64) (*record.Tx, time.Time, error) {
+	r, err := c.Record(ctx, seq)
+	if connect.CodeOf(err) == connect.CodeOutOfRange {
+		err = lie(err)
+	}
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	tx, ok := r.Record.Body.(*record.Tx)
+	if !ok {
+		return nil, time.Time{}, lie(fmt.Errorf("record %d is not a transaction", seq))
+	}
+	return tx, r.Record.Time, nil
+}
+
+// factsOf returns the proven ops of a transaction that write facts.
+func (c *Client) factsOf(ctx context.Context, seq uint64) ([]record.Op, error) {
+	tx, _, err := c.transaction(ctx, seq)
+	if err != nil {
+		return nil, err
+	}
+	ops, err := c.Ops(ctx, seq, tx)
+	return slices.DeleteFunc(ops, func(op record.Op) bool { return !retain.IsFact(&op) }), err
+}

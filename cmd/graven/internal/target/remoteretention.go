@@ -1,0 +1,70 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"graven"
+	"graven/client"
+	"graven/record/retention"
+)
+
+// remoteRetention administers the retention of a server's vault, with the errors of a local store.
+type remoteRetention struct{ remote *client.Retention }
+
+func answeredResult[T any](result T, err error) (T, error) { return result, Answered(err) }
+
+// retentionMeaning returns the error that a local store would give for a refusal that has to do with retention, or nil.
+func retentionMeaning(err error) error {
+	var meaning []error
+	if errors.Is(err, client.ErrRule) {
+		meaning = append(meaning, graven.ErrDenied)
+	}
+	for _, kind := range []error{graven.ErrRetained, graven.ErrClock, graven.ErrNoKey, graven.ErrErased} {
+		if errors.Is(err, kind) {
+			meaning = append(meaning, kind)
+		}
+	}
+	return errors.Join(meaning...)
+}
+
+func (r remoteRetention) Overview(ctx context.Context) (*retention.Overview, error) {
+	return answeredResult(r.remote.Overview(ctx))
+}
+
+func (r remoteRetention) SetClass(ctx context.Context, c retention.Class, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.SetClass(ctx, c, by))
+}
+
+func (r remoteRetention) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
+	return answeredResult(r.remote.Show(ctx, key))
+}
+
+func (r remoteRetention) Extend(ctx context.Context, s retention.Scope, until time.Time, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.Extend(ctx, s, until, by))
+}
+
+func (r remoteRetention) Event(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.Event(ctx, s, by))
+}
+
+func (r remoteRetention) PlaceHold(ctx context.Context, matter string, s retention.Scope, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.PlaceHold(ctx, matter, s, by))
+}
+
+func (r remoteRetention) ReleaseHold(ctx context.Context, matter string, s *retention.Scope, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.ReleaseHold(ctx, matter, s, by))
+}
+
+func (r remoteRetention) Holds(ctx context.Context, at uint64) ([]retention.Hold, error) {
+	return answeredResult(r.remote.Holds(ctx, at))
+}
+
+func (r remoteRetention) Shred(ctx context.Context, request retention.ShredRequest) (*retention.Report, error) {
+	return answeredResult(r.remote.Shred(ctx, request))
+}
+
+func (r remoteRetention) ConfirmClock(ctx context.Context, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.ConfirmClock(ctx, by))
+}

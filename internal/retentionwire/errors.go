@@ -1,0 +1,45 @@
+package retentionwire
+
+import (
+	"errors"
+
+	"graven/record/retention"
+)
+
+// ErrRule marks a change that a rule of retention refuses, whatever the caller's rights are.
+var ErrRule = errors.New("refused by the retention rules")
+
+// reasons are the values of RetentionError.reason. The first that matches counts.
+var reasons = []struct {
+	name string
+	err  error
+}{
+	{"erased", retention.ErrErased},
+	{"no_key", retention.ErrNoKey},
+	{"clock", retention.ErrClock},
+	{"retained", retention.ErrRetained},
+	{"rule", ErrRule},
+}
+
+// Reason returns the reason that the API gives for an error, or "" if the error has nothing to do with retention.
+func Reason(err error) (reason string, erased *retention.ErasedError) {
+	erased, _ = errors.AsType[*retention.ErasedError](err)
+	for _, r := range reasons {
+		if errors.Is(err, r.err) {
+			return r.name, erased
+		}
+	}
+	return "", nil
+}
+
+// FromReason returns the error that a reason stands for, or nil.
+func FromReason(reason string, erased *retention.ErasedError) error {
+	for _, r := range reasons {
+		if r.name == reason && r.err == retention.ErrErased && erased != nil {
+			return erased
+		} else if r.name == reason {
+			return r.err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,180 @@
+// Package retentionwire converts between the types of package [retention] and the messages of the typed API. The server
+// and the client share it. Each function X makes a message, and FromX reads one. A nil message reads as the zero value.
+package retentionwire
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"graven/record/retention"
+	"graven/server/ledgerpb"
+)
+
+// Each converts a list. The result is never nil, so that it is a list in JSON too.
+func Each[From, To any](list []From, convert func(From) To) []To {
+	out := make([]To, len(list))
+	for i, item := range list {
+		out[i] = convert(item)
+	}
+	return out
+}
+
+// optional is Each for a list that is nil when it is empty.
+func optional[From, To any](list []From, convert func(From) To) []To {
+	if len(list) == 0 {
+		return nil
+	}
+	return Each(list, convert)
+}
+
+func timestamp(t time.Time) *timestamppb.Timestamp {
+	if t.IsZero() {
+		return nil
+	}
+	return timestamppb.New(t)
+}
+
+func fromTimestamp(t *timestamppb.Timestamp) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return t.AsTime()
+}
+
+// Class returns the message of a class.
+func Class(c retention.Class) *ledgerpb.RetentionClass {
+	return &ledgerpb.RetentionClass{
+		Name: c.Name, Keep: c.Keep.String(), FromEvent: c.FromEvent, Mode: string(c.Mode), Encrypt: c.Encrypt, Closed: c.Closed, Officers: c.Officers,
+	}
+}
+
+// FromClass reads a class. It checks only the period.
+func FromClass(m *ledgerpb.RetentionClass) (retention.Class, error) {
+	keep, err := retention.ParsePeriod(m.GetKeep())
+	return retention.Class{
+		Name: m.GetName(), Keep: keep, FromEvent: m.GetFromEvent(), Mode: retention.Mode(m.GetMode()),
+		Encrypt: m.GetEncrypt(), Closed: m.GetClosed(), Officers: m.GetOfficers(),
+	}, err
+}
+
+// Scope returns the message of a scope.
+func Scope(s retention.Scope) *ledgerpb.Scope {
+	return &ledgerpb.Scope{Kind: string(s.Kind), Value: s.Value}
+}
+
+// FromScope reads a scope.
+func FromScope(m *ledgerpb.Scope) retention.Scope {
+	return retention.Scope{Kind: retention.ScopeKind(m.GetKind()), Value: m.GetValue()}
+}
+
+// Overview returns the message of an overview.
+func Overview(o *retention.Overview) *ledgerpb.GetRetentionResponse {
+	k := o.Keyring
+	return &ledgerpb.GetRetentionResponse{
+		Classes: Each(o.Classes, Class), Holds: uint64(o.Holds), Clock: o.Clock, Now: timestamp(o.Now), Warnings: o.Warnings,
+		Keyring: &ledgerpb.Keyring{
+			Files: uint64(k.Files), Unbacked: uint64(k.Unbacked), Master: k.Master, Shredded: k.Shredded, Rotated: k.Rotated,
+			Backups: Each(k.Backups, func(b retention.KeyringBackup) *ledgerpb.KeyringBackup {
+				return &ledgerpb.KeyringBackup{Name: b.Name, Time: timestamp(b.Time), Files: uint64(b.Files), Shredded: b.Shredded}
+			}),
+		},
+	}
+}
+
+// FromOverview reads an overview, except for its classes, which a client takes from a proof.
+func FromOverview(m *ledgerpb.GetRetentionResponse) *retention.Overview {
+	k := m.GetKeyring()
+	return &retention.Overview{
+		Classes: []retention.Class{}, Holds: int(m.GetHolds()), Clock: m.GetClock(), Now: fromTimestamp(m.GetNow()), Warnings: m.GetWarnings(),
+		Keyring: retention.Keyring{
+			Files: int(k.GetFiles()), Unbacked: int(k.GetUnbacked()), Master: k.GetMaster(), Shredded: k.GetShredded(), Rotated: k.GetRotated(),
+			Backups: optional(k.GetBackups(), func(b *ledgerpb.KeyringBackup) retention.KeyringBackup {
+				return retention.KeyringBackup{Name: b.Name, Time: fromTimestamp(b.Time), Files: int(b.Files), Shredded: b.Shredded}
+			}),
+		},
+	}
+}
+
+// Hold returns the message of a hold.
+func Hold(h retention.Hold) *ledgerpb.Hold {
+	return &ledgerpb.Hold{Matter: h.Matter, Scope: Scope(h.Scope), Reason: h.Reason, Actor: h.Actor, Seq: h.Seq, Time: timestamp(h.Time)}
+}
+
+// Erased returns the message of an erasure, or nil for nil.
+func Erased(e *retention.ErasedError) *ledgerpb.Erased {
+	if e == nil {
+		return nil
+	}
+	return &ledgerpb.Erased{Seq: e.Seq, Time: timestamp(e.Time), DataKey: e.DataKey}
+}
+
+// FromErased reads an erasure, or returns nil for nil.
+func FromErased(m *ledgerpb.Erased) *retention.ErasedError {
+	if m == nil {
+		return nil
+	}
+	return &retention.ErasedError{Seq: m.Seq, Time: fromTimestamp(m.Time), DataKey: m.DataKey}
+}
+
+func rule(r retention.Rule) *ledgerpb.RetentionRule {
+	return &ledgerpb.RetentionRule{
+		Kind: string(r.Kind), Scope: Scope(r.Scope), Matter: r.Matter, Mode: string(r.Mode), Until: timestamp(r.Until), Seq: r.Seq, Text: r.Text,
+	}
+}
+
+func fromRule(m *ledgerpb.RetentionRule) retention.Rule {
+	return retention.Rule{
+		Kind: retention.RuleKind(m.Kind), Scope: FromScope(m.Scope), Matter: m.Matter, Mode: retention.Mode(m.Mode),
+		Until: fromTimestamp(m.Until), Seq: m.Seq, Text: m.Text,
+	}
+}
+
+// Version returns the message of a version.
+func Version(v retention.Version) *ledgerpb.RetainedVersion {
+	return &ledgerpb.RetainedVersion{
+		Seq: v.Seq, N: v.N, Written: timestamp(v.Written), Class: v.Class, DataKey: v.DataKey, Pseudonym: v.Pseudonym,
+		Kept: v.Kept, Until: timestamp(v.Until), Rules: Each(v.Rules, rule), Erased: Erased(v.Erased),
+	}
+}
+
+// FromVersion reads a version.
+func FromVersion(m *ledgerpb.RetainedVersion) retention.Version {
+	return retention.Version{
+		Seq: m.GetSeq(), N: m.GetN(), Written: fromTimestamp(m.GetWritten()), Class: m.GetClass(), DataKey: m.GetDataKey(), Pseudonym: m.GetPseudonym(),
+		Kept: m.GetKept(), Until: fromTimestamp(m.GetUntil()), Rules: Each(m.GetRules(), fromRule), Erased: FromErased(m.GetErased()),
+	}
+}
+
+func keyReport(k retention.KeyReport) *ledgerpb.DataKeyReport {
+	return &ledgerpb.DataKeyReport{DataKey: k.DataKey, Class: k.Class, Values: k.Values, Bytes: k.Bytes, Keys: k.Keys, Rules: Each(k.Rules, rule), Seq: k.Seq}
+}
+
+func fromKeyReport(m *ledgerpb.DataKeyReport) retention.KeyReport {
+	return retention.KeyReport{
+		DataKey: m.DataKey, Class: m.Class, Values: m.Values, Bytes: m.Bytes, Keys: append([]string{}, m.Keys...), Rules: optional(m.Rules, fromRule), Seq: m.Seq,
+	}
+}
+
+// Report returns the message of a report, or nil for nil.
+func Report(r *retention.Report) *ledgerpb.ShredReport {
+	if r == nil {
+		return nil
+	}
+	return &ledgerpb.ShredReport{
+		DryRun: r.DryRun, Pseudonym: r.Pseudonym, Clock: r.Clock, Now: timestamp(r.Now), Pending: r.Pending, Warnings: r.Warnings,
+		Shredded: Each(r.Shredded, keyReport), Blocked: Each(r.Blocked, keyReport), Waiting: Each(r.Waiting, keyReport), Earlier: Each(r.Earlier, keyReport),
+	}
+}
+
+// FromReport reads a report, or returns nil for nil.
+func FromReport(m *ledgerpb.ShredReport) *retention.Report {
+	if m == nil {
+		return nil
+	}
+	return &retention.Report{
+		DryRun: m.DryRun, Pseudonym: m.Pseudonym, Clock: m.Clock, Now: fromTimestamp(m.Now), Pending: append([]string{}, m.Pending...), Warnings: m.Warnings,
+		Shredded: Each(m.Shredded, fromKeyReport), Blocked: Each(m.Blocked, fromKeyReport),
+		Waiting: optional(m.Waiting, fromKeyReport), Earlier: optional(m.Earlier, fromKeyReport),
+	}
+}

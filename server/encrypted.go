@@ -1,0 +1,218 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"graven"
+	"graven/internal/retain"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/server/ledgerpb"
+)
+
+// Clients send and receive plaintext, but the ledger and its proofs are about ciphertext. So the server also hands out
+// the key of each value, with which a client encrypts the plaintext again and compares the result with a proof.
+
+const (
+	classHeader    = "Graven-Class"
+	subjectHeader  = "Graven-Data-Subject" // a header, because proxies log queries
+	valueKeyHeader = "Graven-Value-Key"
+)
+
+// retains reports whether a vault can have encrypted or erased values.
+func retains(v *graven.Vault) bool {
+	policy, _ := v.Policy()
+	return slices.Contains(policy.Features, graven.FeatureRetention)
+}
+
+// isFact reports whether a key, or every key with this prefix, is a fact of retention. Unlike grants, facts are for all
+// who may read the entire vault.
+func isFact(space byte, key []byte) bool {
+	return space == record.SpaceSystem && bytes.HasPrefix(key, []byte(retain.Prefix))
+}
+
+// className returns the name of a class, which is the vault's default if it is empty.
+func className(v *graven.Vault, class string) (string, error) {
+	if class != "" {
+		return class, nil
+	}
+	line, err := v.View().Record(0)
+	if err != nil {
+		return "", err
+	}
+	rec, err := record.Parse(line)
+	if err != nil {
+		return "", err
+	}
+	return rec.Body.(*record.Genesis).Class, nil // the vault would not have opened otherwise
+}
+
+// encrypts reports whether a class is encrypted.
+func encrypts(v *graven.Vault, class string) (bool, error) {
+	if !retains(v) {
+		return false, nil
+	}
+	class, err := className(v, class)
+	if err != nil {
+		return false, err
+	}
+	w := v.View().In(record.SpaceSystem)
+	e, err := w.Get([]byte(retain.ClassPrefix + class))
+	if errors.Is(err, graven.ErrNotFound) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	text, _, err := readValue(w, e)
+	if err != nil {
+		return false, err
+	}
+	note, err := retain.ParseNote(text)
+	return err == nil && note.Class != nil && note.Class.Encrypt, err
+}
+
+// checkFiling refuses a class or a data subject that the commit would refuse. By then a large value would be on the disk
+// in clear text.
+func checkFiling(v *graven.Vault, class, subject string) error {
+	if class != "" {
+		if policy, _ := v.Policy(); !slices.Contains(policy.Classes, class) {
+			return invalid("class %.70q: the vault policy allows only %q", class, policy.Classes)
+		}
+	}
+	if subject == "" {
+		return nil
+	}
+	if encrypted, err := encrypts(v, class); err != nil || encrypted {
+		return err
+	}
+	name, err := className(v, class)
+	return cmp.Or(err, invalid("class %q is not encrypted, so its values cannot have a data subject; name a class that encrypts", name))
+}
+
+// readValue returns the plaintext of an entry, and the text of its key if it is encrypted.
+func readValue(w *graven.View, e graven.Entry) (plain []byte, key string, err error) {
+	value, err := w.Value(e)
+	if err != nil {
+		return nil, "", err
+	}
+	if k := value.Key(); k != nil {
+		key = k.Text()
+	}
+	plain, err = value.Bytes()
+	return plain, key, err
+}
+
+// storedForm returns the ciphertext of a value. The read ledger hashes that, because a hash of the plaintext would
+// confirm a guess after the value is erased.
+func storedForm(v *ledgerpb.DecryptedValue) []byte {
+	key, _ := encryption.ParseValueKey(v.ValueKey) // this server wrote it
+	return key.Encrypt(v.Value)
+}
+
+// encryptedOps says how the values of a committed transaction were encrypted.
+func (s *Server) encryptedOps(ctx context.Context, v *graven.Vault, seq uint64) (list []*ledgerpb.EncryptedOp, err error) {
+	if !retains(v) {
+		return nil, nil
+	}
+	w := v.View()
+	ops, err := w.Ops(seq)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(ops, func(op record.Op) bool { return op.Enc != "" && op.Chunks != nil }) {
+		s.charge(callerOf(ctx), maxChunk) // the salt is in the first chunk; the commit cannot be refused any more
+		defer s.charge(callerOf(ctx), -maxChunk)
+	}
+	for i := range ops {
+		op := &ops[i]
+		if op.Enc == "" {
+			continue
+		}
+		value, err := w.ValueOf(op)
+		if err != nil {
+			return nil, fmt.Errorf("record %d is durable, but the key of op %d cannot be read: %w", seq, i, err)
+		}
+		m := &ledgerpb.EncryptedOp{Op: uint32(i), ValueKey: value.Key().Text(), Value: op.Value.String()}
+		if op.Chunks != nil {
+			m.Chunks = op.Chunks.String()
+		}
+		list = append(list, m)
+	}
+	return list, nil
+}
+
+// storedID returns the id that the ledger has for the value of a transaction with one put.
+func storedID(v *graven.Vault, seq uint64, c graven.Content) (record.ID, error) {
+	if !retains(v) {
+		return c.ID(), nil
+	}
+	ops, err := v.View().Ops(seq)
+	if err != nil {
+		return record.ID{}, err
+	}
+	return ops[0].Value, nil
+}
+
+// wantsStored reports whether a request asks for the stored bytes of a value instead of its plaintext.
+func wantsStored(r *http.Request) (bool, error) {
+	switch form := r.URL.Query().Get("form"); form {
+	case "", "plain":
+		return false, nil
+	case "stored":
+		return true, nil
+	default:
+		return false, invalid("form %.40q: expected plain or stored", form)
+	}
+}
+
+// plainDigest returns the SHA-256 of a decrypted value, or nil if it is longer than a chunk. A digest is optional
+// (RFC 9530), and one of a long value would cost a second pass over all of it.
+func plainDigest(value *valueReader, size int64) *record.ID {
+	if size > maxChunk {
+		return nil
+	}
+	sum := sha256.New()
+	if _, err := io.Copy(sum, io.NewSectionReader(value, 0, size)); err != nil {
+		return nil
+	}
+	return new(record.ID(sum.Sum(nil)))
+}
+
+// errOldClient answers the Go client of Graven 0.1.0, which would compare plaintext with a proof about ciphertext and
+// report that the server lies. Later clients have a User-Agent of their own.
+var errOldClient = fmt.Errorf("%w: the value is in an encrypted class, which the client of Graven 0.1.0 cannot verify; upgrade it, "+
+	"or if this is another Go program, give it a User-Agent of its own", graven.ErrUnsupported)
+
+// isOldCall reports whether a call of the typed API that asks for a proof comes from that client.
+func isOldCall(ctx context.Context) bool {
+	r := bodyOf(ctx).request
+	return strings.HasPrefix(r.UserAgent(), "connect-go/") && r.Header.Get("Content-Type") == "application/proto"
+}
+
+// isOldDownload reports whether a request for a value comes from that client.
+func isOldDownload(r *http.Request) bool {
+	q := r.URL.Query()
+	return strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Range") == "bytes=0-" && !q.Has("form") &&
+		(q.Has("seq") || strings.HasPrefix(r.URL.Path, "/records/"))
+}
+
+// refuseOldCommit keeps that client from writing what it could not verify. It cannot name a class.
+func refuseOldCommit(ctx context.Context, v *graven.Vault, r *ledgerpb.CommitRequest) error {
+	hasValue := func(op *ledgerpb.Op) bool { return op.GetPut() != nil || op.GetAppend() != nil }
+	if !r.Prove || r.Class != "" || r.DataSubject != "" || !isOldCall(ctx) || !slices.ContainsFunc(r.Ops, hasValue) {
+		return nil
+	}
+	if encrypted, err := encrypts(v, ""); err != nil || !encrypted {
+		return err
+	}
+	return errOldClient
+}

@@ -1,0 +1,206 @@
+package server
+
+import (
+	"context"
+	"errors"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"graven"
+	"graven/internal/retentionwire"
+	"graven/record/retention"
+	"graven/server/ledgerpb"
+)
+
+// retentionService implements [ledgerpbconnect.RetentionServiceHandler].
+type retentionService struct{ ledger }
+
+func (l *retentionService) GetRetention(ctx context.Context, r *connect.Request[ledgerpb.GetRetentionRequest]) (*connect.Response[ledgerpb.GetRetentionResponse], error) {
+	d, err := l.s.desk(ctx, r.Msg.Vault)
+	if err != nil {
+		return nil, err
+	}
+	v, err := d.vault(read, nil)
+	if err != nil {
+		return nil, err
+	}
+	o, err := v.Retention().Overview(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := retentionwire.Overview(o)
+	if _, err := d.may(readLog, nil); err != nil { // these are part of the vault's status
+		out.Keyring, out.Warnings = nil, nil
+	}
+	return connect.NewResponse(out), nil
+}
+
+// longRead admits a read of keys with a prefix that may take seconds. Call done at its end.
+func (l *retentionService) longRead(ctx context.Context, vault string, prefix []byte) (r *graven.Retention, done func(), err error) {
+	v, err := l.vault(ctx, vault, read, prefix)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := reserve(ctx, pageMemory); err != nil {
+		return nil, nil, err
+	}
+	done, err = l.turn(ctx)
+	return v.Retention(), done, err
+}
+
+// ShowRetention needs only the right to read the key: every rule that it names covers that key.
+func (l *retentionService) ShowRetention(ctx context.Context, r *connect.Request[ledgerpb.ShowRetentionRequest]) (*connect.Response[ledgerpb.ShowRetentionResponse], error) {
+	key, err := keyOf(r.Msg.Key, r.Msg.Key64)
+	if err != nil {
+		return nil, err
+	}
+	manager, done, err := l.longRead(ctx, r.Msg.Vault, key)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	versions, err := manager.Show(ctx, key)
+	return connect.NewResponse(&ledgerpb.ShowRetentionResponse{Versions: retentionwire.Each(versions, retentionwire.Version)}), err
+}
+
+func (l *retentionService) ListHolds(ctx context.Context, r *connect.Request[ledgerpb.ListHoldsRequest]) (*connect.Response[ledgerpb.ListHoldsResponse], error) {
+	manager, done, err := l.longRead(ctx, r.Msg.Vault, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	holds, err := manager.Holds(ctx, r.Msg.At)
+	return connect.NewResponse(&ledgerpb.ListHoldsResponse{Holds: retentionwire.Each(holds, retentionwire.Hold)}), err
+}
+
+// changeRequest is what all requests for a change have.
+type changeRequest interface {
+	GetVault() string
+	GetReason() string
+}
+
+// author admits a change, and returns it with the caller as its actor.
+func (l *retentionService) author(ctx context.Context, m changeRequest) (v *graven.Vault, by retention.Change, err error) {
+	d, err := l.s.desk(ctx, m.GetVault())
+	if err != nil {
+		return nil, by, err
+	}
+	class, _ := m.(*ledgerpb.SetClassRequest)
+	by = retention.Change{Actor: d.actor(), Reason: m.GetReason(), Override: class.GetOverride()}
+	if v, err = d.vault(manage, nil); err == nil && by.Override {
+		v, err = d.vault(override, nil)
+	}
+	return v, by, err
+}
+
+// change admits a change, lets apply make it, and answers with its record.
+func (l *retentionService) change(ctx context.Context, m changeRequest, apply func(*graven.Retention, retention.Change) (uint64, error)) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	v, by, err := l.author(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	seq, err := apply(v.Retention(), by)
+	if err != nil {
+		return nil, &changeError{error: err}
+	}
+	l.s.position(ctx, v.View().Size())
+	return connect.NewResponse(&ledgerpb.RetentionReceipt{Seq: seq}), nil
+}
+
+func (l *retentionService) SetClass(ctx context.Context, r *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+		class, err := retentionwire.FromClass(r.Msg.Class)
+		if err != nil {
+			return 0, invalid("class.keep: %v", err)
+		}
+		return manager.SetClass(ctx, class, by)
+	})
+}
+
+func (l *retentionService) ExtendRetention(ctx context.Context, r *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+		if r.Msg.Until.CheckValid() != nil {
+			return 0, invalid("until: expected a time such as 2036-11-21T12:00:00Z")
+		}
+		return manager.Extend(ctx, retentionwire.FromScope(r.Msg.Scope), r.Msg.Until.AsTime(), by)
+	})
+}
+
+func (l *retentionService) RecordEvent(ctx context.Context, r *connect.Request[ledgerpb.RecordEventRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+		return manager.Event(ctx, retentionwire.FromScope(r.Msg.Scope), by)
+	})
+}
+
+func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+		return manager.PlaceHold(ctx, r.Msg.Matter, retentionwire.FromScope(r.Msg.Scope), by)
+	})
+}
+
+func (l *retentionService) ReleaseHold(ctx context.Context, r *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+		var only *retention.Scope
+		if r.Msg.Scope != nil {
+			only = new(retentionwire.FromScope(r.Msg.Scope))
+		}
+		return manager.ReleaseHold(ctx, r.Msg.Matter, only, by)
+	})
+}
+
+func (l *retentionService) ConfirmClock(ctx context.Context, r *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+		return manager.ConfirmClock(ctx, by)
+	})
+}
+
+// maxTrailerReport bounds a report in a gRPC error, in bytes. Many clients accept only 8 KiB of headers.
+const maxTrailerReport = 4 << 10
+
+func (l *retentionService) Shred(ctx context.Context, r *connect.Request[ledgerpb.ShredRequest]) (*connect.Response[ledgerpb.ShredReport], error) {
+	m := r.Msg
+	v, by, err := l.author(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	request := retention.ShredRequest{DataSubject: m.DataSubject, Expired: m.Expired, Class: m.Class, Partial: m.Partial, DryRun: m.DryRun, Change: by}
+	report, err := v.Retention().Shred(ctx, request)
+	l.s.position(ctx, v.View().Size())
+	out := retentionwire.Report(report)
+	if err == nil {
+		return connect.NewResponse(out), nil
+	}
+	if r.Peer().Protocol != connect.ProtocolConnect && proto.Size(out) > maxTrailerReport {
+		out = nil
+	}
+	return nil, &changeError{err, out}
+}
+
+// changeError is the failure of a change that the caller had the right to ask for.
+type changeError struct {
+	error
+	report *ledgerpb.ShredReport // nil unless it is a shred
+}
+
+func (e *changeError) Unwrap() error { return e.error }
+
+// Is tells a refusal by the rules from one for lack of rights.
+func (e *changeError) Is(target error) bool {
+	return target == retentionwire.ErrRule && errors.Is(e.error, graven.ErrDenied)
+}
+
+// addRetentionDetail adds to an error of the typed API what its cause says about retention.
+func addRetentionDetail(e *connect.Error, cause error) {
+	reason, erased := retentionwire.Reason(cause)
+	m := &ledgerpb.RetentionError{Reason: reason, Erased: retentionwire.Erased(erased)}
+	if change, ok := errors.AsType[*changeError](cause); ok {
+		m.Report = change.report
+	}
+	if m.Reason == "" && m.Report == nil {
+		return
+	}
+	if detail, err := connect.NewErrorDetail(m); err == nil {
+		e.AddDetail(detail)
+	}
+}
