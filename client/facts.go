@@ -27,7 +27,7 @@ type fact struct {
 // facts yields all facts with a prefix, as of a record, or now if at is 0.
 func (c *Client) facts(ctx context.Context, prefix string, at uint64) iter.Seq2[fact, error] {
 	return func(yield func(fact, error) bool) {
-		for it, err := range c.List(ctx, record.RangeSubject{Space: record.SpaceSystem, Prefix: []byte(prefix), At: at}, ListOptions{Values: true}) {
+		for it, err := range c.List(ctx, record.RangeSubject{Space: record.SpaceSystem, Prefix: []byte(prefix), At: at}, ListOptions{Values: true, System: true}) {
 			var f fact
 			if err == nil {
 				f, err = c.readFact(ctx, it)

@@ -15,6 +15,8 @@ import (
 type ListOptions struct {
 	Values  bool // those of its keys
 	Deleted bool // keys that had a value and have none
+	// System lists the system space, whose number 0 otherwise means the space of users.
+	System bool
 }
 
 // Item is a key of a list.
@@ -32,7 +34,7 @@ type Item struct {
 // first of them wrote is looked up key by key.
 func (c *Client) List(ctx context.Context, s record.RangeSubject, o ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
-		if s.Space == 0 {
+		if s.Space == 0 && !o.System {
 			s.Space = record.SpaceUser
 		}
 		wanted, n := s.Limit, uint64(0)

@@ -98,10 +98,15 @@ func (w *remoteView) Prove(subject string) ([]byte, error) {
 	return p.File, nil
 }
 
+// entryOf also remembers how the value is encrypted, for [remoteView.Value].
 func (r *Remote) entryOf(key []byte, v *proof.Version) graven.Entry {
 	if v.Enc != "" {
 		r.encrypted.Store(v.Value, v.Enc)
 	}
+	return entryOf(key, v)
+}
+
+func entryOf(key []byte, v *proof.Version) graven.Entry {
 	return graven.Entry{Key: key, Seq: v.Seq, N: v.N, Live: v.Live, Value: v.Value, Size: v.Size, Type: v.Type}
 }
 
