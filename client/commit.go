@@ -58,7 +58,7 @@ func (t *Tx) add(op record.Op, v Content, sent *ledgerpb.Op) *Tx {
 
 // Put sets a key to a value, and returns t.
 func (t *Tx) Put(key []byte, v Content, o PutOptions) *Tx {
-	put := &ledgerpb.Put{Key64: key, Value: &ledgerpb.Put_Bytes{Bytes: v.bytes}, Type: o.Type, If: condOf(o.If), Class: v.class, DataSubject: v.subject}
+	put := &ledgerpb.Put{Key64: key, Value: &ledgerpb.Put_Bytes{Bytes: v.bytes}, Type: o.Type, If: condOf(o.If), DataSubject: v.subject}
 	if v.upload != "" {
 		put.Value = &ledgerpb.Put_Upload{Upload: path.Base(v.upload)}
 	}
@@ -73,7 +73,7 @@ func (t *Tx) Delete(key []byte, o DeleteOptions) *Tx {
 
 // Append records a value without a key, and returns t.
 func (t *Tx) Append(v Content, mediaType string) *Tx {
-	a := &ledgerpb.Append{Value: &ledgerpb.Append_Bytes{Bytes: v.bytes}, Type: mediaType, Class: v.class, DataSubject: v.subject}
+	a := &ledgerpb.Append{Value: &ledgerpb.Append_Bytes{Bytes: v.bytes}, Type: mediaType, DataSubject: v.subject}
 	if v.upload != "" {
 		a.Value = &ledgerpb.Append_Upload{Upload: path.Base(v.upload)}
 	}

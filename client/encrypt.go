@@ -16,10 +16,9 @@ import (
 	"graven/server/ledgerpb"
 )
 
-// Encrypted returns the value with an encrypted class or a data subject of its own, for a transaction about several
-// people. An empty class or subject means that of the transaction.
-func (c Content) Encrypted(class, dataSubject string) Content {
-	c.class, c.subject = class, dataSubject
+// About returns the value with a data subject of its own, for a transaction about several people; see [Tx.DataSubject].
+func (c Content) About(dataSubject string) Content {
+	c.subject = dataSubject
 	return c
 }
 
@@ -123,7 +122,7 @@ func (c *Client) storedOps(ctx context.Context, t *Tx, seq uint64, encrypted []*
 		}
 	}
 	for i, v := range t.contents {
-		if secret := t.DataSubject != "" || v.class != "" || v.subject != "" || v.key != nil; secret && ops[i].HasValue() && ops[i].Enc == "" {
+		if secret := t.DataSubject != "" || v.subject != "" || v.key != nil; secret && ops[i].HasValue() && ops[i].Enc == "" {
 			return nil, lie(fmt.Errorf("op %d of record %d is not encrypted", i, seq))
 		}
 	}

@@ -135,12 +135,12 @@ func TestEncryptedValues(t *testing.T) {
 		t.Error("the retry is not replayed")
 	}
 
-	wide := &client.Tx{}
+	wide := &client.Tx{Class: "people"}
 	wide.Require([]byte("none"), record.Cond{Kind: record.Absent})
 	for i := range 60 {
-		wide.Put(fmt.Append(nil, "w/", i), client.Bytes(plaintext(20)).Encrypted("people", fmt.Sprint("c-", i%2+1)), client.PutOptions{})
+		wide.Put(fmt.Append(nil, "w/", i), client.Bytes(plaintext(20)).About(fmt.Sprint("c-", i%2+1)), client.PutOptions{})
 	}
-	mustCommit(t, s.c, wide.Append(client.Bytes([]byte("public")), "").Put([]byte("edge"), client.Bytes(plaintext(client.MaxInline)).Encrypted("people", ""), client.PutOptions{}))
+	mustCommit(t, s.c, wide.Append(client.Bytes(plaintext(30)), "").Put([]byte("edge"), client.Bytes(plaintext(client.MaxInline)), client.PutOptions{}))
 	named := put("named", "v")
 	named.Class = "main"
 	mustCommit(t, writer, named)

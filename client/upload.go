@@ -29,8 +29,8 @@ type Content struct {
 	upload string     // path on the server; empty: there is none
 	chunks *record.ID // of an upload, as the server says; the record shows whether it is so
 
-	class, subject string // see [Content.Encrypted]
-	stagedFor      string // the class that [Client.StageFor] was given
+	subject   string // see [Content.About]
+	stagedFor string // the class that [Client.StageFor] was given
 
 	source   io.ReaderAt          // of an upload
 	key      *encryption.ValueKey // with which the server says it encrypted the upload, or nil

@@ -223,18 +223,11 @@ type valued interface {
 	GetText() string
 	GetBytes() []byte
 	GetUpload() string
-	GetClass() string
 	GetDataSubject() string
 }
 
 // content is the value of a message, which goes into a vault.
 func (b *builder) content(ctx context.Context, v *graven.Vault, m valued) (graven.Content, error) {
-	filed := func(c graven.Content) graven.Content {
-		if m.GetClass() == "" && m.GetDataSubject() == "" {
-			return c
-		}
-		return c.Encrypted(m.GetClass(), m.GetDataSubject())
-	}
 	fields := m.ProtoReflect()
 	switch one := fields.WhichOneof(fields.Descriptor().Oneofs().ByName("value")); {
 	case one == nil: // a slip of the pen must not empty a key
@@ -248,24 +241,24 @@ func (b *builder) content(ctx context.Context, v *graven.Vault, m valued) (grave
 			return graven.Content{}, err
 		}
 		b.sent = append(b.sent, up)
-		return filed(up.content), nil
+		if subject := m.GetDataSubject(); subject != "" {
+			return up.content.Encrypted("", subject), nil
+		}
+		return up.content, nil
 	}
 	value := m.GetBytes()
 	if text := m.GetText(); text != "" {
 		value = []byte(text)
 	}
-	if cmp.Or(m.GetClass(), m.GetDataSubject(), b.tx.DataSubject) != "" && retains(v) {
+	if subject := cmp.Or(m.GetDataSubject(), b.tx.DataSubject); subject != "" {
 		// The commit encrypts it or refuses it. Staging it for a class without encryption would write it to the disk.
-		return graven.Bytes(value).Encrypted(m.GetClass(), m.GetDataSubject()), nil
-	}
-	if err := checkFiling(v, m.GetClass(), cmp.Or(m.GetDataSubject(), b.tx.DataSubject)); err != nil {
-		return graven.Content{}, err
+		return graven.Bytes(value).Encrypted("", subject), nil
 	}
 	c, err := v.StageBytes(ctx, value, b.tx.Class)
 	if err == nil {
 		b.staged = append(b.staged, c)
 	}
-	return filed(c), err
+	return c, err
 }
 
 // target is a key that an op writes or depends on, which the caller may do to it, and the

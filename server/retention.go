@@ -155,6 +155,11 @@ func (l *retentionService) ConfirmClock(ctx context.Context, r *connect.Request[
 	})
 }
 
+// shredKeys is the default of [Options.Shred].
+func shredKeys(ctx context.Context, v *graven.Vault, r retention.ShredRequest) (*retention.Report, error) {
+	return v.Retention().Shred(ctx, r)
+}
+
 // maxTrailerReport bounds a report in a gRPC error, in bytes. Many clients accept only 8 KiB of headers.
 const maxTrailerReport = 4 << 10
 
@@ -165,7 +170,7 @@ func (l *retentionService) Shred(ctx context.Context, r *connect.Request[ledgerp
 		return nil, err
 	}
 	request := retention.ShredRequest{DataSubject: m.DataSubject, Expired: m.Expired, Class: m.Class, Partial: m.Partial, DryRun: m.DryRun, Change: by}
-	report, err := v.Retention().Shred(ctx, request)
+	report, err := l.s.opts.Shred(ctx, v, request)
 	l.s.position(ctx, v.View().Size())
 	out := retentionwire.Report(report)
 	if err == nil {

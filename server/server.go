@@ -20,6 +20,7 @@ import (
 	"graven"
 	"graven/cosign"
 	"graven/reads"
+	"graven/record/retention"
 	"graven/server/budget"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -69,6 +70,9 @@ type Options struct {
 	// here. Its errors may have a method SQLState, for the code that PostgreSQL has for them. It
 	// counts its answers by [Guest.Keep].
 	SQL func(ctx context.Context, who *Guest, body []byte) (answer any, err error)
+	// Shred carries out an erasure. The default destroys only data keys. For vaults with encrypted tables use sql.Shred,
+	// which also deletes their rows.
+	Shred func(ctx context.Context, v *graven.Vault, r retention.ShredRequest) (*retention.Report, error)
 }
 
 // minToken is the least length of a token in bytes.
@@ -132,6 +136,9 @@ func New(store Store, o Options) (*Server, error) {
 	}
 	if o.Streams <= 0 {
 		o.Streams = 4096
+	}
+	if o.Shred == nil {
+		o.Shred = shredKeys
 	}
 	s := &Server{store: store, opts: o, token: sha256.Sum256([]byte(o.Token)), mux: http.NewServeMux(), now: time.Now, pause: bodyPause}
 	s.uploads.idle = uploadIdle

@@ -562,12 +562,10 @@ type Put struct {
 	//	*Put_Text
 	//	*Put_Bytes
 	//	*Put_Upload
-	Value isPut_Value `protobuf_oneof:"value"`
-	Type  string      `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"` // media type
-	If    *Condition  `protobuf:"bytes,6,opt,name=if,proto3" json:"if,omitempty"`
-	// A data subject or an encrypted class for this value alone; empty: that of the transaction.
-	DataSubject   string `protobuf:"bytes,8,opt,name=data_subject,json=dataSubject,proto3" json:"data_subject,omitempty"`
-	Class         string `protobuf:"bytes,9,opt,name=class,proto3" json:"class,omitempty"`
+	Value         isPut_Value `protobuf_oneof:"value"`
+	Type          string      `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"` // media type
+	If            *Condition  `protobuf:"bytes,6,opt,name=if,proto3" json:"if,omitempty"`
+	DataSubject   string      `protobuf:"bytes,8,opt,name=data_subject,json=dataSubject,proto3" json:"data_subject,omitempty"` // of this value alone; empty: that of the transaction
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -667,13 +665,6 @@ func (x *Put) GetIf() *Condition {
 func (x *Put) GetDataSubject() string {
 	if x != nil {
 		return x.DataSubject
-	}
-	return ""
-}
-
-func (x *Put) GetClass() string {
-	if x != nil {
-		return x.Class
 	}
 	return ""
 }
@@ -780,7 +771,6 @@ type Append struct {
 	Value         isAppend_Value `protobuf_oneof:"value"`
 	Type          string         `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
 	DataSubject   string         `protobuf:"bytes,5,opt,name=data_subject,json=dataSubject,proto3" json:"data_subject,omitempty"` // as of Put
-	Class         string         `protobuf:"bytes,6,opt,name=class,proto3" json:"class,omitempty"`                                // as of Put
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -859,13 +849,6 @@ func (x *Append) GetType() string {
 func (x *Append) GetDataSubject() string {
 	if x != nil {
 		return x.DataSubject
-	}
-	return ""
-}
-
-func (x *Append) GetClass() string {
-	if x != nil {
-		return x.Class
 	}
 	return ""
 }
@@ -6075,7 +6058,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x06append\x18\x03 \x01(\v2\x11.graven.v1.AppendH\x00R\x06append\x12.\n" +
 	"\arequire\x18\x04 \x01(\v2\x12.graven.v1.RequireH\x00R\arequire\x12J\n" +
 	"\x11require_unchanged\x18\x05 \x01(\v2\x1b.graven.v1.RequireUnchangedH\x00R\x10requireUnchangedB\x04\n" +
-	"\x02op\"\xf1\x01\n" +
+	"\x02op\"\xdb\x01\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05key64\x18\x02 \x01(\fR\x05key64\x12\x14\n" +
@@ -6084,21 +6067,19 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x06upload\x18\a \x01(\tH\x00R\x06upload\x12\x12\n" +
 	"\x04type\x18\x05 \x01(\tR\x04type\x12$\n" +
 	"\x02if\x18\x06 \x01(\v2\x14.graven.v1.ConditionR\x02if\x12!\n" +
-	"\fdata_subject\x18\b \x01(\tR\vdataSubject\x12\x14\n" +
-	"\x05class\x18\t \x01(\tR\x05classB\a\n" +
+	"\fdata_subject\x18\b \x01(\tR\vdataSubjectB\a\n" +
 	"\x05value\"y\n" +
 	"\x06Delete\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05key64\x18\x02 \x01(\fR\x05key64\x12$\n" +
 	"\x02if\x18\x03 \x01(\v2\x14.graven.v1.ConditionR\x02if\x12!\n" +
-	"\fallow_absent\x18\x04 \x01(\bR\vallowAbsent\"\xa6\x01\n" +
+	"\fallow_absent\x18\x04 \x01(\bR\vallowAbsent\"\x90\x01\n" +
 	"\x06Append\x12\x14\n" +
 	"\x04text\x18\x01 \x01(\tH\x00R\x04text\x12\x16\n" +
 	"\x05bytes\x18\x02 \x01(\fH\x00R\x05bytes\x12\x18\n" +
 	"\x06upload\x18\x04 \x01(\tH\x00R\x06upload\x12\x12\n" +
 	"\x04type\x18\x03 \x01(\tR\x04type\x12!\n" +
-	"\fdata_subject\x18\x05 \x01(\tR\vdataSubject\x12\x14\n" +
-	"\x05class\x18\x06 \x01(\tR\x05classB\a\n" +
+	"\fdata_subject\x18\x05 \x01(\tR\vdataSubjectB\a\n" +
 	"\x05value\"W\n" +
 	"\aRequire\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -115,9 +115,9 @@ func (r *Remote) Stage(ctx context.Context, from io.Reader, class string) (Conte
 	return remoteContent{c, r}, Answered(err)
 }
 
-// Encrypted implements [Ledger].
+// Encrypted implements [Ledger]. The values of users always have the class of their transaction.
 func (r *Remote) Encrypted(c Content, f Filing) Content {
-	return remoteContent{sent(c).Encrypted(f.Class, f.DataSubject), r}
+	return remoteContent{sent(c).About(f.DataSubject), r}
 }
 
 // Retention implements [Ledger].
