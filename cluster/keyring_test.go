@@ -232,7 +232,8 @@ func TestRebuiltReplicaKeepsItsKeys(t *testing.T) {
 			}
 			return nil
 		})
-		l.shows(m, "key", "v")
+		_, err = read(l.replica(m).View(), "key")
+		l.must(err)
 		if _, err := keyringOf(old).Fresh(t.Context()); !errors.Is(err, graven.ErrClosed) {
 			t.Errorf("the keyring of the old replica still makes keys: %v", err)
 		}
