@@ -156,7 +156,7 @@ var floors = map[string][]string{
 	"graven/sql/syntax":             {"graven/sql/sqlstate", "graven/sql/types", "graven/sql/internal/datetime"},
 	"graven/sql/engine":             {"graven/sql/sqlstate"},
 	"graven/sql/proven":             {"graven/proof", "graven/record/encryption", "graven/record", "graven/sql/types"}, // all that who verifies rows needs
-	"graven/sql/wire":               {"graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/sql/wire":               {"graven/record/retention", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// A client needs none of the engine.
 	"graven/client": {"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention"},
 	// Unless it wants to ask in SQL what is proven.

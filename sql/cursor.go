@@ -249,6 +249,8 @@ func (s *Session) fetch(ctx context.Context, st *syntax.Fetch, give func(row []a
 // advance gives the next most rows of a cursor, or below 0 all.
 func (s *Session) advance(ctx context.Context, c *portal, most int64, give func(row []any) error) (n int, err error) {
 	defer context.AfterFunc(ctx, c.cancel)() // this statement's end is that of the query
+	c.session.Notify = s.Notify
+	defer func() { c.session.tellErased(); c.session.Notify = nil }()
 	for ; int64(n) != most && !c.ended; n++ {
 		row, err, more := c.next()
 		if c.failed == nil {

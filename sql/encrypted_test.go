@@ -213,6 +213,7 @@ func TestShredDeletesRows(t *testing.T) {
 func TestErasedRowsThatStay(t *testing.T) {
 	k := newSecretKit(t).withPeople()
 	k.must(`INSERT INTO people SELECT i, 'secret-' || CASE i % 4 WHEN 0 THEN 'ada' ELSE 'bob' END, 'secret', 'Bonn' FROM generate_series(101, 140) i`)
+	k.fixture.Put("k", []byte("secret"), "customers", "secret-ada")
 	queries := []struct {
 		text, rows string
 		erased     int
@@ -234,6 +235,9 @@ func TestErasedRowsThatStay(t *testing.T) {
 	for _, q := range queries {
 		k.tells(q.rows, leftOutNotice(q.erased, "people", by), q.text)
 	}
+	k.tells("3", leftOutNotice(2, "people", by), `BEGIN; DECLARE c CURSOR FOR SELECT id FROM people; FETCH 1 FROM c`)
+	k.tells("", "", `COMMIT`)
+	k.tells(`k|\N|\N`, fmt.Sprintf("1 erased value of graven.keys was read as NULL (erased by record %d)", by), `SELECT key, value, value_bytes FROM graven.keys`)
 	k.fails(sqlstate.UniqueViolation, `INSERT INTO people VALUES (1, 'secret-eve')`)
 	k.fails(sqlstate.UniqueViolation, `INSERT INTO people VALUES (1, 'secret-eve') ON CONFLICT (id) DO UPDATE SET name = 'x'`)
 	k.wants("", `INSERT INTO people VALUES (9, 'secret-eve', '', '', 10) ON CONFLICT DO NOTHING RETURNING id`)

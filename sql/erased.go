@@ -26,40 +26,55 @@ const maxLeftOut = 1 << 20
 
 // leaveOut implements [tables.LeaveOut].
 func (s *Session) leaveOut(t *tables.Table, row *graven.Entry, by *retention.ErasedError) error {
-	if s.erased == nil {
-		s.erased = map[string]*leftOut{}
-	}
-	l := s.erased[t.Name]
-	if l == nil {
-		l = &leftOut{rows: map[uint64]struct{}{}, first: by.Seq}
-		s.erased[t.Name] = l
-	}
-	if l.first, l.last = min(l.first, by.Seq), max(l.last, by.Seq); len(l.rows) < maxLeftOut {
-		l.rows[maphash.Bytes(ids, row.Value[:])] = struct{}{} // each encrypted value has its own salt
-	}
+	s.noteErased(t.Name, row.Value[:], by) // each encrypted value has its own salt
 	return nil
 }
 
-// tellErased reports the rows that were left out since the last call.
+// keysTable stands for graven.keys among the names of tables. It shows an erased value as NULL.
+const keysTable = ""
+
+func (s *Session) noteErased(table string, row []byte, by *retention.ErasedError) {
+	if s.erased == nil {
+		s.erased = map[string]*leftOut{}
+	}
+	l := s.erased[table]
+	if l == nil {
+		l = &leftOut{rows: map[uint64]struct{}{}, first: by.Seq}
+		s.erased[table] = l
+	}
+	if l.first, l.last = min(l.first, by.Seq), max(l.last, by.Seq); len(l.rows) < maxLeftOut {
+		l.rows[maphash.Bytes(ids, row)] = struct{}{}
+	}
+}
+
+// tellErased reports the rows that were left out since the last call. The notices match [graven.ErrErased].
 func (s *Session) tellErased() {
 	if s.erased == nil {
 		return
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.erased)) {
-		l := s.erased[name]
-		rows, by := fmt.Sprintf("%d erased rows of table %q were", len(l.rows), name), fmt.Sprintf("record %d", l.first)
-		switch len(l.rows) {
-		case 1:
-			rows = fmt.Sprintf("1 erased row of table %q was", name)
-		case maxLeftOut:
-			rows = "at least " + rows
-		}
-		if l.last > l.first {
-			by = fmt.Sprintf("records from %d to %d", l.first, l.last)
-		}
-		s.tell("NOTICE", sqlstate.New(sqlstate.Success, "%s left out (erased by %s)", rows, by))
+	for _, table := range slices.Sorted(maps.Keys(s.erased)) {
+		n := sqlstate.New(sqlstate.Success, "%s", s.erased[table].describe(table))
+		n.Cause = graven.ErrErased
+		s.tell("NOTICE", n)
 	}
 	s.erased = nil
+}
+
+func (l *leftOut) describe(table string) string {
+	count, plural, were, by := fmt.Sprint(len(l.rows)), "s", "were", fmt.Sprintf("record %d", l.first)
+	switch len(l.rows) {
+	case 1:
+		plural, were = "", "was"
+	case maxLeftOut:
+		count = "at least " + count
+	}
+	if l.last > l.first {
+		by = fmt.Sprintf("records from %d to %d", l.first, l.last)
+	}
+	if table == keysTable {
+		return fmt.Sprintf("%s erased value%s of graven.keys %s read as NULL (erased by %s)", count, plural, were, by)
+	}
+	return fmt.Sprintf("%s erased row%s of table %q %s left out (erased by %s)", count, plural, table, were, by)
 }
 
 // nextReadable is Next for an encrypted table. It reads each row, since nothing else tells whether it was erased.

@@ -206,6 +206,12 @@ func (c *ledgerCursor) Next() (there bool, err error) {
 // Column implements [engine.Cursor].
 func (c *ledgerCursor) Column(i int) (driver.Value, error) {
 	v, err := c.row[i]()
+	if by := tables.Erasure(err); by != nil {
+		id, err := c.row[c.source.table.id]()
+		key, _ := id.([]byte)
+		c.source.session.noteErased(keysTable, key, by)
+		return nil, err
+	}
 	return toEngine(c.source.table.columns[i].Type, v), err
 }
 

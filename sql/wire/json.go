@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"graven/record/retention"
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -55,6 +56,8 @@ type Answer struct {
 	Rows    [][]json.RawMessage `json:"rows"`
 	// Tag says what was done, such as "UPDATE 2".
 	Tag string `json:"tag"`
+	// Erased has the notices about erased rows that the statements have left out.
+	Erased []string `json:"erased,omitempty"`
 }
 
 // Field is a column of an answer.
@@ -249,6 +252,11 @@ func (a *answerer) run(ctx context.Context, st step, alone bool, out *Answer) er
 		a.again = true
 		if err := a.session.Begin(); err != nil {
 			return err
+		}
+	}
+	a.session.Notify = func(_ string, what *sqlstate.Error) {
+		if errors.Is(what, retention.ErrErased) {
+			out.Erased = append(out.Erased, what.Message)
 		}
 	}
 	out.Tag, err = p.Run(ctx, values, func(row []any) error {
