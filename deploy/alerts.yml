@@ -53,6 +53,22 @@ groups:
           summary: "{{ $value | humanizePercentage }} of requests are failing"
           description: The method and code labels of graven_requests_total show which requests fail, and with which error.
 
+      - alert: GravenKeyringNotBackedUp
+        expr: graven_vault_keyring_unbacked_files > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The keyring of vault {{ $labels.vault }} has {{ $value }} files without a backup
+          description: Backups of the ledger do not have the data keys, and losing the keys loses the encrypted values. Run `graven keyring backup DIR` on the server.
+
+      - alert: GravenClock
+        expr: graven_vault_clock_warning == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The clock of vault {{ $labels.vault }} is wrong or unconfirmed
+          description: Retention periods may not end, and writes may be refused. `graven status` says what is wrong. Correct the clock, or if it is right, run `graven retention confirm-clock`.
+
       # Groups and replicas are of clusters; one machine alone has none of these metrics.
       - alert: GravenNoLeader
         expr: graven_group_led == 0

@@ -14,6 +14,8 @@ tests:
       - { series: 'graven_requests_total{instance="a", method="Get", code="ok"}', values: "0+90x30" }
       - { series: 'graven_requests_total{instance="a", method="Get", code="not_found"}', values: "0+90x30" }
       - { series: 'graven_requests_total{instance="a", method="PUT values", code="Insufficient Storage"}', values: "0x10 0+20x20" }
+      - { series: 'graven_vault_keyring_unbacked_files{vault="main"}', values: "0x10 1x20" }
+      - { series: 'graven_vault_clock_warning{vault="main"}', values: "0x10 1x20" }
       - { series: 'graven_group_led{group="1", instance="a"}', values: "1x10 0x20" }
       - { series: 'graven_group_behind{group="1", node="b"}', values: "0x10 -1x20" }
       - { series: 'graven_replica_here{vault="main", instance="a"}', values: "1x10 0x20" }
@@ -27,6 +29,8 @@ tests:
           - { labels: '{alertname="GravenNotWritable"}', value: 1 }
           - { labels: '{alertname="GravenPublishesLate"}', value: 1 }
           - { labels: '{alertname="GravenErrors"}', value: 1 }
+          - { labels: '{alertname="GravenKeyringNotBackedUp"}', value: 1 }
+          - { labels: '{alertname="GravenClock"}', value: 1 }
           - { labels: '{alertname="GravenNoLeader"}', value: 1 }
           - { labels: '{alertname="GravenNodeBehind"}', value: 1 }
           - { labels: '{alertname="GravenReplicaMissing"}', value: 1 }

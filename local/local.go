@@ -103,6 +103,7 @@ func hostThrough(dir string, names Names) (graven.Host, error) {
 	if err != nil {
 		name = "this host"
 	}
+	uptime() // reads the boot id now, because a tenant's worker cannot once it is confined
 	return graven.Host{
 		Disk: disk, Now: time.Now, After: time.After, Rand: rand.Reader, Uptime: uptime,
 		Owner: fmt.Sprintf("process %d on %s", os.Getpid(), name), Close: disk.Close,

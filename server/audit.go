@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -280,6 +281,14 @@ func shown(ask, answer any, items *reads.Items) (e reads.Event, shows bool, err 
 		if a, ok := answer.(*ledgerpb.ListHoldsResponse); ok && a != nil {
 			for _, x := range a.Holds {
 				items.Entry([]byte(retain.HoldKey(x.Matter, retentionwire.FromScope(x.Scope))), x.Seq, false, 0)
+			}
+		}
+	case *ledgerpb.ShredRequest:
+		nameless := proto.CloneOf(q) // the read ledger cannot forget a name
+		nameless.DataSubject, m = "", nameless
+		if a, ok := answer.(*ledgerpb.ShredReport); ok && a != nil {
+			for _, x := range slices.Concat(a.Shredded, a.Blocked, a.Waiting, a.Earlier) {
+				lines(items, x.Keys)
 			}
 		}
 	case *ledgerpb.GetRetentionRequest, *ledgerpb.GetStatusRequest, *ledgerpb.ListSnapshotsRequest, *ledgerpb.ListVaultsRequest:

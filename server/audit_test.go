@@ -77,6 +77,9 @@ func TestEveryReadIsRecorded(t *testing.T) {
 	for _, route := range []string{"GET /log/{vault}/{path...}", "GET /witnesses/{vault}", ledgerAPI + "ListVaults", ledgerAPI + "ProveConsistency", ledgerAPI + "GetStatus", ledgerAPI + "ListSnapshots"} {
 		silent[route] = true
 	}
+	for _, method := range []string{"GetRetention", "SetClass", "ExtendRetention", "RecordEvent", "PlaceHold", "ReleaseHold", "Shred", "ConfirmClock"} {
+		silent[retentionAPI+method] = true
+	}
 	routes := slices.Sorted(maps.Keys(entries))
 	follow := slices.Index(routes, ledgerAPI+"Follow") // which may have more to say while others are tried
 	for _, route := range append(slices.Delete(routes, follow, follow+1), ledgerAPI+"Follow") {

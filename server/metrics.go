@@ -152,6 +152,9 @@ func (m *vaultMetrics) Describe(to chan<- *prometheus.Desc) {
 	for _, g := range vaultGauges {
 		to <- g.desc
 	}
+	to <- keyringFiles
+	to <- unbackedKeys
+	to <- clockWarning
 }
 
 // Collect implements [prometheus.Collector]. Of a vault that cannot be opened it says only
@@ -173,5 +176,6 @@ func (m *vaultMetrics) Collect(to chan<- prometheus.Metric) {
 		for _, g := range vaultGauges {
 			to <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, g.value(st), name)
 		}
+		collectRetention(to, v)
 	}
 }

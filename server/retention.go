@@ -169,6 +169,13 @@ func (l *retentionService) Shred(ctx context.Context, r *connect.Request[ledgerp
 	if err != nil {
 		return nil, err
 	}
+	if m.DryRun { // it is a read: it names keys, and leaves no record in the vault
+		_, done, err := l.longRead(ctx, m.Vault, nil)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+	}
 	request := retention.ShredRequest{DataSubject: m.DataSubject, Expired: m.Expired, Class: m.Class, Partial: m.Partial, DryRun: m.DryRun, Change: by}
 	report, err := l.s.opts.Shred(ctx, v, request)
 	l.s.position(ctx, v.View().Size())

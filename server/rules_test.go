@@ -106,7 +106,7 @@ func harmless(s sample, header string) bool {
 		return !read
 	}
 	procedure := s.path[strings.LastIndexByte(s.path, '/')+1:]
-	reads := []string{"Get", "List", "Diff", "Find", "Follow", "Prove", "Watch"}
+	reads := []string{"Get", "List", "Diff", "Find", "Follow", "Prove", "Show", "Watch"}
 	return header == "Idempotency-Key" &&
 		(read || strings.HasPrefix(s.path, "/gr") && slices.ContainsFunc(reads, func(verb string) bool { return strings.HasPrefix(procedure, verb) }))
 }

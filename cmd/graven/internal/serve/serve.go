@@ -30,6 +30,7 @@ import (
 	"graven/cosign"
 	"graven/local"
 	"graven/server"
+	"graven/sql"
 )
 
 // serveOptions are the flags of serve.
@@ -321,7 +322,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 // newHandler answers requests from a store, also in SQL.
 func newHandler(ctx context.Context, store server.Store, options server.Options, o *serveOptions) (*server.Server, *databases, error) {
 	tables := &databases{open: map[string]*database{}, rate: o.rate, timeout: o.sqlTimeout, readCommitted: o.readCommitted}
-	options.SQL, options.TrustedProxies = tables.answer, o.proxies
+	options.SQL, options.Shred, options.TrustedProxies = tables.answer, sql.Shred, o.proxies
 	handler, err := server.New(store, options)
 	if err != nil {
 		return nil, nil, err
