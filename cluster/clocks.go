@@ -131,7 +131,7 @@ func (r *replica) CompareClock(w *clockwatch.Watch, now clockwatch.Reading, deci
 		return r.yieldTo(p, now.Now)
 	}
 	if decisive && len(c.old) > 0 {
-		return fmt.Errorf("%w: nodes %v run a release without retention, and would stop following the vault; upgrade them first", graven.ErrDenied, c.old)
+		return r.shard.node.needsUpgrade(c.old...)
 	}
 	if decisive && !c.backs(c.own) {
 		return fmt.Errorf("%w: %w: the leader's clock shows %s, and no majority of the nodes agrees with it within %v; correct the clocks, or start the nodes that are down",

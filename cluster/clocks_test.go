@@ -1,16 +1,13 @@
 package cluster
 
 import (
-	"context"
 	"errors"
-	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"graven"
-	"graven/cluster/groups"
 	"graven/record/retention"
 )
 
@@ -111,34 +108,6 @@ func TestAllClocksLeap(t *testing.T) {
 		if report := l.shred(follower, ""); len(report.Shredded) != 1 {
 			t.Errorf("the next leader does not know of the confirmation: %+v", report)
 		}
-		l.stop()
-	})
-}
-
-// oldRelease is a network on which node 3 knows none of the requests for retention.
-type oldRelease struct{ Network }
-
-func (o oldRelease) Client(to groups.NodeID) *http.Client {
-	next := o.Network.Client(to).Transport
-	return &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
-		if to == 3 && (strings.Contains(r.URL.Path, "/keyring") || strings.HasSuffix(r.URL.Path, "/clock")) {
-			r = r.Clone(r.Context())
-			r.URL.Path = "/unknown"
-		}
-		return next.RoundTrip(r)
-	})}
-}
-
-func TestOldNodePreventsRetention(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 74, func(o *Options, _ *graven.Options) { o.Shards, o.Network = 1, oldRelease{o.Network} }, "", "", "")
-		l.give(1, 1)
-		l.with(l.machines[1], "setting a class", func(ctx context.Context, v *graven.Vault) error {
-			if err := setClass(ctx, v, "people", "1y"); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), "upgrade") || retains(v) {
-				t.Errorf("the error is %v", err)
-			}
-			return nil
-		})
 		l.stop()
 	})
 }

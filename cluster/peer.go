@@ -31,6 +31,7 @@ import (
 //	POST /groups/{group}/held                   holding: answers when the peer has as much of a group
 //	POST /groups/{group}/leader                 hand the group over to who asks
 //	POST /vaults/{vault}/commit                 a transaction, to the leader; its record
+//	POST /vaults/{vault}/commit-facts           the same, for one that changes retention
 //	POST /shards/{shard}/vaults                 graven.CreateOptions: found a vault, as the leader
 //	POST /shards/{shard}/taken                  takenText: take a vault in, as the leader
 //	POST /directory                             directoryCommand, to the directory's leader

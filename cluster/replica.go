@@ -367,7 +367,7 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 		limited, cancel := r.shard.during(ctx, peer)
 		defer cancel()
 		e := elder{peer: peer, vault: r.id}
-		body, _, err := n.request(limited, peer, http.MethodPost, e.path("commit"), nil, bytes.NewReader(tx))
+		body, _, err := n.request(limited, peer, http.MethodPost, e.path(commitRoute(tx)), nil, bytes.NewReader(tx))
 		var said *peerError
 		var conflict *graven.ConflictError
 		switch {
@@ -376,6 +376,8 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 			err = json.NewDecoder(io.LimitReader(body, 4096)).Decode(&seq)
 		case errors.As(err, &said), errors.As(err, &conflict):
 			return err
+		case errors.Is(err, errOldRelease):
+			return n.needsUpgrade(peer)
 		case errors.Is(err, mesh.ErrUnsent):
 			return fmt.Errorf("%w: %w", graven.ErrBusy, err)
 		}

@@ -66,6 +66,7 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 		n.loop.awaited.Store(true)
 		return serveCommit(v, w, r)
 	})
+	vault("POST /vaults/{vault}/commit-facts", serveCommit)
 	vault("GET /vaults/{vault}/founding", serveFounding)
 	vault("GET /vaults/{vault}/head", serveHead)
 	vault("GET /vaults/{vault}/size", serveSize)

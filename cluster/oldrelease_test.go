@@ -1,0 +1,44 @@
+package cluster
+
+import (
+	"errors"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"graven"
+	"graven/cluster/groups"
+)
+
+// oldRelease is a network on which node 3 knows none of the requests for retention.
+type oldRelease struct{ Network }
+
+var newRoutes = regexp.MustCompile(`/(keyring|clock|shredded|commit-facts)`)
+
+func (o oldRelease) Client(to groups.NodeID) *http.Client {
+	next := o.Network.Client(to).Transport
+	return &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
+		if to == 3 && newRoutes.MatchString(r.URL.Path) {
+			r = r.Clone(r.Context())
+			r.URL.Path = "/unknown"
+		}
+		return next.RoundTrip(r)
+	})}
+}
+
+func TestOldNodePreventsRetention(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 74, func(o *Options, _ *graven.Options) { o.Shards, o.Network = 1, oldRelease{o.Network} }, "", "", "")
+		for _, leader := range []groups.NodeID{1, 3} {
+			l.give(1, leader)
+			l.put(l.node(1), "main", "key", "v")
+			v := l.replica(l.machines[1])
+			if err := setClass(t.Context(), v, "people", "1y"); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), `["node3"] run a release`) || retains(v) {
+				t.Errorf("with leader %d the error is %v", leader, err)
+			}
+		}
+		l.stop()
+	})
+}
