@@ -160,7 +160,7 @@ var floors = map[string][]string{
 	// A client needs none of the engine.
 	"graven/client": {"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention"},
 	// Unless it wants to ask in SQL what is proven.
-	"graven/client/sqlview":   {"graven", "graven/client", "graven/proof", "graven/record", "graven/sql", "graven/sql/proven"},
+	"graven/client/sqlview":   {"graven", "graven/internal/retain", "graven/record/encryption", "graven/record/retention", "graven/client", "graven/proof", "graven/record", "graven/sql", "graven/sql/proven"},
 	"graven/client/sqldriver": {"graven", "graven/client", "graven/client/sqlview", "graven/record", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// Many stores, each with processes of its own.
 	"graven/tenants": {"graven", "graven/internal/confine", "graven/internal/keeper", "graven/record", "graven/internal/proxy"},

@@ -11,6 +11,9 @@
 // comes with its proof (package client). So whatever SELECT can say is answered from proven data: joins, aggregates,
 // the past. An answer that does not fit is [client.ErrLie], and no row of it is given.
 //
+// Encrypted tables are read and written like others. A query leaves out an erased row only with the proof of its shred.
+// It cannot say so, because database/sql has no notices.
+//
 // # Changes
 //
 // What changes the ledger goes to the server's SQL as it is written. When the server says that it has committed, the

@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
@@ -49,6 +50,7 @@ type liar struct {
 	real   ledgerpbconnect.LedgerServiceClient
 	change atomic.Pointer[func(q *ledgerpb.ProveRequest, a *ledgerpb.ProveResponse)]
 	asked  atomic.Int64
+	values atomic.Pointer[http.HandlerFunc] // answers downloads in place of the server
 }
 
 func (l *liar) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveRequest]) (*connect.Response[ledgerpb.ProveResponse], error) {
@@ -94,7 +96,16 @@ func newScene(t testing.TB) *scene {
 	}
 	s := &scene{t: t, vault: v, vkey: v.VKeys()[0], liar: &liar{real: api}}
 	_, between := ledgerpbconnect.NewLedgerServiceHandler(s.liar)
-	front := httptest.NewServer(between)
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch values := s.liar.values.Load(); {
+		case !strings.HasPrefix(r.URL.Path, "/records/"):
+			between.ServeHTTP(w, r)
+		case values != nil:
+			(*values)(w, r)
+		default:
+			h.ServeHTTP(w, r)
+		}
+	}))
 	t.Cleanup(front.Close)
 	s.url = front.URL
 

@@ -18,6 +18,8 @@ import (
 	"graven/client"
 	"graven/proof"
 	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
 	"graven/sql"
 	"graven/sql/proven"
 )
@@ -43,6 +45,12 @@ type near struct {
 
 	values map[record.ID][]byte
 	size   int // of the values
+
+	decrypted []record.ID            // the values that are plaintext of encrypted ones
+	known     uint64                 // the size of the log before they were fetched
+	erased    *retention.ErasedError // the shred that was proven last
+	opsOf     uint64                 // the record that ops are of
+	ops       []record.Op
 }
 
 // AtOnce is how many requests a session may have on their way.
@@ -57,6 +65,7 @@ const (
 // View implements [sql.Ledger].
 func (l *Ledger) View() sql.View {
 	head, _ := l.Client.Checkpoint()
+	l.near.forgetPlaintext(head.Size)
 	pos := max(head.Size, 1) - 1
 	if l.Pinned > 0 {
 		pos = l.Pinned
@@ -136,9 +145,18 @@ func (n *near) of(pos uint64) {
 	}
 }
 
-func (n *near) keep(id record.ID, value []byte) {
+// keep remembers the value of a proven version, if it came with the proof.
+func (n *near) keep(v *proof.Version, values map[record.ID][]byte) {
+	id := v.Value
+	value, there := values[id]
+	if !there {
+		return
+	}
 	if n.size+len(value) > maxNear || n.values == nil {
-		n.values, n.size = map[record.ID][]byte{}, 0
+		n.values, n.size, n.decrypted = map[record.ID][]byte{}, 0, nil
+	}
+	if v.Enc != "" {
+		n.decrypted = append(n.decrypted, id)
 	}
 	n.values[id] = value
 	n.size += len(value)
@@ -174,9 +192,7 @@ func (w view) take(key []byte, p *client.Proof, err error) (graven.Entry, error)
 	if !v.Live {
 		return graven.Entry{Key: key}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
 	}
-	for id, value := range p.Values {
-		w.near.keep(id, value)
-	}
+	w.near.keep(&v, p.Values)
 	return entryOf(key, &v), nil
 }
 
@@ -223,10 +239,10 @@ func (w view) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 				yield(graven.Entry{}, said(err))
 				return
 			}
-			if it.Content != nil {
-				w.near.keep(it.Value, it.Content)
-			}
 			v := client.VersionOf(it.Present)
+			if it.Content != nil {
+				w.near.keep(&v, map[record.ID][]byte{it.Value: it.Content})
+			}
 			v.Live = !it.Deleted
 			if !yield(entryOf(it.Key, &v), nil) {
 				return
@@ -242,14 +258,12 @@ func (w view) History(key []byte) iter.Seq2[graven.Entry, error] {
 			yield(graven.Entry{}, said(err))
 			return
 		}
-		for id, value := range p.Values {
-			w.near.keep(id, value)
-		}
 		versions := p.Claim().(proof.History).Versions // its subject says so
 		if len(versions) == 0 {
 			yield(graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound))
 		}
 		for i := range versions {
+			w.near.keep(&versions[i], p.Values)
 			if !yield(entryOf(key, &versions[i]), nil) {
 				return
 			}
@@ -279,30 +293,53 @@ func (w view) bytes(e graven.Entry) ([]byte, error) {
 		if value, there := p.Values[e.Value]; there {
 			return value, nil
 		}
-		return nil, fmt.Errorf("%w: the server did not send the value of key %q", client.ErrLie, e.Key)
+		switch enc := p.Version().Enc; {
+		case enc != "":
+			if err := w.shredded(enc); err != nil {
+				return nil, err
+			}
+		case w.space == record.SpaceSQL:
+			return nil, fmt.Errorf("%w: the server did not send the value of key %q", client.ErrLie, e.Key)
+		}
 	}
-	// A long one comes by itself, and is asked for by the op that wrote it.
-	r, err := w.Client.Record(w.Context, e.Seq)
+	b, _, err := w.download(e)
+	return b, err
+}
+
+// download asks for a value by the op that wrote it. That works for a long one too, and tells why one was left out.
+func (w view) download(e graven.Entry) ([]byte, *encryption.ValueKey, error) {
+	ops, err := w.opsOf(e.Seq)
 	if err != nil {
-		return nil, said(err)
-	}
-	tx, ok := r.Record.Body.(*record.Tx)
-	if !ok {
-		return nil, fmt.Errorf("%w: record %d is not a transaction", graven.ErrDamaged, e.Seq)
-	}
-	ops, err := w.Client.Ops(w.Context, e.Seq, tx)
-	if err != nil {
-		return nil, said(err)
+		return nil, nil, err
 	}
 	for i := range ops {
 		if op := &ops[i]; op.HasValue() && op.Space == w.space && string(op.Key) == string(e.Key) {
 			from := w.Client.ValueOf(w.Context, e.Seq, i, op)
 			defer from.Close()
 			b, err := io.ReadAll(from)
-			return b, said(err)
+			return b, client.KeyOf(from), w.unlessUnproven(err, op.Enc)
 		}
 	}
-	return nil, fmt.Errorf("%w: record %d does not write key %q", graven.ErrDamaged, e.Seq, e.Key)
+	return nil, nil, fmt.Errorf("%w: record %d does not write key %q", graven.ErrDamaged, e.Seq, e.Key)
+}
+
+func (w view) opsOf(seq uint64) ([]record.Op, error) {
+	if w.near.opsOf == seq {
+		return w.near.ops, nil
+	}
+	r, err := w.Client.Record(w.Context, seq)
+	if err != nil {
+		return nil, said(err)
+	}
+	tx, ok := r.Record.Body.(*record.Tx)
+	if !ok {
+		return nil, fmt.Errorf("%w: record %d is not a transaction", graven.ErrDamaged, seq)
+	}
+	ops, err := w.Client.Ops(w.Context, seq, tx)
+	if err == nil {
+		w.near.opsOf, w.near.ops = seq, ops
+	}
+	return ops, said(err)
 }
 
 func (w view) Record(seq uint64) ([]byte, error) {
