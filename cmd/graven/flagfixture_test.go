@@ -55,6 +55,16 @@ func newFlagFixture(t *testing.T) flagFixture {
 	save("checkpoint", do("checkpoint"))
 	copyPrivately(filepath.Join(dir, "keys"), filepath.Join(s.dir, "vaults/main/meta/keys/priv"))
 
+	// The folder "kept" is the store with retention.
+	copyPrivately(filepath.Join(dir, "kept"), s.dir)
+	kept := scratchStore{t, filepath.Join(dir, "kept")}
+	for _, line := range []string{
+		"retention set people --encrypt", "retention set accounts --keep 1d --from-event", "hold place case --prefix tree/ --reason r",
+		"put p $D/value --class people --data-subject ann", "keyring backup $D/keyring",
+	} {
+		kept.ok("", strings.Fields(strings.ReplaceAll(line, "$D", dir))...)
+	}
+
 	// The folder "served" becomes a store with recorded reads.
 	copyPrivately(filepath.Join(dir, "unrecorded"), s.dir)
 	do("policy set --reads strict")
@@ -101,6 +111,10 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 	if name == "reads" {
 		cli.Must(os.RemoveAll(filepath.Join(dir, "store")))
 		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "served"))
+	}
+	if slices.Contains([]string{"retention", "hold", "shred", "keyring"}, strings.Fields(name)[0]) {
+		cli.Must(os.RemoveAll(filepath.Join(dir, "store")))
+		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "kept"))
 	}
 	t.Setenv("GRAVEN_STORE", filepath.Join(dir, "store"))
 	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
