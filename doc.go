@@ -50,6 +50,11 @@
 // [Vault.SetPolicy] names the actors who may write, the keys that they must sign with, and keys that can be written
 // only once. [Vault.Rotate] replaces the vault's signing keys. Each such change is a record of the log.
 //
+// # Keep and erase values
+//
+// [Vault.Retention] gives classes of values a retention period and encryption, places legal holds, and erases the values
+// of one person without breaking a proof. Data keys are outside the ledger, so back up the [Keyring] too.
+//
 // # Keep a store healthy
 //
 // [Store.Check] verifies all files, and an open vault also does that slowly in the background. [Store.Backup] and

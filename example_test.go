@@ -12,6 +12,7 @@ import (
 	"graven/local"
 	"graven/proof"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // Create a store, commit a value, and verify a proof of it with nothing but the vault's public key.
@@ -167,6 +168,31 @@ func ExampleStore_Check() {
 	check(err)
 	fmt.Println("records:", report.Records, "damaged:", report.Damaged())
 	// Output: records: 4 damaged: false
+}
+
+func ExampleRetention_Shred() {
+	ctx := context.Background()
+	_, vault, cleanUp := newStore()
+	defer cleanUp()
+	by := retention.Change{Actor: "privacy office", Reason: "request 114"}
+	_, err := vault.Retention().SetClass(ctx, retention.Class{Name: "customers", Mode: retention.Governance, Encrypt: true}, by)
+	check(err)
+
+	tx := &graven.Tx{Class: "customers", DataSubject: "c-81"}
+	tx.Put([]byte("customers/81"), graven.Bytes([]byte("Ada Lovelace")), graven.PutOptions{})
+	_, err = vault.Commit(ctx, tx)
+	check(err)
+	entry, err := vault.View().Get([]byte("customers/81"))
+	check(err)
+	fmt.Println(text(vault.View(), entry))
+
+	_, err = vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "c-81", Change: by})
+	check(err)
+	_, err = vault.View().Value(entry)
+	fmt.Println("erased:", errors.Is(err, graven.ErrErased))
+	// Output:
+	// Ada Lovelace
+	// erased: true
 }
 
 // newStore creates a store in a temporary directory, as the package example does.

@@ -236,7 +236,9 @@ func TestDocsSync(t *testing.T) { docsTest(t, "docs/sync.md") }
 
 func TestDocsWitness(t *testing.T) { docsTest(t, "docs/witness.md") }
 
-func TestDocsReads(t *testing.T) { docsTest(t, "docs/reads.md") }
+func TestDocsReads(t *testing.T) { docsTest(t, "docs/reads.md", "127.0.0.1:7410", freeAddress(t)) }
+
+func TestDocsRetention(t *testing.T) { docsTest(t, "docs/retention.md") }
 
 // docsTest runs the blocks of a page, with some texts replaced by others: old, new, and so on.
 func docsTest(t *testing.T, page string, replaced ...string) {
