@@ -201,6 +201,10 @@ func (w *View) Record(seq uint64) ([]byte, error) { return w.engine().Record(seq
 // Ops returns the ops of the transaction in a record, also if they are stored outside its line.
 func (w *View) Ops(seq uint64) ([]record.Op, error) { return w.engine().Ops(seq) }
 
+// PolicyText returns the policy document that a genesis or policy record names by its hash; see [record.ParsePolicy].
+// For any other record the error is [ErrNotFound].
+func (w *View) PolicyText(seq uint64) ([]byte, error) { return w.engine().PolicyText(seq) }
+
 // OfKind yields the numbers of the records of one kind under the view's checkpoint, from the newest to the oldest.
 // Transactions and commits are not indexed, so those kinds are [ErrInvalid].
 func (w *View) OfKind(kind string) iter.Seq2[uint64, error] { return w.engine().OfKind(kind) }

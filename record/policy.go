@@ -292,3 +292,15 @@ func (p *scanner) documentStart(kind string, newest uint64) (v uint64, err error
 	}
 	return v, p.err
 }
+
+// PolicyID returns the id of the policy document that a record puts into force. ok is false unless the record is a
+// genesis or a policy.
+func (r *Record) PolicyID() (id ID, ok bool) {
+	switch body := r.Body.(type) {
+	case *Genesis:
+		return body.Policy, true
+	case *Document:
+		return body.Doc, body.Kind == KindPolicy
+	}
+	return id, false
+}

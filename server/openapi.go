@@ -73,6 +73,7 @@ var routes = []route{
 	{pattern: "DELETE /values/{vault}", does: "The same as DELETE /values/{vault}/{key}, with the key in the query.", takes: []string{keyInQuery, requestID}, status: "200", gives: inJSON("CommitResponse")},
 	{pattern: "GET /records/{vault}/{seq}", does: "Returns the op lines of a transaction, one JSON object per line, even if the record holds only their hash.", status: "200", gives: anyBytes},
 	{pattern: "GET /records/{vault}/{seq}/{op}", does: "Returns the value of one op of a record. Ops are numbered from 0. HEAD and Range are also supported.", takes: []string{valueForm}, status: "200", gives: anyBytes},
+	{pattern: "GET /records/{vault}/{seq}/policy", does: "Returns the policy document that a genesis or policy record names by its hash. Requires the role audit.", status: "200", gives: anyBytes},
 	{
 		pattern: "GET /reads/{vault}", does: "Returns the caller's own events from the vault's read ledger, newest first: one JSON object per line, with seq, time and event. A line with gap marks a period in which responses may have been sent without being recorded.",
 		takes: []string{"query before: return only events older than this record of the read ledger; a response has at most 1,000 events"}, status: "200", gives: anyBytes,

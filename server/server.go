@@ -218,6 +218,7 @@ func (s *Server) routes() map[string]http.HandlerFunc {
 		"DELETE /values/{vault}":            s.deleteValue,
 		"GET /records/{vault}/{seq}":        s.getOps,
 		"GET /records/{vault}/{seq}/{op}":   s.getOp,
+		"GET /records/{vault}/{seq}/policy": s.getPolicy,
 		"GET /reads/{vault}":                s.getReads,
 		"POST /uploads/{vault}":             s.createUpload,
 		"HEAD /uploads/{vault}/{id}":        s.headUpload,
