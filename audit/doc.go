@@ -9,7 +9,7 @@
 //	depth        Replay: each new record is hashed, and each group applied to a state of our own
 //	             Transitions: the server proves each new group; no state is kept
 //	             Probe: neither
-//	tables       unless it is a probe: no transaction has breached an append-only table
+//	watches      unless it is a probe: no transaction has breached an append-only table or a retention rule
 //	samples      some records from all over the log, and a value of each
 //	sweep        the values of all new records, or of all records, if that is asked for
 //	quorum       enough witnesses have cosigned this history, if a policy wants that

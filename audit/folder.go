@@ -18,7 +18,8 @@ import (
 //	    audit.json             see kept
 //	    checkpoint             the newest that was accepted; package client keeps more beside it
 //	    state/NNNNNNNN.pages   the replayed state; its position says how far the replay has come
-//	    tables.json            see savedTables
+//	    tables.json            see savedWatches
+//	    facts/NNNNNNNN.pages   see factStore; only of a vault with retention
 //	    finding/               see Finding
 const (
 	lockFile       = "lock"
@@ -28,6 +29,7 @@ const (
 	handoverFile   = "checkpoint.handover"
 	stateFolder    = "state"
 	tablesFile     = "tables.json"
+	factsFolder    = "facts"
 	findingFolder  = "finding"
 )
 
@@ -36,6 +38,7 @@ var rules = fsx.Rules{
 	{Pattern: logsFolder + "/*/" + tablesFile, Verbs: fsx.Replace},
 	{Pattern: logsFolder + "/*/" + checkpointFile, Verbs: fsx.Replace},
 	{Pattern: logsFolder + "/*/" + stateFolder + "/*", Verbs: fsx.Publish | fsx.Discard},
+	{Pattern: logsFolder + "/*/" + factsFolder + "/*", Verbs: fsx.Publish | fsx.Discard},
 	{Pattern: logsFolder + "/*/" + findingFolder, Verbs: fsx.Publish},
 }
 

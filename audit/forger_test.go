@@ -47,9 +47,11 @@ type cheat struct {
 
 const forgedValue = "all keys have this value"
 
+var forgedPolicy = must((&record.Policy{Features: []string{"tx/1"}, Classes: []string{"main"}}).Append(nil))
+
 func newForger(name string) *forger {
 	g := record.DefaultGenesis()
-	g.Name, g.Origin = name, "forger.example/"+name
+	g.Name, g.Origin, g.Policy = name, "forger.example/"+name, record.IDOf(forgedPolicy)
 	f := &forger{
 		signer: must(proof.NewSigner(must(proof.GenerateKey(g.Origin, proof.TypeEd25519, rand.Reader)).SKey)),
 		nodes:  map[merkle.NodeID]merkle.Hash{}, versions: map[string][]uint64{}, wide: map[uint64][][]byte{},

@@ -73,7 +73,7 @@ func (p *replayer) run(ctx context.Context) error {
 func (p *replayer) resume(ctx context.Context) (err error) {
 	set, ok := p.store.Before(p.Size)
 	p.Checked, p.stored = set.Position, set.Position
-	if err := p.catchUpTables(ctx, p.Checked); err != nil || !ok || p.Checked == p.Size {
+	if err := p.catchUp(ctx, p.Checked); err != nil || !ok || p.Checked == p.Size {
 		return err
 	}
 	if p.state, err = p.store.Map(set); err != nil {
@@ -117,7 +117,7 @@ func (p *replayer) step(ctx context.Context) (err error) {
 	case err != nil:
 		return fmt.Errorf("%w: %v", errState, err)
 	}
-	if err := p.watchTables(ctx, p.Checked, t.Group); err != nil {
+	if err := p.watchGroup(ctx, p.Checked, t.Group); err != nil {
 		return err
 	}
 	for _, g := range t.Group {

@@ -36,7 +36,7 @@ type round struct {
 	tree      *tree        // under note
 	published []byte       // the checkpoint that everybody gets, with its cosignatures; nil: not asked for
 
-	tables tableWatch
+	watches
 }
 
 func (a *Auditor) round(ctx context.Context, t *target) Report {
@@ -45,7 +45,7 @@ func (a *Auditor) round(ctx context.Context, t *target) Report {
 		return r.Report
 	}
 	err := r.check(ctx)
-	if err = errors.Join(err, r.keep(), r.saveTables()); err == nil {
+	if err = errors.Join(err, r.keep(), r.closeWatches()); err == nil {
 		return r.Report
 	}
 	if f := r.judge(err); f != nil {
@@ -85,7 +85,7 @@ func (r *round) check(ctx context.Context) (err error) {
 	}
 	r.Origin, r.Size = r.tree.head.Origin, r.tree.head.Size
 	if r.o.Depth != Probe {
-		if err := r.readTables(); err != nil {
+		if err := r.readWatches(); err != nil {
 			return err
 		}
 	}
@@ -198,7 +198,7 @@ func (r *round) transitions(ctx context.Context) error {
 	if f, err := record.ParseFrame([]byte(r.kept.Commit)); err == nil { // else from the beginning
 		last, r.Checked = []byte(r.kept.Commit), f.Seq+1
 	}
-	if err := r.catchUpTables(ctx, r.Checked); err != nil {
+	if err := r.catchUp(ctx, r.Checked); err != nil {
 		return err
 	}
 	for r.Checked < r.Size {
@@ -218,7 +218,7 @@ func (r *round) transitions(ctx context.Context) error {
 		}
 		group, err := proof.TransitionGroup(p.File)
 		if err == nil {
-			err = r.watchTables(ctx, r.Checked, group)
+			err = r.watchGroup(ctx, r.Checked, group)
 		}
 		if err != nil {
 			return err

@@ -5,6 +5,7 @@ package forgetest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -21,7 +22,7 @@ import (
 	"graven/state"
 )
 
-// Write is a put of a key in the SQL key space, or a delete if Value is nil.
+// Write is a put of a key, or a delete if Value is nil. The key is in the SQL key space unless a [Forgery] names another.
 type Write struct {
 	Key   string
 	Value *string
@@ -128,19 +129,34 @@ func (h *history) apply(t testing.TB, seq uint64, ops []record.Op) (lines [][]by
 // The vault must be small enough for one log file and one block a class.
 func Forge(t testing.TB, store string, writes []Write) uint64 {
 	t.Helper()
+	return ForgeIn(t, store, Forgery{Space: record.SpaceSQL, Writes: writes})
+}
+
+// Forgery is a transaction in any key space.
+type Forgery struct {
+	Space  byte
+	Class  string // empty for the default; another class must have a value already
+	Enc    string // of all values, which are stored as they are given
+	Writes []Write
+}
+
+// ForgeIn is [Forge] for any key space and class.
+func ForgeIn(t testing.TB, store string, f Forgery) uint64 {
+	t.Helper()
 	h, dir := readHistory(t, store), filepath.Join(store, "vaults", "main")
-	seq, tx := h.tree.Size(), &record.Tx{}
-	for _, w := range writes {
-		op := record.Op{Kind: record.OpDelete, Space: record.SpaceSQL, Key: []byte(w.Key)}
+	seq, tx := h.tree.Size(), &record.Tx{Class: f.Class}
+	for _, w := range f.Writes {
+		op := record.Op{Kind: record.OpDelete, Space: f.Space, Key: []byte(w.Key)}
 		if w.Value != nil {
-			op.Kind, op.Value, op.Size = record.OpPut, addArtifact(t, dir, "main", []byte(*w.Value)), uint64(len(*w.Value))
+			op.Kind, op.Value, op.Size = record.OpPut, addArtifact(t, dir, cmp.Or(f.Class, "main"), []byte(*w.Value)), uint64(len(*w.Value))
+			op.Enc = f.Enc
 		}
 		seqs := append([]uint64{0}, h.versions[string(op.StoredKey())]...)
 		op.N = uint64(len(seqs))
 		op.Prev, op.Skip = seqs[op.N-1], seqs[record.J(op.N)]
 		tx.Ops = append(tx.Ops, op)
 	}
-	lines, request := h.apply(t, seq, tx.Ops), record.NewReq("", "", "", len(writes))
+	lines, request := h.apply(t, seq, tx.Ops), record.NewReq("", "", f.Class, len(f.Writes))
 	var digests []merkle.Hash
 	for _, line := range lines {
 		check(t, request.OpLine(line))
