@@ -103,11 +103,12 @@ func TestAPI(t *testing.T) {
 }
 
 // TestSize measures modules, one behind the other, in one stream of gzip -9: all that index.js may
-// load, and those that only the optional entry point saved.js adds.
+// load, and those that each optional entry point adds.
 func TestSize(t *testing.T) {
-	optional := []string{"damage.js", "saved.js"}
+	saved, encrypted := []string{"damage.js", "saved.js"}, []string{"encrypted.js"}
+	optional := slices.Concat(saved, encrypted)
 	core := slices.DeleteFunc(append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "*/*.js"))...), func(name string) bool { return slices.Contains(optional, name) })
-	for limit, names := range map[int][]string{30_000: core, 7_500: optional} {
+	for limit, names := range map[int][]string{30_000: core, 7_500: saved, 1_500: encrypted} {
 		var packed bytes.Buffer
 		w := must(gzip.NewWriterLevel(&packed, gzip.BestCompression))
 		for _, name := range names {
