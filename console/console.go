@@ -55,6 +55,7 @@ var pages = []page{
 	{Name: "key", Title: "Key", OfVault: true},
 	{Name: "checkpoints", Title: "Checkpoints", OfVault: true, Listed: true},
 	{Name: "reads", Title: "Reads", OfVault: true, Listed: true},
+	{Name: "retention", Title: "Retention", OfVault: true, Listed: true},
 	{Name: "storage", Title: "Storage", OfVault: true, Listed: true},
 	{Name: "charts", Title: "Charts", OfVault: true, Listed: true},
 	{Name: "verify", Title: "Verify a file", Listed: true},

@@ -1,8 +1,9 @@
 import { statePath } from './lib/draw.js';
+import { keptView } from './lib/kept.js';
 import { action, button, growing, ifAllowed, proofFile, query, start } from './lib/page.js';
 import { $, code, facts, fill, foreign, h, number, parseKey, recordLink, recordTime, size, time } from './lib/show.js';
 import { slider } from './lib/slider.js';
-import { differenceView, valueView } from './lib/value.js';
+import { differenceView, plainSize, valueView } from './lib/value.js';
 import { openVault } from './lib/vault.js';
 
 async function* historyRows(vault, key, newest, move) {
@@ -12,7 +13,7 @@ async function* historyRows(vault, key, newest, move) {
       const before = await vault.key(key, version.seq - 1);
       fill($('difference'), h('h2', {}, `Changes in version ${version.n}`), await differenceView(vault, before.version, version)).focus();
     };
-    yield [number(version.n), recordLink(version.seq), time(record.time), foreign(record.actor ?? ''), version.live ? size(version.size) : 'deleted',
+    yield [number(version.n), recordLink(version.seq), time(record.time), foreign(record.actor ?? ''), version.live ? size(plainSize(version)) : 'deleted',
       [button('Show', () => move(version.seq)), button('Show changes', compare)]];
   }
 }
@@ -24,6 +25,8 @@ start(async () => {
   const vault = await openVault();
   const now = await vault.key(key);
   fill($('tree'), statePath(now));
+
+  const kept = now.version && (await ifAllowed(vault.hasRetention())) ? await ifAllowed(vault.saidKept(key)) : undefined;
 
   let shown; // the record of the version whose value is on the page
   let moves = 0; // after the first, `now` may be long ago
@@ -38,8 +41,10 @@ start(async () => {
       fill($('version'), version && facts({
         Number: version.n <= now.version?.n ? `${number(version.n)} of ${number(now.version.n)}` : `${number(version.n)}, newer than the history below`,
         Record: recordLink(version.seq),
-        ...(version.live && { Size: size(version.size), Type: version.type && foreign(version.type), Hash: code(version.value) }),
+        ...(version.live && { Size: size(plainSize(version)), Type: version.type && foreign(version.type), Hash: code(version.value) }),
+        Encrypted: version.enc && ['with data key ', code(version.enc.replace('ctr1.', '')), `. The hash is that of the ${size(version.size)} that are stored.`],
       }));
+      fill($('kept'), keptView(kept?.find((said) => Number(said.seq) === version?.seq)));
       fill($('proof'), proofFile(proven));
     };
   });

@@ -1,5 +1,5 @@
 import { proofFile, query, start } from './lib/page.js';
-import { $, fill, foreign, formatKey, keyLink, link, number, parseKey, recordLink, short, size, table } from './lib/show.js';
+import { $, fill, foreign, formatKey, keyLink, link, number, parseKey, quiet, recordLink, short, size, table } from './lib/show.js';
 import { slider } from './lib/slider.js';
 import { openVault } from './lib/vault.js';
 
@@ -18,7 +18,7 @@ start(async () => {
       fill($('range'), `${number(entries.length)} of ${number(count)} keys, as of the commit in record ${number(list.commit.seq)}. The proof shows that no key is omitted`, from && [', starting at ', foreign(from)], '.');
       fill($('pager'), from && link('keys', { prefix: query.prefix, at }, 'First'), next && link('keys', { prefix: query.prefix, from: formatKey(next.key), at }, 'Next'));
       fill($('entries'), table('Keys', ['Key', 'Version', 'Record', 'Size', 'Type', 'Value hash'],
-        entries.map((e) => [keyLink(e.key, at && list.commit.seq), number(e.n), recordLink(e.seq), size(e.size), foreign(e.type ?? ''), short(e.value)])));
+        entries.map((e) => [keyLink(e.key, at && list.commit.seq), number(e.n), recordLink(e.seq), [size(e.size), e.enc && quiet(' encrypted')], foreign(e.type ?? ''), short(e.value)])));
       fill($('proof'), proofFile(list));
     };
   });

@@ -1,3 +1,4 @@
+import { accompanies, describeFact, isVaultsOwn } from './lib/facts.js';
 import { every, query, queryNumber, start } from './lib/page.js';
 import { $, code, fill, foreign, link, number, opKey, parseKey, quiet, recordLink, recordTime, row, short, table, time } from './lib/show.js';
 import { Changes, inSQL, significant } from './lib/sql.js';
@@ -9,18 +10,23 @@ const stride = 250; // of them at a time: more would hold up a frame
 const filtered = Boolean(query.kind || query.actor || query.prefix);
 const fetchedOps = 256_000; // bytes of a large transaction's operations that are fetched to name its tables
 
+let retention; // asked once, at the first large transaction
+const retains = (vault) => (retention ??= vault.hasRetention());
+
 async function keys(vault, changes, record) {
   if (record.kind === 'commit' && record.state) return quiet('state ', short(record.state));
   const count = record.wide && quiet(`${number(record.wide.count)} operations`);
-  if (record.wide && (record.wide.size > fetchedOps || (await changes.tables(record.seq)).size === 0)) return count;
+  if (record.wide && (record.wide.size > fetchedOps || ((await changes.tables(record.seq)).size === 0 && !(await retains(vault))))) return count;
   const all = record.ops ?? (record.wide ? await vault.ops(record) : []);
-  if (record.wide && !all.some(inSQL)) return count;
-  const ops = significant(all).map(([, op]) => op).filter((op) => op.op !== 'if');
+  if (record.wide && !all.some((op) => inSQL(op) || describeFact(op))) return count;
+  const ops = significant(all).map(([, op]) => op).filter((op) => op.op !== 'if' && !accompanies(op));
+  if (all.length > 0 && all.every(isVaultsOwn)) return quiet('Bookkeeping: ', foreign(describeFact(ops[0] ?? all[0])), ops.length > 1 && ` and ${ops.length - 1} more`);
   if (ops.length === 0 && all.some((op) => inSQL(op) && op.op !== 'if')) return quiet('SQL indexes and counters');
   const shown = new Map(); // the two operations of a rename have one text
   for (const op of ops.slice(0, 3)) {
-    const change = await changes.describe(record.seq, op);
-    shown.set(change?.text ?? op, [change ? code(change.text) : [op.op !== 'put' && quiet(`${op.op} `), op.key && opKey(op)], ' ']);
+    const fact = describeFact(op);
+    const change = fact ? { text: fact } : await changes.describe(record.seq, op);
+    shown.set(change?.text ?? op, [change ? code(change.text) : [op.op !== 'put' && quiet(`${op.op} `), op.key && opKey(op), op.enc && quiet(' (encrypted)')], ' ']);
   }
   return [[...shown.values()], ops.length > 3 && quiet(`and ${ops.length - 3} more`)];
 }

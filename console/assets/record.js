@@ -1,4 +1,5 @@
 import { merklePath } from './lib/draw.js';
+import { describeFact } from './lib/facts.js';
 import { button, growing, proofFile, queryNumber, start } from './lib/page.js';
 import { $, code, facts, fill, foreign, h, link, number, opKey, quiet, recordLink, size, time, visible } from './lib/show.js';
 import { Changes, inSQL, isBookkeeping, significant } from './lib/sql.js';
@@ -12,12 +13,13 @@ function* opRows(vault, seq, ops) {
     const { op: kind, key, space, ...rest } = op;
     const show = async () => fill($('value'), h('h2', {}, `Value of operation ${i}`), await valueView(vault, { ...op, seq, op: i })).scrollIntoView({ block: 'nearest' });
     const condition = kind === 'if' ? rest : op.if;
-    yield [i, kind, key && opKey(op), op.n, op.prev > 0 && recordLink(op.prev), kind !== 'if' && op.value && [button('Show', show), size(op.size), ' ', foreign(op.type ?? '')], condition && code(plain(condition))];
+    const fact = describeFact(op);
+    yield [i, kind, key && [fact && h('div', {}, foreign(fact)), opKey(op)], op.n, op.prev > 0 && recordLink(op.prev), kind !== 'if' && op.value && [button('Show', show), size(op.size), ' ', foreign(op.type ?? ''), op.enc && quiet(' encrypted')], condition && code(plain(condition))];
   }
 }
 
 function columnLines(columns) {
-  if (!columns) return quiet('This row is too large to show here, or malformed. Use the command graven show.');
+  if (!columns) return quiet('This row cannot be shown here: it is too large, malformed or erased, or it is encrypted and this page has no WebCrypto. Use the command graven show.');
   return columns.map(({ column, before, after }) => {
     const line = (tag, sign, value) => value !== undefined && h(tag, {}, code(`${sign}${column} = ${value}`));
     return before === after ? line('div', '', after) : [line('del', '- ', before), line('ins', '+ ', after)];

@@ -602,3 +602,59 @@ story('saved files: pasted, chosen, armored and damaged', async ({ page, idle, s
   await page.goto('about:blank');
   await own.stop();
 });
+
+story('retention: holds, encrypted values and erased ones', async ({ page, login, visit, idle, sees, press, red, text, picture }) => {
+  const key = sh('graven init --store keeping --origin ledger.example/keeping');
+  const own = await serve('keeping');
+  const secure = { site: own.url.replace('127.0.0.1', 'localhost') }; // only there does the browser offer WebCrypto
+  const curl = `curl -sf -H 'Authorization: Bearer ${token}'`;
+  const change = (method, message) => JSON.parse(sh(`${curl} --json @- ${own.url}/graven.v1.RetentionService/${method}`, JSON.stringify({ vault: 'main', ...message })));
+  const put = (name, value, kind, subject) => sh(`${curl} -X PUT --data-binary @- -H 'Graven-Class: ${kind}' -H 'Graven-Data-Subject: ${subject}' ${own.url}/values/main/${name}`, value);
+  change('SetClass', { class: { name: 'trades', keep: '6y', mode: 'compliance', encrypt: true } });
+  change('SetClass', { class: { name: 'people', keep: 'none', mode: 'governance', encrypt: true } });
+  put('t/1', 'buy 100', 'trades', 'c-1');
+  put('p/2', 'Ada Lovelace', 'people', 'c-2');
+  const hold = change('PlaceHold', { matter: 'case-17', scope: { kind: 'prefix', value: 't/' }, reason: 'a subpoena' });
+  const [shred] = change('Shred', { dataSubject: 'c-2', reason: 'request 88' }).shredded;
+  const reader = sh(`graven --server ${own.url} --log-key ${key} grant regulator --role audit`);
+  const accessible = async (name) => {
+    await picture(name, true);
+    await page.evaluate(axe.source);
+    assert.deepEqual((await page.evaluate(() => window.axe.run({ preload: false }))).violations.map((v) => `${v.id}: ${v.nodes[0].html}`), []);
+  };
+
+  await login(secure, key, reader);
+  await visit('retention?vault=main');
+  await sees('#classes tr', /trades6 yearscomplianceyes/);
+  await sees('#holds tr', /case-17prefix "t\/"a subpoenaadmin/);
+  await sees('#erasures', 'request 88');
+  await sees('#warnings', 'backup');
+  await accessible('retention');
+  await visit(`retention?vault=main&at=${hold.seq - 1}`);
+  await sees('#holds', 'None.');
+  await visit('key?vault=main&key=t/1');
+  assert.equal(await text('#value pre'), 'buy 100');
+  await sees('#kept', /Kept until its holds are released, and at least until 20.*compliance mode for 6 years.*"case-17"/);
+  await accessible('kept');
+  await visit('log?vault=main');
+  for (const words of ['Bookkeeping: Use data key', 'Place hold case-17 on prefix "t/"', 'Shred data key', 'Set class trades']) await sees('#records', words);
+
+  await page.route('**/values/**', (route) => route.fulfill({ status: 410, json: { code: 'failed_precondition', erased: { seq: Number(shred.seq) } } }));
+  await visit('key?vault=main&key=t/1', idle);
+  await red('the log shows no such erasure');
+  await page.unrouteAll();
+  await page.route('**/values/**', async (route) => route.fulfill({ response: await route.fetch({ url: route.request().url().replace('localhost', '127.0.0.1') }), body: 'buy 900' }));
+  await visit('key?vault=main&key=t/1', idle);
+  await red('do not give the stored value');
+  await page.unrouteAll();
+
+  await login(own, key, reader);
+  await visit('key?vault=main&key=t/1');
+  await sees('#value', 'requires WebCrypto');
+  await visit('key?vault=main&key=p/2');
+  await sees('#value', `Erased. Record ${shred.seq} shredded the data key`);
+  await press('Show changes');
+  await sees('#difference', 'cannot be compared');
+  await page.goto('about:blank');
+  await own.stop();
+});

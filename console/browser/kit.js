@@ -42,7 +42,7 @@ export async function serve(store, port = 0) {
   return { ...server, put, port: new URL(server.url).port, site: server.url.replace('127.0.0.1', 'ledger.example') };
 }
 
-const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ['--host-resolver-rules=MAP ledger.example 127.0.0.1, MAP * ~NOTFOUND', '--no-proxy-server', '--disable-gpu'] });
+const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ['--host-resolver-rules=MAP ledger.example 127.0.0.1, MAP localhost 127.0.0.1, MAP * ~NOTFOUND', '--no-proxy-server', '--disable-gpu'] });
 
 after(async () => {
   await browser.close();

@@ -3,11 +3,12 @@ import { $, fill, h, hex, pre, utf8 } from './show.js';
 
 const server = new URL('..', location.href).href.slice(0, -1);
 
-/** The server has said no, or nothing. `code` is one of the typed API. */
+/** The server has said no, or nothing. `code` is one of the typed API. `erased` is set if it says that a value was erased. */
 export class ApiError extends Error {
-  constructor(code, message) {
+  constructor(code, message, erased) {
     super(message);
     this.code = code;
+    this.erased = erased;
   }
 }
 
@@ -71,15 +72,16 @@ export async function ask(what, cli, path, body) {
     if (answer.ok) return answer;
     if (answer.status === 403) calls.delete(what); // it would fail for who copies it
     const said = await answer.json().catch(() => null);
-    if (answer.status !== 503 || tries === 5) throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? proxyError(answer.status)}`);
+    const erased = said?.erased ?? said?.details?.[0]?.debug?.erased;
+    if (answer.status !== 503 || tries === 5 || said?.reason === 'no_key') throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? proxyError(answer.status)}`, erased);
     await new Promise((go) => setTimeout(go, tries * 1000 * (0.5 + Math.random()))); // it is busy, or bounds the rate
   }
 }
 
 /** Calls a method of the typed API. */
-export async function call(what, cli, method, message) {
+export async function call(what, cli, method, message, service = 'LedgerService') {
   const body = JSON.stringify(message).replace(/[^ -~]/g, (c) => `\\u${hex(c.charCodeAt(0)).padStart(4, '0')}`);
-  return (await ask(what, cli, `/graven.v1.LedgerService/${method}`, body)).json();
+  return (await ask(what, cli, `/graven.v1.${service}/${method}`, body)).json();
 }
 
 export const listVaults = async () => (await call('List of vaults', ['vault', 'list'], 'ListVaults', {})).vaults ?? [];

@@ -12,7 +12,7 @@ import { keyText, literal, primaryKey, quoteName } from './sqlkey.js';
  * @typedef {object} Vault What this module needs of the class in vault.js.
  * @property {(key: Uint8Array, at: number) => Promise<Version | null>} sqlVersion
  * @property {(prefix: string, at: number) => Promise<Version[]>} sqlList
- * @property {(version: Version) => Promise<Uint8Array>} sqlValue
+ * @property {(version: Version) => Promise<Uint8Array | null>} sqlValue
  */
 
 const largestRow = 32_000; // like any other value that is fetched unasked
@@ -139,7 +139,7 @@ export class Changes {
   }
 
   /**
-   * The values of a row by column: none without a version, and null if the row is too large or malformed.
+   * The values of a row by column: none without a version, and null if the row is too large, malformed or erased.
    * @param {Table} table
    * @param {Version | null} version
    * @returns {Promise<Map<string, string> | null>}
@@ -148,7 +148,7 @@ export class Changes {
     if (!version) return new Map();
     if (version.size > largestRow) return null;
     const bytes = await this.#vault.sqlValue(version);
-    const values = orNull(() => readRow(table, rawOf(bytes), rawOf(version.key)));
+    const values = bytes && orNull(() => readRow(table, rawOf(bytes), rawOf(version.key)));
     return values && new Map(table.columns.map((column, i) => [column.name, literal(column, values[i])]));
   }
 }

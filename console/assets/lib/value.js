@@ -1,4 +1,6 @@
 // Values, and what differs between two. A value is text until the viewer asks for more.
+import { OVERHEAD, hasWebCrypto } from '../../verifier/encrypted.js';
+import { erasedView, provenErasure, shredOf } from './erased.js';
 import { button, saveButton } from './page.js';
 import { fill, h, hex, pre, size, textOf, visible } from './show.js';
 
@@ -46,19 +48,40 @@ function preview(bytes, type) {
   return type === 'application/pdf' ? h('iframe', { src: `${previewed}#navpanes=0`, title: 'The value as a PDF' }) : h('img', { src: previewed, alt: 'The value as an image' });
 }
 
+/** The length of a version's plaintext. */
+export const plainSize = (version) => (version.enc ? Math.max(0, version.size - OVERHEAD) : version.size);
+
+/** An element that says why the value of an encrypted version cannot be shown, or null if it can be fetched. */
+async function unreadable(vault, version) {
+  const shred = await shredOf(vault, version);
+  if (shred) return erasedView(shred);
+  return !version.enc || hasWebCrypto() ? null : h('p', { class: 'doubt' },
+    'This value is encrypted. Verifying it requires WebCrypto, which browsers offer only over HTTPS and on localhost. Open the console that way, or use the command graven get.');
+}
+
+/** The bytes of a version, or an element that says which record erased them. */
+const bytesOrErased = (vault, version) => vault.value(version).catch(async (error) => {
+  if (!error.erased) throw error;
+  return erasedView(await provenErasure(vault, version, Number(error.erased.seq)));
+});
+
 /** An element with the value of a version. */
 export async function valueView(vault, version) {
+  const why = await unreadable(vault, version);
+  if (why) return why;
   const view = h('div', {});
   const load = async () => {
-    const bytes = await vault.value(version);
+    const bytes = await bytesOrErased(vault, version);
+    if (bytes instanceof Element) return fill(view, bytes);
     const body = h('div', {}, asText(bytes));
     const type = previews.find(([magic]) => magic.test(String.fromCharCode(...bytes.subarray(0, 12))))?.[1];
     const json = bytes.length <= shownBytes && indented(textOf(bytes) ?? '');
-    fill(view, h('p', {},
+    return fill(view, h('p', {},
       Boolean(type || json) && button('Raw', () => fill(body, asText(bytes))),
       Boolean(json) && button('As JSON', () => fill(body, pre(json))),
       type && button(type === 'application/pdf' ? 'As PDF' : 'As image', () => fill(body, preview(bytes, type))),
-      saveButton('Save', `record-${version.seq}.${type?.split('/')[1] ?? 'bin'}`, bytes)), body);
+      saveButton('Save', `record-${version.seq}.${type?.split('/')[1] ?? 'bin'}`, bytes)), body,
+    version.enc && h('p', { class: 'quiet' }, 'This value is stored encrypted. This browser encrypted the bytes above with the value\'s key, and arrived at the proven hash.'));
   };
   if (version.size <= shownBytes) await load();
   else if (version.size <= mostBytes) fill(view, h('p', {}, button(`Fetch and verify ${size(version.size)}`, load)));
@@ -93,10 +116,14 @@ function difference(a, b) {
 /** An element with what differs between two versions; the first may be null. */
 export async function differenceView(vault, before, after) {
   const versions = [before, after].map((v) => (v?.live ? v : null));
-  const sizes = versions.map((v) => size(v?.size)).join(' before, ');
+  const sizes = versions.map((v) => size(v ? plainSize(v) : 0)).join(' before, ');
   if (versions[0]?.value === versions[1]?.value) return h('p', {}, 'The two versions have identical content.');
   if (versions.some((v) => v?.size > comparedBytes)) return h('p', {}, `The versions differ, but are too large to compare here: ${sizes} after.`);
-  const values = await Promise.all(versions.map((v) => (v ? vault.value(v) : new Uint8Array())));
+  const values = await Promise.all(versions.map(async (v) => (v ? ((await unreadable(vault, v)) ?? bytesOrErased(vault, v)) : new Uint8Array())));
+  const missing = values.find((it) => it instanceof Element);
+  if (missing) return [h('p', {}, 'The versions cannot be compared, because one of them cannot be read.'), missing];
+  // Encryption gives equal plaintexts different hashes.
+  if (versions.every(Boolean) && values[0].length === values[1].length && values[0].every((byte, i) => byte === values[1][i])) return h('p', {}, 'The two versions have identical content.');
   const texts = values.map((bytes) => textOf(bytes));
   if (texts.includes(null)) {
     const first = values[0].findIndex((byte, i) => byte !== values[1][i]);

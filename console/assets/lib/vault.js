@@ -1,5 +1,6 @@
 // A vault of the server, which is not believed. All that its methods return is proven, under a
 // checkpoint of the history that this browser knows; those whose names begin with "said" excepted.
+import { encrypt, hasWebCrypto, verifyPlaintext } from '../../verifier/encrypted.js';
 import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
 import { ApiError, ask, call, listVaults } from './api.js';
 import { $, fill, foreign, formatKey, fromBase64, hex, link, number, textOf, toBase64 } from './show.js';
@@ -31,7 +32,7 @@ export async function openVault(name = document.body.dataset.vault, listed = und
 
 class Vault {
   #verdict;
-  #sqlValues = new Map(); // by their ids
+  #values = new Map(); // of SQL and of retention facts, by the ids of their stored bytes
 
   constructor(name, origin) {
     Object.assign(this, { name, origin, head: null });
@@ -52,7 +53,7 @@ class Vault {
   }
 
   #cli(words) { return words && ['--vault', this.name, '--log-key', this.#known.vkey, ...words]; }
-  #call(what, words, method, message) { return call(what, this.#cli(words), method, { vault: this.name, ...message }); }
+  #call(what, words, method, message, service) { return call(what, this.#cli(words), method, { vault: this.name, ...message }, service); }
   #get(what, words, route, path = '') { return ask(what, this.#cli(words), `/${route}/${encodeURIComponent(this.name)}${path}`); }
 
   #grown = async (sizes) => (await this.#call('Proof that the log has only grown', ['prove', '--consistency', sizes[0]], 'ProveConsistency', { oldSizes: sizes })).proofs ?? [];
@@ -198,26 +199,38 @@ class Vault {
     return record.ops ?? wideOps(record, await bytesOf(await this.#get('Operations of a large transaction', ['show', record.seq], 'records', `/${record.seq}`)));
   }
 
-  /** The bytes of a version, or with `op` of that op of record `seq`. */
-  async value({ key, seq, op, value, size }) {
+  /** The bytes of a version, or with `op` of that op of record `seq`. Of an encrypted value they are the plaintext. */
+  async value({ key, seq, op, value, size, enc }) {
+    let answer;
     let bytes;
     if (op !== undefined) {
-      bytes = await bytesOf(await this.#get('Value', ['get', '--record', seq, '--op', op], 'records', `/${seq}/${op}`));
-    } else if (size <= 1 << 20) { // by a way on which a key may also be ".."
+      answer = await this.#get('Value', ['get', '--record', seq, '--op', op], 'records', `/${seq}/${op}`);
+    } else if (size <= 1 << 20 && !enc) { // by a way on which a key may also be ".."
       bytes = fromBase64((await this.#call('Value', ['get', formatKey(key), '--at', seq], 'Get', { key64: toBase64(key), at: { seq } })).value ?? '');
     } else {
-      bytes = await bytesOf(await this.#get('Value', ['get', formatKey(key), '--at', seq], 'values', `?key=${Array.from(key, (b) => `%${hex(b)}`).join('')}&seq=${seq}`));
+      answer = await this.#get('Value', ['get', formatKey(key), '--at', seq], 'values', `?key=${Array.from(key, (b) => `%${hex(b)}`).join('')}&seq=${seq}`);
+    }
+    bytes ??= await bytesOf(answer);
+    if (enc) {
+      const valueKey = answer.headers.get('Graven-Value-Key');
+      if (!valueKey) throw new Error(`The value in record ${seq} is encrypted, but the server's answer has no key for it. A proxy must pass on the header Graven-Value-Key.`);
+      await verifyPlaintext({ value, size, enc }, bytes, valueKey);
+      return bytes;
     }
     if (bytes.length !== size || idOf(bytes) !== value) throw lie(`The server sent ${bytes.length} bytes that do not match the value in record ${seq}. Expected ${size} bytes with the hash ${value}.`);
     return bytes;
   }
 
-  /** Proves a subject in the space of SQL, and keeps the values that come with the proof. */
-  #proveSQL(what, subject) {
+  /** Proves a subject outside the users' key space, and keeps the values that come with the proof. */
+  #proveWithValues(what, subject) {
     const fetchFile = async () => {
-      const { proof, values = [] } = await this.#call(what, null, 'Prove', { subject, values: true });
-      if (this.#sqlValues.size > 2000) this.#sqlValues.clear();
-      for (const bytes of values.map(fromBase64)) if (bytes.length <= 1e6) this.#sqlValues.set(idOf(bytes), bytes);
+      const { proof, values = [], decrypted = [] } = await this.#call(what, null, 'Prove', { subject, values: true });
+      if (this.#values.size > 2000) this.#values.clear();
+      for (const bytes of values.map(fromBase64)) if (bytes.length <= 1e6) this.#values.set(idOf(bytes), bytes);
+      for (const { value = '', valueKey } of hasWebCrypto() ? decrypted : []) {
+        const plaintext = fromBase64(value);
+        if (plaintext.length <= 1e6) this.#values.set(idOf(await encrypt(plaintext, valueKey)), plaintext);
+      }
       return proof;
     };
     return this.#proven(fetchFile, (file, vkeys) => verify(file, vkeys, { subject }));
@@ -225,7 +238,7 @@ class Vault {
 
   /** The version that a key of SQL had right after a record, or null if it had no value. */
   async sqlVersion(key, at) {
-    const version = at > 0 && (await this.#proveSQL('Version of an SQL row or definition', subjects.past(key, { space: '73', at }))).version;
+    const version = at > 0 && (await this.#proveWithValues('Version of an SQL row or definition', subjects.past(key, { space: '73', at }))).version;
     return version?.live ? version : null;
   }
 
@@ -235,7 +248,7 @@ class Vault {
     let page;
     do {
       const from = page && Uint8Array.of(...page.entries.at(-1).key, 0);
-      page = await this.#proveSQL('Definitions of SQL tables', subjects.list({ space: '73', prefix, from, limit: 200, at }));
+      page = await this.#proveWithValues('Definitions of SQL tables', subjects.list({ space: '73', prefix, from, limit: 200, at }));
       for (const entry of page.entries) found.set(toBase64(entry.key), entry);
     } while (page.more);
     // A list is proven as of a commit. The records between that commit and `at` say what has changed since.
@@ -251,13 +264,43 @@ class Vault {
     return [...found.values()];
   }
 
-  /** The bytes of a version of a key of SQL, which has at most 1 MB. */
-  async sqlValue({ key, seq, value }) {
-    if (!this.#sqlValues.has(value)) await this.sqlVersion(key, seq);
-    if (!this.#sqlValues.has(value)) throw new Error(`The server did not send the SQL value that record ${seq} wrote.`);
-    return this.#sqlValues.get(value);
+  /** The bytes of a version of a key of SQL, which has at most 1 MB. An encrypted one is null if it is erased, or cannot be verified here. */
+  async sqlValue({ key, seq, value, enc }) {
+    if (!this.#values.has(value)) await this.sqlVersion(key, seq);
+    if (!this.#values.has(value) && enc) return null;
+    if (!this.#values.has(value)) throw new Error(`The server did not send the SQL value that record ${seq} wrote.`);
+    return this.#values.get(value);
   }
 
+  /** Whether the vault has any retention fact. */
+  async hasRetention() {
+    return (await this.#proveSystem('Number of retention facts', subjects.count({ space: '00', prefix: 'retention/' }))).count > 0;
+  }
+
+  #proveSystem(what, subject) {
+    return this.#proven(async () => (await this.#call(what, null, 'Prove', { subject })).proof, (file, vkeys) => verify(file, vkeys, { subject }));
+  }
+
+  /** The version of a retention fact, now or right after a record; null if it had none. */
+  async fact(key, at) {
+    const subject = at ? subjects.past(key, { space: '00', at }) : subjects.key(key, { space: '00' });
+    return (await this.#proveSystem('Retention fact', subject)).version;
+  }
+
+  /** A page of the retention facts with a prefix. */
+  facts(prefix, at, from) {
+    return this.#proveWithValues(`List of ${prefix}`, subjects.list({ space: '00', prefix, from, limit: 100, at }));
+  }
+
+  /** The bytes of a version of a retention fact. */
+  async factValue({ key, seq, value }) {
+    if (!this.#values.has(value)) await this.#proveWithValues('Value of a retention fact', subjects.past(key, { space: '00', at: seq }));
+    if (!this.#values.has(value)) throw new Error(`The server did not send the retention fact that record ${seq} wrote.`);
+    return this.#values.get(value);
+  }
+
+  saidRetention() { return this.#call('State of retention', null, 'GetRetention', {}, 'RetentionService'); }
+  async saidKept(key) { return (await this.#call('Retention of a key', ['retention', 'show', formatKey(key)], 'ShowRetention', { key64: toBase64(key) }, 'RetentionService')).versions ?? []; }
   saidStatus() { return this.#call('Vault status', ['status'], 'GetStatus', {}); }
   async saidWitnesses() { return (await this.#get('Witness status', ['witnesses'], 'witnesses')).json(); }
 }

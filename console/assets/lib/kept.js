@@ -1,0 +1,38 @@
+// The part of the Key page that says how long a value is kept, and why.
+import { facts, foreign, h, link, recordLink, time, word } from './show.js';
+
+/** @typedef {{ kind: string, seq: string, text: string }} Rule */
+/** @typedef {{ seq: string, class: string, pseudonym?: string, kept?: boolean, until?: string, erased?: object, rules?: Rule[] }} Kept */
+
+/** @param {Rule[]} rules */
+const ruleList = (rules) => rules.length > 0 && rules.map((rule) => h('div', {}, foreign(rule.text), ' (see record ', recordLink(Number(rule.seq)), ')'));
+
+/** @param {Kept} said @param {Rule[]} holds @param {Rule[]} periods */
+function status(said, holds, periods) {
+  if (said.erased) return 'Erased';
+  if (!said.kept) return 'Not kept: no rule forbids erasing it';
+  if (periods.length > 0 && !said.until) return 'Kept, with no end date yet';
+  const until = said.until && Date.parse(said.until) > Date.now() && time(said.until);
+  if (holds.length > 0) return ['Kept until its holds are released', until && [', and at least until ', until]];
+  return ['Kept until ', time(said.until)];
+}
+
+/**
+ * Shows what the server says about one version today.
+ * @param {Kept | undefined} said
+ */
+export function keptView(said) {
+  if (!said) return null;
+  const [holds, periods] = [true, false].map((held) => (said.rules ?? []).filter((rule) => (rule.kind === 'hold') === held));
+  return [
+    h('h2', {}, 'Retention of this version ', word()),
+    facts({
+      Status: status(said, holds, periods),
+      Class: foreign(said.class),
+      'Data subject': said.pseudonym && ['pseudonym ', foreign(said.pseudonym)],
+      Periods: ruleList(periods),
+      'Legal holds': !said.erased && (ruleList(holds) || 'none'),
+    }),
+    h('p', { class: 'quiet' }, 'The ', link('retention', {}, 'Retention'), ' page has the classes and holds with proofs.'),
+  ];
+}
