@@ -182,7 +182,7 @@ var floors = map[string][]string{
 	"graven/audit": {
 		"graven/client", "graven/internal/cache", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/internal/statestore",
 		"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/state", "graven/tlog",
-		"graven/internal/appendonly", "graven/internal/retain",
+		"graven/internal/appendonly", "graven/internal/retain", "graven/record/retention",
 	},
 	// The host, and the command on top.
 	"graven/local": {"graven", "graven/internal/fsx/osfs", "graven/proof", "graven/record/retention", "graven/textfile"},

@@ -2,6 +2,7 @@ package audit_test
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -170,6 +171,33 @@ func TestForgedRetention(t *testing.T) {
 			_, err := graven.Sync(t.Context(), l.vault, mirrors.Mirror("main", graven.SyncOptions{VKey: l.vkey}))
 			reports("sync", err)
 		})
+	}
+}
+
+// The ciphertext is checked without a key, also after a shred. A shred does not excuse a server that has lost it.
+func TestEncryptedValues(t *testing.T) {
+	l := newLedger(t)
+	l.setClass("people", "none")
+	l.putIn("people", "dave", "a")
+	l.putIn("people", "dave", numbered("many/", 60)...)
+	shred := must(l.vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "dave", Change: officer})).Shredded[0]
+	s := newSite(t, l)
+	o := s.options(t, l.vkey, audit.Replay)
+	o.Values = audit.AllValues
+	if r := passes(t, o); r.Values < 61 || r.Withheld != 0 {
+		t.Errorf("%d values were read and %d withheld, expected at least 61 and none", r.Values, r.Withheld)
+	}
+	s.show(editing(l, "/values/", func(b []byte) { b[len(b)-1] ^= 1 }))
+	finds(t, copyOf(t, o), audit.Altered, `key "many/0"`)
+	s.show(except(l, "/values/", erasedBy(retention.ErasedError{Seq: shred.Seq, DataKey: shred.DataKey})))
+	finds(t, o, audit.Lost, "a shred does not remove")
+}
+
+func erasedBy(claim retention.ErasedError) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusGone)
+		_ = json.NewEncoder(w).Encode(map[string]any{"code": "failed_precondition", "message": "erased", "reason": "erased", "erased": claim})
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"graven/client"
 	"graven/proof"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // sample is a record, and which of its values is read.
@@ -117,17 +118,13 @@ func (r *round) values(ctx context.Context, seq uint64, rec *record.Record, pick
 		numbers = numbers[pick%uint32(len(numbers)):][:1]
 	}
 	for _, i := range numbers {
-		var value io.ReadCloser
-		if op := &ops[i]; tx.Wide != nil && op.Kind == record.OpPut && op.Space == record.SpaceUser {
-			// By its number the server would read all the op lines again for each value.
-			value = r.client.Value(ctx, op.Key, proof.Version{Seq: seq, Value: op.Value, Size: op.Size})
-		} else {
-			value = r.client.ValueOf(ctx, seq, i, op)
-		}
+		value := r.storedValue(ctx, seq, tx, i, &ops[i])
 		_, err := io.Copy(io.Discard, value)
 		switch err = errors.Join(err, value.Close()); {
 		case err == nil:
 			r.Values++
+		case errors.Is(err, retention.ErrErased):
+			return found(Lost, "the value of op %d of record %d, key %q: %v, but a shred does not remove the stored bytes", i, seq, ops[i].Key, err)
 		case ops[i].Kind.WritesKey() && ops[i].Space == record.SpaceSystem && connect.CodeOf(err) == connect.CodePermissionDenied:
 			r.Withheld++
 		default:
@@ -135,4 +132,17 @@ func (r *round) values(ctx context.Context, seq uint64, rec *record.Record, pick
 		}
 	}
 	return nil
+}
+
+// storedValue reads the bytes that op i of a record has stored. That needs no data key, and still works after a shred.
+func (r *round) storedValue(ctx context.Context, seq uint64, tx *record.Tx, i int, op *record.Op) io.ReadCloser {
+	byKey, byNumber := r.client.Value, r.client.ValueOf // servers of every version answer these
+	if op.Enc != "" {
+		byKey, byNumber = r.client.StoredValue, r.client.StoredValueOf
+	}
+	if tx.Wide != nil && op.Kind == record.OpPut && op.Space == record.SpaceUser {
+		// By its number the server would read all the op lines again for each value.
+		return byKey(ctx, op.Key, proof.Version{Seq: seq, Value: op.Value, Size: op.Size, Enc: op.Enc})
+	}
+	return byNumber(ctx, seq, i, op)
 }
