@@ -48,9 +48,14 @@ async function* holdRows(vault, page) {
   }
 }
 
-/** Every transaction that shreds keys also writes one fact, so its versions are the list. @param {Vault} vault @param {number} at */
-async function* erasureRows(vault, at) {
-  const key = `${factPrefix}erasure`;
+/**
+ * Every transaction that shreds keys or disposes of blocks also writes one fact, so the versions of that fact list them.
+ * @param {Vault} vault
+ * @param {'erasure' | 'disposal'} name
+ * @param {number} at
+ */
+async function* erasureRows(vault, name, at) {
+  const key = factPrefix + name;
   for (let fact = await vault.fact(key, at); fact?.live; fact = fact.n > 1 ? await vault.fact(key, fact.seq - 1) : null) {
     yield [foreign(readNote(await vault.factValue(fact)).reason ?? ''), ...(await authorCells(vault, fact.seq))];
   }
@@ -90,13 +95,15 @@ start(async () => {
     const tables = await Promise.all([
       tableOf('Classes', ['Class', 'Kept for', 'Mode', 'Encrypted', 'New values', 'Can override', 'Record'], classRows(vault, await vault.facts(`${factPrefix}class/`, seq))),
       tableOf('Legal holds', ['Matter', 'Covers', 'Reason', 'Placed by', 'Time', 'Record'], holdRows(vault, holds)),
-      tableOf('Erasures', ['Reason', 'Actor', 'Time', 'Record'], erasureRows(vault, seq)),
+      tableOf('Shreds', ['Reason', 'Actor', 'Time', 'Record'], erasureRows(vault, 'erasure', seq)),
+      tableOf('Disposals', ['Reason', 'Actor', 'Time', 'Record'], erasureRows(vault, 'disposal', seq)),
     ]);
     return () => {
       fill($('range'), `The list is as of the commit in record ${number(seq)}. The proof shows that no hold is omitted.`);
       fill($('classes'), tables[0]);
       fill($('holds'), tables[1], proofFile(holds));
       fill($('erasures'), tables[2]);
+      fill($('disposals'), tables[3]);
     };
   });
 });

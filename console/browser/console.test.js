@@ -609,7 +609,7 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   const secure = { site: own.url.replace('127.0.0.1', 'localhost') }; // only there does the browser offer WebCrypto
   const curl = `curl -sf -H 'Authorization: Bearer ${token}'`;
   const change = (method, message) => JSON.parse(sh(`${curl} --json @- ${own.url}/graven.v1.RetentionService/${method}`, JSON.stringify({ vault: 'main', ...message })));
-  const put = (name, value, kind, subject) => sh(`${curl} -X PUT --data-binary @- -H 'Graven-Class: ${kind}' -H 'Graven-Data-Subject: ${subject}' ${own.url}/values/main/${name}`, value);
+  const put = (name, value, kind, subject) => sh(`${curl} -X PUT --data-binary @- -H 'Content-Type: text/plain' -H 'Graven-Class: ${kind}' -H 'Graven-Data-Subject: ${subject}' ${own.url}/values/main/${name}`, value);
   change('SetClass', { class: { name: 'trades', keep: '6y', mode: 'compliance', encrypt: true } });
   change('SetClass', { class: { name: 'people', keep: 'none', mode: 'governance', encrypt: true } });
   put('t/1', 'buy 100', 'trades', 'c-1');

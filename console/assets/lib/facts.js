@@ -67,7 +67,8 @@ export function describeFact(op) {
     case 'override': return 'Override governance mode';
     case 'erasure': return 'Reason for the erasure';
     case 'shred': return `Shred ${dataKey}`;
-    case 'dispose': return `Dispose of block ${rest.slice(0, 19)}…`;
+    case 'dispose': return `Dispose of block ${rest.slice(0, 12)}…`;
+    case 'disposal': return 'Reason for the disposal';
     case 'key': return put ? `Use ${dataKey} in class ${cut(more, '/')[0]}` : `Retire ${dataKey}`;
     case 'subject': return 'List a data key under its data subject';
     case 'pseudonyms': return 'Name the key for pseudonyms';
@@ -88,4 +89,4 @@ export const isVaultsOwn = (op) => /^(put (key\/|subject\/|clock\/jump$)|\w+ clo
  * Whether an op only accompanies another fact of its transaction.
  * @param {Op} op
  */
-export const accompanies = (op) => /^(put (subject\/|release\/|erasure$|pseudonyms$)|delete (key\/|clock\/jump$))/.test(`${op.op} ${factOf(op)}`);
+export const accompanies = (op) => /^(put (subject\/|release\/|erasure$|disposal$|pseudonyms$)|delete (key\/|clock\/jump$))/.test(`${op.op} ${factOf(op)}`);

@@ -5,7 +5,7 @@ import { facts, foreign, h, link, recordLink, time, word } from './show.js';
 /** @typedef {{ seq: string, class: string, pseudonym?: string, kept?: boolean, until?: string, erased?: object, rules?: Rule[] }} Kept */
 
 /** @param {Rule[]} rules */
-const ruleList = (rules) => rules.length > 0 && rules.map((rule) => h('div', {}, foreign(rule.text), ' (see record ', recordLink(Number(rule.seq)), ')'));
+const ruleList = (rules) => rules.length > 0 && rules.map((rule) => h('div', {}, foreign(rule.text.replace(/ \(record \d+\)$/, '')), ' (record ', recordLink(Number(rule.seq)), ')'));
 
 /** @param {Kept} said @param {Rule[]} holds @param {Rule[]} periods */
 function status(said, holds, periods) {

@@ -283,8 +283,8 @@ class Vault {
 
   /** The version of a retention fact, now or right after a record; null if it had none. */
   async fact(key, at) {
-    const subject = at ? subjects.past(key, { space: '00', at }) : subjects.key(key, { space: '00' });
-    return (await this.#proveSystem('Retention fact', subject)).version;
+    // The plain proof of a key in this space is for administrators alone.
+    return (await this.#proveSystem('Retention fact', subjects.past(key, { space: '00', at }))).version;
   }
 
   /** A page of the retention facts with a prefix. */
