@@ -95,6 +95,10 @@ var floors = map[string][]string{
 		"graven/internal/base", "graven/internal/ledger", "graven/internal/vault",
 		"graven/internal/clockwatch", "graven/internal/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
 	},
+	"graven/internal/disposal": {
+		"graven/internal/base", "graven/internal/ledger", "graven/internal/vault", "graven/internal/retentionadmin",
+		"graven/internal/block", "graven/internal/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
+	},
 	"graven/internal/retentiontest": {"graven", "graven/internal/fsx", "graven/record/retention"},
 
 	"graven/internal/store": {
@@ -115,14 +119,17 @@ var floors = map[string][]string{
 		"graven/internal/block", "graven/internal/fsx", "graven/internal/journal", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/textfile",
 	},
 	"graven/internal/repair": {
+		"graven/internal/retain",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/backup",
 		"graven/internal/block", "graven/internal/fsx", "graven/internal/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven/internal/delta": {
+		"graven/internal/block", "graven/internal/retain",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/vault", "graven/internal/store",
 		"graven/internal/fsx", "graven/internal/journal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven": {
+		"graven/internal/disposal",
 		"graven/internal/retain", "graven/internal/retentionadmin", "graven/record/encryption", "graven/record/retention",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
 		"graven/internal/fsx", "graven/internal/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",

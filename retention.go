@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"graven/internal/disposal"
 	"graven/internal/ledger"
 	"graven/internal/retain"
 	"graven/internal/retentionadmin"
@@ -90,6 +91,14 @@ func (r *Retention) ShredWith(ctx context.Context, request retention.ShredReques
 		return err
 	}))
 }
+
+// Dispose shreds what has expired, and frees the disk space of the blocks that hold only shredded or expired values.
+// Reading such a value gives [ErrErased], and all proofs stay valid. The report says which blocks stay, and why.
+func (r *Retention) Dispose(ctx context.Context, request retention.DisposeRequest) (*retention.DisposeReport, error) {
+	return publicResult(disposal.Run(ctx, r.engine(), request))
+}
+
+var _ retention.Disposer = (*Retention)(nil)
 
 // ConfirmClock records that the host's clock is right. After a jump of the clock, or a pause across a restart of the
 // machine, no period ends until then. After a leap of 90 days or more, writes fail with [ErrClock] until then.

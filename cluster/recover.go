@@ -218,7 +218,7 @@ func (h heir) whole(g *wal.Group) bool {
 // hasBlock looks for the file of a chunk block.
 func (h heir) hasBlock(id record.ID) bool {
 	folder := "vaults/" + h.name + "/blocks/"
-	for _, name := range []string{"open/up-" + id.Hex(), "sealed/" + id.Hex()[:2] + "/" + id.Hex() + ".blk"} {
+	for _, name := range []string{"open/up-" + id.Hex(), "sealed/" + id.Hex()[:2] + "/" + id.Hex() + ".blk", "disposed/" + id.Hex() + ".stub"} {
 		if _, err := h.shard.node.host.Disk.Stat(folder + name); err == nil {
 			return true
 		}

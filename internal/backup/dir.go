@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"graven/internal/base"
+	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/vaultdir"
 	"graven/record"
@@ -113,6 +114,7 @@ func SweepAll(dir fsx.Dir, folders []string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	folders = append(folders, block.StubFolder)
 	for _, e := range shards {
 		folders = append(folders, "blocks/sealed/"+e.Name)
 	}
@@ -281,7 +283,7 @@ func (t *backupDir) finish(m *Manifest) (notes []string, err error) {
 			return notes, err
 		}
 	}
-	return notes, errors.Join(t.dropUnlisted("blocks/open", m), t.dropUnlisted("meta/keys/priv", m))
+	return notes, errors.Join(t.dropDisposed(m), t.dropUnlisted("blocks/open", m), t.dropUnlisted("meta/keys/priv", m))
 }
 
 // dropUnlisted discards what the manifest does not list: open blocks that are sealed by

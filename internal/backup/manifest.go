@@ -43,7 +43,7 @@ import (
 //
 // A backup that has begun and not ended for the first time has only the first
 // line and `# unfinished`. Version 1 had no lengths but of the files that grow.
-// Other versions are a newer program's.
+// Version 3 lists stubs too. Other versions are a newer program's.
 
 const (
 	ManifestFile   = "backup.txt"
@@ -132,7 +132,7 @@ func (m *Manifest) growing() {
 func (m *Manifest) Write(to io.Writer) error {
 	sum := sha256.New()
 	w := bufio.NewWriterSize(io.MultiWriter(to, sum), maxManifestLine) // keeps the first error
-	fmt.Fprintf(w, "%s# vault %v %s\n# time %s\n# checkpoint\n", manifestHead, m.vault, m.name, m.time.UTC().Format(manifestTime))
+	fmt.Fprintf(w, "%s# vault %v %s\n# time %s\n# checkpoint\n", m.firstLine(), m.vault, m.name, m.time.UTC().Format(manifestTime))
 	for line := range strings.Lines(string(m.Note)) {
 		fmt.Fprintf(w, "#>%s", line)
 	}
@@ -195,12 +195,12 @@ func readManifest(from io.Reader) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	if first+"\n" != manifestHead {
+	if first+"\n" != manifestHead && first+"\n" != stubsHead {
 		switch version, ok := strings.CutPrefix(first, manifestNewest); {
 		case ok && version == "1":
 			return nil, fmt.Errorf("%w: %s has version 1, which only pre-release builds wrote; restore it with the build that wrote it, or create a new backup in another directory", base.ErrInvalid, ManifestFile)
 		case ok:
-			return nil, fmt.Errorf("%w: %s has version %q, but this program supports only version 2", base.ErrUnsupported, ManifestFile, version)
+			return nil, fmt.Errorf("%w: %s has version %q, but this program supports only versions 2 and 3", base.ErrUnsupported, ManifestFile, version)
 		}
 		return nil, manifestError("the file does not begin with %q", strings.TrimSpace(manifestHead))
 	}
@@ -212,6 +212,9 @@ func readManifest(from io.Reader) (*Manifest, error) {
 		if err := r.file(m); err != nil {
 			return nil, err
 		}
+	}
+	if first+"\n" != m.firstLine() {
+		return nil, manifestError("the file must have version 3 exactly if it lists stubs")
 	}
 	m.growing()
 	return m, nil
@@ -355,7 +358,7 @@ var backupNames = []string{
 // checkBackupName refuses names that a backup does not hold: nobody's word is
 // taken for where a file goes.
 func checkBackupName(name string, hash record.ID) error {
-	if slices.Contains(backupNames, name) || name == SealedBlock(hash) {
+	if _, stub := block.ParseStubFile(name); stub || slices.Contains(backupNames, name) || name == SealedBlock(hash) {
 		return nil
 	}
 	folder, base := path.Split(name)

@@ -77,7 +77,11 @@ func planBackup(ctx context.Context, v Vault, o Options, roots map[uint64]merkle
 	}
 	p.time = l.Scan.Time
 	for _, rec := range l.Scan.Blocks {
-		p.add(p.sealed(rec))
+		f, err := p.sealedOrStub(rec)
+		if err != nil {
+			return p, err
+		}
+		p.add(f)
 	}
 	unnamed, err := p.sealedMeanwhile(l.Scan.Blocks)
 	if err != nil {
@@ -154,7 +158,7 @@ func (p *backupPlan) sealed(rec record.Block) planned {
 		if mended > 0 {
 			p.mended(f.Name, mended)
 		}
-		return base.WrapDamage(err)
+		return disposedMeanwhile(err)
 	}
 	f.explain = func(got record.ID) error {
 		err := fmt.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run graven repair --from with another backup to restore the file", base.ErrDamaged, f.Name, rec.Size, got.Hex())

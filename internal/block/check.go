@@ -143,7 +143,7 @@ func (s *Store) CheckNamed(id record.ID, report func(*Damage)) error {
 // loaded, by what the files say of themselves. It passes over blocks whose open
 // form is loaded, and files that do not parse: a check names those.
 func (s *Store) LoadUnnamed() {
-	s.CheckNames(func(*Damage) {}, func(id record.ID) {
+	s.eachUnnamed(func(id record.ID) {
 		if rec, err := s.describe(id); err == nil {
 			_ = s.LoadSealed(rec)
 		}
@@ -153,7 +153,7 @@ func (s *Store) LoadUnnamed() {
 // LoadUnnamedWithin is LoadUnnamed for the numbered blocks that hold anything before a
 // mark.
 func (s *Store) LoadUnnamedWithin(m Mark) {
-	s.CheckNames(func(*Damage) {}, func(id record.ID) {
+	s.eachUnnamed(func(id record.ID) {
 		rec, err := s.describe(id)
 		if err == nil && rec.Number != nil && *rec.Number <= m.of(rec.Class).Number {
 			_ = s.LoadSealed(rec)

@@ -11,6 +11,7 @@
 //	open/up-<64 hex>                 chunk blocks that wait for their transaction
 //	sealed/<hh>/<64 hex>.blk         sealed blocks, never changed again
 //	healed/<hh>/<64 hex>             second copies of artifacts whose first copy rotted
+//	disposed/<64 hex>.stub           what remains of sealed blocks that were disposed of
 //
 // A [Store] is the blocks of one vault. It decides nothing about the ledger:
 // which artifact is appended where, and which block is sealed, its caller says,

@@ -225,11 +225,11 @@ func (s *Store) Stats() (artifacts uint64, bytes int64) {
 			bytes += b.size
 		}
 		for _, b := range c.sealed {
-			bytes += int64(b.size)
+			bytes += s.bytesOf(b.id, b.size)
 		}
 	}
 	for _, b := range s.chunks {
-		bytes += int64(b.size)
+		bytes += s.bytesOf(b.id, b.size)
 	}
 	return artifacts, bytes
 }

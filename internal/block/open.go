@@ -30,6 +30,7 @@ type openBlock struct {
 	twin    *twin  // set if the file is published under sealed/ as well: then it must not change
 	promise int    // artifacts that a copy holds, or will, whose record is still to come; 0: none
 	broken  error  // why LoadOpen found fewer artifacts than it was asked for
+	stubbed bool   // it holds placeholders, and was sealed with a stub
 	loose   bool   // found on disk: other bytes may stand behind size. Written under write as well
 
 	// Guarded by Store.write.

@@ -52,6 +52,9 @@ func (s *Store) ReadOwn(ref Ref, id record.ID) ([]byte, error) {
 		if err == nil {
 			return b, nil
 		}
+		if IsDisposed(err) {
+			return s.readElsewhere(id, err)
+		}
 		// The artifact may have moved to the next block while its own was sealed.
 		if now, ok := s.moved(ref, id); ok {
 			ref = now
@@ -142,6 +145,9 @@ func (s *Store) readInto(h *handle, src *source, ref Ref, id record.ID, b []byte
 	damage := func(got string) error {
 		return &Damage{File: s.files.path(s.files.nameOf(src)), Offset: ref.off, What: "artifact", ID: id, Wanted: id.String(), Got: got}
 	}
+	if err := disposed(h.File, ref.Size()); err != nil {
+		return err
+	}
 	err := readFull(h, b, ref.off)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return damage("the end of the file")
@@ -150,6 +156,9 @@ func (s *Store) readInto(h *handle, src *source, ref Ref, id record.ID, b []byte
 		return fmt.Errorf("read artifact %v: %w", id, err)
 	}
 	if got := record.IDOf(b); got != id {
+		if s.isPlaceholder(b) {
+			return &Disposed{Size: ref.Size()}
+		}
 		return damage(got.String())
 	}
 	return nil

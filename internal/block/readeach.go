@@ -68,5 +68,5 @@ func (s *Store) readStretch(start Ref, b []byte) bool {
 		return false
 	}
 	defer s.files.release(h)
-	return readFull(h, b, start.off) == nil
+	return disposed(h.File, 0) == nil && readFull(h, b, start.off) == nil
 }

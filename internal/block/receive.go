@@ -11,16 +11,19 @@ import (
 
 // OpenFile opens the file of a sealed block, or of a chunk block that waits for its
 // transaction, for somebody who copies it whole. What is in it is not looked at. ErrMissing
-// says that it is not there. Close it after use.
+// says that it is not there. Of a disposed block it opens the stub. Close it after use.
 func (s *Store) OpenFile(rec record.Block) (fsx.File, error) {
-	f, err := s.files.openFile(sealedName(rec.ID))
+	if s.HasStub(rec.ID) {
+		return s.files.openPlain(stubName(rec.ID))
+	}
+	f, err := s.files.openPlain(sealedName(rec.ID))
 	if rec.Number != nil || !errors.Is(err, ErrMissing) {
 		return f, err
 	}
 	if up, waits := s.files.openFile(upName(rec.ID)); waits == nil {
 		return up, nil
 	}
-	return s.files.openFile(sealedName(rec.ID)) // it may have been admitted between the two
+	return s.files.openPlain(sealedName(rec.ID)) // it may have been admitted between the two
 }
 
 // Waits reports whether a chunk block waits here already, whole. Then it counts on that as
@@ -63,7 +66,7 @@ func (s *Store) Receive(rec record.Block, from fsx.File) (up Uploaded, err error
 	}
 	name := s.files.path(sealedName(rec.ID))
 	if uint64(size) != rec.Size {
-		return Uploaded{}, lengthDamage(name, size, rec)
+		return s.receiveStub(rec, from, size)
 	}
 	if err := copyRange(f, from, size); err != nil {
 		return Uploaded{}, err

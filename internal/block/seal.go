@@ -38,6 +38,7 @@ func (s *Store) Seal(class string, number uint64, count int) (record.Block, erro
 		return record.Block{}, err
 	}
 	plan, err := s.seal(b, inPlace, count)
+	plan, err = s.sealAsStub(b, count, plan, err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {

@@ -99,7 +99,7 @@ func (s *Store) sealed(c *class, b *openBlock, rec record.Block) error {
 	}
 	// All that the open file held is durable elsewhere; a crash before this line
 	// leaves it behind, and Settle comes here again.
-	return s.dir.Discard(openName(c.name, b.number))
+	return s.dropOpen(openName(c.name, b.number), rec.ID)
 }
 
 // Settle finishes what a crash interrupted in Sealed: for each sealed block that
@@ -153,7 +153,7 @@ func (s *Store) settle(c *class, number uint64, sealed *sealedBlock) error {
 	if err != nil {
 		return err
 	}
-	if err := s.dir.Discard(name); err != nil {
+	if err := s.dropOpen(name, sealed.id); err != nil {
 		return err
 	}
 	s.mu.Lock()

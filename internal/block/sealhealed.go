@@ -44,6 +44,9 @@ func (s *Store) CopySealed(rec record.Block, to io.Writer) (mended int, err erro
 		return 0, err
 	}
 	defer f.Close()
+	if err := disposed(f, 0); err != nil {
+		return 0, err
+	}
 	from := io.ReaderAt(f)
 	if second := s.secondCopies(); len(second) > 0 { // hardly ever: otherwise nothing is read twice
 		entries, _, err := s.readTOC(name, f, rec)

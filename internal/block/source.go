@@ -36,6 +36,8 @@ type files struct {
 	dir fsx.Dir
 	max int
 
+	stubs *stubs // set by Open
+
 	mu     sync.Mutex
 	recent *list.List // of *handle, the most recently used in front
 	closed bool
@@ -88,9 +90,9 @@ func (f *files) open(s *source) (*handle, error) {
 	}
 }
 
-// openFile opens a file for reading. Where too many are open it closes those
+// openPlain opens a file for reading. Where too many are open it closes those
 // that nobody uses and tries once more.
-func (f *files) openFile(name string) (fsx.File, error) {
+func (f *files) openPlain(name string) (fsx.File, error) {
 	file, err := f.dir.Open(name)
 	if errors.Is(err, fsx.ErrTooManyFiles) {
 		f.mu.Lock()

@@ -127,6 +127,7 @@ func Open(dir fsx.Dir, vault record.VaultID) (*Store, error) {
 
 		forgotten: 1,
 	}
+	s.files.stubs = openStubs(dir, vault)
 	entries, err := dir.ReadDir("open")
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil

@@ -151,6 +151,11 @@ func (v *Value) fill(ref Ref, id record.ID) error {
 	if err == nil {
 		return nil
 	}
+	if IsDisposed(err) {
+		b, err := v.s.readElsewhere(id, err)
+		copy(v.buf, b)
+		return err
+	}
 	if now, ok := v.s.moved(ref, id); ok {
 		return v.fill(now, id)
 	}

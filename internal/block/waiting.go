@@ -138,7 +138,7 @@ func (s *Store) healFrom(u *Upload, rec record.Block) error {
 			return err
 		}
 		if ok {
-			if _, err := s.Read(ref, e.ID); err == nil {
+			if _, err := s.Read(ref, e.ID); err == nil || IsDisposed(err) {
 				continue
 			}
 		}
@@ -196,7 +196,7 @@ func (s *Store) publishWaiting(id record.ID) error {
 	case err == nil, errors.Is(err, fs.ErrExist): // dropWaiting sees to the second
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		if there, existsErr := s.dir.Exists(to); existsErr != nil || there {
+		if there, existsErr := s.dir.Exists(to); existsErr != nil || there || s.HasStub(id) {
 			return existsErr
 		}
 		return fmt.Errorf("%s and %s: %w: %w", s.files.path(to), s.files.path(up), ErrMissing, err)

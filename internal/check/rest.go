@@ -114,6 +114,9 @@ func (c *checker) checkBlocks() (err error) {
 		c.report.Blocks++
 		// What is wrong with the file as a whole CheckSealed says in detail.
 		err := v.Blocks.LoadSealed(rec)
+		if v.Blocks.HasStub(rec.ID) {
+			continue // see checkStubs
+		}
 		if c.opts.Quick {
 			if err != nil {
 				c.find("", -1, "%v", err)
@@ -225,7 +228,7 @@ func (c *checker) checkChunked(v *ledger.Ledger) error {
 		if c.ctx.Err() != nil {
 			return c.ctx.Err()
 		}
-		if err != nil && !errors.Is(err, block.ErrDamaged) { // those were found where they lie
+		if err != nil && !errors.Is(err, block.ErrDamaged) && !block.IsDisposed(err) { // those were found where they lie
 			c.find("", -1, "record %d: value %v: %v", v.Audit.Chunked[it], it.Whole, err)
 		}
 	}

@@ -182,7 +182,9 @@ func (c *snapshotVerifier) readBlocks() error {
 		c.find(name, "this is not the list that the manifest refers to")
 	}
 	for _, p := range pins {
-		if good, _ := c.sum(p.Name, p.ID, false); good {
+		if c.v.Ledger().Blocks.HasStub(p.ID) {
+			c.stub(p.ID)
+		} else if good, _ := c.sum(p.Name, p.ID, false); good {
 			c.report.Blocks++
 		}
 		if err := c.ctx.Err(); err != nil {

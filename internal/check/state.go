@@ -67,6 +67,9 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 	if err := order.Finish(); err != nil {
 		c.find("blocks", -1, "%v", err)
 	}
+	if s.docErr == nil && size > 0 {
+		c.checkStubs(v, size, size == c.report.Size)
+	}
 	if size < c.report.Size {
 		c.find("", -1, "the state was not checked from record %d onward, because record %d is damaged", size, c.broken)
 		if size == 0 {

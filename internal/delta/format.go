@@ -88,7 +88,7 @@ func wordsOf(line, name string) ([]string, error) {
 	switch {
 	case len(words) < 2 || words[0] != name || decimal(words[1]) == 0:
 		return nil, fmt.Errorf("%w: %.40q, expected a line that begins with `%s 1`", base.ErrInvalid, line, name)
-	case words[1] != "1":
+	case words[1] != "1" && (name != "graven-delta" || words[1] != "2"):
 		return nil, fmt.Errorf("%w: %s of version %.20s", base.ErrUnsupported, name, words[1])
 	}
 	return words[2:], nil
@@ -122,10 +122,16 @@ type envelope struct {
 	goal uint64 // its goal, with whose stretches the delta begins; 0: it begins with an offer
 	to   uint64 // size of the last goal
 	skip uint64 // bytes of frames that are left out at the beginning
+
+	stubs bool // version 2: the source has disposed of blocks
 }
 
 func (e envelope) String() string {
-	return fmt.Sprintf("graven-delta 1 %d %d %d %d\n", e.from, e.goal, e.to, e.skip)
+	version := 1
+	if e.stubs {
+		version = 2
+	}
+	return fmt.Sprintf("graven-delta %d %d %d %d %d\n", version, e.from, e.goal, e.to, e.skip)
 }
 
 func parseEnvelope(line string) (e envelope, err error) {
@@ -134,7 +140,7 @@ func parseEnvelope(line string) (e envelope, err error) {
 		return e, err
 	}
 	if len(words) == 4 {
-		e = envelope{decimal(words[0]), decimal(words[1]), decimal(words[2]), decimal(words[3])}
+		e = envelope{decimal(words[0]), decimal(words[1]), decimal(words[2]), decimal(words[3]), strings.HasPrefix(line, "graven-delta 2 ")}
 	}
 	if e.String() != line || e.goal > e.to || e.goal > 0 && e.goal < e.from {
 		return e, fmt.Errorf("%w: a delta begins with %.80q, expected three sizes and a length", base.ErrInvalid, line)

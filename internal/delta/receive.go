@@ -271,8 +271,17 @@ func (r *receiver) reach(ctx context.Context) error {
 	}
 	var view *ledger.View
 	var shown uint64
-	if err := r.on(func(v Vault) error { view, shown = v.View(), v.Shown(); return nil }); err != nil {
+	var unconfirmed error
+	if err := r.on(func(v Vault) error {
+		view, shown, unconfirmed = v.View(), v.Shown(), v.Ledger().ConfirmDisposals()
+		return nil
+	}); err != nil {
 		return err
+	}
+	if unconfirmed != nil && r.goal.Size < r.envelope.to {
+		return nil // the records that confirm them may come with the next goal
+	} else if unconfirmed != nil {
+		return fmt.Errorf("the source has left out values without a record that disposes of them: %w", unconfirmed)
 	}
 	if err := view.HoldsLarge(ctx, shown, r.goal.Size); err != nil { // it may take long, and keeps no reader waiting
 		return err
@@ -302,11 +311,14 @@ func (r *receiver) readStretch() (*stretch, error) {
 	if r.scan.Lacks != nil {
 		return nil, fmt.Errorf("%w: the source uses %s", base.ErrUnsupported, strings.Join(r.scan.Lacks, ", "))
 	}
-	return r.spool.rest(groups)
+	return r.spool.rest(groups, r.envelope.stubs)
 }
 
 // apply makes the groups of a stretch durable that the mirror lacks.
 func (r *receiver) apply(ctx context.Context, v Vault, t *stretch) error {
+	if err := t.offerStubs(v); err != nil {
+		return err
+	}
 	groups := t.groups
 	for ; len(groups) > 0 && groups[0].First < v.Ledger().Tip.Next; groups = groups[1:] {
 		if after := &groups[0].After; after.Next >= v.Ledger().Tip.Next && after.Prev != v.Ledger().Tip.Prev {

@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"graven/internal/base"
+	"graven/internal/block"
 	"graven/internal/ledger"
 	"graven/internal/logscan"
 	"graven/internal/vault"
@@ -104,6 +105,9 @@ func (d *sender) has(size uint64, root merkle.Hash) (bool, error) {
 func (d *sender) send(ctx context.Context, w io.Writer, at Position) error {
 	d.out = &resumer{w: w, envelope: envelope{from: at.Size, to: d.head.Size, skip: at.Kept}, sum: at.sum, skipped: xxhash.New()}
 	extends, err := d.has(at.Size, at.Root)
+	if err == nil {
+		d.out.stubs, err = d.hasDisposed()
+	}
 	if err != nil {
 		return err
 	}
@@ -193,11 +197,8 @@ func (d *sender) stretches(ctx context.Context, size uint64, root merkle.Hash) e
 			return err
 		}
 		for _, rec := range s.blocks {
-			if _, err := io.WriteString(d.out, blockFrame(rec).header(int64(rec.Size))); err != nil {
+			if err := d.block(rec); err != nil {
 				return err
-			}
-			if _, err := d.v.Ledger().Blocks.CopySealed(rec, d.out); err != nil {
-				return d.v.Ledger().Damaged(err)
 			}
 		}
 	}
@@ -234,7 +235,7 @@ func (d *sender) gather(s *outgoing, size uint64) (err error) {
 
 // mentions adds what a record names, in the order of docs/format.md §5.1.
 func (d *sender) mentions(s *outgoing, line []byte, rec *record.Record) (err error) {
-	if b, ok := rec.Body.(*record.Block); ok && b.Number == nil {
+	if b, ok := rec.Body.(*record.Block); ok && (b.Number == nil || d.out.stubs) {
 		s.blocks = append(s.blocks, *b)
 	}
 	var ops []record.Op
@@ -279,6 +280,9 @@ func (d *sender) artifact(s *outgoing, class string, id record.ID) error {
 		}
 	}
 	b, err := blocks.Read(ref, id)
+	if gone, is := errors.AsType[*block.Disposed](err); is {
+		return d.disposedArtifact(s, id, gone)
+	}
 	s.artifacts = append(append(strconv.AppendInt(s.artifacts, int64(len(b)), 10), '\n'), b...)
 	return d.v.Ledger().Damaged(err)
 }

@@ -132,11 +132,12 @@ type stretch struct {
 	artifacts *bufio.Reader
 	left      int64 // bytes of artifacts, at most
 	blocks    map[record.ID]*io.SectionReader
+	mirror    Vault // nil until offerStubs
 }
 
 // rest waits for the frames behind the path of a stretch, whose records were verified: they say how
 // long chunk blocks may be.
-func (s *spool) rest(groups []*logscan.Group) (*stretch, error) {
+func (s *spool) rest(groups []*logscan.Group, stubs bool) (*stretch, error) {
 	text, err := s.bytes(endedFrame)
 	if err != nil {
 		return nil, err
@@ -152,9 +153,14 @@ func (s *spool) rest(groups []*logscan.Group) (*stretch, error) {
 	t.artifacts, t.left = bufio.NewReaderSize(artifacts, int(min(artifacts.Size(), 64<<10))), artifacts.Size()
 	for _, g := range groups {
 		for _, rec := range g.Blocks {
+			kind := blockFrame(rec)
 			if rec.Number != nil {
 				t.ended[vault.BlockNumber{Class: rec.Class, Number: *rec.Number}] = rec.Count
-			} else if t.blocks[rec.ID], err = s.frame(blockFrame(rec)); err != nil {
+				if kind = stubFrame; !stubs {
+					continue
+				}
+			}
+			if t.blocks[rec.ID], err = s.frame(kind); err != nil {
 				return nil, err
 			}
 		}
@@ -168,6 +174,12 @@ func (t *stretch) Artifact(id record.ID) ([]byte, error) {
 		line, err := headerLine(t.artifacts)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
+		}
+		if bytes.HasPrefix(line, []byte("disposed ")) {
+			if b, is, err := t.placeholder(line, id); is {
+				return b, err
+			}
+			continue
 		}
 		length, err := strconv.ParseUint(string(bytes.TrimSuffix(line, []byte{'\n'})), 10, 31)
 		if t.left -= int64(len(line)) + int64(length); err != nil || t.left < 0 {

@@ -61,6 +61,8 @@ func VaultRules() Rules {
 		{"blocks/open/up-*", Publish | Source | Discard},
 		{"blocks/sealed/*/*.blk", Publish},
 		{"blocks/healed/*/*", Publish},
+		{"blocks/disposed/*.stub", Replace},
+		{"blocks/disposed/unconfirmed", Replace | Discard},
 		{"wal/wal-*", Append | Discard | Spared},
 		{"wal/*", Discard},
 		{"blocks/open/*", Discard},

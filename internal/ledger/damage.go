@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"graven/internal/base"
+	"graven/internal/block"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 )
@@ -22,6 +23,9 @@ func (l *Ledger) ClassName(class string) string {
 func (l *Ledger) Damaged(err error) error {
 	if err == nil || errors.Is(err, base.ErrDamaged) {
 		return err
+	}
+	if d, is := errors.AsType[*block.Disposed](err); is {
+		return l.erased(d)
 	}
 	l.Condemn(err)
 	if err = l.wayOut(base.WrapDamage(err)); errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrDerived) {

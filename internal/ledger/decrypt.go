@@ -16,7 +16,7 @@ import (
 func (w *View) Value(e Entry) (*Value, error) {
 	v, err := w.StoredValue(e)
 	if err != nil || !w.mayEncrypt() {
-		return v, err
+		return v, w.shreddedFirst(err, func() (*record.Op, error) { return w.opOf(e) })
 	}
 	if err := w.decrypt(v); err != nil {
 		return nil, fmt.Errorf("key %s: %w", base.KeyText(e.Key), err)
@@ -28,7 +28,7 @@ func (w *View) Value(e Entry) (*Value, error) {
 func (w *View) ValueOf(op *record.Op) (*Value, error) {
 	v, err := w.StoredValueOf(op)
 	if err != nil || op.Enc == "" || !w.mayEncrypt() {
-		return v, err
+		return v, w.shreddedFirst(err, func() (*record.Op, error) { return op, nil })
 	}
 	if err := w.decrypt(v); err != nil {
 		return nil, err

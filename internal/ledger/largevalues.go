@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"graven/internal/base"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // A small value is hashed when it enters a mirror. Of a large one only chunk blocks come, and nothing
@@ -54,6 +56,8 @@ func (w *View) holdsLargeOf(ctx context.Context, line []byte) error {
 		var value *Value
 		if value, err = w.StoredValueOf(&ops[i]); err == nil {
 			_, err = value.WriteTo(discardUntil{ctx})
+		} else if errors.Is(err, retention.ErrErased) {
+			err = nil
 		}
 	}
 	return err

@@ -61,7 +61,8 @@ type Ledger struct {
 	segmentsTo map[uint64]uint64 // of each level, the number behind the newest that a record tells of
 	segments   []record.Segment  // made, waiting for the next group to record them
 
-	Pins pinSet
+	Pins      pinSet
+	disposals disposals
 
 	Condemned condemned // derived files that were found damaged
 	Mending   mending   // for those of the index

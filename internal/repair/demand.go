@@ -155,6 +155,7 @@ func (d *demander) transaction(line []byte, tx *record.Tx) error {
 			return err
 		}
 	}
+	d.noteDisposals(ops)
 	for m := range logscan.ValueMentions(d.r.genesis, tx, ops) {
 		d.mention(m.Class, m.ID, m.Size)
 	}

@@ -184,5 +184,9 @@ func readAny(s *block.Store, id record.ID) ([]byte, error) {
 	if !ok {
 		return nil, block.ErrMissing
 	}
-	return s.Read(ref, id)
+	b, err := s.Read(ref, id)
+	if block.IsDisposed(err) {
+		err = block.ErrMissing
+	}
+	return b, err
 }

@@ -101,6 +101,7 @@ func Run(ctx context.Context, s Store, name string, from fsx.Disk, o Options) (*
 		ctx: ctx, opts: *s.Options(), vkey: strings.TrimSpace(o.VKey),
 		dir: fsx.NewDir(disk, fsx.RepairRules()), from: from, copy: fsx.NewDir(from, nil),
 		now: s.Host().Now, report: &Report{Vault: name}, ends: map[uint64]int64{},
+		disposals: disposals{seqs: map[record.ID]uint64{}},
 	}
 	r.meter.begin(r, o.Progress)
 	if err := r.run(); err != nil {
@@ -167,6 +168,8 @@ type repairer struct {
 
 	own    *block.Store // the vault's blocks, and the copy's, as far as they are asked for
 	theirs *block.Store
+
+	disposals disposals
 }
 
 func (r *repairer) run() error {
@@ -203,7 +206,7 @@ func (r *repairer) run() error {
 		if err := r.ctx.Err(); err != nil {
 			return err
 		}
-		if err := r.sealed(rec); err != nil {
+		if err := r.sealedOrStub(l, rec); err != nil {
 			return err
 		}
 	}

@@ -81,6 +81,8 @@ func (j *factJudge) judge(c change) error {
 		return j.listing(c)
 	case under(ShredPrefix):
 		return j.shred(c)
+	case under(DisposePrefix), c.key == DisposalKey:
+		return j.dispose(c)
 	}
 	n, err := j.note(c)
 	switch {

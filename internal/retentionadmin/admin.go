@@ -26,6 +26,9 @@ type Admin struct{ vault *vault.Vault }
 // New returns the administration of a vault.
 func New(v *vault.Vault) *Admin { return &Admin{v} }
 
+// Vault returns the vault that is administered.
+func (a *Admin) Vault() *vault.Vault { return a.vault }
+
 // hostClock is the only source of time so far.
 const hostClock = "host"
 

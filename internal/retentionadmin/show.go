@@ -59,6 +59,9 @@ func (s *state) version(e ledger.Entry) (retention.Version, error) {
 			return v, err
 		}
 	}
+	if v.Erased, err = s.view.Disposed(u); err != nil || v.Erased != nil {
+		return v, err
+	}
 	rules, err := s.reader.Rules(u)
 	v.Rules = append(v.Rules, rules...)
 	v.Kept = slices.ContainsFunc(rules, func(r retention.Rule) bool { return r.Binds(s.now) })

@@ -178,6 +178,11 @@ func (s *Scrubber) sealed(ctx context.Context, after string) error {
 		got, err := s.hash(ctx, name)
 		want, isID := record.ParseID("sha256:" + strings.TrimSuffix(path.Base(name), ".blk"))
 		switch {
+		case isID == nil && s.v.Ledger().Blocks.HasStub(want):
+			if err := s.v.Ledger().View().CheckStub(want); err != nil {
+				return []base.Finding{check.StubFinding(want, err)}
+			}
+			return nil
 		case errors.Is(err, fs.ErrNotExist):
 			return []base.Finding{{File: name, Offset: -1, What: "the file is missing; restore it from a copy"}}
 		case err != nil:
@@ -235,7 +240,7 @@ func (s *Scrubber) open(ctx context.Context, after string) error {
 			return throttledReader{r, s, ctx}
 		}, report)
 		still := slices.ContainsFunc(s.v.Ledger().Blocks.OpenBlocks(), func(o block.OpenBlock) bool { return o.Class == b.Class && o.Number == b.Number })
-		if !still {
+		if !still || s.v.Ledger().Blocks.Unconfirmed() { // a replica that is catching up may hold placeholders
 			return nil // it was sealed meanwhile, and verified for that
 		}
 		return found

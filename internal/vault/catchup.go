@@ -9,6 +9,7 @@ import (
 	"graven/internal/base"
 	"graven/internal/fsx"
 	"graven/internal/journal"
+	"graven/internal/ledger"
 	"graven/internal/logscan"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
@@ -60,7 +61,7 @@ func (v *Vault) CatchUp(ctx context.Context, from Elder) (err error) {
 			return err
 		}
 		if len(lines) == 0 {
-			return v.replica.agrees(head)
+			return errors.Join(v.replica.agrees(head), v.ledger.ConfirmDisposals())
 		}
 		if err := v.committer.asCommitter(func() error { return v.replica.takeOver(ctx, lines, from) }); err != nil {
 			return err
@@ -108,7 +109,7 @@ func (r *replication) takeOver(ctx context.Context, lines []byte, from Elder) er
 	if err != nil {
 		return fmt.Errorf("vault %q: %w: %w", r.ledger.Name, base.ErrDiverged, err)
 	}
-	origin := &elderOrigin{ctx: ctx, elder: from, blocks: map[BlockNumber]endedBlock{}}
+	origin := &elderOrigin{ctx: ctx, elder: from, ledger: r.ledger, blocks: map[BlockNumber]endedBlock{}}
 	f := &follower{v: r.vault, from: origin}
 	for len(groups) > 0 {
 		n, err := origin.fetch(r.vault, groups)
@@ -116,6 +117,9 @@ func (r *replication) takeOver(ctx context.Context, lines []byte, from Elder) er
 			return err
 		}
 		for _, g := range groups[:n] {
+			if err := r.ledger.FetchStubs(g.Blocks, origin.ChunkBlock); err != nil {
+				return err
+			}
 			if _, err := f.apply(ctx, g); err != nil {
 				return r.diverged(err)
 			}
@@ -129,6 +133,7 @@ func (r *replication) takeOver(ctx context.Context, lines []byte, from Elder) er
 type elderOrigin struct {
 	ctx       context.Context
 	elder     Elder
+	ledger    *ledger.Ledger
 	artifacts map[record.ID][]byte
 	blocks    map[BlockNumber]endedBlock
 }
@@ -246,10 +251,9 @@ func (o *elderOrigin) ask(ids *[]record.ID) error {
 		return fmt.Errorf("%w: received %d artifacts, but requested %d", base.ErrDamaged, len(got), len(*ids))
 	}
 	for i, id := range *ids {
-		if sum := record.IDOf(got[i]); sum != id {
-			return fmt.Errorf("%w: requested artifact %v, but received one with hash %v", base.ErrDamaged, id, sum)
+		if o.artifacts[id], err = o.ledger.ArtifactFromReplica(id, got[i]); err != nil {
+			return err
 		}
-		o.artifacts[id] = got[i]
 	}
 	*ids = nil
 	return nil
@@ -328,7 +332,7 @@ func (v *Vault) Lines(from uint64) ([]byte, error) {
 func (v *Vault) Artifacts(ids []record.ID) ([][]byte, error) {
 	out := make([][]byte, len(ids))
 	for i, id := range ids {
-		b, err := v.ledger.ArtifactBy(id, v.ledger.Blocks.ReadOwn)
+		b, err := v.ledger.ArtifactForReplica(id)
 		if err != nil {
 			return nil, err
 		}

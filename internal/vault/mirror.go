@@ -85,7 +85,7 @@ func (p *publisher) showAgain() error {
 	head, err := vaultdir.OpenNote(note, p.ledger.View().Authority().Vkeys...)
 	ctx, stop := context.WithTimeout(context.Background(), ledger.OpenPatience)
 	defer stop()
-	if err != nil || head.Size > p.ledger.Tip.Next || p.ledger.View().HoldsLarge(ctx, 0, head.Size) != nil {
+	if err != nil || head.Size > p.ledger.Tip.Next || p.ledger.ConfirmDisposals() != nil || p.ledger.View().HoldsLarge(ctx, 0, head.Size) != nil {
 		return nil // the next sync brings a good one
 	}
 	p.ledger.Made("checkpoint", "the file was missing")
@@ -112,6 +112,7 @@ func (p *publisher) show(head proof.Checkpoint, note []byte) error {
 	if err := p.dropSealed(p.shown); err != nil {
 		return p.behind("finishing a sealed block", err)
 	}
+	p.ledger.FinishDisposals(p.shown, false)
 	return nil
 }
 

@@ -57,7 +57,7 @@ func (c *committer) persist(g *group) error {
 	c.vault.grown.ring()
 	c.vault.compactor.leaveOldGround(view)
 	c.reply(g, view)
-	if c.vault.replica.shared == nil { // otherwise the cluster says when: see Settle
+	if c.vault.replica.shared == nil || g.after.Policy.Retains() && ledger.Disposes(g.touched) { // otherwise the cluster says when: see Settle
 		c.vault.publisher.wake()
 	}
 	// A bulk load ends runs faster than the timer settles them. The keeper starts early then, so

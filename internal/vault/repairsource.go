@@ -16,6 +16,7 @@ import (
 var ledgerPaths = []string{
 	"checkpoint", "log", "log/log-*.jsonl", "meta/authority/*",
 	"blocks/open", "blocks/open/*.blk", "blocks/sealed", "blocks/sealed/*", "blocks/sealed/*/*.blk", "blocks/healed", "blocks/healed/*", "blocks/healed/*/*",
+	"blocks/disposed", "blocks/disposed/*.stub",
 }
 
 func ofLedger(name string) bool {

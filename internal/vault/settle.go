@@ -76,6 +76,7 @@ func (p *publisher) Settle() error {
 	if err := p.dropSealed(readable); err != nil {
 		return p.behind("finishing a sealed block", err)
 	}
+	p.ledger.FinishDisposals(readable, false)
 	p.vault.committer.wal.Forget(view.Height() - 1)
 	p.vault.compactor.settled.Store(view)
 	if p.ledger.Options.Scripted || p.vault.following { // nobody else keeps
@@ -219,7 +220,9 @@ func (p *publisher) SealFull() error {
 		if isRot(err) {
 			// Rot is not a failed write: the block stays open as it is, its
 			// damaged artifact is refused when it is read, check names it.
-			p.ledger.Options.Logger.Error("a full block is damaged and cannot be sealed", "vault", p.ledger.Name, "class", open.Class, "number", open.Number, "err", err)
+			if !errors.Is(err, block.ErrPlaceholder) {
+				p.ledger.Options.Logger.Error("a full block is damaged and cannot be sealed", "vault", p.ledger.Name, "class", open.Class, "number", open.Number, "err", err)
+			}
 			p.sealsMu.Lock()
 			p.unsealed[open.Class] = unsealed{open, heals, err}
 			p.sealsMu.Unlock()

@@ -13,6 +13,7 @@ import (
 // Exactly one of its fields before the results is set.
 type Errand struct {
 	Border bool             // tell where the log stands between two groups
+	end    []string         // begin new blocks in these classes
 	flush  bool             // let what waits to be recorded go into a group, also if nobody writes
 	record *record.Snapshot // write this record
 
@@ -65,6 +66,9 @@ func (c *committer) sequenceErrand(g *group, r *Request) error {
 func (c *committer) atBorder(g *group) {
 	var at *border
 	for _, e := range g.errands {
+		for _, class := range e.end {
+			c.ledger.Blocks.Advance(class)
+		}
 		if !e.Border {
 			continue
 		}

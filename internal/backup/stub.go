@@ -1,0 +1,85 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"graven/internal/base"
+	"graven/internal/block"
+	"graven/internal/ledger"
+	"graven/record"
+)
+
+// stubsHead begins the manifest of a backup with stubs. Version 3 differs from version 2 only in that it lists them.
+const stubsHead = "# graven-backup 3\n"
+
+func isStub(name string) bool { return strings.HasPrefix(name, block.StubFolder+"/") }
+
+// firstLine returns that of the manifest's file, with the lowest version that can list its files.
+func (m *Manifest) firstLine() string {
+	if slices.ContainsFunc(m.Files, func(f backedUp) bool { return isStub(f.Name) }) {
+		return stubsHead
+	}
+	return manifestHead
+}
+
+// sealedOrStub plans a sealed block, or its stub if a record before the backup's position disposes of it.
+func (p *backupPlan) sealedOrStub(rec record.Block) (planned, error) {
+	w := p.v.View()
+	blocks := w.Ledger().Blocks
+	fact, err := w.DisposalOf(rec.ID)
+	switch {
+	case err != nil:
+		return planned{}, err
+	case fact.Seq == 0 && blocks.HasStub(rec.ID): // the next attempt sees the record, if there is one by then
+		return planned{}, fmt.Errorf("%w: %w", ledger.Unrecorded(rec.ID), fs.ErrNotExist)
+	case fact.Seq == 0:
+		return p.sealed(rec), nil
+	case blocks.HasStub(rec.ID):
+		if err := w.CheckStub(rec.ID); err != nil {
+			return planned{}, err
+		}
+	}
+	text := func() ([]byte, error) {
+		st, err := blocks.StubOf(rec)
+		if err != nil {
+			return nil, base.WrapDamage(err)
+		}
+		st.Seq = fact.Seq
+		return st.Text(), nil
+	}
+	b, err := text()
+	f := planned{backedUp: backedUp{Name: block.StubFile(rec.ID), Hash: record.IDOf(b), Size: int64(len(b))}}
+	f.write = func(w io.Writer) error {
+		b, err := text() // again, so that the plan does not hold all stubs in memory
+		if err == nil {
+			_, err = w.Write(b)
+		}
+		return err
+	}
+	f.explain = func(record.ID) error { return fmt.Errorf("%w: %s changed while it was read", base.ErrDamaged, f.Name) }
+	return f, err
+}
+
+// disposedMeanwhile explains the error of a block that went while it was copied.
+func disposedMeanwhile(err error) error {
+	if block.IsDisposed(err) {
+		return fmt.Errorf("%w: %v while the backup was running; run the backup again", base.ErrBusy, err)
+	}
+	return base.WrapDamage(err)
+}
+
+// dropDisposed discards the blocks whose stubs the manifest lists. A crash leaves files that no manifest lists, and the
+// next backup discards them.
+func (t *backupDir) dropDisposed(m *Manifest) (err error) {
+	for _, f := range m.Files {
+		if id, is := block.ParseStubFile(f.Name); is {
+			err = errors.Join(err, t.dir.Discard(SealedBlock(id)))
+		}
+	}
+	return err
+}

@@ -1,0 +1,387 @@
+package block
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"graven/internal/fsx"
+	"graven/record"
+)
+
+// Disposed is the error of a read from a block that has a stub. Only the ledger can tell whether a record allows that.
+type Disposed struct {
+	Block record.ID // zero for a placeholder in an open block, see [Store.Placeholder]
+	Seq   uint64    // the record that the stub names
+	Size  int64     // of the artifact
+}
+
+func (d *Disposed) Error() string {
+	if d.Seq == 0 {
+		return "the artifact was disposed of by a record that has not arrived yet"
+	}
+	return fmt.Sprintf("block %v was disposed of by record %d", d.Block, d.Seq)
+}
+
+// IsDisposed reports whether an error is a [*Disposed].
+func IsDisposed(err error) bool { return errors.As(err, new(*Disposed)) }
+
+// stubs is what a store knows of disposed blocks.
+type stubs struct {
+	dir   fsx.Dir
+	vault record.VaultID
+
+	mu        sync.Mutex
+	known     map[record.ID]bool  // blocks that have a stub; it counts even if their file is still there
+	offered   map[OpenBlock]*Stub // see Store.OfferStub
+	expecting bool                // the file expectingName exists
+}
+
+// openStubs lists the stubs. A folder that cannot be listed shows when a block is missed.
+func openStubs(dir fsx.Dir, vault record.VaultID) *stubs {
+	s := &stubs{dir: dir, vault: vault, known: map[record.ID]bool{}, offered: map[OpenBlock]*Stub{}}
+	entries, _ := dir.ReadDir("disposed")
+	for _, e := range entries {
+		if id, ok := ParseStubFile(StubFolder + "/" + e.Name); ok {
+			s.known[id] = true
+		}
+		s.expecting = s.expecting || e.Name == path.Base(expectingName)
+	}
+	return s
+}
+
+func (s *stubs) has(id record.ID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.known[id]
+}
+
+func (s *stubs) add(id record.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.known[id] = true
+}
+
+func (s *stubs) read(id record.ID) (*Stub, error) {
+	text, err := s.dir.ReadFile(stubName(id), MaxStub)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s: %w: %w", StubFile(id), ErrMissing, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	st, err := ParseStub(StubFile(id), text, s.vault)
+	if err == nil && st.Block.ID != id {
+		return nil, &Damage{File: StubFile(id), What: "stub", Wanted: "that of block " + id.String(), Got: "that of " + st.Block.ID.String()}
+	}
+	return st, err
+}
+
+// write makes a stub durable.
+func (s *stubs) write(st *Stub) error {
+	if err := s.dir.Replace(stubName(st.Block.ID), st.Text()); err != nil {
+		return err
+	}
+	s.add(st.Block.ID)
+	return nil
+}
+
+// openFile opens a file for reading. For a sealed block that has a stub, it returns a [*stubFile].
+func (f *files) openFile(name string) (fsx.File, error) {
+	var id record.ID
+	if base := strings.TrimSuffix(path.Base(name), ".blk"); len(base) != 2*len(id) || !decodeHex(id[:], []byte(base)) {
+		return f.openPlain(name)
+	}
+	if !f.stubs.has(id) {
+		file, err := f.openPlain(name)
+		if !errors.Is(err, ErrMissing) {
+			return file, err
+		}
+		if there, _ := f.dir.Exists(stubName(id)); !there { // another process may have disposed of it just now
+			return nil, err
+		}
+		f.stubs.add(id)
+	}
+	st, err := f.stubs.read(id)
+	if err != nil {
+		return nil, err
+	}
+	return st.file(), nil
+}
+
+// disposed returns the error for reading an artifact from a file, or nil if the file is no stub.
+func disposed(f fsx.File, size int64) error {
+	if st, is := f.(*stubFile); is {
+		return &Disposed{Block: st.id, Seq: st.seq, Size: size}
+	}
+	return nil
+}
+
+// HasStub reports whether a block has a stub.
+func (s *Store) HasStub(id record.ID) bool {
+	if s.files.stubs.has(id) {
+		return true
+	}
+	there, _ := s.dir.Exists(stubName(id)) // another process may have written it; if unknown, the block counts
+	if there {
+		s.files.stubs.add(id)
+	}
+	return there
+}
+
+// Stubs lists the blocks that are known to have a stub, in the order of their ids.
+func (s *Store) Stubs() []record.ID {
+	st := s.files.stubs
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return slices.SortedFunc(maps.Keys(st.known), func(a, b record.ID) int { return slices.Compare(a[:], b[:]) })
+}
+
+// ReadStub reads a block's stub, and verifies it against its own checksum.
+func (s *Store) ReadStub(id record.ID) (*Stub, error) { return s.files.stubs.read(id) }
+
+// StubOf returns the stub that a sealed block has, or would get. Its Seq is 0 in the second case.
+func (s *Store) StubOf(rec record.Block) (*Stub, error) {
+	if s.HasStub(rec.ID) {
+		st, err := s.ReadStub(rec.ID)
+		if err != nil {
+			return nil, err
+		}
+		return st, st.Fits(rec)
+	}
+	return s.StubFromBlock(rec)
+}
+
+// StubFromBlock makes a stub from the file of a sealed block. Its Seq is 0.
+func (s *Store) StubFromBlock(rec record.Block) (*Stub, error) {
+	name := sealedName(rec.ID)
+	f, err := s.files.openPlain(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	entries, end, err := s.readTOC(name, f, rec)
+	if err != nil {
+		return nil, err
+	}
+	return newStub(s.headerOf(rec), rec, entries, end), nil
+}
+
+// Dispose is told that a published record disposes of a block, and which table that record names. It gives the block its
+// stub, and then removes the block's files. It may be called again, also after a crash.
+func (s *Store) Dispose(rec record.Block, seq uint64, table record.ID) error {
+	if err := s.usable(); err != nil {
+		return err
+	}
+	names := []string{sealedName(rec.ID)}
+	if rec.Number != nil {
+		names = append(names, openName(rec.Class, *rec.Number)) // see Store.dropOpen
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		there, err := s.dir.Exists(name)
+		return err == nil && !there
+	})
+	if len(names) == 0 && s.HasStub(rec.ID) {
+		return nil
+	}
+	if err := s.ensureStub(rec, seq, table); err != nil {
+		return err
+	}
+	// A crash before this line leaves the block. After it, the stub counts, and the next startup removes what is left.
+	s.files.forget(sealedName(rec.ID))
+	for _, name := range names {
+		if err := s.dir.WithRules(fsx.DisposalRules()).Discard(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ensureStub makes sure that a block has an intact and durable stub.
+func (s *Store) ensureStub(rec record.Block, seq uint64, table record.ID) error {
+	st, err := s.ReadStub(rec.ID)
+	if err == nil && st.Table == table && st.Seq == seq {
+		s.files.stubs.add(rec.ID)
+		return s.dir.Sync(stubName(rec.ID)) // a process that was killed may have left it in memory only
+	}
+	if err != nil || st.Table != table {
+		if st, err = s.StubFromBlock(rec); err != nil {
+			return err
+		}
+	}
+	if st.Seq = seq; st.Table != table {
+		return &Damage{File: s.files.path(sealedName(rec.ID)), What: "toc", Wanted: fmt.Sprintf("%v, as record %d says", table, seq), Got: st.Table.String()}
+	}
+	if err := s.dir.Sweep("disposed"); err != nil {
+		return err
+	}
+	return s.files.stubs.write(st)
+}
+
+// dropOpen discards the open file of a block that is sealed. If the block has a stub, the file may hold the only copy of
+// some artifacts. It then stays until a record has confirmed the stub.
+func (s *Store) dropOpen(name string, sealed record.ID) error {
+	if s.files.stubs.has(sealed) {
+		return nil
+	}
+	return s.dir.Discard(name)
+}
+
+// forget closes a file, so that the system frees its space and its next reader opens the stub.
+func (f *files) forget(name string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for at := f.recent.Front(); at != nil; {
+		h := at.Value.(*handle)
+		if at = at.Next(); h.of.name == name {
+			f.evict(h)
+		}
+	}
+}
+
+// DisposeHealed removes the second copies of artifacts that only disposed blocks had. recorded reports whether a record
+// confirms a block's stub. It returns the files that could not be removed, relative to the vault's folder, and why.
+func (s *Store) DisposeHealed(recorded func(block record.ID) bool) map[string]error {
+	failed := map[string]error{}
+	for id := range s.secondCopies() {
+		refs, err := s.copiesOf(id)
+		needed := len(refs) == 0 || slices.ContainsFunc(refs, func(ref Ref) bool {
+			_, err := s.readAt(ref, id)
+			d, is := errors.AsType[*Disposed](err)
+			return !is || !recorded(d.Block)
+		})
+		if err == nil && !needed {
+			err = s.dir.WithRules(fsx.DisposalRules()).Discard(healedName(id))
+		}
+		if err != nil {
+			failed[s.files.path(healedName(id))] = err
+		}
+	}
+	return failed
+}
+
+// copiesOf returns every place of an artifact, in all classes and chunk blocks.
+func (s *Store) copiesOf(id record.ID) (refs []Ref, err error) {
+	s.mu.RLock()
+	finder := s.finder
+	for _, c := range s.classes {
+		if ref, ok := c.artifacts.ref(id); ok {
+			refs = append(refs, ref)
+		}
+		if !c.chunks.has(id) {
+			continue
+		}
+		for _, l := range c.chunks.lists { // the table leads to only one of them
+			for i := 0; l != nil && i < l.n; i++ {
+				if l.entry(i).id == id {
+					refs = append(refs, l.ref(i))
+				}
+			}
+		}
+	}
+	s.mu.RUnlock()
+	if finder == nil || !finder.May(id) {
+		return refs, nil
+	}
+	for p, err := range finder.Find(id) {
+		var ref Ref
+		if err == nil {
+			ref, err = s.resolve(p)
+		}
+		if err != nil {
+			return nil, err
+		}
+		refs = append(refs, ref)
+	}
+	return refs, nil
+}
+
+// readElsewhere reads an artifact of a disposed block from a block that still has it. If none does, the error is gone.
+// A copy that is damaged or lost is reported as that, because a value may still need it.
+func (s *Store) readElsewhere(id record.ID, gone error) ([]byte, error) {
+	refs, err := s.copiesOf(id)
+	if err != nil {
+		return nil, err
+	}
+	for _, ref := range refs {
+		b, err := s.readAt(ref, id)
+		switch {
+		case err == nil:
+			return b, nil
+		case IsDisposed(err):
+			continue
+		}
+		if healed, err := s.readHealed(id, ref.Size()); err == nil {
+			return healed, nil
+		}
+		gone = err
+	}
+	return nil, gone
+}
+
+// BlockOf returns the numbered block of a class that holds an artifact, whether it is open, sealed or disposed of.
+func (s *Store) BlockOf(class string, id record.ID) (number uint64, offset int64, err error) {
+	ref, ok, err := s.Lookup(class, id)
+	if err == nil && !ok {
+		err = fmt.Errorf("%w: %v in class %s", ErrNotFound, id, class)
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	number, offset = s.Start(class, ref)
+	return number, offset, nil
+}
+
+// DisposedIn returns the block with a stub in which a class has an artifact, if there is one. With chunks, the artifact
+// is the list of a chunked value.
+func (s *Store) DisposedIn(class string, id record.ID, chunks bool) (block record.ID, is bool, err error) {
+	if !chunks {
+		number, _, err := s.BlockOf(class, id)
+		block, _, sealed := s.SealedOf(class, number)
+		return block, err == nil && sealed && s.HasStub(block), err
+	}
+	refs, err := s.copiesOf(id)
+	for _, ref := range refs {
+		s.mu.RLock()
+		i := slices.IndexFunc(s.chunks, func(b *chunkBlock) bool { return b.source == ref.file && b.class.name == class })
+		if i >= 0 {
+			block = s.chunks[i].id
+		}
+		s.mu.RUnlock()
+		if i >= 0 {
+			return block, s.HasStub(block), nil
+		}
+	}
+	return block, false, err
+}
+
+// eachUnnamed visits the sealed blocks and the stubs whose blocks are not loaded.
+func (s *Store) eachUnnamed(visit func(id record.ID)) {
+	s.CheckNames(func(*Damage) {}, visit)
+	s.mu.RLock()
+	loaded := map[record.ID]bool{}
+	for _, c := range s.classes {
+		for _, b := range c.sealed {
+			loaded[b.id] = true
+		}
+	}
+	s.mu.RUnlock()
+	for id := range openStubs(s.dir, s.vault).known { // listed after the blocks, so that none slips between the two
+		if !loaded[id] && !s.Admitted(id) {
+			visit(id)
+		}
+	}
+}
+
+// bytesOf returns what a sealed block counts in [Store.Stats].
+func (s *Store) bytesOf(id record.ID, size uint64) int64 {
+	if s.files.stubs.has(id) {
+		return 0
+	}
+	return int64(size)
+}

@@ -1,0 +1,62 @@
+package check
+
+import (
+	"errors"
+
+	"graven/internal/base"
+	"graven/internal/block"
+	"graven/internal/ledger"
+	"graven/record"
+)
+
+// StubFinding returns the finding for a stub that failed its verification.
+func StubFinding(id record.ID, err error) base.Finding {
+	if d, is := errors.AsType[*block.Damage](err); is {
+		return base.Finding{File: d.File, Offset: d.Offset, What: DamageText(d)}
+	}
+	return base.Finding{File: block.StubFile(id), Offset: -1, What: err.Error()}
+}
+
+// checkStubs verifies each stub against its record. v has replayed the log up to a size; whole says that this is all
+// that the check covers.
+func (c *checker) checkStubs(v *ledger.Ledger, size uint64, whole bool) {
+	for _, id := range v.Blocks.Stubs() {
+		st, err := v.VerifyStub(v.FactsBefore(size), id)
+		switch {
+		case err == nil && !v.Tip.Policy.Retains() && v.Tip.Policy.Lacks == "":
+			err = ledger.Unrecorded(id)
+		case err == nil:
+			if there, _ := c.dir.Exists(block.SealedFile(id)); there {
+				c.note("record %d disposed of %s, but the file is still there; graven dispose removes it", st.Seq, block.SealedFile(id))
+			}
+			continue
+		case st == nil || st.Seq < size:
+		case !whole:
+			continue // its record is after the damage that was reported
+		case c.limit != base.NoLimit && ledger.PublishedSince(c.dir, size, st.Seq):
+			continue // it was disposed of during this check
+		case !c.named(id) && (c.limit != base.NoLimit || v.Blocks.Unconfirmed()):
+			continue // a sync is under way, and no record that was checked needs this block
+		}
+		c.add(StubFinding(id, err))
+	}
+}
+
+// named reports whether a record that was checked names a block.
+func (c *checker) named(id record.ID) bool {
+	for _, rec := range c.blocks {
+		if rec.ID == id {
+			return true
+		}
+	}
+	return false
+}
+
+// stub verifies a pinned block that was disposed of.
+func (c *snapshotVerifier) stub(id record.ID) {
+	if err := c.w.CheckStub(id); err != nil {
+		c.report.Findings = append(c.report.Findings, StubFinding(id, err))
+		return
+	}
+	c.note("%s was disposed of; its stub was verified instead", block.SealedFile(id))
+}

@@ -1,0 +1,153 @@
+// Package disposal frees the disk space of values that are shredded or expired (docs/format.md §28).
+//
+// # Model
+//
+// [Run] reads the log once, and finds the blocks whose values may all go. It records one fact for each of them. The
+// committer applies the rule of package [retain] to these facts, so a mistake here cannot destroy anything. Every copy of
+// the vault removes a block when it publishes a checkpoint over the fact.
+//
+// # Invariants
+//
+//   - Only whole sealed blocks go. No block is ever rewritten.
+//   - A block stays while it holds the newest version of a key outside the users' key space, such as a live SQL row.
+package disposal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"graven/internal/base"
+	"graven/internal/block"
+	"graven/internal/retain"
+	"graven/internal/retentionadmin"
+	"graven/internal/vault"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// maxBlocks bounds the blocks of one transaction.
+const maxBlocks = 2000
+
+// Run implements [retention.Disposer].
+func Run(ctx context.Context, admin *retentionadmin.Admin, r retention.DisposeRequest) (*retention.DisposeReport, error) {
+	shred, err := admin.Shred(ctx, retention.ShredRequest{Expired: true, Class: r.Class, DryRun: r.DryRun, Change: r.Change}, nil)
+	if err != nil {
+		return nil, err
+	}
+	d := &run{vault: admin.Vault(), request: r}
+	d.report = &retention.DisposeReport{
+		DryRun: r.DryRun, Clock: shred.Clock, Now: shred.Now, Shred: shred,
+		Disposed: []retention.BlockReport{}, Kept: []retention.BlockReport{}, Pending: []retention.PendingFile{},
+	}
+	for _, k := range shred.Shredded {
+		if id, err := encryption.ParseKeyID(k.DataKey); err == nil && r.DryRun {
+			d.assumed = append(d.assumed, id)
+		}
+	}
+	if !d.vault.View().Policy().Retains() {
+		return d.report, nil
+	}
+	const attempts = 3
+	for attempt := 1; ; attempt++ {
+		// What the vault refuses although the survey allowed it has changed meanwhile.
+		if err = d.attempt(ctx); attempt == attempts || !errors.As(err, new(*retain.Breach)) {
+			break
+		}
+	}
+	return d.report, errors.Join(err, d.finish())
+}
+
+// run is one disposal under way.
+type run struct {
+	vault   *vault.Vault
+	request retention.DisposeRequest
+	assumed []encryption.KeyID // the data keys that a dry run would have shredded
+	report  *retention.DisposeReport
+}
+
+func (d *run) attempt(ctx context.Context) error {
+	s, err := d.survey(ctx)
+	if err != nil {
+		return err
+	}
+	unsealed := "it was not sealed in time; run this again"
+	if classes := s.toSeal(); len(classes) > 0 && !d.request.DryRun {
+		switch err := d.vault.SealBlocks(ctx, classes); {
+		case errors.Is(err, base.ErrNotLeader):
+			unsealed = "it is still open, and only the leader of the cluster can seal it; run this on the leader"
+		case err != nil:
+			return err
+		default:
+			if s, err = d.survey(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	free, err := s.sort(d.request.DryRun, unsealed)
+	if err != nil {
+		return err
+	}
+	d.report.Now, d.report.Kept = s.now, s.kept
+	for batch := range slices.Chunk(free, maxBlocks) {
+		var seq uint64
+		if !d.request.DryRun {
+			if seq, err = d.commit(ctx, batch); err != nil {
+				return err
+			}
+		}
+		for _, b := range batch {
+			b.report.Seq = seq
+			d.report.Disposed = append(d.report.Disposed, b.report)
+		}
+	}
+	return nil
+}
+
+func (d *run) commit(ctx context.Context, blocks []*surveyed) (uint64, error) {
+	note, err := retain.Note{Reason: d.request.Reason}.Encode()
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", base.ErrInvalid, err)
+	}
+	tx, asJSON := &vault.Tx{Actor: d.request.Actor, Sign: d.request.Sign}, vault.PutOptions{Type: "application/json"}
+	tx.AllowFacts()
+	tx.In(record.SpaceSystem)
+	tx.Put([]byte(retain.DisposalKey), vault.Bytes(note), asJSON)
+	for _, b := range blocks {
+		tx.Put([]byte(retain.DisposeKey(b.Block.ID)), vault.Bytes(b.Disposal.Encode()), asJSON)
+	}
+	receipt, err := d.vault.Commit(ctx, tx)
+	if err != nil {
+		return 0, err
+	}
+	return receipt.Seq, nil
+}
+
+// finish removes the files of all disposed blocks, those of earlier runs included, and completes the report.
+func (d *run) finish() (err error) {
+	var pending map[string]error
+	if !d.request.DryRun {
+		if err = d.vault.Publish(); err == nil {
+			pending = d.vault.Ledger().FinishDisposals(d.vault.Published(), true)
+		}
+	}
+	for _, file := range slices.Sorted(maps.Keys(pending)) {
+		p := retention.PendingFile{File: file, Protected: errors.Is(pending[file], fs.ErrPermission)}
+		advice := "fix that and run this again"
+		if p.Protected {
+			advice = `stop the store's server, and run "graven dispose --store DIR" as root`
+		}
+		p.Text = fmt.Sprintf("it could not be removed: %v; %s", pending[file], advice)
+		d.report.Pending = append(d.report.Pending, p)
+	}
+	for _, b := range d.report.Disposed {
+		if id, _ := record.ParseID(b.Block); pending[block.SealedFile(id)] == nil && err == nil {
+			d.report.Freed += b.Bytes
+		}
+	}
+	return err
+}

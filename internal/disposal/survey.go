@@ -1,0 +1,230 @@
+package disposal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"graven/internal/base"
+	"graven/internal/ledger"
+	"graven/internal/retain"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// survey is the blocks of a vault at one moment, with what keeps each of them.
+type survey struct {
+	view      *ledger.View
+	appraiser *retain.Appraiser
+	now       time.Time
+	blocks    []*surveyed // in the order of the log
+	byPlace   map[place]*surveyed
+	kept      []retention.BlockReport
+}
+
+// place names a numbered block, or the block of a chunked value by its list.
+type place struct {
+	class  string
+	number uint64
+	list   record.ID
+}
+
+// surveyed is one block. Its Record is 0 while it is open.
+type surveyed struct {
+	retain.Target
+	report retention.BlockReport
+	gone   bool  // a record has disposed of it
+	next   int64 // an artifact at this offset or later is one that the log has not mentioned before
+	// Some of its values: have not expired or are needed; have expired in a class that is not closed; are held.
+	shared, open, held bool
+}
+
+func (b *surveyed) free() bool { return !b.gone && b.report.Due > 0 && !b.shared && !b.open && !b.held }
+
+func (d *run) survey(ctx context.Context) (*survey, error) {
+	s := &survey{view: d.vault.View(), byPlace: map[place]*surveyed{}, kept: []retention.BlockReport{}}
+	l, log := s.view.Ledger(), s.view.Facts()
+	facts, err := s.view.Retention()
+	if err != nil {
+		return nil, err
+	}
+	reader, err := retain.NewReader(log, facts.Classes)
+	if err != nil {
+		return nil, err
+	}
+	if s.now, err = reader.Now(d.vault.Clock().Trusted()); err != nil {
+		return nil, err
+	}
+	s.appraiser = reader.Appraiser(s.now, d.assumed...)
+	var classes map[string]bool
+	if d.request.Class != "" {
+		classes = map[string]bool{d.request.Class: true}
+	}
+	if err := s.addRecords(ctx, classes); err != nil {
+		return nil, err
+	}
+	for u, err := range retain.Values(log, l.Genesis.Class, classes, 1, s.view.Seq()) {
+		if err = errors.Join(err, ctx.Err()); err == nil {
+			err = s.addValue(u)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(s.blocks, func(a, b *surveyed) int { return cmp.Compare(a.From, b.From) })
+	return s, nil
+}
+
+func (s *survey) at(p place) *surveyed {
+	b := s.byPlace[p]
+	if b == nil {
+		b = &surveyed{report: retention.BlockReport{Class: p.class}}
+		if b.List = p.list; p.list == (record.ID{}) {
+			b.report.Number = &p.number
+		}
+		s.byPlace[p], s.blocks = b, append(s.blocks, b)
+	}
+	return b
+}
+
+// addRecords adds the sealed blocks.
+func (s *survey) addRecords(ctx context.Context, classes map[string]bool) error {
+	l := s.view.Ledger()
+	for seq, err := range s.view.OfKind(record.KindBlock) {
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		rec, _, err := l.RecordAt(seq)
+		if err != nil {
+			return err
+		}
+		sealed, is := rec.Body.(*record.Block)
+		if !is || sealed.Class == record.ClassLog || classes != nil && !classes[sealed.Class] {
+			continue
+		}
+		disposal, err := s.view.DisposalOf(sealed.ID)
+		if err != nil {
+			return err
+		}
+		p := place{class: sealed.Class}
+		switch {
+		case sealed.Number != nil:
+			p.number = *sealed.Number
+		case disposal.Seq != 0:
+			continue
+		default:
+			st, err := l.Blocks.StubOf(*sealed)
+			if err != nil {
+				return l.Damaged(err)
+			}
+			p.list = st.Entries[len(st.Entries)-1].ID
+		}
+		b := s.at(p)
+		b.Record, b.Block, b.gone, b.report.Block = seq, *sealed, disposal.Seq != 0, sealed.ID.String()
+	}
+	return nil
+}
+
+// addValue adds one mention of a value to its block.
+func (s *survey) addValue(u retain.Use) error {
+	l := s.view.Ledger()
+	var b *surveyed
+	var offset int64
+	if u.Op.Chunks != nil {
+		b = s.byPlace[place{class: u.Class, list: *u.Op.Chunks}]
+	} else {
+		number, at, err := l.Blocks.BlockOf(u.Class, u.Op.Value)
+		if err != nil {
+			return l.Damaged(err)
+		}
+		b, offset = s.at(place{class: u.Class, number: number}), at
+	}
+	if b == nil || b.gone {
+		return nil
+	}
+	standing, err := s.appraiser.Standing(u)
+	if err != nil {
+		return err
+	}
+	due := standing.Shredded || standing.Expired
+	if offset >= b.next {
+		if b.next, b.To = offset+1, u.Seq; b.From == 0 {
+			b.From = u.Seq
+		}
+		b.report.Values, b.report.Bytes = b.report.Values+1, b.report.Bytes+u.Op.Size
+		if due {
+			b.report.Due++
+		}
+	}
+	b.report.Rules = retain.AppendBinding(b.report.Rules, standing.Rules, s.now)
+	b.shared = b.shared || !due
+	b.held = b.held || due && len(standing.Rules) > 0
+	b.open = b.open || standing.Expired && !standing.Closed && u.Op.Enc == ""
+	b.shared = b.shared || !standing.Free() && !b.held && !b.open // its data key also has values that must be kept
+	if b.shared || retain.IsUsers(u.Op) {
+		return nil
+	}
+	e, err := s.view.In(u.Op.Space).Get(u.Op.Key)
+	if errors.Is(err, base.ErrNotFound) {
+		return nil
+	}
+	b.shared = e.Live && e.Seq == u.Seq
+	return err
+}
+
+// toSeal returns the classes in which an open block could be disposed of.
+func (s *survey) toSeal() (classes []string) {
+	for _, b := range s.blocks {
+		if b.free() && b.Record == 0 && !slices.Contains(classes, b.report.Class) {
+			classes = append(classes, b.report.Class)
+		}
+	}
+	return classes
+}
+
+// sort returns the blocks that can be disposed of, and notes why others stay. A dry run counts open blocks in; otherwise
+// unsealed is the reason for which they stay.
+func (s *survey) sort(dryRun bool, unsealed string) (free []*surveyed, err error) {
+	var sealed []*surveyed
+	var targets []retain.Target
+	for _, b := range s.blocks {
+		switch r := &b.report; {
+		case b.gone || r.Due == 0:
+		case b.held:
+			s.keep(b, retention.KeptHeld, retain.Retained("one of its values", r.Rules).Text)
+		case b.open:
+			s.keep(b, retention.KeptOpen, fmt.Sprintf("its values are not encrypted, and class %q is not closed", r.Class))
+		case b.shared:
+			s.keep(b, retention.KeptShared, "it also holds values that are still in use or under retention")
+		case b.Record == 0 && dryRun:
+			free = append(free, b)
+		case b.Record == 0:
+			s.keep(b, retention.KeptBusy, unsealed)
+		default:
+			st, err := s.view.Ledger().Blocks.StubOf(b.Block)
+			if err != nil {
+				return nil, s.view.Ledger().Damaged(err)
+			}
+			b.Table = st.Table
+			sealed, targets = append(sealed, b), append(targets, b.Target)
+		}
+	}
+	refusals, err := s.appraiser.Refusals(targets, s.view.Ledger().Genesis.Class)
+	for i, refusal := range refusals {
+		if b := sealed[i]; refusal == nil {
+			free = append(free, b)
+		} else {
+			b.report.Rules = refusal.Rules
+			s.keep(b, retention.KeptShared, refusal.Text)
+		}
+	}
+	return free, err
+}
+
+func (s *survey) keep(b *surveyed, because retention.KeptBecause, text string) {
+	b.report.Because, b.report.Text = because, text
+	s.kept = append(s.kept, b.report)
+}

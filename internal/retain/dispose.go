@@ -1,0 +1,375 @@
+package retain
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// The facts of disposal (docs/format.md §28).
+const (
+	DisposePrefix = Prefix + "dispose/" // + the block's id in hex
+	DisposalKey   = Prefix + "disposal" // its history lists the transactions that dispose
+)
+
+// DisposeKey returns the key of the fact that disposes of a block.
+func DisposeKey(block record.ID) string { return DisposePrefix + block.Hex() }
+
+// ParseDisposeKey reads what [DisposeKey] writes.
+func ParseDisposeKey(key string) (block record.ID, ok bool) {
+	block, err := record.ParseID("sha256:" + strings.TrimPrefix(key, DisposePrefix))
+	return block, err == nil && DisposeKey(block) == key
+}
+
+// Disposal is the value of a fact that disposes of a block. It names the block's values by their records, so the rule
+// needs only the log. They are the values of the block's class in the records From to To: for a numbered block those
+// without chunks, and for a chunk block those with the chunk list List.
+type Disposal struct {
+	Record   uint64 // the block's own record
+	From, To uint64
+	List     record.ID // zero for a numbered block
+	Table    record.ID // SHA-256 of the block without its frames, which is what its stub keeps
+}
+
+type disposalText struct {
+	V      int    `json:"v"`
+	Record uint64 `json:"record"`
+	From   uint64 `json:"from"`
+	To     uint64 `json:"to"`
+	List   string `json:"list,omitempty"`
+	Table  string `json:"table"`
+}
+
+// Encode returns the disposal as one line of JSON.
+func (d Disposal) Encode() []byte {
+	t := disposalText{V: 1, Record: d.Record, From: d.From, To: d.To, Table: d.Table.String()}
+	if d.List != (record.ID{}) {
+		t.List = d.List.String()
+	}
+	text, _ := json.Marshal(t) // it has only numbers and strings
+	return text
+}
+
+// ParseDisposal reads what [Disposal.Encode] writes, and nothing else.
+func ParseDisposal(text []byte) (Disposal, error) {
+	var t disposalText
+	err := json.Unmarshal(text, &t)
+	d := Disposal{Record: t.Record, From: t.From, To: t.To}
+	d.List, _ = record.ParseID(t.List) // encoding it again shows what is wrong
+	d.Table, _ = record.ParseID(t.Table)
+	if err != nil || !bytes.Equal(d.Encode(), text) {
+		return d, errors.New("its value is not a disposal in the canonical form of version 1")
+	}
+	return d, nil
+}
+
+// Tables is a [Log] that has the blocks too. The rule then also checks that a disposal names all values of its block.
+// Without that, a block that goes with values which no disposal names counts as lost.
+type Tables interface {
+	// Table returns the artifacts of a sealed block in order, and the hash that its stub has.
+	Table(b record.Block) (artifacts []record.ID, table record.ID, err error)
+}
+
+// Target is a block, and the disposal that is proposed or recorded for it.
+type Target struct {
+	Disposal
+	Block record.Block
+}
+
+// TargetOf reads the block record that a disposal names.
+func TargetOf(log Log, block record.ID, d Disposal) (Target, error) {
+	if d.From > d.To || max(d.To, d.Record) >= log.Next() {
+		return Target{}, breach("the disposal of block %v names records that are not before it", block)
+	}
+	line, err := log.Line(d.Record)
+	if err != nil {
+		return Target{}, err
+	}
+	if rec, err := record.Parse(line); err == nil {
+		if b, is := rec.Body.(*record.Block); is && b.ID == block && b.Class != record.ClassLog && (b.Number == nil) != (d.List == record.ID{}) {
+			return Target{d, *b}, nil
+		}
+	}
+	return Target{}, breach("record %d is not that of a block %v which can be disposed of in this way", d.Record, block)
+}
+
+// RecordedTarget returns what a fact under [DisposePrefix] says.
+func RecordedTarget(log Log, f Fact) (Target, error) {
+	text, err := log.Value(f)
+	if err != nil {
+		return Target{}, fmt.Errorf("the fact %q: %w", f.Key, err)
+	}
+	d, err := ParseDisposal(text)
+	block, ok := ParseDisposeKey(f.Key)
+	if err != nil || !ok {
+		return Target{}, breach("the fact %q is not a valid disposal", f.Key)
+	}
+	return TargetOf(log, block, d)
+}
+
+// Artifact returns the artifact by which a value is found: its chunk list, or the value itself.
+func (u *Use) Artifact() record.ID {
+	if u.Op.Chunks != nil {
+		return *u.Op.Chunks
+	}
+	return u.Op.Value
+}
+
+// Values yields the values of the records from to to, in order, without their pseudonyms. If classes is not nil, only
+// transactions of these classes count.
+func Values(log Log, defaultClass string, classes map[string]bool, from, to uint64) iter.Seq2[Use, error] {
+	return func(yield func(Use, error) bool) {
+		for seq := from; seq <= to; seq++ {
+			line, err := log.Line(seq)
+			var rec *record.Record
+			if err == nil && bytes.HasPrefix(line, []byte(`{"v":1,"kind":"tx",`)) { // a record has one spelling
+				rec, err = record.Parse(line)
+			}
+			if err != nil {
+				yield(Use{}, err)
+				return
+			}
+			if rec == nil {
+				continue
+			}
+			tx := rec.Body.(*record.Tx)
+			class, ops := cmp.Or(tx.Class, defaultClass), tx.Ops
+			if classes != nil && !classes[class] {
+				continue
+			}
+			if tx.Wide != nil {
+				if ops, err = log.Ops(seq); err != nil {
+					yield(Use{}, err)
+					return
+				}
+			}
+			for i := range ops {
+				if ops[i].HasValue() && !yield(Use{Seq: seq, Time: rec.Time, Op: &ops[i], Class: class}, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Values yields the values that the disposal names.
+func (t *Target) Values(log Log, defaultClass string) iter.Seq2[Use, error] {
+	return func(yield func(Use, error) bool) {
+		for u, err := range Values(log, defaultClass, map[string]bool{t.Block.Class: true}, t.From, t.To) {
+			named := err != nil || t.Block.Number != nil && u.Op.Chunks == nil || u.Op.Chunks != nil && *u.Op.Chunks == t.List
+			if named && !yield(u, err) {
+				return
+			}
+		}
+	}
+}
+
+// Standing is what decides whether one value may be disposed of.
+type Standing struct {
+	Shredded bool             // its data key is destroyed, so nothing else matters
+	Expired  bool             // it is a user's value that has outlived the period of its class
+	Closed   bool             // its class takes no more values
+	Rules    []retention.Rule // the periods and holds that still cover it
+}
+
+// Free reports whether the value may be disposed of.
+func (s *Standing) Free() bool { return s.Shredded || s.Expired && s.Closed && len(s.Rules) == 0 }
+
+// Appraiser finds the standing of values at one time. It is for one goroutine.
+type Appraiser struct {
+	*Reader
+	now  time.Time
+	keys map[string]keyStanding // by their names
+}
+
+type keyStanding struct {
+	pseudonym string
+	shredded  bool
+}
+
+// Appraiser returns one for a time from [Reader.Now]. The data keys in assumed count as shredded.
+func (r *Reader) Appraiser(now time.Time, assumed ...encryption.KeyID) *Appraiser {
+	a := &Appraiser{Reader: r, now: now, keys: map[string]keyStanding{}}
+	for _, id := range assumed {
+		a.keys[id.Name()] = keyStanding{shredded: true}
+	}
+	return a
+}
+
+// Standing appraises one value.
+func (a *Appraiser) Standing(u Use) (Standing, error) {
+	key, known := a.keys[u.Op.Enc]
+	if id, err := encryption.ParseName(u.Op.Enc); !known && err == nil {
+		b, marker, err := MarkerOf(a.log, id)
+		if err != nil {
+			return Standing{}, err
+		}
+		key = keyStanding{b.Pseudonym, marker.Seq != 0 && !marker.Live}
+		a.keys[u.Op.Enc] = key
+	}
+	if key.shredded {
+		return Standing{Shredded: u.Op.Kind == record.OpAppend || u.Op.Space != record.SpaceSystem}, nil
+	}
+	u.Pseudonym = key.pseudonym
+	rules, err := a.Rules(u)
+	s := Standing{Rules: AppendBinding(nil, rules, a.now)}
+	if c := a.classes.Get(u.Class); c != nil && c.Expires() && IsUsers(u.Op) {
+		s.Closed = c.Closed
+		s.Expired = !slices.ContainsFunc(s.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
+	}
+	return s, err
+}
+
+// Refusals returns, for each target, why it cannot be disposed of, or nil.
+func (a *Appraiser) Refusals(targets []Target, defaultClass string) ([]*Breach, error) {
+	type artifact struct {
+		class string
+		id    record.ID
+	}
+	refusals := make([]*Breach, len(targets))
+	judge := func(i int, u Use) (Standing, error) {
+		s, err := a.Standing(u)
+		switch what := fmt.Sprintf("a value of record %d in block %v", u.Seq, targets[i].Block.ID); {
+		case err != nil || s.Free() || refusals[i] != nil:
+		case len(s.Rules) > 0:
+			refusals[i] = Retained(what, s.Rules)
+		default:
+			refusals[i] = breach("%s is neither shredded, nor a user's value that has expired in a closed class", what)
+		}
+		return s, err
+	}
+	// Bytes enter a class once, so any other record of the class may refer to a value that is not shredded.
+	shared, classes, end := map[artifact][]int{}, map[string]bool{}, uint64(0)
+	for i := range targets {
+		t, named := &targets[i], map[record.ID]bool{}
+		for u, err := range t.Values(a.log, defaultClass) {
+			var s Standing
+			if err == nil {
+				s, err = judge(i, u)
+			}
+			if err != nil {
+				return nil, err
+			}
+			if refusals[i] != nil {
+				break
+			}
+			if key := (artifact{u.Class, u.Artifact()}); !s.Shredded && !named[key.id] {
+				shared[key], classes[u.Class], end = append(shared[key], i), true, max(end, a.classes.byName[u.Class].seq)
+			}
+			named[u.Artifact()] = true
+		}
+		if refusals[i] == nil {
+			var err error
+			if refusals[i], err = a.namesAll(t, named); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for u, err := range Values(a.log, defaultClass, classes, 1, end) {
+		if err != nil {
+			return nil, err
+		}
+		for _, i := range shared[artifact{u.Class, u.Artifact()}] {
+			if _, err := judge(i, u); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return refusals, nil
+}
+
+// namesAll refuses a disposal that leaves out an artifact of its block.
+func (a *Appraiser) namesAll(t *Target, named map[record.ID]bool) (*Breach, error) {
+	incomplete := breach("the disposal of block %v does not name all of its values, or names another table of contents", t.Block.ID)
+	if len(named) == 0 || t.Block.Number != nil && uint64(len(named)) < t.Block.Count {
+		return incomplete, nil
+	}
+	blocks, has := a.log.(Tables)
+	if !has {
+		return nil, nil
+	}
+	artifacts, table, err := blocks.Table(t.Block)
+	if err != nil {
+		return nil, err
+	}
+	if t.Block.Number == nil && len(artifacts) > 0 {
+		artifacts = artifacts[len(artifacts)-1:] // the list, which names the others
+	}
+	if table != t.Table || slices.ContainsFunc(artifacts, func(id record.ID) bool { return !named[id] }) {
+		return incomplete, nil
+	}
+	return nil, nil
+}
+
+// dispose checks the form of one fact of disposal. The transaction's [DisposalKey] judges all of its blocks together.
+func (j *factJudge) dispose(c change) error {
+	switch _, ok := ParseDisposeKey(c.key); {
+	case c.key == DisposalKey:
+		return j.disposal(c)
+	case !ok || !j.puts(DisposalKey):
+		return c.malformed("a disposal must name a block and put " + DisposalKey)
+	case c.last.Seq != 0:
+		return &Breach{Text: fmt.Sprintf("record %d has disposed of the block of %q already", c.last.Seq, c.key), Stale: true}
+	}
+	return nil
+}
+
+func (j *factJudge) disposal(c change) error {
+	if _, err := j.note(c); err != nil {
+		return err
+	}
+	var targets []Target
+	for i := range j.tx.Ops {
+		op := &j.tx.Ops[i]
+		if !IsFact(op) && op.Kind != record.OpIf || IsFact(op) && i != c.op && !strings.HasPrefix(string(op.Key), DisposePrefix) {
+			return c.malformed("a transaction that disposes of blocks can do nothing else")
+		}
+		block, ok := ParseDisposeKey(string(op.Key))
+		if !ok || op.Kind != record.OpPut {
+			continue
+		}
+		t, err := j.target(change{op: i, key: string(op.Key)}, block)
+		if err != nil {
+			return err
+		}
+		targets = append(targets, t)
+	}
+	reader, err := NewReader(j.log, j.before)
+	if err != nil {
+		return err
+	}
+	now, err := reader.Now(j.tx.Time)
+	if err != nil {
+		return err
+	}
+	refusals, err := reader.Appraiser(now).Refusals(targets, j.tx.DefaultClass)
+	if refusal := cmp.Or(refusals...); refusal != nil {
+		return refusal
+	}
+	return err
+}
+
+func (j *factJudge) target(c change, block record.ID) (Target, error) {
+	if op := &j.tx.Ops[c.op]; op.Size > MaxFact || op.Chunks != nil {
+		return Target{}, c.malformed("its value is too long")
+	}
+	text, err := j.tx.Value(c.op)
+	if err != nil {
+		return Target{}, err
+	}
+	d, err := ParseDisposal(text)
+	if err != nil {
+		return Target{}, c.malformed(err)
+	}
+	return TargetOf(j.log, block, d)
+}

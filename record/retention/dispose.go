@@ -1,0 +1,73 @@
+package retention
+
+import (
+	"context"
+	"time"
+)
+
+// Disposer frees the disk space of values that are shredded or expired. A vault's [graven.Retention] and a client's both
+// implement it.
+type Disposer interface {
+	// Dispose shreds what has expired, and then replaces each block that holds nothing else with a stub. What must be
+	// kept is reported, and is no error.
+	Dispose(ctx context.Context, r DisposeRequest) (*DisposeReport, error)
+}
+
+// DisposeRequest selects the blocks to dispose of.
+type DisposeRequest struct {
+	Class  string `json:"class,omitempty"`  // if set, only blocks of this class
+	DryRun bool   `json:"dryRun,omitempty"` // write nothing, and report what would happen
+	Change
+}
+
+// DisposeReport says what a disposal has freed, and what stays.
+type DisposeReport struct {
+	DryRun bool      `json:"dryRun"`
+	Clock  string    `json:"clock"` // as in [Overview]
+	Now    time.Time `json:"now"`
+	// Shred is the report on the expired data keys, which are destroyed first.
+	Shred *Report `json:"shred"`
+	// Disposed are the blocks that this request disposed of, or would dispose of.
+	Disposed []BlockReport `json:"disposed"`
+	// Kept are the blocks that stay although they hold shredded or expired values.
+	Kept []BlockReport `json:"kept"`
+	// Freed is the size of the values in Disposed, in bytes. It leaves out blocks whose removal is pending.
+	Freed uint64 `json:"freed"`
+	// Pending are the files of disposed blocks that are still on this disk, those of earlier requests included.
+	Pending []PendingFile `json:"pending"`
+}
+
+// PendingFile is a file that a record allows to remove, but that could not be removed.
+type PendingFile struct {
+	File string `json:"file"` // relative to the vault's folder
+	// Protected means that the process was not permitted to, as in a tenant's store or with an immutable file.
+	Protected bool   `json:"protected"`
+	Text      string `json:"text"` // what failed, and what to do
+}
+
+// KeptBecause says why a block stays.
+type KeptBecause string
+
+// The reasons for which a block stays.
+const (
+	KeptShared KeptBecause = "shared"     // it also holds values that have not expired, or that the vault needs
+	KeptHeld   KeptBecause = "held"       // a legal hold or an extension covers one of its values
+	KeptOpen   KeptBecause = "not-closed" // it holds unencrypted values, and its class still takes new ones
+	KeptBusy   KeptBecause = "unsealed"   // it is still open, and could not be sealed now
+)
+
+// BlockReport describes one block.
+type BlockReport struct {
+	Block  string  `json:"block,omitempty"` // its id; empty while it is open
+	Class  string  `json:"class"`
+	Number *uint64 `json:"number,omitempty"` // nil for the block of a chunked value
+	Values uint64  `json:"values"`
+	// Due is how many of the values are shredded, or have outlived the period of their class.
+	Due   uint64 `json:"due"`
+	Bytes uint64 `json:"bytes"`         // of the values, as stored
+	Seq   uint64 `json:"seq,omitempty"` // the record that disposed of it
+	// Because and Text say why the block stays, as a word and in a sentence. Rules are the periods and holds among the causes.
+	Because KeptBecause `json:"because,omitempty"`
+	Text    string      `json:"text,omitempty"`
+	Rules   []Rule      `json:"rules,omitempty"`
+}
