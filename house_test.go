@@ -72,6 +72,7 @@ var floors = map[string][]string{
 		"graven/internal/appendonly", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven/internal/ledger": {
+		"graven/rescue",
 		"graven/internal/datakeys", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules",
 		"graven/internal/appendonly", "graven/internal/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/merkle", "graven/proof", "graven/record", "graven/state",

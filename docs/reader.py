@@ -3,7 +3,8 @@
 
 Usage: python3 docs/reader.py VAULT-FOLDER... Replays log/ and blocks/ of vaults that were closed cleanly, checks
 them, and prints size, root and state root of each. Not checked: signatures (§2.2, §2.5, §7), authorities (§3), conditions (§2.2),
-order and types of fields (§2), where log files end (§4), the order of artifacts (§5.1), chunk lists (§5.3), tiles, the WAL.
+order and types of fields (§2), where log files end (§4), the order of artifacts (§5.1), chunk lists (§5.3), tiles, the WAL,
+the rules of retention (§26, §28).
 """
 import base64, datetime, hashlib, json, os, re, sys
 
@@ -124,6 +125,7 @@ class Vault:
         self.folder, self.id, self.time, self.tree = folder, None, "", Merkle()
         self.commit, self.commit_hash, self.numbers = {"height": -1, "epoch": 0, "seq": -1}, None, {}   # the newest ones
         self.group, self.spaces, self.seqs = hashlib.sha256(), {}, {}   # group's lines; trees; versions of each key
+        self.stubs, self.disposed = {}, {}                  # §28: by block, the record that its stub names; that disposes of it
         self.sealed, self.sizes, self.texts = {}, {}, {}    # blocks of a class; artifacts: size; bytes, if class log
 
     def read(self):
@@ -134,6 +136,8 @@ class Vault:
             if match and int(match[2]) >= self.sealed.get(match[1], 0):
                 self.read_block("blocks/open/" + name, match[1], int(match[2]), None)
         self.each(lines, self.record)
+        for name, seq in self.stubs.items():
+            check(self.disposed.get(name) == seq, "blocks/disposed/%s.stub: record %d does not dispose of the block" % (name, seq))
         check(lines and self.commit["seq"] == len(lines) - 1, "log/: no commit behind record %d" % (len(lines) - 1))
 
     def each(self, lines, do):
@@ -150,7 +154,24 @@ class Vault:
             class_, number, name = block["class"], block.get("number"), block["id"][7:]
             check(number in (None, self.sealed.get(class_, 0)), "number of the block")
             self.sealed[class_] = self.sealed.get(class_, 0) + (number is not None)
-            self.read_block("blocks/sealed/%s/%s.blk" % (name[:2], name), class_, number, block)
+            if os.path.exists("%s/blocks/disposed/%s.stub" % (self.folder, name)):
+                self.read_stub(name, class_, number, block)
+            else:
+                self.read_block("blocks/sealed/%s/%s.blk" % (name[:2], name), class_, number, block)
+
+    def read_stub(self, name, class_, number, seal):    # §28
+        path = "blocks/disposed/%s.stub" % name
+        with open(self.folder + "/" + path, "rb") as f:
+            first, rest = f.readline().decode(), f.read()
+        match = re.fullmatch(r"graven-stub 1 sha256:%s ([1-9]\d{0,15}) sha256:%s\n" % (name, sha(rest).hex()), first)
+        check(match and class_ != "log", path + ": first line or hash")
+        header, *toc, trailer = rest.decode().splitlines()
+        check(header == "graven-block 1 %s %s" % (self.id, class_) + ("" if number is None else " %d" % number), path + ": header")
+        size = int(trailer.split()[1]) + len(rest) - len(header) - 1
+        check(len(toc) - 1 == seal["count"] and size == seal["size"], path + ": count or size")
+        for id_, _, length in map(str.split, toc[1:]):
+            self.sizes["sha256:" + id_] = int(length)
+        self.stubs[name] = int(match[1])
 
     def read_block(self, path, class_, number, seal):   # §5; seal is its block record, None for an open block
         with open(self.folder + "/" + path, "rb") as f:
@@ -252,6 +273,8 @@ class Vault:
             check("chunks" in op or self.sizes[op["value"]] == op["size"], "size of " + op["value"])
         if op["op"] in ("put", "delete"):
             key = stored_key(op)
+            if key.startswith(b"\0retention/dispose/") and "retention/1" in self.features:
+                self.disposed.setdefault(key[19:].decode(), self.tree.size)
             seqs = self.seqs.setdefault(key, [])
             check(not seqs or seqs[-1] < self.tree.size, "twice in this transaction: %r" % key)
             n = len(seqs) + 1

@@ -1,7 +1,12 @@
 #!/bin/sh
-# rescue.sh: read and check this vault without the program. POSIX sh and GNU coreutils, nothing else.
+# rescue.sh: read and check this vault without the program. POSIX sh and GNU coreutils, nothing else;
+# for encrypted values also openssl.
 #
-#     sh rescue.sh OUT
+#     sh rescue.sh OUT [--keyring DIR] [--master FILE] [--master-key-file FILE]
+#
+#     --keyring DIR            a folder made by `graven keyring backup`; the default is meta/keys/data
+#     --master FILE            the keyring's file `master`, decrypted with `age -d` if a passphrase protects it
+#     --master-key-file FILE   the external key that protects the keyring: 32 bytes as hex, base64 or raw
 #
 # It reads the folder that it lies in, changes nothing there, and writes into OUT (empty, or made):
 #
@@ -9,9 +14,12 @@
 #                          a value stored in chunks also whole
 #     OUT/keys.txt         one line a version: record, 64 hex (or `deleted`), key as it stands in the log
 #     OUT/wal-groups.jsonl the newest records, where only wal/ holds them
+#     OUT/plain/<64 hex>   the plaintext of each encrypted value, under the name of its stored bytes
+#     OUT/erased.txt       one line a value that was shredded or disposed of: record, 64 hex, how, by which record
 #
 # It recomputes the RFC 6962 root of the log and compares it with `checkpoint`. It prints a line for each damage
 # (DAMAGED file: what) and ends with exit code 1 if there is any; 2 means that it could not work at all.
+# 3 means that the vault is intact, but the keys that the options name did not decrypt every value.
 # It cannot check the checkpoint's signature, the state roots in commit lines, and the checksums in wal/.
 #
 # Method: the shell splits lines in memory. What is to be hashed goes to small files in OUT/.work, and one
@@ -25,6 +33,7 @@ NL='
 IFS=$NL
 BATCH=4096
 DAMAGE=0
+LOCKED=0
 
 die() {
 	printf 'rescue.sh: %s\n' "$*" >&2
@@ -38,8 +47,24 @@ bad() {
 	printf 'DAMAGED %s\n' "$*" | plain
 }
 
+KEYRING='' MASTER='' MASTER_KEY=''
+left=$#
+while [ "$left" -gt 0 ]; do # takes the options out of the arguments
+	case $1 in
+	--keyring | --master | --master-key-file)
+		if [ "$left" -lt 2 ] || [ ! -r "$2" ]; then die "$1 requires the name of something that can be read"; fi
+		case $2 in /*) one=$2 ;; *) one=$PWD/$2 ;; esac
+		case $1 in --keyring) KEYRING=$one ;; --master) MASTER=$one ;; *) MASTER_KEY=$one ;; esac
+		shift
+		left=$((left - 1))
+		;;
+	*) set -- "$@" "$1" ;;
+	esac
+	shift
+	left=$((left - 1))
+done
 case ${1-} in
-'' | -h | --help) die "usage: sh rescue.sh OUT   (OUT: the folder to write to)" ;;
+'' | -h | --help) die "usage: sh rescue.sh OUT [--keyring DIR] [--master FILE] [--master-key-file FILE]   (OUT: the folder to write to)" ;;
 /*) OUT=$1 ;;
 *) OUT=./$1 ;;
 esac
@@ -61,7 +86,7 @@ trap 'exit 143' TERM HUP
 rm -rf -- "$W"
 mkdir -- "$W" "$W/lines" "$W/leaf" "$W/group" "$W/commit" "$W/art" "$W/odd" "$W/spare" "$W/node" "$W/pairs" "$W/wal" ||
 	die "cannot write in $OUT"
-for file in leaves commits prevs groups sums list pos have bad.art wanted whole blocks opens; do
+for file in leaves commits prevs groups sums list pos have bad.art wanted whole blocks opens stubs gone; do
 	: >"$W/$file" || die "cannot write in $OUT"
 done
 
@@ -558,6 +583,8 @@ block_record() { # one: seq and line of a block record; the file that it names m
 	if [ -f "blocks/open/up-$name" ]; then
 		f=blocks/open/up-$name
 		chunk_block
+	elif [ -f "blocks/disposed/$name.stub" ]; then
+		say "$name" >>"$W/stubs"
 	else
 		bad "$f: it is missing; record ${one%% *} names it"
 	fi
@@ -578,6 +605,8 @@ op_end() { # the op that was read
 		else
 			mention "$class" "$value" "$size"
 		fi
+		if [ -n "$enc" ]; then say "$enc $value $seq" >&7; fi
+		if [ -s "$W/stubs" ]; then say "${chunks:-$value} $value $seq" >&8; fi
 		if [ $op = put ]; then printf '%s\n' "$seq $value $space$key" >&6; fi
 		;;
 	delete) printf '%s\n' "$seq deleted $space$key" >&6 ;;
@@ -592,7 +621,7 @@ read_ops() { # LINE: a tx record or an op line
 		case "$2|$3" in
 		'op|:')
 			op_end
-			op=$4 chunks= value= size= key= space=
+			op=$4 chunks= value= size= key= space= enc=''
 			;;
 		'if|:{') shift 2 ;; # its one member is not the op's
 		'space|:') space=$4: ;;
@@ -600,6 +629,7 @@ read_ops() { # LINE: a tx record or an op line
 		'key64|:') key=b64:$4 ;;
 		'value|:') value=${4#sha256:} ;;
 		'chunks|:') chunks=${4#sha256:} ;;
+		'enc|:') enc=${4#ctr1.} ;;
 		'class|:') [ -n "$op" ] || class=$4 ;;
 		'lines|:') [ -n "$op" ] || wide=${4#sha256:} ;;
 		'size|:'*)
@@ -643,7 +673,7 @@ read_mentions() {
 	: >"$W/wanted"
 	: >"$W/whole"
 	unread=
-	exec 6>"$OUT/keys.txt"
+	exec 6>"$OUT/keys.txt" 7>"$W/encrypted" 8>"$W/values"
 	files log 'log-*'
 	for f in $found; do
 		if log_file; then
@@ -660,7 +690,7 @@ read_mentions() {
 	# Also what only wal/ mentions; it stands in no open block.
 	seq=$committed limit=$((committed + 1000000000))
 	if [ -f "$OUT/wal-groups.jsonl" ]; then each_line "$OUT/wal-groups.jsonl" mention_line; fi
-	exec 6>&-
+	exec 6>&- 7>&- 8>&-
 }
 
 # ---- wal/ --------------------------------------------------------------------------------------------------
@@ -839,7 +869,7 @@ open_verdict() { # MODE; one: class, number, count, off, end, stop
 	fi
 }
 unfound() { # W/missing: hex, class, size, record of what the log names and nothing holds
-	sort -u "$W/have" >"$W/have.sorted"
+	cut -d ' ' -f 1 "$W/have" "$W/gone" | sort -u >"$W/have.sorted"
 	sort -u -k2,2 "$W/named" | join -v 1 -1 2 -2 1 - "$W/have.sorted" >"$W/missing"
 }
 find_missing() {
@@ -929,6 +959,140 @@ join_chunks() {
 	done
 }
 
+# ---- disposed blocks and encrypted values --------------------------------------------------------------------
+# Both are explained by facts: keys under retention/ in space 00.
+
+facts() { # KIND: prints the name, the record and the value of each fact retention/KIND/<name>, sorted
+	while IFS=' ' read -r by value name; do
+		case $name in 00:\"retention/"$1"/*\")
+			name=${name##*/}
+			say "${name%?} $by $value"
+			;;
+		esac
+	done <"$OUT/keys.txt" | sort
+}
+judge_stubs() { # a stub excuses its block only with its record; W/gone gets its artifacts, each with that record
+	[ -s "$W/stubs" ] || return 0
+	facts dispose >"$W/disposals"
+	for one in $(sort -u "$W/stubs" | join -a 1 - "$W/disposals"); do
+		name=${one%% *} by=${one#* } value=${one##* }
+		by=${by%% *} f=blocks/disposed/$name.stub
+		table=$(tail -n +2 -- "$f" | sha256sum | cut -c1-64)
+		line=''
+		if [ -f "$OUT/$value" ]; then line=$(tr -d '\000' <"$OUT/$value"); fi
+		member table
+		if [ "$one" = "$name" ]; then
+			bad "$f: no record disposes of this block, so the block is missing"
+		elif [ "$(head -n 1 -- "$f" | tr -d '\000')" != "graven-stub 1 sha256:$name $by sha256:$table" ] || [ "$got" != "sha256:$table" ]; then
+			bad "$f: it is not the stub that record $by names"
+		else
+			for entry in $(tail -n +4 -- "$f" | head -n -1); do say "${entry%% *} $by"; done >>"$W/gone"
+		fi
+	done
+}
+to_hex() { basenc --base16 -w 0 | tr A-F a-f; }
+from_hex() { printf %s "$1" | tr a-f A-F | basenc -d --base16; }
+derive() { # SECRET SALT: prints the key that they give; all in hex
+	from_hex "00000001$1$2" | sha256sum | cut -c1-64
+}
+decrypt() { # KEY: from standard input to standard output
+	openssl enc -d -aes-256-ctr -K "$1" -iv 00000000000000000000000000000000
+}
+unwrap() { # SECRET SALT WRAPPED: prints the secret that the first one protects
+	if is_hex "$2" 32 && is_hex "$3" 64; then from_hex "$3" | decrypt "$(derive "$1" "$2")" | to_hex; fi
+}
+external_key() { # prints the key of --master-key-file in hex
+	head -c 1024 -- "$MASTER_KEY" >"$W/key" # it may be a pipe
+	text=$(tr -d '\000-\040\177-\377' <"$W/key")
+	if [ "$(size_of "$W/key")" = 32 ]; then
+		to_hex <"$W/key"
+	elif [ ${#text} = 64 ]; then
+		printf %s "$text" | tr A-F a-f
+	else
+		printf '%s=' "${text%=}" | tr _- /+ | base64 -d 2>/dev/null | to_hex
+	fi
+	rm -f -- "$W/key"
+}
+open_keyring() { # sets ring, and masters to its master keys; or locked to why there are none
+	ring=${KEYRING:-meta/keys/data} masters='' outer=''
+	if [ -d "$ring/$vault" ]; then ring=$ring/$vault; fi
+	locked="there is no keyring of this vault in $ring; name a backup of it with --keyring DIR"
+	if ! command -v openssl >/dev/null; then
+		locked="openssl is missing"
+		return
+	fi
+	if [ -n "$MASTER_KEY" ]; then
+		outer=$(external_key)
+		is_hex "$outer" 64 || die "--master-key-file: the file must have 32 bytes as hex, base64 or raw"
+	fi
+	for one in $(cat -- "${MASTER:-$ring/master}" "$ring/master.old" 2>/dev/null | tr -d '\000\r'); do
+		salt=${one#* } wrapped=${one% *}
+		case $one in
+		'key '*) if is_hex "$salt" 64; then masters=$masters$salt$NL; fi ;;
+		'external '*)
+			locked="an external key protects the keyring; name it with --master-key-file FILE"
+			if [ -n "$outer" ]; then masters=$masters$(unwrap "$outer" "${salt%% *}" "${wrapped##* }")$NL; fi
+			;;
+		*age-encryption.org/* | *'BEGIN AGE ENCRYPTED FILE'*)
+			locked="a passphrase protects the keyring; decrypt $ring/master with age -d, and name the result with --master FILE"
+			;;
+		esac
+	done
+	if [ -n "$masters" ]; then locked="the keyring in $ring lacks their data keys, or the master key is not its own"; fi
+}
+data_keys() { # ID: sets secrets to what the data key is under each master key
+	secrets='' batch=$ring/${1%"${1#??}"}/${1%??}.keys
+	[ -f "$batch" ] || return 0
+	wrapped=$(tr -d '\000\r' <"$batch" | sort | join - "$W/id" | cut -d ' ' -f 2)
+	for master in $masters; do secrets=$secrets$(unwrap "$master" "$1" "$wrapped")$NL; done
+}
+recover() { # HEX: decrypts a value, if one of secrets gives the key whose hash is in its header
+	header=$(head -c 72 -- "$OUT/$1" | tail -c 48 | to_hex)
+	salt=$(say "$header" | cut -c1-32)
+	for secret in $secrets; do
+		key=$(derive "$secret" "$salt")
+		[ "$salt$(from_hex "$key" | sha256sum | cut -c1-64)" = "$header" ] || continue
+		tail -c +73 -- "$OUT/$1" | decrypt "$key" >"$OUT/plain/$1" || die "cannot decrypt into $OUT/plain"
+		return 0
+	done
+	return 1
+}
+list_erased() { # the ledger decides what is erased, also if an old copy of the keyring still has the key
+	facts shred >"$W/shreds"
+	sort -u "$W/encrypted" | join - "$W/shreds" | cut -d ' ' -f 2-4 >"$W/shredded"
+	sort -u -k 1,1 "$W/gone" >"$W/gone.sorted"
+	sort -u "$W/values" | join - "$W/gone.sorted" | cut -d ' ' -f 2-4 >"$W/disposed"
+	for how in shredded disposed; do
+		while IFS=' ' read -r hex seq by; do
+			if [ "$how" = shredded ] || [ ! -f "$OUT/$hex" ]; then say "$seq $hex $how $by"; fi
+		done <"$W/$how"
+	done | sort -s -u -k 1,1n -k 2,2 >"$W/erased"
+	[ -s "$W/erased" ] || return 0
+	mv -- "$W/erased" "$OUT/erased.txt"
+	say "erased  $(wc -l <"$OUT/erased.txt" | tr -d ' ') values were shredded or disposed of; see OUT/erased.txt"
+}
+decrypt_values() {
+	[ -s "$W/encrypted" ] || [ -s "$W/gone" ] || return 0
+	list_erased
+	sort -u "$W/encrypted" | join -v 1 - "$W/shreds" | cut -d ' ' -f 1,2 | sort -u >"$W/live"
+	[ -s "$W/live" ] || return 0
+	umask 077
+	open_keyring
+	mkdir -- "$OUT/plain" || die "cannot write in $OUT"
+	decrypted=0 last=''
+	while IFS=' ' read -r id hex; do
+		if ! is_hex "$hex" 64 || [ ! -f "$OUT/$hex" ]; then continue; fi # it was reported above
+		if [ "$id" != "$last" ]; then
+			say "$id" >"$W/id"
+			secrets='' last=$id
+			if is_hex "$id" 32; then data_keys "$id"; fi
+		fi
+		if [ -n "$secrets" ] && recover "$hex"; then decrypted=$((decrypted + 1)); else LOCKED=$((LOCKED + 1)); fi
+	done <"$W/live"
+	say "plain   $decrypted encrypted values were decrypted into OUT/plain"
+	if [ "$LOCKED" -gt 0 ]; then note "$LOCKED values stay encrypted: $locked"; fi
+}
+
 read_genesis
 read_blocks # first, while the shell is small and starts processes fast
 read_log
@@ -944,6 +1108,7 @@ if [ -n "$unread" ]; then
 	read_mentions
 fi
 [ -n "$gap$unread" ] || open_blocks take
+judge_stubs
 find_missing
 if [ -z "$clean" ] && { [ -s "$W/missing" ] || [ -s "$W/bad.art" ] || [ -n "$(cut -d ' ' -f 6 "$W/opens" | tr -d '\n')" ]; }; then
 	read_wal every
@@ -960,8 +1125,10 @@ join_chunks
 judge_artifacts
 say "log     $committed records in whole groups"
 say "found   $(sort -u "$W/have" | wc -l | tr -d ' ') artifacts, parts of large values included, each with the hash that its name says; versions of keys: OUT/keys.txt"
+decrypt_values
 if [ $DAMAGE -gt 0 ]; then
 	say "result  DAMAGED: $DAMAGE findings above"
 	exit 1
 fi
 say "result  whole: every record, every group and every artifact that the log names"
+if [ "$LOCKED" -gt 0 ] && [ -n "$KEYRING$MASTER$MASTER_KEY" ]; then exit 3; fi

@@ -40,7 +40,7 @@ var flagUses = []flagUse{
 		"vault output", storeFlags + " actor sign", serverFlags,
 	},
 	{
-		"retention set, retention extend, retention event, retention confirm-clock, hold place, hold release, shred",
+		"retention set, retention extend, retention event, retention confirm-clock, hold place, hold release, shred, dispose",
 		"vault output", storeFlags + " actor sign", serverFlags,
 	},
 	{"retention, retention list, retention show, hold, hold list, keyring, keyring status", "vault output", storeFlags, serverFlags},

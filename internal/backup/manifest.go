@@ -43,7 +43,7 @@ import (
 //
 // A backup that has begun and not ended for the first time has only the first
 // line and `# unfinished`. Version 1 had no lengths but of the files that grow.
-// Version 3 lists stubs too. Other versions are a newer program's.
+// Version 4 lists stubs too. Other versions are a newer program's.
 
 const (
 	ManifestFile   = "backup.txt"
@@ -200,7 +200,7 @@ func readManifest(from io.Reader) (*Manifest, error) {
 		case ok && version == "1":
 			return nil, fmt.Errorf("%w: %s has version 1, which only pre-release builds wrote; restore it with the build that wrote it, or create a new backup in another directory", base.ErrInvalid, ManifestFile)
 		case ok:
-			return nil, fmt.Errorf("%w: %s has version %q, but this program supports only versions 2 and 3", base.ErrUnsupported, ManifestFile, version)
+			return nil, fmt.Errorf("%w: %s has version %q, but this program supports only version 2 and version 4", base.ErrUnsupported, ManifestFile, version)
 		}
 		return nil, manifestError("the file does not begin with %q", strings.TrimSpace(manifestHead))
 	}
@@ -214,7 +214,7 @@ func readManifest(from io.Reader) (*Manifest, error) {
 		}
 	}
 	if first+"\n" != m.firstLine() {
-		return nil, manifestError("the file must have version 3 exactly if it lists stubs")
+		return nil, manifestError("the file must have version 4 exactly if it lists stubs")
 	}
 	m.growing()
 	return m, nil

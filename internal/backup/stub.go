@@ -14,8 +14,9 @@ import (
 	"graven/record"
 )
 
-// stubsHead begins the manifest of a backup with stubs. Version 3 differs from version 2 only in that it lists them.
-const stubsHead = "# graven-backup 3\n"
+// stubsHead begins the manifest of a backup with stubs. Version 4 differs from version 2 only in that it lists them.
+// Version 3 is never used, because the frozen vectors have it as their unknown version.
+const stubsHead = "# graven-backup 4\n"
 
 func isStub(name string) bool { return strings.HasPrefix(name, block.StubFolder+"/") }
 

@@ -153,6 +153,9 @@ func (c *checker) checkRescue() error {
 
 func (c *checker) checkText(name string, want []byte) {
 	got, err := c.dir.ReadFile(name, vaultdir.MaxSetAside)
+	if !c.opts.Rebuild && err == nil && rescue.IsEarlier(got) {
+		return // it still reads every vault without retention
+	}
 	if !c.opts.Rebuild && err == nil && !bytes.Equal(got, want) {
 		c.note("%s differs from the script that this version of the program writes; do not run it unless you know where it came from; graven rebuild replaces it", name)
 		return

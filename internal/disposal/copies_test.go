@@ -66,7 +66,7 @@ func TestBackupRestoreAndRepair(t *testing.T) {
 	f.dispose(false)
 	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
 	f.Must(errors.Join(err, f.on(backup).leftovers()))
-	if manifest := vaulttest.ReadAll(backup, "backup.txt"); !bytes.HasPrefix(manifest, []byte("# graven-backup 3\n")) {
+	if manifest := vaulttest.ReadAll(backup, "backup.txt"); !bytes.HasPrefix(manifest, []byte("# graven-backup 4\n")) {
 		t.Errorf("the manifest begins with %.20q", manifest)
 	}
 	f.on(vaulttest.MustRestore(t, backup)).open().sound()

@@ -64,6 +64,8 @@ type Ledger struct {
 	Pins      pinSet
 	disposals disposals
 
+	rescueUpdated atomic.Bool // see UpdateRescueFiles
+
 	Condemned condemned // derived files that were found damaged
 	Mending   mending   // for those of the index
 

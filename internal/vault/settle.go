@@ -76,6 +76,7 @@ func (p *publisher) Settle() error {
 	if err := p.dropSealed(readable); err != nil {
 		return p.behind("finishing a sealed block", err)
 	}
+	p.ledger.UpdateRescueFiles()
 	p.ledger.FinishDisposals(readable, false)
 	p.vault.committer.wal.Forget(view.Height() - 1)
 	p.vault.compactor.settled.Store(view)

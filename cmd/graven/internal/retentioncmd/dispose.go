@@ -1,0 +1,107 @@
+package retentioncmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/record/retention"
+)
+
+func disposeCommand(a *cli.App) *cobra.Command {
+	var r retention.DisposeRequest
+	cmd := &cobra.Command{
+		Use:   "dispose [--class CLASS] [--dry-run] [--reason TEXT]",
+		Short: "Free the disk space of what is shredded or expired",
+		Long: "Shred the encrypted values that have expired, then remove each block that holds only shredded or\n" +
+			"expired values. A record names each block, and a small stub takes its place. This cannot be undone.\n" +
+			"Every proof still verifies. Replicas, mirrors and backups remove the block when they get the record.\n\n" +
+			"Only whole blocks go. A block stays while one of its values is under retention or a legal hold, or is\n" +
+			"still in use. Unencrypted values go only after their class is closed. The report says which blocks\n" +
+			"stay, and why; the exit code is 0 all the same.\n\n" +
+			"The command reads the whole log, and other writes wait while the vault verifies the disposal.",
+		Example: "  graven dispose --dry-run\n  graven dispose --class trades-2026 --reason 'records schedule 12'",
+		Args:    cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := cli.RefuseEmpty(cmd, "class"); err != nil {
+				return err
+			}
+			return target.WithLedger(cmd.Context(), a, r.DryRun, func(v target.Ledger) (err error) {
+				disposer, can := v.Retention().(retention.Disposer)
+				if !can {
+					return fmt.Errorf("%w: disposal on this target", graven.ErrUnsupported)
+				}
+				if r.Change, err = author(a, v, r.Reason); err != nil {
+					return err
+				}
+				report, err := disposer.Dispose(cmd.Context(), r)
+				if err = notFound(err, "Run graven retention list to see the classes."); report == nil {
+					return err
+				}
+				return errors.Join(err, a.Print(report, func(w io.Writer) { printDisposal(w, report) }))
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&r.Class, "class", "", "dispose only of blocks of this class")
+	f.BoolVar(&r.DryRun, "dry-run", false, "report what would go and what stays, and change nothing")
+	reasonFlag(cmd, &r.Reason)
+	return cmd
+}
+
+func printDisposal(w io.Writer, r *retention.DisposeReport) {
+	shredded, disposed, freed := "shredded", "disposed", "%s freed in %s"
+	if r.DryRun {
+		shredded, disposed, freed = "to shred", "would go", "dry run: %s would be freed in %s"
+	}
+	field(w, "clock", "%s, by the %s's clock", formatTime(r.Now), r.Clock)
+	if keys := r.Shred.Shredded; len(keys) > 0 {
+		field(w, shredded, "%s under %s", countValues(keys), cli.CountOf(len(keys), "expired data key"))
+	}
+	printBlocks(w, disposed, r.Disposed)
+	printBlocks(w, "stays", r.Kept)
+	for _, text := range r.Shred.Pending {
+		field(w, "pending", "%s", text)
+	}
+	for _, p := range r.Pending {
+		field(w, "pending", "%s: %s", p.File, p.Text)
+	}
+	printWarnings(w, r.Shred.Warnings)
+	parts := []string{fmt.Sprintf(freed, cli.FormatBytes(int64(r.Freed)), cli.CountOf(len(r.Disposed), "block"))}
+	if len(r.Kept) > 0 {
+		parts = append(parts, cli.CountOf(len(r.Kept), "block")+" kept")
+	}
+	if len(r.Pending) > 0 {
+		parts = append(parts, cli.CountOf(len(r.Pending), "file")+" pending")
+	}
+	field(w, "result", "%s", strings.Join(parts, ", "))
+}
+
+func printBlocks(w io.Writer, label string, list []retention.BlockReport) {
+	const most = 20 // the JSON has all
+	for _, b := range list[:min(most, len(list))] {
+		name := "the block of a large value"
+		if b.Number != nil {
+			name = fmt.Sprintf("block %d", *b.Number)
+		}
+		text := fmt.Sprintf("%s of class %s, %s, %s", name, b.Class, cli.CountOf(b.Values, "value"), cli.FormatBytes(int64(b.Bytes)))
+		if b.Seq != 0 {
+			text += fmt.Sprintf(", by record %d", b.Seq)
+		}
+		if b.Due < b.Values {
+			text += fmt.Sprintf(", %d shredded or expired", b.Due)
+		}
+		if field(w, label, "%s", text); b.Text != "" {
+			field(w, "", "  %s", b.Text)
+		}
+	}
+	if len(list) > most {
+		field(w, label, "and %d more; -o json lists all", len(list)-most)
+	}
+}

@@ -1,0 +1,19 @@
+package rescue
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+)
+
+// earlier has the SHA-256 of each README.txt and rescue.sh that an earlier release wrote.
+var earlier = []string{
+	"89eeb969f914b4f83009968590fff7a93b9d6d5efc0653e7e7b7b90c4c3d4931",
+	"f0868e12332f7318affdb6e5b1b8bfa645d8816c9b1113a407de617583ef136f",
+}
+
+// IsEarlier reports whether a text is the README.txt or the rescue.sh of an earlier release.
+func IsEarlier(text []byte) bool {
+	sum := sha256.Sum256(text)
+	return slices.Contains(earlier, hex.EncodeToString(sum[:]))
+}
