@@ -621,7 +621,7 @@ read_ops() { # LINE: a tx record or an op line
 		case "$2|$3" in
 		'op|:')
 			op_end
-			op=$4 chunks= value= size= key= space= enc=''
+			op=$4 enc='' chunks= value= size= key= space=
 			;;
 		'if|:{') shift 2 ;; # its one member is not the op's
 		'space|:') space=$4: ;;
