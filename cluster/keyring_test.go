@@ -225,13 +225,7 @@ func TestRebuiltReplicaKeepsItsKeys(t *testing.T) {
 		_, err := old.Keyring().Backup(t.Context(), fsx.NewMem(), "usb")
 		l.must(err)
 		cut.Store(true) // its own folder is the only source
-		m.now().node.Load().shard(1).named("main").Damaged(graven.ErrDamaged)
-		l.with(m, "rebuilding", func(_ context.Context, v *graven.Vault) error {
-			if v == old {
-				return errNotHere
-			}
-			return nil
-		})
+		l.rebuild(m)
 		_, err = read(l.replica(m).View(), "key")
 		l.must(err)
 		if _, err := keyringOf(old).Fresh(t.Context()); !errors.Is(err, graven.ErrClosed) {

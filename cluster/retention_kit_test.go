@@ -149,4 +149,17 @@ func (l *lab) sameKeyrings(machines ...*machine) {
 	})
 }
 
+// rebuild sets a machine's replica of the vault main aside, and waits for the new one.
+func (l *lab) rebuild(m *machine) {
+	l.t.Helper()
+	old := l.replica(m)
+	m.now().node.Load().shard(1).named("main").Damaged(graven.ErrDamaged)
+	l.with(m, "rebuilding", func(_ context.Context, v *graven.Vault) error {
+		if v == old {
+			return errNotHere
+		}
+		return nil
+	})
+}
+
 func (l *lab) skip(d time.Duration) { l.skipped.Add(int64(d)) }
