@@ -399,3 +399,28 @@ func TestFactsAcrossAChangeOfLeader(t *testing.T) {
 		l.equal()
 	})
 }
+
+func TestKeyringIsRepairedFromPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 70, oneShard, "", "", "")
+		l.encrypting("none")
+		m := l.machines[2]
+		l.secret(l.machines[0], "key", "v", "someone")
+		l.secret(l.machines[0], "other", "v", "someone else")
+		l.sameKeyrings(l.machines...)
+		id, ring := l.dataKey(m, "key"), keyringOf(l.replica(m)).Dir
+		l.must(ring.Replace(id[:2]+"/"+id[:30]+".keys", []byte("damaged")))
+		l.shows(m, "key", "v")
+
+		report := l.shred(m, "someone")
+		l.stop(m)
+		l.must(fsx.NewDir(fsx.Under(m.disk, "vaults/main"), fsx.VaultRules()).DiscardAll(ring.Path()))
+		l.start(m)
+		l.sameKeyrings(l.machines...)
+		l.shows(m, "other", "v")
+		if again := l.shred(l.machines[0], "someone"); len(m.keyLines(id)) > 0 || len(pending(again, "has not confirmed")) > 0 {
+			t.Errorf("after record %d the key is in %q, and pending are %q", report.Shredded[0].Seq, m.keyLines(id), again.Pending)
+		}
+		l.stop()
+	})
+}
