@@ -80,6 +80,9 @@ var engines = sync.OnceValues(func() (*engine.Engine, error) {
 // Open makes a database of a vault. There is nothing to close.
 func Open(l Ledger, o Options) (*DB, error) {
 	e, err := engines()
+	if err == nil && o.Rand != nil {
+		err = e.Seed(o.Rand)
+	}
 	if o.Name == "" {
 		o.Name = "main"
 	}

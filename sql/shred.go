@@ -3,7 +3,6 @@ package sql
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -85,7 +84,8 @@ func (e *eraser) run(ctx context.Context, w *graven.View, tx *graven.Tx, keys []
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	db, err := Open(Vault{e.vault}, Options{Rand: rand.Reader, Now: time.Now}) // it evaluates the expressions of indexes
+	// It evaluates the expressions of indexes, which depend on neither time nor chance.
+	db, err := Open(Vault{e.vault}, Options{Now: func() time.Time { return time.Time{} }})
 	if err != nil {
 		return nil, err
 	}

@@ -3,9 +3,12 @@ package engine
 import (
 	"crypto/aes"
 	"crypto/cipher"
-	"crypto/rand"
+	"crypto/sha512"
 	"encoding/binary"
+	"fmt"
+	"io"
 	"slices"
+	"sync"
 )
 
 // sectorSize is the unit in which a temporary file is encrypted.
@@ -27,10 +30,33 @@ type rawFile interface {
 	write(p []byte, at int64) int32
 }
 
-func newCipherFile() *cipherFile {
-	var key [32]byte
-	_, _ = rand.Read(key[:])          // it never fails
-	block, _ := aes.NewCipher(key[:]) // it fails only for another length of key
+// fileKeys derives a key for each temporary file. It is safe for concurrent use.
+type fileKeys struct {
+	mu     sync.Mutex
+	secret [32]byte // guarded by mu
+}
+
+// Seed mixes bytes from a secure source into the keys of later temporary files. Without a call, those keys are not secret.
+func (e *Engine) Seed(rand io.Reader) error {
+	var seed [32]byte
+	if _, err := io.ReadFull(rand, seed[:]); err != nil {
+		return fmt.Errorf("making a key for temporary files: %w", err)
+	}
+	e.disk.keys.next(seed[:])
+	return nil
+}
+
+// next returns a key, and replaces the secret, so that no later state reveals the key.
+func (k *fileKeys) next(seed []byte) (key []byte) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	both := sha512.Sum512(slices.Concat(k.secret[:], seed))
+	k.secret = [32]byte(both[:])
+	return both[32:]
+}
+
+func (k *fileKeys) newFile() *cipherFile {
+	block, _ := aes.NewCipher(k.next(nil)) // it fails only for another length of key
 	return &cipherFile{block: block}
 }
 

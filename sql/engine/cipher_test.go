@@ -25,7 +25,7 @@ func (m *memoryFile) write(p []byte, at int64) int32 {
 }
 
 func TestCipherFile(t *testing.T) {
-	random, f := rand.New(rand.NewPCG(1, 2)), newCipherFile()
+	random, f := rand.New(rand.NewPCG(1, 2)), new(fileKeys).newFile()
 	var raw, plain memoryFile
 	for step := range 300 {
 		at := int64(len(plain))
@@ -44,6 +44,15 @@ func TestCipherFile(t *testing.T) {
 		if f.read(&raw, got, int64(from)); !bytes.Equal(got, plain[from:]) || len(raw) != len(plain) {
 			t.Fatalf("step %d: the file reads differently from offset %d on", step, from)
 		}
+	}
+}
+
+func TestFileKeys(t *testing.T) {
+	var a, b fileKeys
+	a.next([]byte("one seed"))
+	b.next([]byte("another"))
+	if first := a.next(nil); bytes.Equal(first, a.next(nil)) || bytes.Equal(first, b.next(nil)) {
+		t.Error("two files, or two seeds, have the same key")
 	}
 }
 

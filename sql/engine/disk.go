@@ -32,6 +32,7 @@ type disk struct {
 		write writer
 		shut  closer
 	}
+	keys  fileKeys
 	files sync.Map // by the address of an open file: its *cipherFile
 	read  writer
 	open  opener // these four are here so that they live as long as SQLite calls them
@@ -88,7 +89,7 @@ func (d *disk) opens(tls *libc.TLS, vfs, name, file uintptr, flags int32, out ui
 			d.before.read, m.FxRead = fromC[writer](m.FxRead), forC(d.read)
 			m.FiVersion = 1 // later versions map files into memory
 		})
-		d.files.Store(file, newCipherFile())
+		d.files.Store(file, d.keys.newFile())
 		f.FpMethods = d.methods
 	}
 	return code
