@@ -17,7 +17,7 @@ import (
 	"graven/sql/sqlstate"
 )
 
-// secretKit is a database with the encrypted class "customers". Every private value in its tests contains "secret".
+// secretKit is a database with the encrypted class "customers". Every private value in its tests contains "s3cr3t".
 type secretKit struct {
 	*kit
 	fixture *retentiontest.Fixture
@@ -41,7 +41,7 @@ func newSecretKit(t *testing.T) *secretKit {
 // withPeople adds a table in which Ada has the rows 1 and 2, and Bob has row 3.
 func (k *secretKit) withPeople() *secretKit {
 	k.must(peopleTable + `; CREATE INDEX ON people (town); CREATE INDEX ON people (lower(town)) WHERE code > 0;
-		INSERT INTO people VALUES (1, 'secret-ada', 'secret 1', 'Ulm', 10), (2, 'secret-ada', 'secret 2', 'Rom', 20), (3, 'secret-bob', 'secret 3', 'Ulm', 30)`)
+		INSERT INTO people VALUES (1, 's3cr3t-ada', 's3cr3t 1', 'Ulm', 10), (2, 's3cr3t-ada', 's3cr3t 2', 'Rom', 20), (3, 's3cr3t-bob', 's3cr3t 3', 'Ulm', 30)`)
 	return k
 }
 
@@ -78,7 +78,7 @@ func (k *secretKit) shredded(r *retention.Report, err error) uint64 {
 func (k *secretKit) hasNoPlaintext(after string) {
 	k.t.Helper()
 	for name, content := range retentiontest.Files(k.t, k.fixture.Disk) {
-		if i := bytes.Index(content, []byte("secret")); i >= 0 {
+		if i := bytes.Index(content, []byte("s3cr3t")); i >= 0 {
 			k.t.Fatalf("after %.100s\n%s has plaintext: %q", after, name, content[max(0, i-60):min(len(content), i+60)])
 		}
 	}
@@ -97,23 +97,23 @@ func TestEncryptedWritePaths(t *testing.T) {
 	k.db.limits = tables.Limits{Keys: 40, Bytes: 1 << 20, BatchKeys: 16, BatchBytes: 4 << 10}
 	var lines strings.Builder
 	for i := 100; i < 200; i++ {
-		fmt.Fprintf(&lines, "%d\tsecret-%d\tsecret copy\tUlm\t%d\n", i, i%3, i)
+		fmt.Fprintf(&lines, "%d\ts3cr3t-%d\ts3cr3t copy\tUlm\t%d\n", i, i%3, i)
 	}
 	if _, _, err := runCopy(k.Session, "COPY people FROM STDIN", strings.NewReader(lines.String())); err != nil {
 		t.Fatal(err)
 	}
 	k.hasNoPlaintext("COPY")
 	for _, text := range []string{
-		`UPDATE people SET name = 'secret new' WHERE id = 1`,
-		`INSERT INTO people VALUES (2, 'secret-ada', 'secret again') ON CONFLICT (id) DO UPDATE SET name = excluded.name`,
-		`INSERT INTO people VALUES (4, 'secret-ada', repeat('secret ', 40000))`,
+		`UPDATE people SET name = 's3cr3t new' WHERE id = 1`,
+		`INSERT INTO people VALUES (2, 's3cr3t-ada', 's3cr3t again') ON CONFLICT (id) DO UPDATE SET name = excluded.name`,
+		`INSERT INTO people VALUES (4, 's3cr3t-ada', repeat('s3cr3t ', 40000))`,
 		`CREATE TABLE notes (id int REFERENCES people ON UPDATE CASCADE, who text, note text) WITH (class = customers, data_subject = who, public_columns = id);
-			INSERT INTO notes VALUES (3, 'secret-bob', 'secret note'); UPDATE people SET id = 5 WHERE id = 3`,
+			INSERT INTO notes VALUES (3, 's3cr3t-bob', 's3cr3t note'); UPDATE people SET id = 5 WHERE id = 3`,
 		`ALTER TABLE people ALTER name TYPE varchar USING name || '!'`,
 		`CREATE TABLE copies WITH (class = 'customers', data_subject = 'who') AS SELECT * FROM people`,
-		`BEGIN; TRUNCATE copies; INSERT INTO copies SELECT * FROM people; SAVEPOINT a; UPDATE copies SET name = 'secret 9', who = 'secret-9'; ROLLBACK TO a; COMMIT`,
-		`CREATE TABLE shared (name text) WITH (class = 'customers'); INSERT INTO shared VALUES ('secret of nobody')`,
-		`CREATE TABLE later (id int, who text); ALTER TABLE later SET (class = 'customers', data_subject = 'who'); INSERT INTO later VALUES (1, 'secret-ada')`,
+		`BEGIN; TRUNCATE copies; INSERT INTO copies SELECT * FROM people; SAVEPOINT a; UPDATE copies SET name = 's3cr3t 9', who = 's3cr3t-9'; ROLLBACK TO a; COMMIT`,
+		`CREATE TABLE shared (name text) WITH (class = 'customers'); INSERT INTO shared VALUES ('s3cr3t of nobody')`,
+		`CREATE TABLE later (id int, who text); ALTER TABLE later SET (class = 'customers', data_subject = 'who'); INSERT INTO later VALUES (1, 's3cr3t-ada')`,
 	} {
 		k.must(text)
 		k.hasNoPlaintext(text)
@@ -124,10 +124,10 @@ func TestEncryptedWritePaths(t *testing.T) {
 	k.hasNoPlaintext("a refused index")
 	k.wants("104|280001", `SELECT count(*), max(length(name)) FROM people`)
 
-	k.shredded(Shred(t.Context(), k.vault, erasing("secret-ada")))
-	k.shredded(shredWithin(t.Context(), k.vault, erasing("secret-0"), 10))
+	k.shredded(Shred(t.Context(), k.vault, erasing("s3cr3t-ada")))
+	k.shredded(shredWithin(t.Context(), k.vault, erasing("s3cr3t-0"), 10))
 	k.tells("68|68|1|0", "", `SELECT graven_check('people'), graven_check('copies'), graven_check('shared'), graven_check('later')`)
-	k.wants("", `SELECT id FROM people_history WHERE who IN ('secret-ada', 'secret-0') UNION SELECT id FROM copies_history WHERE who = 'secret-ada'`)
+	k.wants("", `SELECT id FROM people_history WHERE who IN ('s3cr3t-ada', 's3cr3t-0') UNION SELECT id FROM copies_history WHERE who = 's3cr3t-ada'`)
 	k.passesCheck()
 }
 
@@ -176,21 +176,21 @@ earlier versions of the rows stay in the ledger in clear text, and cannot be era
 func TestShredDeletesRows(t *testing.T) {
 	k := newSecretKit(t).withPeople()
 	first := k.vault.View().Seq()
-	k.must(`UPDATE people SET name = 'secret 4' WHERE id IN (1, 3)`)
+	k.must(`UPDATE people SET name = 's3cr3t 4' WHERE id IN (1, 3)`)
 	second := k.vault.View().Seq()
 	past := fmt.Sprintf(`SELECT count(*), min(name) FROM people AS OF SYSTEM TIME %d`, first)
-	k.tells("3|secret 1", "", past)
+	k.tells("3|s3cr3t 1", "", past)
 
-	_, err := k.vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfDataSubject, Value: "secret-bob"}, retentiontest.By)
+	_, err := k.vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfDataSubject, Value: "s3cr3t-bob"}, retentiontest.By)
 	k.fixture.Must(err)
-	if _, err := shredWithin(t.Context(), k.vault, erasing("secret-bob"), 1); !errors.Is(err, retention.ErrRetained) {
+	if _, err := shredWithin(t.Context(), k.vault, erasing("s3cr3t-bob"), 1); !errors.Is(err, retention.ErrRetained) {
 		t.Errorf("the shred of a held subject gives %v", err)
 	}
-	by := k.shredded(Shred(t.Context(), k.vault, erasing("secret-ada")))
+	by := k.shredded(Shred(t.Context(), k.vault, erasing("s3cr3t-ada")))
 	k.tells("3|1", "", `SELECT id, graven_check('people') FROM people`)
-	k.tells("1|secret 3", leftOutNotice(2, "people", by), past)
+	k.tells("1|s3cr3t 3", leftOutNotice(2, "people", by), past)
 	k.tells("3|insert\n3|update", leftOutNotice(3, "people", by), `SELECT id, operation FROM people_history`)
-	k.tells("-|secret 3\n+|secret 4", leftOutNotice(2, "people", by), fmt.Sprintf(`SELECT change, name FROM people_diff(%d, %d)`, first, second))
+	k.tells("-|s3cr3t 3\n+|s3cr3t 4", leftOutNotice(2, "people", by), fmt.Sprintf(`SELECT change, name FROM people_diff(%d, %d)`, first, second))
 	for seq, want := range map[uint64]int{by - 1: 3, by: 1} { // the shred's own record deletes them
 		if got := len(k.must(fmt.Sprintf(`SELECT id FROM people AS OF SYSTEM TIME %d`, seq))); got != 1 {
 			t.Errorf("%d rows can be read at record %d", got, seq)
@@ -205,15 +205,15 @@ func TestShredDeletesRows(t *testing.T) {
 			t.Errorf("record %d has the keys of %d rows, expected %d", seq, got, want)
 		}
 	}
-	k.must(`INSERT INTO people VALUES (1, 'secret-ada', 'secret 5', 'Ulm', 10)`) // its keys are free again
-	k.tells("1|4|secret 5", leftOutNotice(2, "people", by), `SELECT id, version, name FROM people_history WHERE id = 1`)
+	k.must(`INSERT INTO people VALUES (1, 's3cr3t-ada', 's3cr3t 5', 'Ulm', 10)`) // its keys are free again
+	k.tells("1|4|s3cr3t 5", leftOutNotice(2, "people", by), `SELECT id, version, name FROM people_history WHERE id = 1`)
 	k.passesCheck()
 }
 
 func TestErasedRowsThatStay(t *testing.T) {
 	k := newSecretKit(t).withPeople()
-	k.must(`INSERT INTO people SELECT i, 'secret-' || CASE i % 4 WHEN 0 THEN 'ada' ELSE 'bob' END, 'secret', 'Bonn' FROM generate_series(101, 140) i`)
-	k.fixture.Put("k", []byte("secret"), "customers", "secret-ada")
+	k.must(`INSERT INTO people SELECT i, 's3cr3t-' || CASE i % 4 WHEN 0 THEN 'ada' ELSE 'bob' END, 's3cr3t', 'Bonn' FROM generate_series(101, 140) i`)
+	k.fixture.Put("k", []byte("s3cr3t"), "customers", "s3cr3t-ada")
 	queries := []struct {
 		text, rows string
 		erased     int
@@ -231,23 +231,23 @@ func TestErasedRowsThatStay(t *testing.T) {
 	for _, q := range queries {
 		k.must(q.text) // caches get their chance
 	}
-	by := k.shredded(k.vault.Retention().Shred(t.Context(), erasing("secret-ada")))
+	by := k.shredded(k.vault.Retention().Shred(t.Context(), erasing("s3cr3t-ada")))
 	for _, q := range queries {
 		k.tells(q.rows, leftOutNotice(q.erased, "people", by), q.text)
 	}
 	k.tells("3", leftOutNotice(2, "people", by), `BEGIN; DECLARE c CURSOR FOR SELECT id FROM people; FETCH 1 FROM c`)
 	k.tells("", "", `COMMIT`)
 	k.tells(`k|\N|\N`, fmt.Sprintf("1 erased value of graven.keys was read as NULL (erased by record %d)", by), `SELECT key, value, value_bytes FROM graven.keys`)
-	k.fails(sqlstate.UniqueViolation, `INSERT INTO people VALUES (1, 'secret-eve')`)
-	k.fails(sqlstate.UniqueViolation, `INSERT INTO people VALUES (1, 'secret-eve') ON CONFLICT (id) DO UPDATE SET name = 'x'`)
-	k.wants("", `INSERT INTO people VALUES (9, 'secret-eve', '', '', 10) ON CONFLICT DO NOTHING RETURNING id`)
-	k.tells("3", leftOutNotice(2, "people", by), `UPDATE people SET name = 'secret 6' WHERE id < 9 RETURNING id`)
+	k.fails(sqlstate.UniqueViolation, `INSERT INTO people VALUES (1, 's3cr3t-eve')`)
+	k.fails(sqlstate.UniqueViolation, `INSERT INTO people VALUES (1, 's3cr3t-eve') ON CONFLICT (id) DO UPDATE SET name = 'x'`)
+	k.wants("", `INSERT INTO people VALUES (9, 's3cr3t-eve', '', '', 10) ON CONFLICT DO NOTHING RETURNING id`)
+	k.tells("3", leftOutNotice(2, "people", by), `UPDATE people SET name = 's3cr3t 6' WHERE id < 9 RETURNING id`)
 	k.must(`CREATE INDEX ON people (code, town); CREATE INDEX CONCURRENTLY ON people (town, code); ALTER TABLE people ALTER name SET NOT NULL`)
 	k.wants("31", `SELECT graven_check('people')`)
 	k.tells("", leftOutNotice(12, "people", by), `ALTER TABLE people ALTER name TYPE text USING name || ''`)
 	k.tells("31", "", `SELECT count(*) FROM people`)
 	k.wants("3|1\n3|2", `SELECT id, version FROM people_history WHERE id < 9`)
-	k.must(`INSERT INTO people VALUES (1, 'secret-eve', '')`)
+	k.must(`INSERT INTO people VALUES (1, 's3cr3t-eve', '')`)
 }
 
 func TestShredWithForeignKeys(t *testing.T) {
@@ -255,10 +255,10 @@ func TestShredWithForeignKeys(t *testing.T) {
 	k.must(`CREATE TABLE bills (person int REFERENCES people ON DELETE CASCADE); INSERT INTO bills VALUES (1);
 		CREATE TABLE notes (id int PRIMARY KEY, person int REFERENCES people, next int REFERENCES notes, who text)
 			WITH (class = 'customers', data_subject = 'who', public_columns = 'person, next');
-		INSERT INTO notes VALUES (1, 2, 1, 'secret-ada'), (2, 2, 1, 'secret-ada');
+		INSERT INTO notes VALUES (1, 2, 1, 's3cr3t-ada'), (2, 2, 1, 's3cr3t-ada');
 		CREATE TABLE events (person int REFERENCES people, who text) WITH (class = 'customers', data_subject = 'who', public_columns = 'person', append_only);
-		INSERT INTO events VALUES (3, 'secret-ada')`)
-	report, err := Shred(t.Context(), k.vault, erasing("secret-ada"))
+		INSERT INTO events VALUES (3, 's3cr3t-ada')`)
+	report, err := Shred(t.Context(), k.vault, erasing("s3cr3t-ada"))
 	by := k.shredded(report, err)
 	for _, want := range []string{`table "events" keeps the keys of erased rows (1), because the table is append-only`, `table "people" keeps the keys of erased rows (1)`} {
 		if !strings.Contains(strings.Join(report.Warnings, "\n"), want) {

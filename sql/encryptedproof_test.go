@@ -20,13 +20,13 @@ func TestProofOfEncryptedRows(t *testing.T) {
 		t.Helper()
 		r, err := proven.Verify(v, []byte(file))
 		k.fixture.Must(err)
-		if !slices.EqualFunc(r.Rows, ids, func(row []*string, id string) bool { return *row[0] == id && *row[2] == "secret "+id }) {
+		if !slices.EqualFunc(r.Rows, ids, func(row []*string, id string) bool { return *row[0] == id && *row[2] == "s3cr3t "+id }) {
 			t.Errorf("the file proves %v, expected the rows %v", lines(r.Rows), ids)
 		}
 	}
 	ask := func(query string) string { return k.must(`SELECT graven_prove($1)`, query)[0] }
 	before, past := ask(`SELECT * FROM people`), fmt.Sprintf(`SELECT * FROM people AS OF SYSTEM TIME %d`, k.vault.View().Seq())
-	k.shredded(Shred(t.Context(), k.vault, erasing("secret-ada")))
+	k.shredded(Shred(t.Context(), k.vault, erasing("s3cr3t-ada")))
 	proves(before, "1", "2", "3")
 	proves(ask(`SELECT * FROM people`), "3")
 	proves(ask(`SELECT * FROM people WHERE id = 1`))

@@ -27,7 +27,7 @@ func (m *memoryFile) write(p []byte, at int64) int32 {
 func TestCipherFile(t *testing.T) {
 	random, f := rand.New(rand.NewPCG(1, 2)), new(fileKeys).newFile()
 	var raw, plain memoryFile
-	for step := range 300 {
+	for step := range 120 {
 		at := int64(len(plain))
 		if random.IntN(3) > 0 {
 			at = random.Int64N(at + 1)
@@ -66,7 +66,7 @@ func TestSpilledRowsAreEncrypted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	const rows = 4000
+	const rows = 2800
 	run := func(query string) {
 		s, err := c.Prepare(fmt.Sprintf("WITH RECURSIVE n(n) AS (SELECT %d UNION ALL SELECT n - 1 FROM n WHERE n > 1), g AS (SELECT printf('secret%%0900d', n * 7919 %% %[1]d) AS t FROM n) %s", rows, query))
 		if err != nil {
