@@ -97,7 +97,7 @@ var floors = map[string][]string{
 		"graven/internal/clockwatch", "graven/internal/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
 	},
 	"graven/internal/disposal": {
-		"graven/internal/base", "graven/internal/ledger", "graven/internal/vault", "graven/internal/retentionadmin",
+		"graven/internal/base", "graven/internal/ledger", "graven/internal/vault",
 		"graven/internal/block", "graven/internal/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
 	},
 	"graven/internal/retentiontest": {"graven", "graven/internal/fsx", "graven/record/retention"},

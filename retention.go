@@ -95,7 +95,16 @@ func (r *Retention) ShredWith(ctx context.Context, request retention.ShredReques
 // Dispose shreds what has expired, and frees the disk space of the blocks that hold only shredded or expired values.
 // Reading such a value gives [ErrErased], and all proofs stay valid. The report says which blocks stay, and why.
 func (r *Retention) Dispose(ctx context.Context, request retention.DisposeRequest) (*retention.DisposeReport, error) {
-	return publicResult(disposal.Run(ctx, r.engine(), request))
+	return r.DisposeWith(ctx, request, r.Shred)
+}
+
+// DisposeWith is [Retention.Dispose] with another way to shred what has expired, such as one that also deletes rows.
+func (r *Retention) DisposeWith(ctx context.Context, request retention.DisposeRequest, shred func(context.Context, retention.ShredRequest) (*retention.Report, error)) (*retention.DisposeReport, error) {
+	shredded, err := shred(ctx, retention.ShredRequest{Expired: true, Class: request.Class, DryRun: request.DryRun, Change: request.Change})
+	if err != nil {
+		return nil, err
+	}
+	return publicResult(disposal.Run(ctx, r.engine().Vault(), request, shredded))
 }
 
 var _ retention.Disposer = (*Retention)(nil)

@@ -36,6 +36,8 @@ type round struct {
 	tree      *tree        // under note
 	published []byte       // the checkpoint that everybody gets, with its cosignatures; nil: not asked for
 
+	disposals disposals
+
 	watches
 }
 

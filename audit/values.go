@@ -124,7 +124,11 @@ func (r *round) values(ctx context.Context, seq uint64, rec *record.Record, pick
 		case err == nil:
 			r.Values++
 		case errors.Is(err, retention.ErrErased):
-			return found(Lost, "the value of op %d of record %d, key %q: %v, but a shred does not remove the stored bytes", i, seq, ops[i].Key, err)
+			if disposed, why := r.isDisposed(ctx, seq, tx, &ops[i]); why != nil {
+				return why
+			} else if !disposed {
+				return found(Lost, "the value of op %d of record %d, key %q: %v, but no disposal names the value, and a shred does not remove the stored bytes", i, seq, ops[i].Key, err)
+			}
 		case ops[i].Kind.WritesKey() && ops[i].Space == record.SpaceSystem && connect.CodeOf(err) == connect.CodePermissionDenied:
 			r.Withheld++
 		default:

@@ -92,13 +92,10 @@ func (c *Client) checkErasure(ctx context.Context, said error, enc string) error
 	}
 }
 
-// disposePrefix begins the keys of the facts that dispose of blocks.
-const disposePrefix = retain.Prefix + "dispose/"
-
 func (c *Client) proveErasure(ctx context.Context, claim *retention.ErasedError, enc string) error {
 	if claim.DataKey == "" { // no proof says which block has a value, so this shows only that the record disposes of some
 		ops, err := c.factsOf(ctx, claim.Seq)
-		if err == nil && !slices.ContainsFunc(ops, func(op record.Op) bool { return strings.HasPrefix(string(op.Key), disposePrefix) }) {
+		if err == nil && !slices.ContainsFunc(ops, func(op record.Op) bool { return strings.HasPrefix(string(op.Key), retain.DisposePrefix) }) {
 			err = lie(fmt.Errorf("record %d disposes of no block", claim.Seq))
 		}
 		return err

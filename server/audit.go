@@ -283,6 +283,12 @@ func shown(ask, answer any, items *reads.Items) (e reads.Event, shows bool, err 
 				items.Entry([]byte(retain.HoldKey(x.Matter, retentionwire.FromScope(x.Scope))), x.Seq, false, 0)
 			}
 		}
+	case *ledgerpb.DisposeRequest:
+		if a, ok := answer.(*ledgerpb.DisposeReport); ok {
+			for _, x := range slices.Concat(a.GetShred().GetShredded(), a.GetShred().GetBlocked()) {
+				lines(items, x.Keys)
+			}
+		}
 	case *ledgerpb.ShredRequest:
 		nameless := proto.CloneOf(q) // the read ledger cannot forget a name
 		nameless.DataSubject, m = "", nameless

@@ -77,7 +77,7 @@ func TestEveryReadIsRecorded(t *testing.T) {
 	for _, route := range []string{"GET /log/{vault}/{path...}", "GET /witnesses/{vault}", ledgerAPI + "ListVaults", ledgerAPI + "ProveConsistency", ledgerAPI + "GetStatus", ledgerAPI + "ListSnapshots"} {
 		silent[route] = true
 	}
-	for _, method := range []string{"GetRetention", "SetClass", "ExtendRetention", "RecordEvent", "PlaceHold", "ReleaseHold", "Shred", "ConfirmClock"} {
+	for _, method := range []string{"GetRetention", "SetClass", "ExtendRetention", "RecordEvent", "PlaceHold", "ReleaseHold", "Shred", "Dispose", "ConfirmClock"} {
 		silent[retentionAPI+method] = true
 	}
 	routes := slices.Sorted(maps.Keys(entries))

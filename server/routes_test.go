@@ -114,6 +114,7 @@ var entries = map[string]entry{
 	retentionAPI + "RecordEvent":     {right: manages, body: `{"vault":"VAULT"}`, gone: "invalid_argument"},
 	retentionAPI + "PlaceHold":       {right: manages, body: `{"vault":"VAULT"}`, gone: "invalid_argument"},
 	retentionAPI + "ReleaseHold":     {right: manages, body: `{"vault":"VAULT","matter":"m","reason":"r"}`, gone: "not_found"},
+	retentionAPI + "Dispose":         {right: manages, body: `{"vault":"VAULT"}`},
 	retentionAPI + "Shred":           {right: manages, body: `{"vault":"VAULT","expired":true}`},
 	retentionAPI + "ConfirmClock":    {right: manages, body: `{"vault":"VAULT"}`},
 }

@@ -23,7 +23,6 @@ import (
 	"graven/internal/base"
 	"graven/internal/block"
 	"graven/internal/retain"
-	"graven/internal/retentionadmin"
 	"graven/internal/vault"
 	"graven/record"
 	"graven/record/encryption"
@@ -33,13 +32,9 @@ import (
 // maxBlocks bounds the blocks of one transaction.
 const maxBlocks = 2000
 
-// Run implements [retention.Disposer].
-func Run(ctx context.Context, admin *retentionadmin.Admin, r retention.DisposeRequest) (*retention.DisposeReport, error) {
-	shred, err := admin.Shred(ctx, retention.ShredRequest{Expired: true, Class: r.Class, DryRun: r.DryRun, Change: r.Change}, nil)
-	if err != nil {
-		return nil, err
-	}
-	d := &run{vault: admin.Vault(), request: r}
+// Run disposes of a vault's blocks. shred is the report on the expired data keys, which the caller has shredded first.
+func Run(ctx context.Context, v *vault.Vault, r retention.DisposeRequest, shred *retention.Report) (_ *retention.DisposeReport, err error) {
+	d := &run{vault: v, request: r}
 	d.report = &retention.DisposeReport{
 		DryRun: r.DryRun, Clock: shred.Clock, Now: shred.Now, Shred: shred,
 		Disposed: []retention.BlockReport{}, Kept: []retention.BlockReport{}, Pending: []retention.PendingFile{},

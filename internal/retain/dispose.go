@@ -162,12 +162,19 @@ func Values(log Log, defaultClass string, classes map[string]bool, from, to uint
 	}
 }
 
+// Names reports whether the disposal names a value.
+func (t *Target) Names(u Use) bool {
+	if u.Class != t.Block.Class || u.Seq < t.From || u.Seq > t.To {
+		return false
+	}
+	return t.Block.Number != nil && u.Op.Chunks == nil || t.Block.Number == nil && u.Op.Chunks != nil && *u.Op.Chunks == t.List
+}
+
 // Values yields the values that the disposal names.
 func (t *Target) Values(log Log, defaultClass string) iter.Seq2[Use, error] {
 	return func(yield func(Use, error) bool) {
 		for u, err := range Values(log, defaultClass, map[string]bool{t.Block.Class: true}, t.From, t.To) {
-			named := err != nil || t.Block.Number != nil && u.Op.Chunks == nil || u.Op.Chunks != nil && *u.Op.Chunks == t.List
-			if named && !yield(u, err) {
+			if (err != nil || t.Names(u)) && !yield(u, err) {
 				return
 			}
 		}

@@ -992,6 +992,7 @@ const (
 	RetentionService_ReleaseHold_FullMethodName     = "/graven.v1.RetentionService/ReleaseHold"
 	RetentionService_ListHolds_FullMethodName       = "/graven.v1.RetentionService/ListHolds"
 	RetentionService_Shred_FullMethodName           = "/graven.v1.RetentionService/Shred"
+	RetentionService_Dispose_FullMethodName         = "/graven.v1.RetentionService/Dispose"
 	RetentionService_ConfirmClock_FullMethodName    = "/graven.v1.RetentionService/ConfirmClock"
 )
 
@@ -1021,6 +1022,8 @@ type RetentionServiceClient interface {
 	ListHolds(ctx context.Context, in *ListHoldsRequest, opts ...grpc.CallOption) (*ListHoldsResponse, error)
 	// Shred destroys the data keys of a data subject, or those that have expired.
 	Shred(ctx context.Context, in *ShredRequest, opts ...grpc.CallOption) (*ShredReport, error)
+	// Dispose shreds what has expired, and frees the blocks that hold only shredded or expired values.
+	Dispose(ctx context.Context, in *DisposeRequest, opts ...grpc.CallOption) (*DisposeReport, error)
 	// ConfirmClock records that the server's clock is right, after it has jumped.
 	ConfirmClock(ctx context.Context, in *ConfirmClockRequest, opts ...grpc.CallOption) (*RetentionReceipt, error)
 }
@@ -1123,6 +1126,16 @@ func (c *retentionServiceClient) Shred(ctx context.Context, in *ShredRequest, op
 	return out, nil
 }
 
+func (c *retentionServiceClient) Dispose(ctx context.Context, in *DisposeRequest, opts ...grpc.CallOption) (*DisposeReport, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DisposeReport)
+	err := c.cc.Invoke(ctx, RetentionService_Dispose_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *retentionServiceClient) ConfirmClock(ctx context.Context, in *ConfirmClockRequest, opts ...grpc.CallOption) (*RetentionReceipt, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RetentionReceipt)
@@ -1159,6 +1172,8 @@ type RetentionServiceServer interface {
 	ListHolds(context.Context, *ListHoldsRequest) (*ListHoldsResponse, error)
 	// Shred destroys the data keys of a data subject, or those that have expired.
 	Shred(context.Context, *ShredRequest) (*ShredReport, error)
+	// Dispose shreds what has expired, and frees the blocks that hold only shredded or expired values.
+	Dispose(context.Context, *DisposeRequest) (*DisposeReport, error)
 	// ConfirmClock records that the server's clock is right, after it has jumped.
 	ConfirmClock(context.Context, *ConfirmClockRequest) (*RetentionReceipt, error)
 	mustEmbedUnimplementedRetentionServiceServer()
@@ -1197,6 +1212,9 @@ func (UnimplementedRetentionServiceServer) ListHolds(context.Context, *ListHolds
 }
 func (UnimplementedRetentionServiceServer) Shred(context.Context, *ShredRequest) (*ShredReport, error) {
 	return nil, status.Error(codes.Unimplemented, "method Shred not implemented")
+}
+func (UnimplementedRetentionServiceServer) Dispose(context.Context, *DisposeRequest) (*DisposeReport, error) {
+	return nil, status.Error(codes.Unimplemented, "method Dispose not implemented")
 }
 func (UnimplementedRetentionServiceServer) ConfirmClock(context.Context, *ConfirmClockRequest) (*RetentionReceipt, error) {
 	return nil, status.Error(codes.Unimplemented, "method ConfirmClock not implemented")
@@ -1384,6 +1402,24 @@ func _RetentionService_Shred_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RetentionService_Dispose_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DisposeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RetentionServiceServer).Dispose(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RetentionService_Dispose_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RetentionServiceServer).Dispose(ctx, req.(*DisposeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _RetentionService_ConfirmClock_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ConfirmClockRequest)
 	if err := dec(in); err != nil {
@@ -1444,6 +1480,10 @@ var RetentionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Shred",
 			Handler:    _RetentionService_Shred_Handler,
+		},
+		{
+			MethodName: "Dispose",
+			Handler:    _RetentionService_Dispose_Handler,
 		},
 		{
 			MethodName: "ConfirmClock",

@@ -6021,6 +6021,354 @@ func (x *HealthCheckResponse) GetStatus() HealthCheckResponse_ServingStatus {
 	return HealthCheckResponse_UNKNOWN
 }
 
+// DisposeRequest selects the blocks to dispose of.
+type DisposeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	Class         string                 `protobuf:"bytes,2,opt,name=class,proto3" json:"class,omitempty"`                  // only blocks of this class
+	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // write nothing, and report what would happen
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DisposeRequest) Reset() {
+	*x = DisposeRequest{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DisposeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DisposeRequest) ProtoMessage() {}
+
+func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DisposeRequest.ProtoReflect.Descriptor instead.
+func (*DisposeRequest) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *DisposeRequest) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *DisposeRequest) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
+}
+
+func (x *DisposeRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *DisposeRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// DisposeReport says what a disposal has freed, and what stays.
+type DisposeReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DryRun        bool                   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Clock         string                 `protobuf:"bytes,2,opt,name=clock,proto3" json:"clock,omitempty"`
+	Now           *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=now,proto3" json:"now,omitempty"`
+	Shred         *ShredReport           `protobuf:"bytes,4,opt,name=shred,proto3" json:"shred,omitempty"` // of the expired data keys, which are destroyed first
+	Disposed      []*BlockReport         `protobuf:"bytes,5,rep,name=disposed,proto3" json:"disposed,omitempty"`
+	Kept          []*BlockReport         `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`    // they stay although they hold shredded or expired values
+	Freed         uint64                 `protobuf:"varint,7,opt,name=freed,proto3" json:"freed,omitempty"` // bytes of values
+	Pending       []*PendingFile         `protobuf:"bytes,8,rep,name=pending,proto3" json:"pending,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DisposeReport) Reset() {
+	*x = DisposeReport{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DisposeReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DisposeReport) ProtoMessage() {}
+
+func (x *DisposeReport) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DisposeReport.ProtoReflect.Descriptor instead.
+func (*DisposeReport) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *DisposeReport) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *DisposeReport) GetClock() string {
+	if x != nil {
+		return x.Clock
+	}
+	return ""
+}
+
+func (x *DisposeReport) GetNow() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Now
+	}
+	return nil
+}
+
+func (x *DisposeReport) GetShred() *ShredReport {
+	if x != nil {
+		return x.Shred
+	}
+	return nil
+}
+
+func (x *DisposeReport) GetDisposed() []*BlockReport {
+	if x != nil {
+		return x.Disposed
+	}
+	return nil
+}
+
+func (x *DisposeReport) GetKept() []*BlockReport {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+func (x *DisposeReport) GetFreed() uint64 {
+	if x != nil {
+		return x.Freed
+	}
+	return 0
+}
+
+func (x *DisposeReport) GetPending() []*PendingFile {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
+}
+
+// BlockReport describes one block.
+type BlockReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Block         string                 `protobuf:"bytes,1,opt,name=block,proto3" json:"block,omitempty"` // its id; empty while it is open
+	Class         string                 `protobuf:"bytes,2,opt,name=class,proto3" json:"class,omitempty"`
+	Number        *uint64                `protobuf:"varint,3,opt,name=number,proto3,oneof" json:"number,omitempty"` // absent for the block of a chunked value
+	Values        uint64                 `protobuf:"varint,4,opt,name=values,proto3" json:"values,omitempty"`
+	Due           uint64                 `protobuf:"varint,5,opt,name=due,proto3" json:"due,omitempty"` // how many of the values are shredded or expired
+	Bytes         uint64                 `protobuf:"varint,6,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Seq           uint64                 `protobuf:"varint,7,opt,name=seq,proto3" json:"seq,omitempty"`        // the record that disposed of it
+	Because       string                 `protobuf:"bytes,8,opt,name=because,proto3" json:"because,omitempty"` // why it stays: shared, held, not-closed or unsealed
+	Text          string                 `protobuf:"bytes,9,opt,name=text,proto3" json:"text,omitempty"`       // the same in a sentence
+	Rules         []*RetentionRule       `protobuf:"bytes,10,rep,name=rules,proto3" json:"rules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlockReport) Reset() {
+	*x = BlockReport{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlockReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlockReport) ProtoMessage() {}
+
+func (x *BlockReport) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlockReport.ProtoReflect.Descriptor instead.
+func (*BlockReport) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *BlockReport) GetBlock() string {
+	if x != nil {
+		return x.Block
+	}
+	return ""
+}
+
+func (x *BlockReport) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
+}
+
+func (x *BlockReport) GetNumber() uint64 {
+	if x != nil && x.Number != nil {
+		return *x.Number
+	}
+	return 0
+}
+
+func (x *BlockReport) GetValues() uint64 {
+	if x != nil {
+		return x.Values
+	}
+	return 0
+}
+
+func (x *BlockReport) GetDue() uint64 {
+	if x != nil {
+		return x.Due
+	}
+	return 0
+}
+
+func (x *BlockReport) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *BlockReport) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *BlockReport) GetBecause() string {
+	if x != nil {
+		return x.Because
+	}
+	return ""
+}
+
+func (x *BlockReport) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *BlockReport) GetRules() []*RetentionRule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+// PendingFile is a file of a disposed block that could not be removed.
+type PendingFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`            // relative to the vault's folder
+	Protected     bool                   `protobuf:"varint,2,opt,name=protected,proto3" json:"protected,omitempty"` // the server was not permitted to remove it
+	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`            // what failed, and what to do
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PendingFile) Reset() {
+	*x = PendingFile{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PendingFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PendingFile) ProtoMessage() {}
+
+func (x *PendingFile) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PendingFile.ProtoReflect.Descriptor instead.
+func (*PendingFile) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *PendingFile) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
+}
+
+func (x *PendingFile) GetProtected() bool {
+	if x != nil {
+		return x.Protected
+	}
+	return false
+}
+
+func (x *PendingFile) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 var File_server_ledgerpb_ledger_proto protoreflect.FileDescriptor
 
 const file_server_ledgerpb_ledger_proto_rawDesc = "" +
@@ -6471,7 +6819,38 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aSERVING\x10\x01\x12\x0f\n" +
 	"\vNOT_SERVING\x10\x02\x12\x13\n" +
-	"\x0fSERVICE_UNKNOWN\x10\x032\x92\b\n" +
+	"\x0fSERVICE_UNKNOWN\x10\x03\"m\n" +
+	"\x0eDisposeRequest\x12\x14\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x14\n" +
+	"\x05class\x18\x02 \x01(\tR\x05class\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xc2\x02\n" +
+	"\rDisposeReport\x12\x17\n" +
+	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x14\n" +
+	"\x05clock\x18\x02 \x01(\tR\x05clock\x12,\n" +
+	"\x03now\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12,\n" +
+	"\x05shred\x18\x04 \x01(\v2\x16.graven.v1.ShredReportR\x05shred\x122\n" +
+	"\bdisposed\x18\x05 \x03(\v2\x16.graven.v1.BlockReportR\bdisposed\x12*\n" +
+	"\x04kept\x18\x06 \x03(\v2\x16.graven.v1.BlockReportR\x04kept\x12\x14\n" +
+	"\x05freed\x18\a \x01(\x04R\x05freed\x120\n" +
+	"\apending\x18\b \x03(\v2\x16.graven.v1.PendingFileR\apending\"\x91\x02\n" +
+	"\vBlockReport\x12\x14\n" +
+	"\x05block\x18\x01 \x01(\tR\x05block\x12\x14\n" +
+	"\x05class\x18\x02 \x01(\tR\x05class\x12\x1b\n" +
+	"\x06number\x18\x03 \x01(\x04H\x00R\x06number\x88\x01\x01\x12\x16\n" +
+	"\x06values\x18\x04 \x01(\x04R\x06values\x12\x10\n" +
+	"\x03due\x18\x05 \x01(\x04R\x03due\x12\x14\n" +
+	"\x05bytes\x18\x06 \x01(\x04R\x05bytes\x12\x10\n" +
+	"\x03seq\x18\a \x01(\x04R\x03seq\x12\x18\n" +
+	"\abecause\x18\b \x01(\tR\abecause\x12\x12\n" +
+	"\x04text\x18\t \x01(\tR\x04text\x12.\n" +
+	"\x05rules\x18\n" +
+	" \x03(\v2\x18.graven.v1.RetentionRuleR\x05rulesB\t\n" +
+	"\a_number\"S\n" +
+	"\vPendingFile\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1c\n" +
+	"\tprotected\x18\x02 \x01(\bR\tprotected\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text2\x92\b\n" +
 	"\rLedgerService\x12N\n" +
 	"\n" +
 	"ListVaults\x12\x1c.graven.v1.ListVaultsRequest\x1a\x1d.graven.v1.ListVaultsResponse\"\x03\x90\x02\x01\x12=\n" +
@@ -6495,7 +6874,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\vCreateGrant\x12\x1d.graven.v1.CreateGrantRequest\x1a\x1e.graven.v1.CreateGrantResponse\x12N\n" +
 	"\n" +
 	"ListGrants\x12\x1c.graven.v1.ListGrantsRequest\x1a\x1d.graven.v1.ListGrantsResponse\"\x03\x90\x02\x01\x12L\n" +
-	"\vRevokeGrant\x12\x1d.graven.v1.RevokeGrantRequest\x1a\x1e.graven.v1.RevokeGrantResponse2\x8a\x06\n" +
+	"\vRevokeGrant\x12\x1d.graven.v1.RevokeGrantRequest\x1a\x1e.graven.v1.RevokeGrantResponse2\xca\x06\n" +
 	"\x10RetentionService\x12T\n" +
 	"\fGetRetention\x12\x1e.graven.v1.GetRetentionRequest\x1a\x1f.graven.v1.GetRetentionResponse\"\x03\x90\x02\x01\x12C\n" +
 	"\bSetClass\x12\x1a.graven.v1.SetClassRequest\x1a\x1b.graven.v1.RetentionReceipt\x12W\n" +
@@ -6505,7 +6884,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\tPlaceHold\x12\x1b.graven.v1.PlaceHoldRequest\x1a\x1b.graven.v1.RetentionReceipt\x12I\n" +
 	"\vReleaseHold\x12\x1d.graven.v1.ReleaseHoldRequest\x1a\x1b.graven.v1.RetentionReceipt\x12K\n" +
 	"\tListHolds\x12\x1b.graven.v1.ListHoldsRequest\x1a\x1c.graven.v1.ListHoldsResponse\"\x03\x90\x02\x01\x128\n" +
-	"\x05Shred\x12\x17.graven.v1.ShredRequest\x1a\x16.graven.v1.ShredReport\x12K\n" +
+	"\x05Shred\x12\x17.graven.v1.ShredRequest\x1a\x16.graven.v1.ShredReport\x12>\n" +
+	"\aDispose\x12\x19.graven.v1.DisposeRequest\x1a\x18.graven.v1.DisposeReport\x12K\n" +
 	"\fConfirmClock\x12\x1e.graven.v1.ConfirmClockRequest\x1a\x1b.graven.v1.RetentionReceiptB\x18Z\x16graven/server/ledgerpbb\x06proto3"
 
 var (
@@ -6521,7 +6901,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 87)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -6607,143 +6987,155 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*RetentionError)(nil),                 // 81: graven.v1.RetentionError
 	(*HealthCheckRequest)(nil),             // 82: graven.v1.HealthCheckRequest
 	(*HealthCheckResponse)(nil),            // 83: graven.v1.HealthCheckResponse
-	(*timestamppb.Timestamp)(nil),          // 84: google.protobuf.Timestamp
+	(*DisposeRequest)(nil),                 // 84: graven.v1.DisposeRequest
+	(*DisposeReport)(nil),                  // 85: graven.v1.DisposeReport
+	(*BlockReport)(nil),                    // 86: graven.v1.BlockReport
+	(*PendingFile)(nil),                    // 87: graven.v1.PendingFile
+	(*timestamppb.Timestamp)(nil),          // 88: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
-	3,  // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
-	6,  // 1: graven.v1.CommitRequest.ops:type_name -> graven.v1.Op
-	14, // 2: graven.v1.CommitStreamResponse.receipt:type_name -> graven.v1.CommitResponse
-	7,  // 3: graven.v1.Op.put:type_name -> graven.v1.Put
-	8,  // 4: graven.v1.Op.delete:type_name -> graven.v1.Delete
-	9,  // 5: graven.v1.Op.append:type_name -> graven.v1.Append
-	10, // 6: graven.v1.Op.require:type_name -> graven.v1.Require
-	11, // 7: graven.v1.Op.require_unchanged:type_name -> graven.v1.RequireUnchanged
-	12, // 8: graven.v1.Put.if:type_name -> graven.v1.Condition
-	12, // 9: graven.v1.Delete.if:type_name -> graven.v1.Condition
-	12, // 10: graven.v1.Require.if:type_name -> graven.v1.Condition
-	84, // 11: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
-	15, // 12: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	84, // 13: graven.v1.At.time:type_name -> google.protobuf.Timestamp
-	16, // 14: graven.v1.GetRequest.at:type_name -> graven.v1.At
-	19, // 15: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
-	16, // 16: graven.v1.ListRequest.at:type_name -> graven.v1.At
-	19, // 17: graven.v1.ListResponse.entries:type_name -> graven.v1.Entry
-	19, // 18: graven.v1.ListVersionsResponse.versions:type_name -> graven.v1.Entry
-	19, // 19: graven.v1.Change.before:type_name -> graven.v1.Entry
-	19, // 20: graven.v1.Change.after:type_name -> graven.v1.Entry
-	16, // 21: graven.v1.DiffRequest.from:type_name -> graven.v1.At
-	16, // 22: graven.v1.DiffRequest.to:type_name -> graven.v1.At
-	26, // 23: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	84, // 24: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
-	35, // 25: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
-	84, // 26: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	84, // 27: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	84, // 28: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
-	84, // 29: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
-	40, // 30: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
-	3,  // 31: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
-	40, // 32: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	84, // 33: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	50, // 34: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
-	49, // 35: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	49, // 36: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	49, // 37: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	57, // 38: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	84, // 39: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
-	62, // 40: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
-	63, // 41: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	84, // 42: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
-	57, // 43: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
-	67, // 44: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	84, // 45: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	84, // 46: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
-	68, // 47: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
-	69, // 48: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
-	58, // 49: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	84, // 50: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	84, // 51: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
-	58, // 52: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	84, // 53: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
-	58, // 54: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
-	58, // 55: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
-	58, // 56: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
-	76, // 57: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
-	58, // 58: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	84, // 59: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	84, // 60: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	79, // 61: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	79, // 62: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	79, // 63: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	79, // 64: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	68, // 65: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	69, // 66: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	78, // 67: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,  // 68: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	1,  // 69: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,  // 70: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,  // 71: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17, // 72: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	20, // 73: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	22, // 74: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	27, // 75: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	29, // 76: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	24, // 77: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	31, // 78: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	33, // 79: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	36, // 80: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	38, // 81: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	41, // 82: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	43, // 83: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	45, // 84: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	47, // 85: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	51, // 86: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	53, // 87: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	55, // 88: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	60, // 89: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	64, // 90: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	65, // 91: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	70, // 92: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	71, // 93: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	72, // 94: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	73, // 95: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	74, // 96: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	77, // 97: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	80, // 98: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,  // 99: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14, // 100: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,  // 101: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18, // 102: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	21, // 103: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	23, // 104: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	28, // 105: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	30, // 106: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	25, // 107: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	32, // 108: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	34, // 109: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	37, // 110: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	39, // 111: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	42, // 112: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	44, // 113: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	46, // 114: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	48, // 115: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	52, // 116: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	54, // 117: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	56, // 118: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	61, // 119: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	59, // 120: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	66, // 121: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	59, // 122: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	59, // 123: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	59, // 124: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	59, // 125: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	75, // 126: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	78, // 127: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	59, // 128: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	99, // [99:129] is the sub-list for method output_type
-	69, // [69:99] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
+	6,   // 1: graven.v1.CommitRequest.ops:type_name -> graven.v1.Op
+	14,  // 2: graven.v1.CommitStreamResponse.receipt:type_name -> graven.v1.CommitResponse
+	7,   // 3: graven.v1.Op.put:type_name -> graven.v1.Put
+	8,   // 4: graven.v1.Op.delete:type_name -> graven.v1.Delete
+	9,   // 5: graven.v1.Op.append:type_name -> graven.v1.Append
+	10,  // 6: graven.v1.Op.require:type_name -> graven.v1.Require
+	11,  // 7: graven.v1.Op.require_unchanged:type_name -> graven.v1.RequireUnchanged
+	12,  // 8: graven.v1.Put.if:type_name -> graven.v1.Condition
+	12,  // 9: graven.v1.Delete.if:type_name -> graven.v1.Condition
+	12,  // 10: graven.v1.Require.if:type_name -> graven.v1.Condition
+	88,  // 11: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	15,  // 12: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
+	88,  // 13: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	16,  // 14: graven.v1.GetRequest.at:type_name -> graven.v1.At
+	19,  // 15: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
+	16,  // 16: graven.v1.ListRequest.at:type_name -> graven.v1.At
+	19,  // 17: graven.v1.ListResponse.entries:type_name -> graven.v1.Entry
+	19,  // 18: graven.v1.ListVersionsResponse.versions:type_name -> graven.v1.Entry
+	19,  // 19: graven.v1.Change.before:type_name -> graven.v1.Entry
+	19,  // 20: graven.v1.Change.after:type_name -> graven.v1.Entry
+	16,  // 21: graven.v1.DiffRequest.from:type_name -> graven.v1.At
+	16,  // 22: graven.v1.DiffRequest.to:type_name -> graven.v1.At
+	26,  // 23: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
+	88,  // 24: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	35,  // 25: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
+	88,  // 26: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	88,  // 27: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	88,  // 28: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	88,  // 29: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	40,  // 30: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
+	3,   // 31: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
+	40,  // 32: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
+	88,  // 33: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	50,  // 34: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	49,  // 35: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	49,  // 36: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	49,  // 37: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	57,  // 38: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
+	88,  // 39: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	62,  // 40: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
+	63,  // 41: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
+	88,  // 42: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	57,  // 43: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
+	67,  // 44: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
+	88,  // 45: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	88,  // 46: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	68,  // 47: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
+	69,  // 48: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
+	58,  // 49: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	88,  // 50: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	88,  // 51: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	58,  // 52: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	88,  // 53: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	58,  // 54: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	58,  // 55: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	58,  // 56: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	76,  // 57: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	58,  // 58: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	88,  // 59: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	88,  // 60: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	79,  // 61: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	79,  // 62: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	79,  // 63: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	79,  // 64: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	68,  // 65: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	69,  // 66: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	78,  // 67: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 68: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	88,  // 69: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	78,  // 70: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	86,  // 71: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	86,  // 72: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	87,  // 73: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	68,  // 74: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	1,   // 75: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 76: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 77: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 78: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	20,  // 79: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	22,  // 80: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	27,  // 81: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	29,  // 82: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	24,  // 83: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	31,  // 84: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	33,  // 85: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	36,  // 86: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	38,  // 87: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	41,  // 88: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	43,  // 89: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	45,  // 90: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	47,  // 91: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	51,  // 92: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	53,  // 93: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	55,  // 94: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	60,  // 95: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	64,  // 96: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	65,  // 97: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	70,  // 98: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	71,  // 99: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	72,  // 100: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	73,  // 101: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	74,  // 102: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	77,  // 103: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	84,  // 104: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	80,  // 105: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 106: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 107: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 108: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 109: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	21,  // 110: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	23,  // 111: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	28,  // 112: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	30,  // 113: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	25,  // 114: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	32,  // 115: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	34,  // 116: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	37,  // 117: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	39,  // 118: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	42,  // 119: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	44,  // 120: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	46,  // 121: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	48,  // 122: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	52,  // 123: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	54,  // 124: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	56,  // 125: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	61,  // 126: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	59,  // 127: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	66,  // 128: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	59,  // 129: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	59,  // 130: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	59,  // 131: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	59,  // 132: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	75,  // 133: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	78,  // 134: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	85,  // 135: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	59,  // 136: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	106, // [106:137] is the sub-list for method output_type
+	75,  // [75:106] is the sub-list for method input_type
+	75,  // [75:75] is the sub-list for extension type_name
+	75,  // [75:75] is the sub-list for extension extendee
+	0,   // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -6778,13 +7170,14 @@ func file_server_ledgerpb_ledger_proto_init() {
 		(*At_Seq)(nil),
 		(*At_Time)(nil),
 	}
+	file_server_ledgerpb_ledger_proto_msgTypes[85].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   83,
+			NumMessages:   87,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

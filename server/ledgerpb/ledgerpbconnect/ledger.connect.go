@@ -127,6 +127,9 @@ const (
 	RetentionServiceListHoldsProcedure = "/graven.v1.RetentionService/ListHolds"
 	// RetentionServiceShredProcedure is the fully-qualified name of the RetentionService's Shred RPC.
 	RetentionServiceShredProcedure = "/graven.v1.RetentionService/Shred"
+	// RetentionServiceDisposeProcedure is the fully-qualified name of the RetentionService's Dispose
+	// RPC.
+	RetentionServiceDisposeProcedure = "/graven.v1.RetentionService/Dispose"
 	// RetentionServiceConfirmClockProcedure is the fully-qualified name of the RetentionService's
 	// ConfirmClock RPC.
 	RetentionServiceConfirmClockProcedure = "/graven.v1.RetentionService/ConfirmClock"
@@ -834,6 +837,8 @@ type RetentionServiceClient interface {
 	ListHolds(context.Context, *connect.Request[ledgerpb.ListHoldsRequest]) (*connect.Response[ledgerpb.ListHoldsResponse], error)
 	// Shred destroys the data keys of a data subject, or those that have expired.
 	Shred(context.Context, *connect.Request[ledgerpb.ShredRequest]) (*connect.Response[ledgerpb.ShredReport], error)
+	// Dispose shreds what has expired, and frees the blocks that hold only shredded or expired values.
+	Dispose(context.Context, *connect.Request[ledgerpb.DisposeRequest]) (*connect.Response[ledgerpb.DisposeReport], error)
 	// ConfirmClock records that the server's clock is right, after it has jumped.
 	ConfirmClock(context.Context, *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
 }
@@ -906,6 +911,12 @@ func NewRetentionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(retentionServiceMethods.ByName("Shred")),
 			connect.WithClientOptions(opts...),
 		),
+		dispose: connect.NewClient[ledgerpb.DisposeRequest, ledgerpb.DisposeReport](
+			httpClient,
+			baseURL+RetentionServiceDisposeProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("Dispose")),
+			connect.WithClientOptions(opts...),
+		),
 		confirmClock: connect.NewClient[ledgerpb.ConfirmClockRequest, ledgerpb.RetentionReceipt](
 			httpClient,
 			baseURL+RetentionServiceConfirmClockProcedure,
@@ -926,6 +937,7 @@ type retentionServiceClient struct {
 	releaseHold     *connect.Client[ledgerpb.ReleaseHoldRequest, ledgerpb.RetentionReceipt]
 	listHolds       *connect.Client[ledgerpb.ListHoldsRequest, ledgerpb.ListHoldsResponse]
 	shred           *connect.Client[ledgerpb.ShredRequest, ledgerpb.ShredReport]
+	dispose         *connect.Client[ledgerpb.DisposeRequest, ledgerpb.DisposeReport]
 	confirmClock    *connect.Client[ledgerpb.ConfirmClockRequest, ledgerpb.RetentionReceipt]
 }
 
@@ -974,6 +986,11 @@ func (c *retentionServiceClient) Shred(ctx context.Context, req *connect.Request
 	return c.shred.CallUnary(ctx, req)
 }
 
+// Dispose calls graven.v1.RetentionService.Dispose.
+func (c *retentionServiceClient) Dispose(ctx context.Context, req *connect.Request[ledgerpb.DisposeRequest]) (*connect.Response[ledgerpb.DisposeReport], error) {
+	return c.dispose.CallUnary(ctx, req)
+}
+
 // ConfirmClock calls graven.v1.RetentionService.ConfirmClock.
 func (c *retentionServiceClient) ConfirmClock(ctx context.Context, req *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
 	return c.confirmClock.CallUnary(ctx, req)
@@ -999,6 +1016,8 @@ type RetentionServiceHandler interface {
 	ListHolds(context.Context, *connect.Request[ledgerpb.ListHoldsRequest]) (*connect.Response[ledgerpb.ListHoldsResponse], error)
 	// Shred destroys the data keys of a data subject, or those that have expired.
 	Shred(context.Context, *connect.Request[ledgerpb.ShredRequest]) (*connect.Response[ledgerpb.ShredReport], error)
+	// Dispose shreds what has expired, and frees the blocks that hold only shredded or expired values.
+	Dispose(context.Context, *connect.Request[ledgerpb.DisposeRequest]) (*connect.Response[ledgerpb.DisposeReport], error)
 	// ConfirmClock records that the server's clock is right, after it has jumped.
 	ConfirmClock(context.Context, *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
 }
@@ -1067,6 +1086,12 @@ func NewRetentionServiceHandler(svc RetentionServiceHandler, opts ...connect.Han
 		connect.WithSchema(retentionServiceMethods.ByName("Shred")),
 		connect.WithHandlerOptions(opts...),
 	)
+	retentionServiceDisposeHandler := connect.NewUnaryHandler(
+		RetentionServiceDisposeProcedure,
+		svc.Dispose,
+		connect.WithSchema(retentionServiceMethods.ByName("Dispose")),
+		connect.WithHandlerOptions(opts...),
+	)
 	retentionServiceConfirmClockHandler := connect.NewUnaryHandler(
 		RetentionServiceConfirmClockProcedure,
 		svc.ConfirmClock,
@@ -1093,6 +1118,8 @@ func NewRetentionServiceHandler(svc RetentionServiceHandler, opts ...connect.Han
 			retentionServiceListHoldsHandler.ServeHTTP(w, r)
 		case RetentionServiceShredProcedure:
 			retentionServiceShredHandler.ServeHTTP(w, r)
+		case RetentionServiceDisposeProcedure:
+			retentionServiceDisposeHandler.ServeHTTP(w, r)
 		case RetentionServiceConfirmClockProcedure:
 			retentionServiceConfirmClockHandler.ServeHTTP(w, r)
 		default:
@@ -1138,6 +1165,10 @@ func (UnimplementedRetentionServiceHandler) ListHolds(context.Context, *connect.
 
 func (UnimplementedRetentionServiceHandler) Shred(context.Context, *connect.Request[ledgerpb.ShredRequest]) (*connect.Response[ledgerpb.ShredReport], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.Shred is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) Dispose(context.Context, *connect.Request[ledgerpb.DisposeRequest]) (*connect.Response[ledgerpb.DisposeReport], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("graven.v1.RetentionService.Dispose is not implemented"))
 }
 
 func (UnimplementedRetentionServiceHandler) ConfirmClock(context.Context, *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {

@@ -68,3 +68,7 @@ func (r remoteRetention) Shred(ctx context.Context, request retention.ShredReque
 func (r remoteRetention) ConfirmClock(ctx context.Context, by retention.Change) (uint64, error) {
 	return answeredResult(r.remote.ConfirmClock(ctx, by))
 }
+
+func (r remoteRetention) Dispose(ctx context.Context, request retention.DisposeRequest) (*retention.DisposeReport, error) {
+	return answeredResult(r.remote.Dispose(ctx, request))
+}

@@ -1,0 +1,56 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"graven/internal/retain"
+	"graven/internal/retentionwire"
+	"graven/record/retention"
+	"graven/server/ledgerpb"
+)
+
+var _ retention.Disposer = (*Retention)(nil)
+
+// Dispose shreds what has expired, and frees the blocks that hold only shredded or expired values. The records that the
+// report names are proven. What stays, and that the files are gone, is unverified.
+func (r *Retention) Dispose(ctx context.Context, d retention.DisposeRequest) (*retention.DisposeReport, error) {
+	a, err := r.changes.Dispose(ctx, connect.NewRequest(&ledgerpb.DisposeRequest{Vault: r.c.vault, Class: d.Class, DryRun: d.DryRun, Reason: d.Reason}))
+	if err != nil {
+		return nil, err
+	}
+	report := retentionwire.FromDisposeReport(a.Msg)
+	if !d.DryRun {
+		if err = r.proveShreds(ctx, report.Shred.Shredded); err == nil {
+			err = r.proveDisposals(ctx, report.Disposed)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the server reports %d disposed blocks, but: %w", len(report.Disposed), err)
+	}
+	return report, nil
+}
+
+// proveDisposals checks that each block is disposed of by the record that its report names.
+func (r *Retention) proveDisposals(ctx context.Context, blocks []retention.BlockReport) error {
+	written := map[uint64]map[string]bool{}
+	for _, b := range blocks {
+		if written[b.Seq] == nil {
+			ops, err := r.c.factsOf(ctx, b.Seq)
+			if err != nil {
+				return err
+			}
+			written[b.Seq] = map[string]bool{}
+			for _, op := range ops {
+				written[b.Seq][string(op.Key)] = true
+			}
+		}
+		if !written[b.Seq][retain.DisposePrefix+strings.TrimPrefix(b.Block, "sha256:")] {
+			return lie(fmt.Errorf("record %d does not dispose of block %.80s", b.Seq, b.Block))
+		}
+	}
+	return nil
+}
