@@ -82,16 +82,29 @@ func (t *Tx) checkStaging() error {
 	return nil
 }
 
-// checkClass refuses a record of another class than was asked for. A record does not name the vault's default class.
-func (c *Client) checkClass(ctx context.Context, seq uint64, asked, recorded string) error {
-	if recorded == "" && asked != "" {
-		first, err := c.Record(ctx, 0)
-		if connect.CodeOf(err) == connect.CodePermissionDenied {
-			recorded = defaultClass
-		} else if err != nil {
+// className returns the class of a record. A record does not name the vault's default class.
+func (c *Client) className(ctx context.Context, recorded string) (string, error) {
+	if recorded != "" {
+		return recorded, nil
+	}
+	first, err := c.Record(ctx, 0)
+	if connect.CodeOf(err) == connect.CodePermissionDenied {
+		return defaultClass, nil
+	} else if err != nil {
+		return "", err
+	}
+	genesis, ok := first.Record.Body.(*record.Genesis)
+	if !ok {
+		return "", lie(errors.New("record 0 does not create a vault"))
+	}
+	return genesis.Class, nil
+}
+
+// checkClass refuses a record of another class than was asked for.
+func (c *Client) checkClass(ctx context.Context, seq uint64, asked, recorded string) (err error) {
+	if asked != "" {
+		if recorded, err = c.className(ctx, recorded); err != nil {
 			return err
-		} else if genesis, ok := first.Record.Body.(*record.Genesis); ok {
-			recorded = genesis.Class
 		}
 	}
 	if recorded != asked {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 
@@ -20,10 +18,12 @@ import (
 var (
 	// ErrRule means that a rule of retention refuses a change, and that no grant would allow it.
 	ErrRule = retentionwire.ErrRule
-	// ErrUnproven comes with [retention.ErrErased] if the caller's grant does not allow the proof of the erasure. That
-	// proof requires the role read for the entire vault.
-	ErrUnproven = errors.New("this token cannot verify that")
+	// ErrUnproven comes with [retention.ErrErased] if the erasure could not be verified. That requires the role read for
+	// the entire vault, and a ledger that has the record, which one from an older backup may not.
+	ErrUnproven = errors.New("that could not be verified")
 )
+
+var errNotRecorded = errors.New("the ledger has no such erasure of this value")
 
 // explainedError is a server's error that also matches the errors of retention that it stands for.
 type explainedError struct {
@@ -72,9 +72,9 @@ var explained = connect.WithInterceptors(connect.UnaryInterceptorFunc(func(next 
 	}
 }))
 
-// checkErasure verifies a server's claim that a value is erased. enc is how the value is proven to be encrypted. Any
-// other error is returned unchanged. The result for a claim that is false or not checked does not match the claim.
-func (c *Client) checkErasure(ctx context.Context, said error, enc string) error {
+// checkErasure verifies a server's claim that the value of record seq is erased. enc is how the value is proven to be
+// encrypted. Any other error is returned unchanged. The result for a false claim does not match [retention.ErrErased].
+func (c *Client) checkErasure(ctx context.Context, said error, seq uint64, enc string) error {
 	if !errors.Is(said, retention.ErrErased) {
 		return said
 	}
@@ -82,24 +82,55 @@ func (c *Client) checkErasure(ctx context.Context, said error, enc string) error
 	if !ok {
 		return lie(errors.New("the value is said to be erased, but by no record"))
 	}
-	switch err := c.proveErasure(ctx, claim, enc); {
+	var err error
+	if claim.DataKey == "" {
+		err = c.proveDisposal(ctx, claim.Seq, seq, enc != "")
+	} else {
+		err = c.proveShred(ctx, claim, enc)
+	}
+	// A server whose keyring is newer than its ledger cannot date the record. A disposal is then beyond the ledger's end.
+	undated := claim.Time.IsZero() && (claim.DataKey != "" || claim.Seq >= c.memory.newest().Size)
+	switch {
 	case err == nil:
 		return claim
-	case connect.CodeOf(err) == connect.CodePermissionDenied:
+	case connect.CodeOf(err) == connect.CodePermissionDenied, undated && errors.Is(err, errNotRecorded):
 		return fmt.Errorf("the server says that %w; %w", claim, ErrUnproven)
 	default:
 		return fmt.Errorf("the server says that %s, but: %w", claim.Error(), err)
 	}
 }
 
-func (c *Client) proveErasure(ctx context.Context, claim *retention.ErasedError, enc string) error {
-	if claim.DataKey == "" { // no proof says which block has a value, so this shows only that the record disposes of some
-		ops, err := c.factsOf(ctx, claim.Seq)
-		if err == nil && !slices.ContainsFunc(ops, func(op record.Op) bool { return strings.HasPrefix(string(op.Key), retain.DisposePrefix) }) {
-			err = lie(fmt.Errorf("record %d disposes of no block", claim.Seq))
-		}
+// proveDisposal checks that a record disposes of a block that can hold the value which record seq wrote.
+func (c *Client) proveDisposal(ctx context.Context, by, seq uint64, encrypted bool) error {
+	tx, _, err := c.transaction(ctx, seq)
+	if err != nil {
 		return err
 	}
+	class, err := c.className(ctx, tx.Class)
+	if err != nil {
+		return err
+	}
+	for it, err := range c.List(ctx, record.RangeSubject{Prefix: []byte(retain.DisposePrefix)}, ListOptions{Values: true, System: true}) {
+		if err != nil {
+			return err
+		}
+		// Ciphertext is unique, but a later record may repeat a value in clear text, and then refers to the earlier block.
+		d, err := retain.ParseDisposal(it.Content)
+		if err != nil || it.Seq != by || seq < d.From || seq > by || encrypted && seq > d.To {
+			continue
+		}
+		r, err := c.Record(ctx, d.Record)
+		if err != nil {
+			return err
+		}
+		if block, ok := r.Record.Body.(*record.Block); ok && block.Class == class {
+			return nil
+		}
+	}
+	return lie(errNotRecorded)
+}
+
+func (c *Client) proveShred(ctx context.Context, claim *retention.ErasedError, enc string) error {
 	id, err := encryption.ParseName(enc)
 	if err != nil || id.String() != claim.DataKey {
 		return lie(errors.New("the value is not encrypted with that key"))
@@ -109,7 +140,7 @@ func (c *Client) proveErasure(ctx context.Context, claim *retention.ErasedError,
 		return err
 	}
 	if v := p.Version(); !v.Live || v.Seq != claim.Seq {
-		return lie(errors.New("the ledger has no such shred"))
+		return lie(errNotRecorded)
 	}
 	return nil
 }

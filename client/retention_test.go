@@ -238,6 +238,30 @@ func TestRetentionManager(t *testing.T) {
 	mustCommit(t, s.c, put("a", "1"))
 }
 
+func TestDisposedValues(t *testing.T) {
+	s := serveRetention(t)
+	ctx := t.Context()
+	s.Class("logs", "1d", retention.Compliance, false)
+	s.Put("small", plaintext(50), "logs", "")
+	s.Put("large", plaintext(client.MaxInline+1), "logs", "")
+	s.Put("kept", plaintext(60), "", "")
+	s.Put("repeated", plaintext(50), "logs", "")
+	_, err := s.Vault.Retention().SetClass(ctx, retention.Class{Name: "logs", Keep: retention.Period{Seconds: 86400}, Mode: retention.Compliance, Closed: true}, retentiontest.By)
+	s.Must(err)
+	s.Clock.Pass(48 * time.Hour)
+	_, err = s.Vault.Retention().Dispose(ctx, retention.DisposeRequest{})
+	s.Must(err)
+	for _, key := range []string{"small", "large", "repeated"} {
+		if _, err := s.c.Get(ctx, []byte(key), record.Moment{}); !errors.Is(err, retention.ErrErased) || errors.Is(err, client.ErrUnproven) {
+			t.Errorf("%s after the disposal: %v", key, err)
+		}
+	}
+	s.tamper("/values/", func(r *http.Request) { r.URL.Path, r.URL.RawQuery = "/values/main/small", "" }, nil)
+	if _, err := s.download(s.c, "kept"); !errors.Is(err, client.ErrLie) {
+		t.Errorf("the disposal of another class: %v", err)
+	}
+}
+
 // tamper lets change edit each request for a path, or its honest answer.
 func (s *retaining) tamper(path string, before func(*http.Request), after func(*httptest.ResponseRecorder)) {
 	s.lie.Store(new(func(w http.ResponseWriter, r *http.Request, honest http.Handler) {
@@ -323,7 +347,7 @@ func TestLiesAboutEncryption(t *testing.T) {
 	}
 	erased := func(seq uint64, key string) func(*httptest.ResponseRecorder) {
 		return func(a *httptest.ResponseRecorder) {
-			a.Code, a.Body = http.StatusGone, bytes.NewBufferString(fmt.Sprintf(`{"code":"failed_precondition","message":"x","reason":"erased","erased":{"seq":%d,"dataKey":%q}}`, seq, key))
+			a.Code, a.Body = http.StatusGone, bytes.NewBufferString(fmt.Sprintf(`{"code":"failed_precondition","message":"x","reason":"erased","erased":{"seq":%d,"time":"2030-01-15T12:00:00Z","dataKey":%q}}`, seq, key))
 			a.Header().Set("Content-Type", "application/json")
 		}
 	}

@@ -28,7 +28,7 @@ func (c *Client) Value(ctx context.Context, key []byte, v proof.Version) io.Read
 
 func (c *Client) valueStream(ctx context.Context, key []byte, v proof.Version) *stream {
 	path := fmt.Sprintf("/values/%s/%s?seq=%d", c.vault, escape(key), v.Seq)
-	s := c.newStream(ctx, path, v.Value, v.Size, v.Enc)
+	s := c.newStream(ctx, path, v.Seq, v.Value, v.Size, v.Enc)
 	if !survivesProxy(key) {
 		s.path, s.oldPath = fmt.Sprintf("/values/%s?key=%s&seq=%d", c.vault, url.QueryEscape(string(key)), v.Seq), path
 	}
@@ -41,11 +41,11 @@ func (c *Client) ValueOf(ctx context.Context, seq uint64, number int, op *record
 }
 
 func (c *Client) opStream(ctx context.Context, seq uint64, number int, op *record.Op) *stream {
-	return c.newStream(ctx, fmt.Sprintf("/records/%s/%d/%d", c.vault, seq, number), op.Value, op.Size, op.Enc)
+	return c.newStream(ctx, fmt.Sprintf("/records/%s/%d/%d", c.vault, seq, number), seq, op.Value, op.Size, op.Enc)
 }
 
-func (c *Client) newStream(ctx context.Context, path string, id record.ID, size uint64, enc string) *stream {
-	return &stream{ctx: ctx, client: c, path: path, id: id, size: size, enc: enc, sum: sha256.New(), tries: attempts{patience: c.line.patience}}
+func (c *Client) newStream(ctx context.Context, path string, seq uint64, id record.ID, size uint64, enc string) *stream {
+	return &stream{ctx: ctx, client: c, path: path, seq: seq, id: id, size: size, enc: enc, sum: sha256.New(), tries: attempts{patience: c.line.patience}}
 }
 
 // asStored makes a stream that has not begun read the stored bytes.
@@ -73,6 +73,7 @@ type stream struct {
 	path   string
 	// oldPath replaces path if the server refuses that. Graven 0.1.0 takes no key in the query.
 	oldPath string
+	seq     uint64 // the record that wrote the value
 	id      record.ID
 	size    uint64               // as stored; of the plaintext once key is set
 	enc     string               // how the value is encrypted; empty: it is not, or the caller has not said
@@ -107,7 +108,7 @@ func (s *stream) Read(p []byte) (n int, err error) {
 		if err != nil {
 			_ = s.Close() // the line is of no use any more
 			if !s.tries.again(s.ctx, err) {
-				s.err = s.client.checkErasure(s.ctx, err, s.enc)
+				s.err = s.client.checkErasure(s.ctx, err, s.seq, s.enc)
 			}
 		}
 	}
