@@ -33,6 +33,9 @@ func (s *Server) policyOf(r *http.Request) ([]byte, error) {
 		return nil, invalid("path %q: expected /records/VAULT/SEQ/policy, where SEQ is a number", r.URL.Path)
 	}
 	v, err := d.vault(readLog, nil)
+	if err == nil { // a public log has only the document's hash
+		v, err = d.vault(read, nil)
+	}
 	if err != nil {
 		return nil, err
 	}
