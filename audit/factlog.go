@@ -25,6 +25,8 @@ type lookBack struct {
 	bundles recent[uint64, [][]byte]
 	ops     recent[uint64, []record.Op]
 	values  recent[record.ID, []byte]
+	// disposed has the values that a disposal was found to cover.
+	disposed recent[classArtifact, bool]
 }
 
 // recent is a cache that starts again when it is full.

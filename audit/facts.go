@@ -63,13 +63,18 @@ func (r *round) writeFacts() error {
 	}
 	m, _, err := w.facts.pages.Write(w.facts.state, w.size)
 	if isDamagedFacts(err) {
-		// A round whose watch has gone back must not go on, or it would pass records that nobody has judged.
-		return errors.Join(fmt.Errorf("%s is damaged, and the next round will rebuild it: %v", r.path(factsFolder), err), r.resetFacts())
+		return r.giveUpFacts(err)
 	}
 	if err == nil {
 		w.facts.state, w.facts.stored = m, w.size
 	}
 	return err
+}
+
+// giveUpFacts discards damaged facts, and returns the error that ends the round. A round whose watch has gone back must
+// not continue, or it would pass records that nobody has judged.
+func (r *round) giveUpFacts(why error) error {
+	return errors.Join(fmt.Errorf("%s is damaged, and the next round will rebuild it: %v", r.path(factsFolder), why), r.resetFacts())
 }
 
 func (r *round) closeFacts() error {

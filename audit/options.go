@@ -100,7 +100,8 @@ type Report struct {
 	Records  uint64 // replayed or proven
 	Samples  uint64 // records that were picked and found good
 	Values   uint64 // read and found good
-	Withheld uint64 // values that the token may not read: those of grants, and with a weak token definitions of tables
+	Withheld uint64 // values that the token may not read: those of grants, and with a weak token definitions of tables; in a probe also disposed ones
+	Disposed uint64 // values that are gone, and that a checked disposal covers
 
 	// Err is nil, or a [*Finding], or why the round was not finished.
 	Err error

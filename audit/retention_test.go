@@ -270,7 +270,9 @@ func TestWithheldRetention(t *testing.T) {
 	s := newSite(t, l)
 	o := s.options(t, l.vkey, audit.Replay)
 	for _, path := range []string{"/policy", "/records/main/3/"} {
-		s.show(except(l, path, func(w http.ResponseWriter, _ *http.Request) { refuseAsServer(w, "permission_denied", http.StatusForbidden) }))
+		s.show(except(l, path, func(w http.ResponseWriter, _ *http.Request) {
+			refuseAsServer(w, "permission_denied", http.StatusForbidden)
+		}))
 		stops(t, o, audit.ErrDenied)
 	}
 	s.show(editing(l, "/policy", func(b []byte) { copy(b, strings.ReplaceAll(string(b), retain.Feature, "retention/0")) }))

@@ -36,8 +36,6 @@ type round struct {
 	tree      *tree        // under note
 	published []byte       // the checkpoint that everybody gets, with its cosignatures; nil: not asked for
 
-	disposals disposals
-
 	watches
 }
 

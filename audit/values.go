@@ -120,14 +120,13 @@ func (r *round) values(ctx context.Context, seq uint64, rec *record.Record, pick
 	for _, i := range numbers {
 		value := r.storedValue(ctx, seq, tx, i, &ops[i])
 		_, err := io.Copy(io.Discard, value)
+		var erased *retention.ErasedError
 		switch err = errors.Join(err, value.Close()); {
 		case err == nil:
 			r.Values++
-		case errors.Is(err, retention.ErrErased):
-			if disposed, why := r.isDisposed(ctx, seq, tx, &ops[i]); why != nil {
-				return why
-			} else if !disposed {
-				return found(Lost, "the value of op %d of record %d, key %q: %v, but no disposal names the value, and a shred does not remove the stored bytes", i, seq, ops[i].Key, err)
+		case errors.As(err, &erased):
+			if err := r.erasedValue(ctx, seq, tx, &ops[i], erased); err != nil {
+				return err
 			}
 		case ops[i].Kind.WritesKey() && ops[i].Space == record.SpaceSystem && connect.CodeOf(err) == connect.CodePermissionDenied:
 			r.Withheld++

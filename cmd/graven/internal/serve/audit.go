@@ -159,14 +159,14 @@ func auditKeys(ctx context.Context, a *cli.App, o *auditOptions) (err error) {
 func printRound(a *cli.App, r audit.Report) error {
 	out := map[string]any{
 		"result": r.Result(), "url": r.URL, "origin": r.Origin, "size": r.Size, "checked": r.Checked, "cosigned": r.Cosigned,
-		"records": r.Records, "samples": r.Samples, "values": r.Values, "withheld": r.Withheld,
+		"records": r.Records, "samples": r.Samples, "values": r.Values, "withheld": r.Withheld, "disposed": r.Disposed,
 	}
 	origin := r.Origin
 	if strings.Contains(origin, " ") { // it must not be mistaken for the fields that follow
 		origin = strconv.Quote(origin)
 	}
 	text := fmt.Sprintf("%s  %s  size=%d checked=%d samples=%d values=%d", r.URL, origin, r.Size, r.Checked, r.Samples, r.Values)
-	for _, name := range []string{"withheld", "cosigned"} {
+	for _, name := range []string{"withheld", "disposed", "cosigned"} {
 		if out[name] != uint64(0) {
 			text += fmt.Sprintf(" %s=%d", name, out[name])
 		}

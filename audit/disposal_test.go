@@ -1,0 +1,52 @@
+package audit_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"graven/audit"
+	"graven/record/retention"
+)
+
+// A disposal excuses the values that it covers, and no others.
+func TestDisposedValues(t *testing.T) {
+	l, ctx := newLedger(t), t.Context()
+	admin := l.vault.Retention()
+	brief := retention.Class{Name: "brief", Keep: retention.Period{Seconds: 1}, Mode: retention.Compliance}
+	must(admin.SetClass(ctx, brief, officer))
+	l.setClass("people", "none")
+	l.putIn("brief", "", "a")
+	stays := l.put("a") // the same bytes in a class that stays
+	l.putIn("brief", "", "b")
+	s := newSite(t, l)
+	o := s.options(t, l.vkey, audit.Replay)
+	o.Values = audit.NewValues
+	passes(t, o)
+	l.putIn("brief", "", "b") // it is in the block because of a record that the next round does not read
+	expired := time.Now().Add(time.Second)
+	l.putIn("people", "dave", "c")
+	brief.Closed = true
+	must(admin.SetClass(ctx, brief, officer))
+	must(admin.Shred(ctx, retention.ShredRequest{DataSubject: "dave", Change: officer}))
+
+	time.Sleep(time.Until(expired))
+	disposal := must(admin.Dispose(ctx, retention.DisposeRequest{Change: officer})).Disposed[0].Seq
+	if r := passes(t, o); r.Disposed != 2 || r.Withheld != 0 {
+		t.Errorf("%d values are disposed of and %d withheld, expected 2 and none", r.Disposed, r.Withheld)
+	}
+	probe := s.options(t, l.vkey, audit.Probe)
+	probe.Values = audit.AllValues
+	if r := passes(t, probe); r.Disposed != 0 || r.Withheld != 3 {
+		t.Errorf("a probe counts %d values as disposed of and %d as withheld, expected none and 3", r.Disposed, r.Withheld)
+	}
+
+	o.Values = audit.AllValues
+	path := fmt.Sprintf("/records/main/%d/0", stays)
+	s.show(except(l, path, erasedBy(retention.ErasedError{Seq: disposal})))
+	for _, o := range []audit.Options{copyOf(t, o), probe} {
+		finds(t, o, audit.Lost, "no disposal in the log covers this value")
+	}
+	s.show(except(l, path, erasedBy(retention.ErasedError{Seq: stays})))
+	finds(t, o, audit.Altered, "disposes of no block")
+}
