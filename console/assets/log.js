@@ -11,7 +11,7 @@ const filtered = Boolean(query.kind || query.actor || query.prefix);
 const fetchedOps = 256_000; // bytes of a large transaction's operations that are fetched to name its tables
 
 let retention; // asked once, at the first large transaction
-const retains = (vault) => (retention ??= vault.hasRetention());
+const retains = async (vault) => (retention ??= await vault.hasRetention());
 
 async function keys(vault, changes, record) {
   if (record.kind === 'commit' && record.state) return quiet('state ', short(record.state));

@@ -614,6 +614,7 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   change('SetClass', { class: { name: 'people', keep: 'none', mode: 'governance', encrypt: true } });
   put('t/1', 'buy 100', 'trades', 'c-1');
   put('p/2', 'Ada Lovelace', 'people', 'c-2');
+  const erasedLater = JSON.parse(put('p/3', 'Mary Somerville', 'people', 'c-3'));
   const hold = change('PlaceHold', { matter: 'case-17', scope: { kind: 'prefix', value: 't/' }, reason: 'a subpoena' });
   const [shred] = change('Shred', { dataSubject: 'c-2', reason: 'request 88' }).shredded;
   const reader = sh(`graven --server ${own.url} --log-key ${key} grant regulator --role audit`);
@@ -638,6 +639,11 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   await accessible('kept');
   await visit('log?vault=main');
   for (const words of ['Bookkeeping: Use data key', 'Place hold case-17 on prefix "t/"', 'Shred data key', 'Set class trades']) await sees('#records', words);
+
+  await visit(`record?vault=main&seq=${erasedLater.seq}`);
+  const later = change('Shred', { dataSubject: 'c-3' }).shredded[0];
+  await press('Show');
+  await sees('#value', `Erased. Record ${later.seq} shredded`);
 
   await page.route('**/values/**', (route) => route.fulfill({ status: 410, json: { code: 'failed_precondition', erased: { seq: Number(shred.seq) } } }));
   await visit('key?vault=main&key=t/1', idle);

@@ -31,9 +31,9 @@ export async function shredOf(vault, { enc }) {
  * @returns {Promise<Erasure>}
  */
 export async function provenErasure(vault, version, seq) {
+  const record = seq > version.seq ? (await vault.record(seq)).record : null; // first, because it may be newer than the page
   const shred = await shredOf(vault, version);
   if (shred) return shred;
-  const record = seq > version.seq ? (await vault.record(seq)).record : null;
   const ops = record?.kind === 'tx' ? await vault.ops(record) : [];
   if (record && ops.some((op) => op.op === 'put' && op.space === '00' && textOf(op.key)?.startsWith(`${factPrefix}dispose/`))) return { seq, time: record.time, disposed: true };
   throw new ProofError('proof', `The server says that record ${seq} erased the value of record ${version.seq}, but the log shows no such erasure.`);

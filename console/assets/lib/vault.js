@@ -281,8 +281,8 @@ class Vault {
     return this.#proven(async () => (await this.#call(what, null, 'Prove', { subject })).proof, (file, vkeys) => verify(file, vkeys, { subject }));
   }
 
-  /** The version of a retention fact, now or right after a record; null if it had none. */
-  async fact(key, at) {
+  /** The version of a retention fact right after a record, by default the newest that is known; null if it had none. */
+  async fact(key, at = this.size - 1) {
     // The plain proof of a key in this space is for administrators alone.
     return (await this.#proveSystem('Retention fact', subjects.past(key, { space: '00', at }))).version;
   }
