@@ -561,4 +561,19 @@ var planted = []row{
 		`if stays && slices`,
 		`if !BUG && stays && slices`,
 	},
+	{
+		"a block is removed before it has its stub", "internal/disposal TestCrashDuringDisposal", "internal/block/dispose.go",
+		`if err := s.ensureStub(rec, seq, table); err != nil {`,
+		`if st, err := s.StubFromBlock(rec); BUG && err == nil { _ = s.dir.WithRules(fsx.DisposalRules()).Discard(sealedName(rec.ID)); st.Seq = seq; _ = s.files.stubs.write(st) }; if err := s.ensureStub(rec, seq, table); err != nil {`,
+	},
+	{
+		"a disposal that a crash interrupted is not finished", "internal/disposal TestCrashDuringDisposal", "internal/block/dispose.go",
+		`if len(names) == 0 && s.HasStub(rec.ID) {`,
+		`if (BUG || len(names) == 0) && s.HasStub(rec.ID) {`,
+	},
+	{
+		"a disposal overlooks a later put of the same bytes", "internal/disposal TestRepeatedValueKeepsItsBlock", "internal/retain/dispose.go",
+		`!s.Shredded && !named[key.id] {`,
+		`!BUG && !s.Shredded && !named[key.id] {`,
+	},
 }
