@@ -51,7 +51,7 @@ type Rules []Rule
 // VaultRules are the rules of a vault's folder (docs/format.md §1).
 //
 // Invariant: no rule lets a log file or a block under blocks/sealed be
-// discarded or replaced, and none appends to a published file.
+// discarded or replaced, and none appends to a published file. See DisposalRules.
 func VaultRules() Rules {
 	return Rules{
 		// Truth.

@@ -131,12 +131,12 @@ func (f *follower) receive(rec record.Block) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.v.ledger.Blocks.Receive(rec, file)
+	up, err := f.v.ledger.Blocks.Receive(rec, file)
 	err = errors.Join(err, file.Close())
 	if errors.Is(err, fsx.ErrNoSpace) {
 		return fmt.Errorf("vault %q: %w: copying a block: %w", f.v.ledger.Name, base.ErrFull, err)
 	}
-	if err != nil {
+	if err != nil || up.Known { // of a disposed block only the stub has come
 		return base.WrapDamage(err)
 	}
 	f.move.Artifacts += rec.Count
