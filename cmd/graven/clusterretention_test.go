@@ -93,6 +93,7 @@ func TestClusterRetention(t *testing.T) {
 	if !strings.Contains(report, m.path("keys")) {
 		t.Errorf("the report does not name the keyring backup of node c:\n%s", report)
 	}
+	m.expect(m.leader("a").name, cli.ExitOK, "freed in 1 block", "dispose")
 	for name := range m.nodes {
 		m.expect(name, cli.ExitNotFound, "erased by record", "get", "p/1")
 	}
