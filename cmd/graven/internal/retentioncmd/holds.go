@@ -51,7 +51,8 @@ func placeCommand(a *cli.App) *cobra.Command {
 		Long: "Keep the selected values, present and future, until MATTER is released. Run the command again to add\n" +
 			"another selection to the same matter.\n\n" +
 			"The matter and the reason are stored in clear text and can never be erased, so keep personal data out\n" +
-			"of them. Of a data subject, only a pseudonym is stored.",
+			"of them. Of a data subject, only a pseudonym is stored.\n\n" +
+			"A hold switches retention on for the vault, and Graven 0.1.0 then opens the vault read-only.",
 		Example: "  graven hold place case-17 --prefix t/ --reason 'subpoena of 3 May'\n" +
 			"  graven hold place case-17 --data-subject c-4711 --reason 'named in the complaint'",
 		Args: cli.Args(cobra.ExactArgs(1)),

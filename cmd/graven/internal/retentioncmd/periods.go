@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -188,8 +189,9 @@ func confirmClockCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return 0, err
 				}
-				if len(o.Classes) == 0 && o.Holds == 0 && len(o.Warnings) == 0 { // a confirmation would switch retention on
-					a.Talk("The vault has no retention rules and no warning about its clock, so nothing was written.")
+				asked := slices.ContainsFunc(o.Warnings, func(text string) bool { return strings.Contains(text, "confirm-clock") })
+				if len(o.Classes) == 0 && o.Holds == 0 && !asked { // a confirmation would switch retention on
+					a.Talk("The vault has no classes or holds, and its clock needs no confirmation, so nothing was written.")
 					return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
 				}
 				seq, err := m.ConfirmClock(ctx, by)
