@@ -47,7 +47,7 @@ func TestSuggestions(t *testing.T) {
 		"snapshot lsit":            `"graven snapshot list"`,
 		"snapshot rm 1":            `"graven snapshot drop"`,
 		"key rotat":                `"graven key rotate"`,
-		"rotate":                   `"graven key rotate"`,
+		"rotate":                   `"graven key rotate" or "graven keyring rotate"`,
 		"grant lsit":               `"graven grant list"`,
 		"grant revok token:00":     `"graven grant revoke"`,
 		"completion bsah":          `"graven completion bash"`,

@@ -19,6 +19,8 @@ func retentionHint(err error) (hint string, is bool) {
 		return "See what keeps a value with: graven retention show KEY. See the legal holds with: graven hold list", true
 	case errors.Is(err, graven.ErrPassphrase) && strings.Contains(text, "master key"):
 		return "Encrypted values need the passphrase of the keyring. Give it with --passphrase-file FILE.", true
+	case errors.Is(err, graven.ErrNoSigner) && strings.Contains(text, "keyring"):
+		return "Encrypted values need the signer that has the keyring's master key. Start it with graven signer.", true
 	case errors.Is(err, graven.ErrNoKey) && strings.Contains(text, "external master key"):
 		return "Give the master key with --master-key-file FILE, or the signer that has it with --signer-socket FILE.", true
 	case errors.Is(err, graven.ErrNoKey) && strings.Contains(text, "restore"):
