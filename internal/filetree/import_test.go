@@ -56,7 +56,7 @@ func (v *memoryVault) WriteValue(w io.Writer, e graven.Entry) error {
 
 func (v *memoryVault) Admits(context.Context, []Change) error { return nil }
 
-func (v *memoryVault) WriteOnce([]byte) bool           { return false }
+func (v *memoryVault) WriteOnce([]byte) bool                   { return false }
 func (v *memoryVault) EverHeld([]byte, record.ID, uint64) bool { return false }
 
 func (v *memoryVault) Stage(_ context.Context, r io.Reader, progress func(int)) (Content, error) {
