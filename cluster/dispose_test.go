@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -10,42 +12,51 @@ import (
 	"graven/record/retention"
 )
 
-// A disposal frees its blocks on a follower and on a node that was down, and a rebuilt replica gets only the stubs.
-func TestDisposalOnEveryNode(t *testing.T) {
+// Every replica frees the blocks: one that follows, one that was down, and one that is made again from the stubs.
+func TestDisposalOnAllNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 81, oneShard, "", "", "")
-		l.encrypting("1y")
+		l.encrypting("none")
 		leader := l.leader()
-		follower, away := l.others(leader)[0], l.others(leader)[1]
-		const size = 300_000
-		l.secret(follower, "small", strings.Repeat("s", size/2), "someone")
-		l.secret(follower, "large", strings.Repeat("l", size), "someone")
-		l.put(l.node(0), "main", "plain", "v")
-		l.shows(away, "plain", "v")
-		l.stop(away)
-		l.secret(follower, "missed", strings.Repeat("m", size), "someone") // its block is gone before that node asks for it
-		l.skip(400 * day)
-		var freed uint64
-		for _, m := range []*machine{follower, leader} { // only the leader can seal the block of the small value
-			report, err := l.replica(m).Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
+		follower, down := l.others(leader)[0], l.others(leader)[1]
+		l.secret(leader, "first", "v", "someone")
+		l.stop(down)
+		l.secret(follower, "short", "v", "someone")
+		l.secret(leader, "large", strings.Repeat("v", 300<<10), "someone")
+		shred := l.shred(leader, "someone").Shredded[0].Seq
+		dispose := func(m *machine) *retention.DisposeReport {
+			r, err := l.replica(m).Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
 			l.must(err)
-			freed += uint64(report.Freed)
+			return r
 		}
-		if freed < 2*size+size/3 {
-			t.Errorf("%d bytes were freed", freed)
+		if r := dispose(follower); len(r.Disposed) != 1 || len(r.Pending) > 0 || len(r.Kept) != 1 || r.Kept[0].Because != retention.KeptBusy {
+			t.Fatalf("a follower reports %+v, expected the chunk block, and an open block that stays", r)
 		}
-		l.start(away)
+		if r := dispose(leader); len(r.Disposed) != 1 || len(r.Kept) > 0 {
+			t.Fatalf("the leader reports %+v, expected the other block", r)
+		}
+		l.start(down)
+		l.replica(down)
 		l.rebuild(follower)
 		for _, m := range l.machines {
-			l.with(m, "freeing the blocks", func(context.Context, *graven.Vault) error {
-				for _, content := range allFiles(m.disk, "vaults/main/blocks") {
-					if len(strings.Trim(content, "\x00")) > size/3 {
-						return errNotHere
+			l.with(m, "freeing the blocks", func(_ context.Context, v *graven.Vault) error {
+				for name, content := range allFiles(m.disk, "vaults/main/blocks") {
+					if strings.Contains(content, "GRVNENC1") {
+						return fmt.Errorf("%s has an encrypted value", name)
 					}
+				}
+				e, err := v.View().Get([]byte("short"))
+				if err == nil {
+					_, err = v.View().StoredValue(e)
+				}
+				if !errors.Is(err, graven.ErrErased) {
+					return fmt.Errorf("the stored value gives %v", err)
 				}
 				return nil
 			})
+			l.erased(m, "large", shred)
 		}
 		l.equal()
+		l.stop()
 	})
 }
