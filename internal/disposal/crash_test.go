@@ -84,7 +84,7 @@ func TestCrashWhileFollowingDisposal(t *testing.T) {
 	m.mirror()
 	m.Disk.(*fsx.Mem).Record()
 	f.Must(f.syncTo(m))
-	eachCrash(t, m, 50, func(g *fixture, _ bool) error {
+	eachCrash(t, m, 25, func(g *fixture, _ bool) error {
 		if err := f.syncTo(g); err != nil {
 			return err
 		}

@@ -10,8 +10,8 @@ import (
 	"graven/server"
 )
 
-// A disposal excuses the values that it names, and no others.
-func TestDisposedValues(t *testing.T) {
+// A client disposes of a wide transaction's values, and an auditor without the admin role accepts exactly those.
+func TestDisposalThroughTheServer(t *testing.T) {
 	l, ctx := newLedger(t), t.Context()
 	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, "alice"))
 	l.setClass("people", "none")
