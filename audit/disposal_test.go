@@ -5,20 +5,30 @@ import (
 	"testing"
 	"time"
 
+	"graven"
 	"graven/audit"
+	"graven/record"
 	"graven/record/retention"
 )
 
 // A disposal excuses the values that it covers, and no others.
-func TestDisposedValues(t *testing.T) {
+func TestDisposalsCoverOnlyTheirValues(t *testing.T) {
 	l, ctx := newLedger(t), t.Context()
 	admin := l.vault.Retention()
 	brief := retention.Class{Name: "brief", Keep: retention.Period{Seconds: 1}, Mode: retention.Compliance}
 	must(admin.SetClass(ctx, brief, officer))
+	later := brief
+	later.Name = "later"
+	must(admin.SetClass(ctx, later, officer))
 	l.setClass("people", "none")
 	l.putIn("brief", "", "a")
-	stays := l.put("a") // the same bytes in a class that stays
+	l.put("a") // the same bytes in a class that stays
 	l.putIn("brief", "", "b")
+	l.putIn("later", "", "b")
+	large := &graven.Tx{Class: "brief"}
+	large.Put([]byte("held"), must(l.vault.StageBytes(ctx, make([]byte, record.DefaultGenesis().ValueLimit+1), "brief")), graven.PutOptions{})
+	stays := must(l.vault.Commit(ctx, large)).Seq // it has a block of its own
+	must(admin.PlaceHold(ctx, "case-17", retention.Scope{Kind: retention.OfKey, Value: "held"}, officer))
 	s := newSite(t, l)
 	o := s.options(t, l.vkey, audit.Replay)
 	o.Values = audit.NewValues
@@ -32,13 +42,16 @@ func TestDisposedValues(t *testing.T) {
 
 	time.Sleep(time.Until(expired))
 	disposal := must(admin.Dispose(ctx, retention.DisposeRequest{Change: officer})).Disposed[0].Seq
+	later.Closed = true // so another record disposes of the same bytes in another class
+	must(admin.SetClass(ctx, later, officer))
+	must(admin.Dispose(ctx, retention.DisposeRequest{Change: officer}))
 	if r := passes(t, o); r.Disposed != 2 || r.Withheld != 0 {
 		t.Errorf("%d values are disposed of and %d withheld, expected 2 and none", r.Disposed, r.Withheld)
 	}
 	probe := s.options(t, l.vkey, audit.Probe)
 	probe.Values = audit.AllValues
-	if r := passes(t, probe); r.Disposed != 0 || r.Withheld != 3 {
-		t.Errorf("a probe counts %d values as disposed of and %d as withheld, expected none and 3", r.Disposed, r.Withheld)
+	if r := passes(t, probe); r.Disposed != 0 || r.Withheld != 4 {
+		t.Errorf("a probe counts %d values as disposed of and %d as withheld, expected none and 4", r.Disposed, r.Withheld)
 	}
 
 	o.Values = audit.AllValues
@@ -48,5 +61,5 @@ func TestDisposedValues(t *testing.T) {
 		finds(t, o, audit.Lost, "no disposal in the log covers this value")
 	}
 	s.show(except(l, path, erasedBy(retention.ErasedError{Seq: stays})))
-	finds(t, o, audit.Altered, "disposes of no block")
+	finds(t, o, audit.Altered, "no such erasure")
 }

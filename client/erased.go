@@ -100,7 +100,8 @@ func (c *Client) checkErasure(ctx context.Context, said error, seq uint64, enc s
 	}
 }
 
-// proveDisposal checks that a record disposes of a block that can hold the value which record seq wrote.
+// proveDisposal checks that record by is a disposal, and that a disposed block can hold the value which record seq wrote.
+// That block may have another record: if several classes had the same bytes, a server names the disposal of any one.
 func (c *Client) proveDisposal(ctx context.Context, by, seq uint64, encrypted bool) error {
 	tx, _, err := c.transaction(ctx, seq)
 	if err != nil {
@@ -110,20 +111,25 @@ func (c *Client) proveDisposal(ctx context.Context, by, seq uint64, encrypted bo
 	if err != nil {
 		return err
 	}
+	var named, covered bool
 	for it, err := range c.List(ctx, record.RangeSubject{Prefix: []byte(retain.DisposePrefix)}, ListOptions{Values: true, System: true}) {
 		if err != nil {
 			return err
 		}
+		if named = named || it.Seq == by; named && covered {
+			return nil
+		}
 		// Ciphertext is unique, but a later record may repeat a value in clear text, and then refers to the earlier block.
 		d, err := retain.ParseDisposal(it.Content)
-		if err != nil || it.Seq != by || seq < d.From || seq > by || encrypted && seq > d.To {
+		if err != nil || covered || seq < d.From || seq > it.Seq || encrypted && (seq > d.To || it.Seq != by) {
 			continue
 		}
 		r, err := c.Record(ctx, d.Record)
 		if err != nil {
 			return err
 		}
-		if block, ok := r.Record.Body.(*record.Block); ok && block.Class == class {
+		block, ok := r.Record.Body.(*record.Block)
+		if covered = ok && block.Class == class; named && covered {
 			return nil
 		}
 	}
