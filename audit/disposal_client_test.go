@@ -35,5 +35,5 @@ func TestDisposalThroughTheServer(t *testing.T) {
 			l.ServeHTTP(w, r)
 		}
 	}))
-	finds(t, o, audit.Lost, `key "kept"`)
+	finds(t, o, audit.Altered, `key "kept"`)
 }
