@@ -202,6 +202,7 @@ var floors = map[string][]string{
 	},
 	// What the commands share.
 	"graven/cmd/graven/internal/cli": {
+		"graven/record/encryption",
 		"graven", "graven/client", "graven/internal/replace", "graven/internal/steady", "graven/proof", "graven/proof/saved",
 		"graven/reads", "graven/record", "graven/sql/proven", "graven/textfile",
 	},

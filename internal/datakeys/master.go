@@ -203,5 +203,13 @@ func (r *Ring) Rotate(external func(record.VaultID) ([32]byte, error)) error {
 		return err
 	}
 	r.masters = masters[:1]
+	// The backups need what protected the old master key, which is about to be destroyed.
+	backups := readJSON[[]retention.KeyringBackup](r.Dir, backupsFile)
+	for i := range backups {
+		backups[i].Files = 0
+	}
+	if err := writeJSON(r.Dir, backupsFile, backups); err != nil {
+		return err
+	}
 	return writeJSON(r.Dir, rotatedFile, r.Progress())
 }

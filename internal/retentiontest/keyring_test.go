@@ -72,6 +72,10 @@ func TestTheReportSaysWhatIsPending(t *testing.T) {
 	pending("backup drawer", "disk sectors")
 	f.Must(errors.Join(f.Vault.Keyring().ForgetBackup("drawer"), f.Vault.Keyring().Rotate(nil)))
 	pending()
+	if !warnsOf(f.Vault, "2 of 2 files") {
+		t.Errorf("after a rotation the warnings are %q", f.Vault.Warnings())
+	}
+	f.backUpKeyring(safe, "safe")
 
 	f.Reopen()
 	f.Put("c", []byte("of cy"), "people", "cy")

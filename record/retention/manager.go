@@ -89,7 +89,7 @@ type Keyring struct {
 type KeyringBackup struct {
 	Name     string    `json:"name"`
 	Time     time.Time `json:"time"`
-	Files    int       `json:"files"`
+	Files    int       `json:"files"`    // 0 once the master key has been rotated
 	Shredded uint64    `json:"shredded"` // it still has the keys that later records shredded
 }
 

@@ -45,8 +45,8 @@ func captureCommand(a *cli.App) *cobra.Command {
 			"was not found and 126 if it cannot be executed; nothing is recorded in those two cases. If the\n" +
 			"result cannot be recorded, the error says where the output was saved, and the exit code is the one\n" +
 			"that \"graven --help\" lists for that error.\n\n" +
-			"Until the result is recorded, the output is kept in a private temporary directory. It is not\n" +
-			"encrypted there, even if --class is.\n\n" +
+			"Until the result is recorded, the output is kept in a private temporary directory. For an encrypted\n" +
+			"class it is encrypted there too, and is saved in clear text only if it cannot be recorded.\n\n" +
 			"With --id, a capture that is already recorded with the same command and KEY is not run again, and\n" +
 			"exits with the recorded code. Using the id for anything else is a conflict.\n\n" +
 			"With --pty, CMD runs on its own pseudo-terminal, which has the size of your terminal, or else 24\n" +
@@ -101,7 +101,8 @@ type capture struct {
 	pty  bool
 	id   string
 
-	filing target.Filing
+	filing    target.Filing
+	encrypted bool // the class is, or may be; set by check
 }
 
 // runRecord is KEY/run.json.
@@ -127,18 +128,18 @@ func (c *capture) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	dir, err := cli.MakeTempDir("graven-capture-")
+	files, err := newOutputFiles(c.encrypted)
 	if err != nil {
 		return err
 	}
-	code, run, err := c.execute(ctx, dir)
+	code, run, err := c.execute(ctx, files)
 	if err != nil {
-		return errors.Join(err, os.RemoveAll(dir))
+		return errors.Join(err, files.remove())
 	}
-	if err := c.commit(context.WithoutCancel(ctx), dir, run); err != nil {
-		return fmt.Errorf("the command exited with code %d, but the result was not recorded; its output is in %s: %w", code, dir, err)
+	if err := c.commit(context.WithoutCancel(ctx), files, run); err != nil {
+		return fmt.Errorf("the command exited with code %d, but the result was not recorded; its output is in %s: %w", code, files.dir, errors.Join(err, files.keep()))
 	}
-	if err := os.RemoveAll(dir); err != nil {
+	if err := files.remove(); err != nil {
 		return err
 	}
 	if code != 0 {
@@ -162,7 +163,7 @@ func (c *capture) check(ctx context.Context, v target.Ledger) error {
 	}
 	seq, used, err := v.Admits(tx)
 	if err == nil && !used {
-		err = checkFiling(ctx, v, c.filing)
+		c.encrypted, err = checkFiling(ctx, v, c.filing)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was run: %w", err)
@@ -259,13 +260,13 @@ func (c *capture) outputs() []string {
 
 // execute runs the command. Its error says that it was not started, or that its
 // output could not be kept.
-func (c *capture) execute(ctx context.Context, dir string) (code int, run runRecord, err error) {
+func (c *capture) execute(ctx context.Context, files *outputFiles) (code int, run runRecord, err error) {
 	cmd := exec.Command(c.argv[0], c.argv[1:]...)
 	run = runRecord{Command: inJSON(c.argv), Begin: cli.FormatTime(time.Now())}
 	if c.pty {
-		err = c.onTerminal(ctx, dir, cmd, &run)
+		err = c.onTerminal(ctx, files, cmd, &run)
 	} else {
-		err = c.onPipes(ctx, dir, cmd)
+		err = c.onPipes(ctx, files, cmd)
 	}
 	if cmd.ProcessState == nil {
 		return 0, run, err
@@ -294,13 +295,12 @@ func (c *capture) execute(ctx context.Context, dir string) (code int, run runRec
 }
 
 // onPipes runs cmd with a pipe for each of its outputs.
-func (c *capture) onPipes(ctx context.Context, dir string, cmd *exec.Cmd) (err error) {
-	stdout, err1 := os.Create(dir + "/stdout")
-	stderr, err2 := os.Create(dir + "/stderr")
+func (c *capture) onPipes(ctx context.Context, files *outputFiles, cmd *exec.Cmd) (err error) {
+	stdout, err1 := files.create("stdout")
+	stderr, err2 := files.create("stderr")
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, stdout.Close(), stderr.Close()) }()
 	cmd.Stdin = c.a.In
 	out, errOut := &keeper{file: stdout, show: c.a.Out}, &keeper{file: stderr, show: c.a.Err}
 	cmd.Stdout, cmd.Stderr = out, errOut
@@ -363,7 +363,7 @@ func (c *capture) dropOldStderr(v target.Ledger, tx target.Transaction) error {
 }
 
 // commit records the outcome as one transaction.
-func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
+func (c *capture) commit(ctx context.Context, files *outputFiles, run runRecord) error {
 	text, err := json.Marshal(run)
 	if err != nil {
 		return err
@@ -382,12 +382,12 @@ func (c *capture) commit(ctx context.Context, dir string, run runRecord) error {
 			}
 		}()
 		for _, name := range c.outputs() {
-			f, err := os.Open(dir + "/" + name)
+			output, err := files.read(name)
 			if err != nil {
 				return err
 			}
-			value, err := v.Stage(ctx, f, c.filing.Class)
-			if err := errors.Join(err, f.Close()); err != nil {
+			value, err := v.Stage(ctx, output, c.filing.Class)
+			if err != nil {
 				return err
 			}
 			staged = append(staged, value)

@@ -93,15 +93,15 @@ func (c *filingCheck) ofSubject(enc string) bool {
 	return c.hidden || c.subjectKeys[enc]
 }
 
-// checkFiling refuses early what the rules of a class would refuse at the commit. A caller that may not read the rules
-// finds out then.
-func checkFiling(ctx context.Context, v target.Ledger, f target.Filing) error {
-	if f == (target.Filing{}) {
-		return nil
-	}
+// checkFiling refuses early what the rules of a class would refuse at the commit, and reports whether the class is
+// encrypted. A caller that may not read the rules finds out then; any class that it names counts as encrypted.
+func checkFiling(ctx context.Context, v target.Ledger, f target.Filing) (encrypted bool, err error) {
 	o, err := v.Retention().Overview(ctx)
 	if err != nil {
-		return ctx.Err()
+		return f != (target.Filing{}), ctx.Err()
+	}
+	if len(o.Classes) == 0 && f == (target.Filing{}) {
+		return false, nil
 	}
 	var class retention.Class
 	name := f.Class
@@ -113,11 +113,11 @@ func checkFiling(ctx context.Context, v target.Ledger, f target.Filing) error {
 	}
 	switch {
 	case class.Closed:
-		return fmt.Errorf("%w: class %q is closed, and takes no more values", graven.ErrDenied, name)
+		return false, fmt.Errorf("%w: class %q is closed, and takes no more values", graven.ErrDenied, name)
 	case name != "" && f.DataSubject != "" && !class.Encrypt:
-		return cli.Usage("class %q is not encrypted, so its values cannot have a data subject; name a class that encrypts with --class", name)
+		return false, cli.Usage("class %q is not encrypted, so its values cannot have a data subject; name a class that encrypts with --class", name)
 	}
-	return nil
+	return class.Encrypt || name == "" && f.DataSubject != "", nil
 }
 
 // defaultClass returns the class of a transaction that names none. It is empty if the caller may not read the log.

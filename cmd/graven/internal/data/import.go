@@ -112,7 +112,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	if _, err := v.Begin("", f); err != nil { // a wrong --actor or --sign is found before any file is read
 		return err
 	}
-	if err := checkFiling(ctx, v, f); err != nil {
+	if _, err := checkFiling(ctx, v, f); err != nil {
 		return err
 	}
 	if f != (target.Filing{}) {

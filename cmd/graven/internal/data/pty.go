@@ -40,12 +40,11 @@ const (
 )
 
 // onTerminal runs cmd on a terminal of its own.
-func (c *capture) onTerminal(ctx context.Context, dir string, cmd *exec.Cmd, run *runRecord) (err error) {
-	stdout, err := os.Create(dir + "/stdout")
+func (c *capture) onTerminal(ctx context.Context, files *outputFiles, cmd *exec.Cmd, run *runRecord) (err error) {
+	stdout, err := files.create("stdout")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, stdout.Close()) }()
 	master, tty, err := cli.OpenPty()
 	if err != nil {
 		return fmt.Errorf("open a pseudo-terminal for the command: %w", err)

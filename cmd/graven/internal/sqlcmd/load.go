@@ -166,9 +166,10 @@ func rereadable(ctx context.Context, a *cli.App, name string) (data *io.SectionR
 			_ = os.Remove(f.Name())
 		}
 	}
-	if data, err = fillSpool(f, in); err != nil {
+	spool := cli.NewSpool(f)
+	if _, err = io.Copy(spool, in); err != nil {
 		release()
 		return nil, "", nil, err
 	}
-	return data, "", release, nil
+	return spool.Reader(), "", release, nil
 }

@@ -269,7 +269,7 @@ func fetch(ctx context.Context, from io.ReadCloser) (Value, error) {
 	return fetched{r, uint64(size), client.KeyOf(from)}, Answered(err)
 }
 
-// spool reads r to its end: into memory, or if that is too much into a file without a name.
+// spool reads r to its end: into memory, or if that is too much into an encrypted file without a name.
 func spool(ctx context.Context, r io.Reader) (all io.ReaderAt, size int64, err error) {
 	const inMemory = 1 << 20
 	head, err := io.ReadAll(io.LimitReader(r, inMemory))
@@ -283,8 +283,9 @@ func spool(ctx context.Context, r io.Reader) (all io.ReaderAt, size int64, err e
 	if err := os.Remove(f.Name()); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
-	if size, err = io.Copy(&cli.CtxWriter{Ctx: ctx, W: f}, io.MultiReader(bytes.NewReader(head), r)); err != nil {
+	s := cli.NewSpool(f)
+	if size, err = io.Copy(&cli.CtxWriter{Ctx: ctx, W: s}, io.MultiReader(bytes.NewReader(head), r)); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
-	return f, size, nil // it is closed when nobody has it any more
+	return s, size, nil // its file is closed when nobody has it any more
 }
