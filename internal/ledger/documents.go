@@ -207,7 +207,10 @@ func (docs *documents) replayPolicy(seq uint64, line []byte, d *record.Document)
 	if err := docs.Succeeds(next, now); err != nil {
 		return fmt.Errorf("%w: record %d: policy %d: %w", base.ErrDamaged, seq, d.Number, err)
 	}
-	return nil
+	if docs.ledger.Audit == nil {
+		return nil
+	}
+	return docs.ledger.BeginsRetention(seq, next, now, base.ErrDamaged)
 }
 
 // authorized says, in a replay, whether the record of a document follows the one with number

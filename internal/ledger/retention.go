@@ -9,6 +9,7 @@ import (
 	"graven/internal/base"
 	"graven/internal/index"
 	"graven/internal/retain"
+	"graven/internal/rules"
 	"graven/record"
 )
 
@@ -147,6 +148,21 @@ func (r *Retention) Judge(log retain.Log, tx *retain.Tx) (*Retention, error) {
 		}
 	}
 	return next, nil
+}
+
+// BeginsRetention refuses a policy in record seq that switches retention on, if earlier programs have written keys that
+// would count as facts. The error then matches kind.
+func (l *Ledger) BeginsRetention(seq uint64, next, now *rules.Policy, kind error) error {
+	if now.Retains() || !next.Retains() {
+		return nil
+	}
+	for f, err := range l.FactsBefore(seq).Facts(retain.Prefix) {
+		if err != nil {
+			return err
+		}
+		return fmt.Errorf("%w: policy %d cannot switch retention on, because record %d wrote the key %q in the system space", kind, next.Number, f.Seq, f.Key)
+	}
+	return nil
 }
 
 // replayRetention applies the rule to a transaction that is in a log. Checks, replicas and mirrors do that. A startup

@@ -85,10 +85,8 @@ func (c *committer) sequencePolicy(g *group, r *Request) error {
 	if err := c.ledger.Docs.Succeeds(&next, now); err != nil {
 		return fmt.Errorf("%w: policy: %w", base.ErrInvalid, err)
 	}
-	if next.Retains() && !now.Retains() {
-		if err := c.canBeginRetention(); err != nil {
-			return err
-		}
+	if err := c.ledger.BeginsRetention(c.ledger.Tip.Next, &next, now, base.ErrInvalid); err != nil {
+		return err
 	}
 	doc := &record.Document{Kind: record.KindPolicy, Number: next.Number, Doc: record.IDOf(next.Text)}
 	var err error

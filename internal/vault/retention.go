@@ -109,17 +109,6 @@ func withName(list []string, name string) []string {
 	return slices.Insert(slices.Clone(list), i, name)
 }
 
-// canBeginRetention refuses to switch retention on if earlier programs have written keys that would count as facts.
-func (c *committer) canBeginRetention() error {
-	for f, err := range c.ledger.FactsBefore(c.ledger.Tip.Next).Facts(retain.Prefix) {
-		if err != nil {
-			return err
-		}
-		return fmt.Errorf("%w: retention cannot be switched on, because record %d wrote the key %q in the system space", base.ErrInvalid, f.Seq, f.Key)
-	}
-	return nil
-}
-
 // markUses writes the markers that a request's data keys need, directly before its record.
 func (c *committer) markUses(g *group, r *Request, wide bool) (written bool, err error) {
 	if len(r.bindings) == 0 {
