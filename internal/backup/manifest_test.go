@@ -21,7 +21,7 @@ func TestManifestVectors(t *testing.T) {
 	s := vaulttest.BackedUpVault(t, fsx.NewMem())
 	s.Backup(target, backup.Options{WithKeys: true})
 	s.Close()
-	text := string(vaulttest.ReadAll(target, backup.ManifestFile))
+	text := withRescueOfVector(t, vaulttest.ReadAll(target, backup.ManifestFile))
 	version := func(v string) string {
 		return "# graven-backup " + v + "\n" + strings.TrimPrefix(text, backup.ManifestHead)
 	}
@@ -115,4 +115,24 @@ func TestSnapshotVectors(t *testing.T) {
 	if _, err := vaultdir.ParseSnapshotManifest([]byte(next)); !errors.Is(err, base.ErrUnsupported) || errors.Is(err, base.ErrDamaged) {
 		t.Errorf("a manifest of the next version: %v, wanted that it is unknown", err)
 	}
+}
+
+// withRescueOfVector returns a manifest with the README.txt and rescue.sh that the frozen vector lists. Their texts are
+// no part of the format, and change between releases.
+func withRescueOfVector(t *testing.T, text []byte) string {
+	frozen, err := os.ReadFile(filepath.Join("..", "..", "testdata", "format", "backup", "backup.txt"))
+	vector, vectorErr := backup.ParseManifest(frozen)
+	m, parseErr := backup.ParseManifest(text)
+	if err := errors.Join(err, vectorErr, parseErr); err != nil {
+		t.Fatal(err)
+	}
+	if again := vaulttest.Text(m); string(again) != string(text) {
+		t.Fatalf("the manifest\n%s\nis written again as\n%s", text, again)
+	}
+	for i, f := range m.Files {
+		if f.Name == "README.txt" || f.Name == "rescue.sh" {
+			m.Files[i], _ = vector.File(f.Name)
+		}
+	}
+	return string(vaulttest.Text(m))
 }
