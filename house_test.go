@@ -108,6 +108,7 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
 	"graven/internal/check": {
+		"graven/internal/datakeys", "graven/internal/retain",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/vault", "graven/internal/store",
 		"graven/internal/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},

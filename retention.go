@@ -2,6 +2,7 @@ package graven
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"graven/internal/disposal"
@@ -135,10 +136,19 @@ func (k *Keyring) Describe() (retention.Keyring, error) {
 
 // Backup copies the keyring to a disk, into a folder named after the vault's id, and remembers that under a name. An
 // earlier backup there is brought up to date, and so loses the keys that were shredded since. The master key is
-// protected in the backup as it is in the vault. It also works on a vault that another process is writing.
+// protected in the backup as it is in the vault. It also works on a vault that another process is writing. If the
+// keyring lacks keys that the ledger uses, it copies the others, and the error is [ErrNoKey].
 func (k *Keyring) Backup(ctx context.Context, to Disk, name string) (retention.KeyringBackup, error) {
 	keys, now := k.engine()
-	return keys.Backup(ctx, to, name, now)
+	lacking, err := keys.Lacking()
+	if err != nil {
+		return retention.KeyringBackup{}, err
+	}
+	done, err := keys.Backup(ctx, to, name, now)
+	if err == nil && lacking > 0 {
+		err = fmt.Errorf("%w: the backup is incomplete, because the keyring has lost %d of its files; restore them from an earlier backup", ErrNoKey, lacking)
+	}
+	return done, err
 }
 
 // Restore adds the files of a backup that the keyring lacks, or that are damaged in it, and returns their number. Keys

@@ -276,6 +276,7 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 		return err
 	}
 	d.session.tellClearText(nil, t)
+	d.tellUnencryptedCopy(st.Columns, t)
 	return nil
 }
 

@@ -3,6 +3,7 @@ package sql
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -185,5 +186,18 @@ func (s *Session) tellClearText(was, t *tables.Table) {
 		s.warn(sqlstate.Success, "earlier versions of the rows keep the class and the data subject that they were written with")
 	default:
 		s.warn(sqlstate.Success, "earlier versions of the rows stay in the ledger in clear text, and cannot be erased")
+	}
+}
+
+// tellUnencryptedCopy warns if LIKE has copied the columns of an encrypted table into one that is not. As in PostgreSQL,
+// LIKE does not copy a table's options.
+func (d *definer) tellUnencryptedCopy(columns []syntax.ColumnDef, t *tables.Table) {
+	for _, c := range columns {
+		if c.Like == nil || t.Encrypted() {
+			continue
+		}
+		if from := d.catalog.Tables[c.Like.Table.Name]; from != nil && from.Encrypted() {
+			d.session.warn(sqlstate.Success, fmt.Sprintf("table %q is not encrypted, because LIKE does not copy the class of %q; add WITH (class = …)", t.Name, from.Name))
+		}
 	}
 }

@@ -274,3 +274,12 @@ func TestShredWithForeignKeys(t *testing.T) {
 		ALTER TABLE people ALTER name TYPE text USING name || ''; ALTER TABLE bills ADD FOREIGN KEY (person) REFERENCES people NOT VALID`)
 	k.passesCheck()
 }
+
+func TestLikeSaysThatItDoesNotEncrypt(t *testing.T) {
+	k := newSecretKit(t).withPeople()
+	k.notices = nil
+	k.must(`CREATE TABLE copied (LIKE people INCLUDING ALL)`)
+	if len(k.notices) != 1 || !strings.Contains(k.notices[0], `"copied" is not encrypted`) {
+		t.Errorf("the notices are %q", k.notices)
+	}
+}

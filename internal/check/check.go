@@ -66,6 +66,8 @@ func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) 
 		return nil, err
 	}
 	c := &checker{ctx: ctx, opts: o, dir: s.VaultDir(name), report: &Report{Vault: name}, limit: base.NoLimit}
+	info := s.Describe(name)
+	c.options, c.keysMayLag = *s.Options(), info.Mirror || info.Restored || s.InCluster()
 	for _, folder := range []string{"log", "blocks", "wal", "tile", "index", "state", "checkpoint", "meta/authority", "meta/policy", "meta/keys/pub"} {
 		if err := MayRead(c.dir, folder); err != nil {
 			return nil, base.OfVault(name, fmt.Errorf("the vault cannot be checked: %w; run the check as a user who can read the vault's entire directory", err))
@@ -220,6 +222,9 @@ type checker struct {
 	opts   Options
 	dir    fsx.Dir
 	report *Report
+
+	options    base.Options // of the store
+	keysMayLag bool         // the vault is a mirror, a replica or a restored copy
 
 	head      proof.Checkpoint // published
 	headErr   error            // why head is not verified

@@ -7,6 +7,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/ledger"
 	"graven/internal/vault"
+	"graven/internal/vaultdir"
 )
 
 // Store is what a check needs of a store. [store.Store] implements it, and documents the methods.
@@ -15,8 +16,10 @@ type Store interface {
 	CheckVault(ctx context.Context, name string) error
 	Claim(name string) (end func(), err error)
 	CloseVault(name string) (err error)
+	Describe(name string) vaultdir.VaultInfo
 	ExcludeChecks() (end func())
 	HoldsLock() bool
+	InCluster() bool
 	IsClosed() bool
 	OpenClaimed(ctx context.Context, name string) (*vault.Vault, error)
 	OpenVault(ctx context.Context, name string) (v *vault.Vault, opened bool, err error)

@@ -156,12 +156,17 @@ func (c *checker) checkBlocks() (err error) {
 		if c.opts.Quick {
 			continue
 		}
-		info, err := c.dir.Stat(fmt.Sprintf("blocks/open/%s-%08d.blk", b.Class, b.Number))
+		name := fmt.Sprintf("blocks/open/%s-%08d.blk", b.Class, b.Number)
+		info, err := c.dir.Stat(name)
 		if c.limit != base.NoLimit && errors.Is(err, fs.ErrNotExist) {
 			continue // it was sealed meanwhile, and verified for that
 		}
 		c.meter.next(info.Size, info.Size)
-		v.Blocks.CheckOpen(b.Class, b.Number, b.Count, damage)
+		v.Blocks.CheckOpen(b.Class, b.Number, b.Count, func(d *block.Damage) {
+			if _, err := c.dir.Stat(name); c.limit == base.NoLimit || !errors.Is(err, fs.ErrNotExist) { // it may be sealed just now
+				damage(d)
+			}
+		})
 		if err := c.read(info.Size); err != nil {
 			return err
 		}

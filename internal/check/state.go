@@ -81,7 +81,10 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 		return nil
 	}
 	c.checkDocuments(v, size == c.report.Size)
-	return nil
+	if !v.Tip.Policy.Retains() {
+		return nil
+	}
+	return c.checkKeyring(v.FactsBefore(size), c.options, c.keysMayLag)
 }
 
 // gridPlace is the grid of a check's own journal.

@@ -60,12 +60,12 @@ func (r *Ring) SetProgress(p Progress) error {
 
 // Describe counts the files of the keyring, and says which backups of it are known. It needs no master key.
 func (r *Ring) Describe() (k retention.Keyring, err error) {
-	batches, err := list(r.Dir)
+	files, err := r.count()
 	if err != nil {
 		return k, err
 	}
 	k = retention.Keyring{
-		Files: len(batches), Unbacked: len(batches), Backups: readJSON[[]retention.KeyringBackup](r.Dir, backupsFile),
+		Files: files, Unbacked: files, Backups: readJSON[[]retention.KeyringBackup](r.Dir, backupsFile),
 		Shredded: r.Progress().Seq, Rotated: readJSON[Progress](r.Dir, rotatedFile).Seq,
 	}
 	for _, b := range k.Backups { // files are never removed, so the counts can be compared
@@ -73,6 +73,20 @@ func (r *Ring) Describe() (k retention.Keyring, err error) {
 	}
 	k.Master, err = r.protection()
 	return k, err
+}
+
+// count returns the number of batches. The process that writes the vault lists them again only after it has added one.
+func (r *Ring) count() (int, error) {
+	r.files.Lock()
+	defer r.files.Unlock()
+	if r.counted == 0 || r.Options.ReadOnly {
+		batches, err := list(r.Dir)
+		if err != nil {
+			return 0, err
+		}
+		r.counted = len(batches)
+	}
+	return r.counted, nil
 }
 
 // backupDir returns the folder for a vault's keyring on a backup's disk.

@@ -46,6 +46,7 @@ type Ring struct {
 	masters      []secret // files; nil until they are read
 	masterSynced bool     // files
 	closed       bool     // files
+	counted      int      // files: the number of batches, or 0 if they must be listed
 
 	cacheMu sync.RWMutex // taken last
 	cache   map[encryption.KeyID]*encryption.DataKey
@@ -177,6 +178,7 @@ func (r *Ring) store(b *batch, under []secret) error {
 		}
 		own.slots[i].key = wrap(masters[0], id, plain)
 	}
+	r.counted = 0
 	return r.write(own)
 }
 
@@ -232,6 +234,7 @@ func (r *Ring) makeBatch(size int) ([]*encryption.DataKey, error) {
 		}
 		b.slots[i].key = wrap(masters[0], keys[i].ID, keys[i].Secret)
 	}
+	r.counted = 0
 	// A crash before this returns leaves at most keys that no value uses.
 	return keys, r.write(b)
 }

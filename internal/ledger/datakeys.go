@@ -7,10 +7,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/text/unicode/norm"
 
 	"graven/internal/base"
 	"graven/internal/datakeys"
@@ -76,8 +79,66 @@ func (k *DataKeys) Pseudonym(subject string) (string, error) {
 		return "", fmt.Errorf("the key for the pseudonyms of data subjects: %w", err)
 	}
 	mac := hmac.New(sha256.New, key.Secret[:])
-	mac.Write([]byte(subject))
+	mac.Write([]byte(canonicalSubject(subject)))
 	return hex.EncodeToString(mac.Sum(nil)[:16]), nil
+}
+
+var uuidText = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+
+// canonicalSubject gives one spelling to the names that programs spell differently. SQL prints a UUID in lower case, and
+// macOS decomposes accents. A hold in the other spelling would protect nothing.
+func canonicalSubject(subject string) string {
+	if len(subject) == 36 && uuidText.MatchString(subject) {
+		return strings.ToLower(subject)
+	}
+	return norm.NFC.String(subject)
+}
+
+// NeededBatches returns the files of the keyring that hold a key which a log has in use.
+func NeededBatches(log retain.Log) (needed []datakeys.BatchID, err error) {
+	f, err := log.Fact(retain.PseudonymKey)
+	if err != nil || !f.Live {
+		return nil, err
+	}
+	n, err := retain.NoteOf(log, f)
+	if err != nil {
+		return nil, err
+	}
+	id, err := encryption.ParseKeyID(n.DataKey)
+	if err != nil {
+		return nil, err
+	}
+	needed = append(needed, datakeys.BatchOf(id))
+	for f, err := range log.Facts(retain.MarkerPrefix) { // in the order of their ids
+		var b retain.Binding
+		if err == nil {
+			b, err = retain.ParseMarker(f.Key)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if batch := datakeys.BatchOf(b.ID); f.Live && batch != needed[0] && batch != needed[len(needed)-1] {
+			needed = append(needed, batch)
+		}
+	}
+	return needed, nil
+}
+
+// Lacking returns how many files that the ledger needs are not in the keyring.
+func (k *DataKeys) Lacking() (int, error) {
+	w := k.ledger.View()
+	if !w.policy.Retains() {
+		return 0, nil
+	}
+	needed, err := NeededBatches(w.Facts())
+	lacking := 0
+	for i := 0; i < len(needed) && err == nil; i++ {
+		var there bool
+		if there, err = k.ledger.Dir.Exists(needed[i].Path()); !there {
+			lacking++
+		}
+	}
+	return lacking, err
 }
 
 func (k *DataKeys) pseudonymKey() (id encryption.KeyID, err error) {

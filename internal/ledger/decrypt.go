@@ -80,8 +80,7 @@ func (w *View) decrypt(v *Value) error {
 	}
 	v.key, v.size = &key, v.size-encryption.Overhead
 	if v.chunks == nil {
-		v.whole = v.whole[encryption.Overhead:]
-		key.Stream(0).XORKeyStream(v.whole, v.whole)
+		v.whole = key.CryptInPlace(v.whole)
 	}
 	return nil
 }

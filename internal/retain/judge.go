@@ -50,9 +50,9 @@ type Tx struct {
 	Time time.Time
 	// Value returns the value of an op that puts a fact.
 	Value func(op int) ([]byte, error)
-	// Bindings is set by the vault that writes the transaction. It has the data keys of the ops by their names. The
-	// rule then leaves the markers to the vault, see [Unmarked].
-	Bindings map[string]Binding
+	// Bindings is set by the vault that writes the transaction. It has the data keys of the ops in the order of their
+	// first use. The rule then leaves the markers to the vault, see [Unmarked].
+	Bindings []Binding
 }
 
 // Judge decides whether a transaction may follow a log, and returns the classes after it. The error is a [*Breach], or
@@ -89,7 +89,8 @@ func IsUsers(op *record.Op) bool {
 
 // judgeValues checks that the values of a transaction are encrypted as their class demands, and reports whether any is.
 func (s Classes) judgeValues(log Log, tx *Tx) (encrypted bool, err error) {
-	class, bindings := s.Get(tx.Class), tx.Bindings
+	class, given := s.Get(tx.Class), tx.Bindings
+	known := map[string]Binding{}
 	for i := range tx.Ops {
 		op := &tx.Ops[i]
 		switch {
@@ -104,19 +105,19 @@ func (s Classes) judgeValues(log Log, tx *Tx) (encrypted bool, err error) {
 		case op.Size < encryption.Overhead || IsFact(op):
 			return false, breach("op %d cannot be an encrypted value", i)
 		}
-		b, known := bindings[op.Enc]
-		if !known && tx.Bindings != nil {
-			return false, breach("op %d is encrypted with an unknown data key", i)
-		}
-		if !known {
+		b, seen := known[op.Enc]
+		switch id, _ := encryption.ParseName(op.Enc); {
+		case seen:
+		case tx.Bindings == nil:
 			if b, err = marked(log, tx, op.Enc); err != nil {
 				return false, err
 			}
-			if bindings == nil {
-				bindings = map[string]Binding{}
-			}
-			bindings[op.Enc] = b
+		case len(given) == 0 || given[0].ID != id:
+			return false, breach("op %d is encrypted with an unknown data key", i)
+		default:
+			b, given = given[0], given[1:]
 		}
+		known[op.Enc] = b
 		if own := s.Get(b.Class); own == nil || !own.Encrypt || own.Closed || IsUsers(op) && b.Class != tx.Class {
 			return false, breach("op %d is encrypted for class %q, which must be an open, encrypted class, and for a user's value the class of the transaction", i, b.Class)
 		}
@@ -149,7 +150,7 @@ func licenses(marker Fact, seq uint64, wide bool) bool {
 
 // Unmarked returns the facts that must be put, in one transaction, directly before a transaction that uses the given
 // data keys. now is the time of the records.
-func Unmarked(log Log, bindings map[string]Binding, wide bool, now time.Time) (keys []string, err error) {
+func Unmarked(log Log, bindings []Binding, wide bool, now time.Time) (keys []string, err error) {
 	for _, b := range bindings {
 		name := b.Marker()
 		marker, err := log.Fact(name)

@@ -8,8 +8,10 @@ import (
 	"unicode/utf8"
 
 	"graven/internal/base"
+	"graven/internal/ledger"
 	"graven/internal/retain"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/record/retention"
 )
 
@@ -131,10 +133,45 @@ func (p *plan) describe(ctx context.Context, b retain.Binding, onlyExpired bool)
 		if len(k.Keys) < retention.MaxListed && u.Op.Kind == record.OpPut && u.Op.Space == record.SpaceUser {
 			if key := keyText(u.Op.Key); !slices.Contains(k.Keys, key) {
 				k.Keys = append(k.Keys, key)
+				if !onlyExpired {
+					p.noteClearText(u.Op.Key)
+				}
 			}
 		}
 	}
 	return k, true, nil
+}
+
+// noteClearText warns if a key of the subject also has a version that was written without encryption. It looks at the
+// newest versions only, and is silent about those that it cannot read.
+func (p *plan) noteClearText(key []byte) {
+	left := 20
+	for e, err := range p.view.History(key) {
+		if left--; err != nil || left < 0 {
+			return
+		}
+		if !e.Live || !p.isClearText(e) {
+			continue
+		}
+		warning := fmt.Sprintf("record %d wrote the key %q without encryption, so that version cannot be shredded", e.Seq, keyText(key))
+		if len(p.report.Warnings) < retention.MaxListed && !slices.Contains(p.report.Warnings, warning) {
+			p.report.Warnings = append(p.report.Warnings, warning)
+		}
+		return
+	}
+}
+
+func (p *plan) isClearText(e ledger.Entry) bool {
+	value, err := p.view.StoredValue(e)
+	if err != nil {
+		return false
+	}
+	header := make([]byte, min(value.Size(), encryption.Overhead))
+	if n, _ := value.ReadAt(header, 0); n < len(header) {
+		return false
+	}
+	_, encrypted, err := p.view.IsEncrypted(header)
+	return err == nil && !encrypted
 }
 
 // keyText returns a key as JSON can carry it.

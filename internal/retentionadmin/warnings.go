@@ -2,9 +2,11 @@ package retentionadmin
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"graven/internal/clockwatch"
+	"graven/record/retention"
 )
 
 // Warnings returns what an operator must know about the clock and the keyring.
@@ -20,7 +22,8 @@ func (a *Admin) Warnings() (warnings []string) {
 		return warnings
 	}
 	const confirm = `if the clock is right, run "graven retention confirm-clock"`
-	switch facts, err := w.Retention(); {
+	facts, err := w.Retention()
+	switch {
 	case err != nil:
 		warn("the retention rules cannot be read: %v", err)
 	case v.Mirror() != "":
@@ -34,6 +37,10 @@ func (a *Admin) Warnings() (warnings []string) {
 	switch keys, err := v.Ledger().DataKeys.Describe(); {
 	case err != nil:
 		warn("the keyring cannot be read: %v", err)
+	case keys.Files == 0 && v.Mirror() == "" && facts != nil && slices.ContainsFunc(facts.All(), func(c retention.Class) bool { return c.Encrypt }):
+		warn(`the vault has encrypted classes but no keyring, so their values cannot be read; run "graven keyring restore DIR"`)
+	case slices.ContainsFunc(keys.Backups, func(b retention.KeyringBackup) bool { return b.Files > keys.Files }):
+		warn(`the keyring has fewer files than its backup, so some encrypted values may be unreadable; run "graven keyring restore DIR"`)
 	case keys.Unbacked > 0:
 		warn(`%d of %d files of the keyring have no backup, and losing them loses the encrypted values; run "graven keyring backup DIR"`, keys.Unbacked, keys.Files)
 	}

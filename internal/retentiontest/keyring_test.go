@@ -3,6 +3,7 @@ package retentiontest
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -91,6 +92,9 @@ func TestRestoringTheKeyring(t *testing.T) {
 		"the master lost": func(name string, text []byte) []byte {
 			return map[bool][]byte{false: text}[name == "master"]
 		},
+		"one file lost": func(name string, text []byte) []byte {
+			return map[bool][]byte{false: text}[strings.HasSuffix(name, ".keys") && bytes.Count(text, []byte("\n")) > 2]
+		},
 		"all cut off": func(_ string, text []byte) []byte { return text[:len(text)/2] },
 		"digits wrong": func(name string, text []byte) []byte {
 			if lines := bytes.Split(text, []byte("\n")); strings.HasSuffix(name, ".keys") {
@@ -112,11 +116,20 @@ func TestRestoringTheKeyring(t *testing.T) {
 			if _, err := Get(f.Vault.View(), "b"); !errors.Is(err, graven.ErrNoKey) {
 				t.Errorf("a read gives %v", err)
 			}
+			r, err := f.Store.Check(t.Context(), "main", graven.CheckOptions{})
+			f.Must(err)
+			if name == "all lost" && (!strings.Contains(fmt.Sprint(r.Notes), "no keyring") || !warnsOf(f.Vault, "no keyring")) || r.Damaged() == (name == "all lost") {
+				t.Errorf("check finds %v and notes %q; the warnings are %q", r.Findings, r.Notes, f.Vault.Warnings())
+			}
 			if _, err := f.Vault.Keyring().Backup(t.Context(), backup, "safe"); err == nil {
 				t.Error("the damaged keyring was copied over its backup")
 			}
-			_, err := f.Vault.Keyring().Restore(t.Context(), backup, "safe")
+			if _, err := f.Vault.Keyring().Backup(t.Context(), fsx.NewMem(), "new"); err == nil {
+				t.Error("a new backup of the damaged keyring succeeds")
+			}
+			_, err = f.Vault.Keyring().Restore(t.Context(), backup, "safe")
 			f.Must(err)
+			f.check()
 			f.reads("b", []byte("of bob"))
 			f.erased("a", seq)
 			if name := fileWithKey(t, f.Disk, id); name != "" {

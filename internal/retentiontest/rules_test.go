@@ -193,3 +193,20 @@ func TestATimeThatStuckIsNoticed(t *testing.T) {
 	f.shreds("", 0)
 	f.check()
 }
+
+func TestSpellingsOfOneSubject(t *testing.T) {
+	t.Parallel()
+	f := New(t, graven.Options{})
+	f.Class("people", "none", retention.Governance, true)
+	for written, held := range map[string]string{"b0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11": "B0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11", "Jos\u00e9": "Jose\u0301"} {
+		f.Put(written, []byte("v"), "people", written)
+		f.hold("case", retention.OfDataSubject, held)
+		f.refusesShred(written, `"case"`)
+		f.release("case")
+		f.erased(written, f.shreds(held, 1))
+	}
+	f.Put("k", []byte("v"), "people", "ann")
+	if _, err := f.shred("Ann"); !errors.Is(err, graven.ErrNotFound) {
+		t.Errorf("a name in other case gives %v", err)
+	}
+}

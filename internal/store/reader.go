@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/vault"
+	"graven/internal/vaultdir"
 )
 
 // ReaderOf opens a vault as a reader beside a writer does, at its published
@@ -60,4 +61,10 @@ func (s *Store) Unlock(ctx context.Context, name string) error {
 	err = s.lock.Close()
 	s.lock = nil
 	return err
+}
+
+// InCluster reports whether the store is that of a cluster's node.
+func (s *Store) InCluster() bool {
+	_, err := s.host.Disk.Stat(vaultdir.ClusterName)
+	return err == nil
 }

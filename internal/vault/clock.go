@@ -53,10 +53,17 @@ func (c *committer) acceptSteadyClock() {
 	}
 }
 
+// sameReading is how long one comparison of the clock serves the writes of a group.
+const sameReading = 10 * time.Millisecond
+
 // watchClock reads the clock for a request. It refuses a leap, and records a smaller jump or a clock that is behind, so
 // that the rule counts neither toward a period.
 func (c *committer) watchClock(g *group, r *Request) error {
 	tip := &c.ledger.Tip
+	if wall := c.ledger.Host.Now().UTC().Round(0); !r.retention && !wall.Before(g.clockRead) && wall.Sub(g.clockRead) < sameReading {
+		c.clock.accepted = wall
+		return nil
+	}
 	confirms := r.retention && slices.ContainsFunc(r.Ops, func(op record.Op) bool { return retain.IsFact(&op) && string(op.Key) == retain.ClockConfirmKey })
 	now, err := c.clock.watch.Consult(tip.Time, tip.Policy.Retains() && tip.Retention.Behind, confirms || !tip.Policy.Retains())
 	if err != nil {
@@ -79,7 +86,7 @@ func (c *committer) watchClock(g *group, r *Request) error {
 			return err
 		}
 	}
-	c.clock.accepted = now.Now
+	c.clock.accepted, g.clockRead = now.Now, now.Now
 	if confirms || !now.Anchored && !now.Behind {
 		c.anchor(now)
 		now.Behind = now.Now.Before(tip.Time.Add(-clockwatch.Tolerance))

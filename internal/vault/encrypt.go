@@ -117,7 +117,8 @@ type encrypter struct {
 	vault      *Vault
 	plain, tx  *Tx // the same until a value is encrypted
 	pseudonyms map[string]string
-	staged     []Content // values that became too large for the transaction
+	bound      map[encryption.KeyID]retain.Binding // the bindings of tx; nil if it has a single op
+	staged     []Content                           // values that became too large for the transaction
 }
 
 func (e *encrypter) run(ctx context.Context) error {
@@ -138,6 +139,8 @@ func (e *encrypter) run(ctx context.Context) error {
 			err = fmt.Errorf("%w: the value was staged in clear text, but class %q is encrypted; stage it again for that class", base.ErrInvalid, name)
 		case class != nil && class.Encrypt:
 			err = e.encrypt(ctx, i, facts.Classes, name, subject)
+		case class == nil && name != e.vault.ledger.Genesis.Class && (c.secret != nil || subject != "") && !slices.Contains(e.vault.View().Policy().Classes, name):
+			return fmt.Errorf("%w: class %q: the vault policy allows only %q", base.ErrInvalid, name, e.vault.View().Policy().Classes)
 		case c.secret != nil || subject != "":
 			err = fmt.Errorf("%w: class %q is not encrypted, so its values cannot have a data subject; name a class that encrypts", base.ErrInvalid, name)
 		}
@@ -152,8 +155,10 @@ func (e *encrypter) run(ctx context.Context) error {
 func (e *encrypter) encrypt(ctx context.Context, i int, classes retain.Classes, class, subject string) (err error) {
 	if e.tx == e.plain {
 		tx := *e.plain
-		tx.ops, tx.contents, tx.bindings = slices.Clone(tx.ops), slices.Clone(tx.contents), map[string]retain.Binding{}
-		e.tx = &tx
+		tx.ops, tx.contents = slices.Clone(tx.ops), slices.Clone(tx.contents)
+		if e.tx = &tx; len(tx.ops) > 1 {
+			e.bound = map[encryption.KeyID]retain.Binding{}
+		}
 	}
 	b := retain.Binding{Class: class}
 	if b.Pseudonym, err = e.pseudonym(subject); err != nil {
@@ -182,10 +187,16 @@ func (e *encrypter) encrypt(ctx context.Context, i int, classes retain.Classes, 
 	op := &e.tx.ops[i]
 	*op, e.tx.contents[i] = ValueOp(*op, c), c
 	op.Enc = b.ID.Name()
-	if other, used := e.tx.bindings[op.Enc]; used && other != b {
+	other, used := e.bound[b.ID]
+	if used && other != b {
 		return fmt.Errorf("%w: one staged value cannot belong to two data subjects; stage it once for each", base.ErrInvalid)
 	}
-	e.tx.bindings[op.Enc] = b
+	if !used {
+		e.tx.bindings = append(e.tx.bindings, b)
+	}
+	if e.bound != nil {
+		e.bound[b.ID] = b
+	}
 	return nil
 }
 

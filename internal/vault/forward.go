@@ -32,8 +32,8 @@ type forwarded struct {
 	AbsentOK []int                  `json:"absentOK,omitempty"` // ops that may delete what is absent
 	Staged   map[int]block.Uploaded `json:"staged,omitempty"`   // values that went ahead, by op
 
-	Retention bool                      `json:"retention,omitempty"`
-	Bindings  map[string]retain.Binding `json:"bindings,omitempty"`
+	Retention bool             `json:"retention,omitempty"`
+	Bindings  []retain.Binding `json:"bindings,omitempty"`
 }
 
 // forward lets the leader commit a request, and waits until this replica has it.

@@ -111,8 +111,8 @@ func withName(list []string, name string) []string {
 
 // markUses writes the markers that a request's data keys need, directly before its record.
 func (c *committer) markUses(g *group, r *Request, wide bool) (written bool, err error) {
-	if len(r.bindings) == 0 {
-		return false, nil
+	if len(r.bindings) == 0 || len(r.bindings) == 1 && !wide && r.bindings[0] == g.marked && c.ledger.Tip.Next <= g.markedAt+retain.Window {
+		return false, nil // a shred begins its group, so that marker is still live
 	}
 	keys, err := retain.Unmarked(c.ledger.FactsBefore(c.ledger.Tip.Next), r.bindings, wide, c.ledger.Tip.Time)
 	if err != nil || len(keys) == 0 {
@@ -123,7 +123,9 @@ func (c *committer) markUses(g *group, r *Request, wide bool) (written bool, err
 	for _, key := range keys {
 		tx.Put([]byte(key), Bytes(nil), PutOptions{})
 	}
-	err = c.sequenceOwn(g, tx)
+	if err = c.sequenceOwn(g, tx); err == nil && len(r.bindings) == 1 {
+		g.marked, g.markedAt = r.bindings[0], c.ledger.Tip.Next-1
+	}
 	return err == nil, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"graven/internal/base"
 	"graven/internal/block"
 	"graven/internal/ledger"
+	"graven/internal/retain"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/merkle"
@@ -38,6 +39,10 @@ type group struct {
 	seals     []record.Block              // sealed blocks that this group records
 	segments  []record.Segment            // index segments that it records
 	errands   []*Errand                   // of snapshots
+
+	clockRead time.Time      // when the clock was last compared for it
+	marked    retain.Binding // a data key whose marker is in this group,
+	markedAt  uint64         // in this record
 
 	waiting []waiter // whom to answer, in order
 	touched [][]byte // stored keys that got a version

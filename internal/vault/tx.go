@@ -159,10 +159,10 @@ type Tx struct {
 	// DataSubject is whom the values are about, if their class is encrypted.
 	DataSubject string
 
-	retention bool                      // see AllowFacts
-	encrypts  bool                      // a value asks for encryption
-	own       bool                      // the vault's own bookkeeping, which the committer writes
-	bindings  map[string]retain.Binding // the data keys of the ops, by their names
+	retention bool             // see AllowFacts
+	encrypts  bool             // a value asks for encryption
+	own       bool             // the vault's own bookkeeping, which the committer writes
+	bindings  []retain.Binding // the data keys of the ops, each once
 
 	ops      []record.Op
 	contents contents // of ops[i]; the zero Content for deletes and conditions
@@ -274,7 +274,7 @@ type Request struct {
 	forgotten uint64
 
 	own, retention bool // as in its Tx
-	bindings       map[string]retain.Binding
+	bindings       []retain.Binding
 
 	claimed atomic.Bool      // who sets it owns the request: the committer, or a caller that gave up
 	Done    chan requestDone // buffered 1
@@ -323,7 +323,7 @@ func (v *Vault) Encode(tx *Tx) (*Request, error) {
 	const line = 160 // bytes that most take besides their key
 	room := 0
 	for i := range r.Ops {
-		room += line + len(r.Ops[i].Key)
+		room += line + len(r.Ops[i].Key) + 2*len(r.Ops[i].Enc)
 	}
 	buf := make([]byte, 0, min(room, MaxInline))
 	for i := range r.Ops {

@@ -24,6 +24,7 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
@@ -56,15 +57,18 @@ type KeyID [16]byte
 func (id KeyID) String() string { return hex.EncodeToString(id[:]) }
 
 // Name returns the field enc of an op whose value is under this data key.
-func (id KeyID) Name() string { return namePrefix + id.String() }
+func (id KeyID) Name() string {
+	return string(hex.AppendEncode(append(make([]byte, 0, 40), namePrefix...), id[:]))
+}
 
 // ParseKeyID reads what [KeyID.String] writes.
 func ParseKeyID(text string) (id KeyID, err error) {
-	b, err := hex.DecodeString(text)
-	if err != nil || len(b) != len(id) || strings.ContainsAny(text, "ABCDEF") {
-		return id, fmt.Errorf("%w: the data key id %.70q must be 32 lower-case hex digits", ErrFormat, text)
+	if len(text) == 2*len(id) && strings.ToLower(text) == text {
+		if _, err := hex.Decode(id[:], []byte(text)); err == nil {
+			return id, nil
+		}
 	}
-	return KeyID(b), nil
+	return KeyID{}, fmt.Errorf("%w: the data key id %.70q must be 32 lower-case hex digits", ErrFormat, text)
 }
 
 // ParseName reads what [KeyID.Name] writes.
@@ -144,9 +148,32 @@ func (k *ValueKey) AppendHeader(dst []byte) []byte {
 
 // Encrypt returns the stored form of a plaintext.
 func (k *ValueKey) Encrypt(plain []byte) []byte {
-	stored := k.AppendHeader(make([]byte, 0, Overhead+len(plain)))[:Overhead+len(plain)]
-	k.Stream(0).XORKeyStream(stored[Overhead:], plain)
+	stored := make([]byte, Overhead+len(plain))
+	copy(stored[Overhead:], plain)
+	k.CryptInPlace(stored)
+	k.AppendHeader(stored[:0])
 	return stored
+}
+
+// shortValue is the length up to which setting up [cipher.NewCTR] costs more than its speed saves.
+const shortValue = 512
+
+// CryptInPlace encrypts or decrypts what follows the header of a value, and returns that part. It neither checks nor
+// keeps the header, whose space it works in.
+func (k *ValueKey) CryptInPlace(value []byte) []byte {
+	body := value[Overhead:]
+	if len(body) > shortValue {
+		k.Stream(0).XORKeyStream(body, body)
+		return body
+	}
+	block, _ := aes.NewCipher(k.Secret[:]) // it fails only for another length of key
+	counter, pad := value[:aes.BlockSize], value[aes.BlockSize:2*aes.BlockSize]
+	clear(counter)
+	for rest := body; len(rest) > 0; counter[aes.BlockSize-1]++ {
+		block.Encrypt(pad, counter)
+		rest = rest[subtle.XORBytes(rest, rest, pad):]
+	}
+	return body
 }
 
 // Decrypt returns the plaintext of a stored value, or [ErrWrongKey].

@@ -29,8 +29,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 			"A key is listed as skipped, and the exit code is 7, if it is not a valid path inside DIR, if the\n" +
 			"same name would be both a file and a folder, if the disk refuses its name or does not distinguish it\n" +
 			"from another one, or if its path leads through a symbolic link or into a store or backup. Damaged\n" +
-			"values are listed and not written, and the exit code is 1. An erased value is skipped with exit code\n" +
-			"7, and one whose data key is missing with 4. All other keys are still exported.\n\n" +
+			"values are listed and not written, and the exit code is 1. A value whose data key is missing gives\n" +
+			"exit code 4. Erased values are listed and counted, but are no error. All other keys are still exported.\n\n" +
 			"With --tlog, write the log itself instead: its checkpoint, tiles and entries in the C2SP tlog-tiles\n" +
 			"layout. Publish DIR with any web server, and any tlog client can read the log and verify its\n" +
 			"signature. A later export resumes from the checkpoint file in DIR, or writes everything again if\n" +
@@ -121,7 +121,7 @@ func exportTree(ctx context.Context, a *cli.App, from treeSource, dir string, o 
 		return cli.WithHint(fmt.Errorf("%w: %s could not be exported; see above", graven.ErrNoKey, cli.CountOf(r.Skipped, "key")), "See: graven keyring --help")
 	case r.Denied > 0:
 		return fmt.Errorf("%w: %s could not be exported; see above", fs.ErrPermission, cli.CountOf(r.Skipped, "key"))
-	case r.Skipped > 0:
+	case r.Skipped > r.Erased:
 		return fmt.Errorf("%s could not be exported; see above", cli.CountOf(r.Skipped, "key"))
 	}
 	return nil

@@ -53,21 +53,23 @@ type changeFunc func(ctx context.Context, m retention.Manager, by retention.Chan
 
 // change runs fn on the chosen vault and prints the receipt. An interrupt does not reach into fn.
 func change(ctx context.Context, a *cli.App, reason string, fn changeFunc) error {
-	return target.WithLedger(ctx, a, false, func(v target.Ledger) error {
-		by, err := author(a, v, reason)
-		if err != nil {
-			return err
-		}
-		seq, err := fn(context.WithoutCancel(ctx), v.Retention(), by)
-		if err != nil || seq == 0 {
-			return err
-		}
-		r, err := receipt(a, v.View(), seq)
-		if err != nil {
-			return fmt.Errorf("record %d is durable, but: %w", seq, err)
-		}
-		return a.Receipt(r)
-	})
+	return target.WithLedger(ctx, a, false, func(v target.Ledger) error { return changeIn(ctx, a, v, reason, fn) })
+}
+
+func changeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, fn changeFunc) error {
+	by, err := author(a, v, reason)
+	if err != nil {
+		return err
+	}
+	seq, err := fn(context.WithoutCancel(ctx), v.Retention(), by)
+	if err != nil || seq == 0 {
+		return err
+	}
+	r, err := receipt(a, v.View(), seq)
+	if err != nil {
+		return fmt.Errorf("record %d is durable, but: %w", seq, err)
+	}
+	return a.Receipt(r)
 }
 
 // receipt describes a record under the checkpoint of w.

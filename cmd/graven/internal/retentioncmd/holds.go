@@ -67,12 +67,12 @@ func placeCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return change(cmd.Context(), a, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		return changeScope(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 			seq, err := m.PlaceHold(ctx, argv[0], s, by)
 			if err == nil {
 				a.Talk("The legal hold %q covers %s until it is released.", argv[0], cli.OneLine(s.String()))
 			}
-			return seq, notFound(err, scopeHint)
+			return seq, err
 		})
 	}
 	return cmd

@@ -16,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/local"
+	"graven/record/retention"
 )
 
 // keyrings runs one command on the keyring of the chosen vault, or else of every vault.
@@ -146,8 +147,11 @@ func (k *keyrings) backup(ctx context.Context, dir string) error {
 	found, unprotected := false, false
 	err := k.eachVault(ctx, func(v *graven.Vault) error {
 		ring, err := v.Keyring().Describe()
-		if err != nil || ring.Files == 0 {
+		if err != nil {
 			return err
+		}
+		if ring.Files == 0 {
+			return requireNoKeys(ctx, v)
 		}
 		found = true
 		done, err := local.BackupKeyring(ctx, v, dir)
@@ -171,6 +175,15 @@ func (k *keyrings) backup(ctx context.Context, dir string) error {
 		k.a.Talk("There is no keyring, so nothing was backed up. A vault gets one with its first encrypted class.")
 	}
 	return err
+}
+
+// requireNoKeys fails for a vault that has encrypted classes, and so has lost its keyring. A mirror need not have one.
+func requireNoKeys(ctx context.Context, v *graven.Vault) error {
+	o, err := v.Retention().Overview(ctx)
+	if err != nil || v.Status().Mirror != "" || !slices.ContainsFunc(o.Classes, func(c retention.Class) bool { return c.Encrypt }) {
+		return err
+	}
+	return fmt.Errorf("vault %q: %w: it has encrypted classes, but no keyring to back up; restore the keyring from an earlier backup", v.Name(), graven.ErrNoKey)
 }
 
 func keyringRestoreCommand(a *cli.App) *cobra.Command {

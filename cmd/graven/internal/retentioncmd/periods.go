@@ -121,12 +121,12 @@ func extendCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return change(cmd.Context(), a, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		return changeScope(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 			seq, err := m.Extend(ctx, s, end, by)
 			if err == nil {
 				a.Talk("The values of %s are kept at least until %s.\n%s", cli.OneLine(s.String()), formatEnd(end), hostClockNote)
 			}
-			return seq, notFound(err, scopeHint)
+			return seq, err
 		})
 	}
 	return cmd
@@ -144,28 +144,34 @@ func parseEnd(text string, now time.Time) (time.Time, error) {
 
 func eventCommand(a *cli.App) *cobra.Command {
 	var reason string
+	var dryRun bool
 	cmd := &cobra.Command{
-		Use:   "event (" + scopeSynopsis + ") [--reason TEXT]",
+		Use:   "event (" + scopeSynopsis + ") [--reason TEXT | --dry-run]",
 		Short: "Start the periods that wait for an event",
 		Long: "Record the event, such as the closing of an account, that starts the period of the selected values. It\n" +
 			"concerns only classes that were set with --from-event. Each selection can have one event, which\n" +
-			"cannot be withdrawn.",
+			"cannot be withdrawn. Values that are written to the selection later start their period at once.\n\n" +
+			"The prefix accounts/1 also selects accounts/17, so check a selection with --dry-run first.",
 		Example: "  graven retention event --data-subject c-4711 --reason 'account closed'",
 		Args:    cli.Args(cobra.NoArgs),
 	}
 	scope := addScopeFlags(cmd)
 	reasonFlag(cmd, &reason)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what is selected, and write nothing")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		s, err := scope.required()
 		if err != nil {
 			return err
 		}
-		return change(cmd.Context(), a, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		if dryRun {
+			return previewScope(cmd.Context(), a, s)
+		}
+		return changeScope(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 			seq, err := m.Event(ctx, s, by)
 			if err == nil {
 				a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), hostClockNote)
 			}
-			return seq, notFound(err, scopeHint)
+			return seq, err
 		})
 	}
 	return cmd
