@@ -33,7 +33,7 @@ func (w *View) ValueOf(op *record.Op) (*Value, error) {
 	if err := w.decrypt(v); err != nil {
 		return nil, err
 	}
-	if v.key == nil || v.key.KeyID.Name() != op.Enc {
+	if v.dataKey == nil || v.dataKey.ID.Name() != op.Enc {
 		return nil, fmt.Errorf("%w: value %v is not encrypted with %s, as its record says", base.ErrDamaged, op.Value, op.Enc)
 	}
 	return v, nil
@@ -66,31 +66,39 @@ func (w *View) decrypt(v *Value) error {
 			return err
 		}
 	}
-	id, is, err := w.IsEncrypted(header)
-	if err != nil || !is {
-		return err
+	id, has := encryption.KeyIDOf(header)
+	if !has {
+		return nil
 	}
-	data, err := w.ledger.DataKeys.Key(id)
-	if err != nil {
-		return err
+	data := w.ledger.DataKeys.Cached(id)
+	if data == nil {
+		_, is, err := w.IsEncrypted(header)
+		if err != nil || !is {
+			return err
+		}
+		if data, err = w.ledger.DataKeys.Key(id); err != nil {
+			return err
+		}
 	}
-	key, err := data.ValueKey(header)
-	if err != nil {
-		return err
-	}
-	v.key, v.size = &key, v.size-encryption.Overhead
+	v.dataKey, v.salt, v.size = data, encryption.SaltOf(header), v.size-encryption.Overhead
 	if v.chunks == nil {
+		key := data.Derive(*v.salt)
 		v.whole = key.CryptInPlace(v.whole)
 	}
 	return nil
 }
 
 // Key returns the key of an encrypted value, or nil.
-func (v *Value) Key() *encryption.ValueKey { return v.key }
+func (v *Value) Key() *encryption.ValueKey {
+	if v.dataKey == nil {
+		return nil
+	}
+	return new(v.dataKey.Derive(*v.salt))
+}
 
 // decryptTo writes the plaintext of a chunked value.
 func (v *Value) decryptTo(w io.Writer) (int64, error) {
-	d := &decrypter{to: w, stream: v.key.Stream(0), skip: encryption.Overhead, buf: make([]byte, 64<<10)}
+	d := &decrypter{to: w, stream: v.Key().Stream(0), skip: encryption.Overhead, buf: make([]byte, 64<<10)}
 	_, err := v.chunks.WriteTo(d)
 	return d.written, base.WrapDamage(err)
 }
@@ -104,7 +112,7 @@ func (v *Value) decryptAt(p []byte, off int64) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := v.chunks.ReadAt(p, off+encryption.Overhead)
-	v.key.Stream(uint64(off)).XORKeyStream(p[:n], p[:n])
+	v.Key().Stream(uint64(off)).XORKeyStream(p[:n], p[:n])
 	return n, base.WrapDamage(err)
 }
 

@@ -16,9 +16,12 @@ import (
 // been hashed again and belongs to the id that the ledger names.
 type Value struct {
 	size   uint64
-	whole  []byte               // a value that lies in one artifact
-	chunks *block.Value         // a chunked one
-	key    *encryption.ValueKey // of an encrypted value; size and whole are then those of its plaintext
+	whole  []byte       // a value that lies in one artifact
+	chunks *block.Value // a chunked one
+
+	// dataKey and salt are set if the value is encrypted. size and whole are then those of its plaintext.
+	dataKey *encryption.DataKey
+	salt    *[16]byte
 }
 
 // StoredValue opens the value of an entry as it is stored, which for an encrypted value is its ciphertext.
@@ -85,7 +88,7 @@ func (v *Value) Bytes() ([]byte, error) {
 // WriteTo writes the whole value. Of a chunked value it writes each chunk once
 // that chunk is verified, so after an error w holds a correct prefix.
 func (v *Value) WriteTo(w io.Writer) (int64, error) {
-	if v.chunks != nil && v.key != nil {
+	if v.chunks != nil && v.dataKey != nil {
 		return v.decryptTo(w)
 	}
 	if v.chunks != nil {
@@ -99,7 +102,7 @@ func (v *Value) WriteTo(w io.Writer) (int64, error) {
 // ReadAt reads a range. Of a chunked value it reads and verifies only the
 // chunks that the range touches.
 func (v *Value) ReadAt(p []byte, off int64) (int, error) {
-	if v.chunks != nil && v.key != nil {
+	if v.chunks != nil && v.dataKey != nil {
 		return v.decryptAt(p, off)
 	}
 	if v.chunks != nil {

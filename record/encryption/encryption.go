@@ -108,8 +108,11 @@ func (d *DataKey) ValueKey(header []byte) (ValueKey, error) {
 	if id, ok := KeyIDOf(header); !ok || id != d.ID {
 		return ValueKey{}, fmt.Errorf("%w: the value has no header that names data key %v", ErrFormat, d.ID)
 	}
-	return d.Derive([16]byte(header[saltAt:])), nil
+	return d.Derive(*SaltOf(header)), nil
 }
+
+// SaltOf returns the salt in the header of a stored value, without copying it.
+func SaltOf(header []byte) *[16]byte { return (*[16]byte)(header[saltAt:]) }
 
 // Derive returns the value key for a salt.
 func (d *DataKey) Derive(salt [16]byte) ValueKey {
@@ -158,8 +161,8 @@ func (k *ValueKey) Encrypt(plain []byte) []byte {
 // shortValue is the length up to which setting up [cipher.NewCTR] costs more than its speed saves.
 const shortValue = 512
 
-// CryptInPlace encrypts or decrypts what follows the header of a value, and returns that part. It neither checks nor
-// keeps the header, whose space it works in.
+// CryptInPlace encrypts or decrypts what follows the header of a value, and returns that part. It does not check the
+// header, and overwrites the hash at its end.
 func (k *ValueKey) CryptInPlace(value []byte) []byte {
 	body := value[Overhead:]
 	if len(body) > shortValue {
@@ -167,11 +170,18 @@ func (k *ValueKey) CryptInPlace(value []byte) []byte {
 		return body
 	}
 	block, _ := aes.NewCipher(k.Secret[:]) // it fails only for another length of key
-	counter, pad := value[:aes.BlockSize], value[aes.BlockSize:2*aes.BlockSize]
+	counter, pad := value[Overhead-2*aes.BlockSize:Overhead-aes.BlockSize], value[Overhead-aes.BlockSize:Overhead]
 	clear(counter)
 	for rest := body; len(rest) > 0; counter[aes.BlockSize-1]++ {
 		block.Encrypt(pad, counter)
-		rest = rest[subtle.XORBytes(rest, rest, pad):]
+		if len(rest) < aes.BlockSize {
+			subtle.XORBytes(rest, rest, pad)
+			break
+		}
+		order := binary.NativeEndian
+		order.PutUint64(rest, order.Uint64(rest)^order.Uint64(pad))
+		order.PutUint64(rest[8:], order.Uint64(rest[8:])^order.Uint64(pad[8:]))
+		rest = rest[aes.BlockSize:]
 	}
 	return body
 }

@@ -90,3 +90,16 @@ func TestAnotherKeyOrVersionIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// Short values take another path than the library's CTR mode, which must give the same bytes.
+func TestEveryLengthEqualsTheStream(t *testing.T) {
+	key := (&DataKey{Secret: [32]byte{1}}).Derive([16]byte{2})
+	for size := range shortValue + 40 {
+		plain := bytes.Repeat([]byte{byte(size)}, size)
+		want, err := io.ReadAll(key.Encrypter(bytes.NewReader(plain)))
+		stored := key.Encrypt(plain)
+		if err != nil || !bytes.Equal(stored, want) || !bytes.Equal(key.CryptInPlace(stored), plain) || *SaltOf(stored) != key.Salt {
+			t.Fatalf("a value of %d bytes differs: %v", size, err)
+		}
+	}
+}
