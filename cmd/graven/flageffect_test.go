@@ -35,7 +35,7 @@ var flagSamples = map[string][]string{
 	"retention": {""}, "retention list": {""}, "retention set": {"new --keep 1d"}, "retention show": {"a"},
 	"retention extend": {"--key a --until 2999-01-01"}, "retention event": {"--key a"}, "retention confirm-clock": {""},
 	"hold": {""}, "hold list": {""}, "hold place": {"new --key a --reason r"}, "hold release": {"case --reason r"},
-	"shred": {"--expired", "--data-subject ann"}, "keyring": {""}, "keyring status": {""}, "keyring rotate": {""},
+	"shred": {"--expired", "--data-subject ann"}, "dispose": {""}, "keyring": {""}, "keyring status": {""}, "keyring rotate": {""},
 	"keyring backup": {"$D/new"}, "keyring restore": {"$D/keyring"}, "keyring forget": {"absent"},
 
 	"backup": {"$D/new"}, "restore": {"$D/backup --store $D/new"}, "adopt": {"--nothing-newer --store $D/restored"},
@@ -68,6 +68,7 @@ var unseenFlags = map[string]string{
 	"sql-read-committed":        "needs a SQL client",
 	"reason":                    "is stored in a value, not in the log",
 	"retention set no-officers": "needs a class with officers",
+	"dispose actor":             "needs a block that can be freed",
 	"no-color":                  "needs a terminal",
 	"lock-wait":                 "needs a locked store",
 	"signer-socket":             "needs a vault without its keys",

@@ -43,7 +43,7 @@ func (w *progressLog) verify(t *testing.T, what string, total int64) {
 func TestProgressHasATrueTotal(t *testing.T) {
 	mem, ctx := fsx.NewMem(), t.Context()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)
-	for i := range 30 {
+	for i := range 60 { // so that rescue.sh, which is one step, is a small part
 		s.Group(vaulttest.Put(fmt.Sprint("k", i), fmt.Sprint("value ", i)))
 	}
 	var large strings.Builder // stored in chunks, which a check reads twice
