@@ -403,7 +403,7 @@ func TestGRPCHealth(t *testing.T) {
 func TestGeneratedCode(t *testing.T) {
 	services := ledgerpb.File_server_ledgerpb_ledger_proto.Services()
 	n := 0
-	for _, d := range []grpc.ServiceDesc{ledgergrpc.LedgerService_ServiceDesc, ledgergrpc.AdminService_ServiceDesc} {
+	for _, d := range []grpc.ServiceDesc{ledgergrpc.LedgerService_ServiceDesc, ledgergrpc.AdminService_ServiceDesc, ledgergrpc.RetentionService_ServiceDesc} {
 		var have, want []string
 		for _, m := range d.Methods {
 			have = append(have, m.MethodName)
@@ -425,7 +425,7 @@ func TestGeneratedCode(t *testing.T) {
 			t.Errorf("%s has %v, wanted %v", d.ServiceName, have, want)
 		}
 	}
-	if n == 0 || services.Len() != 2 {
+	if n == 0 || services.Len() != 3 {
 		t.Error("there are other services")
 	}
 }

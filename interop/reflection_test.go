@@ -49,7 +49,7 @@ func TestGRPCReflection(t *testing.T) {
 			}
 		}
 		files, err := protodesc.NewFiles(&set)
-		if err != nil || len(services) != 5 {
+		if err != nil || len(services) != 6 {
 			t.Fatalf("%s: %v, %v", version, services, err)
 		}
 		found, err := files.FindDescriptorByName("graven.v1.LedgerService.GetStatus")
