@@ -47,11 +47,11 @@ type currentKey struct {
 // maxCurrent bounds the subjects whose present key is remembered.
 const maxCurrent = 1 << 16
 
-// OpenDataKeys gives the ledger its keyring. Genesis must be known. No file is read.
-func (l *Ledger) OpenDataKeys() {
+// NewDataKeys returns the keyring of a ledger whose genesis is known. No file is read.
+func NewDataKeys(l *Ledger) *DataKeys {
 	k := &DataKeys{ledger: l, current: map[purpose]currentKey{}}
 	k.Ring = datakeys.New(datakeys.Config{Dir: l.Dir.Sub(datakeys.Folder), Vault: l.Genesis.Vault, Rand: l.Host.Rand, Options: l.Options, Shredded: k.shredded})
-	l.DataKeys = k
+	return k
 }
 
 func (k *DataKeys) shredded(id encryption.KeyID) (*retention.ErasedError, error) {

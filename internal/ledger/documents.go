@@ -210,7 +210,7 @@ func (docs *documents) replayPolicy(seq uint64, line []byte, d *record.Document)
 	if docs.ledger.Audit == nil {
 		return nil
 	}
-	return docs.ledger.BeginsRetention(seq, next, now, base.ErrDamaged)
+	return docs.BeginsRetention(seq, next, now, base.ErrDamaged)
 }
 
 // authorized says, in a replay, whether the record of a document follows the one with number

@@ -152,11 +152,11 @@ func (r *Retention) Judge(log retain.Log, tx *retain.Tx) (*Retention, error) {
 
 // BeginsRetention refuses a policy in record seq that switches retention on, if earlier programs have written keys that
 // would count as facts. The error then matches kind.
-func (l *Ledger) BeginsRetention(seq uint64, next, now *rules.Policy, kind error) error {
+func (d *documents) BeginsRetention(seq uint64, next, now *rules.Policy, kind error) error {
 	if now.Retains() || !next.Retains() {
 		return nil
 	}
-	for f, err := range l.FactsBefore(seq).Facts(retain.Prefix) {
+	for f, err := range d.ledger.FactsBefore(seq).Facts(retain.Prefix) {
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/journal"
+	"graven/internal/ledger"
 	"graven/internal/logscan"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
@@ -32,7 +33,7 @@ func (v *Vault) open(alone bool) error {
 		return err
 	}
 	v.ledger.Genesis = genesis
-	v.ledger.OpenDataKeys()
+	v.ledger.DataKeys = ledger.NewDataKeys(v.ledger)
 	if genesis.Name != v.ledger.Name && v.mirror == "" { // a mirror writes nothing, and is called what its keeper likes
 		return fmt.Errorf("%w: this directory holds the vault %q, not %q; vault directories were swapped or copied, and two vaults that write with one signing key would fork the log", base.ErrDamaged, genesis.Name, v.ledger.Name)
 	}

@@ -85,7 +85,7 @@ func (c *committer) sequencePolicy(g *group, r *Request) error {
 	if err := c.ledger.Docs.Succeeds(&next, now); err != nil {
 		return fmt.Errorf("%w: policy: %w", base.ErrInvalid, err)
 	}
-	if err := c.ledger.BeginsRetention(c.ledger.Tip.Next, &next, now, base.ErrInvalid); err != nil {
+	if err := c.ledger.Docs.BeginsRetention(c.ledger.Tip.Next, &next, now, base.ErrInvalid); err != nil {
 		return err
 	}
 	doc := &record.Document{Kind: record.KindPolicy, Number: next.Number, Doc: record.IDOf(next.Text)}
