@@ -179,3 +179,26 @@ func TestTheReportNamesVersionsInClearText(t *testing.T) {
 		}
 	}
 }
+
+// Hundreds of writers fill groups that are longer than a marker's window. A shred must still find every value.
+func TestLongGroupsRenewTheirMarker(t *testing.T) {
+	t.Parallel()
+	const writers, each = 300, 4
+	f := New(t, graven.Options{})
+	f.Class("people", "none", retention.Governance, true)
+	var running sync.WaitGroup
+	for w := range writers {
+		running.Go(func() {
+			for i := range each {
+				if _, err := f.TryPut(fmt.Sprint(w, "/", i), nil, "people", "ann"); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	running.Wait()
+	f.check()
+	if r, err := f.shred("ann"); err != nil || len(r.Shredded) != 1 || r.Shredded[0].Values != writers*each {
+		t.Fatalf("%+v, %v", r, err)
+	}
+}
