@@ -226,15 +226,21 @@ func TestDocsCluster(t *testing.T) {
 
 func TestDocsCompliance(t *testing.T) { docsTest(t, "docs/compliance.md") }
 
-func TestDocsCosigning(t *testing.T) { docsTest(t, "docs/cosigning.md") }
+func TestDocsCosigning(t *testing.T) {
+	docsTest(t, "docs/cosigning.md", "127.0.0.1:7410", freeAddress(t), "127.0.0.1:7420", freeAddress(t))
+}
 
 func TestDocsTenants(t *testing.T) { docsTest(t, "docs/tenants.md") }
 
-func TestDocsMirror(t *testing.T) { docsTest(t, "docs/mirror.md") }
+func TestDocsMirror(t *testing.T) {
+	docsTest(t, "docs/mirror.md", "127.0.0.1:7410", freeAddress(t), "127.0.0.1:7430", freeAddress(t))
+}
 
 func TestDocsSync(t *testing.T) { docsTest(t, "docs/sync.md") }
 
-func TestDocsWitness(t *testing.T) { docsTest(t, "docs/witness.md") }
+func TestDocsWitness(t *testing.T) {
+	docsTest(t, "docs/witness.md", "127.0.0.1:7420", freeAddress(t))
+}
 
 func TestDocsReads(t *testing.T) { docsTest(t, "docs/reads.md", "127.0.0.1:7410", freeAddress(t)) }
 
