@@ -1,0 +1,156 @@
+package evidence
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/x509"
+	"hash"
+	"io"
+	"slices"
+	"time"
+
+	"graven/proof/tsa"
+)
+
+// Result is what a valid record proves.
+type Result struct {
+	// Time is when the data existed at the latest. Authority is the subject of the certificate that says so.
+	Time      time.Time `json:"time"`
+	Authority string    `json:"authority"`
+	// Stamps counts the time stamps, renewals included. Hash names the hash of the newest chain.
+	Stamps int    `json:"stamps"`
+	Hash   string `json:"hash"`
+	// Expires is when a certificate of the newest stamp expires. The record must be renewed before then.
+	Expires time.Time `json:"expires"`
+}
+
+// Verify is [Verifier.Verify] for a single record.
+func (r *Record) Verify(data io.Reader, roots []*x509.Certificate, now time.Time) (*Result, error) {
+	return NewVerifier(roots, now).Verify(r, data)
+}
+
+// Verifier verifies records. It remembers recent tokens, which many records share. It is for one goroutine.
+type Verifier struct {
+	roots  []*x509.Certificate
+	now    time.Time
+	tokens map[string]verifiedToken // by their DER
+}
+
+type verifiedToken struct {
+	*tsa.Token
+	chain tsa.Chain
+}
+
+const rememberedTokens = 4096
+
+// NewVerifier returns a verifier that trusts the authorities under roots. A record's newest stamp must be valid at now.
+// With the zero time it may have expired.
+func NewVerifier(roots []*x509.Certificate, now time.Time) *Verifier {
+	return &Verifier{roots: roots, now: now, tokens: map[string]verifiedToken{}}
+}
+
+func (v *Verifier) token(der []byte) (t verifiedToken, err error) {
+	if t, ok := v.tokens[string(der)]; ok {
+		return t, nil
+	}
+	if t.Token, err = tsa.Parse(der); err != nil {
+		return t, err
+	}
+	if t.chain, err = t.Token.Verify(v.roots, t.Time); err != nil {
+		return t, err
+	}
+	if len(v.tokens) == rememberedTokens {
+		clear(v.tokens)
+	}
+	v.tokens[string(der)] = t
+	return t, nil
+}
+
+// Verify checks that a record proves the data, as in RFC 4998 section 5.3: every hash tree, every token, and that each
+// stamp was renewed while its certificates were valid. It reads data once. It does not look up revocations.
+func (v *Verifier) Verify(r *Record, data io.Reader) (*Result, error) {
+	digests, err := r.digests(data)
+	if err != nil {
+		return nil, err
+	}
+	result := &Result{}
+	var previous time.Time
+	for c, chain := range r.Chains {
+		h := chain[0].Hash
+		covered := [][]byte{digests[h].Sum(nil)}
+		if c > 0 {
+			covered = chain.renewed(covered[0], r.Chains[:c])
+		}
+		for _, s := range chain {
+			result.Stamps++
+			t, err := v.token(s.Token)
+			switch {
+			case err != nil:
+				return nil, invalid("time stamp %d: %w", result.Stamps, err)
+			case s.Hash != h || t.Hash != h:
+				return nil, invalid("time stamp %d does not use %v, the hash of its chain", result.Stamps, h)
+			case !slices.ContainsFunc(covered, func(object []byte) bool { return s.leadsTo(object, t.Digest) }):
+				if result.Stamps == 1 {
+					return nil, invalid("it is not about this data: the data or the record was changed")
+				}
+				return nil, invalid("time stamp %d does not cover the data and the stamps before it", result.Stamps)
+			case result.Stamps == 1:
+				result.Time, result.Authority = t.Time, t.chain.Name()
+			case t.Time.Before(previous):
+				return nil, invalid("time stamp %d is older than the one that it renews", result.Stamps)
+			case t.Time.After(result.Expires):
+				return nil, invalid("time stamp %d expired at %s, but was renewed only at %s", result.Stamps-1, result.Expires.Format(time.RFC3339), t.Time.Format(time.RFC3339))
+			}
+			previous, result.Expires, result.Hash = t.Time, t.chain.Expires(), h.String()
+			covered = [][]byte{Sum(h, s.Token)}
+		}
+	}
+	if v.now.After(result.Expires) {
+		return nil, invalid("its newest time stamp expired at %s; get a renewed record", result.Expires.Format(time.RFC3339))
+	}
+	return result, nil
+}
+
+func (r *Record) digests(data io.Reader) (map[crypto.Hash]hash.Hash, error) {
+	if len(r.Chains) == 0 || slices.ContainsFunc(r.Chains, func(c Chain) bool { return len(c) == 0 }) {
+		return nil, invalid("it has no time stamp")
+	}
+	digests := map[crypto.Hash]hash.Hash{}
+	var all []io.Writer
+	for _, chain := range r.Chains {
+		if h := chain[0].Hash; digests[h] == nil {
+			digests[h] = h.New()
+			all = append(all, digests[h])
+		}
+	}
+	_, err := io.Copy(io.MultiWriter(all...), data)
+	return digests, err
+}
+
+// renewed returns the leaves by which a chain may cover data and earlier chains. The text of RFC 4998 section 5.2 puts
+// the data's hash first, and its figure 4 sorts the two hashes. Both are in use.
+func (c Chain) renewed(digest []byte, earlier []Chain) [][]byte {
+	h := c[0].Hash
+	chains := chainsDigest(h, earlier)
+	return [][]byte{Sum(h, digest, chains), Sum(h, chains, digest)}
+}
+
+// leadsTo reports whether the reduced hash tree leads from an object's hash to a root.
+func (s *Stamp) leadsTo(object, root []byte) bool {
+	if len(s.Lists) == 0 {
+		return bytes.Equal(object, root)
+	}
+	for _, list := range s.Lists {
+		if slices.ContainsFunc(list, func(h []byte) bool { return len(h) != s.Hash.Size() }) {
+			return false
+		}
+	}
+	if !slices.ContainsFunc(s.Lists[0], func(h []byte) bool { return bytes.Equal(h, object) }) {
+		return false
+	}
+	node := Node(s.Hash, s.Lists[0])
+	for _, list := range s.Lists[1:] {
+		node = Node(s.Hash, append(slices.Clip(list), node))
+	}
+	return bytes.Equal(node, root)
+}
