@@ -116,6 +116,12 @@ func (r *Retention) ConfirmClock(ctx context.Context, by retention.Change) (uint
 	return publicResult(r.engine().ConfirmClock(ctx, by))
 }
 
+// CompareClock calls [Retention.ConfirmClock] if the host's clock is in doubt, and agrees with a time stamp that an
+// authority has just given. Package [graven/cosign/timestamps] does that for every stamp.
+func (r *Retention) CompareClock(ctx context.Context, stamped time.Time, authority string) error {
+	return public(r.engine().CompareClock(ctx, stamped, authority))
+}
+
 // Keyring holds the data keys of a vault on this machine. It is not part of the ledger, so backups and mirrors of the
 // ledger lack it. Losing it loses the encrypted values.
 type Keyring vault.Vault

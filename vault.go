@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"graven/internal/rules"
+	"graven/internal/stampkeys"
 	"graven/internal/vault"
 	"graven/merkle"
 	"graven/proof"
@@ -137,6 +138,10 @@ func (v *Vault) Reads() (how string, purpose bool) { return v.engine().Reads() }
 // The vault adds it with its first append-only table, if its own key is enough to sign a policy. Otherwise add it to
 // [record.Policy.Features] with [Vault.ProposePolicy] first.
 const FeatureAppendOnly = rules.FeatureAppendOnly
+
+// FeatureTimestamps is the policy feature for time stamps and anchors; see package [graven/cosign/timestamps]. The vault
+// adds it as it does [FeatureAppendOnly].
+const FeatureTimestamps = stampkeys.Feature
 
 // AppendOnlyTables returns the names of the SQL tables that the policy protects, in byte order.
 func (v *Vault) AppendOnlyTables() ([]string, error) { return v.engine().AppendOnlyTables() }

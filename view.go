@@ -201,6 +201,24 @@ func (w *View) Record(seq uint64) ([]byte, error) { return w.engine().Record(seq
 // Ops returns the ops of the transaction in a record, also if they are stored outside its line.
 func (w *View) Ops(seq uint64) ([]record.Op, error) { return w.engine().Ops(seq) }
 
+// Group is the records that became durable together.
+type Group struct {
+	First uint64    // the number of its first record
+	Lines [][]byte  // its records before the commit line, without line feeds
+	ID    record.ID // the SHA-256 of those lines with their line feeds, which the commit line names
+}
+
+// End returns the number of the record after the group's commit line.
+func (g *Group) End() uint64 { return (*ledger.Group)(g).End() }
+
+// Groups yields the verified groups of the records [from, to). Both bounds must be 0 or follow a commit line. It reads
+// a long range much faster than [View.Record] does.
+func (w *View) Groups(from, to uint64) iter.Seq2[*Group, error] {
+	return func(yield func(*Group, error) bool) {
+		w.engine().Groups(from, to)(func(g *ledger.Group, err error) bool { return yield((*Group)(g), err) })
+	}
+}
+
 // PolicyText returns the policy document that a genesis or policy record names by its hash; see [record.ParsePolicy].
 // For any other record the error is [ErrNotFound].
 func (w *View) PolicyText(seq uint64) ([]byte, error) { return w.engine().PolicyText(seq) }

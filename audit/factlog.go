@@ -98,6 +98,16 @@ func (l factLog) Facts(prefix string) iter.Seq2[retain.Fact, error] {
 	}
 }
 
+func (l factLog) FirstFact(prefix, from string) (retain.Fact, error) {
+	for leaf, err := range l.round.retention.facts.state.Ascend(storedFact(from)) {
+		if err != nil || !bytes.HasPrefix(leaf.Key, storedFact(prefix)) {
+			return retain.Fact{}, err
+		}
+		return factOf(leaf), nil
+	}
+	return retain.Fact{}, nil
+}
+
 // History follows the links between versions, which were verified with their groups.
 func (l factLog) History(key string) iter.Seq2[retain.Fact, error] {
 	return func(yield func(retain.Fact, error) bool) {
@@ -133,7 +143,7 @@ func (l factLog) opFor(key string, seq uint64) (int, *record.Op, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	i := slices.IndexFunc(ops, func(op record.Op) bool { return retain.IsFact(&op) && string(op.Key) == key })
+	i := slices.IndexFunc(ops, func(op record.Op) bool { return retain.IsInput(&op) && string(op.Key) == key })
 	if i < 0 {
 		return 0, nil, fmt.Errorf("record %d does not write the fact %q; remove %s to rebuild it", seq, key, l.round.path(factsFolder))
 	}

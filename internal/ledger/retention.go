@@ -51,7 +51,18 @@ func (f factLog) Fact(key string) (retain.Fact, error) {
 }
 
 func (f factLog) Facts(prefix string) iter.Seq2[retain.Fact, error] {
-	from, to := Query{Prefix: []byte(prefix)}.bounds(record.SpaceSystem)
+	return f.list(Query{Prefix: []byte(prefix)})
+}
+
+func (f factLog) FirstFact(prefix, from string) (retain.Fact, error) {
+	for fact, err := range f.list(Query{Prefix: []byte(prefix), From: []byte(from)}) {
+		return fact, err
+	}
+	return retain.Fact{}, nil
+}
+
+func (f factLog) list(q Query) iter.Seq2[retain.Fact, error] {
+	from, to := q.bounds(record.SpaceSystem)
 	return func(yield func(retain.Fact, error) bool) {
 		more := true
 		err := f.ledger.Index.Scan(from, to, f.next-1, false, func(it index.Item) bool {

@@ -18,7 +18,8 @@ type Fact struct {
 	Value record.ID
 }
 
-// Log is a ledger up to some record. All that it returns must have been verified.
+// Log is a ledger up to some record. All that it returns must have been verified. Its facts include the keys of time
+// stamps; see [IsInput].
 type Log interface {
 	// Next returns the number of the record that follows.
 	Next() uint64
@@ -26,6 +27,8 @@ type Log interface {
 	Fact(key string) (Fact, error)
 	// Facts yields the newest version of each fact with a prefix, deleted ones included, in the order of keys.
 	Facts(prefix string) iter.Seq2[Fact, error]
+	// FirstFact returns the first of those whose key is not before from, or the zero value.
+	FirstFact(prefix, from string) (Fact, error)
 	// History yields the versions of a fact, from the newest to the oldest.
 	History(key string) iter.Seq2[Fact, error]
 	// Value returns the value of a live fact.
@@ -60,12 +63,7 @@ func TimeOf(log Log, seq uint64) (time.Time, error) {
 }
 
 // first returns the first fact with a prefix, or the zero value.
-func first(log Log, prefix string) (Fact, error) {
-	for f, err := range log.Facts(prefix) {
-		return f, err
-	}
-	return Fact{}, nil
-}
+func first(log Log, prefix string) (Fact, error) { return log.FirstFact(prefix, prefix) }
 
 // MarkerOf returns the newest version of a data key's marker, and what it says. The version is deleted if the key was
 // shredded, and the zero value if the key was never used.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/stampkeys"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -22,6 +23,12 @@ type Reader struct {
 	used map[string]bool
 	// behind is the history of [ClockBehindKey], from the newest version to the oldest.
 	behind []Fact
+	// stamping is the history of the settings of time stamps, likewise. stamp is the one that was looked up last.
+	stamping []Fact
+	stamp    struct {
+		from, to uint64
+		time     time.Time
+	}
 	// perKey is set if some rule depends on the key of a value.
 	perKey bool
 }
@@ -47,13 +54,22 @@ func NewReader(log Log, classes Classes) (*Reader, error) {
 			r.perKey = r.perKey || f.Seq != 0 && byKey(kind)
 		}
 	}
-	for f, err := range log.History(ClockBehindKey) {
+	var err error
+	if r.behind, err = history(log, ClockBehindKey); err != nil {
+		return nil, err
+	}
+	r.stamping, err = history(log, stampkeys.Settings)
+	return r, err
+}
+
+func history(log Log, key string) (versions []Fact, err error) {
+	for f, err := range log.History(key) {
 		if err != nil {
 			return nil, err
 		}
-		r.behind = append(r.behind, f)
+		versions = append(versions, f)
 	}
-	return r, nil
+	return versions, nil
 }
 
 func byKey(kind retention.ScopeKind) bool {
@@ -181,8 +197,15 @@ func (r *Reader) period(c classFact, u *Use) (retention.Rule, error) {
 	if rule.Text = keeps + ", which start when the host's clock is no longer behind"; err != nil || !known {
 		return rule, err
 	}
+	start, known, err = r.stampedStart(seq, start)
+	if rule.Text = keeps + ", which start with the next time stamp"; err != nil || !known {
+		return rule, err
+	}
 	rule.Until = c.Keep.End(start)
 	rule.Text = keeps + ", until " + timeText(rule.Until)
+	if r.Stamped() {
+		rule.Text += " by the newest time stamp"
+	}
 	return rule, nil
 }
 
@@ -201,8 +224,12 @@ func (r *Reader) reliableTime(seq uint64, at time.Time) (t time.Time, known bool
 }
 
 // Now returns the time against which periods are compared when the clock shows now. After a jump that nobody has
-// confirmed, it is the last time that the vault could vouch for.
+// confirmed, it is the last time that the vault could vouch for. With an authority it is not after the newest time stamp.
 func (r *Reader) Now(now time.Time) (time.Time, error) {
+	now, err := r.stampedNow(now)
+	if err != nil {
+		return now, err
+	}
 	f, err := r.log.Fact(ClockJumpKey)
 	if err != nil || !f.Live {
 		return now, err
@@ -226,8 +253,8 @@ func (r *Reader) Obstacles(b Binding, now time.Time) ([]retention.Rule, error) {
 		if err != nil {
 			return nil, err
 		}
-		if found = AppendBinding(found, rules, now); !r.perKey {
-			break // the same rules cover all values, and the newest is kept longest
+		if found = AppendBinding(found, rules, now); !r.perKey && len(r.stamping) == 0 {
+			break // the same rules cover all values, and by the host's clock the newest is kept longest
 		}
 	}
 	return found, nil

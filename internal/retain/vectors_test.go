@@ -47,6 +47,15 @@ func (m *memoryLog) Fact(key string) (Fact, error) {
 	return Fact{Key: key}, nil
 }
 
+func (m *memoryLog) FirstFact(prefix, from string) (Fact, error) {
+	for f, err := range m.Facts(prefix) {
+		if err != nil || f.Key >= from {
+			return f, err
+		}
+	}
+	return Fact{}, nil
+}
+
 func (m *memoryLog) History(key string) iter.Seq2[Fact, error] {
 	return func(yield func(Fact, error) bool) {
 		for _, f := range slices.Backward(m.facts[key]) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"graven/internal/base"
+	"graven/internal/clockwatch"
 	"graven/internal/retain"
 	"graven/internal/vault"
 	"graven/record"
@@ -28,9 +29,6 @@ func New(v *vault.Vault) *Admin { return &Admin{v} }
 
 // Vault returns the vault that is administered.
 func (a *Admin) Vault() *vault.Vault { return a.vault }
-
-// hostClock is the only source of time so far.
-const hostClock = "host"
 
 func invalid(err error) error {
 	if err == nil {
@@ -89,7 +87,7 @@ func (a *Admin) Overview(context.Context) (*retention.Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &retention.Overview{Classes: s.facts.All(), Clock: hostClock, Now: s.now, Warnings: a.Warnings()}
+	o := &retention.Overview{Classes: s.facts.All(), Clock: s.clock(), Now: s.now, Warnings: a.Warnings()}
 	for f, err := range s.list(retain.HoldPrefix) {
 		if err != nil {
 			return nil, err
@@ -196,4 +194,18 @@ func (a *Admin) ConfirmClock(ctx context.Context, by retention.Change) (uint64, 
 	f.note(retain.ClockConfirmKey, retain.Note{From: now.Expected, To: now.Now, Reason: by.Reason}, nil)
 	f.Delete([]byte(retain.ClockJumpKey), vault.DeleteOptions{AllowAbsent: true})
 	return a.commit(ctx, f)
+}
+
+// CompareClock confirms the host's clock if it is in doubt, and a time stamp from just now agrees with it.
+func (a *Admin) CompareClock(ctx context.Context, stamped time.Time, authority string) error {
+	w, now := a.vault.View(), a.vault.Clock()
+	if !w.Policy().Retains() || !a.vault.DatesRecords() || now.Now.Sub(stamped).Abs() > clockwatch.Tolerance {
+		return nil
+	}
+	facts, err := w.Retention()
+	if err != nil || !facts.Jumped && !now.Jumped && !now.Baseless {
+		return err
+	}
+	_, err = a.ConfirmClock(ctx, retention.Change{Reason: fmt.Sprintf("the time-stamp authority %.200q said %s", authority, stamped.Format(time.RFC3339))})
+	return err
 }

@@ -27,7 +27,7 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 	if p.state, err = a.read(); err != nil {
 		return nil, err
 	}
-	p.report = &retention.Report{DryRun: r.DryRun, Clock: hostClock, Now: p.now, Shredded: []retention.KeyReport{}, Blocked: []retention.KeyReport{}}
+	p.report = &retention.Report{DryRun: r.DryRun, Clock: p.clock(), Now: p.now, Shredded: []retention.KeyReport{}, Blocked: []retention.KeyReport{}}
 	if r.Expired {
 		return p, p.addExpired(ctx, r.Class)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/ledger"
 	"graven/internal/retain"
+	"graven/record/retention"
 )
 
 // state is the retention of a vault at one moment.
@@ -34,4 +35,12 @@ func (s *state) list(prefix string) iter.Seq2[retain.Fact, error] {
 		return func(func(retain.Fact, error) bool) {}
 	}
 	return s.view.Facts().Facts(prefix)
+}
+
+// clock names the source of time.
+func (s *state) clock() string {
+	if s.reader.Stamped() {
+		return retention.StampClock
+	}
+	return retention.HostClock
 }

@@ -9,6 +9,7 @@ import (
 	"graven/internal/base"
 	"graven/internal/logscan"
 	"graven/internal/retain"
+	"graven/internal/stampkeys"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -59,6 +60,8 @@ func (p *Policy) Allows(vault record.VaultID, actor, class string, req record.ID
 	case p.Reads != "" && actor == "" && sig == nil && isNotice(ops):
 		return nil
 	case actor == "" && sig == nil && retain.OnlyBookkeeping(ops) && p.Retains():
+		return nil
+	case actor == "" && sig == nil && (stampkeys.OnlyBookkeeping(ops) || retain.OnlyConfirmsClock(ops)) && slices.Contains(p.Features, stampkeys.Feature):
 		return nil
 	case !known && p.Refuse:
 		return fmt.Errorf("%w: the vault policy does not allow actor %q to write; allowed actors: %s", base.ErrDenied, actor, p.names())
@@ -153,7 +156,15 @@ const FeatureAppendOnly = "append-only/1"
 
 // KnowsFeature reports whether this program applies a feature that a policy lists.
 func KnowsFeature(f string) bool {
-	return f == FeatureAppendOnly || f == retain.Feature || slices.Contains(logscan.KnownFeatures, f)
+	return f == FeatureAppendOnly || f == retain.Feature || f == stampkeys.Feature || slices.Contains(logscan.KnownFeatures, f)
+}
+
+// With returns the document with a feature and some classes added, and whether it lacked any of them.
+func (p *Policy) With(feature string, classes []string) (doc record.Policy, changed bool) {
+	doc = p.Policy
+	doc.Features = slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(p.Features), feature))))
+	doc.Classes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Classes, classes))))
+	return doc, len(doc.Features) != len(p.Features) || len(doc.Classes) != len(p.Classes)
 }
 
 // Retains reports whether the rule of package [retain] is in force.

@@ -46,25 +46,9 @@ func (c *committer) sequenceTables(g *group, r *Request, chain []rules.Link, kno
 		return nil, c.ledger.Damaged(err)
 	}
 	if next.Len() > 0 && !c.ledger.Tip.Policy.ProtectsTables() {
-		err = c.enableAppendOnly(g)
+		err = c.extendPolicy(g, rules.FeatureAppendOnly, "--append-only-tables")
 	}
 	return &ledger.ProtectedTables{Set: next}, err
-}
-
-// enableAppendOnly writes the policy in force again, with [rules.FeatureAppendOnly].
-func (c *committer) enableAppendOnly(g *group) error {
-	doc := c.ledger.Tip.Policy.Policy
-	doc.Features = append(slices.Clone(doc.Features), rules.FeatureAppendOnly)
-	slices.Sort(doc.Features)
-	r, err := c.vault.EncodePolicy(doc, c.ledger.Tip.Policy.Number)
-	if err == nil {
-		err = c.sequencePolicy(g, r)
-	}
-	if errors.Is(err, base.ErrDenied) {
-		return fmt.Errorf("%w: the vault's policy does not allow append-only tables yet, and the vault's own key cannot change it; "+
-			`run "graven policy set --append-only-tables --propose FILE", and have the authority sign and apply the proposal`, base.ErrDenied)
-	}
-	return err
 }
 
 // Artifact implements arriving.

@@ -78,35 +78,13 @@ func refusedByRule(err error) error {
 
 // allowClasses writes the policy in force again, if it lacks the feature or a class that has just got rules.
 func (c *committer) allowClasses(g *group, next, known *ledger.Retention) error {
-	now := c.ledger.Tip.Policy
-	doc := now.Policy
-	doc.Features, doc.Classes = withName(doc.Features, retain.Feature), slices.Clone(doc.Classes)
+	var classes []string
 	for _, class := range next.All() {
 		if next.Get(class.Name) != known.Get(class.Name) {
-			doc.Classes = withName(doc.Classes, class.Name)
+			classes = append(classes, class.Name)
 		}
 	}
-	if len(doc.Features) == len(now.Features) && len(doc.Classes) == len(now.Classes) {
-		return nil
-	}
-	r, err := c.vault.EncodePolicy(doc, now.Number)
-	if err == nil {
-		err = c.sequencePolicy(g, r)
-	}
-	if errors.Is(err, base.ErrDenied) {
-		return fmt.Errorf("%w: the vault's policy must list the feature %s and the classes %q, and the vault's own key cannot change it; "+
-			`run "graven policy set --retention --propose FILE" with those classes, and have the authority sign and apply the proposal`, base.ErrDenied, retain.Feature, doc.Classes)
-	}
-	return err
-}
-
-// withName returns a sorted list that has a name. It does not change the given one.
-func withName(list []string, name string) []string {
-	i, there := slices.BinarySearch(list, name)
-	if there {
-		return list
-	}
-	return slices.Insert(slices.Clone(list), i, name)
+	return c.extendPolicy(g, retain.Feature, "--retention", classes...)
 }
 
 // markUses writes the markers that a request's data keys need, directly before its record.

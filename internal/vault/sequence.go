@@ -10,6 +10,7 @@ import (
 	"graven/internal/block"
 	"graven/internal/ledger"
 	"graven/internal/retain"
+	"graven/internal/stampkeys"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/merkle"
@@ -162,6 +163,11 @@ func (com *committer) sequence(g *group, r *Request) error {
 	facts, err := com.sequenceRetention(g, r, isWide)
 	if err != nil {
 		return err
+	}
+	if stampkeys.Enables(r.Ops) {
+		if err := com.extendPolicy(g, stampkeys.Feature, "--timestamps"); err != nil {
+			return err
+		}
 	}
 	tables, err := com.sequenceTables(g, r, chain, com.ledger.Tip.Tables)
 	if err != nil {

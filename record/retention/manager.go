@@ -60,11 +60,19 @@ type Hold struct {
 	Time   time.Time `json:"time"`
 }
 
+// The sources of time.
+const (
+	// HostClock is the clock of the machine that writes the vault.
+	HostClock = "host"
+	// StampClock is the newest time stamp, or the host's clock if that is earlier.
+	StampClock = "time stamps"
+)
+
 // Overview is the state of retention in a vault.
 type Overview struct {
 	Classes []Class `json:"classes"`
 	Holds   int     `json:"holds"`
-	// Clock names the source of time. It is "host", the clock of the machine that writes the vault.
+	// Clock names the source of time: [HostClock] or [StampClock].
 	Clock string `json:"clock"`
 	// Now is the time against which periods are compared. After an unconfirmed jump it stands still.
 	Now      time.Time `json:"now"`
