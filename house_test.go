@@ -67,7 +67,7 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/internal/journal", "graven/internal/wal", "graven/merkle", "graven/record",
 	},
 	"graven/internal/rules": {
-		"graven/internal/retain",
+		"graven/internal/retain", "graven/internal/stampkeys",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan",
 		"graven/internal/appendonly", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record",
 	},
@@ -82,14 +82,14 @@ var floors = map[string][]string{
 		"graven/internal/index", "graven/merkle", "graven/proof", "graven/record", "graven/state",
 	},
 	"graven/internal/vault": {
-		"graven/internal/clockwatch", "graven/internal/datakeys", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",
+		"graven/internal/clockwatch", "graven/internal/datakeys", "graven/internal/retain", "graven/internal/stampkeys", "graven/record/encryption", "graven/record/retention",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove",
 		"graven/internal/appendonly", "graven/internal/block", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
 	// Retention, holds and erasure.
 	"graven/record/encryption":   {},
 	"graven/record/retention":    {"graven/record"},
-	"graven/internal/retain":     {"graven/record", "graven/record/encryption", "graven/record/retention"},
+	"graven/internal/retain":     {"graven/internal/stampkeys", "graven/record", "graven/record/encryption", "graven/record/retention"},
 	"graven/internal/clockwatch": {"graven/internal/fsx"},
 	"graven/internal/datakeys":   {"graven/internal/base", "graven/internal/fsx", "graven/record", "graven/record/encryption", "graven/record/retention"},
 	"graven/internal/retentionadmin": {
@@ -100,6 +100,16 @@ var floors = map[string][]string{
 		"graven/internal/base", "graven/internal/ledger", "graven/internal/vault",
 		"graven/internal/block", "graven/internal/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
 	},
+	// Time stamps and evidence records.
+	"graven/internal/stampkeys": {"graven/record"},
+	"graven/record/stamping":    {"graven/record", "graven/record/retention"},
+	"graven/proof/tsa":          {"graven/textfile"},
+	"graven/proof/tsa/tsatest":  {},
+	"graven/proof/evidence":     {"graven/proof/tsa"},
+	"graven/cosign/timestamps": {
+		"graven", "graven/internal/stampkeys", "graven/proof/evidence", "graven/proof/tsa", "graven/record", "graven/record/retention", "graven/record/stamping",
+	},
+
 	"graven/internal/retentiontest": {"graven", "graven/internal/fsx", "graven/record/retention"},
 
 	"graven/internal/store": {
@@ -131,7 +141,7 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/internal/journal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven": {
-		"graven/internal/disposal",
+		"graven/internal/disposal", "graven/internal/stampkeys",
 		"graven/internal/retain", "graven/internal/retentionadmin", "graven/record/encryption", "graven/record/retention",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
 		"graven/internal/fsx", "graven/internal/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
@@ -294,7 +304,61 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{"graven/internal/retentiontest", "graven/internal/vaulttest", "graven/internal/forgetest", "graven/internal/filetree", "graven/internal/proxy", "graven/internal/proxy/proxytest", "graven/internal/replace", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/internal/steady", "graven/console", "graven/audit", "graven/internal/confine", "graven/internal/fsx/osfs", "graven/internal/keeper", "graven/local", "graven/cmd/graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/data", "graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/retentioncmd", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd", "graven/cmd/graven/internal/trust", "graven/client", "graven/client/sqldriver", "graven/server", "graven/internal/retentionwire", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tenants", "graven/cluster", "graven/cluster/mesh", "graven/cosign", "graven/signer", "graven/sql/wire", "graven/tlog", "graven/witness", "graven/mirror", "graven/transport", "graven/packaging/tarball", "graven/internal/simnet", "graven/internal/tally", "graven/internal/tally/run", "graven/internal/tally/sweeps", "graven/internal/tally/table"}
+var hosts = []string{
+	"graven/audit",
+	"graven/client",
+	"graven/client/sqldriver",
+	"graven/cluster",
+	"graven/cluster/mesh",
+	"graven/cmd/graven",
+	"graven/cmd/graven/internal/admin",
+	"graven/cmd/graven/internal/cli",
+	"graven/cmd/graven/internal/data",
+	"graven/cmd/graven/internal/demo",
+	"graven/cmd/graven/internal/retentioncmd",
+	"graven/cmd/graven/internal/serve",
+	"graven/cmd/graven/internal/sqlcmd",
+	"graven/cmd/graven/internal/target",
+	"graven/cmd/graven/internal/trust",
+	"graven/console",
+	"graven/cosign",
+	"graven/cosign/timestamps",
+	"graven/internal/confine",
+	"graven/internal/filetree",
+	"graven/internal/forgetest",
+	"graven/internal/fsx/osfs",
+	"graven/internal/keeper",
+	"graven/internal/proxy",
+	"graven/internal/proxy/proxytest",
+	"graven/internal/replace",
+	"graven/internal/retentiontest",
+	"graven/internal/retentionwire",
+	"graven/internal/simnet",
+	"graven/internal/steady",
+	"graven/internal/tally",
+	"graven/internal/tally/run",
+	"graven/internal/tally/sweeps",
+	"graven/internal/tally/table",
+	"graven/internal/vaulttest",
+	"graven/local",
+	"graven/mirror",
+	"graven/packaging/tarball",
+	"graven/proof/tsa",
+	"graven/proof/tsa/tsatest",
+	"graven/server",
+	"graven/server/budget",
+	"graven/server/conditional",
+	"graven/server/digest",
+	"graven/server/idtoken",
+	"graven/server/ledgerpb",
+	"graven/server/ledgerpb/ledgerpbconnect",
+	"graven/signer",
+	"graven/sql/wire",
+	"graven/tenants",
+	"graven/tlog",
+	"graven/transport",
+	"graven/witness",
+}
 
 // ambient is what only hosts may import.
 var ambient = []string{"os", "os/", "net", "net/", "syscall", "crypto/rand", "math/rand", "math/rand/", "golang.org/x/sys/", "plugin", "unsafe"}
@@ -369,7 +433,7 @@ func TestNoAmbientAuthority(t *testing.T) {
 		}
 		for _, i := range r.Imports {
 			for _, a := range ambient {
-				if i == "net/netip" {
+				if i == "net/netip" || i == "net/url" {
 					continue // it only parses and formats addresses
 				}
 				if i == "unsafe" && r.ImportPath == "graven/sql/engine" {

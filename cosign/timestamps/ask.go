@@ -1,0 +1,90 @@
+package timestamps
+
+import (
+	"context"
+	"crypto"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"graven"
+	"graven/proof/tsa"
+	"graven/record/stamping"
+)
+
+// Try asks each authority of some settings for a token over random bytes, and returns those that give no valid one. It
+// writes nothing.
+func (s *Stamper) Try(ctx context.Context, settings stamping.Settings) (failures []stamping.Failure, err error) {
+	if err := settings.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+	}
+	for i := range settings.Authorities {
+		digest := sha256.Sum256([]byte(rand.Text()))
+		if _, _, err := s.token(ctx, &settings, i, crypto.SHA256, digest[:]); err != nil {
+			failures = append(failures, stamping.Failure{URL: settings.Authorities[i].URL, Error: err.Error()})
+		}
+	}
+	return failures, ctx.Err()
+}
+
+// ask completes a seal with the first valid token for a root. The token must not be dated before earliest.
+func (s *Stamper) ask(ctx context.Context, settings *stamping.Settings, made *seal, root []byte, earliest time.Time, report *stamping.Report) error {
+	var reasons []string
+	for i, a := range settings.Authorities {
+		token, chain, err := s.token(ctx, settings, i, made.hash(), root)
+		if err == nil && token.Time.Before(earliest) {
+			err = fmt.Errorf("its token is dated %s, before a stamp of %s that it would renew", timeText(token.Time), timeText(earliest))
+		}
+		if err == nil {
+			made.Token, made.Time, made.Expires, made.URL, made.Authority = token.DER, token.Time, chain.Expires().UTC(), a.URL, chain.Name()
+			return nil
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if failure := (stamping.Failure{URL: a.URL, Error: err.Error()}); !slices.Contains(report.Failures, failure) {
+			report.Failures = append(report.Failures, failure)
+		}
+		reasons = append(reasons, a.URL+": "+err.Error())
+	}
+	return fmt.Errorf("%w: %s", stamping.ErrUnavailable, strings.Join(reasons, "; "))
+}
+
+// token asks one authority, and verifies its answer.
+func (s *Stamper) token(ctx context.Context, settings *stamping.Settings, authority int, h crypto.Hash, digest []byte) (*tsa.Token, tsa.Chain, error) {
+	a := &settings.Authorities[authority]
+	roots, err := a.Certificates()
+	if err != nil {
+		return nil, nil, err
+	}
+	policy, err := a.PolicyID()
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.options.Timeout)
+	defer cancel()
+	token, err := tsa.Request(ctx, s.options.Client, a.URL, tsa.Query{Hash: h, Digest: digest, Policy: policy})
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("it did not answer within %v", s.options.Timeout)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	chain, err := token.Verify(roots, token.Time)
+	if err != nil {
+		return nil, nil, err
+	}
+	if limit, limited := settings.MaxSkew(); limited {
+		if now := s.options.Now(); now.Sub(token.Time).Abs() > limit {
+			return nil, nil, fmt.Errorf("its token is dated %s, but this host's clock shows %s; one of them is wrong by more than the allowed skew of %v",
+				timeText(token.Time), timeText(now), limit)
+		}
+	}
+	return token, chain, nil
+}
+
+func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }

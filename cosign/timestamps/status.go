@@ -1,0 +1,134 @@
+package timestamps
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"graven"
+	"graven/internal/stampkeys"
+	"graven/record"
+	"graven/record/stamping"
+)
+
+// Status implements [stamping.Manager].
+func (s *Stamper) Status(context.Context) (*stamping.Status, error) {
+	return s.reader().Status(s.options.Now())
+}
+
+// Status returns the state of the stamps at a time. Its cost does not grow with their number.
+func (r *Reader) Status(now time.Time) (status *stamping.Status, err error) {
+	status = &stamping.Status{}
+	if status.Settings, err = r.Settings(); err != nil {
+		return nil, err
+	}
+	stamped, _, err := r.head()
+	if err != nil {
+		return nil, err
+	}
+	if stamped > 0 {
+		newest, err := r.Covering(stamped - 1)
+		if err != nil {
+			return nil, err
+		}
+		status.Newest = &newest
+	}
+	if status.Expires, err = r.expires(); err != nil {
+		return nil, err
+	}
+	for _, t := range r.renewals {
+		status.Renewals = append(status.Renewals, t.Stamp)
+	}
+	if len(status.Settings.Authorities) > 0 {
+		status.Waiting, err = r.waiting()
+	}
+	status.Warnings = warnings(status, now)
+	return status, err
+}
+
+func warnings(s *stamping.Status, now time.Time) (list []string) {
+	if !s.Waiting.IsZero() && now.Sub(s.Waiting) > 2*s.Settings.Every()+time.Minute {
+		list = append(list, fmt.Sprintf(`records since %s have no time stamp; run "graven timestamp now"`, timeText(s.Waiting)))
+	}
+	renew := `run "graven timestamp renew"`
+	if len(s.Settings.Authorities) == 0 {
+		renew = `name an authority with "graven timestamp set", and ` + renew
+	}
+	switch {
+	case s.Expires.IsZero():
+	case now.After(s.Expires):
+		list = append(list, fmt.Sprintf("a certificate of the time stamps expired at %s, so verifiers refuse their evidence; to protect the other stamps, %s", timeText(s.Expires), renew))
+	case s.Expires.Sub(now) < stamping.ExpiryNotice:
+		list = append(list, fmt.Sprintf("a certificate of the time stamps expires at %s; before then, %s", timeText(s.Expires), renew))
+	}
+	return list
+}
+
+// waiting returns the time of the oldest record that needs a stamp, or the zero time.
+func (r *Reader) waiting() (time.Time, error) {
+	seq, _, err := r.head()
+	for ; err == nil && seq < r.view.Size(); seq++ {
+		var line []byte
+		var f record.Frame
+		if line, err = r.view.Record(seq); err == nil {
+			f, err = record.ParseFrame(line)
+		}
+		switch {
+		case err != nil, slices.Contains([]string{record.KindCommit, record.KindBlock, record.KindSegment, record.KindSnapshot}, f.Kind):
+			continue // a stamp causes such records too
+		case f.Kind == record.KindTx && f.V == record.Version:
+			var ops []record.Op
+			if ops, err = r.view.Ops(seq); err != nil || stampkeys.OnlyBookkeeping(ops) {
+				continue
+			}
+		}
+		return f.Time, nil
+	}
+	return time.Time{}, err
+}
+
+// expires returns when the first certificate expires whose token is the last of its chain. It loads the renewals.
+func (r *Reader) expires() (first time.Time, err error) {
+	if err := r.loadRenewals(); err != nil {
+		return first, err
+	}
+	consider := func(expires time.Time, last uint64, later []*tree) {
+		if !slices.ContainsFunc(later, func(t *tree) bool { return t.covers(last) }) && (first.IsZero() || expires.Before(first)) {
+			first = expires
+		}
+	}
+	for i, t := range r.renewals { // a later renewal covers all of it or none
+		consider(t.Expires, t.To-1, r.renewals[i+1:])
+	}
+	for e, err := range r.view.List(graven.Query{Prefix: []byte(stampkeys.ExpiryPrefix)}) {
+		var key []byte
+		if err == nil {
+			key, err = r.bytesOf(e)
+		}
+		if err != nil {
+			return first, err
+		}
+		expires, dated := stampkeys.ParseSeconds(strings.TrimPrefix(string(e.Key), stampkeys.ExpiryPrefix))
+		to, _, named := stampkeys.ParseStamp(string(key))
+		if !dated || !named {
+			return first, malformed(string(e.Key), "it does not name a time and a stamp")
+		}
+		consider(expires, to-1, r.renewals)
+	}
+	return first, nil
+}
+
+// latestTime returns the latest time among the initial stamps of some records.
+func (r *Reader) latestTime(from, to uint64) (latest time.Time, err error) {
+	for s, err := range r.stampsFrom(from) {
+		if err != nil || s.From >= to {
+			return latest, err
+		}
+		if s.Time.After(latest) {
+			latest = s.Time
+		}
+	}
+	return latest, nil
+}
