@@ -23,6 +23,7 @@ type verifyOptions struct {
 	cosigner, policy     string
 	signer               string
 	handover             string
+	tsaRoots             []string
 	minSize              uint64
 }
 
@@ -101,6 +102,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.policy, "policy", "", "witness policy file: the trusted logs, and the witnesses that must have cosigned")
 	f.StringVar(&o.old, "old", "", "file with an older checkpoint to compare with a consistency proof (size:N)")
 	f.StringVar(&o.handover, "handover", "", "file with a handover proof that leads to the log's current key")
+	f.StringArrayVar(&o.tsaRoots, "tsa-root", nil, "require a time stamp of an authority under a certificate in this file (PEM or DER); repeatable")
 	f.Uint64Var(&o.minSize, "min-size", 0, "reject a proof whose checkpoint covers fewer records than this")
 	return cmd
 }
@@ -118,6 +120,11 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 	subject, err := wantedSubject(o.subject)
 	if err != nil {
 		return err
+	}
+	if roots, err := readTSARoots(ctx, o.tsaRoots); err != nil {
+		return err
+	} else if roots != nil {
+		return fmt.Errorf("%s: %w: it has no time stamp", name, proof.ErrProof)
 	}
 	var exact []byte // the proof, with the changes of its transport undone
 	r, err := cli.ReadProof(ctx, a, name, func(file []byte) (*proof.Result, error) {
