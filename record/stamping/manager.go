@@ -118,4 +118,14 @@ type Status struct {
 	// Expires is the time before which the evidence must be renewed. It is zero without a stamp.
 	Expires  time.Time `json:"expires,omitzero"`
 	Warnings []string  `json:"warnings,omitempty"`
+	// Authorities is what a server has seen of each authority since it started. It is empty without a server.
+	Authorities []AuthorityStatus `json:"authorities,omitempty"`
+}
+
+// AuthorityStatus says how an authority has answered one process.
+type AuthorityStatus struct {
+	URL      string `json:"url"`
+	Failures uint64 `json:"failures"`
+	// Error is why it gave no valid token for the last stamp that was tried. It is empty if it did, or was not asked.
+	Error string `json:"error,omitempty"`
 }

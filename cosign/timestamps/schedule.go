@@ -1,0 +1,224 @@
+package timestamps
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"graven"
+	"graven/internal/stampkeys"
+)
+
+const (
+	// poll is how soon a [Schedule] notices what nobody has told it: settings, vaults and leaders that have changed.
+	poll = time.Second
+	// A failed job is tried again after firstRetry. The pause doubles up to lastRetry, or up to the job's interval.
+	firstRetry, lastRetry = time.Second, 5 * time.Minute
+)
+
+// Job is periodic work on a vault. Its functions are called concurrently, but only one Run at a time for each vault.
+type Job struct {
+	// Name is for the log, such as "anchoring".
+	Name string
+	// Plan returns the interval between runs, or 0 for none, and a number that changes with the job's settings, such as
+	// that of their record. A new number makes the job due at once. Plan must be quick, because it is asked every second
+	// while the vault grows.
+	Plan func(*graven.View) (every time.Duration, revision uint64, err error)
+	// Run does the work. It must write nothing to an idle vault, and must return when ctx ends.
+	Run func(ctx context.Context, v *graven.Vault) error
+}
+
+// ScheduleOptions configure a [Schedule]. The zero value is ready to use.
+type ScheduleOptions struct {
+	Options
+	// Jobs run in addition to the stamps.
+	Jobs []Job
+	// Vaults returns open vaults to follow. It is asked every second, and may be nil.
+	Vaults func(context.Context) []*graven.Vault
+	// Leads reports whether this process does a vault's periodic work now. The default is that it always does.
+	Leads func(*graven.Vault) bool
+	// Logger is told when a job or an authority begins to fail, and when it works again. It may be nil.
+	Logger *slog.Logger
+}
+
+// Schedule stamps each vault that it follows at the interval of the vault's settings. It passes over vaults that cannot be
+// written, such as mirrors. Each run has its own goroutine, so a slow authority delays no other vault or job, and no commit
+// waits for any of them. It is safe for concurrent use.
+//
+//	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{})
+//	defer schedule.Close() // before the store
+//	schedule.Follow(vault)
+type Schedule struct {
+	options ScheduleOptions
+	vaults  sync.Map // name → *followed
+	wake    chan struct{}
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+// followed is a vault with the state of its jobs and authorities.
+type followed struct {
+	vault  *graven.Vault
+	health health
+	// renewing is held during a renewal.
+	renewing sync.Mutex
+
+	mu    sync.Mutex // guards the tasks, and is never held during a run
+	tasks []task
+}
+
+// task is the state of one job for one vault.
+type task struct {
+	planned  uint64 // the size of the view that Plan saw last
+	every    time.Duration
+	revision uint64
+
+	due      time.Time          // zero means at once
+	cancel   context.CancelFunc // of the current run; nil if there is none
+	failures int                // in a row
+}
+
+// NewSchedule starts a schedule. The caller must close it.
+func NewSchedule(o ScheduleOptions) *Schedule {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	s := &Schedule{options: o, wake: make(chan struct{}, 1), stop: stop}
+	s.options.Jobs = slices.Concat([]Job{{Name: "time stamping", Plan: planStamps, Run: s.stampWaiting}}, o.Jobs)
+	s.running.Go(func() { s.loop(ctx) })
+	return s
+}
+
+// Close cancels all runs and waits for them. What is not stamped yet is stamped by the next schedule.
+func (s *Schedule) Close() {
+	s.stop()
+	s.running.Wait()
+}
+
+// Follow adds a vault, in place of any other with its name. Its jobs are due at once. For a vault that is already
+// followed it is only a lookup.
+func (s *Schedule) Follow(v *graven.Vault) { s.follow(v) }
+
+func (s *Schedule) follow(v *graven.Vault) *followed {
+	for {
+		old, known := s.vaults.Load(v.Name())
+		if known && old.(*followed).vault == v {
+			return old.(*followed)
+		}
+		f := &followed{vault: v, tasks: make([]task, len(s.options.Jobs))}
+		if known {
+			s.vaults.CompareAndSwap(v.Name(), old, f)
+		} else {
+			s.vaults.LoadOrStore(v.Name(), f)
+		}
+		s.Wake()
+	}
+}
+
+// Wake makes the schedule read the settings of its jobs now, instead of within a second.
+func (s *Schedule) Wake() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Schedule) loop(ctx context.Context) {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	var listed time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+		case <-timer.C:
+		}
+		if s.options.Vaults != nil && time.Since(listed) >= poll {
+			listed = time.Now()
+			for _, v := range s.options.Vaults(ctx) {
+				s.follow(v)
+			}
+		}
+		next := time.Now().Add(poll)
+		for _, f := range s.vaults.Range {
+			for i := range s.options.Jobs {
+				if due := s.attend(ctx, f.(*followed), i); !due.IsZero() && due.Before(next) {
+					next = due
+				}
+			}
+		}
+		timer.Reset(time.Until(next))
+	}
+}
+
+// attend starts a job if it is due. Otherwise it returns when it will be, or the zero time.
+func (s *Schedule) attend(ctx context.Context, f *followed, i int) time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	job, t := &s.options.Jobs[i], &f.tasks[i]
+	if w := f.vault.View(); w.Size() != t.planned {
+		every, revision, err := job.Plan(w)
+		if err != nil { // Run meets the same error, and reports it
+			every, revision = lastRetry, t.revision
+		} else {
+			t.planned = w.Size()
+		}
+		if revision != t.revision && t.cancel != nil {
+			t.cancel() // it may be waiting for an authority that was just replaced
+		}
+		if revision != t.revision || t.every == 0 {
+			t.due = time.Time{}
+		}
+		t.every, t.revision = every, revision
+	}
+	switch {
+	case t.every <= 0 || t.cancel != nil:
+	case time.Now().Before(t.due):
+		return t.due
+	case (s.options.Leads == nil || s.options.Leads(f.vault)) && f.vault.Status().Writable:
+		ctx, t.cancel = context.WithCancel(ctx)
+		t.due = time.Now().Add(t.every)
+		s.running.Go(func() { s.run(ctx, f, job, t) })
+	}
+	return time.Time{}
+}
+
+func (s *Schedule) run(ctx context.Context, f *followed, job *Job, t *task) {
+	err := job.Run(ctx, f.vault)
+	defer s.Wake()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case ctx.Err() != nil:
+	case err != nil:
+		if t.failures == 0 {
+			s.options.Logger.Warn(job.Name+" failed and will be tried again", "vault", f.vault.Name(), "err", err)
+		}
+		t.due = time.Now().Add(min(firstRetry<<min(t.failures, 16), lastRetry, t.every))
+		t.failures++
+	case t.failures > 0:
+		s.options.Logger.Info(job.Name+" works again", "vault", f.vault.Name())
+		t.failures = 0
+	}
+	t.cancel()
+	t.cancel = nil
+}
+
+func planStamps(w *graven.View) (every time.Duration, revision uint64, err error) {
+	text, revision, err := NewReader(w).get(stampkeys.Settings)
+	if err != nil || text == nil {
+		return 0, 0, err
+	}
+	settings, err := parseSettings(text)
+	return settings.Every(), revision, err
+}
+
+func (s *Schedule) stampWaiting(ctx context.Context, v *graven.Vault) error {
+	m := s.Manager(v)
+	_, err := m.noted(m.stamper.StampWaiting(ctx))
+	return err
+}

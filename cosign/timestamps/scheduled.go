@@ -1,0 +1,125 @@
+package timestamps
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"graven"
+	"graven/record"
+	"graven/record/retention"
+	"graven/record/stamping"
+)
+
+// Scheduled implements [stamping.Manager] for a vault of a [Schedule]. Unlike a [Stamper], it remembers which authorities
+// have failed, whether it asked them or the schedule did. It is safe for concurrent use.
+type Scheduled struct {
+	stamper  *Stamper
+	schedule *Schedule
+	followed *followed
+}
+
+var _ stamping.Manager = (*Scheduled)(nil)
+
+// Manager follows a vault, and returns the administration of its stamps.
+func (s *Schedule) Manager(v *graven.Vault) *Scheduled {
+	f := s.follow(v)
+	return &Scheduled{stamper: New(v, s.options.Options), schedule: s, followed: f}
+}
+
+// Status implements [stamping.Manager], with [stamping.Status.Authorities] and a warning for each that is failing.
+func (m *Scheduled) Status(ctx context.Context) (*stamping.Status, error) {
+	status, err := m.stamper.Status(ctx)
+	if err == nil {
+		m.followed.health.describe(status)
+	}
+	return status, err
+}
+
+// Set implements [stamping.Manager].
+func (m *Scheduled) Set(ctx context.Context, settings stamping.Settings, by retention.Change) (uint64, error) {
+	defer m.schedule.Wake()
+	return m.stamper.Set(ctx, settings, by)
+}
+
+// Try is [Stamper.Try].
+func (m *Scheduled) Try(ctx context.Context, settings stamping.Settings) ([]stamping.Failure, error) {
+	return m.stamper.Try(ctx, settings)
+}
+
+// Stamp implements [stamping.Manager].
+func (m *Scheduled) Stamp(ctx context.Context) (*stamping.Report, error) {
+	return m.noted(m.stamper.Stamp(ctx))
+}
+
+// Renew implements [stamping.Manager]. While another renewal of the vault runs here, the error is [graven.ErrBusy].
+func (m *Scheduled) Renew(ctx context.Context, r stamping.RenewRequest, progress func(stamping.Progress)) (*stamping.Report, error) {
+	if !m.followed.renewing.TryLock() {
+		return &stamping.Report{Stamps: []stamping.Stamp{}}, fmt.Errorf("%w: another renewal of this vault is running", graven.ErrBusy)
+	}
+	defer m.followed.renewing.Unlock()
+	return m.noted(m.stamper.Renew(ctx, r, progress))
+}
+
+// Evidence implements [stamping.Manager].
+func (m *Scheduled) Evidence(ctx context.Context, seq uint64, value record.ID) ([]byte, error) {
+	return m.stamper.Evidence(ctx, seq, value)
+}
+
+// noted remembers the failures in a report, and returns its arguments.
+func (m *Scheduled) noted(report *stamping.Report, err error) (*stamping.Report, error) {
+	if len(report.Stamps)+len(report.Failures) > 0 {
+		stamped, _, _ := m.stamper.reader().head() // Status reports such an error
+		m.followed.health.note(report, stamped, m.schedule.options.Logger.With("vault", m.followed.vault.Name()))
+	}
+	return report, err
+}
+
+// health is what one process has seen of a vault's authorities.
+type health struct {
+	mu     sync.Mutex
+	counts map[string]uint64 // of failures, by URL
+	// last are the failures of the last attempt, after which the records before stamped had a stamp. A later stamp is
+	// another node's, which knows better.
+	last    []stamping.Failure
+	stamped uint64
+}
+
+func failureOf(list []stamping.Failure, url string) int {
+	return slices.IndexFunc(list, func(f stamping.Failure) bool { return f.URL == url })
+}
+
+func (h *health) note(report *stamping.Report, stamped uint64, log *slog.Logger) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.counts == nil {
+		h.counts = map[string]uint64{}
+	}
+	for _, f := range report.Failures {
+		if h.counts[f.URL]++; failureOf(h.last, f.URL) < 0 {
+			log.Warn("a time-stamp authority gave no valid token", "url", f.URL, "err", f.Error)
+		}
+	}
+	for _, f := range h.last {
+		if failureOf(report.Failures, f.URL) < 0 && slices.ContainsFunc(report.Stamps, func(s stamping.Stamp) bool { return s.URL == f.URL }) {
+			log.Info("a time-stamp authority answers again", "url", f.URL)
+		}
+	}
+	h.last, h.stamped = slices.Clone(report.Failures), stamped
+}
+
+func (h *health) describe(status *stamping.Status) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	current := status.Newest == nil || status.Newest.To <= h.stamped
+	for _, a := range status.Settings.Authorities {
+		seen := stamping.AuthorityStatus{URL: a.URL, Failures: h.counts[a.URL]}
+		if i := failureOf(h.last, a.URL); i >= 0 && current {
+			seen.Error = h.last[i].Error
+			status.Warnings = append(status.Warnings, fmt.Sprintf("the time-stamp authority %s gave no valid token: %s", a.URL, seen.Error))
+		}
+		status.Authorities = append(status.Authorities, seen)
+	}
+}
