@@ -209,10 +209,12 @@ var floors = map[string][]string{
 		"graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/data",
 		"graven/cmd/graven/internal/demo", "graven/cmd/graven/internal/serve", "graven/cmd/graven/internal/sqlcmd",
 		"graven/cmd/graven/internal/retentioncmd", "graven/cmd/graven/internal/target", "graven/cmd/graven/internal/trust",
+		"graven/cmd/graven/internal/timestampcmd",
 		"graven",
 	},
 	// What the commands share.
 	"graven/cmd/graven/internal/cli": {
+		"graven/proof/evidence", "graven/proof/tsa", "graven/record/stamping",
 		"graven/record/encryption",
 		"graven", "graven/client", "graven/internal/replace", "graven/internal/steady", "graven/proof", "graven/proof/saved",
 		"graven/reads", "graven/record", "graven/sql/proven", "graven/textfile",
@@ -222,6 +224,7 @@ var floors = map[string][]string{
 		"graven/record",
 	},
 	"graven/cmd/graven/internal/target": {
+		"graven/cosign/timestamps", "graven/record/stamping",
 		"graven/cmd/graven/internal/cli",
 		"graven", "graven/client", "graven/client/sqlview", "graven/internal/proxy", "graven/internal/steady", "graven/local",
 		"graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/server", "graven/server/ledgerpb",
@@ -246,6 +249,10 @@ var floors = map[string][]string{
 	"graven/cmd/graven/internal/retentioncmd": {
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
 		"graven", "graven/local", "graven/proof", "graven/record", "graven/record/retention", "graven/signer",
+	},
+	"graven/cmd/graven/internal/timestampcmd": {
+		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
+		"graven", "graven/client", "graven/cosign/timestamps", "graven/proof/evidence", "graven/proof/tsa", "graven/record", "graven/record/stamping",
 	},
 	"graven/cmd/graven/internal/serve": {
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
@@ -319,6 +326,7 @@ var hosts = []string{
 	"graven/cmd/graven/internal/serve",
 	"graven/cmd/graven/internal/sqlcmd",
 	"graven/cmd/graven/internal/target",
+	"graven/cmd/graven/internal/timestampcmd",
 	"graven/cmd/graven/internal/trust",
 	"graven/console",
 	"graven/cosign",

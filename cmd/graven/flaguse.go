@@ -40,9 +40,12 @@ var flagUses = []flagUse{
 		"vault output", storeFlags + " actor sign", serverFlags,
 	},
 	{
-		"retention set, retention extend, retention event, retention confirm-clock, hold place, hold release, shred, dispose",
+		"retention set, retention extend, retention event, retention confirm-clock, hold place, hold release, timestamp off",
 		"vault output", storeFlags + " actor sign", serverFlags,
 	},
+	{"shred, dispose, timestamp set", "vault output", storeFlags + " actor sign tsa-credentials", serverFlags},
+	{"timestamp now, timestamp renew", "vault output", storeFlags + " tsa-credentials", serverFlags},
+	{"timestamp, timestamp status, timestamp roots", "vault output", storeFlags, serverFlags},
 	{"retention, retention list, retention show, hold, hold list, keyring, keyring status", "vault output", storeFlags, serverFlags},
 	{"keyring backup, keyring restore, keyring forget, keyring rotate", "vault output" + storeFlags, "", ""},
 	{"grant, grant revoke", "vault output", storeFlags + " actor", serverFlags},
@@ -64,7 +67,8 @@ var flagUses = []flagUse{
 	{"repair", "vault output" + storeFlags + callFlags, "", ""},
 	{"sync", "vault output lock-wait" + callFlags, "", ""},
 	{"audit", "output read-for read-case" + cli.LoginFlags + trustFlags, "", ""},
-	{"serve, cluster recover", "output" + storeFlags, "", ""},
+	{"serve", "output tsa-credentials" + storeFlags, "", ""},
+	{"cluster recover", "output" + storeFlags, "", ""},
 	{"witness, signer, signer accept", "output passphrase-file", "", ""},
 	{"mirror", "output passphrase-file" + cli.LoginFlags, "", ""},
 	{

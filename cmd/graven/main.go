@@ -13,8 +13,8 @@
 //
 // This package has the command tree, the help, and the checks of the command
 // line. The commands are in the packages admin, data, sqlcmd, trust, serve,
-// retentioncmd and demo under internal/. These share the packages cli, target and strictjson,
-// and never import each other.
+// retentioncmd, timestampcmd and demo under internal/. These share the packages cli, target and
+// strictjson, and never import each other.
 //
 // The command holds no rules of its own about the ledger: it turns words into
 // calls of packages local, graven and proof, and their answers into words. It
@@ -43,6 +43,7 @@ import (
 	"graven/cmd/graven/internal/retentioncmd"
 	"graven/cmd/graven/internal/serve"
 	"graven/cmd/graven/internal/sqlcmd"
+	"graven/cmd/graven/internal/timestampcmd"
 	"graven/cmd/graven/internal/trust"
 )
 
@@ -135,7 +136,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	commands := map[string]*cobra.Command{}
 	for _, c := range slices.Concat(
 		admin.Commands(a), data.Commands(a), sqlcmd.Commands(a), trust.Commands(a), retentioncmd.Commands(a),
-		serve.Commands(a), demo.Commands(a, run),
+		timestampcmd.Commands(a), serve.Commands(a), demo.Commands(a, run),
 	) {
 		c.DisableFlagsInUseLine = true
 		root.AddCommand(c)
@@ -153,6 +154,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	group("log", "The log:", "log", "show")
 	group("trust", "Proofs and maintenance:", "prove", "verify", "check", "audit", "rebuild", "snapshot", "reads", "demo")
 	group("retention", "Retention and erasure:", "retention", "hold", "shred", "dispose", "keyring")
+	group("evidence", "Time stamps and evidence:", "timestamp")
 	group("copies", "Backups and copies:", "backup", "restore", "adopt", "repair", "sync")
 	group("network", "Network services:", "serve", "grant", "cluster", "signer", "witness", "mirror")
 	root.AddCommand(versionCommand(a), manCommand(a))

@@ -155,14 +155,23 @@ func (s *Stamper) ready(r *Reader) (stamping.Settings, error) {
 
 // stampOnce stamps the records from from on. head is the record of the stamp before.
 func (s *Stamper) stampOnce(ctx context.Context, r *Reader, settings *stamping.Settings, from, head uint64, report *stamping.Report) error {
-	table, err := s.paginate(ctx, r.view, from)
+	made, table, err := s.askInitial(ctx, r, settings, from, report)
 	if err != nil {
 		return err
 	}
-	made := &seal{V: version, Stamp: stamping.Stamp{Kind: stamping.Initial, Hash: stamping.SHA256, From: from, To: table.end()}}
-	if err := s.ask(ctx, settings, made, table.root(crypto.SHA256), time.Time{}, report); err != nil {
-		return err
+	return s.storeInitial(ctx, made, table, head, report)
+}
+
+func (s *Stamper) askInitial(ctx context.Context, r *Reader, settings *stamping.Settings, from uint64, report *stamping.Report) (*seal, *sections, error) {
+	table, err := s.paginate(ctx, r.view, from)
+	if err != nil {
+		return nil, nil, err
 	}
+	made := &seal{V: version, Stamp: stamping.Stamp{Kind: stamping.Initial, Hash: stamping.SHA256, From: from, To: table.end()}}
+	return made, table, s.ask(ctx, settings, made, table.root(crypto.SHA256), time.Time{}, report)
+}
+
+func (s *Stamper) storeInitial(ctx context.Context, made *seal, table *sections, head uint64, report *stamping.Report) error {
 	// After a leap of the clock, the vault takes no write until the clock is confirmed.
 	if err := s.vault.Retention().CompareClock(ctx, made.Time, made.Authority); err != nil {
 		return err

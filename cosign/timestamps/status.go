@@ -24,6 +24,13 @@ func (r *Reader) Status(now time.Time) (status *stamping.Status, err error) {
 	if status.Settings, err = r.Settings(); err != nil {
 		return nil, err
 	}
+	roots, err := r.Roots()
+	if err != nil {
+		return nil, err
+	}
+	for _, root := range roots {
+		status.Roots = append(status.Roots, root.Raw)
+	}
 	stamped, _, err := r.head()
 	if err != nil {
 		return nil, err

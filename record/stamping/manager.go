@@ -109,6 +109,8 @@ const ExpiryNotice = 90 * 24 * time.Hour
 // Status is the state of a vault's time stamps.
 type Status struct {
 	Settings Settings `json:"settings"`
+	// Roots are all root certificates, in DER, that the settings have ever named. Earlier stamps need the earlier ones.
+	Roots [][]byte `json:"roots,omitempty"`
 	// Newest is the newest initial stamp, or nil. All records before its To are stamped.
 	Newest   *Stamp  `json:"newest,omitempty"`
 	Renewals []Stamp `json:"renewals,omitempty"`

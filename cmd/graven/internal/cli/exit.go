@@ -17,6 +17,9 @@ import (
 	"graven"
 	"graven/client"
 	"graven/proof"
+	"graven/proof/evidence"
+	"graven/proof/tsa"
+	"graven/record/stamping"
 	"graven/sql/proven"
 )
 
@@ -70,9 +73,12 @@ func Code(err error) int {
 		code   int
 		errors []error
 	}{
+		{ExitUnavailable, []error{stamping.ErrUnavailable}},
+		{ExitNotFound, []error{stamping.ErrNoAuthority, stamping.ErrNotStamped}},
 		{ExitDamage, []error{
 			graven.ErrDamaged, graven.ErrFork, graven.ErrLost, graven.ErrOtherKey, ErrDamage, proof.ErrFormat, proof.ErrUnknownVersion, proof.ErrSignature, proof.ErrQuorum, proof.ErrOrigin,
 			proof.ErrProof, proof.ErrTooOld, proof.ErrSubject, proof.ErrValue, proof.ErrDamaged, proven.ErrRows, client.ErrLie,
+			evidence.ErrEvidence, tsa.ErrToken,
 		}},
 		{ExitUsage, []error{graven.ErrLimit, graven.ErrInvalid}},
 		{ExitUnavailable, []error{graven.ErrLocked, graven.ErrBusy, graven.ErrFull, graven.ErrPoisoned, graven.ErrUnfinished, graven.ErrInterrupted, syscall.ENOSPC}},

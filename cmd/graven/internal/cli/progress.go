@@ -25,6 +25,13 @@ func (a *App) NewProgress(what string) *ProgressBar {
 
 // Show tells items and bytes done so far, of total bytes.
 func (p *ProgressBar) Show(items int, done, total int64) {
+	p.show(func(spent time.Duration) string { return p.text(items, done, total, spent) })
+}
+
+// ShowText is Show for work that is not measured in bytes.
+func (p *ProgressBar) ShowText(text string) { p.show(func(time.Duration) string { return text }) }
+
+func (p *ProgressBar) show(line func(spent time.Duration) string) {
 	every := 5 * time.Second
 	if p.term {
 		every = 200 * time.Millisecond
@@ -34,7 +41,7 @@ func (p *ProgressBar) Show(items int, done, total int64) {
 		return
 	}
 	p.shown = now
-	text := p.text(items, done, total, now.Sub(p.start))
+	text := line(now.Sub(p.start))
 	if !p.term {
 		fmt.Fprintln(p.w, text)
 		return

@@ -9,14 +9,12 @@ package retentioncmd
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
 	"graven/record/retention"
 )
 
@@ -37,17 +35,6 @@ func reasonFlag(cmd *cobra.Command, reason *string) {
 	cmd.Flags().StringVar(reason, "reason", "", "why you make this change; it is stored in clear text, permanently")
 }
 
-// author returns a change by the actor of the settings, with its signature if there is a key.
-func author(a *cli.App, v target.Ledger, reason string) (retention.Change, error) {
-	if _, local := v.(target.Stored); !local {
-		_, err := v.Begin("", target.Filing{}) // a server refuses --actor and --sign
-		return retention.Change{Reason: reason}, err
-	}
-	var tx graven.Tx
-	err := a.Author(&tx)
-	return retention.Change{Actor: tx.Actor, Sign: tx.Sign, Reason: reason}, err
-}
-
 // changeFunc makes one change and returns its record, or 0 if there was nothing to change.
 type changeFunc func(ctx context.Context, m retention.Manager, by retention.Change) (seq uint64, err error)
 
@@ -57,7 +44,7 @@ func change(ctx context.Context, a *cli.App, reason string, fn changeFunc) error
 }
 
 func changeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, fn changeFunc) error {
-	by, err := author(a, v, reason)
+	by, err := target.Author(a, v, reason)
 	if err != nil {
 		return err
 	}
@@ -65,33 +52,7 @@ func changeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, f
 	if err != nil || seq == 0 {
 		return err
 	}
-	r, err := receipt(a, v.View(), seq)
-	if err != nil {
-		return fmt.Errorf("record %d is durable, but: %w", seq, err)
-	}
-	return a.Receipt(r)
-}
-
-// receipt describes a record under the checkpoint of w.
-func receipt(a *cli.App, w target.View, seq uint64) (*graven.Receipt, error) {
-	r := &graven.Receipt{Seq: seq, Size: w.Size(), Root: w.Head().Root, Checkpoint: w.Checkpoint()}
-	if !a.JSON() {
-		return r, nil
-	}
-	line, err := w.Record(seq)
-	if errors.Is(err, graven.ErrDenied) {
-		return r, nil // a caller may be allowed to make the change, but not to read the log
-	}
-	if err != nil {
-		return nil, err
-	}
-	frame, err := record.ParseFrame(line)
-	if err != nil {
-		return nil, err
-	}
-	r.Time = frame.Time
-	r.Commit, err = w.Record(r.Size - 1)
-	return r, err
+	return target.PrintReceipt(a, v, seq)
 }
 
 // read runs fn on the chosen vault without locking it.

@@ -37,7 +37,7 @@ func disposeCommand(a *cli.App) *cobra.Command {
 				if !can {
 					return fmt.Errorf("%w: disposal on this target", graven.ErrUnsupported)
 				}
-				if r.Change, err = author(a, v, r.Reason); err != nil {
+				if r.Change, err = target.Author(a, v, r.Reason); err != nil {
 					return err
 				}
 				report, err := disposer.Dispose(cmd.Context(), r)

@@ -41,7 +41,7 @@ func shredCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("--partial applies only to --data-subject; --expired always shreds what is free")
 			}
 			return target.WithLedger(cmd.Context(), a, r.DryRun, func(v target.Ledger) (err error) {
-				if r.Change, err = author(a, v, r.Reason); err != nil {
+				if r.Change, err = target.Author(a, v, r.Reason); err != nil {
 					return err
 				}
 				report, err := shred(cmd.Context(), v, r)

@@ -12,6 +12,7 @@ import (
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
+	"graven/record/stamping"
 	"graven/server"
 	"graven/sql"
 	"graven/sql/changes"
@@ -47,6 +48,8 @@ type Ledger interface {
 	// Retention administers classes, holds and erasure. Its errors match those of a local store. After a change,
 	// View includes the new record.
 	Retention() retention.Manager
+	// Timestamps administers time stamps and evidence records. Its errors match those of a local store.
+	Timestamps() stamping.Manager
 	// Warnings returns what the vault's operator must attend to; see [graven.Vault.Warnings].
 	Warnings() ([]string, error)
 }
@@ -127,7 +130,6 @@ func (v Stored) Encrypted(c Content, f Filing) Content {
 }
 
 func (v Stored) Retention() retention.Manager { return sql.Retention(v.Vault) }
-func (v Stored) Warnings() ([]string, error)  { return v.Vault.Warnings(), nil }
 
 func (v Stored) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error) {
 	return v.Vault.Commit(ctx, tx.(storedTx).Tx)

@@ -13,17 +13,13 @@ import (
 	"graven/reads"
 )
 
-// open opens the store, for reading or for writing.
-func open(ctx context.Context, a *cli.App, readOnly bool) (*graven.Store, error) {
-	o, err := WithKeys(ctx, a, graven.Options{
+// commandOptions open the store for one command, for reading or for writing.
+func commandOptions(ctx context.Context, a *cli.App, readOnly bool) (graven.Options, error) {
+	return WithKeys(ctx, a, graven.Options{
 		ReadOnly: readOnly, LockWait: a.Conf.LockWait,
 		// A command that ends soon records what it was asked for, and no more.
 		SnapshotCommits: -1, SnapshotEvery: -1,
 	})
-	if err != nil {
-		return nil, err
-	}
-	return OpenWith(ctx, a, o)
 }
 
 // OpenWith opens the store of this machine alone.
@@ -38,11 +34,19 @@ func OpenWith(ctx context.Context, a *cli.App, o graven.Options) (*graven.Store,
 }
 
 // WithStore runs fn with the store and closes it.
-func WithStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Store) error) (err error) {
+func WithStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Store) error) error {
 	if a.Conf.Server != "" {
 		return cli.Usage("this command needs the store's files: run it on the machine that serves %s, with --store DIR", a.Conf.Server)
 	}
-	s, err := open(ctx, a, readOnly)
+	o, err := commandOptions(ctx, a, readOnly)
+	if err != nil {
+		return err
+	}
+	return withOptions(ctx, a, o, fn)
+}
+
+func withOptions(ctx context.Context, a *cli.App, o graven.Options, fn func(*graven.Store) error) (err error) {
+	s, err := OpenWith(ctx, a, o)
 	if err != nil {
 		return err
 	}
@@ -52,10 +56,22 @@ func WithStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.S
 
 // WithVault runs fn with the chosen vault and closes the store.
 func WithVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vault) error) error {
-	if _, is := reads.Of(a.Conf.Vault); is && !readOnly {
+	if err := refuseReadLedger(a); err != nil && !readOnly {
+		return err
+	}
+	return WithStore(ctx, a, readOnly, inVault(ctx, a, readOnly, fn))
+}
+
+func refuseReadLedger(a *cli.App) error {
+	if _, is := reads.Of(a.Conf.Vault); is {
 		return cli.Usage("vault %q is a read ledger: it records who read another vault, and only a server can write to it", a.Conf.Vault)
 	}
-	return WithStore(ctx, a, readOnly, func(s *graven.Store) error {
+	return nil
+}
+
+// inVault opens the chosen vault for fn, and tells the user what opening it found.
+func inVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vault) error) func(*graven.Store) error {
+	return func(s *graven.Store) error {
 		v, err := s.Vault(ctx, a.Conf.Vault)
 		if err != nil {
 			return err
@@ -75,7 +91,7 @@ func WithVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.V
 			warnOfUnusedMasterKey(a, v)
 		}
 		return fn(v)
-	})
+	}
 }
 
 // WithLedger runs fn with the chosen vault, be it of the store or of a server.

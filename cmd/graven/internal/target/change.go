@@ -1,0 +1,53 @@
+package target
+
+import (
+	"errors"
+	"fmt"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// Author returns a change by the actor of the settings, with its signature if there is a key.
+func Author(a *cli.App, v Ledger, reason string) (retention.Change, error) {
+	if _, local := v.(Stored); !local {
+		_, err := v.Begin("", Filing{}) // a server refuses --actor and --sign
+		return retention.Change{Reason: reason}, err
+	}
+	var tx graven.Tx
+	err := a.Author(&tx)
+	return retention.Change{Actor: tx.Actor, Sign: tx.Sign, Reason: reason}, err
+}
+
+// PrintReceipt prints the receipt of a change that was just committed.
+func PrintReceipt(a *cli.App, v Ledger, seq uint64) error {
+	r, err := receipt(a, v.View(), seq)
+	if err != nil {
+		return fmt.Errorf("record %d is durable, but: %w", seq, err)
+	}
+	return a.Receipt(r)
+}
+
+// receipt describes a record under the checkpoint of w.
+func receipt(a *cli.App, w View, seq uint64) (*graven.Receipt, error) {
+	r := &graven.Receipt{Seq: seq, Size: w.Size(), Root: w.Head().Root, Checkpoint: w.Checkpoint()}
+	if !a.JSON() {
+		return r, nil
+	}
+	line, err := w.Record(seq)
+	if errors.Is(err, graven.ErrDenied) {
+		return r, nil // a caller may be allowed to make the change, but not to read the log
+	}
+	if err != nil {
+		return nil, err
+	}
+	frame, err := record.ParseFrame(line)
+	if err != nil {
+		return nil, err
+	}
+	r.Time = frame.Time
+	r.Commit, err = w.Record(r.Size - 1)
+	return r, err
+}

@@ -1,0 +1,78 @@
+package target
+
+import (
+	"context"
+	"time"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cosign/timestamps"
+	"graven/record/stamping"
+)
+
+// Timestamps implements [Ledger].
+func (v Stored) Timestamps() stamping.Manager {
+	return storedStamps{timestamps.New(v.Vault, timestamps.Options{}), v}
+}
+
+// storedStamps reads the credentials only for the calls that ask an authority.
+type storedStamps struct {
+	stamping.Manager
+	v Stored
+}
+
+func (s storedStamps) Stamp(ctx context.Context) (*stamping.Report, error) {
+	o, err := StampOptions(s.v.App)
+	if err != nil {
+		return nil, err
+	}
+	return timestamps.New(s.v.Vault, o).Stamp(ctx)
+}
+
+func (s storedStamps) Renew(ctx context.Context, r stamping.RenewRequest, progress func(stamping.Progress)) (*stamping.Report, error) {
+	o, err := StampOptions(s.v.App)
+	if err != nil {
+		return nil, err
+	}
+	return timestamps.New(s.v.Vault, o).Renew(ctx, r, progress)
+}
+
+// Warnings implements [Ledger].
+func (v Stored) Warnings() ([]string, error) {
+	status, err := timestamps.NewReader(v.Vault.View()).Status(time.Now())
+	if err != nil {
+		return append(v.Vault.Warnings(), "the time stamps cannot be read: "+err.Error()), nil
+	}
+	return append(v.Vault.Warnings(), status.Warnings...), nil
+}
+
+// StampStore stamps the chosen vault of the store, which the caller must not have open for writing. Other processes can
+// write while an authority is asked. A timeout of 0 is the default for each authority. The report may be nil with an error.
+func StampStore(ctx context.Context, a *cli.App, timeout time.Duration) (*stamping.Report, error) {
+	o, err := StampOptions(a)
+	if err != nil {
+		return nil, err
+	}
+	o.Timeout = timeout
+	if err := refuseReadLedger(a); err != nil {
+		return nil, err
+	}
+	options, err := commandOptions(ctx, a, false) // once, because a passphrase may be typed or come from a pipe
+	if err != nil {
+		return nil, err
+	}
+	opened := false
+	return timestamps.StampUnlocked(ctx, func(readOnly bool, fn func(*graven.Vault) error) error {
+		if options.ReadOnly = readOnly; !opened {
+			opened = true
+			return withOptions(ctx, a, options, inVault(ctx, a, readOnly, fn))
+		}
+		return withOptions(ctx, a, options, func(s *graven.Store) error {
+			v, err := s.Vault(ctx, a.Conf.Vault)
+			if err != nil {
+				return err
+			}
+			return fn(v)
+		})
+	}, o)
+}
