@@ -576,4 +576,9 @@ var planted = []row{
 		`!s.Shredded && !named[key.id] {`,
 		`!BUG && !s.Shredded && !named[key.id] {`,
 	},
+	{
+		"a token is stored before its table", "cosign/timestamps TestCrashesWhileStamping", "cosign/timestamps/write.go",
+		`w.put(ctx, s.key, text, jsonType, absent)`,
+		`w.put(ctx, s.key, text, jsonType, absent); if BUG { _, _ = w.commit(ctx); w = (&Stamper{vault: w.vault}).write() }`,
+	},
 }
