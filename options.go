@@ -112,7 +112,7 @@ type Signer interface {
 	// the POSIX time for keys that cosign. prove returns the consistency proof between two sizes of the log, and fails
 	// if the log is shorter.
 	SignCheckpoint(key proof.VKey, head proof.Checkpoint, seconds uint64, prove func(old, size uint64) ([]merkle.Hash, error)) ([]byte, error)
-	// SignDocument returns a key's signature of the message of a [record.Document].
+	// SignDocument returns a key's signature of the message of a [record.Document], or of the report of an audit package.
 	SignDocument(key proof.VKey, message []byte) (record.Sig, error)
 }
 

@@ -259,6 +259,9 @@ func (w *View) Head() proof.Checkpoint { return w.engine().Head() }
 // Checkpoint returns [View.Head] as a note that the log's key has signed.
 func (w *View) Checkpoint() []byte { return w.engine().Checkpoint() }
 
+// LogKey returns the verifier key of that signature. After a rotation the vault has a newer one.
+func (w *View) LogKey() string { return w.engine().Authority().Vkeys[0] }
+
 // HeadAt returns the checkpoint that the vault had at a size. The error is [ErrFuture] if it is still smaller, and
 // [ErrNotFound] if no commit ended there.
 func (w *View) HeadAt(size uint64) (proof.Checkpoint, error) { return w.engine().HeadAt(size) }
@@ -338,6 +341,25 @@ func (w *View) ProveHandover() ([]byte, error) {
 // Prove returns the proof of any kind whose [proof.Result.Subject] is subject.
 func (w *View) Prove(subject string) ([]byte, error) {
 	return proofOf(prove.Subject(w.engine(), subject))
+}
+
+// RecordsPath returns the hashes that lead from several records to the root of [View.Head]. seqs must ascend.
+// [merkle.MultiRoot] checks them.
+func (w *View) RecordsPath(seqs []uint64) ([]merkle.Hash, error) {
+	path, err := merkle.MultiProof(seqs, w.Size(), w.engine().Hashes())
+	return path, w.engine().Ledger().Damaged(err)
+}
+
+// WithState returns the view with the state of its last commit attached. Use it before many calls of
+// [View.ProveList] on an earlier view, each of which may otherwise rebuild that state. The result keeps the state in
+// memory.
+func (w *View) WithState() (*View, error) { return viewOf(w.engine().WithState()) }
+
+// ReportSigner returns a function that signs the report of an audit package with the log's key, and returns it as a
+// signed note. It signs nothing else; see [record.IsAuditReport]. It also works on a vault that was opened for reading,
+// and writes nothing. If neither the vault's folder nor [Options.Signer] has the key, the error is [ErrReadOnly].
+func (w *View) ReportSigner() (func(text []byte) ([]byte, error), error) {
+	return w.engine().ReportSigner()
 }
 
 func proofOf(file []byte, err error) ([]byte, error) { return file, public(err) }

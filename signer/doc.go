@@ -39,6 +39,8 @@
 // Who speaks for the log is a person's word too: with a document that names another key for it, whoever
 // is in the server would have a second history signed elsewhere, and the old key's word for it.
 //
+// /sign-document also signs the report of an audit package; see record.IsAuditReport.
+//
 // Anything else is 400, and what the signer's own disk refuses is 500. The time is that of a
 // cosignature; of the log's own key it is 0. The text of a checkpoint is never the message of a
 // document, whose first line is graven/<kind>/v1, and the other way round: each way takes only its own.

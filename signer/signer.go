@@ -12,6 +12,7 @@ import (
 	"graven/internal/fsx"
 	"graven/merkle"
 	"graven/proof"
+	"graven/record"
 )
 
 // Signer holds keys and what was signed with them. It is safe for concurrent use.
@@ -195,7 +196,7 @@ func (s *Signer) signDocument(name string, message []byte) ([]byte, error) {
 	if k == nil || k.message == nil {
 		return nil, fmt.Errorf("the log's key %q: %w", name, errNoKey)
 	}
-	if !documentMessage.Match(message) {
+	if !documentMessage.Match(message) && !record.IsAuditReport(message) {
 		return nil, &refusedError{errors.New("the message to sign is not that of a vault policy or a witness document; sign an authority on the machine that has the key: graven authority sign PROPOSAL --sign KEYFILE")}
 	}
 	sig, err := k.message.Sign(message)
