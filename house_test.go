@@ -203,6 +203,18 @@ var floors = map[string][]string{
 		"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/state", "graven/tlog",
 		"graven/internal/appendonly", "graven/internal/retain", "graven/record/retention",
 	},
+	// Audit packages. Only their writer knows the engine.
+	"graven/audit/pack":                 {"graven/merkle", "graven/proof", "graven/record", "graven/record/retention"},
+	"graven/audit/pack/page":            {},
+	"graven/audit/pack/internal/layout": {"graven/audit/pack", "graven/internal/retain", "graven/merkle", "graven/proof", "graven/record", "graven/record/encryption", "graven/record/retention", "graven/sql/proven"},
+	"graven/audit/pack/verify": {
+		"graven/audit/pack", "graven/audit/pack/internal/layout", "graven/internal/retain",
+		"graven/merkle", "graven/proof", "graven/proof/evidence", "graven/proof/tsa", "graven/record", "graven/record/encryption", "graven/state",
+	},
+	"graven/audit/pack/export": {
+		"graven", "graven/audit/pack", "graven/audit/pack/internal/layout", "graven/audit/pack/page", "graven/cosign/timestamps", "graven/internal/retain",
+		"graven/merkle", "graven/proof/tsa", "graven/record", "graven/record/encryption", "graven/record/retention", "graven/record/stamping", "graven/sql/proven",
+	},
 	// The host, and the command on top.
 	"graven/local": {"graven", "graven/internal/fsx/osfs", "graven/proof", "graven/record/retention", "graven/textfile"},
 	"graven/cmd/graven": {
@@ -214,6 +226,7 @@ var floors = map[string][]string{
 	},
 	// What the commands share.
 	"graven/cmd/graven/internal/cli": {
+		"graven/audit/pack",
 		"graven/proof/evidence", "graven/proof/tsa", "graven/record/stamping",
 		"graven/record/encryption",
 		"graven", "graven/client", "graven/internal/replace", "graven/internal/steady", "graven/proof", "graven/proof/saved",
@@ -238,6 +251,7 @@ var floors = map[string][]string{
 		"graven/transport",
 	},
 	"graven/cmd/graven/internal/data": {
+		"graven/audit/pack", "graven/audit/pack/export",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
 		"graven", "graven/client", "graven/internal/filetree", "graven/internal/replace", "graven/internal/treemeta", "graven/local",
 		"graven/merkle", "graven/proof", "graven/record", "graven/sql/changes", "graven/sql/proven", "graven/textfile",
@@ -267,6 +281,7 @@ var floors = map[string][]string{
 		"graven/internal/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/textfile",
 	},
 	"graven/cmd/graven/internal/trust": {
+		"graven/audit/pack", "graven/audit/pack/verify",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
 		"graven", "graven/cosign", "graven/local", "graven/proof", "graven/proof/saved", "graven/reads", "graven/record",
 		"graven/server", "graven/sql/proven", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",
@@ -311,7 +326,7 @@ var light = map[string][]string{
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
-var hosts = []string{
+var hosts = []string{"graven/audit/pack/export", "graven/audit/pack/verify",
 	"graven/audit",
 	"graven/client",
 	"graven/client/sqldriver",

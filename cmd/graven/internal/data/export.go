@@ -18,9 +18,10 @@ import (
 func exportCommand(a *cli.App) *cobra.Command {
 	var prefix, at string
 	var tlog, noMetadata bool
+	var audit packageFlags
 	cmd := &cobra.Command{
-		Use:   "export DIR [--prefix P] [--at AT] [--no-metadata] | export DIR --tlog",
-		Short: "Write values to files, or write the log for a web server to publish",
+		Use:   "export DIR [--prefix P] [--at AT] [--no-metadata] | export DIR --tlog | export DIR --audit-package [--prefix P] [--table NAME] [--hold MATTER] [--at AT]",
+		Short: "Write values to files, an audit package, or the log for a web server to publish",
 		Long: "Write the value of every key that begins with P to a file in DIR. The file's path is the key without\n" +
 			"P. Each file is written completely or not at all. Existing files of the same name are replaced, and\n" +
 			"other files are left alone. A file that is replaced never becomes readable or writable by more users.\n\n" +
@@ -34,10 +35,16 @@ func exportCommand(a *cli.App) *cobra.Command {
 			"With --tlog, write the log itself instead: its checkpoint, tiles and entries in the C2SP tlog-tiles\n" +
 			"layout. Publish DIR with any web server, and any tlog client can read the log and verify its\n" +
 			"signature. A later export resumes from the checkpoint file in DIR, or writes everything again if\n" +
-			"that file is missing.",
-		Example: "  graven export /tmp/then --prefix documents/ --at 2026-11-21\n  graven export /var/www/log --tlog",
+			"that file is missing.\n\n" + packageHelp,
+		Example: "  graven export /tmp/then --prefix documents/ --at 2026-11-21\n  graven export /var/www/log --tlog\n  graven export handover --audit-package --prefix trades/",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
+			if err := audit.check(cmd); err != nil {
+				return err
+			}
+			if audit.enabled {
+				return exportPackage(cmd.Context(), a, argv[0], prefix, at, &audit)
+			}
 			if tlog && (prefix != "" || at != "") {
 				return cli.Usage("--tlog writes the entire current log and cannot be used with --prefix or --at")
 			}
@@ -62,6 +69,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cli.AtFlag(cmd, &at)
+	audit.register(cmd)
 	prefixFlag(cmd, &prefix)
 	cmd.Flags().BoolVar(&noMetadata, "no-metadata", false, "restore no modes, times, links or folders; write the keys that hold them as ordinary files")
 	cmd.Flags().BoolVar(&tlog, "tlog", false, "write the log as C2SP tlog-tiles")

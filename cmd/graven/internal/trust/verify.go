@@ -25,6 +25,7 @@ type verifyOptions struct {
 	handover             string
 	tsaRoots             []string
 	minSize              uint64
+	allowUnsigned        bool
 }
 
 func verifyCommand(a *cli.App) *cobra.Command {
@@ -35,6 +36,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 		Short: "Verify a proof, without a store or a network",
 		Long: "Verify the proof in FILE (- for standard input) with the log's verifier key. Get that key from a\n" +
 			"source that you trust, because the result depends on it. No store or network is needed.\n\n" +
+			"If FILE is a folder, it is verified as an audit package; see \"graven export --audit-package\".\n\n" +
 			"FILE may have been saved on Windows, or be a mail message with a proof from \"graven prove --armor\".\n\n" +
 			"The output starts with \"verified\" and then states what was proven and what was not. If the proof is\n" +
 			"invalid, the exit code is 1. Without --subject, a valid proof of anything in the log passes, so\n" +
@@ -89,7 +91,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			if inputs := []string{argv[0], o.value, o.old, o.handover}; len(slices.DeleteFunc(inputs, func(s string) bool { return s != "-" })) > 1 {
 				return cli.Usage("only one of FILE, --value, --old and --handover can be - (standard input)")
 			}
-			return verify(cmd.Context(), a, argv[0], o)
+			return verifyFileOrPackage(cmd, a, argv[0], o)
 		},
 	}
 	f := cmd.Flags()
@@ -104,6 +106,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.handover, "handover", "", "file with a handover proof that leads to the log's current key")
 	f.StringArrayVar(&o.tsaRoots, "tsa-root", nil, "require a time stamp of an authority under a certificate in this file (PEM or DER); repeatable")
 	f.Uint64Var(&o.minSize, "min-size", 0, "reject a proof whose checkpoint covers fewer records than this")
+	f.BoolVar(&o.allowUnsigned, "allow-unsigned", false, "accept an audit package whose report is not signed")
 	return cmd
 }
 

@@ -1,0 +1,214 @@
+// Package export writes audit packages; see [graven/audit/pack].
+//
+// [Write] reads one view of a vault and gives each file to a [Sink], which is a [Folder] or a [Tar] stream. It writes
+// nothing to the vault. [Unpack] turns the stream into a folder. Memory does not depend on the number of records,
+// except for one bit each, and for a state of the past that has to be rebuilt.
+//
+//	folder, err := export.CreateFolder("handover")
+//	if err != nil {
+//		return err
+//	}
+//	defer folder.Abort()
+//	if _, err := export.Write(ctx, vault, pack.Selection{Prefix: []byte("trades/")}, folder, export.Options{}); err != nil {
+//		return err
+//	}
+//	return folder.Commit()
+//
+// A package discloses the selected values in clear text. Its proofs also name some keys beyond the selection, and for
+// the whole vault or with [pack.Selection.WithLog] all keys. So give one only to those who may read the whole log.
+package export
+
+import (
+	"context"
+	_ "embed" // for README.txt
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"graven"
+	"graven/audit/pack"
+	"graven/audit/pack/internal/layout"
+	"graven/audit/pack/page"
+	"graven/cosign/timestamps"
+	"graven/proof/tsa"
+	"graven/record"
+)
+
+//go:embed README.txt
+var readme []byte
+
+// ErrNoSigningKey means that the report cannot be signed, as in a mirror. It also matches [graven.ErrReadOnly].
+var ErrNoSigningKey = errors.New("the report cannot be signed")
+
+// Options are the settings of [Write]. The zero value writes a signed package of the newest position.
+type Options struct {
+	// At is the position of the package. The zero value is the newest record.
+	At record.Moment
+	// View replaces the vault's newest view, for example with one whose checkpoint has more cosignatures. It must not
+	// come from [graven.View.At].
+	View *graven.View
+	// Unsigned leaves the report without a signature. The checkpoint is signed all the same.
+	Unsigned bool
+	// Now is the time of creation in the report. The zero value is the present.
+	Now time.Time
+	// Progress is called after each file, with the totals so far. It may be nil.
+	Progress func(files int, bytes int64)
+}
+
+// writer writes one package.
+type writer struct {
+	ctx     context.Context
+	sink    Sink
+	options Options
+	view    *graven.View // at the checkpoint
+	then    *graven.View // at the position
+	log     *logReader
+	stamps  *timestamps.Reader
+	plan    *layout.Plan
+	report  pack.Report
+	sums    *file
+	files   int
+	bytes   int64
+}
+
+// Write writes the audit package of a selection to a sink, and returns its report. After an error the caller must
+// discard what the sink has.
+//
+// These errors come before the first file: [graven.ErrInvalid] for a malformed selection, [graven.ErrNotFound] for a
+// table that never existed or a matter without holds, [graven.ErrFuture] for a position, and [ErrNoSigningKey]. A value
+// that is damaged, or whose data key is missing, ends the package with its error. Erased values do not.
+func Write(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o Options) (*pack.Report, error) {
+	if err := s.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+	}
+	if o.View == nil {
+		o.View = v.View()
+	}
+	if o.Now.IsZero() {
+		o.Now = time.Now()
+	}
+	view, err := o.View.Endorsed()
+	if err != nil {
+		return nil, err
+	}
+	w := &writer{ctx: ctx, sink: sink, options: o, view: view.In(record.SpaceUser), stamps: timestamps.NewReader(view)}
+	w.report = pack.Report{Checkpoint: view.Head(), Key: view.LogKey(), Created: o.Now.UTC(), Selection: s}
+	if w.log, err = newLogReader(w.view); err != nil {
+		return nil, err
+	}
+	if err := w.findPosition(); err != nil {
+		return nil, err
+	}
+	basis, err := w.makePlan()
+	if err != nil {
+		return nil, err
+	}
+	sign, err := w.signer()
+	if err != nil {
+		return nil, err
+	}
+	if err := w.write(basis, sign); err != nil {
+		return nil, err
+	}
+	return &w.report, nil
+}
+
+func (w *writer) signer() (func([]byte) ([]byte, error), error) {
+	if w.options.Unsigned {
+		return func(text []byte) ([]byte, error) { return text, nil }, nil
+	}
+	sign, err := w.view.ReportSigner()
+	if errors.Is(err, graven.ErrReadOnly) {
+		err = fmt.Errorf("%w: %w", ErrNoSigningKey, err)
+	}
+	return sign, err
+}
+
+// findPosition resolves Options.At, and finds the commit that ends the group of that record.
+func (w *writer) findPosition() (err error) {
+	if w.then, err = w.view.AsOf(w.options.At); err != nil {
+		return err
+	}
+	w.report.Position = w.then.Seq()
+	for seq := w.report.Position; ; seq++ {
+		r, err := w.log.record(seq)
+		if err != nil {
+			return err
+		}
+		if _, is := r.Parsed.Body.(*record.Commit); is {
+			w.report.Commit, w.report.Time = seq, r.Parsed.Time
+			return nil
+		}
+	}
+}
+
+// write writes the files in the order of SHA256SUMS.
+func (w *writer) write(basis layout.Basis, sign func([]byte) ([]byte, error)) (err error) {
+	if w.sums, err = w.create(layout.Sums); err != nil {
+		return err
+	}
+	if err := w.put(w.sums, layout.Checkpoint, w.view.Checkpoint()); err != nil {
+		return err
+	}
+	if err := w.put(w.sums, layout.BasisFile, basis.Encode()); err != nil {
+		return err
+	}
+	if err := w.writeRoots(); err != nil {
+		return err
+	}
+	wanted, err := w.candidates()
+	if err != nil {
+		return err
+	}
+	if err := w.writeLists(wanted); err != nil {
+		return err
+	}
+	entries, err := w.writeTrail(wanted)
+	if err != nil {
+		return err
+	}
+	for _, t := range w.plan.Tables {
+		if err := w.writeTable(t); err != nil {
+			return fmt.Errorf("table %q: %w", t.Name, err)
+		}
+	}
+	w.report.Complete, w.report.Notes = w.plan.Complete(), w.plan.Notes(w.report.Position)
+	if err := w.put(w.sums, layout.PageIndex, layout.IndexScript(&w.report, entries)); err != nil {
+		return err
+	}
+	if err := w.put(w.sums, layout.Page, page.HTML()); err != nil {
+		return err
+	}
+	if err := w.put(w.sums, layout.Readme, readme); err != nil {
+		return err
+	}
+	return w.writeReport(sign)
+}
+
+func (w *writer) writeRoots() error {
+	roots, err := w.stamps.Roots()
+	if err != nil || len(roots) == 0 {
+		return err
+	}
+	w.report.Roots = uint64(len(roots))
+	return w.put(w.sums, layout.Authorities, tsa.EncodeCertificates(roots))
+}
+
+// writeReport ends SHA256SUMS with the line of the report, which binds all lines before it. The report is the last file.
+func (w *writer) writeReport(sign func([]byte) ([]byte, error)) (err error) {
+	if w.report.Sums, err = w.sums.id(); err != nil {
+		return err
+	}
+	report, err := sign(w.report.Text())
+	if err != nil {
+		return fmt.Errorf("sign the report: %w", err)
+	}
+	if err := writeSum(w.sums, pack.ReportFile, record.IDOf(report)); err != nil {
+		return err
+	}
+	if err := w.sums.close(io.Discard); err != nil {
+		return err
+	}
+	return w.put(io.Discard, pack.ReportFile, report)
+}

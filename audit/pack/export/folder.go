@@ -1,0 +1,200 @@
+package export
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"graven/audit/pack"
+)
+
+// Folder is a [Sink] that writes to a directory. The files wait in a hidden folder until [Folder.Commit], so the
+// directory never holds a report without the rest of its package.
+type Folder struct {
+	dir     string
+	staging string // empty after Commit
+	inside  bool   // dir existed, so staging is in it: dir may be a mount point, or have its own permissions
+	made    map[string]bool
+	open    map[*folderFile]bool
+}
+
+// CreateFolder prepares a directory, which must be empty or not exist; otherwise the error wraps [fs.ErrExist]. Only
+// the current user can enter a directory that it makes, because a package holds decrypted values.
+func CreateFolder(dir string) (*Folder, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	f := &Folder{dir: dir, made: map[string]bool{".": true}, open: map[*folderFile]bool{}}
+	if f.inside, err = existsEmpty(dir); err != nil {
+		return nil, err
+	}
+	parent := dir
+	if !f.inside {
+		parent = filepath.Dir(dir)
+	}
+	if err := os.MkdirAll(parent, 0o777); err != nil {
+		return nil, err
+	}
+	f.staging = filepath.Join(parent, ".graven-partial-"+rand.Text()[:8])
+	if err := os.Mkdir(f.staging, 0o700); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+func existsEmpty(dir string) (bool, error) {
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if info, err := os.Stat(dir); err != nil {
+		return false, err
+	} else if !info.IsDir() {
+		return false, fmt.Errorf("%s: %w, and is not a folder", dir, fs.ErrExist)
+	}
+	d, err := os.Open(dir)
+	if err != nil {
+		return false, err
+	}
+	defer d.Close()
+	names, err := d.Readdirnames(1)
+	if len(names) > 0 {
+		return false, fmt.Errorf("%s: %w: the folder holds %q; an audit package needs a new or empty folder", dir, fs.ErrExist, names[0])
+	}
+	if err != io.EOF {
+		return false, err
+	}
+	return true, nil
+}
+
+// Create implements [Sink]. It refuses a name that was used before.
+func (f *Folder) Create(name string, _ int64) (io.WriteCloser, error) {
+	if !filepath.IsLocal(name) {
+		return nil, &fs.PathError{Op: "create", Path: name, Err: fs.ErrInvalid}
+	}
+	if folder := path.Dir(name); !f.made[folder] {
+		if err := os.MkdirAll(filepath.Join(f.staging, folder), 0o777); err != nil {
+			return nil, err
+		}
+		f.made[folder] = true
+	}
+	file, err := os.OpenFile(filepath.Join(f.staging, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if err != nil {
+		return nil, err
+	}
+	w := &folderFile{file, f}
+	f.open[w] = true
+	return w, nil
+}
+
+type folderFile struct {
+	*os.File
+	folder *Folder
+}
+
+func (w *folderFile) Close() error {
+	delete(w.folder.open, w)
+	return w.File.Close()
+}
+
+// FS returns the files that were written so far, for a verification before [Folder.Commit].
+func (f *Folder) FS() fs.FS { return os.DirFS(f.staging) }
+
+// Commit makes the files durable and moves them into place.
+func (f *Folder) Commit() error {
+	if err := syncTree(f.staging); err != nil {
+		return err
+	}
+	parent := filepath.Dir(f.staging)
+	var err error
+	if f.inside {
+		err = f.moveUp()
+	} else {
+		err = os.Rename(f.staging, f.dir) // the commit point: a crash before it leaves only the hidden folder
+	}
+	if err != nil {
+		return err
+	}
+	f.staging = ""
+	return syncFile(parent)
+}
+
+// moveUp moves the few top entries into the existing directory, the report last. After an error it moves them back.
+func (f *Folder) moveUp() error {
+	entries, err := os.ReadDir(f.staging)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, e := range entries {
+		if e.Name() != pack.ReportFile {
+			names = append(names, e.Name())
+		}
+	}
+	names = append(names, pack.ReportFile)
+	for i, name := range names {
+		to := filepath.Join(f.dir, name)
+		if _, err = os.Lstat(to); err == nil {
+			err = fmt.Errorf("%s: %w", to, fs.ErrExist)
+		} else {
+			err = os.Rename(filepath.Join(f.staging, name), to)
+		}
+		if err != nil {
+			for _, moved := range slices.Backward(names[:i]) {
+				err = errors.Join(err, os.Rename(filepath.Join(f.dir, moved), filepath.Join(f.staging, moved)))
+			}
+			return err
+		}
+	}
+	return os.Remove(f.staging)
+}
+
+// Abort removes what was written. After [Folder.Commit] it does nothing, so defer it.
+func (f *Folder) Abort() error {
+	for w := range f.open {
+		_ = w.Close() // it is removed next
+	}
+	if f.staging == "" {
+		return nil
+	}
+	return os.RemoveAll(f.staging)
+}
+
+func syncFile(name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+// syncTree makes a folder durable. A large one is synced with its whole file system where that is possible, because
+// a sync for each of a million files would take hours.
+func syncTree(dir string) error {
+	const few = 100
+	var names []string
+	err := filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
+		if names = append(names, name); err == nil && len(names) > few {
+			return fs.SkipAll
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if len(names) > few {
+		return syncFileSystem(dir)
+	}
+	for _, name := range names {
+		if err := syncFile(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}

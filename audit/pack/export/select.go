@@ -1,0 +1,246 @@
+package export
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+	"math/bits"
+	"slices"
+
+	"graven"
+	"graven/audit/pack/internal/layout"
+	"graven/internal/retain"
+	"graven/record"
+	"graven/record/retention"
+	"graven/sql/proven"
+)
+
+// listKeys is how many keys a list proof has at most, deleted ones included.
+const listKeys = 1000
+
+// pages yields a range in pieces of at most listKeys keys, each with its newest versions. It yields at least one, and
+// an error last.
+func (w *writer) pages(view *graven.View, r layout.Range) iter.Seq2[keyPage, error] {
+	return func(yield func(keyPage, error) bool) {
+		for from := r.From; ; {
+			p := keyPage{Range: layout.Range{Space: r.Space, From: from, To: r.To}}
+			err := w.ctx.Err()
+			for e, listErr := range view.In(r.Space).List(graven.Query{From: from, To: r.To, Deleted: true, Limit: listKeys + 1}) {
+				p.entries, err = append(p.entries, e), cmp.Or(err, listErr)
+			}
+			more := err == nil && len(p.entries) > listKeys
+			if more {
+				p.To, p.entries = p.entries[listKeys].Key, p.entries[:listKeys]
+			}
+			if !yield(p, err) || !more {
+				return
+			}
+			from = p.To
+		}
+	}
+}
+
+type keyPage struct {
+	layout.Range
+	entries []graven.Entry
+}
+
+// makePlan reads the holds, and then the definitions of the tables that they and the selection name.
+func (w *writer) makePlan() (basis layout.Basis, err error) {
+	s := w.report.Selection
+	if s.Hold != "" {
+		if basis, err = w.appendVersions(basis, layout.HoldRange(s.Hold)); err != nil {
+			return nil, err
+		}
+	}
+	if w.plan, err = layout.NewPlan(s, basis); err != nil {
+		return nil, err
+	}
+	if s.Hold != "" && len(w.plan.Scopes) == 0 {
+		return nil, noHolds(s.Hold, w.report.Position, basis)
+	}
+	for _, name := range s.Tables {
+		for _, err := range w.then.In(record.SpaceSQL).History(proven.TableKey(name)) {
+			if err != nil {
+				return nil, noTable(name, w.report.Position, err)
+			}
+		}
+	}
+	for _, r := range w.plan.Definitions {
+		if basis, err = w.appendVersions(basis, r); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(basis, func(a, b layout.Version) int { return cmp.Compare(a.Seq, b.Seq) })
+	w.plan, err = layout.NewPlan(s, basis)
+	return basis, err
+}
+
+func noHolds(matter string, position uint64, earlier layout.Basis) error {
+	if len(earlier) == 0 {
+		return fmt.Errorf("matter %q: %w: it has had no hold up to record %d", matter, graven.ErrNotFound, position)
+	}
+	released := slices.MaxFunc(earlier, func(a, b layout.Version) int { return cmp.Compare(a.Seq, b.Seq) }).Seq
+	return fmt.Errorf("matter %q: %w: record %d released its last hold; select the position %d or an earlier one", matter, graven.ErrNotFound, released, released-1)
+}
+
+func noTable(name string, position uint64, err error) error {
+	if errors.Is(err, graven.ErrNotFound) {
+		return fmt.Errorf("table %q: %w: no table has had that name up to record %d", name, graven.ErrNotFound, position)
+	}
+	return err
+}
+
+// appendVersions appends all versions of the keys of a range, up to the position.
+func (w *writer) appendVersions(basis layout.Basis, r layout.Range) (layout.Basis, error) {
+	view := w.then.In(r.Space)
+	for page, err := range w.pages(view, r) {
+		if err != nil {
+			return nil, err
+		}
+		for _, newest := range page.entries {
+			for e, err := range view.History(newest.Key) {
+				if err != nil {
+					return nil, err
+				}
+				v, err := w.version(r.Space, e)
+				if err != nil {
+					return nil, err
+				}
+				basis = append(basis, v)
+			}
+		}
+	}
+	return basis, nil
+}
+
+func (w *writer) version(space byte, e graven.Entry) (v layout.Version, err error) {
+	op, err := w.log.opOf(e.Seq, space, e.Key)
+	if err != nil {
+		return v, err
+	}
+	if v = (layout.Version{Seq: e.Seq, Op: op.Op, Line: op.Line}); v.HasValue() {
+		v.Value, err = w.log.bytes(&op.Op)
+	}
+	return v, err
+}
+
+// seqSet is a set of record numbers, at one bit each in the stretches of the log that have any.
+type seqSet struct {
+	all       bool
+	stretches map[uint64]*[stretch / 64]uint64
+}
+
+const stretch = 4096
+
+func (s *seqSet) add(seq uint64) {
+	if s.all {
+		return
+	}
+	if s.stretches[seq/stretch] == nil {
+		s.stretches[seq/stretch] = new([stretch / 64]uint64)
+	}
+	s.stretches[seq/stretch][seq%stretch/64] |= 1 << (seq % 64)
+}
+
+// upTo yields the members up to last in ascending order, also those that are added ahead meanwhile.
+func (s *seqSet) upTo(last uint64) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for seq := uint64(0); seq <= last; {
+			skip := uint64(0)
+			if words := s.stretches[seq/stretch]; words != nil {
+				skip = min(uint64(bits.TrailingZeros64(words[seq%stretch/64]>>(seq%64))), 64-seq%64)
+			} else if !s.all {
+				skip = stretch - seq%stretch
+			}
+			if skip == 0 && !yield(seq) {
+				return
+			}
+			seq += max(skip, 1)
+		}
+	}
+}
+
+// candidates returns the records in which a filter may select something. No index leads to the values of a class. The
+// markers of a data subject's keys lead to its values (docs/format.md §26.3).
+func (w *writer) candidates() (*seqSet, error) {
+	byClass := slices.ContainsFunc(w.plan.Filters, func(s retention.Scope) bool { return s.Kind == retention.OfClass })
+	wanted := &seqSet{all: w.plan.WholeLog || byClass, stretches: map[uint64]*[stretch / 64]uint64{}}
+	if wanted.all {
+		return wanted, nil
+	}
+	facts := w.then.In(record.SpaceSystem)
+	for _, scope := range w.plan.Filters {
+		for listing, err := range facts.List(graven.Query{Prefix: []byte(retain.SubjectPrefix + scope.Value + "/")}) {
+			if err != nil {
+				return nil, err
+			}
+			binding, _, err := retain.ParseListing(string(listing.Key))
+			if err != nil {
+				return nil, fmt.Errorf("%w: the fact %q: %w", graven.ErrDamaged, listing.Key, err)
+			}
+			for marker, err := range facts.History([]byte(binding.Marker())) {
+				if err != nil {
+					return nil, err
+				}
+				for i := range uint64(retain.Window) {
+					wanted.add(marker.Seq + 1 + i)
+				}
+			}
+		}
+	}
+	return wanted, nil
+}
+
+// addHistory adds the records that wrote a key.
+func (s *seqSet) addHistory(view *graven.View, key []byte) error {
+	if s.all {
+		return nil
+	}
+	for e, err := range view.History(key) {
+		if err != nil {
+			return err
+		}
+		s.add(e.Seq)
+	}
+	return nil
+}
+
+// writeLists writes the list proofs, and adds the records that wrote their keys to wanted.
+func (w *writer) writeLists(wanted *seqSet) error {
+	view, err := w.view.At(w.report.Commit)
+	if err == nil {
+		view, err = view.WithState()
+	}
+	if err != nil {
+		return err
+	}
+	for _, r := range w.plan.Ranges {
+		for page, err := range w.pages(view, r) {
+			if err != nil {
+				return err
+			}
+			if err := w.writeList(view.In(r.Space), page, wanted); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (w *writer) writeList(view *graven.View, page keyPage, wanted *seqSet) error {
+	for _, e := range page.entries {
+		if e.N == 1 {
+			wanted.add(e.Seq)
+		} else if err := wanted.addHistory(view, e.Key); err != nil {
+			return err
+		}
+	}
+	file, err := view.ProveList(graven.Query{From: page.From, To: page.To})
+	if err != nil {
+		return err
+	}
+	w.report.Lists++
+	return w.put(w.sums, layout.ListFile(w.report.Lists), file)
+}

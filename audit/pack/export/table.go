@@ -1,0 +1,62 @@
+package export
+
+import (
+	"errors"
+	"fmt"
+
+	"graven"
+	"graven/audit/pack/internal/layout"
+	"graven/record"
+	"graven/record/retention"
+	"graven/sql/proven"
+)
+
+// writeTable writes the rows that a table has at the position, in the order of their keys.
+func (w *writer) writeTable(t *layout.Table) error {
+	f, err := w.create(t.File())
+	if err != nil {
+		return err
+	}
+	if _, err := f.Write(t.Header()); err != nil {
+		return err
+	}
+	view, prefix := w.then.In(record.SpaceSQL), proven.RowPrefix(t.Number)
+	for page, err := range w.pages(view, layout.Range{Space: record.SpaceSQL, From: prefix, To: proven.After(prefix)}) {
+		if err != nil {
+			return err
+		}
+		for _, e := range page.entries {
+			if !e.Live {
+				continue
+			}
+			line, err := rowLine(view, t, e)
+			if erased, is := errors.AsType[*retention.ErasedError](err); is {
+				if err := w.log.covers(erased); err != nil {
+					return err
+				}
+				continue // the trail lists it as erased
+			}
+			if err != nil {
+				return fmt.Errorf("the row in record %d: %w", e.Seq, err)
+			}
+			if _, err := f.Write(line); err != nil {
+				return err
+			}
+			w.report.Rows++
+		}
+	}
+	w.report.Tables++
+	return f.close(w.sums)
+}
+
+func rowLine(view *graven.View, t *layout.Table, e graven.Entry) ([]byte, error) {
+	value, err := view.Value(e)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := value.Bytes()
+	if err != nil {
+		return nil, err
+	}
+	return t.Line(doc)
+}

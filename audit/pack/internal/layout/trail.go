@@ -1,0 +1,189 @@
+package layout
+
+import (
+	"encoding/base64"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"graven/audit/pack"
+	"graven/record"
+)
+
+// The kinds of entries.
+const (
+	KindKey     = "key"     // a version of a key
+	KindKeyless = "keyless" // a value that was appended without a key
+	KindTable   = "table"   // a version of a table's definition
+	KindRow     = "row"     // a version of a row
+	KindHold    = "hold"    // the placing or the release of a legal hold
+)
+
+// Entry is one line of the audit trail.
+type Entry struct {
+	Place
+	Time, Actor string
+	Op          *record.Op
+	Selected
+	Row string // the primary key of a row, as text
+
+	Latest   bool   // it is the newest version of its key at the position; only for Selected.Tracked
+	File     string // empty for a delete and for an erased value
+	ValueKey string // of an encrypted value that has a file
+	Stamped  string // the time of the first time stamp, if there is an evidence record
+	Erased   uint64 // the record that erased the value
+}
+
+// NewEntry returns what the log alone says of a selected op.
+func NewEntry(part uint64, r *Record, op *Op, s Selected) *Entry {
+	e := &Entry{Place: Place{part, r.Seq, op.Number}, Time: r.Parsed.Time.Format(pack.TimeLayout), Actor: r.Tx().Actor, Op: &op.Op, Selected: s}
+	if s.Kind == KindRow {
+		e.Row = s.Table.primaryKey(op.Key)
+	}
+	return e
+}
+
+// Label returns what the name of the entry's file hints at.
+func (e *Entry) Label() string {
+	if e.Table != nil {
+		return e.Table.Name
+	}
+	return string(e.Op.Key)
+}
+
+// Count adds the entry to the counts of a report.
+func (e *Entry) Count(c *pack.Counts) {
+	add := func(n *uint64, is bool) {
+		if is {
+			*n++
+		}
+	}
+	c.Entries++
+	add(&c.Keys, e.Kind == KindKey && e.Latest)
+	add(&c.Values, e.File != "")
+	add(&c.Erased, e.Erased != 0)
+	add(&c.Stamped, e.Stamped != "")
+}
+
+// CSVHeader is the first line of trail.csv.
+const CSVHeader = "record,op,time,actor,action,kind,table,row,key,version,latest,sha256,size,type,class,file,stamped,evidence,stored,value_key,erased\n"
+
+var columns = strings.Split(strings.TrimSpace(CSVHeader), ",")
+
+// A cell is absent if its text is empty.
+type cell struct {
+	text string
+	bare bool // a number or a boolean
+}
+
+func number(n uint64, present bool) cell {
+	if !present {
+		return cell{}
+	}
+	return cell{strconv.FormatUint(n, 10), true}
+}
+
+func text(s string) cell { return cell{text: s} }
+
+// cells returns the entry's cells in the order of the columns.
+func (e *Entry) cells() []cell {
+	var table, latest, sum, evidence, stored cell
+	if e.Table != nil {
+		table = text(e.Table.Name)
+	}
+	if e.Tracked {
+		latest = cell{strconv.FormatBool(e.Latest), true}
+	}
+	if e.Op.HasValue() {
+		sum = text(e.Op.Value.Hex())
+	}
+	if e.Stamped != "" {
+		evidence = text(e.Evidence())
+	}
+	if e.ValueKey != "" {
+		stored = text(e.Stored())
+	}
+	return []cell{
+		number(e.Record, true), number(e.Place.Op, true), text(e.Time), text(e.Actor), text(e.Op.Kind.String()), text(e.Kind),
+		table, text(e.Row), text(KeyText(e.Op.Key)), number(e.Op.N, e.Op.N > 0), latest,
+		sum, number(e.Op.Size, e.Op.HasValue()), text(e.Op.Type), text(e.Class),
+		text(e.File), text(e.Stamped), evidence, stored, text(e.ValueKey), number(e.Erased, e.Erased > 0),
+	}
+}
+
+// Lines returns the entry's lines of trail.csv and trail.jsonl, each with its line feed.
+func (e *Entry) Lines() (csv, jsonl []byte) {
+	csv, jsonl = make([]byte, 0, 384), append(make([]byte, 0, 512), '{')
+	for i, c := range e.cells() {
+		if i > 0 {
+			csv = append(csv, ',')
+		}
+		if c.text == "" {
+			continue
+		}
+		if i > 0 {
+			jsonl = append(jsonl, ',')
+		}
+		csv, jsonl = AppendCell(csv, c.text), append(record.AppendString(jsonl, columns[i]), ':')
+		if c.bare {
+			jsonl = append(jsonl, c.text...)
+		} else {
+			jsonl = record.AppendString(jsonl, c.text)
+		}
+	}
+	return append(csv, '\n'), append(jsonl, "}\n"...)
+}
+
+// KeyText returns a key as the trail spells it: as it is, or as "b64:" and its base64.
+func KeyText(key []byte) string {
+	if s := string(key); utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl) && !strings.HasPrefix(s, "b64:") {
+		return s
+	}
+	return "b64:" + base64.StdEncoding.EncodeToString(key)
+}
+
+// mayBeginFormula reports whether a spreadsheet could take a cell that begins with r for a formula, at once or after it
+// has dropped leading blanks. The apostrophe is among them, so that the guard can be removed again.
+func mayBeginFormula(r rune) bool {
+	return r <= ' ' || 0x2000 <= r && r <= 0x200f ||
+		strings.ContainsRune("'=+-@\u0085\u00a0\u1680\u2028\u2029\u202f\u205f\u3000\ufeff\uff0b\uff0d\uff1d\uff20", r)
+}
+
+// AppendCell appends a cell of a CSV file. An empty text is quoted, so it differs from an absent one.
+func AppendCell(dst []byte, s string) []byte {
+	first, _ := utf8.DecodeRuneInString(s)
+	if s != "" && mayBeginFormula(first) {
+		s = "'" + s
+	}
+	if s != "" && !strings.ContainsAny(s, "\",;\t\r\n") {
+		return append(dst, s...)
+	}
+	return append(append(append(dst, '"'), strings.ReplaceAll(s, `"`, `""`)...), '"')
+}
+
+// PageScript builds the script that lists a part for index.html.
+type PageScript struct{ lines []byte }
+
+// Add adds an entry's line of trail.jsonl.
+func (p *PageScript) Add(jsonl []byte) {
+	p.lines = append(append(p.lines, jsonl[:len(jsonl)-1]...), ",\n"...)
+}
+
+// Bytes returns the file.
+func (p *PageScript) Bytes(part uint64) []byte {
+	file := append(strconv.AppendUint([]byte("gravenPage("), part, 10), ",[\n"...)
+	return append(append(file, p.lines...), "]);\n"...)
+}
+
+// IndexScript returns the script that gives index.html the report, and the number of entries in each part.
+func IndexScript(r *pack.Report, entries []uint64) []byte {
+	file := append(record.AppendString([]byte("gravenIndex("), string(r.Summary())), ",["...)
+	for i, n := range entries {
+		if i > 0 {
+			file = append(file, ',')
+		}
+		file = strconv.AppendUint(file, n, 10)
+	}
+	return append(file, "]);\n"...)
+}

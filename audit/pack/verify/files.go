@@ -1,0 +1,332 @@
+package verify
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+
+	"graven/audit/pack"
+	"graven/audit/pack/internal/layout"
+	"graven/record"
+)
+
+// files reads the files of a package in the order of SHA256SUMS, and checks each against its line.
+type files struct {
+	ctx      context.Context
+	dir      fs.FS
+	progress func(files int, bytes int64)
+
+	sumsFile   fs.File
+	sums       *bufio.Reader // without the last line
+	reportLine string
+	folders    map[string]int // how many files were checked in each
+	count      int
+	bytes      int64
+	buffer     []byte
+}
+
+// open opens a regular file. Anything else could block, or lead out of the package.
+func (f *files) open(name string) (fs.File, int64, error) {
+	info, err := fs.Lstat(f.dir, name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, 0, wrong(name, "the file is missing")
+	case err != nil:
+		return nil, 0, err
+	case !info.Mode().IsRegular():
+		return nil, 0, wrong(name, "it is not a regular file")
+	}
+	file, err := f.dir.Open(name)
+	return file, info.Size(), err
+}
+
+// unlisted reads a file without a look at SHA256SUMS.
+func (f *files) unlisted(name string, limit int64) ([]byte, error) {
+	file, size, err := f.open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if size > limit {
+		return nil, wrong(name, "it has %d bytes, expected at most %d", size, limit)
+	}
+	content := make([]byte, size)
+	_, err = io.ReadFull(file, content)
+	return content, err
+}
+
+func sumLine(name string, id record.ID) string { return id.Hex() + "  " + name + "\n" }
+
+// start checks SHA256SUMS against the report, and opens it.
+func (f *files) start(sums, report record.ID) error {
+	f.reportLine, f.buffer, f.folders["."] = sumLine(pack.ReportFile, report), make([]byte, 256<<10), 2
+	file, size, err := f.open(layout.Sums)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	h, size := sha256.New(), size-int64(len(f.reportLine))
+	if _, err := io.Copy(h, io.LimitReader(file, size)); err != nil {
+		return err
+	}
+	last, err := io.ReadAll(io.LimitReader(file, 1<<10))
+	if err != nil {
+		return err
+	}
+	if record.ID(h.Sum(nil)) != sums {
+		return wrong(layout.Sums, "it was changed: its hash is not the one in the report")
+	}
+	if string(last) != f.reportLine {
+		return wrong(pack.ReportFile, "it does not match the last line of %s", layout.Sums)
+	}
+	if f.sumsFile, _, err = f.open(layout.Sums); err != nil {
+		return err
+	}
+	f.sums = bufio.NewReader(io.LimitReader(f.sumsFile, size))
+	return nil
+}
+
+func (f *files) close() {
+	if f.sumsFile != nil {
+		_ = f.sumsFile.Close() // it was only read
+	}
+}
+
+// listed takes the next line of SHA256SUMS, which must be that of a file with this hash.
+func (f *files) listed(name string, id record.ID, size int64) error {
+	if err := f.ctx.Err(); err != nil {
+		return err
+	}
+	line, err := f.sums.ReadSlice('\n')
+	if err != nil && err != io.EOF && err != bufio.ErrBufferFull {
+		return err
+	}
+	switch got := string(line); {
+	case got == sumLine(name, id):
+	case len(got) > 64 && got[64:] == "  "+name+"\n":
+		return wrong(name, "the file was changed: its SHA-256 is %s, but %s has %.64q", id.Hex(), layout.Sums, got)
+	default:
+		return wrong(layout.Sums, "expected the line of %s, found %.200q", name, got)
+	}
+	f.folders[path.Dir(name)]++
+	if f.count, f.bytes = f.count+1, f.bytes+size; f.progress != nil {
+		f.progress(f.count, f.bytes)
+	}
+	return nil
+}
+
+// end requires that SHA256SUMS lists nothing more.
+func (f *files) end() error {
+	line, err := f.sums.ReadSlice('\n')
+	if len(line) > 0 {
+		return wrong(layout.Sums, "it has the surplus line %.200q", line)
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// read returns the next file, which may have up to limit bytes.
+func (f *files) read(name string, limit int64) ([]byte, error) {
+	content, err := f.unlisted(name, limit)
+	if err != nil {
+		return nil, err
+	}
+	return content, f.listed(name, record.IDOf(content), int64(len(content)))
+}
+
+// expect requires that the next file has exactly this content.
+func (f *files) expect(name string, content []byte) error {
+	id, _, err := f.copy(name, io.Discard)
+	if err == nil && id != record.IDOf(content) {
+		return wrong(name, "it is not what the proofs give")
+	}
+	return err
+}
+
+// copy writes the next file to w, and returns its hash and size.
+func (f *files) copy(name string, w io.Writer) (record.ID, uint64, error) {
+	s, err := f.stream(name)
+	if err != nil {
+		return record.ID{}, 0, err
+	}
+	defer s.file.Close()
+	if _, err := io.CopyBuffer(struct{ io.Writer }{w}, s, f.buffer); err != nil {
+		return record.ID{}, 0, err
+	}
+	return s.id(), uint64(s.size), f.listed(name, s.id(), s.size)
+}
+
+// A stream is a file that is hashed while it is read.
+type stream struct {
+	ctx  context.Context
+	name string
+	file fs.File
+	hash hash.Hash
+	size int64
+}
+
+func (f *files) stream(name string) (*stream, error) {
+	file, _, err := f.open(name)
+	return &stream{ctx: f.ctx, name: name, file: file, hash: sha256.New()}, err
+}
+
+func (s *stream) Read(p []byte) (int, error) {
+	if err := s.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := s.file.Read(p)
+	s.hash.Write(p[:n])
+	s.size += int64(n)
+	return n, err
+}
+
+func (s *stream) id() record.ID { return record.ID(s.hash.Sum(nil)) }
+
+// lineFile is a text file that is read line by line, alongside other files.
+type lineFile struct {
+	*stream
+	lines  *bufio.Reader
+	number int // of the line that was read last
+}
+
+// maxTrailLine is far above any line of the trail, whose cells are limited by the log.
+const maxTrailLine = 256 << 10
+
+func (f *files) lineFile(name string) (*lineFile, error) {
+	s, err := f.stream(name)
+	return &lineFile{stream: s, lines: bufio.NewReaderSize(s, maxTrailLine)}, err
+}
+
+func (l *lineFile) differs(got, expected []byte) error {
+	if len(got) == 0 {
+		return wrong(l.name, "it ends before line %d, for which the proofs give %.400q", l.number, expected)
+	}
+	return wrong(l.name, "line %d is %.400q, but the proofs give %.400q", l.number, got, expected)
+}
+
+// next returns the next line with its line feed, or what is left of the file. It is valid until the next call.
+func (l *lineFile) next() ([]byte, error) {
+	l.number++
+	line, err := l.lines.ReadSlice('\n')
+	if err == io.EOF || err == bufio.ErrBufferFull {
+		err = nil
+	}
+	return line, err
+}
+
+// expect requires that the file goes on with these bytes, which are one line of it.
+func (l *lineFile) expect(line []byte) error {
+	l.number++
+	got, err := l.lines.Peek(len(line))
+	if err != nil && err != io.EOF && err != bufio.ErrBufferFull {
+		return err
+	}
+	if !bytes.Equal(got, line) {
+		return l.differs(got, line)
+	}
+	_, err = l.lines.Discard(len(line))
+	return err
+}
+
+// finish requires that a file is read to its end, and is the next one in SHA256SUMS.
+func (f *files) finish(l *lineFile) error {
+	line, err := l.next()
+	if err != nil {
+		return err
+	}
+	if len(line) > 0 {
+		return wrong(l.name, "no proof gives line %d, %.400q", l.number, line)
+	}
+	return f.listed(l.name, l.id(), l.size)
+}
+
+// isLitter reports whether a file is one that macOS, Windows or KDE leave in a folder that someone has looked at.
+func isLitter(name string) bool {
+	switch strings.ToLower(name) {
+	case ".ds_store", "thumbs.db", "desktop.ini", ".directory":
+		return true
+	}
+	return false
+}
+
+// isSidecar reports whether a file is where macOS keeps the attributes of another, on a disk that has no place for them.
+func (f *files) isSidecar(name string) bool {
+	of, is := strings.CutPrefix(path.Base(name), "._")
+	if !is || !fs.ValidPath(of) || of == "." {
+		return false
+	}
+	_, err := fs.Lstat(f.dir, path.Join(path.Dir(name), of))
+	return err == nil
+}
+
+// strays requires that the package has no file and no folder but those that were checked, and returns its litter.
+func (f *files) strays() (litter []string, err error) {
+	found, folders := map[string]int{}, map[string]bool{".": true}
+	for folder := range f.folders {
+		for ; !folders[folder]; folder = path.Dir(folder) {
+			folders[folder] = true
+		}
+	}
+	err = fs.WalkDir(f.dir, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && folders[name]:
+		case !d.Type().IsRegular():
+			return stray(name)
+		case isLitter(d.Name()) || f.isSidecar(name):
+			litter = append(litter, name)
+		default:
+			found[path.Dir(name)]++
+		}
+		return f.ctx.Err()
+	})
+	if err != nil {
+		return nil, err
+	}
+	for folder := range folders {
+		if found[folder] != f.folders[folder] {
+			return nil, f.findStray(folder)
+		}
+	}
+	return litter, nil
+}
+
+func stray(name string) error {
+	return wrong(fmt.Sprintf("%q", name), "it is not part of the package")
+}
+
+// findStray returns the error for a folder that has a file which SHA256SUMS does not list.
+func (f *files) findStray(folder string) error {
+	sums, _, err := f.open(layout.Sums)
+	if err != nil {
+		return err
+	}
+	defer sums.Close()
+	listed, lines := map[string]bool{layout.Sums: true}, bufio.NewScanner(sums)
+	for lines.Scan() {
+		if _, name, _ := strings.Cut(lines.Text(), "  "); path.Dir(name) == folder {
+			listed[name] = true
+		}
+	}
+	entries, err := fs.ReadDir(f.dir, folder)
+	if err = errors.Join(err, lines.Err()); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if name := path.Join(folder, e.Name()); !e.IsDir() && !listed[name] && !isLitter(e.Name()) && !f.isSidecar(name) {
+			return stray(name)
+		}
+	}
+	return wrong(folder, "the folder changed while it was being verified")
+}

@@ -1,0 +1,139 @@
+package verify
+
+import (
+	"bytes"
+	"crypto/cipher"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+
+	"graven/audit/pack"
+	"graven/audit/pack/internal/layout"
+	"graven/proof"
+	"graven/proof/evidence"
+	"graven/record"
+	"graven/record/encryption"
+)
+
+// maxRow is the largest row of a table in bytes; the vault reads no larger value at once.
+const maxRow = 256 << 20
+
+// readValue checks the files of an entry, and fills in what it has checked.
+func (t *trail) readValue(e *layout.Entry, claimed *claims) error {
+	ext := strings.TrimPrefix(path.Ext(claimed.File), ".")
+	if e.File = e.Place.File(e.Label(), ext); e.File != claimed.File || !layout.IsSafeExtension(ext) {
+		return wrong(layout.TrailJSONL, "line %d names the file %.200q, expected %s with a safe extension", t.jsonl.number, claimed.File, e.Place.File(e.Label(), "*"))
+	}
+	var row bytes.Buffer
+	copyTo, inCSV := io.Discard, e.Kind == layout.KindRow && e.Latest && t.current[e.Table]
+	if inCSV {
+		copyTo = &limitedWriter{&row, min(e.Op.Size, maxRow)}
+	}
+	stored, err := t.readFiles(e, claimed.ValueKey, copyTo)
+	if err != nil {
+		return err
+	}
+	if inCSV {
+		line, err := e.Table.Line(row.Bytes())
+		if err != nil {
+			return wrong(e.File, "it is not a row: %v", err)
+		}
+		element := t.rowElement(e.Table)
+		element.Write(line)
+		t.rows.add(element)
+	}
+	if claimed.Stamped != "" {
+		return t.readEvidence(e, stored)
+	}
+	if len(t.options.Roots) > 0 {
+		return wrong(e.File, "it has no time stamp; the vault must stamp record %d before the package is written", e.Record)
+	}
+	return nil
+}
+
+// limitedWriter drops what goes beyond a limit. A file that is too long fails by its hash.
+type limitedWriter struct {
+	to   io.Writer
+	left uint64
+}
+
+func (w *limitedWriter) Write(p []byte) (int, error) {
+	n := min(uint64(len(p)), w.left)
+	w.left -= n
+	_, err := w.to.Write(p[:n])
+	return len(p), err
+}
+
+// readFiles checks the file of a value, and the ciphertext if it is encrypted. It copies the first to w, and returns
+// the name of the one that has the stored bytes.
+func (t *trail) readFiles(e *layout.Entry, valueKey string, w io.Writer) (stored string, err error) {
+	dataKey, err := encryption.ParseName(e.Op.Enc)
+	if err != nil {
+		return e.File, t.readStored(e, e.File, w)
+	}
+	key, err := encryption.ParseValueKey(valueKey)
+	if err != nil || key.KeyID != dataKey {
+		return "", wrong(layout.TrailJSONL, "line %d lacks the key of its encrypted value", t.jsonl.number)
+	}
+	encrypted := sha256.New()
+	encrypted.Write(key.AppendHeader(nil))
+	if _, _, err := t.files.copy(e.File, io.MultiWriter(w, cipher.StreamWriter{S: key.Stream(0), W: encrypted})); err != nil {
+		return "", err
+	}
+	if record.ID(encrypted.Sum(nil)) != e.Op.Value {
+		return "", wrong(e.File, "it is not the plaintext of the value in record %d, or its value key is wrong", e.Record)
+	}
+	e.ValueKey = key.Text()
+	return e.Stored(), t.readStored(e, e.Stored(), io.Discard)
+}
+
+func (t *trail) readStored(e *layout.Entry, name string, w io.Writer) error {
+	id, size, err := t.files.copy(name, w)
+	if err == nil && (id != e.Op.Value || size != e.Op.Size) {
+		return wrong(name, "it is not the value that record %d names: it has %d bytes and the hash %v, expected %d and %v", e.Record, size, id, e.Op.Size, e.Op.Value)
+	}
+	return err
+}
+
+// readEvidence verifies the evidence record of an entry, whose stored bytes are in a file that was checked.
+func (t *trail) readEvidence(e *layout.Entry, stored string) error {
+	name := e.Evidence()
+	der, err := t.files.read(name, proof.MaxFile)
+	if err != nil {
+		return err
+	}
+	ers, err := evidence.Parse(der)
+	if err != nil {
+		return fmt.Errorf("%s: %w: %w", name, proof.ErrProof, err)
+	}
+	data, err := t.files.stream(stored)
+	if err != nil {
+		return err
+	}
+	defer data.file.Close()
+	proven, err := t.evidence.Verify(ers, data)
+	if errors.Is(err, evidence.ErrEvidence) {
+		return fmt.Errorf("%s: %w: %w", name, proof.ErrProof, err)
+	}
+	if err != nil {
+		return err
+	}
+	if data.id() != e.Op.Value {
+		return wrong(stored, "the file changed while it was being verified")
+	}
+	e.Stamped = proven.Time.UTC().Format(pack.TimeLayout)
+	r, first := &t.result, t.result.Expires.IsZero()
+	if first || proven.Time.Before(r.FirstStamp) {
+		r.FirstStamp = proven.Time
+	}
+	if first || proven.Time.After(r.LastStamp) {
+		r.LastStamp = proven.Time
+	}
+	if first || proven.Expires.Before(r.Expires) {
+		r.Expires = proven.Expires
+	}
+	return nil
+}

@@ -1,0 +1,156 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/audit/pack"
+	"graven/audit/pack/export"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/sql/changes"
+)
+
+const packageHelp = "With --audit-package, write a folder for a regulator or an auditor instead: every version of every\n" +
+	"selected key and table, the audit trail as CSV and JSON Lines, proofs that nothing is missing, evidence\n" +
+	"records, and a signed report. \"graven verify DIR\" and its index.html verify it without the store.\n" +
+	"DIR must be new or empty, and is written completely or not at all. --prefix and --table choose keys\n" +
+	"and tables; without them the package has the whole vault. --hold narrows it to what the legal holds\n" +
+	"of a matter cover. Encrypted values are written in clear text."
+
+// packageFlags are the flags of export that only --audit-package has.
+type packageFlags struct {
+	enabled, withLog, unsigned bool
+	hold                       string
+	tables                     []string
+}
+
+func (p *packageFlags) register(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.BoolVar(&p.enabled, "audit-package", false, "write an audit package: files, audit trail, proofs and a signed report")
+	f.StringVar(&p.hold, "hold", "", "with --audit-package: only what the legal holds of this matter cover")
+	f.StringArrayVar(&p.tables, "table", nil, "with --audit-package: select this SQL table; repeatable")
+	f.BoolVar(&p.withLog, "with-log", false, "with --audit-package: add all records of the log, which proves a hold on a class or a data subject complete")
+	f.BoolVar(&p.unsigned, "unsigned", false, "with --audit-package: do not sign the report, as on a mirror, which has no signing key")
+}
+
+// check refuses flags that do not go together. A selection that is empty by mistake would disclose the whole vault.
+func (p *packageFlags) check(cmd *cobra.Command) error {
+	for _, name := range []string{"hold", "table", "with-log", "unsigned"} {
+		if !p.enabled && cmd.Flags().Changed(name) {
+			return cli.Usage("--%s requires --audit-package", name)
+		}
+	}
+	if !p.enabled {
+		return nil
+	}
+	for _, name := range []string{"tlog", "no-metadata"} {
+		if cmd.Flags().Changed(name) {
+			return cli.Usage("--audit-package cannot be used with --%s", name)
+		}
+	}
+	if cmd.Flags().Changed("table") && len(p.tables) == 0 {
+		return cli.Usage("--table is empty")
+	}
+	return cli.RefuseEmpty(cmd, "prefix", "hold", "at")
+}
+
+// packageRequest is an audit package as the command line asks for it.
+type packageRequest struct {
+	selection pack.Selection
+	at        string
+	options   export.Options
+}
+
+// resolve turns the position and the names of tables into what they mean in a view.
+func (r *packageRequest) resolve(a *cli.App, w target.View) (err error) {
+	if r.at != "" {
+		if w, err = target.ViewAt(w, r.at, a.Now); err != nil {
+			return err
+		}
+		r.options.At.At = max(w.Seq(), 1) // 0 would mean now, and record 1 is the commit of record 0
+	}
+	for i, text := range r.selection.Tables {
+		if r.selection.Tables[i], _, err = changes.NewDecoder(w.Tables()).FindTable(w.Seq(), text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *packageFlags) (err error) {
+	r := &packageRequest{selection: pack.Selection{Tables: p.tables, Hold: p.hold, WithLog: p.withLog}, at: at}
+	if r.selection.Prefix, err = cli.ParsePrefix(prefix); err != nil {
+		return err
+	}
+	if err := r.selection.Check(); err != nil {
+		return cli.Usage("%w", err)
+	}
+	if dir == "" {
+		return cli.Usage("DIR is empty")
+	}
+	if err := cli.Outside("DIR", dir); err != nil {
+		return err
+	}
+	folder, err := export.CreateFolder(dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, folder.Abort()) }()
+	bar := a.NewProgress("exported")
+	r.options = export.Options{Unsigned: p.unsigned, Now: a.Now, Progress: func(files int, bytes int64) { bar.Show(files, bytes, -1) }}
+	report, err := writePackage(ctx, a, r, folder)
+	bar.End()
+	if err == nil {
+		err = folder.Commit()
+	}
+	if err != nil {
+		return err
+	}
+	return printPackage(a, dir, report, !p.unsigned)
+}
+
+// writePackage fills the folder, which the caller then commits.
+func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *export.Folder) (report *pack.Report, err error) {
+	if a.Conf.Server != "" {
+		return nil, cli.Usage("--audit-package needs the store's files: run it on the machine that serves %s, with --store DIR", a.Conf.Server)
+	}
+	err = target.WithSigningReader(ctx, a, func(v *graven.Vault) (err error) {
+		r.options.View = v.View()
+		if err := r.resolve(a, target.StoredView{View: r.options.View}); err != nil {
+			return err
+		}
+		report, err = export.Write(ctx, v, r.selection, folder, r.options)
+		return err
+	})
+	if errors.Is(err, export.ErrNoSigningKey) {
+		err = cli.WithHint(err, "If a graven signer has the key, add --signer-socket. On a mirror or a restored backup, add --unsigned;\n"+
+			"the proofs are the same, and the recipient verifies the package with --allow-unsigned.")
+	}
+	if errors.Is(err, graven.ErrNotFound) {
+		err = cli.WithHint(err, "") // the usual advice is about keys
+	}
+	return report, err
+}
+
+func printPackage(a *cli.App, dir string, r *pack.Report, signed bool) error {
+	if r.Entries == 0 {
+		a.Talk("note: the selection is empty, and the package proves that")
+	}
+	if !r.Complete {
+		a.Talk("note: the proofs do not show that the values under a hold on a class or a data subject are complete; --with-log proves that, but discloses all keys of the vault")
+	}
+	if r.Roots > 0 && r.Stamped < r.Values {
+		a.Talk("note: no time stamp covers %s yet; to include evidence, run graven timestamp now and export again", cli.CountOf(r.Values-r.Stamped, "value"))
+	}
+	out := cli.PackageItem(r, signed)
+	out["dir"] = dir
+	return a.Print(out, func(w io.Writer) {
+		fmt.Fprintf(w, "entries=%d keys=%d values=%d erased=%d stamped=%d tables=%d rows=%d seq=%d\n", r.Entries, r.Keys, r.Values, r.Erased, r.Stamped, r.Tables, r.Rows, r.Position)
+	})
+}

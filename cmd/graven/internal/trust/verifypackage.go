@@ -1,0 +1,135 @@
+package trust
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"graven/audit/pack"
+	packverify "graven/audit/pack/verify"
+	"graven/cmd/graven/internal/cli"
+)
+
+// packageVerifyFlags are the flags of verify that apply to an audit package. Any other would be a check that is not made.
+const packageVerifyFlags = "vkey cosigner policy handover min-size tsa-root allow-unsigned"
+
+func isFolder(name string) bool {
+	info, err := os.Stat(name)
+	return name != "-" && err == nil && info.IsDir()
+}
+
+// verifyFileOrPackage verifies a proof, or the audit package in a folder.
+func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOptions) (err error) {
+	if !isFolder(name) && o.allowUnsigned {
+		return cli.Usage("--allow-unsigned is for an audit package, but %s is not a folder", name)
+	}
+	if !isFolder(name) {
+		return verify(cmd.Context(), a, name, o)
+	}
+	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed && !slices.Contains(strings.Fields(packageVerifyFlags), f.Name) {
+			err = cli.Usage("--%s does not apply to an audit package, and %s is a folder", f.Name, name)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return verifyPackage(cmd.Context(), a, name, o)
+}
+
+func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions) error {
+	t, err := trusted(ctx, a, o)
+	if err != nil {
+		return err
+	}
+	if o.handover != "" {
+		if t.verifier, err = follow(ctx, a, t.verifier, o.handover); err != nil {
+			return err
+		}
+	}
+	options := packverify.Options{AllowUnsigned: o.allowUnsigned, Now: a.Now}
+	if options.Roots, err = readTSARoots(ctx, o.tsaRoots); err != nil {
+		return err
+	}
+	bar := a.NewProgress("verified")
+	options.Progress = func(files int, bytes int64) { bar.Show(files, bytes, -1) }
+	r, err := packverify.Package(ctx, os.DirFS(dir), t.verifier.AtLeast(o.minSize), options)
+	bar.End()
+	if err == nil {
+		err = r.Proof.CheckCosigners(t.cosigner...)
+	}
+	if err != nil {
+		return packageAdvice(dir, fmt.Errorf("%s: %w", dir, err))
+	}
+	for _, name := range r.Ignored[:min(len(r.Ignored), 10)] {
+		a.Talk("note: ignored %s, which an operating system added; it is not part of the package", cli.OneLine(name))
+	}
+	if len(r.Ignored) > 10 {
+		a.Talk("note: ignored %d more such files", len(r.Ignored)-10)
+	}
+	return packageVerdict(a, r, t, o)
+}
+
+func packageAdvice(dir string, err error) error {
+	if _, missing := os.Lstat(filepath.Join(dir, pack.ReportFile)); missing != nil {
+		return cli.WithHint(err, "A folder must be a complete audit package, as graven export --audit-package writes it. To verify a store, use graven check.")
+	}
+	if errors.Is(err, packverify.ErrUnsigned) {
+		return cli.WithHint(err, "A package from a mirror or a backup has no signature. If you expect that, add --allow-unsigned; all proofs are still verified.")
+	}
+	return err
+}
+
+func packageVerdict(a *cli.App, r *packverify.Result, t trust, o verifyOptions) error {
+	report := r.Report
+	says := append(r.Says, "The log's key has signed the report, and with it every file.")
+	if !r.Signed {
+		says[len(says)-1] = "The report is NOT SIGNED: anyone may have chosen the selection, and written index.html and README.txt."
+	}
+	says = append(says, stampWords(r, len(o.tsaRoots) > 0)...)
+	out := cli.PackageItem(report, r.Signed)
+	out["ok"], out["claim"], out["says"], out["ignored"] = true, "audit-package", says, append([]string{}, r.Ignored...)
+	if report.Stamped > 0 {
+		out["stamps"] = map[string]any{
+			"trusted": len(o.tsaRoots) > 0, "first": cli.FormatTime(r.FirstStamp), "last": cli.FormatTime(r.LastStamp), "expires": cli.FormatTime(r.Expires),
+		}
+	}
+	if o.cosigner != "" || o.policy != "" {
+		out["cosigned"] = t.cosignedItems(r.Proof)
+	}
+	return a.Print(out, func(w io.Writer) {
+		fmt.Fprintf(w, "verified\n\nselection  %s\n", a.Bold(cli.OneLine(report.Selection.String())))
+		fmt.Fprintf(w, "position   record %d, committed at %s by the log's clock\n", report.Position, cli.FormatTime(report.Time))
+		fmt.Fprintf(w, "log        %s, with %s\n", cli.OneLine(report.Checkpoint.Origin), cli.CountOf(report.Checkpoint.Size, "record"))
+		fmt.Fprintf(w, "contents   entries=%d keys=%d values=%d erased=%d stamped=%d tables=%d rows=%d\n\n",
+			report.Entries, report.Keys, report.Values, report.Erased, report.Stamped, report.Tables, report.Rows)
+		for _, line := range says {
+			fmt.Fprintln(w, cli.OneLine(line))
+		}
+		t.sayCosigned(w, r.Proof)
+		a.Talk("The package proves only the selection and the position shown: check that they are the ones you asked for.")
+	})
+}
+
+// stampWords says what the evidence records prove.
+func stampWords(r *packverify.Result, trusted bool) []string {
+	switch {
+	case r.Report.Values == 0:
+		return nil
+	case r.Report.Stamped == 0:
+		return []string{"No value has a time stamp."}
+	case trusted:
+		return []string{fmt.Sprintf("An authority that you trust has stamped every value, between %s and %s. The evidence is valid until %s; revocation was not checked.",
+			cli.FormatTime(r.FirstStamp), cli.FormatTime(r.LastStamp), cli.FormatTime(r.Expires))}
+	}
+	return []string{fmt.Sprintf("Evidence records cover %d of %s, and are intact. Their authority is the package's own claim; to trust their times, add --tsa-root FILE.",
+		r.Report.Stamped, cli.CountOf(r.Report.Values, "value"))}
+}
