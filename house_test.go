@@ -147,8 +147,8 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/internal/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	// The wings stand on the hall, not on each other.
-	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention"},
-	"graven/internal/retentionwire":          {"graven/record/retention", "graven/server/ledgerpb"},
+	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention", "graven/cosign/timestamps", "graven/record/stamping"},
+	"graven/internal/retentionwire":          {"graven/record/retention", "graven/server/ledgerpb", "graven/record/stamping"},
 	"graven/server/ledgerpb":                 {},
 	"graven/server/ledgerpb/ledgerpbconnect": {"graven/server/ledgerpb"},
 	// The cluster stands on rooms of its own, which know nothing of vaults.
@@ -177,7 +177,7 @@ var floors = map[string][]string{
 	"graven/sql/proven":             {"graven/proof", "graven/record/encryption", "graven/record", "graven/sql/types"}, // all that who verifies rows needs
 	"graven/sql/wire":               {"graven/record/retention", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// A client needs none of the engine.
-	"graven/client": {"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention"},
+	"graven/client": {"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention", "graven/internal/stampkeys", "graven/proof/evidence", "graven/record/stamping"},
 	// Unless it wants to ask in SQL what is proven.
 	"graven/client/sqlview":   {"graven", "graven/internal/retain", "graven/record/encryption", "graven/record/retention", "graven/client", "graven/proof", "graven/record", "graven/sql", "graven/sql/proven"},
 	"graven/client/sqldriver": {"graven", "graven/client", "graven/client/sqlview", "graven/record", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
@@ -273,6 +273,7 @@ var floors = map[string][]string{
 		"graven", "graven/audit", "graven/cluster", "graven/cluster/mesh", "graven/console", "graven/cosign", "graven/local",
 		"graven/mirror", "graven/proof", "graven/server", "graven/signer", "graven/sql", "graven/sql/sqlstate", "graven/sql/wire",
 		"graven/tenants", "graven/witness",
+		"graven/cosign/timestamps",
 	},
 	"graven/cmd/graven/internal/sqlcmd": {
 		"graven/record/encryption",

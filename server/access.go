@@ -145,6 +145,9 @@ func (s *Server) vault(ctx context.Context, name string, root bool) (*graven.Vau
 		if c := s.opts.Cosigning; c != nil {
 			c.Follow(v)
 		}
+		if schedule := s.opts.Timestamps; schedule != nil {
+			schedule.Follow(v)
+		}
 	case s.opts.Cluster != nil: // the node opens its vaults by itself, and asking costs it nothing
 	case ctx.Err() == nil && !errors.Is(err, graven.ErrNoVault) && !errors.Is(err, graven.ErrUnfinished) && !errors.Is(err, graven.ErrFuture): // who has gone, or is ahead, says nothing about the vault
 		s.shut.Store(name, shut{err, s.now()})

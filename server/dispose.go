@@ -24,11 +24,13 @@ func (l *retentionService) Dispose(ctx context.Context, r *connect.Request[ledge
 		}
 		defer done()
 	}
+	warnings := l.s.stampFirst(ctx, v, m.DryRun)
 	report, err := l.dispose(ctx, v, retention.DisposeRequest{Class: m.Class, DryRun: m.DryRun, Change: by})
 	l.s.position(ctx, v.View().Size())
 	if err != nil {
 		return nil, &changeError{error: err}
 	}
+	report.Shred.Warnings = append(report.Shred.Warnings, warnings...)
 	return connect.NewResponse(retentionwire.DisposeReport(report)), nil
 }
 

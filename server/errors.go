@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/internal/retentionwire"
 	"graven/proof"
+	"graven/record/stamping"
 	"graven/server/ledgerpb"
 )
 
@@ -28,7 +29,10 @@ var codes = []struct {
 	{context.Canceled, connect.CodeCanceled},
 	{context.DeadlineExceeded, connect.CodeDeadlineExceeded},
 	{os.ErrDeadlineExceeded, connect.CodeDeadlineExceeded}, // of a body that stood still
-	{graven.ErrErased, connect.CodeFailedPrecondition},     // never "not found": the key has the value
+	{stamping.ErrUnavailable, connect.CodeUnavailable},
+	{stamping.ErrNoAuthority, connect.CodeFailedPrecondition},
+	{stamping.ErrNotStamped, connect.CodeFailedPrecondition},
+	{graven.ErrErased, connect.CodeFailedPrecondition}, // never "not found": the key has the value
 	{graven.ErrNoKey, connect.CodeFailedPrecondition},
 	{graven.ErrConflict, connect.CodeFailedPrecondition},
 	{graven.ErrFork, connect.CodeFailedPrecondition},

@@ -155,6 +155,9 @@ func (m *vaultMetrics) Describe(to chan<- *prometheus.Desc) {
 	to <- keyringFiles
 	to <- unbackedKeys
 	to <- clockWarning
+	for _, d := range stampMetrics {
+		to <- d
+	}
 }
 
 // Collect implements [prometheus.Collector]. Of a vault that cannot be opened it says only
@@ -177,5 +180,6 @@ func (m *vaultMetrics) Collect(to chan<- prometheus.Metric) {
 			to <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, g.value(st), name)
 		}
 		collectRetention(to, v)
+		m.s.collectStamps(ctx, to, v)
 	}
 }

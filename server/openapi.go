@@ -98,6 +98,20 @@ var routes = []route{
 	{pattern: "POST /keys/{vault}", does: "Rotates the signing keys of the log and its cosigner, and returns the new verifier keys. Requires the server's own token. GET /log/{vault}/handover proves the new key to clients that have an old one.", status: "200", gives: anyJSON},
 	{pattern: "GET /witnesses/{vault}", does: "Returns the vault's witnesses, the status of each, and the quorum that recent checkpoints have reached. Requires the right to manage the vault.", status: "200", gives: anyJSON},
 	{pattern: "PUT /witnesses/{vault}", does: "Replaces the vault's witnesses. Requires the server's own token. The body is {policy, mirrors, wait_ms}: a witness policy (C2SP tlog-policy), the names in it that also receive the records, and how long receipts wait for the quorum.", body: anyJSON, use: smallJSON, fields: []string{"policy", "mirrors", "wait_ms"}, status: "200", gives: anyJSON},
+	{pattern: "GET /timestamps/{vault}", does: "Returns the vault's time-stamp settings, its newest stamp, when its evidence expires, and the failures of each authority. Requires the right to read or prove some keys.", status: "200", gives: anyJSON},
+	{
+		pattern: "PUT /timestamps/{vault}", does: "Replaces the time-stamp settings, and returns {seq}. The body is {authorities, everySeconds, maxSkewSeconds, reason}. An authority is {url, roots, policy}, with its root certificates as base64 of DER. An empty list ends stamping. Requires the admin role, and the server's own token for a new URL.",
+		body: anyJSON, use: smallJSON, fields: []string{"authorities", "everyseconds", "maxskewseconds", "reason"}, status: "200", gives: anyJSON,
+	},
+	{pattern: "POST /timestamps/{vault}/stamps", does: "Stamps all records that have no time stamp, and returns {stamps, failures}. Requires the admin role.", status: "200", gives: anyJSON},
+	{
+		pattern: "POST /timestamps/{vault}/renewals", does: "Renews the evidence of all records. The response has one JSON object per line: {progress} or {} while it runs, and at the end {report}, with {error} if it failed. Repeat the request to resume. Requires the admin role.",
+		takes: []string{"query hash: sha512, to hash all values again; if omitted, the earlier tokens are stamped again"}, status: "200", gives: anyBytes,
+	},
+	{
+		pattern: "GET /timestamps/{vault}/evidence/{seq}", does: "Returns the RFC 4998 evidence record, in DER, for a stored value that a transaction wrote. Requires the right to prove the value's key.",
+		takes: []string{"query value: the id of the stored value, as in its ETag; required"}, status: "200", gives: anyBytes,
+	},
 	{pattern: "GET /sql/{vault}/proof", does: "Returns the rows of a query with their proof, as the SQL function graven_prove does. Check the result with graven verify.", takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, status: "200", gives: plainText},
 	{
 		pattern: "POST /sql/{vault}", does: "Runs SQL. The body is {sql, args}, with parameters $1, $2 and so on, or a list of such objects that run as one transaction. The response has columns, rows and a tag, or is a list with one result per object.",

@@ -177,7 +177,11 @@ func (l *retentionService) Shred(ctx context.Context, r *connect.Request[ledgerp
 		defer done()
 	}
 	request := retention.ShredRequest{DataSubject: m.DataSubject, Expired: m.Expired, Class: m.Class, Partial: m.Partial, DryRun: m.DryRun, Change: by}
+	warnings := l.s.stampFirst(ctx, v, m.DryRun)
 	report, err := l.s.opts.Shred(ctx, v, request)
+	if report != nil {
+		report.Warnings = append(report.Warnings, warnings...)
+	}
 	l.s.position(ctx, v.View().Size())
 	out := retentionwire.Report(report)
 	if err == nil {

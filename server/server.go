@@ -19,6 +19,7 @@ import (
 
 	"graven"
 	"graven/cosign"
+	"graven/cosign/timestamps"
 	"graven/reads"
 	"graven/record/retention"
 	"graven/server/budget"
@@ -66,6 +67,9 @@ type Options struct {
 	// Cosigning asks the witnesses of vaults; nil: nobody does. It stays the caller's, who closes
 	// it behind the server and before the store. It is not for a cluster.
 	Cosigning *cosign.Collector
+	// Timestamps asks the time-stamp authorities of vaults. The server adds every vault to it. If it is nil, no authority is
+	// asked and none can be named. The caller closes it after the server and before the store.
+	Timestamps *timestamps.Schedule
 	// SQL answers the body of a request to /sql/ with what becomes JSON; nil: there is no SQL
 	// here. Its errors may have a method SQLState, for the code that PostgreSQL has for them. It
 	// counts its answers by [Guest.Keep].
@@ -176,6 +180,9 @@ func New(store Store, o Options) (*Server, error) {
 	if o.Cosigning != nil {
 		s.witnessStatuses() // witnesses do not wait for a vault's first request
 	}
+	if o.Timestamps != nil {
+		s.followVaults()
+	}
 	return s, nil
 }
 
@@ -204,37 +211,42 @@ func toConsole(w http.ResponseWriter, _ *http.Request) {
 // ledger.proto.
 func (s *Server) routes() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
-		"GET /log/{vault}/{path...}":        s.getLog,
-		"POST /keys/{vault}":                s.rotate,
-		"GET /witnesses/{vault}":            s.witnesses,
-		"PUT /witnesses/{vault}":            s.witnesses,
-		"POST /sql/{vault}":                 s.postSQL,
-		"GET /sql/{vault}/proof":            s.getRows,
-		"GET /values/{vault}/{key...}":      s.getValue,
-		"PUT /values/{vault}/{key...}":      s.putValue,
-		"DELETE /values/{vault}/{key...}":   s.deleteValue,
-		"GET /values/{vault}":               s.getValue,
-		"PUT /values/{vault}":               s.putValue,
-		"DELETE /values/{vault}":            s.deleteValue,
-		"GET /records/{vault}/{seq}":        s.getOps,
-		"GET /records/{vault}/{seq}/{op}":   s.getOp,
-		"GET /records/{vault}/{seq}/policy": s.getPolicy,
-		"GET /reads/{vault}":                s.getReads,
-		"POST /uploads/{vault}":             s.createUpload,
-		"HEAD /uploads/{vault}/{id}":        s.headUpload,
-		"PATCH /uploads/{vault}/{id}":       s.patchUpload,
-		"DELETE /uploads/{vault}/{id}":      s.deleteUpload,
-		"GET /sync/{vault}/position":        s.getPosition,
-		"POST /sync/{vault}/delta":          s.postDelta,
-		"GET /sync/{vault}/delta":           s.getDelta,
-		"GET /sync/{vault}/files/{path...}": s.getFile,
-		"GET /status":                       s.getStatus,
-		"GET /cluster/status":               s.manage,
-		"POST /cluster/nodes":               s.manage,
-		"PUT /cluster/nodes/{name}":         s.manage,
-		"DELETE /cluster/nodes/{name}":      s.manage,
-		"POST /cluster/transfer":            s.manage,
-		"POST /cluster/vaults/{vault}/move": s.manage,
+		"GET /log/{vault}/{path...}":             s.getLog,
+		"POST /keys/{vault}":                     s.rotate,
+		"GET /witnesses/{vault}":                 s.witnesses,
+		"PUT /witnesses/{vault}":                 s.witnesses,
+		"GET /timestamps/{vault}":                s.getTimestamps,
+		"PUT /timestamps/{vault}":                s.putTimestamps,
+		"POST /timestamps/{vault}/stamps":        s.postStamp,
+		"POST /timestamps/{vault}/renewals":      s.postRenewal,
+		"GET /timestamps/{vault}/evidence/{seq}": s.getEvidence,
+		"POST /sql/{vault}":                      s.postSQL,
+		"GET /sql/{vault}/proof":                 s.getRows,
+		"GET /values/{vault}/{key...}":           s.getValue,
+		"PUT /values/{vault}/{key...}":           s.putValue,
+		"DELETE /values/{vault}/{key...}":        s.deleteValue,
+		"GET /values/{vault}":                    s.getValue,
+		"PUT /values/{vault}":                    s.putValue,
+		"DELETE /values/{vault}":                 s.deleteValue,
+		"GET /records/{vault}/{seq}":             s.getOps,
+		"GET /records/{vault}/{seq}/{op}":        s.getOp,
+		"GET /records/{vault}/{seq}/policy":      s.getPolicy,
+		"GET /reads/{vault}":                     s.getReads,
+		"POST /uploads/{vault}":                  s.createUpload,
+		"HEAD /uploads/{vault}/{id}":             s.headUpload,
+		"PATCH /uploads/{vault}/{id}":            s.patchUpload,
+		"DELETE /uploads/{vault}/{id}":           s.deleteUpload,
+		"GET /sync/{vault}/position":             s.getPosition,
+		"POST /sync/{vault}/delta":               s.postDelta,
+		"GET /sync/{vault}/delta":                s.getDelta,
+		"GET /sync/{vault}/files/{path...}":      s.getFile,
+		"GET /status":                            s.getStatus,
+		"GET /cluster/status":                    s.manage,
+		"POST /cluster/nodes":                    s.manage,
+		"PUT /cluster/nodes/{name}":              s.manage,
+		"DELETE /cluster/nodes/{name}":           s.manage,
+		"POST /cluster/transfer":                 s.manage,
+		"POST /cluster/vaults/{vault}/move":      s.manage,
 	}
 }
 

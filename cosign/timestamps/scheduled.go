@@ -44,11 +44,6 @@ func (m *Scheduled) Set(ctx context.Context, settings stamping.Settings, by rete
 	return m.stamper.Set(ctx, settings, by)
 }
 
-// Try is [Stamper.Try].
-func (m *Scheduled) Try(ctx context.Context, settings stamping.Settings) ([]stamping.Failure, error) {
-	return m.stamper.Try(ctx, settings)
-}
-
 // Stamp implements [stamping.Manager].
 func (m *Scheduled) Stamp(ctx context.Context) (*stamping.Report, error) {
 	return m.noted(m.stamper.Stamp(ctx))

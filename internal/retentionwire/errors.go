@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"graven/record/retention"
+	"graven/record/stamping"
 )
 
 // ErrRule marks a change that a rule of retention refuses, whatever the caller's rights are.
@@ -19,6 +20,9 @@ var reasons = []struct {
 	{"clock", retention.ErrClock},
 	{"retained", retention.ErrRetained},
 	{"rule", ErrRule},
+	{"no_authority", stamping.ErrNoAuthority},
+	{"authority_unavailable", stamping.ErrUnavailable},
+	{"not_stamped", stamping.ErrNotStamped},
 }
 
 // Reason returns the reason that the API gives for an error, or "" if the error has nothing to do with retention.

@@ -209,6 +209,10 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 		options.Cosigning = cosign.New(o.cosign)
 		defer options.Cosigning.Close()
 	}
+	if options.Timestamps, err = scheduleStamps(a, store); err != nil {
+		return err
+	}
+	defer options.Timestamps.Close()
 	if o.console {
 		options.Console = console.New(hostOf(o.url))
 	}

@@ -32,6 +32,9 @@ func serveTenants(ctx context.Context, a *cli.App, o *serveOptions) error {
 	if a.Conf.MasterKeyFile != "" {
 		return cli.Usage("--tenants does not support --master-key-file yet: each tenant's master key is stored unencrypted in its store")
 	}
+	if a.Conf.TSACredentials != "" {
+		a.Talk("note: --tsa-credentials has no effect with --tenants, where no time-stamp authorities are asked")
+	}
 	if a.Conf.SignerSocket != "" || a.Conf.PassphraseFile != "" {
 		return cli.Usage("--tenants does not support --signer-socket or --passphrase-file yet: each tenant's signing keys are stored unencrypted in its store")
 	}

@@ -8,6 +8,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/record/retention"
+	"graven/record/stamping"
 )
 
 // remoteRetention administers the retention of a server's vault, with the errors of a local store.
@@ -15,13 +16,14 @@ type remoteRetention struct{ remote *client.Retention }
 
 func answeredResult[T any](result T, err error) (T, error) { return result, Answered(err) }
 
-// retentionMeaning returns the error that a local store would give for a refusal that has to do with retention, or nil.
+// retentionMeaning returns the error that a local store would give for a refusal that has to do with retention or time stamps,
+// or nil.
 func retentionMeaning(err error) error {
 	var meaning []error
 	if errors.Is(err, client.ErrRule) {
 		meaning = append(meaning, graven.ErrDenied)
 	}
-	for _, kind := range []error{graven.ErrRetained, graven.ErrClock, graven.ErrNoKey, graven.ErrErased} {
+	for _, kind := range []error{graven.ErrRetained, graven.ErrClock, graven.ErrNoKey, graven.ErrErased, stamping.ErrNoAuthority, stamping.ErrUnavailable, stamping.ErrNotStamped} {
 		if errors.Is(err, kind) {
 			meaning = append(meaning, kind)
 		}

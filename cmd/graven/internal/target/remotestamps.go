@@ -2,31 +2,35 @@ package target
 
 import (
 	"context"
-	"errors"
 
+	"graven/client"
 	"graven/record"
 	"graven/record/retention"
 	"graven/record/stamping"
 )
 
 // Timestamps implements [Ledger].
-func (r *Remote) Timestamps() stamping.Manager { return remoteStamps{} }
+func (r *Remote) Timestamps() stamping.Manager { return remoteStamps{r.Client.Timestamps()} }
 
-type remoteStamps struct{}
+// remoteStamps administers the time stamps of a server's vault, with the errors of a local store.
+type remoteStamps struct{ remote *client.Timestamps }
 
-var errRemoteStamps = errors.New("time stamps cannot be administered through a server; use --store DIR")
-
-func (remoteStamps) Status(context.Context) (*stamping.Status, error) { return nil, errRemoteStamps }
-func (remoteStamps) Stamp(context.Context) (*stamping.Report, error)  { return nil, errRemoteStamps }
-
-func (remoteStamps) Set(context.Context, stamping.Settings, retention.Change) (uint64, error) {
-	return 0, errRemoteStamps
+func (r remoteStamps) Status(ctx context.Context) (*stamping.Status, error) {
+	return answeredResult(r.remote.Status(ctx))
 }
 
-func (remoteStamps) Renew(context.Context, stamping.RenewRequest, func(stamping.Progress)) (*stamping.Report, error) {
-	return nil, errRemoteStamps
+func (r remoteStamps) Set(ctx context.Context, s stamping.Settings, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.Set(ctx, s, by))
 }
 
-func (remoteStamps) Evidence(context.Context, uint64, record.ID) ([]byte, error) {
-	return nil, errRemoteStamps
+func (r remoteStamps) Stamp(ctx context.Context) (*stamping.Report, error) {
+	return answeredResult(r.remote.Stamp(ctx))
+}
+
+func (r remoteStamps) Renew(ctx context.Context, request stamping.RenewRequest, progress func(stamping.Progress)) (*stamping.Report, error) {
+	return answeredResult(r.remote.Renew(ctx, request, progress))
+}
+
+func (r remoteStamps) Evidence(ctx context.Context, seq uint64, value record.ID) ([]byte, error) {
+	return answeredResult(r.remote.Evidence(ctx, seq, value))
 }
