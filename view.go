@@ -96,6 +96,13 @@ func (w *View) List(q Query) iter.Seq2[Entry, error] {
 	return entriesOf(w.engine().List(ledger.Query(q)))
 }
 
+// ListChanged is [View.List] for only the keys that were written between this view's position and that of another
+// view of the same vault, which may be earlier or later. Its cost follows what was written between them, or the number
+// of keys in the query's range if that is less.
+func (w *View) ListChanged(other *View, q Query) iter.Seq2[Entry, error] {
+	return entriesOf(w.engine().ListChanged(other.engine(), ledger.Query(q)))
+}
+
 // History yields the versions of a key, deletes included, from the newest to the oldest. For a key that never existed
 // it yields [ErrNotFound].
 func (w *View) History(key []byte) iter.Seq2[Entry, error] { return entriesOf(w.engine().History(key)) }
@@ -116,7 +123,10 @@ type Change struct {
 }
 
 // Diff yields what differs between two results of [View.List] for one query, in the order of keys. A key that was
-// written again with the same bytes has not changed.
+// written again with the same bytes has not changed. For two views of an open vault, this gives the same without
+// reading the unchanged keys:
+//
+//	graven.Diff(before.ListChanged(after, q), after.ListChanged(before, q))
 func Diff(before, after iter.Seq2[Entry, error]) iter.Seq2[Change, error] {
 	in := func(entries iter.Seq2[Entry, error]) iter.Seq2[ledger.Entry, error] {
 		return func(yield func(ledger.Entry, error) bool) {

@@ -300,7 +300,7 @@ func (l *ledger) Diff(ctx context.Context, r *connect.Request[ledgerpb.DiffReque
 		return nil, err
 	}
 	out := &ledgerpb.DiffResponse{}
-	for c, err := range graven.Diff(before.List(q), after.List(q)) {
+	for c, err := range graven.Diff(before.ListChanged(after, q), after.ListChanged(before, q)) {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return nil, err
 		}

@@ -22,6 +22,12 @@ type Source interface {
 	Bytes(e graven.Entry) ([]byte, error)
 }
 
+// A Differ is a [Source] that can compare two positions without listing all their keys.
+type Differ interface {
+	// Diff yields what [graven.Diff] yields for the two lists of a prefix.
+	Diff(from, to uint64, prefix []byte) iter.Seq2[graven.Change, error]
+}
+
 // A Decoder describes changes. It caches definitions and is not safe for concurrent use.
 type Decoder struct {
 	source Source

@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/sql/internal/lineage"
+	"graven/sql/proven"
 )
 
 // TRUNCATE and rewrites give a table a new number, and a large transaction writes rows before the record that
@@ -77,6 +78,9 @@ func (d *Decoder) Rows(table *Change) iter.Seq2[Change, error] {
 // changedRows yields the rows that differ between two versions of a table, either of which may be nil.
 func (d *Decoder) changedRows(from, to uint64, was, now *definition) iter.Seq2[Change, error] {
 	pairs := graven.Diff(d.rows(from, was), d.rows(to, now))
+	if differ, ok := d.source.(Differ); ok && was != nil && now != nil && was.number == now.number {
+		pairs = differ.Diff(from, to, proven.RowPrefix(now.number))
+	}
 	if was != nil && now != nil && was.number != now.number {
 		if pairs = d.unequalRows(from, to, was, now); !sameKeys(was, now) {
 			pairs = d.unmatched(pairs, was, now)

@@ -143,9 +143,13 @@ func (c *comparison) addedDefault(v *Version, column *tables.Column) (*string, e
 // unequal calls do for each row that the other side does not have with the same id and the same values.
 func (c *comparison) unequal(do func(side int, v *Version) error) error {
 	var all []*listing
+	views := [2]tables.View{c.sides[0].View, c.sides[1].View}
+	if c.from != nil && c.to != nil && c.from.Number == c.to.Number {
+		views[0], views[1] = tables.OnlyChanged(views[0], views[1])
+	}
 	for i, s := range c.sides {
 		if s.Table != nil { // the rows of a dropped table are still in the ledger
-			all = append(all, newListing(i, s.View, Under(s.Table, c.span), false))
+			all = append(all, newListing(i, views[i], Under(s.Table, c.span), false))
 		}
 	}
 	layout := len(all) == 2 && sameLayout(c.from, c.to)

@@ -143,3 +143,24 @@ func (w stored) ValueKey(e graven.Entry) (*encryption.ValueKey, error) {
 	}
 	return v.Key(), nil
 }
+
+// OnlyChanged returns two views whose lists may leave out the keys that have the same version in both. Only views of a
+// vault of this process do so.
+func OnlyChanged(a, b View) (View, View) {
+	first, isStored := a.(stored)
+	second, both := b.(stored)
+	if !isStored || !both {
+		return a, b
+	}
+	return changed{first, second.View}, changed{second, first.View}
+}
+
+// changed is a view that lists only the keys written between its position and another.
+type changed struct {
+	stored
+	other *graven.View
+}
+
+func (w changed) List(q graven.Query) iter.Seq2[graven.Entry, error] {
+	return w.ListChanged(w.other, q)
+}

@@ -112,8 +112,7 @@ type difference struct {
 }
 
 func (p *diffPrinter) keys(ctx context.Context, before, after target.View, prefix []byte) error {
-	q := graven.Query{Prefix: prefix}
-	for c, err := range graven.Diff(before.List(q), after.List(q)) {
+	for c, err := range target.Diff(before, after, graven.Query{Prefix: prefix}) {
 		if err = errors.Join(withoutRepeat(err), ctx.Err()); err != nil {
 			return err
 		}
