@@ -119,6 +119,9 @@ func (v *Vault) VerifySnapshot(ctx context.Context, number uint64, o SnapshotOpt
 type BackupOptions struct {
 	WithKeys bool                    // include the signing keys; anyone who has them can write in the log's name
 	Progress func(done, total int64) // receives the bytes that are copied or verified again; may be nil
+	// Verify reads again what an earlier backup in the folder has, and replaces the files that are damaged there. It also
+	// verifies the vault's whole log. Without it, a backup reads only what is new.
+	Verify bool
 }
 
 // BackupReport describes a backup that was made.
@@ -138,7 +141,7 @@ type BackupReport struct {
 }
 
 // Backup copies a vault into a folder, up to its published checkpoint. It publishes one first if this process may
-// write. If the folder holds an earlier backup, only new data is written, and that backup stays valid until the new one
+// write. If the folder holds an earlier backup, only new data is read and written, and that backup stays valid until the new one
 // is complete. Writers are not blocked: a store that was opened for reading gives up its lock.
 //
 // Everything is verified as it is read, so a damaged vault is [ErrDamaged], as is a damaged manifest in the folder.

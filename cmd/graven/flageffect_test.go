@@ -74,6 +74,7 @@ var unseenFlags = map[string]string{
 	"signer-socket":             "needs a vault without its keys",
 	"trust-first-key":           "needs a server that is not known",
 	"name":                      "only changes a new key",
+	"backup verify":             "needs a damaged backup",
 	"check quick":               "needs a damaged value",
 	"diff sql":                  "needs changes made in SQL",
 	"show all":                  "needs changes made in SQL",

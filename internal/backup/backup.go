@@ -20,6 +20,8 @@ import (
 type Options struct {
 	WithKeys bool                    // the signing keys too: whoever has them can write in the log's name
 	Progress func(done, total int64) // told how many bytes are copied, of those that an earlier backup lacks or that must be read again; may be nil
+	// Verify reads again what the earlier backup has: all its files, and the vault's log and open blocks.
+	Verify bool
 }
 
 // Report says what a backup holds.
@@ -49,7 +51,7 @@ type Stream interface {
 // Run copies a vault into a folder, on its own or going on from an earlier
 // backup there, as docs/decisions/0017 describes. It stands at the published
 // checkpoint, which it publishes first if this process may write. Everything is
-// verified while it is read: a damaged source ends it with [base.ErrDamaged]. Until it
+// verified while it is read, and what an earlier backup has is not read again (see [Options.Verify]): a damaged source ends it with [base.ErrDamaged]. Until it
 // ends well the earlier backup is what the folder holds, and can be restored; the
 // next Backup goes on from what was written.
 //
@@ -60,10 +62,15 @@ type Stream interface {
 // [base.ErrLocked] if another process backs up to it. A report that comes with an error
 // says in Before whether there is an earlier backup, which still counts.
 func Run(ctx context.Context, s Store, name string, target fsx.Disk, o Options) (*Report, error) {
+	return run(ctx, s, name, target, o, resumeFrom)
+}
+
+func run(ctx context.Context, s Store, name string, target fsx.Disk, o Options, resumeFrom int64) (*Report, error) {
 	t, err := openBackup(target, s.Host().Owner)
 	if err != nil {
 		return nil, base.MarkFull(err)
 	}
+	t.verify, t.resumeFrom = o.Verify, resumeFrom
 	report, err := backup(ctx, s, name, t, o)
 	return report, base.MarkFull(errors.Join(err, t.close()))
 }
@@ -93,6 +100,8 @@ func ToStream(ctx context.Context, s Store, name string, to Stream, o Options) (
 type backupTarget interface {
 	// before is the manifest of the backup that is there; nil if there is none.
 	before() *Manifest
+	// trusted is that backup if it need not be read again, and otherwise nil.
+	trusted() *earlierBackup
 	// begin is told what will come, before the first file.
 	begin(p *backupPlan, m *Manifest) error
 	// put takes one file and returns how many bytes of it were written.
@@ -112,7 +121,7 @@ func backup(ctx context.Context, s Store, name string, t backupTarget, o Options
 		report.Before = earlier.head.Size
 	}
 	progress := newBackupMeter(s, name, earlier, o)
-	p, err := planWithTries(ctx, s, name, o, roots, progress)
+	p, err := planWithTries(ctx, s, name, o, t.trusted(), roots, progress)
 	if err != nil {
 		return report, err
 	}
@@ -155,13 +164,13 @@ func backup(ctx context.Context, s Store, name string, t backupTarget, o Options
 // planWithTries opens the vault for reading and plans. Beside a writer an open
 // block may be sealed, and its file gone, between the look at the checkpoint and
 // the one at the block; then the next checkpoint knows of it.
-func planWithTries(ctx context.Context, s Store, name string, o Options, roots map[uint64]merkle.Hash, progress *backupMeter) (*backupPlan, error) {
+func planWithTries(ctx context.Context, s Store, name string, o Options, earlier *earlierBackup, roots map[uint64]merkle.Hash, progress *backupMeter) (*backupPlan, error) {
 	for tries := 8; ; {
 		v, err := s.ReaderOf(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		p, err := planBackup(ctx, v, o, roots, progress.scan.Add)
+		p, err := planBackup(ctx, v, o, earlier, roots, progress.scan.Add)
 		if err == nil {
 			return p, nil
 		}
@@ -192,6 +201,8 @@ func goesOn(earlier, now *Manifest, roots map[uint64]merkle.Hash) error {
 type backupStream struct{ to Stream }
 
 func (t *backupStream) before() *Manifest { return nil }
+
+func (t *backupStream) trusted() *earlierBackup { return nil }
 
 func (t *backupStream) begin(_ *backupPlan, m *Manifest) error {
 	size, _ := m.measure()

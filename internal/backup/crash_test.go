@@ -17,15 +17,17 @@ import (
 
 // TestCrashOfABackup: whatever a cut in an incremental backup leaves, the
 // newest that ended can be restored, and the next goes on.
-func TestCrashOfABackup(t *testing.T) {
+func TestCrashOfABackup(t *testing.T) { crashOfABackup(t, backup.Run) }
+
+func crashOfABackup(t *testing.T, run runner) {
 	mem := fsx.NewMem()
 	vaulttest.Folders(t, mem, "s", "b")
 	s := vaulttest.BackedUpVault(t, fsx.Under(mem, "s"))
 	mem.Record()
-	first := s.Backup(fsx.Under(mem, "b"), backup.Options{WithKeys: true})
+	first := run.must(s, fsx.Under(mem, "b"), backup.Options{WithKeys: true})
 	mem.Mark(vaulttest.BackupDone{Size: first.Size})
 	s.Grow(2)
-	second := s.Backup(fsx.Under(mem, "b"), backup.Options{})
+	second := run.must(s, fsx.Under(mem, "b"), backup.Options{})
 	mem.Mark(vaulttest.BackupDone{Size: second.Size})
 	vaulttest.EachCrash(t, mem, 2, func(state *fsx.CrashState, n int) error {
 		d, done := state.Disk, uint64(0)
@@ -53,7 +55,7 @@ func TestCrashOfABackup(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if _, err = backup.Run(context.Background(), store, "main", to, backup.Options{}); err != nil {
+		if _, err = run(context.Background(), store, "main", to, backup.Options{}); err != nil {
 			return fmt.Errorf("the next backup: %w", err)
 		}
 		if err := vaulttest.Leftovers(to, "."); err != nil {

@@ -33,8 +33,12 @@ const BackupLock = ".lock"
 type backupDir struct {
 	dir     fsx.Dir
 	lock    io.Closer
-	earlier *Manifest // nil: there is none that counts
-	vault   fsx.Dir   // what is backed up, once begin was told
+	earlier *Manifest   // nil: there is none that counts
+	vault   fsx.Dir     // what is backed up, once begin was told
+	plan    *backupPlan // likewise
+	verify  bool        // see [Options.Verify]
+
+	resumeFrom int64 // see the constant
 }
 
 // openBackup takes hold of a folder that is empty or holds a backup.
@@ -81,11 +85,18 @@ func (t *backupDir) look() (err error) {
 
 func (t *backupDir) before() *Manifest { return t.earlier }
 
+func (t *backupDir) trusted() *earlierBackup {
+	if t.earlier == nil || t.verify {
+		return nil
+	}
+	return &earlierBackup{t.earlier, readHashStates(t.dir)}
+}
+
 // begin says in an empty folder that it is going to be a backup, so that a later
 // one may go on from it. Where a first backup was cut off the log says of which vault
 // the rest is.
 func (t *backupDir) begin(p *backupPlan, _ *Manifest) error {
-	t.vault = p.v.Ledger().Dir
+	t.vault, t.plan = p.v.Ledger().Dir, p
 	folders := []string{".", "meta/authority", "meta/policy", "meta/host", "meta/keys/pub", "meta/keys/priv"}
 	if err := SweepAll(t.dir, folders); err != nil {
 		return err
@@ -140,17 +151,19 @@ func (t *backupDir) put(ctx context.Context, f *planned) (int64, error) {
 	had, listed := t.earlier.File(f.Name)
 	sealed := strings.HasPrefix(f.Name, "blocks/sealed/")
 	if listed && had.Hash == f.Hash && size == f.Size {
-		if sealed {
+		if sealed && !t.verify || t.plan.resumed && isAppended(f.Name) {
 			return 0, nil // most of a backup, and not read again: docs/decisions/0017
 		}
-		if got, err := HashOf(t.dir, f.Name, size); err != nil || got == f.Hash {
+		if got, err := HashFirst(ctx, t.dir, f.Name, size); err != nil || got == f.Hash {
 			return 0, err
 		}
 	}
 	switch {
 	case sealed:
 		return t.putSealed(ctx, f, size)
-	case strings.HasPrefix(f.Name, "log/"), strings.HasPrefix(f.Name, "blocks/open/"):
+	case f.tail != nil && size >= f.tail.from:
+		return t.appendTail(ctx, f, size)
+	case isAppended(f.Name):
 		return t.grow(ctx, f, had, size)
 	}
 	return f.Size, t.dir.ReplaceFrom(f.Name, func(w io.Writer) error { return f.copyTo(ctx, w) })
@@ -169,7 +182,13 @@ func (t *backupDir) putSealed(ctx context.Context, f *planned, size int64) (int6
 		}
 	}
 	if size >= 0 {
-		// It is not what the earlier manifest, if any, says it is.
+		// It is not what the earlier manifest, if any, says it is. A repair can use its intact parts if the vault's is damaged too.
+		pass := f.pass
+		f.pass = nil
+		err := f.copyTo(ctx, io.Discard)
+		if f.pass = pass; err != nil {
+			return 0, err
+		}
 		if err := t.dir.Discard(f.Name); err != nil {
 			return 0, err
 		}
@@ -191,6 +210,11 @@ func (t *backupDir) grow(ctx context.Context, f *planned, had backedUp, size int
 			return 0, err
 		} else if got != had.Hash {
 			keep = 0 // it rotted: all of it is written again
+		}
+	}
+	if keep < had.Size { // after a crash from here on, the next backup must not trust this file
+		if err := t.dir.Discard(ResumeFile); err != nil {
+			return 0, err
 		}
 	}
 	out, err := t.dir.Append(f.Name, true)
@@ -283,7 +307,7 @@ func (t *backupDir) finish(m *Manifest) (notes []string, err error) {
 			return notes, err
 		}
 	}
-	return notes, errors.Join(t.dropDisposed(m), t.dropUnlisted("blocks/open", m), t.dropUnlisted("meta/keys/priv", m))
+	return notes, errors.Join(t.saveHashStates(t.plan), t.dropDisposed(m), t.dropUnlisted("blocks/open", m), t.dropUnlisted("meta/keys/priv", m))
 }
 
 // dropUnlisted discards what the manifest does not list: open blocks that are sealed by

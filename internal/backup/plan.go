@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"io/fs"
 	"maps"
@@ -30,6 +31,7 @@ type planned struct {
 	write   func(w io.Writer) error   // puts out its bytes, as they are now
 	explain func(got record.ID) error // what is wrong when they have another hash
 	pass    *base.MeterPass           // counts the bytes that are put out; may be nil
+	tail    *tail                     // nil unless the earlier backup's bytes of it count as verified
 }
 
 // backupPlan is a backup at the position of a published checkpoint. The files of
@@ -44,6 +46,9 @@ type backupPlan struct {
 	notes []string
 	open  []io.Closer
 	total int64 // bytes of all files
+
+	states  hashStates // of the files that grow
+	resumed bool       // what the earlier backup has was not read again
 }
 
 func (p *backupPlan) close() error {
@@ -55,10 +60,11 @@ func (p *backupPlan) close() error {
 }
 
 // planBackup verifies the log up to the vault's position and lists what belongs
-// to it. roots are those at sizes that the caller asks for. read is told the bytes of the log.
-func planBackup(ctx context.Context, v Vault, o Options, roots map[uint64]merkle.Hash, read func(n int64)) (*backupPlan, error) {
+// to it. roots are those at sizes that the caller asks for. read is told the bytes of the log. If earlier is not
+// nil, it reads only what is newer, where it can.
+func planBackup(ctx context.Context, v Vault, o Options, earlier *earlierBackup, roots map[uint64]merkle.Hash, read func(n int64)) (*backupPlan, error) {
 	w := v.View()
-	p := &backupPlan{v: v, head: w.Head(), note: w.Note()}
+	p := &backupPlan{v: v, head: w.Head(), note: w.Note(), states: hashStates{}}
 	if w.CosignedNote() != nil {
 		p.note = w.CosignedNote()
 	}
@@ -69,27 +75,37 @@ func planBackup(ctx context.Context, v Vault, o Options, roots map[uint64]merkle
 	}
 	l := logscan.NewLogReader(ctx, v.Ledger().Genesis, w.Head().Size, logscan.LogFilesOf(v.Ledger().Dir))
 	l.Roots, l.Read = roots, read
+	var blocks []record.Block
+	if earlier != nil {
+		blocks, p.resumed = p.resumeLog(l, earlier)
+	}
 	if err := l.Run(); err != nil {
 		return p, err
 	}
 	if root := l.Scan.Tree.Root(); root != w.Head().Root {
 		return p, fmt.Errorf("%w: the first %d records of the log have root %v, the published checkpoint says %v", base.ErrDamaged, w.Head().Size, root, w.Head().Root)
 	}
-	p.time = l.Scan.Time
-	for _, rec := range l.Scan.Blocks {
+	p.time, blocks = l.Scan.Time, append(blocks, l.Scan.Blocks...)
+	for _, rec := range blocks {
 		f, err := p.sealedOrStub(rec)
 		if err != nil {
 			return p, err
 		}
 		p.add(f)
 	}
-	unnamed, err := p.sealedMeanwhile(l.Scan.Blocks)
+	unnamed, err := p.sealedMeanwhile(blocks)
 	if err != nil {
 		return p, err
 	}
 	walks = append(walks, unnamed...)
 	for _, walk := range walks {
-		f, err := p.openBlock(ctx, walk)
+		f, ok := planned{}, false
+		if p.resumed {
+			f, ok = p.resumeBlock(ctx, walk, earlier)
+		}
+		if !ok {
+			f, err = p.openBlock(ctx, walk)
+		}
 		if err != nil {
 			return p, err
 		}
@@ -99,8 +115,15 @@ func planBackup(ctx context.Context, v Vault, o Options, roots map[uint64]merkle
 		return p, err
 	}
 	for _, part := range l.Parts {
-		p.add(p.logFile(part))
+		f := p.logFile(part)
+		if p.resumed {
+			if had, listed := earlier.File(f.Name); listed && had.Grows {
+				f.tail = earlier.tail(had, p.copyOf(f.Name, had.Size, f.Size))
+			}
+		}
+		p.add(f)
 	}
+	p.states[l.Parts[len(l.Parts)-1].Name()] = stateOf(l.Sum)
 	if len(p.files) > maxBackupFiles {
 		return p, fmt.Errorf("%w: the vault has %d files, but a backup can hold at most %d", base.ErrUnsupported, len(p.files), maxBackupFiles)
 	}
@@ -135,19 +158,22 @@ func (p *backupPlan) logFile(part logscan.LogPart) planned {
 
 // part is the beginning of a file of the vault.
 func (p *backupPlan) part(name string, size int64) planned {
-	f := planned{backedUp: backedUp{Name: name, Size: size}}
-	f.write = func(w io.Writer) error {
+	return planned{backedUp: backedUp{Name: name, Size: size}, write: p.copyOf(name, 0, size)}
+}
+
+// copyOf returns what puts out the bytes of a file of the vault from an offset up to a size.
+func (p *backupPlan) copyOf(name string, from, size int64) func(w io.Writer) error {
+	return func(w io.Writer) error {
 		in, err := p.v.Ledger().Dir.Open(name)
 		if err != nil {
 			return base.WrapDamage(fmt.Errorf("%s: %w", name, err))
 		}
-		n, err := io.Copy(w, io.NewSectionReader(in, 0, size))
-		if err == nil && n < size {
+		n, err := io.Copy(w, io.NewSectionReader(in, from, size-from))
+		if n += from; err == nil && n < size {
 			err = fmt.Errorf("%w: %s ends at offset %d, expected %d bytes", base.ErrDamaged, name, n, size)
 		}
 		return errors.Join(err, in.Close())
 	}
-	return f
 }
 
 // sealed is a sealed block, whose record says its hash.
@@ -248,12 +274,18 @@ func (p *backupPlan) mended(name string, n int) {
 // openBlock is the part of an open block that the log mentions, every artifact
 // of it hashed.
 func (p *backupPlan) openBlock(ctx context.Context, w *vaultdir.OpenWalk) (planned, error) {
-	name := w.Name
 	sum := sha256.New()
 	size, err := w.Copy(&ctxWriter{ctx, sum})
 	if err != nil {
 		return planned{}, err
 	}
+	return p.walked(w, sum, size), nil
+}
+
+// walked plans an open block whose bytes a hash has taken.
+func (p *backupPlan) walked(w *vaultdir.OpenWalk, sum hash.Hash, size int64) planned {
+	name := w.Name
+	p.states[name] = stateOf(sum)
 	if w.Mended > 0 {
 		p.mended(name, w.Mended)
 	}
@@ -263,7 +295,7 @@ func (p *backupPlan) openBlock(ctx context.Context, w *vaultdir.OpenWalk) (plann
 		return err
 	}
 	f.explain = func(record.ID) error { return fmt.Errorf("%w: %s changed while it was read", base.ErrDamaged, name) }
-	return f, nil
+	return f
 }
 
 // around are the files that stand around log and blocks.

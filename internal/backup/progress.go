@@ -12,6 +12,7 @@ type backupMeter struct {
 	base.Meter
 	earlier *Manifest       // nil: there is none
 	scan    *base.MeterPass // the first pass over the log
+	resumed bool            // as in the plan
 }
 
 // newBackupMeter takes its total from the files on disk, until the plan gives the exact one.
@@ -31,13 +32,16 @@ func newBackupMeter(s Store, name string, earlier *Manifest, o Options) *backupM
 
 // planned sets the exact total.
 func (m *backupMeter) planned(p *backupPlan) {
-	m.Total = m.Done
+	m.Total, m.resumed = m.Done, p.resumed
 	for i := range p.files {
 		m.Total += m.share(&p.files[i])
 	}
 }
 
 func (m *backupMeter) share(f *planned) int64 {
+	if had, listed := m.earlier.File(f.Name); listed && m.resumed && isAppended(f.Name) {
+		return f.Size - had.Size
+	}
 	if strings.HasPrefix(f.Name, "log/") {
 		return f.Size - f.Size/2
 	}

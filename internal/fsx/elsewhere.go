@@ -21,6 +21,7 @@ func BackupRules() Rules {
 		{"meta/host/clean", Replace},
 		{"meta/host/restored", Replace},
 		{"backup.txt", Replace},
+		{".resume", Replace | Discard},
 	}
 }
 

@@ -36,6 +36,13 @@ func (c *Cursor) Pos() Pos {
 // at returns the end of the last line, also if the next goes to another file.
 func (c *Cursor) at() Pos { return Pos{File: c.file, Offset: c.offset} }
 
+// CursorAfterGroup returns a cursor after a group that ends at a position, and before the record next.
+func CursorAfterGroup(o Options, end Pos, next uint64) Cursor {
+	c := NewCursor(o)
+	c.file, c.offset, c.records, c.next, c.ended = end.File, end.Offset, next-end.File, next, true
+	return c
+}
+
 // Next returns the seq of the next line.
 func (c *Cursor) Next() uint64 { return c.next }
 

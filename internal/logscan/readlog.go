@@ -40,6 +40,9 @@ type LogReader struct {
 	Scan   *Scanner
 	cursor journal.Cursor
 	Parts  []LogPart
+	// Sum has taken the bytes of the last part. resumed is the part to continue with it; see [LogReader.Resume].
+	Sum     hash.Hash
+	resumed *LogPart
 }
 
 func NewLogReader(ctx context.Context, g *record.Genesis, limit uint64, open func(uint64) (io.ReadCloser, error)) *LogReader {
@@ -87,9 +90,15 @@ func (l *LogReader) file(first uint64) error {
 		return base.WrapDamage(fmt.Errorf("%s: %w", vaultdir.LogName(first), err))
 	}
 	defer f.Close()
-	sum := sha256.New()
-	part := LogPart{First: first}
-	in := NewLineReader(f)
+	sum, part, text := sha256.New(), LogPart{First: first}, io.Reader(f)
+	if l.resumed != nil {
+		sum, part, l.resumed = l.Sum, *l.resumed, nil
+		if text, err = skip(f, part.Size); err != nil {
+			return err
+		}
+	}
+	l.Sum = sum
+	in := NewLineReader(text)
 	for l.Scan.Next < l.limit {
 		if l.cursor.Pos().File != first {
 			if more, err := in.More(); more && !l.Over {

@@ -29,9 +29,7 @@ type OpenWalk struct {
 // of an artifact is put out before it was hashed.
 func (w *OpenWalk) Copy(to io.Writer) (size int64, err error) {
 	w.Mended = 0
-	damage := func(offset int64, format string, args ...any) error {
-		return fmt.Errorf("%w: %s, offset %d: %s", base.ErrDamaged, w.Name, offset, fmt.Sprintf(format, args...))
-	}
+	damage := w.damage
 	length, err := w.In.Size()
 	if err != nil {
 		return 0, err
@@ -57,6 +55,26 @@ func (w *OpenWalk) Copy(to io.Writer) (size int64, err error) {
 		at += int64(len(frame))
 	}
 	return at, nil
+}
+
+func (w *OpenWalk) damage(offset int64, format string, args ...any) error {
+	return fmt.Errorf("%w: %s, offset %d: %s", base.ErrDamaged, w.Name, offset, fmt.Sprintf(format, args...))
+}
+
+// CopyRange is [OpenWalk.Copy] for the frames between two offsets.
+func (w *OpenWalk) CopyRange(to io.Writer, from, end int64) error {
+	w.Mended = 0
+	for at := from; at < end; {
+		frame, err := w.frame(at, end, w.damage)
+		if err == nil {
+			_, err = to.Write(frame)
+		}
+		if err != nil {
+			return err
+		}
+		at += int64(len(frame))
+	}
+	return nil
 }
 
 // frame reads and verifies the frame at an offset of a file of a length.

@@ -137,7 +137,7 @@ func Leftovers(d fsx.Disk, folder string) error {
 			continue
 		}
 		_, listed := m.File(name)
-		if strings.HasPrefix(e.Name, ".new-") || m != nil && !listed && name != backup.ManifestFile && name != backup.BackupLock {
+		if strings.HasPrefix(e.Name, ".new-") || m != nil && !listed && name != backup.ManifestFile && name != backup.BackupLock && name != backup.ResumeFile {
 			return fmt.Errorf("%s is left over", name)
 		}
 	}

@@ -19,23 +19,23 @@ import (
 )
 
 func backupCommand(a *cli.App) *cobra.Command {
-	var keys bool
+	var keys, verify bool
 	cmd := &cobra.Command{
-		Use:   "backup TARGET [--with-keys]",
+		Use:   "backup TARGET [--with-keys] [--verify]",
 		Short: "Back up the store, verifying the data as it is copied",
 		Long: "Back up every vault of the store, read ledgers included, to the directory TARGET. With --vault, only\n" +
 			"that vault is backed up. Each vault is copied as of its published checkpoint, and can stay in use.\n" +
 			"--vault '' backs up all vaults even if GRAVEN_VAULT or the vault setting selects one.\n\n" +
-			"If TARGET already holds a backup, only new data is written, and the earlier backup stays valid until\n" +
+			"If TARGET already holds a backup, only new data is read, and the earlier backup stays valid until\n" +
 			"the new one is complete. TARGET has the layout of a vault directory, plus a manifest, backup.txt,\n" +
 			"that you can check with sha256sum -c. Further vaults are in other-vaults/NAME, each with its own\n" +
 			"backup.txt, and vaults.txt lists them all. If TARGET is -, a full backup is written to standard\n" +
 			"output as a .tar.zst archive, and the result to standard error.\n\n" +
 			"Every log line, root hash, block and value is verified as it is copied. A damaged vault is reported\n" +
 			"and its earlier backup stays valid. The other vaults are still backed up.\n\n" +
-			"Sealed blocks that are already in TARGET are not read again, so a later backup does not notice damage\n" +
-			"to them. To verify a backup, run sha256sum -c backup.txt in TARGET and in each other-vaults/NAME. To\n" +
-			"repair it while the store is intact, delete the damaged files and back up again.\n\n" +
+			"Data that is already in TARGET is not read again, so a later backup does not notice damage to it.\n" +
+			"Run it with --verify now and then. That reads every file in TARGET and the vault's whole log, and\n" +
+			"copies again what is damaged in TARGET.\n\n" +
 			"The signing keys are included only with --with-keys, because anyone who has them can sign as this\n" +
 			"log. The keyring of encrypted values is never included, so that erasure also reaches this backup.\n" +
 			"Back it up with \"graven keyring backup\".",
@@ -53,10 +53,11 @@ func backupCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
-			return backup(cmd.Context(), a, argv[0], keys)
+			return backup(cmd.Context(), a, argv[0], &backupRun{withKeys: keys, verify: verify})
 		},
 	}
 	cmd.Flags().BoolVar(&keys, "with-keys", false, "include the signing keys, readable only by their owner (mode 0600)")
+	cmd.Flags().BoolVar(&verify, "verify", false, "also read what TARGET already has, and copy again what is damaged there")
 	return cmd
 }
 
@@ -65,6 +66,7 @@ type backupRun struct {
 	outcomes
 	coverage
 	withKeys       bool
+	verify         bool
 	open           func(readOnly bool) (*graven.Store, error)
 	progress       *cli.VaultsProgress
 	keyed, keyless []string // the vaults that were backed up with and without signing keys
@@ -73,8 +75,7 @@ type backupRun struct {
 // copyFunc copies one vault to the target.
 type copyFunc func(s *graven.Store, o graven.BackupOptions) (*graven.BackupReport, error)
 
-func backup(ctx context.Context, a *cli.App, target string, keys bool) (err error) {
-	b := &backupRun{withKeys: keys}
+func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err error) {
 	if b.coverage, err = cover(ctx, a); err != nil {
 		return err
 	}
@@ -170,7 +171,7 @@ func (b *backupRun) vault(ctx context.Context, name string, copyTo copyFunc) (*g
 	}
 	// One of several vaults is still backed up if its keys are elsewhere.
 	noKeys := b.withKeys && b.several && !b.info[name].Keys
-	r, err := copyTo(s, graven.BackupOptions{WithKeys: b.withKeys && !noKeys, Progress: b.progress.Progress})
+	r, err := copyTo(s, graven.BackupOptions{WithKeys: b.withKeys && !noKeys, Verify: b.verify, Progress: b.progress.Progress})
 	var warnings []string
 	if err == nil {
 		if v, err := s.Vault(ctx, name); err == nil { // the backup is good even if this fails

@@ -1,0 +1,12 @@
+package backup
+
+import (
+	"context"
+
+	"graven/internal/fsx"
+)
+
+// RunResuming is Run for a vault of any size that reads only what is new.
+func RunResuming(ctx context.Context, s Store, name string, target fsx.Disk, o Options) (*Report, error) {
+	return run(ctx, s, name, target, o, 0)
+}
