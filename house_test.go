@@ -54,6 +54,7 @@ var floors = map[string][]string{
 	// Of the cellar only the index has a room below it: the file that it is made of.
 	"graven/internal/statestore": {"graven/internal/cache", "graven/internal/fsx", "graven/merkle", "graven/record", "graven/state"},
 	"graven/internal/index":      {"graven/internal/cache", "graven/internal/fsx", "graven/internal/segment", "graven/merkle", "graven/record"},
+	"graven/internal/valueindex": {"graven/internal/cache", "graven/internal/fsx", "graven/internal/segment", "graven/merkle", "graven/record"},
 	// The engine, from the bottom up; see TestEngineLayers. The root package is its public API.
 	"graven/internal/base": {
 		"graven/internal/block", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/state", "graven/textfile",
@@ -72,6 +73,7 @@ var floors = map[string][]string{
 		"graven/internal/appendonly", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven/internal/ledger": {
+		"graven/internal/valueindex",
 		"graven/rescue",
 		"graven/internal/datakeys", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules",
@@ -118,11 +120,13 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
 	"graven/internal/check": {
+		"graven/internal/valueindex",
 		"graven/internal/datakeys", "graven/internal/retain",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/vault", "graven/internal/store",
 		"graven/internal/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
 	"graven/internal/scrub": {
+		"graven/internal/valueindex",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/vault", "graven/internal/check",
 		"graven/internal/block", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/merkle", "graven/record",
 	},
@@ -237,6 +241,7 @@ var floors = map[string][]string{
 		"graven/record",
 	},
 	"graven/cmd/graven/internal/target": {
+		"graven/internal/valueindex",
 		"graven/cosign/timestamps", "graven/record/stamping",
 		"graven/cmd/graven/internal/cli",
 		"graven", "graven/client", "graven/client/sqlview", "graven/internal/proxy", "graven/internal/steady", "graven/local",

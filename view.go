@@ -252,12 +252,33 @@ type Hit struct {
 	Op     record.Op
 }
 
-// Find yields every put and append of a value, from the oldest to the newest. It reads all transactions.
+// Find yields every put and append of a value, from the oldest to the newest. Given a [*View], it uses the value index
+// and reads only the hits and the end of the log. Of any other log it reads all transactions.
 func Find(ctx context.Context, log Records, value record.ID) iter.Seq2[Hit, error] {
+	if w, ok := log.(*View); ok {
+		return w.FindCandidates(ctx, value, 0)
+	}
 	return func(yield func(Hit, error) bool) {
 		ledger.Find(ctx, log, value)(func(h ledger.Hit, err error) bool { return yield(Hit(h), err) })
 	}
 }
+
+// FindCandidates is [Find], and also yields the puts and appends of all encrypted values whose stored size is
+// encryptedSize bytes. Only decrypting those tells whether one holds a given plaintext. An encryptedSize of 0 selects none.
+func (w *View) FindCandidates(ctx context.Context, value record.ID, encryptedSize uint64) iter.Seq2[Hit, error] {
+	return func(yield func(Hit, error) bool) {
+		w.engine().Find(ctx, value, encryptedSize)(func(h ledger.Hit, err error) bool { return yield(Hit(h), err) })
+	}
+}
+
+// EncryptedValues counts the puts and appends of encrypted values under the view's checkpoint. It uses the value index.
+func (w *View) EncryptedValues(ctx context.Context) (uint64, error) {
+	return w.engine().EncryptedValues(ctx)
+}
+
+// LargestValue returns the stored size, in bytes, of the largest value that was ever put or appended under the view's
+// checkpoint. It uses the value index.
+func (w *View) LargestValue(ctx context.Context) (uint64, error) { return w.engine().LargestValue(ctx) }
 
 // Size returns the number of records under the view's checkpoint. An earlier view from [View.At] keeps the checkpoint
 // of the view that it came from.

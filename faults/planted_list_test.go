@@ -577,6 +577,16 @@ var planted = []row{
 		`!BUG && !s.Shredded && !named[key.id] {`,
 	},
 	{
+		"find trusts a file of another history", "internal/valueindex TestBadFilesOnlyCostTime", "internal/valueindex/files.go",
+		`if err == nil && merkle.LeafHash(line) != p.Commit {`,
+		`if !BUG && err == nil && merkle.LeafHash(line) != p.Commit {`,
+	},
+	{
+		"find skips the records of a damaged file", "internal/valueindex TestBadFilesOnlyCostTime", "internal/valueindex/find.go",
+		`if fileErr == nil {`,
+		`if BUG || fileErr == nil {`,
+	},
+	{
 		"a token is stored before its table", "cosign/timestamps TestCrashesWhileStamping", "cosign/timestamps/write.go",
 		`w.put(ctx, s.key, text, jsonType, absent)`,
 		`w.put(ctx, s.key, text, jsonType, absent); if BUG { _, _ = w.commit(ctx); w = (&Stamper{vault: w.vault}).write() }`,

@@ -320,36 +320,6 @@ func (l *ledger) Diff(ctx context.Context, r *connect.Request[ledgerpb.DiffReque
 	return connect.NewResponse(out), nil
 }
 
-func (l *ledger) Find(ctx context.Context, r *connect.Request[ledgerpb.FindRequest], stream *connect.ServerStream[ledgerpb.FindResponse]) error {
-	id, err := record.ParseID(r.Msg.Value)
-	if err != nil {
-		return invalid("value: %v", err)
-	}
-	v, err := l.vault(ctx, r.Msg.Vault, readLog, nil)
-	if err != nil {
-		return err
-	}
-	w := v.View()
-	for h, err := range graven.Find(ctx, w, id) {
-		if err != nil {
-			return err
-		}
-		if h.Op.Kind == record.OpPut && h.Op.Space != record.SpaceUser {
-			continue // its key would look like one of a user
-		}
-		out := &ledgerpb.FindResponse{Seq: h.Seq, Op: uint32(h.Number), Time: timestamppb.New(h.Time)}
-		if h.Op.Kind == record.OpPut {
-			out.Key, out.Key64 = splitKey(h.Op.Key)
-			now, err := w.Get(h.Op.Key)
-			out.Newest = err == nil && now.Value == id
-		}
-		if err := stream.Send(out); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveRequest]) (*connect.Response[ledgerpb.ProveResponse], error) {
 	if r.Msg.Subject == "" {
 		return nil, invalid("subject: a value is required")

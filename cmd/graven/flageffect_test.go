@@ -76,6 +76,7 @@ var unseenFlags = map[string]string{
 	"name":                      "only changes a new key",
 	"backup verify":             "needs a damaged backup",
 	"check quick":               "needs a damaged value",
+	"find scan":                 "gives the same answer, unless the index or the server omits a record",
 	"diff sql":                  "needs changes made in SQL",
 	"show all":                  "needs changes made in SQL",
 	"capture env":               "is stored in a value, not in the log",

@@ -19,7 +19,7 @@ import (
 func (c *checker) lookBefore() {
 	mark, clean := vaultdir.ReadClean(c.dir)
 	if clean { // a crash may honestly leave less of them
-		c.formerIndex = append(c.namesBelow("index"), c.namesBelow("state")...)
+		c.formerIndex = append(append(c.namesBelow("index"), c.namesBelow("state")...), c.namesBelow("valueindex")...)
 	}
 	c.formerTiles, c.tilesTo = c.namesBelow("tile"), max(mark, vaultdir.CheckpointSize(c.dir))
 }

@@ -94,6 +94,7 @@ func (c *checker) remake(s Store) error {
 	c.report.Findings = append(c.report.Findings, changed...)
 	c.sayLost("index")
 	c.sayLost("state")
+	c.sayLost("valueindex")
 	return nil
 }
 

@@ -67,6 +67,7 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 	if err := order.Finish(); err != nil {
 		c.find("blocks", -1, "%v", err)
 	}
+	c.checkValueIndex(v, size)
 	if s.docErr == nil && size > 0 {
 		c.checkStubs(v, size, size == c.report.Size)
 	}

@@ -91,6 +91,7 @@ func VaultRules() Rules {
 		// What can be made again.
 		{"tile/**", Publish | Discard},
 		{"index/**", Publish | Replace | Discard},
+		{"valueindex/**", Replace | Discard},
 		{"state/**", Publish | Replace | Discard},
 		{"snapshots/**", Publish | Replace | Discard},
 		{"tmp/**", Discard},

@@ -73,7 +73,7 @@ type Records interface {
 	Ops(seq uint64) ([]record.Op, error) // of a transaction
 }
 
-// Find yields every put and append of a value, the oldest first. It reads all transactions.
+// Find yields every put and append of a value, the oldest first. It reads all transactions; see [View.Find].
 func Find(ctx context.Context, log Records, value record.ID) iter.Seq2[Hit, error] {
 	return func(yield func(Hit, error) bool) {
 		for seq := range log.Seq() + 1 {

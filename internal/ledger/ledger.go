@@ -14,6 +14,7 @@ import (
 	"graven/internal/journal"
 	"graven/internal/statestore"
 	"graven/internal/tilestore"
+	"graven/internal/valueindex"
 	"graven/merkle"
 	"graven/record"
 )
@@ -39,6 +40,7 @@ type Ledger struct {
 	Blocks   *block.Store
 	Tiles    *tilestore.Store
 	Index    *index.Index
+	Values   *valueindex.Index // nil in a ledger that only replays
 	Pages    *statestore.Store
 	read     *cache.Pages // of index and pages, and of places of op lines:
 	opPlaces uint64       // their number as a file in it
@@ -153,7 +155,7 @@ func (l *Ledger) Share(why string, owner Owner) *Ledger {
 	s := New(l.Name, l.Dir, l.Host, l.Options, owner)
 	s.Options.ReadOnly, s.ReadOnly = true, why
 	s.Genesis, s.Docs.First, s.Docs.Founder, s.Recent = l.Genesis, l.Docs.First, l.Docs.Founder, l.Recent
-	s.DataKeys = l.DataKeys
+	s.DataKeys, s.Values = l.DataKeys, l.Values
 	s.Notes.Recovered, s.Notes.Found, s.Notes.Remade = l.Notes.Recovered, l.Notes.Found, l.Notes.Remade
 	s.Journal, s.Blocks, s.Tiles, s.Index, s.Pages, s.read, s.opPlaces = l.Journal, l.Blocks, l.Tiles, l.Index, l.Pages, l.read, l.opPlaces
 	return s
@@ -171,6 +173,9 @@ func (l *Ledger) Stop() { l.Mending.stop() }
 // Close closes the stores that are open.
 func (l *Ledger) Close() error {
 	var errs []error
+	if l.Values != nil {
+		l.Values.Close()
+	}
 	if l.Journal != nil {
 		errs = append(errs, l.Journal.Close())
 	}

@@ -12,6 +12,7 @@ import (
 	"graven/internal/journal"
 	"graven/internal/logscan"
 	"graven/internal/tilestore"
+	"graven/internal/valueindex"
 	"graven/merkle"
 	"graven/record"
 )
@@ -245,5 +246,8 @@ func (l *Ledger) FindMissing() {
 	}
 	if _, err := l.Dir.Stat("tile"); errors.Is(err, fs.ErrNotExist) && l.Tip.Next >= merkle.TileWidth {
 		l.Notes.Missing = append(l.Notes.Missing, "tile")
+	}
+	if lacksValueIndex(l) {
+		l.Notes.Missing = append(l.Notes.Missing, valueindex.Folder)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"graven/internal/rules"
 	"graven/internal/statestore"
 	"graven/internal/tilestore"
+	"graven/internal/valueindex"
 	"graven/merkle"
 	"graven/record"
 	"graven/state"
@@ -81,7 +82,7 @@ func (l *Ledger) openRooms() (notes []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	l.Pages = pages
+	l.Pages, l.Values = pages, valueindex.New(l.Dir, l.Genesis)
 	l.Pins.readPins()
 	l.Journal.SetGrid(l.gridOr0)
 	l.Blocks.SetFinder(Finder{l.Index})

@@ -42,7 +42,7 @@ func stations() []station {
 		{"tile", "sealed", (*Scrubber).tile},
 		{"sealed", "open", (*Scrubber).sealed},
 		{"open", "index", (*Scrubber).open},
-		{"index", "state", (*Scrubber).index},
+		{"index", "state", (*Scrubber).indexes},
 		{"state", "meta", (*Scrubber).pages},
 		{"meta", "", (*Scrubber).Meta},
 	}

@@ -252,6 +252,9 @@ func (c *compactor) merge(ctx context.Context) error {
 	for {
 		made, err := c.ledger.Index.Merge(ctx, c.vault.committer.crashFrom)
 		c.ledger.RecordSegments(made)
+		if ledger.TendValueIndex(ctx, c.ledger, ledger.ValueStep) && err == nil {
+			continue
+		}
 		var d *index.DamageError
 		if !errors.As(err, &d) || mended[d.File] || !c.ledger.MendIndex(d) {
 			return c.ledger.Damaged(err)

@@ -141,6 +141,7 @@ func (v *Vault) Close() error {
 		_ = v.ledger.Dir.DropSpare() // first, since closing needs disk space; the file holds no data
 		if v.Writable() == nil {
 			errs = append(errs, v.closeClean())
+			ledger.TendValueIndex(context.Background(), v.ledger, ledger.ValuesAtClose)
 		}
 	}
 	v.publisher.settling.Lock() // a Publish under way ends first, a later one finds the vault closed

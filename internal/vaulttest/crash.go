@@ -197,6 +197,11 @@ func Examine(state *fsx.CrashState, deep bool) error {
 	if err := Remembers(v, knows); err != nil {
 		return err
 	}
+	if deep {
+		if err := FindsAsScan(v.View(), "first"); err != nil {
+			return err
+		}
+	}
 	receipts, err := CommitGroup(v, Put("life", "goes on"))
 	if err != nil {
 		return fmt.Errorf("cannot commit after recovery: %w", err)

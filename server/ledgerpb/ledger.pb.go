@@ -85,7 +85,7 @@ func (x HealthCheckResponse_ServingStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthCheckResponse_ServingStatus.Descriptor instead.
 func (HealthCheckResponse_ServingStatus) EnumDescriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82, 0}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83, 0}
 }
 
 type ListVaultsRequest struct {
@@ -2431,9 +2431,14 @@ func (x *DiffResponse) GetNext64() []byte {
 }
 
 type FindRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
-	Value         string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"` // id, sha256:<hex>
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Vault string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
+	Value string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"` // id, sha256:<hex>
+	// Also find every encrypted value whose ciphertext has this many bytes. 0 finds none.
+	EncryptedSize uint64 `protobuf:"varint,3,opt,name=encrypted_size,json=encryptedSize,proto3" json:"encrypted_size,omitempty"`
+	AllSpaces     bool   `protobuf:"varint,4,opt,name=all_spaces,json=allSpaces,proto3" json:"all_spaces,omitempty"` // also find puts outside the users' keys, such as the rows of tables
+	Summary       bool   `protobuf:"varint,5,opt,name=summary,proto3" json:"summary,omitempty"`                      // begin with a message that has only `summary`
+	Largest       bool   `protobuf:"varint,6,opt,name=largest,proto3" json:"largest,omitempty"`                      // as `summary`, and fill in its field `largest`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2482,6 +2487,34 @@ func (x *FindRequest) GetValue() string {
 	return ""
 }
 
+func (x *FindRequest) GetEncryptedSize() uint64 {
+	if x != nil {
+		return x.EncryptedSize
+	}
+	return 0
+}
+
+func (x *FindRequest) GetAllSpaces() bool {
+	if x != nil {
+		return x.AllSpaces
+	}
+	return false
+}
+
+func (x *FindRequest) GetSummary() bool {
+	if x != nil {
+		return x.Summary
+	}
+	return false
+}
+
+func (x *FindRequest) GetLargest() bool {
+	if x != nil {
+		return x.Largest
+	}
+	return false
+}
+
 type FindResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Seq   uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"` // the record
@@ -2490,7 +2523,9 @@ type FindResponse struct {
 	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	Key64         []byte                 `protobuf:"bytes,4,opt,name=key64,proto3" json:"key64,omitempty"`
 	Time          *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=time,proto3" json:"time,omitempty"`
-	Newest        bool                   `protobuf:"varint,6,opt,name=newest,proto3" json:"newest,omitempty"` // the key still has this value
+	Newest        bool                   `protobuf:"varint,6,opt,name=newest,proto3" json:"newest,omitempty"`  // the key still has this value
+	Space         uint32                 `protobuf:"varint,7,opt,name=space,proto3" json:"space,omitempty"`    // the key space, if it is not that of the users' keys
+	Summary       *FindSummary           `protobuf:"bytes,8,opt,name=summary,proto3" json:"summary,omitempty"` // in the first message, if it was requested
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2567,6 +2602,81 @@ func (x *FindResponse) GetNewest() bool {
 	return false
 }
 
+func (x *FindResponse) GetSpace() uint32 {
+	if x != nil {
+		return x.Space
+	}
+	return 0
+}
+
+func (x *FindResponse) GetSummary() *FindSummary {
+	if x != nil {
+		return x.Summary
+	}
+	return nil
+}
+
+// FindSummary describes the puts and appends that were searched. It is not proven.
+type FindSummary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Size          uint64                 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`           // how many records were searched
+	Encrypted     uint64                 `protobuf:"varint,2,opt,name=encrypted,proto3" json:"encrypted,omitempty"` // how many puts and appends have an encrypted value
+	Largest       uint64                 `protobuf:"varint,3,opt,name=largest,proto3" json:"largest,omitempty"`     // the stored size of the largest value, in bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindSummary) Reset() {
+	*x = FindSummary{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindSummary) ProtoMessage() {}
+
+func (x *FindSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindSummary.ProtoReflect.Descriptor instead.
+func (*FindSummary) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *FindSummary) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *FindSummary) GetEncrypted() uint64 {
+	if x != nil {
+		return x.Encrypted
+	}
+	return 0
+}
+
+func (x *FindSummary) GetLargest() uint64 {
+	if x != nil {
+		return x.Largest
+	}
+	return 0
+}
+
 type FollowRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
@@ -2577,7 +2687,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2589,7 +2699,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2602,7 +2712,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{30}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FollowRequest) GetVault() string {
@@ -2634,7 +2744,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2646,7 +2756,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2659,7 +2769,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{31}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FollowResponse) GetFirst() uint64 {
@@ -2709,7 +2819,7 @@ type ProveRequest struct {
 
 func (x *ProveRequest) Reset() {
 	*x = ProveRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2831,7 @@ func (x *ProveRequest) String() string {
 func (*ProveRequest) ProtoMessage() {}
 
 func (x *ProveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2844,7 @@ func (x *ProveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveRequest.ProtoReflect.Descriptor instead.
 func (*ProveRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{32}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ProveRequest) GetVault() string {
@@ -2787,7 +2897,7 @@ type ProveResponse struct {
 
 func (x *ProveResponse) Reset() {
 	*x = ProveResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2799,7 +2909,7 @@ func (x *ProveResponse) String() string {
 func (*ProveResponse) ProtoMessage() {}
 
 func (x *ProveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2812,7 +2922,7 @@ func (x *ProveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveResponse.ProtoReflect.Descriptor instead.
 func (*ProveResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{33}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ProveResponse) GetProof() string {
@@ -2854,7 +2964,7 @@ type DecryptedValue struct {
 
 func (x *DecryptedValue) Reset() {
 	*x = DecryptedValue{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +2976,7 @@ func (x *DecryptedValue) String() string {
 func (*DecryptedValue) ProtoMessage() {}
 
 func (x *DecryptedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +2989,7 @@ func (x *DecryptedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecryptedValue.ProtoReflect.Descriptor instead.
 func (*DecryptedValue) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{34}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DecryptedValue) GetValue() []byte {
@@ -2906,7 +3016,7 @@ type ProveConsistencyRequest struct {
 
 func (x *ProveConsistencyRequest) Reset() {
 	*x = ProveConsistencyRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +3028,7 @@ func (x *ProveConsistencyRequest) String() string {
 func (*ProveConsistencyRequest) ProtoMessage() {}
 
 func (x *ProveConsistencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +3041,7 @@ func (x *ProveConsistencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveConsistencyRequest.ProtoReflect.Descriptor instead.
 func (*ProveConsistencyRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{35}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ProveConsistencyRequest) GetVault() string {
@@ -2957,7 +3067,7 @@ type ProveConsistencyResponse struct {
 
 func (x *ProveConsistencyResponse) Reset() {
 	*x = ProveConsistencyResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2969,7 +3079,7 @@ func (x *ProveConsistencyResponse) String() string {
 func (*ProveConsistencyResponse) ProtoMessage() {}
 
 func (x *ProveConsistencyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2982,7 +3092,7 @@ func (x *ProveConsistencyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveConsistencyResponse.ProtoReflect.Descriptor instead.
 func (*ProveConsistencyResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{36}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ProveConsistencyResponse) GetProofs() []string {
@@ -3001,7 +3111,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3013,7 +3123,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3026,7 +3136,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{37}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetStatusRequest) GetVault() string {
@@ -3070,7 +3180,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3082,7 +3192,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3095,7 +3205,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{38}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetStatusResponse) GetName() string {
@@ -3280,7 +3390,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3292,7 +3402,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3305,7 +3415,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{39}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Snapshot) GetNumber() uint64 {
@@ -3359,7 +3469,7 @@ type ListSnapshotsRequest struct {
 
 func (x *ListSnapshotsRequest) Reset() {
 	*x = ListSnapshotsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3371,7 +3481,7 @@ func (x *ListSnapshotsRequest) String() string {
 func (*ListSnapshotsRequest) ProtoMessage() {}
 
 func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3384,7 +3494,7 @@ func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListSnapshotsRequest) GetVault() string {
@@ -3403,7 +3513,7 @@ type ListSnapshotsResponse struct {
 
 func (x *ListSnapshotsResponse) Reset() {
 	*x = ListSnapshotsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3415,7 +3525,7 @@ func (x *ListSnapshotsResponse) String() string {
 func (*ListSnapshotsResponse) ProtoMessage() {}
 
 func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3538,7 @@ func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListSnapshotsResponse) GetSnapshots() []*Snapshot {
@@ -3448,7 +3558,7 @@ type CreateVaultRequest struct {
 
 func (x *CreateVaultRequest) Reset() {
 	*x = CreateVaultRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3570,7 @@ func (x *CreateVaultRequest) String() string {
 func (*CreateVaultRequest) ProtoMessage() {}
 
 func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3583,7 @@ func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultRequest.ProtoReflect.Descriptor instead.
 func (*CreateVaultRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CreateVaultRequest) GetName() string {
@@ -3499,7 +3609,7 @@ type CreateVaultResponse struct {
 
 func (x *CreateVaultResponse) Reset() {
 	*x = CreateVaultResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3511,7 +3621,7 @@ func (x *CreateVaultResponse) String() string {
 func (*CreateVaultResponse) ProtoMessage() {}
 
 func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3524,7 +3634,7 @@ func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultResponse.ProtoReflect.Descriptor instead.
 func (*CreateVaultResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CreateVaultResponse) GetVault() *Vault {
@@ -3543,7 +3653,7 @@ type CreateSnapshotRequest struct {
 
 func (x *CreateSnapshotRequest) Reset() {
 	*x = CreateSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3555,7 +3665,7 @@ func (x *CreateSnapshotRequest) String() string {
 func (*CreateSnapshotRequest) ProtoMessage() {}
 
 func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3568,7 +3678,7 @@ func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CreateSnapshotRequest) GetVault() string {
@@ -3587,7 +3697,7 @@ type CreateSnapshotResponse struct {
 
 func (x *CreateSnapshotResponse) Reset() {
 	*x = CreateSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3599,7 +3709,7 @@ func (x *CreateSnapshotResponse) String() string {
 func (*CreateSnapshotResponse) ProtoMessage() {}
 
 func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3612,7 +3722,7 @@ func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CreateSnapshotResponse) GetSnapshot() *Snapshot {
@@ -3632,7 +3742,7 @@ type DropSnapshotRequest struct {
 
 func (x *DropSnapshotRequest) Reset() {
 	*x = DropSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3644,7 +3754,7 @@ func (x *DropSnapshotRequest) String() string {
 func (*DropSnapshotRequest) ProtoMessage() {}
 
 func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3657,7 +3767,7 @@ func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*DropSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DropSnapshotRequest) GetVault() string {
@@ -3682,7 +3792,7 @@ type DropSnapshotResponse struct {
 
 func (x *DropSnapshotResponse) Reset() {
 	*x = DropSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3694,7 +3804,7 @@ func (x *DropSnapshotResponse) String() string {
 func (*DropSnapshotResponse) ProtoMessage() {}
 
 func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3707,7 +3817,7 @@ func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*DropSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
 }
 
 // Grant lets whoever shows a credential do something in a vault.
@@ -3728,7 +3838,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3740,7 +3850,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3753,7 +3863,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Grant) GetCredential() string {
@@ -3816,7 +3926,7 @@ type TableGrant struct {
 
 func (x *TableGrant) Reset() {
 	*x = TableGrant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3828,7 +3938,7 @@ func (x *TableGrant) String() string {
 func (*TableGrant) ProtoMessage() {}
 
 func (x *TableGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3841,7 +3951,7 @@ func (x *TableGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableGrant.ProtoReflect.Descriptor instead.
 func (*TableGrant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TableGrant) GetTable() string {
@@ -3869,7 +3979,7 @@ type CreateGrantRequest struct {
 
 func (x *CreateGrantRequest) Reset() {
 	*x = CreateGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3881,7 +3991,7 @@ func (x *CreateGrantRequest) String() string {
 func (*CreateGrantRequest) ProtoMessage() {}
 
 func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3894,7 +4004,7 @@ func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantRequest.ProtoReflect.Descriptor instead.
 func (*CreateGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CreateGrantRequest) GetVault() string {
@@ -3921,7 +4031,7 @@ type CreateGrantResponse struct {
 
 func (x *CreateGrantResponse) Reset() {
 	*x = CreateGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3933,7 +4043,7 @@ func (x *CreateGrantResponse) String() string {
 func (*CreateGrantResponse) ProtoMessage() {}
 
 func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3946,7 +4056,7 @@ func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantResponse.ProtoReflect.Descriptor instead.
 func (*CreateGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CreateGrantResponse) GetGrant() *Grant {
@@ -3972,7 +4082,7 @@ type ListGrantsRequest struct {
 
 func (x *ListGrantsRequest) Reset() {
 	*x = ListGrantsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3984,7 +4094,7 @@ func (x *ListGrantsRequest) String() string {
 func (*ListGrantsRequest) ProtoMessage() {}
 
 func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3997,7 +4107,7 @@ func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsRequest.ProtoReflect.Descriptor instead.
 func (*ListGrantsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListGrantsRequest) GetVault() string {
@@ -4016,7 +4126,7 @@ type ListGrantsResponse struct {
 
 func (x *ListGrantsResponse) Reset() {
 	*x = ListGrantsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4028,7 +4138,7 @@ func (x *ListGrantsResponse) String() string {
 func (*ListGrantsResponse) ProtoMessage() {}
 
 func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4041,7 +4151,7 @@ func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsResponse.ProtoReflect.Descriptor instead.
 func (*ListGrantsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListGrantsResponse) GetGrants() []*Grant {
@@ -4061,7 +4171,7 @@ type RevokeGrantRequest struct {
 
 func (x *RevokeGrantRequest) Reset() {
 	*x = RevokeGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4073,7 +4183,7 @@ func (x *RevokeGrantRequest) String() string {
 func (*RevokeGrantRequest) ProtoMessage() {}
 
 func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4086,7 +4196,7 @@ func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantRequest.ProtoReflect.Descriptor instead.
 func (*RevokeGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RevokeGrantRequest) GetVault() string {
@@ -4112,7 +4222,7 @@ type RevokeGrantResponse struct {
 
 func (x *RevokeGrantResponse) Reset() {
 	*x = RevokeGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4124,7 +4234,7 @@ func (x *RevokeGrantResponse) String() string {
 func (*RevokeGrantResponse) ProtoMessage() {}
 
 func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4137,7 +4247,7 @@ func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantResponse.ProtoReflect.Descriptor instead.
 func (*RevokeGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RevokeGrantResponse) GetSeq() uint64 {
@@ -4163,7 +4273,7 @@ type RetentionClass struct {
 
 func (x *RetentionClass) Reset() {
 	*x = RetentionClass{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4285,7 @@ func (x *RetentionClass) String() string {
 func (*RetentionClass) ProtoMessage() {}
 
 func (x *RetentionClass) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4298,7 @@ func (x *RetentionClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionClass.ProtoReflect.Descriptor instead.
 func (*RetentionClass) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RetentionClass) GetName() string {
@@ -4251,7 +4361,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4263,7 +4373,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4276,7 +4386,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Scope) GetKind() string {
@@ -4303,7 +4413,7 @@ type RetentionReceipt struct {
 
 func (x *RetentionReceipt) Reset() {
 	*x = RetentionReceipt{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4315,7 +4425,7 @@ func (x *RetentionReceipt) String() string {
 func (*RetentionReceipt) ProtoMessage() {}
 
 func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4328,7 +4438,7 @@ func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionReceipt.ProtoReflect.Descriptor instead.
 func (*RetentionReceipt) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RetentionReceipt) GetSeq() uint64 {
@@ -4347,7 +4457,7 @@ type GetRetentionRequest struct {
 
 func (x *GetRetentionRequest) Reset() {
 	*x = GetRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4359,7 +4469,7 @@ func (x *GetRetentionRequest) String() string {
 func (*GetRetentionRequest) ProtoMessage() {}
 
 func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4372,7 +4482,7 @@ func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*GetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetRetentionRequest) GetVault() string {
@@ -4396,7 +4506,7 @@ type GetRetentionResponse struct {
 
 func (x *GetRetentionResponse) Reset() {
 	*x = GetRetentionResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4518,7 @@ func (x *GetRetentionResponse) String() string {
 func (*GetRetentionResponse) ProtoMessage() {}
 
 func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4531,7 @@ func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*GetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GetRetentionResponse) GetClasses() []*RetentionClass {
@@ -4481,7 +4591,7 @@ type Keyring struct {
 
 func (x *Keyring) Reset() {
 	*x = Keyring{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4493,7 +4603,7 @@ func (x *Keyring) String() string {
 func (*Keyring) ProtoMessage() {}
 
 func (x *Keyring) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4506,7 +4616,7 @@ func (x *Keyring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keyring.ProtoReflect.Descriptor instead.
 func (*Keyring) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Keyring) GetFiles() uint64 {
@@ -4564,7 +4674,7 @@ type KeyringBackup struct {
 
 func (x *KeyringBackup) Reset() {
 	*x = KeyringBackup{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4576,7 +4686,7 @@ func (x *KeyringBackup) String() string {
 func (*KeyringBackup) ProtoMessage() {}
 
 func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4589,7 +4699,7 @@ func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringBackup.ProtoReflect.Descriptor instead.
 func (*KeyringBackup) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *KeyringBackup) GetName() string {
@@ -4633,7 +4743,7 @@ type SetClassRequest struct {
 
 func (x *SetClassRequest) Reset() {
 	*x = SetClassRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4645,7 +4755,7 @@ func (x *SetClassRequest) String() string {
 func (*SetClassRequest) ProtoMessage() {}
 
 func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4658,7 +4768,7 @@ func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClassRequest.ProtoReflect.Descriptor instead.
 func (*SetClassRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SetClassRequest) GetVault() string {
@@ -4700,7 +4810,7 @@ type ShowRetentionRequest struct {
 
 func (x *ShowRetentionRequest) Reset() {
 	*x = ShowRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4712,7 +4822,7 @@ func (x *ShowRetentionRequest) String() string {
 func (*ShowRetentionRequest) ProtoMessage() {}
 
 func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4725,7 +4835,7 @@ func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ShowRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ShowRetentionRequest) GetVault() string {
@@ -4758,7 +4868,7 @@ type ShowRetentionResponse struct {
 
 func (x *ShowRetentionResponse) Reset() {
 	*x = ShowRetentionResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4770,7 +4880,7 @@ func (x *ShowRetentionResponse) String() string {
 func (*ShowRetentionResponse) ProtoMessage() {}
 
 func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4783,7 +4893,7 @@ func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRetentionResponse.ProtoReflect.Descriptor instead.
 func (*ShowRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ShowRetentionResponse) GetVersions() []*RetainedVersion {
@@ -4812,7 +4922,7 @@ type RetainedVersion struct {
 
 func (x *RetainedVersion) Reset() {
 	*x = RetainedVersion{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4824,7 +4934,7 @@ func (x *RetainedVersion) String() string {
 func (*RetainedVersion) ProtoMessage() {}
 
 func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4837,7 +4947,7 @@ func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainedVersion.ProtoReflect.Descriptor instead.
 func (*RetainedVersion) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RetainedVersion) GetSeq() uint64 {
@@ -4926,7 +5036,7 @@ type RetentionRule struct {
 
 func (x *RetentionRule) Reset() {
 	*x = RetentionRule{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4938,7 +5048,7 @@ func (x *RetentionRule) String() string {
 func (*RetentionRule) ProtoMessage() {}
 
 func (x *RetentionRule) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4951,7 +5061,7 @@ func (x *RetentionRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
 func (*RetentionRule) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RetentionRule) GetKind() string {
@@ -5015,7 +5125,7 @@ type Erased struct {
 
 func (x *Erased) Reset() {
 	*x = Erased{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5027,7 +5137,7 @@ func (x *Erased) String() string {
 func (*Erased) ProtoMessage() {}
 
 func (x *Erased) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5040,7 +5150,7 @@ func (x *Erased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erased.ProtoReflect.Descriptor instead.
 func (*Erased) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Erased) GetSeq() uint64 {
@@ -5076,7 +5186,7 @@ type ExtendRetentionRequest struct {
 
 func (x *ExtendRetentionRequest) Reset() {
 	*x = ExtendRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5088,7 +5198,7 @@ func (x *ExtendRetentionRequest) String() string {
 func (*ExtendRetentionRequest) ProtoMessage() {}
 
 func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5101,7 +5211,7 @@ func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ExtendRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ExtendRetentionRequest) GetVault() string {
@@ -5143,7 +5253,7 @@ type RecordEventRequest struct {
 
 func (x *RecordEventRequest) Reset() {
 	*x = RecordEventRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5155,7 +5265,7 @@ func (x *RecordEventRequest) String() string {
 func (*RecordEventRequest) ProtoMessage() {}
 
 func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5168,7 +5278,7 @@ func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordEventRequest.ProtoReflect.Descriptor instead.
 func (*RecordEventRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RecordEventRequest) GetVault() string {
@@ -5204,7 +5314,7 @@ type PlaceHoldRequest struct {
 
 func (x *PlaceHoldRequest) Reset() {
 	*x = PlaceHoldRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5216,7 +5326,7 @@ func (x *PlaceHoldRequest) String() string {
 func (*PlaceHoldRequest) ProtoMessage() {}
 
 func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5229,7 +5339,7 @@ func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceHoldRequest.ProtoReflect.Descriptor instead.
 func (*PlaceHoldRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PlaceHoldRequest) GetVault() string {
@@ -5272,7 +5382,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5284,7 +5394,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5297,7 +5407,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReleaseHoldRequest) GetVault() string {
@@ -5338,7 +5448,7 @@ type ListHoldsRequest struct {
 
 func (x *ListHoldsRequest) Reset() {
 	*x = ListHoldsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5350,7 +5460,7 @@ func (x *ListHoldsRequest) String() string {
 func (*ListHoldsRequest) ProtoMessage() {}
 
 func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5363,7 +5473,7 @@ func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsRequest.ProtoReflect.Descriptor instead.
 func (*ListHoldsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListHoldsRequest) GetVault() string {
@@ -5389,7 +5499,7 @@ type ListHoldsResponse struct {
 
 func (x *ListHoldsResponse) Reset() {
 	*x = ListHoldsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5401,7 +5511,7 @@ func (x *ListHoldsResponse) String() string {
 func (*ListHoldsResponse) ProtoMessage() {}
 
 func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5414,7 +5524,7 @@ func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsResponse.ProtoReflect.Descriptor instead.
 func (*ListHoldsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListHoldsResponse) GetHolds() []*Hold {
@@ -5439,7 +5549,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5451,7 +5561,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5464,7 +5574,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Hold) GetMatter() string {
@@ -5525,7 +5635,7 @@ type ShredRequest struct {
 
 func (x *ShredRequest) Reset() {
 	*x = ShredRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5537,7 +5647,7 @@ func (x *ShredRequest) String() string {
 func (*ShredRequest) ProtoMessage() {}
 
 func (x *ShredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5550,7 +5660,7 @@ func (x *ShredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredRequest.ProtoReflect.Descriptor instead.
 func (*ShredRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ShredRequest) GetVault() string {
@@ -5621,7 +5731,7 @@ type ShredReport struct {
 
 func (x *ShredReport) Reset() {
 	*x = ShredReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5633,7 +5743,7 @@ func (x *ShredReport) String() string {
 func (*ShredReport) ProtoMessage() {}
 
 func (x *ShredReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5646,7 +5756,7 @@ func (x *ShredReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredReport.ProtoReflect.Descriptor instead.
 func (*ShredReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ShredReport) GetDryRun() bool {
@@ -5735,7 +5845,7 @@ type DataKeyReport struct {
 
 func (x *DataKeyReport) Reset() {
 	*x = DataKeyReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5747,7 +5857,7 @@ func (x *DataKeyReport) String() string {
 func (*DataKeyReport) ProtoMessage() {}
 
 func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5760,7 +5870,7 @@ func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyReport.ProtoReflect.Descriptor instead.
 func (*DataKeyReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DataKeyReport) GetDataKey() string {
@@ -5822,7 +5932,7 @@ type ConfirmClockRequest struct {
 
 func (x *ConfirmClockRequest) Reset() {
 	*x = ConfirmClockRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5834,7 +5944,7 @@ func (x *ConfirmClockRequest) String() string {
 func (*ConfirmClockRequest) ProtoMessage() {}
 
 func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5847,7 +5957,7 @@ func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmClockRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmClockRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ConfirmClockRequest) GetVault() string {
@@ -5881,7 +5991,7 @@ type RetentionError struct {
 
 func (x *RetentionError) Reset() {
 	*x = RetentionError{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5893,7 +6003,7 @@ func (x *RetentionError) String() string {
 func (*RetentionError) ProtoMessage() {}
 
 func (x *RetentionError) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5906,7 +6016,7 @@ func (x *RetentionError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionError.ProtoReflect.Descriptor instead.
 func (*RetentionError) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RetentionError) GetReason() string {
@@ -5941,7 +6051,7 @@ type HealthCheckRequest struct {
 
 func (x *HealthCheckRequest) Reset() {
 	*x = HealthCheckRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5953,7 +6063,7 @@ func (x *HealthCheckRequest) String() string {
 func (*HealthCheckRequest) ProtoMessage() {}
 
 func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5966,7 +6076,7 @@ func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckRequest.ProtoReflect.Descriptor instead.
 func (*HealthCheckRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *HealthCheckRequest) GetService() string {
@@ -5986,7 +6096,7 @@ type HealthCheckResponse struct {
 
 func (x *HealthCheckResponse) Reset() {
 	*x = HealthCheckResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5998,7 +6108,7 @@ func (x *HealthCheckResponse) String() string {
 func (*HealthCheckResponse) ProtoMessage() {}
 
 func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6011,7 +6121,7 @@ func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckResponse.ProtoReflect.Descriptor instead.
 func (*HealthCheckResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *HealthCheckResponse) GetStatus() HealthCheckResponse_ServingStatus {
@@ -6034,7 +6144,7 @@ type DisposeRequest struct {
 
 func (x *DisposeRequest) Reset() {
 	*x = DisposeRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6046,7 +6156,7 @@ func (x *DisposeRequest) String() string {
 func (*DisposeRequest) ProtoMessage() {}
 
 func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6059,7 +6169,7 @@ func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeRequest.ProtoReflect.Descriptor instead.
 func (*DisposeRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DisposeRequest) GetVault() string {
@@ -6107,7 +6217,7 @@ type DisposeReport struct {
 
 func (x *DisposeReport) Reset() {
 	*x = DisposeReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6119,7 +6229,7 @@ func (x *DisposeReport) String() string {
 func (*DisposeReport) ProtoMessage() {}
 
 func (x *DisposeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6132,7 +6242,7 @@ func (x *DisposeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeReport.ProtoReflect.Descriptor instead.
 func (*DisposeReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DisposeReport) GetDryRun() bool {
@@ -6210,7 +6320,7 @@ type BlockReport struct {
 
 func (x *BlockReport) Reset() {
 	*x = BlockReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6222,7 +6332,7 @@ func (x *BlockReport) String() string {
 func (*BlockReport) ProtoMessage() {}
 
 func (x *BlockReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6235,7 +6345,7 @@ func (x *BlockReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockReport.ProtoReflect.Descriptor instead.
 func (*BlockReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *BlockReport) GetBlock() string {
@@ -6320,7 +6430,7 @@ type PendingFile struct {
 
 func (x *PendingFile) Reset() {
 	*x = PendingFile{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6332,7 +6442,7 @@ func (x *PendingFile) String() string {
 func (*PendingFile) ProtoMessage() {}
 
 func (x *PendingFile) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6345,7 +6455,7 @@ func (x *PendingFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingFile.ProtoReflect.Descriptor instead.
 func (*PendingFile) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PendingFile) GetFile() string {
@@ -6551,17 +6661,28 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05limit\x18\a \x01(\rR\x05limit\"S\n" +
 	"\fDiffResponse\x12+\n" +
 	"\achanges\x18\x01 \x03(\v2\x11.graven.v1.ChangeR\achanges\x12\x16\n" +
-	"\x06next64\x18\x02 \x01(\fR\x06next64\"9\n" +
+	"\x06next64\x18\x02 \x01(\fR\x06next64\"\xb3\x01\n" +
 	"\vFindRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xa0\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\x12%\n" +
+	"\x0eencrypted_size\x18\x03 \x01(\x04R\rencryptedSize\x12\x1d\n" +
+	"\n" +
+	"all_spaces\x18\x04 \x01(\bR\tallSpaces\x12\x18\n" +
+	"\asummary\x18\x05 \x01(\bR\asummary\x12\x18\n" +
+	"\alargest\x18\x06 \x01(\bR\alargest\"\xe8\x01\n" +
 	"\fFindResponse\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x0e\n" +
 	"\x02op\x18\x02 \x01(\rR\x02op\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\tR\x03key\x12\x14\n" +
 	"\x05key64\x18\x04 \x01(\fR\x05key64\x12.\n" +
 	"\x04time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
-	"\x06newest\x18\x06 \x01(\bR\x06newest\"9\n" +
+	"\x06newest\x18\x06 \x01(\bR\x06newest\x12\x14\n" +
+	"\x05space\x18\a \x01(\rR\x05space\x120\n" +
+	"\asummary\x18\b \x01(\v2\x16.graven.v1.FindSummaryR\asummary\"Y\n" +
+	"\vFindSummary\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x1c\n" +
+	"\tencrypted\x18\x02 \x01(\x04R\tencrypted\x12\x18\n" +
+	"\alargest\x18\x03 \x01(\x04R\alargest\"9\n" +
 	"\rFollowRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\"j\n" +
@@ -6901,7 +7022,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 87)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -6934,64 +7055,65 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*DiffResponse)(nil),                   // 28: graven.v1.DiffResponse
 	(*FindRequest)(nil),                    // 29: graven.v1.FindRequest
 	(*FindResponse)(nil),                   // 30: graven.v1.FindResponse
-	(*FollowRequest)(nil),                  // 31: graven.v1.FollowRequest
-	(*FollowResponse)(nil),                 // 32: graven.v1.FollowResponse
-	(*ProveRequest)(nil),                   // 33: graven.v1.ProveRequest
-	(*ProveResponse)(nil),                  // 34: graven.v1.ProveResponse
-	(*DecryptedValue)(nil),                 // 35: graven.v1.DecryptedValue
-	(*ProveConsistencyRequest)(nil),        // 36: graven.v1.ProveConsistencyRequest
-	(*ProveConsistencyResponse)(nil),       // 37: graven.v1.ProveConsistencyResponse
-	(*GetStatusRequest)(nil),               // 38: graven.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),              // 39: graven.v1.GetStatusResponse
-	(*Snapshot)(nil),                       // 40: graven.v1.Snapshot
-	(*ListSnapshotsRequest)(nil),           // 41: graven.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),          // 42: graven.v1.ListSnapshotsResponse
-	(*CreateVaultRequest)(nil),             // 43: graven.v1.CreateVaultRequest
-	(*CreateVaultResponse)(nil),            // 44: graven.v1.CreateVaultResponse
-	(*CreateSnapshotRequest)(nil),          // 45: graven.v1.CreateSnapshotRequest
-	(*CreateSnapshotResponse)(nil),         // 46: graven.v1.CreateSnapshotResponse
-	(*DropSnapshotRequest)(nil),            // 47: graven.v1.DropSnapshotRequest
-	(*DropSnapshotResponse)(nil),           // 48: graven.v1.DropSnapshotResponse
-	(*Grant)(nil),                          // 49: graven.v1.Grant
-	(*TableGrant)(nil),                     // 50: graven.v1.TableGrant
-	(*CreateGrantRequest)(nil),             // 51: graven.v1.CreateGrantRequest
-	(*CreateGrantResponse)(nil),            // 52: graven.v1.CreateGrantResponse
-	(*ListGrantsRequest)(nil),              // 53: graven.v1.ListGrantsRequest
-	(*ListGrantsResponse)(nil),             // 54: graven.v1.ListGrantsResponse
-	(*RevokeGrantRequest)(nil),             // 55: graven.v1.RevokeGrantRequest
-	(*RevokeGrantResponse)(nil),            // 56: graven.v1.RevokeGrantResponse
-	(*RetentionClass)(nil),                 // 57: graven.v1.RetentionClass
-	(*Scope)(nil),                          // 58: graven.v1.Scope
-	(*RetentionReceipt)(nil),               // 59: graven.v1.RetentionReceipt
-	(*GetRetentionRequest)(nil),            // 60: graven.v1.GetRetentionRequest
-	(*GetRetentionResponse)(nil),           // 61: graven.v1.GetRetentionResponse
-	(*Keyring)(nil),                        // 62: graven.v1.Keyring
-	(*KeyringBackup)(nil),                  // 63: graven.v1.KeyringBackup
-	(*SetClassRequest)(nil),                // 64: graven.v1.SetClassRequest
-	(*ShowRetentionRequest)(nil),           // 65: graven.v1.ShowRetentionRequest
-	(*ShowRetentionResponse)(nil),          // 66: graven.v1.ShowRetentionResponse
-	(*RetainedVersion)(nil),                // 67: graven.v1.RetainedVersion
-	(*RetentionRule)(nil),                  // 68: graven.v1.RetentionRule
-	(*Erased)(nil),                         // 69: graven.v1.Erased
-	(*ExtendRetentionRequest)(nil),         // 70: graven.v1.ExtendRetentionRequest
-	(*RecordEventRequest)(nil),             // 71: graven.v1.RecordEventRequest
-	(*PlaceHoldRequest)(nil),               // 72: graven.v1.PlaceHoldRequest
-	(*ReleaseHoldRequest)(nil),             // 73: graven.v1.ReleaseHoldRequest
-	(*ListHoldsRequest)(nil),               // 74: graven.v1.ListHoldsRequest
-	(*ListHoldsResponse)(nil),              // 75: graven.v1.ListHoldsResponse
-	(*Hold)(nil),                           // 76: graven.v1.Hold
-	(*ShredRequest)(nil),                   // 77: graven.v1.ShredRequest
-	(*ShredReport)(nil),                    // 78: graven.v1.ShredReport
-	(*DataKeyReport)(nil),                  // 79: graven.v1.DataKeyReport
-	(*ConfirmClockRequest)(nil),            // 80: graven.v1.ConfirmClockRequest
-	(*RetentionError)(nil),                 // 81: graven.v1.RetentionError
-	(*HealthCheckRequest)(nil),             // 82: graven.v1.HealthCheckRequest
-	(*HealthCheckResponse)(nil),            // 83: graven.v1.HealthCheckResponse
-	(*DisposeRequest)(nil),                 // 84: graven.v1.DisposeRequest
-	(*DisposeReport)(nil),                  // 85: graven.v1.DisposeReport
-	(*BlockReport)(nil),                    // 86: graven.v1.BlockReport
-	(*PendingFile)(nil),                    // 87: graven.v1.PendingFile
-	(*timestamppb.Timestamp)(nil),          // 88: google.protobuf.Timestamp
+	(*FindSummary)(nil),                    // 31: graven.v1.FindSummary
+	(*FollowRequest)(nil),                  // 32: graven.v1.FollowRequest
+	(*FollowResponse)(nil),                 // 33: graven.v1.FollowResponse
+	(*ProveRequest)(nil),                   // 34: graven.v1.ProveRequest
+	(*ProveResponse)(nil),                  // 35: graven.v1.ProveResponse
+	(*DecryptedValue)(nil),                 // 36: graven.v1.DecryptedValue
+	(*ProveConsistencyRequest)(nil),        // 37: graven.v1.ProveConsistencyRequest
+	(*ProveConsistencyResponse)(nil),       // 38: graven.v1.ProveConsistencyResponse
+	(*GetStatusRequest)(nil),               // 39: graven.v1.GetStatusRequest
+	(*GetStatusResponse)(nil),              // 40: graven.v1.GetStatusResponse
+	(*Snapshot)(nil),                       // 41: graven.v1.Snapshot
+	(*ListSnapshotsRequest)(nil),           // 42: graven.v1.ListSnapshotsRequest
+	(*ListSnapshotsResponse)(nil),          // 43: graven.v1.ListSnapshotsResponse
+	(*CreateVaultRequest)(nil),             // 44: graven.v1.CreateVaultRequest
+	(*CreateVaultResponse)(nil),            // 45: graven.v1.CreateVaultResponse
+	(*CreateSnapshotRequest)(nil),          // 46: graven.v1.CreateSnapshotRequest
+	(*CreateSnapshotResponse)(nil),         // 47: graven.v1.CreateSnapshotResponse
+	(*DropSnapshotRequest)(nil),            // 48: graven.v1.DropSnapshotRequest
+	(*DropSnapshotResponse)(nil),           // 49: graven.v1.DropSnapshotResponse
+	(*Grant)(nil),                          // 50: graven.v1.Grant
+	(*TableGrant)(nil),                     // 51: graven.v1.TableGrant
+	(*CreateGrantRequest)(nil),             // 52: graven.v1.CreateGrantRequest
+	(*CreateGrantResponse)(nil),            // 53: graven.v1.CreateGrantResponse
+	(*ListGrantsRequest)(nil),              // 54: graven.v1.ListGrantsRequest
+	(*ListGrantsResponse)(nil),             // 55: graven.v1.ListGrantsResponse
+	(*RevokeGrantRequest)(nil),             // 56: graven.v1.RevokeGrantRequest
+	(*RevokeGrantResponse)(nil),            // 57: graven.v1.RevokeGrantResponse
+	(*RetentionClass)(nil),                 // 58: graven.v1.RetentionClass
+	(*Scope)(nil),                          // 59: graven.v1.Scope
+	(*RetentionReceipt)(nil),               // 60: graven.v1.RetentionReceipt
+	(*GetRetentionRequest)(nil),            // 61: graven.v1.GetRetentionRequest
+	(*GetRetentionResponse)(nil),           // 62: graven.v1.GetRetentionResponse
+	(*Keyring)(nil),                        // 63: graven.v1.Keyring
+	(*KeyringBackup)(nil),                  // 64: graven.v1.KeyringBackup
+	(*SetClassRequest)(nil),                // 65: graven.v1.SetClassRequest
+	(*ShowRetentionRequest)(nil),           // 66: graven.v1.ShowRetentionRequest
+	(*ShowRetentionResponse)(nil),          // 67: graven.v1.ShowRetentionResponse
+	(*RetainedVersion)(nil),                // 68: graven.v1.RetainedVersion
+	(*RetentionRule)(nil),                  // 69: graven.v1.RetentionRule
+	(*Erased)(nil),                         // 70: graven.v1.Erased
+	(*ExtendRetentionRequest)(nil),         // 71: graven.v1.ExtendRetentionRequest
+	(*RecordEventRequest)(nil),             // 72: graven.v1.RecordEventRequest
+	(*PlaceHoldRequest)(nil),               // 73: graven.v1.PlaceHoldRequest
+	(*ReleaseHoldRequest)(nil),             // 74: graven.v1.ReleaseHoldRequest
+	(*ListHoldsRequest)(nil),               // 75: graven.v1.ListHoldsRequest
+	(*ListHoldsResponse)(nil),              // 76: graven.v1.ListHoldsResponse
+	(*Hold)(nil),                           // 77: graven.v1.Hold
+	(*ShredRequest)(nil),                   // 78: graven.v1.ShredRequest
+	(*ShredReport)(nil),                    // 79: graven.v1.ShredReport
+	(*DataKeyReport)(nil),                  // 80: graven.v1.DataKeyReport
+	(*ConfirmClockRequest)(nil),            // 81: graven.v1.ConfirmClockRequest
+	(*RetentionError)(nil),                 // 82: graven.v1.RetentionError
+	(*HealthCheckRequest)(nil),             // 83: graven.v1.HealthCheckRequest
+	(*HealthCheckResponse)(nil),            // 84: graven.v1.HealthCheckResponse
+	(*DisposeRequest)(nil),                 // 85: graven.v1.DisposeRequest
+	(*DisposeReport)(nil),                  // 86: graven.v1.DisposeReport
+	(*BlockReport)(nil),                    // 87: graven.v1.BlockReport
+	(*PendingFile)(nil),                    // 88: graven.v1.PendingFile
+	(*timestamppb.Timestamp)(nil),          // 89: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
@@ -7005,9 +7127,9 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12,  // 8: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12,  // 9: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12,  // 10: graven.v1.Require.if:type_name -> graven.v1.Condition
-	88,  // 11: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	89,  // 11: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
 	15,  // 12: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	88,  // 13: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	89,  // 13: graven.v1.At.time:type_name -> google.protobuf.Timestamp
 	16,  // 14: graven.v1.GetRequest.at:type_name -> graven.v1.At
 	19,  // 15: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
 	16,  // 16: graven.v1.ListRequest.at:type_name -> graven.v1.At
@@ -7018,124 +7140,125 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	16,  // 21: graven.v1.DiffRequest.from:type_name -> graven.v1.At
 	16,  // 22: graven.v1.DiffRequest.to:type_name -> graven.v1.At
 	26,  // 23: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	88,  // 24: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
-	35,  // 25: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
-	88,  // 26: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	88,  // 27: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	88,  // 28: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
-	88,  // 29: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
-	40,  // 30: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
-	3,   // 31: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
-	40,  // 32: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	88,  // 33: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	50,  // 34: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
-	49,  // 35: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	49,  // 36: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	49,  // 37: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	57,  // 38: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	88,  // 39: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
-	62,  // 40: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
-	63,  // 41: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	88,  // 42: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
-	57,  // 43: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
-	67,  // 44: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	88,  // 45: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	88,  // 46: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
-	68,  // 47: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
-	69,  // 48: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
-	58,  // 49: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	88,  // 50: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	88,  // 51: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
-	58,  // 52: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	88,  // 53: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
-	58,  // 54: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
-	58,  // 55: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
-	58,  // 56: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
-	76,  // 57: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
-	58,  // 58: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	88,  // 59: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	88,  // 60: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	79,  // 61: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	79,  // 62: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	79,  // 63: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	79,  // 64: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	68,  // 65: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	69,  // 66: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	78,  // 67: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,   // 68: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	88,  // 69: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	78,  // 70: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	86,  // 71: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	86,  // 72: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	87,  // 73: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	68,  // 74: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	1,   // 75: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 76: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 77: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 78: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	20,  // 79: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	22,  // 80: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	27,  // 81: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	29,  // 82: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	24,  // 83: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	31,  // 84: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	33,  // 85: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	36,  // 86: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	38,  // 87: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	41,  // 88: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	43,  // 89: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	45,  // 90: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	47,  // 91: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	51,  // 92: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	53,  // 93: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	55,  // 94: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	60,  // 95: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	64,  // 96: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	65,  // 97: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	70,  // 98: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	71,  // 99: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	72,  // 100: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	73,  // 101: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	74,  // 102: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	77,  // 103: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	84,  // 104: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	80,  // 105: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 106: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 107: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 108: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 109: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	21,  // 110: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	23,  // 111: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	28,  // 112: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	30,  // 113: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	25,  // 114: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	32,  // 115: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	34,  // 116: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	37,  // 117: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	39,  // 118: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	42,  // 119: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	44,  // 120: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	46,  // 121: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	48,  // 122: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	52,  // 123: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	54,  // 124: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	56,  // 125: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	61,  // 126: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	59,  // 127: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	66,  // 128: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	59,  // 129: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	59,  // 130: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	59,  // 131: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	59,  // 132: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	75,  // 133: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	78,  // 134: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	85,  // 135: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	59,  // 136: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	106, // [106:137] is the sub-list for method output_type
-	75,  // [75:106] is the sub-list for method input_type
-	75,  // [75:75] is the sub-list for extension type_name
-	75,  // [75:75] is the sub-list for extension extendee
-	0,   // [0:75] is the sub-list for field type_name
+	89,  // 24: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	31,  // 25: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
+	36,  // 26: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
+	89,  // 27: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	89,  // 28: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	89,  // 29: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	89,  // 30: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	41,  // 31: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
+	3,   // 32: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
+	41,  // 33: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
+	89,  // 34: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	51,  // 35: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	50,  // 36: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	50,  // 37: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	50,  // 38: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	58,  // 39: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
+	89,  // 40: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	63,  // 41: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
+	64,  // 42: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
+	89,  // 43: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	58,  // 44: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
+	68,  // 45: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
+	89,  // 46: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	89,  // 47: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	69,  // 48: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
+	70,  // 49: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
+	59,  // 50: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	89,  // 51: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	89,  // 52: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	59,  // 53: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	89,  // 54: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	59,  // 55: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	59,  // 56: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	59,  // 57: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	77,  // 58: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	59,  // 59: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	89,  // 60: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	89,  // 61: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	80,  // 62: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	80,  // 63: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	80,  // 64: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	80,  // 65: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	69,  // 66: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	70,  // 67: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	79,  // 68: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 69: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	89,  // 70: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	79,  // 71: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	87,  // 72: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	87,  // 73: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	88,  // 74: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	69,  // 75: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	1,   // 76: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 77: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 78: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 79: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	20,  // 80: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	22,  // 81: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	27,  // 82: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	29,  // 83: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	24,  // 84: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	32,  // 85: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	34,  // 86: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	37,  // 87: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	39,  // 88: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	42,  // 89: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	44,  // 90: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	46,  // 91: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	48,  // 92: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	52,  // 93: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	54,  // 94: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	56,  // 95: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	61,  // 96: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	65,  // 97: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	66,  // 98: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	71,  // 99: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	72,  // 100: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	73,  // 101: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	74,  // 102: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	75,  // 103: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	78,  // 104: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	85,  // 105: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	81,  // 106: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 107: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 108: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 109: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 110: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	21,  // 111: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	23,  // 112: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	28,  // 113: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	30,  // 114: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	25,  // 115: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	33,  // 116: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	35,  // 117: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	38,  // 118: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	40,  // 119: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	43,  // 120: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	45,  // 121: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	47,  // 122: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	49,  // 123: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	53,  // 124: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	55,  // 125: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	57,  // 126: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	62,  // 127: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	60,  // 128: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	67,  // 129: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	60,  // 130: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	60,  // 131: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	60,  // 132: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	60,  // 133: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	76,  // 134: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	79,  // 135: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	86,  // 136: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	60,  // 137: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	107, // [107:138] is the sub-list for method output_type
+	76,  // [76:107] is the sub-list for method input_type
+	76,  // [76:76] is the sub-list for extension type_name
+	76,  // [76:76] is the sub-list for extension extendee
+	0,   // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -7170,14 +7293,14 @@ func file_server_ledgerpb_ledger_proto_init() {
 		(*At_Seq)(nil),
 		(*At_Time)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[85].OneofWrappers = []any{}
+	file_server_ledgerpb_ledger_proto_msgTypes[86].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   87,
+			NumMessages:   88,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -184,7 +185,11 @@ func statusCommand(a *cli.App) *cobra.Command {
 						if notWritable(st) != "" && st.Mirror == "" {
 							how = " until the vault is writable again"
 						}
-						fmt.Fprintf(w, "missing    files in %s/: startup is slower%s\n", strings.Join(st.Missing, "/, "), how)
+						slower := "startup"
+						if slices.Equal(st.Missing, []string{"valueindex"}) {
+							slower = "find"
+						}
+						fmt.Fprintf(w, "missing    files in %s/: %s is slower%s\n", strings.Join(st.Missing, "/, "), slower, how)
 					}
 					fmt.Fprintf(w, "scrub      %s\n", scrubText(st.Scrub))
 					for _, f := range st.Scrub.Findings {

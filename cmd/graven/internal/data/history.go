@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"strings"
 
@@ -103,38 +104,48 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry) error {
 }
 
 func findCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "find sha256:HEX|FILE",
+	var scan bool
+	cmd := &cobra.Command{
+		Use:   "find sha256:HEX|FILE [--scan]",
 		Short: "Find every record and key that stored a given value",
 		Long: "Find every put and append of a value. Give the value's id, or a FILE with the same bytes (- for\n" +
 			"standard input). The columns are the record's seq, its time, and the key or the word \"append\". A\n" +
 			"line begins with * if the key still has this value.\n\n" +
 			"To find FILE among encrypted values, those of its size are decrypted and compared. An id finds an\n" +
-			"encrypted value only if it is the id of the ciphertext, as \"graven history\" prints it.",
+			"encrypted value only if it is the id of the ciphertext, as \"graven history\" prints it.\n\n" +
+			"An index says which records to read, and each of them is verified. With --server, it is the server's\n" +
+			"claim that there are no others. --scan reads and verifies the whole log instead.",
 		Example:     "  graven find build/output.tar\n  graven find sha256:2c26b46b68ffc68ff99b453c1d30413413422d706483bfa0f98a5e886266e7ae",
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			id, size, err := valueID(cmd.Context(), a, argv[0])
+			id, size, err := valueID(cmd.Context(), a, argv[0], scan)
 			if err != nil {
 				return err
 			}
 			l := a.Listing("seq", "time", "key", "n", "size", "current")
-			return l.End(target.WithView(cmd.Context(), a, "", func(w target.View) error { return findValue(cmd.Context(), l, w, id, size) }))
+			return l.End(target.WithView(cmd.Context(), a, "", func(w target.View) error {
+				return findValue(cmd.Context(), l, w, target.FinderOf(w, scan), id, size)
+			}))
 		},
 	}
+	cmd.Flags().BoolVar(&scan, "scan", false, "read and verify the whole log, instead of relying on the index or the server")
+	return cmd
 }
 
 // valueID is the id that an argument of find names. size is that of a file, and -1 for an id.
-func valueID(ctx context.Context, a *cli.App, s string) (id record.ID, size int64, err error) {
+func valueID(ctx context.Context, a *cli.App, s string, scan bool) (id record.ID, size int64, err error) {
 	if strings.HasPrefix(s, "sha256:") {
 		if id, err = record.ParseID(s); err != nil {
 			return id, 0, cli.Usage("%w", err)
 		}
 		return id, -1, nil
 	}
+	small := int64(smallInput)
 	if info, err := os.Stat(s); err == nil && info.IsDir() {
 		return id, 0, cli.Usage("%s is a directory; expected a file, or the id of a value: sha256:HEX", s)
+	} else if err == nil && info.Mode().IsRegular() {
+		small = max(small, info.Size()+1) // it ends, so the vault need not be asked
 	}
 	in, err := a.Input(ctx, []string{s}, 0)
 	if _, bare := record.ParseID("sha256:" + s); bare == nil && errors.Is(err, fs.ErrNotExist) {
@@ -143,7 +154,7 @@ func valueID(ctx context.Context, a *cli.App, s string) (id record.ID, size int6
 	if err != nil {
 		return id, 0, err
 	}
-	id, err = hashInput(ctx, a, s, io.TeeReader(in, byteCounter(func(n int) { size += int64(n) })), smallInput)
+	id, err = hashInput(ctx, a, s, io.TeeReader(in, byteCounter(func(n int) { size += int64(n) })), small, scan)
 	return id, size, errors.Join(err, in.Close())
 }
 
@@ -152,7 +163,7 @@ const smallInput = 64 << 20
 
 // hashInput returns the id of a value. Input beyond the first small bytes is read only up to the size
 // of the vault's largest value, because longer input cannot be found and may be endless.
-func hashInput(ctx context.Context, a *cli.App, name string, in io.Reader, small int64) (id record.ID, err error) {
+func hashInput(ctx context.Context, a *cli.App, name string, in io.Reader, small int64, scan bool) (id record.ID, err error) {
 	h := sha256.New()
 	to := &cli.CtxWriter{Ctx: ctx, W: h}
 	n, err := io.Copy(to, io.LimitReader(in, small))
@@ -161,20 +172,9 @@ func hashInput(ctx context.Context, a *cli.App, name string, in io.Reader, small
 	}
 	var largest int64
 	err = target.WithView(ctx, a, "", func(w target.View) error {
-		for seq := range w.Size() {
-			r, err := readLogRecord(ctx, w, seq)
-			if err != nil {
-				return err
-			}
-			ops, err := r.readOps()
-			if err != nil {
-				return err
-			}
-			for i := range ops {
-				largest = max(largest, int64(ops[i].Size))
-			}
-		}
-		return nil
+		size, err := target.FinderOf(w, scan).LargestValue(ctx)
+		largest = int64(min(size, math.MaxInt64-1))
+		return err
 	})
 	if err != nil {
 		return id, err
@@ -186,43 +186,42 @@ func hashInput(ctx context.Context, a *cli.App, name string, in io.Reader, small
 	return record.ID(h.Sum(nil)), err
 }
 
-// findValue looks through all transactions. The error may be that nothing was found.
-func findValue(ctx context.Context, l *cli.Listing, w target.View, id record.ID, size int64) error {
+// findValue prints the ops that stored a value. size is that of its plaintext, or -1. The error may be that nothing was
+// found.
+func findValue(ctx context.Context, l *cli.Listing, w target.View, finder target.Finder, id record.ID, size int64) error {
 	found, uncompared := 0, 0
-	for seq := range w.Seq() + 1 {
-		r, err := readLogRecord(ctx, w, seq)
+	var encryptedSize uint64
+	if size >= 0 {
+		encryptedSize = uint64(size) + encryption.Overhead
+	}
+	for h, err := range finder.FindCandidates(ctx, id, encryptedSize) {
 		if err != nil {
 			return err
 		}
-		if r.V != record.Version {
-			continue
-		}
-		ops, err := r.readOps()
-		if err != nil {
-			return err
-		}
-		for i := range ops {
-			op := &ops[i]
-			same := op.HasValue() && op.Value == id
-			if !same && op.Enc != "" && size < 0 {
+		if h.Op.Value != id {
+			plain, err := plainID(w.ValueOf(h.Seq, h.Number, &h.Op))
+			if unreadable(err) || errors.Is(err, graven.ErrDenied) {
 				uncompared++
-			} else if !same && op.Enc != "" && op.Size == uint64(size)+encryption.Overhead {
-				plain, err := plainID(w.ValueOf(seq, i, op))
-				if unreadable(err) || errors.Is(err, graven.ErrDenied) {
-					uncompared++
-				} else if err != nil {
-					return err
-				}
-				same = err == nil && plain == id
-			}
-			if !same {
-				continue
-			}
-			found++
-			if err := printHit(l, w, &graven.Hit{Seq: seq, Number: i, Time: r.Time, Op: *op}); err != nil {
+			} else if err != nil {
 				return err
 			}
+			if err != nil || plain != id {
+				continue
+			}
+		} else if h.Op.Enc != "" && size < 0 {
+			uncompared-- // it was found by the id of its ciphertext
 		}
+		found++
+		if err := printHit(l, w, &h); err != nil {
+			return err
+		}
+	}
+	if size < 0 {
+		encrypted, err := finder.EncryptedValues(ctx)
+		if err != nil {
+			return err
+		}
+		uncompared += int(encrypted)
 	}
 	if uncompared > 0 && size < 0 {
 		l.App.Talk("note: %s not compared as plaintext; to include them, give the file instead of its id", cli.CountOf(uncompared, "encrypted value"))

@@ -1,0 +1,34 @@
+package scrub
+
+import (
+	"context"
+
+	"graven/internal/base"
+	"graven/internal/ledger"
+	"graven/internal/valueindex"
+)
+
+// indexes reads the index segments and then the value index, whose names sort after theirs. They are one station,
+// because a saved position must name a station that earlier releases know.
+func (s *Scrubber) indexes(ctx context.Context, after string) error {
+	if err := s.index(ctx, after); err != nil {
+		return err
+	}
+	l := s.v.Ledger()
+	job := ledger.ValueStep
+	job.Again = true // notices files that have vanished
+	ledger.TendValueIndex(ctx, l, job)
+	names, err := l.Values.Names()
+	if err != nil {
+		s.find(base.Finding{File: valueindex.Folder, Offset: -1, What: err.Error()})
+	}
+	return s.each(ctx, names, after, func(name string) []base.Finding {
+		fault, found := l.Values.CheckFile(name, func(f valueindex.File) valueindex.File {
+			return throttledFile{throttledReader{f, s, ctx}, f}
+		})
+		if !found || ctx.Err() != nil {
+			return nil
+		}
+		return []base.Finding{ledger.RepairValueIndex(l, fault)}
+	})
+}
