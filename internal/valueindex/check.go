@@ -78,6 +78,9 @@ func (x *Index) Check(ctx context.Context, log Log) (faults []Fault, err error) 
 	var want []digest // of each run
 	for from, before := uint64(0), (merkle.Hash{}); uint64(len(want)) < runs && from < to; {
 		r, err := readRun(ctx, log, x.genesis, from, log.Size())
+		if errors.Is(err, errOpenRun) {
+			break
+		}
 		if err != nil {
 			return faults, err
 		}

@@ -2,6 +2,7 @@ package valueindex
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -147,7 +148,10 @@ type run struct {
 	work    uint64 // records and ops that were read
 }
 
-// readRun reads the run that begins with record from (docs/format.md §12.1). It ends at limit at the latest.
+var errOpenRun = errors.New("valueindex: the run has not ended")
+
+// readRun reads the run that begins with record from (docs/format.md §12.1). It returns errOpenRun if the run does not
+// end by limit.
 func readRun(ctx context.Context, log Log, g *record.Genesis, from, limit uint64) (r run, err error) {
 	var ops, size uint64
 	err = log.Groups(from, limit, func(first uint64, lines [][]byte) error {
@@ -171,8 +175,8 @@ func readRun(ctx context.Context, log Log, g *record.Genesis, from, limit uint64
 		}
 		return ctx.Err()
 	})
-	if err != nil && !errors.Is(err, errStop) {
-		return run{}, err
+	if !errors.Is(err, errStop) {
+		return run{}, cmp.Or(err, errOpenRun)
 	}
 	slices.SortFunc(r.rows, func(a, b row) int {
 		switch {

@@ -110,7 +110,9 @@ func (u *update) run() (done bool, err error) {
 		case u.job.Work > 0 && u.work >= u.job.Work:
 			return false, nil
 		default:
-			if err := u.build(address{0, runs}, last.To, last.Commit); err != nil {
+			if err := u.build(address{0, runs}, last.To, last.Commit); errors.Is(err, errOpenRun) {
+				return true, nil // Job.To comes from a derived file, and the log decides where runs end
+			} else if err != nil {
 				return false, err
 			}
 		}
