@@ -126,7 +126,7 @@ var floors = map[string][]string{
 		"graven/internal/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
 	"graven/internal/scrub": {
-		"graven/internal/valueindex",
+		"graven/internal/ledger", "graven/internal/valueindex",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/vault", "graven/internal/check",
 		"graven/internal/block", "graven/internal/fsx", "graven/internal/index", "graven/internal/journal", "graven/internal/statestore", "graven/internal/tilestore", "graven/merkle", "graven/record",
 	},
