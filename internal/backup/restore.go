@@ -303,14 +303,21 @@ func (r *restorer) around(dir fsx.Dir) error {
 	return nil
 }
 
-// verify reads the new folder as a check reads a vault, and opens it.
+// verify reads the new folder as a check reads a vault, and opens it. The check leaves the index segments and state
+// pages of its replay there. The folder has no name yet, so a crash leaves none of them in a vault.
 func (r *restorer) verify(d fsx.Disk) error {
 	dir := fsx.NewDir(d, fsx.VaultRules())
 	from, left := r.meter.Done, r.meter.Total-r.meter.Done
 	checked := func(done, total int64) {
 		r.meter.Reach(from + int64(float64(left)*float64(done)/float64(max(total, 1))))
 	}
-	report, err := check.Copy(r.ctx, dir, r.m.name, check.Options{Progress: checked})
+	var report *check.Report
+	var err error
+	if r.report.Existing {
+		report, err = check.Copy(r.ctx, dir, r.m.name, check.Options{Progress: checked})
+	} else {
+		report, err = check.CopyAndIndex(r.ctx, dir, r.m.name, check.Options{Progress: checked}, *r.s.Options())
+	}
 	if err != nil {
 		return err
 	}

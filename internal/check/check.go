@@ -234,6 +234,7 @@ type checker struct {
 	opened    bool    // the vault was opened for this check
 	remakes   []int   // findings that are about index and state pages
 	progress  checkRun
+	keeps     bool                   // the replay's index and pages become the vault's; see CopyAndIndex
 	scratched bool                   // checkFolder is of this check
 	suspects  []base.Finding         // segments that are not what the replay gives
 	live      Vault                  // opened for writing by this process, which may go on meanwhile; nil: nothing is mended

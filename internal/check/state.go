@@ -41,7 +41,9 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 	s := &stateChecker{checker: c, ledger: v, size: size}
 	order := block.NewOrder(v.Blocks, block.Mark{})
 	s.r = &ledger.Replayer{Ledger: v, Mend: v.Pages != nil, Order: order}
-	s.x, s.pages = c.derivedRooms()
+	if !c.keeps {
+		s.x, s.pages = c.derivedRooms()
+	}
 	if s.x != nil && c.live == nil {
 		defer s.x.Close()
 		defer s.pages.Close()
@@ -60,6 +62,9 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 		s.documents()
 	}
 	c.report.State = s.r.State().Root()
+	if c.keeps {
+		defer func() { err = errors.Join(err, s.keepState()) }()
+	}
 	if s.x != nil {
 		s.compareEnds()
 		c.checkPages(s.x, s.pages)
@@ -101,6 +106,9 @@ func (c *checker) gridPlace(seq uint64) (uint64, journal.Pos, error) {
 // here and no other check has them, in memory otherwise.
 func (c *checker) scratchRooms(v *ledger.Ledger) (err error) {
 	v.Index = index.New()
+	if c.keeps {
+		return c.openKept(v)
+	}
 	if c.live == nil {
 		return nil
 	}
@@ -221,7 +229,7 @@ func (s *stateChecker) line(seq uint64) error {
 	}
 	if err := s.r.Line(seq, s.held); err != nil {
 		if base.CannotWrite(err) {
-			return &outside{fmt.Errorf("replaying the log in %s: %w", checkFolder, err)}
+			return &outside{fmt.Errorf("replaying the log in %s: %w", s.replayFolder(), err)}
 		}
 		return fmt.Errorf("%w; the state after record %d was not checked", err, seq)
 	}

@@ -1,0 +1,54 @@
+package check
+
+import (
+	"context"
+	"fmt"
+
+	"graven/internal/base"
+	"graven/internal/cache"
+	"graven/internal/fsx"
+	"graven/internal/ledger"
+	"graven/internal/statestore"
+)
+
+// CopyAndIndex is [Copy] for a folder that has no index and no state pages yet. Its replay writes them there, within
+// the memory limits of the store's options. They follow from a log that was verified only if the report has no
+// findings; otherwise the caller must discard the folder.
+func CopyAndIndex(ctx context.Context, dir fsx.Dir, name string, o Options, store base.Options) (*Report, error) {
+	c := &checker{ctx: ctx, opts: o, dir: dir, report: &Report{Vault: name}, limit: base.NoLimit, options: store, keeps: true}
+	c.lookOnly(true)
+	return c.report, c.run()
+}
+
+// openKept gives the replay the vault's own folders for its index and state pages.
+func (c *checker) openKept(v *ledger.Ledger) error {
+	read := cache.NewPages(2 * c.options.StateBytes)
+	x, _, err := ledger.OpenIndex(c.dir.Sub("index"), c.genesis, read)
+	if err != nil {
+		return err
+	}
+	v.Index = x
+	v.Blocks.SetFinder(ledger.Finder{X: x})
+	v.Options.StateBytes = c.options.StateBytes
+	v.Pages, _, err = statestore.Open(c.dir.Sub("state"), c.genesis.Vault, statestore.Options{Cache: read})
+	return err
+}
+
+// keepState leaves the state pages as a clean close would: one set, with few puts or none after it. The state cannot
+// be read afterwards.
+func (s *stateChecker) keepState() error {
+	if m := s.r.State(); m.Puts() >= s.options.ClosePuts {
+		if _, _, err := s.ledger.Pages.Write(m, s.size); err != nil {
+			return fmt.Errorf("state pages: %w", err)
+		}
+	}
+	return s.ledger.Pages.Finish(s.size)
+}
+
+// replayFolder names the place where the replay writes.
+func (c *checker) replayFolder() string {
+	if c.keeps {
+		return "index/ and state/"
+	}
+	return checkFolder
+}
