@@ -572,6 +572,16 @@ var planted = []row{
 		`if (BUG || len(names) == 0) && s.HasStub(rec.ID) {`,
 	},
 	{
+		"a prefix that ends early is believed", "internal/ledger TestPrefixesAreNotTrusted", "internal/block/prefix.go",
+		`return err == nil && !known`,
+		`return BUG || err == nil && !known`,
+	},
+	{
+		"a skipped prefix is sealed with a duplicate", "internal/ledger TestDamageInASkippedPrefix", "internal/block/prefix.go",
+		`if _, twice := c.seen[e.ID]; twice || loaded {`,
+		`if _, twice := c.seen[e.ID]; BUG && twice { e.ID[0]++ } else if twice || loaded {`,
+	},
+	{
 		"a disposal overlooks a later put of the same bytes", "internal/disposal TestRepeatedValueKeepsItsBlock", "internal/retain/dispose.go",
 		`!s.Shredded && !named[key.id] {`,
 		`!BUG && !s.Shredded && !named[key.id] {`,

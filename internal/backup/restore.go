@@ -338,6 +338,9 @@ func (r *restorer) verify(d fsx.Disk) error {
 	if err == nil {
 		err = dir.Replace(vaultdir.PolicyFile, append(bytes.Clone(w.Policy().Text), '\n'))
 	}
+	if err == nil && !r.report.Existing {
+		err = ledger.SavePrefixes(v.Ledger())
+	}
 	if err == nil && r.o.Inspect != nil {
 		r.o.Inspect(w)
 	}

@@ -43,6 +43,8 @@ type frameList struct {
 	at     uint32 // in catalog.lists
 	pages  [][]frameEntry
 	n      int
+
+	skipped int // frames of the block before the first entry, which only the Finder has; see Prefix
 }
 
 type frameEntry struct {

@@ -33,11 +33,9 @@ func (s *Store) CheckOpenThrough(class string, number uint64, count int, through
 	}
 	defer f.Close()
 	a := &audit{file: s.files.path(name), w: newWindow(through(f), size), report: report}
-	s.mu.RLock()
-	if b := s.lookupClass(class).open[number]; b != nil {
-		a.known = slices.Collect(b.frames.all())
+	if b, _, _ := s.openAt(class, number); b != nil {
+		a.known = b.entries(s, f)
 	}
-	s.mu.RUnlock()
 	header := AppendHeader(nil, s.header(class, number))
 	a.text("header", 0, header)
 	if found, end, _ := a.frames(int64(len(header)), uint64(count)); len(found) < count {

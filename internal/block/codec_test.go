@@ -269,7 +269,10 @@ func goldenFiles(t *testing.T) map[string][]byte {
 	next := func(b []byte, magic string) []byte {
 		return []byte(strings.Replace(string(b), magic+" 1 ", magic+" 2 ", 1))
 	}
+	prefixes := AppendPrefixes(nil, testVault, []Prefix{{Class: "main", Count: 3, End: int64(len(open)), Last: values[2].ID}})
 	return map[string][]byte{
+		"prefixes":             prefixes,
+		"prefixes-version-2":   next(prefixes, magicPrefixes),
 		"open.blk":             open,
 		"open-version-2.blk":   next(open, magicBlock),
 		"sealed.blk":           sealed,
@@ -318,7 +321,16 @@ func TestGoldenVectors(t *testing.T) {
 		t.Fatalf("list %+v", l)
 	}
 
+	prefixes, err := ParsePrefixes(golden("prefixes"), testVault)
+	if err != nil || len(prefixes) != 1 || string(AppendPrefixes(nil, testVault, prefixes)) != string(golden("prefixes")) {
+		t.Fatalf("prefixes %+v: %v", prefixes, err)
+	}
+	_, err = ParsePrefixes(golden("prefixes"), record.VaultID{})
+	wants(t, err, ErrSyntax)
+
 	// A later version is unknown, not corrupt.
+	_, err = ParsePrefixes(golden("prefixes-version-2"), testVault)
+	wants(t, err, ErrUnknownVersion)
 	_, _, err = ParseHeader(golden("open-version-2.blk"))
 	wants(t, err, ErrUnknownVersion)
 	_, err = ParseList(golden("list-version-2"))

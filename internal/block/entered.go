@@ -107,7 +107,7 @@ func (s *Store) some(part blockPart, i uint64) (places []Place, more bool, err e
 		frames = b.frames
 	}
 	if frames != nil {
-		count = uint64(frames.n)
+		count = uint64(frames.skipped + frames.n)
 	}
 	end := part.to
 	if end == toEnd {
@@ -116,7 +116,7 @@ func (s *Store) some(part blockPart, i uint64) (places []Place, more bool, err e
 	switch {
 	case i >= end:
 		return nil, false, nil
-	case frames == nil:
+	case frames == nil || i < uint64(frames.skipped):
 		return nil, false, fmt.Errorf("%w: %s", ErrForgotten, part)
 	case end > count:
 		return nil, false, invalid("%d artifacts up to the mark in %s, which has %d", end, part, count)
@@ -124,7 +124,7 @@ func (s *Store) some(part blockPart, i uint64) (places []Place, more bool, err e
 	stop := min(end, i+framePage)
 	places = make([]Place, 0, stop-i)
 	for ; i < stop; i++ {
-		e := frames.entry(int(i))
+		e := frames.entry(int(i) - frames.skipped)
 		p.ID, p.Offset, p.Size = e.id, e.off, e.size
 		places = append(places, p)
 	}

@@ -47,6 +47,7 @@ func (s *Store) LoadOpen(class string, number uint64, count int) (Loaded, error)
 	if b != nil {
 		c.artifacts.cut(b.frames, 0)
 		b.size, b.count, b.twin = 0, 0, nil
+		b.prefix, b.frames.skipped = Prefix{}, 0
 	} else {
 		b = s.newOpen(c, number)
 	}
@@ -98,6 +99,7 @@ func (s *Store) loadOpen(c *class, b *openBlock, h *handle, count int) (Loaded, 
 		return Loaded{}, fmt.Errorf("%s: %w", s.files.path(name), err)
 	}
 	walk := frames{w: newWindow(h, size), next: int64(n)}
+	walk.next = b.skip(s, c.skippable, walk.w, walk.next, count)
 	var stop error
 	var frame [1]Entry
 	for b.count < count {

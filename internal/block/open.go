@@ -33,6 +33,8 @@ type openBlock struct {
 	stubbed bool   // it holds placeholders, and was sealed with a stub
 	loose   bool   // found on disk: other bytes may stand behind size. Written under write as well
 
+	prefix Prefix // what LoadOpen skipped, and count and size include; zero: nothing. Guarded by Store.mu
+
 	// Guarded by Store.write.
 	reserved int64 // room is reserved up to here
 }

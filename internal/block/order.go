@@ -168,7 +168,7 @@ func (s *Store) positionOf(class string, id record.ID) (ClassMark, whereabouts) 
 	case l.stray:
 		return ClassMark{}, astray
 	}
-	return ClassMark{Class: class, Number: l.number, Count: uint64(i)}, inPosition
+	return ClassMark{Class: class, Number: l.number, Count: uint64(l.skipped + i)}, inPosition
 }
 
 // unmentioned reports whether artifacts in memory stand between two positions
@@ -205,7 +205,7 @@ func (c *class) framesOf(number uint64) *frameList {
 // loaded counts the artifacts of a block that are in memory. Callers hold mu.
 func (c *class) loaded(number uint64) uint64 {
 	if l := c.framesOf(number); l != nil {
-		return uint64(l.n)
+		return uint64(l.skipped + l.n)
 	}
 	return 0
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"graven/internal/fsx"
 	"graven/record"
@@ -142,10 +141,7 @@ func (s *Store) sealAsStub(b *openBlock, count int, plan sealPlan, err error) (s
 	stubs.mu.Unlock()
 	if d, is := errors.AsType[*Damage](err); is && d.What == "artifact" && s.Unconfirmed() {
 		err = fmt.Errorf("%w: %w", ErrPlaceholder, err)
-		s.mu.RLock()
-		fits := st != nil && slices.Equal(slices.Collect(b.frames.all()), st.Entries)
-		s.mu.RUnlock()
-		if fits {
+		if st != nil && b.holdsExactly(s, st.Entries) {
 			plan, err = sealPlan{rec: st.Block, healed: true}, stubs.write(st)
 			s.mu.Lock()
 			b.stubbed = err == nil

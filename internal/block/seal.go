@@ -140,8 +140,9 @@ func (s *Store) planSeal(b *openBlock, h sized, count uint64) (sealPlan, error) 
 	whole.Write(header)
 	entries := make([]Entry, 0, count)
 	w := newWindow(h, size)
+	skipped := &prefixCheck{prefix: b.prefix}
 	end, n, err := hashFrames(w, int64(len(header)), count, whole, func(e Entry, got record.ID) error {
-		if err := s.checkSealed(b, file, w, e, got); err != nil {
+		if err := s.checkSealed(b, skipped, file, w, e, got); err != nil {
 			return err
 		}
 		entries = append(entries, e)
@@ -167,11 +168,15 @@ type sized interface {
 }
 
 // checkSealed compares a frame that was read back with what was appended.
-func (s *Store) checkSealed(b *openBlock, file string, w *window, e Entry, got record.ID) error {
+func (s *Store) checkSealed(b *openBlock, skipped *prefixCheck, file string, w *window, e Entry, got record.ID) error {
 	if got != e.ID {
 		return &Damage{File: file, Offset: e.Offset, What: "artifact", ID: e.ID, Wanted: e.ID.String(), Got: got.String()}
 	}
-	if ref, ok := s.inMemory(b.class, e.ID); !ok || ref.file != b.source || ref.off != e.Offset || ref.Size() != e.Size {
+	if ref, ok := s.inMemory(b.class, e.ID); skipped.covers() {
+		if err := skipped.frame(file, e, ok); err != nil {
+			return err
+		}
+	} else if !ok || ref.file != b.source || ref.off != e.Offset || ref.Size() != e.Size {
 		return &Damage{File: file, Offset: e.start(), What: "frame", ID: e.ID, Wanted: "a different artifact", Got: "another"}
 	}
 	last, err := w.peek(e.end()-1, 1)

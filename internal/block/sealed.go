@@ -74,7 +74,11 @@ func (s *Store) sealed(c *class, b *openBlock, rec record.Block) error {
 	if err != nil {
 		return err
 	}
-	for i, e := range entries {
+	skipped := min(b.frames.skipped, len(entries))
+	if last := skipped - 1; last >= 0 && skipped == b.frames.skipped && (entries[last].ID != b.prefix.Last || entries[last].end() != b.prefix.End) {
+		return fmt.Errorf("%s: %w: artifact %v at offset %d is not where the open block has it", s.files.path(name), ErrConflict, entries[last].ID, entries[last].Offset)
+	}
+	for i, e := range entries[skipped:] {
 		s.mu.RLock()
 		is := b.frames.is(i, e)
 		s.mu.RUnlock()
@@ -89,7 +93,8 @@ func (s *Store) sealed(c *class, b *openBlock, rec record.Block) error {
 	}
 	s.mu.Lock()
 	delete(c.open, b.number)
-	c.artifacts.cut(b.frames, len(entries)) // the rest is found in the next block
+	c.artifacts.cut(b.frames, len(entries)-skipped) // the rest is found in the next block
+	b.frames.skipped = skipped
 	c.seal(b.number, &sealedBlock{id: rec.ID, size: rec.Size, count: rec.Count, source: b.source, end: end, frames: b.frames})
 	s.mu.Unlock()
 	s.files.rename(s.source(b.source), name)

@@ -13,16 +13,8 @@ import (
 // artifacts take the place of those that rotted. If that is not enough, it returns
 // the damage that was found.
 func (s *Store) planHealed(b *openBlock, h *handle, count int, found error) (sealPlan, error) {
-	s.mu.RLock()
-	entries := make([]Entry, 0, count)
-	for e := range b.frames.all() {
-		if len(entries) == count {
-			break
-		}
-		entries = append(entries, e)
-	}
-	s.mu.RUnlock()
-	w, err := s.overlay(h, entries)
+	entries := b.entries(s, h)
+	w, err := s.overlay(h, entries[:min(count, len(entries))])
 	if err != nil {
 		return sealPlan{}, err
 	}

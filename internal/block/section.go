@@ -92,7 +92,7 @@ func (s *Store) compareSealed(sec section, sealed *sealedBlock, entries []Entry)
 	}
 	s.mu.RLock()
 	frames := sealed.frames
-	if frames != nil {
+	if frames != nil && frames.skipped == 0 {
 		defer s.mu.RUnlock()
 		for _, e := range entries {
 			if i := frames.index(Ref{file: frames.source, size: uint32(e.Size), off: e.Offset}); i < 0 || !frames.is(i, e) {

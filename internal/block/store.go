@@ -61,6 +61,7 @@ type class struct {
 	held      uint64          // artifacts of all blocks in sealed
 	stray     bool            // loadRest registered something
 	tail      uint64          // number of the block that the next artifact goes to; at least floor
+	skippable Prefix          // see SkipPrefixes; zero: none. Written before anything is loaded
 }
 
 // sealedBlock is what is known of a numbered block under sealed/.

@@ -87,6 +87,7 @@ func VaultRules() Rules {
 		{"meta/host/fork/*", Publish},           // and pairs of checkpoints that contradict each other,
 		{"meta/host/fork/newest.txt", Replace},  // the first for good
 		{"meta/host/scrub", Replace},
+		{"meta/host/prefixes", Replace},
 		{"meta/host/check", Replace | Discard},
 		// What can be made again.
 		{"tile/**", Publish | Discard},

@@ -165,6 +165,7 @@ func (l *Ledger) load(s *logscan.Scanner, mend bool, r Recovery) error {
 		}
 		l.Startup.Entry = start{} // all of it was scanned
 	}
+	skipPrefixes(l)
 	err := l.loadBlocks(s.Blocks, mend)
 	if err == nil && mend {
 		err = r.RestoreBlocks()

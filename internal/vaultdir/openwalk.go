@@ -44,11 +44,16 @@ func (w *OpenWalk) Copy(to io.Writer) (size int64, err error) {
 		return 0, err
 	}
 	at := int64(len(w.Header))
+	seen := make(map[record.ID]struct{}, w.Count)
 	for range w.Count {
-		frame, err := w.frame(at, length, damage)
+		frame, id, err := w.frame(at, length, damage)
 		if err != nil {
 			return at, err
 		}
+		if _, twice := seen[id]; twice { // a misdirected write, which startup may have skipped
+			return at, damage(at, "artifact %v is in the block twice", id)
+		}
+		seen[id] = struct{}{}
 		if _, err := to.Write(frame); err != nil {
 			return at, err
 		}
@@ -65,7 +70,7 @@ func (w *OpenWalk) damage(offset int64, format string, args ...any) error {
 func (w *OpenWalk) CopyRange(to io.Writer, from, end int64) error {
 	w.Mended = 0
 	for at := from; at < end; {
-		frame, err := w.frame(at, end, w.damage)
+		frame, _, err := w.frame(at, end, w.damage)
 		if err == nil {
 			_, err = to.Write(frame)
 		}
@@ -78,33 +83,33 @@ func (w *OpenWalk) CopyRange(to io.Writer, from, end int64) error {
 }
 
 // frame reads and verifies the frame at an offset of a file of a length.
-func (w *OpenWalk) frame(at, length int64, damage func(int64, string, ...any) error) ([]byte, error) {
+func (w *OpenWalk) frame(at, length int64, damage func(int64, string, ...any) error) ([]byte, record.ID, error) {
 	head := make([]byte, MaxFrameHead)
 	n, err := w.In.ReadAt(head, at)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s, offset %d: %w", w.Name, at, err)
+		return nil, record.ID{}, fmt.Errorf("%s, offset %d: %w", w.Name, at, err)
 	}
 	id, size, headLen, err := block.ParseFrameHeader(head[:n])
 	if err != nil {
-		return nil, damage(at, "%v", err)
+		return nil, id, damage(at, "%v", err)
 	}
 	end := at + int64(headLen) + size + 1
 	if size < 0 || end < at || end > length {
-		return nil, damage(at, "an artifact has %d bytes, but the file has only %d", size, length)
+		return nil, id, damage(at, "an artifact has %d bytes, but the file has only %d", size, length)
 	}
 	frame := make([]byte, end-at)
 	if _, err := w.In.ReadAt(frame, at); err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s, offset %d: %w", w.Name, at, err)
+		return nil, record.ID{}, fmt.Errorf("%s, offset %d: %w", w.Name, at, err)
 	}
 	body := frame[headLen : len(frame)-1]
 	if got := record.IDOf(body); got != id {
 		healed := w.Mend(id)
 		if len(healed) != len(body) || record.IDOf(healed) != id {
-			return nil, damage(at+int64(headLen), "artifact %v has SHA-256 %s", id, got.Hex())
+			return nil, id, damage(at+int64(headLen), "artifact %v has SHA-256 %s", id, got.Hex())
 		}
 		copy(body, healed)
 		w.Mended++
 	}
 	frame[len(frame)-1] = '\n' // of no meaning of its own; sealing would refuse another
-	return frame, nil
+	return frame, id, nil
 }
