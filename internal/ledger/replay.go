@@ -354,6 +354,9 @@ func (r *Replayer) tx(line []byte, seq uint64, at time.Time, tx *record.Tx) erro
 	if r.Edit != nil && tx.Wide != nil {
 		r.Edit.Fetch(appendKeys(nil, ops))
 	}
+	if r.paged(seq) {
+		return r.indexOnly(seq, at, tx, ops)
+	}
 	chain, err := l.Links(ops, seq, r.Edit)
 	if err != nil {
 		return err
@@ -377,6 +380,26 @@ func (r *Replayer) tx(line []byte, seq uint64, at time.Time, tx *record.Tx) erro
 		return err
 	}
 	return l.ApplyOps(r.Edit, seq, ops, DigestsOf(lines), chain, r.Touched)
+}
+
+// paged reports whether the state pages that startup began with hold the versions of a record.
+func (r *Replayer) paged(seq uint64) bool { return r.Ledger.Startup.base != nil && seq < r.based }
+
+// indexOnly applies a transaction that the state pages hold. Whoever wrote them has verified its links, and the log
+// has not changed since: so the links are taken from the op lines, which saves a search of every segment for each key.
+func (r *Replayer) indexOnly(seq uint64, at time.Time, tx *record.Tx, ops []record.Op) (err error) {
+	l := r.Ledger
+	chain := make([]rules.Link, len(ops))
+	for i := range ops {
+		chain[i] = rules.Link{Prev: ops[i].Prev, Skip: ops[i].Skip, N: ops[i].N}
+	}
+	if l.Tip.Tables, err = r.replayTables(seq, ops, chain, l.Tip.Tables); err != nil {
+		return err
+	}
+	if l.Tip.Retention, err = r.replayRetention(seq, at, tx, ops); err != nil {
+		return err
+	}
+	return l.ApplyOps(nil, seq, ops, make([]merkle.Hash, len(ops)), chain, r.Touched) // only the state needs digests
 }
 
 // values lets the values of a transaction enter the blocks.
