@@ -88,6 +88,19 @@ func UpdateValueIndex(ctx context.Context, l *Ledger, job valueindex.Job) (done 
 	if l.ReadOnly != "" {
 		return true, nil
 	}
+	return updateValueIndex(ctx, l, job)
+}
+
+// BuildValueIndex writes the whole value index, although the ledger is read-only. The caller must own the folder, as a
+// restore does before the vault has its name.
+func BuildValueIndex(ctx context.Context, l *Ledger) error {
+	if _, err := updateValueIndex(ctx, l, AllValues); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+func updateValueIndex(ctx context.Context, l *Ledger, job valueindex.Job) (done bool, err error) {
 	ends := l.Index.Ends()
 	w := l.View()
 	for _, e := range ends {
