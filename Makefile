@@ -51,7 +51,7 @@ test: ## every functional test and a seeded sample of each fault sweep; needs on
 test-faults: ## the full fault sweeps, the browser tests and a short fuzzing run
 	@sweeps=$$($(GO) run ./internal/tally/sweeps) && $(TALLY) $(TEST) $(TESTFLAGS) -run "$$sweeps" -timeout 60m $(PACKAGES) && \
 	  $(MAKE) browser && $(TABLE) "$$GRAVEN_TALLY"
-	$(MAKE) fuzz FUZZED="./record ./state ./proof" FUZZTIME=5000x
+	$(MAKE) fuzz FUZZED="./record ./state ./proof ./proof/tsa ./proof/evidence" FUZZTIME=5000x
 
 .PHONY: test-cgo
 test-cgo: ## tenant isolation in a build with cgo, as a plain go build makes it; needs a C compiler

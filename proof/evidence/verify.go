@@ -148,9 +148,17 @@ func (s *Stamp) leadsTo(object, root []byte) bool {
 	if !slices.ContainsFunc(s.Lists[0], func(h []byte) bool { return bytes.Equal(h, object) }) {
 		return false
 	}
-	node := Node(s.Hash, s.Lists[0])
+	if bytes.Equal(s.climb(Node(s.Hash, s.Lists[0])), root) {
+		return true
+	}
+	// RFC 4998 can be read to say that a list of one hash is hashed again, and some archives do so.
+	return len(s.Lists[0]) == 1 && bytes.Equal(s.climb(Sum(s.Hash, object)), root)
+}
+
+// climb returns the root that follows from the node of the first list.
+func (s *Stamp) climb(node []byte) []byte {
 	for _, list := range s.Lists[1:] {
 		node = Node(s.Hash, append(slices.Clip(list), node))
 	}
-	return bytes.Equal(node, root)
+	return node
 }

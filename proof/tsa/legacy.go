@@ -40,10 +40,6 @@ func (t *Token) verifyLegacy(options x509.VerifyOptions) (Chain, error) {
 	if !critical || !slices.Equal(cert.ExtKeyUsage, options.KeyUsages) || len(cert.UnknownExtKeyUsage) > 0 { // RFC 3161 section 2.3
 		return nil, fmt.Errorf("the certificate %q must have time stamping as its only extended key usage, marked as critical", cert.Subject)
 	}
-	options.Intermediates = x509.NewCertPool()
-	for _, c := range t.signed.Certificates {
-		options.Intermediates.AddCert(c)
-	}
 	chains, err := cert.Verify(options)
 	if err != nil {
 		return nil, err

@@ -45,7 +45,8 @@ func Request(ctx context.Context, client *http.Client, url string, q Query) (*To
 		return nil, err
 	}
 	var response tspclient.Response
-	if response.UnmarshalBinary(body) != nil {
+	// An evidence record is in DER, so it could not hold a token with indefinite lengths.
+	if der, err := definite(body); err != nil || response.UnmarshalBinary(der) != nil {
 		return nil, fmt.Errorf("the answer is not an RFC 3161 response; it begins with %.40q", body)
 	}
 	if err := response.Status.Err(); err != nil {

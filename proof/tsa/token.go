@@ -62,6 +62,7 @@ type Token struct {
 	Nonce  *big.Int // nil if it has none
 
 	signed *tspclient.SignedToken
+	unread error // see [envelope]
 }
 
 // Parse reads a token, and keeps der. It checks no signature.
@@ -69,7 +70,11 @@ func Parse(der []byte) (*Token, error) {
 	if len(der) > MaxToken {
 		return nil, invalid("it has %d bytes, and the limit is %d", len(der), MaxToken)
 	}
-	signed, err := tspclient.ParseSignedToken(der)
+	plain, err := plainEnvelope(der)
+	if err != nil {
+		return nil, invalid("%w", err)
+	}
+	signed, err := tspclient.ParseSignedToken(plain.der)
 	if err != nil {
 		return nil, invalid("%w", err)
 	}
@@ -79,17 +84,18 @@ func Parse(der []byte) (*Token, error) {
 		return nil, invalid("%w", err)
 	case info.Version != 1:
 		return nil, invalid("its version is %d, not 1", info.Version)
-	case len(signed.SignerInfos) != 1: // RFC 3161 section 2.4.2
-		return nil, invalid("it has %d signatures, not one", len(signed.SignerInfos))
 	}
 	for _, e := range info.Extensions {
 		if e.Critical {
 			return nil, invalid("it has the unknown critical extension %v", e.Id)
 		}
 	}
-	t := &Token{DER: der, Digest: info.MessageImprint.HashedMessage, Time: info.GenTime.UTC(), Policy: info.Policy, Nonce: info.Nonce, signed: signed}
+	t := &Token{DER: der, Digest: info.MessageImprint.HashedMessage, Time: info.GenTime.UTC(), Policy: info.Policy, Nonce: info.Nonce, signed: signed, unread: plain.unread}
 	if t.Hash, err = HashOf(info.MessageImprint.HashAlgorithm.Algorithm); err != nil {
 		return nil, invalid("%w", err)
+	}
+	if len(t.Digest) != t.Hash.Size() {
+		return nil, invalid("its imprint has %d bytes, but %v has %d", len(t.Digest), t.Hash, t.Hash.Size())
 	}
 	return t, nil
 }
@@ -113,6 +119,10 @@ func (t *Token) Verify(roots []*x509.Certificate, at time.Time) (Chain, error) {
 	for _, root := range roots {
 		options.Roots.AddCert(root)
 	}
+	options.Intermediates = x509.NewCertPool()
+	for _, cert := range t.signed.Certificates {
+		options.Intermediates.AddCert(cert)
+	}
 	var chain Chain
 	var err error
 	if t.isLegacy() {
@@ -120,7 +130,12 @@ func (t *Token) Verify(roots []*x509.Certificate, at time.Time) (Chain, error) {
 	} else {
 		chain, err = t.signed.Verify(context.Background(), options)
 	}
+	if err == nil && len(roots) > 1 {
+		chain, err = longestChain(chain[0], options)
+	}
 	switch {
+	case err != nil && t.unread != nil:
+		return nil, invalid("%w; one of its certificates cannot be read: %w", err, t.unread)
 	case err != nil:
 		return nil, invalid("%w", err)
 	case chain[0].KeyUsage != 0 && chain[0].KeyUsage&(x509.KeyUsageDigitalSignature|x509.KeyUsageContentCommitment) == 0:
@@ -129,4 +144,13 @@ func (t *Token) Verify(roots []*x509.Certificate, at time.Time) (Chain, error) {
 		return nil, invalid("a certificate of %q expired at %s, before %s", chain.Name(), chain.Expires().Format(time.RFC3339), at.UTC().Format(time.RFC3339))
 	}
 	return chain, nil
+}
+
+// longestChain returns the chain that expires last. A root that was issued again, or cross-signed, gives several.
+func longestChain(cert *x509.Certificate, options x509.VerifyOptions) (Chain, error) {
+	chains, err := cert.Verify(options)
+	if err != nil {
+		return nil, err
+	}
+	return slices.MaxFunc(chains, func(a, b []*x509.Certificate) int { return Chain(a).Expires().Compare(Chain(b).Expires()) }), nil
 }

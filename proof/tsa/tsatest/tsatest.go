@@ -3,9 +3,11 @@
 package tsatest
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/sha1" // it only names a certificate
 	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -13,6 +15,7 @@ import (
 	"io"
 	"math/big"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,6 +38,7 @@ type Authority struct {
 	serial int64
 	lie    func(*tspclient.TSTInfo)
 	down   bool
+	legacy bool
 }
 
 // must is for calls that fail only if the program is wrong.
@@ -91,6 +95,13 @@ func (a *Authority) SetDown(down bool) {
 	a.down = down
 }
 
+// SetLegacy makes tokens name their certificate by SHA-1, as OpenSSL does by default, and not as in RFC 5816.
+func (a *Authority) SetLegacy(legacy bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.legacy = legacy
+}
+
 func (a *Authority) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(io.LimitReader(r.Body, 4096))
 	var request tspclient.Request
@@ -140,6 +151,10 @@ func (a *Authority) sign(info []byte) []byte {
 		der(seq, oid(1, 2, 840, 113549, 1, 9, 3), der(set, tstInfo)),
 		der(seq, oid(1, 2, 840, 113549, 1, 9, 4), der(set, der(octets, infoHash[:]))),
 		der(seq, oid(1, 2, 840, 113549, 1, 9, 16, 2, 47), der(set, der(seq, der(seq, der(seq, der(octets, certHash[:])))))),
+	}
+	if name := sha1.Sum(a.cert.Raw); a.legacy {
+		attributes[2] = der(seq, oid(1, 2, 840, 113549, 1, 9, 16, 2, 12), der(set, der(seq, der(seq, der(seq, der(octets, name[:]))))))
+		slices.SortFunc(attributes, bytes.Compare)
 	}
 	digest := sha256.Sum256(der(set, attributes...))
 	signer := der(seq, der(tag.INTEGER, []byte{1}), der(seq, a.cert.RawIssuer, must(asn1.Marshal(a.cert.SerialNumber))), sha, der(zero, attributes...),
