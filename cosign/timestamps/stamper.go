@@ -155,20 +155,19 @@ func (s *Stamper) ready(r *Reader) (stamping.Settings, error) {
 
 // stampOnce stamps the records from from on. head is the record of the stamp before.
 func (s *Stamper) stampOnce(ctx context.Context, r *Reader, settings *stamping.Settings, from, head uint64, report *stamping.Report) error {
-	made, table, err := s.askInitial(ctx, r, settings, from, report)
+	table, err := s.paginate(ctx, r.view, from)
 	if err != nil {
+		return err
+	}
+	made := initialSeal(from, table)
+	if err := s.ask(ctx, settings, made, table.root(crypto.SHA256), time.Time{}, report); err != nil {
 		return err
 	}
 	return s.storeInitial(ctx, made, table, head, report)
 }
 
-func (s *Stamper) askInitial(ctx context.Context, r *Reader, settings *stamping.Settings, from uint64, report *stamping.Report) (*seal, *sections, error) {
-	table, err := s.paginate(ctx, r.view, from)
-	if err != nil {
-		return nil, nil, err
-	}
-	made := &seal{V: version, Stamp: stamping.Stamp{Kind: stamping.Initial, Hash: stamping.SHA256, From: from, To: table.end()}}
-	return made, table, s.ask(ctx, settings, made, table.root(crypto.SHA256), time.Time{}, report)
+func initialSeal(from uint64, table *sections) *seal {
+	return &seal{V: version, Stamp: stamping.Stamp{Kind: stamping.Initial, Hash: stamping.SHA256, From: from, To: table.end()}}
 }
 
 func (s *Stamper) storeInitial(ctx context.Context, made *seal, table *sections, head uint64, report *stamping.Report) error {

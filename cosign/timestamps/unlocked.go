@@ -3,44 +3,44 @@ package timestamps
 import (
 	"bytes"
 	"context"
+	"crypto"
 	"errors"
 	"fmt"
 	"reflect"
+	"time"
 
 	"graven"
 	"graven/record/stamping"
 )
 
-// Opener opens a vault, for reading or for writing, runs fn with it, and closes it.
-type Opener func(readOnly bool, fn func(*graven.Vault) error) error
-
-// StampUnlocked is [Stamper.Stamp] for a store that other processes write to. It reads the log and waits for the
-// authorities with the vault open for reading, and takes the store's lock only to commit. Records that arrive meanwhile
-// are left to the next stamp. It returns the report also with an error.
-func StampUnlocked(ctx context.Context, open Opener, o Options) (*stamping.Report, error) {
+// StampUnlocked is [Stamper.Stamp] for a store that other processes write to. open must open the vault for writing, run
+// a function, and close the vault. It is closed while the authorities are asked, because even a reader keeps writers
+// out. Records that arrive meanwhile are left to the next stamp. It returns the report also with an error.
+func StampUnlocked(ctx context.Context, open func(func(*graven.Vault) error) error, o Options) (*stamping.Report, error) {
 	report := &stamping.Report{Stamps: []stamping.Stamp{}}
-	var size uint64
-	err := open(false, func(v *graven.Vault) error { // so that no token is requested that cannot be stored
-		s := New(v, o)
-		size = v.View().Size()
-		_, err := s.ready(s.reader())
-		return err
-	})
-	for conflicts, done := 0, false; err == nil && !done; {
+	var size uint64 // of the log at the start
+	for conflicts := 0; ; {
 		var p *pending
-		err = open(true, func(v *graven.Vault) (err error) {
-			p, err = New(v, o).prepare(ctx, size, report)
+		err := open(func(v *graven.Vault) (err error) {
+			if size == 0 {
+				size = v.View().Size()
+			}
+			p, err = New(v, o).prepare(ctx, size)
 			return err
 		})
 		if err != nil || p == nil {
-			break
+			return report, err
 		}
-		err = open(false, func(v *graven.Vault) error { return New(v, o).finish(ctx, p, report) })
-		if done = err == nil && p.made.To >= size; errors.Is(err, graven.ErrConflict) && conflicts < attempts {
-			conflicts, err = conflicts+1, nil
+		if err := New(nil, o).ask(ctx, &p.settings, p.made, p.table.root(crypto.SHA256), time.Time{}, report); err != nil {
+			return report, err
+		}
+		switch err := open(func(v *graven.Vault) error { return New(v, o).finish(ctx, p, report) }); {
+		case errors.Is(err, graven.ErrConflict) && conflicts < attempts:
+			conflicts++
+		case err != nil || p.made.To >= size:
+			return report, err
 		}
 	}
-	return report, err
 }
 
 // pending is an initial stamp that is not stored yet, with what it assumes of the vault.
@@ -52,29 +52,23 @@ type pending struct {
 	checkpoint []byte // at the stamp's end
 }
 
-// prepare gets the token for the next initial stamp. It returns nil if size records are stamped.
-func (s *Stamper) prepare(ctx context.Context, size uint64, report *stamping.Report) (*pending, error) {
+// prepare builds the tree of the next initial stamp. It returns nil if size records are stamped, or all that there are.
+func (s *Stamper) prepare(ctx context.Context, size uint64) (*pending, error) {
 	r := s.reader()
+	settings, err := s.ready(r)
+	if err != nil {
+		return nil, err
+	}
 	from, head, err := r.head()
-	if err != nil || from >= size {
+	if err != nil || from >= min(size, r.view.Size()) {
 		return nil, err
 	}
-	if r.view.Size() < size {
-		return nil, fmt.Errorf("%w: the vault had %d records, and now has %d", graven.ErrConflict, size, r.view.Size())
-	}
-	p := &pending{head: head}
-	if p.settings, err = r.Settings(); err != nil {
+	table, err := s.paginate(ctx, r.view, from)
+	if err != nil {
 		return nil, err
 	}
-	if len(p.settings.Authorities) == 0 {
-		return nil, stamping.ErrNoAuthority
-	}
-	if p.made, p.table, err = s.askInitial(ctx, r, &p.settings, from, report); err != nil {
-		return nil, err
-	}
-	end, err := r.view.HeadAt(p.made.To)
-	p.checkpoint = end.Text()
-	return p, err
+	end, err := r.view.HeadAt(table.end())
+	return &pending{initialSeal(from, table), table, head, settings, end.Text()}, err
 }
 
 // finish stores a stamp if the vault still has the same records and trusts the same authorities.

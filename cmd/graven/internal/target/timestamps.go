@@ -46,8 +46,8 @@ func (v Stored) Warnings() ([]string, error) {
 	return append(v.Vault.Warnings(), status.Warnings...), nil
 }
 
-// StampStore stamps the chosen vault of the store, which the caller must not have open for writing. Other processes can
-// write while an authority is asked. A timeout of 0 is the default for each authority. The report may be nil with an error.
+// StampStore stamps the chosen vault of the store, which the caller must not have open. Other processes can write
+// while an authority is asked. A timeout of 0 is the default for each authority. The report may be nil with an error.
 func StampStore(ctx context.Context, a *cli.App, timeout time.Duration) (*stamping.Report, error) {
 	o, err := StampOptions(a)
 	if err != nil {
@@ -62,10 +62,10 @@ func StampStore(ctx context.Context, a *cli.App, timeout time.Duration) (*stampi
 		return nil, err
 	}
 	opened := false
-	return timestamps.StampUnlocked(ctx, func(readOnly bool, fn func(*graven.Vault) error) error {
-		if options.ReadOnly = readOnly; !opened {
+	return timestamps.StampUnlocked(ctx, func(fn func(*graven.Vault) error) error {
+		if !opened { // notes and warnings are printed once
 			opened = true
-			return withOptions(ctx, a, options, inVault(ctx, a, readOnly, fn))
+			return withOptions(ctx, a, options, inVault(ctx, a, false, fn))
 		}
 		return withOptions(ctx, a, options, func(s *graven.Store) error {
 			v, err := s.Vault(ctx, a.Conf.Vault)
