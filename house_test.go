@@ -246,12 +246,14 @@ var floors = map[string][]string{
 	},
 	// The commands, which never import each other.
 	"graven/cmd/graven/internal/admin": {
+		"graven/record/stamping",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
 		"graven", "graven/internal/backupset", "graven/local", "graven/merkle", "graven/proof", "graven/proof/saved", "graven/reads",
 		"graven/transport",
 	},
 	"graven/cmd/graven/internal/data": {
 		"graven/audit/pack", "graven/audit/pack/export",
+		"graven/internal/stampkeys", "graven/record/stamping",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
 		"graven", "graven/client", "graven/internal/filetree", "graven/internal/replace", "graven/internal/treemeta", "graven/local",
 		"graven/merkle", "graven/proof", "graven/record", "graven/sql/changes", "graven/sql/proven", "graven/textfile",
@@ -266,7 +268,7 @@ var floors = map[string][]string{
 	},
 	"graven/cmd/graven/internal/timestampcmd": {
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
-		"graven", "graven/client", "graven/cosign/timestamps", "graven/proof/evidence", "graven/proof/tsa", "graven/record", "graven/record/stamping",
+		"graven", "graven/cosign/timestamps", "graven/proof/evidence", "graven/proof/tsa", "graven/record/stamping",
 	},
 	"graven/cmd/graven/internal/serve": {
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
@@ -283,6 +285,7 @@ var floors = map[string][]string{
 	},
 	"graven/cmd/graven/internal/trust": {
 		"graven/audit/pack", "graven/audit/pack/verify",
+		"graven/cosign/timestamps", "graven/proof/evidence", "graven/proof/tsa",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
 		"graven", "graven/cosign", "graven/local", "graven/proof", "graven/proof/saved", "graven/reads", "graven/record",
 		"graven/server", "graven/sql/proven", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",

@@ -45,7 +45,7 @@ var flagUses = []flagUse{
 	},
 	{"shred, dispose, timestamp set", "vault output", storeFlags + " actor sign tsa-credentials", serverFlags},
 	{"timestamp now, timestamp renew", "vault output", storeFlags + " tsa-credentials", serverFlags},
-	{"timestamp, timestamp status, timestamp roots", "vault output", storeFlags, serverFlags},
+	{"timestamp, timestamp status, timestamp roots, evidence", "vault output", storeFlags, serverFlags},
 	{"retention, retention list, retention show, hold, hold list, keyring, keyring status", "vault output", storeFlags, serverFlags},
 	{"keyring backup, keyring restore, keyring forget, keyring rotate", "vault output" + storeFlags, "", ""},
 	{"grant, grant revoke", "vault output", storeFlags + " actor", serverFlags},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto"
 	"crypto/x509"
+	"errors"
 	"hash"
 	"io"
 	"slices"
@@ -11,6 +12,9 @@ import (
 
 	"graven/proof/tsa"
 )
+
+// ErrOtherData comes with [ErrEvidence] if a record's first time stamp is valid, but does not cover the data.
+var ErrOtherData = errors.New("it is not about this data: the data or the record was changed")
 
 // Result is what a valid record proves.
 type Result struct {
@@ -73,11 +77,24 @@ func (v *Verifier) Verify(r *Record, data io.Reader) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	return v.verify(r, func(h crypto.Hash) []byte { return digests[h].Sum(nil) })
+}
+
+// VerifyDigest is [Verifier.Verify] for data of which only the SHA-256 is known. It checks the first chain alone, because
+// a hash renewal can be checked only with the data.
+func (v *Verifier) VerifyDigest(r *Record, sha256 []byte) (*Result, error) {
+	if len(r.Chains) == 0 || len(r.Chains[0]) == 0 || r.Chains[0][0].Hash != crypto.SHA256 {
+		return nil, invalid("it does not begin with a time stamp that uses SHA-256")
+	}
+	return v.verify(&Record{Chains: r.Chains[:1]}, func(crypto.Hash) []byte { return sha256 })
+}
+
+func (v *Verifier) verify(r *Record, digest func(crypto.Hash) []byte) (*Result, error) {
 	result := &Result{}
 	var previous time.Time
 	for c, chain := range r.Chains {
 		h := chain[0].Hash
-		covered := [][]byte{digests[h].Sum(nil)}
+		covered := [][]byte{digest(h)}
 		if c > 0 {
 			covered = chain.renewed(covered[0], r.Chains[:c])
 		}
@@ -91,7 +108,7 @@ func (v *Verifier) Verify(r *Record, data io.Reader) (*Result, error) {
 				return nil, invalid("time stamp %d does not use %v, the hash of its chain", result.Stamps, h)
 			case !slices.ContainsFunc(covered, func(object []byte) bool { return s.leadsTo(object, t.Digest) }):
 				if result.Stamps == 1 {
-					return nil, invalid("it is not about this data: the data or the record was changed")
+					return nil, invalid("%w", ErrOtherData)
 				}
 				return nil, invalid("time stamp %d does not cover the data and the stamps before it", result.Stamps)
 			case result.Stamps == 1:

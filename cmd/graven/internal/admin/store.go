@@ -14,6 +14,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/local"
 	"graven/reads"
+	"graven/record/stamping"
 )
 
 func initCommand(a *cli.App) *cobra.Command {
@@ -138,8 +139,8 @@ func statusCommand(a *cli.App) *cobra.Command {
 		Short: "Show a vault's size, roots and health",
 		Long: "Show a vault's size, the time of its newest record, the roots of its log and state, and the findings\n" +
 			"of the scrub (the background integrity check). If derived files are missing or the vault cannot be\n" +
-			"written to, the output says why and what to do. It also warns of a wrong clock, and of data keys that\n" +
-			"have no backup.",
+			"written to, the output says why and what to do. It also warns of a wrong clock, of data keys that\n" +
+			"have no backup, and of time stamps that are late or about to expire.",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
@@ -166,6 +167,10 @@ func statusCommand(a *cli.App) *cobra.Command {
 				if len(warnings) > 0 {
 					out["warnings"] = warnings
 				}
+				stamp := newestStamp(cmd.Context(), v)
+				if stamp != nil {
+					out["stamp"] = stamp
+				}
 				out["scrub"] = scrubJSON(st.Scrub)
 				if why := notWritable(st); why != "" {
 					out["not_writable"] = why
@@ -176,6 +181,9 @@ func statusCommand(a *cli.App) *cobra.Command {
 					fmt.Fprintf(w, "newest     %s\nroot       %v\nstate      %v\n", cli.FormatTime(st.Time), st.Root, st.State)
 					fmt.Fprintf(w, "keys       %d now, %d ever, %d versions\n", st.Live, st.Keys, st.Versions)
 					fmt.Fprintf(w, "artifacts  %d in blocks of %s; log %s\n", st.Artifacts, cli.FormatBytes(st.BlockBytes), cli.FormatBytes(st.LogBytes))
+					if stamp != nil {
+						fmt.Fprintf(w, "stamped    records 0 to %d, the newest at %s by %s\n", stamp.To-1, cli.FormatTime(stamp.Time), cli.OneLine(stamp.Authority))
+					}
 					if st.Mirror != "" {
 						fmt.Fprintf(w, "mirror     of %s\n", cli.OneLine(st.Mirror))
 					}
@@ -203,6 +211,16 @@ func statusCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
+}
+
+// newestStamp returns nil if there is no stamp, or if it cannot be read. A server may be older than time stamps or deny
+// the request, and for a local vault the reason is among its warnings.
+func newestStamp(ctx context.Context, v target.Ledger) *stamping.Stamp {
+	status, err := v.Timestamps().Status(ctx)
+	if err != nil {
+		return nil
+	}
+	return status.Newest
 }
 
 // scrubText says how far the reading of the whole vault over time has come.

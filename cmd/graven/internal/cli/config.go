@@ -63,6 +63,8 @@ type Config struct {
 	VaultFlag bool `koanf:"-"`
 	// VaultSetting names the variable or the settings file that sets a vault, if one does.
 	VaultSetting string `koanf:"-"`
+	// File is the settings file that was read, if any.
+	File string `koanf:"-"`
 	// CheckLogKey is true if a local vault must have LogKey. As a setting, that is a server's key.
 	CheckLogKey bool `koanf:"-"`
 
@@ -267,6 +269,7 @@ func (c *Config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Prov
 	if f.Exists("vault") {
 		c.VaultSetting = "the vault setting in " + name
 	}
+	c.File = name
 	return k.Merge(f)
 }
 

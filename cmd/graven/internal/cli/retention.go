@@ -25,7 +25,7 @@ func retentionHint(err error) (hint string, is bool) {
 		return "Give the master key with --master-key-file FILE, or the signer that has it with --signer-socket FILE.", true
 	case errors.Is(err, graven.ErrNoKey) && strings.Contains(text, "restore"):
 		return "Restore the keyring with: graven keyring restore DIR", true
-	case errors.Is(err, graven.ErrClock), denied("policy set --retention"):
+	case errors.Is(err, graven.ErrClock), denied("policy set --retention"), denied("policy set --timestamps"):
 		return "", true // the message says what to do
 	case denied("requires an override"):
 		return "Nothing was written. To make this change anyway, add: --override --reason TEXT", true

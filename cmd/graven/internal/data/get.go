@@ -79,40 +79,16 @@ type getOptions struct {
 
 // getOp writes the value of an op; without a number of the one that carries any.
 func getOp(ctx context.Context, a *cli.App, record, number string, o getOptions) error {
-	seq, err := cli.ParseSeq(record)
+	choice, err := target.ParseOpChoice(record, number)
 	if err != nil {
 		return err
 	}
-	wanted := -1
-	if number != "" {
-		if wanted, err = strconv.Atoi(number); err != nil || wanted < 0 {
-			return cli.Usage("op %q: expected a non-negative integer", number)
-		}
-	}
 	return target.WithView(ctx, a, "", func(w target.View) error {
-		if err := target.Reached(w, seq); err != nil {
-			return err
-		}
-		ops, err := w.Ops(seq)
+		seq := choice.Seq
+		wanted, op, err := choice.Find(w)
 		if err != nil {
 			return err
 		}
-		if wanted >= len(ops) {
-			return fmt.Errorf("op %d of record %d: %w: the record has %d ops", wanted, seq, graven.ErrNotFound, len(ops))
-		}
-		values := 0
-		for i := range ops {
-			if ops[i].HasValue() {
-				values++
-				if number == "" {
-					wanted = i
-				}
-			}
-		}
-		if number == "" && values != 1 {
-			return cli.Usage("record %d has %d values; choose one with --op N, see graven show %d", seq, values, seq)
-		}
-		op := &ops[wanted]
 		val, err := w.ValueOf(seq, wanted, op)
 		if err != nil {
 			return fmt.Errorf("op %d of record %d: %w", wanted, seq, err)

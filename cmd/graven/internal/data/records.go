@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -19,7 +20,7 @@ func summary(rec *record.Record) string {
 		if b.Wide != nil {
 			return fmt.Sprintf("%d ops", b.Wide.Count)
 		}
-		if text := factsSummary(b.Ops); text != "" {
+		if text := cmp.Or(factsSummary(b.Ops), stampsSummary(b.Ops)); text != "" {
 			return text
 		}
 		// What it did says more than what it demanded.
@@ -50,7 +51,7 @@ func keyOf(op *record.Op) string {
 }
 
 func opText(op *record.Op) string {
-	if text := factText(op); text != "" {
+	if text := cmp.Or(factText(op), stampText(op)); text != "" {
 		return text
 	}
 	only, encrypted := "", ""

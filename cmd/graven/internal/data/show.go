@@ -195,6 +195,12 @@ func (s *recordShower) printText(ctx context.Context) error {
 				return err
 			}
 			text = strings.TrimSpace(text + "  " + note)
+		} else if stampText(item.op) != "" {
+			note, err := stampValue(s.view, s.Seq, item.number, item.op)
+			if err != nil {
+				return err
+			}
+			text += note
 		} else if item.op.Kind == record.OpPut && item.change == nil {
 			text += fmt.Sprintf("  %v", item.op.Value)
 		}

@@ -15,8 +15,6 @@ import (
 	"graven/record/retention"
 )
 
-const hostClockNote = "Periods are measured by the clock of the host that writes the vault."
-
 func retentionCommand(a *cli.App) *cobra.Command {
 	list := func(cmd *cobra.Command, _ []string) error { return listClasses(cmd.Context(), a) }
 	return withSubcommands(&cobra.Command{
@@ -145,7 +143,7 @@ func setClass(ctx context.Context, a *cli.App, m retention.Manager, name string,
 	}
 	a.Talk("Class %s: %s.", name, describeClass(c))
 	if c.Expires() {
-		a.Talk(hostClockNote)
+		a.Talk("%s", clockNote(o.Clock))
 	}
 	if len(o.Classes) == 0 {
 		a.Talk("note: retention is now switched on for this vault, so Graven 0.1.0 opens it read-only")
@@ -202,7 +200,7 @@ func listClasses(ctx context.Context, a *cli.App) error {
 				field(w, "class", "none has rules; create one with: graven retention set CLASS --keep PERIOD")
 			}
 			field(w, "holds", "%d", o.Holds)
-			field(w, "clock", "%s, by the %s's clock", formatTime(o.Now), o.Clock)
+			printClock(w, o.Now, o.Clock)
 			field(w, "keyring", "%s", describeKeyring(o.Keyring))
 			printWarnings(w, o.Warnings)
 		})

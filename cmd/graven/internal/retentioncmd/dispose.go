@@ -25,7 +25,8 @@ func disposeCommand(a *cli.App) *cobra.Command {
 			"Only whole blocks go. A block stays while one of its values is under retention or a legal hold, or is\n" +
 			"still in use. Unencrypted values go only after their class is closed. The report says which blocks\n" +
 			"stay, and why; the exit code is 0 all the same.\n\n" +
-			"The command reads the whole log, and other writes wait while the vault verifies the disposal.",
+			"The command reads the whole log, and other writes wait while the vault verifies the disposal. If\n" +
+			"the vault has a time-stamp authority, it takes a stamp first, except with --dry-run.",
 		Example: "  graven dispose --dry-run\n  graven dispose --class trades-2026 --reason 'records schedule 12'",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -39,6 +40,9 @@ func disposeCommand(a *cli.App) *cobra.Command {
 				}
 				if r.Change, err = target.Author(a, v, r.Reason); err != nil {
 					return err
+				}
+				if !r.DryRun {
+					stampFirst(cmd.Context(), a, v)
 				}
 				report, err := disposer.Dispose(cmd.Context(), r)
 				if err = notFound(err, "Run graven retention list to see the classes."); report == nil {
@@ -60,7 +64,7 @@ func printDisposal(w io.Writer, r *retention.DisposeReport) {
 	if r.DryRun {
 		shredded, disposed, freed = "to shred", "would go", "dry run: %s would be freed in %s"
 	}
-	field(w, "clock", "%s, by the %s's clock", formatTime(r.Now), r.Clock)
+	printClock(w, r.Now, r.Clock)
 	if keys := r.Shred.Shredded; len(keys) > 0 {
 		field(w, shredded, "%s under %s", countValues(keys), cli.CountOf(len(keys), "expired data key"))
 	}

@@ -37,6 +37,7 @@ func showCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				clock := clockOf(cmd.Context(), m)
 				for i, v := range versions {
 					item := struct {
 						Key string `json:"key"`
@@ -46,7 +47,7 @@ func showCommand(a *cli.App) *cobra.Command {
 						if i > 0 {
 							fmt.Fprintln(w)
 						}
-						printVersion(w, v)
+						printVersion(w, v, clock)
 					}); err != nil {
 						return err
 					}
@@ -57,7 +58,7 @@ func showCommand(a *cli.App) *cobra.Command {
 	}
 }
 
-func printVersion(w io.Writer, v retention.Version) {
+func printVersion(w io.Writer, v retention.Version, clock string) {
 	field(w, "version", "%d, written by record %d at %s", v.N, v.Seq, formatTime(v.Written))
 	if v.DataKey == "" {
 		field(w, "class", "%s, not encrypted", v.Class)
@@ -71,17 +72,17 @@ func printVersion(w io.Writer, v retention.Version) {
 		field(w, "erased", "%v", v.Erased)
 		return
 	}
-	field(w, "kept", "%s", keptText(v))
+	field(w, "kept", "%s", keptText(v, clock))
 	for _, r := range v.Rules {
 		field(w, string(r.Kind), "%s", r.Text)
 	}
 }
 
 // keptText sums up the rules of a version.
-func keptText(v retention.Version) string {
+func keptText(v retention.Version, clock string) string {
 	isHold := func(r retention.Rule) bool { return r.Kind == retention.ByHold }
 	open := slices.ContainsFunc(v.Rules, func(r retention.Rule) bool { return !isHold(r) && r.Until.IsZero() })
-	held, end := slices.ContainsFunc(v.Rules, isHold), formatEnd(v.Until)+" by the host's clock"
+	held, end := slices.ContainsFunc(v.Rules, isHold), formatEnd(v.Until)+" "+byClock(clock)
 	switch {
 	case len(v.Rules) == 0:
 		return "no: neither a period nor a legal hold covers it"
@@ -124,7 +125,7 @@ func extendCommand(a *cli.App) *cobra.Command {
 		return changeScope(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 			seq, err := m.Extend(ctx, s, end, by)
 			if err == nil {
-				a.Talk("The values of %s are kept at least until %s.\n%s", cli.OneLine(s.String()), formatEnd(end), hostClockNote)
+				a.Talk("The values of %s are kept at least until %s.\n%s", cli.OneLine(s.String()), formatEnd(end), clockNote(clockOf(ctx, m)))
 			}
 			return seq, err
 		})
@@ -169,7 +170,7 @@ func eventCommand(a *cli.App) *cobra.Command {
 		return changeScope(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 			seq, err := m.Event(ctx, s, by)
 			if err == nil {
-				a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), hostClockNote)
+				a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), clockNote(clockOf(ctx, m)))
 			}
 			return seq, err
 		})

@@ -26,6 +26,8 @@ func shredCommand(a *cli.App) *cobra.Command {
 			"shredded and the exit code is 4. With --partial, the keys that are free are shredded anyway. With\n" +
 			"--expired, held keys are listed and left alone. --dry-run changes nothing, and exits with 0 even if\n" +
 			"keys are blocked.\n\n" +
+			"If the vault has a time-stamp authority, a period ends only when a stamp shows it. So the command\n" +
+			"takes a stamp first, except with --dry-run.\n\n" +
 			"The report says what is gone, what is blocked and why, and where copies of the keys may remain. Run\n" +
 			"the command again for a subject to see what is still pending.\n\n" +
 			"Shredding does not erase keys, actors, times, sizes, media types, indexed columns, or values that\n" +
@@ -43,6 +45,9 @@ func shredCommand(a *cli.App) *cobra.Command {
 			return target.WithLedger(cmd.Context(), a, r.DryRun, func(v target.Ledger) (err error) {
 				if r.Change, err = target.Author(a, v, r.Reason); err != nil {
 					return err
+				}
+				if !r.DryRun {
+					stampFirst(cmd.Context(), a, v)
 				}
 				report, err := shred(cmd.Context(), v, r)
 				err = notFound(err, "Check the spelling, --class and --vault. Only values that were written with a data subject can be shredded by one.")
@@ -80,7 +85,7 @@ func printReport(a *cli.App, r *retention.Report, request retention.ShredRequest
 		if r.Pseudonym != "" {
 			field(w, "subject", "pseudonym %s", r.Pseudonym)
 		}
-		field(w, "clock", "%s, by the %s's clock", formatTime(r.Now), r.Clock)
+		printClock(w, r.Now, r.Clock)
 		gone := "shredded"
 		if r.DryRun {
 			gone = "would go"

@@ -32,7 +32,7 @@ func Commands(a *cli.App) []*cobra.Command {
 		c.DisableFlagsInUseLine = true
 		cmd.AddCommand(c)
 	}
-	return []*cobra.Command{cmd}
+	return []*cobra.Command{cmd, evidenceCommand(a)}
 }
 
 // field writes one labelled line, as graven status does.

@@ -17,6 +17,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/cosign/timestamps"
 	"graven/proof"
 	"graven/record"
 )
@@ -48,13 +49,13 @@ type policyChange struct {
 	others, reads, purpose            string
 	once, again                       []string
 	propose                           string
-	appendOnly, retention             bool
+	appendOnly, retention, timestamps bool
 }
 
 func policySetCommand(a *cli.App) *cobra.Command {
 	var c policyChange
 	cmd := &cobra.Command{
-		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--retention] [--propose FILE]",
+		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--retention] [--timestamps] [--propose FILE]",
 		Short: "Change the vault policy",
 		Long: "Change the vault policy. One command can make several changes.\n\n" +
 			"--key gives an actor a verifier key (Ed25519 or ML-DSA-44, as printed by \"graven keygen\"). From then\n" +
@@ -74,13 +75,14 @@ func policySetCommand(a *cli.App) *cobra.Command {
 			"\"graven retention set\" adds the rule for retention, and each new class, to the policy by itself. If the\n" +
 			"authority's keys are held elsewhere, add them first with --retention and --class. That rule cannot be\n" +
 			"removed either, and Graven 0.1.0 opens a vault that has it read-only.\n\n" +
+			"\"graven timestamp set\" does the same for time stamps, and --timestamps adds their rule in advance.\n\n" +
 			"--propose writes the change to a file instead of applying it, so that authority keys held elsewhere\n" +
 			"can sign it; see \"graven authority\".",
 		Example: "  graven keygen alice --out alice.skey >alice.vkey\n  graven policy set --key alice=@alice.vkey --others refuse\n" +
 			"  graven put notes/today notes.txt --actor alice --sign alice.skey",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention {
+			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention && !c.timestamps {
 				return cli.Usage("no change was given; usage: %s", cmd.UseLine())
 			}
 			if err := cli.RefuseEmpty(cmd, "propose", "others", "reads", "purpose"); err != nil {
@@ -100,6 +102,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 	f.StringArrayVar(&c.again, "not-once", nil, "remove the write-once rule for this key prefix")
 	f.BoolVar(&c.appendOnly, "append-only-tables", false, "allow append-only SQL tables, and enforce them permanently")
 	f.BoolVar(&c.retention, "retention", false, "allow retention classes, legal holds and encryption, and enforce them permanently")
+	f.BoolVar(&c.timestamps, "timestamps", false, "allow time stamps and anchors; this cannot be removed")
 	f.StringVar(&c.propose, "propose", "", "write the change to this file instead of applying it")
 	f.StringVar(&c.purpose, "purpose", "", "whether reads must state a purpose: wanted (they must) or free")
 	return cmd
@@ -116,11 +119,20 @@ func showPolicy(ctx context.Context, a *cli.App) error {
 		if err != nil {
 			return err
 		}
+		stamps, err := timestamps.NewReader(v.View()).Settings()
+		if err != nil {
+			return err
+		}
+		var authorities []string
+		for _, authority := range stamps.Authorities {
+			authorities = append(authorities, authority.URL)
+		}
 		out := struct {
 			Number uint64          `json:"number"`
 			Policy json.RawMessage `json:"policy"`
 			Tables []string        `json:"appendOnlyTables,omitempty"`
-		}{number, text, tables}
+			TSAs   []string        `json:"timestampAuthorities,omitempty"`
+		}{number, text, tables, authorities}
 		return a.Print(out, func(w io.Writer) {
 			fmt.Fprintf(w, "policy     %d\n", number)
 			for i := range doc.Actors {
@@ -145,6 +157,12 @@ func showPolicy(ctx context.Context, a *cli.App) error {
 			}
 			if slices.Contains(doc.Features, graven.FeatureRetention) {
 				fmt.Fprintf(w, "retention  enforced (feature %s); see graven retention list\n", graven.FeatureRetention)
+			}
+			if slices.Contains(doc.Features, graven.FeatureTimestamps) {
+				fmt.Fprintf(w, "stamps     allowed (feature %s); see graven timestamp status\n", graven.FeatureTimestamps)
+			}
+			for _, url := range authorities {
+				fmt.Fprintf(w, "tsa        %s\n", cli.OneLine(url))
 			}
 			fmt.Fprintf(w, "reads      %s\n", cmp.Or(doc.Reads, "not recorded")+map[bool]string{true: ", with their purpose"}[doc.Purpose])
 		})
@@ -190,6 +208,9 @@ func setPolicy(ctx context.Context, a *cli.App, c policyChange) error {
 		}
 		if c.retention {
 			a.Talk("note: the rule for retention cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
+		}
+		if c.timestamps {
+			a.Talk("note: the rule for time stamps cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
 		}
 		if c.propose != "" {
 			p, err := v.ProposePolicy(doc, number)
@@ -285,6 +306,9 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 	}
 	if i, there := slices.BinarySearch(doc.Features, graven.FeatureRetention); c.retention && !there {
 		doc.Features = slices.Insert(doc.Features, i, graven.FeatureRetention)
+	}
+	if i, there := slices.BinarySearch(doc.Features, graven.FeatureTimestamps); c.timestamps && !there {
+		doc.Features = slices.Insert(doc.Features, i, graven.FeatureTimestamps)
 	}
 	if c.others != "" {
 		doc.Refuse = c.others == "refuse"

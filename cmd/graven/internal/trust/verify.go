@@ -74,7 +74,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			"  witness two VKEY\n" +
 			"  quorum one             (witness \"one\" must have cosigned)\n\n" +
 			"To require both witnesses, end the file with the lines \"group both all one two\" and \"quorum both\"\n" +
-			"instead.",
+			"instead.\n\n" + evidenceHelp,
 		Example: "  graven verify today.proof --vkey @ledger.vkey --subject notes/today --value notes.txt\n" +
 			"  graven verify list.proof --policy ledger.policy --subject list:notes/ --min-size 17\n" +
 			"  graven verify signed.proof --vkey @ledger.vkey --subject signed:4 --signer @alice.vkey\n" +
@@ -90,6 +90,9 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			}
 			if inputs := []string{argv[0], o.value, o.old, o.handover}; len(slices.DeleteFunc(inputs, func(s string) bool { return s != "-" })) > 1 {
 				return cli.Usage("only one of FILE, --value, --old and --handover can be - (standard input)")
+			}
+			if isEvidence(argv[0], o) {
+				return verifyEvidence(cmd, a, argv[0], o)
 			}
 			return verifyFileOrPackage(cmd, a, argv[0], o)
 		},
