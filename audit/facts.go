@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 
 	"graven/internal/retain"
 	"graven/internal/statestore"
@@ -12,9 +13,9 @@ import (
 	"graven/state"
 )
 
-// factStore has the newest version of each retention fact, on pages in the folder facts. Older versions are found
-// through the log, so a marker that is written again and again stays one leaf. A round writes only the pages that have
-// changed.
+// factStore has the newest version of each retention fact and each key of time stamps, on pages in the folder facts. Older
+// versions are found through the log, so a marker that is written again and again stays one leaf. A round writes only the
+// pages that have changed.
 //
 // A leaf's Digest is the id of the fact's value, and not that of its op line as in the vault's state. The store is
 // separate from the replayed state, which the depth [Transitions] does not have.
@@ -95,13 +96,13 @@ func factOf(l state.Leaf) retain.Fact {
 
 // apply adds the facts of a transaction. After an error the store is as it was.
 func (f *factStore) apply(seq uint64, ops []record.Op) error {
-	if !retain.HasFacts(ops) {
+	if !slices.ContainsFunc(ops, func(op record.Op) bool { return retain.IsInput(&op) }) {
 		return nil
 	}
 	edit := f.state.Edit()
 	for i := range ops {
 		op := &ops[i]
-		if !retain.IsFact(op) {
+		if !retain.IsInput(op) {
 			continue
 		}
 		leaf := state.Leaf{Key: op.StoredKey(), Digest: merkle.Hash(op.Value), Seq: seq, N: 1, Created: seq, Live: op.Kind == record.OpPut}

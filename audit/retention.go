@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/retain"
+	"graven/internal/stampkeys"
 	"graven/proof"
 	"graven/record"
 )
@@ -24,7 +26,10 @@ type savedRetention struct {
 	Occupied uint64 `json:"occupied,omitempty"`
 	// Class is the vault's default class.
 	Class string `json:"class,omitempty"`
-	// Since is the first record that the rule was applied to, or 0. From then on the facts have the position.
+	// Stamped is the first record that wrote a key of time stamps, or 0.
+	Stamped uint64 `json:"stamped,omitempty"`
+	// Since is 0 until the rule is applied, which it is from record Seen on. It is then the first record whose keys the rule
+	// reads, and from then on the facts have the position.
 	Since uint64 `json:"since,omitempty"`
 	// Classes caches the values of the classes' facts by their keys. An entry is used only if it has the right hash.
 	Classes map[string]string `json:"classes,omitempty"`
@@ -32,7 +37,7 @@ type savedRetention struct {
 
 // fits reports whether the state can be that of a log with so many records.
 func (s *savedRetention) fits(size uint64) bool {
-	return s.Seen <= size && s.Since <= s.Seen && (s.Seen == 0 || s.Class != "") &&
+	return s.Seen <= size && max(s.Since, s.Stamped) <= s.Seen && (s.Seen == 0 || s.Class != "") &&
 		!slices.ContainsFunc(s.Unread, func(seq uint64) bool { return seq >= s.Seen })
 }
 
@@ -40,7 +45,8 @@ func (s *savedRetention) fits(size uint64) bool {
 //
 // No transaction can breach the rule before one has written a fact or an encrypted value. So until then the watch only
 // notes where the policies are, and asks the server for nothing. At that record it reads them. If any has the feature,
-// the rule applies for good, whatever later policies say. Whatever the server then withholds ends the round.
+// the rule applies for good, whatever later policies say. Whatever the server then withholds ends the round. If the vault
+// had time stamps before, the watch goes back once to collect their keys.
 type retentionWatch struct {
 	savedRetention
 	size  uint64     // the records that it has seen
@@ -63,8 +69,13 @@ func (r *round) watchRetention(ctx context.Context, g proof.GroupRecord) error {
 			w.size, w.Seen = seq+1, seq+1
 			return nil
 		}
-		w.Since, w.Unread = seq, nil
+		w.Since, w.Unread = cmp.Or(w.Stamped, seq), nil
 		if err := r.openFacts(); err != nil || w.size > seq { // the facts may have outlived tables.json
+			return err
+		}
+		if err := r.judgeUpTo(ctx, seq); isDamagedFacts(err) {
+			return r.giveUpFacts(err)
+		} else if err != nil {
 			return err
 		}
 	}
@@ -81,7 +92,7 @@ func (r *round) watchRetention(ctx context.Context, g proof.GroupRecord) error {
 func (r *round) beginsRetention(ctx context.Context, g proof.GroupRecord) (bool, error) {
 	w := &r.retention
 	const system = `"space":"00","key`
-	if w.size > 0 && !bytes.Contains(g.Line, []byte(`"kind":"policy"`)) && !mayContain(g, system+`":"`+retain.Prefix, system+`64"`, `"enc":"`) {
+	if w.size > 0 && !bytes.Contains(g.Line, []byte(`"kind":"policy"`)) && !mayContain(g, system+`":"`+retain.Prefix, system+`":"`+stampkeys.Prefix, system+`64"`, `"enc":"`) {
 		return false, nil
 	}
 	rec, ops, err := r.opsOf(ctx, w.size, g)
@@ -106,6 +117,9 @@ func (r *round) beginsRetention(ctx context.Context, g proof.GroupRecord) (bool,
 			err = r.breached(w.size, g.Line, fmt.Errorf("the policy switches retention on, although record %d has written a key under %q in the system space", w.Occupied, retain.Prefix))
 		}
 		return false, err
+	}
+	if w.Stamped == 0 && slices.ContainsFunc(ops, func(op record.Op) bool { return stampkeys.Writes(&op) }) {
+		w.Stamped = w.size
 	}
 	facts := retain.HasFacts(ops)
 	if !facts && !slices.ContainsFunc(ops, func(op record.Op) bool { return op.Enc != "" }) {
@@ -156,10 +170,15 @@ func (r *round) retains(ctx context.Context, rec *record.Record) (bool, error) {
 func (r *round) judgeRetention(ctx context.Context, g proof.GroupRecord) error {
 	w := &r.retention
 	rec, ops, err := r.opsOf(ctx, w.size, g)
-	if err != nil {
+	before := w.size < w.Seen // the rule does not apply yet, but will read the time stamps
+	if err != nil && (!before || connect.CodeOf(err) != connect.CodePermissionDenied) {
 		return fmt.Errorf("the ops of record %d: %w", w.size, err)
 	}
-	if tx, ok := rec.Body.(*record.Tx); ok {
+	if before {
+		if err := w.facts.apply(w.size, ops); err != nil {
+			return err
+		}
+	} else if tx, ok := rec.Body.(*record.Tx); ok {
 		classes, err := r.judgeTx(factLog{r, ctx}, rec, tx, ops)
 		if errors.As(err, new(*retain.Breach)) {
 			return r.breached(w.size, g.Line, fmt.Errorf("the retention rules forbid it: %w", err))
@@ -201,10 +220,16 @@ func (r *round) judgeTx(log factLog, rec *record.Record, tx *record.Tx, ops []re
 // rebuildFacts makes the facts again from the log, up to the watch's position. The log is not blamed for them.
 func (r *round) rebuildFacts(ctx context.Context, why error) error {
 	r.o.Logger.Warn("checking retention from its first record", "url", r.URL, "why", why)
-	w := &r.retention
-	end := w.size
-	err := r.resetFacts()
-	for err == nil && w.size < end {
+	end := r.retention.size
+	if err := r.resetFacts(); err != nil {
+		return err
+	}
+	return r.judgeUpTo(ctx, end)
+}
+
+// judgeUpTo moves the watch over records that the round has passed already.
+func (r *round) judgeUpTo(ctx context.Context, end uint64) (err error) {
+	for w := &r.retention; err == nil && w.size < end; {
 		var line []byte
 		if line, err = r.earlierLine(w.size); err == nil {
 			err = r.judgeRetention(ctx, proof.GroupRecord{Line: line})

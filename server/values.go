@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"graven"
+	"graven/internal/stampkeys"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/server/conditional"
@@ -189,7 +190,7 @@ func (s *Server) opsOf(r *http.Request, from, to uint64) (v *graven.Vault, seq u
 	}
 	ops, err = view.Ops(seq)
 	grants := func(op record.Op) bool {
-		return op.Kind.WritesKey() && op.Space != record.SpaceUser && op.Space != record.SpaceSQL && !isFact(op.Space, op.Key)
+		return op.Kind.WritesKey() && op.Space != record.SpaceUser && op.Space != record.SpaceSQL && !isFact(op.Space, op.Key) && !stampkeys.Writes(&op)
 	}
 	if n := uint64(len(ops)); err == nil && slices.ContainsFunc(ops[min(from, n):min(to, n)], grants) {
 		_, err = d.vault(manage, nil)
