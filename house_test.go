@@ -107,6 +107,7 @@ var floors = map[string][]string{
 	"graven/proof/tsa/tsatest":  {},
 	"graven/proof/evidence":     {"graven/proof/tsa"},
 	"graven/cosign/timestamps": {
+		"graven/internal/retain",
 		"graven", "graven/internal/stampkeys", "graven/proof/evidence", "graven/proof/tsa", "graven/record", "graven/record/retention", "graven/record/stamping",
 	},
 
@@ -147,7 +148,7 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/internal/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	// The wings stand on the hall, not on each other.
-	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention", "graven/cosign/timestamps", "graven/record/stamping"},
+	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile", "graven/internal/retain", "graven/internal/retentionwire", "graven/internal/stampkeys", "graven/record/encryption", "graven/record/retention", "graven/cosign/timestamps", "graven/record/stamping"},
 	"graven/internal/retentionwire":          {"graven/record/retention", "graven/server/ledgerpb", "graven/record/stamping"},
 	"graven/server/ledgerpb":                 {},
 	"graven/server/ledgerpb/ledgerpbconnect": {"graven/server/ledgerpb"},
@@ -201,7 +202,7 @@ var floors = map[string][]string{
 	"graven/audit": {
 		"graven/client", "graven/internal/cache", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/internal/statestore",
 		"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/state", "graven/tlog",
-		"graven/internal/appendonly", "graven/internal/retain", "graven/record/retention",
+		"graven/internal/appendonly", "graven/internal/retain", "graven/internal/stampkeys", "graven/record/retention",
 	},
 	// Audit packages. Only their writer knows the engine.
 	"graven/audit/pack":                 {"graven/merkle", "graven/proof", "graven/record", "graven/record/retention"},
@@ -249,7 +250,7 @@ var floors = map[string][]string{
 		"graven/record/stamping",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
 		"graven", "graven/internal/backupset", "graven/local", "graven/merkle", "graven/proof", "graven/proof/saved", "graven/reads",
-		"graven/transport",
+		"graven/cosign/timestamps", "graven/transport",
 	},
 	"graven/cmd/graven/internal/data": {
 		"graven/audit/pack", "graven/audit/pack/export",

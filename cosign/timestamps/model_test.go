@@ -61,6 +61,7 @@ func TestEveryValueThroughRandomRenewals(t *testing.T) {
 
 func (f *fixture) compare(model []expected) {
 	f.T.Helper()
+	f.checksStamps()
 	r, v := NewReader(f.Vault.View()), f.verifier()
 	for i, w := range f.values {
 		got, err := f.verify(r, v, w)

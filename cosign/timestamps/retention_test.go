@@ -151,6 +151,7 @@ func TestHashRenewalNeedsNoDataKeyAndSkipsWhatIsGone(t *testing.T) {
 		t.Errorf("%+v", report)
 	}
 	f.renew("")
+	f.checksStamps()
 	for i, w := range append(stored, f.values...) {
 		if got, want := f.verified(w).Stamps, []int{1, 3, 3}[i]; got != want {
 			t.Errorf("value %d has %d stamps, want %d", i, got, want)

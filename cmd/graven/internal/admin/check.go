@@ -26,6 +26,7 @@ func checkCommand(a *cli.App) *cobra.Command {
 			"and state on disk. All damage is listed with its file and offset. A damaged vault does not stop the\n" +
 			"check of the others. With --vault, only that vault is checked. --vault '' checks all vaults even if\n" +
 			"GRAVEN_VAULT or the vault setting selects one.\n\n" +
+			"If the vault is intact, its time stamps and their renewals are verified too. No authority is contacted.\n\n" +
 			"Tiles, the checkpoint, the verifier keys, the copies of documents, the index and the state are\n" +
 			"derived from the log and blocks. If they are damaged and no other process has locked the store, they\n" +
 			"are rebuilt and listed as such. \"graven rebuild\" also rebuilds the other derived files, and an\n" +
@@ -160,7 +161,9 @@ func (c *checkRun) vaultAndLedger(ctx context.Context, name string) error {
 	case isLedger && !c.a.Conf.VaultGiven && reports[0] != nil:
 		reports[0].Notes = append(reports[0].Notes, fmt.Sprintf("this is the read ledger of vault %q, which is missing from this store", of))
 	case !isLedger && intact:
-		errs[0] = compareWithLedger(ctx, s, reports[0])
+		if errs[0] = compareWithLedger(ctx, s, reports[0]); errs[0] == nil {
+			errs[0] = c.checkStamps(ctx, s, reports[0])
+		}
 	}
 	errs[0] = errors.Join(errs[0], s.Close())
 	for i, name := range names {
@@ -219,6 +222,9 @@ func (c *checkRun) report(r *graven.Report) error {
 		verdict, r.Size, r.Artifacts, r.Blocks, r.Tiles, cli.FormatBytes(r.Bytes), root, suffix))
 	if r.Damaged() {
 		advice := checkAdvice(r.Findings, c.options.Rebuild)
+		if slices.ContainsFunc(r.Findings, isAboutStamps) {
+			advice = stampsAdvice
+		}
 		// Only an otherwise intact vault is compared with its read ledger.
 		if slices.ContainsFunc(r.Findings, func(f graven.Finding) bool { return f.What == ledgerMissing(r.Vault) }) {
 			advice = c.a.RestoreLedgerAdvice(r.Vault)
