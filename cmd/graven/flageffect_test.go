@@ -38,6 +38,9 @@ var flagSamples = map[string][]string{
 	"shred": {"--expired", "--data-subject ann"}, "dispose": {""}, "keyring": {""}, "keyring status": {""}, "keyring rotate": {""},
 	"keyring backup": {"$D/new"}, "keyring restore": {"$D/keyring"}, "keyring forget": {"absent"},
 
+	"timestamp": {""}, "timestamp status": {""}, "timestamp roots": {""}, "timestamp set": {"--every 2d"}, "timestamp off": {""},
+	"timestamp now": {""}, "timestamp renew": {""}, "evidence": {"a --out $D/ers"},
+
 	"backup": {"$D/new"}, "restore": {"$D/backup --store $D/new"}, "adopt": {"--nothing-newer --store $D/restored"},
 	"repair": {"--from $D/backup", "--from $URL --token-file $D/secret"},
 	"sync":   {"$D/store $D/new", "$URL $D/new --token-file $D/secret"},
@@ -69,6 +72,9 @@ var unseenFlags = map[string]string{
 	"reason":                    "is stored in a value, not in the log",
 	"retention set no-officers": "needs a class with officers",
 	"dispose actor":             "needs a block that can be freed",
+	"policy set timestamps":     "is stored in a value, not in the log",
+	"shred tsa-credentials":     "needs a vault with an authority",
+	"dispose tsa-credentials":   "needs a vault with an authority",
 	"no-color":                  "needs a terminal",
 	"lock-wait":                 "needs a locked store",
 	"signer-socket":             "needs a vault without its keys",

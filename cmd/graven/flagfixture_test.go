@@ -19,6 +19,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cosign/timestamps"
 	"graven/local"
 	"graven/server"
 )
@@ -64,6 +65,12 @@ func newFlagFixture(t *testing.T) flagFixture {
 	} {
 		kept.ok("", strings.Fields(strings.ReplaceAll(line, "$D", dir))...)
 	}
+
+	// The folder "stamped" is the store with time stamps.
+	copyPrivately(filepath.Join(dir, "stamped"), s.dir)
+	stamped, authority := scratchStore{t, filepath.Join(dir, "stamped")}, newStampAuthority(t)
+	stamped.ok("", "timestamp", "set", "--tsa", authority.url, "--tsa-root", authority.root, "--every", "1d")
+	stamped.ok("", "timestamp", "now")
 
 	// The folder "served" becomes a store with recorded reads.
 	copyPrivately(filepath.Join(dir, "unrecorded"), s.dir)
@@ -115,6 +122,10 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 	if slices.Contains([]string{"retention", "hold", "shred", "keyring"}, strings.Fields(name)[0]) {
 		cli.Must(os.RemoveAll(filepath.Join(dir, "store")))
 		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "kept"))
+	}
+	if name == "evidence" || strings.HasPrefix(name, "timestamp") {
+		cli.Must(os.RemoveAll(filepath.Join(dir, "store")))
+		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "stamped"))
 	}
 	t.Setenv("GRAVEN_STORE", filepath.Join(dir, "store"))
 	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
@@ -179,7 +190,8 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 	copyPrivately(filepath.Join(dir, "served"), filepath.Join(dir, "store"))
 	store, err := local.Open(t.Context(), filepath.Join(dir, "served"), graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	cli.Must(err)
-	handler, err := server.New(store, server.Options{Token: fixtureToken})
+	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{})
+	handler, err := server.New(store, server.Options{Token: fixtureToken, Timestamps: schedule})
 	cli.Must(err)
 	var mu sync.Mutex
 	seen := map[string]bool{}
@@ -201,6 +213,7 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 	return listening.URL, func() string {
 		listening.Close()
 		handler.Close()
+		schedule.Close()
 		cli.Must(store.Close())
 		return strings.Join(slices.Sorted(maps.Keys(seen)), "")
 	}

@@ -170,7 +170,8 @@ func TestTimestampRenewResumes(t *testing.T) {
 
 func TestEvidenceFiles(t *testing.T) {
 	s, a := newStampedStore(t)
-	in := func(dir string) func(string) string { return func(name string) string { return filepath.Join(dir, name) } }(t.TempDir())
+	dir := t.TempDir()
+	in := func(name string) string { return filepath.Join(dir, name) }
 	s.ok("second", "put", "a")
 	s.ok("appended", "append")
 	s.ok("", "timestamp", "now")
@@ -333,6 +334,7 @@ func TestEvidenceThroughServer(t *testing.T) {
 	cli.Must(err)
 	defer store.Close()
 	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{})
+	defer schedule.Close()
 	handler, err := server.New(store, server.Options{Token: fixtureToken, Timestamps: schedule})
 	cli.Must(err)
 	defer handler.Close()
