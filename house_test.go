@@ -111,6 +111,13 @@ var floors = map[string][]string{
 		"graven", "graven/internal/stampkeys", "graven/proof/evidence", "graven/proof/tsa", "graven/record", "graven/record/retention", "graven/record/stamping",
 	},
 
+	// Anchors and time proofs.
+	"graven/record/anchoring": {"graven/proof", "graven/record/retention"},
+	"graven/proof/anchor":     {"graven/merkle", "graven/proof", "graven/record"},
+	"graven/proof/timed":      {"graven/merkle", "graven/proof", "graven/proof/anchor", "graven/proof/evidence", "graven/record"},
+	"graven/cosign/anchors":   {"graven", "graven/cosign/timestamps", "graven/internal/stampkeys", "graven/merkle", "graven/proof", "graven/proof/anchor", "graven/record", "graven/record/anchoring", "graven/record/retention", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog"},
+	"graven/cosign/timeproof": {"graven", "graven/cosign/anchors", "graven/cosign/timestamps", "graven/merkle", "graven/proof", "graven/proof/timed", "graven/record/anchoring", "graven/record/stamping", "graven/tlog"},
+
 	"graven/internal/retentiontest": {"graven", "graven/internal/fsx", "graven/record/retention"},
 
 	"graven/internal/store": {
@@ -148,8 +155,8 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/internal/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	// The wings stand on the hall, not on each other.
-	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile", "graven/internal/retain", "graven/internal/retentionwire", "graven/internal/stampkeys", "graven/record/encryption", "graven/record/retention", "graven/cosign/timestamps", "graven/record/stamping"},
-	"graven/internal/retentionwire":          {"graven/record/retention", "graven/server/ledgerpb", "graven/record/stamping"},
+	"graven/server":                          {"graven/cosign/anchors", "graven/cosign/timeproof", "graven/record/anchoring", "graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile", "graven/internal/retain", "graven/internal/retentionwire", "graven/internal/stampkeys", "graven/record/encryption", "graven/record/retention", "graven/cosign/timestamps", "graven/record/stamping"},
+	"graven/internal/retentionwire":          {"graven/record/anchoring", "graven/record/retention", "graven/server/ledgerpb", "graven/record/stamping"},
 	"graven/server/ledgerpb":                 {},
 	"graven/server/ledgerpb/ledgerpbconnect": {"graven/server/ledgerpb"},
 	// The cluster stands on rooms of its own, which know nothing of vaults.
@@ -178,7 +185,7 @@ var floors = map[string][]string{
 	"graven/sql/proven":             {"graven/proof", "graven/record/encryption", "graven/record", "graven/sql/types"}, // all that who verifies rows needs
 	"graven/sql/wire":               {"graven/record/retention", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// A client needs none of the engine.
-	"graven/client": {"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention", "graven/internal/stampkeys", "graven/proof/evidence", "graven/record/stamping"},
+	"graven/client": {"graven/proof/timed", "graven/record/anchoring", "graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention", "graven/internal/stampkeys", "graven/proof/evidence", "graven/record/stamping"},
 	// Unless it wants to ask in SQL what is proven.
 	"graven/client/sqlview":   {"graven", "graven/internal/retain", "graven/record/encryption", "graven/record/retention", "graven/client", "graven/proof", "graven/record", "graven/sql", "graven/sql/proven"},
 	"graven/client/sqldriver": {"graven", "graven/client", "graven/client/sqlview", "graven/record", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
@@ -227,6 +234,7 @@ var floors = map[string][]string{
 	},
 	// What the commands share.
 	"graven/cmd/graven/internal/cli": {
+		"graven/record/anchoring",
 		"graven/audit/pack",
 		"graven/proof/evidence", "graven/proof/tsa", "graven/record/stamping",
 		"graven/record/encryption",
@@ -238,6 +246,7 @@ var floors = map[string][]string{
 		"graven/record",
 	},
 	"graven/cmd/graven/internal/target": {
+		"graven/cosign/anchors", "graven/cosign/timeproof", "graven/record/anchoring",
 		"graven/cosign/timestamps", "graven/record/stamping",
 		"graven/cmd/graven/internal/cli",
 		"graven", "graven/client", "graven/client/sqlview", "graven/internal/proxy", "graven/internal/steady", "graven/local",
@@ -272,6 +281,7 @@ var floors = map[string][]string{
 		"graven", "graven/cosign/timestamps", "graven/proof/evidence", "graven/proof/tsa", "graven/record/stamping",
 	},
 	"graven/cmd/graven/internal/serve": {
+		"graven/cosign/anchors",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
 		"graven", "graven/audit", "graven/cluster", "graven/cluster/mesh", "graven/console", "graven/cosign", "graven/local",
 		"graven/mirror", "graven/proof", "graven/server", "graven/signer", "graven/sql", "graven/sql/sqlstate", "graven/sql/wire",
@@ -285,6 +295,7 @@ var floors = map[string][]string{
 		"graven/internal/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/textfile",
 	},
 	"graven/cmd/graven/internal/trust": {
+		"graven/client", "graven/proof/anchor", "graven/proof/timed", "graven/record/anchoring",
 		"graven/audit/pack", "graven/audit/pack/verify",
 		"graven/cosign/timestamps", "graven/proof/evidence", "graven/proof/tsa",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
@@ -350,6 +361,7 @@ var hosts = []string{"graven/audit/pack/export", "graven/audit/pack/verify",
 	"graven/cmd/graven/internal/trust",
 	"graven/console",
 	"graven/cosign",
+	"graven/cosign/anchors",
 	"graven/cosign/timestamps",
 	"graven/internal/confine",
 	"graven/internal/filetree",
@@ -373,6 +385,7 @@ var hosts = []string{"graven/audit/pack/export", "graven/audit/pack/verify",
 	"graven/packaging/tarball",
 	"graven/proof/tsa",
 	"graven/proof/tsa/tsatest",
+	"graven/record/anchoring",
 	"graven/server",
 	"graven/server/budget",
 	"graven/server/conditional",

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/internal/retentionwire"
 	"graven/proof"
+	"graven/record/anchoring"
 	"graven/record/stamping"
 	"graven/server/ledgerpb"
 )
@@ -29,6 +30,9 @@ var codes = []struct {
 	{context.Canceled, connect.CodeCanceled},
 	{context.DeadlineExceeded, connect.CodeDeadlineExceeded},
 	{os.ErrDeadlineExceeded, connect.CodeDeadlineExceeded}, // of a body that stood still
+	{anchoring.ErrUnavailable, connect.CodeUnavailable},
+	{anchoring.ErrNoLog, connect.CodeFailedPrecondition},
+	{anchoring.ErrNotAnchored, connect.CodeFailedPrecondition},
 	{stamping.ErrUnavailable, connect.CodeUnavailable},
 	{stamping.ErrNoAuthority, connect.CodeFailedPrecondition},
 	{stamping.ErrNotStamped, connect.CodeFailedPrecondition},

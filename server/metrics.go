@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -155,7 +156,7 @@ func (m *vaultMetrics) Describe(to chan<- *prometheus.Desc) {
 	to <- keyringFiles
 	to <- unbackedKeys
 	to <- clockWarning
-	for _, d := range stampMetrics {
+	for _, d := range slices.Concat(stampMetrics, anchorMetrics) {
 		to <- d
 	}
 }
@@ -181,5 +182,6 @@ func (m *vaultMetrics) Collect(to chan<- prometheus.Metric) {
 		}
 		collectRetention(to, v)
 		m.s.collectStamps(ctx, to, v)
+		m.s.collectAnchors(ctx, to, v)
 	}
 }

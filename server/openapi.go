@@ -112,6 +112,17 @@ var routes = []route{
 		pattern: "GET /timestamps/{vault}/evidence/{seq}", does: "Returns the RFC 4998 evidence record, in DER, for a stored value that a transaction wrote. Requires the right to prove the value's key.",
 		takes: []string{"query value: the id of the stored value, as in its ETag; required"}, status: "200", gives: anyBytes,
 	},
+	{pattern: "GET /anchoring/{vault}", does: "Returns where the vault is anchored, its newest anchor, and this server's failures. Requires the right to prove all keys.", status: "200", gives: anyJSON},
+	{
+		pattern: "PUT /anchoring/{vault}", does: "Replaces the settings of anchors after the log has answered, and returns {seq}. The body is {url, vault, key, everySeconds, reason}, or {off: true, reason} to end anchoring. Requires the admin role, and the server's own token for a new log.",
+		body: anyJSON, use: smallJSON, fields: []string{"url", "vault", "key", "everyseconds", "off", "reason"}, status: "200", gives: anyJSON,
+	},
+	{pattern: "GET /anchoring/{vault}/anchors", does: "Returns {anchors}: up to 1,000 anchors, the oldest first. Requires the right to prove all keys.", takes: []string{"query after: only anchors of a larger checkpoint than this size"}, status: "200", gives: anyJSON},
+	{pattern: "POST /anchoring/{vault}/anchors", does: "Anchors the newest checkpoint, and returns {anchor}, which is null if nothing needs one. Requires the admin role.", takes: []string{"query force: true, to anchor although only stamps and anchors are new"}, status: "200", gives: anyJSON},
+	{
+		pattern: "GET /timeproofs/{vault}", does: "Returns a proof with a time stamp, an anchor or both. Check it with graven verify. It may show whole records, so it requires the right to prove all keys.",
+		takes: []string{"query subject: what the proof is about, as for Prove; required", "query stamped: true, to include a time stamp", "query anchored: true, to include an anchor", "query cosigned: true, to include cosignatures"}, status: "200", gives: plainText,
+	},
 	{pattern: "GET /sql/{vault}/proof", does: "Returns the rows of a query with their proof, as the SQL function graven_prove does. Check the result with graven verify.", takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, status: "200", gives: plainText},
 	{
 		pattern: "POST /sql/{vault}", does: "Runs SQL. The body is {sql, args}, with parameters $1, $2 and so on, or a list of such objects that run as one transaction. The response has columns, rows and a tag, or is a list with one result per object.",

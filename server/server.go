@@ -19,6 +19,7 @@ import (
 
 	"graven"
 	"graven/cosign"
+	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
 	"graven/reads"
 	"graven/record/retention"
@@ -70,6 +71,9 @@ type Options struct {
 	// Timestamps asks the time-stamp authorities of vaults. The server adds every vault to it. If it is nil, no authority is
 	// asked and none can be named. The caller closes it after the server and before the store.
 	Timestamps *timestamps.Schedule
+	// Anchors submits checkpoints to other logs. If it is nil, no log is asked and none can be named. For periodic anchors,
+	// its job must be among those of Timestamps.
+	Anchors *anchors.Service
 	// SQL answers the body of a request to /sql/ with what becomes JSON; nil: there is no SQL
 	// here. Its errors may have a method SQLState, for the code that PostgreSQL has for them. It
 	// counts its answers by [Guest.Keep].
@@ -220,6 +224,11 @@ func (s *Server) routes() map[string]http.HandlerFunc {
 		"POST /timestamps/{vault}/stamps":        s.postStamp,
 		"POST /timestamps/{vault}/renewals":      s.postRenewal,
 		"GET /timestamps/{vault}/evidence/{seq}": s.getEvidence,
+		"GET /anchoring/{vault}":                 s.getAnchoring,
+		"PUT /anchoring/{vault}":                 s.putAnchoring,
+		"GET /anchoring/{vault}/anchors":         s.getAnchors,
+		"POST /anchoring/{vault}/anchors":        s.postAnchor,
+		"GET /timeproofs/{vault}":                s.getTimeProof,
 		"POST /sql/{vault}":                      s.postSQL,
 		"GET /sql/{vault}/proof":                 s.getRows,
 		"GET /values/{vault}/{key...}":           s.getValue,

@@ -154,7 +154,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	group("log", "The log:", "log", "show")
 	group("trust", "Proofs and maintenance:", "prove", "verify", "check", "audit", "rebuild", "snapshot", "reads", "demo")
 	group("retention", "Retention and erasure:", "retention", "hold", "shred", "dispose", "keyring")
-	group("evidence", "Time stamps and evidence:", "timestamp", "evidence")
+	group("evidence", "Time stamps and evidence:", "timestamp", "evidence", "anchor")
 	group("copies", "Backups and copies:", "backup", "restore", "adopt", "repair", "sync")
 	group("network", "Network services:", "serve", "grant", "cluster", "signer", "witness", "mirror")
 	root.AddCommand(versionCommand(a), manCommand(a))

@@ -28,7 +28,7 @@ func globalFlagSections(firstTitle string) []flagSection {
 		{firstTitle, []string{"store", "vault", "output", "actor", "server", "config", "lock-wait", "no-color"}},
 		{"Flags for signing:", []string{"sign", "passphrase-file", "signer-socket"}},
 		{"Flags for encrypted values:", []string{"master-key-file"}},
-		{"Flags for time stamps:", []string{"tsa-credentials"}},
+		{"Flags for time stamps and anchors:", []string{"tsa-credentials", "anchor-token-file"}},
 		{"Flags for connecting to a server:", []string{
 			"token-file", "log-key", "trust-first-key", "server-ca", "client-cert", "client-key",
 			"consistency", "read-for", "read-case",

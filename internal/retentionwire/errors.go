@@ -3,6 +3,7 @@ package retentionwire
 import (
 	"errors"
 
+	"graven/record/anchoring"
 	"graven/record/retention"
 	"graven/record/stamping"
 )
@@ -23,6 +24,9 @@ var reasons = []struct {
 	{"no_authority", stamping.ErrNoAuthority},
 	{"authority_unavailable", stamping.ErrUnavailable},
 	{"not_stamped", stamping.ErrNotStamped},
+	{"no_anchor_log", anchoring.ErrNoLog},
+	{"anchor_log_unavailable", anchoring.ErrUnavailable},
+	{"not_anchored", anchoring.ErrNotAnchored},
 }
 
 // Reason returns the reason that the API gives for an error, or "" if the error has nothing to do with retention.

@@ -33,6 +33,7 @@ import (
 //	passphrase-file = "pass"  opens the vaults' signing keys; new ones are encrypted with it
 //	master-key-file = "key"   protects the keyrings of encrypted values
 //	tsa-credentials = "file"  logins for time-stamp authorities
+//	anchor-token-file = "f"   the access token for the Graven server that takes anchors
 //	sql-read-committed = true for serve: SQL transactions get the isolation level that they ask for
 //
 // Instead of a store:
@@ -80,6 +81,8 @@ type Config struct {
 	MasterKeyFile string `koanf:"master-key-file"`
 	// TSACredentials is the file with the logins for time-stamp authorities.
 	TSACredentials string `koanf:"tsa-credentials"`
+	// AnchorTokenFile has the access token for the Graven server in which vaults are anchored.
+	AnchorTokenFile string `koanf:"anchor-token-file"`
 	// SignerSocket is where a graven signer listens, for vaults whose keys are not in the store.
 	SignerSocket string `koanf:"signer-socket"`
 	NoColor      bool   `koanf:"no-color"`
@@ -88,7 +91,7 @@ type Config struct {
 }
 
 // Settings are the keys that may stand in a file.
-var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket", "master-key-file", "tsa-credentials", "sql-read-committed"}
+var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket", "master-key-file", "tsa-credentials", "anchor-token-file", "sql-read-committed"}
 
 // LoginFlags are the global flags for connecting and logging in to a server, each after a space.
 const LoginFlags = " token-file server-ca client-cert client-key"
@@ -122,6 +125,7 @@ func AddConfigFlags(f *pflag.FlagSet) {
 	f.String("signer-socket", "", "socket of the graven signer process that holds the vault's signing keys")
 	f.String("master-key-file", "", "file with the 32 bytes that protect the keyring; see graven keyring")
 	f.String("tsa-credentials", "", "TOML file with passwords or client certificates for time-stamp authorities")
+	f.String("anchor-token-file", "", "file with the token for the server that takes anchors (or set GRAVEN_ANCHOR_TOKEN)")
 	f.String("server", "", "URL of a Graven server to use instead of a local store")
 	f.String("token-file", "", "file with the access token (or put the token itself in GRAVEN_TOKEN)")
 	f.String("server-ca", "", "PEM file with the certificate authorities to trust for the server")
@@ -259,7 +263,7 @@ func (c *Config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Prov
 			return Usage("settings file %s: a settings file inside a store cannot set \"store\"", name)
 		}
 	}
-	for _, key := range []string{"store", "sign", "passphrase-file", "signer-socket", "master-key-file", "tsa-credentials", "token-file", "server-ca", "client-cert", "client-key"} {
+	for _, key := range []string{"store", "sign", "passphrase-file", "signer-socket", "master-key-file", "tsa-credentials", "anchor-token-file", "token-file", "server-ca", "client-cert", "client-key"} {
 		if path := f.String(key); path != "" && !filepath.IsAbs(path) {
 			if err := f.Set(key, filepath.Join(filepath.Dir(name), path)); err != nil {
 				return err

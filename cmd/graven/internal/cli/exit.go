@@ -19,6 +19,7 @@ import (
 	"graven/proof"
 	"graven/proof/evidence"
 	"graven/proof/tsa"
+	"graven/record/anchoring"
 	"graven/record/stamping"
 	"graven/sql/proven"
 )
@@ -73,8 +74,8 @@ func Code(err error) int {
 		code   int
 		errors []error
 	}{
-		{ExitUnavailable, []error{stamping.ErrUnavailable}},
-		{ExitNotFound, []error{stamping.ErrNoAuthority, stamping.ErrNotStamped}},
+		{ExitUnavailable, []error{stamping.ErrUnavailable, anchoring.ErrUnavailable}},
+		{ExitNotFound, []error{stamping.ErrNoAuthority, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrNotAnchored}},
 		{ExitDamage, []error{
 			graven.ErrDamaged, graven.ErrFork, graven.ErrLost, graven.ErrOtherKey, ErrDamage, proof.ErrFormat, proof.ErrUnknownVersion, proof.ErrSignature, proof.ErrQuorum, proof.ErrOrigin,
 			proof.ErrProof, proof.ErrTooOld, proof.ErrSubject, proof.ErrValue, proof.ErrDamaged, proven.ErrRows, client.ErrLie,

@@ -28,6 +28,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/console"
 	"graven/cosign"
+	"graven/cosign/anchors"
 	"graven/local"
 	"graven/server"
 	"graven/sql"
@@ -209,7 +210,8 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 		options.Cosigning = cosign.New(o.cosign)
 		defer options.Cosigning.Close()
 	}
-	if options.Timestamps, err = scheduleStamps(a, store); err != nil {
+	options.Anchors = anchors.NewService(target.AnchorOptions(a))
+	if options.Timestamps, err = scheduleStamps(a, store, options.Anchors.Job()); err != nil {
 		return err
 	}
 	defer options.Timestamps.Close()

@@ -32,6 +32,9 @@ func serveTenants(ctx context.Context, a *cli.App, o *serveOptions) error {
 	if a.Conf.MasterKeyFile != "" {
 		return cli.Usage("--tenants does not support --master-key-file yet: each tenant's master key is stored unencrypted in its store")
 	}
+	if a.Conf.AnchorTokenFile != "" {
+		a.Talk("note: --anchor-token-file has no effect with --tenants, where no vault is anchored")
+	}
 	if a.Conf.TSACredentials != "" {
 		a.Talk("note: --tsa-credentials has no effect with --tenants, where no time-stamp authorities are asked")
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/proof"
 	"graven/record"
@@ -50,6 +51,8 @@ type Ledger interface {
 	Retention() retention.Manager
 	// Timestamps administers time stamps and evidence records. Its errors match those of a local store.
 	Timestamps() stamping.Manager
+	// ProveTimed returns a proof with a time stamp or an anchor; see package [graven/proof/timed].
+	ProveTimed(ctx context.Context, subject string, o client.TimedOptions) ([]byte, error)
 	// Warnings returns what the vault's operator must attend to; see [graven.Vault.Warnings].
 	Warnings() ([]string, error)
 }

@@ -7,6 +7,7 @@ import (
 
 	"graven"
 	"graven/client"
+	"graven/record/anchoring"
 	"graven/record/retention"
 	"graven/record/stamping"
 )
@@ -23,7 +24,7 @@ func retentionMeaning(err error) error {
 	if errors.Is(err, client.ErrRule) {
 		meaning = append(meaning, graven.ErrDenied)
 	}
-	for _, kind := range []error{graven.ErrRetained, graven.ErrClock, graven.ErrNoKey, graven.ErrErased, stamping.ErrNoAuthority, stamping.ErrUnavailable, stamping.ErrNotStamped} {
+	for _, kind := range []error{graven.ErrRetained, graven.ErrClock, graven.ErrNoKey, graven.ErrErased, stamping.ErrNoAuthority, stamping.ErrUnavailable, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrUnavailable, anchoring.ErrNotAnchored} {
 		if errors.Is(err, kind) {
 			meaning = append(meaning, kind)
 		}

@@ -40,10 +40,11 @@ func (s storedStamps) Renew(ctx context.Context, r stamping.RenewRequest, progre
 // Warnings implements [Ledger].
 func (v Stored) Warnings() ([]string, error) {
 	status, err := timestamps.NewReader(v.Vault.View()).Status(time.Now())
+	others := append(v.Vault.Warnings(), v.anchorWarnings()...)
 	if err != nil {
-		return append(v.Vault.Warnings(), "the time stamps cannot be read: "+err.Error()), nil
+		return append(others, "the time stamps cannot be read: "+err.Error()), nil
 	}
-	return append(v.Vault.Warnings(), status.Warnings...), nil
+	return append(others, status.Warnings...), nil
 }
 
 // StampStore stamps the chosen vault of the store, which the caller must not have open. Other processes can write

@@ -15,7 +15,7 @@ import (
 func Commands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		proveCommand(a), verifyCommand(a),
-		keyCommand(a), keygenCommand(a), authorityCommand(a), witnessesCommand(a),
+		keyCommand(a), keygenCommand(a), authorityCommand(a), witnessesCommand(a), anchorCommand(a),
 		policyCommand(a), grantCommand(a), readsCommand(a),
 	}
 }

@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -8,10 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven"
+	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/proof"
 	"graven/proof/saved"
+	"graven/proof/timed"
 	"graven/record"
 )
 
@@ -26,6 +29,7 @@ type proveOptions struct {
 	limit                int
 	cosigned, signed     bool
 	reverse, compact     bool
+	stamped, anchored    bool
 	armor                bool
 	out                  string
 }
@@ -33,7 +37,7 @@ type proveOptions struct {
 func proveCommand(a *cli.App) *cobra.Command {
 	var o proveOptions
 	cmd := &cobra.Command{
-		Use:   "prove KEY | --record SEQ [--op N | --signed] | --list PREFIX | --count PREFIX | --history KEY | --consistency OLDSIZE | --transition SEQ  [--at AT] [--cosigned] [--armor] [--out FILE]",
+		Use:   "prove KEY | --record SEQ [--op N | --signed] | --list PREFIX | --count PREFIX | --history KEY | --consistency OLDSIZE | --transition SEQ  [--at AT] [--cosigned] [--stamped] [--anchored] [--armor] [--out FILE]",
 		Short: "Create a proof of a key, record, complete list, count or history",
 		Long: "Create a proof file that anyone can check with \"graven verify\" and the log's verifier key. Each\n" +
 			"proof shows one of these things:\n\n" +
@@ -55,11 +59,14 @@ func proveCommand(a *cli.App) *cobra.Command {
 			"about the state after that record. If AT is a time, a date (its end in UTC) or an age, it is about\n" +
 			"that instant by the log's own clock. A list or a count is proven as of the last commit at or before\n" +
 			"AT.\n\n" +
+			"--stamped adds a time stamp, and --anchored an anchor in another log, so that the proof carries a time\n" +
+			"that is not the log's own claim. See graven timestamp and graven anchor.\n\n" +
 			"Mail and chat programs damage a plain proof by wrapping its lines. With --armor, the proof is written\n" +
 			"as short lines of base64, which \"graven verify\" finds in a message even if they were wrapped,\n" +
 			"indented or quoted.",
 		Example: "  graven prove notes/today --out today.proof\n" +
 			"  graven prove notes/today --armor\n" +
+			"  graven prove notes/today --stamped --out today.proof\n" +
 			"  graven prove --record 2 --out record.proof\n" +
 			"  graven prove --record 2 --op 0 --out op.proof\n" +
 			"  graven prove --record 2 --signed --out signed.proof\n" +
@@ -124,6 +131,8 @@ func proveCommand(a *cli.App) *cobra.Command {
 	f.BoolVar(&o.reverse, "reverse", false, "list in descending order, from the last key")
 	f.BoolVar(&o.compact, "compact", false, "omit runs of deleted keys from a list proof")
 	f.BoolVar(&o.cosigned, "cosigned", false, "include the cosignatures of the vault's ML-DSA-44 key (3.3 KB more) and of its witnesses")
+	f.BoolVar(&o.stamped, "stamped", false, "include the time stamp that dates the claim")
+	f.BoolVar(&o.anchored, "anchored", false, "include the anchor that shows the claim to be in another log")
 	armorFlag(cmd, &o.armor)
 	cli.AtFlag(cmd, &o.at)
 	cli.RangeFlags(cmd, &o.from, &o.to)
@@ -139,13 +148,7 @@ func prove(a *cli.App, cmd *cobra.Command, v target.Ledger, w target.View, argv 
 	if err != nil {
 		return err
 	}
-	newest := v.View()
-	if o.cosigned {
-		if newest, err = newest.Cosigned(); err != nil {
-			return err
-		}
-	}
-	file, err := newest.Prove(subject)
+	file, err := makeProof(cmd.Context(), v, subject, o)
 	if o.signed || o.op != "" {
 		err = noTransaction(err, o.record)
 	}
@@ -157,10 +160,11 @@ func prove(a *cli.App, cmd *cobra.Command, v target.Ledger, w target.View, argv 
 	if err != nil {
 		return err
 	}
-	r, err := verifier.Verify(file)
+	dated, err := timed.Verify(verifier, file)
 	if err != nil {
 		return err
 	}
+	r, demands := dated.Result, timeFlags(file)
 	size := r.Checkpoint().Size
 	if atEnd := o.at != "" && w.Seq() == w.Size()-1; atEnd && cli.AllDigits(o.at) {
 		a.Talk("Record %d is the newest: the proof is about the current state, at size %d.", w.Seq(), size)
@@ -180,9 +184,22 @@ func prove(a *cli.App, cmd *cobra.Command, v target.Ledger, w target.View, argv 
 		if err := cli.WriteFile(cmd.Context(), o.out, cli.BytesTo(file)); err != nil {
 			return err
 		}
-		a.Talk("%s: %d bytes, for size %d; verify it with: %s", cli.OneLine(o.out), len(file), size, verifyLine(r, o.out))
+		a.Talk("%s: %d bytes, for size %d; verify it with: %s", cli.OneLine(o.out), len(file), size, verifyLine(r, o.out)+demands)
 	}
 	return printProof(a, file, r.Checkpoint(), o.out)
+}
+
+func makeProof(ctx context.Context, v target.Ledger, subject string, o proveOptions) (_ []byte, err error) {
+	if o.stamped || o.anchored {
+		return v.ProveTimed(ctx, subject, client.TimedOptions{Stamped: o.stamped, Anchored: o.anchored, Cosigned: o.cosigned})
+	}
+	newest := v.View()
+	if o.cosigned {
+		if newest, err = newest.Cosigned(); err != nil {
+			return nil, err
+		}
+	}
+	return newest.Prove(subject)
 }
 
 // printProof prints a proof, unless it was written to the file out.

@@ -14,6 +14,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/proof"
+	"graven/proof/timed"
 	"graven/sql/proven"
 )
 
@@ -24,6 +25,7 @@ type verifyOptions struct {
 	signer               string
 	handover             string
 	tsaRoots             []string
+	anchor               anchorDemand
 	minSize              uint64
 	allowUnsigned        bool
 }
@@ -32,7 +34,8 @@ func verifyCommand(a *cli.App) *cobra.Command {
 	var o verifyOptions
 	cmd := &cobra.Command{
 		Use: "verify FILE (--vkey VKEY|@FILE [--cosigner VKEY|@FILE] | --policy FILE) [--subject SUBJECT] [--value FILE [--value-key KEY|@FILE]] " +
-			"[--signer VKEY|@FILE] [--old FILE] [--handover FILE] [--min-size N]",
+			"[--signer VKEY|@FILE] [--old FILE] [--handover FILE] [--min-size N] " +
+			"[--tsa-root FILE] [--anchor-key VKEY|@FILE [--anchor-clock] | --anchor-policy FILE]",
 		Short: "Verify a proof, without a store or a network",
 		Long: "Verify the proof in FILE (- for standard input) with the log's verifier key. Get that key from a\n" +
 			"source that you trust, because the result depends on it. No store or network is needed.\n\n" +
@@ -67,6 +70,10 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			"require a second signature on the checkpoint.\n\n" +
 			"A proof of an encrypted value is about its ciphertext. To check the plaintext with --value, also give\n" +
 			"--value-key, which \"graven get --value-key\" prints.\n\n" +
+			"--tsa-root requires a time stamp, and prints the time that it proves. Create such a proof with\n" +
+			"\"graven prove --stamped\". --anchor-key requires an anchor in the log with that key; use \"graven prove\n" +
+			"--anchored\". An anchor proves a time only with --anchor-policy, through the witnesses of the other\n" +
+			"log, or with --anchor-clock, by the clock of another Graven vault.\n\n" +
 			"--policy replaces --vkey with a witness policy (a C2SP tlog-policy file). The file lists logs and\n" +
 			"witnesses, and says how many witnesses must have cosigned the proof's checkpoint:\n\n" +
 			"  log VKEY\n" +
@@ -78,6 +85,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 		Example: "  graven verify today.proof --vkey @ledger.vkey --subject notes/today --value notes.txt\n" +
 			"  graven verify list.proof --policy ledger.policy --subject list:notes/ --min-size 17\n" +
 			"  graven verify signed.proof --vkey @ledger.vkey --subject signed:4 --signer @alice.vkey\n" +
+			"  graven verify today.proof --vkey @ledger.vkey --subject notes/today --tsa-root ca.pem\n" +
 			"  graven verify grown.proof --vkey @ledger.vkey --subject size:17 --old my.checkpoint",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -108,6 +116,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.old, "old", "", "file with an older checkpoint to compare with a consistency proof (size:N)")
 	f.StringVar(&o.handover, "handover", "", "file with a handover proof that leads to the log's current key")
 	f.StringArrayVar(&o.tsaRoots, "tsa-root", nil, "require a time stamp of an authority under a certificate in this file (PEM or DER); repeatable")
+	o.anchor.flags(cmd)
 	f.Uint64Var(&o.minSize, "min-size", 0, "reject a proof whose checkpoint covers fewer records than this")
 	f.BoolVar(&o.allowUnsigned, "allow-unsigned", false, "accept an audit package whose report is not signed")
 	return cmd
@@ -127,17 +136,16 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 	if err != nil {
 		return err
 	}
-	if roots, err := readTSARoots(ctx, o.tsaRoots); err != nil {
+	demand, err := readTimeDemand(ctx, a, o)
+	if err != nil {
 		return err
-	} else if roots != nil {
-		return fmt.Errorf("%s: %w: it has no time stamp", name, proof.ErrProof)
 	}
 	var exact []byte // the proof, with the changes of its transport undone
-	r, err := cli.ReadProof(ctx, a, name, func(file []byte) (*proof.Result, error) {
+	dated, err := cli.ReadProof(ctx, a, name, func(file []byte) (*timed.Result, error) {
 		exact = file
 		v := t.verifier.AtLeast(o.minSize)
 		if !proven.IsRows(file) {
-			return v.Verify(file)
+			return timed.Verify(v, file)
 		}
 		_, err := proven.Verify(v, file)
 		return nil, err
@@ -148,9 +156,16 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 	if err != nil {
 		return err
 	}
-	if r == nil {
+	if dated == nil && demand.any() {
+		return cli.WithHint(
+			fmt.Errorf("%s: %w: a proof of SQL rows has no time stamp or anchor", name, proof.ErrProof),
+			"To date the rows, also get the proof from graven prove --consistency SIZE with --stamped or --anchored, where SIZE is that of this proof.",
+		)
+	}
+	if dated == nil {
 		return verifyRows(a, name, exact, t, o)
 	}
+	r := dated.Result
 	if subject != "" {
 		err = checkSubject(r, subject)
 	}
@@ -175,7 +190,11 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 			return err
 		}
 	}
-	return verdict(a, r, t, o)
+	times, err := demand.check(dated, a.Now)
+	if err != nil {
+		return cli.InFile(name, err)
+	}
+	return verdict(a, r, times, t, o)
 }
 
 // checkOld compares an older checkpoint with a proof of consistency.
@@ -210,7 +229,7 @@ func twoHistories(err error) error {
 }
 
 // verdict says what was proven.
-func verdict(a *cli.App, r *proof.Result, t trust, o verifyOptions) error {
+func verdict(a *cli.App, r *proof.Result, times timeVerdict, t trust, o verifyOptions) error {
 	var checked []proof.Checked
 	if t.signer != "" {
 		checked = append(checked, proof.ActorChecked)
@@ -234,6 +253,7 @@ func verdict(a *cli.App, r *proof.Result, t trust, o verifyOptions) error {
 	if o.cosigner != "" || o.policy != "" {
 		out["cosigned"] = t.cosignedItems(r)
 	}
+	times.addTo(out)
 	return a.Print(out, func(w io.Writer) {
 		fmt.Fprintln(w, "verified")
 		if o.subject == "" && o.old == "" { // the older checkpoint says what was asked
@@ -260,6 +280,9 @@ func verdict(a *cli.App, r *proof.Result, t trust, o verifyOptions) error {
 		t.sayCosigned(w, r)
 		if o.old != "" {
 			fmt.Fprintf(w, "Also checked: the records covered by the older checkpoint in %s are unchanged.\n", cli.OneLine(o.old))
+		}
+		for _, line := range times.says {
+			fmt.Fprintln(w, cli.OneLine(line))
 		}
 	})
 }

@@ -56,7 +56,7 @@ func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions)
 		}
 	}
 	options := packverify.Options{AllowUnsigned: o.allowUnsigned, Now: a.Now}
-	if options.Roots, err = readTSARoots(ctx, o.tsaRoots); err != nil {
+	if options.Roots, err = cli.ReadTSARoots(ctx, o.tsaRoots...); err != nil {
 		return err
 	}
 	bar := a.NewProgress("verified")
