@@ -74,7 +74,7 @@ func TestEveryReadIsRecorded(t *testing.T) {
 	recordReads(t, r.vault, false)
 	auditor := r.grant(t, server.Grant{Actor: "eve", Roles: []string{"admin"}})
 	silent := map[string]bool{} // that show nothing of what is in a vault
-	for _, route := range []string{"GET /log/{vault}/{path...}", "GET /witnesses/{vault}", ledgerAPI + "ListVaults", ledgerAPI + "ProveConsistency", ledgerAPI + "GetStatus", ledgerAPI + "ListSnapshots"} {
+	for _, route := range []string{"GET /log/{vault}/{path...}", "GET /witnesses/{vault}", "GET /timestamps/{vault}", "POST /timestamps/{vault}/stamps", "POST /timestamps/{vault}/renewals", ledgerAPI + "ListVaults", ledgerAPI + "ProveConsistency", ledgerAPI + "GetStatus", ledgerAPI + "ListSnapshots"} {
 		silent[route] = true
 	}
 	for _, method := range []string{"GetRetention", "SetClass", "ExtendRetention", "RecordEvent", "PlaceHold", "ReleaseHold", "Shred", "Dispose", "ConfirmClock"} {

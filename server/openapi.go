@@ -123,6 +123,15 @@ var routes = []route{
 		pattern: "GET /timeproofs/{vault}", does: "Returns a proof with a time stamp, an anchor or both. Check it with graven verify. It may show whole records, so it requires the right to prove all keys.",
 		takes: []string{"query subject: what the proof is about, as for Prove; required", "query stamped: true, to include a time stamp", "query anchored: true, to include an anchor", "query cosigned: true, to include cosignatures"}, status: "200", gives: plainText,
 	},
+	{
+		pattern: "GET /packages/{vault}", does: "Returns an audit package as a tar archive, whose last file is report.txt. After a failure the transfer is broken off. Without prefix and table it has the whole vault. Requires the audit role for the entire vault.",
+		takes: []string{
+			"query prefix: select the keys that begin with it", "query table: select the SQL table with this exact name; may be repeated",
+			"query hold: keep only what the legal holds of this matter cover", "query seq: the newest record that counts",
+			"query log: true, to add all records of the log", "query unsigned: true, for a report without a signature, as from a mirror",
+		},
+		status: "200", gives: object{"application/x-tar": object{}},
+	},
 	{pattern: "GET /sql/{vault}/proof", does: "Returns the rows of a query with their proof, as the SQL function graven_prove does. Check the result with graven verify.", takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, status: "200", gives: plainText},
 	{
 		pattern: "POST /sql/{vault}", does: "Runs SQL. The body is {sql, args}, with parameters $1, $2 and so on, or a list of such objects that run as one transaction. The response has columns, rows and a tag, or is a list with one result per object.",

@@ -42,7 +42,7 @@ func (r route) parameters() []string {
 	if content || strings.HasPrefix(path, "/values/") {
 		list = append(list, ifMatch, ifNoneMatch, ifModified, ifUnmodified)
 	}
-	if content && path != "/sync/{vault}/delta" { // a delta is resumed by its position
+	if content && path != "/sync/{vault}/delta" && path != "/packages/{vault}" { // these are made while they are sent
 		list = append(list, byteRange, ifRange)
 	}
 	if r.open {

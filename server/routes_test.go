@@ -74,6 +74,14 @@ var entries = map[string]entry{
 	"PATCH /uploads/{vault}/{id}":       {right: writes, path: "/uploads/VAULT/UPLOAD", body: "v"},
 	"DELETE /uploads/{vault}/{id}":      {right: writes, path: "/uploads/VAULT/UPLOAD"},
 
+	// This server asks no time-stamp authorities.
+	"GET /timestamps/{vault}":                {right: right{roles: proves.roles, part: true}, path: "/timestamps/VAULT"},
+	"PUT /timestamps/{vault}":                {right: manages, path: "/timestamps/VAULT", body: `{"authorities":[]}`, gone: "failed_precondition"},
+	"POST /timestamps/{vault}/stamps":        {right: manages, path: "/timestamps/VAULT/stamps", gone: "failed_precondition"},
+	"POST /timestamps/{vault}/renewals":      {right: manages, path: "/timestamps/VAULT/renewals", gone: "failed_precondition"},
+	"GET /timestamps/{vault}/evidence/{seq}": {right: proves, path: "/timestamps/VAULT/evidence/2?value=sha256:4c94485e0c21ae6c41ce1dfe7b6bfaceea5ab68e40a2476f50208e526f506080", gone: "failed_precondition"},
+	"GET /packages/{vault}":                  {right: audits, path: "/packages/VAULT?prefix=p%2Fa"},
+
 	"GET /status": {right: right{all: true}, path: "/status"},
 
 	// This server is of no cluster.
@@ -226,7 +234,7 @@ func TestRights(t *testing.T) {
 		for _, who := range all {
 			role, elsewhere := strings.CutSuffix(who.role, " elsewhere")
 			may := who.role == "root" || e.all || slices.Contains(e.roles, role) && (!who.part || e.part && !elsewhere)
-			if elsewhere && (e.path == "/log/VAULT/checkpoint" || e.path == "/reads/VAULT" || strings.HasSuffix(route, "/ProveConsistency") || strings.Contains(route, " /uploads/")) {
+			if elsewhere && (e.path == "/log/VAULT/checkpoint" || e.path == "/reads/VAULT" || route == "GET /timestamps/{vault}" || strings.HasSuffix(route, "/ProveConsistency") || strings.Contains(route, " /uploads/")) {
 				may = slices.Contains(e.roles, role) // it is about no key
 			}
 			if who.part && e.named && role != "prove" {

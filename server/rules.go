@@ -131,7 +131,7 @@ func (route *rules) checkQuery(r *http.Request) error {
 			return invalid("query parameter %.100q: %s takes no query parameters", name, route.name)
 		case !slices.Contains(known, name):
 			return invalid("query parameter %.100q: %s takes only %s", name, route.name, strings.Join(known, ", "))
-		case name == metricNames: // a list
+		case name == metricNames || name == packageTables: // a list
 		case len(values) > 1:
 			return invalid("query parameter %q is given %d times; give it once", name, len(values))
 		case values[0] == "" && name != "message" && name != "vkey": // an empty message is one; graven sync always sends vkey

@@ -110,6 +110,7 @@ type Server struct {
 	pause   time.Duration
 	metrics *metrics
 	uploads uploads
+	exports exports
 	callers callerTable // rate, memory and streams of each caller
 	sites   http.CrossOriginProtection
 
@@ -229,6 +230,7 @@ func (s *Server) routes() map[string]http.HandlerFunc {
 		"GET /anchoring/{vault}/anchors":         s.getAnchors,
 		"POST /anchoring/{vault}/anchors":        s.postAnchor,
 		"GET /timeproofs/{vault}":                s.getTimeProof,
+		"GET /packages/{vault}":                  s.getPackage,
 		"POST /sql/{vault}":                      s.postSQL,
 		"GET /sql/{vault}/proof":                 s.getRows,
 		"GET /values/{vault}/{key...}":           s.getValue,

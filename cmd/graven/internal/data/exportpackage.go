@@ -118,7 +118,7 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 // writePackage fills the folder, which the caller then commits.
 func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *export.Folder) (report *pack.Report, err error) {
 	if a.Conf.Server != "" {
-		return nil, cli.Usage("--audit-package needs the store's files: run it on the machine that serves %s, with --store DIR", a.Conf.Server)
+		return downloadPackage(ctx, a, r, folder)
 	}
 	err = target.WithSigningReader(ctx, a, func(v *graven.Vault) (err error) {
 		r.options.View = v.View()

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"encoding/json"
+	"encoding/pem"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/proof/tsa/tsatest"
+	"graven/record/stamping"
+)
+
+// loopbackAuthority starts an authority, and returns its URL and the file with its root.
+func loopbackAuthority(t *testing.T) (url, root string) {
+	authority := tsatest.New(time.Now)
+	web := httptest.NewServer(authority)
+	t.Cleanup(web.Close)
+	root = filepath.Join(t.TempDir(), "root.pem")
+	if err := os.WriteFile(root, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.Root.Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return web.URL, root
+}
+
+func allStamped(out string) bool {
+	var status stamping.Status
+	return json.Unmarshal([]byte(out), &status) == nil && status.Newest != nil && status.Waiting.IsZero()
+}
+
+// TestClusterTimestamps lets the schedule outlive a leader, and asks a follower for everything else.
+func TestClusterTimestamps(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	m := newMachines(t, "a", "b", "c")
+	url, root := loopbackAuthority(t)
+	if err := os.WriteFile(m.path("trade"), []byte("buy 100"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m.expect("a", cli.ExitOK, "", "timestamp", "set", "--tsa", url, "--tsa-root", root, "--every", "1s")
+	m.eventually("b", allStamped, "timestamp", "status", "-o", "json")
+
+	first := m.leader("a")
+	m.stop(first, syscall.SIGTERM)
+	var rest []string
+	for name := range m.nodes {
+		if name != first.name {
+			rest = append(rest, name)
+		}
+	}
+	follower := rest[0]
+	m.expect(follower, cli.ExitOK, "", "put", "trade", m.path("trade"))
+	m.expect(follower, cli.ExitOK, "", "sql", "CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1)")
+	m.eventually(follower, allStamped, "timestamp", "status", "-o", "json")
+	if m.leader(follower).name == follower {
+		follower = rest[1]
+	}
+	m.expect(follower, cli.ExitOK, "", "timestamp", "renew", "--hash", "sha512")
+	m.expect(follower, cli.ExitOK, "", "evidence", "trade", "--out", m.path("trade.ers"))
+	m.expect(follower, cli.ExitOK, "tables=1 rows=1", "export", m.path("package"), "--audit-package", "--prefix", "trade", "--table", "orders")
+	mustRun(t, "", "verify", m.path("package"), "--vkey", m.vkey, "--tsa-root", root)
+}

@@ -1,0 +1,144 @@
+package server
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+
+	"graven"
+	"graven/audit/pack"
+	"graven/audit/pack/export"
+	"graven/reads"
+	"graven/server/conditional"
+)
+
+// An export reads much of a vault, and holds some tens of MiB outside the budget of responses.
+const maxExports, maxOwnExports = 4, 2
+
+// exports counts the audit packages that are being written.
+type exports struct {
+	mu    sync.Mutex
+	total int
+	by    map[caller]int
+}
+
+func (e *exports) enter(who caller) (leave func(), err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.total >= maxExports || e.by[who] >= maxOwnExports {
+		return nil, fmt.Errorf("%w: %d audit packages are being written, %d of them for you; the limits are %d in total and %d for each caller",
+			graven.ErrBusy, e.total, e.by[who], maxExports, maxOwnExports)
+	}
+	if e.by == nil {
+		e.by = map[caller]int{}
+	}
+	e.total++
+	e.by[who]++
+	return func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.total--
+		if e.by[who]--; e.by[who] == 0 {
+			delete(e.by, who)
+		}
+	}, nil
+}
+
+// packageTables is the query parameter that may be repeated.
+const packageTables = "table"
+
+func parsePackageQuery(q url.Values) (s pack.Selection, o export.Options, err error) {
+	s = pack.Selection{Prefix: []byte(q.Get("prefix")), Tables: q[packageTables], Hold: q.Get("hold")}
+	for name, flag := range map[string]*bool{"log": &s.WithLog, "unsigned": &o.Unsigned} {
+		if *flag = q.Get(name) == "true"; q.Has(name) && !*flag && q.Get(name) != "false" {
+			return s, o, invalid("query parameter %s is %.40q; expected true or false", name, q.Get(name))
+		}
+	}
+	if q.Has("seq") {
+		if o.At.At, err = strconv.ParseUint(q.Get("seq"), 10, 64); err != nil {
+			return s, o, invalid("query parameter seq is %.40q; expected the number of a record", q.Get("seq"))
+		}
+		o.At.At = max(o.At.At, 1) // 0 would mean now, and record 1 is the commit of record 0
+	}
+	if err := s.Check(); err != nil {
+		return s, o, invalid("%v", err)
+	}
+	return s, o, nil
+}
+
+// getPackage streams an audit package as a tar archive.
+func (s *Server) getPackage(w http.ResponseWriter, r *http.Request) {
+	out := &begun{Writer: w, head: r.Method == http.MethodHead}
+	switch err := s.writePackage(w, r, out); {
+	case err == nil, out.written && out.head:
+	case !out.written:
+		fail(w, err)
+	default:
+		// The transfer is broken off, so that no client can take it for a complete one. The line before says why.
+		said, _ := json.Marshal(errorObject(err)) // it has only strings
+		fmt.Fprintf(w, "%s%s\n", pack.StreamError, said)
+		_ = http.NewResponseController(w).Flush() // the client may have gone
+		panic(http.ErrAbortHandler)
+	}
+}
+
+func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun) (err error) {
+	d, err := s.desk(r.Context(), r.PathValue("vault"))
+	if err != nil {
+		return err
+	}
+	d.all = false // public logs have no values
+	// The proofs name keys beyond any selection, so even a narrow one needs the right to everything.
+	v, err := d.vault(readLog, nil)
+	if err != nil {
+		return err
+	}
+	selection, options, err := parsePackageQuery(r.URL.Query())
+	if err != nil {
+		return err
+	}
+	selected, err := selectFrom(r, conditional.State{}, 0)
+	if err != nil {
+		return err
+	}
+	if selected.status != 0 {
+		selected.respond(w, r, nil)
+		return nil
+	}
+	leave, err := s.exports.enter(d.who)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	ctx, done := s.untilDrained(r.Context())
+	defer func() { err = done(err) }()
+	if options.View, err = s.cosigned(ctx, v); err != nil && !errors.Is(err, graven.ErrReadOnly) { // a mirror cannot cosign
+		return err
+	}
+	event := reads.Event{How: "AuditPackage", Range: true, Query: r.URL.RequestURI()}
+	if len(selection.Tables) == 0 && len(selection.Prefix) > 0 && !selection.WithLog {
+		event.Key = selection.Prefix
+	}
+	if err := d.body.record(event, &reads.Items{}); err != nil {
+		return err
+	}
+	h := w.Header()
+	h.Set("Content-Type", "application/x-tar")
+	h.Set("X-Content-Type-Options", "nosniff")
+	unbuffered(h)
+	buffered := bufio.NewWriterSize(out, piece)
+	archive := export.NewTar(buffered, "")
+	defer archive.Abort()
+	if _, err := export.Write(ctx, v, selection, archive, options); err != nil {
+		return err
+	}
+	if err := archive.Commit(); err != nil {
+		return err
+	}
+	return buffered.Flush()
+}
