@@ -69,6 +69,31 @@ groups:
           summary: The clock of vault {{ $labels.vault }} is wrong or unconfirmed
           description: Retention periods may not end, and writes may be refused. `graven status` says what is wrong. Correct the clock, or if it is right, run `graven retention confirm-clock`.
 
+      # A server stamps at the vault's interval, so a record normally waits for one interval at most.
+      - alert: GravenStampsLate
+        expr: graven_timestamp_waiting_seconds > 2 * graven_timestamp_interval_seconds + 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Records of vault {{ $labels.vault }} have waited {{ $value | humanizeDuration }} for a time stamp
+          description: Writes continue, but have no evidence yet, and retention periods do not end. `graven --server URL timestamp status` says why.
+
+      # It also fires while a later authority answers. An idle vault asks nobody, so old failures do not count.
+      - alert: GravenAuthorityFailing
+        expr: graven_timestamp_authority_failing == 1 and increase(graven_timestamp_authority_failures_total[1h]) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Time-stamp authority {{ $labels.authority }} gives no valid token for vault {{ $labels.vault }}
+          description: It is unreachable, or its tokens are refused. Run `graven --server URL timestamp status` against {{ $labels.instance }} to see why.
+
+      - alert: GravenEvidenceExpires
+        expr: graven_timestamp_expiry_timestamp_seconds - time() < 90 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: A certificate of the time stamps of vault {{ $labels.vault }} expires within 90 days, or has expired
+          description: Verifiers refuse evidence that was not renewed in time. Run `graven timestamp renew` with an authority whose certificate lasts longer.
+
       # Groups and replicas are of clusters; one machine alone has none of these metrics.
       - alert: GravenNoLeader
         expr: graven_group_led == 0

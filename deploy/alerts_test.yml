@@ -62,3 +62,26 @@ tests:
           - { labels: '{alertname="GravenLogForked"}', value: 1 }
           - { labels: '{alertname="GravenCannotCosign"}', value: 2 }
           - { labels: '{alertname="GravenMirrorLacksValues"}', value: 1 }
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="graven"}', values: "1x120" }
+      - { series: 'graven_timestamp_waiting_seconds{vault="late"}', values: "0+60x120" }
+      - { series: 'graven_timestamp_interval_seconds{vault="late"}', values: "600x120" }
+      - { series: 'graven_timestamp_waiting_seconds{vault="daily"}', values: "0+60x120" }
+      - { series: 'graven_timestamp_interval_seconds{vault="daily"}', values: "86400x120" }
+      - { series: 'graven_timestamp_authority_failing{vault="main", authority="down"}', values: "0x10 1x110" }
+      - { series: 'graven_timestamp_authority_failures_total{vault="main", authority="down"}', values: "0x10 1+1x110" }
+      - { series: 'graven_timestamp_authority_failing{vault="main", authority="fallback"}', values: "0x120" }
+      - { series: 'graven_timestamp_authority_failures_total{vault="main", authority="fallback"}', values: "0x120" }
+      - { series: 'graven_timestamp_authority_failing{vault="idle", authority="once"}', values: "0x10 1x110" }
+      - { series: 'graven_timestamp_authority_failures_total{vault="idle", authority="once"}', values: "0x10 1x110" }
+      - { series: 'graven_timestamp_expiry_timestamp_seconds{vault="soon"}', values: "7779600x120" } # 90 days and an hour
+      - { series: 'graven_timestamp_expiry_timestamp_seconds{vault="later"}', values: "31536000x120" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [] }
+      - expr: 'count by (alertname, vault, authority) (ALERTS{alertstate="firing"})'
+        eval_time: 100m
+        exp_samples:
+          - { labels: '{alertname="GravenStampsLate", vault="late"}', value: 1 }
+          - { labels: '{alertname="GravenAuthorityFailing", vault="main", authority="down"}', value: 1 }
+          - { labels: '{alertname="GravenEvidenceExpires", vault="soon"}', value: 1 }

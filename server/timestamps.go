@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -139,16 +140,17 @@ func (s *Server) putTimestamps(w http.ResponseWriter, r *http.Request) {
 	answer(w, r, object{"seq": seq}, err)
 }
 
-// untilDrained returns a context that also ends with [Server.Drain]. done releases it, and explains the work's error.
-func (s *Server) untilDrained(ctx context.Context) (_ context.Context, done func(error) error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(s.drained, func() { cancel(errEnding) })
+// untilDrained returns a context, without values, that ends with a request or with [Server.Drain]. done releases it, and
+// explains the work's error.
+func (s *Server) untilDrained(request context.Context) (_ context.Context, done func(error) error) {
+	ctx, cancel := context.WithCancel(s.drained)
+	stop := context.AfterFunc(request, cancel)
 	return ctx, func(err error) error {
-		if err != nil && ctx.Err() != nil {
-			err = context.Cause(ctx)
-		}
 		stop()
-		cancel(nil)
+		cancel()
+		if errors.Is(err, context.Canceled) && s.drained.Err() != nil {
+			return errEnding
+		}
 		return err
 	}
 }

@@ -3,9 +3,11 @@ package main
 import (
 	"encoding/json"
 	"encoding/pem"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -25,6 +27,27 @@ func loopbackAuthority(t *testing.T) (url, root string) {
 		t.Fatal(err)
 	}
 	return web.URL, root
+}
+
+func (m *machines) sql(node, body string) {
+	m.t.Helper()
+	token, err := os.ReadFile(m.path("token"))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	r, err := http.NewRequestWithContext(m.t.Context(), http.MethodPost, "http://"+m.nodes[node].api+"/sql/main", strings.NewReader(body))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	a, err := http.DefaultClient.Do(r)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer a.Body.Close()
+	if a.StatusCode != http.StatusOK {
+		m.t.Fatalf("%s: %s", body, a.Status)
+	}
 }
 
 func allStamped(out string) bool {
@@ -53,7 +76,7 @@ func TestClusterTimestamps(t *testing.T) {
 	}
 	follower := rest[0]
 	m.expect(follower, cli.ExitOK, "", "put", "trade", m.path("trade"))
-	m.expect(follower, cli.ExitOK, "", "sql", "CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1)")
+	m.sql(follower, `[{"sql":"CREATE TABLE orders (id int PRIMARY KEY)"},{"sql":"INSERT INTO orders VALUES (1)"}]`)
 	m.eventually(follower, allStamped, "timestamp", "status", "-o", "json")
 	if m.leader(follower).name == follower {
 		follower = rest[1]
