@@ -225,7 +225,7 @@ func exported(t *testing.T) map[string]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := server.New(store, server.Options{Token: "a-token-of-the-tests", Cluster: healthy{}})
+	s, err := server.New(store, server.Options{Token: "a-token-of-the-tests", Cluster: healthy{}, Timestamps: stampedOnce(t, v)})
 	if err != nil {
 		t.Fatal(err)
 	}

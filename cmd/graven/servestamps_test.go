@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,8 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cosign/timestamps"
 	"graven/proof/tsa/tsatest"
+	"graven/record/retention"
 	"graven/record/stamping"
 )
 
@@ -47,6 +51,49 @@ func (m *machines) sql(node, body string) {
 	defer a.Body.Close()
 	if a.StatusCode != http.StatusOK {
 		m.t.Fatalf("%s: %s", body, a.Status)
+	}
+}
+
+// stampedOnce gives a vault an authority and a stamp. The schedule that it returns has already been closed.
+func stampedOnce(t *testing.T, v *graven.Vault) *timestamps.Schedule {
+	t.Helper()
+	authority := tsatest.New(time.Now)
+	web := httptest.NewServer(authority)
+	defer web.Close()
+	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{})
+	schedule.Close()
+	settings := stamping.Settings{Authorities: []stamping.Authority{{URL: web.URL, Roots: [][]byte{authority.Root.Raw}}}}
+	_, err := schedule.Manager(v).Set(t.Context(), settings, retention.Change{})
+	if err == nil {
+		_, err = schedule.Manager(v).Stamp(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return schedule
+}
+
+// TestServeStampsWhatItFinds starts a server on records that were written without one, and sends it no request.
+func TestServeStampsWhatItFinds(t *testing.T) {
+	t.Parallel()
+	url, root := loopbackAuthority(t)
+	store := filepath.Join(t.TempDir(), "store")
+	mustRun(t, store, "init")
+	mustRun(t, store, "timestamp", "set", "--tsa", url, "--tsa-root", root, "--every", "1d")
+	mustRun(t, store, "put", "root.pem", root)
+	server := command(t, store, "serve", "--listen", "127.0.0.1:0", "--drain", "0s")
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := errors.Join(server.Process.Signal(syscall.SIGTERM), server.Wait()); err != nil {
+			t.Error(err)
+		}
+	}()
+	for end := time.Now().Add(30 * time.Second); !allStamped(mustRun(t, store, "timestamp", "status", "-o", "json")); time.Sleep(200 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the records were not stamped")
+		}
 	}
 }
 
