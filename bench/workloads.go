@@ -49,6 +49,7 @@ func workloads() []workload {
 		{"list", can[Lister], []part{{loaded: true, measure: lists}}},
 		{"shred", can[Shredder], []part{{share: 100, measure: shreds}, {share: 1, measure: shreds}}},
 		{"stamp", can[*gravenPeer], []part{{measure: stampCost}}},
+		{"package", can[*gravenPeer], packageParts()},
 		{"sql", can[Relational], []part{{measure: relational}}},
 		{"bulk", can[BulkLoader], []part{{measure: bulkCopy}, {measure: bulkInsert}}},
 		{"open", can[Store], []part{

@@ -65,7 +65,9 @@ type writer struct {
 	then    *graven.View // at the position
 	log     *logReader
 	stamps  *timestamps.Reader
+	basis   layout.Basis
 	plan    *layout.Plan
+	sign    func(text []byte) ([]byte, error)
 	report  pack.Report
 	sums    *file
 	files   int
@@ -79,6 +81,21 @@ type writer struct {
 // table that never existed or a matter without holds, [graven.ErrFuture] for a position, and [ErrNoSigningKey]. A value
 // that is damaged, or whose data key is missing, ends the package with its error. Erased values do not.
 func Write(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o Options) (*pack.Report, error) {
+	w, err := newWriter(ctx, v, s, sink, o)
+	if err != nil {
+		return nil, err
+	}
+	wanted, err := w.writeSelection()
+	if err != nil {
+		return nil, err
+	}
+	if err := w.writeContents(wanted); err != nil {
+		return nil, err
+	}
+	return &w.report, nil
+}
+
+func newWriter(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o Options) (*writer, error) {
 	if err := s.Check(); err != nil {
 		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
@@ -100,18 +117,11 @@ func Write(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o 
 	if err := w.findPosition(); err != nil {
 		return nil, err
 	}
-	basis, err := w.makePlan()
-	if err != nil {
+	if w.basis, err = w.makePlan(); err != nil {
 		return nil, err
 	}
-	sign, err := w.signer()
-	if err != nil {
-		return nil, err
-	}
-	if err := w.write(basis, sign); err != nil {
-		return nil, err
-	}
-	return &w.report, nil
+	w.sign, err = w.signer()
+	return w, err
 }
 
 func (w *writer) signer() (func([]byte) ([]byte, error), error) {
@@ -143,27 +153,29 @@ func (w *writer) findPosition() (err error) {
 	}
 }
 
-// write writes the files in the order of SHA256SUMS.
-func (w *writer) write(basis layout.Basis, sign func([]byte) ([]byte, error)) (err error) {
+// writeSelection writes the files that prove what is selected, and returns the records that may have entries. Files
+// are written in the order of SHA256SUMS.
+func (w *writer) writeSelection() (wanted *seqSet, err error) {
 	if w.sums, err = w.create(layout.Sums); err != nil {
-		return err
+		return nil, err
 	}
 	if err := w.put(w.sums, layout.Checkpoint, w.view.Checkpoint()); err != nil {
-		return err
+		return nil, err
 	}
-	if err := w.put(w.sums, layout.BasisFile, basis.Encode()); err != nil {
-		return err
+	if err := w.put(w.sums, layout.BasisFile, w.basis.Encode()); err != nil {
+		return nil, err
 	}
 	if err := w.writeRoots(); err != nil {
-		return err
+		return nil, err
 	}
-	wanted, err := w.candidates()
-	if err != nil {
-		return err
+	if wanted, err = w.candidates(); err != nil {
+		return nil, err
 	}
-	if err := w.writeLists(wanted); err != nil {
-		return err
-	}
+	return wanted, w.writeLists(wanted)
+}
+
+// writeContents writes all other files.
+func (w *writer) writeContents(wanted *seqSet) error {
 	entries, err := w.writeTrail(wanted)
 	if err != nil {
 		return err
@@ -183,7 +195,7 @@ func (w *writer) write(basis layout.Basis, sign func([]byte) ([]byte, error)) (e
 	if err := w.put(w.sums, layout.Readme, readme); err != nil {
 		return err
 	}
-	return w.writeReport(sign)
+	return w.writeReport()
 }
 
 func (w *writer) writeRoots() error {
@@ -196,11 +208,11 @@ func (w *writer) writeRoots() error {
 }
 
 // writeReport ends SHA256SUMS with the line of the report, which binds all lines before it. The report is the last file.
-func (w *writer) writeReport(sign func([]byte) ([]byte, error)) (err error) {
+func (w *writer) writeReport() (err error) {
 	if w.report.Sums, err = w.sums.id(); err != nil {
 		return err
 	}
-	report, err := sign(w.report.Text())
+	report, err := w.sign(w.report.Text())
 	if err != nil {
 		return fmt.Errorf("sign the report: %w", err)
 	}

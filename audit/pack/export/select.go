@@ -72,7 +72,6 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 			return nil, err
 		}
 	}
-	slices.SortStableFunc(basis, func(a, b layout.Version) int { return cmp.Compare(a.Seq, b.Seq) })
 	w.plan, err = layout.NewPlan(s, basis)
 	return basis, err
 }
@@ -81,7 +80,7 @@ func noHolds(matter string, position uint64, earlier layout.Basis) error {
 	if len(earlier) == 0 {
 		return fmt.Errorf("matter %q: %w: it has had no hold up to record %d", matter, graven.ErrNotFound, position)
 	}
-	released := slices.MaxFunc(earlier, func(a, b layout.Version) int { return cmp.Compare(a.Seq, b.Seq) }).Seq
+	released := earlier[len(earlier)-1].Seq
 	return fmt.Errorf("matter %q: %w: record %d released its last hold; select the position %d or an earlier one", matter, graven.ErrNotFound, released, released-1)
 }
 
@@ -92,7 +91,7 @@ func noTable(name string, position uint64, err error) error {
 	return err
 }
 
-// appendVersions appends all versions of the keys of a range, up to the position.
+// appendVersions adds all versions of the keys of a range, up to the position, and keeps the basis in order.
 func (w *writer) appendVersions(basis layout.Basis, r layout.Range) (layout.Basis, error) {
 	view := w.then.In(r.Space)
 	for page, err := range w.pages(view, r) {
@@ -112,6 +111,7 @@ func (w *writer) appendVersions(basis layout.Basis, r layout.Range) (layout.Basi
 			}
 		}
 	}
+	slices.SortStableFunc(basis, func(a, b layout.Version) int { return cmp.Compare(a.Seq, b.Seq) })
 	return basis, nil
 }
 

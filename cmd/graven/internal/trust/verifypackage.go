@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,6 +27,14 @@ func isFolder(name string) bool {
 	return name != "-" && err == nil && info.IsDir()
 }
 
+// looksLikePackage reports whether a folder was meant to be a package, even if its report is gone.
+func looksLikePackage(dir string) bool {
+	return slices.ContainsFunc([]string{pack.ReportFile, "trail.jsonl", "proofs/basis.txt"}, func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
+
 // verifyFileOrPackage verifies a proof, or the audit package in a folder.
 func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOptions) (err error) {
 	if !isFolder(name) && o.allowUnsigned {
@@ -33,6 +42,10 @@ func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOp
 	}
 	if !isFolder(name) {
 		return verify(cmd.Context(), a, name, o)
+	}
+	if !looksLikePackage(name) {
+		return cli.WithHint(cli.Usage("%s is a directory, but not an audit package: it has no %s", name, pack.ReportFile),
+			"Give a proof file, or a folder from graven export --audit-package. To verify a store, use graven check.")
 	}
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && !slices.Contains(strings.Fields(packageVerifyFlags), f.Name) {
@@ -66,8 +79,11 @@ func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions)
 	if err == nil {
 		err = r.Proof.CheckCosigners(t.cosigner...)
 	}
+	if errors.Is(err, packverify.ErrUnsigned) {
+		err = cli.WithHint(err, "A package from a mirror or a backup has no signature. If you expect that, add --allow-unsigned; all proofs are still verified.")
+	}
 	if err != nil {
-		return packageAdvice(dir, fmt.Errorf("%s: %w", dir, err))
+		return fmt.Errorf("%s: %w", dir, err)
 	}
 	for _, name := range r.Ignored[:min(len(r.Ignored), 10)] {
 		a.Talk("note: ignored %s, which an operating system added; it is not part of the package", cli.OneLine(name))
@@ -76,16 +92,6 @@ func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions)
 		a.Talk("note: ignored %d more such files", len(r.Ignored)-10)
 	}
 	return packageVerdict(a, r, t, o)
-}
-
-func packageAdvice(dir string, err error) error {
-	if _, missing := os.Lstat(filepath.Join(dir, pack.ReportFile)); missing != nil {
-		return cli.WithHint(err, "A folder must be a complete audit package, as graven export --audit-package writes it. To verify a store, use graven check.")
-	}
-	if errors.Is(err, packverify.ErrUnsigned) {
-		return cli.WithHint(err, "A package from a mirror or a backup has no signature. If you expect that, add --allow-unsigned; all proofs are still verified.")
-	}
-	return err
 }
 
 func packageVerdict(a *cli.App, r *packverify.Result, t trust, o verifyOptions) error {

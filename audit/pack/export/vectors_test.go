@@ -1,0 +1,108 @@
+package export
+
+import (
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/fstest"
+
+	"graven/audit/pack"
+	"graven/audit/pack/internal/layout"
+	"graven/audit/pack/verify"
+	"graven/proof"
+)
+
+var update = flag.Bool("update", false, "write the golden packages again")
+
+const vectors = "../../../testdata/format/package"
+
+func writeVectors(t *testing.T) {
+	f := rich(t)
+	f.putMany("a/w/", 16)
+	f.Must(os.RemoveAll(vectors))
+	last := f.Vault.View().Seq()
+	for name, c := range map[string]struct {
+		selection pack.Selection
+		at        uint64
+	}{
+		"whole": {pack.Selection{}, last - 2},
+		"hold":  {pack.Selection{Hold: "case"}, 0},
+		"wide":  {prefix("a/w/001"), last - 1},
+	} {
+		m, _ := f.export(c.selection, c.at)
+		m.set(layout.Page, "<!doctype html>\n")
+		m.set(layout.Readme, "A test vector.\n")
+		f.reseal(m, nil)
+		f.Must(os.CopyFS(filepath.Join(vectors, name), fstest.MapFS(m)))
+	}
+	f.Must(os.Mkdir(filepath.Join(vectors, "future"), 0o777))
+	f.Must(os.WriteFile(filepath.Join(vectors, "future", pack.ReportFile), []byte("graven/audit-package/v2\n"), 0o666))
+	f.Must(os.WriteFile(filepath.Join(vectors, "log.vkey"), []byte(f.Vault.VKeys()[0]), 0o666))
+}
+
+// The verifier makes the trail, the tables and the pages again with the writer's code, so these pin both.
+func TestVectors(t *testing.T) {
+	if *update {
+		writeVectors(t)
+	}
+	vkey, err := os.ReadFile(filepath.Join(vectors, "log.vkey"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, err := proof.NewVerifier(string(vkey))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, expected := range map[string]pack.Counts{
+		"whole": {Entries: 11, Keys: 5, Values: 8, Erased: 2, Stamped: 8, Tables: 1, Rows: 2, Roots: 1, Lists: 3, Parts: 1},
+		"hold":  {Entries: 8, Keys: 1, Values: 7, Stamped: 7, Roots: 1, Lists: 3, Parts: 1},
+		"wide":  {Entries: 6, Keys: 6, Values: 6, Roots: 1, Lists: 1, Parts: 1},
+	} {
+		r, err := verify.Package(ctx, os.DirFS(filepath.Join(vectors, name)), v, verify.Options{})
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		} else if r.Report.Counts != expected {
+			t.Errorf("%s has %+v, expected %+v", name, r.Report.Counts, expected)
+		}
+	}
+	if _, err := verify.Package(ctx, os.DirFS(filepath.Join(vectors, "future")), v, verify.Options{}); !errors.Is(err, proof.ErrUnknownVersion) {
+		t.Errorf("version 2 gives %v", err)
+	}
+}
+
+// FuzzParsers requires that each file has one spelling, and that no input makes its parser panic.
+func FuzzParsers(f *testing.F) {
+	var head proof.Checkpoint
+	for _, name := range []string{pack.ReportFile, layout.BasisFile, layout.PartFile(1)} {
+		for _, vector := range []string{"wide", "hold", "whole"} {
+			file, err := os.ReadFile(filepath.Join(vectors, vector, name))
+			if err != nil {
+				f.Fatal(err)
+			}
+			if note, err := proof.ParseNote(file); err == nil {
+				report, err := pack.ParseReport(note.Text)
+				if err != nil {
+					f.Fatal(err)
+				}
+				file, head = note.Text, report.Checkpoint
+			}
+			f.Add(file)
+		}
+	}
+	f.Fuzz(func(t *testing.T, file []byte) {
+		again := file
+		if report, err := pack.ParseReport(file); err == nil {
+			again = report.Text()
+		} else if part, err := layout.OpenPart(file, head); err == nil {
+			again = part.Encode()
+		} else if basis, err := layout.ParseBasis(file); err == nil {
+			_, _ = layout.NewPlan(pack.Selection{Hold: "case"}, basis)
+			again = basis.Encode()
+		}
+		if string(again) != string(file) {
+			t.Errorf("%q is written as %q", file, again)
+		}
+	})
+}

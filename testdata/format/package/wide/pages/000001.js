@@ -1,0 +1,8 @@
+gravenPage(1,[
+{"record":54,"op":20,"time":"2030-01-17T12:00:00.000000000Z","action":"put","kind":"key","key":"a/w/0010","version":1,"latest":true,"sha256":"4a44dc15364204a80fe80e9039455cc1608281820fe2b24f1e5233ade6af1dd5","size":2,"class":"main","file":"files/000001/54-20-a_w_0010.txt"},
+{"record":54,"op":22,"time":"2030-01-17T12:00:00.000000000Z","action":"put","kind":"key","key":"a/w/0011","version":1,"latest":true,"sha256":"4fc82b26aecb47d2868c4efbe3581732a3e7cbcc6c2efb32062c08170a05eeb8","size":2,"class":"main","file":"files/000001/54-22-a_w_0011.txt"},
+{"record":54,"op":24,"time":"2030-01-17T12:00:00.000000000Z","action":"put","kind":"key","key":"a/w/0012","version":1,"latest":true,"sha256":"6b51d431df5d7f141cbececcf79edf3dd861c3b4069f0b11661a3eefacbba918","size":2,"class":"main","file":"files/000001/54-24-a_w_0012.txt"},
+{"record":54,"op":26,"time":"2030-01-17T12:00:00.000000000Z","action":"put","kind":"key","key":"a/w/0013","version":1,"latest":true,"sha256":"3fdba35f04dc8c462986c992bcf875546257113072a909c162f7e470e581e278","size":2,"class":"main","file":"files/000001/54-26-a_w_0013.txt"},
+{"record":54,"op":28,"time":"2030-01-17T12:00:00.000000000Z","action":"put","kind":"key","key":"a/w/0014","version":1,"latest":true,"sha256":"8527a891e224136950ff32ca212b45bc93f69fbb801c3b1ebedac52775f99e61","size":2,"class":"main","file":"files/000001/54-28-a_w_0014.txt"},
+{"record":54,"op":30,"time":"2030-01-17T12:00:00.000000000Z","action":"put","kind":"key","key":"a/w/0015","version":1,"latest":true,"sha256":"e629fa6598d732768f7c726b4b621285f9c3b85303900aa912017db7617d8bdb","size":2,"class":"main","file":"files/000001/54-30-a_w_0015.txt"},
+]);
