@@ -24,7 +24,11 @@ func (s *Stamper) Try(ctx context.Context, settings stamping.Settings) (failures
 	}
 	for i := range settings.Authorities {
 		digest := sha256.Sum256([]byte(rand.Text()))
-		if _, _, err := s.token(ctx, &settings, i, crypto.SHA256, digest[:]); err != nil {
+		token, chain, err := s.token(ctx, &settings, i, crypto.SHA256, digest[:])
+		if err == nil {
+			_, _, err = s.revocations(ctx, chain, token.Time)
+		}
+		if err != nil {
 			failures = append(failures, stamping.Failure{URL: settings.Authorities[i].URL, Error: err.Error()})
 		}
 	}
@@ -39,7 +43,16 @@ func (s *Stamper) ask(ctx context.Context, settings *stamping.Settings, made *se
 		if err == nil && token.Time.Before(earliest) {
 			err = fmt.Errorf("its token is dated %s, before a stamp of %s that it would renew", timeText(token.Time), timeText(earliest))
 		}
+		var warnings []string
 		if err == nil {
+			made.CRLs, warnings, err = s.revocations(ctx, chain, token.Time)
+		}
+		if err == nil {
+			for _, text := range warnings {
+				if !slices.Contains(report.Warnings, text) {
+					report.Warnings = append(report.Warnings, text)
+				}
+			}
 			made.Token, made.Time, made.Expires, made.URL, made.Authority = token.DER, token.Time, chain.Expires().UTC(), a.URL, chain.Name()
 			return nil
 		}

@@ -45,7 +45,7 @@ var errEnough = errors.New("there are enough findings")
 //
 // It assumes that the log and the values are intact, which [graven.Store.Check] establishes.
 func Check(ctx context.Context, w *graven.View, o CheckOptions) (*CheckReport, error) {
-	c := &checker{Reader: NewReader(w), options: o, expiries: map[string]string{}}
+	c := &checker{Reader: NewReader(w), options: o, expiries: map[string]string{}, goodCRLs: map[string]bool{}}
 	c.objects.view = c.view
 	if first, err := c.view.NextWritten([]byte(stampkeys.Prefix)); err != nil || !bytes.HasPrefix(first, []byte(stampkeys.Prefix)) {
 		return &c.report, err
@@ -65,6 +65,7 @@ type checker struct {
 
 	history  []settingsVersion // from the newest to the oldest
 	expiries map[string]string // what the keys of expiry must be
+	goodCRLs map[string]bool   // by the hashes of a CRL and a certificate
 	newest   *seal             // of the initial stamps so far
 	late     int               // initial stamps whose evidence was renewed too late
 }
@@ -179,7 +180,7 @@ func (c *checker) compareToken(s *seal, token *tsa.Token, a *stamping.Authority,
 	case chain.Name() != s.Authority:
 		return fmt.Errorf("it names the authority %.200q, but its certificate is that of %q", s.Authority, chain.Name())
 	}
-	return nil
+	return c.checkCRLs(s, chain)
 }
 
 // checkRenewals verifies their tokens. Their pages are checked with the initial stamps that they cover.

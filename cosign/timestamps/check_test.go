@@ -57,9 +57,12 @@ func (f *fixture) forgeStamp(change func(made *seal, table *sections, ask func()
 	settings, err := s.reader().Settings()
 	f.Must(err)
 	report := &stamping.Report{}
-	made, table, err := s.askInitial(ctx, s.reader(), &settings, from, report)
+	table, err := s.paginate(ctx, s.reader().view, from)
 	f.Must(err)
-	change(made, table, func() { f.Must(s.ask(ctx, &settings, made, table.root(crypto.SHA256), time.Time{}, report)) })
+	made := initialSeal(from, table)
+	ask := func() { f.Must(s.ask(ctx, &settings, made, table.root(crypto.SHA256), time.Time{}, report)) }
+	ask()
+	change(made, table, ask)
 	f.Must(s.storeInitial(ctx, made, table, head, report))
 }
 

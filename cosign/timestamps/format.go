@@ -32,6 +32,7 @@ type seal struct {
 	V int `json:"v"`
 	stamping.Stamp
 	Token []byte `json:"token"`
+	CRLs  []crl  `json:"crls,omitempty"`
 
 	key string
 }

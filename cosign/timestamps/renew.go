@@ -52,7 +52,7 @@ func (s *Stamper) Renew(ctx context.Context, request stamping.RenewRequest, prog
 		}
 	}
 	after, err := s.reader().expires()
-	report.Warnings = renewalWarnings(before, after, report.Stamps[len(report.Stamps)-1].Time)
+	report.Warnings = append(report.Warnings, renewalWarnings(before, after, report.Stamps[len(report.Stamps)-1].Time)...)
 	return report, err
 }
 

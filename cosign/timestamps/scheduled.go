@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 
 	"graven"
@@ -80,6 +81,8 @@ type health struct {
 	// another node's, which knows better.
 	last    []stamping.Failure
 	stamped uint64
+	// unchecked says which certificates of the last attempt had no CRL.
+	unchecked []string
 }
 
 func failureOf(list []stamping.Failure, url string) int {
@@ -102,13 +105,20 @@ func (h *health) note(report *stamping.Report, stamped uint64, log *slog.Logger)
 			log.Info("a time-stamp authority answers again", "url", f.URL)
 		}
 	}
-	h.last, h.stamped = slices.Clone(report.Failures), stamped
+	unchecked := slices.DeleteFunc(slices.Clone(report.Warnings), func(text string) bool { return !strings.Contains(text, uncheckedWords) })
+	if len(h.unchecked) == 0 && len(unchecked) > 0 {
+		log.Warn("a time stamp was stored without revocation data", "why", unchecked[0])
+	}
+	h.last, h.stamped, h.unchecked = slices.Clone(report.Failures), stamped, unchecked
 }
 
 func (h *health) describe(status *stamping.Status) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	current := status.Newest == nil || status.Newest.To <= h.stamped
+	if current && len(status.Settings.Authorities) > 0 {
+		status.Warnings = append(status.Warnings, h.unchecked...)
+	}
 	for _, a := range status.Settings.Authorities {
 		seen := stamping.AuthorityStatus{URL: a.URL, Failures: h.counts[a.URL]}
 		if i := failureOf(h.last, a.URL); i >= 0 && current {

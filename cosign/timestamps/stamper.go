@@ -37,6 +37,8 @@ type Stamper struct {
 	// pageObjects is the number of objects from which a page ends. stampPages bounds an initial stamp, so that stamping a
 	// large vault for the first time keeps its progress. Readers depend on neither.
 	pageObjects, stampPages int
+	// carriedCRLs stand in for those of the newest stamp while there is no vault.
+	carriedCRLs []crl
 }
 
 var _ stamping.Manager = (*Stamper)(nil)
@@ -111,7 +113,11 @@ func (s *Stamper) StampWaiting(ctx context.Context) (*stamping.Report, error) {
 
 // Evidence implements [stamping.Manager].
 func (s *Stamper) Evidence(ctx context.Context, seq uint64, value record.ID) ([]byte, error) {
-	proven, err := s.reader().Value(ctx, seq, value)
+	r := s.reader()
+	proven, err := r.Value(ctx, seq, value)
+	if err == nil {
+		proven.CRLs, err = r.CRLs(seq)
+	}
 	if err != nil {
 		return nil, err
 	}

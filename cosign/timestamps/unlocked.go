@@ -21,17 +21,20 @@ func StampUnlocked(ctx context.Context, open func(func(*graven.Vault) error) err
 	var size uint64 // of the log at the start
 	for conflicts := 0; ; {
 		var p *pending
+		closed := New(nil, o)
 		err := open(func(v *graven.Vault) (err error) {
 			if size == 0 {
 				size = v.View().Size()
 			}
-			p, err = New(v, o).prepare(ctx, size)
+			s := New(v, o)
+			closed.carriedCRLs = s.newestCRLs()
+			p, err = s.prepare(ctx, size)
 			return err
 		})
 		if err != nil || p == nil {
 			return report, err
 		}
-		if err := New(nil, o).ask(ctx, &p.settings, p.made, p.table.root(crypto.SHA256), time.Time{}, report); err != nil {
+		if err := closed.ask(ctx, &p.settings, p.made, p.table.root(crypto.SHA256), time.Time{}, report); err != nil {
 			return report, err
 		}
 		switch err := open(func(v *graven.Vault) error { return New(v, o).finish(ctx, p, report) }); {

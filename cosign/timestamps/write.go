@@ -65,6 +65,7 @@ func (w *write) commitSeal(ctx context.Context, s *seal, table *sections, report
 	}
 	w.put(ctx, s.key, text, jsonType, absent)
 	w.put(ctx, s.tableKey(), table.encode(), "", absent)
+	w.putCRLs(ctx, s)
 	if s.Seq, err = w.commit(ctx); err == nil {
 		report.Stamps = append(report.Stamps, s.Stamp)
 	}

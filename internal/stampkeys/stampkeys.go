@@ -28,6 +28,7 @@ const (
 	RenewalPrefix = Prefix + "renewal/" // + number
 	TablePrefix   = Prefix + "table/"   // + the key of a stamp or a renewal, without Prefix
 	PagePrefix    = Prefix + "page/"    // + number of the renewal / its kind and hash / first record
+	CRLPrefix     = Prefix + "crl/"     // + its SHA-256
 )
 
 // Seconds returns a time as keys have it: POSIX seconds in 12 digits, rounded up.

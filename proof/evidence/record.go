@@ -41,6 +41,9 @@ func invalid(format string, args ...any) error {
 // Record is an EvidenceRecord.
 type Record struct {
 	Chains []Chain
+	// CRLs are revocation lists in DER, for those who verify the record when its issuers are gone. [Record.Marshal] writes
+	// them into cryptoInfos, which no time stamp covers. [Parse] leaves the field empty.
+	CRLs [][]byte
 }
 
 // Chain is an ArchiveTimeStampChain. All its stamps use one hash.
@@ -75,9 +78,27 @@ func (r *Record) Marshal() []byte {
 				addHash(b, tag.SEQUENCE, h)
 			}
 		})
+		if len(r.CRLs) > 0 {
+			b.AddASN1(field(0), r.addCRLs)
+		}
 		addChains(b, r.Chains)
 	})
 	return b.BytesOrPanic() // only an unknown hash could fail
+}
+
+// revocationValuesID is the attribute of RFC 5126 section 6.3.4. RFC 4998 leaves the attributes of cryptoInfos open.
+var revocationValuesID = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 16, 2, 24}
+
+func (r *Record) addCRLs(b *cryptobyte.Builder) {
+	crlVals := func(b *cryptobyte.Builder) {
+		b.AddASN1(tag.SEQUENCE, func(b *cryptobyte.Builder) { b.AddBytes(slices.Concat(r.CRLs...)) })
+	}
+	b.AddASN1(tag.SEQUENCE, func(b *cryptobyte.Builder) {
+		b.AddASN1ObjectIdentifier(revocationValuesID)
+		b.AddASN1(tag.SET, func(b *cryptobyte.Builder) {
+			b.AddASN1(tag.SEQUENCE, func(b *cryptobyte.Builder) { b.AddASN1(field(0), crlVals) })
+		})
+	})
 }
 
 // room estimates the length of the encoding.

@@ -118,7 +118,7 @@ func Rehash(h crypto.Hash, digest []byte, chains []Chain) []byte {
 
 // chainsDigest hashes the DER of an ArchiveTimeStampSequence.
 func chainsDigest(h crypto.Hash, chains []Chain) []byte {
-	b := cryptobyte.NewBuilder(make([]byte, 0, (&Record{chains}).room()))
+	b := cryptobyte.NewBuilder(make([]byte, 0, (&Record{Chains: chains}).room()))
 	addChains(b, chains)
 	return Sum(h, b.BytesOrPanic())
 }

@@ -198,6 +198,16 @@ func TestVariants(t *testing.T) {
 	}
 }
 
+func TestCRLsAreInCryptoInfos(t *testing.T) {
+	a := newArchive()
+	r := a.fresh()
+	r.CRLs = [][]byte{{0x30, 1, 'a'}, {0x30, 1, 'b'}}
+	const want = "a01d301b060b2a864886f70d0109100218310c300aa0083006300161300162"
+	if der := r.Marshal(); !strings.HasPrefix(fmt.Sprintf("%x", der[22:]), want) || must(verify(a.verifier(start), der, document)).Stamps != 1 {
+		t.Errorf("the record begins with %x", der[:64])
+	}
+}
+
 func TestMalformed(t *testing.T) {
 	der := newArchive().fresh().Marshal()
 	const version, algorithmsEnd = 6, 22

@@ -81,6 +81,19 @@ func (a *Authority) Reissue(change func(*x509.Certificate)) {
 	a.cert = must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, cert, a.Root, &a.key.PublicKey, a.rootKey))))
 }
 
+// CRL returns a revocation list of the root, which is valid from now on for some time. With revoked it lists the authority's
+// present certificate.
+func (a *Authority) CRL(valid time.Duration, revoked bool) []byte {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.serial++
+	list := &x509.RevocationList{Number: big.NewInt(a.serial), ThisUpdate: a.now(), NextUpdate: a.now().Add(valid)}
+	if revoked {
+		list.RevokedCertificateEntries = []x509.RevocationListEntry{{SerialNumber: a.cert.SerialNumber, RevocationTime: a.now()}}
+	}
+	return must(x509.CreateRevocationList(rand.Reader, list, a.Root, a.rootKey))
+}
+
 // Lie lets change alter every token before it is signed. With nil the authority is honest again.
 func (a *Authority) Lie(change func(*tspclient.TSTInfo)) {
 	a.mu.Lock()
