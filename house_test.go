@@ -213,7 +213,7 @@ var floors = map[string][]string{
 	},
 	// Audit packages. Only their writer knows the engine.
 	"graven/audit/pack":                 {"graven/merkle", "graven/proof", "graven/record", "graven/record/retention"},
-	"graven/audit/pack/page":            {},
+	"graven/audit/pack/page":            {"graven/console/verifier"},
 	"graven/audit/pack/internal/layout": {"graven/audit/pack", "graven/internal/retain", "graven/merkle", "graven/proof", "graven/record", "graven/record/encryption", "graven/record/retention", "graven/sql/proven"},
 	"graven/audit/pack/verify": {
 		"graven/audit/pack", "graven/audit/pack/internal/layout", "graven/internal/retain",

@@ -1,0 +1,58 @@
+// Says in sentences what a verification has shown, and what it has not.
+import { keyText } from "./csv.js";
+import { USER } from "./ranges.js";
+
+/** @import { Report, Selection } from "./types.js" */
+/** @import { Plan } from "./plan.js" */
+
+/** @param {Selection} selection */
+export function describe({ prefix, tables = [], hold }) {
+  const places = tables.map((name) => `the table ${JSON.stringify(name)}`);
+  if (prefix) places.unshift(`the keys that begin with ${JSON.stringify(keyText(prefix))}`);
+  const where = places.join(" and ");
+  return hold ? `what the holds of the matter ${JSON.stringify(hold)} cover${where && " in "}${where}` : where || "the whole vault";
+}
+
+/**
+ * @param {Report} report
+ * @param {Plan} plan
+ * @param {boolean} signed
+ */
+export function proven({ selection, position, counts }, plan, signed) {
+  const filtered = plan.filters.size > 0;
+  const scopes = plan.scopes.slice(0, 5).map((scope) => JSON.stringify(keyText(scope))).join(", ") + (plan.scopes.length > 5 ? ` and ${plan.scopes.length - 5} more` : "");
+  return [
+    `The package holds ${describe(selection)}, up to record ${position}. Compare that with what you asked for.`,
+    `The key that you entered has signed the checkpoint${signed ? " and the report" : ""}. Every file has the SHA-256 that the report leads to, and none is missing or added.`,
+    "Every entry of the trail is in the log, and every file is the value that its record names.",
+    selection.hold && `The list of the matter's holds is complete. In force: ${scopes || "none"}.`,
+    plan.ranges.some(({ low }) => low[0] === USER) &&
+      `None of ${filtered ? "the keys under a hold on a key or a prefix" : "the selected keys"} is missing, deleted ones included, and the history of each is complete.`,
+    plan.tables.length > 0 && "No row of the selected tables is missing. The CSV file of a table has its rows at that record, except erased ones.",
+    filtered && plan.complete && "No value under a hold on a class or a data subject is missing, and no later delete of its key.",
+    plan.open && !plan.narrowed && "No table is missing, and no value that was appended without a key.",
+    counts.erased > 0 && "For each erased value, the log has the record that shredded it or disposed of it.",
+    counts.stamped > 0 && "The hash trees of each evidence record lead from the stored value to the imprints of its tokens, and the listed time is that of the first token.",
+  ].filter((sentence) => typeof sentence === "string");
+}
+
+/**
+ * @param {Report} report
+ * @param {Plan} plan
+ * @param {{ signed: boolean, undecodedRows: number }} found
+ */
+export function unchecked({ counts }, plan, { signed, undecodedRows }) {
+  return [
+    !plan.complete && "That no value under a hold on a class or a data subject is missing, and no later delete of its key. Only a package with the whole log proves that.",
+    !signed && "Who made the package. Its report is not signed, so anyone may have chosen the selection and written index.html and README.txt.",
+    counts.stamped > 0 &&
+      "The signatures, certificate chains and expiry of the time stamps. So the times of stamps are not proven here; run graven verify with --tsa-root.",
+    counts.stamped < counts.values && `That ${counts.values - counts.stamped} of the values existed at any given time. They have no time stamp.`,
+    "Cosignatures of witnesses, and whether the log has shown another history to others. Run graven verify with the witnesses' keys.",
+    "Times and actors, which are the log's own claims, and that the log's state follows from its records. graven audit checks the state.",
+    undecodedRows > 0 &&
+      `The readable primary key (the column "row") of ${undecodedRows} entries, because this page decodes only integers, texts, dates and UUIDs. Their column "key" is checked.`,
+    "Empty folders, symbolic links and files that the browser hides from a page. Files such as .DS_Store are ignored.",
+    "This page itself. Whoever could change the package could also change its index.html.",
+  ].filter((sentence) => typeof sentence === "string");
+}

@@ -1,0 +1,81 @@
+// Verifies an audit package by the rules of §31. It is a second implementation next to graven/audit/pack/verify, and
+// reads the files in the same order, one part at a time. It needs no DOM.
+import { rawOf } from "../../../../console/verifier/bytes.js";
+import { quote } from "../../../../console/verifier/json.js";
+import { openNote, parseKey } from "../../../../console/verifier/note.js";
+import { within, wrong } from "./errors.js";
+import { Files } from "./files.js";
+import { proven, unchecked } from "./findings.js";
+import { readBasis } from "./part.js";
+import { Plan } from "./plan.js";
+import { COUNTS, openReport } from "./report.js";
+import { refuseStrays } from "./strays.js";
+import { readTables } from "./tables.js";
+import { Tally } from "./tally.js";
+import { BASIS, readTrail } from "./trail.js";
+import { Versions } from "./versions.js";
+
+/** @import { Counts, Folder, Options, Report, Result } from "./types.js" */
+
+const REPORT = "report.txt";
+const MAX_NOTE = 512 << 10;
+
+/**
+ * @param {Files} files
+ * @param {string[]} vkeys
+ * @param {boolean} allowUnsigned
+ */
+async function readReport(files, vkeys, allowUnsigned) {
+  if (!(await files.folder.file(REPORT))) throw wrong(REPORT, "the file is missing. Choose the folder that has index.html and report.txt");
+  const stream = await files.open(REPORT, MAX_NOTE);
+  const raw = await stream.line(MAX_NOTE);
+  const opened = within(REPORT, () => openReport(raw, vkeys, allowUnsigned));
+  await files.start(opened.sums, await stream.sum());
+  return opened;
+}
+
+/**
+ * @param {Files} files
+ * @param {Report} report
+ */
+async function readCheckpoint(files, { key, size, root }) {
+  const raw = await files.read("checkpoint");
+  const { checkpoint } = within("checkpoint", () => openNote(raw, [parseKey(key)]));
+  if (checkpoint.size !== size || checkpoint.root !== root) throw wrong("checkpoint", "it is not the checkpoint of the report");
+}
+
+/**
+ * Verifies the package in a folder. If it is not valid, the error is a ProofError that names the first file that is
+ * wrong. Errors from reading the folder are passed on.
+ * @param {Folder} folder
+ * @param {string[]} vkeys the trusted keys of the log
+ * @param {Options} options
+ * @returns {Promise<Result>}
+ */
+export async function verifyPackage(folder, vkeys, { allowUnsigned = false, progress } = {}) {
+  const files = new Files(folder, progress);
+  const { report, sums, signed } = await readReport(files, vkeys, allowUnsigned);
+  await readCheckpoint(files, report);
+
+  const rawBasis = await files.read(BASIS);
+  const basis = within(BASIS, () => readBasis(rawBasis));
+  const plan = within(BASIS, () => new Plan(report.selection, basis));
+  if (report.complete !== plan.complete) throw wrong(REPORT, `it says complete ${report.complete}, which the selection does not give`);
+
+  const counts = /** @type {Counts} */ (Object.fromEntries(COUNTS.map((name) => [name, 0])));
+  if (report.counts.roots > 0) counts.roots = (await files.read("authorities.pem")).split("-----BEGIN CERTIFICATE-----").length - 1;
+  const [versions, rows] = [new Versions(sums, report, plan), new Tally(sums)];
+  counts.lists = await versions.readLists(files);
+  const { pages, undecodedRows } = await readTrail({ files, report, plan, versions, rows, counts }, basis);
+  const tables = await readTables(files, rows, plan.tables);
+  [counts.tables, counts.rows] = [tables.length, rows.removed];
+  for (const name of COUNTS) {
+    if (counts[name] !== report.counts[name]) throw wrong(REPORT, `it counts ${report.counts[name]} ${name}, but the package has ${counts[name]}`);
+  }
+
+  await files.expect("pages/index.js", rawOf(`gravenIndex(${quote(report.summary)},[${pages.map(({ entries }) => entries)}]);\n`));
+  for (const name of ["index.html", "README.txt"]) await files.finish(await files.open(name));
+  await files.end();
+  await refuseStrays(files);
+  return { report, signed, pages, tables, proven: proven(report, plan, signed), unchecked: unchecked(report, plan, { signed, undecodedRows }) };
+}

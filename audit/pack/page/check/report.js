@@ -1,0 +1,75 @@
+// The report (§31.2).
+import { ProofError, Reader, base64, hash64, hex, need, rawOf, textOf } from "../../../../console/verifier/bytes.js";
+import { id, integer, key, object, parse, sized, sorted, time, yes } from "../../../../console/verifier/json.js";
+import { LOG, parseKey, signs } from "../../../../console/verifier/note.js";
+
+/** @import { Counts, Report } from "./types.js" */
+
+/** @type {(keyof Counts)[]} */
+export const COUNTS = ["entries", "keys", "values", "erased", "stamped", "tables", "rows", "roots", "lists", "parts"];
+const selection = object({ "prefix?": key, "tables?": sorted(sized(1, 255)), "hold?": sized(1, 128), "log?": yes });
+
+/**
+ * Reads a report up to its line `sums`. It verifies nothing.
+ * @param {Reader} r
+ * @returns {Report}
+ */
+export function readSummary(r) {
+  r.expect(textOf(r.raw) !== null && r.skip("graven/audit-package/v"), "the report of an audit package");
+  const version = parse(integer, r.until("\n"));
+  need(version === 1, "version", `the package has version ${version} of its format; use a page from a newer program`);
+  const number = (/** @type {string} */ name) => parse(integer, r.line(name));
+  const moment = (/** @type {string} */ name) => parse(time, `"${r.line(name)}"`);
+  const report = {
+    origin: textOf(r.line("origin")),
+    size: number("size"),
+    root: btoa(hash64(r.line("root"))),
+    key: textOf(r.line("key")),
+    created: moment("created"),
+    selection: parse(selection, r.line("selection")),
+    position: number("position"),
+    commit: number("commit"),
+    time: moment("time"),
+    complete: r.skip("complete true\n"),
+  };
+  r.expect(report.complete || r.skip("complete false\n"), 'a line "complete"');
+  const counts = /** @type {Counts} */ (Object.fromEntries(COUNTS.map((name) => [name, number(name)])));
+  return { ...report, counts, notes: r.lines("note").map(textOf), summary: textOf(r.raw.slice(0, r.at)) };
+}
+
+/**
+ * Returns the log keys in a text that the reader has entered, such as the output of `graven key`.
+ * @param {string} text
+ * @returns {string[]}
+ */
+export function readKeys(text) {
+  const keys = text.split(/\s+/).filter((word) => word.includes("+") && parseKey(word).type === LOG);
+  need(keys.length > 0, "format", "expected the log's verifier key, which has the form NAME+HHHHHHHH+base64");
+  return keys;
+}
+
+/**
+ * Reads report.txt, and requires that it names one of the trusted keys and has that key's signature.
+ * @param {string} raw
+ * @param {string[]} vkeys
+ * @param {boolean} allowUnsigned
+ * @returns {{ report: Report, sums: string, signed: boolean }} sums is in hex
+ */
+export function openReport(raw, vkeys, allowUnsigned) {
+  const r = new Reader(raw);
+  const report = readSummary(r);
+  const sums = parse(id, `"${r.line("sums")}"`).slice("sha256:".length);
+  const [text, signed, signer] = [raw.slice(0, r.at), r.more, parseKey(report.key)];
+  if (!vkeys.includes(report.key) || signer.name !== report.origin) {
+    throw new ProofError("signature", `the package is from the key ${signer.label}, which is not the one that you entered`);
+  }
+  need(signed || allowUnsigned, "signature", 'the report is not signed. If you expect that, select "Accept an unsigned report"');
+  if (signed) {
+    r.expect(r.skip(rawOf(`\n— ${signer.name} `)), "the signature of the log");
+    const signature = base64(r.until("\n"));
+    r.end();
+    need(hex(signature.slice(0, 4)) === signer.id && signs(signer, text, signature.slice(4)), "signature", "its signature is wrong, so the report was changed");
+  }
+  need(report.position <= report.commit, "proof", `position ${report.position} is after commit ${report.commit}`);
+  return { report, sums, signed };
+}

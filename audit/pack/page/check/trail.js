@@ -1,0 +1,180 @@
+// Walks the parts, makes every line of the trail again from the proofs, and compares it (§31.5, §31.6, §31.8).
+import { need, orNull, rawOf, textOf } from "../../../../console/verifier/bytes.js";
+import { COLUMNS, csvLine, keyText, linesOf } from "./csv.js";
+import { excerpt, within, wrong } from "./errors.js";
+import { padded, pageFile, valueFile } from "./names.js";
+import { openPart } from "./part.js";
+import { Support, dataKeyOf } from "./support.js";
+import { expectRow, rowText } from "./tables.js";
+import { readPlaintext, readStamps, readStored } from "./values.js";
+
+/** @import { Counts, Entry, LogRecord, Op, Report, Result, Table } from "./types.js" */
+/** @import { Files, Stream } from "./files.js" */
+/** @import { Version } from "./part.js" */
+/** @import { Plan, Selected } from "./plan.js" */
+/** @import { Tally } from "./tally.js" */
+/** @import { Versions } from "./versions.js" */
+/** @typedef {{ files: Files, report: Report, plan: Plan, versions: Versions, rows: Tally, counts: Counts }} State */
+
+export const BASIS = "proofs/basis.txt";
+const MAX_ROW = 256 << 20; // the vault reads no larger value at once
+
+/** @param {unknown} value */
+const claimedText = (value) => (typeof value === "string" && !/\p{Cs}/u.test(value) ? value : "");
+
+class Trail {
+  /** The next op that may come is `op` of record `seq`. */
+  #next = { seq: 0, op: 0 };
+  /** @type {Result["pages"]} */
+  pages = [];
+  /** The number of entries whose member `row` was taken as given. */
+  undecodedRows = 0;
+
+  /**
+   * @param {State} state
+   * @param {Version[]} basis
+   * @param {Stream} csv
+   * @param {Stream} jsonl
+   */
+  constructor(state, basis, csv, jsonl) {
+    this.state = state;
+    /** The versions of the basis that the trail has not shown yet. */
+    this.basis = new Set(basis.map(({ seq, op }) => `${seq} ${op.line}`));
+    this.csv = csv;
+    this.jsonl = jsonl;
+  }
+
+  /**
+   * Requires that a record follows all before it, and where the whole log is to be shown, without a gap.
+   * @param {LogRecord} record
+   */
+  #advance({ seq, wide, disclosed }) {
+    const [{ report, plan }, next] = [this.state, this.#next];
+    const [first, end] = [disclosed[0]?.number ?? 0, (disclosed.at(-1)?.number ?? -1) + 1];
+    need(seq <= report.commit, "proof", `record ${seq} is after commit ${report.commit}`);
+    need(seq > next.seq || (seq === next.seq && first >= next.op), "proof", `record ${seq} is repeated or out of order`);
+    const adjacent = seq === next.seq && first === next.op && end - first === disclosed.length;
+    need(adjacent || !plan.wholeLog, "proof", `the trail is incomplete: record ${next.seq} is missing, or some of its ops`);
+    this.#next = wide && end < wide.count ? { seq, op: end } : { seq: seq + 1, op: 0 };
+  }
+
+  async readPart() {
+    const { files, report, plan, versions, counts } = this.state;
+    const number = ++counts.parts;
+    const name = `proofs/records/${padded(number)}.txt`;
+    const raw = await files.read(name);
+    const part = within(name, () => openPart(raw, report));
+    const support = within(name, () => new Support(part));
+    const lines = [];
+    for (const record of part.records) {
+      within(name, () => this.#advance(record));
+      for (const op of record.disclosed) {
+        const selected = record.seq <= report.position && within(name, () => plan.select(record, op, support));
+        const entry = selected ? await this.#readEntry(record, op, selected, support) : null;
+        if (entry) lines.push(entry.line.slice(0, -1) + ",\n");
+        if (plan.tracks(op)) versions.disclose(record.seq, op, entry?.latest === true);
+      }
+    }
+    this.pages.push({ entries: lines.length, sum: await files.expect(pageFile(number), `gravenPage(${number},[\n${lines.join("")}]);\n`) });
+  }
+
+  /**
+   * The log alone does not give `latest`, `file`, `stamped`, `value_key` and `erased`. They are taken from the line of
+   * trail.jsonl, and each is checked in its own way.
+   * @param {LogRecord} record
+   * @param {Op & { number: number }} op
+   * @param {Selected} selected
+   * @param {Support} support
+   */
+  async #readEntry(record, op, { kind, table, class: className }, support) {
+    const { plan, counts } = this.state;
+    const line = await this.jsonl.line();
+    const claimed = orNull(() => JSON.parse(textOf(line)));
+    const refuse = (/** @type {string} */ why) => wrong(this.jsonl.name, `line ${this.jsonl.number} ${why}`);
+    if (claimed?.record !== record.seq || claimed.op !== op.number) throw refuse(`is ${excerpt(line) || "missing"}, but the proofs give op ${op.number} of record ${record.seq}`);
+
+    const row = table && kind === "row" ? rowText(table, op.key) : "";
+    if (row === null) this.undecodedRows++;
+    /** @type {Entry} */
+    const entry = {
+      record: record.seq, op: op.number, time: record.time, actor: record.actor, action: op.op, kind, table: table?.name,
+      row: row ?? claimedText(claimed.row), key: keyText(op.key ?? ""), version: op.n, latest: plan.tracks(op) ? claimed.latest === true : undefined,
+      sha256: op.value?.slice("sha256:".length), size: op.size, type: op.type, class: className,
+    };
+    if (op.op !== "delete" && claimed.erased) {
+      if (!support.erases(claimed.erased, record, op)) throw refuse(`says that record ${excerpt(JSON.stringify(claimed.erased))} erased the value, which the proofs do not show`);
+      entry.erased = claimed.erased;
+    } else if (op.op !== "delete") {
+      const place = `${padded(counts.parts)}/${record.seq}-${op.number}`;
+      entry.file = valueFile(place, table ? rawOf(table.name) : (op.key ?? ""), claimedText(claimed.file));
+      if (entry.file !== claimed.file) throw refuse(`does not name the file ${entry.file}`);
+      const inCSV = kind === "row" && entry.latest && plan.tables.some((other) => other === table);
+      Object.assign(entry, await this.#readValue(entry.file, place, op, claimed, inCSV ? table : undefined));
+    }
+
+    const { csv, jsonl } = linesOf(entry);
+    this.jsonl.compare(line, jsonl);
+    await this.csv.expect(csv);
+    if ((kind === "hold" || kind === "table") && !this.basis.delete(`${record.seq} ${op.line}`)) throw wrong(BASIS, `it lacks op ${op.number} of record ${record.seq}`);
+    counts.entries++;
+    if (kind === "key" && entry.latest) counts.keys++;
+    if (entry.file) counts.values++;
+    if (entry.erased) counts.erased++;
+    if (entry.stamped) counts.stamped++;
+    return { line, latest: entry.latest };
+  }
+
+  /**
+   * Checks the files of an entry, and returns the members that they confirm.
+   * @param {string} file
+   * @param {string} place
+   * @param {Op} op
+   * @param {Record<string, unknown>} claimed
+   * @param {Table} [table] if the value is a line of that table's CSV file
+   */
+  async #readValue(file, place, op, claimed, table) {
+    const { files, rows } = this.state;
+    /** @type {Partial<Entry>} */
+    const members = {};
+    let doc = "";
+    const keep = table && ((/** @type {Uint8Array} */ chunk) => doc.length < Math.min(op.size, MAX_ROW) && (doc += rawOf(chunk)));
+    if (dataKeyOf(op)) {
+      [members.value_key, members.stored] = [claimedText(claimed.value_key), `stored/${place}.bin`];
+      await readPlaintext(files, file, op, members.value_key, keep);
+      await readStored(files, members.stored, op);
+    } else {
+      await readStored(files, file, op, keep);
+    }
+    if (table) within(file, () => expectRow(rows, table, doc));
+    if (claimed.stamped) {
+      members.evidence = `evidence/${place}.ers`;
+      members.stamped = await readStamps(files, members.evidence, op, members.stored ?? file);
+    }
+    return members;
+  }
+
+  async end() {
+    const { files, report, plan, versions } = this.state;
+    for (const stream of [this.csv, this.jsonl]) {
+      stream.compare(await stream.line(), "");
+      await files.finish(stream);
+    }
+    if (plan.wholeLog && this.#next.seq !== report.commit + 1) {
+      throw wrong(this.jsonl.name, `the trail is incomplete: the proofs end before record ${this.#next.seq}, expected every record up to ${report.commit}`);
+    }
+    versions.end();
+    if (this.basis.size > 0) throw wrong(BASIS, "it has a version that is not in the trail");
+  }
+}
+
+/**
+ * @param {State} state
+ * @param {Version[]} basis
+ */
+export async function readTrail(state, basis) {
+  const trail = new Trail(state, basis, await state.files.open("trail.csv"), await state.files.open("trail.jsonl"));
+  await trail.csv.expect(csvLine(COLUMNS));
+  while (state.counts.parts < state.report.counts.parts) await trail.readPart();
+  await trail.end();
+  return { pages: trail.pages, undecodedRows: trail.undecodedRows };
+}

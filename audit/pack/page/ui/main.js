@@ -1,0 +1,156 @@
+// The page of an audit package. It lists what the folder next to it claims, until a chosen folder is verified. From
+// then on it shows only that folder. A change of the key, the folder or the options withdraws the verdict.
+import { ProofError } from "../../../../console/verifier/bytes.js";
+import { describe } from "../check/findings.js";
+import { verifyPackage } from "../check/package.js";
+import { readKeys } from "../check/report.js";
+import { element, find, grouped, messageOf, visible } from "./dom.js";
+import { droppedFolder, pickedFolder } from "./folders.js";
+import { Records } from "./records.js";
+import { showReport } from "./report.js";
+import { claimedSource, verifiedSource } from "./sources.js";
+
+/** @import { Folder, Options, Result, Source } from "../check/types.js" */
+
+const CLAIMS = "Everything below is only what the folder of this page claims.";
+const [keyInput, folderInput, unsignedInput] = ["key", "folder", "unsigned"].map((id) => find(id, HTMLInputElement));
+const [startButton, stopButton] = ["start", "stop"].map((id) => find(id, HTMLButtonElement));
+const records = new Records();
+
+/** @type {{ source: Source | null, why?: string }} what is next to the page */
+let claimed = { source: null };
+/** @type {{ name: string, folder: Folder } | undefined} */
+let chosen;
+/** @type {AbortController | undefined} */
+let running;
+let showsVerified = false;
+
+/**
+ * @param {"unverified" | "running" | "failed" | "verified" | "partial"} state
+ * @param {string} headline
+ * @param {string} detail
+ */
+function announce(state, headline, detail) {
+  document.body.dataset.state = state;
+  find("headline", HTMLElement).textContent = headline;
+  find("detail", HTMLElement).textContent = visible(detail);
+  for (const mark of document.querySelectorAll(".mark")) mark.textContent = showsVerified ? "verified" : "not verified";
+  find("findings", HTMLElement).hidden = !showsVerified;
+  if (document.activeElement === stopButton) startButton.focus();
+  find("running", HTMLElement).hidden = stopButton.hidden = state !== "running";
+}
+
+function showClaims() {
+  showReport(claimed.source);
+  records.show(claimed.source, claimed.why);
+}
+
+/** Stops a verification, and withdraws the verdict of an earlier one. */
+function reset(detail = CLAIMS) {
+  running?.abort();
+  if (showsVerified) showClaims();
+  showsVerified = false;
+  announce("unverified", "Not verified", detail);
+}
+
+/**
+ * @param {{ name: string, folder: Folder }} verified
+ * @param {Result} result
+ */
+function showResult({ name, folder }, result) {
+  const [source, { report, signed }] = [verifiedSource(folder, result), result];
+  showsVerified = true;
+  showReport(source, result);
+  records.show(source);
+  for (const list of /** @type {const} */ (["proven", "unchecked"])) {
+    find(list, HTMLElement).replaceChildren(...result[list].map((sentence) => element("li", visible(sentence))));
+  }
+  const limits = [!signed && "the report is not signed", !report.complete && "not proven complete"].filter(Boolean).join(", and ");
+  const other = claimed.source?.report.summary === report.summary ? "" : " This is not the package next to this page.";
+  const detail = `The folder ${JSON.stringify(name)} holds ${describe(report.selection)} of ${report.origin}, up to record ${report.position}.`;
+  announce(limits ? "partial" : "verified", limits ? `Verified, but ${limits}` : "Verified", `${detail}${other} The report and the records below are from that folder.`);
+}
+
+/**
+ * @param {AbortSignal} signal
+ * @returns {Options["progress"]}
+ */
+function progressUntil(signal) {
+  let shown = -Infinity;
+  return ({ files, bytes, share }) => {
+    signal.throwIfAborted();
+    if (performance.now() - shown < 100) return;
+    shown = performance.now();
+    find("progress", HTMLProgressElement).value = share;
+    find("done", HTMLElement).textContent = `${grouped(files)} files, ${grouped(Math.round(bytes / 1e6))} MB`;
+  };
+}
+
+async function verify() {
+  const target = chosen;
+  let keys;
+  try {
+    keys = readKeys(keyInput.value);
+  } catch (error) {
+    keyInput.focus();
+    return reset(keyInput.value ? `The key cannot be used: ${messageOf(error)}.` : "Enter the log's verifier key, and press Verify.");
+  }
+  if (!target) {
+    folderInput.focus();
+    return reset("Choose the package's folder, or drop it on this page.");
+  }
+  reset();
+  const { signal } = (running = new AbortController());
+  announce("running", "Verifying", CLAIMS);
+  try {
+    const result = await verifyPackage(target.folder, keys, { allowUnsigned: unsignedInput.checked, progress: progressUntil(signal) });
+    if (!signal.aborted) showResult(target, result);
+  } catch (error) {
+    const headline = error instanceof ProofError && error.code !== "version" ? "Verification failed" : "The package could not be verified";
+    if (!signal.aborted) announce("failed", headline, `In the folder ${JSON.stringify(target.name)}: ${messageOf(error).replace(/\.$/, "")}. ${CLAIMS}`);
+  }
+  if (!signal.aborted) find("verdict", HTMLElement).scrollIntoView({ block: "nearest" });
+}
+
+/**
+ * @param {string} name
+ * @param {Folder} folder
+ */
+function choose(name, folder) {
+  chosen = { name, folder };
+  find("chosen", HTMLElement).textContent = visible(`Chosen: ${name}`);
+  return verify();
+}
+
+folderInput.onchange = () => {
+  const files = /** @type {FileList} */ (folderInput.files);
+  choose(files[0]?.webkitRelativePath.split("/")[0] ?? "", pickedFolder(files));
+  folderInput.value = ""; // so that the same folder can be chosen again after its files have changed
+};
+document.ondragover = (event) => {
+  if (event.dataTransfer?.types.includes("Files")) event.preventDefault();
+};
+document.ondrop = async (event) => {
+  if (!event.dataTransfer?.types.includes("Files")) return;
+  event.preventDefault();
+  const [item] = /** @type {Iterable<{ getAsFileSystemHandle?(): Promise<FileSystemHandle | null> }>} */ (event.dataTransfer.items);
+  const handle = await item.getAsFileSystemHandle?.().catch(() => null);
+  if (handle?.kind === "directory") return choose(handle.name, droppedFolder(/** @type {FileSystemDirectoryHandle} */ (handle)));
+  reset(handle ? "Drop the package's folder, not a file." : "This browser cannot read the dropped folder. Choose it with the button.");
+};
+keyInput.oninput = unsignedInput.onchange = () => reset();
+stopButton.onclick = () => reset(`The verification was stopped. ${CLAIMS}`);
+find("verify", HTMLFormElement).onsubmit = (event) => {
+  event.preventDefault();
+  verify();
+};
+
+// The frame that loads the scripts is ready when the page is.
+addEventListener("load", async () => {
+  try {
+    claimed = { source: await claimedSource() };
+  } catch (error) {
+    claimed = { source: null, why: `No records are listed: ${messageOf(error)}. Verify a folder to see its records.` };
+  }
+  if (!showsVerified) showClaims();
+});

@@ -1,0 +1,33 @@
+// Shows a report.
+import { describe } from "../check/findings.js";
+import { element, find, foreign, grouped } from "./dom.js";
+
+/** @import { Result, Source } from "../check/types.js" */
+
+/** @param {(Node | string)[]} nodes */
+const listed = (nodes) => nodes.flatMap((node, i) => (i > 0 ? [", ", node] : [node]));
+
+/**
+ * @param {Source | null} source
+ * @param {Result} [result] if the source is verified
+ */
+export function showReport(source, result) {
+  const list = find("report", HTMLElement);
+  list.replaceChildren();
+  if (!source) return;
+  const add = (/** @type {string} */ name, /** @type {(Node | string)[]} */ ...value) => list.append(element("dt", name), element("dd", ...value));
+  const { origin, key, selection, position, commit, time, size, root, created, complete, counts } = source.report;
+  add("Log", foreign(origin));
+  add("Key", foreign(key), result ? "" : element("small", "This is the package's own claim. Do not verify with a key that you copied from here."));
+  add("Selection", foreign(describe(selection)), selection.log ? ", with the whole log" : "", complete ? "" : " (not proven complete)");
+  add("Position", `record ${position}; commit ${commit} has the time ${time}`);
+  add("Checkpoint", `${grouped(size)} records, root ${root}`);
+  add("Created", `${created}, by the writer's clock`);
+  add("Counts", /** @type {const} */ (["entries", "keys", "values", "erased", "stamped", "tables", "rows"]).map((name) => `${name}: ${grouped(counts[name])}`).join(", "));
+  add("Files", ...listed(["report.txt", "trail.csv", "trail.jsonl"].map((name) => source.link(name, name))));
+  if (result?.tables.length) {
+    add("Tables", ...listed(result.tables.map(({ name, file, rows }) => element("span", source.link(file, name), ` (rows: ${grouped(rows)})`))));
+  } else if (counts.tables > 0) {
+    add("Tables", Object.assign(element("a", "tables/"), { href: "tables/", target: "_blank" }));
+  }
+}

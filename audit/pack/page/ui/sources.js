@@ -1,0 +1,75 @@
+// Where the listed records come from: the scripts next to the page, or a folder that was verified.
+import { Reader, idOf, rawOf } from "../../../../console/verifier/bytes.js";
+import { isLinkable, pageFile } from "../check/names.js";
+import { readSummary } from "../check/report.js";
+import { element, find, foreign, messageOf } from "./dom.js";
+
+/** @import { Folder, Result, Source } from "../check/types.js" */
+
+/**
+ * Has the sandboxed frame run a script, and returns the arguments of its call. They can be anything.
+ * @param {string} name
+ */
+async function load(name) {
+  const { port1, port2 } = new MessageChannel();
+  find("loader", HTMLIFrameElement).contentWindow?.postMessage(name, "*", [port2]);
+  /** @type {MessageEvent} */
+  const { data } = await new Promise((resolve) => (port1.onmessage = resolve));
+  port1.close();
+  const args = JSON.parse(data);
+  if (!Array.isArray(args?.[1])) throw new Error(`${name} is missing or damaged`);
+  return args;
+}
+
+/**
+ * Returns what the folder of this page claims.
+ * @returns {Promise<Source>}
+ */
+export async function claimedSource() {
+  const [summary, counts] = await load("pages/index.js");
+  if (!counts.every((/** @type {number} */ count) => Number.isSafeInteger(count) && count >= 0)) throw new Error("pages/index.js is damaged");
+  return {
+    report: readSummary(new Reader(rawOf(summary))),
+    counts,
+    part: async (number) => (await load(pageFile(number)))[1],
+    link: (name, text) => (isLinkable(name) ? Object.assign(element("a", foreign(text)), { href: name, target: "_blank" }) : foreign(text)),
+  };
+}
+
+/**
+ * @param {Folder} folder
+ * @param {string} name
+ */
+async function save(folder, name) {
+  const file = await folder.file(name);
+  if (!file) throw new Error("the file is gone");
+  // With this type, the browser never shows the content under the page's origin.
+  const href = URL.createObjectURL(file.slice(0, file.size, "application/octet-stream"));
+  Object.assign(element("a"), { href, download: name.slice(name.lastIndexOf("/") + 1) }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}
+
+/**
+ * Returns the records of a verified folder. That need not be the folder of this page, so its scripts are read as
+ * data, and its files are saved instead of linked.
+ * @param {Folder} folder
+ * @param {Result} result
+ * @returns {Source}
+ */
+export function verifiedSource(folder, { report, pages }) {
+  return {
+    report,
+    counts: pages.map(({ entries }) => entries),
+    async part(number) {
+      const file = await folder.file(pageFile(number));
+      const bytes = new Uint8Array((await file?.arrayBuffer().catch(() => undefined)) ?? new ArrayBuffer(0));
+      if (idOf(bytes) !== `sha256:${pages[number - 1].sum}`) throw new Error(`${pageFile(number)} has changed since it was verified; verify the folder again`);
+      return new TextDecoder().decode(bytes).split("\n").slice(1, -2).map((line) => JSON.parse(line.slice(0, -1)));
+    },
+    link(name, text) {
+      const button = Object.assign(element("button", foreign(text)), { type: "button", className: "link", title: `Save a copy of ${name}` });
+      button.onclick = () => save(folder, name).catch((error) => button.replaceWith(`${name}: ${messageOf(error)}`));
+      return button;
+    },
+  };
+}
