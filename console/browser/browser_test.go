@@ -31,6 +31,8 @@ func BenchmarkBrowser(b *testing.B) { speed.Run(b, tellStories) }
 
 func tellStories(t testing.TB) {
 	stories, err := os.ReadFile("console.test.js")
+	more, noMore := os.ReadFile("package.test.js")
+	stories, err = append(stories, more...), errors.Join(err, noMore)
 	count, chosen := 0, regexp.MustCompile(os.Getenv("GRAVEN_STORY"))
 	for _, name := range regexp.MustCompile(`(?m)^story\(.(.*)., async`).FindAllSubmatch(stories, -1) {
 		if chosen.Match(name[1]) {
@@ -59,6 +61,8 @@ func tellStories(t testing.TB) {
 		t.Fatal(err)
 	}
 	run("node", "--test-reporter=spec", "console.test.js")
+	writePackages(t, filepath.Join(dir, "packages"))
+	run("node", "--test-reporter=spec", "package.test.js")
 	tally.Add(t, tally.Visits, count)
 }
 

@@ -4,8 +4,8 @@
 // Folder check has the verifier, which needs no DOM, and folder ui the rest. Both are ES modules that import those of
 // [graven/console/verifier]. Browsers load no modules from a file: URL, so [HTML] links them into one inline script.
 //
-// The package's own scripts, pages/*.js, run only in a sandboxed frame. After a verification the page reads them as
-// data from the verified folder.
+// The package's own scripts, pages/*.js, run only in a frame with another origin. After a verification the page reads
+// them as data from the verified folder.
 package page
 
 import (
@@ -14,7 +14,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"html"
 	"io/fs"
 	"strings"
 	"sync"
@@ -31,8 +30,8 @@ const (
 	verifierFolder = "console/verifier/"
 )
 
-// policy allows the page's own two scripts and its style by their hashes, and 'self' for pages/*.js.
-const policy = "default-src 'none'; script-src 'self' %s %s; style-src %s; base-uri 'none'; form-action 'none'; " +
+// policy allows the page's own script and style by their hashes, and 'self' for pages/*.js and their frame.
+const policy = "default-src 'none'; script-src 'self' %s; style-src %s; frame-src 'self'; base-uri 'none'; form-action 'none'; " +
 	"require-trusted-types-for 'script'; trusted-types pages"
 
 // HTML returns the page. It is one file, and the same for every package.
@@ -52,14 +51,12 @@ func assemble() (string, error) {
 		errs = append(errs, err)
 		return text
 	}
-	script, loader := keep(link(pageFolder+"ui/main.js", source)), keep(link(pageFolder+"ui/loader.js", source))
-	style := keep(source(pageFolder + "style.css"))
+	script, style := keep(link(pageFolder+"ui/main.js", source)), keep(source(pageFolder+"style.css"))
 	licences := "The script includes @noble/hashes and @noble/ed25519 under these licences.\n\n" +
 		keep(source(verifierFolder+"third_party/LICENSE-noble-hashes")) + "\n\n" + keep(source(verifierFolder+"third_party/LICENSE-noble-ed25519"))
 	return strings.NewReplacer(
-		"{{policy}}", fmt.Sprintf(policy, hashSource(script), hashSource(loader), hashSource(style)),
+		"{{policy}}", fmt.Sprintf(policy, hashSource(script), hashSource(style)),
 		"{{style}}", style,
-		"{{loader}}", html.EscapeString("<script>"+loader+"</script>"),
 		"{{script}}", script,
 		"{{licences}}", licences,
 	).Replace(keep(source(pageFolder + "index.html"))), errors.Join(errs...)

@@ -2,6 +2,7 @@
 import { hex, rawOf } from "../../../../console/verifier/bytes.js";
 import { SHA256 } from "../../../../console/verifier/third_party/noble.js";
 import { excerpt, wrong } from "./errors.js";
+import { isLinkable } from "./names.js";
 
 /** @import { Folder, Options } from "./types.js" */
 /** @typedef {(chunk: Uint8Array<ArrayBuffer>, offset: number) => unknown} Consumer */
@@ -10,6 +11,7 @@ export const SUMS = "SHA256SUMS";
 export const MAX_PROOF = 64 << 20;
 const CHUNK = 1 << 20; // a multiple of the AES block
 const MAX_LINE = 256 << 10; // far above any line of the trail, whose cells are limited by the log
+const READ_AHEAD = 32; // files; a browser takes much longer to open a small file than to hash it
 
 /** @param {string} name */
 export const folderOf = (name) => name.slice(0, Math.max(0, name.lastIndexOf("/")));
@@ -19,6 +21,8 @@ export class Stream {
   #hash = new SHA256();
   #buffer = "";
   #tick;
+  /** @type {Promise<ArrayBuffer> | undefined} the next chunk, if it was asked for early */
+  #early;
   offset = 0;
   /** The number of the line that was read last. */
   number = 0;
@@ -43,13 +47,25 @@ export class Stream {
     return (this.offset - this.#buffer.length) / this.blob.size;
   }
 
+  #request() {
+    return (this.blob.size > CHUNK ? this.blob.slice(this.offset, this.offset + CHUNK) : this.blob).arrayBuffer();
+  }
+
+  /** Asks for the next chunk now. An error is reported when the chunk is needed. */
+  readAhead() {
+    this.#early = this.#request();
+    this.#early.catch(() => {});
+    return this;
+  }
+
   async #chunk() {
-    const slice = this.blob.size > CHUNK ? this.blob.slice(this.offset, this.offset + CHUNK) : this.blob;
-    const buffer = await slice.arrayBuffer().catch((cause) => {
+    const request = this.#early ?? this.#request();
+    this.#early = undefined;
+    const buffer = await request.catch((cause) => {
       throw new Error(`${this.name}: ${cause.message}`, { cause });
     });
     const chunk = new Uint8Array(buffer);
-    if (chunk.length !== slice.size) throw wrong(this.name, "the file changed while it was being verified");
+    if (chunk.length !== Math.min(CHUNK, this.blob.size - this.offset)) throw wrong(this.name, "the file changed while it was being verified");
     this.offset += chunk.length;
     this.#hash.update(chunk);
     this.#tick(chunk.length);
@@ -102,6 +118,8 @@ export class Files {
   /** @type {Stream | undefined} */
   #sums;
   #expectedSum = "";
+  /** @type {{ line: string, stream?: Promise<Stream | undefined> }[]} the next lines of SHA256SUMS, and their files */
+  #ahead = [];
   #progress;
   #done = { files: 0, bytes: 0, share: 0 };
   /** How many files were checked in each folder. SHA256SUMS and the report have no line that is checked here. */
@@ -121,15 +139,34 @@ export class Files {
     this.#progress?.(this.#done);
   };
 
+  /** @param {string} name */
+  async #stream(name) {
+    const blob = await this.folder.file(name);
+    if (!blob) throw wrong(name, "the file is missing");
+    return new Stream(name, blob, this.#tick);
+  }
+
   /**
-   * Opens a file without a look at SHA256SUMS.
+   * Opens a file. Only `finish` checks it against SHA256SUMS.
    * @param {string} name
    */
   async open(name, limit = Infinity) {
-    const blob = await this.folder.file(name);
-    if (!blob) throw wrong(name, "the file is missing");
-    if (blob.size > limit) throw wrong(name, `it has ${blob.size} bytes, expected at most ${limit}`);
-    return new Stream(name, blob, this.#tick);
+    const early = await this.#ahead[0]?.stream;
+    const stream = early?.name === name && early.offset === 0 ? early : await this.#stream(name);
+    if (stream.blob.size > limit) throw wrong(name, `it has ${stream.blob.size} bytes, expected at most ${limit}`);
+    return stream;
+  }
+
+  /** Returns the next line of SHA256SUMS, and begins to read the files of the lines after it. */
+  async #nextLine() {
+    while (this.#ahead.length <= READ_AHEAD) {
+      const line = await /** @type {Stream} */ (this.#sums).line();
+      const name = line.slice(66, -1);
+      // After an error here, `open` tries again and reports it.
+      const stream = name.includes("/") && isLinkable(name) ? this.#stream(name).then((s) => s.readAhead(), () => undefined) : undefined;
+      this.#ahead.push({ line, stream });
+    }
+    return this.#ahead.shift()?.line ?? "";
   }
 
   /**
@@ -152,7 +189,7 @@ export class Files {
    */
   async finish(stream, consume) {
     const sums = /** @type {Stream} */ (this.#sums);
-    const [{ name }, sum, line] = [stream, await stream.sum(consume), await sums.line()];
+    const [{ name }, sum, line] = [stream, await stream.sum(consume), await this.#nextLine()];
     if (line.slice(64) !== `  ${name}\n`) throw wrong(SUMS, `expected the line of ${name}, found ${excerpt(line) || "the end"}`);
     if (!line.startsWith(sum)) throw wrong(name, `the file was changed: its SHA-256 is ${sum}, but ${SUMS} has ${excerpt(line.slice(0, 64))}`);
     this.counts.set(folderOf(name), (this.counts.get(folderOf(name)) ?? 0) + 1);
@@ -185,7 +222,7 @@ export class Files {
   /** Requires that SHA256SUMS lists nothing more. */
   async end() {
     const sums = /** @type {Stream} */ (this.#sums);
-    const line = await sums.line();
+    const line = await this.#nextLine();
     if (line) throw wrong(SUMS, `it has the surplus line ${excerpt(line)}`);
     if ((await sums.sum()) !== this.#expectedSum) throw wrong(SUMS, "the file changed while it was being verified");
   }

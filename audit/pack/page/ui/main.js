@@ -6,6 +6,7 @@ import { verifyPackage } from "../check/package.js";
 import { readKeys } from "../check/report.js";
 import { element, find, grouped, messageOf, visible } from "./dom.js";
 import { droppedFolder, pickedFolder } from "./folders.js";
+import { isLoader, serveScripts } from "./loader.js";
 import { Records } from "./records.js";
 import { showReport } from "./report.js";
 import { claimedSource, verifiedSource } from "./sources.js";
@@ -122,35 +123,40 @@ function choose(name, folder) {
   return verify();
 }
 
-folderInput.onchange = () => {
-  const files = /** @type {FileList} */ (folderInput.files);
-  choose(files[0]?.webkitRelativePath.split("/")[0] ?? "", pickedFolder(files));
-  folderInput.value = ""; // so that the same folder can be chosen again after its files have changed
-};
-document.ondragover = (event) => {
-  if (event.dataTransfer?.types.includes("Files")) event.preventDefault();
-};
-document.ondrop = async (event) => {
-  if (!event.dataTransfer?.types.includes("Files")) return;
-  event.preventDefault();
-  const [item] = /** @type {Iterable<{ getAsFileSystemHandle?(): Promise<FileSystemHandle | null> }>} */ (event.dataTransfer.items);
-  const handle = await item.getAsFileSystemHandle?.().catch(() => null);
-  if (handle?.kind === "directory") return choose(handle.name, droppedFolder(/** @type {FileSystemDirectoryHandle} */ (handle)));
-  reset(handle ? "Drop the package's folder, not a file." : "This browser cannot read the dropped folder. Choose it with the button.");
-};
-keyInput.oninput = unsignedInput.onchange = () => reset();
-stopButton.onclick = () => reset(`The verification was stopped. ${CLAIMS}`);
-find("verify", HTMLFormElement).onsubmit = (event) => {
-  event.preventDefault();
-  verify();
-};
+function listen() {
+  folderInput.onchange = () => {
+    const files = /** @type {FileList} */ (folderInput.files);
+    choose(files[0]?.webkitRelativePath.split("/")[0] ?? "", pickedFolder(files));
+    folderInput.value = ""; // so that the same folder can be chosen again after its files have changed
+  };
+  document.ondragover = (event) => {
+    if (event.dataTransfer?.types.includes("Files")) event.preventDefault();
+  };
+  document.ondrop = async (event) => {
+    if (!event.dataTransfer?.types.includes("Files")) return;
+    event.preventDefault();
+    const [item] = /** @type {Iterable<{ getAsFileSystemHandle?(): Promise<FileSystemHandle | null> }>} */ (event.dataTransfer.items);
+    const handle = await item.getAsFileSystemHandle?.().catch(() => null);
+    if (handle?.kind === "directory") return choose(handle.name, droppedFolder(/** @type {FileSystemDirectoryHandle} */ (handle)));
+    reset(handle ? "Drop the package's folder, not a file." : "This browser cannot read the dropped folder. Choose it with the button.");
+  };
+  keyInput.oninput = unsignedInput.onchange = () => reset();
+  stopButton.onclick = () => reset(`The verification was stopped. ${CLAIMS}`);
+  find("verify", HTMLFormElement).onsubmit = (event) => {
+    event.preventDefault();
+    verify();
+  };
+}
 
-// The frame that loads the scripts is ready when the page is.
-addEventListener("load", async () => {
+async function start() {
+  listen();
   try {
     claimed = { source: await claimedSource() };
   } catch (error) {
     claimed = { source: null, why: `No records are listed: ${messageOf(error)}. Verify a folder to see its records.` };
   }
   if (!showsVerified) showClaims();
-});
+}
+
+if (isLoader()) serveScripts();
+else start();

@@ -2,30 +2,17 @@
 import { Reader, idOf, rawOf } from "../../../../console/verifier/bytes.js";
 import { isLinkable, pageFile } from "../check/names.js";
 import { readSummary } from "../check/report.js";
-import { element, find, foreign, messageOf } from "./dom.js";
+import { element, foreign, messageOf } from "./dom.js";
+import { openLoader } from "./loader.js";
 
 /** @import { Folder, Result, Source } from "../check/types.js" */
-
-/**
- * Has the sandboxed frame run a script, and returns the arguments of its call. They can be anything.
- * @param {string} name
- */
-async function load(name) {
-  const { port1, port2 } = new MessageChannel();
-  find("loader", HTMLIFrameElement).contentWindow?.postMessage(name, "*", [port2]);
-  /** @type {MessageEvent} */
-  const { data } = await new Promise((resolve) => (port1.onmessage = resolve));
-  port1.close();
-  const args = JSON.parse(data);
-  if (!Array.isArray(args?.[1])) throw new Error(`${name} is missing or damaged`);
-  return args;
-}
 
 /**
  * Returns what the folder of this page claims.
  * @returns {Promise<Source>}
  */
 export async function claimedSource() {
+  const load = await openLoader();
   const [summary, counts] = await load("pages/index.js");
   if (!counts.every((/** @type {number} */ count) => Number.isSafeInteger(count) && count >= 0)) throw new Error("pages/index.js is damaged");
   return {
