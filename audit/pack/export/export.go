@@ -2,7 +2,7 @@
 //
 // [Write] reads one view of a vault and gives each file to a [Sink], which is a [Folder] or a [Tar] stream. It writes
 // nothing to the vault. [Unpack] turns the stream into a folder. Memory does not depend on the number of records,
-// except for one bit each, and for a state of the past that has to be rebuilt.
+// except for one bit each, a state of the past that has to be rebuilt, and the keys under a hold on a class or a subject.
 //
 //	folder, err := export.CreateFolder("handover")
 //	if err != nil {

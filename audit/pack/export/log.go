@@ -27,8 +27,11 @@ type logReader struct {
 	wideOps      int
 }
 
-// keptOps bounds the ops of the wide transactions that a logReader keeps, besides the one used last.
-const keptOps = 100_000
+// A logReader keeps at most so many wide transactions, with at most so many ops besides those of the one read last.
+const (
+	keptRecords = 8
+	keptOps     = 100_000
+)
 
 func newLogReader(view *graven.View) (*logReader, error) {
 	l := &logReader{view: view}
@@ -62,7 +65,7 @@ func (l *logReader) record(seq uint64) (*loaded, error) {
 	if r.Wide() == nil {
 		return r, nil
 	}
-	for len(l.wide) > 0 && (l.wideOps > keptOps || len(l.wide) >= 32) {
+	for len(l.wide) > 0 && (l.wideOps > keptOps || len(l.wide) >= keptRecords) {
 		l.wideOps -= len(l.wide[0].Ops)
 		l.wide = slices.Delete(l.wide, 0, 1)
 	}

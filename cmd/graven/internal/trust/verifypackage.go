@@ -96,7 +96,7 @@ func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions)
 
 func packageVerdict(a *cli.App, r *packverify.Result, t trust, o verifyOptions) error {
 	report := r.Report
-	says := append(r.Says, "The log's key has signed the report, and with it every file.")
+	says := append(slices.Clone(r.Says), "The log's key has signed the report, and with it every file.")
 	if !r.Signed {
 		says[len(says)-1] = "The report is NOT SIGNED: anyone may have chosen the selection, and written index.html and README.txt."
 	}
