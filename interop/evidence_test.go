@@ -3,9 +3,13 @@ package interop
 import (
 	"bytes"
 	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,7 +40,7 @@ func TestEvidence(t *testing.T) {
 	t.Parallel()
 	ca := newOpenSSL(t)
 	urls := ca.authorities()
-	specimens := evidenceFromLibrary(t, ca, urls)
+	specimens := append(evidenceFromLibrary(t, ca, urls), evidenceFromCommand(t, ca)...)
 
 	t.Run("OpenSSL", func(t *testing.T) {
 		changed := map[int]bool{} // each refusal takes a process, so one for each number of stamps is enough
@@ -212,6 +216,52 @@ func evidenceFromLibrary(t *testing.T, ca *opensslCA, urls []string) (list []spe
 			v.values[j].stamps++
 		}
 		list = append(list, v.specimens(fmt.Sprint(i, step))...)
+	}
+	return list
+}
+
+// evidenceFromCommand returns what a user gets from the program. The authority's certificate names a CRL, which OpenSSL
+// writes and at the end uses to revoke it.
+func evidenceFromCommand(t *testing.T, ca *opensslCA) (list []specimen) {
+	dir := t.TempDir()
+	in := func(name string) string { return filepath.Join(dir, name) }
+	try := func(args ...string) (string, error) {
+		out, err := exec.CommandContext(t.Context(), program, append([]string{"--store", in("store")}, args...)...).CombinedOutput()
+		return string(out), err
+	}
+	run := func(args ...string) string {
+		out, err := try(args...)
+		if err != nil || strings.Contains(out, "revocation") {
+			t.Fatalf("graven %s: %v\n%s", args, err, out)
+		}
+		return out
+	}
+	crl := ca.publishCRL()
+	site := httptest.NewServer(http.FileServer(http.Dir(ca.dir)))
+	defer site.Close()
+	url := ca.authority("revocable", "root", ecKey, "ess_cert_id_alg=sha1", "crlDistributionPoints=URI:"+site.URL+"/root.crl")
+	document := []byte("a contract\n")
+	writeFile(t, in("contract"), document)
+	run("init")
+	run("put", "contract", in("contract"))
+	run("timestamp", "set", "--tsa", url, "--tsa-root", ca.rootFile())
+	for i, step := range []string{"now", "renew", "renew", "renew --hash sha512", "renew"} {
+		run(strings.Fields("timestamp " + step)...)
+		name := fmt.Sprint("command-", i)
+		var said struct{ Digest string }
+		if err := json.Unmarshal([]byte(run("evidence", "contract", "--out", in(name), "--token", in(name+".tst"), "-o", "json")), &said); err != nil {
+			t.Fatal(err)
+		}
+		list = append(list, specimen{name, readFile(t, in(name)), document, i + 1})
+		digest, err := hex.DecodeString(said.Digest)
+		if err = errors.Join(err, ca.verifyToken(readFile(t, in(name+".tst")), digest)); err != nil || bytes.Count(list[i].record, crl) != 1 {
+			t.Errorf("%s has the CRL %d times; its token: %v", name, bytes.Count(list[i].record, crl), err)
+		}
+	}
+	run("check")
+	ca.publishCRL("revocable")
+	if out, _ := try("timestamp", "set", "--tsa", url); !strings.Contains(out, "was revoked at") {
+		t.Errorf("a trial of a revoked authority prints %q", out)
 	}
 	return list
 }

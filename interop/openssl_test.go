@@ -99,6 +99,23 @@ func (ca *opensslCA) certify(name, issuer, key string, extensions ...string) {
 	}
 }
 
+// publishCRL revokes some certificates of the root, writes root.crl, and returns its DER.
+func (ca *opensslCA) publishCRL(revoked ...string) []byte {
+	ca.write("index", nil)
+	ca.write("crlnumber", fmt.Appendf(nil, "%02x\n", 1+len(revoked))) // without a number, the CRL has version 1
+	ca.write("ca.cnf", []byte("[root]\ndatabase=index\ncrlnumber=crlnumber\ncertificate=root.pem\nprivate_key=root.key\ndefault_md=sha256\ndefault_crl_days=7\n"))
+	var commands []string
+	for _, name := range revoked {
+		commands = append(commands, "ca -config ca.cnf -name root -revoke "+name+".pem")
+	}
+	for _, command := range append(commands, "ca -config ca.cnf -name root -gencrl -out crl.pem", "crl -in crl.pem -outform DER -out root.crl") {
+		if _, err := ca.run(nil, strings.Fields(command)...); err != nil {
+			ca.t.Fatal(err)
+		}
+	}
+	return readFile(ca.t, filepath.Join(ca.dir, "root.crl"))
+}
+
 // authority serves "openssl ts -reply" on loopback, and returns its URL. settings are lines of its configuration.
 func (ca *opensslCA) authority(name, issuer, key, settings string, extensions ...string) string {
 	ca.certify(name, issuer, key, append(extensions, "extendedKeyUsage=critical,timeStamping", "keyUsage=critical,digitalSignature")...)
