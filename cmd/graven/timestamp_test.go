@@ -295,7 +295,9 @@ func TestTSACredentials(t *testing.T) {
 		user, password, _ := r.BasicAuth()
 		return user == "acme" && password == "s3cret"
 	})
-	login := func(url, fields string) string { return saveFile(t, "tsa.toml", fmt.Sprintf("\uFEFF[%q]\r\n%s\r\n", url, fields)) }
+	login := func(url, fields string) string {
+		return saveFile(t, "tsa.toml", fmt.Sprintf("\uFEFF[%q]\r\n%s\r\n", url, fields))
+	}
 	now := func(code int, text, file string) {
 		t.Helper()
 		says(s, code, text, "timestamp", "now", "--tsa-credentials", file)

@@ -25,9 +25,15 @@ func (o *outputs) check(a *cli.App) error {
 	}
 	c := &a.Conf
 	taken := []namedFile{
-		{"--token-file", c.TokenFile}, {"--passphrase-file", c.PassphraseFile}, {"--master-key-file", c.MasterKeyFile},
-		{"--tsa-credentials", c.TSACredentials}, {"--sign", c.Sign}, {"--server-ca", c.ServerCA}, {"--client-cert", c.ClientCert},
-		{"--client-key", c.ClientKey}, {"--config", c.File},
+		{"--token-file", c.TokenFile},
+		{"--passphrase-file", c.PassphraseFile},
+		{"--master-key-file", c.MasterKeyFile},
+		{"--tsa-credentials", c.TSACredentials},
+		{"--sign", c.Sign},
+		{"--server-ca", c.ServerCA},
+		{"--client-cert", c.ClientCert},
+		{"--client-key", c.ClientKey},
+		{"--config", c.File},
 	}
 	if name, isFile := strings.CutPrefix(c.LogKey, "@"); isFile {
 		taken = append(taken, namedFile{"--log-key", name})
