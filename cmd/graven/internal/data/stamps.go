@@ -43,6 +43,12 @@ func stampText(op *record.Op) string {
 	if strings.HasPrefix(key, stampkeys.TablePrefix) {
 		return "the hashes that the time stamp covers"
 	}
+	if sum, ok := strings.CutPrefix(key, stampkeys.CRLPrefix); ok {
+		return "keep the certificate revocation list sha256:" + cli.OneLine(sum)
+	}
+	if strings.HasPrefix(key, stampkeys.Prefix+"anchor/") {
+		return "anchor in another log; see graven anchor list"
+	}
 	return map[string]string{
 		stampkeys.Settings:  "set the time-stamp settings",
 		stampkeys.Anchoring: "set the anchoring settings",
