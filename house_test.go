@@ -160,7 +160,7 @@ var floors = map[string][]string{
 	"graven/server/ledgerpb":                 {},
 	"graven/server/ledgerpb/ledgerpbconnect": {"graven/server/ledgerpb"},
 	// The cluster stands on rooms of its own, which know nothing of vaults.
-	"graven/cluster":        {"graven", "graven/cluster/groups", "graven/cluster/mesh", "graven/internal/base", "graven/internal/store", "graven/internal/vault", "graven/internal/block", "graven/internal/fsx", "graven/internal/wal", "graven/proof", "graven/record", "graven/internal/clockwatch", "graven/internal/datakeys", "graven/internal/retain", "graven/internal/vaultdir", "graven/record/retention"},
+	"graven/cluster":        {"graven/internal/stampkeys", "graven", "graven/cluster/groups", "graven/cluster/mesh", "graven/internal/base", "graven/internal/store", "graven/internal/vault", "graven/internal/block", "graven/internal/fsx", "graven/internal/wal", "graven/proof", "graven/record", "graven/internal/clockwatch", "graven/internal/datakeys", "graven/internal/retain", "graven/internal/vaultdir", "graven/record/retention"},
 	"graven/cluster/groups": {"graven/internal/fsx", "graven/internal/wal", "graven/record"},
 	"graven/cluster/mesh":   {"graven/textfile"},
 	// So does SQL: what it is made of knows nothing of the ledger.

@@ -4,21 +4,34 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"time"
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/stampkeys"
 )
 
 // commitRoute returns where a forwarded transaction goes. A leader of release 0.1.0 would write retention facts as
 // ordinary keys, and retention could never be switched on afterwards. So facts take a route that it does not know.
+// So do time stamps, which it would write without their feature.
 func commitRoute(tx []byte) string {
-	if head, _, _ := bytes.Cut(tx, []byte{'\n'}); bytes.Contains(head, []byte(`"retention":true`)) {
+	head, ops, _ := bytes.Cut(tx, []byte{'\n'})
+	if bytes.Contains(head, []byte(`"retention":true`)) || bytes.HasPrefix(ops, []byte(`{"op":"put","space":"00","key":"`+stampkeys.Prefix)) {
 		return "commit-facts"
 	}
 	return "commit"
 }
 
-// needsUpgrade returns the refusal of a change to retention while nodes run release 0.1.0.
+// Upgraded implements [graven/internal/clockwatch.Peers]. A node of release 0.1.0 does not answer with its clock.
+func (r *replica) Upgraded() error {
+	c, err := r.compareClocks(time.Time{})
+	if err == nil && len(c.old) > 0 {
+		return r.shard.node.needsUpgrade(c.old...)
+	}
+	return err
+}
+
+// needsUpgrade returns the refusal of a new feature while nodes run release 0.1.0.
 func (n *Node) needsUpgrade(ids ...groups.NodeID) error {
 	p, _, _ := n.directory.snapshot()
 	var names []string
@@ -27,5 +40,5 @@ func (n *Node) needsUpgrade(ids ...groups.NodeID) error {
 			names = append(names, m.Name)
 		}
 	}
-	return fmt.Errorf("%w: the nodes %q run a release without retention, and would stop following the vault; upgrade them first", graven.ErrDenied, names)
+	return fmt.Errorf("%w: the nodes %q run a release without this feature, and would stop following the vault; upgrade them first", graven.ErrDenied, names)
 }

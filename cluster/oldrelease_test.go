@@ -10,6 +10,8 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/stampkeys"
+	"graven/record"
 )
 
 // oldRelease is a network on which node 3 knows none of the requests for retention.
@@ -37,6 +39,12 @@ func TestOldNodePreventsRetention(t *testing.T) {
 			v := l.replica(l.machines[1])
 			if err := setClass(t.Context(), v, "people", "1y"); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), `["node3"] run a release`) || retains(v) {
 				t.Errorf("with leader %d the error is %v", leader, err)
+			}
+			tx := &graven.Tx{}
+			tx.In(record.SpaceSystem)
+			tx.Put([]byte(stampkeys.Settings), graven.Bytes(nil), graven.PutOptions{})
+			if _, err := v.Commit(t.Context(), tx); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), `["node3"] run a release`) {
+				t.Errorf("time stamps with leader %d: %v", leader, err)
 			}
 		}
 		l.stop()

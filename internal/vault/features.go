@@ -15,6 +15,9 @@ func (c *committer) extendPolicy(g *group, feature, flag string, classes ...stri
 	if !changed {
 		return nil
 	}
+	if err := c.clock.watch.PeersUpgraded(); err != nil {
+		return err
+	}
 	r, err := c.vault.EncodePolicy(doc, now.Number)
 	if err == nil {
 		err = c.sequencePolicy(g, r)
