@@ -82,6 +82,13 @@ var entries = map[string]entry{
 	"GET /timestamps/{vault}/evidence/{seq}": {right: proves, path: "/timestamps/VAULT/evidence/2?value=sha256:4c94485e0c21ae6c41ce1dfe7b6bfaceea5ab68e40a2476f50208e526f506080", gone: "failed_precondition"},
 	"GET /packages/{vault}":                  {right: audits, path: "/packages/VAULT?prefix=p%2Fa"},
 
+	// Nor does it ask other logs.
+	"GET /anchoring/{vault}":          {right: right{roles: proves.roles}, path: "/anchoring/VAULT"},
+	"PUT /anchoring/{vault}":          {right: manages, path: "/anchoring/VAULT", body: `{"off":true}`, gone: "failed_precondition"},
+	"GET /anchoring/{vault}/anchors":  {right: right{roles: proves.roles}, path: "/anchoring/VAULT/anchors"},
+	"POST /anchoring/{vault}/anchors": {right: manages, path: "/anchoring/VAULT/anchors", gone: "failed_precondition"},
+	"GET /timeproofs/{vault}":         {right: right{roles: proves.roles}, path: "/timeproofs/VAULT?subject=p%2Fa&stamped=true", gone: "failed_precondition"},
+
 	"GET /status": {right: right{all: true}, path: "/status"},
 
 	// This server is of no cluster.
