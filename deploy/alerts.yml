@@ -87,6 +87,22 @@ groups:
           summary: Time-stamp authority {{ $labels.authority }} gives no valid token for vault {{ $labels.vault }}
           description: It is unreachable, or its tokens are refused. Run `graven --server URL timestamp status` against {{ $labels.instance }} to see why.
 
+      - alert: GravenAnchorsLate
+        expr: graven_anchor_waiting_seconds > 2 * graven_anchor_interval_seconds + 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Records of vault {{ $labels.vault }} have waited {{ $value | humanizeDuration }} for an anchor
+          description: Writes continue, but no other log has them yet. `graven --server URL anchor status` says why.
+
+      - alert: GravenAnchorFailing
+        expr: graven_anchor_failing == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The log that anchors vault {{ $labels.vault }} gives no valid proof
+          description: It is unreachable, refuses the token, or has another key. Run `graven --server URL anchor status` against {{ $labels.instance }} to see why.
+
       - alert: GravenEvidenceExpires
         expr: graven_timestamp_expiry_timestamp_seconds - time() < 90 * 86400
         labels: { severity: warning }

@@ -85,3 +85,19 @@ tests:
           - { labels: '{alertname="GravenStampsLate", vault="late"}', value: 1 }
           - { labels: '{alertname="GravenAuthorityFailing", vault="main", authority="down"}', value: 1 }
           - { labels: '{alertname="GravenEvidenceExpires", vault="soon"}', value: 1 }
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="graven"}', values: "1x120" }
+      - { series: 'graven_anchor_waiting_seconds{vault="late"}', values: "0+60x120" }
+      - { series: 'graven_anchor_interval_seconds{vault="late"}', values: "600x120" }
+      - { series: 'graven_anchor_waiting_seconds{vault="hourly"}', values: "0+60x120" }
+      - { series: 'graven_anchor_interval_seconds{vault="hourly"}', values: "3600x120" }
+      - { series: 'graven_anchor_failing{vault="down"}', values: "0x10 1x110" }
+      - { series: 'graven_anchor_failing{vault="recovered"}', values: "1x10 0x110" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [] }
+      - expr: 'count by (alertname, vault) (ALERTS{alertstate="firing"})'
+        eval_time: 100m
+        exp_samples:
+          - { labels: '{alertname="GravenAnchorsLate", vault="late"}', value: 1 }
+          - { labels: '{alertname="GravenAnchorFailing", vault="down"}', value: 1 }

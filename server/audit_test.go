@@ -77,6 +77,9 @@ func TestEveryReadIsRecorded(t *testing.T) {
 	for _, route := range []string{"GET /log/{vault}/{path...}", "GET /witnesses/{vault}", "GET /timestamps/{vault}", "POST /timestamps/{vault}/stamps", "POST /timestamps/{vault}/renewals", ledgerAPI + "ListVaults", ledgerAPI + "ProveConsistency", ledgerAPI + "GetStatus", ledgerAPI + "ListSnapshots"} {
 		silent[route] = true
 	}
+	for _, route := range []string{"GET /anchoring/{vault}", "GET /anchoring/{vault}/anchors", "POST /anchoring/{vault}/anchors"} {
+		silent[route] = true
+	}
 	for _, method := range []string{"GetRetention", "SetClass", "ExtendRetention", "RecordEvent", "PlaceHold", "ReleaseHold", "Shred", "Dispose", "ConfirmClock"} {
 		silent[retentionAPI+method] = true
 	}

@@ -94,7 +94,7 @@ func TestStampedProof(t *testing.T) {
 func TestAnchorInAnotherVault(t *testing.T) {
 	s, notary := newScratchStore(t), newScratchStore(t)
 	key, notaryKey, file := logKeyOf(s), logKeyOf(notary), filepath.Join(t.TempDir(), "a.proof")
-	notary.ok("", "retention", "set", "secret", "--encrypt", "--default")
+	notary.ok("", "retention", "set", "main", "--encrypt")
 	var granted struct{ Token string }
 	cli.Must(json.Unmarshal([]byte(notary.ok("", "grant", "acme", "--role", "append", "--prefix", "anchors/", "-o", "json")), &granted))
 	url, _ := serveAnchoring(t, notary)

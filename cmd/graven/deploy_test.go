@@ -27,10 +27,14 @@ import (
 	"graven/audit"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/serve"
+	"graven/cosign/anchors"
+	"graven/internal/anchortest"
 	"graven/local"
 	"graven/mirror"
 	"graven/proof"
 	"graven/record"
+	"graven/record/anchoring"
+	"graven/record/retention"
 	"graven/server"
 )
 
@@ -221,6 +225,9 @@ func exported(t *testing.T) map[string]bool {
 	v, err := store.Vault(t.Context(), "main")
 	if err == nil {
 		_, err = v.SetWitnesses(t.Context(), record.Witnesses{Policy: []string{"witness w " + v.VKeys()[1] + " https://w.example", "quorum w"}}, 0)
+	}
+	if err == nil {
+		_, err = anchors.New(v, anchors.Options{}).Set(t.Context(), &anchoring.Settings{Log: anchortest.New(t).Log}, retention.Change{})
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -41,6 +41,8 @@ var flagSamples = map[string][]string{
 	"timestamp": {""}, "timestamp status": {""}, "timestamp roots": {""}, "timestamp set": {"--every 2d"}, "timestamp off": {""},
 	"timestamp now": {""}, "timestamp renew": {""}, "evidence": {"a --out $D/ers"},
 
+	"anchor": {""}, "anchor status": {""}, "anchor list": {""}, "anchor set": {"--every 2d"}, "anchor now": {""}, "anchor off": {""},
+
 	"backup": {"$D/new"}, "restore": {"$D/backup --store $D/new"}, "adopt": {"--nothing-newer --store $D/restored"},
 	"repair": {"--from $D/backup", "--from $URL --token-file $D/secret"},
 	"sync":   {"$D/store $D/new", "$URL $D/new --token-file $D/secret"},
@@ -75,6 +77,7 @@ var unseenFlags = map[string]string{
 	"policy set timestamps":     "is stored in a value, not in the log",
 	"shred tsa-credentials":     "needs a vault with an authority",
 	"dispose tsa-credentials":   "needs a vault with an authority",
+	"anchor-token-file":         "needs a vault that anchors in a Graven server",
 	"no-color":                  "needs a terminal",
 	"lock-wait":                 "needs a locked store",
 	"signer-socket":             "needs a vault without its keys",

@@ -19,7 +19,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
+	"graven/internal/anchortest"
 	"graven/local"
 	"graven/server"
 )
@@ -71,6 +73,12 @@ func newFlagFixture(t *testing.T) flagFixture {
 	stamped, authority := scratchStore{t, filepath.Join(dir, "stamped")}, newStampAuthority(t)
 	stamped.ok("", "timestamp", "set", "--tsa", authority.url, "--tsa-root", authority.root, "--every", "1d")
 	stamped.ok("", "timestamp", "now")
+
+	// The folder "anchored" is the store with an anchor.
+	copyPrivately(filepath.Join(dir, "anchored"), s.dir)
+	anchored, other := scratchStore{t, filepath.Join(dir, "anchored")}, anchortest.New(t)
+	anchored.ok("", "anchor", "set", "--log", other.URL, "--anchor-key", other.Key)
+	anchored.ok("", "anchor", "now")
 
 	// The folder "served" becomes a store with recorded reads.
 	copyPrivately(filepath.Join(dir, "unrecorded"), s.dir)
@@ -126,6 +134,10 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 	if name == "evidence" || strings.HasPrefix(name, "timestamp") {
 		cli.Must(os.RemoveAll(filepath.Join(dir, "store")))
 		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "stamped"))
+	}
+	if strings.HasPrefix(name, "anchor") {
+		cli.Must(os.RemoveAll(filepath.Join(dir, "store")))
+		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "anchored"))
 	}
 	t.Setenv("GRAVEN_STORE", filepath.Join(dir, "store"))
 	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
@@ -191,7 +203,7 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 	store, err := local.Open(t.Context(), filepath.Join(dir, "served"), graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	cli.Must(err)
 	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{})
-	handler, err := server.New(store, server.Options{Token: fixtureToken, Timestamps: schedule})
+	handler, err := server.New(store, server.Options{Token: fixtureToken, Timestamps: schedule, Anchors: anchors.NewService(anchors.Options{})})
 	cli.Must(err)
 	var mu sync.Mutex
 	seen := map[string]bool{}

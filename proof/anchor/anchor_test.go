@@ -26,7 +26,7 @@ func newKey(name string, typ byte) proof.KeyPair {
 }
 
 func sign(key proof.KeyPair, c proof.Checkpoint) []byte {
-	return must(must(proof.NewSigner(key.SKey)).Sign(c))
+	return must(must(proof.NewSigner(key.SKey)).SignCheckpoint(c))
 }
 
 var (

@@ -101,7 +101,7 @@ func TestBackdatedValue(t *testing.T) {
 		}
 		commit := must(record.New(2, now, &record.Commit{Root: dated.Root, State: edit.Map().Root()}).Append(nil))
 		leaf := merkle.LeafHash(commit)
-		note := must(must(proof.NewSigner(keys.SKey)).Sign(proof.Checkpoint{Origin: origin, Size: 3, Root: merkle.NodeHash(dated.Root, leaf)}))
+		note := must(must(proof.NewSigner(keys.SKey)).SignCheckpoint(proof.Checkpoint{Origin: origin, Size: 3, Root: merkle.NodeHash(dated.Root, leaf)}))
 		file := File{
 			Proof: must(proof.KeyProof{
 				Space: op.Space, Key: op.Key, Op: line, State: must(edit.Map().Prove(op.StoredKey())), Commit: commit, Path: []merkle.Hash{dated.Root}, Checkpoint: note,

@@ -210,7 +210,11 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 		options.Cosigning = cosign.New(o.cosign)
 		defer options.Cosigning.Close()
 	}
-	options.Anchors = anchors.NewService(target.AnchorOptions(a))
+	anchoring := target.AnchorOptions(a)
+	if _, err := anchoring.Token(); err != nil { // now, and not at the first anchor
+		return err
+	}
+	options.Anchors = anchors.NewService(anchoring)
 	if options.Timestamps, err = scheduleStamps(a, store, options.Anchors.Job()); err != nil {
 		return err
 	}
