@@ -3,9 +3,12 @@ package timestamps
 import (
 	"bytes"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -150,5 +153,20 @@ func TestScheduleReportsAMissingCRL(t *testing.T) {
 		if status, err := m.Status(ctx); err != nil || len(status.Warnings) != warnings {
 			t.Errorf("%+v, %v; want %d warnings", status, err, warnings)
 		}
+	}
+}
+
+func TestVectorOfASealWithCRLs(t *testing.T) {
+	want, err := os.ReadFile(filepath.Join(vectors, "seal-with-crls.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := parseSeal(renewalKey(1), 9, want)
+	if err != nil || len(s.CRLs) != 1 || s.CRLs[0].Certificate != 1 || s.CRLs[0].key() != "timestamp/crl/"+hexSum(nil) {
+		t.Fatalf("%+v, %v", s, err)
+	}
+	s.Seq = 0
+	if got, err := json.Marshal(s); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("it is written as %s, %v", got, err)
 	}
 }
