@@ -36,6 +36,7 @@ type objects []object
 // which would cost a busy vault several times as much.
 var (
 	txFrame    = []byte(`{"v":1,"kind":"tx",`)
+	blockFrame = []byte(`{"v":1,"kind":"block",`)
 	wideField  = []byte(`,"wide":{"lines":"sha256:`)
 	valueField = []byte(`value":"sha256:`)
 	sizeField  = []byte(`","size":`) // follows the id of a value, but not that in a condition
@@ -76,6 +77,19 @@ func (list objects) addInline(seq uint64, line []byte) objects {
 		}
 	}
 	return list
+}
+
+// blockBytes returns the size of the blocks that a group records. Every large value has one.
+func blockBytes(g *graven.Group) (size uint64) {
+	for _, line := range g.Lines {
+		if !bytes.HasPrefix(line, blockFrame) {
+			continue
+		}
+		if rec, err := record.Parse(line); err == nil {
+			size += rec.Body.(*record.Block).Size
+		}
+	}
+	return size
 }
 
 // idAt reads the hex digits of an id in a line that the vault has accepted.

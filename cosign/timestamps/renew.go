@@ -73,11 +73,12 @@ type renewal struct {
 	report   *stamping.Report
 	progress func(stamping.Progress) // may be nil
 
-	made    *seal
-	table   *sections
-	page    *sections // being filled
-	next    uint64    // the first record that is in no stored page
-	objects objectReader
+	made     *seal
+	table    *sections
+	page     *sections // being filled
+	next     uint64    // the first record that is in no stored page
+	objects  objectReader
+	storedAt uint64 // how many bytes of objects had been read when the last page was stored
 }
 
 func (n *renewal) do(ctx context.Context, made *seal) error {
@@ -165,7 +166,7 @@ func (n *renewal) tell(done uint64) {
 
 // add adds a section, and stores the page if it is full. A crash loses the work since the last stored page.
 func (n *renewal) add(ctx context.Context, end uint64, leaves []byte) error {
-	if n.page.add(end, leaves); n.page.count() < n.pageObjects && end < n.made.To {
+	if n.page.add(end, leaves); n.page.count() < n.pageObjects && n.objects.bytes-n.storedAt < n.pageBytes && end < n.made.To {
 		return ctx.Err()
 	}
 	w := n.write()
@@ -175,7 +176,7 @@ func (n *renewal) add(ctx context.Context, end uint64, leaves []byte) error {
 		return err
 	}
 	n.finished(n.page)
-	n.page = newSections(n.made.hash())
+	n.page, n.storedAt = newSections(n.made.hash()), n.objects.bytes
 	n.tell(end)
 	return nil
 }

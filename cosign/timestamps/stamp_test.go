@@ -283,3 +283,27 @@ func TestARenewalResumes(t *testing.T) {
 		}
 	}
 }
+
+func TestARenewalOfLargeValuesKeepsItsProgress(t *testing.T) {
+	const size = 300_000
+	f := newFixture(t)
+	for i := range byte(4) {
+		f.Put(string('a'+i), bytes.Repeat([]byte{i}, size), "", "")
+	}
+	s := f.stamper()
+	s.pageObjects, s.stampPages, s.pageBytes = 1000, 1000, size
+	interrupted, stop := context.WithCancel(ctx)
+	defer stop()
+	request := stamping.RenewRequest{Hash: stamping.SHA512}
+	if _, err := s.Renew(interrupted, request, func(p stamping.Progress) {
+		if p.Bytes > 3*size {
+			stop()
+		}
+	}); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+	var read uint64
+	if _, err := s.Renew(ctx, request, func(p stamping.Progress) { read = p.Bytes }); err != nil || read/size != 1 {
+		t.Errorf("after three of four values, the next run read %d bytes: %v", read, err)
+	}
+}

@@ -34,9 +34,10 @@ type Options struct {
 type Stamper struct {
 	vault   *graven.Vault
 	options Options
-	// pageObjects is the number of objects from which a page ends. stampPages bounds an initial stamp, so that stamping a
-	// large vault for the first time keeps its progress. Readers depend on neither.
+	// A page ends when it has pageObjects objects, or about pageBytes of values, which bounds what an interrupted renewal
+	// repeats. stampPages does the same for the first stamp of a large vault. Readers depend on none of them.
 	pageObjects, stampPages int
+	pageBytes               uint64
 	// carriedCRLs stand in for those of the newest stamp while there is no vault.
 	carriedCRLs []crl
 }
@@ -54,7 +55,7 @@ func New(v *graven.Vault, o Options) *Stamper {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return &Stamper{vault: v, options: o, pageObjects: 2048, stampPages: 2048}
+	return &Stamper{vault: v, options: o, pageObjects: 2048, stampPages: 2048, pageBytes: 256 << 20}
 }
 
 func (s *Stamper) reader() *Reader { return NewReader(s.vault.View()) }
@@ -191,7 +192,7 @@ func (s *Stamper) storeInitial(ctx context.Context, made *seal, table *sections,
 
 // paginate returns the table of an initial stamp from a record on.
 func (s *Stamper) paginate(ctx context.Context, w *graven.View, from uint64) (*sections, error) {
-	table, list := newSections(crypto.SHA256), objects{}
+	table, list, size := newSections(crypto.SHA256), objects{}, uint64(0)
 	for g, err := range w.Groups(from, w.Size()) {
 		if err == nil {
 			list, err = list.addGroup(w, g)
@@ -199,7 +200,7 @@ func (s *Stamper) paginate(ctx context.Context, w *graven.View, from uint64) (*s
 		if err != nil {
 			return nil, err
 		}
-		if len(list) < s.pageObjects && g.End() < w.Size() {
+		if size += blockBytes(g); len(list) < s.pageObjects && size < s.pageBytes && g.End() < w.Size() {
 			continue
 		}
 		last := g.End() == w.Size() || len(table.ends)+1 == s.stampPages
@@ -210,7 +211,7 @@ func (s *Stamper) paginate(ctx context.Context, w *graven.View, from uint64) (*s
 			return nil, err
 		}
 		table.add(g.End(), evidence.NewTree(crypto.SHA256, list.leaves()).Root())
-		if list = list[:0]; last {
+		if list, size = list[:0], 0; last {
 			break
 		}
 	}
