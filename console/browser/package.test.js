@@ -89,8 +89,8 @@ story('a package lists its records as text, and as not verified', async (kit) =>
 });
 
 story('a package verifies, also on the page of another package', async (kit) => {
-  const { page, text, picture } = kit;
-  const { listed, marks, search, pick, drop, verdict } = await open(kit, 'trades');
+  const { page, text } = kit;
+  const { listed, marks, search, drop, verdict } = await open(kit, 'trades');
   await listed('of 3.');
   await page.fill('#key', `\ufeff ${vkey} `);
   assert.match(await drop('whole'), /^Verified: The folder "whole" holds the whole vault .* This is not the package next to this page/);
@@ -102,7 +102,6 @@ story('a package verifies, also on the page of another package', async (kit) => 
   assert.match(await text('#entries'), /ciphertext.*evidence record.*erased by record \d+/);
   const [download] = await Promise.all([page.waitForEvent('download'), page.locator('#entries .link').first().press('Enter')]);
   assert.equal(read(await download.path()), 'Ann, London\n'.repeat(100_000));
-  await picture('audit-package', true);
   await assertAccessible(page);
   await page.emulateMedia({ media: 'print' });
   assert.deepEqual(await Promise.all(['#verify', '#search', '#verdict', '#unchecked', '#entries'].map((id) => page.isVisible(id))), [false, false, true, true, true]);
@@ -114,7 +113,9 @@ story('a package verifies, also on the page of another package', async (kit) => 
   await page.press('#key', 'Enter');
   assert.match(await text('#detail'), /The key cannot be used/);
   await page.fill('#key', otherKey);
-  assert.match(await pick('trades'), /^Verification failed: .*report.txt: .* not the one that you entered/);
+  const [chooser] = await Promise.all([page.waitForEvent('filechooser'), page.keyboard.press('Tab').then(() => page.keyboard.press('Enter'))]);
+  await chooser.setFiles(resolve('trades'));
+  assert.match(await verdict(), /^Verification failed: .*report.txt: .* not the one that you entered/);
   await page.fill('#key', vkey);
   await page.keyboard.press('Enter');
   assert.match(await verdict(), /^Verified: The folder "trades" holds the keys that begin with "trades\/" of \S+ up to record \d+\. The report/);

@@ -96,10 +96,11 @@ func (m memory) outline(columns ...string) string {
 type fixture struct {
 	*retentiontest.Fixture
 	authority *tsatest.Authority
+	page      *pageCheck
 }
 
 func newFixture(t testing.TB) *fixture {
-	f := &fixture{Fixture: retentiontest.New(t, graven.Options{})}
+	f := &fixture{Fixture: retentiontest.New(t, graven.Options{}), page: newPageCheck(t)}
 	f.authority = tsatest.New(f.Clock.Real)
 	return f
 }
@@ -202,7 +203,9 @@ func (f *fixture) verify(m memory, o verify.Options) (*verify.Result, error) {
 	v, err := proof.NewVerifier(f.Vault.VKeys()[0])
 	f.Must(err)
 	o.Now = f.Clock.Real()
-	return verify.Package(ctx, fstest.MapFS(m), v, o)
+	result, err := verify.Package(ctx, fstest.MapFS(m), v, o)
+	f.page.add(m, f.Vault.VKeys()[0], o, err)
+	return result, err
 }
 
 // export writes a package, and requires that it verifies.

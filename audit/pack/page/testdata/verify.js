@@ -1,23 +1,25 @@
-// Verifies packages with the page's verifier. Standard input has a JSON array of {dir, key, allowUnsigned}. For each,
-// the array on standard output has {error} or {result}.
-import { readFileSync, readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
+// Runs the page's verifier for the tests of audit/pack/export. Each line of standard input is a package in JSON, with
+// what the Go verifier said of it. A package names its files by their ids, and `blobs` has the new ones in base64.
+import { createInterface } from "node:readline";
 import { verifyPackage } from "../check/package.js";
 
-const folderAt = (dir) => ({
-  file: async (name) => (statSync(join(dir, name), { throwIfNoEntry: false })?.isFile() ? new Blob([readFileSync(join(dir, name))]) : null),
+const contents = new Map();
+
+const folderOf = (files) => ({
+  file: async (name) => contents.get(files[name]) ?? null,
   async *list(folder) {
-    for (const entry of readdirSync(join(dir, folder), { withFileTypes: true })) yield { name: entry.name, isFolder: entry.isDirectory() };
+    const prefix = folder && folder + "/";
+    const paths = Object.keys(files).filter((name) => name.startsWith(prefix)).map((name) => name.slice(prefix.length).split("/"));
+    for (const [name, isFolder] of new Map(paths.map((path) => [path[0], path.length > 1]))) yield { name, isFolder };
   },
 });
 
-const answers = [];
-for (const { dir, key, allowUnsigned } of JSON.parse(readFileSync(0, "utf8"))) {
-  try {
-    answers.push({ result: await verifyPackage(folderAt(dir), [key], { allowUnsigned }) });
-  } catch (error) {
-    if (error.name !== "ProofError") throw new Error(dir, { cause: error });
-    answers.push({ error: error.message });
+for await (const line of createInterface(process.stdin)) {
+  const { files, blobs, key, allowUnsigned, refusal } = JSON.parse(line);
+  for (const [id, text] of Object.entries(blobs)) contents.set(id, new Blob([Buffer.from(text ?? "", "base64")]));
+  const error = await verifyPackage(folderOf(files), [key], { allowUnsigned }).then(() => null, (error) => error);
+  if (error ? error.name !== "ProofError" || !refusal : refusal) {
+    console.log(`the page says: ${error?.stack ?? "valid"}\nGo says: ${refusal || "valid"}`);
+    process.exitCode = 1;
   }
 }
-console.log(JSON.stringify(answers));

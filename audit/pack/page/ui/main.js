@@ -15,7 +15,7 @@ import { claimedSource, verifiedSource } from "./sources.js";
 
 const CLAIMS = "Everything below is only what the folder of this page claims.";
 const [keyInput, folderInput, unsignedInput] = ["key", "folder", "unsigned"].map((id) => find(id, HTMLInputElement));
-const [startButton, stopButton] = ["start", "stop"].map((id) => find(id, HTMLButtonElement));
+const [chooseButton, startButton, stopButton] = ["choose", "start", "stop"].map((id) => find(id, HTMLButtonElement));
 const records = new Records();
 
 /** @type {{ source: Source | null, why?: string }} what is next to the page */
@@ -97,7 +97,7 @@ async function verify() {
     return reset(keyInput.value ? `The key cannot be used: ${messageOf(error)}.` : "Enter the log's verifier key, and press Verify.");
   }
   if (!target) {
-    folderInput.focus();
+    chooseButton.focus();
     return reset("Choose the package's folder, or drop it on this page.");
   }
   reset();
@@ -124,6 +124,7 @@ function choose(name, folder) {
 }
 
 function listen() {
+  chooseButton.onclick = () => folderInput.click();
   folderInput.onchange = () => {
     const files = /** @type {FileList} */ (folderInput.files);
     choose(files[0]?.webkitRelativePath.split("/")[0] ?? "", pickedFolder(files));

@@ -72,6 +72,8 @@ export class Records {
   #matches = null;
   /** @type {number[] | null} the matches in each part, once they are counted */
   #counts = null;
+  /** The search in words, because a printed page has no form. */
+  #query = "";
   #page = 1;
   /** Counts the updates, so that one which was overtaken stops. */
   #updates = 0;
@@ -104,7 +106,8 @@ export class Records {
       const text = SEARCHED.map((name) => entry[name]).join("\n").toLowerCase();
       return (!kind || entry.kind === kind) && (!latest || entry.latest !== false) && words.every((word) => text.includes(word));
     };
-    [this.#matches, this.#counts] = words.length > 0 || kind || latest ? [matches, null] : [null, this.#source?.counts ?? null];
+    this.#query = [words.length > 0 && JSON.stringify(words.join(" ")), kind && `the kind ${kind}`, latest && "latest versions only"].filter(Boolean).join(", ");
+    [this.#matches, this.#counts] = this.#query ? [matches, null] : [null, this.#source?.counts ?? null];
     return this.#update(1);
   }
 
@@ -149,7 +152,7 @@ export class Records {
       if (counts[index] > 0 && before + counts[index] > first) entries.push(...(await read(index)).slice(Math.max(0, first - before), first + PAGE - before));
     }
     this.#rows.replaceChildren(...entries.map((entry) => rowOf(source, entry)));
-    const which = this.#matches ? " that match the search" : "";
+    const which = this.#matches ? ` that match ${this.#query}` : "";
     this.#status.textContent = total === 0 ? `There are no entries${which}.` : `Entries ${grouped(first + 1)} to ${grouped(first + entries.length)} of ${grouped(total)}${which}.`;
     Object.assign(this.#pageInput, { value: this.#page, max: pages });
     find("pages", HTMLElement).textContent = `of ${grouped(pages)}`;

@@ -1,0 +1,100 @@
+package export
+
+import (
+	"bytes"
+	"encoding/json"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"graven/audit/pack/verify"
+	"graven/internal/tally"
+	"graven/proof"
+	"graven/record"
+)
+
+// pageCheck has the verifier of index.html judge the packages of a test again, and requires the same verdicts.
+type pageCheck struct {
+	input    bytes.Buffer // for ../page/testdata/verify.js
+	sent     map[record.ID]bool
+	seen     map[bool]int // by whether they are valid
+	refusals int          // that were sent
+}
+
+func newPageCheck(t testing.TB) *pageCheck {
+	p := &pageCheck{sent: map[record.ID]bool{}, seen: map[bool]int{}}
+	t.Cleanup(func() {
+		if _, isTest := t.(*testing.T); !isTest || p.input.Len() == 0 {
+			return
+		}
+		node, err := exec.LookPath("node")
+		if err != nil {
+			t.Log("the page's verifier needs node, so only the Go verifier has run")
+			return
+		}
+		cmd := exec.Command(node, "../page/testdata/verify.js")
+		cmd.Stdin = &p.input
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("the page's verifier disagrees: %v\n%s", err, out)
+		}
+		tally.Add(t, tally.Forgeries, p.refusals)
+	})
+	return p
+}
+
+// add leaves out what a page cannot check: certificates, and files that are not regular. Under -short it takes a sample.
+func (p *pageCheck) add(m memory, key string, o verify.Options, verdict error) {
+	before := p.seen[verdict == nil]
+	if p.seen[verdict == nil]++; len(o.Roots) > 0 || testing.Short() && before%8 != 0 {
+		return
+	}
+	files, blobs, refusal := map[string]string{}, map[string][]byte{}, ""
+	for _, file := range m {
+		if !file.Mode.IsRegular() {
+			return
+		}
+	}
+	for name, file := range m {
+		id := record.IDOf(file.Data)
+		if files[name] = id.Hex(); !p.sent[id] {
+			p.sent[id], blobs[id.Hex()] = true, file.Data
+		}
+	}
+	if verdict != nil {
+		refusal = verdict.Error()
+		p.refusals++
+	}
+	err := json.NewEncoder(&p.input).Encode(map[string]any{"files": files, "blobs": blobs, "key": key, "allowUnsigned": o.AllowUnsigned, "refusal": refusal})
+	if err != nil {
+		panic(err) // these types always have an encoding
+	}
+}
+
+func TestPageReadsTheVectors(t *testing.T) {
+	if _, err := exec.LookPath("node"); err != nil {
+		tally.Skip(t, tally.Forgeries, 1, "the verifier of an audit package's page needs node")
+	}
+	vkey, err := os.ReadFile(filepath.Join(vectors, "log.vkey"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := newPageCheck(t)
+	for name, verdict := range map[string]error{"whole": nil, "hold": nil, "wide": nil, "future": proof.ErrUnknownVersion} {
+		m, dir := memory{}, os.DirFS(filepath.Join(vectors, name))
+		err := fs.WalkDir(dir, ".", func(name string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() {
+				return err
+			}
+			content, err := fs.ReadFile(dir, name)
+			m.set(name, string(content))
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		clear(p.seen) // so that the sample has it
+		p.add(m, string(vkey), verify.Options{}, verdict)
+	}
+}
