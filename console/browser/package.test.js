@@ -96,7 +96,7 @@ story('a package verifies, also on the page of another package', async (kit) => 
   assert.match(await drop('whole'), /^Verified: The folder "whole" holds the whole vault .* This is not the package next to this page/);
   await listed('Entries 1 to 100 of 1,016.');
   assert.deepEqual(await marks(), ['verified']);
-  assert.match(await text('#unchecked'), /certificate chains.*1000 of the values.*Cosignatures.*This page itself/);
+  assert.match(await text('#unchecked'), /certificate chains.*1000 of 1014.*Cosignatures.*This page itself/);
   assert.equal(await page.locator('main a').count(), 0); // a link would lead to the folder of the page
   await search('people/', 'of 2 that match');
   assert.match(await text('#entries'), /ciphertext.*evidence record.*erased by record \d+/);

@@ -40,7 +40,9 @@ func writePackages(t testing.TB, dir string) {
 	}
 	commit("clerk", func(tx *graven.Tx) { tx.Delete([]byte("gone"), graven.DeleteOptions{}) })
 	for _, key := range []string{markup, "javascript:alert(1)", "../../x.html", "=1+1", "fdp.\u202eexe", "\xff\x00"} {
-		commit(markup, func(tx *graven.Tx) { tx.Put([]byte(key), graven.Bytes([]byte(markup)), graven.PutOptions{Type: "text/html"}) })
+		commit(markup, func(tx *graven.Tx) {
+			tx.Put([]byte(key), graven.Bytes([]byte(markup)), graven.PutOptions{Type: "text/html"})
+		})
 	}
 	f.Put("people/ann", bytes.Repeat([]byte("Ann, London\n"), 100_000), "people", "ann") // the page reads it in two chunks
 	f.Put("people/bob", []byte("Bob, Paris"), "people", "bob")

@@ -19,12 +19,12 @@ import (
 type pageCheck struct {
 	input    bytes.Buffer // for ../page/testdata/verify.js
 	sent     map[record.ID]bool
-	seen     map[bool]int // by whether they are valid
-	refusals int          // that were sent
+	refusals int
+	off      bool // under -short, because node is slow to start; the vectors are then the sample
 }
 
 func newPageCheck(t testing.TB) *pageCheck {
-	p := &pageCheck{sent: map[record.ID]bool{}, seen: map[bool]int{}}
+	p := &pageCheck{sent: map[record.ID]bool{}, off: testing.Short()}
 	t.Cleanup(func() {
 		if _, isTest := t.(*testing.T); !isTest || p.input.Len() == 0 {
 			return
@@ -44,10 +44,9 @@ func newPageCheck(t testing.TB) *pageCheck {
 	return p
 }
 
-// add leaves out what a page cannot check: certificates, and files that are not regular. Under -short it takes a sample.
+// add leaves out what a page cannot check: certificates, and files that are not regular.
 func (p *pageCheck) add(m memory, key string, o verify.Options, verdict error) {
-	before := p.seen[verdict == nil]
-	if p.seen[verdict == nil]++; len(o.Roots) > 0 || testing.Short() && before%8 != 0 {
+	if p.off || len(o.Roots) > 0 {
 		return
 	}
 	files, blobs, refusal := map[string]string{}, map[string][]byte{}, ""
@@ -81,6 +80,7 @@ func TestPageReadsTheVectors(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := newPageCheck(t)
+	p.off = false
 	for name, verdict := range map[string]error{"whole": nil, "hold": nil, "wide": nil, "future": proof.ErrUnknownVersion} {
 		m, dir := memory{}, os.DirFS(filepath.Join(vectors, name))
 		err := fs.WalkDir(dir, ".", func(name string, d fs.DirEntry, err error) error {
@@ -94,7 +94,6 @@ func TestPageReadsTheVectors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		clear(p.seen) // so that the sample has it
 		p.add(m, string(vkey), verify.Options{}, verdict)
 	}
 }

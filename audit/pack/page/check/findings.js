@@ -47,11 +47,11 @@ export function unchecked({ counts }, plan, { signed, undecodedRows }) {
     !signed && "Who made the package. Its report is not signed, so anyone may have chosen the selection and written index.html and README.txt.",
     counts.stamped > 0 &&
       "The signatures, certificate chains and expiry of the time stamps. So the times of stamps are not proven here; run graven verify with --tsa-root.",
-    counts.stamped < counts.values && `That ${counts.values - counts.stamped} of the values existed at any given time. They have no time stamp.`,
+    counts.stamped < counts.values && `The age of the values that have no time stamp: ${counts.values - counts.stamped} of ${counts.values}.`,
     "Cosignatures of witnesses, and whether the log has shown another history to others. Run graven verify with the witnesses' keys.",
     "Times and actors, which are the log's own claims, and that the log's state follows from its records. graven audit checks the state.",
     undecodedRows > 0 &&
-      `The readable primary key (the column "row") of ${undecodedRows} entries, because this page decodes only integers, texts, dates and UUIDs. Their column "key" is checked.`,
+      `The readable primary key (the column "row") in ${undecodedRows} of the entries, because this page decodes only integers, texts, dates and UUIDs. Their column "key" is checked.`,
     "Empty folders, symbolic links and files that the browser hides from a page. Files such as .DS_Store are ignored.",
     "This page itself. Whoever could change the package could also change its index.html.",
   ].filter((sentence) => typeof sentence === "string");
