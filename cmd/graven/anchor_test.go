@@ -180,3 +180,16 @@ func TestAnchoringThroughAServer(t *testing.T) {
 	}
 	expectRun(t, cli.ExitOK, "/timeproofs/main", "reads", "--server", url, "--trust-first-key", "-o", "json")
 }
+
+func TestAnchorLeavesTheStoreUnlocked(t *testing.T) {
+	s, log := newScratchStore(t), anchortest.New(t)
+	s.ok("", "anchor", "set", "--log", log.URL, "--anchor-key", log.Key)
+	log.Intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/add" {
+			says(s, cli.ExitOK, "seq=", "put", "meanwhile", os.DevNull, "--lock-wait", "0s")
+		}
+		return false
+	})
+	s.ok("", "anchor", "now")
+	says(s, cli.ExitOK, "waiting", "anchor", "status")
+}
