@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/cosign/timestamps"
 	"graven/internal/stampkeys"
 	"graven/record"
 	"graven/record/anchoring"
@@ -133,31 +134,11 @@ func StatusOf(w *graven.View, now time.Time) (*anchoring.Status, error) {
 	if settings == nil {
 		return status, nil
 	}
-	if status.Waiting, err = waiting(w, anchored); err != nil {
+	if status.Waiting, err = timestamps.Waiting(w, anchored); err != nil {
 		return nil, err
 	}
 	if !status.Waiting.IsZero() && now.Sub(status.Waiting) > 2*settings.Every()+time.Minute {
 		status.Warnings = []string{fmt.Sprintf(`records since %s have no anchor; run "graven anchor now"`, status.Waiting.UTC().Format(time.RFC3339))}
 	}
 	return status, nil
-}
-
-// waiting returns the time of the first record from seq on that needs an anchor, or the zero time. If stamps and anchors
-// counted, each would cause the next.
-func waiting(w *graven.View, seq uint64) (time.Time, error) {
-	for ; seq < w.Size(); seq++ {
-		f, err := frameOf(w, seq)
-		switch {
-		case err != nil:
-			return time.Time{}, err
-		case slices.Contains([]string{record.KindCommit, record.KindBlock, record.KindSegment, record.KindSnapshot}, f.Kind):
-			continue
-		case f.Kind != record.KindTx || f.V != record.Version:
-			return f.Time, nil
-		}
-		if ops, err := w.Ops(seq); err != nil || !stampkeys.OnlyBookkeeping(ops) {
-			return f.Time, err
-		}
-	}
-	return time.Time{}, nil
 }

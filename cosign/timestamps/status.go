@@ -76,24 +76,34 @@ func warnings(s *stamping.Status, now time.Time) (list []string) {
 // waiting returns the time of the oldest record that needs a stamp, or the zero time.
 func (r *Reader) waiting() (time.Time, error) {
 	seq, _, err := r.head()
-	for ; err == nil && seq < r.view.Size(); seq++ {
-		var line []byte
-		var f record.Frame
-		if line, err = r.view.Record(seq); err == nil {
-			f, err = record.ParseFrame(line)
-		}
-		switch {
-		case err != nil, slices.Contains([]string{record.KindCommit, record.KindBlock, record.KindSegment, record.KindSnapshot}, f.Kind):
-			continue // a stamp causes such records too
-		case f.Kind == record.KindTx && f.V == record.Version:
-			var ops []record.Op
-			if ops, err = r.view.Ops(seq); err != nil || stampkeys.OnlyBookkeeping(ops) {
-				continue
-			}
-		}
-		return f.Time, nil
+	if err != nil {
+		return time.Time{}, err
 	}
-	return time.Time{}, err
+	return Waiting(r.view, seq)
+}
+
+// Waiting returns the time of the first record from seq on that needs a stamp or an anchor, or the zero time. The records
+// that stamps and anchors cause need neither, or each would cause the next.
+func Waiting(w *graven.View, seq uint64) (time.Time, error) {
+	for ; seq < w.Size(); seq++ {
+		line, err := w.Record(seq)
+		if err != nil {
+			return time.Time{}, err
+		}
+		f, err := record.ParseFrame(line)
+		switch {
+		case err != nil:
+			return time.Time{}, err
+		case slices.Contains([]string{record.KindCommit, record.KindBlock, record.KindSegment, record.KindSnapshot}, f.Kind):
+			continue
+		case f.Kind != record.KindTx || f.V != record.Version:
+			return f.Time, nil
+		}
+		if ops, err := w.Ops(seq); err != nil || !stampkeys.OnlyBookkeeping(ops) {
+			return f.Time, err
+		}
+	}
+	return time.Time{}, nil
 }
 
 // expires returns when the first certificate expires whose token is the last of its chain. It loads the renewals.
