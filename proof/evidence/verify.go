@@ -5,6 +5,7 @@ import (
 	"crypto"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"hash"
 	"io"
 	"slices"
@@ -26,6 +27,18 @@ type Result struct {
 	Hash   string `json:"hash"`
 	// Expires is when a certificate of the newest stamp expires. The record must be renewed before then.
 	Expires time.Time `json:"expires"`
+	// Accuracy is how far the true time may be from Time, by the first token. It is 0 if that does not say.
+	Accuracy time.Duration `json:"accuracy_ns,omitempty"`
+	// Lapsed is when a stamp expired before it was renewed. Only a verifier without a time accepts such a record.
+	Lapsed time.Time `json:"lapsed,omitzero"`
+}
+
+// Source names the authority for a sentence, with its accuracy if it states one.
+func (r *Result) Source() string {
+	if r.Accuracy == 0 {
+		return r.Authority
+	}
+	return fmt.Sprintf("%s (accurate to %v)", r.Authority, r.Accuracy)
 }
 
 // Verify is [Verifier.Verify] for a single record.
@@ -48,7 +61,7 @@ type verifiedToken struct {
 const rememberedTokens = 4096
 
 // NewVerifier returns a verifier that trusts the authorities under roots. A record's newest stamp must be valid at now.
-// With the zero time it may have expired.
+// With the zero time, it checks only that a record is intact: its stamps may have expired, also before their renewal.
 func NewVerifier(roots []*x509.Certificate, now time.Time) *Verifier {
 	return &Verifier{roots: roots, now: now, tokens: map[string]verifiedToken{}}
 }
@@ -112,11 +125,13 @@ func (v *Verifier) verify(r *Record, digest func(crypto.Hash) []byte) (*Result, 
 				}
 				return nil, invalid("time stamp %d does not cover the data and the stamps before it", result.Stamps)
 			case result.Stamps == 1:
-				result.Time, result.Authority = t.Time, t.chain.Name()
+				result.Time, result.Accuracy, result.Authority = t.Time, t.Accuracy, t.chain.Name()
 			case t.Time.Before(previous):
 				return nil, invalid("time stamp %d is older than the one that it renews", result.Stamps)
+			case t.Time.After(result.Expires) && v.now.IsZero():
+				result.Lapsed = result.Expires
 			case t.Time.After(result.Expires):
-				return nil, invalid("time stamp %d expired at %s, but was renewed only at %s", result.Stamps-1, result.Expires.Format(time.RFC3339), t.Time.Format(time.RFC3339))
+				return nil, invalid("time stamp %d expired at %s, but was renewed only at %s; no later renewal can repair that", result.Stamps-1, result.Expires.Format(time.RFC3339), t.Time.Format(time.RFC3339))
 			}
 			previous, result.Expires, result.Hash = t.Time, t.chain.Expires(), h.String()
 			covered = [][]byte{Sum(h, s.Token)}

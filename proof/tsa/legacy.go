@@ -3,6 +3,7 @@ package tsa
 import (
 	"bytes"
 	"crypto"
+	"crypto/rsa"
 	"crypto/sha1" // it only names a certificate, as RFC 2634 prescribes
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -13,7 +14,8 @@ import (
 )
 
 // RFC 3161 names the signer's certificate in the attribute SigningCertificate, and RFC 5816 adds a second version. The
-// library verifies only tokens with the second. OpenSSL and many authorities still write the first.
+// library verifies only tokens with the second. OpenSSL and many authorities still write the first. This file verifies those, and
+// RSASSA-PSS signatures.
 
 var (
 	contentTypeID          = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 3}
@@ -29,7 +31,7 @@ func (t *Token) isLegacy() bool {
 }
 
 func (t *Token) verifyLegacy(options x509.VerifyOptions) (Chain, error) {
-	cert, err := t.legacyCertificate()
+	cert, err := t.signingCertificate()
 	if err == nil {
 		err = t.checkSignature(cert)
 	}
@@ -47,7 +49,15 @@ func (t *Token) verifyLegacy(options x509.VerifyOptions) (Chain, error) {
 	return chains[0], nil
 }
 
-func (t *Token) legacyCertificate() (*x509.Certificate, error) {
+// usesPSS reports whether the signature is RSASSA-PSS, of which the library accepts only one length of salt.
+func (t *Token) usesPSS() bool {
+	return t.signed.SignerInfos[0].SignatureAlgorithm.Algorithm.Equal(rsaPSSID)
+}
+
+func (t *Token) signingCertificate() (*x509.Certificate, error) {
+	if !t.isLegacy() {
+		return t.signed.SigningCertificate(&t.signed.SignerInfos[0])
+	}
 	var named struct {
 		Certificates []struct {
 			Hash         []byte
@@ -87,11 +97,14 @@ func (t *Token) checkSignature(cert *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
+	if key, isRSA := cert.PublicKey.(*rsa.PublicKey); isRSA && t.usesPSS() {
+		signed := h.New()
+		signed.Write(attributes)
+		return rsa.VerifyPSS(key, h, signed.Sum(nil), signer.Signature, &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthAuto})
+	}
 	algorithms := map[crypto.Hash]x509.SignatureAlgorithm{crypto.SHA256: x509.SHA256WithRSA, crypto.SHA384: x509.SHA384WithRSA, crypto.SHA512: x509.SHA512WithRSA}
 	if cert.PublicKeyAlgorithm == x509.ECDSA {
 		algorithms = map[crypto.Hash]x509.SignatureAlgorithm{crypto.SHA256: x509.ECDSAWithSHA256, crypto.SHA384: x509.ECDSAWithSHA384, crypto.SHA512: x509.ECDSAWithSHA512}
-	} else if signer.SignatureAlgorithm.Algorithm.Equal(rsaPSSID) {
-		algorithms = map[crypto.Hash]x509.SignatureAlgorithm{crypto.SHA256: x509.SHA256WithRSAPSS, crypto.SHA384: x509.SHA384WithRSAPSS, crypto.SHA512: x509.SHA512WithRSAPSS}
 	}
 	return cert.CheckSignature(algorithms[h], attributes, signer.Signature)
 }

@@ -10,6 +10,7 @@
 package tsa
 
 import (
+	"bytes"
 	"context"
 	"crypto"
 	"crypto/x509"
@@ -58,8 +59,10 @@ type Token struct {
 	Hash   crypto.Hash
 	Digest []byte // the message imprint
 	Time   time.Time
-	Policy asn1.ObjectIdentifier
-	Nonce  *big.Int // nil if it has none
+	// Accuracy is how far the true time may be from Time. It is 0 if the token does not say.
+	Accuracy time.Duration
+	Policy   asn1.ObjectIdentifier
+	Nonce    *big.Int // nil if it has none
 
 	signed *tspclient.SignedToken
 	unread error // see [envelope]
@@ -91,6 +94,11 @@ func Parse(der []byte) (*Token, error) {
 		}
 	}
 	t := &Token{DER: der, Digest: info.MessageImprint.HashedMessage, Time: info.GenTime.UTC(), Policy: info.Policy, Nonce: info.Nonce, signed: signed, unread: plain.unread}
+	a := info.Accuracy
+	if min(a.Seconds, a.Milliseconds, a.Microseconds) < 0 || a.Seconds > 1<<30 || max(a.Milliseconds, a.Microseconds) > 1000 {
+		return nil, invalid("its accuracy is out of range")
+	}
+	t.Accuracy = time.Duration(a.Seconds)*time.Second + time.Duration(a.Milliseconds)*time.Millisecond + time.Duration(a.Microseconds)*time.Microsecond
 	if t.Hash, err = HashOf(info.MessageImprint.HashAlgorithm.Algorithm); err != nil {
 		return nil, invalid("%w", err)
 	}
@@ -125,7 +133,7 @@ func (t *Token) Verify(roots []*x509.Certificate, at time.Time) (Chain, error) {
 	}
 	var chain Chain
 	var err error
-	if t.isLegacy() {
+	if t.isLegacy() || t.usesPSS() {
 		chain, err = t.verifyLegacy(options)
 	} else {
 		chain, err = t.signed.Verify(context.Background(), options)
@@ -136,6 +144,8 @@ func (t *Token) Verify(roots []*x509.Certificate, at time.Time) (Chain, error) {
 	switch {
 	case err != nil && t.unread != nil:
 		return nil, invalid("%w; one of its certificates cannot be read: %w", err, t.unread)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return nil, invalid("%w; it needs the certificate of %s among the trusted roots", err, t.missingIssuer())
 	case err != nil:
 		return nil, invalid("%w", err)
 	case chain[0].KeyUsage != 0 && chain[0].KeyUsage&(x509.KeyUsageDigitalSignature|x509.KeyUsageContentCommitment) == 0:
@@ -153,4 +163,18 @@ func longestChain(cert *x509.Certificate, options x509.VerifyOptions) (Chain, er
 		return nil, err
 	}
 	return slices.MaxFunc(chains, func(a, b []*x509.Certificate) int { return Chain(a).Expires().Compare(Chain(b).Expires()) }), nil
+}
+
+// missingIssuer names the issuer at which the token's own certificates end.
+func (t *Token) missingIssuer() string {
+	cert, err := t.signingCertificate()
+	if err != nil {
+		return "its issuer"
+	}
+	for range t.signed.Certificates {
+		if i := slices.IndexFunc(t.signed.Certificates, func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, cert.RawIssuer) }); i >= 0 {
+			cert = t.signed.Certificates[i]
+		}
+	}
+	return fmt.Sprintf("%q", cert.Issuer)
 }
