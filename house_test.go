@@ -262,6 +262,7 @@ var floors = map[string][]string{
 		"graven/cosign/timestamps", "graven/transport",
 	},
 	"graven/cmd/graven/internal/data": {
+		"graven/cosign/timestamps",
 		"graven/audit/pack", "graven/audit/pack/export",
 		"graven/internal/stampkeys", "graven/record/stamping",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",

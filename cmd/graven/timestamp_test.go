@@ -381,3 +381,19 @@ func TestEvidenceThroughServer(t *testing.T) {
 	a.SetDown(true)
 	remote(cli.ExitUnavailable, a.url, "timestamp", "now")
 }
+
+func TestEvidenceReplacesOnlyEvidence(t *testing.T) {
+	s, _ := newStampedStore(t)
+	name := filepath.Join(t.TempDir(), "contract.txt")
+	if err := os.WriteFile(name, []byte("the contract"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.ok("", "put", "contract", name)
+	s.ok("", "timestamp", "now")
+	s.wantRun("", []string{"evidence", "contract", "--out", name}, cli.ExitUsage, "a file of another kind")
+	if text, err := os.ReadFile(name); err != nil || string(text) != "the contract" {
+		t.Errorf("the file has %q, %v", text, err)
+	}
+	s.ok("", "evidence", "contract", "--out", name+".ers")
+	s.ok("", "evidence", "contract", "--out", name+".ers")
+}

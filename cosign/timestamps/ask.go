@@ -35,13 +35,27 @@ func (s *Stamper) Try(ctx context.Context, settings stamping.Settings) (failures
 	return failures, ctx.Err()
 }
 
-// ask completes a seal with the first valid token for a root. The token must not be dated before earliest.
-func (s *Stamper) ask(ctx context.Context, settings *stamping.Settings, made *seal, root []byte, earliest time.Time, report *stamping.Report) error {
+// renewing describes the evidence that a token renews. It is zero for an initial stamp.
+type renewing struct{ newest, expires time.Time }
+
+// check refuses a token that would spoil that evidence, because verifiers rely on the newest token alone.
+func (r renewing) check(token *tsa.Token, chain tsa.Chain) error {
+	switch expires := chain.Expires(); {
+	case token.Time.Before(r.newest):
+		return fmt.Errorf("its token is dated %s, before a stamp of %s that it would renew", timeText(token.Time), timeText(r.newest))
+	case expires.Before(r.expires) && expires.Sub(token.Time) < stamping.ExpiryNotice:
+		return fmt.Errorf("its certificate expires at %s, so it would shorten the life of evidence that is valid until %s", timeText(expires), timeText(r.expires))
+	}
+	return nil
+}
+
+// ask completes a seal with the first valid token for a root.
+func (s *Stamper) ask(ctx context.Context, settings *stamping.Settings, made *seal, root []byte, old renewing, report *stamping.Report) error {
 	var reasons []string
 	for i, a := range settings.Authorities {
 		token, chain, err := s.token(ctx, settings, i, made.hash(), root)
-		if err == nil && token.Time.Before(earliest) {
-			err = fmt.Errorf("its token is dated %s, before a stamp of %s that it would renew", timeText(token.Time), timeText(earliest))
+		if err == nil {
+			err = old.check(token, chain)
 		}
 		var warnings []string
 		if err == nil {
@@ -92,6 +106,9 @@ func (s *Stamper) token(ctx context.Context, settings *stamping.Settings, author
 		return nil, nil, err
 	}
 	if limit, limited := settings.MaxSkew(); limited {
+		if token.Accuracy > limit {
+			return nil, nil, fmt.Errorf("its token is accurate only to %v, which is more than the allowed skew of %v", token.Accuracy, limit)
+		}
 		if now := s.options.Now(); now.Sub(token.Time).Abs() > limit {
 			return nil, nil, fmt.Errorf("its token is dated %s, but this host's clock shows %s; one of them is wrong by more than the allowed skew of %v",
 				timeText(token.Time), timeText(now), limit)

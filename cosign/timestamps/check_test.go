@@ -60,7 +60,7 @@ func (f *fixture) forgeStamp(change func(made *seal, table *sections, ask func()
 	table, err := s.paginate(ctx, s.reader().view, from)
 	f.Must(err)
 	made := initialSeal(from, table)
-	ask := func() { f.Must(s.ask(ctx, &settings, made, table.root(crypto.SHA256), time.Time{}, report)) }
+	ask := func() { f.Must(s.ask(ctx, &settings, made, table.root(crypto.SHA256), renewing{}, report)) }
 	ask()
 	change(made, table, ask)
 	f.Must(s.storeInitial(ctx, made, table, head, report))
@@ -162,7 +162,7 @@ func TestCheckFindsForgedStamps(t *testing.T) {
 			made := &seal{V: version, Stamp: report.Stamps[len(report.Stamps)-1], key: renewalKey(1)}
 			table, err := f.stamper().reader().readSections(made, made.tableKey(), 0)
 			f.Clock.Pass(-time.Minute)
-			f.Must(errors.Join(err, f.stamper().ask(ctx, &settings, made, table.root(crypto.SHA256), time.Time{}, report)))
+			f.Must(errors.Join(err, f.stamper().ask(ctx, &settings, made, table.root(crypto.SHA256), renewing{}, report)))
 			f.Clock.Pass(time.Minute)
 			text, err := json.Marshal(made)
 			f.Must(err)

@@ -22,7 +22,11 @@ func (s *Stamper) Renew(ctx context.Context, request stamping.RenewRequest, prog
 	if request.Hash != "" && request.Hash != stamping.SHA512 {
 		return report, fmt.Errorf("%w: evidence cannot be renewed to the hash %.40q; use %s", graven.ErrInvalid, request.Hash, stamping.SHA512)
 	}
-	if err := s.stampUpTo(ctx, s.vault.View().Size(), report); err != nil {
+	before, _, err := s.reader().expires()
+	if err == nil {
+		err = s.stampUpTo(ctx, s.vault.View().Size(), report)
+	}
+	if err != nil {
 		return report, err
 	}
 	r := s.reader()
@@ -30,8 +34,7 @@ func (s *Stamper) Renew(ctx context.Context, request stamping.RenewRequest, prog
 	if err != nil {
 		return report, err
 	}
-	before, err := r.expires()
-	if err != nil {
+	if err := r.loadRenewals(); err != nil {
 		return report, err
 	}
 	steps := []stamping.Stamp{{Kind: stamping.StampRenewal, Hash: stamping.SHA256, From: r.rehashed(), To: stamped}}
@@ -42,7 +45,7 @@ func (s *Stamper) Renew(ctx context.Context, request stamping.RenewRequest, prog
 		steps = append(steps, stamping.Stamp{Kind: stamping.StampRenewal, Hash: stamping.SHA512, To: r.rehashed()})
 	}
 	for i, step := range steps {
-		run := &renewal{Stamper: s, reader: s.reader(), report: report, progress: progress}
+		run := &renewal{Stamper: s, reader: s.reader(), report: report, progress: progress, expires: before}
 		err := run.do(ctx, &seal{V: version, Stamp: step, key: renewalKey(len(r.renewals) + 1 + i)})
 		if errors.Is(err, graven.ErrConflict) {
 			err = fmt.Errorf("another renewal of this vault is running: %w", err)
@@ -51,17 +54,19 @@ func (s *Stamper) Renew(ctx context.Context, request stamping.RenewRequest, prog
 			return report, err
 		}
 	}
-	after, err := s.reader().expires()
+	after, _, err := s.reader().expires()
 	report.Warnings = append(report.Warnings, renewalWarnings(before, after, report.Stamps[len(report.Stamps)-1].Time)...)
 	return report, err
 }
 
 func renewalWarnings(before, after, now time.Time) (warnings []string) {
-	if now.After(before) {
+	if !before.IsZero() && now.After(before) {
 		warnings = append(warnings, fmt.Sprintf("a certificate expired at %s, before this renewal; verifiers will refuse the evidence that it signed", timeText(before)))
 	}
 	if after.Sub(now) < stamping.ExpiryNotice {
 		warnings = append(warnings, fmt.Sprintf("the renewed evidence expires at %s; renew it again with an authority whose certificate lasts longer", timeText(after)))
+	} else if after.Before(before) {
+		warnings = append(warnings, fmt.Sprintf("the new certificate expires earlier than the old ones, so the next renewal is due by %s", timeText(after)))
 	}
 	return warnings
 }
@@ -72,6 +77,7 @@ type renewal struct {
 	reader   *Reader
 	report   *stamping.Report
 	progress func(stamping.Progress) // may be nil
+	expires  time.Time               // of the evidence, before this renewal
 
 	made     *seal
 	table    *sections
@@ -109,7 +115,7 @@ func (n *renewal) do(ctx context.Context, made *seal) error {
 	}
 	earliest, err := n.newestStamp()
 	if err == nil {
-		err = n.ask(ctx, &settings, made, n.table.root(made.hash()), earliest, n.report)
+		err = n.ask(ctx, &settings, made, n.table.root(made.hash()), renewing{earliest, n.expires}, n.report)
 	}
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 
 	"graven"
 	"graven/internal/retentiontest"
+	"graven/proof/evidence"
 	"graven/proof/tsa/tsatest"
 	"graven/record"
 	"graven/record/retention"
@@ -28,14 +29,15 @@ func TestABadTokenIsNeverStored(t *testing.T) {
 		return func(f *fixture) { f.authority.Lie(change) }
 	}
 	for reason, spoil := range map[string]func(*fixture){
-		"nonce":              lie(func(i *tspclient.TSTInfo) { i.Nonce = big.NewInt(7) }),
-		"imprint":            lie(func(i *tspclient.TSTInfo) { i.MessageImprint.HashedMessage = make([]byte, 32) }),
-		"allowed skew":       lie(func(i *tspclient.TSTInfo) { i.GenTime = i.GenTime.Add(-time.Hour) }),
-		"unknown authority":  func(f *fixture) { f.hosts["tsa.test"] = tsatest.New(f.Clock.Real) },
-		"xtended key usage":  func(f *fixture) { f.authority.Reissue(func(c *x509.Certificate) { c.ExtraExtensions = nil }) },
-		"expired":            func(f *fixture) { f.Clock.Pass(400 * day) },
-		"status 503":         func(f *fixture) { f.authority.SetDown(true) },
-		"connection refused": func(f *fixture) { clear(f.hosts) },
+		"nonce":                   lie(func(i *tspclient.TSTInfo) { i.Nonce = big.NewInt(7) }),
+		"imprint":                 lie(func(i *tspclient.TSTInfo) { i.MessageImprint.HashedMessage = make([]byte, 32) }),
+		"allowed skew":            lie(func(i *tspclient.TSTInfo) { i.GenTime = i.GenTime.Add(-time.Hour) }),
+		"accurate only to 24h":    lie(func(i *tspclient.TSTInfo) { i.Accuracy.Seconds = 86400 }),
+		`of "CN=Test root" among`: func(f *fixture) { f.hosts["tsa.test"] = tsatest.New(f.Clock.Real) },
+		"xtended key usage":       func(f *fixture) { f.authority.Reissue(func(c *x509.Certificate) { c.ExtraExtensions = nil }) },
+		"expired":                 func(f *fixture) { f.Clock.Pass(400 * day) },
+		"status 503":              func(f *fixture) { f.authority.SetDown(true) },
+		"connection refused":      func(f *fixture) { clear(f.hosts) },
 	} {
 		t.Run(reason, func(t *testing.T) {
 			f := newFixture(t)
@@ -162,6 +164,42 @@ func TestWarnings(t *testing.T) {
 	f.authority.Reissue(nil)
 	if got := f.renew("").Warnings; len(got) != 1 || !strings.Contains(got[0], "before this renewal") {
 		t.Errorf("a late renewal warns of %q", got)
+	}
+	warns("expired at 2031-10-22T13:00:00Z, before its stamps were renewed")
+	r, roots := NewReader(f.Vault.View()), []*x509.Certificate{f.authority.Root}
+	if _, err := f.verify(r, f.verifier(), f.values[0]); !errors.Is(err, evidence.ErrEvidence) {
+		t.Errorf("evidence that was renewed too late: %v", err)
+	}
+	if got, err := f.verify(r, evidence.NewVerifier(roots, time.Time{}), f.values[0]); err != nil || !got.Lapsed.Equal(f.status().Lapsed) {
+		t.Errorf("the same without a time: %+v, %v", got, err)
+	}
+}
+
+func TestARenewalNeverEndsEvidenceEarlyWithoutNotice(t *testing.T) {
+	f := newFixture(t)
+	f.write(1)
+	f.stamp()
+	backup := tsatest.New(f.Clock.Real)
+	f.hosts["backup.test"] = backup
+	f.set(stamping.Settings{Authorities: append(settingsFor(f.authority.Root, "tsa.test").Authorities, settingsFor(backup.Root, "backup.test").Authorities...)})
+	f.authority.Reissue(func(c *x509.Certificate) { c.NotAfter = f.Clock.Real().Add(day) })
+	backup.Reissue(func(c *x509.Certificate) { c.NotAfter = f.Clock.Real().Add(200 * day) })
+	report := f.renew("")
+	if last := report.Stamps[len(report.Stamps)-1]; last.URL != "http://backup.test" || !strings.Contains(report.Failures[0].Error, "would shorten") {
+		t.Errorf("%+v", report)
+	}
+	if len(report.Warnings) != 1 || !strings.Contains(report.Warnings[0], "due by 2030-08-03") {
+		t.Errorf("warnings %q", report.Warnings)
+	}
+}
+
+func TestTheAccuracyOfAStampIsReported(t *testing.T) {
+	f := newFixture(t)
+	f.authority.Lie(func(i *tspclient.TSTInfo) { i.Accuracy = tspclient.Accuracy{Seconds: 1, Milliseconds: 500} })
+	f.write(1)
+	f.stamp()
+	if got := f.verified(f.values[0]).Source(); got != "CN=Test authority (accurate to 1.5s)" {
+		t.Error(got)
 	}
 }
 

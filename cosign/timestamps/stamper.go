@@ -167,7 +167,7 @@ func (s *Stamper) stampOnce(ctx context.Context, r *Reader, settings *stamping.S
 		return err
 	}
 	made := initialSeal(from, table)
-	if err := s.ask(ctx, settings, made, table.root(crypto.SHA256), time.Time{}, report); err != nil {
+	if err := s.ask(ctx, settings, made, table.root(crypto.SHA256), renewing{}, report); err != nil {
 		return err
 	}
 	return s.storeInitial(ctx, made, table, head, report)

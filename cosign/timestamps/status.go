@@ -42,7 +42,7 @@ func (r *Reader) Status(now time.Time) (status *stamping.Status, err error) {
 		}
 		status.Newest = &newest
 	}
-	if status.Expires, err = r.expires(); err != nil {
+	if status.Expires, status.Lapsed, err = r.expires(); err != nil {
 		return nil, err
 	}
 	for _, t := range r.renewals {
@@ -58,6 +58,9 @@ func (r *Reader) Status(now time.Time) (status *stamping.Status, err error) {
 func warnings(s *stamping.Status, now time.Time) (list []string) {
 	if !s.Waiting.IsZero() && now.Sub(s.Waiting) > 2*s.Settings.Every()+time.Minute {
 		list = append(list, fmt.Sprintf(`records since %s have no time stamp; run "graven timestamp now"`, timeText(s.Waiting)))
+	}
+	if !s.Lapsed.IsZero() {
+		list = append(list, fmt.Sprintf("a certificate expired at %s, before its stamps were renewed, so verifiers refuse their evidence; later stamps are not affected", timeText(s.Lapsed)))
 	}
 	renew := `run "graven timestamp renew"`
 	if len(s.Settings.Authorities) == 0 {
@@ -106,14 +109,18 @@ func Waiting(w *graven.View, seq uint64) (time.Time, error) {
 	return time.Time{}, nil
 }
 
-// expires returns when the first certificate expires whose token is the last of its chain. It loads the renewals.
-func (r *Reader) expires() (first time.Time, err error) {
+// expires returns when the first certificate expires whose token is the last of its chain, and the last time that one
+// expired before its renewal. It loads the renewals.
+func (r *Reader) expires() (first, lapsed time.Time, err error) {
 	if err := r.loadRenewals(); err != nil {
-		return first, err
+		return first, lapsed, err
 	}
 	consider := func(expires time.Time, last uint64, later []*tree) {
-		if !slices.ContainsFunc(later, func(t *tree) bool { return t.covers(last) }) && (first.IsZero() || expires.Before(first)) {
+		switch next := slices.IndexFunc(later, func(t *tree) bool { return t.covers(last) }); {
+		case next < 0 && (first.IsZero() || expires.Before(first)):
 			first = expires
+		case next >= 0 && later[next].Time.After(expires) && expires.After(lapsed):
+			lapsed = expires
 		}
 	}
 	for i, t := range r.renewals { // a later renewal covers all of it or none
@@ -125,16 +132,16 @@ func (r *Reader) expires() (first time.Time, err error) {
 			key, err = r.bytesOf(e)
 		}
 		if err != nil {
-			return first, err
+			return first, lapsed, err
 		}
 		expires, dated := stampkeys.ParseSeconds(strings.TrimPrefix(string(e.Key), stampkeys.ExpiryPrefix))
 		to, _, named := stampkeys.ParseStamp(string(key))
 		if !dated || !named {
-			return first, malformed(string(e.Key), "it does not name a time and a stamp")
+			return first, lapsed, malformed(string(e.Key), "it does not name a time and a stamp")
 		}
 		consider(expires, to-1, r.renewals)
 	}
-	return first, nil
+	return first, lapsed, nil
 }
 
 // latestTime returns the latest time among the initial stamps of some records.

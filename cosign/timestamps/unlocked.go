@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"time"
 
 	"graven"
 	"graven/record/stamping"
@@ -34,7 +33,7 @@ func StampUnlocked(ctx context.Context, open func(func(*graven.Vault) error) err
 		if err != nil || p == nil {
 			return report, err
 		}
-		if err := closed.ask(ctx, &p.settings, p.made, p.table.root(crypto.SHA256), time.Time{}, report); err != nil {
+		if err := closed.ask(ctx, &p.settings, p.made, p.table.root(crypto.SHA256), renewing{}, report); err != nil {
 			return report, err
 		}
 		switch err := open(func(v *graven.Vault) error { return New(v, o).finish(ctx, p, report) }); {

@@ -224,7 +224,7 @@ func (r *recovery) rewrite(h vaultdir.Held, kept []wal.Group) (*logscan.Scanner,
 		if _, err := r.vault.committer.wal.Read(w.put); err != nil {
 			return nil, err
 		}
-		r.ledger.Did("%d groups of the write-ahead log, heights %d to %d, were replayed into the log and blocks", h.Groups, h.First, h.Last)
+		r.ledger.Did("%d groups of the write-ahead log, heights %d to %d, were replayed into the log and blocks", h.Groups, h.Report.First, h.Last)
 	}
 	if err := w.putKept(base.NoLimit); err != nil {
 		return nil, err

@@ -118,7 +118,9 @@ type Status struct {
 	// themselves need none.
 	Waiting time.Time `json:"waiting,omitzero"`
 	// Expires is the time before which the evidence must be renewed. It is zero without a stamp.
-	Expires  time.Time `json:"expires,omitzero"`
+	Expires time.Time `json:"expires,omitzero"`
+	// Lapsed is when a certificate expired before its stamps were renewed. It is zero if that never happened.
+	Lapsed   time.Time `json:"lapsed,omitzero"`
 	Warnings []string  `json:"warnings,omitempty"`
 	// Authorities is what a server has seen of each authority since it started. It is empty without a server.
 	Authorities []AuthorityStatus `json:"authorities,omitempty"`

@@ -126,6 +126,9 @@ func (t *trail) readEvidence(e *layout.Entry, stored string) error {
 	}
 	e.Stamped = proven.Time.UTC().Format(pack.TimeLayout)
 	r, first := &t.result, t.result.Expires.IsZero()
+	if !proven.Lapsed.IsZero() || t.options.Now.After(proven.Expires) {
+		r.Lapsed++
+	}
 	if first || proven.Time.Before(r.FirstStamp) {
 		r.FirstStamp = proven.Time
 	}

@@ -61,6 +61,8 @@ type Result struct {
 	// FirstStamp and LastStamp are the earliest and the latest time of an evidence record, and Expires is when the first
 	// of them needs a renewal. They are zero without one.
 	FirstStamp, LastStamp, Expires time.Time
+	// Lapsed counts the evidence records that have expired, or had before their renewal. Roots refuse them.
+	Lapsed uint64
 }
 
 // checker verifies one package.

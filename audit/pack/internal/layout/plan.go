@@ -287,7 +287,7 @@ func (p *Plan) kindOf(op *record.Op, tracked bool) (string, *Table) {
 func (p *Plan) Notes(position uint64) []string {
 	s := p.selection
 	notes := []string{
-		fmt.Sprintf("The package holds %.500s, up to record %d.", s, position),
+		fmt.Sprintf("The package contains %.500s, up to record %d.", s, position),
 		"Every entry of the trail is in the log, and every file is the value that its record names.",
 	}
 	if s.Hold != "" {

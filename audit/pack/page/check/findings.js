@@ -22,7 +22,7 @@ export function proven({ selection, position, counts }, plan, signed) {
   const filtered = plan.filters.size > 0;
   const scopes = plan.scopes.slice(0, 5).map((scope) => JSON.stringify(keyText(scope))).join(", ") + (plan.scopes.length > 5 ? ` and ${plan.scopes.length - 5} more` : "");
   return [
-    `The package holds ${describe(selection)}, up to record ${position}. Compare that with what you asked for.`,
+    `The package contains ${describe(selection)}, up to record ${position}. Compare that with what you asked for.`,
     `The key that you entered has signed the checkpoint${signed ? " and the report" : ""}. Every file has the SHA-256 that the report leads to, and none is missing or added.`,
     "Every entry of the trail is in the log, and every file is the value that its record names.",
     selection.hold && `The list of the matter's holds is complete. In force: ${scopes || "none"}.`,

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +15,8 @@ import (
 	"graven/audit/pack/export"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/cosign/timestamps"
+	"graven/record/stamping"
 	"graven/sql/changes"
 )
 
@@ -97,6 +101,9 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	if err := cli.Outside("DIR", dir); err != nil {
 		return err
 	}
+	if around := packageAround(dir); around != "" {
+		return cli.Usage("DIR %s is in the audit package %s, which would no longer verify; choose a location outside it", dir, around)
+	}
 	folder, err := export.CreateFolder(dir)
 	if err != nil {
 		return err
@@ -115,6 +122,30 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	return printPackage(a, dir, report, !p.unsigned)
 }
 
+// packageAround returns the audit package that a new folder would be in, or "".
+func packageAround(dir string) string {
+	dir, err := filepath.Abs(dir)
+	for err == nil && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+		_, report := os.Stat(filepath.Join(dir, pack.ReportFile))
+		if _, basis := os.Stat(filepath.Join(dir, "proofs", "basis.txt")); report == nil && basis == nil {
+			return dir
+		}
+	}
+	return ""
+}
+
+// warnOfStamps repeats the warnings about evidence that the recipient would refuse.
+func warnOfStamps(ctx context.Context, a *cli.App, m stamping.Manager) {
+	status, err := m.Status(ctx)
+	if err != nil { // the export has read the stamps already
+		return
+	}
+	if !status.Lapsed.IsZero() || !status.Expires.IsZero() && a.Now.After(status.Expires) {
+		a.Talk("warning: some stamps of this vault were not renewed in time; if the package has them, verify --tsa-root refuses it")
+	}
+}
+
 // writePackage fills the folder, which the caller then commits.
 func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *export.Folder) (report *pack.Report, err error) {
 	if a.Conf.Server != "" {
@@ -125,7 +156,9 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 		if err := r.resolve(a, target.StoredView{View: r.options.View}); err != nil {
 			return err
 		}
-		report, err = export.Write(ctx, v, r.selection, folder, r.options)
+		if report, err = export.Write(ctx, v, r.selection, folder, r.options); err == nil {
+			warnOfStamps(ctx, a, timestamps.New(v, timestamps.Options{}))
+		}
 		return err
 	})
 	if errors.Is(err, export.ErrNoSigningKey) {
@@ -141,6 +174,8 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 func printPackage(a *cli.App, dir string, r *pack.Report, signed bool) error {
 	if r.Entries == 0 {
 		a.Talk("note: the selection is empty, and the package proves that")
+	} else if prefix := r.Selection.Prefix; len(prefix) > 0 && r.Keys == 0 {
+		a.Talk("note: the package has no key with the prefix %s; check it for a typing error", cli.FormatKey(prefix))
 	}
 	if !r.Complete {
 		a.Talk("note: the proofs do not show that the values under a hold on a class or a data subject are complete; --with-log proves that, but discloses all keys of the vault")

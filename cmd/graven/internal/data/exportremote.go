@@ -29,6 +29,7 @@ func downloadPackage(ctx context.Context, a *cli.App, r *packageRequest, folder 
 		})
 		if err == nil {
 			report = result.Report
+			warnOfStamps(ctx, a, v.Timestamps())
 		}
 		return target.Answered(err)
 	})

@@ -110,7 +110,9 @@ func prove(ctx context.Context, a *cli.App, m stamping.Manager, value *target.St
 	if err := p.verify(a, status, value); err != nil {
 		return nil, fmt.Errorf("the evidence for record %d: %w; nothing was written", value.Seq, err)
 	}
-	if a.Now.After(p.Expires) {
+	if !p.Lapsed.IsZero() {
+		a.Talk("warning: a certificate of this evidence expired at %s, before it was renewed, so verifiers refuse it", formatTime(p.Lapsed))
+	} else if a.Now.After(p.Expires) {
 		a.Talk("warning: a certificate of this evidence expired at %s, so verifiers refuse it", formatTime(p.Expires))
 	}
 	return p, nil
@@ -157,7 +159,7 @@ func (p *proven) print(w io.Writer) {
 		what = ", the ciphertext of an encrypted value"
 	}
 	field(w, "value", "%s of record %d%s", p.Value, p.Seq, what)
-	field(w, "existed", "at %s, according to %s", formatTime(p.Time), p.Authority)
+	field(w, "existed", "at %s, according to %s", formatTime(p.Time), p.Source())
 	field(w, "stamps", "%d, the newest with %s, valid until %s", p.Stamps, p.Hash, formatTime(p.Expires))
 	field(w, "digest", "%s", p.Digest)
 }

@@ -68,8 +68,22 @@ func checkOutput(a *cli.App, out namedFile) error {
 		return cli.Usage("%s %s is a directory; expected a file name", out.flag, out.name)
 	case err == nil && info.Mode()&os.ModeCharDevice != 0 && isTerminal(out.name):
 		return cli.Usage("%s %s is a terminal, and the output is binary; name a file", out.flag, out.name)
+	case err == nil && info.Mode().IsRegular() && info.Size() > 0 && out.flag != "--data" && !beginsLikeDER(out.name):
+		return cli.Usage("%s %s would replace a file of another kind; choose another name, or remove that file", out.flag, out.name)
 	}
 	return cli.Outside(out.flag, dir)
+}
+
+// beginsLikeDER reports whether a file may be an earlier evidence record or token, which is a long ASN.1 sequence.
+func beginsLikeDER(name string) bool {
+	f, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	var head [2]byte
+	_, err = io.ReadFull(f, head[:])
+	return err == nil && head[0] == 0x30 && head[1] >= 0x80
 }
 
 // isFileOf reports whether a stream writes to a file. Everything may be sent to the null device.

@@ -123,7 +123,7 @@ func evidenceVerdict(a *cli.App, r *evidence.Result, o verifyOptions) error {
 		if o.value == "-" {
 			data = "The data on standard input"
 		}
-		fmt.Fprintf(w, "verified\n%s existed at %s, according to %s.\n", data, r.Time.UTC().Format(time.RFC3339), cli.OneLine(r.Authority))
+		fmt.Fprintf(w, "verified\n%s existed at %s, according to %s.\n", data, r.Time.UTC().Format(time.RFC3339), cli.OneLine(r.Source()))
 		if o.valueKey != "" {
 			fmt.Fprintln(w, "It is the plaintext of the ciphertext that was stamped.")
 		}

@@ -40,6 +40,9 @@ func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOp
 	if !isFolder(name) && o.allowUnsigned {
 		return cli.Usage("--allow-unsigned is for an audit package, but %s is not a folder", name)
 	}
+	if !isFolder(name) && slices.Contains([]string{".zip", ".tar", ".tgz", ".gz", ".7z", ".zst", ".xz"}, strings.ToLower(filepath.Ext(name))) {
+		return cli.Usage("%s is an archive; unpack it, and give the proof or the folder of the audit package", name)
+	}
 	if !isFolder(name) {
 		return verify(cmd.Context(), a, name, o)
 	}
@@ -136,6 +139,10 @@ func stampWords(r *packverify.Result, trusted bool) []string {
 		return []string{fmt.Sprintf("An authority that you trust has stamped every value, between %s and %s. The evidence is valid until %s; revocation was not checked.",
 			cli.FormatTime(r.FirstStamp), cli.FormatTime(r.LastStamp), cli.FormatTime(r.Expires))}
 	}
-	return []string{fmt.Sprintf("Evidence records cover %d of %s, and are intact. Their authority is the package's own claim; to trust their times, add --tsa-root FILE.",
+	says := []string{fmt.Sprintf("Evidence records cover %d of %s, and are intact. Their authority is the package's own claim; to trust their times, add --tsa-root FILE.",
 		r.Report.Stamped, cli.CountOf(r.Report.Values, "value"))}
+	if r.Lapsed > 0 {
+		says = append(says, fmt.Sprintf("NOT PROVEN: the time of %s, whose evidence was not renewed before a certificate expired.", cli.CountOf(r.Lapsed, "value")))
+	}
+	return says
 }

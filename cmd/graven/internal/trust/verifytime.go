@@ -140,12 +140,12 @@ func (v *timeVerdict) checkStamp(r *timed.Result, roots []*x509.Certificate, now
 	case errors.Is(err, timed.ErrNoStamp):
 		return cli.WithHint(err, "Create the proof with graven prove --stamped. If the vault has no stamp for it yet, that command says what to do.")
 	case err != nil:
-		return cli.WithHint(err, "The claim is valid, but its time is not proven. Check that --tsa-root is the root of the vault's authority. After graven timestamp renew, create the proof again.")
+		return cli.WithHint(err, "The claim is valid, but its time is not proven. Give --tsa-root for each authority that has stamped or renewed it, former ones too. If it was renewed since, create the proof again.")
 	}
 	v.stamp = datedItem(s.Dated)
 	v.stamp["time"], v.stamp["authority"], v.stamp["expires"] = cli.FormatTime(s.Time), s.Authority, cli.FormatTime(s.Expires)
 	v.stamp["stamps"], v.stamp["hash"] = s.Stamps, s.Hash
-	v.say("Time stamp: %s existed at %s according to %s.", s.What, cli.FormatTime(s.Time), s.Authority)
+	v.say("Time stamp: %s existed at %s according to %s.", s.What, cli.FormatTime(s.Time), s.Source())
 	v.sayLimit(s.Dated)
 	v.say("The stamp in this file is valid until %s. Revocation of certificates was not checked.", cli.FormatTime(s.Expires))
 	return nil
