@@ -109,8 +109,16 @@ var floors = map[string][]string{
 	"graven/proof/tsa/tsatest":  {},
 	"graven/proof/evidence":     {"graven/proof/tsa"},
 	"graven/cosign/timestamps": {
+		"graven/internal/retain",
 		"graven", "graven/internal/stampkeys", "graven/proof/evidence", "graven/proof/tsa", "graven/record", "graven/record/retention", "graven/record/stamping",
 	},
+
+	// Anchors and time proofs.
+	"graven/record/anchoring": {"graven/proof", "graven/record/retention"},
+	"graven/proof/anchor":     {"graven/merkle", "graven/proof", "graven/record"},
+	"graven/proof/timed":      {"graven/merkle", "graven/proof", "graven/proof/anchor", "graven/proof/evidence", "graven/record"},
+	"graven/cosign/anchors":   {"graven", "graven/cosign/timestamps", "graven/internal/stampkeys", "graven/merkle", "graven/proof", "graven/proof/anchor", "graven/record", "graven/record/anchoring", "graven/record/retention", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog"},
+	"graven/cosign/timeproof": {"graven", "graven/cosign/anchors", "graven/cosign/timestamps", "graven/merkle", "graven/proof", "graven/proof/timed", "graven/record/anchoring", "graven/record/stamping", "graven/tlog"},
 
 	"graven/internal/retentiontest": {"graven", "graven/internal/fsx", "graven/record/retention"},
 
@@ -151,12 +159,12 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/internal/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	// The wings stand on the hall, not on each other.
-	"graven/server":                          {"graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention", "graven/cosign/timestamps", "graven/record/stamping"},
-	"graven/internal/retentionwire":          {"graven/record/retention", "graven/server/ledgerpb", "graven/record/stamping"},
+	"graven/server":                          {"graven/cosign/anchors", "graven/cosign/timeproof", "graven/record/anchoring", "graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile", "graven/internal/retain", "graven/internal/retentionwire", "graven/internal/stampkeys", "graven/record/encryption", "graven/record/retention", "graven/cosign/timestamps", "graven/record/stamping", "graven/audit/pack", "graven/audit/pack/export"},
+	"graven/internal/retentionwire":          {"graven/record/anchoring", "graven/record/retention", "graven/server/ledgerpb", "graven/record/stamping"},
 	"graven/server/ledgerpb":                 {},
 	"graven/server/ledgerpb/ledgerpbconnect": {"graven/server/ledgerpb"},
 	// The cluster stands on rooms of its own, which know nothing of vaults.
-	"graven/cluster":        {"graven", "graven/cluster/groups", "graven/cluster/mesh", "graven/internal/base", "graven/internal/store", "graven/internal/vault", "graven/internal/block", "graven/internal/fsx", "graven/internal/wal", "graven/proof", "graven/record", "graven/internal/clockwatch", "graven/internal/datakeys", "graven/internal/retain", "graven/internal/vaultdir", "graven/record/retention"},
+	"graven/cluster":        {"graven/internal/stampkeys", "graven", "graven/cluster/groups", "graven/cluster/mesh", "graven/internal/base", "graven/internal/store", "graven/internal/vault", "graven/internal/block", "graven/internal/fsx", "graven/internal/wal", "graven/proof", "graven/record", "graven/internal/clockwatch", "graven/internal/datakeys", "graven/internal/retain", "graven/internal/vaultdir", "graven/record/retention"},
 	"graven/cluster/groups": {"graven/internal/fsx", "graven/internal/wal", "graven/record"},
 	"graven/cluster/mesh":   {"graven/textfile"},
 	// So does SQL: what it is made of knows nothing of the ledger.
@@ -181,7 +189,7 @@ var floors = map[string][]string{
 	"graven/sql/proven":             {"graven/proof", "graven/record/encryption", "graven/record", "graven/sql/types"}, // all that who verifies rows needs
 	"graven/sql/wire":               {"graven/record/retention", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// A client needs none of the engine.
-	"graven/client": {"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention", "graven/internal/stampkeys", "graven/proof/evidence", "graven/record/stamping"},
+	"graven/client": {"graven/proof/timed", "graven/record/anchoring", "graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention", "graven/internal/stampkeys", "graven/proof/evidence", "graven/record/stamping", "graven/audit/pack", "graven/audit/pack/verify"},
 	// Unless it wants to ask in SQL what is proven.
 	"graven/client/sqlview":   {"graven", "graven/internal/retain", "graven/record/encryption", "graven/record/retention", "graven/client", "graven/proof", "graven/record", "graven/sql", "graven/sql/proven"},
 	"graven/client/sqldriver": {"graven", "graven/client", "graven/client/sqlview", "graven/record", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
@@ -205,11 +213,11 @@ var floors = map[string][]string{
 	"graven/audit": {
 		"graven/client", "graven/internal/cache", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/internal/statestore",
 		"graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/state", "graven/tlog",
-		"graven/internal/appendonly", "graven/internal/retain", "graven/record/retention",
+		"graven/internal/appendonly", "graven/internal/retain", "graven/internal/stampkeys", "graven/record/retention",
 	},
 	// Audit packages. Only their writer knows the engine.
 	"graven/audit/pack":                 {"graven/merkle", "graven/proof", "graven/record", "graven/record/retention"},
-	"graven/audit/pack/page":            {},
+	"graven/audit/pack/page":            {"graven/console/verifier"},
 	"graven/audit/pack/internal/layout": {"graven/audit/pack", "graven/internal/retain", "graven/merkle", "graven/proof", "graven/record", "graven/record/encryption", "graven/record/retention", "graven/sql/proven"},
 	"graven/audit/pack/verify": {
 		"graven/audit/pack", "graven/audit/pack/internal/layout", "graven/internal/retain",
@@ -230,6 +238,7 @@ var floors = map[string][]string{
 	},
 	// What the commands share.
 	"graven/cmd/graven/internal/cli": {
+		"graven/record/anchoring",
 		"graven/audit/pack",
 		"graven/proof/evidence", "graven/proof/tsa", "graven/record/stamping",
 		"graven/record/encryption",
@@ -242,6 +251,7 @@ var floors = map[string][]string{
 	},
 	"graven/cmd/graven/internal/target": {
 		"graven/internal/valueindex",
+		"graven/cosign/anchors", "graven/cosign/timeproof", "graven/record/anchoring",
 		"graven/cosign/timestamps", "graven/record/stamping",
 		"graven/cmd/graven/internal/cli",
 		"graven", "graven/client", "graven/client/sqlview", "graven/internal/proxy", "graven/internal/steady", "graven/local",
@@ -251,12 +261,15 @@ var floors = map[string][]string{
 	},
 	// The commands, which never import each other.
 	"graven/cmd/graven/internal/admin": {
+		"graven/record/stamping",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
 		"graven", "graven/internal/backupset", "graven/local", "graven/merkle", "graven/proof", "graven/proof/saved", "graven/reads",
-		"graven/transport",
+		"graven/cosign/timestamps", "graven/transport",
 	},
 	"graven/cmd/graven/internal/data": {
+		"graven/cosign/timestamps",
 		"graven/audit/pack", "graven/audit/pack/export",
+		"graven/internal/stampkeys", "graven/record/stamping",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
 		"graven", "graven/client", "graven/internal/filetree", "graven/internal/replace", "graven/internal/treemeta", "graven/local",
 		"graven/merkle", "graven/proof", "graven/record", "graven/sql/changes", "graven/sql/proven", "graven/textfile",
@@ -271,9 +284,10 @@ var floors = map[string][]string{
 	},
 	"graven/cmd/graven/internal/timestampcmd": {
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
-		"graven", "graven/client", "graven/cosign/timestamps", "graven/proof/evidence", "graven/proof/tsa", "graven/record", "graven/record/stamping",
+		"graven", "graven/cosign/timestamps", "graven/proof/evidence", "graven/proof/tsa", "graven/record/stamping",
 	},
 	"graven/cmd/graven/internal/serve": {
+		"graven/cosign/anchors",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
 		"graven", "graven/audit", "graven/cluster", "graven/cluster/mesh", "graven/console", "graven/cosign", "graven/local",
 		"graven/mirror", "graven/proof", "graven/server", "graven/signer", "graven/sql", "graven/sql/sqlstate", "graven/sql/wire",
@@ -287,7 +301,9 @@ var floors = map[string][]string{
 		"graven/internal/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/textfile",
 	},
 	"graven/cmd/graven/internal/trust": {
+		"graven/client", "graven/proof/anchor", "graven/proof/timed", "graven/record/anchoring",
 		"graven/audit/pack", "graven/audit/pack/verify",
+		"graven/cosign/timestamps", "graven/proof/evidence", "graven/proof/tsa",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
 		"graven", "graven/cosign", "graven/local", "graven/proof", "graven/proof/saved", "graven/reads", "graven/record",
 		"graven/server", "graven/sql/proven", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",
@@ -313,6 +329,7 @@ var floors = map[string][]string{
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
 		"graven/internal/fsx", "graven/internal/tally", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/state",
 	},
+	"graven/internal/anchortest":   {"graven/merkle", "graven/proof", "graven/record/anchoring"},
 	"graven/internal/e2e":          {},
 	"graven/faults":                {},
 	"graven/internal/simnet":       {},
@@ -351,7 +368,9 @@ var hosts = []string{"graven/audit/pack/export", "graven/audit/pack/verify",
 	"graven/cmd/graven/internal/trust",
 	"graven/console",
 	"graven/cosign",
+	"graven/cosign/anchors",
 	"graven/cosign/timestamps",
+	"graven/internal/anchortest",
 	"graven/internal/confine",
 	"graven/internal/filetree",
 	"graven/internal/forgetest",
@@ -374,6 +393,7 @@ var hosts = []string{"graven/audit/pack/export", "graven/audit/pack/verify",
 	"graven/packaging/tarball",
 	"graven/proof/tsa",
 	"graven/proof/tsa/tsatest",
+	"graven/record/anchoring",
 	"graven/server",
 	"graven/server/budget",
 	"graven/server/conditional",

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto"
 	"crypto/x509"
+	"errors"
+	"fmt"
 	"hash"
 	"io"
 	"slices"
@@ -11,6 +13,9 @@ import (
 
 	"graven/proof/tsa"
 )
+
+// ErrOtherData comes with [ErrEvidence] if a record's first time stamp is valid, but does not cover the data.
+var ErrOtherData = errors.New("it is not about this data: the data or the record was changed")
 
 // Result is what a valid record proves.
 type Result struct {
@@ -22,6 +27,18 @@ type Result struct {
 	Hash   string `json:"hash"`
 	// Expires is when a certificate of the newest stamp expires. The record must be renewed before then.
 	Expires time.Time `json:"expires"`
+	// Accuracy is how far the true time may be from Time, by the first token. It is 0 if that does not say.
+	Accuracy time.Duration `json:"accuracy_ns,omitempty"`
+	// Lapsed is when a stamp expired before it was renewed. Only a verifier without a time accepts such a record.
+	Lapsed time.Time `json:"lapsed,omitzero"`
+}
+
+// Source names the authority for a sentence, with its accuracy if it states one.
+func (r *Result) Source() string {
+	if r.Accuracy == 0 {
+		return r.Authority
+	}
+	return fmt.Sprintf("%s (accurate to %v)", r.Authority, r.Accuracy)
 }
 
 // Verify is [Verifier.Verify] for a single record.
@@ -44,7 +61,7 @@ type verifiedToken struct {
 const rememberedTokens = 4096
 
 // NewVerifier returns a verifier that trusts the authorities under roots. A record's newest stamp must be valid at now.
-// With the zero time it may have expired.
+// With the zero time, it checks only that a record is intact: its stamps may have expired, also before their renewal.
 func NewVerifier(roots []*x509.Certificate, now time.Time) *Verifier {
 	return &Verifier{roots: roots, now: now, tokens: map[string]verifiedToken{}}
 }
@@ -73,11 +90,24 @@ func (v *Verifier) Verify(r *Record, data io.Reader) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	return v.verify(r, func(h crypto.Hash) []byte { return digests[h].Sum(nil) })
+}
+
+// VerifyDigest is [Verifier.Verify] for data of which only the SHA-256 is known. It checks the first chain alone, because
+// a hash renewal can be checked only with the data.
+func (v *Verifier) VerifyDigest(r *Record, sha256 []byte) (*Result, error) {
+	if len(r.Chains) == 0 || len(r.Chains[0]) == 0 || r.Chains[0][0].Hash != crypto.SHA256 {
+		return nil, invalid("it does not begin with a time stamp that uses SHA-256")
+	}
+	return v.verify(&Record{Chains: r.Chains[:1]}, func(crypto.Hash) []byte { return sha256 })
+}
+
+func (v *Verifier) verify(r *Record, digest func(crypto.Hash) []byte) (*Result, error) {
 	result := &Result{}
 	var previous time.Time
 	for c, chain := range r.Chains {
 		h := chain[0].Hash
-		covered := [][]byte{digests[h].Sum(nil)}
+		covered := [][]byte{digest(h)}
 		if c > 0 {
 			covered = chain.renewed(covered[0], r.Chains[:c])
 		}
@@ -91,15 +121,17 @@ func (v *Verifier) Verify(r *Record, data io.Reader) (*Result, error) {
 				return nil, invalid("time stamp %d does not use %v, the hash of its chain", result.Stamps, h)
 			case !slices.ContainsFunc(covered, func(object []byte) bool { return s.leadsTo(object, t.Digest) }):
 				if result.Stamps == 1 {
-					return nil, invalid("it is not about this data: the data or the record was changed")
+					return nil, invalid("%w", ErrOtherData)
 				}
 				return nil, invalid("time stamp %d does not cover the data and the stamps before it", result.Stamps)
 			case result.Stamps == 1:
-				result.Time, result.Authority = t.Time, t.chain.Name()
+				result.Time, result.Accuracy, result.Authority = t.Time, t.Accuracy, t.chain.Name()
 			case t.Time.Before(previous):
 				return nil, invalid("time stamp %d is older than the one that it renews", result.Stamps)
+			case t.Time.After(result.Expires) && v.now.IsZero():
+				result.Lapsed = result.Expires
 			case t.Time.After(result.Expires):
-				return nil, invalid("time stamp %d expired at %s, but was renewed only at %s", result.Stamps-1, result.Expires.Format(time.RFC3339), t.Time.Format(time.RFC3339))
+				return nil, invalid("time stamp %d expired at %s, but was renewed only at %s; no later renewal can repair that", result.Stamps-1, result.Expires.Format(time.RFC3339), t.Time.Format(time.RFC3339))
 			}
 			previous, result.Expires, result.Hash = t.Time, t.chain.Expires(), h.String()
 			covered = [][]byte{Sum(h, s.Token)}
@@ -148,9 +180,17 @@ func (s *Stamp) leadsTo(object, root []byte) bool {
 	if !slices.ContainsFunc(s.Lists[0], func(h []byte) bool { return bytes.Equal(h, object) }) {
 		return false
 	}
-	node := Node(s.Hash, s.Lists[0])
+	if bytes.Equal(s.climb(Node(s.Hash, s.Lists[0])), root) {
+		return true
+	}
+	// RFC 4998 can be read to say that a list of one hash is hashed again, and some archives do so.
+	return len(s.Lists[0]) == 1 && bytes.Equal(s.climb(Sum(s.Hash, object)), root)
+}
+
+// climb returns the root that follows from the node of the first list.
+func (s *Stamp) climb(node []byte) []byte {
 	for _, list := range s.Lists[1:] {
 		node = Node(s.Hash, append(slices.Clip(list), node))
 	}
-	return bytes.Equal(node, root)
+	return node
 }

@@ -28,6 +28,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/console"
 	"graven/cosign"
+	"graven/cosign/anchors"
 	"graven/local"
 	"graven/server"
 	"graven/sql"
@@ -209,7 +210,12 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 		options.Cosigning = cosign.New(o.cosign)
 		defer options.Cosigning.Close()
 	}
-	if options.Timestamps, err = scheduleStamps(a, store); err != nil {
+	anchoring := target.AnchorOptions(a)
+	if _, err := anchoring.Token(); err != nil { // now, and not at the first anchor
+		return err
+	}
+	options.Anchors = anchors.NewService(anchoring)
+	if options.Timestamps, err = scheduleStamps(a, store, options.Anchors.Job()); err != nil {
 		return err
 	}
 	defer options.Timestamps.Close()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,13 +27,28 @@ func isFolder(name string) bool {
 	return name != "-" && err == nil && info.IsDir()
 }
 
+// looksLikePackage reports whether a folder was meant to be a package, even if its report is gone.
+func looksLikePackage(dir string) bool {
+	return slices.ContainsFunc([]string{pack.ReportFile, "trail.jsonl", "proofs/basis.txt"}, func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
+
 // verifyFileOrPackage verifies a proof, or the audit package in a folder.
 func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOptions) (err error) {
 	if !isFolder(name) && o.allowUnsigned {
 		return cli.Usage("--allow-unsigned is for an audit package, but %s is not a folder", name)
 	}
+	if !isFolder(name) && slices.Contains([]string{".zip", ".tar", ".tgz", ".gz", ".7z", ".zst", ".xz"}, strings.ToLower(filepath.Ext(name))) {
+		return cli.Usage("%s is an archive; unpack it, and give the proof or the folder of the audit package", name)
+	}
 	if !isFolder(name) {
 		return verify(cmd.Context(), a, name, o)
+	}
+	if !looksLikePackage(name) {
+		return cli.WithHint(cli.Usage("%s is a directory, but not an audit package: it has no %s", name, pack.ReportFile),
+			"Give a proof file, or a folder from graven export --audit-package. To verify a store, use graven check.")
 	}
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && !slices.Contains(strings.Fields(packageVerifyFlags), f.Name) {
@@ -56,7 +72,7 @@ func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions)
 		}
 	}
 	options := packverify.Options{AllowUnsigned: o.allowUnsigned, Now: a.Now}
-	if options.Roots, err = readTSARoots(ctx, o.tsaRoots); err != nil {
+	if options.Roots, err = cli.ReadTSARoots(ctx, o.tsaRoots...); err != nil {
 		return err
 	}
 	bar := a.NewProgress("verified")
@@ -66,8 +82,11 @@ func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions)
 	if err == nil {
 		err = r.Proof.CheckCosigners(t.cosigner...)
 	}
+	if errors.Is(err, packverify.ErrUnsigned) {
+		err = cli.WithHint(err, "A package from a mirror or a backup has no signature. If you expect that, add --allow-unsigned; all proofs are still verified.")
+	}
 	if err != nil {
-		return packageAdvice(dir, fmt.Errorf("%s: %w", dir, err))
+		return fmt.Errorf("%s: %w", dir, err)
 	}
 	for _, name := range r.Ignored[:min(len(r.Ignored), 10)] {
 		a.Talk("note: ignored %s, which an operating system added; it is not part of the package", cli.OneLine(name))
@@ -78,19 +97,9 @@ func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions)
 	return packageVerdict(a, r, t, o)
 }
 
-func packageAdvice(dir string, err error) error {
-	if _, missing := os.Lstat(filepath.Join(dir, pack.ReportFile)); missing != nil {
-		return cli.WithHint(err, "A folder must be a complete audit package, as graven export --audit-package writes it. To verify a store, use graven check.")
-	}
-	if errors.Is(err, packverify.ErrUnsigned) {
-		return cli.WithHint(err, "A package from a mirror or a backup has no signature. If you expect that, add --allow-unsigned; all proofs are still verified.")
-	}
-	return err
-}
-
 func packageVerdict(a *cli.App, r *packverify.Result, t trust, o verifyOptions) error {
 	report := r.Report
-	says := append(r.Says, "The log's key has signed the report, and with it every file.")
+	says := append(slices.Clone(r.Says), "The log's key has signed the report, and with it every file.")
 	if !r.Signed {
 		says[len(says)-1] = "The report is NOT SIGNED: anyone may have chosen the selection, and written index.html and README.txt."
 	}
@@ -130,6 +139,10 @@ func stampWords(r *packverify.Result, trusted bool) []string {
 		return []string{fmt.Sprintf("An authority that you trust has stamped every value, between %s and %s. The evidence is valid until %s; revocation was not checked.",
 			cli.FormatTime(r.FirstStamp), cli.FormatTime(r.LastStamp), cli.FormatTime(r.Expires))}
 	}
-	return []string{fmt.Sprintf("Evidence records cover %d of %s, and are intact. Their authority is the package's own claim; to trust their times, add --tsa-root FILE.",
+	says := []string{fmt.Sprintf("Evidence records cover %d of %s, and are intact. Their authority is the package's own claim; to trust their times, add --tsa-root FILE.",
 		r.Report.Stamped, cli.CountOf(r.Report.Values, "value"))}
+	if r.Lapsed > 0 {
+		says = append(says, fmt.Sprintf("NOT PROVEN: the time of %s, whose evidence was not renewed before a certificate expired.", cli.CountOf(r.Lapsed, "value")))
+	}
+	return says
 }
