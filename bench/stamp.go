@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"net/http/httptest"
-	"slices"
 	"time"
 
 	"graven"
@@ -17,8 +16,8 @@ import (
 )
 
 // stampCost measures what a stamp every second costs commits. The difference is smaller than the drift of a machine, so
-// a vault with stamps and one without take turns. Each turn lasts a second, and in the stamped vault it begins with the
-// stamp of the turn before. The authority runs in this process, and its work counts too.
+// a vault with stamps and one without take short turns. The first gets a stamp after each second of its
+// writing. The authority runs in this process, and its work counts too.
 func stampCost(ctx context.Context, t task) ([]metric, error) {
 	return withPeer(ctx, t, func(p *gravenPeer) (metrics []metric, err error) {
 		authority := tsatest.New(time.Now)
@@ -26,11 +25,11 @@ func stampCost(ctx context.Context, t task) ([]metric, error) {
 		defer server.Close()
 		settings := stamping.Settings{Authorities: []stamping.Authority{{URL: server.URL, Roots: [][]byte{authority.Root.Raw}}}}
 		for _, writers := range []int{1, 16, manyWriters} {
-			c := &stampContest{writers: writers, turn: min(t.Phase, time.Second), from: &supply{of: burstKeys}}
+			c := &stampContest{writers: writers, every: min(t.Phase, time.Second), from: &supply{of: burstKeys}}
 			if err := c.prepare(ctx, p.store, settings); err != nil {
 				return nil, err
 			}
-			figures, err := c.run(ctx, int(4*t.Phase/c.turn))
+			figures, err := c.run(ctx, int(4*t.Phase/c.every))
 			if err != nil {
 				return nil, err
 			}
@@ -42,7 +41,7 @@ func stampCost(ctx context.Context, t task) ([]metric, error) {
 
 type stampContest struct {
 	writers        int
-	turn           time.Duration
+	every          time.Duration // of writing, between two stamps
 	from           *supply
 	plain, stamped *graven.Vault
 	stamper        *timestamps.Stamper
@@ -63,39 +62,57 @@ func (c *stampContest) prepare(ctx context.Context, store *graven.Store, setting
 	return err
 }
 
-// rate gives one vault a turn.
-func (c *stampContest) rate(ctx context.Context, v *graven.Vault) (float64, error) {
-	stamped := make(chan error, 1)
+// turns is how many turns each vault has between two stamps.
+const turns = 20
+
+// effort is some commits, and the time that they took.
+type effort struct {
+	commits int
+	took    time.Duration
+}
+
+func (e *effort) rate() float64 { return float64(e.commits) / e.took.Seconds() }
+
+// write gives one vault a turn. If it has a stamp, the turn lasts until that is stored.
+func (c *stampContest) write(ctx context.Context, v *graven.Vault, stamp bool, sum *effort) error {
+	began, stamped := time.Now(), make(chan error, 1)
 	go func() {
 		var err error
-		if v == c.stamped {
+		if stamp {
 			_, err = c.stamper.Stamp(ctx)
 		}
 		stamped <- err
 	}()
-	b, err := writeFor(ctx, c.turn, c.writers, c.from, func(_ int, e Entry) error { return commitTo(ctx, v, []Entry{e}, graven.PutOptions{}) })
-	if err = errors.Join(err, <-stamped, v.Publish()); err != nil { // so that the next turn does not pay for this one's syncs
-		return 0, err
+	b, err := writeFor(ctx, c.every/turns, c.writers, c.from, func(_ int, e Entry) error { return commitTo(ctx, v, []Entry{e}, graven.PutOptions{}) })
+	if err = errors.Join(err, <-stamped); err != nil {
+		return err
 	}
-	return b.rate, nil
+	sum.commits, sum.took = sum.commits+len(b.took), sum.took+time.Since(began)
+	return nil
 }
 
-func (c *stampContest) run(ctx context.Context, pairs int) ([]metric, error) {
+// interval lets both vaults write for the time between two stamps.
+func (c *stampContest) interval(ctx context.Context) (plain, stamped effort, err error) {
+	for i := 0; i < 2*turns && err == nil; i++ {
+		if (i+1)%4 < 2 { // plain, stamped, stamped, plain: a steady drift cancels out
+			err = c.write(ctx, c.plain, false, &plain)
+		} else {
+			err = c.write(ctx, c.stamped, i == 1, &stamped)
+		}
+	}
+	return plain, stamped, err
+}
+
+func (c *stampContest) run(ctx context.Context, intervals int) ([]metric, error) {
 	var ratios []float64
 	var plain, stamped float64
-	for pair := range 1 + pairs {
-		order, rates := []*graven.Vault{c.plain, c.stamped}, map[*graven.Vault]float64{}
-		if pair%2 == 1 {
-			slices.Reverse(order)
+	for i := range 1 + intervals {
+		without, with, err := c.interval(ctx)
+		if err != nil {
+			return nil, err
 		}
-		for _, v := range order {
-			var err error
-			if rates[v], err = c.rate(ctx, v); err != nil {
-				return nil, err
-			}
-		}
-		if pair > 0 { // the first one warms up
-			ratios, plain, stamped = append(ratios, rates[c.stamped]/rates[c.plain]), plain+rates[c.plain], stamped+rates[c.stamped]
+		if i > 0 { // the first one warms up
+			ratios, plain, stamped = append(ratios, with.rate()/without.rate()), plain+without.rate(), stamped+with.rate()
 		}
 	}
 	began := time.Now()
@@ -104,7 +121,7 @@ func (c *stampContest) run(ctx context.Context, pairs int) ([]metric, error) {
 	}
 	name := counted(c.writers, "writer")
 	return []metric{
-		more(name+", without stamps", "/s", plain/float64(pairs)),
+		more(name+", without stamps", "/s", plain/float64(intervals)),
 		more(name+", with stamps / without", "", stamped/plain),
 		less(name+", standard error of that", "", standardError(ratios)),
 		less(name+", one stamp on an idle machine", "ms", milliseconds(time.Since(began))),
