@@ -160,7 +160,9 @@ func TestNothingIsIgnored(t *testing.T) {
 				s.withQuery(name+"=1").refused(t, r, name)
 				continue
 			}
-			s.withQuery(name+"=1&"+name+"=1").refused(t, r, name)
+			if s.name != "GET /packages/{vault}" || name != "table" { // the one that may be repeated
+				s.withQuery(name+"=1&"+name+"=1").refused(t, r, name)
+			}
 			if name != "vkey" {
 				s.withQuery(name+"=").refused(t, r, name)
 			}
@@ -190,7 +192,7 @@ func TestNothingIsIgnored(t *testing.T) {
 	}
 	for _, s := range all { // the right digest changes nothing
 		if at(s.operation, "x-stream") == nil {
-			if w := s.send(t, r, "Content-Digest", digest.SHA256(sha256.Sum256([]byte(s.body)))); strings.Contains(w.Body.String(), "igest:") {
+			if w := s.send(t, r, "Content-Digest", digest.SHA256(sha256.Sum256([]byte(s.body)))); w.Code >= 400 && strings.Contains(w.Body.String(), "igest:") {
 				t.Errorf("%s: %s", s.name, w.Body)
 			}
 		}

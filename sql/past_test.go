@@ -153,6 +153,10 @@ func TestHistoryKeys(t *testing.T) {
 	k.wants("14|k3|143.00|1|insert\n14|k3|143.50|2|update\n14|k3|143.50|3|delete\n14|k3|9.00|4|insert", "SELECT x, y, n, version, operation FROM a_history WHERE x = 14 AND y = 'k3'")
 	k.wants("a_history by the primary key: x =, y >", "EXPLAIN SELECT * FROM a_history WHERE x = 3 AND y > 'k'")
 	k.wants("all rows of a_history", "EXPLAIN SELECT * FROM a_history")
+	if n := rows("SELECT * FROM a_diff(" + from + ", now())"); n > 300 {
+		t.Errorf("a difference looks at %d rows, although few have changed", n)
+	}
+	k.must("UPDATE a SET n = n + 1")
 	k.db.opts.Rows = 500
 	k.fails(sqlstate.LimitExceeded, "SELECT count(*) FROM a_history")
 	k.fails(sqlstate.LimitExceeded, "SELECT count(*) FROM a_diff("+from+", now())")

@@ -88,10 +88,10 @@ func TestKillBackup(t *testing.T) {
 	}
 	mustRun(t, store, "backup", target)
 	want := strings.Count(string(readFile(t, filepath.Join(target, "backup.txt"))), "\n") // more than files
-	if got := files(t, target, ".lock", "backup.txt"); len(got) >= want {
+	if got := files(t, target, ".lock", ".resume", "backup.txt"); len(got) >= want {
 		t.Errorf("%d files in the backup, %d lines in its list", len(got), want)
 	}
-	for _, name := range files(t, target, ".lock", "backup.txt") {
+	for _, name := range files(t, target, ".lock", ".resume", "backup.txt") {
 		if !strings.Contains(string(readFile(t, filepath.Join(target, "backup.txt"))), "  "+name+"\n") {
 			t.Errorf("%s is left over", name)
 		}

@@ -5,8 +5,10 @@ package retentiontest
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path"
 	"sync"
 	"testing"
@@ -167,8 +169,9 @@ func Files(t testing.TB, disk fsx.Disk) map[string][]byte {
 		for i := 0; i < len(entries) && err == nil; i++ {
 			if name := path.Join(folder, entries[i].Name); entries[i].Dir {
 				err = walk(name)
-			} else {
-				files[name], err = readFile(disk, name)
+			} else if files[name], err = readFile(disk, name); errors.Is(err, fs.ErrNotExist) { // an open vault has sealed or merged it
+				delete(files, name)
+				err = nil
 			}
 		}
 		return err
