@@ -11,6 +11,11 @@ export default defineConfig(
     languageOptions: { globals: { ...globals.browser, ...globals.node } },
   },
   {
+    // The data files of audit packages call what the package's page defines (docs/format.md §31.8).
+    files: ["**/testdata/format/package/*/pages/*.js"],
+    languageOptions: { globals: { gravenPage: "readonly", gravenIndex: "readonly" } },
+  },
+  {
     files: ["**/*.{ts,mts,cts,tsx}"],
     extends: [typescript.configs.recommended],
   },

@@ -111,6 +111,9 @@ func (f *fixture) check(file []byte) (*timed.Stamped, *timed.Anchored, error) {
 }
 
 func TestEachClaimGetsItsTime(t *testing.T) {
+	if *vaulttest.Update {
+		writeVectors(t)
+	}
 	f, long := newFixture(t), strings.Repeat("k", record.MaxKey)
 	old, changed := f.put("old"), f.put("changed")
 	f.put("gone")
@@ -234,11 +237,8 @@ func TestPartsCannotBeMixed(t *testing.T) {
 
 const vectors = "../../testdata/format/anchors"
 
-// TestWriteVectors writes what the tests of package timed read.
-func TestWriteVectors(t *testing.T) {
-	if !*vaulttest.Update {
-		t.Skip("it runs with -update")
-	}
+// writeVectors writes what the tests of package timed read.
+func writeVectors(t *testing.T) {
 	f := newFixture(t)
 	save := func(name string, file []byte) { f.Must(os.WriteFile(filepath.Join(vectors, name), file, 0o644)) }
 	f.Put("a", []byte("one\n"), "", "")
