@@ -40,12 +40,20 @@ func (w *View) newestLog() valueLog {
 // encrypted values with that stored size.
 func (w *View) Find(ctx context.Context, value record.ID, encryptedSize uint64) iter.Seq2[Hit, error] {
 	return func(yield func(Hit, error) bool) {
+		defer replaceDamagedValues(w.ledger)
 		q := valueindex.Query{Value: value, EncryptedSize: encryptedSize, End: w.pos + 1}
 		for h, err := range w.ledger.Values.Find(ctx, w.newestLog(), q) {
 			if !yield(Hit(h), malformed(err)) {
 				return
 			}
 		}
+	}
+}
+
+// replaceDamagedValues replaces the files in which a search has met damage, so that the vault's status names them at once.
+func replaceDamagedValues(l *Ledger) {
+	if l.Values.HasDamage() {
+		TendValueIndex(l.Context(), l, ValueStep)
 	}
 }
 

@@ -238,3 +238,11 @@ func (x *Index) condemn(a address, why error) {
 	x.damaged.Store(a, why)
 	x.covered.Store(0)
 }
+
+// HasDamage reports whether a reader has met a damaged file that no update has replaced yet.
+func (x *Index) HasDamage() bool {
+	for range x.damaged.Range {
+		return true
+	}
+	return false
+}
