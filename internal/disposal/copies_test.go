@@ -74,14 +74,15 @@ func TestBackupRestoreAndRepair(t *testing.T) {
 	for _, from := range []fsx.Disk{before, backup} {
 		f.repair(from)
 		f.sound()
-		stubs := f.files(".stub")
-		f.Must(errors.Join(f.Store.Close(), f.Disk.Remove(stubs[0])))
+		stubs := f.files("blocks/disposed/") // not those that the first repair set aside
+		f.Must(f.Store.Close())
 		vaulttest.HurtAt(t, f.Disk, stubs[1], 250)
 		s, err := store.Open(ctx, f.host(), f.options(), scrub.New)
 		f.Must(err)
 		if f.Store = (*graven.Store)(s); !strings.Contains(fmt.Sprint(f.findings()), strings.TrimPrefix(stubs[1], folder)) {
 			t.Errorf("the check finds %v, expected %s", f.findings(), stubs[1])
 		}
+		f.Must(f.Disk.Remove(stubs[0])) // only now, because a lost block can end a check before it reaches the other stub
 		f.repair(from)
 		f.sound()
 	}

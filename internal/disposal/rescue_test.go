@@ -101,9 +101,10 @@ func TestIndependentReader(t *testing.T) {
 	need(t, "python3")
 	f := due(t).open()
 	seq := f.dispose(false).Disposed[0].Seq
-	size := f.Vault.View().Size()
 	f.Must(f.Store.Close())
+	size := f.Vault.View().Size() // closing may add records
 	vault := filepath.Join(f.save(f.Disk), folder)
+	f.Must(os.MkdirAll(filepath.Join(vault, "blocks/open"), 0o755)) // save leaves out empty folders
 	expect(t, 0, fmt.Sprintln("size", size), "python3", "../../docs/reader.py", vault)
 	stubs, _ := filepath.Glob(filepath.Join(vault, "blocks/disposed/*.stub"))
 	stub, err := os.ReadFile(stubs[0])
