@@ -87,7 +87,8 @@ func TestDurableUnsigned(t *testing.T) {
 	host.After = func(d time.Duration) <-chan time.Time { return time.After(d / 50) } // patience ends soon
 	open := func() (*store.Store, *vault.Vault) {
 		t.Helper()
-		s, err := vaulttest.Open(context.Background(), host, base.Options{Signer: l})
+		// The vault was created by a scripted clock, so a snapshot is overdue. Its record would come between the commits.
+		s, err := vaulttest.Open(context.Background(), host, base.Options{Signer: l, SnapshotEvery: -1})
 		if err != nil {
 			t.Fatal(err)
 		}
