@@ -28,6 +28,8 @@ type task struct {
 	N     uint64        // entries of the loaded store
 	Phase time.Duration // of each timed phase
 	Limit time.Duration // of the whole child; the parent kills it then
+
+	Profiles string // directory for profiles; empty: none
 }
 
 // part finds what the task is about.
@@ -106,8 +108,11 @@ func child(text string, out io.Writer) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), t.Limit)
 	defer cancel()
-	metrics, err := part.measure(ctx, t)
-	if err != nil {
+	var metrics []metric
+	if err := t.profiled(func() (err error) {
+		metrics, err = part.measure(ctx, t)
+		return err
+	}); err != nil {
 		return err
 	}
 	if part.equal {

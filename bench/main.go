@@ -41,6 +41,8 @@ type settings struct {
 	json  string // file for all figures; empty: none
 	plots string // directory for the plots; empty: none
 	from  string // file with the figures of an earlier run, to be shown instead of a new one
+
+	profiles string // directory for the profiles of the child processes; empty: none
 }
 
 // shortForm takes less than five minutes on two cores.
@@ -79,6 +81,7 @@ func parse(args []string, complaints io.Writer) (settings, error) {
 	flags.StringVar(&s.dir, "dir", os.TempDir(), "directory for the stores, on the disk that is to be measured")
 	flags.StringVar(&s.json, "json", "", "file for all figures of all rounds")
 	flags.StringVar(&s.plots, "plots", "", "directory for plots, as SVG files")
+	flags.StringVar(&s.profiles, "profiles", "", "directory for a CPU and an allocation profile of each part, for go tool pprof")
 	flags.StringVar(&s.from, "from", "", "show the figures in this file of an earlier -json, and measure nothing")
 	if err := flags.Parse(args); err != nil {
 		return s, err
@@ -165,8 +168,11 @@ func bench(ctx context.Context, args []string, out, progress io.Writer) error {
 
 // makeRoom finds out before hours of measuring whether the figures can be written.
 func (s settings) makeRoom() error {
-	if s.plots != "" {
-		if err := os.MkdirAll(s.plots, 0o755); err != nil {
+	for _, dir := range []string{s.plots, s.profiles} {
+		if dir == "" {
+			continue
+		}
+		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
 	}

@@ -66,7 +66,7 @@ func (r *run) do(ctx context.Context, w workload, peer string) error {
 		if p.loaded && r.unloaded[peer] {
 			continue
 		}
-		t := task{Work: w.name, Part: i, Peer: peer, N: r.Entries, Phase: r.Phase, Limit: r.Limit, Dir: filepath.Join(r.work, peer, "loaded")}
+		t := task{Work: w.name, Part: i, Peer: peer, N: r.Entries, Phase: r.Phase, Limit: r.Limit, Profiles: r.profiles, Dir: filepath.Join(r.work, peer, "loaded")}
 		if !p.loaded {
 			t.Dir = filepath.Join(r.work, peer, w.name)
 		}

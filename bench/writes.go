@@ -117,8 +117,10 @@ func vaults(ctx context.Context, t task) ([]metric, error) {
 	})
 }
 
-// load measures how fast n entries are there, and what they occupy.
+// load measures how fast n entries are there, and what they occupy. Its CPU time includes
+// the open and the close, so that work which a peer postpones is counted.
 func load(ctx context.Context, t task) ([]metric, error) {
+	before := cpuTime()
 	metrics, err := withPeer(ctx, t, func(p Store) ([]metric, error) {
 		start := time.Now()
 		if err := fill(ctx, p, loadedKeys, t.N); err != nil {
@@ -138,8 +140,9 @@ func load(ctx context.Context, t task) ([]metric, error) {
 	if err != nil {
 		return nil, err
 	}
+	cpu := less("CPU per entry", "us", float64(cpuTime()-before)/float64(time.Microsecond)/float64(t.N))
 	disk, err := occupied(t.Dir, t.N)
-	return append(metrics, disk.on("load disk", t.N)), err
+	return append(metrics, cpu, disk.on("load disk", t.N)), err
 }
 
 // occupied is what an entry takes in a store that was closed.
