@@ -18,7 +18,7 @@ func (x *Index) Add(key []byte, v Version) error {
 	if to := x.set.Load().last().to; v.Seq < to {
 		return fmt.Errorf("index: key %q has a version at seq %d, but the segments already cover all records before %d", key, v.Seq, to)
 	}
-	if err := x.memory.add(key, v); err != nil {
+	if err := x.memory.add(key, &v); err != nil {
 		return err
 	}
 	x.versions.Add(1)
@@ -40,6 +40,10 @@ func (x *Index) AddAll(items []Item) (int, error) {
 	}
 	return added, err
 }
+
+// EndRun says that the versions added from now on belong to the next run. The call is
+// optional: it lets [Index.Seal] free all of a run's memory at once.
+func (x *Index) EndRun() { x.memory.endRun() }
 
 // Cut takes back the versions of key at or above seq: the group that held them
 // was refused before its first byte.

@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"iter"
-	"math/bits"
 	"slices"
 
 	"graven/internal/fsx"
@@ -106,7 +105,8 @@ func (x *Index) tablesOf(run *Run, now *set) (map[string]rows, error) {
 	if run.Before != before.commit {
 		return nil, fmt.Errorf("index: run %d follows commit %v, the one before it ends with %v", run.Number, run.Before, before.commit)
 	}
-	keys, versions := x.memory.count(run.From, run.To)
+	memory := x.memory.between(run.From, run.To)
+	keys, versions := memory.count()
 	if run.Txs < before.sum.Txs || before.sum.Versions+versions != run.Versions {
 		return nil, fmt.Errorf("index: run %d has %d versions of keys, %d before it, expected %d in all", run.Number, versions, before.sum.Versions, run.Versions)
 	}
@@ -114,53 +114,20 @@ func (x *Index) tablesOf(run *Run, now *set) (map[string]rows, error) {
 	if err != nil {
 		return nil, err
 	}
+	artifacts := sortPlaces(run.Artifacts)
+	values := artifacts
+	if x.opts.Version < 2 { // the rows of `keys` have no places
+		values = sortPlaces(nil)
+	}
 	tables := map[string]rows{
-		tableKeys: {keys: keys, each: x.memory.rows(run.From, run.To, run.places(x.opts.Version))},
+		tableKeys: {keys: keys, each: memory.rows(values)},
 		tableLog:  sortedRows(logRows, tableLog),
 		tableIDs:  sortedRows(run.idRows(), tableIDs),
 	}
-	for shard, list := range run.shardRows(x.opts.ShardBits) {
-		tables[shardTable(shard)] = sortedRows(list, shardTable(shard))
+	for shard := range 1 << x.opts.ShardBits {
+		tables[shardTable(shard)] = artifacts.shardRows(shard, x.opts.ShardBits)
 	}
 	return tables, nil
-}
-
-// places are where the run's artifacts lie in numbered blocks, each in the first of its
-// classes: what the rows of `keys` have since version 2.
-func (run *Run) places(version uint64) map[record.ID]*ValuePlace {
-	if version < 2 {
-		return nil
-	}
-	all := make([]ValuePlace, 0, len(run.Artifacts))
-	places := make(map[record.ID]*ValuePlace, len(run.Artifacts))
-	for i := range run.Artifacts {
-		a := &run.Artifacts[i]
-		if first := places[a.ID]; a.Chunk || first != nil && first.Class <= a.Class {
-			continue
-		}
-		all = append(all, ValuePlace{a.Class, a.Number, a.Offset})
-		places[a.ID] = &all[len(all)-1]
-	}
-	return places
-}
-
-// shardRows makes the rows of each shard. They are not in order.
-func (run *Run) shardRows(bits int) [][]segment.Row {
-	shards := make([][]segment.Row, 1<<bits)
-	for i := range shards {
-		shards[i] = make([]segment.Row, 0, len(run.Artifacts)>>bits)
-	}
-	arena := make([]byte, 0, 64*len(run.Artifacts)) // keys and values, one behind the other
-	for i := range run.Artifacts {
-		p := &run.Artifacts[i]
-		start := len(arena)
-		arena = p.appendKey(arena)
-		key := len(arena)
-		arena = p.appendValue(arena)
-		shard := shardOf(p.ID, bits)
-		shards[shard] = append(shards[shard], segment.Row{Key: arena[start:key:key], Value: arena[key:len(arena):len(arena)]})
-	}
-	return shards
 }
 
 func (run *Run) idRows() []segment.Row {
@@ -195,42 +162,11 @@ func sortedRows(list []segment.Row, table string) rows {
 	}}
 }
 
-// ranked is the number of a row, with the first bytes of its key.
-type ranked struct {
-	head uint64
-	at   int
-}
-
-// orderOf returns the stable order of rows. Most keys are hashes, so it first distributes them
-// over buckets by their first bits, which leaves only a few rows to sort in each.
+// orderOf returns the stable order of rows.
 func orderOf(list []segment.Row) []ranked {
-	width := bits.Len(uint(len(list) / 4))
-	ends := make([]int, 1<<width+1)
-	for i := range list {
-		ends[headOf(list[i].Key)>>(64-width)+1]++
-	}
-	for b := 1; b < len(ends); b++ {
-		ends[b] += ends[b-1]
-	}
-	order := make([]ranked, len(list))
-	for i := range list {
-		head := headOf(list[i].Key)
-		next := &ends[head>>(64-width)]
-		order[*next] = ranked{head, i}
-		*next++
-	}
-	from := 0
-	for _, to := range ends {
-		slices.SortFunc(order[from:to], func(a, b ranked) int {
-			if a.head != b.head {
-				return cmp.Compare(a.head, b.head)
-			}
-			x, y := &list[a.at], &list[b.at]
-			return cmp.Or(bytes.Compare(x.Key, y.Key), cmp.Compare(y.Seq, x.Seq), cmp.Compare(a.at, b.at))
-		})
-		from = to
-	}
-	return order
+	return rank(len(list), func(i int) uint64 { return headOf(list[i].Key) }, func(i, j int) int {
+		return cmp.Or(bytes.Compare(list[i].Key, list[j].Key), cmp.Compare(list[j].Seq, list[i].Seq))
+	}).order
 }
 
 // make writes the files of a segment and opens them: h says which, but for what is the

@@ -9,8 +9,8 @@ import (
 )
 
 // A bulk load writes the first versions of many neighbouring keys. Memory keeps these in
-// sorted arrays without pointers instead of in its tree, so they cost no allocation per key,
-// the garbage collector does not scan them, and a seal drops them all at once.
+// sorted arrays instead of in a generation, so they take half the memory and need neither a
+// hash table nor sorting.
 
 // minSpan is the least number of keys that is worth a span.
 const minSpan = 32
@@ -186,7 +186,7 @@ func (t *table) addAll(items []Item) (done int, err error) {
 			continue
 		}
 		for end := done + max(n, 1); done < end; done++ {
-			if err := t.addToTree(items[done].Key, items[done].Version); err != nil {
+			if err := t.addLocked(items[done].Key, &items[done].Version); err != nil {
 				return done, err
 			}
 		}
@@ -205,29 +205,29 @@ func (t *table) spanOf(items []Item) (p spot, n int) {
 		if !fitsSpan(&it.Version) || it.Version.Seq != start.Version.Seq || it.Version.Type != start.Version.Type ||
 			n > 0 && bytes.Compare(items[n-1].Key, it.Key) >= 0 ||
 			limit != nil && bytes.Compare(it.Key, limit) >= 0 ||
-			t.byKey[string(it.Key)] != nil {
+			t.inGenerations(it.Key) {
 			break
 		}
 	}
 	return p, n
 }
 
-// mergeItems merges what a scan found in the tree and in the spans. Where both have a key,
-// the tree has the newer version. Each list is complete only up to the last key that its
+// mergeItems merges what a scan found in the generations and in the spans. Where both have a key,
+// later has the newer version. Each list is complete only up to the last key that its
 // scan looked at, so the result ends at the nearer of these.
-func mergeItems(tree []Item, treeLast []byte, firsts []Item, firstsLast []byte, reverse bool) (items []Item, last []byte) {
+func mergeItems(later []Item, laterLast []byte, firsts []Item, firstsLast []byte, reverse bool) (items []Item, last []byte) {
 	compare := bytes.Compare
 	if reverse {
 		compare = func(a, b []byte) int { return bytes.Compare(b, a) }
 	}
-	if last = treeLast; last == nil || firstsLast != nil && compare(firstsLast, last) < 0 {
+	if last = laterLast; last == nil || firstsLast != nil && compare(firstsLast, last) < 0 {
 		last = firstsLast
 	}
-	if items = tree; len(tree) == 0 {
+	if items = later; len(later) == 0 {
 		items = firsts
 	} else if len(firsts) > 0 {
-		items = make([]Item, 0, len(tree)+len(firsts))
-		for _, it := range tree {
+		items = make([]Item, 0, len(later)+len(firsts))
+		for _, it := range later {
 			for ; len(firsts) > 0 && compare(firsts[0].Key, it.Key) <= 0; firsts = firsts[1:] {
 				if !bytes.Equal(firsts[0].Key, it.Key) {
 					items = append(items, firsts[0])

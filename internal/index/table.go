@@ -2,14 +2,11 @@ package index
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
+	"hash/maphash"
 	"iter"
 	"slices"
-	"sort"
 	"sync"
-
-	"github.com/google/btree"
 
 	"graven/internal/segment"
 	"graven/record"
@@ -35,103 +32,97 @@ type ValuePlace struct {
 	Offset int64  // in the block's file, in bytes
 }
 
-// entry is a key and its versions in memory.
+// table is the versions that no segment has yet.
 //
-// Invariant: there is a version; their seqs rise; their N follow one another.
-type entry struct {
-	key      []byte // never changed
-	versions []Version
-}
-
-// upTo returns how many versions are at or before pos.
-func (e *entry) upTo(pos uint64) int {
-	// Nearly every reader asks for the newest.
-	if n := len(e.versions); n > 0 && e.versions[n-1].Seq <= pos {
-		return n
-	}
-	return sort.Search(len(e.versions), func(i int) bool { return e.versions[i].Seq > pos })
-}
-
-// at returns the newest version at or before pos.
-func (e *entry) at(pos uint64) (Version, bool) {
-	i := e.upTo(pos)
-	if i == 0 {
-		return Version{}, false
-	}
-	return e.versions[i-1], true
-}
-
-// table is the versions that no segment has yet, in byte order of their keys.
+// Invariant: from a key's span through the generations, the seqs of its versions rise, and
+// their N follow one another.
 type table struct {
-	mu    sync.RWMutex // guards what follows, and through it every entry; never held over I/O
-	tree  *btree.BTreeG[item]
-	byKey map[string]*entry // the same entries
-	spans spans             // first versions of keys; later versions of these keys are in the tree
+	seed maphash.Seed
+
+	mu    sync.RWMutex  // guards what follows, and every generation; never held over I/O
+	gens  []*generation // oldest first; the slice is replaced, never changed
+	open  bool          // the last generation takes new versions
+	floor uint64        // versions before this seq are in segments, and are ignored here
+	spans spans         // first versions of keys; later versions of these keys are in generations
 }
 
-// item is an entry in the order of keys. Most are told apart by their first bytes, which
-// stand here, so that a search does not have to look at every entry that it passes.
-type item struct {
-	head uint64
-	*entry
-}
+const (
+	// maxGenerations bounds the cost of a lookup in an index that does not seal.
+	maxGenerations = 10
+	// A generation starts with memory for as many keys as the one before it, up to these limits.
+	maxPresetKeys  = 1 << 15
+	maxPresetBytes = 2 << 20
+)
 
-func itemOf(e *entry) item { return item{headOf(e.key), e} }
+func newTable() *table { return &table{seed: maphash.MakeSeed()} }
 
-// headOf returns the first 8 bytes of a key as a number, which orders as the keys do.
-func headOf(key []byte) uint64 {
-	var head [8]byte
-	copy(head[:], key)
-	return binary.BigEndian.Uint64(head[:])
-}
-
-func (a item) less(b item) bool {
-	if a.head != b.head {
-		return a.head < b.head
-	}
-	return bytes.Compare(a.key, b.key) < 0
-}
-
-func newTable() *table {
-	return &table{tree: btree.NewG(32, item.less), byKey: map[string]*entry{}}
+// endRun makes the next version start a new generation.
+func (t *table) endRun() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.open = false
 }
 
 // add appends the next version of key. The table keeps its own copy of key.
-func (t *table) add(key []byte, v Version) error {
+func (t *table) add(key []byte, v *Version) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.addToTree(key, v)
+	return t.addLocked(key, v)
 }
 
-// addToTree is add for a caller that holds mu.
-func (t *table) addToTree(key []byte, v Version) error {
-	if e := t.byKey[string(key)]; e != nil {
-		if err := follows(key, &e.versions[len(e.versions)-1], &v); err != nil {
+// addLocked is add for a caller that holds mu.
+func (t *table) addLocked(key []byte, v *Version) error {
+	hash := hashKey(t.seed, key)
+	if g, r := t.find(key, hash, newestSeq); r != none {
+		if err := follows(key, g.stored(r).seq, g.stored(r).n, v); err != nil {
 			return err
 		}
-		e.versions = append(e.versions, v)
-		return nil
-	}
-	if last, ok := t.spans.at(key, newestSeq); ok {
-		if err := follows(key, &last, &v); err != nil {
+	} else if p, ok := t.spans.find(key); ok {
+		if err := follows(key, t.spans[p.at].seq, 1, v); err != nil {
 			return err
 		}
 	}
-	e := &entry{key: bytes.Clone(key), versions: []Version{v}}
-	t.tree.ReplaceOrInsert(itemOf(e))
-	t.byKey[string(key)] = e
+	if n := len(t.gens); n == 0 || !t.open && n < maxGenerations {
+		keys, size := 0, 0
+		if n > 0 {
+			last := &t.gens[n-1].keys
+			keys, size = min(len(last.ends), maxPresetKeys), min(len(last.bytes), maxPresetBytes)
+		}
+		t.gens = append(t.gens[:n:n], newGeneration(t.seed, keys, size))
+	}
+	t.open = true
+	t.gens[len(t.gens)-1].add(key, hash, v)
 	return nil
 }
 
-// follows refuses a version that cannot be the next one after last.
-func follows(key []byte, last, v *Version) error {
-	if v.Seq <= last.Seq {
-		return fmt.Errorf("index: key %q has a version at seq %d; another at seq %d cannot follow", key, last.Seq, v.Seq)
+// follows refuses a version that cannot be the next one after version n at seq.
+func follows(key []byte, seq, n uint64, v *Version) error {
+	if v.Seq <= seq {
+		return fmt.Errorf("index: key %q has a version at seq %d; another at seq %d cannot follow", key, seq, v.Seq)
 	}
-	if want := last.N + 1; v.N != want {
+	if want := n + 1; v.N != want {
 		return fmt.Errorf("index: key %q at seq %d: version number %d, expected %d", key, v.Seq, v.N, want)
 	}
 	return nil
+}
+
+// find returns the newest version of key at or before pos that a generation has. The caller holds mu.
+func (t *table) find(key []byte, hash uint32, pos uint64) (*generation, ref) {
+	for _, g := range slices.Backward(t.gens) {
+		if r := g.upTo(g.find(key, hash), pos); r != none && g.stored(r).seq >= t.floor {
+			return g, r
+		}
+	}
+	return nil, none
+}
+
+// inGenerations reports whether a generation has a version of key. The caller holds mu.
+func (t *table) inGenerations(key []byte) bool {
+	if len(t.gens) == 0 {
+		return false
+	}
+	_, r := t.find(key, hashKey(t.seed, key), newestSeq)
+	return r != none
 }
 
 // cut takes back the versions of key at or above seq, and returns how many.
@@ -143,49 +134,42 @@ func (t *table) cut(key []byte, seq uint64) int {
 		t.spans = t.spans.remove(p)
 		n++
 	}
-	e := t.byKey[string(key)]
-	if e == nil {
-		return n
+	hash := hashKey(t.seed, key)
+	for i, g := range t.gens {
+		// While the disk is full, any number of groups may be refused before a run ends.
+		if n += g.cut(key, hash, max(seq, t.floor)); g.wasteful() {
+			t.gens = slices.Clone(t.gens)
+			t.gens[i] = g.compacted()
+		}
 	}
-	n += len(e.versions)
-	for len(e.versions) > 0 && e.versions[len(e.versions)-1].Seq >= seq {
-		e.versions = e.versions[:len(e.versions)-1]
-	}
-	if len(e.versions) == 0 {
-		t.drop(e)
-	}
-	return n - len(e.versions)
-}
-
-// drop lets go of an entry. The caller holds mu.
-func (t *table) drop(e *entry) {
-	t.tree.Delete(itemOf(e))
-	delete(t.byKey, string(e.key))
+	return n
 }
 
 // at returns the newest version of key with a seq at or below pos.
 func (t *table) at(key []byte, pos uint64) (Version, bool) {
+	hash := hashKey(t.seed, key)
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if e := t.byKey[string(key)]; e != nil {
-		if v, ok := e.at(pos); ok {
-			return v, true
-		}
+	if g, r := t.find(key, hash, pos); r != none {
+		return g.version(r), true
 	}
 	return t.spans.at(key, pos)
 }
 
 // history returns the versions of key at or before pos, the newest first, at most max.
 func (t *table) history(key []byte, pos uint64, max int) []Version {
+	hash := hashKey(t.seed, key)
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	var list []Version
-	if e := t.byKey[string(key)]; e != nil {
-		n := e.upTo(pos)
-		list = slices.Clone(e.versions[n-min(n, max) : n])
-		slices.Reverse(list)
+	for _, g := range slices.Backward(t.gens) {
+		for r := range g.between(g.find(key, hash), t.floor, pos) {
+			if list = append(list, g.version(r)); len(list) == max {
+				return list
+			}
+		}
 	}
-	if v, ok := t.spans.at(key, pos); ok && len(list) < max {
+	if v, ok := t.spans.at(key, pos); ok {
 		list = append(list, v)
 	}
 	return list
@@ -201,80 +185,49 @@ type Item struct {
 // not keep the writer waiting.
 const batch = 256
 
-// scan returns items of the first keys of [from, to), or, if reverse, of the
-// last ones, that have a version at or before pos. It looks at up to batch keys
-// of the tree and of the spans: if there may be more, the items are complete up to last.
-func (t *table) scan(from, to []byte, pos uint64, reverse bool) (items []Item, last []byte) {
-	seen := 0
-	visit := func(e *entry) bool {
-		seen++
-		last = e.key
-		if v, ok := e.at(pos); ok {
-			items = append(items, Item{Key: e.key, Version: v})
+// sorted returns the generations, with all keys that they had at the time of the call in order.
+// Keys are sorted only when a scan or a seal needs them, so the writer does not pay for it.
+func (t *table) sorted() []*generation {
+	var unsorted []*generation
+	t.mu.RLock()
+	gens := t.gens
+	for _, g := range gens {
+		if len(g.order) < len(g.newest) {
+			unsorted = append(unsorted, g)
 		}
-		return seen < batch
 	}
+	t.mu.RUnlock()
+	for _, g := range unsorted {
+		g.sort(&t.mu)
+	}
+	return gens
+}
+
+// scan returns items of the first keys of [from, to), or, if reverse, of the
+// last ones, that have a version at or before pos. It looks at up to batch keys of
+// the generations and of the spans: if there may be more, the items are complete up to last.
+func (t *table) scan(from, to []byte, pos uint64, reverse bool) (items []Item, last []byte) {
+	gens := t.sorted()
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if reverse {
-		t.descend(from, to, visit)
-	} else {
-		t.ascend(from, to, visit)
-	}
-	if seen < batch {
-		last = nil
+	seen := 0
+	for key, chains := range walk(gens, from, to, reverse) {
+		for _, c := range chains {
+			if r := c.g.upTo(c.newest, pos); r != none && c.g.stored(r).seq >= t.floor {
+				if len(items) == batch/8 { // a range that is not short is likely to fill the batch
+					items = slices.Grow(items, batch-len(items))
+				}
+				items = append(items, Item{Key: key, Version: c.g.version(r)})
+				break
+			}
+		}
+		if seen++; seen == batch {
+			last = key
+			break
+		}
 	}
 	firsts, firstsLast := t.spans.scan(from, to, pos, reverse)
 	return mergeItems(items, last, firsts, firstsLast, reverse)
-}
-
-func (t *table) ascend(from, to []byte, visit func(*entry) bool) {
-	each := func(it item) bool { return visit(it.entry) }
-	if to == nil {
-		t.tree.AscendGreaterOrEqual(itemOf(&entry{key: from}), each)
-		return
-	}
-	t.tree.AscendRange(itemOf(&entry{key: from}), itemOf(&entry{key: to}), each)
-}
-
-func (t *table) descend(from, to []byte, visit func(*entry) bool) {
-	within := func(it item) bool {
-		if bytes.Compare(it.key, from) < 0 {
-			return false
-		}
-		return visit(it.entry)
-	}
-	if to == nil {
-		t.tree.Descend(within)
-		return
-	}
-	t.tree.DescendLessOrEqual(itemOf(&entry{key: to}), func(it item) bool {
-		if bytes.Equal(it.key, to) {
-			return true // to is excluded
-		}
-		return within(it)
-	})
-}
-
-// each calls fn for every key from the least on, a batch under each hold of the
-// lock, which is shared. It stops when fn returns false.
-func (t *table) each(fn func(*entry) bool) {
-	for lower := []byte{}; lower != nil; {
-		seen, goOn := 0, true
-		var last []byte
-		t.mu.RLock()
-		t.ascend(lower, nil, func(e *entry) bool {
-			seen++
-			last = e.key
-			goOn = fn(e)
-			return goOn && seen < batch
-		})
-		t.mu.RUnlock()
-		if !goOn || seen < batch {
-			return
-		}
-		lower = after(last)
-	}
 }
 
 // after is the least key behind key.
@@ -282,125 +235,131 @@ func after(key []byte) []byte { return append(append(make([]byte, 0, len(key)+1)
 
 // purge lets go of the versions below to, which a segment has now.
 func (t *table) purge(to uint64) {
-	// Spans first: a first version must not outlast the later ones, or it would pass for the newest.
 	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.floor = to
 	t.spans = slices.DeleteFunc(t.spans, func(s span) bool { return s.seq < to })
-	t.mu.Unlock()
-	var old []*entry
-	t.each(func(e *entry) bool {
-		if e.versions[0].Seq < to {
-			old = append(old, e)
+	var kept []*generation
+	for _, g := range t.gens {
+		if g.lastSeq >= to {
+			kept = append(kept, g)
 		}
-		return true
-	})
-	for some := range slices.Chunk(old, batch) {
-		t.mu.Lock()
-		for _, e := range some {
-			n := 0
-			for n < len(e.versions) && e.versions[n].Seq < to {
-				n++
-			}
-			e.versions = slices.Clone(e.versions[n:])
-			if len(e.versions) == 0 {
-				t.drop(e)
+	}
+	// A generation that also has later versions stays until a later purge, so it must stop growing.
+	if n := len(kept); n == 0 || kept[n-1] != t.gens[len(t.gens)-1] || kept[n-1].firstSeq < to {
+		t.open = false
+	}
+	t.gens = kept
+}
+
+// unsealed is the versions of the records [from, to), which must not change any more.
+type unsealed struct {
+	t        *table
+	from, to uint64
+	gens     []*generation // sorted
+	firsts   spans
+}
+
+func (t *table) between(from, to uint64) *unsealed {
+	u := &unsealed{t: t, from: from, to: to}
+	t.mu.RLock()
+	for _, g := range t.gens {
+		if g.firstSeq < to && g.lastSeq >= from {
+			u.gens = append(u.gens, g)
+		}
+	}
+	u.firsts = t.spans.between(from, to)
+	t.mu.RUnlock()
+	for _, g := range u.gens {
+		g.sort(&t.mu)
+	}
+	return u
+}
+
+// items yields the versions that are in generations, in the order of rows. An item is valid
+// until the next. No lock is held while one is yielded.
+func (u *unsealed) items(yield func(*Item) bool) {
+	var list []Item
+	for lower := []byte{}; lower != nil; {
+		list, lower = u.appendItems(list[:0], lower)
+		for i := range list {
+			if !yield(&list[i]) {
+				return
 			}
 		}
-		t.mu.Unlock()
 	}
 }
 
-// count returns how many versions there are in [from, to), and of how many keys.
-func (t *table) count(from, to uint64) (keys, versions uint64) {
-	firsts := t.spansOf(from, to)
-	for i := range firsts {
-		keys += uint64(len(firsts[i].firsts))
+// appendItems appends the versions of a batch of keys from lower on. The key after them is
+// next, or nil if there is none.
+func (u *unsealed) appendItems(list []Item, lower []byte) (_ []Item, next []byte) {
+	u.t.mu.RLock()
+	defer u.t.mu.RUnlock()
+	seen := 0
+	for key, chains := range walk(u.gens, lower, nil, false) {
+		if seen++; seen > batch {
+			return list, key
+		}
+		for _, c := range chains {
+			for r := range c.g.between(c.newest, u.from, u.to-1) {
+				list = append(list, Item{Key: key, Version: c.g.version(r)})
+			}
+		}
+	}
+	return list, nil
+}
+
+// count returns how many versions there are, and of how many keys.
+func (u *unsealed) count() (keys, versions uint64) {
+	for i := range u.firsts {
+		keys += uint64(len(u.firsts[i].firsts))
 	}
 	versions = keys
-	t.each(func(e *entry) bool {
-		if n := e.upTo(to-1) - e.below(from); n > 0 {
-			if _, counted := firsts.find(e.key); !counted {
-				keys++
-			}
-			versions += uint64(n)
+	var last []byte
+	for it := range u.items {
+		if versions++; last != nil && bytes.Equal(it.Key, last) {
+			continue
 		}
-		return true
-	})
+		if _, counted := u.firsts.find(it.Key); !counted {
+			keys++
+		}
+		last = it.Key
+	}
 	return keys, versions
 }
 
-// spansOf returns the spans of the records [from, to).
-func (t *table) spansOf(from, to uint64) spans {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.spans.between(from, to)
-}
-
-// below returns how many versions are before seq.
-func (e *entry) below(seq uint64) int {
-	if seq == 0 {
-		return 0
-	}
-	return e.upTo(seq - 1)
-}
-
-// rows are the rows of `keys` for the versions in [from, to), which must not
-// change any more, with the places of those values that have one. No lock is held
-// while one is being written.
-func (t *table) rows(from, to uint64, places map[record.ID]*ValuePlace) segment.Rows {
+// rows are the rows of `keys`, with the places of those values that have one.
+func (u *unsealed) rows(places *places) segment.Rows {
 	return func() iter.Seq2[segment.Row, error] {
 		return func(yield func(segment.Row, error) bool) {
-			firsts, p := t.spansOf(from, to), spot{}
 			var value []byte
+			var place ValuePlace
+			row := func(key []byte, v *Version) bool {
+				v.Place = nil
+				if a := places.find(&v.Value); a != nil {
+					place = ValuePlace{a.Class, a.Number, a.Offset}
+					v.Place = &place
+				}
+				var err error
+				value, err = appendVersion(value[:0], v)
+				return yield(segment.Row{Key: key, Seq: v.Seq, Value: value}, err) && err == nil
+			}
+			firsts, p := u.firsts, spot{}
 			// before yields the rows of spans whose keys are less than key; nil: all that are left.
 			before := func(key []byte) bool {
 				for ; p.at < len(firsts) && (key == nil || bytes.Compare(firsts.key(p), key) < 0); p = firsts.next(p) {
-					v := firsts[p.at].version(p.i)
-					v.Place = places[v.Value]
-					var err error
-					value, err = appendVersion(value[:0], &v)
-					if !yield(segment.Row{Key: firsts.key(p), Seq: v.Seq, Value: value}, err) || err != nil {
+					if v := firsts[p.at].version(p.i); !row(firsts.key(p), &v) {
 						return false
 					}
 				}
 				return true
 			}
-			for lower := []byte{}; lower != nil; {
-				list, next, err := t.someRows(lower, from, to, places)
-				for _, row := range list {
-					if !before(row.Key) || !yield(row, nil) {
-						return
-					}
-				}
-				if err != nil {
-					yield(segment.Row{}, err)
+			for it := range u.items {
+				if !before(it.Key) || !row(it.Key, &it.Version) {
 					return
 				}
-				lower = next
 			}
 			before(nil)
 		}
 	}
-}
-
-// someRows are the rows of the next keys from lower on. The one behind them is
-// next; nil: there is none.
-func (t *table) someRows(lower []byte, from, to uint64, places map[record.ID]*ValuePlace) (list []segment.Row, next []byte, err error) {
-	seen := 0
-	var values []byte
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	t.ascend(lower, nil, func(e *entry) bool {
-		if seen++; seen > batch {
-			next = e.key
-			return false
-		}
-		for i := e.upTo(to-1) - 1; i >= e.below(from) && err == nil; i-- {
-			start, v := len(values), e.versions[i]
-			v.Place = places[v.Value]
-			values, err = appendVersion(values, &v)
-			list = append(list, segment.Row{Key: e.key, Seq: v.Seq, Value: values[start:len(values):len(values)]})
-		}
-		return err == nil
-	})
-	return list, next, err
 }

@@ -43,6 +43,7 @@ func (l *Ledger) EndRun(next uint64, commit merkle.Hash) *EndedRun {
 		return nil
 	}
 	l.Tip.Run = run{Number: r.Number + 1, From: next, Before: commit}
+	l.Index.EndRun()
 	return &EndedRun{
 		number: r.Number, from: r.From, To: next, Txs: l.Recent.Transactions(), versions: l.Tip.Versions, before: r.Before, commit: commit,
 	}
