@@ -123,6 +123,7 @@ type body struct {
 	whole   atomic.Bool // all of it has come
 	held    int64
 	request *http.Request
+	arrived *http.Request // the request before it was admitted
 	reader  *reader // of the answer
 	// recorded: what is answered was.
 	recorded bool
@@ -137,7 +138,7 @@ type bodyKey struct{}
 func bodyOf(ctx context.Context) *body { return ctx.Value(bodyKey{}).(*body) }
 
 func (s *Server) newBody(w http.ResponseWriter, r *http.Request) *body {
-	b := &body{ReadCloser: r.Body, s: s, control: http.NewResponseController(w), who: s.anonymous(r), most: maxChunk}
+	b := &body{ReadCloser: r.Body, arrived: r, s: s, control: http.NewResponseController(w), who: s.anonymous(r), most: maxChunk}
 	if !strings.HasPrefix(r.URL.Path, "/graven.") {
 		return b
 	}
@@ -230,7 +231,8 @@ type reader struct {
 	b *body
 	// more: another message follows at once, and what was written can wait for it. It is set
 	// by whoever writes them.
-	more bool
+	more  bool
+	batch []byte // written while more was set, and not passed on yet
 	// muted: nobody hears what is written, since an error was said in its place.
 	muted bool
 	sent  int64 // bytes of the response so far
@@ -244,7 +246,24 @@ func (r *reader) wait() (stop func() bool) {
 // piece is how much of an answer must be read within a pause.
 const piece = 64 << 10
 
-func (r *reader) Write(p []byte) (n int, err error) {
+// maxBatch bounds the messages of a stream that are collected for one write.
+const maxBatch = 32 << 10
+
+func (r *reader) Write(p []byte) (int, error) {
+	if len(r.batch) > 0 && (!r.more || len(r.batch)+len(p) > maxBatch) {
+		_, err := r.write(r.batch)
+		if r.batch = r.batch[:0]; err != nil {
+			return 0, err
+		}
+	}
+	if r.more && len(p) <= maxBatch {
+		r.batch = append(r.batch, p...)
+		return len(p), nil
+	}
+	return r.write(p)
+}
+
+func (r *reader) write(p []byte) (n int, err error) {
 	if r.b.owes != nil {
 		r.WriteHeader(http.StatusOK)
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"connectrpc.com/connect"
@@ -29,78 +28,42 @@ func (l *ledger) Commit(ctx context.Context, r *connect.Request[ledgerpb.CommitR
 	return connect.NewResponse(out), err
 }
 
-// streamAhead is how many transactions of a stream may wait for their answers.
-const streamAhead = 256
-
-func (l *ledger) CommitStream(ctx context.Context, stream *connect.BidiStream[ledgerpb.CommitRequest, ledgerpb.CommitStreamResponse]) error {
-	answers := make(chan chan *ledgerpb.CommitStreamResponse, streamAhead)
-	ended := make(chan error, 1)
-	in := bodyOf(ctx)
-	go func() {
-		var err error
-		var next chan *ledgerpb.CommitStreamResponse
-		for a := range answers { // to the last, so that each commit is waited for
-			for ; a != nil; a = next {
-				answer := <-a
-				select {
-				case next = <-answers:
-				default:
-					next = nil
-				}
-				in.reader.more = len(next) > 0 // those of a group are there together, and leave together
-				if err == nil {
-					err = stream.Send(answer)
-				}
-				l.s.charge(in.who, -int64(proto.Size(answer)))
-			}
-		}
-		ended <- err
-	}()
-	// A client that has nothing to say would not end by itself, and not every one notices its
-	// own deadline while it waits.
-	enough := func() { in.cut(in.control.SetReadDeadline) }
-	defer context.AfterFunc(l.s.drained, enough)()
-	defer context.AfterFunc(ctx, enough)()
-	var err error
-	for err == nil {
-		var r *ledgerpb.CommitRequest
-		if r, err = stream.Receive(); err != nil {
-			break
-		}
-		held := in.take()
-		if err = l.s.wait(ctx); err != nil {
-			l.s.charge(in.who, -held)
-			break
-		}
-		a := make(chan *ledgerpb.CommitStreamResponse, 1)
-		answers <- a
-		go func() {
-			defer l.s.charge(in.who, -held)
-			receipt, err := l.commit(ctx, r)
-			answer := &ledgerpb.CommitStreamResponse{Receipt: receipt}
-			if err != nil {
-				answer = &ledgerpb.CommitStreamResponse{Code: codeOf(err).String(), Message: err.Error()}
-			}
-			l.s.charge(in.who, int64(proto.Size(answer))) // until it is sent: a client that reads none can commit no more
-			a <- answer
-		}()
-	}
-	close(answers)
-	switch {
-	case errors.Is(err, io.EOF):
-		err = nil
-	case ctx.Err() != nil:
-		err = ctx.Err()
-	case l.s.drained.Err() != nil:
-		err = errEnding
-	}
-	return errors.Join(err, <-ended)
-}
-
 // opMemory is about what an op takes in memory, however short it is on the line.
 const opMemory = 256
 
 func (l *ledger) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledgerpb.CommitResponse, error) {
+	c, err := l.transact(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return c.receipt, c.addProofs(c.view(), r.KnownSize)
+}
+
+// committed is a durable transaction whose receipt has no proofs yet.
+type committed struct {
+	receipt   *ledgerpb.CommitResponse
+	prove     bool
+	vault     *graven.Vault
+	witnessed *graven.View // nil if receipts do not wait for witnesses
+}
+
+// view returns the newest view under which the transaction may be proven.
+func (c *committed) view() *graven.View {
+	if c.witnessed != nil {
+		return c.witnessed
+	}
+	return c.vault.View()
+}
+
+// addProofs completes the receipt for a caller that knows a size of the log.
+func (c *committed) addProofs(w *graven.View, known uint64) (err error) {
+	// The proof is of nothing but what the caller wrote.
+	c.receipt.Proof, c.receipt.Consistency, err = proofIf(c.prove, w, known, func() ([]byte, error) { return w.ProveRecord(c.receipt.Seq) })
+	return err
+}
+
+// transact commits a transaction, and waits for witnesses if the vault requires that.
+func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*committed, error) {
 	d, err := l.s.desk(ctx, r.Vault)
 	if err != nil {
 		return nil, err
@@ -134,20 +97,16 @@ func (l *ledger) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledger
 	}
 	if w != nil {
 		receipt = receipt.Under(w)
-	} else {
-		w = d.open.View()
 	}
 	l.s.position(ctx, receipt.Size)
 	out := &ledgerpb.CommitResponse{
 		Seq: receipt.Seq, Size: receipt.Size, Root: receipt.Root.String(), Time: timestamppb.New(receipt.Time),
 		Checkpoint: string(receipt.Checkpoint), Replayed: receipt.Replayed,
 	}
-	// The proof is of nothing but what the caller wrote.
-	out.Proof, out.Consistency, err = proofIf(r.Prove, w, r.KnownSize, func() ([]byte, error) { return w.ProveRecord(receipt.Seq) })
-	if err == nil && r.Prove {
+	if r.Prove {
 		out.Encrypted, err = l.s.encryptedOps(ctx, d.open, receipt.Seq)
 	}
-	return out, err
+	return &committed{receipt: out, prove: r.Prove, vault: d.open, witnessed: w}, err
 }
 
 // builder makes a transaction of messages.

@@ -65,6 +65,9 @@ func typedParameters(m protoreflect.MethodDescriptor) []string {
 		list = append(list, "header "+idempotencyHeader+": the same as the field id",
 			"header Graven-Body: VAULT/UPLOAD, to use an upload as the body of this request")
 	}
+	if m.Name() == "CommitStream" {
+		list = append(list, "header "+streamHeader+": "+streamOfCalls+", to treat each transaction as a call of Commit")
+	}
 	return list
 }
 

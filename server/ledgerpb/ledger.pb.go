@@ -363,10 +363,15 @@ func (x *CommitRequest) GetDataSubject() string {
 
 // CommitStreamResponse answers one request of the stream.
 type CommitStreamResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Receipt       *CommitResponse        `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"` // none: it was refused
-	Code          string                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`       // why, as in the errors of Commit: "failed_precondition"
-	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Receipt *CommitResponse        `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"` // none: it was refused
+	Code    string                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`       // why, as in the errors of Commit: "failed_precondition"
+	Message string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// The remaining fields are set only with the header "Graven-Stream: calls". They hold what an
+	// error of Commit has in its details and in Retry-After.
+	Conflict      *Conflict       `protobuf:"bytes,4,opt,name=conflict,proto3" json:"conflict,omitempty"`
+	Retention     *RetentionError `protobuf:"bytes,5,opt,name=retention,proto3" json:"retention,omitempty"`
+	RetryAfter    string          `protobuf:"bytes,6,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"` // seconds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -418,6 +423,27 @@ func (x *CommitStreamResponse) GetCode() string {
 func (x *CommitStreamResponse) GetMessage() string {
 	if x != nil {
 		return x.Message
+	}
+	return ""
+}
+
+func (x *CommitStreamResponse) GetConflict() *Conflict {
+	if x != nil {
+		return x.Conflict
+	}
+	return nil
+}
+
+func (x *CommitStreamResponse) GetRetention() *RetentionError {
+	if x != nil {
+		return x.Retention
+	}
+	return nil
+}
+
+func (x *CommitStreamResponse) GetRetryAfter() string {
+	if x != nil {
+		return x.RetryAfter
 	}
 	return ""
 }
@@ -6505,11 +6531,15 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
 	"known_size\x18\x05 \x01(\x04R\tknownSize\x12\x14\n" +
 	"\x05class\x18\x06 \x01(\tR\x05class\x12!\n" +
-	"\fdata_subject\x18\a \x01(\tR\vdataSubject\"y\n" +
+	"\fdata_subject\x18\a \x01(\tR\vdataSubject\"\x84\x02\n" +
 	"\x14CommitStreamResponse\x123\n" +
 	"\areceipt\x18\x01 \x01(\v2\x19.graven.v1.CommitResponseR\areceipt\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"\x84\x02\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12/\n" +
+	"\bconflict\x18\x04 \x01(\v2\x13.graven.v1.ConflictR\bconflict\x127\n" +
+	"\tretention\x18\x05 \x01(\v2\x19.graven.v1.RetentionErrorR\tretention\x12\x1f\n" +
+	"\vretry_after\x18\x06 \x01(\tR\n" +
+	"retryAfter\"\x84\x02\n" +
 	"\x02Op\x12\"\n" +
 	"\x03put\x18\x01 \x01(\v2\x0e.graven.v1.PutH\x00R\x03put\x12+\n" +
 	"\x06delete\x18\x02 \x01(\v2\x11.graven.v1.DeleteH\x00R\x06delete\x12+\n" +
@@ -7119,146 +7149,148 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
 	6,   // 1: graven.v1.CommitRequest.ops:type_name -> graven.v1.Op
 	14,  // 2: graven.v1.CommitStreamResponse.receipt:type_name -> graven.v1.CommitResponse
-	7,   // 3: graven.v1.Op.put:type_name -> graven.v1.Put
-	8,   // 4: graven.v1.Op.delete:type_name -> graven.v1.Delete
-	9,   // 5: graven.v1.Op.append:type_name -> graven.v1.Append
-	10,  // 6: graven.v1.Op.require:type_name -> graven.v1.Require
-	11,  // 7: graven.v1.Op.require_unchanged:type_name -> graven.v1.RequireUnchanged
-	12,  // 8: graven.v1.Put.if:type_name -> graven.v1.Condition
-	12,  // 9: graven.v1.Delete.if:type_name -> graven.v1.Condition
-	12,  // 10: graven.v1.Require.if:type_name -> graven.v1.Condition
-	89,  // 11: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
-	15,  // 12: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	89,  // 13: graven.v1.At.time:type_name -> google.protobuf.Timestamp
-	16,  // 14: graven.v1.GetRequest.at:type_name -> graven.v1.At
-	19,  // 15: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
-	16,  // 16: graven.v1.ListRequest.at:type_name -> graven.v1.At
-	19,  // 17: graven.v1.ListResponse.entries:type_name -> graven.v1.Entry
-	19,  // 18: graven.v1.ListVersionsResponse.versions:type_name -> graven.v1.Entry
-	19,  // 19: graven.v1.Change.before:type_name -> graven.v1.Entry
-	19,  // 20: graven.v1.Change.after:type_name -> graven.v1.Entry
-	16,  // 21: graven.v1.DiffRequest.from:type_name -> graven.v1.At
-	16,  // 22: graven.v1.DiffRequest.to:type_name -> graven.v1.At
-	26,  // 23: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	89,  // 24: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
-	31,  // 25: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
-	36,  // 26: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
-	89,  // 27: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	89,  // 28: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	89,  // 29: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
-	89,  // 30: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
-	41,  // 31: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
-	3,   // 32: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
-	41,  // 33: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	89,  // 34: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	51,  // 35: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
-	50,  // 36: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	50,  // 37: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	50,  // 38: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	58,  // 39: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	89,  // 40: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
-	63,  // 41: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
-	64,  // 42: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	89,  // 43: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
-	58,  // 44: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
-	68,  // 45: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	89,  // 46: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	89,  // 47: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
-	69,  // 48: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
-	70,  // 49: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
-	59,  // 50: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	89,  // 51: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	89,  // 52: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
-	59,  // 53: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	89,  // 54: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
-	59,  // 55: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
-	59,  // 56: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
-	59,  // 57: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
-	77,  // 58: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
-	59,  // 59: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	89,  // 60: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	89,  // 61: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	80,  // 62: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	80,  // 63: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	80,  // 64: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	80,  // 65: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	69,  // 66: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	70,  // 67: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	79,  // 68: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,   // 69: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	89,  // 70: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	79,  // 71: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	87,  // 72: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	87,  // 73: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	88,  // 74: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	69,  // 75: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	1,   // 76: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 77: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 78: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 79: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	20,  // 80: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	22,  // 81: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	27,  // 82: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	29,  // 83: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	24,  // 84: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	32,  // 85: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	34,  // 86: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	37,  // 87: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	39,  // 88: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	42,  // 89: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	44,  // 90: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	46,  // 91: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	48,  // 92: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	52,  // 93: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	54,  // 94: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	56,  // 95: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	61,  // 96: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	65,  // 97: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	66,  // 98: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	71,  // 99: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	72,  // 100: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	73,  // 101: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	74,  // 102: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	75,  // 103: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	78,  // 104: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	85,  // 105: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	81,  // 106: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 107: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 108: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 109: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 110: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	21,  // 111: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	23,  // 112: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	28,  // 113: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	30,  // 114: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	25,  // 115: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	33,  // 116: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	35,  // 117: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	38,  // 118: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	40,  // 119: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	43,  // 120: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	45,  // 121: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	47,  // 122: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	49,  // 123: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	53,  // 124: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	55,  // 125: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	57,  // 126: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	62,  // 127: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	60,  // 128: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	67,  // 129: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	60,  // 130: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	60,  // 131: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	60,  // 132: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	60,  // 133: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	76,  // 134: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	79,  // 135: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	86,  // 136: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	60,  // 137: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	107, // [107:138] is the sub-list for method output_type
-	76,  // [76:107] is the sub-list for method input_type
-	76,  // [76:76] is the sub-list for extension type_name
-	76,  // [76:76] is the sub-list for extension extendee
-	0,   // [0:76] is the sub-list for field type_name
+	13,  // 3: graven.v1.CommitStreamResponse.conflict:type_name -> graven.v1.Conflict
+	82,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
+	7,   // 5: graven.v1.Op.put:type_name -> graven.v1.Put
+	8,   // 6: graven.v1.Op.delete:type_name -> graven.v1.Delete
+	9,   // 7: graven.v1.Op.append:type_name -> graven.v1.Append
+	10,  // 8: graven.v1.Op.require:type_name -> graven.v1.Require
+	11,  // 9: graven.v1.Op.require_unchanged:type_name -> graven.v1.RequireUnchanged
+	12,  // 10: graven.v1.Put.if:type_name -> graven.v1.Condition
+	12,  // 11: graven.v1.Delete.if:type_name -> graven.v1.Condition
+	12,  // 12: graven.v1.Require.if:type_name -> graven.v1.Condition
+	89,  // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	15,  // 14: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
+	89,  // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	16,  // 16: graven.v1.GetRequest.at:type_name -> graven.v1.At
+	19,  // 17: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
+	16,  // 18: graven.v1.ListRequest.at:type_name -> graven.v1.At
+	19,  // 19: graven.v1.ListResponse.entries:type_name -> graven.v1.Entry
+	19,  // 20: graven.v1.ListVersionsResponse.versions:type_name -> graven.v1.Entry
+	19,  // 21: graven.v1.Change.before:type_name -> graven.v1.Entry
+	19,  // 22: graven.v1.Change.after:type_name -> graven.v1.Entry
+	16,  // 23: graven.v1.DiffRequest.from:type_name -> graven.v1.At
+	16,  // 24: graven.v1.DiffRequest.to:type_name -> graven.v1.At
+	26,  // 25: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
+	89,  // 26: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	31,  // 27: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
+	36,  // 28: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
+	89,  // 29: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	89,  // 30: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	89,  // 31: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	89,  // 32: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	41,  // 33: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
+	3,   // 34: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
+	41,  // 35: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
+	89,  // 36: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	51,  // 37: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	50,  // 38: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	50,  // 39: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	50,  // 40: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	58,  // 41: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
+	89,  // 42: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	63,  // 43: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
+	64,  // 44: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
+	89,  // 45: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	58,  // 46: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
+	68,  // 47: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
+	89,  // 48: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	89,  // 49: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	69,  // 50: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
+	70,  // 51: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
+	59,  // 52: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	89,  // 53: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	89,  // 54: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	59,  // 55: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	89,  // 56: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	59,  // 57: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	59,  // 58: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	59,  // 59: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	77,  // 60: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	59,  // 61: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	89,  // 62: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	89,  // 63: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	80,  // 64: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	80,  // 65: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	80,  // 66: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	80,  // 67: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	69,  // 68: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	70,  // 69: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	79,  // 70: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 71: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	89,  // 72: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	79,  // 73: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	87,  // 74: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	87,  // 75: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	88,  // 76: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	69,  // 77: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	1,   // 78: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 79: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 80: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 81: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	20,  // 82: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	22,  // 83: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	27,  // 84: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	29,  // 85: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	24,  // 86: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	32,  // 87: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	34,  // 88: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	37,  // 89: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	39,  // 90: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	42,  // 91: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	44,  // 92: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	46,  // 93: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	48,  // 94: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	52,  // 95: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	54,  // 96: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	56,  // 97: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	61,  // 98: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	65,  // 99: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	66,  // 100: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	71,  // 101: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	72,  // 102: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	73,  // 103: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	74,  // 104: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	75,  // 105: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	78,  // 106: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	85,  // 107: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	81,  // 108: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 109: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 110: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 111: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 112: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	21,  // 113: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	23,  // 114: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	28,  // 115: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	30,  // 116: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	25,  // 117: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	33,  // 118: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	35,  // 119: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	38,  // 120: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	40,  // 121: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	43,  // 122: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	45,  // 123: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	47,  // 124: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	49,  // 125: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	53,  // 126: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	55,  // 127: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	57,  // 128: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	62,  // 129: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	60,  // 130: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	67,  // 131: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	60,  // 132: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	60,  // 133: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	60,  // 134: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	60,  // 135: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	76,  // 136: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	79,  // 137: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	86,  // 138: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	60,  // 139: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	109, // [109:140] is the sub-list for method output_type
+	78,  // [78:109] is the sub-list for method input_type
+	78,  // [78:78] is the sub-list for extension type_name
+	78,  // [78:78] is the sub-list for extension extendee
+	0,   // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
