@@ -93,6 +93,7 @@ type Client struct {
 	line   line
 	api    ledgerpbconnect.LedgerServiceClient
 	memory memory
+	shared *sharing
 }
 
 // New makes a client. It asks the server nothing yet.
@@ -104,7 +105,9 @@ func New(o Options) (*Client, error) {
 	if o.Vault == "" {
 		return nil, errors.New("client: a vault name is required")
 	}
-	c := &Client{vault: o.Vault, line: l, api: ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, explained, patient(l.patience))}
+	c := &Client{vault: o.Vault, line: l}
+	c.shared = newSharing(l, c.memory.advance)
+	c.api = ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, explained, patient(l.patience), c.shared.option())
 	vkey, err := saved.ReadVKey(strings.NewReader(o.VKey), proof.TypeEd25519)
 	if err != nil {
 		vkey = o.VKey // NewVerifier says what is wrong with it
@@ -117,6 +120,13 @@ func New(o Options) (*Client, error) {
 		return nil, err
 	}
 	return c, nil
+}
+
+// Close ends the stream that concurrent commits share, and waits for the Client's goroutines. Commits in progress, and
+// later ones, continue as single calls. Close is optional, because an idle stream ends by itself. The error is always nil.
+func (c *Client) Close() error {
+	c.shared.close()
+	return nil
 }
 
 // maxAnswer bounds what an answer can make a client hold. Of a longer one the library would read

@@ -136,6 +136,9 @@ type Receipt struct {
 // server's word, such as that of ctx, it may have happened: commit the same Tx again to know.
 // If the server has lost a staged value meanwhile, and the id is in the log, it says in which
 // record, as a [ledgerpb.Conflict].
+//
+// Concurrent commits share a stream if the server can be reached over HTTP/2. They remain
+// independent transactions, and no commit waits for others to join it.
 func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 	for i := range t.ops {
 		inline := max(len(t.sent[i].GetPut().GetBytes()), len(t.sent[i].GetAppend().GetBytes()))
