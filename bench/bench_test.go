@@ -28,6 +28,7 @@ func TestClaims(t *testing.T) {
 		"graven-encrypted": append([]string{"shred"}, stores...),
 		"graven-subjects":  append([]string{"shred"}, stores...),
 		"graven-server":    append([]string{"call", "guarded", "append", "vaults", "verify", "list"}, stores...),
+		"graven-client":    stores,
 		"graven-node":      {"cluster"},
 		"graven-cluster":   {"cluster"},
 		"graven-follower":  {"cluster"},

@@ -190,6 +190,7 @@ func kinds() []kind {
 		kindOf("graven-encrypted", "", openEncrypted(0)),
 		kindOf("graven-subjects", "", openEncrypted(1000)),
 		kindOf("graven-server", "", openGravenServer),
+		kindOf("graven-client", "", openGravenVerifying),
 		kindOf("graven-node", "", openGravenNodes(1, false)),
 		kindOf("graven-cluster", "", openGravenNodes(3, false)),
 		kindOf("graven-follower", "", openGravenNodes(3, true)),

@@ -17,6 +17,8 @@ type gravenServer struct {
 	*gravenClient
 	handler *server.Server
 	http    *http.Server
+
+	url, token string
 }
 
 func openGravenServer(ctx context.Context, dir string) (*gravenServer, error) {
@@ -37,7 +39,8 @@ func openGravenServer(ctx context.Context, dir string) (*gravenServer, error) {
 	p.http.Protocols.SetHTTP1(true)
 	p.http.Protocols.SetUnencryptedHTTP2(true)
 	go func() { _ = p.http.Serve(l) }() // until it is closed
-	p.gravenClient = dialGraven("http://"+l.Addr().String(), token)
+	p.url, p.token = "http://"+l.Addr().String(), token
+	p.gravenClient = dialGraven(p.url, token)
 	return p, nil
 }
 
