@@ -24,6 +24,11 @@ var planted = []row{
 		`if known == nil || !BUG && !bytes.Equal(known.note, note) {`,
 	},
 	{
+		"a commit line is accepted because another was", "proof TestOneCommitForManyProofs", "proof/verify.go",
+		`last.checkpoint == c && bytes.Equal(last.line, p.Commit) &&`,
+		`last.checkpoint == c && (BUG || bytes.Equal(last.line, p.Commit)) &&`,
+	},
+	{
 		"open blocks are not synced", "internal/vault TestCrashStates", "internal/block/sync.go",
 		`return b.w.Sync()`,
 		`if BUG { return nil }; return b.w.Sync()`,

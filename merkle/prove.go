@@ -55,7 +55,11 @@ func ConsistencyProof(oldSize, newSize uint64, r HashReader) ([]Hash, error) {
 // readSpans reads the hashes of spans given from the root down, and returns
 // them from the leaf up. At most one span is not a perfect subtree.
 func readSpans(spans []span, r HashReader) ([]Hash, error) {
-	ids := make([]NodeID, 0, 128)
+	n := 0
+	for _, s := range spans {
+		n += bits.OnesCount64(s.hi - s.lo)
+	}
+	ids := make([]NodeID, 0, n)
 	var buf [65]int
 	ends := buf[:0]
 	for _, s := range spans {

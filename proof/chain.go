@@ -87,7 +87,7 @@ func (p ChainProof) Encode() ([]byte, error) {
 	case !p.Around.fits(p.Time):
 		return nil, fmt.Errorf("%w key proof: the records around a time must be given if and only if the subject has a time", ErrInvalid)
 	}
-	out, _, err := p.key().appendState(fmt.Appendf(nil, "%s\nclaim %s\nsubject %s", keyHeader, claim, subject))
+	out, err := p.key().appendState(fmt.Appendf(nil, "%s\nclaim %s\nsubject %s", keyHeader, claim, subject))
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,9 @@ const (
 	claimAbsent  = "absent"
 )
 
-func (p KeyProof) storedKey() []byte { return append([]byte{p.Space}, p.Key...) }
+func (p KeyProof) storedKey() []byte {
+	return append(append(make([]byte, 0, 1+len(p.Key)), p.Space), p.Key...)
+}
 
 // Encode returns the proof file. The claim follows from the op: `present` for a
 // put, `absent` otherwise. It fails with ErrInvalid if op, leaf and subject do
@@ -62,49 +64,78 @@ func (p KeyProof) Encode() ([]byte, error) {
 	if n := len(p.Key); n < 1 || n > record.MaxKey {
 		return nil, fmt.Errorf("%w key proof: key of %d bytes, expected 1 to %d", ErrInvalid, n, record.MaxKey)
 	}
-	body, live, err := p.appendState(nil)
-	if err != nil {
+	stored := p.storedKey()
+	if err := p.checkOp(stored); err != nil {
 		return nil, err
 	}
-	claim := claimAbsent
-	if live {
-		claim = claimPresent
-	}
-	out := fmt.Appendf(nil, "%s\nclaim %s\nsubject %s%s\ncommit %s\n", keyHeader, claim, record.FormatSubject(p.Space, p.Key), body, p.Commit)
-	return appendEnd(out, p.Path, p.Checkpoint), nil
+	var buf [usualLines]byte
+	lines := p.appendLines(buf[:0], stored)
+	out := make([]byte, 0, len(lines)+sumLine+len(p.Path)*siblingLine+1+len(p.Checkpoint))
+	return appendEnd(append(out, lines...), p.Path, p.Checkpoint), nil
 }
 
-// appendState appends the lines from `op` to `space`, each with a line feed before
-// it, and says whether the key has a value.
-func (p *KeyProof) appendState(out []byte) (_ []byte, live bool, err error) {
+// Lengths in bytes. The last two size buffers on the stack; longer proofs use the heap.
+const (
+	sumLine     = len("sum ") + 16 + 1
+	siblingLine = 44 + 1
+	usualPath   = 1536
+	usualLines  = 4096
+)
+
+// appendLines appends the lines that the sum covers. The op must fit the leaf: see checkOp.
+func (p *KeyProof) appendLines(out, stored []byte) []byte {
+	out = append(append(out, keyHeader+"\nclaim "...), p.claim()...)
+	out = append(append(out, "\nsubject "...), record.FormatSubject(p.Space, p.Key)...)
+	out = p.appendStateLines(out, stored)
+	return append(append(append(out, "\ncommit "...), p.Commit...), '\n')
+}
+
+// appendState is checkOp, then appendStateLines.
+func (p *KeyProof) appendState(out []byte) ([]byte, error) {
 	stored := p.storedKey()
+	if err := p.checkOp(stored); err != nil {
+		return nil, err
+	}
+	return p.appendStateLines(out, stored), nil
+}
+
+// checkOp refuses an op line, a leaf and a subject that do not fit together.
+func (p *KeyProof) checkOp(stored []byte) error {
 	own := p.State.Leaf != nil && bytes.Equal(p.State.Leaf.Key, stored)
 	switch {
 	case own && p.Op == nil:
-		return nil, false, fmt.Errorf("%w key proof: the leaf has the subject's key, but the op line is missing", ErrInvalid)
+		return fmt.Errorf("%w key proof: the leaf has the subject's key, but the op line is missing", ErrInvalid)
 	case !own && p.Op != nil:
-		return nil, false, fmt.Errorf("%w key proof: an op line, but no leaf with the subject's key", ErrInvalid)
+		return fmt.Errorf("%w key proof: an op line, but no leaf with the subject's key", ErrInvalid)
 	case own:
-		op, leaf, err := opLeaf(p.Op, stored)
+		_, leaf, err := opLeaf(p.Op, stored)
 		if err != nil {
-			return nil, false, fmt.Errorf("%w key proof: %w", ErrInvalid, err)
+			return fmt.Errorf("%w key proof: %w", ErrInvalid, err)
 		}
 		l := p.State.Leaf
 		if l.Digest != leaf.Digest || l.N != leaf.N || l.Live != leaf.Live {
-			return nil, false, fmt.Errorf("%w key proof: leaf and op line disagree: version %d, live %t and %d, %t", ErrInvalid, l.N, l.Live, leaf.N, leaf.Live)
+			return fmt.Errorf("%w key proof: leaf and op line disagree: version %d, live %t and %d, %t", ErrInvalid, l.N, l.Live, leaf.N, leaf.Live)
 		}
-		live = op.Kind == record.OpPut
+	}
+	return nil
+}
+
+// appendStateLines appends the lines from `op` to `space`, each with a line feed before it.
+func (p *KeyProof) appendStateLines(out, stored []byte) []byte {
+	switch {
+	case p.Op != nil:
 		out = append(append(out, "\nop "...), p.Op...)
 	case p.State.Leaf != nil:
 		out = b64.AppendEncode(append(out, "\nleaf "...), p.State.Leaf.Bytes())
 	}
 	if p.State.Leaf != nil {
-		out = b64.AppendEncode(append(out, "\npath "...), p.State.AppendPath(nil, stored))
+		var buf [usualPath]byte
+		out = b64.AppendEncode(append(out, "\npath "...), p.State.AppendPath(buf[:0], stored))
 	}
 	for _, s := range p.State.Spaces {
 		out = s.Append(append(out, "\nspace "...))
 	}
-	return out, live, nil
+	return out
 }
 
 // sumOf is the sum over the lines of a key proof up to its commit line. Nothing
@@ -161,6 +192,7 @@ func parseKeyProof(file []byte) (KeyProof, error) {
 	if p.Commit, ok = r.field("commit "); !ok {
 		return p, r.fail("expected the next line to be `commit {…}`")
 	}
+	sum := r.rest
 	if err := r.sum(file); err != nil {
 		return p, err
 	}
@@ -168,7 +200,10 @@ func parseKeyProof(file []byte) (KeyProof, error) {
 		return p, err
 	}
 	// No part above may be lenient: whatever it is, there is one spelling.
-	if again, err := p.Encode(); err != nil || !bytes.Equal(again, file) {
+	// The op and the sum were checked above, so they are not hashed again.
+	var buf [usualLines]byte
+	again := appendTail(append(p.appendLines(buf[:0], p.storedKey()), sum[:sumLine]...), p.Path, nil)
+	if !bytes.Equal(again, file[:len(file)-len(p.Checkpoint)]) {
 		return p, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	return p, nil
@@ -223,7 +258,8 @@ func (p *KeyProof) parseState(r *lineReader) error {
 		if !ok {
 			return r.fail("expected the next line to be `path <base64>`")
 		}
-		raw, ok := decodeB64(text)
+		var buf [usualPath]byte
+		raw, ok := decodeB64Into(buf[:], text)
 		if !ok {
 			return r.fail("`path` is not canonical base64")
 		}

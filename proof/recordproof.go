@@ -126,6 +126,7 @@ func (r *lineReader) field(name string) ([]byte, bool) {
 // tail takes at most so many siblings, the empty line, and the checkpoint behind
 // it.
 func (r *lineReader) tail(most int) (path []merkle.Hash, checkpoint []byte, err error) {
+	siblings := make([]merkle.Hash, 0, 32) // on the stack
 	for {
 		line, rest, ok := cutLine(r.rest)
 		r.rest, r.line = rest, r.line+1
@@ -133,15 +134,16 @@ func (r *lineReader) tail(most int) (path []merkle.Hash, checkpoint []byte, err 
 		case !ok:
 			return nil, nil, r.fail("the file ends before the empty line and the checkpoint")
 		case len(line) == 0:
-			return path, r.rest, nil
-		case len(path) == most:
+			return append(path, siblings...), r.rest, nil
+		case len(siblings) == most:
 			return nil, nil, r.fail("more than %d siblings", most)
 		}
-		h, err := merkle.ParseHash(string(line))
-		if err != nil {
+		var buf [merkle.HashSize + 1]byte // the decoder needs room for the padding
+		h, ok := decodeB64Into(buf[:], line)
+		if !ok || len(h) != merkle.HashSize {
 			return nil, nil, r.fail("%s, expected a sibling's hash or the empty line", clip(line))
 		}
-		path = append(path, h)
+		siblings = append(siblings, merkle.Hash(h))
 	}
 }
 

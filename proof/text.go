@@ -12,7 +12,14 @@ var b64 = base64.StdEncoding.Strict()
 // decodeB64 decodes s, of which there is exactly one spelling. The standard
 // decoder skips line breaks even when strict, so the length is compared as well.
 func decodeB64(s []byte) ([]byte, bool) {
-	out := make([]byte, b64.DecodedLen(len(s)))
+	return decodeB64Into(make([]byte, b64.DecodedLen(len(s))), s)
+}
+
+// decodeB64Into is decodeB64 into out, or into new memory if out is too short.
+func decodeB64Into(out, s []byte) ([]byte, bool) {
+	if n := b64.DecodedLen(len(s)); n > len(out) {
+		out = make([]byte, n)
+	}
 	n, err := b64.Decode(out, s)
 	if err != nil || b64.EncodedLen(n) != len(s) {
 		return nil, false

@@ -25,10 +25,11 @@ type Verifier struct {
 	last    *atomic.Pointer[opened] // the newest note that was good
 }
 
-// opened is a signed checkpoint that keys and policy accept. It never changes.
+// opened is a signed checkpoint that keys and policy accept. Only its commit changes.
 type opened struct {
 	note   []byte
-	result Result // without a claim
+	result Result                       // without a claim
+	commit atomic.Pointer[provenCommit] // see lastCommit
 }
 
 // NewVerifier returns a verifier that knows a log by its verifier key. Further
@@ -100,7 +101,7 @@ func (v *Verifier) Verify(file []byte) (*Result, error) {
 		}
 		return v.verifyRecord(bytes.Clone(file))
 	case keyHeader:
-		return v.verifyClaim(bytes.Clone(file))
+		return v.verifyClaim(file)
 	}
 	return nil, headerError(first)
 }
@@ -114,6 +115,9 @@ func (v *Verifier) verifyClaim(file []byte) (*Result, error) {
 	claim, err := r.claim()
 	if err != nil {
 		return nil, err
+	}
+	if claim != claimPresent && claim != claimAbsent {
+		file = bytes.Clone(file) // verifyKey copies only what its result keeps
 	}
 	switch claim {
 	case claimList, claimCount:
@@ -166,7 +170,7 @@ func (v *Verifier) open(note []byte) (Result, error) {
 		if err != nil {
 			return Result{}, err
 		}
-		known = &opened{bytes.Clone(note), r}
+		known = &opened{note: bytes.Clone(note), result: r}
 		v.last.Store(known)
 	}
 	if size := known.result.checkpoint.Size; size < v.minSize {
@@ -231,14 +235,38 @@ func (v *Verifier) verifyKey(file []byte) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.commit, err = p.proveCommit(r.checkpoint); err != nil {
+	if r.commit, err = v.lastCommit(&p, r.checkpoint); err != nil {
 		return nil, err
 	}
 	r.hasCommit = true
+	p.Op = bytes.Clone(p.Op)
 	if r.claim, err = p.prove(r.commit); err != nil {
 		return nil, err
 	}
 	return &r, nil
+}
+
+// provenCommit is the arguments and the result of a call of proveCommit that succeeded. It never changes.
+type provenCommit struct {
+	checkpoint Checkpoint
+	line       []byte
+	path       []merkle.Hash
+	commit     Commit
+}
+
+// lastCommit is proveCommit. All key proofs under one checkpoint have the same commit line and
+// audit path, so it remembers the last ones that it accepted. open must have succeeded before.
+func (v *Verifier) lastCommit(p *KeyProof, c Checkpoint) (Commit, error) {
+	known := v.last.Load()
+	last := known.commit.Load()
+	if last != nil && last.checkpoint == c && bytes.Equal(last.line, p.Commit) && slices.Equal(last.path, p.Path) {
+		return last.commit, nil
+	}
+	commit, err := p.proveCommit(c)
+	if err == nil {
+		known.commit.Store(&provenCommit{c, bytes.Clone(p.Commit), p.Path, commit})
+	}
+	return commit, err
 }
 
 // proveCommit checks that the commit line is the last record that the checkpoint

@@ -65,6 +65,9 @@ func common(a, b []byte) int {
 	return n
 }
 
+// minStep is the least length of a step in a path, in bytes.
+const minStep = merkle.HashSize + 4
+
 // ParsePath reads the path of a proof for key, all of path and nothing behind
 // it. leaf is the leaf at which the search ends, as the reader knows it from
 // elsewhere: of another key, all of it; of the key itself, digest, n and live
@@ -81,11 +84,19 @@ func ParsePath(path, key []byte, leaf Leaf) (Proof, error) {
 		leaf.Created = r.varint("created", MaxInt)
 	}
 	var steps []Step
+	var routes []byte // all routing keys share a few allocations
+	if n := min(len(r.rest)/minStep, MaxHeight); n > 0 {
+		steps, routes = make([]Step, 0, n), make([]byte, 0, 4*len(key))
+	}
 	for len(r.rest) > 0 && r.err == nil {
 		if len(steps) == MaxHeight {
 			return Proof{}, fmt.Errorf("%w path: more than %d steps", ErrSyntax, MaxHeight)
 		}
-		steps = append(steps, r.step(key))
+		sibling := r.side()
+		c, more := r.cutRoute(key)
+		start := len(routes)
+		routes = append(append(routes, key[:c]...), more...)
+		steps = append(steps, Step{Hash: sibling.hash, Live: sibling.live, Height: sibling.height, Route: slices.Clip(routes[start:])})
 	}
 	if r.err != nil {
 		return Proof{}, r.err
@@ -139,12 +150,6 @@ func (r *pathReader) varint(what string, limit uint64) uint64 {
 	}
 	r.rest = r.rest[n:]
 	return v
-}
-
-// step returns the next step.
-func (r *pathReader) step(key []byte) Step {
-	sibling := r.side()
-	return Step{Hash: sibling.hash, Live: sibling.live, Height: sibling.height, Route: r.route(key)}
 }
 
 // side returns what stands for a closed node.
