@@ -4,7 +4,10 @@ import (
 	"graven/internal/index"
 )
 
-func (l *Ledger) LineAt(seq uint64, op int) []byte { return l.lineAt(seq, op) }
+func (l *Ledger) LineAt(seq uint64, op int) []byte {
+	places, inline := l.locateOps(seq)
+	return l.lineAt(places, inline, op)
+}
 
 func (p *PastStates) Kept() []PastState { return p.kept }
 

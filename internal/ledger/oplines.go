@@ -31,6 +31,10 @@ func (p *opPlaces) cost() int64 { return int64(4*len(p.starts)) + 200 }
 // OpLine reads the op line that wrote a version of a key, and checks it
 // against the digest that the state holds.
 func (w *View) OpLine(stored []byte, seq uint64, digest merkle.Hash) ([]byte, error) {
+	places, inline := w.ledger.locateOps(seq)
+	if len(inline) == 1 && record.OpDigest(inline[0]) == digest {
+		return inline[0], nil // the index is only needed to choose among several ops
+	}
 	ver, ok, err := w.NewestVersion(stored, seq)
 	if err != nil {
 		return nil, w.ledger.Damaged(err)
@@ -38,7 +42,7 @@ func (w *View) OpLine(stored []byte, seq uint64, digest merkle.Hash) ([]byte, er
 	if !ok || ver.Seq != seq {
 		return nil, fmt.Errorf("%w: the state refers to record %d for a key, but the index has no version of that key there", base.ErrDamaged, seq)
 	}
-	if line := w.ledger.lineAt(seq, int(ver.Op)); line != nil && record.OpDigest(line) == digest {
+	if line := w.ledger.lineAt(places, inline, int(ver.Op)); line != nil && record.OpDigest(line) == digest {
 		return line, nil
 	}
 	lines, err := w.OpLines(seq)
@@ -55,33 +59,36 @@ func (w *View) OpLine(stored []byte, seq uint64, digest merkle.Hash) ([]byte, er
 	return line, nil
 }
 
+// locateOps returns the cached places of a wide transaction's op lines, or the unverified op lines of
+// an inline one. It returns neither if the places are not cached or the record cannot be read.
+func (l *Ledger) locateOps(seq uint64) (places *opPlaces, inline [][]byte) {
+	if known, ok := l.read.Get(cache.Page{File: l.opPlaces, Off: seq}); ok {
+		return known.(*opPlaces), nil
+	}
+	if line, err := l.Journal.Line(seq); err == nil {
+		inline, _ = record.InlineOps(line) // an error means that it is wide, or damaged
+	}
+	return nil, inline
+}
+
 // lineAt reads an op line without holding anything against the tree: who has its digest needs
 // no more. Nil: it is not to be had so quickly, or something is wrong, which opLines names.
-func (l *Ledger) lineAt(seq uint64, op int) []byte {
-	if known, ok := l.read.Get(cache.Page{File: l.opPlaces, Off: seq}); ok {
-		p := known.(*opPlaces)
-		if op+1 >= len(p.starts) {
-			return nil
-		}
-		ref, ok, err := l.Blocks.LookupAny(p.lines)
-		if !ok || err != nil {
-			return nil
-		}
-		line, err := l.Blocks.ReadPart(ref, int64(p.starts[op]), int(p.starts[op+1]-p.starts[op])-1)
-		if err != nil {
-			return nil
-		}
-		return line
+func (l *Ledger) lineAt(p *opPlaces, inline [][]byte, op int) []byte {
+	if op < len(inline) {
+		return inline[op]
 	}
-	inline, err := l.Journal.Line(seq)
+	if p == nil || op+1 >= len(p.starts) {
+		return nil
+	}
+	ref, ok, err := l.Blocks.LookupAny(p.lines)
+	if !ok || err != nil {
+		return nil
+	}
+	line, err := l.Blocks.ReadPart(ref, int64(p.starts[op]), int(p.starts[op+1]-p.starts[op])-1)
 	if err != nil {
 		return nil
 	}
-	lines, err := record.InlineOps(inline)
-	if err != nil || op >= len(lines) {
-		return nil // it is wide, or damaged
-	}
-	return lines[op]
+	return line
 }
 
 // OpLines reads the op lines of a transaction.

@@ -1,6 +1,7 @@
 package prove
 
 import (
+	"bytes"
 	"fmt"
 
 	"graven/internal/base"
@@ -42,11 +43,9 @@ func keyProof(w *ledger.View, key []byte) (p proof.KeyProof, err error) {
 	if p.State, err = w.State().Prove(stored); err != nil {
 		return p, w.Ledger().Damaged(err)
 	}
-	leaf, ok, err := w.State().Get(stored)
-	if err != nil || !ok {
-		return p, w.Ledger().Damaged(err)
+	if leaf := p.State.Leaf; leaf != nil && bytes.Equal(leaf.Key, stored) {
+		p.Op, err = w.OpLine(stored, leaf.Seq, leaf.Digest)
 	}
-	p.Op, err = w.OpLine(stored, leaf.Seq, leaf.Digest)
 	return p, err
 }
 
