@@ -13,7 +13,7 @@ import (
 )
 
 // Cache holds values that never change, by their keys. It is safe for concurrent use. A
-// hit takes a shared lock and writes nothing but a flag that is not set yet.
+// hit takes no lock and writes nothing but a flag that is not set yet.
 type Cache[K comparable, V any] struct {
 	hash   func(K) uint64
 	limit  int64
@@ -24,11 +24,11 @@ type Cache[K comparable, V any] struct {
 const shardBits = 4
 
 // New returns an empty cache for values that cost so much together, in bytes. The hash
-// spreads keys over shards; only its highest bits count.
+// spreads keys over shards and buckets; only its highest bits count.
 func New[K comparable, V any](limit int64, hash func(K) uint64) *Cache[K, V] {
 	c := &Cache[K, V]{hash: hash, limit: limit}
 	for i := range c.shards {
-		c.shards[i].entries = map[K]*entry[K, V]{}
+		c.shards[i].table.Store(newTable[K, V](firstBits))
 	}
 	return c
 }
@@ -39,10 +39,14 @@ func Spread(n uint64) uint64 { return n * 0x9E3779B97F4A7C15 }
 
 // Get returns the value of a key; false if it is not here.
 func (c *Cache[K, V]) Get(key K) (value V, ok bool) {
-	s := c.shard(key)
-	s.mu.RLock()
-	e := s.entries[key]
-	s.mu.RUnlock()
+	hash := c.hash(key)
+	s := c.shard(hash)
+	e := s.table.Load().find(hash, key)
+	if e == nil { // certain only if the table is not growing
+		s.mu.RLock()
+		e = s.table.Load().find(hash, key)
+		s.mu.RUnlock()
+	}
 	if e == nil {
 		return value, false
 	}
@@ -54,16 +58,17 @@ func (c *Cache[K, V]) Get(key K) (value V, ok bool) {
 
 // Put adds a value that costs so much, and lets others go for it. One that is here stays.
 func (c *Cache[K, V]) Put(key K, value V, cost int64) {
-	s := c.shard(key)
+	hash := c.hash(key)
+	s := c.shard(hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.entries[key] != nil {
+	if s.table.Load().find(hash, key) != nil {
 		return // somebody else was faster
 	}
 	for most := (c.limit - c.kept.Load()) >> shardBits; s.hand != nil && s.cost+cost > most; {
 		s.tick()
 	}
-	s.add(&entry[K, V]{key: key, value: value, cost: cost})
+	s.add(&entry[K, V]{key: key, hash: hash, value: value, cost: cost})
 }
 
 // Keep takes so much of the limit for a value that the caller keeps himself, for as long as he
@@ -91,36 +96,42 @@ func (c *Cache[K, V]) Len() (n int) {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.RLock()
-		n += len(s.entries)
+		n += s.count
 		s.mu.RUnlock()
 	}
 	return n
 }
 
-func (c *Cache[K, V]) shard(key K) *shard[K, V] { return &c.shards[c.hash(key)>>(64-shardBits)] }
+func (c *Cache[K, V]) shard(hash uint64) *shard[K, V] { return &c.shards[hash>>(64-shardBits)] }
 
 // shard is a part of the entries. They stand in a ring.
 //
-// Invariant: entries and ring hold the same, and cost is what they cost: behind a Put at
+// Invariant: table and ring hold the same, and cost is what they cost: behind a Put at
 // most the shard's part of the limit, or one entry alone.
 type shard[K comparable, V any] struct {
-	mu      sync.RWMutex // guards what follows and the ring
-	cost    int64
-	entries map[K]*entry[K, V]
-	hand    *entry[K, V] // the next to be looked at; nil: there is none
+	mu    sync.RWMutex // guards what follows and the ring
+	cost  int64
+	count int
+	table atomic.Pointer[table[K, V]] // also read without mu
+	hand  *entry[K, V]                // the next to be looked at; nil: there is none
 }
 
 type entry[K comparable, V any] struct {
 	key        K
 	value      V
+	used       atomic.Bool                 // since the hand last came by
+	chain      atomic.Pointer[entry[K, V]] // the next in its bucket
+	hash       uint64
 	cost       int64
 	next, prev *entry[K, V]
-	used       atomic.Bool // since the hand last came by
 }
 
 // add puts an entry right behind the hand. The caller holds mu.
 func (s *shard[K, V]) add(e *entry[K, V]) {
-	s.entries[e.key] = e
+	if s.count++; s.count > s.table.Load().capacity() {
+		s.table.Store(s.table.Load().grown())
+	}
+	s.table.Load().insert(e)
 	s.cost += e.cost
 	if s.hand == nil {
 		e.next, e.prev = e, e
@@ -144,5 +155,6 @@ func (s *shard[K, V]) tick() {
 	}
 	e.prev.next, e.next.prev = e.next, e.prev
 	s.cost -= e.cost
-	delete(s.entries, e.key)
+	s.count--
+	s.table.Load().remove(e)
 }

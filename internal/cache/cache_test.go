@@ -18,15 +18,15 @@ func check(t *testing.T, c *Cache[uint64, uint64], least int64) {
 		sum, n := int64(0), 0
 		for e := s.hand; e != nil; e = e.next {
 			sum, n = sum+e.cost, n+1
-			if s.entries[e.key] != e || e.next.prev != e || e.value != e.key+1 {
+			if s.table.Load().find(e.hash, e.key) != e || e.next.prev != e || e.value != e.key+1 {
 				t.Fatalf("shard %d: entry %d is not where it is said to be", i, e.key)
 			}
 			if e.next == s.hand {
 				break
 			}
 		}
-		if sum != s.cost || n != len(s.entries) || sum > limit && n > 1 || sum < least {
-			t.Fatalf("shard %d: %d entries of cost %d, says %d of %d; wanted %d to %d", i, n, sum, len(s.entries), s.cost, least, limit)
+		if sum != s.cost || n != s.count || sum > limit && n > 1 || sum < least {
+			t.Fatalf("shard %d: %d entries of cost %d, says %d of %d; wanted %d to %d", i, n, sum, s.count, s.cost, least, limit)
 		}
 	}
 }
@@ -142,7 +142,7 @@ func TestSame(t *testing.T) {
 	c.Put(1, 2, 10)
 	c.Put(1, 2, 10)
 	check(t, c, 0)
-	if s := c.shard(1); s.cost != 10 || c.Len() != 1 {
+	if s := c.shard(Spread(1)); s.cost != 10 || c.Len() != 1 {
 		t.Errorf("a value that was put twice costs %d, wanted 10", s.cost)
 	}
 }
