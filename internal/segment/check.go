@@ -70,7 +70,7 @@ func (c *checker) page(at place, height int, key []byte, seq uint64) error {
 	if err != nil {
 		return c.report(err)
 	}
-	w := cursor{p: p, i: -1, next: int(p.marks[0])}
+	w := cursor{p: p, i: -1, next: p.offset(0)}
 	for range p.rows {
 		w.step()
 		if w.i == 0 && compare(w.key, w.seq, key, seq) < 0 && key != nil {

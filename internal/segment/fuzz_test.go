@@ -29,7 +29,7 @@ func FuzzPage(f *testing.F) {
 			return
 		}
 		b := pageBuilder{from: 5}
-		c := cursor{p: p, i: -1, next: int(p.marks[0])}
+		c := cursor{p: p, i: -1, next: p.offset(0)}
 		for i := range p.rows {
 			c.step()
 			b.add(c.key, c.seq, c.value)

@@ -113,14 +113,15 @@ func (b *pageBuilder) appendTo(dst []byte, height int) []byte {
 
 // page is a page in memory, known to be well-formed. It never changes.
 type page struct {
-	data  []byte   // the payload
-	from  uint64   // the file's first record
-	rows  int      // at least 1
-	marks []uint16 // offsets of the rows 0, 16, 32, …
+	data   []byte // the payload
+	from   uint64 // the file's first record
+	rows   int    // at least 1
+	prefix []byte // that the keys of all rows begin with; a part of data
+	slots  []slot // one for each row
 }
 
 // cost is about what a page takes in memory, in bytes.
-func (p *page) cost() int64 { return int64(len(p.data) + 2*len(p.marks) + pageCost) }
+func (p *page) cost() int64 { return int64(len(p.data) + 4*len(p.slots) + pageCost) }
 
 // pageCost is about what a page takes besides its bytes, with its place in the cache.
 const pageCost = 200
@@ -140,14 +141,12 @@ func parsePage(data []byte, height int, from, to uint64) (*page, error) {
 	if n == 0 || count == 0 || count > uint64(len(data)) {
 		return nil, errors.New("a number of rows")
 	}
-	p := &page{data: data, from: from, rows: int(count), marks: make([]uint16, 0, (count+markEvery-1)/markEvery)}
+	p := &page{data: data, from: from, rows: int(count), slots: make([]slot, count)}
 	off := 1 + n
 	key := make([]byte, 0, 64)
 	last := uint64(0)
 	for i := range p.rows {
-		if i%markEvery == 0 {
-			p.marks = append(p.marks, uint16(off))
-		}
+		p.slots[i] = slot(off)
 		shared, rest, code, value, next, err := checkRow(data, off)
 		if err != nil {
 			return nil, err
@@ -168,6 +167,7 @@ func parsePage(data []byte, height int, from, to uint64) (*page, error) {
 	if off != len(data) {
 		return nil, fmt.Errorf("%d bytes for %d rows, got %d", off, p.rows, len(data))
 	}
+	p.setHeads(key)
 	return p, nil
 }
 
@@ -201,6 +201,9 @@ func checkRow(data []byte, off int) (shared int, rest []byte, code uint64, value
 
 // number reads a varint. If there is none, next is the end.
 func number(data []byte, off int) (v uint64, next int, ok bool) {
+	if off < len(data) && data[off] < 0x80 {
+		return uint64(data[off]), off + 1, true
+	}
 	v, size := strictUvarint(data[off:])
 	if size == 0 {
 		return 0, len(data), false
@@ -273,66 +276,6 @@ func (p *page) seqOf(code uint64) uint64 {
 	return code - 1 + p.from
 }
 
-// hit is where a search ended.
-type hit struct {
-	i     int  // the first row at or behind what was searched; rows: there is none
-	off   int  // its offset
-	prev  int  // offset of the row before it; undefined if i is 0
-	same  bool // row i has the key that was searched
-	exact bool // and the seq
-}
-
-// search finds the first row at or behind (key, seq).
-func (p *page) search(key []byte, seq uint64) hit {
-	// marks[:lo] are at or before (key, seq), marks[hi:] behind it.
-	lo, hi := 0, len(p.marks)
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		_, k, code, _, _ := p.row(int(p.marks[mid]))
-		if compare(k, p.seqOf(code), key, seq) <= 0 {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	if lo == 0 {
-		_, k, _, _, _ := p.row(int(p.marks[0]))
-		return hit{off: int(p.marks[0]), same: bytes.Equal(k, key)}
-	}
-	return p.walk((lo-1)*markEvery, key, seq)
-}
-
-// walk is search among the rows from a mark at or before (key, seq) up to the
-// next mark, which is behind it or the end. No key is put together: it is enough
-// to know how far each row agrees with the key.
-func (p *page) walk(i int, key []byte, seq uint64) hit {
-	prev, off, agree := 0, int(p.marks[i/markEvery]), 0
-	end := min(i+markEvery, p.rows)
-	for ; i < end; i++ {
-		shared, rest, code, _, next := p.row(off)
-		switch {
-		case shared < agree: // where the row before had the key's byte, this one has a greater one
-			return hit{i: i, off: off, prev: prev}
-		case shared == agree:
-			n := common(rest, key[agree:])
-			agree += n
-			switch {
-			case n < len(rest) && (agree == len(key) || rest[n] > key[agree]):
-				return hit{i: i, off: off, prev: prev}
-			case n == len(rest) && agree == len(key) && p.seqOf(code) <= seq:
-				return hit{i: i, off: off, prev: prev, same: true, exact: p.seqOf(code) == seq}
-			}
-		} // shared > agree: before the key, as the row before was
-		prev, off = off, next
-	}
-	h := hit{i: i, off: off, prev: prev}
-	if i < p.rows {
-		_, k, _, _, _ := p.row(off) // a mark, with its whole key
-		h.same = bytes.Equal(k, key)
-	}
-	return h
-}
-
 // cursor stands on a row of a page.
 type cursor struct {
 	p     *page
@@ -346,7 +289,7 @@ type cursor struct {
 // to moves to row i.
 func (c *cursor) to(i int) {
 	mark := i / markEvery
-	c.next = int(c.p.marks[mark])
+	c.next = c.p.offset(mark * markEvery)
 	for c.i = mark*markEvery - 1; c.i < i; {
 		c.step()
 	}

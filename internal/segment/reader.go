@@ -199,17 +199,16 @@ func (r *Reader) Floor(key []byte, seq uint64) (Row, bool, error) {
 			if !h.same {
 				return Row{}, false, nil
 			}
-			_, _, code, value, _ := p.row(h.off)
+			_, _, code, value, _ := p.row(p.offset(h.i))
 			return Row{Key: key, Seq: p.seqOf(code), Value: value}, true, nil
 		}
-		off := h.off
 		if !h.exact {
 			if h.i == 0 {
 				return r.floorBehind(key, seq)
 			}
-			off = h.prev
+			h.i--
 		}
-		_, _, _, value, _ := p.row(off)
+		_, _, _, value, _ := p.row(p.offset(h.i))
 		if at, err = r.below(at, value); err != nil {
 			return Row{}, false, err
 		}
