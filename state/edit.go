@@ -3,7 +3,6 @@ package state
 import (
 	"slices"
 	"strings"
-	"sync"
 )
 
 // Edit is a group of updates on its way from one Map to the next. It is not
@@ -15,6 +14,8 @@ type Edit struct {
 	pages    *pages // as of the Map that it comes from
 	load            // what it has beside its pages
 	unhashed int    // puts that no Map has yet
+	open     openPages
+	search   search // memory for Get
 }
 
 // load is what a Map has that is on no page yet.
@@ -29,7 +30,7 @@ func (m Map) Edit() *Edit {
 	return &Edit{roots: slices.Clone(m.roots()), size: m.Len(), pages: m.pages(), load: m.load()}
 }
 
-// Weight is that of the Map which the Edit would give now.
+// Weight is at least about that of the Map which the Edit would give now.
 func (e *Edit) Weight() int64 { return e.weight }
 
 // Puts is that of the Map which the Edit would give now.
@@ -44,6 +45,7 @@ func (e *Edit) Put(l Leaf) error {
 	if err := l.Check(); err != nil {
 		return err
 	}
+	e.makeRoom(1)
 	i, found := slices.BinarySearchFunc(e.roots, l.Key[0], func(r spaceRoot, s byte) int { return int(r.space) - int(s) })
 	if found {
 		if err := e.put(&e.roots[i].tree, &l); err != nil {
@@ -57,33 +59,6 @@ func (e *Edit) Put(l Leaf) error {
 	return nil
 }
 
-// Get returns the newest version of a stored key as the Edit has it; false if
-// it never had one. The caller owns the leaf. An error says that a page could
-// not be read.
-func (e *Edit) Get(key []byte) (Leaf, bool, error) { return e.pages.find(e.roots, key) }
-
-// Fetch brings the pages on the way to some keys into the cache, several at a time, for
-// the puts that follow, unless they are few. A page that cannot be read is left to them.
-// Nothing else may use the Edit meanwhile.
-func (e *Edit) Fetch(keys [][]byte) {
-	const least = 32 // keys that are worth a goroutine
-	if len(keys) < 2*least {
-		return
-	}
-	var readers sync.WaitGroup
-	for part := range slices.Chunk(keys, max(least, (len(keys)+fetchers-1)/fetchers)) {
-		readers.Go(func() {
-			for _, key := range part {
-				_, _, _ = e.Get(key)
-			}
-		})
-	}
-	readers.Wait()
-}
-
-// fetchers is how many pages are read at a time: some wait for the disk.
-const fetchers = 8
-
 // Map ends the group: it hashes every node made since the Edit began, or since
 // the last Map, once, and returns the new version. It reads no page. The Edit
 // may go on from there.
@@ -91,53 +66,9 @@ func (e *Edit) Map() Map {
 	if len(e.roots) == 0 && e.pages == nil {
 		return Map{}
 	}
-	forks := 0
-	if e.unhashed >= manyPuts {
-		forks = hashForks
-	}
-	for i := range e.roots {
-		cleanForked(&e.roots[i].tree, forks)
-	}
-	e.unhashed = 0
+	e.finish()
 	lines := spaceLines(e.roots, -1)
 	return Map{&version{slices.Clone(e.roots), e.size, StateRoot(lines), e.pages, e.load}}
-}
-
-const (
-	manyPuts  = 64 // that are worth goroutines
-	hashForks = 2  // levels of a tree whose left sides are hashed beside the right ones
-)
-
-// cleanForked is clean, with goroutines for the left sides of the upper levels.
-func cleanForked(c *child, forks int) {
-	t, ok := c.node.(*inner)
-	if !ok || forks == 0 || !c.dirty() {
-		clean(c)
-		return
-	}
-	var left sync.WaitGroup
-	left.Go(func() { cleanForked(&t.left, forks-1) })
-	cleanForked(&t.right, forks-1)
-	left.Wait()
-	clean(c) // what is left: the node itself
-}
-
-// clean hashes what is dirty from c down, children first.
-func clean(c *child) {
-	if !c.dirty() {
-		return
-	}
-	switch t := c.node.(type) {
-	case *inner:
-		clean(&t.left)
-		clean(&t.right)
-		c.hash = t.hash()
-	case *pair:
-		c.hash = t.hash()
-	case *leaf:
-		c.hash = t.hash()
-	}
-	c.meta &^= dirtyBit
 }
 
 // newLeaf returns l as the tree keeps it, with key in place of l.Key.
@@ -212,42 +143,56 @@ func (e *Edit) put(c *child, l *Leaf) error {
 		}
 	case *leaf:
 		*c = e.putLeaf(t, l)
-	case *stub:
-		return e.putPacked(c, t, l)
+	case *page: // an open page of leaves
+		return e.putOn(t, c.number(), c, t, l)
+	case *stub, *held:
+		return e.putPacked(c, l)
 	}
 	return nil
 }
 
 // putPacked is put for a node on a page.
-func (e *Edit) putPacked(c *child, on *stub, l *Leaf) error {
-	p, i, err := e.pages.load(c)
+func (e *Edit) putPacked(c *child, l *Leaf) error {
+	id, leaves := leafPageAt(c)
+	if !leaves {
+		p, i, err := e.pages.load(c)
+		if err != nil {
+			return err
+		}
+		return e.putOn(p, i, c, c.node, l)
+	}
+	p, i, err := e.openLeaves(c, id)
 	if err != nil {
 		return err
 	}
-	return e.putOn(p, i, c, on, l)
+	if id.held != nil {
+		e.weight -= id.held.weight()
+	}
+	return e.putOn(p, i, c, p, l)
 }
 
 // putOn is put for node i of the page p. It unpacks that one, and of its children the
-// one on the way.
-func (e *Edit) putOn(p *page, i uint8, c *child, on *stub, l *Leaf) error {
+// one on the way. The others stand on the node on: the stub of an upper page, or an open page
+// of leaves itself.
+func (e *Edit) putOn(p *page, i uint8, c *child, on node, l *Leaf) error {
 	switch c.height() {
 	case 0:
 		t := p.leaf(i, &e.keys)
-		e.weight += leafBytes + int64(len(t.key))
+		e.weight += t.weight()
 		*c = e.putLeaf(&t, l)
 	case 1:
 		t := p.pair(i, &e.keys)
-		e.weight += pairBytes + int64(len(t.a.key)+len(t.b.key))
+		e.weight += t.weight()
 		*c = e.putPair(&t, l)
 	default:
 		t := p.inner(i, &e.keys)
-		e.weight += innerBytes + int64(len(t.route.long))
+		e.weight += t.weight()
 		e.apart(&t.left, p, on)
 		e.apart(&t.right, p, on)
 		*c = dirty(&t, c.live(), c.height())
 		side := t.side(l.Key)
 		var err error
-		if side.node == node(on) {
+		if side.node == on {
 			err = e.putOn(p, side.number(), side, on, l)
 		} else {
 			err = e.put(side, l)
@@ -260,17 +205,16 @@ func (e *Edit) putOn(p *page, i uint8, c *child, on *stub, l *Leaf) error {
 	return nil
 }
 
-// apart lets a child not hold the page p on which it stands: what is beside the way
-// of a put is not kept in memory, but read again when somebody asks. A leaf is, so
-// that it can become part of a pair.
-func (e *Edit) apart(c *child, p *page, on *stub) {
+// apart lets a child of the page p stand on the node on, or on a stub of its own if it lies
+// below p. A leaf is unpacked, so that it can become part of a pair.
+func (e *Edit) apart(c *child, p *page, on node) {
 	i := c.number()
 	if at, below := p.place(i); below {
 		e.weight += stubBytes
 		*c = c.over(&stub{at}, 0)
 	} else if c.height() == 0 {
 		l := p.leaf(i, &e.keys)
-		e.weight += leafBytes + int64(len(l.key))
+		e.weight += l.weight()
 		*c = c.over(&l, 0)
 	} else {
 		c.node = on

@@ -59,7 +59,7 @@ func newMoves(m Map) *Moves {
 
 // page notes that a page was begun.
 func (v *Moves) page(t *pageText) {
-	t.index = uint32(len(v.pages))
+	t.at, t.index = new(stub), uint32(len(v.pages))
 	v.pages = append(v.pages, t.at)
 }
 
@@ -129,7 +129,12 @@ func (v *Moves) child(c *child) (child, int64) {
 		if on, number, ok := v.now(&t.written); ok {
 			return c.over(on, number), 0
 		}
-		return *c, pairBytes + int64(len(t.a.key)+len(t.b.key))
+		return *c, t.weight()
+	case *held:
+		if on, number, ok := v.now(&t.written); ok {
+			return c.over(on, number), 0
+		}
+		return *c, t.weight()
 	case *inner:
 		if on, number, ok := v.now(&t.written); ok {
 			return c.over(on, number), 0
@@ -148,7 +153,7 @@ func (v *Moves) inner(t *inner) newerNode {
 	}
 	left, below := v.beside(&t.left)
 	right, weight := v.beside(&t.right)
-	now = newerNode{t, innerBytes + int64(len(t.route.long)) + below + weight}
+	now = newerNode{t, t.weight() + below + weight}
 	if left != t.left || right != t.right {
 		now.node = &inner{left: left, right: right, route: t.route}
 	}
@@ -159,7 +164,7 @@ func (v *Moves) inner(t *inner) newerNode {
 // beside is child for the child of a node in memory: a leaf stays there too.
 func (v *Moves) beside(c *child) (child, int64) {
 	if l, ok := c.node.(*leaf); ok {
-		return *c, leafBytes + int64(len(l.key))
+		return *c, l.weight()
 	}
 	return v.child(c)
 }

@@ -13,7 +13,7 @@ import (
 const MaxHeight = 91
 
 // node is a *leaf, a *pair or an *inner, or stands for one of these: a *stub for
-// one that lies on a page, or, while a reader looks at it, the *page itself. Two
+// one that lies on a page, a *held page, or, while a reader or an Edit looks at it, the *page itself. Two
 // leaves with one parent are always a pair.
 type node interface{ isNode() }
 
@@ -69,8 +69,11 @@ func (c *child) over(n node, number uint8) child {
 // opened returns the node of c, which is in memory: a *leaf, a *pair or an
 // *inner. One that is packed is unpacked into r, in which c may stand.
 func (c *child) opened(r *room) node {
-	if p, ok := c.node.(*page); ok {
-		return p.node(c.number(), r)
+	switch t := c.node.(type) {
+	case *page:
+		return t.node(c.number(), r)
+	case *held:
+		return new(leafPage).open(t, &c.hash).node(0, r)
 	}
 	return c.node
 }
@@ -127,6 +130,20 @@ const (
 	pairBytes  = 176
 	innerBytes = 160
 )
+
+// The weight of a node is what it adds to [Map.Weight]. A pair counts as an inner node and two
+// leaves, so that no rotation changes the sum. For the same reason an inner node in a page of leaves
+// counts without its routing key.
+
+func (l *leaf) weight() int64 { return leafBytes + int64(len(l.key)) }
+func (p *pair) weight() int64 { return innerBytes + p.a.weight() + p.b.weight() }
+
+func (n *inner) weight() int64 {
+	if max(n.left.height(), n.right.height()) < bandHeights-1 {
+		return innerBytes
+	}
+	return innerBytes + int64(len(n.route.long))
+}
 
 // inner is a node of height 2 or more.
 type inner struct {
@@ -241,6 +258,9 @@ func (p *pages) get(c *child, key []byte) (Leaf, bool, error) {
 			return l.get(key)
 		case *leaf:
 			return t.get(key)
+		case *held:
+			l, ok := t.get(c, key)
+			return l, ok, nil
 		case *page:
 			i := t.search(c.number(), key)
 			if t.spots[i].height >= t.floor {

@@ -65,7 +65,7 @@ type pageText struct {
 // begin makes t the empty page of a root of that height.
 func (t *pageText) begin(height uint8) {
 	*t = pageText{
-		floor: floorOf(height), at: new(stub), head: append(t.head[:0], pageVersion, height),
+		floor: floorOf(height), head: append(t.head[:0], pageVersion, height),
 		words: t.words[:0], ends: t.ends[:0], parts: t.parts[:0], oldest: NoFile,
 	}
 }

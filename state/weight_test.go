@@ -14,6 +14,8 @@ func heldBy(c *child, seen map[*stub]bool) int64 {
 		return pairBytes + int64(len(t.a.key)+len(t.b.key))
 	case *leaf:
 		return leafBytes + int64(len(t.key))
+	case *held:
+		return t.weight()
 	case *stub:
 		if !seen[t] {
 			seen[t] = true

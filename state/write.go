@@ -120,6 +120,7 @@ type mapWriter struct {
 	moves *Moves
 	spare []*pageText // to be used again
 	raw   []byte      // room for a page that is moved
+	room  leafPage    // for a held page that becomes part of another
 	// passed is the page of each band that was passed last: what is packed beside a way
 	// lies on one and the same, with pages of lower bands between.
 	passed [MaxHeight/bandHeights + 1]struct {
@@ -150,16 +151,28 @@ func (w *mapWriter) page(c *child) (Place, error) {
 	defer func() { w.spare = append(w.spare, t) }()
 	t.begin(c.height())
 	w.moves.page(t)
-	if err := w.part(t, c); err != nil {
+	text, err := w.text(t, c)
+	if err != nil {
 		return Place{}, err
 	}
-	text := t.finish()
 	ref, err := w.to.WritePage(text)
 	if err != nil {
 		return Place{}, err
 	}
 	t.at.Place = Place{ref, min(ref.File, t.oldest), t.bytes + uint64(ref.Len)}
 	return t.at.Place, nil
+}
+
+// text returns the bytes of the page t, whose root is c.
+func (w *mapWriter) text(t *pageText, c *child) ([]byte, error) {
+	if h, ok := c.node.(*held); ok {
+		w.moves.node(&h.written, t)
+		return h.data[:h.size], nil
+	}
+	if err := w.part(t, c); err != nil {
+		return nil, err
+	}
+	return t.finish(), nil
 }
 
 // moved writes a page of leaves again: all is the same but its place.
@@ -200,6 +213,9 @@ func (w *mapWriter) part(t *pageText, c *child) error {
 		t.leaf(&n.a)
 		t.leaf(&n.b)
 		t.nodes++
+	case *held: // a rotation has moved it into the middle of this page
+		w.moves.node(&n.written, t)
+		t.leaves(w.room.open(n, &c.hash), 0)
 	case *inner:
 		w.moves.node(&n.written, t)
 		t.lean(n.left.height(), n.right.height())

@@ -66,6 +66,7 @@ func (l *Ledger) Newest(edit *state.Edit, key []byte, pos uint64) (index.Version
 func (led *Ledger) Links(ops []record.Op, seq uint64, edit *state.Edit) ([]rules.Link, error) {
 	chain := make([]rules.Link, len(ops))
 	gaps := newGapFinder(edit, ops)
+	var key []byte
 	for i := range ops {
 		if !ops[i].Kind.WritesKey() {
 			continue
@@ -74,7 +75,8 @@ func (led *Ledger) Links(ops []record.Op, seq uint64, edit *state.Edit) ([]rules
 			chain[i] = rules.Link{N: 1}
 			continue
 		}
-		l, err := led.LinkOf(ops[i].StoredKey(), seq, edit)
+		key = append(append(slices.Grow(key[:0], 1+len(ops[i].Key)), ops[i].Space), ops[i].Key...)
+		l, err := led.LinkOf(key, seq, edit)
 		if err != nil {
 			return nil, led.Damaged(err)
 		}
@@ -118,6 +120,7 @@ func (l *Ledger) ApplyOps(edit *state.Edit, seq uint64, ops []record.Op, digests
 	if touched != nil {
 		*touched = slices.Grow(*touched, len(ops))
 	}
+	var keys [][]byte // made when the first op is not part of a bulk
 	for i, counted := 0, 0; i < len(ops); i++ {
 		if i >= counted {
 			n := newKeys(ops[i:], chain[i:])
@@ -133,7 +136,10 @@ func (l *Ledger) ApplyOps(edit *state.Edit, seq uint64, ops []record.Op, digests
 		if !op.Kind.WritesKey() {
 			continue
 		}
-		key := op.StoredKey()
+		if keys == nil {
+			keys = storedKeys(ops)
+		}
+		key := keys[i]
 		if seq >= l.Startup.indexed {
 			if err := l.Index.Add(key, versionOf(op, i, seq, chain[i])); err != nil {
 				return fmt.Errorf("%w: %w", base.ErrDamaged, err)
@@ -146,7 +152,7 @@ func (l *Ledger) ApplyOps(edit *state.Edit, seq uint64, ops []record.Op, digests
 		if edit == nil {
 			continue
 		}
-		if err := putVersion(edit, op, seq, chain[i], digests[i]); err != nil {
+		if err := putVersion(edit, key, op, seq, chain[i], digests[i]); err != nil {
 			return l.putFailed(seq, i, err)
 		}
 	}

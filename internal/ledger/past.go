@@ -182,7 +182,7 @@ func (w *View) replayInto(edit *state.Edit, seq uint64) error {
 		if !ops[i].Kind.WritesKey() {
 			continue
 		}
-		if err := putVersion(edit, &ops[i], seq, rules.Link{N: ops[i].N}, record.OpDigest(lines[i])); err != nil {
+		if err := putVersion(edit, ops[i].StoredKey(), &ops[i], seq, rules.Link{N: ops[i].N}, record.OpDigest(lines[i])); err != nil {
 			return err
 		}
 	}
@@ -190,8 +190,8 @@ func (w *View) replayInto(edit *state.Edit, seq uint64) error {
 }
 
 // putVersion makes what an op wrote, as version n of its key, the newest.
-func putVersion(edit *state.Edit, op *record.Op, seq uint64, at rules.Link, digest merkle.Hash) error {
-	l := state.Leaf{Key: op.StoredKey(), Digest: digest, Seq: seq, N: at.N, Created: seq, Live: op.Kind == record.OpPut}
+func putVersion(edit *state.Edit, key []byte, op *record.Op, seq uint64, at rules.Link, digest merkle.Hash) error {
+	l := state.Leaf{Key: key, Digest: digest, Seq: seq, N: at.N, Created: seq, Live: op.Kind == record.OpPut}
 	if at.Created > 0 {
 		l.Created = at.Created
 	} else if at.N > 1 {

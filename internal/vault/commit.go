@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven/internal/base"
+	"graven/internal/ledger"
 )
 
 // committer gives transactions their order and makes them durable. Its loop is the only goroutine that moves the
@@ -72,6 +73,7 @@ func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 		if err := r.TakeContents(); err != nil {
 			return nil, err
 		}
+		ledger.PrefetchForCaller(v.View(), r.Ops)
 		receipt, err := v.committer.submit(ctx, r)
 		if v.replica.shared == nil || !errors.Is(err, base.ErrNotLeader) && (r.id == "" || !errors.Is(err, base.ErrUnknown) || ctx.Err() != nil) {
 			return receipt, err

@@ -147,6 +147,7 @@ func (com *committer) sequence(g *group, r *Request) error {
 	if err := com.beforeRetention(g, r); err != nil {
 		return err
 	}
+	ledger.Prefetch(g.edit, r.Ops)
 	if err := errors.Join(com.deletesExist(r, g.edit), com.ledger.Conditions(r.Ops, com.ledger.Tip.Next, g.edit)); err != nil {
 		return err
 	}
@@ -157,7 +158,7 @@ func (com *committer) sequence(g *group, r *Request) error {
 	if err := com.ledger.Tip.Policy.AllowsOnce(r.Ops, chain); err != nil {
 		return err
 	}
-	full, joined := opLines(r, chain)
+	full, joined := ledger.FinishOps(r.lines, chain)
 	size := len(joined)
 	isWide := uint64(size) > com.ledger.Genesis.OpLines
 	facts, err := com.sequenceRetention(g, r, isWide)

@@ -187,6 +187,9 @@ type DeleteOptions struct {
 func (t *Tx) Len() int { return len(t.ops) }
 
 func (t *Tx) Add(op record.Op, c Content, absentOK bool) {
+	if n := len(t.ops); n == cap(t.ops) && n >= 4 {
+		t.Grow(min(3*n, max(n/4, 4096))) // ops are large, and append would copy each about five times
+	}
 	t.ops = append(t.ops, op)
 	t.contents = append(t.contents, c)
 	t.absentOK = append(t.absentOK, absentOK)
@@ -455,26 +458,6 @@ func (v *Vault) checkLimits(r *Request) error {
 	}
 	r.bytes += inline
 	return over("values inside the transaction", inline, MaxInline)
-}
-
-// opLines gives the full op lines of a request for the links that the committer
-// found, and the same bytes joined, each line with its newline.
-func opLines(r *Request, chain []rules.Link) (full [][]byte, joined []byte) {
-	room := 0
-	for i, line := range r.lines {
-		room += len(line) + len(`,"prev":0,"skip":0,"n":1`+"\n")
-		if chain[i].N > 1 {
-			room += 3 * 19 // more digits, at most
-		}
-	}
-	full, joined = make([][]byte, len(r.lines)), make([]byte, 0, room)
-	for i, line := range r.lines {
-		start, l := len(joined), chain[i]
-		joined = record.FinishOp(joined, line, l.Prev, l.Skip, l.N)
-		full[i] = joined[start:len(joined):len(joined)]
-		joined = append(joined, '\n')
-	}
-	return full, joined
 }
 
 // Upload returns the chunk block of a staged value, or nil if the bytes travel with the transaction.

@@ -1,0 +1,190 @@
+package state
+
+import (
+	"sync"
+
+	"graven/merkle"
+)
+
+const (
+	manyPuts  = 64 // that are worth goroutines
+	hashForks = 2  // levels of a tree whose left sides are hashed beside the right ones
+)
+
+// finish hashes every dirty node of the Edit once. If the Edit stands on pages, it also packs
+// the pages of leaves that it changed. Afterwards no node refers to an open page.
+func (e *Edit) finish() {
+	forks := 0
+	if e.unhashed >= manyPuts {
+		forks = hashForks
+	}
+	f := takeFinisher(e.pages != nil)
+	for i := range e.roots {
+		f.below(&e.roots[i].tree, forks)
+	}
+	e.weight += f.release()
+	e.unhashed = 0
+	e.open.release()
+}
+
+// finisher hashes and packs nodes in one goroutine.
+type finisher struct {
+	packs  bool
+	weight int64 // what packing has added to that of the Edit; mostly negative
+	text   pageText
+	hashes []byte // of the nodes in text
+	room   leafPage
+}
+
+var spareFinishers = sync.Pool{New: func() any { return new(finisher) }}
+
+func takeFinisher(packs bool) *finisher {
+	f := spareFinishers.Get().(*finisher)
+	f.packs, f.weight = packs, 0
+	return f
+}
+
+// release gives the finisher back, and returns its weight.
+func (f *finisher) release() int64 {
+	defer spareFinishers.Put(f)
+	return f.weight
+}
+
+// below finishes the root of a tree, or a child of a node above the pages of leaves. For
+// so many levels, the left side gets a goroutine of its own.
+func (f *finisher) below(c *child, forks int) {
+	if c.height() < bandHeights {
+		f.leaves(c)
+		return
+	}
+	if !c.dirty() {
+		return
+	}
+	n := c.node.(*inner)
+	if forks == 0 {
+		f.below(&n.left, 0)
+		f.below(&n.right, 0)
+	} else {
+		var left sync.WaitGroup
+		other := takeFinisher(f.packs)
+		left.Go(func() { other.below(&n.left, forks-1) })
+		f.below(&n.right, forks-1)
+		left.Wait()
+		f.weight += other.release()
+	}
+	clean(c) // only the node itself is left
+}
+
+// leaves finishes the root of a page of leaves.
+func (f *finisher) leaves(c *child) {
+	if _, open := c.node.(*page); !open && !c.dirty() {
+		return
+	}
+	clean(c)
+	switch {
+	case !f.packs || c.height() < 2:
+	case inMemory(c):
+		f.pack(c)
+	default: // a rotation has joined it with a page that was not read, which is left to Write
+		f.detach(c, new(keyRoom))
+	}
+}
+
+// clean hashes what is dirty from c down, children first.
+func clean(c *child) {
+	if !c.dirty() {
+		return
+	}
+	switch t := c.node.(type) {
+	case *inner:
+		clean(&t.left)
+		clean(&t.right)
+		c.hash = t.hash()
+	case *pair:
+		c.hash = t.hash()
+	case *leaf:
+		c.hash = t.hash()
+	}
+	c.meta &^= dirtyBit
+}
+
+// inMemory reports whether no part of a page of leaves is only in a file.
+func inMemory(c *child) bool {
+	if n, ok := c.node.(*inner); ok {
+		return inMemory(&n.left) && inMemory(&n.right)
+	}
+	_, away := c.node.(*stub)
+	return !away
+}
+
+// pack replaces the node of c, and everything below it, with a held page.
+func (f *finisher) pack(c *child) {
+	f.text.begin(c.height())
+	f.hashes = f.hashes[:0]
+	f.add(c)
+	text, hashes := f.text.finish(), f.hashes[merkle.HashSize:] // the parent has the root's hash
+	h := &held{data: append(append(make([]byte, 0, len(text)+len(hashes)), text...), hashes...), size: len(text)}
+	f.weight += h.weight()
+	*c = c.over(h, 0)
+}
+
+// add adds a node to the page that is being packed.
+func (f *finisher) add(c *child) {
+	switch n := c.node.(type) {
+	case *page:
+		f.copy(n, c.number())
+		return
+	case *held:
+		f.weight -= n.weight()
+		f.copy(f.room.open(n, &c.hash), 0)
+		return
+	}
+	f.hashes = append(f.hashes, c.hash[:]...)
+	switch n := c.node.(type) {
+	case *leaf:
+		f.weight -= n.weight()
+		f.text.leaf(n)
+	case *pair:
+		f.weight -= n.weight()
+		f.text.leaf(&n.a)
+		f.text.leaf(&n.b)
+	case *inner:
+		f.weight -= n.weight()
+		f.text.lean(n.left.height(), n.right.height())
+		f.add(&n.left)
+		f.add(&n.right)
+	}
+}
+
+// copy adds node i of a page of leaves, with everything below it.
+func (f *finisher) copy(p *page, i uint8) {
+	before := f.text.nodes
+	f.text.leaves(p, i)
+	for _, s := range p.sums[i:][:f.text.nodes-before] {
+		f.hashes = append(f.hashes, s.hash[:]...)
+	}
+}
+
+// detach unpacks every node from c down that is still on an open page. Only nodes that the
+// Edit has made can have such children, so it writes to no node that a Map can reach.
+func (f *finisher) detach(c *child, keys *keyRoom) {
+	if p, open := c.node.(*page); open {
+		n := p.node(c.number(), &room{keys: keys})
+		switch t := n.(type) {
+		case *pair:
+			n = &pair{a: t.a, b: t.b}
+			f.weight += t.weight()
+		case *inner:
+			n = &inner{left: t.left, right: t.right, route: t.route}
+			f.weight += t.weight()
+		case *leaf:
+			n = new(*t)
+			f.weight += t.weight()
+		}
+		*c = c.over(n, 0)
+	}
+	if n, ok := c.node.(*inner); ok {
+		f.detach(&n.left, keys)
+		f.detach(&n.right, keys)
+	}
+}
