@@ -40,8 +40,9 @@
 // file yet, [Open] opens a Map on what was written, and reads nothing. What is
 // asked of such a Map reads the pages on its way, through a [Cache]. In memory a
 // page stays as compact as in its file, with a table of where its nodes stand.
-// An Edit unpacks those nodes alone that are on the way to a change: of what is
-// beside the way the Map knows where it lies. What an Edit makes stays in memory
+// An Edit unpacks the nodes that are on the way to a change: of what is
+// beside the way the Map knows where it lies. At its end it packs each changed page of leaves
+// again, into the bytes that will be written. What an Edit makes stays in memory
 // until the next Write. [Map.Weight] says how much it is. Pages change nothing
 // about roots, shapes and proofs.
 //
@@ -79,7 +80,7 @@
 // upper ones. The path of a proof among them takes at most 925 bytes as
 // measured, and less than 1,150 as tested. On pages a key takes about 78 bytes,
 // in the cache about 130. An update of a random key of a million on pages takes
-// about 1,200 bytes of memory until the next Write.
+// about 1,000 bytes of memory until the next Write.
 //
 // # Example
 //

@@ -10,12 +10,17 @@ import (
 type Edit struct {
 	roots    []spaceRoot // owned
 	size     uint64
-	keys     keyRoom
 	pages    *pages // as of the Map that it comes from
-	load            // what it has beside its pages
+	puts     int    // see Map.Puts
 	unhashed int    // puts that no Map has yet
 	open     openPages
-	search   search // memory for Get
+	unpacker
+}
+
+// unpacker makes nodes out of pages, and counts their memory.
+type unpacker struct {
+	keys   keyRoom
+	weight int64 // see Map.Weight
 }
 
 // load is what a Map has that is on no page yet.
@@ -27,7 +32,7 @@ type load struct {
 // Edit begins a group of updates. The Map stays as it is. Several Edits of one
 // Map do not see each other.
 func (m Map) Edit() *Edit {
-	return &Edit{roots: slices.Clone(m.roots()), size: m.Len(), pages: m.pages(), load: m.load()}
+	return &Edit{roots: slices.Clone(m.roots()), size: m.Len(), pages: m.pages(), puts: m.Puts(), unpacker: unpacker{weight: m.Weight()}}
 }
 
 // Weight is at least about that of the Map which the Edit would give now.
@@ -68,7 +73,7 @@ func (e *Edit) Map() Map {
 	}
 	e.finish()
 	lines := spaceLines(e.roots, -1)
-	return Map{&version{slices.Clone(e.roots), e.size, StateRoot(lines), e.pages, e.load}}
+	return Map{&version{slices.Clone(e.roots), e.size, StateRoot(lines), e.pages, load{e.weight, e.puts}}}
 }
 
 // newLeaf returns l as the tree keeps it, with key in place of l.Key.
@@ -207,14 +212,14 @@ func (e *Edit) putOn(p *page, i uint8, c *child, on node, l *Leaf) error {
 
 // apart lets a child of the page p stand on the node on, or on a stub of its own if it lies
 // below p. A leaf is unpacked, so that it can become part of a pair.
-func (e *Edit) apart(c *child, p *page, on node) {
+func (u *unpacker) apart(c *child, p *page, on node) {
 	i := c.number()
 	if at, below := p.place(i); below {
-		e.weight += stubBytes
+		u.weight += stubBytes
 		*c = c.over(&stub{at}, 0)
 	} else if c.height() == 0 {
-		l := p.leaf(i, &e.keys)
-		e.weight += l.weight()
+		l := p.leaf(i, &u.keys)
+		u.weight += l.weight()
 		*c = c.over(&l, 0)
 	} else {
 		c.node = on

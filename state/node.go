@@ -127,7 +127,6 @@ func (p *pair) hash() merkle.Hash {
 // What nodes take in memory, in bytes, keys not counted.
 const (
 	leafBytes  = 80
-	pairBytes  = 176
 	innerBytes = 160
 )
 

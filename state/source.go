@@ -78,6 +78,19 @@ func (p *pages) load(c *child) (*page, uint8, error) {
 	return got, i, got.fits(c, i, at.Ref)
 }
 
+// loadOnce is load for a caller that unpacks the whole page, which therefore does not enter the cache.
+func (p *pages) loadOnce(c *child) (*page, uint8, error) {
+	at, i, _ := c.place()
+	if at.Len == 0 || p.cache.get(at.Ref) != nil {
+		return p.load(c)
+	}
+	got := new(page)
+	if err := p.read(got, at.Ref, true); err != nil {
+		return nil, 0, err
+	}
+	return got, i, got.fits(c, i, at.Ref)
+}
+
 // peek returns a page without a trace in the cache and without hashes, for who passes by once
 // and copies what is there. One that is not in the cache is read into spare.
 func (p *pages) peek(at Ref, spare *page) (*page, error) {

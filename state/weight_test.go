@@ -5,6 +5,9 @@ import (
 	"testing"
 )
 
+// pairBytes is what a pair takes in memory, without its keys.
+const pairBytes = 176
+
 // heldBy sums what a tree holds from c down, each stub once.
 func heldBy(c *child, seen map[*stub]bool) int64 {
 	switch t := c.node.(type) {

@@ -1,0 +1,162 @@
+package state
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// heldPages counts the held pages from c down.
+func heldPages(c *child) int {
+	switch n := c.node.(type) {
+	case *held:
+		return 1
+	case *inner:
+		return heldPages(&n.left) + heldPages(&n.right)
+	}
+	return 0
+}
+
+// TestFetchedEditsAgainstPlain compares a map that fetches, packs, is written and is rebased
+// with one that stays in memory. Some keys are fetched and never put, as in a refused transaction.
+func TestFetchedEditsAgainstPlain(t *testing.T) {
+	for _, kind := range []string{"sorted", "random"} {
+		keys := keysOf(kind, 6000)
+		r := rand.New(rand.NewPCG(5, 6))
+		files, cache, truth := &shelf{}, NewCache(1<<16), model{}
+		var plain, paged, ground Map
+		var moves *Moves
+		var older []Map
+		seq, packed := uint64(0), 0
+		for group := range 30 {
+			e, f := plain.Edit(), paged.Edit()
+			for tx := range 3 {
+				some := make([][]byte, MinFetch+r.IntN(100))
+				for i := range some {
+					some[i] = keys[r.IntN(200*(group+1))]
+				}
+				if f.Fetch(some); tx == 1 {
+					continue
+				}
+				for _, key := range some {
+					want, there := sure2(e.Get(key))
+					if got, ok := sure2(f.Get(key)); ok != there || ok && !equal(got, want) {
+						t.Fatalf("%s, group %d: Get gives %+v, %v; want %+v, %v", kind, group, got, ok, want, there)
+					}
+					seq++
+					l := truth.write(key, seq, seq%5 > 0)
+					if err := errors.Join(e.Put(l), f.Put(l)); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			if plain, paged = e.Map(), f.Map(); plain.Root() != paged.Root() {
+				t.Fatalf("%s, group %d: the roots differ", kind, group)
+			}
+			if got, holds := paged.Weight(), heldInAll(paged); got < holds {
+				t.Fatalf("%s, group %d: weight %d, the map holds %d bytes", kind, group, got, holds)
+			}
+			older, packed = append(older, paged), packed+heldPages(&paged.v.roots[0].tree)
+			sameAnswers(t, plain, paged, keys[r.IntN(len(keys))], keys[r.IntN(len(keys))])
+			switch group % 4 {
+			case 0:
+				ground, moves = files.ground(t, paged, Again{Below: uint32(group / 8), From: NoFile}, cache)
+			case 1:
+				paged = moves.Rebase(paged, ground)
+			}
+		}
+		if packed == 0 {
+			t.Errorf("%s: no page was ever held", kind)
+		}
+		for _, m := range older { // the pages of later Edits were parsed into the same memory
+			verify(t, m)
+		}
+		a, b := (&shelf{}).fresh(), (&shelf{}).fresh()
+		all := Again{Below: NoFile, From: NoFile}
+		_, _, err1 := plain.Write(a, all)
+		_, _, err2 := paged.Write(b, all)
+		if err := errors.Join(err1, err2); err != nil || !bytes.Equal(a.files[len(a.files)-1], b.files[len(b.files)-1]) {
+			t.Errorf("%s: held pages are written as other bytes than nodes are: %v", kind, err)
+		}
+	}
+}
+
+// TestHeldPagesAreNotReadAgain: a page of leaves is read once for any number of groups and the Write after them.
+func TestHeldPagesAreNotReadAgain(t *testing.T) {
+	keys := keysOf("random", 2000)
+	files := &shelf{}
+	m := files.write(t, fill(t, keys, 1000), 0, NewCache(1))
+	for round := range 3 {
+		e := m.Edit()
+		e.Fetch(keys)
+		for i, key := range keys {
+			if err := e.Put(version1(key, uint64(5000+round*len(keys)+i))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m, files.fail = e.Map(), errors.New("the disk is gone")
+	}
+	if _, _, err := m.Write(files.fresh(), Again{From: NoFile}); err != nil {
+		t.Fatal(err)
+	}
+	if perKey := m.Weight() / int64(len(keys)); perKey > 150 {
+		t.Errorf("%d bytes a key; separate nodes take about 200", perKey)
+	}
+}
+
+// TestFetchOfUnreadablePages: Fetch leaves the error to the put, and the Edit unharmed.
+func TestFetchOfUnreadablePages(t *testing.T) {
+	keys := keysOf("random", 2000)
+	files := &shelf{}
+	m := files.write(t, fill(t, keys, 1000), 0, NewCache(1))
+	for _, reads := range []int{0, 1, 5, 40} {
+		src := &failsLater{Source: files, left: make(chan struct{}, reads)}
+		e := Map{&version{m.v.roots, m.v.size, m.v.root, &pages{src, NewCache(1)}, load{}}}.Edit()
+		e.Fetch(keys[:500])
+		if !slices.ContainsFunc(keys[:500], func(key []byte) bool { _, _, err := e.Get(key); return errors.Is(err, errNoMoreReads) }) {
+			t.Errorf("after %d reads: no error", reads)
+		}
+		if got := e.Map().Root(); got != m.Root() {
+			t.Errorf("after %d reads: root %v, want %v", reads, got, m.Root())
+		}
+	}
+}
+
+var errNoMoreReads = errors.New("no more reads")
+
+// failsLater is a Source that serves as many reads as left has room.
+type failsLater struct {
+	Source
+	left chan struct{}
+}
+
+func (f *failsLater) ReadPage(r Ref, buf []byte) ([]byte, error) {
+	select {
+	case f.left <- struct{}{}:
+		return f.Source.ReadPage(r, buf)
+	default:
+		return nil, fmt.Errorf("%v: %w", r, errNoMoreReads)
+	}
+}
+
+// TestLongEditBoundsItsOpenPages: an Edit that meets more pages than it may keep open finishes
+// itself on the way, and comes to the same root.
+func TestLongEditBoundsItsOpenPages(t *testing.T) {
+	keys := keysOf("sorted", 9*maxOpen)
+	plain := fill(t, keys, len(keys))
+	e, f := plain.Edit(), (&shelf{}).write(t, plain, 0, NewCache(0)).Edit()
+	most := 0
+	for i := 0; i < len(keys); i += 8 {
+		l := version1(keys[i], uint64(len(keys)+i+1))
+		if err := errors.Join(e.Put(l), f.Put(l)); err != nil {
+			t.Fatal(err)
+		}
+		most = max(most, len(f.open.pages))
+	}
+	if most != maxOpen || e.Map().Root() != f.Map().Root() {
+		t.Errorf("at most %d open pages, want %d; or the roots differ", most, maxOpen)
+	}
+}
