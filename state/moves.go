@@ -127,17 +127,17 @@ func (v *Moves) child(c *child) (child, int64) {
 		return v.onPage(c, t)
 	case *pair:
 		if on, number, ok := v.now(&t.written); ok {
-			return c.over(on, number), 0
+			return c.over(on, number), stubBytes
 		}
 		return *c, t.weight()
 	case *held:
 		if on, number, ok := v.now(&t.written); ok {
-			return c.over(on, number), 0
+			return c.over(on, number), stubBytes
 		}
 		return *c, t.weight()
 	case *inner:
 		if on, number, ok := v.now(&t.written); ok {
-			return c.over(on, number), 0
+			return c.over(on, number), stubBytes
 		}
 		now := v.inner(t)
 		return c.over(now.node, 0), now.weight
