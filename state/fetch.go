@@ -106,7 +106,7 @@ func (f *fetcher) leaves(c *child) {
 // be read. The nodes below the page remain stubs.
 func (f *fetcher) upper(c *child, keys [][]byte) bool {
 	on, load := c.node, f.pages.load
-	if c.live() >= f.size/usualPuts {
+	if keysBelowPage(c.height()) >= f.size/usualPuts {
 		on, load = nil, f.pages.loadOnce
 	}
 	p, i, err := load(c)
@@ -115,6 +115,9 @@ func (f *fetcher) upper(c *child, keys [][]byte) bool {
 	}
 	return err == nil
 }
+
+// keysBelowPage is roughly the number of keys below the page of a node of that height.
+func keysBelowPage(height uint8) uint64 { return 6 << min(floorOf(height), 60) }
 
 // unpack replaces c with node i of an upper page, which is dirty if there are keys. Nodes that lead
 // to no key stay on the stub on. If that is nil, they are unpacked too.
