@@ -86,8 +86,9 @@ func (x *Index) artifactOnce(id record.ID, yield func(Place, error) bool) error 
 		} else if !may {
 			continue
 		}
-		it := f.Iter()
+		it := f.Probe()
 		for ok := it.Seek(id[:], newestSeq); ok && bytes.HasPrefix(it.Row().Key, id[:]); ok = it.Next() {
+			it.Keep()
 			p, err := parsePlace(it.Row())
 			if err != nil {
 				return f.oddRow(it.Row(), err)

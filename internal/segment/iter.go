@@ -16,6 +16,8 @@ type Iter struct {
 	path   []way  // from the root to the page with the row
 	key    []byte // that Skip leaves
 	err    error
+
+	probing bool // see Reader.Probe
 }
 
 // way is a page on the way from the root and the row that the way takes.
@@ -143,6 +145,8 @@ func (it *Iter) down(pick func(*page) int) bool {
 		var p *page
 		if it.direct {
 			p, it.err = r.load(at, height)
+		} else if it.probing && height == 0 {
+			p, it.err = r.peek(at)
 		} else {
 			p, it.err = r.page(at, height)
 		}
