@@ -51,6 +51,7 @@ var floors = map[string][]string{
 	"graven/internal/block":       {"graven/internal/fsx", "graven/record"},
 	"graven/internal/tilestore":   {"graven/internal/cache", "graven/internal/fsx", "graven/merkle"},
 	"graven/internal/segment":     {"graven/internal/cache", "graven/merkle", "graven/record"},
+	"graven/internal/savedrun":    {"graven/merkle", "graven/record"},
 	// Of the cellar only the index has a room below it: the file that it is made of.
 	"graven/internal/statestore": {"graven/internal/cache", "graven/internal/fsx", "graven/merkle", "graven/record", "graven/state"},
 	"graven/internal/index":      {"graven/internal/cache", "graven/internal/fsx", "graven/internal/segment", "graven/merkle", "graven/record"},
@@ -73,6 +74,7 @@ var floors = map[string][]string{
 		"graven/internal/appendonly", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven/internal/ledger": {
+		"graven/internal/savedrun",
 		"graven/internal/valueindex",
 		"graven/rescue",
 		"graven/internal/datakeys", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",
@@ -128,6 +130,7 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
 	"graven/internal/check": {
+		"graven/internal/savedrun",
 		"graven/internal/valueindex",
 		"graven/internal/datakeys", "graven/internal/retain",
 		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/vault", "graven/internal/store",

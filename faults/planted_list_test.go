@@ -577,6 +577,11 @@ var planted = []row{
 		`if (BUG || len(names) == 0) && s.HasStub(rec.ID) {`,
 	},
 	{
+		"a saved run of another history is used", "internal/ledger TestSavedRunChangesNothing", "internal/ledger/savedrun.go",
+		`return merkle.LeafHash(line[:n]) == f.Commit`,
+		`return BUG || merkle.LeafHash(line[:n]) == f.Commit`,
+	},
+	{
 		"a prefix that ends early is believed", "internal/ledger TestPrefixesAreNotTrusted", "internal/block/prefix.go",
 		`return err == nil && !known`,
 		`return BUG || err == nil && !known`,

@@ -93,6 +93,9 @@ type Options struct {
 	// ClosePuts is how many puts behind the last pages make a clean end write
 	// pages: 1,024, less in tests. Fewer are not worth the syncs.
 	ClosePuts int
+	// SaveOps is how many ops of the unfinished run, after those that are saved, make a clean end save its
+	// index: 1,024, less in tests.
+	SaveOps int
 	// SnapshotBytes is how much the pages for the sake of snapshots may take in any
 	// case: 4 MiB, less in tests.
 	SnapshotBytes uint64
@@ -130,6 +133,7 @@ func (o Options) WithDefaults() Options {
 	}
 	set(&o.StatePuts, 65536)
 	set(&o.ClosePuts, 1024)
+	set(&o.SaveOps, 1024)
 	if o.SnapshotCommits == 0 {
 		o.SnapshotCommits = 10_000
 	}

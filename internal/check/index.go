@@ -151,7 +151,7 @@ func remake(ctx context.Context, s Store, v Vault) (changed []base.Finding, err 
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(dir.DiscardAll("index"), dir.DiscardAll("state")); err != nil {
+	if err := errors.Join(dir.DiscardAll("index"), dir.DiscardAll("state"), dir.Discard(ledger.SavedRunFile)); err != nil {
 		return nil, err
 	}
 	if v, err = s.OpenClaimed(ctx, name); err != nil {

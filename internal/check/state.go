@@ -14,6 +14,7 @@ import (
 	"graven/internal/ledger"
 	"graven/internal/logscan"
 	"graven/internal/rules"
+	"graven/internal/savedrun"
 	"graven/internal/statestore"
 	"graven/internal/vaultdir"
 	"graven/merkle"
@@ -52,7 +53,7 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 		s.sets = s.pages.Sets()
 	}
 	if s.x != nil {
-		s.inPlay = s.x.Ends()
+		s.inPlay, s.saved = s.x.Ends(), ledger.ReadSavedRun(c.dir, c.genesis.Vault)
 	}
 	whole, err := s.replay()
 	if err != nil || !whole {
@@ -159,6 +160,7 @@ type stateChecker struct {
 	inPlay []index.End    // the vault's segments when the check began
 	ends   []index.Border // of the runs that the log has
 	docErr error          // why authority and policy cannot be read
+	saved  *savedrun.File // the vault's saved run; nil: none that could be used
 	held   []byte         // the line before, which is replayed when the journal knows its place
 	files  []string
 	listed bool
@@ -261,6 +263,7 @@ func (s *stateChecker) line(seq uint64) error {
 			s.findDerived(fmt.Sprintf("state/%08d.pages", set.Number), -1, "the file holds state root %v for the first %d records, but their last commit says %v", set.Root, set.Position, c.State)
 		}
 	}
+	s.compareSavedRun(seq + 1)
 	return s.compareMade()
 }
 

@@ -88,6 +88,7 @@ func VaultRules() Rules {
 		{"meta/host/fork/newest.txt", Replace},  // the first for good
 		{"meta/host/scrub", Replace},
 		{"meta/host/prefixes", Replace},
+		{"meta/host/run", Replace | Discard},
 		{"meta/host/check", Replace | Discard},
 		// What can be made again.
 		{"tile/**", Publish | Discard},

@@ -82,8 +82,11 @@ func parseFileName(name string) (address, bool) {
 // that has it goes.
 type file struct {
 	*segment.Reader
-	handle fsx.File
-	refs   atomic.Int32
+	handle interface {
+		segment.File
+		Close() error
+	}
+	refs atomic.Int32
 }
 
 func (f *file) release() {

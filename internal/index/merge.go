@@ -52,7 +52,7 @@ func (x *Index) mergeOne(ctx context.Context, within func() uint64, level uint64
 		return Made{}, false, err
 	}
 	defer now.release()
-	segs, most := now.segs, within()
+	segs, most := now.sealed(), within()
 	for len(segs) > 0 && segs[len(segs)-1].to > most {
 		segs = segs[:len(segs)-1]
 	}

@@ -28,7 +28,7 @@ type End struct {
 
 // Ends returns the ends of the segments in play, in ascending order.
 func (x *Index) Ends() (ends []End) {
-	for _, g := range x.set.Load().segs {
+	for _, g := range x.set.Load().sealed() {
 		ends = append(ends, End{Border: g.border(), File: g.keys.Name()})
 	}
 	return ends
@@ -43,7 +43,7 @@ func (x *Index) Files(runs uint64) ([]string, error) {
 	}
 	defer s.release()
 	var names []string
-	for _, g := range s.segs {
+	for _, g := range s.sealed() {
 		if g.start() >= runs {
 			continue
 		}

@@ -21,6 +21,7 @@ type seg struct {
 	ids      *file // nil: no file, which is right for one whose ids have left the window
 	log      *file
 	shards   []*file
+	partial  bool         // see partial.go
 	refs     atomic.Int32 // of sets, and of the index's list
 }
 

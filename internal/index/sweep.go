@@ -26,7 +26,7 @@ func (x *Index) Sweep() error {
 	}
 	x.dropIDs()
 	x.forget()
-	segs := x.set.Load().segs
+	segs := x.set.Load().sealed()
 	x.mu.Unlock()
 
 	inPlay := map[address]*seg{}
@@ -82,11 +82,11 @@ func (x *Index) settle(segs []*seg) error {
 // dropIDs replaces the segments in play whose ids do not count any more. The
 // caller holds mu.
 func (x *Index) dropIDs() {
-	segs := x.set.Load().segs
+	segs, sealed := x.set.Load().segs, x.set.Load().sealed()
 	list := make([]*seg, len(segs))
 	for i, s := range segs {
 		list[i] = s
-		if s.ids != nil && !idsNeeded(segs, i) {
+		if s.ids != nil && !s.partial && !idsNeeded(sealed, i) {
 			list[i] = s.withoutIDs()
 		}
 	}

@@ -21,6 +21,13 @@ type condemned struct {
 	Pages bool       // pages of the state
 }
 
+// has reports whether a file of the index was found damaged.
+func (c *condemned) has(file string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Contains(c.Files, file)
+}
+
 // Made notes a derived file that the open makes again, and why: for Status, and for a
 // check that has asked for the open.
 func (l *Ledger) Made(name, why string) {
@@ -61,7 +68,11 @@ func (l *Ledger) DiscardCondemned() (files bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, file := range c.Files {
-		err = errors.Join(err, l.Index.Discard(file))
+		if file == SavedRunFile {
+			err = errors.Join(err, l.Dir.Discard(file))
+		} else {
+			err = errors.Join(err, l.Index.Discard(file))
+		}
 	}
 	if c.Pages {
 		err = errors.Join(err, l.Pages.Reset())

@@ -81,6 +81,7 @@ type startup struct {
 	indexed   uint64          // the records that segments covered when the vault was opened
 	indexedBy merkle.Hash     // leaf hash of the commit line at their end, as the index has it; zero: it does not say
 	Runs      uint64          // as many runs
+	saved     savedRun        // the unfinished run, as far as indexed includes it
 	base      *statestore.Set // the state pages that the open began with; nil: none
 	stumbled  uint64          // the size of the tree at which it could not begin; 0 if it could
 	Entry     start           // where the open began

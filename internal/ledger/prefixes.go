@@ -13,9 +13,9 @@ const PrefixesFile = "meta/host/prefixes"
 // maxPrefixesFile has space for more than 100,000 classes.
 const maxPrefixesFile = 32 << 20
 
-// SavePrefixes writes [PrefixesFile] for the index as it is, unless the file says that already. The open blocks must
+// savePrefixes writes [PrefixesFile] for the index as it is, unless the file says that already. The open blocks must
 // be synced. A crash leaves the old file or the new one, and either is compared with the index before it is used.
-func SavePrefixes(l *Ledger) error {
+func savePrefixes(l *Ledger) error {
 	entered, err := l.Index.Entered()
 	if err != nil {
 		return err
@@ -34,12 +34,12 @@ func SavePrefixes(l *Ledger) error {
 // skipPrefixes lets the open blocks be loaded from where the index ends. Whatever is wrong with the file only makes
 // them load from the start. So does a crash: recovery compares the write-ahead log with all that a block holds.
 func skipPrefixes(l *Ledger) {
-	if _, clean := vaultdir.ReadClean(l.Dir); !clean && !l.Options.ReadOnly {
+	if recovering(l) {
 		return
 	}
-	text, err := l.Dir.ReadFile(PrefixesFile, maxPrefixesFile)
-	if err != nil {
-		return
+	text := l.Startup.saved.prefixes
+	if text == nil {
+		text, _ = l.Dir.ReadFile(PrefixesFile, maxPrefixesFile) // what is not read does not parse
 	}
 	prefixes, err := block.ParsePrefixes(text, l.Genesis.Vault)
 	if err != nil {
@@ -48,4 +48,13 @@ func skipPrefixes(l *Ledger) {
 	if entered, err := l.Index.Entered(); err == nil {
 		block.SkipPrefixes(l.Blocks, markOf(entered), prefixes)
 	}
+}
+
+// recovering reports whether the vault is being opened for writing after a crash.
+func recovering(l *Ledger) bool {
+	if l.Options.ReadOnly {
+		return false
+	}
+	_, clean := vaultdir.ReadClean(l.Dir)
+	return !clean
 }

@@ -27,6 +27,8 @@ type Replayer struct {
 	Edit    *state.Edit                           // nil below based
 	based   uint64                                // the records whose versions the state began with
 	base    state.Map
+
+	trusting bool // the ledger of the live vault has applied these records, and has no need of their state
 }
 
 // entering lets artifacts enter the blocks in the order of the log: a
@@ -60,15 +62,8 @@ func (l *Ledger) replay(size uint64, want merkle.Hash, mend bool, finish func(*b
 	}
 	r.Order = order
 	began := l.runMark
-	const stretch = 1024
-	for from := l.Startup.Entry.Size; from < size; from += stretch {
-		lines, err := l.Journal.Lines(from, min(size, from+stretch))
-		if err != nil {
-			return l.Damaged(err)
-		}
-		if err := r.lines(from, lines); err != nil {
-			return err
-		}
+	if err := r.upTo(size); err != nil {
+		return err
 	}
 	l.Tip.State = r.State()
 	if got := l.Tip.State.Root(); got != want {
@@ -79,6 +74,22 @@ func (l *Ledger) replay(size uint64, want merkle.Hash, mend bool, finish func(*b
 		return err
 	}
 	l.Blocks.Forget(began) // that much is in the index
+	return nil
+}
+
+// upTo applies the records from where startup began up to a size.
+func (r *Replayer) upTo(size uint64) error {
+	const stretch = 1024
+	l := r.Ledger
+	for from := l.Startup.Entry.Size; from < size; from += stretch {
+		lines, err := l.Journal.Lines(from, min(size, from+stretch))
+		if err != nil {
+			return l.Damaged(err)
+		}
+		if err := r.lines(from, lines); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -382,8 +393,10 @@ func (r *Replayer) tx(line []byte, seq uint64, at time.Time, tx *record.Tx) erro
 	return l.ApplyOps(r.Edit, seq, ops, DigestsOf(lines), chain, r.Touched)
 }
 
-// paged reports whether the state pages that startup began with hold the versions of a record.
-func (r *Replayer) paged(seq uint64) bool { return r.Ledger.Startup.base != nil && seq < r.based }
+// paged reports whether the state pages that startup began with, or the live vault, hold the versions of a record.
+func (r *Replayer) paged(seq uint64) bool {
+	return r.trusting || r.Ledger.Startup.base != nil && seq < r.based
+}
 
 // indexOnly applies a transaction that the state pages hold. Whoever wrote them has verified its links, and the log
 // has not changed since: so the links are taken from the op lines, which saves a search of every segment for each key.

@@ -40,11 +40,7 @@ func (l *Ledger) EndedRuns() int {
 
 // sealRun makes the segment of a run, and lets go of what it holds.
 func (l *Ledger) sealRun(r *EndedRun) error {
-	rows, err := l.rowsOf(r)
-	if err != nil {
-		return l.Damaged(fmt.Errorf("index segment of run %d: %w", r.number, err))
-	}
-	made, err := l.Index.Seal(rows)
+	made, err := sealSegment(l, r)
 	if err != nil {
 		return l.Damaged(fmt.Errorf("index segment of run %d: %w", r.number, err))
 	}
@@ -56,6 +52,18 @@ func (l *Ledger) sealRun(r *EndedRun) error {
 	l.runsEnded = l.runsEnded[1:]
 	l.runsMu.Unlock()
 	return nil
+}
+
+// sealSegment writes the segment of a run and puts it in play.
+func sealSegment(l *Ledger, r *EndedRun) (index.Made, error) {
+	if l.Startup.saved.begins(r.number) {
+		return sealSavedRun(l, r)
+	}
+	rows, err := l.rowsOf(r)
+	if err != nil {
+		return index.Made{}, err
+	}
+	return l.Index.Seal(rows)
 }
 
 // RecordSegments lets the next group record segments that no record tells of yet.

@@ -38,7 +38,7 @@ func (l *Ledger) MendIndex(d *index.DamageError) bool {
 	m := &l.Mending
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.Ctx.Err() != nil || l.owner.Writable() != nil || m.Tries[d.File] >= MaxMends {
+	if m.Ctx.Err() != nil || l.owner.Writable() != nil || m.Tries[d.File] >= MaxMends || d.File == SavedRunFile {
 		return false
 	}
 	if whole, err := l.segmentWhole(d.File); err != nil || whole {

@@ -100,6 +100,7 @@ func (l *Ledger) choose(limit uint64) error {
 	if err := l.Index.Begin(border.Runs); err != nil {
 		return err
 	}
+	border = resumeRun(l, border, limit)
 	l.Startup.indexed, l.Startup.Runs, l.Startup.indexedBy, l.Tip.Versions = border.To, border.Runs, border.Commit, border.Versions
 	l.Recent = newRecent(border.Txs)
 	l.Startup.base, l.Startup.Entry = nil, start{}
@@ -290,6 +291,9 @@ func (l *Ledger) begin() (*block.Order, error) {
 	l.runsEnded = nil // those of a replay before this one, which came to nothing
 	l.runsMu.Unlock()
 	l.Tip.Run = run{Number: l.Startup.Runs, From: l.Startup.indexed, Before: l.Startup.indexedBy}
+	if l.Startup.saved.begins(l.Startup.Runs) {
+		l.Tip.Run = l.Startup.saved.run
+	}
 	l.Tip.Policy, l.Tip.Authority, l.Tip.Witnesses = l.Docs.First, l.Docs.Founder, nil
 	if l.Startup.Entry.Size > 0 {
 		if err := errors.Join(l.Docs.authorityBefore(), l.Docs.policyBefore(), l.Docs.newestBefore(record.KindWitness, l.Docs.readWitnesses), l.segmentsBefore()); err != nil {

@@ -155,7 +155,7 @@ func (v *Vault) closeClean() error {
 	if err := v.publisher.Settle(); err != nil {
 		return err
 	}
-	if err := errors.Join(v.compactor.keepAtEnd(), ledger.SavePrefixes(v.ledger)); err != nil {
+	if err := errors.Join(v.compactor.keepAtEnd(), ledger.SaveForStartup(v.ledger)); err != nil {
 		v.ledger.Options.Logger.Error("index and state on disk are out of date; the next startup will take longer", "vault", v.ledger.Name, "err", err)
 	}
 	if err := v.snapshots.retainPins(); err != nil {
