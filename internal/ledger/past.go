@@ -99,7 +99,8 @@ func (w *View) IsCommit(seq uint64) (bool, error) {
 
 // StateAt is the state under the root of a commit: that of now, the one before, or one that
 // is built again from the log, from the nearest one before it that is in memory or in
-// state pages. It costs time in proportion to what stands between.
+// state pages. If a later state is nearer and has the same keys, that one is taken back.
+// It costs time in proportion to what stands between.
 func (w *View) StateAt(commit uint64) (state.Map, error) {
 	if commit == w.head.Size-1 {
 		return w.state, nil
@@ -112,7 +113,11 @@ func (w *View) StateAt(commit uint64) (state.Map, error) {
 		return from.State, nil
 	}
 	m, err := state.Map{}, errNoPages
-	if paged, ok := w.PagedBefore(commit); ok && paged.Commit > from.Commit {
+	paged, _ := w.PagedBefore(commit)
+	if later := stateAfter(w, commit); later.Commit-commit < commit-max(from.Commit, paged.Commit) {
+		m, err = undoTo(w, later, commit) // after any failure the way forward is still open
+	}
+	if err != nil && paged.Commit > from.Commit {
 		m, err = w.StateFrom(paged, commit)
 		_ = w.ledger.Damaged(err) // pages that are damaged are noted, and done without
 	}
@@ -137,7 +142,10 @@ func (w *View) PagedBefore(commit uint64) (PastState, bool) {
 		return PastState{}, false
 	}
 	m, err := w.ledger.Pages.Map(set)
-	return PastState{Commit: set.Position - 1, State: m}, err == nil
+	if err != nil {
+		return PastState{}, false
+	}
+	return PastState{Commit: set.Position - 1, State: m}, true
 }
 
 // StateFrom is the state under the root of a commit, built on an earlier one, and held
@@ -160,21 +168,26 @@ func (w *View) StateFrom(from PastState, commit uint64) (state.Map, error) {
 	return m, nil
 }
 
-// replayInto puts the versions that a record made into a state.
-func (w *View) replayInto(edit *state.Edit, seq uint64) error {
+// opsAt returns the ops of a record and their lines. A record that is no transaction has none.
+func opsAt(w *View, seq uint64) ([]record.Op, [][]byte, error) {
 	line, err := w.Record(seq)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	rec, err := record.Parse(line)
 	if err != nil {
-		return fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
+		return nil, nil, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
 	}
 	tx, ok := rec.Body.(*record.Tx)
 	if !ok {
-		return nil
+		return nil, nil, nil
 	}
-	ops, lines, err := w.ledger.OpsOf(line, seq, tx)
+	return w.ledger.OpsOf(line, seq, tx)
+}
+
+// replayInto puts the versions that a record made into a state.
+func (w *View) replayInto(edit *state.Edit, seq uint64) error {
+	ops, lines, err := opsAt(w, seq)
 	if err != nil {
 		return err
 	}
