@@ -135,6 +135,16 @@ var planted = []row{
 		`if BUG {} else if err := l.syncAll(); err != nil {`,
 	},
 	{
+		"the write-ahead log is filled over its frames", "internal/wal TestFillGrowsWithUse", "internal/wal/files.go",
+		`zeros := make([]byte, min(to-f.filled, fillBytes))`,
+		`if BUG { f.filled = 0 }; zeros := make([]byte, min(to-f.filled, fillBytes))`,
+	},
+	{
+		"a hole ends the write-ahead log", "internal/wal TestReadSkipsHoles", "internal/wal/source.go",
+		`if off = fsx.NextData(s.f, off); s.size-off < int64(len(key)) {`,
+		`if BUG && fsx.NextData(s.f, off) > off { return -1, 0, nil }; if off = fsx.NextData(s.f, off); s.size-off < int64(len(key)) {`,
+	},
+	{
 		"the write-ahead log is freed from its newest file on", "internal/wal TestResetLeavesTheNewest", "internal/wal/write.go",
 		`for _, f := range slices.SortedFunc(slices.Values(w.files), olderFile) {
 		if err := w.mark(f); err != nil {`,

@@ -1,6 +1,10 @@
 package wal
 
-import "graven/internal/fsx"
+import (
+	"errors"
+
+	"graven/internal/fsx"
+)
 
 // file is a file that may be written.
 //
@@ -12,7 +16,8 @@ type file struct {
 	size       int64  // room for frames; a multiple of pageBytes
 	free       bool   // marked by its length
 	unsure     bool   // the mark was taken away, and that may not be on the disk yet
-	filled     bool   // every page was written once, so an append takes no new room
+	sized      bool   // its length is known to be durable
+	filled     int64  // so many bytes were written since Open, so an append there takes no new disk space
 	bad        bool   // its first frame is none, and no zeros
 	generation uint64 // of its newest frames; 0: none
 	salt       uint64
@@ -90,8 +95,11 @@ func (w *WAL) clearHead(f *file) error {
 
 // reserve makes sure that a frame fits into cur or next.
 func (w *WAL) reserve(frame int64) error {
-	if w.cur.fits(frame) || w.next.fits(frame) {
-		return nil
+	if w.cur.fits(frame) {
+		return w.fill(w.cur, frame)
+	}
+	if w.next.fits(frame) {
+		return w.fill(w.next, frame)
 	}
 	f := w.next
 	if f == nil {
@@ -108,16 +116,16 @@ func (w *WAL) reserve(frame int64) error {
 	if err := w.mark(f); err != nil {
 		return err
 	}
-	if err := w.fill(f, max(f.size, roundUp(frame), w.opts.FileBytes)); err != nil {
+	if err := w.resize(f, max(f.size, roundUp(frame), w.opts.FileBytes)); err != nil {
 		return err
 	}
 	f.end = 0
 	w.next = f
-	return nil
+	return w.fill(f, frame)
 }
 
 // fits reports whether a file has room for a frame behind its last one.
-func (f *file) fits(frame int64) bool { return f != nil && f.filled && f.end+frame <= f.size }
+func (f *file) fits(frame int64) bool { return f != nil && f.sized && f.end+frame <= f.size }
 
 // reusable returns a file of which nothing is needed, nil if there is none: the
 // one with the oldest generation, so that those left are the newest without a
@@ -140,33 +148,16 @@ func (w *WAL) reusable() *file {
 	return best
 }
 
-// fillBytes is how much is written at once when a file is made.
-const fillBytes = 256 << 10
-
-// fill gives a free file its length and writes zeros all over it, so that a
-// later append neither needs new room nor changes what describes the file:
-// that makes its sync cheap. What the file held is lost; it is free.
+// resize gives a free file its length, durably. The new part is a hole until fill reaches it.
 //
-// What a crash leaves: an empty file, or one with its length, marked. Both are free.
-func (w *WAL) fill(f *file, size int64) error {
-	if f.filled && f.size == size {
+// What a crash leaves: the file as it was, or with its new length, marked. Both are free.
+func (w *WAL) resize(f *file, size int64) error {
+	if f.sized && f.size == size {
 		return nil
 	}
-	f.filled = false
-	if err := f.f.Reserve(0, size+markBytes); err != nil {
-		return err
-	}
+	f.sized = false
 	if err := f.f.Truncate(size + markBytes); err != nil {
 		return err
-	}
-	if err := f.f.Sync(); err != nil {
-		return w.fail(err)
-	}
-	zeros := make([]byte, min(size, fillBytes))
-	for off := int64(0); off < size; off += int64(len(zeros)) {
-		if _, err := f.f.WriteAt(zeros[:min(int64(len(zeros)), size-off)], off); err != nil {
-			return err
-		}
 	}
 	if err := f.f.Sync(); err != nil {
 		return w.fail(err)
@@ -174,6 +165,46 @@ func (w *WAL) fill(f *file, size int64) error {
 	w.mu.Lock()
 	w.size += size - f.size
 	w.mu.Unlock()
-	f.size, f.filled = size, true
+	f.size, f.sized = size, true
+	return nil
+}
+
+const (
+	// fillBytes is how much is written at once when a file is filled.
+	fillBytes = 256 << 10
+	// The filled part of a file doubles, in steps between these fractions of FileBytes.
+	// A small vault then takes little disk space, and no group waits for a long step.
+	leastStep, greatestStep = 128, 8
+)
+
+// fill allocates disk space for a frame at the end of f, and writes zeros over that space and
+// a step beyond it. Appends there need no new space and change no metadata, which makes their
+// syncs cheap. The zeros become durable with the next frame.
+//
+// What a crash leaves: any part of the zeros. They replace only a hole or frames that are no
+// longer needed, because the synced frames of this generation end before f.filled.
+func (w *WAL) fill(f *file, frame int64) error {
+	need := min(roundUp(f.end+frame+endBytes), f.size)
+	if need <= f.filled {
+		return nil
+	}
+	step := min(max(f.filled, w.opts.FileBytes/leastStep), w.opts.FileBytes/greatestStep)
+	to := min(max(need, roundUp(f.filled+step)), f.size)
+	err := f.f.Reserve(f.filled, to-f.filled)
+	if errors.Is(err, fsx.ErrNoSpace) && to > need {
+		to = need // the frame alone may still fit
+		err = f.f.Reserve(f.filled, to-f.filled)
+	}
+	if err != nil {
+		return err
+	}
+	zeros := make([]byte, min(to-f.filled, fillBytes))
+	for f.filled < to {
+		part := zeros[:min(int64(len(zeros)), to-f.filled)]
+		if _, err := f.f.WriteAt(part, f.filled); err != nil {
+			return err
+		}
+		f.filled += int64(len(part))
+	}
 	return nil
 }

@@ -319,7 +319,7 @@ func (w *WAL) note(sources []*source) {
 		f := &file{name: s.base, size: s.size, free: s.free, bad: s.first.status == bad, end: s.end, last: s.last}
 		if s.first.status == whole || s.start > 0 {
 			f.generation, f.first = s.first.header.generation, s.first.header.first
-			f.filled = s.size == w.opts.FileBytes
+			f.sized = s.size == w.opts.FileBytes
 			w.newest = max(w.newest, f.generation)
 		}
 		w.files = append(w.files, f)

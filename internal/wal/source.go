@@ -204,7 +204,11 @@ const searchBytes = 256 << 10
 func (w *WAL) search(s *source, off int64, like *header, above uint64) (int64, uint64, error) {
 	key := like.appendKey(nil)
 	window := make([]byte, min(searchBytes, max(s.size-off, 0)))
-	for s.size-off >= int64(len(key)) {
+	for {
+		// A key has no zero byte, so none begins in a hole.
+		if off = fsx.NextData(s.f, off); s.size-off < int64(len(key)) {
+			return -1, 0, nil
+		}
 		part := window[:min(int64(len(window)), s.size-off)]
 		if err := readFull(s.f, part, off); err != nil {
 			return -1, 0, err
@@ -226,7 +230,6 @@ func (w *WAL) search(s *source, off int64, like *header, above uint64) (int64, u
 		// The windows overlap, so that a key over their border is seen.
 		off += int64(len(part) - len(key) + 1)
 	}
-	return -1, 0, nil
 }
 
 // readFull reads all of p, which lies within the file.

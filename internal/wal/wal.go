@@ -1,7 +1,8 @@
 // Package wal is the write-ahead log of a vault: where a group becomes durable
 // first, with one write and one sync.
 //
-// The log is a few files, made of zeros once and then used again and again. A
+// The log is a few files that are used again and again. Each has its full length
+// from the start, and is filled with zeros in steps just ahead of its frames. A
 // frame is one group: a text header, the group's log lines, and what it appends
 // to open blocks, as they are. Frames follow each other from a file's start.
 // Each use of a file has a generation, a number greater than all before, and a
