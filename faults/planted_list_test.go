@@ -136,8 +136,8 @@ var planted = []row{
 	},
 	{
 		"the write-ahead log is filled over its frames", "internal/wal TestFillGrowsWithUse", "internal/wal/files.go",
-		`zeros := make([]byte, min(to-f.filled, fillBytes))`,
-		`if BUG { f.filled = 0 }; zeros := make([]byte, min(to-f.filled, fillBytes))`,
+		`zeros := make([]byte, min(to-f.filled, roundUp(frame), fillBytes))`,
+		`if BUG { f.filled = 0 }; zeros := make([]byte, min(to-f.filled, roundUp(frame), fillBytes))`,
 	},
 	{
 		"a hole ends the write-ahead log", "internal/wal TestReadSkipsHoles", "internal/wal/source.go",

@@ -170,7 +170,7 @@ func (w *WAL) resize(f *file, size int64) error {
 }
 
 const (
-	// fillBytes is how much is written at once when a file is filled.
+	// fillBytes is the most that is written at once when a file is filled.
 	fillBytes = 256 << 10
 	// The filled part of a file doubles, in steps between these fractions of FileBytes.
 	// A small vault then takes little disk space, and no group waits for a long step.
@@ -198,7 +198,9 @@ func (w *WAL) fill(f *file, frame int64) error {
 	if err != nil {
 		return err
 	}
-	zeros := make([]byte, min(to-f.filled, fillBytes))
+	// Linux caches a file in pieces as large as the writes that made them, and a sync works
+	// through the whole of each piece that was touched. So small frames get small pieces.
+	zeros := make([]byte, min(to-f.filled, roundUp(frame), fillBytes))
 	for f.filled < to {
 		part := zeros[:min(int64(len(zeros)), to-f.filled)]
 		if _, err := f.f.WriteAt(part, f.filled); err != nil {
