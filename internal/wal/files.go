@@ -174,7 +174,7 @@ const (
 	fillBytes = 256 << 10
 	// The filled part of a file doubles, in steps between these fractions of FileBytes.
 	// A small vault then takes little disk space, and no group waits for a long step.
-	leastStep, greatestStep = 128, 8
+	leastStep, greatestStep = 128, 32
 )
 
 // fill allocates disk space for a frame at the end of f, and writes zeros over that space and
