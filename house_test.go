@@ -36,6 +36,8 @@ var floors = map[string][]string{
 	"graven/internal/steady":     {},
 	// Nor does the verifier for browsers, which is JavaScript.
 	"graven/console/verifier": {},
+	// Nor does the batching of syncs, which sees only descriptors.
+	"graven/internal/fsx/syncbatch": {},
 	// Nor does what a process does to itself.
 	"graven/internal/confine": {},
 	// The light side: all that a client or an auditor needs.
@@ -43,7 +45,7 @@ var floors = map[string][]string{
 	"graven/state":  {"graven/internal/cache", "graven/merkle"},
 	"graven/proof":  {"graven/merkle", "graven/record", "graven/state"},
 	// The cellar: on fsx and the light side, not on each other.
-	"graven/internal/fsx/osfs":    {"graven/internal/fsx"},
+	"graven/internal/fsx/osfs":    {"graven/internal/fsx", "graven/internal/fsx/syncbatch"},
 	"graven/internal/fsx/fsxtest": {"graven/internal/fsx"},
 	"graven/internal/keeper":      {"graven/internal/fsx"},
 	"graven/internal/wal":         {"graven/internal/fsx", "graven/record"},
@@ -378,6 +380,7 @@ var hosts = []string{"graven/audit/pack/export", "graven/audit/pack/verify",
 	"graven/internal/filetree",
 	"graven/internal/forgetest",
 	"graven/internal/fsx/osfs",
+	"graven/internal/fsx/syncbatch",
 	"graven/internal/keeper",
 	"graven/internal/proxy",
 	"graven/internal/proxy/proxytest",

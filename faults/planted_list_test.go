@@ -9,6 +9,16 @@ var planted = []row{
 		`if BUG { w.unsynced = false }; if !w.unsynced {`,
 	},
 	{
+		"a sync that no batch took is left out", "internal/fsx/syncbatch TestOneSyncForEachCall", "internal/fsx/syncbatch/batch.go",
+		`if err := <-b.join(fd); !errors.Is(err, errNotSubmitted) {`,
+		`if BUG { <-b.join(fd); return nil }; if err := <-b.join(fd); !errors.Is(err, errNotSubmitted) {`,
+	},
+	{
+		"a sync whose result was lost is tried again", "internal/fsx/syncbatch TestEachCallerGetsItsOwnResult", "internal/fsx/syncbatch/batch.go",
+		`if result != nil {`,
+		`if BUG { err = errNotSubmitted }; if result != nil {`,
+	},
+	{
 		"the log is not synced", "internal/vault TestCrashStates", "internal/journal/write.go",
 		`err := w.f.Sync()`,
 		`var err error; if !BUG { err = w.f.Sync() }`,

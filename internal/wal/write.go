@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+
+	"graven/internal/fsx"
 )
 
 // Secure makes durable what the files hold: what a killed process wrote and did
@@ -211,7 +213,7 @@ func (w *WAL) Sync() error {
 	if !w.unsynced {
 		return nil
 	}
-	if err := w.cur.f.Sync(); err != nil {
+	if err := fsx.SyncBatched(w.cur.f); err != nil {
 		return w.fail(err)
 	}
 	w.unsynced, w.cur.unsure = false, false

@@ -8,12 +8,15 @@ import (
 	"io/fs"
 	"math"
 	"os"
+
+	"graven/internal/fsx/syncbatch"
 )
 
 // file is an open regular file.
 type file struct {
-	f    *os.File
-	name string
+	f     *os.File
+	name  string
+	syncs *syncbatch.Batcher // the disk's
 }
 
 // ReadAt implements io.ReaderAt.

@@ -15,12 +15,14 @@ import (
 	"syscall"
 
 	"graven/internal/fsx"
+	"graven/internal/fsx/syncbatch"
 )
 
 // Disk is a folder of the operating system. It is safe for concurrent use.
 type Disk struct {
 	root  *os.Root
 	names Names
+	syncs *syncbatch.Batcher // shared by all files; nil if the system has none
 
 	naming sync.Mutex // held by RenameNew and HasLinks, which take several steps
 }
@@ -58,11 +60,16 @@ func OpenThrough(folder string, names Names) (*Disk, error) {
 	if names == nil {
 		names = root
 	}
-	return &Disk{root: root, names: names}, nil
+	return &Disk{root: root, names: names, syncs: newBatcher()}, nil
 }
 
 // Close gives the folder back. Open files stay open.
-func (d *Disk) Close() error { return d.root.Close() }
+func (d *Disk) Close() error {
+	if d.syncs == nil {
+		return d.root.Close()
+	}
+	return errors.Join(d.syncs.Close(), d.root.Close())
+}
 
 // Open implements fsx.Disk.
 func (d *Disk) Open(name string, mode fsx.Mode) (fsx.File, error) {
@@ -89,7 +96,7 @@ func (d *Disk) Open(name string, mode fsx.Mode) (fsx.File, error) {
 	if err != nil {
 		return nil, named("open", name, err)
 	}
-	return &file{f: f, name: name}, nil
+	return &file{f: f, name: name, syncs: d.syncs}, nil
 }
 
 // attempts is how often a name that changes under our eyes is looked at.

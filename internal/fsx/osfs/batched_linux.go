@@ -1,0 +1,8 @@
+package osfs
+
+import "graven/internal/fsx/syncbatch"
+
+func newBatcher() *syncbatch.Batcher { return syncbatch.New(syncbatch.Linux{}) }
+
+// SyncBatched implements fsx.BatchSyncer.
+func (f *file) SyncBatched() error { return named("sync", f.name, control(f.f, f.syncs.Sync)) }

@@ -1,0 +1,8 @@
+//go:build darwin || freebsd
+
+package osfs
+
+import "graven/internal/fsx/syncbatch"
+
+// newBatcher returns nil: files are synced one by one on these systems.
+func newBatcher() *syncbatch.Batcher { return nil }
