@@ -94,6 +94,9 @@ func (s *set) at(key []byte, pos uint64) (Version, bool, error) {
 		return Version{}, false, nil
 	}
 	h := segment.HashOf(key)
+	for _, g := range s.segs {
+		g.keys.Prefetch(h)
+	}
 	for i := len(s.segs) - 1; i >= 0; i-- {
 		g := s.segs[i]
 		if g.from > pos {

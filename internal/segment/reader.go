@@ -161,12 +161,29 @@ func (r *Reader) May(h Hash) (bool, error) {
 	return marked(p.data[block%pageBlocks*blockSize:], h), nil
 }
 
+// Prefetch starts to load into the processor's cache what May will read, if the Reader keeps it.
+// A caller that asks many filters then waits for memory once, and not once for each filter. Go has
+// no prefetch instruction; the result, which means nothing, keeps the compiler from dropping the load.
+//
+//go:noinline
+func (r *Reader) Prefetch(h Hash) byte {
+	if r.foot.blocks == 0 {
+		return 0
+	}
+	block := h.block(r.foot.blocks)
+	if p := r.filter[block/pageBlocks].Load(); p != nil {
+		return p.data[block%pageBlocks*blockSize]
+	}
+	return 0
+}
+
 // filterPage returns the page of a block of the filter, and keeps it if there is room.
 func (r *Reader) filterPage(block uint64) (*page, error) {
-	kept, at := &r.filter[block/pageBlocks], r.foot.filterPlace(block)
+	kept := &r.filter[block/pageBlocks]
 	if p := kept.Load(); p != nil {
 		return p, nil
 	}
+	at := r.foot.filterPlace(block)
 	cost := int64(at.size + pageCost)
 	if !r.pages.Keep(cost) {
 		return r.page(at, filterHeight)

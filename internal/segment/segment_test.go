@@ -497,6 +497,7 @@ func TestFiltersKept(t *testing.T) {
 		for range 4 {
 			all.Go(func() {
 				for _, row := range rows {
+					r.Prefetch(HashOf(row.Key)) // of pages that are kept, being loaded, or not kept
 					if may, err := r.May(HashOf(row.Key)); err != nil || !may {
 						t.Errorf("key %x: %v, %v", row.Key, may, err)
 						return
