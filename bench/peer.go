@@ -183,7 +183,7 @@ func can[T any](p Peer) bool {
 // kinds are all peers, in the order of the table. Each open function opens the store
 // in a directory, or makes it there if that is missing.
 func kinds() []kind {
-	return append([]kind{
+	return slices.Concat([]kind{
 		kindOf("graven", "", openGraven(graven.Options{})),
 		// With as much memory as immudb takes for a million entries.
 		kindOf("graven-384M", "", openGraven(graven.Options{CacheBytes: 384 << 20})),
@@ -202,7 +202,7 @@ func kinds() []kind {
 		kindOf("graven-sql", "", openGravenSQL),
 		kindOf("graven-sql-node", "", openGravenSQLNode),
 		kindOf("postgres", "", openPostgres),
-	}, rivalServers()...)
+	}, rivalServers(), avlKinds())
 }
 
 // allPeers are the names of all kinds.

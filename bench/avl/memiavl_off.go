@@ -1,0 +1,5 @@
+//go:build !iavl
+
+package avl
+
+func memiavlKinds() []Kind { return nil }
