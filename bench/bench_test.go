@@ -23,8 +23,8 @@ func TestMain(m *testing.M) {
 func TestClaims(t *testing.T) {
 	stores := []string{"commit", "growth", "load", "get", "open"}
 	want := map[string][]string{
-		"graven":           append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "package"}, stores...),
-		"graven-384M":      append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "package"}, stores...),
+		"graven":           append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "package", "commands", "size"}, stores...),
+		"graven-384M":      append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "package", "commands", "size"}, stores...),
 		"graven-encrypted": append([]string{"shred"}, stores...),
 		"graven-subjects":  append([]string{"shred"}, stores...),
 		"graven-server":    append([]string{"call", "guarded", "append", "vaults", "verify", "list"}, stores...),
@@ -38,6 +38,8 @@ func TestClaims(t *testing.T) {
 		"tessera":          {"append"},
 		"bbolt":            stores,
 		"pebble":           stores,
+		"memiavl":          {"growth", "load", "get"},
+		"iavl-v2":          {"growth", "load", "get"},
 		"graven-sql":       {"sql"},
 		"immudb-sql":       {"sql"},
 		"postgres":         {"sql", "bulk"},
@@ -84,7 +86,7 @@ func TestSmoke(t *testing.T) {
 		for peer, v := range o.Samples {
 			parts[o.Work+" "+peer]++
 			mayBeNone := o.Case == "refused and repeated" || o.Work == "cluster" && (strings.HasPrefix(o.Unit, "%") || strings.Contains(o.Case, "CPU")) // the system counts in hundredths of a second
-			if len(v) != 1 || v[0] < 0 || v[0] == 0 && !mayBeNone {
+			if len(v) != 1 && o.Work != sizeWork || v[0] < 0 || v[0] == 0 && !mayBeNone {
 				t.Errorf("%s, %s, %s: %v", o.Work, o.Case, peer, v)
 			}
 		}
@@ -144,7 +146,7 @@ func TestLoadFails(t *testing.T) {
 
 func TestFlags(t *testing.T) {
 	for _, bad := range []string{
-		"-n=0", "-rounds=0", "-peers=nobody", "-only=nothing", "-phase=0s", "more",
+		"-n=0", "-rounds=0", "-peers=nobody", "-only=nothing", "-phase=0s", "-budget=-1s", "more",
 		"-only=commit -peers=tessera", "-from=f.json -only=load",
 	} {
 		if _, err := parse(strings.Fields(bad), io.Discard); err == nil {

@@ -30,6 +30,11 @@ type task struct {
 	Limit time.Duration // of the whole child; the parent kills it then
 
 	Profiles string // directory for profiles; empty: none
+
+	// These are for a store that is loaded in stages.
+	From     uint64    // entries that it has already
+	Until    time.Time // when loading stops; zero: never
+	KeepFree uint64    // MB of disk space that loading leaves free
 }
 
 // part finds what the task is about.

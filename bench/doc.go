@@ -8,7 +8,8 @@
 //
 // A [Peer] is a store that can be opened and closed. What else it can do, it says by
 // the interfaces in peer.go; a workload takes the peers that have the one it needs.
-// Besides Graven these are ledgers (immudb, embedded and as a server; Tessera), stores
+// Besides Graven these are ledgers (immudb, embedded and as a server; Tessera),
+// authenticated trees (memiavl and IAVL v2, with the build tag iavl), stores
 // without proofs (bbolt, Pebble), and raw, which is no store to use: the same bytes in
 // one file, a sync for each group, a map in memory. Raw is the limit of the machine, as
 // far as a program this simple can reach it.
@@ -32,6 +33,8 @@
 //   - bulk: a table of n rows loaded by COPY and by INSERT, summed and indexed
 //   - open: after a clean end, and after a process was killed while it had the
 //     store open with n/10 entries more
+//   - commands: the CPU time and memory of the graven command, with n/10 and n keys
+//   - size: one vault that is loaded in stages and measured at n/30, n/3 and n keys
 //
 // Each peer's part of each workload runs in a process of its own (child.go), so
 // that its memory is its own. The peers take turns within a round, and there are

@@ -37,6 +37,9 @@ type settings struct {
 	Peers   []string      `json:"peers"`
 	Only    []string      `json:"workloads"`
 
+	Budget   time.Duration `json:"budget_ns,omitempty"`    // after which the size workload stops loading; 0: none
+	KeepFree uint64        `json:"keep_free_mb,omitempty"` // disk space that the size workload leaves free
+
 	dir   string // where the stores are made, in a directory of their own
 	json  string // file for all figures; empty: none
 	plots string // directory for the plots; empty: none
@@ -50,7 +53,7 @@ func shortForm() settings {
 	return settings{
 		Entries: 100_000, Rounds: 3, Phase: 700 * time.Millisecond,
 		Peers: []string{"graven", "immudb", "tessera", "raw"},
-		Only:  slices.DeleteFunc(allWork(), func(name string) bool { return name == growthWork }),
+		Only:  slices.DeleteFunc(allWork(), func(name string) bool { return name == growthWork || name == commandsWork || name == sizeWork }),
 	}
 }
 
@@ -76,6 +79,8 @@ func parse(args []string, complaints io.Writer) (settings, error) {
 	flags.IntVar(&s.Rounds, "rounds", form.Rounds, "rounds; the table shows medians over them")
 	flags.DurationVar(&s.Phase, "phase", form.Phase, "length of each timed phase")
 	flags.DurationVar(&s.Limit, "limit", form.Limit, "most time for each process of a peer (default 2m, and 1ms for each entry)")
+	flags.DurationVar(&s.Budget, "budget", 0, "time after which the workload size stops loading and measures what it has (default no limit)")
+	flags.Uint64Var(&s.KeepFree, "keep-free", 2000, "MB of disk space that the workload size leaves free")
 	peers := flags.String("peers", strings.Join(form.Peers, ","), "peers, of "+strings.Join(allPeers(), ", ")+"; the first one is compared with the others")
 	only := flags.String("only", strings.Join(form.Only, ","), "workloads, of "+strings.Join(allWork(), ", ")+"; some do the load first")
 	flags.StringVar(&s.dir, "dir", os.TempDir(), "directory for the stores, on the disk that is to be measured")
@@ -106,6 +111,9 @@ func parse(args []string, complaints io.Writer) (settings, error) {
 	}
 	if s.Entries < 10 || s.Rounds < 1 || s.Phase <= 0 || s.Limit < 0 {
 		return s, errors.New("wanted: -n of 10 or more, -rounds of 1 or more, -phase and -limit above 0")
+	}
+	if s.Budget < 0 {
+		return s, fmt.Errorf("-budget is %s, expected 0 or more", s.Budget)
 	}
 	if s.Limit == 0 {
 		s.Limit = 2*time.Minute + time.Duration(s.Entries)*time.Millisecond

@@ -22,11 +22,13 @@ type plot struct {
 func plots() []plot {
 	return []plot{
 		{"commit rate", "Durable commits of single entries", "writers at a time", "commits a second"},
-		{"commit p99", "99 of 100 commits are done within", "writers at a time", "ms"},
+		{"commit p99", "Latency of single commits, p99", "writers at a time", "ms"},
 		{"append rate", "Records appended, durable and provable", "appends at a time", "records a second"},
-		{"append p99", "99 of 100 appends are done within", "appends at a time", "ms"},
+		{"append p99", "Latency of appends, p99", "appends at a time", "ms"},
 		{"load rate", "A load, until all can be read", "entries in the store", "entries a second"},
 		{"load disk", fmt.Sprintf("What an entry of %d B takes on disk after a load", entrySize), "entries in the store", "B per entry"},
+		{"size rate", "Rate of the load that led to each size", "keys in the vault", "entries a second"},
+		{sizeLatency, "Median latency of one reader", "keys in the vault", "microseconds"},
 	}
 }
 
@@ -62,6 +64,26 @@ func (r *report) points(curve, peer string) (points []point) {
 	}
 	slices.SortFunc(points, func(a, b point) int { return int(a.x - b.x) })
 	return points
+}
+
+// series is one line of a plot.
+type series struct {
+	name   string
+	points []point
+}
+
+// series returns a line for each peer, or in the plot of latencies for each read of the first peer.
+func (p *plot) series(r *report) (all []series) {
+	if p.curve == sizeLatency {
+		for _, read := range []string{"get", "find", "prove"} {
+			all = append(all, series{read, r.points(p.curve+" "+read, r.Settings.Peers[0])})
+		}
+		return all
+	}
+	for _, peer := range r.Settings.Peers {
+		all = append(all, series{peer, r.points(p.curve, peer)})
+	}
+	return all
 }
 
 // axis maps numbers to places in the picture, by their logarithms.
@@ -108,10 +130,9 @@ type look struct{ colour, dashes string }
 // and on a dark background.
 const grey = "#777777"
 
-// looks are for the peers in their order.
-
+// looks are for the peers in their order. Later peers get the same colours with other dashes.
 func looks() []look {
-	return []look{
+	first := []look{
 		{"#2a78d6", "none"},
 		{"#d95926", "none"},
 		{"#1b9e77", "none"},
@@ -121,14 +142,21 @@ func looks() []look {
 		{"#d6457f", "8 3 2 3"},
 		{"#0e93a7", "8 3 2 3"},
 	}
+	all := slices.Clone(first)
+	for _, dashes := range []string{"4 4", "12 3 2 3 2 3"} {
+		for _, l := range first {
+			all = append(all, look{l.colour, dashes})
+		}
+	}
+	return all
 }
 
 // draw returns the picture as an SVG file, or nil if there are no lines to draw. Equal
 // figures give equal bytes.
 func (p *plot) draw(r *report) []byte {
 	var xs, ys []float64
-	for _, peer := range r.Settings.Peers {
-		for _, q := range r.points(p.curve, peer) {
+	for _, line := range p.series(r) {
+		for _, q := range line.points {
 			xs, ys = append(xs, q.x), append(ys, q.y)
 		}
 	}
@@ -145,9 +173,9 @@ func (p *plot) draw(r *report) []byte {
 	s.text(left, 20, "start", p.title)
 	s.axes(p, x, y, xs, round)
 	shown := 0
-	for i, peer := range r.Settings.Peers {
-		if points := r.points(p.curve, peer); len(points) > 0 {
-			s.line(peer, looks()[i%len(looks())], x, y, points, top+10+20*shown)
+	for i, line := range p.series(r) {
+		if len(line.points) > 0 {
+			s.line(line.name, looks()[i%len(looks())], x, y, line.points, top+10+20*shown)
 			shown++
 		}
 	}

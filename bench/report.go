@@ -16,6 +16,7 @@ type report struct {
 	Settings settings          `json:"settings"`
 	Rows     []*row            `json:"rows"` // in the order of the run
 	Failures []string          `json:"failures"`
+	Notes    []string          `json:"notes,omitempty"`
 }
 
 // row is one figure of all peers.
@@ -86,6 +87,9 @@ func (r *report) writeTable(out io.Writer) error {
 		if err := r.writeWork(out, o.Work); err != nil {
 			return err
 		}
+	}
+	for _, note := range r.Notes {
+		fmt.Fprintf(out, "\nNOTE: %s\n", note)
 	}
 	for _, f := range r.Failures {
 		fmt.Fprintf(out, "\nFAILED: %s\n", f)

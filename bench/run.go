@@ -62,6 +62,9 @@ func (s settings) wants(w workload, peer string) bool {
 
 // do has one peer do one workload, without the parts whose store could not be loaded.
 func (r *run) do(ctx context.Context, w workload, peer string) error {
+	if w.drive != nil {
+		return r.drive(ctx, w, peer)
+	}
 	for i, p := range w.parts {
 		if p.loaded && r.unloaded[peer] {
 			continue

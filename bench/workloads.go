@@ -12,6 +12,9 @@ type workload struct {
 	name  string
 	fits  func(Peer) bool // whether a peer can do it, by its type alone
 	parts []part          // one after the other
+
+	// drive, if set, decides which parts run and when.
+	drive func(context.Context, *driver) error
 }
 
 // part is done by a process of its own.
@@ -27,36 +30,41 @@ type part struct {
 const (
 	loadWork   = "load"   // makes the store that others use
 	growthWork = "growth" // is for the long form
+
+	commandsWork = "commands" // is for the long form
+	sizeWork     = "size"     // is for the long form
 )
 
 // workloads are all there are, in their order within a round.
 func workloads() []workload {
 	return []workload{
-		{"machine", can[*rawPeer], []part{{measure: machine}}},
-		{"commit", can[Store], []part{{measure: commits}}},
-		{"call", can[Caller], []part{{measure: calls}}},
-		{"cluster", can[Served], []part{{measure: clusters}}},
-		{"guarded", can[Guarder], []part{{measure: guarded}}},
-		{"append", can[Appender], []part{{measure: appends}}},
-		{"vaults", can[Splitter], []part{{measure: vaults}}},
-		{growthWork, can[Store], []part{{share: 100, equal: true, measure: load}, {share: 10, equal: true, measure: load}}},
-		{loadWork, can[Store], []part{{loaded: true, equal: true, measure: load}}},
-		{"get", can[Store], []part{{loaded: true, equal: true, measure: gets}}},
-		{"verify", can[Prover], []part{
+		{name: "machine", fits: can[*rawPeer], parts: []part{{measure: machine}}},
+		{name: "commit", fits: durable, parts: []part{{measure: commits}}},
+		{name: "call", fits: can[Caller], parts: []part{{measure: calls}}},
+		{name: "cluster", fits: can[Served], parts: []part{{measure: clusters}}},
+		{name: "guarded", fits: can[Guarder], parts: []part{{measure: guarded}}},
+		{name: "append", fits: can[Appender], parts: []part{{measure: appends}}},
+		{name: "vaults", fits: can[Splitter], parts: []part{{measure: vaults}}},
+		{name: growthWork, fits: can[Store], parts: []part{{share: 100, equal: true, measure: load}, {share: 10, equal: true, measure: load}}},
+		{name: loadWork, fits: can[Store], parts: []part{{loaded: true, equal: true, measure: load}}},
+		{name: "get", fits: can[Store], parts: []part{{loaded: true, equal: true, measure: gets}}},
+		{name: "verify", fits: can[Prover], parts: []part{
 			{label: "transactions of 1,000", loaded: true, equal: true, measure: verifyWide},
 			{label: "transactions of 1", equal: true, measure: verifyNarrow},
 		}},
-		{"list", can[Lister], []part{{loaded: true, measure: lists}}},
-		{"shred", can[Shredder], []part{{share: 100, measure: shreds}, {share: 1, measure: shreds}}},
-		{"stamp", can[*gravenPeer], []part{{measure: stampCost}}},
-		{"package", can[*gravenPeer], packageParts()},
-		{"sql", can[Relational], []part{{measure: relational}}},
-		{"bulk", can[BulkLoader], []part{{measure: bulkCopy}, {measure: bulkInsert}}},
-		{"open", can[Store], []part{
+		{name: "list", fits: can[Lister], parts: []part{{loaded: true, measure: lists}}},
+		{name: "shred", fits: can[Shredder], parts: []part{{share: 100, measure: shreds}, {share: 1, measure: shreds}}},
+		{name: "stamp", fits: can[*gravenPeer], parts: []part{{measure: stampCost}}},
+		{name: "package", fits: can[*gravenPeer], parts: packageParts()},
+		{name: "sql", fits: can[Relational], parts: []part{{measure: relational}}},
+		{name: "bulk", fits: can[BulkLoader], parts: []part{{measure: bulkCopy}, {measure: bulkInsert}}},
+		{name: "open", fits: durable, parts: []part{
 			{label: "after a close", loaded: true, equal: true, measure: reopen(lastLoaded)},
 			{loaded: true, killed: true, measure: hold},
 			{label: "after a kill", loaded: true, equal: true, measure: reopen(lastHeld)},
 		}},
+		{name: commandsWork, fits: can[*gravenPeer], parts: []part{{measure: loadTyped}}, drive: measureCommands},
+		{name: sizeWork, fits: can[*gravenPeer], parts: sizeParts(), drive: measureSizes},
 	}
 }
 

@@ -151,9 +151,11 @@ func occupied(dir string, entries uint64) (metric, error) {
 	return less("disk per entry", "B", float64(bytes)/float64(entries)), err
 }
 
+// loaders is how many goroutines commit the transactions of a load.
+const loaders = 4
+
 // fill commits n entries in transactions of batchSize.
 func fill(ctx context.Context, p Store, s space, n uint64) error {
-	const loaders = 4
 	if err := tune(ctx, p, loaders); err != nil {
 		return err
 	}
