@@ -160,8 +160,6 @@ func (c *commandStore) medians(name string) (cpu, peak float64) {
 
 // measureCommands compares the cost of everyday commands in stores of a tenth and all of the entries.
 func measureCommands(ctx context.Context, d *driver) error {
-	ctx, cancel := context.WithTimeout(ctx, d.run.Limit)
-	defer cancel()
 	gnuTime, err := exec.LookPath("time")
 	if err != nil {
 		return fmt.Errorf("install GNU time, which measures the memory of a command: %w", err)
@@ -173,6 +171,8 @@ func measureCommands(ctx context.Context, d *driver) error {
 	if s.graven, err = buildGraven(ctx, s.dir); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, d.run.Limit) // the build is not counted
+	defer cancel()
 	small := &commandStore{"small", d.run.Entries / 10, map[string][]cost{}}
 	large := &commandStore{"large", d.run.Entries, map[string][]cost{}}
 	for _, c := range []*commandStore{small, large} {
