@@ -65,8 +65,8 @@ func (m tableModel) check(t *testing.T, table *table, pos uint64, reverse bool) 
 	}
 	run := table.between(table.floor, pos+1)
 	got = nil
-	for it := range run.items {
-		got = append(got, *it)
+	for items := range run.batches {
+		got = append(got, items...)
 	}
 	if keys, versions := run.count(); !sameItems(got, all) || keys != uint64(len(newest)) || versions != uint64(len(all)) {
 		t.Fatalf("the run up to %d differs: %d versions of %d keys, expected %d of %d", pos, versions, keys, len(all), len(newest))

@@ -3,6 +3,7 @@ package index
 import (
 	"bytes"
 	"iter"
+	"slices"
 	"sort"
 
 	"graven/internal/segment"
@@ -27,14 +28,41 @@ func sortPlaces(list []Place) *places {
 
 // find returns where a value is stored in a numbered block, in the first of its classes. It
 // returns nil if the run did not store it there.
-func (p *places) find(id *record.ID) (first *Place) {
+func (p *places) find(id *record.ID) *Place {
 	head := headOf(id[:])
-	bucket := p.bucket(head)
-	from := sort.Search(len(bucket), func(i int) bool { return bucket[i].head >= head })
-	for _, r := range bucket[from:] {
-		if r.head != head {
-			break
+	return p.among(withHead(p.bucket(head), head), id)
+}
+
+// findAll appends the result of find for the value of each item. It takes each step for
+// many items in turn, so that their cache misses overlap.
+func (p *places) findAll(found []*Place, items []Item) []*Place {
+	var candidates [batch][]ranked
+	for items := range slices.Chunk(items, batch) {
+		for i := range items {
+			candidates[i] = p.bucket(headOf(items[i].Version.Value[:]))
 		}
+		for i := range items {
+			candidates[i] = withHead(candidates[i], headOf(items[i].Version.Value[:]))
+		}
+		for i := range items {
+			found = append(found, p.among(candidates[i], &items[i].Version.Value))
+		}
+	}
+	return found
+}
+
+// withHead returns the elements of a sorted list that have a head.
+func withHead(list []ranked, head uint64) []ranked {
+	from := sort.Search(len(list), func(i int) bool { return list[i].head >= head })
+	to := from
+	for to < len(list) && list[to].head == head {
+		to++
+	}
+	return list[from:to]
+}
+
+func (p *places) among(candidates []ranked, id *record.ID) (first *Place) {
+	for _, r := range candidates {
 		if a := &p.list[r.at]; a.ID == *id && !a.Chunk && (first == nil || a.Class < first.Class) {
 			first = a
 		}
@@ -60,8 +88,14 @@ func (p *places) shardRows(shard, bits int) rows {
 	return rows{keys: ids, each: func() iter.Seq2[segment.Row, error] {
 		return func(yield func(segment.Row, error) bool) {
 			var key, value []byte
-			for i, r := range order {
-				a := &p.list[r.at]
+			ahead := make([]Place, min(len(order), batch)) // copied in one loop, so that the cache misses overlap
+			for i := range order {
+				if i%batch == 0 {
+					for j, r := range order[i:min(i+batch, len(order))] {
+						ahead[j] = p.list[r.at]
+					}
+				}
+				a := &ahead[i%batch]
 				if sameID(i) {
 					if before := &p.list[order[i-1].at]; a.Class == before.Class && a.Chunk == before.Chunk {
 						continue

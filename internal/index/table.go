@@ -276,37 +276,45 @@ func (t *table) between(from, to uint64) *unsealed {
 	return u
 }
 
-// items yields the versions that are in generations, in the order of rows. An item is valid
+// batches yields the versions that are in generations, in the order of rows. A batch is valid
 // until the next. No lock is held while one is yielded.
-func (u *unsealed) items(yield func(*Item) bool) {
-	var list []Item
+//
+// Key order is random order in memory. The work is therefore split into short loops over a
+// batch, in which the processor can wait for several cache misses at once.
+func (u *unsealed) batches(yield func([]Item) bool) {
+	type keyChain struct {
+		key []byte
+		chain
+	}
+	var found []keyChain
+	var items []Item
 	for lower := []byte{}; lower != nil; {
-		list, lower = u.appendItems(list[:0], lower)
-		for i := range list {
-			if !yield(&list[i]) {
-				return
+		found, items = found[:0], items[:0]
+		var next []byte
+		u.t.mu.RLock()
+		for key, chains := range walk(u.gens, lower, nil, false) {
+			if len(found) >= batch {
+				next = key
+				break
+			}
+			for _, c := range chains {
+				found = append(found, keyChain{key, c})
 			}
 		}
-	}
-}
-
-// appendItems appends the versions of a batch of keys from lower on. The key after them is
-// next, or nil if there is none.
-func (u *unsealed) appendItems(list []Item, lower []byte) (_ []Item, next []byte) {
-	u.t.mu.RLock()
-	defer u.t.mu.RUnlock()
-	seen := 0
-	for key, chains := range walk(u.gens, lower, nil, false) {
-		if seen++; seen > batch {
-			return list, key
+		for i := range found {
+			found[i].newest = found[i].g.upTo(found[i].newest, u.to-1)
 		}
-		for _, c := range chains {
+		for _, c := range found {
 			for r := range c.g.between(c.newest, u.from, u.to-1) {
-				list = append(list, Item{Key: key, Version: c.g.version(r)})
+				items = append(items, Item{Key: c.key, Version: c.g.version(r)})
 			}
 		}
+		u.t.mu.RUnlock()
+		if !yield(items) {
+			return
+		}
+		lower = next
 	}
-	return list, nil
 }
 
 // count returns how many versions there are, and of how many keys.
@@ -315,17 +323,36 @@ func (u *unsealed) count() (keys, versions uint64) {
 		keys += uint64(len(u.firsts[i].firsts))
 	}
 	versions = keys
-	var last []byte
-	for it := range u.items {
-		if versions++; last != nil && bytes.Equal(it.Key, last) {
-			continue
+	u.t.mu.RLock()
+	defer u.t.mu.RUnlock()
+	for at, g := range u.gens {
+		for i := range len(g.newest) {
+			if i%batch == batch-1 { // let the writer in
+				u.t.mu.RUnlock()
+				u.t.mu.RLock()
+			}
+			before := versions
+			for range g.between(g.newest[i], u.from, u.to-1) {
+				versions++
+			}
+			if versions > before && !u.hasBefore(at, g.keys.key(uint32(i))) {
+				keys++
+			}
 		}
-		if _, counted := u.firsts.find(it.Key); !counted {
-			keys++
-		}
-		last = it.Key
 	}
 	return keys, versions
+}
+
+// hasBefore reports whether the spans or the first n generations have a version of key. The
+// caller holds the table's lock.
+func (u *unsealed) hasBefore(n int, key []byte) bool {
+	for _, g := range u.gens[:n] {
+		for range g.between(g.find(key, hashKey(g.seed, key)), u.from, u.to-1) {
+			return true
+		}
+	}
+	_, found := u.firsts.find(key)
+	return found
 }
 
 // rows are the rows of `keys`, with the places of those values that have one.
@@ -334,9 +361,8 @@ func (u *unsealed) rows(places *places) segment.Rows {
 		return func(yield func(segment.Row, error) bool) {
 			var value []byte
 			var place ValuePlace
-			row := func(key []byte, v *Version) bool {
-				v.Place = nil
-				if a := places.find(&v.Value); a != nil {
+			row := func(key []byte, v *Version, a *Place) bool {
+				if v.Place = nil; a != nil {
 					place = ValuePlace{a.Class, a.Number, a.Offset}
 					v.Place = &place
 				}
@@ -348,15 +374,19 @@ func (u *unsealed) rows(places *places) segment.Rows {
 			// before yields the rows of spans whose keys are less than key; nil: all that are left.
 			before := func(key []byte) bool {
 				for ; p.at < len(firsts) && (key == nil || bytes.Compare(firsts.key(p), key) < 0); p = firsts.next(p) {
-					if v := firsts[p.at].version(p.i); !row(firsts.key(p), &v) {
+					if v := firsts[p.at].version(p.i); !row(firsts.key(p), &v, places.find(&v.Value)) {
 						return false
 					}
 				}
 				return true
 			}
-			for it := range u.items {
-				if !before(it.Key) || !row(it.Key, &it.Version) {
-					return
+			var found []*Place
+			for items := range u.batches {
+				found = places.findAll(found[:0], items)
+				for i := range items {
+					if it := &items[i]; !before(it.Key) || !row(it.Key, &it.Version, found[i]) {
+						return
+					}
 				}
 			}
 			before(nil)
