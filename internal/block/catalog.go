@@ -3,6 +3,7 @@ package block
 import (
 	"hash/maphash"
 	"iter"
+	"math/bits"
 	"sort"
 
 	"graven/record"
@@ -154,6 +155,29 @@ func (c *catalog) ref(id record.ID) (Ref, bool) {
 func (c *catalog) has(id record.ID) bool {
 	_, _, ok := c.get(id)
 	return ok
+}
+
+// repeated returns the first id among entries that the catalog or an earlier entry has, or nil.
+func (c *catalog) repeated(entries []Entry) *record.ID {
+	seen := make([]uint32, 2<<bits.Len(uint(len(entries)))) // open addressing: an index of entries plus 1
+	mask := uint32(len(seen) - 1)
+	for i := range entries {
+		id := &entries[i].ID
+		hash := c.hash(id)
+		if c.used > 0 {
+			if _, known := c.find(id, hash); known {
+				return id
+			}
+		}
+		at := hash & mask
+		for ; seen[at] != 0; at = (at + 1) & mask {
+			if entries[seen[at]-1].ID == *id {
+				return id
+			}
+		}
+		seen[at] = uint32(i + 1)
+	}
+	return nil
 }
 
 // put appends a frame to a list. Its id is found there from now on.

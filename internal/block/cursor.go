@@ -1,8 +1,8 @@
 package block
 
 import (
-	"encoding/hex"
 	"strconv"
+	"strings"
 
 	"graven/record"
 )
@@ -95,14 +95,24 @@ func (c *cursor) id() (id record.ID) {
 
 // decodeHex is hex.Decode without capitals.
 func decodeHex(dst, digits []byte) bool {
-	for _, d := range digits {
-		if d >= 'A' && d <= 'F' {
-			return false
-		}
+	if len(digits) != 2*len(dst) {
+		return false
 	}
-	n, err := hex.Decode(dst, digits)
-	return err == nil && n == len(dst)
+	all := byte(0)
+	for i := range dst {
+		high, low := hexValues[digits[2*i]], hexValues[digits[2*i+1]]
+		dst[i], all = high<<4|low, all|high|low
+	}
+	return all < 16
 }
+
+// hexValues has the value of each lower-case hex digit, and 0xff for every other byte.
+var hexValues = func() (values [256]byte) {
+	for b := range values {
+		values[b] = byte(strings.IndexByte("0123456789abcdef", byte(b)))
+	}
+	return values
+}()
 
 // appendPadded appends v in at least width digits.
 func appendPadded(dst []byte, v uint64, width int) []byte {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"slices"
 )
 
 // Entered lists what entered between two marks, for an index: class by class in
@@ -72,8 +73,9 @@ const toEnd = math.MaxUint64
 
 // visit passes the places of a part on. It holds no lock while it does.
 func (s *Store) visit(part blockPart, yield func(Place, error) bool) bool {
+	var buf []Place
 	for i := part.from; ; {
-		places, more, err := s.some(part, i)
+		places, more, err := s.some(buf, part, i)
 		if err != nil {
 			yield(Place{}, err)
 			return false
@@ -86,13 +88,13 @@ func (s *Store) visit(part blockPart, yield func(Place, error) bool) bool {
 		if !more {
 			return true
 		}
-		i += uint64(len(places))
+		i, buf = i+uint64(len(places)), places
 	}
 }
 
 // some returns the next places of a part from number i on, and whether there are
-// more.
-func (s *Store) some(part blockPart, i uint64) (places []Place, more bool, err error) {
+// more. It reuses the memory of buf.
+func (s *Store) some(buf []Place, part blockPart, i uint64) (places []Place, more bool, err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	p := Place{Class: part.class, Number: part.number, Chunks: part.chunk}
@@ -122,7 +124,7 @@ func (s *Store) some(part blockPart, i uint64) (places []Place, more bool, err e
 		return nil, false, invalid("%d artifacts up to the mark in %s, which has %d", end, part, count)
 	}
 	stop := min(end, i+framePage)
-	places = make([]Place, 0, stop-i)
+	places = slices.Grow(buf[:0], int(stop-i))
 	for ; i < stop; i++ {
 		e := frames.entry(int(i) - frames.skipped)
 		p.ID, p.Offset, p.Size = e.id, e.off, e.size

@@ -2,6 +2,7 @@ package block
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 
 	"graven/record"
@@ -119,6 +120,10 @@ func parseSection(section []byte, offset int64) (h *Header, entries []Entry, err
 		}
 		if rest := int64(len(section) - at); size >= rest {
 			return nil, nil, &syntaxError{what: "frame", offset: int64(at), wanted: strconv.FormatInt(size+1, 10) + " bytes", got: strconv.FormatInt(rest, 10)}
+		}
+		if done := len(entries); done == cap(entries) { // expect the rest to be like the frames so far
+			average := (at + int(size)) / (done + 1)
+			entries = slices.Grow(entries, 1+min((len(section)-at)/average, max(done, framePage)))
 		}
 		entries = append(entries, Entry{ID: id, Offset: offset + int64(at), Size: size})
 		at += int(size)

@@ -20,7 +20,12 @@ import (
 // else stands.
 func hashFrames(w *window, off int64, count uint64, whole hash.Hash, each func(e Entry, got record.ID) error) (end int64, n uint64, err error) {
 	walk := frames{w: w, next: off}
-	h := sha256.New()
+	h, sum := sha256.New(), make([]byte, 0, sha256.Size)
+	var to io.Writer = h
+	if whole != nil {
+		to = io.MultiWriter(h, whole)
+	}
+	newline := []byte{'\n'}
 	for n < count {
 		end = walk.next
 		e, ok, err := walk.read()
@@ -33,17 +38,13 @@ func hashFrames(w *window, off int64, count uint64, whole hash.Hash, each func(e
 			}
 		}
 		h.Reset()
-		var to io.Writer = h
-		if whole != nil {
-			to = io.MultiWriter(h, whole)
-		}
 		if err := feed(to, w, e.Offset, e.end()-1); err != nil {
 			return end, n, err
 		}
 		if whole != nil {
-			whole.Write([]byte{'\n'})
+			whole.Write(newline)
 		}
-		if err := each(e, record.ID(h.Sum(nil))); err != nil {
+		if err := each(e, record.ID(h.Sum(sum))); err != nil {
 			return end, n, err
 		}
 		n++

@@ -235,14 +235,8 @@ func (s *Store) writer(b *openBlock) (fsx.File, error) {
 func (s *Store) checkNew(sec section) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	c := s.classes[sec.class]
-	seen := make(map[record.ID]struct{}, len(sec.entries))
-	for _, e := range sec.entries {
-		_, twice := seen[e.ID]
-		if twice || c.artifacts.has(e.ID) {
-			return invalid("artifact %v is already in a block of class %s", e.ID, sec.class)
-		}
-		seen[e.ID] = struct{}{}
+	if id := s.classes[sec.class].artifacts.repeated(sec.entries); id != nil {
+		return invalid("artifact %v is already in a block of class %s", *id, sec.class)
 	}
 	return nil
 }

@@ -138,14 +138,14 @@ func (s *Store) planSeal(b *openBlock, h sized, count uint64) (sealPlan, error) 
 	}
 	whole := sha256.New()
 	whole.Write(header)
-	entries := make([]Entry, 0, count)
+	tail := appendTOCHead(make([]byte, 0, tailSize(count, size)), count)
 	w := newWindow(h, size)
 	skipped := &prefixCheck{prefix: b.prefix}
 	end, n, err := hashFrames(w, int64(len(header)), count, whole, func(e Entry, got record.ID) error {
 		if err := s.checkSealed(b, skipped, file, w, e, got); err != nil {
 			return err
 		}
-		entries = append(entries, e)
+		tail = appendTOCLine(tail, e)
 		return nil
 	})
 	if err == nil && n != count {
@@ -154,7 +154,7 @@ func (s *Store) planSeal(b *openBlock, h sized, count uint64) (sealPlan, error) 
 	if err != nil {
 		return sealPlan{}, damageOf(file, 0, "frame", err)
 	}
-	tail := AppendTrailer(AppendTOC(nil, entries), end, count)
+	tail = AppendTrailer(tail, end, count)
 	whole.Write(tail)
 	number := b.number
 	rec := record.Block{Number: &number, ID: record.ID(whole.Sum(nil)), Size: uint64(end) + uint64(len(tail)), Count: count, Class: b.class}

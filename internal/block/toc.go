@@ -38,6 +38,13 @@ func AppendTOC(dst []byte, entries []Entry) []byte {
 	return dst
 }
 
+// tailSize estimates the length of the table of contents and the trailer for count frames, at
+// least one, in a file of size bytes.
+func tailSize(count uint64, size int64) int {
+	line := 64 + 1 + digits(uint64(size)) + 1 + digits(uint64(size)/count) + 1
+	return int(count+1)*line + TrailerSize
+}
+
 func appendTOCHead(dst []byte, count uint64) []byte {
 	dst = append(dst, "toc "...)
 	return append(strconv.AppendUint(dst, count, 10), '\n')
