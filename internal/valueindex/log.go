@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 
 	"graven/record"
@@ -153,6 +154,8 @@ var errOpenRun = errors.New("valueindex: the run has not ended")
 // readRun reads the run that begins with record from (docs/format.md §12.1). It returns errOpenRun if the run does not
 // end by limit.
 func readRun(ctx context.Context, log Log, g *record.Genesis, from, limit uint64) (r run, err error) {
+	const usualOps = 1 << 14
+	r.rows = make([]row, 0, min(g.RunOps, usualOps)*5/4) // a run ends some way past its limit
 	var ops, size uint64
 	err = log.Groups(from, limit, func(first uint64, lines [][]byte) error {
 		for i, line := range lines {
@@ -178,17 +181,41 @@ func readRun(ctx context.Context, log Log, g *record.Genesis, from, limit uint64
 	if !errors.Is(err, errStop) {
 		return run{}, cmp.Or(err, errOpenRun)
 	}
-	slices.SortFunc(r.rows, func(a, b row) int {
-		switch {
-		case a == b:
-			return 0
-		case a.key < b.key || a.key == b.key && a.seq > b.seq:
-			return -1
-		}
-		return 1
-	})
-	r.rows, r.work = slices.Compact(r.rows), r.to-from+ops
+	r.rows, r.work = slices.Compact(sortRows(r.rows)), r.to-from+ops
 	return r, nil
+}
+
+// sortRows returns rows in the order of a file. It first distributes them over buckets by their kind and the first bits
+// of their ids, which leaves only a few to sort in each.
+func sortRows(rows []row) []row {
+	width := bits.Len(uint(len(rows) / 2))
+	bucket := func(r row) key {
+		if r.key < idKind {
+			return 0
+		}
+		return 1 + (r.key-idKind)>>(keyBits-width)
+	}
+	ends := make([]uint32, 1<<width+2)
+	for _, r := range rows {
+		ends[bucket(r)+1]++
+	}
+	for b := 1; b < len(ends); b++ {
+		ends[b] += ends[b-1]
+	}
+	sorted := make([]row, len(rows))
+	for _, r := range rows {
+		next := &ends[bucket(r)]
+		sorted[*next] = r
+		*next++
+	}
+	from := uint32(0)
+	for _, to := range ends {
+		if to-from > 1 {
+			slices.SortFunc(sorted[from:to], func(a, b row) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(b.seq, a.seq)) })
+		}
+		from = to
+	}
+	return sorted
 }
 
 func (r *run) add(v value, seq uint64) {
