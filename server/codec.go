@@ -41,7 +41,7 @@ func (packed) Reset(io.Reader) error { return nil }
 // tooMany refuses a transaction of more ops than any may have, before they are in memory: one of
 // two bytes takes a hundred there.
 func tooMany(m proto.Message, b []byte, count func([]byte) int) error {
-	if _, ok := m.(*ledgerpb.CommitRequest); !ok {
+	if _, ok := m.(*ledgerpb.CommitRequest); !ok || len(b) <= record.MaxOps { // an op takes more than a byte
 		return nil
 	}
 	if n := count(b); n > record.MaxOps {

@@ -85,7 +85,7 @@ type demandKey struct{}
 // find opens a vault that is as new as the request wants.
 func (s *Server) find(ctx context.Context, name string) (*graven.Vault, error) {
 	want, asked := ctx.Value(demandKey{}).(demand)
-	if !asked { // to find out who somebody is
+	if !asked || s.opts.Cluster == nil { // to find out who somebody is, or there is no replica to wait for
 		return s.store.Vault(ctx, name)
 	}
 	within, cancel := context.WithTimeout(ctx, freshWithin)
@@ -99,7 +99,7 @@ func (s *Server) find(ctx context.Context, name string) (*graven.Vault, error) {
 
 func (s *Server) fresh(ctx context.Context, name string, want demand) (v *graven.Vault, err error) {
 	switch c := s.opts.Cluster; {
-	case c == nil || want.age < 0:
+	case want.age < 0:
 		v, err = s.store.Vault(ctx, name)
 	case want.age == 0:
 		v, err = c.Barrier(ctx, name)
