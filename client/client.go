@@ -36,6 +36,7 @@
 package client
 
 import (
+	"bytes"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -201,6 +202,9 @@ func (o *Options) dial() (line, error) {
 
 // Do implements [connect.HTTPClient], for the typed API.
 func (l line) Do(r *http.Request) (*http.Response, error) {
+	if err := inOnePacket(r); err != nil {
+		return nil, err
+	}
 	a, err := l.send(r)
 	if err == nil && a.StatusCode >= http.StatusMultipleChoices && !proxy.FromServer(a) {
 		defer a.Body.Close()
@@ -210,6 +214,20 @@ func (l line) Do(r *http.Request) (*http.Response, error) {
 		a.Body = http.MaxBytesReader(nil, a.Body, proof.MaxFile+1)
 	}
 	return a, err
+}
+
+// inOnePacket lets a short body leave together with the headers. Package http sends the headers
+// first, in a packet of their own, unless it can see that the body is in memory.
+func inOnePacket(r *http.Request) error {
+	const short = 4 << 10 // the transport's default write buffer
+	if r.ContentLength <= 0 || r.ContentLength > short {
+		return nil
+	}
+	body := make([]byte, r.ContentLength)
+	_, err := io.ReadFull(r.Body, body)
+	err = errors.Join(err, r.Body.Close())
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	return err
 }
 
 // userAgent tells the server that this client, unlike that of Graven 0.1.0, can verify encrypted values.

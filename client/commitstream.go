@@ -76,18 +76,14 @@ func newCommitStream(now time.Time) *commitStream {
 }
 
 // open sends the request, and waits for the empty message by which the server confirms the stream.
-func (c *commitStream) open(url string, lineFor func(*http.Request) (line, error)) error {
-	r, err := http.NewRequestWithContext(c.ctx, http.MethodPost, url+ledgerpbconnect.LedgerServiceCommitStreamProcedure, c)
+func (c *commitStream) open(l line) error {
+	r, err := http.NewRequestWithContext(c.ctx, http.MethodPost, l.url+ledgerpbconnect.LedgerServiceCommitStreamProcedure, c)
 	if err != nil {
 		return err
 	}
 	r.Header.Set("Content-Type", streamType)
 	r.Header.Set("Accept-Encoding", "identity")
 	r.Header.Set("Graven-Stream", "calls")
-	l, err := lineFor(r)
-	if err != nil {
-		return err
-	}
 	a, err := l.send(r)
 	if err != nil {
 		return err

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	"graven/proof"
@@ -22,7 +21,12 @@ type compared struct {
 func (c *compared) has(k proof.Checkpoint) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Contains(c.list[:], k)
+	for i := c.n - 1; i >= max(0, c.n-len(c.list)); i-- { // the newest is the most likely
+		if other := &c.list[i%len(c.list)]; other.Size == k.Size && *other == k {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *compared) add(k proof.Checkpoint) {
@@ -52,6 +56,9 @@ func (c *compared) begin(k proof.Checkpoint) (other <-chan struct{}, end func())
 // once compares a checkpoint, unless that was done. It waits for one other who does it: he may
 // fail for a reason of his own.
 func (c *compared) once(ctx context.Context, k proof.Checkpoint, compare func() error) error {
+	if c.has(k) {
+		return nil
+	}
 	if other, end := c.begin(k); end != nil {
 		defer end()
 	} else {

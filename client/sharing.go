@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,7 +58,7 @@ type sharing struct {
 func newSharing(l line, advance func(consistency []string)) *sharing {
 	s := &sharing{
 		line: l, timeout: l.http.Timeout, advance: advance, streams: map[*commitStream]struct{}{},
-		times: streamTimes{idle: 100 * time.Millisecond, grace: 5 * time.Second, renew: 10 * time.Second},
+		times: streamTimes{idle: time.Second, grace: 5 * time.Second, renew: 10 * time.Second},
 	}
 	way := *l.http
 	way.Timeout = 0
@@ -69,18 +68,22 @@ func newSharing(l line, advance func(consistency []string)) *sharing {
 
 // streamLine returns the line for a new stream. Without TLS, HTTP/2 cannot be negotiated, so a
 // standard transport is copied and set to use it, on a connection that ends with the stream.
-func (s *sharing) streamLine(r *http.Request) (line, error) {
+func (s *sharing) streamLine() (l line, hangUp func(), err error) {
 	l, way := s.line, *s.line.http
 	if way.Transport == nil {
 		way.Transport = http.DefaultTransport
 	}
+	r, err := http.NewRequest(http.MethodPost, l.url, nil)
+	if err != nil {
+		return l, nil, err
+	}
 	t, standard := way.Transport.(*http.Transport)
-	if !standard || !strings.EqualFold(r.URL.Scheme, "http") {
-		return l, nil
+	if !standard || r.URL.Scheme != "http" {
+		return l, func() {}, nil
 	}
 	if t.Proxy != nil {
 		if via, err := t.Proxy(r); err != nil || via != nil {
-			return l, errors.Join(err, errors.New("a forward proxy does not carry HTTP/2 without TLS"))
+			return l, nil, errors.Join(err, errors.New("a forward proxy does not carry HTTP/2 without TLS"))
 		}
 	}
 	if t = t.Clone(); t.Protocols == nil {
@@ -89,7 +92,7 @@ func (s *sharing) streamLine(r *http.Request) (line, error) {
 	}
 	t.DisableKeepAlives = true
 	way.Transport, l.http = t, &way
-	return l, nil
+	return l, t.CloseIdleConnections, nil
 }
 
 // option returns the interceptor, which must be the innermost one.
@@ -136,7 +139,11 @@ func (s *sharing) stream(busy int64) *commitStream {
 
 // run carries a stream from its request to its end.
 func (s *sharing) run(c *commitStream) {
-	err := c.open(s.line.url, s.streamLine)
+	l, hangUp, err := s.streamLine()
+	if err == nil {
+		defer hangUp()
+		err = c.open(l)
+	}
 	confirmed := err == nil
 	if confirmed {
 		s.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -363,6 +364,31 @@ func TestCommitsWithoutAStream(t *testing.T) {
 	}
 }
 
+func TestStreamFollowsTheTransport(t *testing.T) {
+	s := serveStreams(t, server.Options{}, nil)
+	secure := httptest.NewUnstartedServer(s.handler)
+	secure.EnableHTTP2 = true
+	secure.StartTLS()
+	t.Cleanup(secure.Close)
+	commitTogether(t, s.streaming(t, client.Options{URL: secure.URL, HTTP: secure.Client()}), 4, 1)
+
+	old := httptest.NewServer(s.handler)
+	t.Cleanup(old.Close)
+	only := &http.Transport{Protocols: new(http.Protocols)}
+	only.Protocols.SetHTTP1(true)
+	defer only.CloseIdleConnections()
+	for name, o := range map[string]client.Options{
+		"the server":    {URL: old.URL},
+		"the transport": {HTTP: &http.Client{Transport: only}},
+	} {
+		c := s.dial(t, o)
+		if c.OpenStream() {
+			t.Errorf("a stream is open, although %s speaks only HTTP/1", name)
+		}
+		commitTogether(t, c, 4, 1)
+	}
+}
+
 func TestStreamEnds(t *testing.T) {
 	s := serveStreams(t, server.Options{}, nil)
 	idle := s.dial(t, client.Options{})
@@ -430,6 +456,31 @@ func consistencyFrom(t *testing.T, url string, size uint64) string {
 		t.Fatal(err)
 	}
 	return a.Msg.Proofs[0]
+}
+
+// countedConn counts the writes to a connection.
+type countedConn struct {
+	net.Conn
+	writes *atomic.Int64
+}
+
+func (c countedConn) Write(p []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(p)
+}
+
+func TestLoneCommitIsOneWrite(t *testing.T) {
+	var writes atomic.Int64
+	way := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return countedConn{conn, &writes}, err
+	}}
+	defer way.CloseIdleConnections()
+	c := serveStreams(t, server.Options{}, nil).dial(t, client.Options{HTTP: &http.Client{Transport: way}})
+	mustCommit(t, c, put("a", "1"))
+	if n := writes.Load(); n != 1 {
+		t.Errorf("the request took %d writes, expected 1", n)
+	}
 }
 
 // BenchmarkConcurrentCommits compares 256 callers on a stream with the same callers making single calls.
