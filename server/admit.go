@@ -124,7 +124,7 @@ type body struct {
 	held    int64
 	request *http.Request
 	arrived *http.Request // the request before it was admitted
-	reader  *reader // of the answer
+	reader  *reader       // of the answer
 	// recorded: what is answered was.
 	recorded bool
 	owes     *desk // what the caller reads there must be recorded before he has it; nil: there is nothing
