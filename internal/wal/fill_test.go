@@ -13,6 +13,7 @@ import (
 type sparseDisk struct {
 	fsx.Disk
 	read, written, reserved int64
+	batched                 int // calls of SyncBatched
 }
 
 type sparseFile struct {
@@ -111,5 +112,22 @@ func TestReadSkipsHoles(t *testing.T) {
 	_, report, err := read(folder(d), options(fileBytes))
 	if err != nil || report.Damage == nil || report.Damage.Height != 1 || report.Last != 2 {
 		t.Errorf("with a hole in place of group 1: %+v, %v", report, err)
+	}
+}
+
+func (f sparseFile) SyncBatched() error {
+	f.disk.batched++
+	return f.Sync()
+}
+
+// TestGroupsSyncInBatches checks that no wrapper of the file hides its batched sync.
+func TestGroupsSyncInBatches(t *testing.T) {
+	d := &sparseDisk{Disk: fsx.NewMem()}
+	w := start(t, folder(d), options(small))
+	for h := range uint64(3) {
+		mustPut(t, w, makeGroup(h, 100))
+	}
+	if d.batched != 3 {
+		t.Errorf("%d batched syncs for 3 groups", d.batched)
 	}
 }
