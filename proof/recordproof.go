@@ -46,7 +46,9 @@ type recordProof struct {
 // line feed) at index. path has its siblings from the leaf up, checkpoint is the
 // signed note that they lead to. Nothing is checked; a Verifier does that.
 func EncodeRecordProof(record []byte, index uint64, path []merkle.Hash, checkpoint []byte) []byte {
-	out := append([]byte(recordHeader), "\nextra "...)
+	const labels = len("\nextra \nindex \n\n") + 20 // with the longest index
+	out := make([]byte, 0, len(recordHeader)+labels+b64.EncodedLen(len(record))+len(path)*(b64.EncodedLen(merkle.HashSize)+1)+len(checkpoint))
+	out = append(append(out, recordHeader...), "\nextra "...)
 	out = b64.AppendEncode(out, record)
 	out = append(out, "\nindex "...)
 	out = strconv.AppendUint(out, index, 10)

@@ -22,6 +22,7 @@ type committer struct {
 	chores   chan *chore
 	unsigned chan struct{} // buffered 1: the group that is durable waits for its signature
 	stopped  chan struct{} // closed when the commit loop has ended
+	persists chan func()   // loop: to a goroutine whose stack has grown already; nil without a loop
 
 	room       []byte                   // loop: memory for the lines of the next group
 	pending    map[artifactKey]struct{} // loop: on their way into blocks
@@ -135,6 +136,13 @@ func (r *Request) answer(receipt *Receipt, err error) {
 // once; nothing waits for a timer, but for those whom a cluster gathers.
 func (com *committer) commitLoop() {
 	defer close(com.stopped)
+	com.persists = make(chan func())
+	defer close(com.persists)
+	go func(persists <-chan func()) {
+		for persist := range persists {
+			persist()
+		}
+	}(com.persists)
 	var filling *group // being filled; nil if nothing waits
 	var syncing *group // handed to persist; nil if none
 	result := make(chan error, 1)
@@ -317,7 +325,11 @@ func (c *committer) Dispatch(g *group, result chan<- error) bool {
 		g.refuse(err)
 		return false
 	}
-	go func() { result <- c.persist(g) }()
+	if persist := func() { result <- c.persist(g) }; c.persists != nil {
+		c.persists <- persist
+	} else {
+		go persist()
+	}
 	return true
 }
 
