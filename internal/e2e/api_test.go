@@ -147,7 +147,7 @@ func TestPublicTypesHaveTheEnginesFields(t *testing.T) {
 		public, engine any
 		engineOnly     string
 	}{
-		{graven.Options{}, base.Options{}, "WALBytes StateBytes StatePuts ClosePuts SnapshotBytes Scripted"},
+		{graven.Options{}, base.Options{}, "WALBytes StateBytes StatePuts ClosePuts SaveOps SnapshotBytes Scripted"},
 		{graven.CreateOptions{}, base.CreateOptions{}, "Genesis"},
 		{graven.Host{}, base.Host{}, ""},
 		{graven.Status{}, vault.Status{}, ""},
