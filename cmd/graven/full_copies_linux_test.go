@@ -165,11 +165,9 @@ func TestDiskFullOfCopies(t *testing.T) {
 		sameExport(t, store, second, "second/")
 	}
 	none := func(*testing.T) {}
-	// A new write-ahead log reserves 8 MiB, and keeps them for the next try.
-	const wal, kib = 8 << 20, 1 << 10
+	const kib = 1 << 10
 	copied := []int64{0, 300 * kib, 600 * kib, 900 * kib, 1200 * kib, 1500 * kib}
 	later := []int64{0, 24 * kib, 450 * kib, 900 * kib, 1350 * kib, 1800 * kib}
-	synced := append([]int64{0, wal / 2, wal + 24*kib}, later...)
 	for i, c := range []copying{
 		{
 			name: "a backup", store: source, args: []string{"backup", at("backup")}, target: at("backup"), room: copied,
@@ -205,7 +203,7 @@ func TestDiskFullOfCopies(t *testing.T) {
 			whole:  func(t *testing.T) { both(t, at("mirror")) },
 		},
 		{
-			name: "a new sync", store: source, args: []string{"sync", source, at("new-mirror")}, target: at("new-mirror"), room: synced,
+			name: "a new sync", store: source, args: []string{"sync", source, at("new-mirror")}, target: at("new-mirror"), room: later,
 			stands: func(t *testing.T) { refused(t, at("new-mirror"), "get", "first/00/file 0") },
 			whole:  func(t *testing.T) { both(t, at("new-mirror")) },
 		},
