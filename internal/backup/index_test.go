@@ -7,13 +7,27 @@ import (
 
 	"graven/internal/backup"
 	"graven/internal/fsx"
+	"graven/internal/vault"
 	"graven/internal/vaulttest"
+	"graven/merkle"
 )
 
 // A restored vault has the original's index, byte for byte, and starts at the end of its log.
 func TestRestoredVaultHasItsIndex(t *testing.T) {
+	t.Run("without a full tile", func(t *testing.T) { restoredVaultHasItsIndex(t, 0) })
+	t.Run("with full tiles", func(t *testing.T) { restoredVaultHasItsIndex(t, 2*merkle.TileWidth) })
+}
+
+func restoredVaultHasItsIndex(t *testing.T, records uint64) {
 	original, saved := fsx.NewMem(), fsx.NewMem()
 	s := vaulttest.BackedUpVault(t, original)
+	for s.Vault.View().Size() < records {
+		txs := make([]*vault.Tx, 100)
+		for i := range txs {
+			txs[i] = vaulttest.Put("again", "the same")
+		}
+		s.Group(txs...)
+	}
 	s.Grow(2)
 	s.Backup(saved, backup.Options{})
 	want := vaulttest.ValuesOf(t, s.Vault)
@@ -26,11 +40,11 @@ func TestRestoredVaultHasItsIndex(t *testing.T) {
 	}
 	segments := func(d fsx.Disk) map[string]string {
 		files := vaulttest.ContentOf(t, d)
-		maps.DeleteFunc(files, func(name, _ string) bool { return !strings.Contains(name, "index/") })
+		maps.DeleteFunc(files, func(name, _ string) bool { return !strings.Contains(name, "index/") && !strings.Contains(name, "tile/") })
 		return files
 	}
 	if got, want := segments(restored), segments(original); len(want) == 0 || !maps.Equal(got, want) {
-		t.Errorf("the %d index files are not the %d of the original", len(got), len(want))
+		t.Errorf("the %d index files and tiles are not the %d of the original", len(got), len(want))
 	}
 
 	store, v := vaulttest.OpenMain(t, restored, vaulttest.ReadingOptions())

@@ -329,7 +329,13 @@ func (r *restorer) verify(d fsx.Disk) error {
 	}
 	o := *r.s.Options()
 	o.ReadOnly, o.Scripted = true, true
-	v, err := vault.Open(vault.Config{Name: r.m.name, Dir: dir, Host: r.s.Host(), Options: o, Alone: true})
+	config := vault.Config{Name: r.m.name, Dir: dir, Host: r.s.Host(), Options: o, Alone: true}
+	if !r.report.Existing && r.m.head.Size >= merkle.TileWidth {
+		if err := writeTiles(config); err != nil {
+			return err
+		}
+	}
+	v, err := vault.Open(config)
 	if err != nil {
 		return err
 	}
@@ -346,6 +352,15 @@ func (r *restorer) verify(d fsx.Disk) error {
 	}
 	r.report.VKeys = v.VKeys()
 	return errors.Join(err, v.Close())
+}
+
+// writeTiles writes the Merkle tiles, which a backup does not hold. Without them, every startup reads the whole log.
+func writeTiles(config vault.Config) error {
+	v, err := vault.Open(config)
+	if err != nil {
+		return err
+	}
+	return errors.Join(v.Ledger().Tiles.Flush(), v.Close())
 }
 
 // isWhat holds the opened vault against what the manifest and the caller say.
