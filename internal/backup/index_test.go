@@ -40,7 +40,9 @@ func restoredVaultHasItsIndex(t *testing.T, records uint64) {
 	}
 	segments := func(d fsx.Disk) map[string]string {
 		files := vaulttest.ContentOf(t, d)
-		maps.DeleteFunc(files, func(name, _ string) bool { return !strings.Contains(name, "index/") && !strings.Contains(name, "tile/") })
+		maps.DeleteFunc(files, func(name, _ string) bool {
+			return !strings.Contains(name, "index/") && !strings.Contains(name, "tile/")
+		})
 		return files
 	}
 	if got, want := segments(restored), segments(original); len(want) == 0 || !maps.Equal(got, want) {
