@@ -80,7 +80,7 @@
 // upper ones. The path of a proof among them takes at most 925 bytes as
 // measured, and less than 1,150 as tested. On pages a key takes about 78 bytes,
 // in the cache about 130. An update of a random key of a million on pages takes
-// about 1,000 bytes of memory until the next Write.
+// about 1,200 bytes of memory until the next Write.
 //
 // # Example
 //

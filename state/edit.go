@@ -35,7 +35,7 @@ func (m Map) Edit() *Edit {
 	return &Edit{roots: slices.Clone(m.roots()), size: m.Len(), pages: m.pages(), puts: m.Puts(), unpacker: unpacker{weight: m.Weight()}}
 }
 
-// Weight is at least about that of the Map which the Edit would give now.
+// Weight estimates that of the Map which the Edit would give now. Packing at its end usually lowers it.
 func (e *Edit) Weight() int64 { return e.weight }
 
 // Puts is that of the Map which the Edit would give now.

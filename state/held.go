@@ -7,7 +7,7 @@ import (
 )
 
 // held is a page of leaves that an Edit has changed and that is in no file yet. It has the
-// bytes that [Map.Write] will write. Compared with separate nodes, it takes half of the
+// bytes that [Map.Write] will write. Compared with separate nodes, it takes less
 // memory, and contains no pointers for the garbage collector to follow.
 //
 // It stands for the root of that page, which has a height of 2 or 3. It never changes,

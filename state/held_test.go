@@ -160,3 +160,23 @@ func TestLongEditBoundsItsOpenPages(t *testing.T) {
 		t.Errorf("at most %d open pages, want %d; or the roots differ", most, maxOpen)
 	}
 }
+
+// TestFetchRefusesAChangedPage: no put builds on a page of leaves that parses, but has another
+// hash than its parent says.
+func TestFetchRefusesAChangedPage(t *testing.T) {
+	keys := keysOf("random", 500)
+	files, plain := &shelf{}, fill(t, keys, 100)
+	m := files.write(t, plain, 0, NewCache(0))
+	l, _ := sure2(plain.Get(keys[0]))
+	file := files.files[len(files.files)-1]
+	file[bytes.Index(file, l.Digest[:])] ^= 1
+
+	e := m.Edit()
+	e.Fetch(keys)
+	if err := e.Put(version1(keys[0], 9000)); !errors.Is(err, ErrPage) {
+		t.Errorf("Put gives %v, want %v", err, ErrPage)
+	}
+	if got := e.Map().Root(); got != plain.Root() {
+		t.Errorf("root %v, want %v", got, plain.Root())
+	}
+}
