@@ -1,6 +1,10 @@
 package client
 
-import "time"
+import (
+	"time"
+
+	"graven/server/ledgerpb"
+)
 
 // SetStreamTimes must be called before the first commit.
 func (c *Client) SetStreamTimes(idle, grace, renew time.Duration) {
@@ -27,3 +31,6 @@ func (c *Client) AwaitStreams() { c.shared.running.Wait() }
 
 // Advance passes consistency proofs to the client as a stream does.
 func (c *Client) Advance(proofs ...string) { c.memory.advance(proofs) }
+
+// Sent returns the ops as the typed API carries them.
+func (t *Tx) Sent() []*ledgerpb.Op { return t.sent }

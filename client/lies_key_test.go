@@ -17,7 +17,7 @@ import (
 )
 
 func get(key string, at record.Moment) question {
-	return func(ctx context.Context, c *client.Client) (string, error) {
+	return func(ctx context.Context, c verifying) (string, error) {
 		f, err := c.Get(ctx, []byte(key), at)
 		if f == nil {
 			return "", err
@@ -27,7 +27,7 @@ func get(key string, at record.Moment) question {
 }
 
 // absent wants it proven that a key has no value.
-func absent(ctx context.Context, c *client.Client) (string, error) {
+func absent(ctx context.Context, c verifying) (string, error) {
 	f, err := c.Get(ctx, []byte("absent"), record.Moment{})
 	if errors.Is(err, client.ErrNotFound) {
 		return "absent", nil
@@ -39,7 +39,7 @@ func absent(ctx context.Context, c *client.Client) (string, error) {
 }
 
 func prove(subject string) question {
-	return func(ctx context.Context, c *client.Client) (string, error) {
+	return func(ctx context.Context, c verifying) (string, error) {
 		p, err := c.Prove(ctx, subject, client.ProveOptions{})
 		if p == nil {
 			return "", err

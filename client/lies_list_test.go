@@ -11,7 +11,7 @@ import (
 )
 
 func list(r record.RangeSubject) question {
-	return func(ctx context.Context, c *client.Client) (string, error) {
+	return func(ctx context.Context, c verifying) (string, error) {
 		text := ""
 		for e, err := range c.List(ctx, r, client.ListOptions{}) {
 			if err != nil {
@@ -23,7 +23,7 @@ func list(r record.RangeSubject) question {
 	}
 }
 
-func history(ctx context.Context, c *client.Client) (string, error) {
+func history(ctx context.Context, c verifying) (string, error) {
 	versions, err := c.History(ctx, []byte("a"), record.Moment{})
 	if versions == nil {
 		return "", err

@@ -14,7 +14,7 @@ import (
 )
 
 // update learns the newest checkpoint, and that there is one.
-func update(ctx context.Context, c *client.Client) (string, error) {
+func update(ctx context.Context, c verifying) (string, error) {
 	if err := c.Update(ctx); err != nil {
 		return "", err
 	}
@@ -23,13 +23,13 @@ func update(ctx context.Context, c *client.Client) (string, error) {
 }
 
 // follow reads six lines from record 3 on.
-func follow(ctx context.Context, c *client.Client) (string, error) {
+func follow(ctx context.Context, c verifying) (string, error) {
 	var lines []string
 	for line, err := range c.Follow(ctx, 3) {
 		if err != nil {
 			return strings.Join(lines, ""), err
 		}
-		if lines = append(lines, string(line)+"\n"); len(lines) == 6 {
+		if lines = append(lines, string(line)+"\n"); len(lines) == followedLines {
 			break
 		}
 	}

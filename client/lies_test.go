@@ -49,7 +49,7 @@ type lie struct {
 }
 
 // question asks for something, and returns all that it was given, also beside an error.
-type question func(ctx context.Context, c *client.Client) (string, error)
+type question func(ctx context.Context, c verifying) (string, error)
 
 // scene is a server that tells lies, in front of a real one with a ledger and its key.
 type scene struct {
@@ -258,12 +258,20 @@ func (s *scene) open() string {
 // answer falsely: the client refuses, returns nothing that is false, and takes the truth then.
 func TestLies(t *testing.T) {
 	s := newScene(t)
-	lies := slices.Concat(s.keyLies(), s.listLies(), s.historyLies(), s.writeLies(), s.logLies(), s.followLies(), s.valueLies(), s.wayLies(), s.uploadLies())
+	s.tell(t, s.lies(), dialGo)
+}
+
+// lies are told to the clients of every language.
+func (s *scene) lies() []lie {
+	return slices.Concat(s.keyLies(), s.listLies(), s.historyLies(), s.writeLies(), s.logLies(), s.followLies(), s.valueLies(), s.wayLies(), s.uploadLies())
+}
+
+func (s *scene) tell(t *testing.T, lies []lie, dial dialer) {
 	names := map[string]bool{}
 	url := s.open()
 	for _, lie := range lies {
 		names[lie.what] = true
-		t.Run(lie.what, func(t *testing.T) { s.try(t, url, &lie) })
+		t.Run(lie.what, func(t *testing.T) { s.try(t, url, &lie, dial) })
 	}
 	if len(names) < 60 || len(names) != len(lies) {
 		t.Errorf("%d lies, %d different ones, wanted at least 60", len(lies), len(names))
@@ -271,13 +279,14 @@ func TestLies(t *testing.T) {
 	t.Logf("%d lies", len(names))
 }
 
-func (s *scene) try(t *testing.T, url string, lie *lie) {
+func (s *scene) try(t *testing.T, url string, lie *lie, dial dialer) {
 	state := filepath.Join(t.TempDir(), "checkpoint")
 	c := dial(t, url, s.vkey, state)
 	truth, err := lie.ask(t.Context(), c) // it learns the newest checkpoint
 	if err != nil || truth == "" {
 		t.Fatalf("the truth: %q, %v", truth, err)
 	}
+	known, _ := c.Checkpoint()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	s.now.Store(lie)
@@ -306,6 +315,7 @@ func (s *scene) try(t *testing.T, url string, lie *lie) {
 	if used := (after.TotalAlloc - before.TotalAlloc) >> 20; used > 1000 {
 		t.Errorf("it cost %d MiB of memory", used)
 	}
+	s.checkKept(t, state, known, lie.torn)
 	switch again, err := lie.ask(t.Context(), c); {
 	case lie.torn && errors.As(err, &fork):
 		checkEvidence(t, s.vkey, state, fork)

@@ -15,7 +15,7 @@ import (
 
 // value reads a value that comes as a stream. Of one that did not come to its end nothing is
 // known, as is documented.
-func value(ctx context.Context, c *client.Client) (string, error) {
+func value(ctx context.Context, c verifying) (string, error) {
 	f, err := c.Lookup(ctx, []byte("large"), record.Moment{})
 	if err != nil {
 		return "", err
@@ -32,7 +32,7 @@ func value(ctx context.Context, c *client.Client) (string, error) {
 // ops reads the ops of a wide transaction. While the server lies its log has signed another
 // record, if there is one.
 func (s *scene) ops(signed func(tx *record.Tx)) question {
-	return func(ctx context.Context, c *client.Client) (string, error) {
+	return func(ctx context.Context, c verifying) (string, error) {
 		r, err := c.Record(ctx, s.wide)
 		if err != nil {
 			return "", err
@@ -40,6 +40,7 @@ func (s *scene) ops(signed func(tx *record.Tx)) question {
 		tx := *r.Record.Body.(*record.Tx)
 		if signed != nil && s.now.Load() != nil {
 			signed(&tx)
+			c = s.showSigned(c, r, &tx)
 		}
 		ops, err := c.Ops(ctx, s.wide, &tx)
 		if ops == nil {
@@ -139,7 +140,8 @@ func (s *scene) wayLies() []lie {
 	a := get("a", record.Moment{})
 	write := commit(func() *client.Tx { return put("d", "mine") })
 	says := func(code int, kind, text string) func(w http.ResponseWriter, r *http.Request) bool {
-		return func(w http.ResponseWriter, _ *http.Request) bool {
+		return func(w http.ResponseWriter, r *http.Request) bool {
+			kind, text := inCodecOf(r, kind, text)
 			w.Header().Set("Content-Type", kind)
 			w.WriteHeader(code)
 			fmt.Fprint(w, text)
@@ -152,17 +154,17 @@ func (s *scene) wayLies() []lie {
 			return true
 		}
 	}
-	endless := func(w http.ResponseWriter, _ *http.Request) bool {
-		w.Header().Set("Content-Type", "application/proto")
+	endless := func(w http.ResponseWriter, r *http.Request) bool {
+		w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
 		_, _ = io.Copy(w, zeros{})
 		return true
 	}
-	packed := func(w http.ResponseWriter, _ *http.Request) bool {
+	packed := func(w http.ResponseWriter, r *http.Request) bool {
 		var part bytes.Buffer
 		z := gzip.NewWriter(&part)
 		_, _ = io.CopyN(z, zeros{}, 20<<20)
 		_ = z.Close()
-		w.Header().Set("Content-Type", "application/proto")
+		w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
 		w.Header().Set("Content-Encoding", "gzip")
 		for range 100 { // 2 GB
 			_, _ = w.Write(part.Bytes())
@@ -182,12 +184,6 @@ func (s *scene) wayLies() []lie {
 		{what: "a long value that is to come from another server", ask: value, other: true, alone: func(w http.ResponseWriter, r *http.Request) bool {
 			return strings.HasPrefix(r.URL.Path, "/values/") && redirect(302)(w, r)
 		}},
-		{what: "an upload that is led to another server", ask: func(ctx context.Context, c *client.Client) (string, error) {
-			v, err := c.Stage(ctx, bytes.NewReader(s.large), int64(len(s.large)))
-			if err != nil {
-				return "", err
-			}
-			return "sent", c.Discard(ctx, v)
-		}, other: true, alone: redirect(307)},
+		{what: "an upload that is led to another server", ask: s.upload, other: true, alone: redirect(307)},
 	}
 }

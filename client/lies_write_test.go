@@ -17,7 +17,7 @@ import (
 
 // commit writes one thing, with an id of its own.
 func commit(make func() *client.Tx) question {
-	return func(ctx context.Context, c *client.Client) (string, error) {
+	return func(ctx context.Context, c verifying) (string, error) {
 		r, err := c.Commit(ctx, make())
 		if r == nil {
 			return "", err
@@ -27,7 +27,7 @@ func commit(make func() *client.Tx) question {
 }
 
 // twice writes one thing and sends it again: the second receipt is that of the first.
-func twice(ctx context.Context, c *client.Client) (string, error) {
+func twice(ctx context.Context, c verifying) (string, error) {
 	tx := put("twice", "1")
 	if _, err := c.Commit(ctx, tx); err != nil {
 		return "", err
@@ -148,7 +148,7 @@ func (s *scene) writeLies() []lie {
 		{what: "a proof of the key as the receipt", ask: write, after: got(func(_ *ledgerpb.CommitRequest, a *ledgerpb.CommitResponse) { a.Proof = s.get("d", 0).Proof })},
 		{what: "the same ops with another id", ask: write, before: sent(func(q *ledgerpb.CommitRequest) { q.Id += "!" })},
 		{what: "another value with the same id", ask: write, before: sent(func(q *ledgerpb.CommitRequest) { q.Ops[0].GetPut().Value = &ledgerpb.Put_Text{Text: "theirs"} })},
-		{what: "another key with the same id", ask: write, before: sent(func(q *ledgerpb.CommitRequest) { q.Ops[0].GetPut().Key64 = []byte("e") })},
+		{what: "another key with the same id", ask: write, before: sent(func(q *ledgerpb.CommitRequest) { q.Ops[0].GetPut().Key, q.Ops[0].GetPut().Key64 = "", []byte("e") })},
 		{what: "another media type", ask: write, before: sent(func(q *ledgerpb.CommitRequest) { q.Ops[0].GetPut().Type = "text/html" })},
 		{what: "an op more", ask: write, before: sent(func(q *ledgerpb.CommitRequest) {
 			q.Ops = append(q.Ops, &ledgerpb.Op{Op: &ledgerpb.Op_Append{Append: &ledgerpb.Append{Value: &ledgerpb.Append_Text{Text: "?"}}}})
@@ -175,20 +175,23 @@ func (s *scene) writeLies() []lie {
 	}
 }
 
+// upload writes a value that is too large to travel with its transaction.
+func (s *scene) upload(ctx context.Context, c verifying) (string, error) {
+	own := append([]byte(rand.Text()), s.large...)
+	v, err := c.Stage(ctx, bytes.NewReader(own), int64(len(own)))
+	if err != nil {
+		return "", err
+	}
+	r, err := c.Commit(ctx, (&client.Tx{}).Put([]byte("sent"), v, client.PutOptions{}))
+	if r == nil {
+		return "", err
+	}
+	return "written", err
+}
+
 // uploadLies are about a value that is sent ahead.
 func (s *scene) uploadLies() []lie {
-	send := func(ctx context.Context, c *client.Client) (string, error) {
-		own := append([]byte(rand.Text()), s.large...)
-		v, err := c.Stage(ctx, bytes.NewReader(own), int64(len(own)))
-		if err != nil {
-			return "", err
-		}
-		r, err := c.Commit(ctx, (&client.Tx{}).Put([]byte("sent"), v, client.PutOptions{}))
-		if r == nil {
-			return "", err
-		}
-		return "written", err
-	}
+	send := s.upload
 	patched := func(change func(r *http.Request)) func(r *http.Request) {
 		return func(r *http.Request) {
 			if r.Method == "PATCH" {
