@@ -125,8 +125,8 @@ func TestEveryFlagHasAnEffect(t *testing.T) {
 		if name == "cluster policy" || name == "cluster recover" || name == "cluster sign-changes" || name == "audit" {
 			continue // the first three need real nodes, and audit takes random samples; they have tests of their own
 		}
-		if name == "evict" {
-			continue // it needs a bucket; see interop
+		if name == "evict" || name == "ingest" {
+			continue // they need a bucket, or another database; see interop and bench
 		}
 		if flagSamples[name] == nil {
 			t.Errorf("flagSamples has no call of %s", name)

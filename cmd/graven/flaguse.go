@@ -36,7 +36,7 @@ type flagUse struct {
 // flagUses has one row for every command that can be run; a test checks that.
 var flagUses = []flagUse{
 	// The next three rows refuse --actor and --sign with --server, so a note would be wrong.
-	{"put, append, delete, apply, capture, import", "vault output actor sign", storeFlags, serverFlags},
+	{"put, append, delete, apply, capture, import, ingest", "vault output actor sign", storeFlags, serverFlags},
 	{
 		"retention set, retention extend, retention event, retention confirm-clock, hold place, hold release, timestamp off",
 		"vault output actor sign", storeFlags, serverFlags,

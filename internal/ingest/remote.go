@@ -1,0 +1,74 @@
+package ingest
+
+import (
+	"context"
+	"strings"
+
+	"graven/sql"
+)
+
+// Sender runs statements on a server as one transaction. A refusal by SQL is a [*graven/sql/sqlstate.Error], and a
+// server that cannot be reached is [graven.ErrBusy].
+type Sender func(ctx context.Context, script string) error
+
+// Remote returns the tables of a vault on a server. Queries run here over proven, after refresh has brought it up to date.
+func Remote(proven sql.Ledger, vault string, refresh func(context.Context) error, send Sender) (*DB, error) {
+	s, err := openSession(proven, sql.Options{Name: vault, ReadOnly: true}, "")
+	return &DB{session: s, refresh: refresh, send: send}, err
+}
+
+// script writes a transaction as one text. The server prepares each statement anew, so consecutive inserts of the same
+// form become one statement.
+func script(tx Transaction) string {
+	var b strings.Builder
+	for i, st := range tx {
+		text := st.SQL
+		if row, is := insertedRow(text); is && i > 0 && tx[i-1].SQL == text {
+			b.WriteString(", ")
+			text = row
+		} else if i > 0 {
+			b.WriteString(";\n")
+		}
+		if st.One { // the answer comes after the commit, too late to look at a count
+			text = "WITH graven_changed AS (" + text + " RETURNING 1) SELECT 1 / count(*) FROM graven_changed"
+		}
+		inline(&b, text, st.Args)
+	}
+	return b.String()
+}
+
+// insertedRow returns the row of an INSERT that ends with one row of parameters.
+func insertedRow(text string) (row string, is bool) {
+	const values = " VALUES "
+	at := strings.LastIndex(text, values)
+	if at < 0 || !strings.HasPrefix(text, "INSERT ") {
+		return "", false
+	}
+	row = text[at+len(values):]
+	return row, strings.Trim(row, "$0123456789, ()") == ""
+}
+
+// inline writes a statement with literals in place of its parameters. In JSON, the form of a parameter would depend on its type.
+func inline(b *strings.Builder, text string, args []*string) {
+	var quote byte
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == quote:
+			quote = 0
+		case quote != 0:
+		case c == '\'' || c == '"':
+			quote = c
+		case c == '$':
+			n, end := 0, i+1
+			for ; end < len(text) && '0' <= text[end] && text[end] <= '9'; end++ {
+				n = n*10 + int(text[end]-'0')
+			}
+			if 1 <= n && n <= len(args) {
+				b.WriteString(Literal(args[n-1]))
+				i = end - 1
+				continue
+			}
+		}
+		b.WriteByte(text[i])
+	}
+}
