@@ -39,8 +39,7 @@ var ErrNoRow = errors.New("the row is not in the ledger")
 // DB is the SQL tables of a vault. It is for one goroutine at a time. Close it after use.
 type DB struct {
 	session *session
-	refresh func(context.Context) error // nil for a vault of this process
-	send    Sender                      // nil for a vault of this process
+	server  *Server // nil for a vault of this process
 }
 
 // Close releases the session. It does not close the vault.
@@ -53,7 +52,7 @@ func (db *DB) Close() error { return db.session.close() }
 func (db *DB) Commit(ctx context.Context, list ...Transaction) (done int, err error) {
 	for done < len(list) && err == nil {
 		n := 0
-		if db.send == nil && len(list)-done > 1 {
+		if db.server == nil && len(list)-done > 1 {
 			n, err = db.session.commitSeries(ctx, list[done:])
 		}
 		if done += n; err == nil && done < len(list) {
@@ -69,21 +68,22 @@ func (db *DB) Commit(ctx context.Context, list ...Transaction) (done int, err er
 }
 
 func (db *DB) commitOne(ctx context.Context, tx Transaction) error {
-	if db.send != nil {
-		return db.send(ctx, script(tx))
+	if db.server != nil {
+		return db.server.Send(ctx, script(tx))
 	}
 	return db.session.commit(ctx, tx)
 }
 
 // Query runs a query on the newest state, and passes each row to give, which may keep it. A server proves the rows.
 func (db *DB) Query(ctx context.Context, give func(row []*string) error, text string, args ...*string) error {
-	if db.refresh != nil {
-		if err := db.refresh(ctx); err != nil {
-			return err
-		}
+	run := func() error {
+		_, err := db.session.run(ctx, Statement{SQL: text, Args: args}, give)
+		return err
 	}
-	_, err := db.session.run(ctx, Statement{SQL: text, Args: args}, give)
-	return err
+	if db.server != nil {
+		return db.server.Read(ctx, run)
+	}
+	return run()
 }
 
 // Rows is [DB.Query] for a small result.

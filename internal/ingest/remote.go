@@ -7,14 +7,20 @@ import (
 	"graven/sql"
 )
 
-// Sender runs statements on a server as one transaction. A refusal by SQL is a [*graven/sql/sqlstate.Error], and a
-// server that cannot be reached is [graven.ErrBusy].
-type Sender func(ctx context.Context, script string) error
+// Server is a vault on a server. If that cannot be reached, the error of its functions is [graven.ErrBusy].
+type Server struct {
+	// Proven is what queries read. They run in this process.
+	Proven sql.Ledger
+	// Read brings Proven up to date, and calls query.
+	Read func(ctx context.Context, query func() error) error
+	// Send runs statements as one transaction. A refusal by SQL is a [*graven/sql/sqlstate.Error].
+	Send func(ctx context.Context, script string) error
+}
 
-// Remote returns the tables of a vault on a server. Queries run here over proven, after refresh has brought it up to date.
-func Remote(proven sql.Ledger, vault string, refresh func(context.Context) error, send Sender) (*DB, error) {
-	s, err := openSession(proven, sql.Options{Name: vault, ReadOnly: true}, "")
-	return &DB{session: s, refresh: refresh, send: send}, err
+// Remote returns the tables of a vault on a server.
+func Remote(server Server, vault string) (*DB, error) {
+	s, err := openSession(server.Proven, sql.Options{Name: vault, ReadOnly: true}, "")
+	return &DB{session: s, server: &server}, err
 }
 
 // script writes a transaction as one text. The server prepares each statement anew, so consecutive inserts of the same

@@ -33,9 +33,16 @@ func SQLTables(ctx context.Context, a *cli.App, v Ledger) (*ingest.DB, error) {
 		return nil, err
 	}
 	o.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return ingest.Remote(&sqlview.Ledger{Client: r.Client, Context: ctx}, v.Name(),
-		func(ctx context.Context) error { return Answered(r.Client.Update(ctx)) },
-		func(ctx context.Context, script string) error { return postSQL(ctx, o, script) })
+	return ingest.Remote(ingest.Server{
+		Proven: &sqlview.Ledger{Client: r.Client, Context: ctx},
+		Read: func(ctx context.Context, query func() error) error {
+			if err := r.Client.Update(ctx); err != nil {
+				return Answered(err)
+			}
+			return Answered(query())
+		},
+		Send: func(ctx context.Context, script string) error { return postSQL(ctx, o, script) },
+	}, v.Name())
 }
 
 // SignedTables returns a vault for SQL, whose transactions are signed with the key of --sign if there is one.
@@ -62,7 +69,7 @@ func (t signedTables) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receip
 // maxScript keeps a request below what a server accepts. A server may close the connection on a longer one without an answer.
 const maxScript = graven.MaxInline * 5 / 4
 
-// postSQL is an [ingest.Sender].
+// postSQL is [ingest.Server.Send].
 func postSQL(ctx context.Context, o client.Options, script string) error {
 	body, err := json.Marshal(map[string]string{"sql": script})
 	if err != nil {
