@@ -3,6 +3,7 @@ package postgres
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -54,12 +55,19 @@ type decoder struct {
 
 var errOrder = errors.New("a change outside a transaction, or of a table that was not described")
 
+// parse is pglogrepl's, which trusts the lengths in a message.
+func parse(data []byte) (_ pglogrepl.Message, err error) {
+	defer func() {
+		if recover() != nil {
+			err = fmt.Errorf("a message of %d bytes ends too early", len(data))
+		}
+	}()
+	return pglogrepl.Parse(slices.Clip(data))
+}
+
 // decode returns an event if the message completes one.
 func (d *decoder) decode(data []byte) (*event, error) {
-	if len(data) == 0 {
-		return nil, errors.New("an empty message")
-	}
-	message, err := pglogrepl.Parse(data)
+	message, err := parse(data)
 	if err != nil {
 		return nil, err
 	}

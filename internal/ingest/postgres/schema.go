@@ -31,6 +31,9 @@ func (p *plan) describe(ctx context.Context, src *source, r *relation) (*table, 
 	if err != nil {
 		return nil, err
 	}
+	if len(list) == 1 && old != nil {
+		next.Stale = old.mayDiffer(list[0]) // this change may be about a row that the ledger was never sent
+	}
 	if len(list) == 1 && list[0].sameColumns(next) {
 		now := list[0]
 		next.Columns, next.File, next.catalog = now.Columns, now.File, now.catalog
@@ -127,7 +130,7 @@ func (p *plan) rename(t, like *table) *table {
 func (p *plan) alter(old, source *table, exact bool) {
 	before := len(p.statements)
 	t := p.rename(old, source).clone()
-	t.Left, t.Stale = false, old.Stale || old.Left || exact && old.mayDiffer(source)
+	t.Left, t.Stale = false, old.Stale || old.Left || source.Stale || exact && old.mayDiffer(source)
 	t.Columns = slices.Clone(source.Columns)
 	from, guessed := matchColumns(old, source)
 	var key []string // the old key in the new names

@@ -32,8 +32,10 @@ var sessionSettings = map[string]string{
 func ParseAddress(text string) (*Address, error) {
 	// The errors of both parsers quote the URL. An @ after the host means that part of a password was read as something else.
 	_, rest, _ := strings.Cut(text, "://")
-	rest, _, _ = strings.Cut(rest, "?")
-	if _, path, _ := strings.Cut(rest, "/"); strings.Contains(path, "@") || strings.Contains(text, "#") {
+	rest, parameters, _ := strings.Cut(rest, "?")
+	_, path, _ := strings.Cut(rest, "/")
+	firstName, _, _ := strings.Cut(parameters, "=")
+	if strings.Contains(path+firstName, "@") || strings.Contains(text, "#") {
 		return nil, errAddress
 	}
 	config, err := pgconn.ParseConfig(text)

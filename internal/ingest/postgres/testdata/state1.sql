@@ -1,0 +1,6 @@
+CREATE TABLE graven_ingest (publication text PRIMARY KEY, step bigint NOT NULL, lsn text, xid bigint, commit_time timestamptz, part bigint NOT NULL, consistent boolean NOT NULL);
+CREATE TABLE graven_ingest_sources (publication text PRIMARY KEY, version integer NOT NULL, system_identifier text NOT NULL, database_oid bigint NOT NULL, slot text NOT NULL);
+CREATE TABLE graven_ingest_tables (publication text, source_oid bigint, definition json NOT NULL, PRIMARY KEY (publication, source_oid));
+INSERT INTO graven_ingest_sources VALUES ('p', 1, '7400000000000000001', 5, 'graven_p_abc'), ('future', 2, '1', 5, 's');
+INSERT INTO graven_ingest VALUES ('p', 17, '1/2A', 735, '2026-03-01 12:00:00.5+00', 9, false), ('future', 0, NULL, NULL, NULL, 0, false);
+INSERT INTO graven_ingest_tables VALUES ('p', 16384, '{"oid":16384,"schema":"public","name":"t","columns":[{"name":"id","number":1,"source_type":1700,"source_modifier":524294,"type":{"oid":1700,"modifier":524294}},{"name":"day","number":3,"source_type":1082,"source_modifier":-1,"type":{"oid":1082,"modifier":-1},"as_text":true}],"key":["id"],"key_name":"graven_key_abc","file":16390,"last_number":3,"attributes":"a1","shape":"b2","stale":true,"staged":true,"left":true}');
