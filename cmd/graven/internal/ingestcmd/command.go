@@ -27,6 +27,7 @@ type source struct {
 func Commands(a *cli.App) []*cobra.Command {
 	sources := []source{
 		postgresSource(a),
+		immudbSource(a),
 	}
 	cmd := &cobra.Command{
 		Use:   "ingest URL",
