@@ -46,6 +46,7 @@ func dialGo(t *testing.T, url, vkey, state string) verifying { return dial(t, ur
 // language runs the driver of the Python or the TypeScript client.
 type language struct {
 	interpreter, script string
+	variable            string              // NAME=VALUE, for the driver's environment
 	driver              *conformance.Driver // nil until it is needed
 	clients             int
 }
@@ -102,7 +103,7 @@ type foreign struct {
 func (f *foreign) ask(q conformance.Request, result any) (err error) {
 	f.t.Helper()
 	if f.driver == nil {
-		if f.driver, err = conformance.StartDriver(f.interpreter, f.script); err != nil {
+		if f.driver, err = conformance.StartDriver(f.interpreter, f.script, f.variable); err != nil {
 			f.t.Fatal(err)
 		}
 	}

@@ -18,31 +18,36 @@ import (
 	"graven/server/ledgerpb"
 )
 
-// TestForeign tells the Python and TypeScript clients every lie of TestLies, and takes them
-// through the scenarios. Under -short it runs only the quick scenarios; make test-clients runs all.
+// TestForeign takes the Python and TypeScript clients through the scenarios, and tells them every
+// lie of TestLies. Under -short it runs only the quick scenarios in Python; make test-clients runs all.
 func TestForeign(t *testing.T) {
-	for name, driver := range map[string]struct {
-		interpreter func(testing.TB) string
-		script      string
-	}{
-		"python":     {conformance.Python, "../clients/python/tests/driver.py"},
-		"typescript": {conformance.Node, "../clients/typescript/test/driver.js"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			l := &language{interpreter: driver.interpreter(t), script: driver.script}
-			t.Cleanup(l.kill)
-			l.runScenarios(t)
-			if testing.Short() {
-				return
-			}
-			t.Run("lies", func(t *testing.T) {
-				s := newScene(t)
-				t.Run("same answers as Go", func(t *testing.T) { s.compareAnswers(t, l.dial) })
-				s.tell(t, slices.Concat(s.lies(), s.findLies()), l.dial)
-			})
-		})
+	t.Run("python", func(t *testing.T) {
+		t.Parallel()
+		l := language{interpreter: conformance.Python(t), script: "../clients/python/tests/driver.py", variable: "PYTHONDONTWRITEBYTECODE=1"}
+		l.test(t)
+	})
+	if testing.Short() {
+		return // compiling TypeScript takes seconds
 	}
+	t.Run("typescript", func(t *testing.T) {
+		t.Parallel()
+		compiled := conformance.Unpack(t, conformance.Pack(t, ".."))
+		l := language{interpreter: conformance.Node(t), script: "../clients/typescript/test/driver.js", variable: compiled}
+		l.test(t)
+	})
+}
+
+func (l *language) test(t *testing.T) {
+	t.Cleanup(l.kill)
+	l.runScenarios(t)
+	if testing.Short() {
+		return
+	}
+	t.Run("lies", func(t *testing.T) {
+		s := newScene(t)
+		t.Run("same answers as Go", func(t *testing.T) { s.compareAnswers(t, l.dial) })
+		s.tell(t, slices.Concat(s.lies(), s.findLies()), l.dial)
+	})
 }
 
 // compareAnswers checks the honest answers themselves. A lie's test only compares a client with itself.

@@ -68,10 +68,10 @@ type Driver struct {
 // hangTimeout ends a driver whose client waits or reads for ever.
 const hangTimeout = 2 * time.Minute
 
-// StartDriver starts the driver script with an interpreter. The caller must stop it.
-func StartDriver(interpreter, script string) (*Driver, error) {
+// StartDriver starts the driver script with an interpreter and additional variables. The caller must stop it.
+func StartDriver(interpreter, script string, env ...string) (*Driver, error) {
 	cmd := exec.Command(interpreter, script)
-	cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
+	cmd.Env = append(os.Environ(), env...)
 	cmd.Stderr = os.Stderr
 	stdin, err := cmd.StdinPipe()
 	if err != nil {

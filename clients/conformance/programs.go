@@ -8,8 +8,11 @@
 package conformance
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -59,4 +62,40 @@ func Node(t testing.TB) string {
 		Missing(t, "Node.js 20 or later")
 	}
 	return node()
+}
+
+// Compiler requires what builds the TypeScript client in the checkout at root.
+func Compiler(t testing.TB, root string) {
+	t.Helper()
+	Node(t)
+	for _, program := range []string{"npm", cmp.Or(os.Getenv("GRAVEN_TSC"), filepath.Join(root, "tools/node_modules/.bin/tsc"))} {
+		if _, err := exec.LookPath(program); err != nil {
+			Missing(t, program+", which .ci/install-linters installs,")
+		}
+	}
+}
+
+// Pack builds the npm tarball of the checkout at root, and returns its path.
+func Pack(t testing.TB, root string) string {
+	t.Helper()
+	Compiler(t, root)
+	var diagnostics strings.Builder
+	pack := exec.Command("bash", filepath.Join(root, "clients/typescript/pack"), t.TempDir())
+	pack.Stderr = &diagnostics
+	tarball, err := pack.Output()
+	if err != nil {
+		t.Fatalf("%v: %v\n%s", pack.Args, err, &diagnostics)
+	}
+	return strings.TrimSpace(string(tarball))
+}
+
+// Unpack unpacks an npm tarball, and returns the variable that names it to the TypeScript client's
+// tests and driver. They use the compiled package, because Node.js 20 cannot run TypeScript.
+func Unpack(t testing.TB, tarball string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if out, err := exec.Command("tar", "-xzf", tarball, "-C", dir).CombinedOutput(); err != nil {
+		t.Fatalf("unpacking %s: %v\n%s", tarball, err, out)
+	}
+	return "GRAVEN_PACKAGE=" + filepath.Join(dir, "package")
 }
