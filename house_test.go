@@ -51,7 +51,7 @@ var floors = map[string][]string{
 	"graven/internal/keeper":      {"graven/internal/fsx"},
 	"graven/internal/wal":         {"graven/internal/fsx", "graven/record"},
 	"graven/internal/journal":     {"graven/internal/fsx", "graven/record"},
-	"graven/internal/block":       {"graven/internal/fsx", "graven/record"},
+	"graven/internal/block":       {"graven/internal/hashpair", "graven/internal/fsx", "graven/record"},
 	"graven/internal/tilestore":   {"graven/internal/cache", "graven/internal/fsx", "graven/merkle"},
 	"graven/internal/segment":     {"graven/internal/cache", "graven/merkle", "graven/record"},
 	"graven/internal/savedrun":    {"graven/merkle", "graven/record"},
@@ -402,6 +402,9 @@ var floors = map[string][]string{
 	"graven/server/s3/multipart":               {"graven", "graven/record", "graven/server/s3/object", "graven/server/s3/sigv4"},
 	"graven/server/s3/object":                  {"graven", "graven/record", "graven/record/encryption", "graven/record/retention"},
 	"graven/server/s3/sigv4":                   {},
+	"graven/internal/consumer":                 {},
+	"graven/internal/hashpair":                 {},
+	"graven/internal/releases":                 {},
 }
 
 // light are the rooms that an auditor compiles, and what they may need from

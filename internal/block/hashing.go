@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 
+	"graven/internal/hashpair"
 	"graven/record"
 )
 
@@ -23,7 +24,7 @@ func hashFrames(w *window, off int64, count uint64, whole hash.Hash, each func(e
 	h, sum := sha256.New(), make([]byte, 0, sha256.Size)
 	var to io.Writer = h
 	if whole != nil {
-		to = io.MultiWriter(h, whole)
+		to = hashpair.Both{h, whole}
 	}
 	newline := []byte{'\n'}
 	for n < count {

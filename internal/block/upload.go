@@ -1,13 +1,13 @@
 package block
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"hash"
 
 	"graven/internal/fsx"
+	"graven/internal/hashpair"
 	"graven/record"
 )
 
@@ -41,8 +41,10 @@ type Upload struct {
 	seen  map[record.ID]struct{}
 	err   error // the first failure; final
 
-	syncing chan error // has the result of a sync in the background; nil if none was started
-	synced  int64      // the end of the file when that began
+	behind  writeBehind
+	syncing background
+	synced  int64 // the end of the file when the last sync began
+	back    readBack
 }
 
 // NewUpload begins the upload of a value in chunks of so many bytes: the chunk
@@ -72,6 +74,9 @@ func (s *Store) NewUpload(class string, chunk uint64) (*Upload, error) {
 
 // write appends bytes to the file.
 func (u *Upload) write(b []byte) error {
+	if u.err = u.behind.wait(); u.err != nil {
+		return u.err
+	}
 	if _, err := u.f.WriteAt(b, u.end); err != nil {
 		u.err = err
 		return err
@@ -80,29 +85,36 @@ func (u *Upload) write(b []byte) error {
 	return nil
 }
 
-// overlapFrom is the size from which a file is synced while it is still being written and verified.
+// overlapFrom is the size from which a file is written, synced and read back in the background.
 const overlapFrom = 16 << 20
 
 // startSync begins a sync in the background, after the previous one has succeeded.
 func (u *Upload) startSync() error {
-	if err := u.awaitSync(); err != nil {
-		return err
-	}
-	f, done := u.f, make(chan error, 1)
-	u.syncing, u.synced = done, u.end
-	go func() { done <- f.Sync() }()
-	return nil
+	u.synced = u.end
+	return u.syncing.start(func() error {
+		if err := u.f.Sync(); err != nil {
+			return fmt.Errorf("sync %s: %w", u.s.files.path(u.name), err)
+		}
+		return nil
+	})
 }
 
-// awaitSync waits for the sync in the background, if there is one. Its failure is final.
-func (u *Upload) awaitSync() error {
-	if u.syncing != nil {
-		if err := <-u.syncing; err != nil {
-			u.err = fmt.Errorf("sync %s: %w", u.s.files.path(u.name), err)
-		}
-		u.syncing = nil
+// overlap waits until the last frame is written, and lets the sync and the read-back of a large file catch up.
+// It never waits for those two.
+func (u *Upload) overlap() error {
+	if err := u.behind.wait(); err != nil {
+		return err
 	}
-	return u.err
+	if u.end-u.synced >= overlapFrom && !u.syncing.busy() {
+		if err := u.startSync(); err != nil {
+			return err
+		}
+	}
+	if u.end < overlapFrom || u.back.job.busy() {
+		return nil
+	}
+	toc := u.toc
+	return u.back.job.start(func() error { return u.verifyFrames(toc) })
 }
 
 // Write takes the next bytes of the value.
@@ -114,9 +126,11 @@ func (u *Upload) Write(p []byte) (int, error) {
 	for n < len(p) {
 		part := p[n:min(len(p), n+int(u.list.Chunk)-u.fill)]
 		u.grow(u.fill + len(part))
+		if u.err = u.behind.claim(maxFrameHeader + u.fill + len(part)); u.err != nil {
+			return n, u.err
+		}
 		copy(u.buf[maxFrameHeader+u.fill:], part)
-		u.whole.Write(part)
-		u.chunk.Write(part)
+		hashpair.Write(u.whole, u.chunk, part)
 		u.fill += len(part)
 		n += len(part)
 		if uint64(u.fill) == u.list.Chunk {
@@ -152,13 +166,10 @@ func (u *Upload) flush() error {
 		u.err = tooLarge("list of a value of "+fmt.Sprint(u.list.Size)+" bytes in chunks of "+fmt.Sprint(u.list.Chunk), MaxList+1, MaxList)
 		return u.err
 	}
-	if err := u.frame(id, u.buf[:maxFrameHeader+size+1]); err != nil {
-		return err
+	if u.err = u.overlap(); u.err != nil {
+		return u.err
 	}
-	if u.end-u.synced >= overlapFrom && (u.syncing == nil || len(u.syncing) > 0) {
-		return u.startSync()
-	}
-	return nil
+	return u.frame(id, u.buf[:maxFrameHeader+size+1])
 }
 
 // frame writes a frame whose artifact already stands in b, behind room for the
@@ -173,8 +184,15 @@ func (u *Upload) frame(id record.ID, b []byte) error {
 	AppendFrameHeader(b[start:start], id, size)
 	b[len(b)-1] = '\n'
 	e := Entry{ID: id, Offset: u.end + first, Size: size}
-	if err := u.write(b[start:]); err != nil {
-		return err
+	if u.end < overlapFrom {
+		if err := u.write(b[start:]); err != nil {
+			return err
+		}
+	} else {
+		if u.err = u.behind.write(u.f, u.end, b, int(start)); u.err != nil {
+			return u.err
+		}
+		u.end = e.end()
 	}
 	u.seen[id] = struct{}{}
 	u.toc = append(u.toc, e)
@@ -216,13 +234,13 @@ func (u *Upload) finish() (Uploaded, error) {
 	}
 	err := u.startSync()
 	if err == nil && u.end < overlapFrom {
-		err = u.awaitSync()
+		err = u.syncing.wait()
 	}
 	if err != nil {
 		return Uploaded{}, err
 	}
-	id, err := u.reread()
-	if err = errors.Join(u.awaitSync(), err); err != nil {
+	id, err := u.verifyRest()
+	if err = errors.Join(u.syncing.wait(), err); err != nil {
 		return Uploaded{}, err
 	}
 	done := Uploaded{
@@ -233,50 +251,13 @@ func (u *Upload) finish() (Uploaded, error) {
 	return done, err
 }
 
-// reread verifies each artifact of the finished file and returns the file's hash.
-func (u *Upload) reread() (record.ID, error) {
-	file := u.s.files.path(u.name)
-	whole := newSideHash(u.end >= overlapFrom)
-	defer whole.stop()
-	w := newWindow(u.f, u.end)
-	header := AppendHeader(nil, Header{Vault: u.s.vault, Class: u.class, Chunks: true})
-	if err := u.s.checkHeader(u.f, u.name, Header{Vault: u.s.vault, Class: u.class, Chunks: true}); err != nil {
-		return record.ID{}, err
-	}
-	whole.Write(header)
-	i := 0
-	end, n, err := hashFrames(w, int64(len(header)), uint64(len(u.toc)), whole, func(e Entry, got record.ID) error {
-		if e != u.toc[i] || got != e.ID {
-			return &Damage{File: file, Offset: e.Offset, What: "artifact", ID: u.toc[i].ID, Wanted: u.toc[i].ID.String(), Got: got.String()}
-		}
-		i++
-		return nil
-	})
-	if err == nil && n != uint64(len(u.toc)) {
-		err = &Damage{File: file, Offset: end, What: "frame", Wanted: "as many frames as were written", Got: "fewer"}
-	}
-	if err != nil {
-		return record.ID{}, damageOf(file, 0, "frame", err)
-	}
-	tail := AppendTrailer(AppendTOC(nil, u.toc), end, uint64(len(u.toc)))
-	whole.Write(tail)
-	stands := make([]byte, len(tail))
-	if err := readFull(u.f, stands, end); err != nil {
-		return record.ID{}, err
-	}
-	if size, err := u.f.Size(); err != nil || size != u.end || !bytes.Equal(stands, tail) {
-		return record.ID{}, errors.Join(err, &Damage{File: file, Offset: end, What: "toc", Wanted: "the table and trailer that were written", Got: "other bytes"})
-	}
-	return record.ID(whole.Sum(nil)), nil
-}
-
 // Abort ends an upload that is not finished and removes its file. It does
 // nothing after Finish.
 func (u *Upload) Abort() error {
 	if u.f == nil {
 		return nil
 	}
-	_ = u.awaitSync() // the file is removed anyway
+	_, _, _ = u.behind.wait(), u.syncing.wait(), u.back.job.wait() // the file is removed anyway
 	err := u.f.Close()
 	u.f = nil
 	u.buf = nil

@@ -41,3 +41,23 @@ func TestOverlappedUpload(t *testing.T) {
 		}
 	}
 }
+
+// TestOverlappedUploadIsReadBack changes a bit of each chunk in turn, after it is hashed and before it is written.
+func TestOverlappedUploadIsReadBack(t *testing.T) {
+	const chunk, chunks = overlapFrom / 2, 4
+	value := make([]byte, chunk*chunks)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value)
+	for damaged := range chunks {
+		disk := fsx.NewMem()
+		u, err := openOn(t, disk).NewUpload("main", chunk)
+		must(t, err)
+		at := damaged*chunk + 1
+		_, err = u.Write(value[:at])
+		must(t, err)
+		u.buf[maxFrameHeader] ^= 1
+		_, _ = u.Write(value[at:]) // Finish repeats an error
+		if _, err = u.Finish(); !errors.Is(err, ErrDamaged) || len(names(t, disk, "blocks/open")) > 0 {
+			t.Errorf("chunk %d was damaged, but the upload ends with %v and leaves %v", damaged, err, names(t, disk, "blocks/open"))
+		}
+	}
+}
