@@ -78,32 +78,39 @@ func (q *request) completeUpload() error {
 		if len(list.Part) == 0 {
 			return malformedXML("the request must name at least one part")
 		}
-		result, err := q.uploads.Complete(q.r.Context(), u, func(uploaded []*multipart.Part) (*multipart.Result, error) {
+		return q.uploads.Complete(q.r.Context(), u, func(uploaded []*multipart.Part) (*multipart.Result, error) {
 			parts, err := list.pick(uploaded)
 			if err != nil {
 				return nil, err
 			}
 			return q.assemble(v, u, parts, list.etag())
-		})
-		if err != nil {
-			return err
-		}
-		if result.ETag != list.etag() { // an earlier request completed it with other parts
-			return multipart.ErrNoUpload
-		}
-		q.w.Header().Set("X-Amz-Version-Id", versionID(result.Seq))
-		location := url.URL{Path: q.r.URL.Path}
-		return q.answer("CompleteMultipartUploadResult", struct {
-			Location, Bucket string
-			Key              keyText
-			ETag             string
-			Checksum         *element
-			ChecksumType     string `xml:",omitempty"`
-		}{
-			location.String(), q.bucket, keyText(q.key), quoted(result.ETag),
-			checksumElement(result.Checksum), checksumType(result.Checksum),
+		}, func(result *multipart.Result) error {
+			if result.ETag != list.etag() { // an earlier request completed it with other parts
+				return multipart.ErrNoUpload
+			}
+			return q.answerCompletion(result)
 		})
 	})
+}
+
+// answerCompletion sends its answer at once, without waiting for the end of the request's handler.
+func (q *request) answerCompletion(result *multipart.Result) error {
+	q.w.Header().Set("X-Amz-Version-Id", versionID(result.Seq))
+	location := url.URL{Path: q.r.URL.Path}
+	err := q.answer("CompleteMultipartUploadResult", struct {
+		Location, Bucket string
+		Key              keyText
+		ETag             string
+		Checksum         *element
+		ChecksumType     string `xml:",omitempty"`
+	}{
+		location.String(), q.bucket, keyText(q.key), quoted(result.ETag),
+		checksumElement(result.Checksum), checksumType(result.Checksum),
+	})
+	if err == nil {
+		_ = http.NewResponseController(q.w).Flush() // a client that has gone needs no answer
+	}
+	return err
 }
 
 // assemble stores parts as one object.

@@ -198,34 +198,42 @@ func (s *Uploads) Parts(u *Upload) ([]*Part, error) {
 }
 
 // Complete calls commit with the upload's parts, and ends the upload unless that fails. If the upload was completed
-// before, or is being completed, it returns that result instead.
-func (s *Uploads) Complete(ctx context.Context, u *Upload, commit func([]*Part) (*Result, error)) (*Result, error) {
+// before, or is being completed, it uses that result instead. It passes the result to answer before it removes the
+// parts, which takes a while for large ones.
+func (s *Uploads) Complete(ctx context.Context, u *Upload, commit func([]*Part) (*Result, error), answer func(*Result) error) error {
+	result, unused, err := s.complete(ctx, u, commit)
+	if err != nil {
+		return err
+	}
+	defer discard(unused)
+	return answer(result)
+}
+
+func (s *Uploads) complete(ctx context.Context, u *Upload, commit func([]*Part) (*Result, error)) (result *Result, unused []*Part, err error) {
 	select {
 	case u.turn <- struct{}{}:
 		defer func() { <-u.turn }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, nil, ctx.Err()
 	}
 	if u.result != nil {
-		return u.result, nil
+		return u.result, nil, nil
 	}
 	parts, err := s.Parts(u)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	result, err := commit(parts)
-	if err != nil {
-		return nil, err
+	if result, err = commit(parts); err != nil {
+		return nil, nil, err
 	}
 	s.mu.Lock()
-	parts, u.result = s.end(u), result
+	defer s.mu.Unlock()
+	unused, u.result = s.end(u), result
 	if s.completed = append(s.completed, u.ID); len(s.completed) > maxResults {
 		delete(s.byID, s.completed[0])
 		s.completed = s.completed[1:]
 	}
-	s.mu.Unlock()
-	discard(parts)
-	return result, nil
+	return result, unused, nil
 }
 
 // Abort ends an upload in progress. If it is being completed, Abort waits for the outcome.
