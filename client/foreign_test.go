@@ -18,9 +18,9 @@ import (
 	"graven/server/ledgerpb"
 )
 
-// TestForeign takes the Python and TypeScript clients through the scenarios, and tells them every
+// TestForeignClients takes the Python and TypeScript clients through the scenarios, and tells them every
 // lie of TestLies. Under -short it runs only the quick scenarios in Python; make test-clients runs all.
-func TestForeign(t *testing.T) {
+func TestForeignClients(t *testing.T) {
 	t.Run("python", func(t *testing.T) {
 		t.Parallel()
 		l := language{interpreter: conformance.Python(t), script: "../clients/python/tests/driver.py", variable: "PYTHONDONTWRITEBYTECODE=1"}
