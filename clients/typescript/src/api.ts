@@ -1,0 +1,27 @@
+// What the package exports in every runtime. node.ts and browser.ts add a Client and a store.
+export type { CallOptions, ClientOptions, ListEntry, ListOptions, ProveOptions, ReadOptions, ValueOptions, WitnessOptions } from "./client.js";
+export type { Receipt } from "./commit.js";
+export type { Value } from "./content.js";
+export {
+  ConflictError,
+  ErasedError,
+  ForkError,
+  GravenError,
+  NotFoundError,
+  QuorumError,
+  ServerError,
+  StateError,
+  UnavailableError,
+  UnsupportedError,
+  VerificationError,
+} from "./errors.js";
+export type { Hit } from "./find.js";
+export type { Moment } from "./input.js";
+export { type Trusted, type VerifyCheckpointOptions, type VerifyProofOptions, verifyCheckpoint, verifyProof, verifyValue } from "./offline.js";
+export { WitnessPolicy } from "./policy.js";
+export type { Entry, Found } from "./read.js";
+export type { LogEntry } from "./session.js";
+export { MemoryStore, type Store } from "./store.js";
+export { type AppendOptions, type Condition, type DeleteOptions, type PutOptions, Transaction, type TransactionOptions } from "./transaction.js";
+export { type Bytes, type Checkpoint, type LogRecord, type Op, type Result, type Signature, idOf, subjects } from "./verifier.js";
+export type { Deletion, Version } from "./version.js";

@@ -1,0 +1,227 @@
+import { type Receipt, commit } from "./commit.js";
+import type { Value } from "./content.js";
+import { Download } from "./download.js";
+import { ErasedError, checked } from "./errors.js";
+import { type Hit, find } from "./find.js";
+import { follow } from "./follow.js";
+import { type Moment, checkBound, checkInteger, checkKey, checkMoment, checkOptions, checkText, checkTime } from "./input.js";
+import { USER_SPACE, list } from "./list.js";
+import type { WitnessPolicy } from "./policy.js";
+import { type Entry, type Found, get, history, lookup } from "./read.js";
+import { type LogEntry, type Platform, Session } from "./session.js";
+import { MemoryStore, type Store, reporting } from "./store.js";
+import { type DeleteOptions, type PutOptions, Transaction, type TransactionOptions } from "./transaction.js";
+import { Transport, type TransportOptions } from "./transport.js";
+import { Trust, trivialProof } from "./trust.js";
+import { type Bytes, type Checkpoint, type LogRecord, type Op, type Result, readText, subjects } from "./verifier.js";
+import { type Deletion, type Version, storedOf } from "./version.js";
+
+export interface ClientOptions extends TransportOptions {
+  /** The log's verifier key, or the content of a key file. Get it from a source that you trust, not from the server. */
+  logKey: Bytes;
+  /**
+   * Where the newest checkpoint is kept: a file in Node, the name of an item of IndexedDB in browsers, or a store of your
+   * own. The default depends on the URL and the vault. With null, the checkpoint is forgotten with the client.
+   */
+  state?: string | Store | null;
+}
+
+export interface CallOptions {
+  /** Ends the call with the signal's reason. A write may have happened nevertheless. */
+  signal?: AbortSignal;
+}
+
+export interface WitnessOptions extends CallOptions {
+  /** The answer's checkpoint must have this policy's quorum of cosignatures. The policy's logs are ignored. */
+  witnesses?: WitnessPolicy;
+}
+
+export interface ReadOptions extends Moment, WitnessOptions {}
+
+export interface ListOptions extends ReadOptions {
+  prefix?: Bytes;
+  /** The least key. */
+  from?: Bytes;
+  /** All keys are less than this one. */
+  to?: Bytes;
+  reverse?: boolean;
+  /** The most keys to yield. The default is all. */
+  limit?: number;
+  /** Also fetch each key's value. */
+  values?: boolean;
+}
+
+export interface ListEntry extends Version {
+  /** The value with the option `values`, or null if it is erased. */
+  value?: Uint8Array | null;
+}
+
+export interface ValueOptions extends CallOptions {
+  /** Read the ciphertext of an encrypted value. That needs no key, and still works after a shred. */
+  stored?: boolean;
+}
+
+export interface ProveOptions extends WitnessOptions {
+  /** Ask for the cosignatures on the checkpoint, without requiring any. */
+  cosigned?: boolean;
+}
+
+const READ_OPTIONS = ["at", "time", "witnesses", "signal"] as const;
+
+function readArguments(key: Bytes, options: ReadOptions) {
+  const { signal, witnesses } = checkOptions(options, ...READ_OPTIONS);
+  return [checkKey(key), checkMoment(options), { signal, witnesses }] as const;
+}
+
+function streamOf(download: Download, options: ValueOptions): ReadableStream<Uint8Array> {
+  const { stored, signal } = checkOptions(options, "stored", "signal");
+  return (stored ? download.asStored() : download).stream(signal);
+}
+
+const signalOf = (options: CallOptions) => checkOptions(options, "signal").signal;
+
+/** What the Client of Node and that of browsers have in common. Calls may overlap. */
+export class BaseClient {
+  readonly #session: Session;
+
+  protected constructor(url: string | URL, options: ClientOptions, platform: Platform) {
+    const { logKey, state } = checkOptions(options, "logKey", "token", "vault", "state", "patience", "headers", "fetch");
+    const transport = new Transport(url, options);
+    if (state === "") throw new TypeError("state is empty; give a name, or null to keep the checkpoint in memory only");
+    const store = typeof state === "object" ? (state ?? new MemoryStore()) : platform.store(state, transport.url, transport.vault);
+    this.#session = new Session(transport, new Trust(transport, reporting(store), logKey), platform);
+  }
+
+  /** The log's verifier key as of the last call: the given one, or the one that has taken its place. */
+  get logKey(): string {
+    return this.#session.trust.key.current;
+  }
+
+  /** Sets a key to a value of any size. */
+  async put(key: Bytes, value: Value, options: PutOptions & TransactionOptions & CallOptions = {}): Promise<Receipt> {
+    const { id, class: valueClass, signal, ...put } = checkOptions(options, "type", "if", "id", "class", "dataSubject", "signal");
+    return this.commit(new Transaction({ id, class: valueClass }).put(key, value, put), { signal });
+  }
+
+  /** Deletes a key. Its history stays. */
+  async delete(key: Bytes, options: DeleteOptions & Pick<TransactionOptions, "id"> & CallOptions = {}): Promise<Receipt> {
+    const { id, signal, ...rest } = checkOptions(options, "if", "allowAbsent", "id", "signal");
+    return this.commit(new Transaction({ id }).delete(key, rest), { signal });
+  }
+
+  /** Commits a transaction, and resolves when it is proven to be in the log. Committing it again writes nothing. */
+  async commit(transaction: Transaction, options: CallOptions = {}): Promise<Receipt> {
+    if (!(transaction instanceof Transaction)) throw new TypeError("commit expects a Transaction");
+    return commit(this.#session, transaction, signalOf(options));
+  }
+
+  /** Returns the value of a key, now or in the past. A NotFoundError is proven too. */
+  async get(key: Bytes, options: ReadOptions = {}): Promise<Entry> {
+    return get(this.#session, ...readArguments(key, options));
+  }
+
+  /** Is `get` without the bytes of the value. */
+  async lookup(key: Bytes, options: ReadOptions = {}): Promise<Found> {
+    return lookup(this.#session, ...readArguments(key, options));
+  }
+
+  /** Is `get` with the value as a stream; see `value`. */
+  async getStream(key: Bytes, options: ReadOptions = {}): Promise<Found & { stream: ReadableStream<Uint8Array> }> {
+    const found = await this.lookup(key, options);
+    return { ...found, stream: this.value(found, { signal: options.signal }) };
+  }
+
+  /**
+   * Streams the value of a proven version. The bytes are proven only once the stream has ended without an error, and the
+   * last part arrives only if they are. Discard what you have read from a stream that fails.
+   */
+  value(version: Version, options: ValueOptions = {}): ReadableStream<Uint8Array> {
+    if (version?.deleted !== false) throw new TypeError("expected a version that has a value, as lookup, list and history return it");
+    return streamOf(Download.ofVersion(this.#session, version), options);
+  }
+
+  /** Is `value` for a put or an append. `op` is element `number` of what `ops` returned for record `seq`. */
+  opValue(seq: number, number: number, op: Op, options: ValueOptions = {}): ReadableStream<Uint8Array> {
+    const stored = storedOf(op);
+    if (!stored) throw new TypeError(`an op "${op.op}" has no value`);
+    return streamOf(Download.ofOp(this.#session, checkInteger(seq, "seq"), checkInteger(number, "number"), stored), options);
+  }
+
+  /** Yields the keys of a range in byte order, all as of one moment. It is proven that none is left out. */
+  async *list(options: ListOptions = {}): AsyncGenerator<ListEntry, void> {
+    const { prefix, from, to, reverse, limit, values, witnesses, signal } = checkOptions(options, "prefix", "from", "to", "reverse", "limit", "values", ...READ_OPTIONS);
+    const bounds = { prefix: checkBound(prefix, "prefix"), from: checkBound(from, "from"), to: checkBound(to, "to") };
+    const range = { space: USER_SPACE, ...bounds, reverse: Boolean(reverse), limit: limit === undefined ? Infinity : checkInteger(limit, "limit") };
+    const fetchValue = (version: Version) =>
+      Download.ofVersion(this.#session, version).bytes(signal).catch((error) => {
+        if (error instanceof ErasedError) return null;
+        throw error;
+      });
+    for await (const { version, value } of list(this.#session, range, checkMoment(options), { signal, witnesses, values })) {
+      yield values ? { ...version, value: value ?? (await fetchValue(version)) } : version;
+    }
+  }
+
+  /** Returns all versions of a key, the newest first. */
+  async history(key: Bytes, options: ReadOptions = {}): Promise<(Version | Deletion)[]> {
+    return history(this.#session, ...readArguments(key, options));
+  }
+
+  /**
+   * Yields the ops that wrote a value, the oldest first. A string of the form "sha256:HEX" is the id of the value. Encrypted
+   * values are found only by their content. Each hit is proven, but nothing proves that the server has named all.
+   */
+  async *find(value: Value, options: CallOptions = {}): AsyncGenerator<Hit, void> {
+    yield* find(this.#session, value, signalOf(options));
+  }
+
+  /** Yields the records of the log from `from` on, and then new ones as they are committed. It resumes after a broken connection. */
+  async *follow(from: number | bigint = 0, options: CallOptions = {}): AsyncGenerator<LogEntry, void> {
+    yield* follow(this.#session, checkInteger(from, "from"), signalOf(options));
+  }
+
+  /** Returns a record of the log, with its proof file. */
+  async record(seq: number | bigint, options: WitnessOptions = {}): Promise<LogEntry & { proof: string }> {
+    return this.#session.record(checkInteger(seq, "seq"), checkOptions(options, "witnesses", "signal"));
+  }
+
+  /** Returns the ops of a record that `record` or `follow` gave. A record that is not a transaction has none. */
+  async ops(record: LogRecord, options: CallOptions = {}): Promise<Op[]> {
+    if (typeof record?.kind !== "string") throw new TypeError("ops expects the field record of what record and follow return");
+    return this.#session.ops(record, signalOf(options));
+  }
+
+  /** Returns the record that was the newest at a time, by the log's clock. */
+  async seqAt(time: Date | string, options: CallOptions = {}): Promise<number> {
+    // A proof about any key says it.
+    const { result } = await this.#session.prove(subjects.past("any", { time: checkTime(time) }), { signal: signalOf(options) });
+    return result.kind === "past" ? result.at : result.checkpoint.size - 1;
+  }
+
+  /** Returns what is proven about a subject, and the proof file as `proof`. `subjects` writes subjects. */
+  async prove(subject: string, options: ProveOptions = {}): Promise<Result & { proof: string }> {
+    const { result, file } = await this.#session.prove(checkText(subject, "subject"), checkOptions(options, "witnesses", "cosigned", "signal"));
+    return { ...result, proof: file };
+  }
+
+  /** Returns the newest checkpoint that the client has accepted, or null if there is none yet. */
+  async checkpoint(options: CallOptions = {}): Promise<Checkpoint | null> {
+    await this.#session.trust.knownSize(signalOf(options));
+    return structuredClone(this.#session.trust.newest);
+  }
+
+  /** Fetches, accepts and returns the log's newest checkpoint. */
+  async update(options: CallOptions = {}): Promise<Checkpoint> {
+    await this.#session.update(signalOf(options));
+    return (await this.checkpoint()) as Checkpoint;
+  }
+
+  /** Compares a checkpoint from elsewhere, such as another client's, with the known history. It throws a ForkError if they differ. */
+  async accept(note: Bytes, options: CallOptions = {}): Promise<void> {
+    const signal = signalOf(options);
+    const text = checked(() => readText(note));
+    const [, size, root] = text.split("\n");
+    await this.#session.trust.knownSize(signal);
+    await this.#session.trust.proven(trivialProof({ size: Number(size), root, note: text }), 0, "", signal);
+  }
+}

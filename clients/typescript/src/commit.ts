@@ -1,0 +1,179 @@
+// Sends a transaction, and verifies that the log has it exactly as it was sent.
+import { isId, toBase64 } from "./bytes.js";
+import { type Content, Source, contentParts } from "./content.js";
+import { Digest, encOf } from "./digest.js";
+import { ConflictError, UnavailableError, VerificationError, checked, hasCode } from "./errors.js";
+import type { Message } from "./message.js";
+import { isRequestOf } from "./request.js";
+import type { Proven, Session } from "./session.js";
+import type { Step, Transaction } from "./transaction.js";
+import { checkSize } from "./trust.js";
+import { Upload, hasStatus } from "./upload.js";
+import { type Checkpoint, type LogRecord, OVERHEAD, type Op, openCheckpoint, show } from "./verifier.js";
+import type { Signal } from "./waiting.js";
+
+/** The longest value that travels with its transaction. A longer one is uploaded first. */
+const MAX_INLINE = 256 << 10;
+
+/** Says where a transaction is in the log. It is proven that the record has the ops that were sent. */
+export interface Receipt {
+  /** The number of the transaction's record. */
+  seq: number;
+  /** The record's time, by the log's clock: RFC 3339 with nanoseconds. */
+  time: string;
+  /** The idempotency id. */
+  id: string;
+  /** The server says that an earlier request with this id wrote the record. */
+  replayed: boolean;
+  /** A checkpoint that covers the record. */
+  checkpoint: Checkpoint;
+  /** The proof file that shows the record to others. */
+  proof: string;
+}
+
+/** A step whose value is ready to be sent: as `inline` base64, or by an `upload`. */
+interface Prepared extends Step {
+  content?: Content;
+  inline?: string;
+  upload?: Upload;
+}
+
+const refused = (message: string) => new VerificationError("proof", message);
+
+class Commit {
+  readonly #session: Session;
+  readonly #tx: Transaction;
+  readonly #signal: Signal;
+  readonly #steps: Prepared[];
+
+  constructor(session: Session, tx: Transaction, signal: Signal) {
+    this.#session = session;
+    this.#tx = tx;
+    this.#signal = signal;
+    this.#steps = tx.steps.map((step) => ({ ...step }));
+  }
+
+  async run(): Promise<Receipt> {
+    try {
+      await this.#session.trust.knownSize(this.#signal); // nothing is sent if the saved checkpoint is unusable
+      for (const step of this.#steps) await this.#prepare(step);
+      return await this.#receipt(await this.#session.proven((knownSize) => this.#send(knownSize), this.#signal));
+    } finally {
+      await Promise.all(this.#steps.flatMap(({ upload, content }) => [upload?.discard(), content?.close?.()]));
+    }
+  }
+
+  async #prepare(step: Prepared): Promise<void> {
+    const content = (step.content = await step.source?.open(this.#session.platform.spool, this.#signal));
+    if (!content) return;
+    if (content.size <= MAX_INLINE) {
+      step.inline = toBase64(await content.read(0, content.size));
+      return;
+    }
+    // With the class, the server encrypts the value as it arrives, and no plaintext reaches its disk.
+    step.upload = new Upload(this.#session, content, this.#tx.class ? { "Graven-Class": this.#tx.class } : {});
+    await step.upload.send(this.#signal);
+  }
+
+  async #send(knownSize: number): Promise<Message> {
+    try {
+      return await this.#post(knownSize);
+    } catch (error) {
+      // A server that restarts loses its uploads. If it has the id already, it reports that as a conflict.
+      if (!hasCode(error, "not_found") && !(error instanceof ConflictError && error.usedBy !== null)) throw error;
+      const names = () => this.#steps.map(({ upload }) => upload?.name).join();
+      const before = names();
+      for (const { upload } of this.#steps) await upload?.send(this.#signal);
+      if (names() === before) throw error;
+      return this.#post(knownSize);
+    }
+  }
+
+  async #post(knownSize: number): Promise<Message> {
+    const { transport, platform } = this.#session;
+    const { id, class: valueClass, dataSubject } = this.#tx;
+    const signal = this.#signal;
+    const ops = this.#steps.map(({ kind, fields, inline, upload }) => ({ [kind]: { ...fields, bytes: inline, upload: upload?.name } }));
+    const body = transport.encode({ id, ops, class: valueClass, dataSubject, prove: true, knownSize: String(knownSize) });
+    try {
+      return await transport.post("Commit", { body, signal });
+    } catch (error) {
+      if (!hasStatus(error, 413)) throw error;
+    }
+    // The request is too large for a proxy, so its body is uploaded in parts.
+    const upload = new Upload(this.#session, await new Source(body).open(platform.spool, signal), { "Graven-Upload": "request" });
+    try {
+      await upload.send(signal);
+      return await transport.post("Commit", { headers: { "Graven-Body": `${transport.vault}/${upload.name}` }, signal });
+    } finally {
+      await upload.discard();
+    }
+  }
+
+  async #receipt({ result, file, answer }: Proven): Promise<Receipt> {
+    const { id, class: valueClass } = this.#tx;
+    if (result.kind !== "record") throw new VerificationError("subject", `the proof is about ${show(result.subject)}, expected a transaction`);
+    const { record, seq } = result;
+    if (record.kind !== "tx" || record.id !== id) throw refused(`record ${seq} is not the transaction with the id ${show(id)}`);
+    const recorded = valueClass ? await this.#session.classOf(record, this.#signal) : record.class;
+    if (recorded !== valueClass) throw refused(`record ${seq} has the class ${recorded ?? "of the vault"}, but the request has ${valueClass ?? "none"}`);
+    const ops = await this.#expectedOps(record, answer);
+    if (!isRequestOf(record, ops)) throw refused(`record ${seq} does not have the ops that were sent`);
+    if (record.wide ? record.wide.count !== ops.length : !isRequestOf(record, record.ops ?? [])) {
+      throw Object.assign(new VerificationError("damaged", `the ops of record ${seq} do not match its request`), { proof: file });
+    }
+    const replayed = answer.flag("replayed");
+    const checkpoint = replayed ? await this.#firstCheckpoint(answer.text("checkpoint"), seq) : result.checkpoint;
+    return { seq, time: record.time, id, replayed, checkpoint, proof: file };
+  }
+
+  /** Verifies the checkpoint of the first receipt, which a replayed one repeats. */
+  async #firstCheckpoint(note: string, seq: number): Promise<Checkpoint> {
+    const { trust } = this.#session;
+    const checkpoint = checked(() => openCheckpoint(note, [trust.key.current]));
+    checkSize(checkpoint, seq + 1);
+    await trust.accept(checkpoint, "", this.#signal);
+    return checkpoint;
+  }
+
+  /** Returns the ops that the record must have, given how the server says that it encrypted their values. */
+  async #expectedOps(record: LogRecord, answer: Message): Promise<Op[]> {
+    const encryptions = new Map<number, Message>();
+    for (const entry of answer.messages("encrypted")) {
+      const number = entry.integer("op");
+      if (!this.#steps[number]?.content || encryptions.has(number)) throw refused(`the receipt of record ${record.seq} has a key that fits no value`);
+      encryptions.set(number, entry);
+    }
+    const ops = [];
+    for (const [number, step] of this.#steps.entries()) {
+      const encryption = encryptions.get(number);
+      const secret = this.#tx.dataSubject ?? step.fields.dataSubject ?? step.upload?.encrypted;
+      if (step.content && secret && !encryption) throw refused(`op ${number} of record ${record.seq} is not encrypted`);
+      const op: Op = { ...step.op, ...(step.content && (await this.#describe(step.content, step.upload, encryption))) };
+      // The vault decides which values it cuts into chunks. A wide record does not show that, so there the server's word is checked.
+      ops.push(record.ops ? { ...op, chunks: record.ops.at(number)?.chunks } : op);
+    }
+    return ops;
+  }
+
+  /** Returns the fields of an op that describe its stored value. */
+  async #describe(content: Content, upload: Upload | undefined, encryption: Message | undefined): Promise<object> {
+    const idUnder = async (valueKey: string | null) => {
+      const digest = await Digest.start(this.#session.platform.sha256(), valueKey);
+      return (await digest.consume(contentParts(content, this.#signal))).id();
+    };
+    if (!encryption) return { value: upload?.id ?? (await idUnder(null)), size: content.size, chunks: upload?.chunks };
+    const [valueKey, chunks] = [encryption.text("valueKey"), encryption.text("chunks")];
+    const enc = encOf(valueKey);
+    return { value: await idUnder(valueKey), size: content.size + OVERHEAD, enc, chunks: isId(chunks) ? chunks : undefined };
+  }
+}
+
+export async function commit(session: Session, tx: Transaction, signal: Signal): Promise<Receipt> {
+  try {
+    return await new Commit(session, tx, signal).run();
+  } catch (error) {
+    if (error instanceof UnavailableError) error.id = tx.id;
+    throw error;
+  }
+}

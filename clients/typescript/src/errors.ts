@@ -1,0 +1,145 @@
+import { ProofError } from "./verifier.js";
+
+/** The base of all errors of this package. A wrong argument is a TypeError or a RangeError instead. */
+export class GravenError extends Error {
+  override name = "GravenError";
+}
+
+/** An answer or a file does not prove what it must. Nothing of it was used. */
+export class VerificationError extends GravenError {
+  override name = "VerificationError";
+  /** Which check failed. "version" means that the proof may be valid, but this client cannot check it. */
+  readonly code: ProofError["code"] | "value";
+  /** With the codes "damaged" and "fork": the proof file that is evidence against the log. */
+  proof?: string;
+  /** The line, from 1, at which a saved file was damaged. */
+  line?: number;
+
+  constructor(code: VerificationError["code"], message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+  }
+}
+
+/** The log has signed two histories. `known` and `proof` show that to anyone who has the log's key. */
+export class ForkError extends VerificationError {
+  override name = "ForkError";
+  /** The signed checkpoint that the client had accepted. */
+  readonly known: string;
+  /** The signed checkpoint that contradicts it. */
+  readonly shown: string;
+  /** Proves, under `shown`, another root at the size of `known`. */
+  override proof: string;
+  /** Leads to the key that signed `shown`, if only the other history has that key. */
+  handover?: string;
+
+  constructor(known: string, shown: string, proof: string) {
+    super("fork", "the log has signed two histories; keep both checkpoints as evidence, and warn others who rely on the log");
+    this.known = known;
+    this.shown = shown;
+    this.proof = proof;
+  }
+}
+
+/** It is proven that the key has no value, or had none at that moment. */
+export class NotFoundError extends GravenError {
+  override name = "NotFoundError";
+  /** The proof file that shows it. */
+  readonly proof: string;
+  /** The record that deleted the key, or null if the key never had a value. */
+  readonly deletedBy: number | null;
+
+  constructor(key: string, proof: string, deletedBy: number | null) {
+    super(`key ${key} was ${deletedBy === null ? "not found" : `deleted by record ${deletedBy}`}`);
+    this.proof = proof;
+    this.deletedBy = deletedBy;
+  }
+}
+
+/** The value was destroyed on purpose, by a shred or after its retention period. Its proofs still verify. */
+export class ErasedError extends GravenError {
+  override name = "ErasedError";
+  /** The record that erased the value. */
+  readonly seq: number;
+  /** False if the token may not read that record, or if the server's keyring is newer than its ledger. */
+  readonly proven: boolean;
+
+  constructor(seq: number, proven: boolean) {
+    super(proven ? `the value was erased by record ${seq}` : `the server says that record ${seq} erased the value, but that could not be verified`);
+    this.seq = seq;
+    this.proven = proven;
+  }
+}
+
+/** The server, or a proxy, refused the request. A refusal is never proven. */
+export class ServerError extends GravenError {
+  override name = "ServerError";
+  /** A code of the API, such as "permission_denied". */
+  readonly code: string;
+  /** The HTTP status, or 0 if there was no response. */
+  status = 0;
+  /** Refines the code, as "no_key" does. It is empty for most errors. */
+  reason = "";
+
+  constructor(code: string, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+  }
+}
+
+/** A condition did not hold, or the idempotency id was used for another transaction. Nothing was written. */
+export class ConflictError extends ServerError {
+  override name = "ConflictError";
+  /** The record that already has the idempotency id, or null if a condition failed. */
+  usedBy: number | null = null;
+}
+
+/** The server did not answer within `patience`. A write may have happened: repeat it with the same id. */
+export class UnavailableError extends ServerError {
+  override name = "UnavailableError";
+  /** The idempotency id, if the request was a write. */
+  id?: string;
+  /** The pause that the server asked for, in seconds. */
+  retryAfter = 0;
+
+  constructor(message: string, options?: ErrorOptions) {
+    super("unavailable", message, options);
+  }
+}
+
+/** Too few of a policy's witnesses have cosigned the checkpoint. */
+export class QuorumError extends GravenError {
+  override name = "QuorumError";
+}
+
+/** The checkpoint could not be read or saved. */
+export class StateError extends GravenError {
+  override name = "StateError";
+}
+
+/** The answer may be right, but this client or this runtime cannot handle it. */
+export class UnsupportedError extends GravenError {
+  override name = "UnsupportedError";
+}
+
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+export const hasCode = (error: unknown, ...codes: string[]): error is ServerError => error instanceof ServerError && codes.includes(error.code);
+
+export const isSignatureError = (error: unknown): error is VerificationError => error instanceof VerificationError && error.code === "signature";
+
+/** Runs a function of the verifier, and turns its refusal into a VerificationError. */
+export function checked<T>(run: () => T): T {
+  try {
+    return run();
+  } catch (error) {
+    if (!(error instanceof ProofError)) throw error;
+    throw Object.assign(new VerificationError(error.code, error.message), error.line ? { line: error.line } : {});
+  }
+}
+
+/** Makes a failed verification of "not found", where something is proven to exist. A caller might take it for an absent key. */
+export function denied(error: unknown): unknown {
+  if (!hasCode(error, "not_found")) return error;
+  return new VerificationError("proof", `the server answers "not found" without a proof: ${error.message}`, { cause: error });
+}

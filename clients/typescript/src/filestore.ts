@@ -1,0 +1,92 @@
+import { randomUUID } from "node:crypto";
+import { mkdir, open, readFile, readdir, rename, rm } from "node:fs/promises";
+import { homedir } from "node:os";
+import { basename, dirname, isAbsolute, join, resolve } from "node:path";
+import { sameBytes } from "./bytes.js";
+import type { Store } from "./store.js";
+
+const isMissing = (error: unknown) => (error as { code?: string }).code === "ENOENT";
+
+async function writeSynced(path: string, bytes: Uint8Array): Promise<void> {
+  const file = await open(path, "wx", 0o600);
+  try {
+    await file.writeFile(bytes);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+async function syncFolder(path: string): Promise<void> {
+  if (process.platform === "win32") return; // Windows cannot sync a folder
+  const folder = await open(path, "r");
+  try {
+    await folder.sync();
+  } finally {
+    await folder.close();
+  }
+}
+
+async function makeFolder(path: string): Promise<void> {
+  const first = await mkdir(path, { recursive: true, mode: 0o700 });
+  for (let made = path; first !== undefined && made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made));
+}
+
+/** Keeps the checkpoint in a file, in the format of the Go client. Any number of processes may share the file. */
+export class FileStore implements Store {
+  /** The absolute path of the checkpoint file. */
+  readonly name: string;
+
+  constructor(path: string) {
+    this.name = resolve(path);
+  }
+
+  async read(suffix: string): Promise<Uint8Array | null> {
+    try {
+      return await readFile(this.name + suffix);
+    } catch (error) {
+      if (isMissing(error)) return null;
+      throw error;
+    }
+  }
+
+  // Node has no flock, and a lock file would outlive a crash. So a writer stages its file, removes the staged files of
+  // all others, compares, and renames. Of two writers, the one that staged later either removes the other's file, whose
+  // rename then fails, or reads the result of that rename. So they cannot both replace the same content.
+  async swap(suffix: string, expected: Uint8Array | null, next: Uint8Array): Promise<boolean> {
+    const path = this.name + suffix;
+    const folder = dirname(path);
+    const prefix = `${basename(path)}.staged-`;
+    const own = prefix + randomUUID();
+    await makeFolder(folder);
+    try {
+      await writeSynced(join(folder, own), next);
+      const staged = (await readdir(folder)).filter((name) => name.startsWith(prefix));
+      if (!staged.includes(own)) return false;
+      for (const name of staged) if (name !== own) await rm(join(folder, name), { force: true });
+      if (!sameBytes(await this.read(suffix), expected)) return false;
+      // A crash before the rename leaves the old item, and a staged file that the next writer removes.
+      await rename(join(folder, own), path);
+    } catch (error) {
+      if (isMissing(error) && (error as { syscall?: string }).syscall === "rename") return false;
+      throw error;
+    } finally {
+      await rm(join(folder, own), { force: true });
+    }
+    await syncFolder(folder);
+    return true;
+  }
+}
+
+/** Escapes as Go's url.PathEscape does. */
+const pathEscape = (text: string) =>
+  encodeURIComponent(text)
+    .replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`)
+    .replace(/%(24|26|2B|3A|3D|40)/g, (escaped) => (process.platform === "win32" ? escaped : decodeURIComponent(escaped)));
+
+/** The file in which the graven command keeps the checkpoint of a server's vault. */
+export function defaultPath(url: string, vault: string): string {
+  const configured = process.env.XDG_STATE_HOME ?? "";
+  const base = isAbsolute(configured) ? configured : join(homedir(), ".local", "state");
+  return join(base, "graven", pathEscape(url), vault, "checkpoint");
+}

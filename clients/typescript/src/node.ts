@@ -1,0 +1,23 @@
+// The entry point for Node.
+import { createHash } from "node:crypto";
+import { BaseClient, type ClientOptions } from "./client.js";
+import { FileStore, defaultPath } from "./filestore.js";
+import type { Platform } from "./session.js";
+import { spool } from "./spool.js";
+
+export * from "./api.js";
+export { FileStore };
+
+const platform: Platform = {
+  sha256: () => createHash("sha256"),
+  store: (path, url, vault) => new FileStore(path ?? defaultPath(url, vault)),
+  spool,
+};
+
+/** Reads and writes a vault of a Graven server, and returns only what is proven. */
+export class Client extends BaseClient {
+  /** Sends no request. `url` is that of the server, with the path prefix of a proxy or a tenant if there is one. */
+  constructor(url: string | URL, options: ClientOptions) {
+    super(url, options, platform);
+  }
+}

@@ -1,0 +1,82 @@
+// Encrypted, erased and expired values.
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { test } from "node:test";
+import { all, newStore, serve, served, text } from "./kit.js";
+import graven from "./package.js";
+
+const { Transaction, VerificationError, idOf, verifyProof, verifyValue } = graven;
+const server = served.skip ? null : await serve(await newStore());
+await server?.command("retention", "set", "secret", "--encrypt");
+const secret = (dataSubject) => ({ class: "secret", dataSubject });
+
+/** Returns a fetch that edits the JSON of one method's answers. */
+const editing = (method, edit) => async (url, init) => {
+  const response = await fetch(url, init);
+  if (!url.endsWith(`/${method}`)) return response;
+  const answer = await response.json();
+  edit(answer);
+  return Response.json(answer, { status: response.status });
+};
+
+test("an encrypted value is verified by its plaintext", served, async () => {
+  const ledger = server.client();
+  const large = randomBytes(3_200_003);
+  const tx = new Transaction(secret("ann")).put("e/empty", "").put("e/large", large).put("e/small", "plain");
+  await ledger.commit(tx);
+  assert.equal((await ledger.commit(tx)).replayed, true);
+
+  const small = await ledger.get("e/small");
+  assert.deepEqual([text(small.value), small.size], ["plain", 5 + 72]);
+  await verifyValue(verifyProof(small.proof, server.logKey), "plain", small.valueKey);
+  assert.equal(idOf(Buffer.concat(await all(ledger.value(small, { stored: true })))), small.id);
+  assert.deepEqual(await all((await ledger.getStream("e/empty")).stream), []);
+  const entries = await all(ledger.list({ prefix: "e/", values: true }));
+  assert.deepEqual(entries.map(({ value }) => value.length), [0, large.length, 5]);
+  assert.ok(large.equals(entries[1].value));
+
+  await ledger.put("e/other", "PLAIN", secret("ann"));
+  assert.deepEqual((await all(ledger.find("plain"))).map(({ keyText }) => keyText), ["e/small"]);
+});
+
+test("a wrong plaintext, key or receipt is refused", served, async () => {
+  const ledger = server.client();
+  await ledger.put("w", "right", secret("bob"));
+  const stored = Buffer.concat(await all(ledger.value(await ledger.lookup("w"), { stored: true }))).toString("base64");
+  for (const lie of [{ value: btoa("wrong") }, { valueKey: "" }, { value: stored, valueKey: "" }, { valueKey: randomBytes(64).toString("base64") }]) {
+    await assert.rejects(server.client({ fetch: editing("Get", (answer) => Object.assign(answer, lie)) }).get("w"), { code: "value" });
+  }
+  const ciphertext = editing("Prove", (answer) => Object.assign(answer, { values: [stored], decrypted: [] }));
+  assert.equal(text((await all(server.client({ fetch: ciphertext }).list({ prefix: "w", values: true })))[0].value), "right");
+  await assert.rejects(server.client({ fetch: editing("Commit", (answer) => delete answer.encrypted) }).put("w", "new", secret("bob")), /is not encrypted/);
+});
+
+test("a shred is proven, and a false one is refused", served, async () => {
+  const ledger = server.client();
+  await ledger.put("s/gone", "private", secret("cat"));
+  await ledger.put("s/kept", "private", secret("dan"));
+  await server.command("shred", "--data-subject", "cat", "--reason", "request");
+  await assert.rejects(ledger.get("s/gone"), { name: "ErasedError", proven: true });
+  assert.deepEqual((await all(ledger.list({ prefix: "s/", values: true }))).map(({ value }) => value && text(value)), [null, "private"]);
+  assert.deepEqual((await all(ledger.find("private"))).map(({ keyText }) => keyText), ["s/kept"]);
+
+  const [gone, kept] = [await ledger.lookup("s/gone"), await ledger.lookup("s/kept")];
+  for (const dataKey of [gone.enc.slice(5), kept.enc.slice(5), ""]) {
+    const erased = { seq: (await ledger.get("s/gone").catch((error) => error)).seq, time: "2026-01-01T00:00:00Z", dataKey };
+    const lying = (url, init) => (url.includes("/values/") ? Response.json({ code: "failed_precondition", reason: "erased", erased }, { status: 410 }) : fetch(url, init));
+    await assert.rejects(all(server.client({ fetch: lying }).value(kept)), VerificationError);
+  }
+});
+
+test("the disposal of an expired value is proven", served, async () => {
+  const ledger = server.client();
+  await server.command("retention", "set", "brief", "--keep", "1s");
+  await ledger.put("expired", randomBytes(300_000), { class: "brief" });
+  await server.command("retention", "set", "brief", "--close");
+  let report;
+  for (let tries = 0; tries < 100 && !report?.disposed.length; tries++) {
+    await new Promise((resolve) => setTimeout(resolve, 400));
+    report = JSON.parse(await server.command("dispose", "--class", "brief", "-o", "json"));
+  }
+  await assert.rejects(ledger.get("expired"), { name: "ErasedError", proven: true, seq: report.disposed[0].seq });
+});
