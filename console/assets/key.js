@@ -1,3 +1,4 @@
+import { breadcrumbs } from './lib/breadcrumbs.js';
 import { statePath } from './lib/draw.js';
 import { keptView } from './lib/kept.js';
 import { action, button, growing, ifAllowed, proofFile, query, start } from './lib/page.js';
@@ -37,6 +38,7 @@ start(async () => {
     const view = !version?.live ? absent : version.seq !== shown && ((await ifAllowed(valueView(vault, { ...version, key }))) ?? h('p', {}, 'Your access token does not allow reading values.'));
     return () => {
       shown = version?.seq;
+      fill($('folders'), breadcrumbs(key, at));
       if (view) fill($('value'), view);
       fill($('version'), version && facts({
         Number: version.n <= now.version?.n ? `${number(version.n)} of ${number(now.version.n)}` : `${number(version.n)}, newer than the history below`,

@@ -17,7 +17,7 @@ const cosigners = ({ origin, signatures }) => signatures.slice(1).map((s) => h('
 async function card(listed) {
   const body = h('div', {});
   const to = (page, text) => link(page, { vault: listed.name }, text);
-  $('vaults').append(h('section', { class: 'card' }, h('h2', {}, to('log', foreign(listed.name))), body, h('p', {}, to('log', 'Log'), ' · ', to('keys', 'Keys'), ' · ', to('checkpoints', 'Checkpoints'), ' · ', to('charts', 'Charts'))));
+  $('vaults').append(h('section', { class: 'card' }, h('h2', {}, to('log', foreign(listed.name))), body, h('p', {}, to('log', 'Log'), ' · ', to('keys', 'Keys'), ' · ', to('tables', 'Tables'), ' · ', to('checkpoints', 'Checkpoints'), ' · ', to('charts', 'Charts'))));
   let vault;
   let last;
   const look = async () => {

@@ -1,3 +1,4 @@
+import { changeLines } from './lib/columns.js';
 import { merklePath } from './lib/draw.js';
 import { describeFact } from './lib/facts.js';
 import { button, growing, proofFile, queryNumber, start } from './lib/page.js';
@@ -20,10 +21,7 @@ function* opRows(vault, seq, ops) {
 
 function columnLines(columns) {
   if (!columns) return quiet('This row cannot be shown here: it is too large, malformed or erased, or it is encrypted and this page has no WebCrypto. Use the command graven show.');
-  return columns.map(({ column, before, after }) => {
-    const line = (tag, sign, value) => value !== undefined && h(tag, {}, code(`${sign}${column} = ${value}`));
-    return before === after ? line('div', '', after) : [line('del', '- ', before), line('ins', '+ ', after)];
-  });
+  return changeLines(columns);
 }
 
 async function* sqlRows(vault, seq, ops) {

@@ -1,7 +1,7 @@
 //go:build browser
 
 // Package browser has Chromium use the console of a real server: make browser. This file makes the
-// program and a large store; the stories are in console.test.js.
+// program and a large store; the stories are in the files *.test.js.
 package browser
 
 import (
@@ -31,8 +31,10 @@ func BenchmarkBrowser(b *testing.B) { speed.Run(b, tellStories) }
 
 func tellStories(t testing.TB) {
 	stories, err := os.ReadFile("console.test.js")
-	more, noMore := os.ReadFile("package.test.js")
-	stories, err = append(stories, more...), errors.Join(err, noMore)
+	for _, file := range []string{"explore.test.js", "package.test.js"} {
+		more, noMore := os.ReadFile(file)
+		stories, err = append(stories, more...), errors.Join(err, noMore)
+	}
 	count, chosen := 0, regexp.MustCompile(os.Getenv("GRAVEN_STORY"))
 	for _, name := range regexp.MustCompile(`(?m)^story\(.(.*)., async`).FindAllSubmatch(stories, -1) {
 		if chosen.Match(name[1]) {
@@ -61,6 +63,7 @@ func tellStories(t testing.TB) {
 		t.Fatal(err)
 	}
 	run("node", "--test-reporter=spec", "console.test.js")
+	run("node", "--test-reporter=spec", "explore.test.js")
 	writePackages(t, filepath.Join(dir, "packages"))
 	run("node", "--test-reporter=spec", "package.test.js")
 	tally.Add(t, tally.Visits, count)

@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import axe from 'axe-core';
-import { pdf, serve, sh, start, story, token } from './kit.js';
+import { edited, pdf, serve, sh, start, story, tamperWith, token } from './kit.js';
 
 const measured = process.env.MEASURED === 'true'; // bounds on time apply in BenchmarkBrowser only
 const vkey = sh('graven key | head -n 1');
@@ -34,17 +33,7 @@ const pages = {
 const column = async (page, table, n = 1) => (await page.locator(`${table} tbody td:nth-child(${n})`).allTextContents()).map((text) => text.replaceAll(',', ''));
 const quantile = (list, q) => list.toSorted((a, b) => a - b)[Math.floor(q * (list.length - 1))];
 
-/** Lets the server's answers to a method be changed on their way. */
-const tamper = (page, method, change) => page.route(`**/graven.v1.LedgerService/${method}`, async (route) => {
-  const asked = route.request().postDataJSON();
-  const ask = async (message) => (await fetch(`${server.url}/graven.v1.LedgerService/${method}`, {
-    method: 'POST', body: JSON.stringify({ ...asked, ...message }), headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' },
-  })).json();
-  await route.fulfill({ json: await change(await ask({}), asked, ask) }).catch(() => {}); // the page may have gone
-});
-
-/** A proof with another text in it, and the sum that fits to that. */
-const edited = (file, from, to) => file.replace(from, to).replace(/^(.*\n)sum \w+/s, (_, head) => `${head}sum ${createHash('sha256').update(head).digest('hex').slice(0, 16)}`);
+const tamper = tamperWith(server);
 
 story('logging in and out, by the keyboard', async ({ page, context, sees, calm, idle, press, red }) => {
   await page.goto(`${server.site}/console/keys?vault=main`);

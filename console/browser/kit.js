@@ -1,6 +1,7 @@
 // A server, a witness and a browser for the stories. All lives in $WORK, which browser_test.go has filled.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { Agent, request } from 'node:http';
@@ -103,6 +104,18 @@ export function story(name, tell) {
     }
   });
 }
+
+/** Lets the server's answers to a method be changed on their way. */
+export const tamperWith = (server) => (page, method, change) => page.route(`**/graven.v1.LedgerService/${method}`, async (route) => {
+  const asked = route.request().postDataJSON();
+  const ask = async (message) => (await fetch(`${server.url}/graven.v1.LedgerService/${method}`, {
+    method: 'POST', body: JSON.stringify({ ...asked, ...message }), headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' },
+  })).json();
+  await route.fulfill({ json: await change(await ask({}), asked, ask) }).catch(() => {}); // the page may have gone
+});
+
+/** A proof with another text in it, and the sum that fits to that. */
+export const edited = (file, from, to) => file.replace(from, to).replace(/^(.*\n)sum \w+/s, (_, head) => `${head}sum ${createHash('sha256').update(head).digest('hex').slice(0, 16)}`);
 
 /** A PDF of one line. */
 export function pdf(line) {

@@ -19,22 +19,29 @@ export const session = {
   end: () => sessionStorage.removeItem(`graven ${server}`),
 };
 
+const octal = (bytes) => Array.from(bytes, (byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('');
+
 /** A word as a shell takes it, in printable ASCII. */
 function quote(word) {
   if (/^[\w+,./:=@-]+$/.test(word)) return word;
   if (/^[ -~]*$/.test(word)) return `'${word.replace(/['\\]/g, "'\\$&'")}'`; // in fish a backslash escapes inside quotes too
-  return `"$(printf '${Array.from(utf8(word), (byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('')}')"`;
+  return `"$(printf '${octal(utf8(word))}')"`;
 }
 
 const command = (words) => words.flat().filter((w) => w != null).map((w) => quote(String(w))).join(' ');
 const calls = new Map(); // the newest of each purpose
 
-function note(what, path, body, cli) {
+/** The five bytes before a message of a streaming method in the Connect protocol. Bodies are ASCII. */
+const envelope = ({ length }) => Uint8Array.of(0, length >> 24, length >> 16, length >> 8, length);
+const typeOf = (streamed) => (streamed ? 'application/connect+json' : 'application/json');
+
+function note(what, path, body, cli, streamed) {
   const purpose = session.open()?.purpose;
-  const curl = [purpose ? ['-H', `Graven-Purpose: ${purpose}`] : [], body ? ['-H', 'Content-Type: application/json', '-d', body] : [], server + path];
+  const curl = [purpose ? ['-H', `Graven-Purpose: ${purpose}`] : [], body ? ['-H', `Content-Type: ${typeOf(streamed)}`, streamed ? ['--data-binary', '@-', '-o', '-'] : ['-d', body]].flat() : [], server + path];
+  const input = streamed ? `printf '${octal(envelope(body))}%s' ${quote(body)} | ` : '';
   calls.set(what, () => [
     h('h2', {}, what),
-    pre(`curl -sSf -H "Authorization: Bearer $GRAVEN_TOKEN" ${command(curl)}`),
+    pre(`${input}curl -sSf -H "Authorization: Bearer $GRAVEN_TOKEN" ${command(curl)}`),
     cli && pre(command(['graven', '--server', server, purpose ? ['--read-for', purpose] : [], ...cli])),
   ]);
   $('asked').hidden = false;
@@ -55,33 +62,34 @@ function proxyError(status) {
   return cause ? `${status} (${cause})` : String(status);
 }
 
-/** Sends a request. `what` says what it is for, `cli` which words of the command ask the same. */
-export async function ask(what, cli, path, body) {
-  note(what, path, body, cli);
+/** Sends a request. `what` says what it is for, `cli` which words of the command ask the same. With `once` it is never repeated. */
+export async function ask(what, cli, path, body, { streamed = false, once = false } = {}) {
+  note(what, path, body, cli, streamed);
   const { token, purpose } = session.open() ?? {};
   const headers = {
     'X-Requested-With': 'graven-console', // shows that this page is the server's own, even if a proxy has replaced Host
     ...(token && { Authorization: `Bearer ${token}` }),
     ...(purpose && { 'Graven-Purpose': String.fromCharCode(...utf8(purpose)) }),
-    ...(body && { 'Content-Type': 'application/json' }),
+    ...(body && { 'Content-Type': typeOf(streamed) }),
   };
   for (let tries = 1; ; tries++) {
-    const answer = await fetch(server + path, { method: body ? 'POST' : 'GET', headers, body, cache: 'no-store', redirect: 'error', signal: body && AbortSignal.timeout(60_000) }).catch(() => {
+    const answer = await fetch(server + path, { method: body ? 'POST' : 'GET', headers, body: streamed ? new Blob([envelope(body), body]) : body, cache: 'no-store', redirect: 'error', signal: body && AbortSignal.timeout(60_000) }).catch(() => {
       throw new ApiError('unavailable', 'The server is not responding. This page shows only what was loaded earlier.');
     });
     if (answer.ok) return answer;
     if (answer.status === 403) calls.delete(what); // it would fail for who copies it
     const said = await answer.json().catch(() => null);
     const erased = said?.erased ?? said?.details?.[0]?.debug?.erased;
-    if (answer.status !== 503 || tries === 5 || said?.reason === 'no_key') throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? proxyError(answer.status)}`, erased);
+    if (answer.status !== 503 || once || tries === 5 || said?.reason === 'no_key') throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? proxyError(answer.status)}`, erased);
     await new Promise((go) => setTimeout(go, tries * 1000 * (0.5 + Math.random()))); // it is busy, or bounds the rate
   }
 }
 
+export const asciiJSON = (message) => JSON.stringify(message).replace(/[^ -~]/g, (c) => `\\u${hex(c.charCodeAt(0)).padStart(4, '0')}`);
+
 /** Calls a method of the typed API. */
 export async function call(what, cli, method, message, service = 'LedgerService') {
-  const body = JSON.stringify(message).replace(/[^ -~]/g, (c) => `\\u${hex(c.charCodeAt(0)).padStart(4, '0')}`);
-  return (await ask(what, cli, `/graven.v1.${service}/${method}`, body)).json();
+  return (await ask(what, cli, `/graven.v1.${service}/${method}`, asciiJSON(message))).json();
 }
 
 export const listVaults = async () => (await call('List of vaults', ['vault', 'list'], 'ListVaults', {})).vaults ?? [];

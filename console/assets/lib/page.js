@@ -48,7 +48,7 @@ function fail(error) {
     document.body.classList.add('stopped');
     alarm(error);
   } else if (error instanceof ApiError && error.code === 'unauthenticated' && !(session.open() && $('alarm').hasChildNodes())) { // no server leads away from an alarm
-    location.replace(`login?${new URLSearchParams({ next: location.pathname.split('/').pop() + location.search })}`);
+    location.replace(`login?${new URLSearchParams({ next: location.pathname.split('/').pop() + location.search + location.hash })}`);
   } else {
     fill($('problem'), foreign(error.message));
   }

@@ -1,4 +1,4 @@
-import { action, latest, queryNumber, remember } from './page.js';
+import { action, ifAllowed, latest, queryNumber, remember } from './page.js';
 import { $, fill, number, time } from './show.js';
 
 /**
@@ -11,12 +11,12 @@ export async function slider(vault, event, show) {
   const input = $('slider');
   let [shown, wanted] = [];
   const go = latest(async (at) => {
-    const [draw, then] = await Promise.all([show(at), at && vault.record(at)]).catch((error) => {
+    const [draw, then] = await Promise.all([show(at), at && ifAllowed(vault.record(at))]).catch((error) => {
       if (wanted === at) input.value = shown ?? input.max; // back to what is still on the page
       throw error;
     });
     draw();
-    fill($('moment'), at ? [`record ${number(at)}, `, time(then.record.time)] : 'now');
+    fill($('moment'), at ? [`record ${number(at)}`, then && [', ', time(then.record.time)]] : 'now');
     input.ariaValueText = $('moment').textContent;
     remember('at', (shown = at));
   });
@@ -26,6 +26,8 @@ export async function slider(vault, event, show) {
     return follow();
   };
   input.addEventListener(event, action(follow));
+  // The SQL box adds entries to the history without loading the page again.
+  addEventListener('popstate', () => new URLSearchParams(location.search).get('at') !== (shown?.toString() ?? null) && location.reload());
   await move(queryNumber('at') ?? vault.size - 1);
   return move;
 }

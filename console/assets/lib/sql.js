@@ -42,7 +42,7 @@ export function significant(ops) {
  * @template T
  * @param {() => T} decode
  */
-function orNull(decode) {
+export function orNull(decode) {
   try {
     return decode();
   } catch {

@@ -2,11 +2,12 @@
 import { OVERHEAD, hasWebCrypto } from '../../verifier/encrypted.js';
 import { erasedView, provenErasure, shredOf } from './erased.js';
 import { button, saveButton } from './page.js';
-import { fill, h, hex, pre, size, textOf, visible } from './show.js';
+import { code, fill, h, hex, pre, quiet, size, textOf, visible } from './show.js';
 
 const shownBytes = 32_000; // fetched unasked, and shown as text
 const mostBytes = 256e6; // held in a tab
 const comparedBytes = 1e6;
+const briefLength = 200; // characters of a value in a cell of a table
 
 // By its first bytes, not by what its writer has said. SVG and HTML can hold script, and are never among these.
 const previews = [
@@ -87,6 +88,16 @@ export async function valueView(vault, version) {
   else if (version.size <= mostBytes) fill(view, h('p', {}, button(`Fetch and verify ${size(version.size)}`, load)));
   else fill(view, h('p', {}, `This value is too large for a browser (${size(version.size)}). Use the command graven get to fetch and verify it.`));
   return view;
+}
+
+/** The start of a version's value, for a cell of a table. */
+export async function briefView(vault, version) {
+  const bytes = (await unreadable(vault, version)) ?? (version.size <= shownBytes ? await bytesOrErased(vault, version) : null);
+  if (bytes instanceof Element) return bytes;
+  if (!bytes?.length) return quiet(bytes ? 'empty' : `${size(plainSize(version))}, not fetched`);
+  const text = textOf(bytes);
+  if (text === null) return [quiet(`${size(bytes.length)}, binary: `), code(Array.from(bytes.subarray(0, 16), hex).join(' ') + (bytes.length > 16 ? ' …' : ''))];
+  return code(text.length > briefLength ? `${text.slice(0, briefLength).toWellFormed()}…` : text);
 }
 
 /** The lines of both, each with '-', '+' or ' ': by a longest common subsequence, if that is cheap enough. */

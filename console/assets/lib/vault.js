@@ -2,8 +2,9 @@
 // checkpoint of the history that this browser knows; those whose names begin with "said" excepted.
 import { encrypt, hasWebCrypto, verifyPlaintext } from '../../verifier/encrypted.js';
 import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
-import { ApiError, ask, call, listVaults } from './api.js';
+import { ApiError, asciiJSON, ask, call, listVaults } from './api.js';
 import { $, fill, foreign, formatKey, fromBase64, hex, link, number, textOf, toBase64 } from './show.js';
+import { firstMessages } from './stream.js';
 import { evidence, given, memory, names, origins, witnesses } from './trusted.js';
 
 const lie = (message) => new ProofError('proof', message);
@@ -112,7 +113,13 @@ class Vault {
 
   rootAt(size) { return this.#prove('Earlier root hash', ['--consistency', size], `size:${size}`); }
   record(seq) { return this.#prove('Record', ['--record', seq], `record:${seq}`); }
-  count(prefix, at) { return this.#prove('Number of keys', ['--count', formatKey(prefix), ...atFlag(at)], subjects.count({ prefix, at })); }
+  op(seq, op) { return this.#prove('Operation', ['--record', seq, '--op', op], `op:${JSON.stringify({ seq, op })}`); }
+
+  /** How many keys have a prefix. Without `space` they are the users' keys. */
+  count(prefix, at, space) {
+    const subject = subjects.count({ space, prefix, at });
+    return space ? this.#proveSystem('Number of SQL rows', subject) : this.#prove('Number of keys', ['--count', formatKey(prefix), ...atFlag(at)], subject);
+  }
 
   /** The checkpoint that readers of the log get, with its cosignatures. It may be a little behind. */
   async published() {
@@ -126,9 +133,13 @@ class Vault {
     return this.#prove('Earlier version of a key', [formatKey(key), ...atFlag(at)], subjects.past(key, { at }));
   }
 
-  list({ prefix, from, limit, at }) {
+  /** A range of keys, as `subjects.list` takes it. With `values`, those of SQL are kept for sqlValue. */
+  list(range, values = false) {
+    const { space, prefix, from, to, limit, at } = range;
+    if (space) return values ? this.#proveWithValues('SQL rows or definitions', subjects.list(range)) : this.#proveSystem('List of SQL rows', subjects.list(range));
+    if (to) return this.#proveSystem('List of keys', subjects.list(range));
     const words = ['--list', formatKey(prefix), '--limit', limit, ...(from ? ['--from', formatKey(from)] : []), ...atFlag(at)];
-    return this.#prove('List of keys', words, subjects.list({ prefix, from, limit, at }));
+    return this.#prove('List of keys', words, subjects.list(range));
   }
 
   /** The versions of a key from one on down, each when it is wanted: a whole history may be too long for a page. */
@@ -223,23 +234,36 @@ class Vault {
 
   /** Proves a subject outside the users' key space, and keeps the values that come with the proof. */
   #proveWithValues(what, subject) {
+    const sent = new Set();
+    const keep = (id, bytes) => sent.add(id) && this.#values.set(id, bytes);
     const fetchFile = async () => {
+      sent.clear();
       const { proof, values = [], decrypted = [] } = await this.#call(what, null, 'Prove', { subject, values: true });
       if (this.#values.size > 2000) this.#values.clear();
-      for (const bytes of values.map(fromBase64)) if (bytes.length <= 1e6) this.#values.set(idOf(bytes), bytes);
+      for (const bytes of values.map(fromBase64)) if (bytes.length <= 1e6) keep(idOf(bytes), bytes);
       for (const { value = '', valueKey } of hasWebCrypto() ? decrypted : []) {
         const plaintext = fromBase64(value);
-        if (plaintext.length <= 1e6) this.#values.set(idOf(await encrypt(plaintext, valueKey)), plaintext);
+        if (plaintext.length <= 1e6) keep(idOf(await encrypt(plaintext, valueKey)), plaintext);
       }
       return proof;
     };
-    return this.#proven(fetchFile, (file, vkeys) => verify(file, vkeys, { subject }));
+    return this.#proven(fetchFile, (file, vkeys) => {
+      const result = verify(file, vkeys, { subject });
+      // The values of a list may be newer than its commit. One that is missing is requested again by its key, and checked here.
+      if (result.kind === 'past' && [...sent].some((id) => id !== result.version?.value)) throw lie('The server sent a value that does not match the proven hash.');
+      return result;
+    });
   }
 
   /** The version that a key of SQL had right after a record, or null if it had no value. */
   async sqlVersion(key, at) {
-    const version = at > 0 && (await this.#proveWithValues('Version of an SQL row or definition', subjects.past(key, { space: '73', at }))).version;
+    const version = at > 0 && (await this.sqlPast(key, at));
     return version?.live ? version : null;
+  }
+
+  /** The same, but also a deletion. */
+  async sqlPast(key, at) {
+    return (await this.#proveWithValues('Version of an SQL row or definition', subjects.past(key, { space: '73', at }))).version;
   }
 
   /** The keys of SQL with a prefix, right after a record. */
@@ -265,7 +289,8 @@ class Vault {
   }
 
   /** The bytes of a version of a key of SQL, which has at most 1 MB. An encrypted one is null if it is erased, or cannot be verified here. */
-  async sqlValue({ key, seq, value, enc }) {
+  async sqlValue(version) {
+    const { key, seq, value, enc } = version;
     if (!this.#values.has(value)) await this.sqlVersion(key, seq);
     if (!this.#values.has(value) && enc) return null;
     if (!this.#values.has(value)) throw new Error(`The server did not send the SQL value that record ${seq} wrote.`);
@@ -301,6 +326,22 @@ class Vault {
 
   saidRetention() { return this.#call('State of retention', null, 'GetRetention', {}, 'RetentionService'); }
   async saidKept(key) { return (await this.#call('Retention of a key', ['retention', 'show', formatKey(key)], 'ShowRetention', { key64: toBase64(key) }, 'RetentionService')).versions ?? []; }
+  saidDiff(prefix, from, to, after, limit) {
+    const message = { prefix64: toBase64(prefix), from: { seq: from }, to: { seq: to }, after64: after && toBase64(after), limit };
+    return this.#call('Changed keys', ['diff', prefix.length > 0 ? formatKey(prefix) : null, '--from', from, '--to', to], 'Diff', message);
+  }
+
+  /** The first messages of a search for a value. */
+  async saidFound(request, most) {
+    const answer = await ask('Search', this.#cli(['find', request.value]), '/graven.v1.LedgerService/Find', asciiJSON({ vault: this.name, ...request }), { streamed: true });
+    return firstMessages(answer, most);
+  }
+
+  /** The JSON text of the results of statements that run as one transaction. */
+  async saidSQL(statements) {
+    return (await ask('SQL', null, `/sql/${encodeURIComponent(this.name)}`, asciiJSON(statements.map((sql) => ({ sql }))), { once: true })).text();
+  }
+
   saidStatus() { return this.#call('Vault status', ['status'], 'GetStatus', {}); }
   async saidWitnesses() { return (await this.#get('Witness status', ['witnesses'], 'witnesses')).json(); }
 }
