@@ -17,7 +17,7 @@ import { openVault } from './lib/vault.js';
 /** @typedef {{ name: string, dropped: boolean, tables: (Table | undefined)[], sides: (Side | null)[] }} Pair One table at both times. */
 
 const shownChanges = 25;
-const readInFull = 2000; // keys or rows
+const readInFull = 1000; // keys or rows
 const recentRecords = 100;
 
 /** @param {Change} change */

@@ -33,18 +33,18 @@ const padded = (n) => String(n).padStart(4, '0');
 
 const created = await sql(`CREATE TABLE orders (id int PRIMARY KEY, customer text, price numeric(8,2), note text);
   INSERT INTO orders SELECT i, (ARRAY['Acme', 'Globex', 'Initech'])[i % 3 + 1], i * 1.25, NULL FROM generate_series(1, 120) i;
-  CREATE TABLE accounts (id bigint PRIMARY KEY, balance int); INSERT INTO accounts SELECT i, 0 FROM generate_series(1, 2100) i;
+  CREATE TABLE accounts (id bigint PRIMARY KEY, balance int); INSERT INTO accounts SELECT i, 0 FROM generate_series(1, 1050) i;
   CREATE TABLE drafts (note text); INSERT INTO drafts VALUES ('first');
   CREATE SCHEMA sales; CREATE TABLE sales."user" (name text PRIMARY KEY); INSERT INTO sales."user" VALUES ('ada');
   CREATE VIEW totals AS SELECT customer, sum(price) FROM orders GROUP BY customer`);
-const contract = Buffer.alloc(9_000_001, 'a contract '); // three pieces
+const contract = Buffer.alloc(5_000_001, 'a contract '); // two pieces
 await server.put('contracts/2026/acme.txt', contract);
 const before = await commit([
-  ...range(2100, (i) => put(`events/${padded(i)}`, '')), ...range(55, (i) => [put(`users/${padded(i)}/a`, 'a'), put(`users/${padded(i)}/b`, 'b')]).flat(),
+  ...range(1050, (i) => put(`events/${padded(i)}`, '')), ...range(55, (i) => [put(`users/${padded(i)}/a`, 'a'), put(`users/${padded(i)}/b`, 'b')]).flat(),
   put('config/limit', '{"limit":250}'), put('config/old', 'obsolete'), put('config/same', 'same'), put('readme', 'hello'), put('zones/eu', 'hello'), put('zones/us', 'us'),
 ]);
 await commit([put('config/limit', '{"limit":900}'), { delete: { key: 'config/old' } }, put('config/new', 'fresh'), put('config/same', 'same'), put('readme', 'goodbye')]);
-const updated = await sql("UPDATE orders SET price = 99, note = 'rush' WHERE id = 2; UPDATE accounts SET balance = 5 WHERE id IN (7, 2000)");
+const updated = await sql("UPDATE orders SET price = 99, note = 'rush' WHERE id = 2; UPDATE accounts SET balance = 5 WHERE id IN (7, 1040)");
 await sql("DELETE FROM orders WHERE id = 3; INSERT INTO orders VALUES (121, 'Acme', 1, NULL)");
 const after = await sql('DROP TABLE drafts');
 const [reader, limited] = [await grant(['read']), await grant(['read', 'prove'], 'config/')];
@@ -65,7 +65,7 @@ async function run({ page, press }, text) {
 
 /** Takes a picture, and checks accessibility on a narrow, dark screen. */
 async function inspect({ page, picture }, name) {
-  await picture(name);
+  if (process.env.GRAVEN_SCREENSHOTS) await picture(name, name === 'compare');
   await page.emulateMedia({ colorScheme: 'dark' });
   await page.setViewportSize({ width: 340, height: 800 });
   await page.evaluate(axe.source);
@@ -76,10 +76,10 @@ async function inspect({ page, picture }, name) {
 }
 
 story('tables: pages of rows, the past, and the history of a row', async (kit) => {
-  const { page, login, visit, sees, press, idle, text } = kit;
-  await login(server, vkey, reader);
+  const { page, resume, visit, sees, press, idle, text } = kit;
+  await resume(server, vkey, reader);
   await visit('tables?vault=main');
-  assert.deepEqual((await cells(page, '#rows')).map((row) => row.slice(0, 2)), [['accounts', '2,100'], ['orders', '120'], ['sales.user', '1']]);
+  assert.deepEqual((await cells(page, '#rows')).map((row) => row.slice(0, 2)), [['accounts', '1,050'], ['orders', '120'], ['sales.user', '1']]);
   await follow(kit, 'orders');
   const first = await cells(page, '#rows');
   assert.deepEqual(first.map((row) => row.slice(1)), await query("SELECT id::text, customer, price::text, coalesce(note, 'NULL') FROM orders ORDER BY orders.id LIMIT 50"));
@@ -116,9 +116,9 @@ story('tables: pages of rows, the past, and the history of a row', async (kit) =
   assert.deepEqual(await column(page, '#history', 3), ['delete', 'insert']);
 });
 
-story('tables: a history across renames, new columns and truncation', async ({ page, login, visit, sees }) => {
+story('tables: a history across renames, new columns and truncation', async ({ page, resume, visit, sees }) => {
   await post('/graven.v1.AdminService/CreateVault', { name: 'changing' });
-  await login(server);
+  await resume(server);
   await visit('tables?vault=changing');
   await sees('#range', 'has no tables');
   await visit('compare?vault=changing');
@@ -133,7 +133,7 @@ story('tables: a history across renames, new columns and truncation', async ({ p
   assert.deepEqual(await cells(page, '#tables'), [['b', 'renamed from a', '2', '1', '1 changed, 1 deleted']]);
 });
 
-story('a record inside a group of transactions is shown exactly', async ({ page, login, visit, sees }) => {
+story('a record inside a group of transactions is shown exactly', async ({ page, resume, visit, sees }) => {
   await post('/graven.v1.AdminService/CreateVault', { name: 'busy' });
   await commit(range(60, (i) => put(`k${padded(i)}`, 'old')), { vault: 'busy' });
   const change = (i) => [{ delete: { key: `k${padded(i)}`, allowAbsent: true } }, put(`k${padded(i + 20)}`, `new ${i}`), put(`k${padded(i)}x`, 'x')];
@@ -144,7 +144,7 @@ story('a record inside a group of transactions is shown exactly', async ({ page,
   }
   assert.ok(at);
   const { entries } = await call('List', { vault: 'busy', at: { seq: at } });
-  await login(server);
+  await resume(server);
   await visit(`keys?vault=busy&at=${at}`);
   await sees('#range', `50 of ${entries.length} keys, as of record ${at}.`);
   const shown = async () => (await cells(page, '#entries')).map((row) => [row[0], row[2]]);
@@ -154,11 +154,21 @@ story('a record inside a group of transactions is shown exactly', async ({ page,
   await visit(`compare?vault=busy&from=${at}&to=${at + 1}`);
   const { changes = [] } = await call('Diff', { vault: 'busy', from: { seq: at }, to: { seq: at + 1 } });
   assert.deepEqual(await column(page, '#changes', 1), changes.map((c) => (c.before ?? c.after).key));
+
+  // While others write, all parts of a page are about the same record.
+  let written = 0;
+  await page.route('**/Prove', async (route) => {
+    if (/"(list|count):/.test(route.request().postData())) await commit([put(`late/${written++}`, '')], { vault: 'busy' });
+    await route.continue();
+  });
+  await visit('keys?vault=busy&prefix=late/');
+  await sees('#range', '0 of 0 keys');
+  assert.ok(written > 1);
 });
 
 story('the SQL box: read-only unless allowed, and never verified', async (kit) => {
-  const { page, login, visit, sees, idle, text } = kit;
-  await login(server, vkey);
+  const { page, resume, visit, sees, idle, text } = kit;
+  await resume(server, vkey);
   await visit('tables?vault=main&table=sales.user');
   await page.press('#sql-text', 'Control+Enter');
   await sees('#sql-result td', 'ada');
@@ -210,13 +220,13 @@ story('the SQL box: read-only unless allowed, and never verified', async (kit) =
 });
 
 story('folders: breadcrumbs, paging, and few requests for many keys', async (kit) => {
-  const { page, login, visit, sees } = kit;
-  await login(server, vkey, reader);
+  const { page, resume, visit, sees } = kit;
+  await resume(server, vkey, reader);
   let lists = 0;
   page.on('request', (request) => (lists += Number(Boolean(request.postData()?.includes('"list:')))));
   await visit(`keys?vault=main&at=${after}`);
   assert.deepEqual((await cells(page, '#entries')).map((row) => [row[0], row[3]]),
-    [['config/', '3 keys'], ['contracts/2026/acme.txt', '9 MB'], ['events/', '2,100 keys'], ['readme', '7 B'], ['users/', '110 keys'], ['zones/', '2 keys']]);
+    [['config/', '3 keys'], ['contracts/2026/acme.txt', '5 MB'], ['events/', '1,050 keys'], ['readme', '7 B'], ['users/', '110 keys'], ['zones/', '2 keys']]);
   assert.equal(lists, 3);
   await follow(kit, 'users/');
   await sees('#range', `100 of 110 keys, as of record ${after}.`);
@@ -233,8 +243,8 @@ story('folders: breadcrumbs, paging, and few requests for many keys', async (kit
 });
 
 story('search: by a file that is never uploaded, and by a hash', async (kit) => {
-  const { page, login, visit, sees, calm, idle, press } = kit;
-  await login(server, vkey);
+  const { page, resume, visit, sees, calm, idle, press } = kit;
+  await resume(server, vkey);
   await visit('search?vault=main');
   let sent = 0;
   page.on('request', (request) => (sent += request.postDataBuffer()?.length ?? 0));
@@ -242,7 +252,7 @@ story('search: by a file that is never uploaded, and by a hash', async (kit) => 
   await Promise.all([page.waitForURL(/hash=/), page.setInputFiles('#file', 'contract.txt')]);
   await calm();
   assert.equal(await page.inputValue('[name=hash]'), hashOf(contract));
-  assert.deepEqual((await cells(page, '#hits')).map((row) => row.slice(3)), [['contracts/2026/acme.txt', '9 MB', 'still the value of this key']]);
+  assert.deepEqual((await cells(page, '#hits')).map((row) => row.slice(3)), [['contracts/2026/acme.txt', '5 MB', 'still the value of this key']]);
   assert.ok(sent > 0 && sent < 2000, `${sent} bytes were sent`);
 
   const dataTransfer = await page.evaluateHandle(() => {
@@ -269,22 +279,22 @@ story('search: by a file that is never uploaded, and by a hash', async (kit) => 
 });
 
 story('compare: keys and rows, proven complete or marked', async (kit) => {
-  const { page, login, visit, sees, press } = kit;
+  const { page, resume, visit, sees, press } = kit;
   const expected = [['changed', 'config/limit', '{"limit":250}', '{"limit":900}'], ['added', 'config/new', '', 'fresh'], ['deleted', 'config/old', 'obsolete', ''], ['changed', 'readme', 'hello', 'goodbye']];
   const shown = async () => (await cells(page, '#changes')).map((row) => row.slice(0, 4));
-  await login(server, vkey, reader);
+  await resume(server, vkey, reader);
   await visit(`compare?vault=main&from=${before}&to=${after}`);
   assert.deepEqual(await shown(), expected);
   await sees('#range .word', 'unverified');
   assert.deepEqual(await cells(page, '#tables'), [
-    ['accounts', 'unchanged', '2,100', '2,100', 'compare the rows'], ['orders', 'unchanged', '120', '120', '1 added, 1 changed, 1 deleted'],
+    ['accounts', 'unchanged', '1,050', '1,050', 'compare the rows'], ['orders', 'unchanged', '120', '120', '1 added, 1 changed, 1 deleted'],
     ['sales.user', 'unchanged', '1', '1', 'no changes'], ['drafts', 'dropped', '1', '', '1 deleted'],
   ]);
   await inspect(kit, 'compare');
   await press('Show changes');
   await sees('#difference ins', '"limit": 900');
   await follow(kit, 'compare the rows');
-  assert.deepEqual(await cells(page, '#changes'), [7, 2000].map((id) => ['changed', `id=${id}`, `id = ${id}- balance = 0+ balance = 5`]));
+  assert.deepEqual(await cells(page, '#changes'), [7, 1040].map((id) => ['changed', `id=${id}`, `id = ${id}- balance = 0+ balance = 5`]));
   await sees('#range .word', 'unverified');
   await follow(kit, 'Verify that too');
   await sees('#range', 'In all: 2 changed. ✓ Verified, and the proofs show that no change is omitted');
@@ -295,7 +305,7 @@ story('compare: keys and rows, proven complete or marked', async (kit) => {
     assert.equal((await column(page, '#changes', 1))[0], prefix === 'users/' ? 'users/0012/b' : 'events/0025');
   }
 
-  await login(server, vkey, limited);
+  await resume(server, vkey, limited);
   await visit(`compare?vault=main&from=${before + 1}&prefix=config/`);
   assert.deepEqual(await shown(), expected.slice(0, 3));
   await visit(`keys?vault=main&prefix=config/&at=${before + 1}`);
@@ -303,7 +313,7 @@ story('compare: keys and rows, proven complete or marked', async (kit) => {
   for (const path of ['tables?vault=main', `search?vault=main&hash=${hashOf('hello')}`]) await visit(path, () => sees('#problem', 'denied'));
 });
 
-story('encrypted and erased rows and values', async ({ page, login, visit, sees, press }) => {
+story('encrypted and erased rows and values', async ({ page, resume, visit, sees, press }) => {
   const vault = 'private';
   await post('/graven.v1.AdminService/CreateVault', { name: vault });
   await call('SetClass', { vault, class: { name: 'people', keep: 'none', mode: 'governance', encrypt: true } }, 'Retention');
@@ -311,7 +321,7 @@ story('encrypted and erased rows and values', async ({ page, login, visit, sees,
   const filled = await sql("INSERT INTO contacts VALUES (1, 'c-1', 'ada@example.org'), (2, 'c-2', 'bob@example.org')", vault);
   for (const [key, value, dataSubject] of [['a', 'secret 1', 'c-1'], ['b', 'secret 2', 'c-2'], ['c', 'secret 3', 'c-1']]) await commit([put(key, value)], { vault, class: 'people', dataSubject });
   const [{ seq }] = (await call('Shred', { vault, dataSubject: 'c-2' }, 'Retention')).shredded;
-  await login(secure);
+  await resume(secure);
   await visit(`tables?vault=private&table=contacts&at=${filled}`);
   assert.deepEqual((await cells(page, '#rows')).map((row) => row.at(-1)), ['ada@example.org', `id=2 Erased by record ${seq}.`]);
   await visit('compare?vault=private&from=1');
@@ -320,13 +330,13 @@ story('encrypted and erased rows and values', async ({ page, login, visit, sees,
   await press('Compare with those of the same size');
   assert.deepEqual(await column(page, '#encrypted', 3), ['c']);
   await sees('#encrypted', /1 of the 3 encrypted values.*1 could not be compared/);
-  await login(server);
+  await resume(server);
   await visit('tables?vault=private&table=contacts');
   await sees('#rows', 'requires HTTPS or localhost');
 });
 
 story('hostile keys, values, tables and columns in folders, tables, search and comparison', async (kit) => {
-  const { page, login, visit, sees, text, press } = kit;
+  const { page, resume, visit, sees, text, press } = kit;
   const vault = 'hostile';
   const script = '<img src=x onerror=alert(1)><script>alert(2)</script>';
   const name = `"'><img src=x onerror=alert(3)>\u202e/../%2e#?&at=1.x `;
@@ -344,7 +354,7 @@ story('hostile keys, values, tables and columns in folders, tables, search and c
     assert.deepEqual(await page.locator('main a').evaluateAll((links) => links.map((a) => a.href).filter((href) => !/^http:\/\/ledger\.example:\d+\/console\/[a-z]+\?/.test(href))), []);
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
   };
-  await login(server);
+  await resume(server);
   await visit('keys?vault=hostile');
   await harmless();
   const links = await page.locator('#entries a').evaluateAll((all) => all.map((a) => a.getAttribute('href')));
@@ -376,7 +386,7 @@ story('hostile keys, values, tables and columns in folders, tables, search and c
   await harmless();
 });
 
-story('a server that lies about tables, folders, matches or changes turns the page red', async ({ page, login, visit, red, idle, sees }) => {
+story('a server that lies about tables, folders, matches or changes turns the page red', async ({ page, resume, visit, red, idle, sees }) => {
   const table = 'tables?vault=main&table=orders';
   const changes = `compare?vault=main&from=${before}&to=${after}`;
   const cheaper = (said) => ({ ...said, values: said.values?.map((value) => base64(Buffer.from(value, 'base64').toString().replace('"99.00"', '"19.00"'))) });
@@ -386,7 +396,7 @@ story('a server that lies about tables, folders, matches or changes turns the pa
     assert.equal(await page.locator('#content').isVisible(), false);
     await page.unrouteAll();
   };
-  await login(server, vkey);
+  await resume(server, vkey);
   for (const [path, method, change] of [
     [table, 'Prove', cheaper],
     ['row?vault=main&table=orders&id=a2', 'Prove', cheaper],

@@ -86,6 +86,14 @@ export function story(name, tell) {
         await page.waitForURL(/overview/);
         await idle();
       },
+      /** Like login, but without loading two pages. Screenshots use the form, so that they show an entered verifier key. */
+      resume: async (server, vkey = '', as = token) => {
+        if (process.env.GRAVEN_SCREENSHOTS) return kit.login(server, vkey, as);
+        site = server.site;
+        await page.route('**/blank', (route) => route.fulfill({ contentType: 'text/html', body: '' }), { times: 1 });
+        await page.goto(`${site}/blank`);
+        return page.evaluate((it) => sessionStorage.setItem(`graven ${location.origin}`, JSON.stringify({ token: it })), as);
+      },
       red: async (why) => {
         await page.locator('#alarm', { hasText: why }).waitFor();
         assert.equal(await page.locator('#alarm').evaluate((e) => getComputedStyle(e).backgroundColor), 'rgb(163, 18, 27)');

@@ -4,7 +4,7 @@
 import { ApiError } from './api.js';
 import { element } from './element.js';
 import { action, growing } from './page.js';
-import { $, fill, foreign, h, hides, number, pre, quiet, word } from './show.js';
+import { $, code, fill, foreign, h, hides, number, pre, quiet, word } from './show.js';
 
 /** @typedef {import('./snapshot.js').Vault} Vault */
 /** @typedef {{ columns: { name: string, type: string }[], rows: unknown[][], tag: string, erased?: string[] }} Result */
@@ -33,16 +33,16 @@ async function resultView({ columns, rows, tag, erased = [] }, wrote) {
   return [
     h('p', { class: 'doubt', role: 'status' }, h('strong', {}, 'Not verified by this browser.'), ' The server reports ',
       columns.length > 0 ? `${number(rows.length)} ${rows.length === 1 ? 'row' : 'rows'}` : foreign(tag), '. ',
-      wrote ? 'The Log page shows what was written.' : 'Nothing was committed. To verify a query, run it with graven sql --server.',
+      wrote ? 'The Log page shows what was written.' : ['Nothing was committed. To verify a query, use ', code('graven sql --server'), '.'],
       !rawJSON && ' This browser rounds numbers of more than 15 digits; cast them to text.'),
     erased.map((notice) => h('p', {}, foreign(notice), ' ', word())), body,
   ];
 }
 
 /** @param {ApiError} error @param {boolean} wrote */
-function errorView({ code, message }, wrote) {
+function errorView({ code: kind, message }, wrote) {
   let advice = '';
-  if (wrote && (!code || code === 'unavailable' || code === 'deadline_exceeded')) advice = 'The statement may have been committed. Check the Log page before you run it again.';
+  if (wrote && (!kind || kind === 'unavailable' || kind === 'deadline_exceeded')) advice = 'The statement may have been committed. Check the Log page before you run it again.';
   else if (!wrote && /\(25006\)$|statements after COMMIT/.test(message)) advice = 'Statements are read-only unless you select "Allow this statement to write".';
   return h('div', { class: 'problem', role: 'alert' }, foreign(message.replace('The server returned an error: ', 'The statement failed: ')), advice && h('div', {}, advice));
 }
