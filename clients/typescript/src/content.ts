@@ -52,6 +52,8 @@ export class Source {
 
   constructor(value: Value) {
     this.#from = value instanceof Blob ? blobContent(value) : isStream(value) ? value : bytesContent(checkBytes(value, "a value"));
+    // A Node stream that fails before it is read would end the process. Reading it later throws the same error.
+    (value as { on?(event: string, listener: () => void): void }).on?.("error", () => {});
   }
 
   parts(signal: Signal): AsyncGenerator<Uint8Array, void> {

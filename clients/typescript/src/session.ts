@@ -54,8 +54,16 @@ function splitMoment(subject: string): [timeless: string, when: When] {
   return found ? [`${subject.slice(0, found.index)}}`, found[1] ? { at: Number(found[1]) } : { time: found[2] }] : [subject, {}];
 }
 
+/** Reports whether a log of at least `knownSize` records has a proof of a subject, so that "not found" is false. */
+function mustHaveProof(subject: string, knownSize: number): boolean {
+  const [, word, number] = /^(record|size):(\d+)$/.exec(subject) ?? [];
+  if (word) return word === "record" ? Number(number) < knownSize : Number(number) <= knownSize;
+  // No proof says that an op, a signature or a group does not exist, or that the log is younger than a time.
+  return knownSize > 0 && !/^(op|signed|transition):/.test(subject) && splitMoment(subject)[1].time === undefined;
+}
+
 /** Refuses a true proof of something else. A proof about now also answers for a moment that no record follows yet. */
-export function checkSubject(result: Result, subject: string): void {
+function checkSubject(result: Result, subject: string): void {
   if (result.subject === subject) return;
   const [timeless, { at, time }] = splitMoment(subject);
   if ("space" in result && !("at" in result && result.at > 0)) {
@@ -91,11 +99,9 @@ export class Session {
 
   /** Calls a method whose answer must prove `subject`. */
   async about<Kind extends Result["kind"]>(subject: string, method: string, fields: object, signal: Signal): Promise<Proven<Kind>> {
-    // No proof says that an op, a signature or a group does not exist, or that the log is younger than a time.
-    const mayBeMissing = /^(op|signed|transition):/.test(subject) || splitMoment(subject)[1].time !== undefined;
     const ask = (knownSize: number) =>
       this.transport.call(method, { ...fields, knownSize: String(knownSize) }, signal).catch((error) => {
-        throw knownSize > 0 && !mayBeMissing ? denied(error) : error;
+        throw mustHaveProof(subject, knownSize) ? denied(error) : error;
       });
     const proven = await this.proven(ask, signal);
     checkSubject(proven.result, subject);
@@ -123,7 +129,7 @@ export class Session {
   /** Proves a record of which the server has said that it is a transaction. */
   async transaction(seq: number, signal: Signal): Promise<LogRecord> {
     const { record } = await this.record(seq, { signal }).catch((error) => {
-      throw hasCode(error, "out_of_range") ? new VerificationError("proof", `the server has named record ${seq}, but cannot prove it`, { cause: error }) : error;
+      throw hasCode(error, "not_found", "out_of_range") ? new VerificationError("proof", `the server has named record ${seq}, but cannot prove it`, { cause: error }) : error;
     });
     if (!record.ops && !record.wide) throw new VerificationError("proof", `record ${seq} is not a transaction`);
     return record;

@@ -162,7 +162,7 @@ export class Trust {
       }
       if (known && shown.size <= known.size) return true;
       if (await this.#store.swap("", bytes, utf8(shown.note))) {
-        this.newest = shown;
+        this.newest = structuredClone(shown); // the caller gets the original
         return true;
       }
     }

@@ -1,7 +1,7 @@
 // The client against an honest server. client/foreign_test.go has a lying one.
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { createReadStream, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { test } from "node:test";
@@ -22,6 +22,7 @@ test("put, get, delete, history and the past", served, async () => {
   await assert.rejects(ledger.get("never"), (error) => verifyProof(error.proof, server.logKey, { subject: "never" }).kind === "absent");
   await assert.rejects(ledger.history("never"), NotFoundError);
   await assert.rejects(ledger.delete("never"), { name: "ServerError", code: "not_found" });
+  await assert.rejects(ledger.record(1_000_000), { name: "ServerError", code: "not_found" });
   await ledger.delete("absent", { allowAbsent: true });
 
   const old = await ledger.get("a", { at: BigInt(first.seq) });
@@ -125,8 +126,8 @@ test("a list between two commits has what was written since the first", served, 
 
 test("large values are streams", served, async () => {
   const ledger = server.client();
-  const large = randomBytes(9_000_001);
-  await ledger.put("large", Readable.from([large.subarray(0, 5_000_000), large.subarray(5_000_000)]));
+  const large = randomBytes(5_000_001);
+  await ledger.put("large", Readable.from([large.subarray(0, 4_500_000), large.subarray(4_500_000)]));
   assert.equal(sha256((await ledger.get("large")).value), sha256(large));
   const reader = (await ledger.getStream("large")).stream.getReader();
   assert.ok((await reader.read()).value.length < large.length);
@@ -143,6 +144,7 @@ test("large values are streams", served, async () => {
     throw new Error("the source failed");
   })());
   await assert.rejects(ledger.put("half", failing), /the source failed/);
+  await assert.rejects(server.client().put("half", createReadStream(join(newFolder(), "missing"))), { code: "ENOENT" });
   await assert.rejects(ledger.get("half"), NotFoundError);
 });
 

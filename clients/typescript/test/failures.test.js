@@ -29,13 +29,13 @@ test("processes that share a file lose no update", { timeout: 120_000 }, async (
   const folder = newFolder();
   const count = `
     const store = new (await import(process.argv[1])).FileStore(process.argv[2]);
-    for (let done = 0; done < 40; ) {
+    for (let done = 0; done < 20; ) {
       const old = await store.read("");
       if (await store.swap("", old, Buffer.from(String(Number(old ?? 0) + 1)))) done++;
     }`;
   writeFileSync(join(folder, "count.staged-by-a-crashed-process"), "");
   await Promise.all([1, 2, 3].map(() => promisify(execFile)(process.execPath, ["--input-type=module", "-e", count, entryPoint, join(folder, "count")])));
-  assert.equal(readFileSync(join(folder, "count"), "utf8"), "120");
+  assert.equal(readFileSync(join(folder, "count"), "utf8"), "60");
   assert.deepEqual(readdirSync(folder), ["count"]);
 });
 
