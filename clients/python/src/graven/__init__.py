@@ -1,0 +1,57 @@
+"""A client for Graven, the tamper-evident database, that does not trust the server.
+
+    ledger = Client(url, token=token, log_key=key)
+    receipt = ledger.put("builds/417", data)
+    ledger.get("builds/417").value  # verified, or it raises
+
+Every answer comes with a proof under a checkpoint that the log has signed. The client verifies the proof, checks that
+it is about the request, and checks that the checkpoint extends the newest one that it has saved. `graven.verify`
+verifies proof files without a server.
+"""
+
+from .client import Client
+from .entries import Entry
+from .errors import (
+    AccessError,
+    ConflictError,
+    ErasedError,
+    ForkError,
+    GravenError,
+    NotFoundError,
+    ProofError,
+    ServerError,
+    StateError,
+    TransportError,
+    UnavailableError,
+    VerificationError,
+)
+from .find import Hit
+from .transaction import Condition, Receipt, Tx
+from .verify import Checkpoint, Op, Record, id_of, subjects, verify_proof
+
+__all__ = [
+    "AccessError",
+    "Checkpoint",
+    "Client",
+    "Condition",
+    "ConflictError",
+    "Entry",
+    "ErasedError",
+    "ForkError",
+    "GravenError",
+    "Hit",
+    "NotFoundError",
+    "Op",
+    "ProofError",
+    "Receipt",
+    "Record",
+    "ServerError",
+    "StateError",
+    "TransportError",
+    "Tx",
+    "UnavailableError",
+    "VerificationError",
+    "id_of",
+    "subjects",
+    "verify_proof",
+]

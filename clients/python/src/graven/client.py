@@ -1,0 +1,253 @@
+"""The public operations on one vault."""
+
+from __future__ import annotations
+
+import builtins
+import os
+import re
+import ssl
+from collections.abc import Generator, Iterator
+from contextlib import contextmanager
+from datetime import datetime
+from io import BufferedReader
+from pathlib import Path
+from typing import IO, TYPE_CHECKING, Literal
+
+from .commit import commit
+from .content import Content
+from .download import Download
+from .entries import Entry, find_entry, not_found
+from .errors import ProofError
+from .find import Hit, find
+from .follow import follow
+from .listing import Item, Query, list_items
+from .session import Session
+from .state import State, default_file
+from .transaction import Condition, Receipt, Tx
+from .transport import Transport
+from .verify import (
+    Checkpoint,
+    CountResult,
+    HistoryResult,
+    KeyResult,
+    Op,
+    Policy,
+    Record,
+    Result,
+    Verifier,
+    Version,
+    read_checkpoint,
+    read_key,
+    read_policy,
+    subjects,
+)
+from .verify.checkpoint import parse_checkpoint
+from .verify.keys import Key
+from .verify.subjects import check_integer, key_bytes
+from .verify.verifier import proof_of_itself
+
+if TYPE_CHECKING:
+    from .content import Value
+    from .verify.saved import Text
+    from .verify.subjects import KeyLike, Moment
+
+
+class Client:
+    """One vault of a Graven server. It returns only proven data, and is safe for threads.
+
+    Creating a Client sends no request. Wherever a method takes `at`, that is the number of a record, a datetime with a
+    time zone, or a time in RFC 3339. The default is now.
+    """
+
+    def __init__(
+        self,
+        url: str,
+        *,
+        log_key: Text,
+        token: str | None = None,
+        vault: str = "main",
+        state: str | os.PathLike[str] | Literal[False] | None = None,
+        witnesses: Policy | Text | None = None,
+        ca_file: str | os.PathLike[str] | None = None,
+        ssl_context: ssl.SSLContext | None = None,
+        timeout: float = 60,
+        patience: float = 15,
+    ) -> None:
+        """
+        log_key: the output of `graven key`, or a `pathlib.Path` to it. Get it from a source that you trust.
+        state: the file for the newest checkpoint. The default is the graven command's; False keeps it in memory.
+        witnesses: a tlog-policy whose quorum must have cosigned whatever the client returns.
+        ca_file: the PEM file of the authorities that sign the server's certificate, instead of the system's.
+        ssl_context: any other TLS settings, such as a client certificate.
+        timeout: how many seconds a connection may be silent.
+        patience: for how many seconds to repeat a request after a temporary failure.
+        """
+        if ca_file is not None and ssl_context is not None:
+            raise ValueError("pass either ca_file or ssl_context")
+        if not isinstance(log_key, (str, bytes, os.PathLike)):
+            raise TypeError(f"log_key must be the output of graven key, not {type(log_key).__name__}")
+        if not (timeout > 0 and patience >= 0):
+            raise ValueError(f"timeout={timeout} must be positive, and patience={patience} must not be negative")
+        try:
+            key = read_key(log_key)
+        except ProofError as error:
+            raise ProofError(f"log_key: {error}; to name a file, pass a pathlib.Path", error.code) from None
+        tls = ssl_context if ca_file is None else ssl.create_default_context(cafile=os.fspath(ca_file))
+        transport = Transport(url, vault, token or "", tls, timeout, patience)
+        if state is None:
+            state = default_file(transport.url, vault, Key.parse(key).name)
+        file = None if state is False else Path(state).absolute()
+        policy = witnesses if witnesses is None or isinstance(witnesses, Policy) else read_policy(witnesses)
+        self._session = Session(transport, State(file, Verifier(key)), policy)
+
+    def close(self) -> None:
+        """Close the idle connections. This is optional, and the client stays usable."""
+        self._session.transport.close()
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    @property
+    def checkpoint(self) -> Checkpoint | None:
+        """The newest checkpoint that the client has accepted."""
+        return self._session.state.newest
+
+    @property
+    def log_key(self) -> str:
+        """The verifier key that was given, or the key that has replaced it."""
+        return self._session.state.verifier.log_keys[0]
+
+    @property
+    def state_file(self) -> Path | None:
+        return self._session.state.file
+
+    def commit(self, tx: Tx) -> Receipt:
+        """Commit a transaction, and return when it is proven to be in the log.
+
+        After a TransportError or an UnavailableError it may have been committed. Commit the same Tx again to find out.
+        """
+        return commit(self._session, tx)
+
+    @contextmanager
+    def transaction(self, *, id: str = "", retention_class: str = "", data_subject: str = "") -> Iterator[Tx]:
+        """Commit a Tx at the end of a `with` block, unless the block raises or adds no op. See `Tx.receipt`."""
+        tx = Tx(id=id, retention_class=retention_class, data_subject=data_subject)
+        yield tx
+        if tx.requests:
+            self.commit(tx)
+
+    def put(
+        self,
+        key: KeyLike,
+        value: Value,
+        *,
+        type: str = "",
+        condition: Condition | None = None,
+        id: str = "",
+        retention_class: str = "",
+        data_subject: str = "",
+    ) -> Receipt:
+        """Set a key to a value of any size. `Tx` and `Tx.put` describe the arguments."""
+        tx = Tx(id=id, retention_class=retention_class, data_subject=data_subject)
+        return self.commit(tx.put(key_bytes(key), Content(value, borrow=True), type=type, condition=condition))
+
+    def delete(
+        self, key: KeyLike, *, condition: Condition | None = None, allow_absent: bool = False, id: str = ""
+    ) -> Receipt:
+        """Delete a key. Its history stays. Without `allow_absent`, the key must have a value."""
+        return self.commit(Tx(id=id).delete(key, condition=condition, allow_absent=allow_absent))
+
+    def get(self, key: KeyLike, *, at: Moment = None) -> Entry:
+        """Return a key's version, or raise NotFoundError. A value over 3 MiB is downloaded when you ask for it."""
+        return find_entry(self._session, key, at, with_value=True)
+
+    def lookup(self, key: KeyLike, *, at: Moment = None) -> Entry:
+        """Like `get`, but no value is downloaded until you ask for it. It also works for an erased value."""
+        return find_entry(self._session, key, at, with_value=False)
+
+    def open(self, key: KeyLike, *, at: Moment = None) -> IO[bytes]:
+        """Return a temporary file with the verified value, which may be larger than memory."""
+        return self.lookup(key, at=at).open()
+
+    def list(
+        self,
+        prefix: KeyLike = b"",
+        *,
+        start: KeyLike = b"",
+        end: KeyLike = b"",
+        limit: int | None = None,
+        reverse: bool = False,
+        at: Moment = None,
+        values: bool = False,
+    ) -> Iterator[Entry]:
+        """Iterate over the keys that have a value, in byte order, as of one moment. It is proven that none is missing.
+
+        `start` is inclusive and `end` is exclusive. With `values`, small values come with each page.
+        """
+        if limit is not None:
+            check_integer("limit", limit)
+        query = Query(key_bytes(prefix, 0), key_bytes(start, 0), key_bytes(end, 0), limit, reverse, at, values)
+        return (Entry.of(self._session, item) for item in list_items(self._session, query))
+
+    def count(self, prefix: KeyLike = b"", *, start: KeyLike = b"", end: KeyLike = b"") -> int:
+        """Return how many keys of a range have a value now."""
+        return self._session.prove(subjects.count(prefix, start=start, end=end), CountResult).result.count
+
+    def history(self, key: KeyLike, *, at: Moment = None) -> builtins.list[Entry]:
+        """Return all versions of a key, the newest first, including deletions, or raise NotFoundError."""
+        result = self._session.prove(subjects.history(key, at), HistoryResult).result
+        if not result.versions:
+            raise not_found(result.key, None, result.file)
+        return [Entry.of(self._session, Item(version, result.file, None)) for version in result.versions]
+
+    def seq_at(self, time: datetime | str) -> int:
+        """Return the number of the record that was the newest at a time, by the log's own clock."""
+        result = self._session.prove(subjects.past("any", time), KeyResult).result  # a proof of any key shows it
+        return result.at or result.commit.seq
+
+    def find(self, value: Value) -> Generator[Hit, None, None]:
+        """Iterate over the puts and appends of a value, the oldest first. No proof shows that there are no others.
+
+        A str of 64 hex digits, with or without "sha256:", is the value's id. An id cannot find encrypted values.
+        """
+        if isinstance(value, str) and (found := re.fullmatch("(?:sha256:)?([0-9a-fA-F]{64})", value)):
+            return find(self._session, "sha256:" + found[1].lower(), None)
+        content = Content(value, borrow=True)
+        return find(self._session, content.stored_id(), content.size)
+
+    def follow(self, start: int = 0, *, wait: bool = True) -> Generator[Record, None, None]:
+        """Iterate over the log from record `start` on. Without `wait`, stop at its present end."""
+        return follow(self._session, check_integer("start", start), None if wait else self.update().size)
+
+    def record(self, seq: int) -> Record:
+        return self._session.record(seq)
+
+    def ops(self, record: Record | int) -> builtins.list[Op]:
+        """Return the ops of a record, given its number or a Record from this client. Only a transaction has any."""
+        return self._session.ops(record if isinstance(record, Record) else self.record(record))
+
+    def value_of(self, seq: int, number: int) -> BufferedReader:
+        """Read the value that an op of a record wrote, even without a key. See `Entry.stream`."""
+        ops = self.ops(seq)
+        if check_integer("number", number) >= len(ops) or not ops[number].id:
+            raise ValueError(f"op {number} of record {seq} writes no value")
+        return Download(self._session, Version(seq, ops[number]), number).stream()
+
+    def prove(self, subject: str, *, cosigned: bool = False) -> Result:
+        """Fetch and verify a proof of any subject; see `graven.subjects`. Save its `file` for others to verify.
+
+        With `cosigned`, the server adds the cosignatures that it has.
+        """
+        return self._session.prove(subject, Result, cosigned=cosigned).result
+
+    def update(self) -> Checkpoint:
+        """Fetch the newest checkpoint, verify that the log has only grown, and save it."""
+        return self._session.trust.update()
+
+    def accept(self, note: Text) -> None:
+        """Compare a checkpoint from someone else with the known history, and raise ForkError if they differ."""
+        self._session.state.refresh()
+        self._session.trust.proven(0, proof_of_itself(read_checkpoint(note, parse_checkpoint)))

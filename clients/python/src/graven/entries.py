@@ -1,0 +1,112 @@
+"""Proven versions of keys, with their values."""
+
+from __future__ import annotations
+
+import tempfile
+from dataclasses import dataclass, field
+from functools import cached_property
+from io import BufferedReader, BytesIO
+from typing import IO, TYPE_CHECKING
+
+from .download import Download
+from .errors import NotFoundError, ServerError, VerificationError
+from .listing import Item
+from .session import Plaintext, Session
+from .verify import KeyResult, Version, subjects
+from .verify.encryption import StoredHash, key_for
+from .verify.reader import encode64, show
+
+if TYPE_CHECKING:
+    from .verify.subjects import KeyLike, Moment
+
+_MAX_IN_ANSWER = 3 << 20
+
+
+def not_found(key: bytes, version: Version | None, proof: bytes) -> NotFoundError:
+    why = f": record {version.seq} deleted it" if version else ""
+    error = NotFoundError(f"the key {show(key)} has no value{why}")
+    error.proof = proof
+    return error
+
+
+@dataclass(frozen=True)
+class Entry(Version):
+    """A proven version of a key. `proof` is the file that shows it to others."""
+
+    proof: bytes = field(repr=False, compare=False)
+    _session: Session = field(repr=False, compare=False)
+    _received: Plaintext | None = field(repr=False, compare=False)
+
+    @classmethod
+    def of(cls, session: Session, item: Item) -> Entry:
+        return cls(item.version.seq, item.version.op, item.proof, session, item.value)
+
+    def __repr__(self) -> str:
+        content = "deleted" if self.deleted else f"size={self.size}, id={self.id!r}"
+        return f"Entry(key={self.key!r}, seq={self.seq}, n={self.n}, {content})"
+
+    def _download(self) -> Download:
+        if self.deleted:
+            raise not_found(self.key, self, self.proof)
+        return Download(self._session, self)
+
+    @cached_property
+    def _plaintext(self) -> Plaintext:
+        if self._received:
+            return self._received
+        download = self._download()
+        return Plaintext(b"".join(download.parts()), download.key)
+
+    @property
+    def value(self) -> bytes:
+        """The verified value. If it did not come with the proof, it is downloaded now, and kept in memory."""
+        return self._plaintext.data
+
+    @property
+    def value_key(self) -> str | None:
+        """The key of an encrypted value. Others need it to check the plaintext against `proof`."""
+        key = self._plaintext.key if self.op.enc else None
+        return key.text if key else None
+
+    def stream(self) -> BufferedReader:
+        """Read the value as it arrives. Trust nothing from the stream until it has ended without an exception."""
+        return self._download().stream()
+
+    def open(self) -> IO[bytes]:
+        """Download the value into a temporary file, verify it, and only then return the file."""
+        if self._received:
+            return BytesIO(self._received.data)
+        file = tempfile.TemporaryFile()
+        try:
+            file.writelines(self._download().parts())
+            file.seek(0)
+        except BaseException:
+            file.close()
+            raise
+        return file
+
+
+def find_entry(session: Session, key: KeyLike, at: Moment, with_value: bool) -> Entry:
+    name, moment = subjects.key_bytes(key), subjects.moment(at)
+    request: dict[str, object] = {"key64": encode64(name), "prove": True, "withoutValue": not with_value}
+    if moment:
+        request["at"] = {"seq": moment["at"]} if "at" in moment else moment
+    try:
+        result, answer = session.ask("Get", request, subjects.past(name, at), KeyResult)
+    except ServerError as error:
+        if error.reason != "erased":
+            raise
+        if not with_value:
+            raise VerificationError("the server withholds the proof of a key, and says that it is erased") from error
+        # The download checks the claim. It succeeds if the key was written again meanwhile.
+        entry = find_entry(session, name, at, with_value=False)
+        with entry.stream() as stream:
+            stream.read(1)
+        return entry
+    version, value = result.version, None
+    if version is None or version.deleted:
+        raise not_found(name, version, result.file)
+    if with_value and version.op.size <= _MAX_IN_ANSWER:
+        value = Plaintext(answer.data("value"), key_for(version.op.enc, answer.text("valueKey")))
+        StoredHash(value.key).update(value.data).check(version.id)
+    return Entry.of(session, Item(version, result.file, value))

@@ -1,0 +1,113 @@
+"""The exceptions of this package. A wrong argument raises ValueError or TypeError instead."""
+
+from __future__ import annotations
+
+from typing import Literal, NamedTuple
+
+ProofCode = Literal[
+    "format", "version", "origin", "signature", "quorum", "proof", "subject", "value", "too_old", "damaged"
+]
+
+
+class GravenError(Exception):
+    """The base of all exceptions of this package."""
+
+
+class VerificationError(GravenError):
+    """An answer or a file does not prove what it must. Nothing from it is returned."""
+
+
+class ProofError(VerificationError):
+    """A proof, a checkpoint or a key was refused. README.md explains each `code`.
+
+    If the code is "damaged", `proof` is the file that shows others what the log has signed.
+    """
+
+    def __init__(self, message: str, code: ProofCode = "format") -> None:
+        super().__init__(message)
+        self.code: ProofCode = code
+        self.proof: bytes | None = None
+
+
+class ForkError(VerificationError):
+    """The log has signed two histories. Anyone who has the log's key can check the evidence.
+
+    `known` and `shown` are the two signed checkpoints. `proof` shows which root the second history has at the size of
+    `known`. `handover` is set if only that history has the key that signed `shown`. `files` are the saved copies.
+    """
+
+    known: bytes = b""
+    shown: bytes = b""
+    proof: bytes = b""
+    handover: bytes | None = None
+    files: tuple[str, ...] = ()
+
+
+class NotFoundError(GravenError, LookupError):
+    """It is proven that the key has no value, or had none at the requested moment. `proof` is the proof file."""
+
+    proof: bytes = b""
+
+
+class ErasedError(GravenError):
+    """Record `seq` destroyed the value, because it had expired or its data subject was erased.
+
+    `proven` is false if the client could not check the server's claim, which requires the right to read the vault.
+    """
+
+    seq: int = 0
+    data_key: str = ""
+    proven: bool = False
+
+
+class StateError(GravenError):
+    """The saved checkpoint cannot be read or written."""
+
+
+class TransportError(GravenError):
+    """The server could not be reached, or the connection broke. A write may or may not have been committed."""
+
+    retryable: bool = True
+
+
+class ServerError(GravenError):
+    """The server, or a proxy in front of it, refused a request. A refusal is not proven.
+
+    `code` and `reason` are those of docs/http.md, and `status` is the HTTP status.
+    """
+
+    code: str = "unknown"
+    status: int = 0
+    reason: str = ""
+    retry_after: float = 0
+    erasure: ErasureClaim | None = None
+
+
+class AccessError(ServerError):
+    """The token is missing or wrong, or does not allow the request."""
+
+
+class UnavailableError(ServerError):
+    """The server cannot answer now. A write may or may not have been committed."""
+
+
+class ConflictError(ServerError):
+    """Nothing was written, because a condition failed or the idempotency id belongs to another request.
+
+    For a condition, `op` is its number, and `key`, `wanted` and `found` describe it. For an id, `id` and `seq` are set.
+    """
+
+    key: str = ""
+    wanted: str = ""
+    found: str = ""
+    op: int = 0
+    id: str = ""
+    seq: int = 0
+
+
+class ErasureClaim(NamedTuple):
+    """What a server says about an erased value. `data_key` is empty if the value's block was disposed of."""
+
+    seq: int
+    data_key: str
+    dated: bool

@@ -1,0 +1,51 @@
+"""Decides whether, and when, to repeat a request that failed."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import TypeVar
+
+from .errors import GravenError, ServerError, TransportError, UnavailableError
+
+T = TypeVar("T")
+
+
+def is_temporary(error: GravenError) -> bool:
+    return isinstance(error, UnavailableError) or isinstance(error, TransportError) and error.retryable
+
+
+class Attempts:
+    """Consecutive failures of one operation. It gives up `patience` seconds after the first of them."""
+
+    def __init__(self, patience: float) -> None:
+        self._patience = patience
+        self._failures = 0
+        self._since = 0.0
+
+    def progressed(self) -> None:
+        self._failures = 0
+
+    def wait(self, error: GravenError) -> bool:
+        """Wait before the next attempt, or return False at once if there is no time for one."""
+        self._failures += 1
+        if self._failures == 1:
+            self._since = time.monotonic()
+        pause = min(0.05 * self._failures**2, 2)
+        if isinstance(error, ServerError):
+            pause = max(pause, min(error.retry_after, 10))
+        if time.monotonic() - self._since + pause > self._patience:
+            return False
+        time.sleep(pause)
+        return True
+
+    def again(self, error: GravenError) -> bool:
+        return is_temporary(error) and self.wait(error)
+
+    def run(self, attempt: Callable[[], T]) -> T:
+        while True:
+            try:
+                return attempt()
+            except GravenError as error:
+                if not self.again(error):
+                    raise

@@ -1,0 +1,115 @@
+"""Asks a server for proofs, and checks that each is about what was asked."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Generic, NamedTuple, TypeVar
+
+from .errors import AccessError, GravenError, ProofError, VerificationError
+from .messages import Message
+from .state import State
+from .transport import Transport
+from .trust import Trust, must_exist
+from .verify import Op, Policy, Record, RecordResult, Result, StateResult, id_of, subjects
+from .verify.encryption import StoredHash, ValueKey
+from .verify.reader import show
+from .verify.records import check_request, ops_of
+
+R = TypeVar("R", bound=Result)
+
+DEFAULT_CLASS = "main"
+
+# The size of a wide transaction is only the log's claim. 100,000 ops with the longest keys have half of this.
+_MAX_OP_LINES = 256 << 20
+# A quotation mark inside a key is escaped, so these match only the subject's own last member.
+_TIME = re.compile(r',?"time":"([^"]*)"}\Z')
+_POSITION = re.compile(r'"at":[0-9]+}\Z')
+
+
+class Plaintext(NamedTuple):
+    """A verified value, and its key if it is stored encrypted."""
+
+    data: bytes
+    key: ValueKey | None
+
+
+@dataclass(frozen=True)
+class Proven(Generic[R]):
+    """A result, and the values that came with it, by the id and the `enc` that an op must have for each."""
+
+    result: R
+    values: dict[tuple[str, str], Plaintext]
+
+    def value_of(self, op: Op) -> Plaintext | None:
+        return self.values.get((op.id, op.enc))
+
+
+def _values(answer: Message) -> dict[tuple[str, str], Plaintext]:
+    values = {(id_of(data), ""): Plaintext(data, None) for data in answer.datas("values")}
+    for decrypted in answer.messages("decrypted"):
+        data, key = decrypted.data("value"), ValueKey(decrypted.text("valueKey"))
+        values[StoredHash(key).update(data).id, key.enc] = Plaintext(data, key)
+    return values
+
+
+def _answering(result: Result, subject: str) -> str:
+    """Return the subject that the result must have. The newest state answers for any time from its commit on."""
+    if not isinstance(result, StateResult) or not subject.startswith(("past:", "history:", "list:", "count:")):
+        return subject
+    time = _TIME.search(subject)
+    if time and not result.at and result.commit.fields["time"] <= time[1]:
+        subject = subject[: time.start()] + "}"
+    elif time or _POSITION.search(subject):
+        return subject
+    return subjects.pinned(subject, result.checkpoint.size - 1)
+
+
+class Session:
+    """The verified requests from which the operations of a Client are built."""
+
+    def __init__(self, transport: Transport, state: State, witnesses: Policy | None) -> None:
+        self.transport, self.state = transport, state
+        self.trust = Trust(transport, state, witnesses)
+
+    def ask(self, method: str, fields: dict[str, object], subject: str, kind: type[R]) -> tuple[R, Message]:
+        """Call a method whose answer must prove the subject."""
+        size = self.state.refresh()
+        # No proof shows that an op, a signature or a group does not exist, or that the log is younger than a time.
+        provable = not subject.startswith(("op:", "signed:", "transition:")) and not _TIME.search(subject)
+        with must_exist(size and provable):
+            answer = self.transport.call(method, {**fields, "knownSize": size})
+        result = self.trust.proven(size, answer.text("proof"), answer.text("consistency"))
+        result.check_subject(_answering(result, subject))
+        if not isinstance(result, kind):
+            raise ProofError(f"the proof of {show(subject)} has the unexpected kind {result.kind}", "subject")
+        return result, answer
+
+    def prove(self, subject: str, kind: type[R], *, values: bool = False, cosigned: bool = False) -> Proven[R]:
+        result, answer = self.ask("Prove", {"subject": subject, "values": values, "cosigned": cosigned}, subject, kind)
+        return Proven(result, _values(answer))
+
+    def record(self, seq: int) -> Record:
+        return self.prove(f"record:{subjects.check_integer('seq', seq)}", RecordResult).result.record
+
+    def ops(self, record: Record) -> list[Op]:
+        """Return the ops of a proven record. Those of a wide transaction are fetched."""
+        wide = record.fields.get("wide")
+        if not wide:
+            return ops_of(record)
+        if wide["size"] > _MAX_OP_LINES:
+            raise GravenError(f"record {record.seq} has {wide['size']} bytes of ops, but the limit is {_MAX_OP_LINES}")
+        with must_exist():
+            lines = self.transport.fetch("GET", f"/records/{self.transport.vault}/{record.seq}", wide["size"])
+        ops = ops_of(record, lines)
+        check_request(record, ops)
+        return ops
+
+    def class_of(self, tx: Record) -> str:
+        """Return the retention class of a transaction. Its record does not name the vault's default class."""
+        if tx.kind != "tx" or not tx.known:
+            raise VerificationError(f"record {tx.seq} is not a transaction")
+        try:
+            return str(tx.fields.get("class") or self.record(0).fields.get("class"))
+        except AccessError:
+            return DEFAULT_CLASS

@@ -1,0 +1,149 @@
+"""The newest accepted checkpoint and the log's present key, in memory and in files.
+
+The files are those of the Go client, so clients in any language and process can share them:
+
+    FILE                      the signed checkpoint
+    FILE.lock                 locked while FILE is compared and replaced
+    FILE.handover             the proof that leads from the configured key to the present one
+    FILE.fork-OLD-NEW.known   with .proof, the evidence of two histories
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from pathlib import Path
+from urllib.parse import quote
+
+from . import files
+from .errors import ForkError, ProofError, StateError
+from .verify import Checkpoint, Verifier, read_checkpoint, read_proof
+from .verify.prooffile import MAX_FILE
+from .verify.reader import sha256
+from .verify.saved import MAX_SMALL_FILE
+from .verify.verifier import proof_of_itself
+
+
+def default_file(url: str, vault: str, origin: str) -> Path:
+    """Return the file in which the graven command keeps the checkpoint of this vault, and create its folder."""
+    try:
+        base = Path(os.environ.get("XDG_STATE_HOME", ""))
+        if not base.is_absolute():
+            base = Path.home() / ".local" / "state"
+        # These are the characters that Go's url.PathEscape leaves. Windows allows no colon in a name.
+        folder = base / "graven" / quote(url, safe="$&+=@" if os.name == "nt" else "$&+=@:") / vault
+        files.make_folder(folder)
+        shared = folder / "checkpoint"
+        note = files.read(shared, MAX_SMALL_FILE) or b""
+    except (OSError, RuntimeError) as error:
+        advice = "set XDG_STATE_HOME, or pass the name of a writable file as state="
+        raise StateError(f"cannot use the default folder for the newest checkpoint: {error}; {advice}") from error
+    # The caller has named the log by its key. An earlier log at the same URL keeps its file.
+    own = folder / f"checkpoint-{sha256(origin.encode())[:8].hex()}"
+    taken = "\n\n\u2014 ".encode() in note and not note.startswith(origin.encode() + b"\n")
+    return own if taken or own.exists() else shared
+
+
+class State:
+    """What a client knows about its log. It is safe for threads. Without a file it lasts as long as the object."""
+
+    def __init__(self, file: Path | None, verifier: Verifier) -> None:
+        self.file = file
+        self.verifier = verifier
+        self.newest: Checkpoint | None = None
+        self._lock = threading.RLock()
+        self._saved: bytes | None = None
+        self._follow_saved_handover()
+        self.refresh()
+
+    def _sibling(self, suffix: str) -> Path:
+        return Path(f"{self.file}{suffix}")
+
+    @contextmanager
+    def _saving(self) -> Iterator[None]:
+        try:
+            with self._lock, files.locked(self._sibling(".lock")) if self.file else nullcontext():
+                yield
+        except OSError as error:
+            raise StateError(f"cannot save the newest checkpoint in {self.file}: {error}") from error
+
+    def _follow_saved_handover(self) -> None:
+        path = self._sibling(".handover")
+        try:
+            if self.file and (handover := files.read(path, MAX_FILE)) is not None:
+                self.verifier = read_proof(handover, self.verifier.follow)
+        except (OSError, ProofError) as error:
+            if not (isinstance(error, ProofError) and error.code == "signature"):  # else our key is the newer one
+                raise StateError(f"cannot use the handover saved in {path}: {error}") from error
+
+    def _open_saved(self, note: bytes) -> Checkpoint:
+        try:
+            return self.verifier.open_kept(note)
+        except ProofError as error:
+            if error.code != "signature":
+                raise
+        self._follow_saved_handover()  # another client may have been led to a newer key
+        return self.verifier.open_kept(note)
+
+    def refresh(self) -> int:
+        """Take over what other clients have saved, and return the size of the newest checkpoint."""
+        with self._lock:
+            try:
+                note = files.read(self.file, MAX_SMALL_FILE) if self.file else None
+                if note is not None and note != self._saved:
+                    self._take(read_checkpoint(note, self._open_saved))
+                    self._saved = note
+            except (OSError, ProofError) as error:
+                raise StateError(
+                    f"cannot use the checkpoint saved in {self.file}: {error}. If the log has a new key, pass the "
+                    "earlier key, and the client follows the handover. Remove the file only if you accept any history."
+                ) from error
+            return self.newest.size if self.newest else 0
+
+    def _take(self, saved: Checkpoint) -> None:
+        if self.newest is None or saved.size > self.newest.size:
+            self.newest = saved
+        elif saved.size == self.newest.size and saved != self.newest:
+            raise self.fork(self.newest, saved)
+
+    def advance(self, old: Checkpoint | None, new: Checkpoint) -> bool:
+        """Save a checkpoint that extends `old`. Return False if `old` is no longer the newest."""
+        with self._saving():
+            size = self.refresh()
+            if self.newest != old:
+                return False
+            if new.size > size:
+                # A crash before this line forgets a checkpoint under which nothing was returned yet.
+                if self.file:
+                    files.replace(self.file, new.note)
+                self.newest, self._saved = new, new.note
+            return True
+
+    def hand_over(self, handover: bytes) -> None:
+        """Save a verified handover before anything that the new key has signed is trusted."""
+        with self._saving():
+            successor = self.verifier.follow(handover)
+            if self.file:
+                files.replace(self._sibling(".handover"), handover)
+            self.verifier = successor
+
+    def fork(self, known: Checkpoint, shown: Checkpoint, proof: bytes | None = None) -> ForkError:
+        """Save the evidence of two histories, and return the error. Without a proof, both have the same size."""
+        proof = proof or proof_of_itself(shown)
+        paths = [self._sibling(f".fork-{known.size}-{shown.size}.{part}") for part in ("known", "proof")]
+        saved, where = False, "keep this exception's known and proof as evidence"
+        try:
+            if self.file and not paths[1].exists():
+                files.replace(paths[0], known.note)
+                files.replace(paths[1], proof)
+            saved = self.file is not None
+        except OSError as cause:  # a full disk must not hide the fork
+            where += f", because saving them failed: {cause}"
+        if saved:
+            where = f"the evidence is in {paths[0]} and {paths[1]}"
+        error = ForkError(f"the log {known.origin} has signed two histories; warn others who rely on it; {where}")
+        error.known, error.shown, error.proof = known.note, shown.note, proof
+        error.files = tuple(map(str, paths)) if saved else ()
+        return error

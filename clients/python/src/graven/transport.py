@@ -1,0 +1,226 @@
+"""HTTP requests to one server. Redirects are never followed, because they would take the token elsewhere."""
+
+from __future__ import annotations
+
+import http.client
+import json
+import os
+import re
+import ssl
+import threading
+import weakref
+from collections.abc import Generator, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from urllib.parse import quote, urlsplit
+
+from .errors import ServerError, TransportError, VerificationError
+from .messages import Message, parse_refusal, refusal
+from .retry import Attempts
+from .verify.prooffile import MAX_FILE
+
+_SERVICE = "/graven.v1.LedgerService/"
+_MAX_ERROR = 64 << 10
+_MAX_IDLE_CONNECTIONS = 16
+_END_OF_STREAM = 2
+
+
+@contextmanager
+def _network(url: str) -> Iterator[None]:
+    try:
+        yield
+    except (OSError, http.client.HTTPException, ValueError) as cause:  # http.client lets ValueError escape for chunks
+        untrusted = isinstance(cause, ssl.SSLCertVerificationError)
+        advice = "; pass the certificate of its authority as ca_file" if untrusted else ""
+        error = TransportError(f"the connection to {url} failed: {cause!r}{advice}")
+        error.retryable = not isinstance(cause, ssl.SSLError) or isinstance(cause, ssl.SSLEOFError)
+        raise error from cause
+
+
+class Response:
+    """A response whose body has not been read yet."""
+
+    def __init__(self, raw: http.client.HTTPResponse, url: str) -> None:
+        self._raw, self._url = raw, url
+        self.status = raw.status
+        self.complete = raw.length == 0
+
+    def header(self, name: str) -> str:
+        return self._raw.getheader(name, "")
+
+    def read_some(self, most: int) -> bytes:
+        """Return at least one byte, or nothing at the end of the body."""
+        with _network(self._url):
+            part = self._raw.read1(min(most, 1 << 20))
+            if not part and self._raw.length:
+                raise http.client.IncompleteRead(b"", self._raw.length)
+        self.complete = not part or self._raw.length == 0
+        return part
+
+    def read(self, most: int) -> bytes:
+        """Return fewer than `most` bytes only at the end of the body."""
+        data = bytearray()
+        while len(data) < most and (part := self.read_some(most - len(data))):
+            data += part
+        return bytes(data)
+
+    def read_exactly(self, size: int) -> bytes:
+        data = self.read(size)
+        if len(data) < size:
+            raise TransportError(f"{self._url} ended a stream early")
+        return data
+
+    def read_all(self, limit: int) -> bytes:
+        data = self.read(limit + 1)
+        if len(data) > limit:
+            raise VerificationError(f"the answer is larger than {limit} bytes")
+        return data
+
+    def refusal(self) -> ServerError:
+        body = self.read(_MAX_ERROR)
+        # Without a body from Graven the code is never not_found, which would be a claim about the vault.
+        temporary = self.status in (429, 502, 503, 504)
+        code = {401: "unauthenticated", 403: "permission_denied"}.get(self.status, "unknown")
+        code = "unavailable" if temporary else code
+        redirect = "redirects are not followed; use the URL of the server itself " if self.status < 400 else ""
+        error = refusal(code, f"{self._url} answered {self.status}: {redirect}{body[:300].decode(errors='replace')}")
+        if self.header("Content-Type").startswith("application/json"):
+            with suppress(VerificationError):
+                error = parse_refusal(Message.parse(body), code)
+        error.status = self.status
+        if re.fullmatch("[0-9]{1,9}", self.header("Retry-After")):
+            error.retry_after = int(self.header("Retry-After"))
+        return error
+
+
+def _close_all(connections: list[http.client.HTTPConnection]) -> None:
+    while connections:
+        connections.pop().close()
+
+
+class Transport:
+    """The connections to one vault of a server. It is safe for threads, and may be used after a fork."""
+
+    def __init__(
+        self, url: str, vault: str, token: str, tls: ssl.SSLContext | None, timeout: float, patience: float
+    ) -> None:
+        parts = urlsplit(url)
+        if parts.username is not None:
+            raise ValueError("the URL must not contain a user or a password; pass token= instead")
+        if parts.scheme not in ("http", "https") or not parts.hostname or re.search(r"[?#\x00-\x20\x7f]", url):
+            raise ValueError(f"url={url!r}: expected a URL such as http://localhost:7410, without a query")
+        if tls and parts.scheme == "http":
+            raise ValueError(f"url={url!r}: TLS settings require a URL that begins with https://")
+        if not re.fullmatch("[a-z0-9][a-z0-9._-]{0,62}", vault):
+            raise ValueError(f"vault={vault!r}: expected 1 to 63 of a-z, 0-9, '.', '_' and '-'")
+        token = token.lstrip("\ufeff").strip()  # it is often the content of a file
+        if not re.fullmatch("[ -~]*", token):
+            raise ValueError("the token has characters that no token has; pass only the token itself")
+        self.url, self.vault, self.patience = url.rstrip("/"), vault, patience
+        self._tls = tls or (ssl.create_default_context() if parts.scheme == "https" else None)
+        self._address = parts.hostname, parts.port or (443 if self._tls else 80)
+        self._prefix = quote(parts.path.rstrip("/"), safe="/%")
+        self._timeout = timeout
+        self._headers = {"User-Agent": "graven-python"} | ({"Authorization": f"Bearer {token}"} if token else {})
+        self._lock = threading.Lock()
+        self._idle: list[http.client.HTTPConnection] = []
+        self._process = os.getpid()
+        weakref.finalize(self, _close_all, self._idle)
+
+    def close(self) -> None:
+        with self._lock:
+            _close_all(self._idle)
+
+    def attempts(self) -> Attempts:
+        return Attempts(self.patience)
+
+    def _take_connection(self) -> http.client.HTTPConnection:
+        with self._lock:
+            if self._process != os.getpid():  # the parent process still uses them
+                self._process = os.getpid()
+                _close_all(self._idle)
+            if self._idle:
+                return self._idle.pop()
+        if self._tls:
+            return http.client.HTTPSConnection(*self._address, timeout=self._timeout, context=self._tls)
+        return http.client.HTTPConnection(*self._address, timeout=self._timeout)
+
+    def _exchange(
+        self, connection: http.client.HTTPConnection, method: str, path: str, body: bytes, headers: Mapping[str, str]
+    ) -> http.client.HTTPResponse:
+        reused = connection.sock is not None
+        try:
+            if not reused:
+                connection.connect()
+            # A server that refuses a request may stop reading it. Its answer then says why.
+            with suppress(BrokenPipeError, ConnectionResetError):
+                connection.request(method, self._prefix + path, body or None, {**self._headers, **headers})
+            return connection.getresponse()
+        except (ConnectionError, ssl.SSLEOFError, http.client.ResponseNotReady):
+            if not reused:
+                raise
+        connection.close()  # the server closed it while it was idle, and every request here can be repeated
+        return self._exchange(connection, method, path, body, headers)
+
+    @contextmanager
+    def request(
+        self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] | None = None
+    ) -> Iterator[Response]:
+        """Send one request. A status of 300 or more is a ServerError."""
+        connection, raw, response = self._take_connection(), None, None
+        try:
+            with _network(self.url):
+                raw = self._exchange(connection, method, path, body, headers or {})
+            response = Response(raw, self.url)
+            if response.status >= 300:
+                raise response.refusal()
+            if response.header("Content-Encoding") not in ("", "identity"):
+                raise VerificationError("the answer is compressed, although the request did not allow that")
+            yield response
+        finally:
+            if raw:
+                raw.close()
+            with self._lock:
+                if response and response.complete and len(self._idle) < _MAX_IDLE_CONNECTIONS:
+                    self._idle.append(connection)
+                else:
+                    connection.close()
+
+    def fetch(
+        self, method: str, path: str, limit: int, body: bytes = b"", headers: Mapping[str, str] | None = None
+    ) -> bytes:
+        """Return a body of at most `limit` bytes, and retry after temporary failures."""
+
+        def attempt() -> bytes:
+            with self.request(method, path, body, headers) as response:
+                return response.read_all(limit)
+
+        return self.attempts().run(attempt)
+
+    def encode(self, fields: Mapping[str, object]) -> bytes:
+        return json.dumps({"vault": self.vault, **fields}, separators=(",", ":")).encode()
+
+    def call(self, method: str, fields: Mapping[str, object]) -> Message:
+        """Call a method of the typed API."""
+        return self.call_encoded(method, self.encode(fields), {})
+
+    def call_encoded(self, method: str, body: bytes, headers: Mapping[str, str]) -> Message:
+        headers = {"Content-Type": "application/json", **headers}
+        return Message.parse(self.fetch("POST", _SERVICE + method, MAX_FILE, body, headers))
+
+    def stream(self, method: str, fields: Mapping[str, object]) -> Generator[Message, None, None]:
+        """Call a method that answers with a stream of the Connect protocol. The caller retries."""
+        message = self.encode(fields)
+        body = b"\x00" + len(message).to_bytes(4, "big") + message
+        with self.request("POST", _SERVICE + method, body, {"Content-Type": "application/connect+json"}) as response:
+            while True:
+                prefix = response.read_exactly(5)
+                flags, size = prefix[0], int.from_bytes(prefix[1:], "big")
+                if flags not in (0, _END_OF_STREAM) or size > MAX_FILE:
+                    raise VerificationError(f"a message of the stream has the flags {flags:#x} and {size} bytes")
+                answer = Message.parse(response.read_exactly(size))
+                if flags != _END_OF_STREAM:
+                    yield answer
+                elif answer.has("error"):
+                    raise parse_refusal(answer.message("error"))
+                else:
+                    return

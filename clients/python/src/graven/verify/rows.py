@@ -1,0 +1,130 @@
+"""Proofs of the rows of an SQL table (docs/format.md, sections 19.3 and 19.4)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from ..errors import ProofError
+from . import canonical as c
+from .rangeproofs import LIST_SUBJECT
+from .reader import Reader, decimal, id_of, require, show
+from .results import ListResult, Result, RowsResult
+from .sqlkeys import spell, spell_integer
+
+_SQL_SPACE = 0x73
+_MAX_DEPTH = 8
+_MEMBERS = """
+    v last table name column columns primary primaryName indexes check checks foreign member members type notNull
+    default deferrable match notValid shown identity computed missing index unique rule building references refs
+    onDelete onUpdate view query sequence start increment min max
+""".split()
+_BY_FOLDED_NAME = {name.casefold(): name for name in _MEMBERS}
+_LITERALS: dict[bytes, object] = {b"null": None, b"true": True, b"[]": ()}
+
+
+def _document(r: Reader, depth: int = 1) -> Any:
+    r.expect(depth <= _MAX_DEPTH, "less nesting")
+    for spelling, literal in _LITERALS.items():
+        if r.skip(spelling):
+            return literal
+    if r.sees(b"["):
+        return tuple(c.array(lambda inner: _document(inner, depth + 1))(r))
+    if not r.skip(b"{"):
+        return c.string(r) if r.sees(b'"') else c.integer(r)
+    fields: c.Fields = {}
+    while not r.skip(b"}"):
+        r.expect(not fields or r.skip(b","), "a comma")
+        name = c.string(r)
+        r.expect(name not in fields and r.skip(b":"), "a new member")
+        fields[name] = _document(r, depth + 1)
+    return fields
+
+
+def _is_numbered(column: Any) -> bool:
+    return isinstance(column, dict) and type(column.get("column")) is int
+
+
+def _is_unambiguous(value: Any) -> bool:
+    """Refuse repeated columns, and members that another parser would take for a known one in another case."""
+    if isinstance(value, dict):
+        exact = all(_BY_FOLDED_NAME.get(name.casefold(), name) == name for name in value)
+        return exact and all(map(_is_unambiguous, value.values()))
+    if not isinstance(value, tuple):
+        return True
+    columns = [column for column in value if _is_numbered(column)]
+    numbers, names = {column["column"] for column in columns}, {str(column.get("name")) for column in columns}
+    return len(numbers) == len(names) == len(columns) and all(map(_is_unambiguous, value))
+
+
+def _is_column(column: Any) -> bool:
+    if not _is_numbered(column):
+        return False
+    texts = column.get("name"), column.get("member"), column.get("type"), column.get("missing", "")
+    return all(isinstance(text, str) for text in texts)
+
+
+class _Table:
+    def __init__(self, line: bytes) -> None:
+        table = c.parse(_document, line)
+        valid = (
+            isinstance(table, dict)
+            and _is_unambiguous(table)
+            and (type(table.get("table")), type(table.get("name")), type(table.get("columns"))) == (int, str, tuple)
+            and all(map(_is_column, table["columns"]))
+        )
+        require(valid, "format", f"{show(line)} does not describe a table")
+        self.name: str = table["name"]
+        self.columns: tuple[c.Fields, ...] = table["columns"]
+        self.stem = f"{spell_integer(table['table'])} a0"
+        numbers = [column["column"] for column in self.columns]
+        primary = table["primary"] if isinstance(table.get("primary"), tuple) else ()
+        complete = all(type(number) is int and number in numbers for number in primary)
+        require(complete, "format", f"the table {show(self.name)} lacks a column of its primary key")
+        self._primary = [numbers.index(number) for number in primary]
+
+    def read_row(self, line: bytes, key: bytes) -> list[str | None]:
+        fields = c.parse(_document, line)
+        valid = isinstance(fields, dict) and all(value is None or isinstance(value, str) for value in fields.values())
+        require(valid, "format", f"{show(line)} is not a row")
+        row: list[Any] = [fields.get(column["member"], column.get("missing")) for column in self.columns]
+        parts = [None if row[i] is None else spell(self.columns[i]["type"], row[i]) for i in self._primary]
+        spelled = "".join(f"{part} " for part in (self.stem, *parts)).encode()
+        matches = not parts or None not in parts and key == spelled
+        require(matches, "proof", f"the row {show(line)} does not match its key {show(key)}")
+        return row
+
+
+def _read_list(
+    r: Reader, word: bytes, documents: list[bytes], verify: Callable[[bytes], Result]
+) -> tuple[ListResult, c.Fields]:
+    """Verify the proof of a complete range of SQL keys whose values are these documents."""
+    result = verify(r.take(decimal(r.line(word))))
+    if not isinstance(result, ListResult):
+        raise ProofError(f"the proof of the {word.decode()} is not a list", "proof")
+    subject = c.parse(LIST_SUBJECT, result.subject.removeprefix("list:").encode())
+    complete = subject.get("space") == _SQL_SPACE and subject.keys() <= {"space", "from", "to", "at", "time"}
+    require(complete, "proof", f"the proof of the {word.decode()} is not a complete range of SQL keys")
+    proven = [(entry.op.id, entry.op.size, entry.op.enc) for entry in result.entries]
+    require(proven == [(id_of(line), len(line), "") for line in documents], "proof", "the documents are not the proven")
+    return result, subject
+
+
+def verify_rows(r: Reader, verify: Callable[[bytes], Result]) -> RowsResult:
+    """Verify a file of rows after its first line. `verify` verifies each of the two proofs in it."""
+    description, lines = r.line(b"table"), r.lines(b"row")
+    schema, schema_subject = _read_list(r, b"schema", [description], verify)
+    listed, subject = _read_list(r, b"rows", lines, verify)
+    r.end()
+    same_moment = all(subject.get(name) == schema_subject.get(name) for name in ("at", "time"))
+    same_state = (schema.checkpoint, schema.commit) == (listed.checkpoint, listed.commit)
+    require(same_moment and same_state, "proof", "the table and its rows are proven at different positions")
+    table = _Table(description)
+    named = schema.entries[0].key == f"/table {spell('text', table.name)} ".encode()
+    low, high = f"{table.stem} ".encode(), f"{table.stem}!".encode()
+    start, end = subject.get("from", b""), subject.get("to", b"")
+    require(named and low <= start < end <= high, "proof", f"the proofs are not about the table {show(table.name)}")
+    rows = [table.read_row(lines[i], entry.key) for i, entry in enumerate(listed.entries)]
+    columns = [column["name"] for column in table.columns]
+    head = "rows", listed.subject, listed.checkpoint, r.data
+    return RowsResult(*head, listed.commit, listed.at, table.name, columns, rows, (start, end) == (low, high))

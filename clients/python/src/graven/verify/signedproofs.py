@@ -1,0 +1,163 @@
+"""Proofs of an actor's signature, and of a change of the log's key (docs/format.md, sections 10.9 and 10.10)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from ..errors import ProofError
+from . import canonical as c
+from .checkpoint import log_keys
+from .keys import LOG, MLDSA, NO_MLDSA, WITNESS, Key
+from .merkle import leaf_hash
+from .prooffile import ProofFile
+from .reader import Reader, encode64, id_of, join_lines, require, show
+from .records import Record, check_request, ops_of, parse_record
+from .results import HandoverResult, SignedResult
+
+_SEQ = c.members({"seq": c.integer})
+_NUMBER = c.members({"number": c.integer})
+_HEAD: c.Grammar = {"v": c.integer, "kind": c.matching("authority")}
+_HOLDER = c.members(
+    {
+        "roles": c.ascending(c.matching("authority|cosigner|log")),
+        "vkey": c.where(c.string, lambda text: Key.split(text).public, "a verifier key"),
+    }
+)
+_AUTHORITY = c.members(
+    {**_HEAD, "epoch": c.integer, "threshold": c.positive, "keys": c.ascending(_HOLDER, lambda key: key["vkey"])}
+)
+
+
+def _require_signers(keys: Iterable[Key], threshold: int, message: bytes, sigs: list[c.Fields], seq: int) -> None:
+    by_label = {sig["key"]: sig["sig"] for sig in sigs}
+    verdicts = [
+        (key.public, key.verify(message, by_label[key.label]))
+        for key in keys
+        if key.type != WITNESS and key.label in by_label
+    ]
+    valid = len({public for public, verdict in verdicts if verdict})
+    unchecked = len({public for public, verdict in verdicts if verdict is None})
+    enough = valid + unchecked >= threshold
+    require(enough, "signature", f"record {seq} has {valid} valid signatures of the expected keys, not {threshold}")
+    require(valid >= threshold, "version", NO_MLDSA)
+
+
+def _check_origin(genesis: Record, proof: ProofFile) -> None:
+    origin = genesis.fields["origin"]
+    require(origin == proof.checkpoint.origin, "origin", f"the first record is that of the log {show(origin)}")
+
+
+def verify_signed(proof: ProofFile, actor: Key | None) -> SignedResult:
+    seq = c.parse(_SEQ, proof.subject)["seq"]
+    genesis = parse_record(proof.body.line(b"genesis"), "genesis")
+    tx = parse_record(proof.body.line(b"record"), "tx")
+    require(tx.seq == seq and "sig" in tx.fields, "proof", f"the file does not show a signed record {seq}")
+    proof.path.prove_lines([genesis.leaf, tx.leaf])
+    _check_origin(genesis, proof)
+    ops = ops_of(tx, join_lines(proof.body.lines(b"op")))
+    check_request(tx, ops)
+    if actor:
+        message = f"graven/req/v1\n{genesis.fields['vault']}\n{tx.fields['req']}\n".encode()
+        _require_signers([actor], 1, message, [tx.fields["sig"]], seq)
+    return SignedResult(*proof.head(f"signed:{seq}"), tx, ops, actor is not None)
+
+
+@dataclass(frozen=True)
+class _Authority:
+    """An authority document, the record that put it into force, and the message that the record's signatures cover."""
+
+    record: Record
+    document: c.Fields
+    message: bytes
+
+    def holders(self, role: str) -> list[str]:
+        return [key["vkey"] for key in self.document["keys"] if role in key["roles"]]
+
+    def usable_keys(self, role: str) -> list[Key]:
+        """The first document may have keys that this verifier cannot use. They count for nothing."""
+        keys = []
+        for text in self.holders(role):
+            with suppress(ProofError):
+                keys.append(Key.parse(text))
+        return keys
+
+    def require_signers(self, keys: Iterable[Key], threshold: int) -> None:
+        _require_signers(keys, threshold, self.message, self.record.fields["sigs"], self.record.seq)
+
+
+def _read_authority(r: Reader, record: Record, document_id: str, message: bytes) -> _Authority:
+    line = r.line(b"document")
+    require(id_of(line) == document_id, "proof", f"record {record.seq} does not match its document")
+    version = c.members(_HEAD, closed=False)(Reader(line))["v"]
+    require(version == 1, "version", f"an authority has the unknown version {version}")
+    authority = _Authority(record, c.parse(_AUTHORITY, line), message)
+    reachable = authority.document["threshold"] <= len(authority.holders("authority"))
+    require(reachable, "format", "the threshold of an authority is above the number of its keys")
+    return authority
+
+
+def _check_keys(authority: _Authority, origin: str) -> None:
+    keys = [Key.parse(holder["vkey"]) for holder in authority.document["keys"]]
+    logs = [(key.type, key.name) for key in authority.usable_keys("log")]
+    cosigners = [(key.type, key.name) for key in authority.usable_keys("cosigner")]
+    fit = logs == [(LOG, origin)] and cosigners in ([], [(MLDSA, origin)])
+    require(fit, "format", "an authority has the wrong keys for its log")
+    require(all(key.type != WITNESS for key in keys), "format", "an authority has the key of a witness")
+    require(len({(key.type, key.public) for key in keys}) == len(keys), "format", "an authority repeats a key")
+
+
+class Succession:
+    """The authorities of a log from its first record on. Each was signed by the one before it, and by itself."""
+
+    def __init__(self, subject: bytes, r: Reader) -> None:
+        number = c.parse(_NUMBER, subject)["number"]
+        self._genesis = parse_record(r.line(b"record"), "genesis")
+        self._chain = [_read_authority(r, self._genesis, self._genesis.fields["authority"], b"")]
+        while r.more:
+            self._chain.append(self._read_next(r))
+        require(number == len(self._chain) - 1, "proof", f"the file does not end with authority {number}")
+
+    def _read_next(self, r: Reader) -> _Authority:
+        record, before = parse_record(r.line(b"record"), "authority"), self._chain[-1]
+        number, document_id = record.fields["number"], record.fields["doc"]
+        message = (
+            f"graven/authority/v1\n{self._genesis.fields['vault']}\n"
+            f"{before.record.seq} {encode64(leaf_hash(before.record.line))}\n"
+            f"{c.encode({'number': number, 'doc': document_id})}\n"
+        )
+        authority = _read_authority(r, record, document_id, message.encode())
+        in_order = number == len(self._chain) and record.seq > before.record.seq
+        require(in_order, "proof", f"record {record.seq} is out of order")
+        _check_keys(authority, self._genesis.fields["origin"])
+        for signer in (before, authority):
+            authority.require_signers(signer.usable_keys("authority"), signer.document["threshold"])
+        return authority
+
+    def _leads_from(self, key: Key) -> bool:
+        # Anyone can write a chain that names a known key. So the key itself must have signed its replacement.
+        terms = [i for i, authority in enumerate(self._chain) if authority.holders("log")[:1] == [key.text]]
+        if not terms:
+            return False
+        try:
+            for successor in self._chain[terms[-1] + 1 :][:1]:
+                successor.require_signers([key], 1)
+        except ProofError:
+            return False
+        return True
+
+    def follow(self, keys: Sequence[Key]) -> list[Key]:
+        """Replace the known keys of this log by the key that it has now."""
+        known = log_keys(keys, self._genesis.fields["origin"])
+        require(any(map(self._leads_from, known)), "signature", "the known key of the log has not signed the handover")
+        return [Key.parse(self._chain[-1].holders("log")[0]), *(key for key in keys if key not in known)]
+
+    def prove(self, proof: ProofFile) -> HandoverResult:
+        """Prove the chain's records under a checkpoint that was opened with the keys from `follow`."""
+        _check_origin(self._genesis, proof)
+        proof.path.prove_lines([authority.record.leaf for authority in self._chain])
+        number, newest = len(self._chain) - 1, self._chain[-1]
+        now = newest.holders("log")[0]
+        former = [key.text for authority in self._chain for key in authority.usable_keys("log") if key.text != now]
+        return HandoverResult(*proof.head(f"handover:{number}"), number, newest.record.seq, now, former)
