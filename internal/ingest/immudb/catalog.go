@@ -17,6 +17,7 @@ const (
 	kindIndex  = "CTL.INDEX."
 	kindCheck  = "CTL.CHECK."
 	kindOther  = "CTL." // a view or a sequence
+	kindMapped = "M."   // an entry of a secondary index; older versions of immudb write "E." and "N."
 )
 
 // sqlKey is the key of an entry in the space of SQL or of documents.
@@ -44,8 +45,10 @@ func parseSQLKey(key []byte) sqlKey {
 		}
 		return k
 	}
-	if bytes.HasPrefix(key[1:], []byte(kindOther)) {
-		return sqlKey{kind: kindOther}
+	for prefix, kind := range map[string]string{kindOther: kindOther, kindMapped: kindMapped, "E.": kindMapped, "N.": kindMapped} {
+		if bytes.HasPrefix(key[1:], []byte(prefix)) {
+			return sqlKey{kind: kind}
+		}
 	}
 	return sqlKey{}
 }
@@ -97,7 +100,7 @@ func (c *catalog) names() []string {
 // describe names a definition for the report.
 func (c *catalog) describe(k sqlKey, e *entry) string {
 	switch k.kind {
-	case "":
+	case "", kindMapped:
 		return keyText(e.Key[1:])
 	case kindOther:
 		kind, _, _ := strings.Cut(string(e.Key[1+len(kindOther):]), ".")
@@ -117,6 +120,8 @@ func (c *catalog) apply(k sqlKey, e *entry) Outcome {
 	switch {
 	case k.kind == "":
 		return Unsupported
+	case k.kind == kindMapped:
+		return IndexEntry
 	case k.kind == kindOther, k.kind == kindCheck, k.kind == kindIndex && k.id != 0:
 		return NotRecreated
 	case e.Metadata.Deleted:

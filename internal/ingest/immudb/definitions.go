@@ -9,7 +9,9 @@ import (
 	"graven/internal/ingest"
 )
 
-func (c *catalog) qualified(name string) string { return ingest.Quote(c.Schema) + "." + ingest.Quote(name) }
+func (c *catalog) qualified(name string) string {
+	return ingest.Quote(c.Schema) + "." + ingest.Quote(name)
+}
 
 func (t *table) columnIDs() []uint32 { return slices.Sorted(maps.Keys(t.Columns)) }
 

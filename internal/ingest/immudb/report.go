@@ -18,7 +18,8 @@ const (
 	Document   Outcome = "document"
 	Row        Outcome = "row"
 	RowDelete  Outcome = "row_delete"
-	Definition Outcome = "definition" // of a table, a column or a primary key
+	Definition Outcome = "definition"  // of a table, a column or a primary key
+	IndexEntry Outcome = "index_entry" // of a secondary index; it only repeats a row
 
 	Expired      Outcome = "expired"       // the source no longer sends the value
 	Truncated    Outcome = "truncated"     // the source has removed the value, and its chain records that
@@ -38,7 +39,7 @@ const (
 // ordinary reports whether an outcome needs no attention.
 func (o Outcome) ordinary() bool {
 	switch o {
-	case Value, Delete, Reference, SetMember, Document, Row, RowDelete, Definition:
+	case Value, Delete, Reference, SetMember, Document, Row, RowDelete, Definition, IndexEntry:
 		return true
 	}
 	return false

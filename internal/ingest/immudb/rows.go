@@ -33,12 +33,8 @@ func (w *tableWriter) translateRow(ctx context.Context, c *catalog, t *transacti
 	}
 	var missing Outcome
 	if !e.Metadata.Deleted {
-		newest := w.surveyed.Tables[k.table]
-		if newest == nil {
-			newest = def
-		}
 		var err error
-		if missing, err = w.source.loadRow(ctx, t, &e.entry, newest.Name, key); err != nil {
+		if missing, err = w.source.loadRow(ctx, t, &e.entry, w.surveyed.Tables[k.table], key); err != nil {
 			return nil, err
 		}
 	}

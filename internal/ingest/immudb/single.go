@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"net/url"
 	"time"
+
+	"graven/internal/ingest"
 )
 
 // This file reads single values, where a page of transactions does not have them.
@@ -21,7 +23,7 @@ func accept(t *transaction, e *entry, value []byte, err error) (missing Outcome,
 		return "", nil
 	case err == nil:
 		return "", wrongValue(t.Header.ID, e)
-	case !tooLarge(err) && !valueGone(err) && !refused(err, "not found", "does not exist", "expired entry"):
+	case !tooLarge(err) && !valueGone(err) && !refused(err, "not found", "does not exist", "expired entry", "resolution limit"):
 		return "", damageFound(t.Header.ID, err)
 	}
 	return whyMissing(t, e), nil
@@ -61,18 +63,28 @@ func (s *Source) loadKey(ctx context.Context, t *transaction, e *entry) (missing
 	return accept(t, e, value, err)
 }
 
-// loadRow does the same for a row. The server finds it only by the name that its table has now.
-func (s *Source) loadRow(ctx context.Context, t *transaction, e *entry, table string, key []cell) (missing Outcome, err error) {
+// loadRow does the same for a row. The server finds it only through its table as it is now, which is nil if it has
+// been dropped.
+func (s *Source) loadRow(ctx context.Context, t *transaction, e *entry, now *table, key []cell) (missing Outcome, err error) {
 	if e.loaded() {
 		return "", nil
+	}
+	if now == nil {
+		return whyMissing(t, e), nil
 	}
 	values := make([]any, len(key))
 	for i, c := range key {
 		values[i] = c.parameter()
 	}
 	var answer struct{ SQLEntry struct{ Value []byte } }
-	request := map[string]any{"table": table, "pkValues": values, "atTx": t.Header.ID}
-	_, err = s.call(ctx, "/db/verifiable/sqlget", map[string]any{"sqlGetRequest": request, "proveSinceTx": t.Header.ID}, &answer)
+	row := map[string]any{"table": now.Name, "pkValues": values, "atTx": t.Header.ID}
+	request := map[string]any{"sqlGetRequest": row, "proveSinceTx": t.Header.ID}
+	if _, err = s.call(ctx, "/db/verifiable/sqlget", request, &answer); refused(err, "key not found") {
+		// That request does not wait until the table's index has the transaction, but a query does. Its result is not needed.
+		query := fmt.Sprintf("SELECT 1 FROM %s LIMIT 1", ingest.Quote(now.Name))
+		_, _ = s.call(ctx, "/db/sqlquery", map[string]string{"sql": query}, &struct{}{})
+		_, err = s.call(ctx, "/db/verifiable/sqlget", request, &answer)
+	}
 	return accept(t, e, answer.SQLEntry.Value, err)
 }
 

@@ -81,13 +81,17 @@ func (w *tableWriter) checkNames(ctx context.Context) error {
 			return err
 		}
 		if len(rows) > 0 {
-			return w.nameTaken(fmt.Sprintf("table %s exists already", w.catalog.qualified(t.Name)))
+			return w.nameTaken(ctx, fmt.Sprintf("table %s exists already", w.catalog.qualified(t.Name)))
 		}
 	}
 	return nil
 }
 
-func (w *tableWriter) nameTaken(what string) error {
+// nameTaken explains a table that is in the way, unless a concurrent run has just created it.
+func (w *tableWriter) nameTaken(ctx context.Context, what string) error {
+	if now, _, err := openTables(ctx, w.source, Options{Tables: w.db, Prefix: w.prefix}); err == nil && now.position != w.position {
+		return errOvertaken
+	}
 	if w.position != "" {
 		return fmt.Errorf("%w: %s; rename it, and run the command again", ErrOccupied, what)
 	}
@@ -119,7 +123,7 @@ func (w *tableWriter) commit(ctx context.Context, t *transaction, c *cursor, tot
 		case errors.Is(err, ingest.ErrNoRow), code == sqlstate.UniqueViolation && w.position == "":
 			return errOvertaken
 		case code == sqlstate.DuplicateTable:
-			return w.nameTaken(fmt.Sprintf("transaction %d of the source: %v", t.Header.ID, err))
+			return w.nameTaken(ctx, fmt.Sprintf("transaction %d of the source: %v", t.Header.ID, err))
 		default:
 			return fmt.Errorf("importing transaction %d: %w", t.Header.ID, err)
 		}

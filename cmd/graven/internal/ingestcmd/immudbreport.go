@@ -25,6 +25,7 @@ var immudbOutcomes = []struct {
 	{immudb.Definition, "definitions of tables, columns and primary keys"},
 	{immudb.Row, "rows"},
 	{immudb.RowDelete, "deletes of rows"},
+	{immudb.IndexEntry, "entries of secondary indexes, which only repeat rows"},
 	{immudb.Expiring, "will expire in the source, but stay in the vault"},
 	{immudb.Unindexed, "not indexed in the source, so stored under another key"},
 	{immudb.Moved, "too long or reserved, so stored under another key"},
