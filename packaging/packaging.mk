@@ -24,7 +24,7 @@ uninstall: ## remove what `make install` put under PREFIX
 	sh packaging/install --remove
 
 .PHONY: dist
-dist: ## write tarballs, .deb and .rpm packages and checksums to ./dist; TARGETS=linux/amd64 for one platform
+dist: ## write tarballs, .deb, .rpm, wheel and npm packages, and checksums to ./dist; TARGETS=linux/amd64 for one platform
 	GO='$(GO)' sh packaging/dist
 
 .PHONY: test-packages

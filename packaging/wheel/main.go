@@ -2,7 +2,7 @@
 //
 //	wheel UNIX_TIME VERSION PROJECT_DIR LICENSE_FILE OUT_DIR
 //
-// It reads the project's pyproject.toml, and needs no Python, so that make dist requires only Go.
+// It reads pyproject.toml and the package src/NAME. It needs no Python, so that make dist does not.
 // The format is https://packaging.python.org/specifications/binary-distribution-format/.
 package main
 
@@ -66,7 +66,11 @@ func build(project fs.FS, release string, license []byte, modified time.Time) (s
 	if err != nil {
 		return "", nil, err
 	}
-	files, err := readPackage(project, name)
+	source, err := fs.Sub(project, "src")
+	if err != nil {
+		return "", nil, err
+	}
+	files, err := readPackage(source, name)
 	if err != nil {
 		return "", nil, err
 	}

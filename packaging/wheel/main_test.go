@@ -20,12 +20,12 @@ readme = "README.md"
 license = { text = "MIT" }
 dependencies = ["a>=1", "b"]
 ` + extra)},
-		"README.md":              {Data: []byte("# Demo\n")},
-		"demo/__init__.py":       {Data: []byte("abc"), Mode: 0o700, ModTime: time.Now()},
-		"demo/py.typed":          {},
-		"demo/.#__init__.py":     {},
-		"demo/__pycache__/x.pyc": {},
-		"tests/test_demo.py":     {},
+		"README.md":                  {Data: []byte("# Demo\n")},
+		"src/demo/__init__.py":       {Data: []byte("abc"), Mode: 0o700, ModTime: time.Now()},
+		"src/demo/py.typed":          {},
+		"src/demo/.#__init__.py":     {},
+		"src/demo/__pycache__/x.pyc": {},
+		"tests/test_demo.py":         {},
 	}
 }
 
