@@ -174,13 +174,17 @@ func (l *language) unusableState(t *testing.T) {
 	if err := errors.Join(os.Rename(folder, folder+".away"), os.WriteFile(folder, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := c.Commit(t.Context(), put("a", "3")); r != nil || err == nil || errors.Is(err, client.ErrLie) {
+	tx := put("a", "3")
+	if r, err := c.Commit(t.Context(), tx); r != nil || err == nil || errors.Is(err, client.ErrLie) {
 		t.Errorf("with a checkpoint that cannot be saved: %+v, %v", r, err)
 	}
 	if err := errors.Join(os.Remove(folder), os.Rename(folder+".away", folder)); err != nil {
 		t.Fatal(err)
 	}
-	expectValue(t, c, "a", "3")
+	mustWrite(t, c, tx) // the client may have failed before it sent the first request, or after
+	if f, err := c.Get(t.Context(), []byte("a"), record.Moment{}); err != nil || string(f.Content) != "3" || f.N != 3 {
+		t.Errorf("the write did not happen exactly once: %+v, %v", f, err)
+	}
 }
 
 // restart kills the client's process, and then shows the next one a shorter history and a fork.

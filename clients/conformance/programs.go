@@ -39,7 +39,7 @@ func firstWorking(programs []string, args ...string) string {
 var (
 	// The system's Python comes first, because another one on PATH does not see its packages.
 	python = sync.OnceValue(func() string {
-		return firstWorking([]string{"/usr/bin/python3", "python3"}, "-c", "import sys, cryptography; sys.exit(sys.version_info < (3, 10))")
+		return firstWorking([]string{"/usr/bin/python3", "python3"}, "-c", "import sys, cryptography; sys.exit(sys.version_info < (3, 9))")
 	})
 	node = sync.OnceValue(func() string {
 		return firstWorking([]string{"node"}, "-e", "process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)")
@@ -50,7 +50,7 @@ var (
 func Python(t testing.TB) string {
 	t.Helper()
 	if python() == "" {
-		Missing(t, "Python 3.10 or later with the package cryptography")
+		Missing(t, "Python 3.9 or later with the package cryptography")
 	}
 	return python()
 }

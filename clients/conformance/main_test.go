@@ -1,0 +1,107 @@
+package conformance
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// run runs a command in dir with additional variables, and returns its output.
+func run(t *testing.T, dir string, env []string, command ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), env...)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, out)
+	}
+	return string(out)
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// checkout is this repository, with its program and packages built.
+type checkout struct {
+	root, graven, version string
+	dist                  string // has the clients' packages
+}
+
+// newCheckout builds graven, unless the variable GRAVEN_BINARY names it.
+func newCheckout(t *testing.T) checkout {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := checkout{root: root, graven: os.Getenv("GRAVEN_BINARY")}
+	if c.graven == "" {
+		c.graven = filepath.Join(t.TempDir(), "graven")
+		run(t, root, nil, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", c.graven, "./cmd/graven")
+	}
+	c.version = strings.Fields(run(t, root, nil, c.graven, "--version"))[2]
+	c.dist = c.buildPackages(t, "022", "UTC")
+	return c
+}
+
+// serve starts a server with a new store, and returns the variables that the examples read.
+func (c checkout) serve(t *testing.T) []string {
+	t.Helper()
+	store := filepath.Join(t.TempDir(), "store")
+	key, err := exec.Command(c.graven, "--store", store, "init").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := exec.Command(c.graven, "--store", store, "serve", "--listen", "127.0.0.1:0")
+	stdout, err := server.StdoutPipe()
+	if err == nil {
+		err = server.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = server.Process.Kill()
+		_ = server.Wait() // it reports the kill
+	})
+	env := []string{"GRAVEN_LOG_KEY=" + strings.TrimSpace(string(key))}
+	for lines := bufio.NewScanner(stdout); lines.Scan(); {
+		switch name, value, _ := strings.Cut(lines.Text(), " "); name {
+		case "url":
+			env = append(env, "GRAVEN_URL="+strings.TrimSpace(value))
+		case "token":
+			return append(env, "GRAVEN_TOKEN="+strings.TrimSpace(value))
+		}
+	}
+	t.Fatal("the server ended before it printed its token")
+	return nil
+}
+
+// TestClients runs everything that needs the graven program.
+func TestClients(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the suites and packages of the clients take about a minute; make test-clients runs them")
+	}
+	c := newCheckout(t)
+	for name, test := range map[string]func(*testing.T){
+		"python suite":     c.pythonSuite,
+		"typescript suite": c.typescriptSuite,
+		"wheel":            c.wheel,
+		"npm tarball":      c.tarball,
+		"reproducible":     c.reproducible,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
+	}
+}
