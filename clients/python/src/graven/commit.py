@@ -11,7 +11,7 @@ from .messages import Message
 from .session import Session
 from .transaction import Receipt, Request, Tx
 from .upload import Upload, has_status
-from .verify import Checkpoint, Record, RecordResult, canonical
+from .verify import Checkpoint, Record, RecordResult, Result, canonical
 from .verify.encryption import OVERHEAD, ValueKey
 from .verify.reader import encode64, show, to_bytes
 from .verify.records import check_request, request_id
@@ -46,16 +46,15 @@ class _Commit:
         tx = self._tx
         with self._cleanup:
             ops = [self._message(number, request) for number, request in enumerate(self._requests)]
-            size = self._session.state.refresh()
-            fields = {"id": tx.id, "class": tx.retention_class, "dataSubject": tx.data_subject, "knownSize": size}
+            fields = {"id": tx.id, "class": tx.retention_class, "dataSubject": tx.data_subject, "ops": ops}
             try:
-                answer = self._send(self._transport.encode({**fields, "ops": ops, "prove": True}))
+                result, answer = self._session.trust.ask(lambda size: self._send({**fields, "knownSize": size}))
             except ServerError as error:
                 maybe_lost = error.code == "not_found" or isinstance(error, ConflictError) and error.id
                 if maybe_lost and self._uploaded and not self._last_try:
                     raise _UploadLost from error
                 raise
-            return self._receipt(size, answer)
+            return self._receipt(result, answer)
 
     def _upload(self, content: Content, headers: dict[str, str]) -> Upload:
         upload = Upload(self._transport, content, headers)
@@ -75,7 +74,8 @@ class _Commit:
             self._uploads[number], message["upload"] = upload, upload.name
         return {request.name: message}
 
-    def _send(self, body: bytes) -> Message:
+    def _send(self, fields: dict[str, object]) -> Message:
+        body = self._transport.encode({**fields, "prove": True})
         try:
             return self._transport.call_encoded("Commit", body, {})
         except ServerError as error:
@@ -84,8 +84,7 @@ class _Commit:
         upload = self._upload(Content(body), {"Graven-Upload": "request"})  # in parts that the proxy accepts
         return self._transport.call_encoded("Commit", b"", {"Graven-Body": f"{self._transport.vault}/{upload.name}"})
 
-    def _receipt(self, known_size: int, answer: Message) -> Receipt:
-        result = self._session.trust.proven(known_size, answer.text("proof"), answer.text("consistency"))
+    def _receipt(self, result: Result, answer: Message) -> Receipt:
         record = result.record if isinstance(result, RecordResult) else None
         if record is None or record.kind != "tx" or record.fields.get("id") != self._tx.id:
             raise VerificationError(f"the receipt proves {show(result.subject)}, not the transaction {self._tx.id!r}")

@@ -33,6 +33,12 @@ def _parts_of(source: IO[bytes] | Iterable[bytes]) -> Iterator[bytes]:
         yield bytes(part)
 
 
+def _can_reread(source: object) -> bool:
+    """Exclude pipes, the files of /proc, which have no size, and members of archives, in which seeking is slow."""
+    raw = getattr(source, "raw", None)
+    return isinstance(source, io.BytesIO) or isinstance(raw, io.FileIO) and os.fstat(raw.fileno()).st_size > MAX_INLINE
+
+
 def _fingerprint(file: IO[bytes]) -> tuple[int, int, int] | None:
     try:
         status = os.fstat(file.fileno())
@@ -55,9 +61,8 @@ class Content:
         self._start = 0
         if isinstance(value, os.PathLike):
             with open(value, "rb") as file:
+                self._path = os.path.abspath(value) if _can_reread(file) else None
                 self._take(file, borrow=True)
-                if self.inline is None and file.seekable():
-                    self._path = os.path.abspath(value)
         elif isinstance(value, (str, bytes, bytearray, memoryview)):
             self._take(io.BytesIO(value.encode() if isinstance(value, str) else bytes(value)), borrow=True)
         else:
@@ -65,8 +70,7 @@ class Content:
 
     def _take(self, source: IO[bytes] | Iterable[bytes], borrow: bool) -> None:
         file = cast("IO[bytes]", source)
-        # Other seekable files, such as those of gzip, may have to be read from the start for each seek.
-        keep = borrow and isinstance(source, (io.BytesIO, io.BufferedReader, io.BufferedRandom)) and file.seekable()
+        keep = borrow and _can_reread(source)
         if keep:
             self._start, self._fingerprint = file.tell(), _fingerprint(file)
         parts, head = _parts_of(source), b""

@@ -35,8 +35,6 @@ class Download:
     def parts(self) -> Generator[bytes, None, None]:
         """Yield the value in parts. The last part comes only if the whole value has the proven id."""
         version, attempts = self._version, self._session.transport.attempts()
-        if version.size < 0:
-            raise VerificationError(f"an encrypted value cannot have {version.op.size} bytes")
         while self._received < version.size or version.op.enc and not self.key:
             try:
                 for part in self._request():

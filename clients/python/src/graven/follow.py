@@ -47,7 +47,7 @@ def follow(session: Session, start: int, end: int | None) -> Generator[Record, N
     """Yield the records from `start` up to `end`, or for ever. Resume if the stream breaks."""
     position, attempts = start, session.transport.attempts()
     while end is None or position < end:
-        opened = time.monotonic()
+        opened, keys = time.monotonic(), session.state.verifier.log_keys
         try:
             with closing(_stream(session, position)) as records:
                 for record in records:
@@ -57,6 +57,8 @@ def follow(session: Session, start: int, end: int | None) -> Generator[Record, N
                     if position == end:
                         return
         except GravenError as error:
+            if session.trust.overtaken(error, keys):
+                continue
             if _was_idle(session, error, opened, position):
                 attempts.progressed()
             if not attempts.again(error):

@@ -24,7 +24,7 @@ DEFAULT_CLASS = "main"
 _MAX_OP_LINES = 256 << 20
 # A quotation mark inside a key is escaped, so these match only the subject's own last member.
 _TIME = re.compile(r',?"time":"([^"]*)"}\Z')
-_POSITION = re.compile(r'"at":[0-9]+}\Z')
+_POSITION = re.compile(r'"at":([0-9]{1,20})}\Z')
 
 
 class Plaintext(NamedTuple):
@@ -53,6 +53,16 @@ def _values(answer: Message) -> dict[tuple[str, str], Plaintext]:
     return values
 
 
+def _has_proof(subject: str, known_size: int) -> bool:
+    """Report whether a log of this size must have a proof of the subject, if only one of absence."""
+    if subject.startswith(("op:", "signed:", "transition:", "handover:")) or _TIME.search(subject):
+        return False
+    if size := re.fullmatch("size:([0-9]{1,20})", subject):
+        return 0 < int(size[1]) <= known_size
+    position = re.fullmatch("record:([0-9]{1,20})", subject) or _POSITION.search(subject)
+    return (int(position[1]) if position else 0) < known_size
+
+
 def _answering(result: Result, subject: str) -> str:
     """Return the subject that the result must have. The newest state answers for any time from its commit on."""
     if not isinstance(result, StateResult) or not subject.startswith(("past:", "history:", "list:", "count:")):
@@ -74,12 +84,12 @@ class Session:
 
     def ask(self, method: str, fields: dict[str, object], subject: str, kind: type[R]) -> tuple[R, Message]:
         """Call a method whose answer must prove the subject."""
-        size = self.state.refresh()
-        # No proof shows that an op, a signature or a group does not exist, or that the log is younger than a time.
-        provable = not subject.startswith(("op:", "signed:", "transition:")) and not _TIME.search(subject)
-        with must_exist(size and provable):
-            answer = self.transport.call(method, {**fields, "knownSize": size})
-        result = self.trust.proven(size, answer.text("proof"), answer.text("consistency"))
+
+        def send(known_size: int) -> Message:
+            with must_exist(_has_proof(subject, known_size)):
+                return self.transport.call(method, {**fields, "knownSize": known_size})
+
+        result, answer = self.trust.ask(send)
         result.check_subject(_answering(result, subject))
         if not isinstance(result, kind):
             raise ProofError(f"the proof of {show(subject)} has the unexpected kind {result.kind}", "subject")

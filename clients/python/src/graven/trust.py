@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from .errors import ForkError, ProofError, ServerError, VerificationError
+from .errors import ForkError, GravenError, ProofError, ServerError, VerificationError
+from .messages import Message
 from .state import State
 from .transport import Transport
 from .verify import Checkpoint, ConsistencyResult, HandoverResult, Policy, Result, Verifier
@@ -47,10 +48,25 @@ class Trust:
         self._require_witnesses(result.checkpoint)
         return result
 
+    def ask(self, send: Callable[[int], Message]) -> tuple[Result, Message]:
+        """Send a request, given the log's known size, and verify the proof in its answer."""
+        tries = _MAX_KEY_CHANGES
+        while True:
+            size, keys, tries = self._state.refresh(), self._state.verifier.log_keys, tries - 1
+            answer = send(size)
+            try:
+                return self.proven(size, answer.text("proof"), answer.text("consistency")), answer
+            except ProofError as error:
+                if not (tries and self.overtaken(error, keys)):
+                    raise
+
+    def overtaken(self, error: GravenError, keys: list[str]) -> bool:
+        """Report whether an answer may have been honest when it was signed, and the key has changed since."""
+        return isinstance(error, ProofError) and error.code == "signature" and self._state.verifier.log_keys != keys
+
     def update(self) -> Checkpoint:
         size = self._state.refresh()
-        with must_exist(size):
-            (file,) = self._consistency_proofs(max(size, 1))
+        (file,) = self._consistency_proofs(max(size, 1))
         return self.proven(size, file, file).checkpoint
 
     def accept(self, shown: Checkpoint, consistency: str = "") -> None:
@@ -73,7 +89,7 @@ class Trust:
         try:
             proofs = self._transport.call("ProveConsistency", {"oldSizes": sizes}).texts("proofs")
         except ServerError as error:
-            if error.code == "out_of_range":
+            if self._state.newest and error.code in ("not_found", "out_of_range"):
                 raise ProofError(f"the log has had {max(sizes)} records, but now: {error}", "too_old") from error
             raise
         if len(proofs) != len(sizes):
@@ -87,8 +103,7 @@ class Trust:
             if isinstance(result, ConsistencyResult) and (result.size, result.checkpoint) == (old.size, shown):
                 self._check_prefix(old, result)
                 return shown
-        with must_exist():
-            proofs = self._consistency_proofs(old.size, shown.size)
+        proofs = self._consistency_proofs(old.size, shown.size)
         return self._common_extension(old, shown, [self._verify(file, max(old.size, shown.size)) for file in proofs])
 
     def _common_extension(self, old: Checkpoint, shown: Checkpoint, results: list[Result]) -> Checkpoint:

@@ -40,7 +40,7 @@ class Version:
     @property
     def size(self) -> int:
         """The length of the value in bytes, before any encryption."""
-        return self.op.size - (OVERHEAD if self.op.enc else 0)
+        return max(self.op.size - OVERHEAD, 0) if self.op.enc.startswith("ctr1.") else self.op.size
 
     @property
     def type(self) -> str:

@@ -1,0 +1,80 @@
+"""Encrypted, shredded and expired values, against a real server."""
+
+import json
+import random
+import time
+
+from servers import Proxy, ServerTest, Store
+
+# isort: split
+import graven
+from graven import Tx, verify_proof
+
+
+class RetentionTest(ServerTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.store = Store(cls)
+        cls.store.run("retention", "set", "secret", "--encrypt")
+        cls.store.run("retention", "set", "brief", "--keep", "1s")
+        cls.ledger = cls.store.serve().client()
+
+    def test_encrypted_values(self):
+        values = {"e/empty": b"", "e/large": random.Random(2).randbytes(3_200_000), "e/small": b"Ada"}
+        tx = Tx(retention_class="secret", data_subject="ada")
+        for key, value in values.items():
+            tx.put(key, value)
+        first = self.ledger.commit(tx)
+        self.assertEqual(self.ledger.commit(tx).seq, first.seq)
+        for key, value in values.items():
+            for entry in self.ledger.get(key), self.ledger.lookup(key):
+                self.assertEqual((entry.value, entry.size), (value, len(value)))
+                self.assertNotEqual(entry.id, graven.id_of(value))
+        self.assertEqual([entry.value for entry in self.ledger.list("e/s", values=True)], [b"Ada"])
+        self.ledger.put("e/same size", b"Bob", retention_class="secret")
+        self.assertEqual([hit.key for hit in self.ledger.find(b"Ada")], [b"e/small"])
+
+        verify_proof(entry.proof, self.store.key, value=b"Ada", value_key=entry.value_key)
+        for value, value_key in (b"Bob", entry.value_key), (b"Ada", None):
+            with self.assertRaises(graven.ProofError):
+                verify_proof(entry.proof, self.store.key, value=value, value_key=value_key)
+
+    def test_a_server_that_does_not_encrypt(self):
+        def drop_the_subject(request):
+            fields = json.loads(request.body)
+            del fields["dataSubject"]
+            request.body = json.dumps(fields).encode()
+            request.headers.replace_header("Content-Length", str(len(request.body)))
+
+        ledger = self.store.client(Proxy(self.store, before=drop_the_subject).url)
+        self.assertRaisesRegex(graven.VerificationError, "clear text", ledger.put, "open", "x", data_subject="eve")
+
+    def test_shredded_value(self):
+        seq = self.ledger.put("s/1", "Grace", retention_class="secret", data_subject="grace").seq
+        self.store.run("shred", "--data-subject", "grace", "--reason", "asked")
+        for read in (self.ledger.get, self.ledger.open, lambda key: next(self.ledger.list(key, values=True)).value):
+            with self.assertRaises(graven.ErasedError) as erased:
+                read("s/1")
+            self.assertTrue(erased.exception.proven and erased.exception.seq > seq)
+        self.assertEqual(self.ledger.lookup("s/1").seq, seq)
+
+    def test_false_erasures(self):
+        self.ledger.put("clear", "x")
+        self.ledger.put("kept", "x", retention_class="secret")
+        data_key = self.ledger.lookup("kept").op.enc.removeprefix("ctr1.")
+        claim = {"code": "failed_precondition", "reason": "erased"}
+        proxy = Proxy(self.store, lambda request: request.command == "GET" and (410, json.dumps(claim).encode()))
+        ledger = self.store.client(proxy.url)
+        dated = {"seq": 2, "time": "2026-01-01T00:00:00Z"}
+        for claim["erased"] in (None, dated, {**dated, "dataKey": data_key}):
+            for key in ("clear", "kept"):
+                self.assertRaises(graven.VerificationError, ledger.open, key)
+
+    def test_expired_value(self):
+        receipt = self.ledger.put("b/1", "for a second", retention_class="brief")
+        self.store.run("retention", "set", "brief", "--close")
+        time.sleep(max(0, receipt.time.timestamp() + 1.01 - time.time()))  # the period is the event
+        self.store.run("dispose")
+        with self.assertRaises(graven.ErasedError) as erased:
+            self.ledger.get("b/1")
+        self.assertEqual((erased.exception.proven, erased.exception.data_key), (True, ""))
