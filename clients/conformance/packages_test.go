@@ -30,6 +30,9 @@ func (c checkout) tarballFile(t *testing.T) string {
 }
 
 func (c checkout) reproducible(t *testing.T) {
+	if os.Getenv("GRAVEN_DEEP") == "" {
+		t.Skip("a second build compiles the TypeScript client again; make test-deep runs it")
+	}
 	again := c.buildPackages(t, "077", "Asia/Tokyo")
 	compare := func(file string) {
 		if read(t, file) != read(t, filepath.Join(again, filepath.Base(file))) {
