@@ -73,20 +73,18 @@ func newVault(t *testing.T) *vault {
 	return v
 }
 
-// served starts a server on the store, and returns the vault as its clients see it.
+// served starts a server on the store, and returns the vault as a client with the least rights sees it.
 func (v *vault) served() *vault {
 	key := strings.TrimSpace(v.ok("key"))
+	token := strings.TrimSpace(v.ok("grant", "importer", "--role", "append,read"))
 	cmd := v.command("serve", "--listen", "127.0.0.1:0")
 	lines := bufio.NewScanner(must(cmd.StdoutPipe()))
 	check(v.t, cmd.Start())
 	v.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
-	printed := map[string]string{}
-	for (printed["url"] == "" || printed["token"] == "") && lines.Scan() {
-		name, value, _ := strings.Cut(lines.Text(), " ")
-		printed[name] = strings.TrimSpace(value)
-	}
+	lines.Scan()
+	url := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "url"))
 	return &vault{v.t, v.dir, []string{
-		"HOME=" + v.dir, "TMPDIR=" + v.dir, "GRAVEN_SERVER=" + printed["url"], "GRAVEN_TOKEN=" + printed["token"], "GRAVEN_LOG_KEY=" + key,
+		"HOME=" + v.dir, "TMPDIR=" + v.dir, "GRAVEN_SERVER=" + url, "GRAVEN_TOKEN=" + token, "GRAVEN_LOG_KEY=" + key,
 	}}
 }
 
