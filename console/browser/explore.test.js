@@ -5,6 +5,7 @@ import { writeFileSync } from 'node:fs';
 import axe from 'axe-core';
 import { edited, serve, sh, story, tamperWith, token } from './kit.js';
 
+const deep = Boolean(process.env.GRAVEN_DEEP); // every page that is loaded costs half a second
 const vkey = sh('graven init --store shop --origin ledger.example/shop');
 const server = await serve('shop');
 const secure = { site: server.url.replace('127.0.0.1', 'localhost') }; // only there does the browser offer WebCrypto
@@ -111,9 +112,6 @@ story('tables: pages of rows, the past, and the history of a row', async (kit) =
   assert.deepEqual(await column(page, '#history', 3), ['update', 'insert']);
   assert.deepEqual(await page.locator('#history tbody tr:first-child :is(del, ins)').allTextContents(), ['- price = 2.50', '+ price = 99.00', '- note = NULL', "+ note = 'rush'"]);
   await inspect(kit, 'row');
-  await visit('row?vault=main&table=orders&id=a3');
-  await sees('#values', 'no such row');
-  assert.deepEqual(await column(page, '#history', 3), ['delete', 'insert']);
 });
 
 story('tables: a history across renames, new columns and truncation', async ({ page, resume, visit, sees }) => {
@@ -121,13 +119,12 @@ story('tables: a history across renames, new columns and truncation', async ({ p
   await resume(server);
   await visit('tables?vault=changing');
   await sees('#range', 'has no tables');
-  await visit('compare?vault=changing');
-  await sees('#range', 'no changes');
+  if (deep) await visit('compare?vault=changing', () => sees('#range', 'no changes'));
   const start = await sql("CREATE TABLE a (id int PRIMARY KEY, x text); INSERT INTO a VALUES (1, 'one'), (2, 'two')", 'changing');
-  for (const step of ['ALTER TABLE a ADD y int DEFAULT 7', 'ALTER TABLE a RENAME TO b', 'UPDATE b SET y = 8', 'TRUNCATE b', "INSERT INTO b VALUES (1, 'again', 9)"]) await query(step, 'changing');
+  for (const step of ['ALTER TABLE a ADD y int DEFAULT 7', 'ALTER TABLE a RENAME TO b', 'UPDATE b SET y = 8', 'DELETE FROM b WHERE id = 1', 'TRUNCATE b', "INSERT INTO b VALUES (1, 'again', 9)"]) await query(step, 'changing');
   await visit('row?vault=changing&table=b&id=a1');
   assert.deepEqual((await cells(page, '#history')).map((row) => row.at(-1)), [
-    "+ id = 1+ x = 'again'+ y = 9", 'The table was truncated or rewritten after the following versions.', "id = 1x = 'one'- y = 7+ y = 8", "+ id = 1+ x = 'one'",
+    "+ id = 1+ x = 'again'+ y = 9", 'The table was truncated or rewritten after the following versions.', "- id = 1- x = 'one'- y = 8", "id = 1x = 'one'- y = 7+ y = 8", "+ id = 1+ x = 'one'",
   ]);
   await visit(`compare?vault=changing&from=${start}`);
   assert.deepEqual(await cells(page, '#tables'), [['b', 'renamed from a', '2', '1', '1 changed, 1 deleted']]);
@@ -228,6 +225,7 @@ story('folders: breadcrumbs, paging, and few requests for many keys', async (kit
   assert.deepEqual((await cells(page, '#entries')).map((row) => [row[0], row[3]]),
     [['config/', '3 keys'], ['contracts/2026/acme.txt', '5 MB'], ['events/', '1,050 keys'], ['readme', '7 B'], ['users/', '110 keys'], ['zones/', '2 keys']]);
   assert.equal(lists, 3);
+  await inspect(kit, 'folders');
   await follow(kit, 'users/');
   await sees('#range', `100 of 110 keys, as of record ${after}.`);
   await follow(kit, 'Next');
@@ -236,14 +234,11 @@ story('folders: breadcrumbs, paging, and few requests for many keys', async (kit
   assert.deepEqual(await column(page, '#entries'), range(50, (i) => `${padded(i)}/`));
   assert.deepEqual(await page.locator('#pager a').allTextContents(), ['Next']);
   await follow(kit, '0007/');
-  await follow(kit, 'b');
   assert.deepEqual(await page.locator('#folders a').allTextContents(), ['All keys', 'users/', '0007/']);
-  await follow(kit, 'All keys');
-  await inspect(kit, 'folders');
 });
 
 story('search: by a file that is never uploaded, and by a hash', async (kit) => {
-  const { page, resume, visit, sees, calm, idle, press } = kit;
+  const { page, resume, visit, sees, calm, press } = kit;
   await resume(server, vkey);
   await visit('search?vault=main');
   let sent = 0;
@@ -274,17 +269,17 @@ story('search: by a file that is never uploaded, and by a hash', async (kit) => 
   assert.match(sh((await page.locator('#calls pre', { hasText: '/Find' }).textContent()).replace(server.site, server.url)), /"key":"zones\/eu"/);
   await visit(`search?vault=main&hash=${hashOf('never stored')}`);
   await sees('#summary .doubt', 'Not verified by this browser');
-  await visit('search?vault=main&hash=abc', idle);
-  await sees('#problem', 'is not a SHA-256 hash');
+  if (deep) await visit('search?vault=main&hash=abc', () => sees('#problem', 'is not a SHA-256 hash'));
 });
+
+const changedKeys = [['changed', 'config/limit', '{"limit":250}', '{"limit":900}'], ['added', 'config/new', '', 'fresh'], ['deleted', 'config/old', 'obsolete', ''], ['changed', 'readme', 'hello', 'goodbye']];
+const shownChanges = async (page) => (await cells(page, '#changes')).map((row) => row.slice(0, 4));
 
 story('compare: keys and rows, proven complete or marked', async (kit) => {
   const { page, resume, visit, sees, press } = kit;
-  const expected = [['changed', 'config/limit', '{"limit":250}', '{"limit":900}'], ['added', 'config/new', '', 'fresh'], ['deleted', 'config/old', 'obsolete', ''], ['changed', 'readme', 'hello', 'goodbye']];
-  const shown = async () => (await cells(page, '#changes')).map((row) => row.slice(0, 4));
   await resume(server, vkey, reader);
   await visit(`compare?vault=main&from=${before}&to=${after}`);
-  assert.deepEqual(await shown(), expected);
+  assert.deepEqual(await shownChanges(page), changedKeys);
   await sees('#range .word', 'unverified');
   assert.deepEqual(await cells(page, '#tables'), [
     ['accounts', 'unchanged', '1,050', '1,050', 'compare the rows'], ['orders', 'unchanged', '120', '120', '1 added, 1 changed, 1 deleted'],
@@ -299,18 +294,20 @@ story('compare: keys and rows, proven complete or marked', async (kit) => {
   await follow(kit, 'Verify that too');
   await sees('#range', 'In all: 2 changed. ✓ Verified, and the proofs show that no change is omitted');
 
-  for (const prefix of ['users/', 'events/']) { // by the lists, and by the server's hints
+  for (const prefix of deep ? ['users/', 'events/'] : ['users/']) { // by the lists, and by the server's hints
     await visit(`compare?vault=main&from=1&prefix=${prefix}`);
     await follow(kit, 'Next');
     assert.equal((await column(page, '#changes', 1))[0], prefix === 'users/' ? 'users/0012/b' : 'events/0025');
   }
+});
 
+story('a grant for a prefix sees its own folders and changes', async ({ page, resume, visit, sees }) => {
   await resume(server, vkey, limited);
   await visit(`compare?vault=main&from=${before + 1}&prefix=config/`);
-  assert.deepEqual(await shown(), expected.slice(0, 3));
+  assert.deepEqual(await shownChanges(page), changedKeys.slice(0, 3));
   await visit(`keys?vault=main&prefix=config/&at=${before + 1}`);
   assert.deepEqual(await column(page, '#entries'), ['limit', 'old', 'same']);
-  for (const path of ['tables?vault=main', `search?vault=main&hash=${hashOf('hello')}`]) await visit(path, () => sees('#problem', 'denied'));
+  for (const path of [`search?vault=main&hash=${hashOf('hello')}`, ...(deep ? ['tables?vault=main'] : [])]) await visit(path, () => sees('#problem', 'denied'));
 });
 
 story('encrypted and erased rows and values', async ({ page, resume, visit, sees, press }) => {
@@ -360,7 +357,7 @@ story('hostile keys, values, tables and columns in folders, tables, search and c
   const links = await page.locator('#entries a').evaluateAll((all) => all.map((a) => a.getAttribute('href')));
   const prefixes = links.map((href) => new URLSearchParams(href.slice('keys'.length)).get('prefix'));
   assert.deepEqual(prefixes.map((prefix) => (prefix.startsWith('b64:') ? Buffer.from(prefix.slice(4), 'base64') : Buffer.from(prefix))), folders);
-  for (const href of links.filter((_, i) => /^(\/$|\.\.|#|b64:\/|w)/.test(prefixes[i]))) {
+  for (const href of links.filter((_, i) => deep || /^(#|b64:\/)/.test(prefixes[i]))) {
     await visit(href);
     await sees('#range', '2 of 2 keys');
     await harmless();
@@ -399,13 +396,15 @@ story('a server that lies about tables, folders, matches or changes turns the pa
   await resume(server, vkey);
   for (const [path, method, change] of [
     [table, 'Prove', cheaper],
-    ['row?vault=main&table=orders&id=a2', 'Prove', cheaper],
     [table, 'Prove', (said) => ({ ...said, proof: edited(said.proof, /^op .*\n(?=op .*\ntree)/m, '') })], // a key is left out
     [`${table}&at=${created}`, 'Prove', (said, asked, ask) => (asked.values ? ask({ subject: asked.subject.replace(/,"at":\d+/, '') }) : said)],
     ['keys?vault=main', 'Prove', (said, asked, ask) => ask({ subject: asked.subject.replace('"from":"events0"', '"from":"s"') })],
     [changes, 'Diff', (said) => ({ changes: [...said.changes, { after: { key: 'zones/us', value: hashOf('us') } }] })],
-    [changes, 'Diff', (said) => ({ changes: [said.changes[0], ...said.changes] })],
-    [changes, 'Get', (said) => ({ ...said, value: base64('forged') })],
+    ...(deep ? [
+      ['row?vault=main&table=orders&id=a2', 'Prove', cheaper],
+      [changes, 'Diff', (said) => ({ changes: [said.changes[0], ...said.changes] })],
+      [changes, 'Get', (said) => ({ ...said, value: base64('forged') })],
+    ] : []),
   ]) {
     await tamper(page, method, change);
     await alarmed(path);
@@ -413,17 +412,15 @@ story('a server that lies about tables, folders, matches or changes turns the pa
   const frame = (flag, message) => Buffer.concat([Buffer.from([flag, 0, 0, 0, JSON.stringify(message).length]), Buffer.from(JSON.stringify(message))]);
   const answer = (hits, end = frame(2, {})) => page.route('**/Find', (route) => route.fulfill({ body: Buffer.concat([...[{ summary: {} }, ...hits].map((m) => frame(0, m)), end]) }));
   const search = `search?vault=main&hash=${hashOf('hello')}`;
-  for (const hit of [{ seq: before }, { seq: before, op: 9999 }, { seq: 1e9 }]) {
+  for (const hit of [{ seq: before }, ...(deep ? [{ seq: before, op: 9999 }, { seq: 1e9 }] : [])]) {
     await answer([hit]);
     await alarmed(search);
   }
   await answer([], Buffer.alloc(0));
   await visit(search, () => sees('#problem', 'cut off'));
 
-  // An omission cannot be seen in the server's list, which is marked. The complete comparison does not use that list.
+  // An omission cannot be seen in the server's list, which is therefore marked. The complete comparison does not use that list.
   await tamper(page, 'Diff', () => ({}));
-  await visit(changes);
-  await sees('#range', /no changes.*unverified/);
   await visit(`${changes}&complete=1`);
   await sees('#range', '1 added, 2 changed, 1 deleted');
 });

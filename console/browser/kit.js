@@ -86,13 +86,11 @@ export function story(name, tell) {
         await page.waitForURL(/overview/);
         await idle();
       },
-      /** Like login, but without loading two pages. Screenshots use the form, so that they show an entered verifier key. */
+      /** Like login, but without loading two pages, and with one token for the whole story. Screenshots use the form, so that they show an entered verifier key. */
       resume: async (server, vkey = '', as = token) => {
         if (process.env.GRAVEN_SCREENSHOTS) return kit.login(server, vkey, as);
         site = server.site;
-        await page.route('**/blank', (route) => route.fulfill({ contentType: 'text/html', body: '' }), { times: 1 });
-        await page.goto(`${site}/blank`);
-        return page.evaluate((it) => sessionStorage.setItem(`graven ${location.origin}`, JSON.stringify({ token: it })), as);
+        return page.addInitScript((it) => sessionStorage.setItem(`graven ${location.origin}`, JSON.stringify({ token: it })), as);
       },
       red: async (why) => {
         await page.locator('#alarm', { hasText: why }).waitFor();
