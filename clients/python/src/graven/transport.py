@@ -98,7 +98,7 @@ def _close_all(connections: list[http.client.HTTPConnection]) -> None:
 
 
 class Transport:
-    """The connections to one vault of a server. It is safe for threads, and may be used after a fork."""
+    """The connections to one vault of a server. It is safe for threads. A forked process opens its own."""
 
     def __init__(
         self, url: str, vault: str, token: str, tls: ssl.SSLContext | None, timeout: float, patience: float
