@@ -81,6 +81,9 @@ func ingestKeys(p *ingestPair) {
 	p.catchUp("copied=0 transactions=14 ")
 	p.wantEqual("two", "whole", "keyed", "indexed", "nothing", "log", "swapped")
 	p.wantValue("SELECT count(DISTINCT xid) FROM graven.graven_ingest_history WHERE commit_time IS NOT NULL AND lsn IS NOT NULL", "14")
+	var xid string
+	mustIngest(p.T, p.db.QueryRow("SELECT xmin FROM keyed").Scan(&xid))
+	p.wantValue("SELECT source.xid FROM graven.keyed_history o JOIN graven.graven_ingest_history source ON source.seq = o.graven_seq WHERE o.id = 2", xid)
 	p.exec("INSERT INTO log VALUES ('before'); TRUNCATE log, keyed; INSERT INTO log VALUES ('after')")
 	p.catchUp("copied=0 transactions=1 ")
 	p.wantEqual("log", "keyed")
