@@ -9,6 +9,20 @@ const maxUnrolled = 192
 // zeroPage is how many bytes at the address 0 Go's linker reserves. Nothing writes to them.
 const zeroPage = 4096
 
+// sparePage is how many bytes at the end of the memory are hidden from Go. So the check of a pointer
+// can cover that many, and then holds for all the fields that are accessed through it later.
+const sparePage = 1 << 16
+
+// hideSparePage makes memory.size report one page less. Go then always grows the memory a page early.
+func hideSparePage(code []instr) (out []instr) {
+	for _, i := range code {
+		if out = append(out, i); i.op == opMemorySize {
+			out = append(out, in(opI32Const, 1), in(opI32Sub, 0))
+		}
+	}
+	return out
+}
+
 // accessBytes are the sizes of the loads and stores, from opI32Load on.
 var accessBytes = [...]int64{4, 8, 4, 8, 1, 1, 2, 2, 1, 1, 2, 2, 4, 4, 4, 8, 4, 8, 1, 2, 1, 2, 4}
 
@@ -123,7 +137,7 @@ func effect(op opcode) (pops, pushes int, known bool) {
 		return 0, 0, true
 	case op == opSelect:
 		return 3, 1, true
-	case op >= opI32Store && op <= opI64Store32:
+	case op.stores():
 		return 2, 0, true
 	case op.accessesMemory(), op == opI32Eqz, op == opI64Eqz,
 		op >= 0x67 && op <= 0x69, op >= 0x79 && op <= 0x7b, // clz, ctz and popcnt
@@ -192,7 +206,7 @@ func (a *accesses) lower(code []instr, ends map[int]int64) (out []instr) {
 			}
 		case i.op == opPointer:
 			if end := ends[at]; end > 0 {
-				out = append(out, base{i.n, end}.probe()...)
+				out = append(out, base{i.n, max(end, sparePage)}.probe()...)
 			}
 			out = append(out, in(opLocalGet, i.n))
 		case i.op == opLocalSet && a.narrow[i.n] != 0:

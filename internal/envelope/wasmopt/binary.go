@@ -34,6 +34,7 @@ const (
 	opI32Load      opcode = 0x28 // the first load
 	opI64Load      opcode = 0x29
 	opI32Load8U    opcode = 0x2d
+	opI64Load32U   opcode = 0x35
 	opI32Store     opcode = 0x36 // the first store
 	opI64Store     opcode = 0x37
 	opI64Store32   opcode = 0x3e // the last store
@@ -61,9 +62,10 @@ const (
 	opMemoryFill   opcode = 0xfc0b
 )
 
-// The type of a 32-bit integer, and that of a block without a result.
+// The types of integers, and that of a block without a result.
 const (
 	typeI32  = 0x7f
+	typeI64  = 0x7e
 	typeNone = 0x40
 )
 
@@ -78,6 +80,8 @@ type instr struct {
 func in(op opcode, n int64) instr { return instr{op: op, n: n} }
 
 func (op opcode) accessesMemory() bool { return op >= opI32Load && op <= opI64Store32 }
+
+func (op opcode) stores() bool { return op >= opI32Store && op <= opI64Store32 }
 
 func (op opcode) opensBlock() bool { return op == opBlock || op == opLoop || op == opIf }
 
@@ -207,7 +211,7 @@ func (op opcode) isOperator() bool {
 	return op >= opI32Eqz && op <= opLastOperator || op >= opTruncSat && op < opTruncSat+8
 }
 
-// encode writes a function's body, which has no br_table.
+// encode writes a function's body.
 func encode(locals []byte, code []instr) []byte {
 	out := binary.AppendUvarint(nil, uint64(len(locals)))
 	for _, kind := range locals {
@@ -224,6 +228,11 @@ func encode(locals []byte, code []instr) []byte {
 			out = binary.AppendUvarint(append(out, 0), uint64(i.n))
 		case i.op == opI32Const, i.op == opI64Const:
 			out = appendSigned(out, i.n)
+		case i.op == opBrTable:
+			out = binary.AppendUvarint(out, uint64(len(i.table)-1))
+			for _, depth := range i.table {
+				out = binary.AppendUvarint(out, uint64(depth))
+			}
 		}
 		out = append(out, i.extra...)
 	}

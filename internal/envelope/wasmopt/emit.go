@@ -104,8 +104,9 @@ func (e *emitter) dispatch(r *region) {
 			partOf[s] = part
 		}
 	}
-	e.add(in(opLocalGet, e.resume))
+	e.add(in(opLocalGet, e.resume), in(opI32Const, 0), in(opI32Eq, 0))
 	e.open(opIf, inner)
+	e.add(in(opElse, 0)) // out of the way
 	for _, s := range slices.Sorted(slices.Values(r.resumes)) {
 		e.add(in(opLocalGet, e.resume), in(opI32Const, e.segments[s].endPC), in(opI32LtU, 0))
 		if partOf[s].parts != nil { // the loop has a dispatch of its own
@@ -118,8 +119,8 @@ func (e *emitter) dispatch(r *region) {
 		e.add(in(opElse, 0))
 		e.close()
 	}
-	e.add(in(opUnreachable, 0), in(opElse, 0))
-	e.join()
+	e.add(in(opUnreachable, 0))
+	e.close()
 }
 
 func (e *emitter) segment(code []instr) {

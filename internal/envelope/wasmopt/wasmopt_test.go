@@ -40,7 +40,7 @@ func TestProgramBehavesTheSame(t *testing.T) {
 		t.Fatal(err)
 	}
 	rewritten, stats, err := Rewrite(original)
-	if err != nil || stats.Rewritten < stats.Functions*8/10 {
+	if err != nil || stats.Rewritten < stats.Functions*8/10 || stats.ReadLimit < stats.Functions/2 || stats.ReadFlag < stats.Functions/20 {
 		t.Fatalf("%+v, %v", stats, err)
 	}
 	if again, _, _ := Rewrite(original); !bytes.Equal(again, rewritten) {

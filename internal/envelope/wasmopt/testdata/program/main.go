@@ -3,6 +3,7 @@ package main
 
 import (
 	"runtime"
+	"runtime/debug"
 	"sync"
 )
 
@@ -111,7 +112,26 @@ func recovers(kind int, nothing *wide, short []int) (result int) {
 	return result * 10
 }
 
+// shuffles moves pointers around while the collector marks. Without write barriers it would free live values.
+func shuffles() (sum uint64) {
+	defer debug.SetGCPercent(debug.SetGCPercent(10))
+	holders := make([]*wide, 2000)
+	for i := range holders {
+		holders[i] = &wide{next: &wide{words: [19]uint64{uint64(i)}}}
+	}
+	for i := range 6000 {
+		a, b := holders[i%len(holders)*7919%len(holders)], holders[i*31%len(holders)]
+		a.next, b.next = b.next, a.next
+		global.next = new(wide)
+	}
+	for _, h := range holders {
+		sum = mix(sum, *h.next)
+	}
+	return sum
+}
+
 func main() {
+	println("shuffles", shuffles())
 	println("copies", copies())
 	println("deep", deep(3000, new([40]int)))
 	var all sync.WaitGroup
