@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tetratelabs/wazero/experimental/wazerotest"
-
 	"graven/internal/envelope/wire"
 )
 
@@ -15,17 +13,18 @@ func TestBackgroundCalls(t *testing.T) {
 	release := make(chan struct{})
 	r := &run{Env: Env{Sign: func(request []byte) []byte { <-release; return append(request, '!') }}}
 	r.background = newBackground()
-	memory := wazerotest.NewMemory(1)
-	with := func(args ...uint64) call { return call{r, memory, args} }
+	memory := make([]byte, 1<<16)
+	r.memory.used = memory
+	with := func(args ...uint64) call { return call{r, args} }
 
-	copy(memory.Bytes, "first")
+	copy(memory, "first")
 	beginSign(with(7, 0, 5))
-	copy(memory.Bytes, "other") // the call has its own copy
+	copy(memory, "other") // the call has its own copy
 	if n := collect(with(0, 100, 20)); n != 0 {
 		t.Errorf("a call that has not ended gave %d bytes", n)
 	}
 	close(release)
-	if got := string(memory.Bytes[100 : 100+collect(with(1, 100, 20))]); got != "\x00\x00\x00\x07first!" {
+	if got := string(memory[100 : 100+collect(with(1, 100, 20))]); got != "\x00\x00\x00\x07first!" {
 		t.Errorf("the result is %q", got)
 	}
 	if n := collect(with(1, 100, 20)); n != 0 {

@@ -23,8 +23,7 @@ import (
 // call is one call of an imported function.
 type call struct {
 	*run
-	memory api.Memory
-	args   []uint64
+	args []uint64
 }
 
 // u32 returns an argument of type i32, whose upper bits on wazero's stack are undefined.
@@ -32,8 +31,8 @@ func (c call) u32(i int) uint32 { return uint32(c.args[i]) }
 
 // view returns a range of the guest's memory, and ends the run if there is no such range.
 func (c call) view(address uint32, length uint64) []byte {
-	b, ok := c.memory.Read(address, uint32(length))
-	if !ok || length > math.MaxUint32 {
+	b, ok := c.memory.span(address, length)
+	if !ok {
 		c.end(fmt.Errorf("the guest passed %d bytes at address %d, which is outside its memory", length, address))
 	}
 	return b
@@ -100,8 +99,8 @@ func provide(ctx context.Context, r wazero.Runtime, module string, functions []f
 	b := r.NewHostModuleBuilder(module)
 	for _, f := range functions {
 		params, result, _ := strings.Cut(f.signature, ":")
-		b.NewFunctionBuilder().WithGoModuleFunction(api.GoModuleFunc(func(ctx context.Context, m api.Module, stack []uint64) {
-			if value := f.do(call{ctx.Value(runKey{}).(*run), m.Memory(), stack}); result != "" {
+		b.NewFunctionBuilder().WithGoFunction(api.GoFunc(func(ctx context.Context, stack []uint64) {
+			if value := f.do(call{ctx.Value(runKey{}).(*run), stack}); result != "" {
 				stack[0] = value
 			}
 		}), types(params), types(result)).Export(f.name)
@@ -112,8 +111,8 @@ func provide(ctx context.Context, r wazero.Runtime, module string, functions []f
 
 func callPort(c call) uint64 {
 	result := int64(port.ErrMessage)
-	in, inOK := c.memory.Read(c.u32(3), c.u32(4))
-	out, outOK := c.memory.Read(c.u32(5), c.u32(6))
+	in, inOK := c.memory.span(c.u32(3), uint64(c.u32(4)))
+	out, outOK := c.memory.span(c.u32(5), uint64(c.u32(6)))
 	if inOK && outOK && c.u32(0) <= math.MaxUint8 {
 		result = c.Port(port.Op(c.u32(0)), int64(c.args[1]), int64(c.args[2]), in, out)
 	}

@@ -22,7 +22,6 @@ import (
 
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/experimental"
-	"golang.org/x/sys/unix"
 
 	"graven/internal/envelope/port"
 )
@@ -94,12 +93,11 @@ func (m *Module) Run(env Env) (err error) {
 	}
 	r := &run{Env: env, began: time.Now(), background: newBackground(), diagnostics: newDiagnostics(env.Log)}
 	defer r.background.close()
-	// The address space is reserved at once, so that growing never copies. Untouched pages cost nothing.
-	if r.memory.all, err = unix.Mmap(-1, 0, int(env.Memory), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE); err != nil {
+	if err := r.memory.reserve(env.Memory); err != nil {
 		return fmt.Errorf("reserving %d MiB of memory for the guest: %w", env.Memory>>20, err)
 	}
-	defer func() { err = errors.Join(err, unix.Munmap(r.memory.all)) }()
-	ctx := experimental.WithMemoryAllocator(context.WithValue(context.Background(), runKey{}, r), &r.memory)
+	defer func() { err = errors.Join(err, r.memory.release()) }()
+	ctx := context.WithValue(experimental.WithMemoryAllocator(context.Background(), &r.memory), runKey{}, r)
 	instance, err := m.runtime.InstantiateModule(ctx, m.compiled, wazero.NewModuleConfig().WithName("").WithStartFunctions())
 	if err != nil {
 		return fmt.Errorf("the module is not a guest for this host: %w", err)
@@ -126,21 +124,3 @@ func (r *run) outcome(trap error) error {
 	what, _, _ := strings.Cut(trap.Error(), "\n")
 	return fmt.Errorf("the guest trapped: %s%s", what, r.diagnostics.cause())
 }
-
-// memory is the guest's memory, for wazero.
-type memory struct {
-	all      []byte
-	exceeded bool
-}
-
-func (m *memory) Allocate(_, _ uint64) experimental.LinearMemory { return m }
-
-func (m *memory) Reallocate(size uint64) []byte {
-	if size > uint64(len(m.all)) {
-		m.exceeded = true
-		return nil
-	}
-	return m.all[:size]
-}
-
-func (*memory) Free() {}

@@ -1,0 +1,5 @@
+//go:build darwin || freebsd
+
+package sandbox
+
+func populate([]byte) {}
