@@ -15,6 +15,7 @@ import (
 	"graven/internal/scrub"
 	"graven/internal/store"
 	"graven/internal/vault"
+	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"
 )
@@ -422,12 +423,12 @@ func (s *Store) Repair(ctx context.Context, name string, from Disk, o RepairOpti
 // LedgerFile opens a log file, a block, the checkpoint or the authority by its name in the vault's folder, for a
 // [Store.Repair] on another machine. Nothing is verified. Any other name is [ErrNotFound]. The caller closes the file.
 func (v *Vault) LedgerFile(name string) (f File, size int64, err error) {
-	return v.engine().LedgerFile(name)
+	return vaultdir.LedgerFile(v.engine().Ledger().Dir, name)
 }
 
 // LedgerFolder lists the files of [Vault.LedgerFile] in a folder. The names of folders end in a slash.
 func (v *Vault) LedgerFolder(name string) (names []string, err error) {
-	return v.engine().LedgerFolder(name)
+	return vaultdir.LedgerFolder(v.engine().Ledger().Dir, name)
 }
 
 // Source is where a mirror's data comes from: a [*Vault], or a stand-in for one on another machine. Package

@@ -198,6 +198,15 @@ func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	return receiptOf(v.engine().Commit(ctx, tx.engine()))
 }
 
+// CommitAsync starts [Vault.Commit], and returns a function that waits for its result. Call that function once.
+// Transactions that are started one after the other can share a sync, without a goroutine for each.
+// Their order in the log is not defined, so wait for a transaction before you start one that depends on it.
+// CommitAsync blocks while the queue is full. tx must not change until the wait has ended.
+func (v *Vault) CommitAsync(ctx context.Context, tx *Tx) (wait func() (*Receipt, error)) {
+	await := v.engine().CommitAsync(ctx, tx.engine())
+	return func() (*Receipt, error) { return receiptOf(await()) }
+}
+
 // Admits returns the error that [Vault.Commit] would return because of a limit, the policy, the signature or a
 // write-once key. It writes nothing and does not test conditions. If the transaction's ID was already used, it may be a
 // retry, so write-once keys are not tested. A vault that was opened for reading answers as if it could be written.

@@ -1,6 +1,7 @@
 package vault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,24 +62,51 @@ func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	return v.replica.guarded(ctx, tx, v.commit)
 }
 
-// commit is Commit for a transaction whose values are as they will be stored.
-func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
+// CommitAsync is Commit, but returns a function that waits for the outcome. It needs no goroutine,
+// unless the vault is replicated or the transaction may need encryption.
+func (v *Vault) CommitAsync(ctx context.Context, tx *Tx) (wait func() (*Receipt, error)) {
+	if tx == nil || tx.DataSubject != "" || tx.encrypts || v.replica.shared != nil || v.View().Policy().Retains() {
+		done := make(chan requestDone, 1)
+		go func() { receipt, err := v.Commit(ctx, tx); done <- requestDone{receipt, err} }()
+		return func() (*Receipt, error) { d := <-done; return d.Receipt, d.Err }
+	}
+	var r *Request
+	err := cmp.Or(v.Writable(), ctx.Err())
+	if err == nil {
+		r, err = v.prepare(tx)
+	}
+	if err == nil {
+		err = v.committer.enqueueTransaction(ctx, r)
+	}
+	if err != nil {
+		return func() (*Receipt, error) { return nil, err }
+	}
+	return func() (*Receipt, error) { return v.committer.await(ctx, r) }
+}
+
+// prepare does the part of a commit that needs no order.
+func (v *Vault) prepare(tx *Tx) (*Request, error) {
 	r, err := v.Encode(tx)
 	if err != nil {
 		return nil, err
 	}
-	if err := v.Heal(r); err != nil {
-		if v.ended.Load() { // it read files that were closed under it
-			return nil, fmt.Errorf("vault %q: %w", v.ledger.Name, base.ErrClosed)
-		}
+	if err = v.Heal(r); err != nil && v.ended.Load() { // it read files that were closed under it
+		err = fmt.Errorf("vault %q: %w", v.ledger.Name, base.ErrClosed)
+	}
+	return r, err
+}
+
+// commit is Commit for a transaction whose values are as they will be stored.
+func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
+	r, err := v.prepare(tx)
+	if err != nil {
 		return nil, err
 	}
 	if v.replica.leads() {
-		if err := r.TakeContents(); err != nil {
+		if err := v.committer.enqueueTransaction(ctx, r); err != nil {
 			return nil, err
 		}
-		ledger.PrefetchForCaller(v.View(), r.Ops)
-		receipt, err := v.committer.submit(ctx, r)
+		receipt, err := v.committer.await(ctx, r)
 		if v.replica.shared == nil || !errors.Is(err, base.ErrNotLeader) && (r.id == "" || !errors.Is(err, base.ErrUnknown) || ctx.Err() != nil) {
 			return receipt, err
 		}
@@ -86,16 +114,45 @@ func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	return v.replica.forward(ctx, r)
 }
 
+func (c *committer) enqueueTransaction(ctx context.Context, r *Request) error {
+	if err := r.TakeContents(); err != nil {
+		return err
+	}
+	ledger.PrefetchForCaller(c.vault.View(), r.Ops)
+	return c.enqueue(ctx, r)
+}
+
 // submit queues a request and waits for its answer.
 func (c *committer) submit(ctx context.Context, r *Request) (*Receipt, error) {
+	if err := c.enqueue(ctx, r); err != nil {
+		return nil, err
+	}
+	return c.await(ctx, r)
+}
+
+func (c *committer) enqueue(ctx context.Context, r *Request) error {
+	select {
+	case c.queue <- r: // the usual case, which is much cheaper on its own
+		return nil
+	default:
+	}
 	select {
 	case c.queue <- r:
+		return nil
 	case <-c.stopped:
 		r.Contents.release(false)
-		return nil, fmt.Errorf("vault %q: %w", c.ledger.Name, base.ErrClosed)
+		return fmt.Errorf("vault %q: %w", c.ledger.Name, base.ErrClosed)
 	case <-ctx.Done():
 		r.Contents.release(false)
-		return nil, fmt.Errorf("%w: %d transactions are already waiting: %w", base.ErrBusy, cap(c.queue), ctx.Err())
+		return fmt.Errorf("%w: %d transactions are already waiting: %w", base.ErrBusy, cap(c.queue), ctx.Err())
+	}
+}
+
+// await waits for the answer to a queued request.
+func (c *committer) await(ctx context.Context, r *Request) (*Receipt, error) {
+	if len(r.Done) > 0 {
+		d := <-r.Done
+		return d.Receipt, d.Err
 	}
 	select {
 	case d := <-r.Done:

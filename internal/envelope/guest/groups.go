@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"graven"
 	"graven/internal/envelope/wire"
 	"graven/internal/pace"
 )
@@ -15,22 +16,21 @@ const (
 	maxGather = 2 * time.Millisecond
 	// minShare is the smallest group that is worth overlapping. A group costs the guest as much as about ten commits.
 	minShare = 16
-	// schedulerRound is how many goroutines are expected to run before one that yielded is resumed. Go allows up to 61.
-	schedulerRound = 16
 )
 
-// commit is a request on its way through a worker.
+// commit is a request on its way through the vault.
 type commit struct {
 	id      uint32
 	request *wire.Commit
+	staged  []graven.Content
+	wait    func() (*graven.Receipt, error) // nil unless the vault has it
 	reply   wire.Message
-	group   *group
 }
 
 // group is commits that are given to the vault together, so that they share a sync and a signature.
 type group struct {
 	commits    []*commit
-	left       atomic.Int64 // commits that have not ended
+	ended      atomic.Bool
 	began      time.Time
 	dispatched time.Time // when it went to the disk; zero before, and without Calls
 	alone      bool      // no group is built during its syncs, so they are blocking calls, which return sooner
@@ -44,13 +44,12 @@ type groups struct {
 	callers int       // how many commits were in the guest when the last group ended
 	gather  time.Time // until when the backlog may wait for them to come back
 
-	work    chan *commit
+	work    chan *group
 	workers sync.WaitGroup
 	started int           // workers; they stay, because growing a new stack is slow
 	events  chan struct{} // buffered 1: a group has ended, or a slow call has begun
 
 	clock atomic.Pointer[time.Time] // nil unless commits are running
-	turns atomic.Int64              // how often the next reader of the clock yields
 }
 
 func (s *server) signal() {
@@ -92,8 +91,9 @@ func (s *server) admit() (wait time.Duration) {
 	g := &group{commits: s.backlog[:n:n], began: now, alone: share == pace.All}
 	s.backlog, s.running = s.backlog[n:], append(s.running, g)
 	s.clock.Store(&now)
-	if s.Calls.allow(!g.alone); g.alone && n == 1 {
-		g.commits[0].reply = orFailure(s.commit(g.commits[0].request))
+	if s.Calls.allow(!g.alone); g.alone {
+		s.commit(g.commits)
+		g.ended.Store(true)
 	} else {
 		s.dispatch(g)
 	}
@@ -108,29 +108,24 @@ func (s *server) active() (n int) {
 	return n
 }
 
-// dispatch gives each commit of a group to a worker.
+// dispatch gives a group to a worker.
 func (s *server) dispatch(g *group) {
-	for ; s.started < s.active(); s.started++ {
+	if s.started < len(s.running) {
+		s.started++
 		s.workers.Go(func() {
-			for c := range s.work {
-				s.Calls.resume()
-				if c.reply = orFailure(s.commit(c.request)); c.group.left.Add(-1) == 0 {
-					s.signal()
-				}
+			for g := range s.work {
+				s.commit(g.commits)
+				g.ended.Store(true)
+				s.signal()
 			}
 		})
 	}
-	g.left.Store(int64(len(g.commits)))
-	s.turns.Store(int64(len(g.commits) / schedulerRound))
-	for _, c := range g.commits {
-		c.group = g
-		s.work <- c
-	}
+	s.work <- g
 }
 
 // finish replies to the oldest group, and reports false if that has not ended.
 func (s *server) finish() (ended bool, err error) {
-	if len(s.running) == 0 || s.running[0].left.Load() > 0 {
+	if len(s.running) == 0 || !s.running[0].ended.Load() {
 		return false, nil
 	}
 	err = s.receive(0) // those who have waited meanwhile are callers too
@@ -153,13 +148,10 @@ func (s *server) finish() (ended bool, err error) {
 // now is the vault's clock. It stands still while a group runs, so that the vault, which measures
 // its own pace, does not split the group further.
 //
-// The vault reads the clock for every commit that it takes. The first reading is where the others get
-// their turns to queue up. Later ones let the previous group continue when its sync has ended.
+// The vault reads the clock for every commit that it takes. That is where the previous group
+// continues when its sync has ended.
 func (s *server) now() time.Time {
 	if s.Calls.resume() {
-		runtime.Gosched()
-	}
-	for range s.turns.Swap(0) {
 		runtime.Gosched()
 	}
 	if t := s.clock.Load(); t != nil {

@@ -67,7 +67,7 @@ type server struct {
 // Serve answers requests until a [wire.Stop]. It fails if a batch is malformed.
 func Serve(h Host) error {
 	s := &server{Host: h}
-	s.work, s.events = make(chan *commit), make(chan struct{}, 1)
+	s.work, s.events = make(chan *group), make(chan struct{}, 1)
 	defer s.workers.Wait()
 	defer close(s.work)
 	h.Calls.start(s.callBegan)

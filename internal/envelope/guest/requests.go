@@ -78,11 +78,28 @@ func (s *server) get(m *wire.Get) (wire.Message, error) {
 	return reply, nil
 }
 
-func (s *server) commit(m *wire.Commit) (wire.Message, error) {
-	if s.vault == nil {
-		return nil, errNotStarted
+// commit runs transactions as one group, and sets their replies.
+func (s *server) commit(commits []*commit) {
+	for _, c := range commits {
+		if err := s.begin(c); err != nil {
+			c.reply = wire.Fail(err)
+		}
 	}
-	ctx := context.Background()
+	for _, c := range commits {
+		if c.wait != nil {
+			c.reply = orFailure(receipt(c.wait()))
+		}
+		for _, content := range c.staged {
+			content.Discard() // it does nothing once the transaction has taken the value
+		}
+	}
+}
+
+func (s *server) begin(c *commit) error {
+	if s.vault == nil {
+		return errNotStarted
+	}
+	ctx, m := context.Background(), c.request
 	tx := &graven.Tx{Actor: m.Actor, ID: m.ID}
 	for i := range m.Ops {
 		op := &m.Ops[i]
@@ -96,12 +113,16 @@ func (s *server) commit(m *wire.Commit) (wire.Message, error) {
 		}
 		content, err := s.vault.StageBytes(ctx, op.Value, "")
 		if err != nil {
-			return nil, err
+			return err
 		}
-		defer content.Discard() // it does nothing once the transaction has taken the value
+		c.staged = append(c.staged, content)
 		tx.Put(op.Key, content, graven.PutOptions{Type: op.Type, If: cond})
 	}
-	r, err := s.vault.Commit(ctx, tx)
+	c.wait = s.vault.CommitAsync(ctx, tx)
+	return nil
+}
+
+func receipt(r *graven.Receipt, err error) (wire.Message, error) {
 	if err != nil {
 		return nil, err
 	}

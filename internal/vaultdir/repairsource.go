@@ -1,4 +1,4 @@
-package vault
+package vaultdir
 
 import (
 	"errors"
@@ -29,9 +29,9 @@ func ofLedger(name string) bool {
 // LedgerFile opens a file of log or blocks, the checkpoint or the authority by its name in the vault's
 // folder, for [repair.Run] on another machine. Nothing in it is verified: a repair does that
 // itself, and can use what is sound of a damaged file. Other names are [base.ErrNotFound]. Close it after use.
-func (v *Vault) LedgerFile(name string) (f fsx.File, size int64, err error) {
+func LedgerFile(dir fsx.Dir, name string) (f fsx.File, size int64, err error) {
 	if err = fs.ErrNotExist; ofLedger(name) {
-		f, err = v.ledger.Dir.Open(name)
+		f, err = dir.Open(name)
 	}
 	if err != nil {
 		return nil, 0, noLedgerPath(name, err)
@@ -43,11 +43,11 @@ func (v *Vault) LedgerFile(name string) (f fsx.File, size int64, err error) {
 }
 
 // LedgerFolder lists such files in a folder, and folders with a slash behind their names.
-func (v *Vault) LedgerFolder(name string) (names []string, err error) {
+func LedgerFolder(dir fsx.Dir, name string) (names []string, err error) {
 	if !ofLedger(name) {
 		return nil, noLedgerPath(name, fs.ErrNotExist)
 	}
-	entries, err := v.ledger.Dir.ReadDir(name)
+	entries, err := dir.ReadDir(name)
 	for _, e := range entries {
 		switch {
 		case !ofLedger(name + "/" + e.Name):
