@@ -7,7 +7,6 @@ import (
 	_ "embed" // join.sh
 	"encoding"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -37,24 +36,7 @@ type response struct {
 }
 
 func (r *response) line(into any) error {
-	var line []byte
-	for {
-		more, err := r.in.ReadSlice('\n')
-		switch line = append(line, more...); {
-		case len(line) > maxIndex:
-			return unexpected("a line is longer than %d bytes", maxIndex)
-		case errors.Is(err, bufio.ErrBufferFull):
-			continue
-		case errors.Is(err, io.EOF):
-			return unexpected("it ends too early")
-		case err != nil:
-			return err
-		}
-		if err := json.Unmarshal(line, into); err != nil {
-			return unexpected("%v", err)
-		}
-		return nil
-	}
+	return backupwire.ReadLine(r.in, maxIndex, into, unexpected)
 }
 
 // incoming is the bytes of one file. It ends with an error instead of [io.EOF] if the file has another hash, so that a

@@ -3,12 +3,12 @@ package backup
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 
+	"graven/internal/backupwire"
 	"graven/internal/base"
 	"graven/internal/vaultdir"
 	"graven/record"
@@ -156,24 +156,7 @@ func (r *receiver) put(ctx context.Context, t backupTarget, f *planned, sent int
 const maxTransferLine = 16 << 20
 
 func (r *receiver) line(into any) error {
-	var line []byte
-	for {
-		part, err := r.in.ReadSlice('\n')
-		switch line = append(line, part...); {
-		case len(line) > maxTransferLine:
-			return unexpected("a line is longer than %d bytes", maxTransferLine)
-		case errors.Is(err, bufio.ErrBufferFull):
-			continue
-		case errors.Is(err, io.EOF):
-			return unexpected("it ends too early")
-		case err != nil:
-			return err
-		}
-		if err := json.Unmarshal(line, into); err != nil {
-			return unexpected("%v", err)
-		}
-		return nil
-	}
+	return backupwire.ReadLine(r.in, maxTransferLine, into, unexpected)
 }
 
 func unexpected(format string, args ...any) error {
