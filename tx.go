@@ -31,6 +31,11 @@ type Tx struct {
 	// be encrypted. The ledger stores only a pseudonym of the name.
 	DataSubject string
 
+	// Queued may be nil. Commit calls it when the transaction has its place in this process's queue, ahead of all that
+	// are committed later. A caller can so keep several in flight, in order. It must not block. It is called again for
+	// a retry, and not at all if the transaction is refused before that, or is passed to a cluster's leader.
+	Queued func()
+
 	ops vault.Tx
 }
 
@@ -40,6 +45,7 @@ func (t *Tx) engine() *vault.Tx {
 	}
 	tx := t.ops
 	tx.Actor, tx.ID, tx.Class, tx.Sign, tx.DataSubject = t.Actor, t.ID, t.Class, t.Sign, t.DataSubject
+	tx.Queued = t.Queued
 	return &tx
 }
 

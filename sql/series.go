@@ -65,6 +65,7 @@ func (q *Series) Cut(ctx context.Context) bool {
 		}
 		placed := sync.OnceFunc(func() { close(part.placed) })
 		defer placed()
+		tx.Queued = placed
 		receipt, err := s.db.ledger.Commit(ctx, tx)
 		if part.err = err; err == nil {
 			part.seq = receipt.Seq

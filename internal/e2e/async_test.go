@@ -1,10 +1,14 @@
 package e2e_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
+
+	"golang.org/x/sync/errgroup"
 
 	"graven"
 	"graven/record"
@@ -69,4 +73,26 @@ func TestCommitAsyncFailsLikeCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	compare("a closed vault", t.Context(), putOnce("a"))
+}
+
+// TestQueuedOrdersCommits starts each commit when the one before is queued, and none waits for a receipt.
+func TestQueuedOrdersCommits(t *testing.T) {
+	_, v := publicVault(t)
+	receipts := make([]*graven.Receipt, 100)
+	var commits errgroup.Group
+	for i := range receipts {
+		tx, queued := putOnce(fmt.Sprint(i)), make(chan struct{})
+		tx.Queued = func() { close(queued) }
+		commits.Go(func() (err error) {
+			receipts[i], err = v.Commit(t.Context(), tx)
+			return err
+		})
+		<-queued
+	}
+	if err := commits.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.IsSortedFunc(receipts, func(a, b *graven.Receipt) int { return cmp.Compare(a.Seq, b.Seq) }) {
+		t.Error("the records are not in the order in which the transactions were queued")
+	}
 }

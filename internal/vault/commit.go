@@ -76,7 +76,7 @@ func (v *Vault) CommitAsync(ctx context.Context, tx *Tx) (wait func() (*Receipt,
 		r, err = v.prepare(tx)
 	}
 	if err == nil {
-		err = v.committer.enqueueTransaction(ctx, r)
+		err = v.committer.enqueueTransaction(ctx, r, tx.Queued)
 	}
 	if err != nil {
 		return func() (*Receipt, error) { return nil, err }
@@ -103,7 +103,7 @@ func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 		return nil, err
 	}
 	if v.replica.leads() {
-		if err := v.committer.enqueueTransaction(ctx, r); err != nil {
+		if err := v.committer.enqueueTransaction(ctx, r, tx.Queued); err != nil {
 			return nil, err
 		}
 		receipt, err := v.committer.await(ctx, r)
@@ -114,12 +114,16 @@ func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	return v.replica.forward(ctx, r)
 }
 
-func (c *committer) enqueueTransaction(ctx context.Context, r *Request) error {
+func (c *committer) enqueueTransaction(ctx context.Context, r *Request, queued func()) error {
 	if err := r.TakeContents(); err != nil {
 		return err
 	}
 	ledger.PrefetchForCaller(c.vault.View(), r.Ops)
-	return c.enqueue(ctx, r)
+	err := c.enqueue(ctx, r)
+	if err == nil && queued != nil {
+		queued()
+	}
+	return err
 }
 
 // submit queues a request and waits for its answer.

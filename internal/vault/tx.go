@@ -120,6 +120,9 @@ type Tx struct {
 	// DataSubject is whom the values are about, if their class is encrypted.
 	DataSubject string
 
+	// Queued, if it is set, is called when the transaction is in the committer's queue.
+	Queued func()
+
 	retention bool             // see AllowFacts
 	encrypts  bool             // a value asks for encryption
 	own       bool             // the vault's own bookkeeping, which the committer writes
