@@ -16,6 +16,8 @@ TESTFLAGS = -vet=off -count=1
 # Many tests wait for disks and child processes, so more packages run at once than two cores suggest.
 # The slowest come first.
 PACKAGES = -p 4 ./cmd/graven ./sql ./internal/vault ./faults ./...
+# test-clients runs these in full, so test-faults leaves them out.
+CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
 # $(TALLY) COMMAND && $(TABLE) FLAGS prints the faults that COMMAND injected, and fails if they were too few.
 TALLY = GRAVEN_TALLY=$$(mktemp) && export GRAVEN_TALLY && trap 'rm -f "$$GRAVEN_TALLY"' EXIT &&
 TABLE = $(GO) run ./internal/tally/table
@@ -49,7 +51,7 @@ test: ## every functional test and a seeded sample of each fault sweep; needs on
 
 .PHONY: test-faults
 test-faults: ## the full fault sweeps, the browser tests and a short fuzzing run
-	@sweeps=$$($(GO) run ./internal/tally/sweeps) && $(TALLY) $(TEST) $(TESTFLAGS) -run "$$sweeps" -timeout 60m $(PACKAGES) && \
+	@sweeps=$$($(GO) run ./internal/tally/sweeps) && $(TALLY) $(TEST) $(TESTFLAGS) -run "$$sweeps" -skip '$(CLIENT_TESTS)' -timeout 60m $(PACKAGES) && \
 	  $(MAKE) browser && $(TABLE) "$$GRAVEN_TALLY"
 	$(MAKE) fuzz FUZZED="./record ./state ./proof ./proof/tsa ./proof/evidence" FUZZTIME=5000x
 
@@ -72,6 +74,10 @@ interop: ## third-party clients against the server; fetches their modules, needs
 	cd interop && $(GO) vet ./...
 	$(TEST) -C interop $(TESTFLAGS) -timeout 15m ./...
 
+.PHONY: test-clients
+test-clients: ## the Python and TypeScript clients: their suites, the lying server and their packages; see clients/conformance
+	$(TEST) $(TESTFLAGS) -run '$(CLIENT_TESTS)' -timeout 15m ./clients/conformance ./client
+
 .PHONY: browser screenshots
 browser: ## the console in Chromium; needs node, npm and chromium
 	$(TEST) $(TESTFLAGS) -tags browser -timeout 20m ./console/browser
@@ -85,6 +91,10 @@ fuzz: ## run every fuzz target of the packages FUZZED for FUZZTIME, which may be
 	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 	    echo "$$pkg $$target"; $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 2s $$pkg; \
 	  done; done
+
+.PHONY: test-immudb
+test-immudb: ## graven ingest against a real immudb, whose modules it fetches
+	$(TEST) -C bench $(TESTFLAGS) -timeout 15m ./immudbingest
 
 .PHONY: bench
 bench: ## benchmarks, including the bounds on time; run them on a quiet machine
