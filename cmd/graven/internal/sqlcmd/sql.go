@@ -87,10 +87,7 @@ func withSQL(ctx context.Context, a *cli.App, writes bool, do func(ctx context.C
 	}
 	if a.Conf.Server == "" {
 		err := target.WithVault(ctx, a, !writes, func(v *graven.Vault) error {
-			if a.Conf.Sign != "" {
-				return on(signedTables{sql.Vault{Vault: v}, a}, nil)
-			}
-			return on(sql.Vault{Vault: v}, nil)
+			return on(target.SignedTables(a, v), nil)
 		})
 		if errors.Is(err, graven.ErrLocked) {
 			err = cli.WithHint(err, "If that process is graven serve, change tables with psql or another PostgreSQL client, at the server's --sql-listen address.")
