@@ -47,6 +47,7 @@ func TestClaims(t *testing.T) {
 		"immudb-sql":       {"sql"},
 		"postgres":         {"sql", "bulk"},
 		"graven-sql-node":  {"sql", "bulk"},
+		"graven-ingest":    {"ingest"},
 		"graven-s3":        {"s3"},
 		"minio":            {"s3"},
 		"versitygw":        {"s3"},

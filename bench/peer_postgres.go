@@ -84,6 +84,11 @@ func openGravenSQL(ctx context.Context, dir string) (*pgPeer, error) {
 
 // openPostgres runs the PostgreSQL of this machine, as a user who is not root, which it demands.
 func openPostgres(ctx context.Context, dir string) (*sqlServer, error) {
+	return startPostgres(ctx, dir)
+}
+
+// startPostgres is openPostgres with more arguments for the server.
+func startPostgres(ctx context.Context, dir string, settings ...string) (*sqlServer, error) {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if len(found) == 0 {
 		return nil, errors.New("there is no PostgreSQL here: install the package postgresql")
@@ -119,7 +124,7 @@ func openPostgres(ctx context.Context, dir string) (*sqlServer, error) {
 		return nil, err
 	}
 	port := free[0][strings.LastIndexByte(free[0], ':')+1:]
-	server, err := startProcess(as("postgres", "-D", data, "-k", dir, "-h", "127.0.0.1", "-p", port))
+	server, err := startProcess(as("postgres", append([]string{"-D", data, "-k", dir, "-h", "127.0.0.1", "-p", port}, settings...)...))
 	if err != nil {
 		return nil, err
 	}

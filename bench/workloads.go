@@ -59,6 +59,7 @@ func workloads() []workload {
 		{name: "package", fits: can[*gravenPeer], parts: packageParts()},
 		{name: "sql", fits: can[Relational], parts: []part{{measure: relational}}},
 		{name: "bulk", fits: can[BulkLoader], parts: []part{{measure: bulkCopy}, {measure: bulkInsert}}},
+		{name: "ingest", fits: can[*ingestPeer], parts: []part{{measure: ingests}}},
 		{name: "s3", fits: can[*s3Peer], parts: []part{{measure: s3SmallPuts}, {measure: s3LargeObjects}}},
 		{name: "open", fits: durable, parts: []part{
 			{label: "after a close", loaded: true, equal: true, measure: reopen(lastLoaded)},
