@@ -243,6 +243,7 @@ var floors = map[string][]string{
 	// The host, and the command on top.
 	"graven/local": {"graven", "graven/internal/fsx/osfs", "graven/proof", "graven/record/retention", "graven/textfile"},
 	"graven/cmd/graven": {
+		"graven/cmd/graven/internal/ingestcmd",
 		"graven/cmd/graven/internal/evictcmd",
 		"graven/cmd/graven/internal/fetchcmd", "graven/cmd/graven/internal/lanecmd",
 		"graven/cmd/graven/internal/admin", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/data",
@@ -267,6 +268,7 @@ var floors = map[string][]string{
 		"graven/record",
 	},
 	"graven/cmd/graven/internal/target": {
+		"graven/internal/ingest", "graven/sql/sqlstate",
 		"graven/internal/archive", "graven/internal/archive/s3bucket", "graven/server/accesskey",
 		"graven/internal/federation", "graven/internal/lanes",
 		"graven/cosign", "graven/internal/inspect",
@@ -405,6 +407,12 @@ var floors = map[string][]string{
 	"graven/internal/consumer":                 {},
 	"graven/internal/hashpair":                 {},
 	"graven/internal/releases":                 {},
+	"graven/clients/conformance":               {},
+	"graven/cmd/graven/internal/ingestcmd":     {"graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/internal/ingest", "graven/internal/ingest/immudb", "graven/internal/ingest/postgres"},
+	"graven/internal/ingest":                   {"graven", "graven/sql", "graven/sql/sqlstate"},
+	"graven/internal/ingest/immudb":            {"graven", "graven/internal/ingest", "graven/merkle", "graven/record", "graven/sql/sqlstate"},
+	"graven/internal/ingest/postgres":          {"graven", "graven/internal/ingest", "graven/sql/sqlstate", "graven/sql/types"},
+	"graven/packaging/wheel":                   {},
 }
 
 // light are the rooms that an auditor compiles, and what they may need from
@@ -417,6 +425,8 @@ var light = map[string][]string{
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well.
 var hosts = []string{
+	"graven/cmd/graven/internal/ingestcmd", "graven/internal/ingest", "graven/internal/ingest/immudb", "graven/internal/ingest/postgres",
+	"graven/packaging/wheel",
 	"graven/audit/pack/export", "graven/audit/pack/verify",
 	"graven/audit",
 	"graven/client",

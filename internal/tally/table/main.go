@@ -33,7 +33,7 @@ var least = []struct {
 	{tally.PowerCuts, 10, 200},
 	{tally.Histories, 500, 1_500},
 	{tally.PlantedBugs, 40, 40},
-	{tally.Visits, 22, 22},
+	{tally.Visits, 33, 33},
 }
 
 // depth is how much a run must have tried.
