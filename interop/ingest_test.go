@@ -15,7 +15,7 @@ import (
 
 func TestIngest(t *testing.T) {
 	c := newSourceCluster(t)
-	for name, test := range map[string]func(*ingestPair){"types": ingestTypes, "keys": ingestKeys, "definitions": ingestDefinitions} {
+	for name, test := range map[string]func(*ingestPair){"types": ingestTypes, "keys": ingestKeys, "definitions": ingestDefinitions, "compare": ingestCompare} {
 		t.Run(name, func(t *testing.T) { test(c.pair(t, "")) })
 		t.Run(name+" on a server", func(t *testing.T) {
 			p := c.pair(t, "")
@@ -24,7 +24,7 @@ func TestIngest(t *testing.T) {
 		})
 	}
 	for name, test := range map[string]func(*ingestPair){
-		"publication": ingestPublication, "large": ingestLarge, "compare": ingestCompare, "slot": ingestSlot, "following": ingestFollowing,
+		"publication": ingestPublication, "large": ingestLarge, "slot": ingestSlot, "following": ingestFollowing,
 	} {
 		t.Run(name, func(t *testing.T) { test(c.pair(t, "")) })
 	}
@@ -170,7 +170,7 @@ func ingestCompare(p *ingestPair) {
 	p.want(3, p.words("--compare"), "never ingested")
 	p.catchUp()
 	p.want(0, p.words("--compare"), "tables=2 rows=5 differences=0")
-	p.want(0, []string{"sql", "UPDATE t SET v = 'z' WHERE id = 1; DELETE FROM t WHERE id = 2; INSERT INTO t VALUES (4, NULL); INSERT INTO log VALUES ('x')"})
+	p.tamper("UPDATE t SET v = 'z' WHERE id = 1; DELETE FROM t WHERE id = 2; INSERT INTO t VALUES (4, NULL); INSERT INTO log VALUES ('x')")
 	p.want(1, p.words("--compare"), "public.t (id='1'): v is 'a' in the source and 'z' in the ledger", "(id='2'): only in the source", "(id='4'): only in the ledger", "public.log (v='x'): only in the ledger", "differences=4")
 	p.want(1, p.words("--compare", "-o", "json"), `{"table":"public.t","difference":"only_in_ledger","key":["id"],"ledger":{"id":"4","v":null}}`)
 	p.exec("UPDATE t SET v = 'd' WHERE id = 3", "UPDATE t SET v = 'e' WHERE id = 2", "UPDATE t SET v = 'f' WHERE id = 3")

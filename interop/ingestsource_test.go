@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"os/user"
@@ -23,6 +24,8 @@ const postgresPrograms = "/usr/lib/postgresql/15/bin"
 
 // sourcePassword must never appear in output or in a store.
 const sourcePassword = "s3cret-of-the-source"
+
+const ingestToken = "a-token-of-the-ingest-tests"
 
 // sourceCluster is a PostgreSQL server of one test.
 type sourceCluster struct {
@@ -172,6 +175,7 @@ type ingestPair struct {
 	url     string
 	store   string
 	program string
+	server  string   // its URL; empty: there is none
 	where   []string // the flags that name the vault
 }
 
@@ -247,6 +251,24 @@ func (p *ingestPair) ledgerRows(script string) (rows []map[string]*string) {
 	return rows
 }
 
+// tamper changes the ledger's tables behind the ingest's back.
+func (p *ingestPair) tamper(script string) {
+	p.Helper()
+	if p.server == "" {
+		p.want(0, []string{"sql", script})
+		return
+	}
+	body, _ := json.Marshal(map[string]string{"sql": script})
+	request, err := http.NewRequest(http.MethodPost, p.server+"/sql/main", bytes.NewReader(body))
+	mustIngest(p.T, err)
+	request.Header.Set("Authorization", "Bearer "+ingestToken)
+	answer, err := http.DefaultClient.Do(request)
+	mustIngest(p.T, err)
+	if mustIngest(p.T, answer.Body.Close()); answer.StatusCode != http.StatusOK {
+		p.Fatalf("%s: %s", script, answer.Status)
+	}
+}
+
 // wantValue checks the one value of a query in the ledger.
 func (p *ingestPair) wantValue(query, expected string) {
 	p.Helper()
@@ -285,11 +307,12 @@ func (p *ingestPair) wantEqual(tables ...string) {
 // serve starts a server over the store, and makes later commands use it.
 func (p *ingestPair) serve(address string) (server *ingestProcess, at string) {
 	token := p.store + ".token"
-	mustIngest(p.T, os.WriteFile(token, []byte("a-token-of-the-ingest-tests"), 0o600))
+	mustIngest(p.T, os.WriteFile(token, []byte(ingestToken), 0o600))
 	p.where = []string{"--store", p.store}
 	key := strings.Fields(p.want(0, []string{"key"}))[0]
 	server = startIngestProcess(p.T, p.command("serve", "--listen", address, "--token-file", token, "--drain", "0s"))
 	_, at, _ = strings.Cut(server.await(p.T, "url "), "http://")
-	p.where = []string{"--server", "http://" + at, "--token-file", token, "--log-key", key}
+	p.server = "http://" + at
+	p.where = []string{"--server", p.server, "--token-file", token, "--log-key", key}
 	return server, at
 }

@@ -27,6 +27,9 @@ type Statement struct {
 	Args []*string
 	// One makes an UPDATE or DELETE fail with [ErrNoRow] if it changes no row.
 	One bool
+	// From may go with One. It is the table and the WHERE clause of the statement. Without it, a server needs time in
+	// proportion to all earlier changes of the transaction to check the statement.
+	From string
 }
 
 // Transaction is statements that commit together, without BEGIN and COMMIT.

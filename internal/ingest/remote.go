@@ -35,7 +35,10 @@ func script(tx Transaction) string {
 		} else if i > 0 {
 			b.WriteString(";\n")
 		}
-		if st.One { // the answer comes after the commit, too late to look at a count
+		// The answer comes after the commit, too late to look at a count.
+		if st.One && st.From != "" {
+			text = "SELECT 1 / count(*) FROM " + st.From + "; " + text
+		} else if st.One {
 			text = "WITH graven_changed AS (" + text + " RETURNING 1) SELECT 1 / count(*) FROM graven_changed"
 		}
 		inline(&b, text, st.Args)

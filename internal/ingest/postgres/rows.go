@@ -56,9 +56,10 @@ func (t *table) where(row []*string, args *arguments) string {
 // deleteRow deletes one row. With must, the transaction fails if it is not there.
 func (p *plan) deleteRow(t *table, row []*string, must bool) {
 	var args arguments
-	text := "DELETE FROM " + t.sqlName() + t.where(row, &args)
+	from := t.sqlName() + t.where(row, &args)
+	text := "DELETE FROM " + from
 	if len(t.Key) > 0 {
-		p.statements = append(p.statements, ingest.Statement{SQL: text, Args: args, One: must})
+		p.statements = append(p.statements, ingest.Statement{SQL: text, Args: args, One: must, From: from})
 		return
 	}
 	// SQL cannot name one of several equal rows, so the others are put back.
@@ -78,8 +79,9 @@ func (p *plan) updateRow(t *table, old, row []*string, unchanged []bool, must bo
 			terms = append(terms, ingest.Quote(c.Name)+" = "+args.add(row[i]))
 		}
 	}
-	text := "UPDATE " + t.sqlName() + " SET " + strings.Join(terms, ", ") + t.where(old, &args)
-	p.statements = append(p.statements, ingest.Statement{SQL: text, Args: args, One: must})
+	where := t.where(old, &args)
+	text := "UPDATE " + t.sqlName() + " SET " + strings.Join(terms, ", ") + where
+	p.statements = append(p.statements, ingest.Statement{SQL: text, Args: args, One: must, From: t.sqlName() + where})
 }
 
 func sameValues(a, b []*string) bool {
