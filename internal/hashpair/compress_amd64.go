@@ -20,9 +20,10 @@ func hasSHA() bool {
 func cpuid(leaf uint32) (eax, ebx, ecx uint32)
 
 // compress applies the blocks at p to the state a, and those at q to b. There is at least one.
-//
+func compress(a, b *[8]uint32, p, q *byte, blocks int) { rounds(a, b, p, q, blocks, &roundConstants) }
+
 //go:noescape
-func compress(a, b *[8]uint32, p, q *byte, blocks int)
+func rounds(a, b *[8]uint32, p, q *byte, blocks int, constants *[64]uint32)
 
 // roundConstants are those of FIPS 180-4, section 4.2.2.
 var roundConstants = [64]uint32{

@@ -82,14 +82,14 @@ DATA byteSwap<>+0(SB)/8, $0x0405060700010203
 DATA byteSwap<>+8(SB)/8, $0x0c0d0e0f08090a0b
 GLOBL byteSwap<>(SB), RODATA|NOPTR, $16
 
-// func compress(a, b *[8]uint32, p, q *byte, blocks int)
-TEXT ·compress(SB), NOSPLIT, $64-40
+// func rounds(a, b *[8]uint32, p, q *byte, blocks int, constants *[64]uint32)
+TEXT ·rounds(SB), NOSPLIT, $64-48
 	MOVQ  a+0(FP), AX
 	MOVQ  b+8(FP), BX
 	MOVQ  p+16(FP), SI
 	MOVQ  q+24(FP), DI
 	MOVQ  blocks+32(FP), CX
-	LEAQ  ·roundConstants(SB), DX
+	MOVQ  constants+40(FP), DX
 	MOVOU byteSwap<>(SB), SWAP
 	LOAD_STATE(AX, ABEF_A, CDGH_A)
 	LOAD_STATE(BX, ABEF_B, CDGH_B)
