@@ -25,6 +25,7 @@ func TestIngest(t *testing.T) {
 	}
 	for name, test := range map[string]func(*ingestPair){
 		"publication": ingestPublication, "large": ingestLarge, "slot": ingestSlot, "following": ingestFollowing,
+		"unpublished": ingestUnpublished, "shapes": ingestShapes, "parameters": ingestParameters,
 	} {
 		t.Run(name, func(t *testing.T) { test(c.pair(t, "")) })
 	}

@@ -15,7 +15,7 @@ export class VerificationError extends GravenError {
   /** The line, from 1, at which a saved file was damaged. */
   line?: number;
 
-  constructor(code: VerificationError["code"], message: string, options?: ErrorOptions) {
+  constructor(code: VerificationError["code"], message: string, options?: { cause?: unknown }) {
     super(message, options);
     this.code = code;
   }
@@ -81,7 +81,7 @@ export class ServerError extends GravenError {
   /** Refines the code, as "no_key" does. It is empty for most errors. */
   reason = "";
 
-  constructor(code: string, message: string, options?: ErrorOptions) {
+  constructor(code: string, message: string, options?: { cause?: unknown }) {
     super(message, options);
     this.code = code;
   }
@@ -102,7 +102,7 @@ export class UnavailableError extends ServerError {
   /** The pause that the server asked for, in seconds. */
   retryAfter = 0;
 
-  constructor(message: string, options?: ErrorOptions) {
+  constructor(message: string, options?: { cause?: unknown }) {
     super("unavailable", message, options);
   }
 }

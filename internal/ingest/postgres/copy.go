@@ -129,7 +129,7 @@ func (in *ingester) copyTables(ctx context.Context, snap *snapshot) (*plan, erro
 	for i, source := range work {
 		t := p.rename(p.tables[source.OID], source).clone()
 		for k := range t.Columns {
-			if c := &t.Columns[k]; c.AsText && fits[i][k] {
+			if c := &t.Columns[k]; c.AsText && fits[i][k] && !t.needsText(*c) {
 				c.AsText = false
 				p.retype(t, *c)
 			}

@@ -142,7 +142,7 @@ func (in *ingester) planEvent(ctx context.Context, after state, e *event) (*plan
 	}
 	for i := range e.changes {
 		c := &e.changes[i]
-		t, err := p.describe(ctx, in.src, c.relation)
+		t, err := p.describe(ctx, in.src, c)
 		if err == nil {
 			err = p.apply(t, c)
 		}

@@ -39,6 +39,9 @@ func (p *plan) insertRow(t *table, row []*string, conflict int) {
 	p.add(text, args...)
 }
 
+// columnsAtOnce keeps statements about a table of PostgreSQL's 1,600 columns within the limits of Graven's SQL.
+const columnsAtOnce = 200
+
 // where returns the condition that finds a row. Without a key it compares text, since json has no equality and 1.0 equals 1.00.
 func (t *table) where(row []*string, args *arguments) string {
 	var terms []string
@@ -49,6 +52,13 @@ func (t *table) where(row []*string, args *arguments) string {
 		for i, c := range t.Columns {
 			terms = append(terms, ingest.Quote(c.Name)+"::text IS NOT DISTINCT FROM "+args.add(row[i])+"::"+c.sqlType().Declared()+"::text")
 		}
+	}
+	var groups []string
+	for group := range slices.Chunk(terms, columnsAtOnce) {
+		groups = append(groups, "("+strings.Join(group, " AND ")+")")
+	}
+	if len(groups) > 1 {
+		terms = groups
 	}
 	return " WHERE " + strings.Join(terms, " AND ")
 }
@@ -70,14 +80,30 @@ func (p *plan) deleteRow(t *table, row []*string, must bool) {
 	p.add("WITH graven_gone AS ("+text+" RETURNING *), graven_kept AS (INSERT INTO "+t.sqlName()+" SELECT * FROM graven_gone OFFSET 1) SELECT "+result+" FROM graven_gone", args...)
 }
 
-// updateRow sets the columns that the stream has sent, in a table with a key.
+// updateRow sets the columns that the stream has sent, in a table with a key. A wide row takes several statements, and
+// the last one changes the key.
 func (p *plan) updateRow(t *table, old, row []*string, unchanged []bool, must bool) {
+	var key, others []int
+	for i, c := range t.Columns {
+		switch {
+		case unchanged != nil && unchanged[i]:
+		case slices.Contains(t.Key, c.Name):
+			key = append(key, i)
+		default:
+			others = append(others, i)
+		}
+	}
+	for ; len(others) > columnsAtOnce; others = others[columnsAtOnce:] {
+		p.setColumns(t, old, row, others[:columnsAtOnce], must)
+	}
+	p.setColumns(t, old, row, append(key, others...), must)
+}
+
+func (p *plan) setColumns(t *table, old, row []*string, columns []int, must bool) {
 	var args arguments
 	var terms []string
-	for i, c := range t.Columns {
-		if unchanged == nil || !unchanged[i] {
-			terms = append(terms, ingest.Quote(c.Name)+" = "+args.add(row[i]))
-		}
+	for _, i := range columns {
+		terms = append(terms, ingest.Quote(t.Columns[i].Name)+" = "+args.add(row[i]))
 	}
 	where := t.where(old, &args)
 	text := "UPDATE " + t.sqlName() + " SET " + strings.Join(terms, ", ") + where
@@ -92,6 +118,9 @@ func sameValues(a, b []*string) bool {
 func (p *plan) apply(t *table, c *change) error {
 	if c.kind == truncated {
 		p.add("TRUNCATE " + t.sqlName())
+		t = t.clone()
+		t.emptied = true
+		p.keep(t)
 		return nil
 	}
 	if c.row != nil && len(c.row) != len(t.Columns) || c.old != nil && len(c.old) != len(t.Columns) {
@@ -111,6 +140,9 @@ func (p *plan) apply(t *table, c *change) error {
 		}
 		p.insertRow(t, c.row, conflict)
 		return nil
+	}
+	if t.catalog.Misfit != "" {
+		return t.misfitError()
 	}
 	if len(t.Key) == 0 && !c.wholeOld {
 		return ingest.Errorf(nil, "Give the table a primary key or REPLICA IDENTITY FULL, also on each partition. Then run the command with --resync.",

@@ -11,7 +11,8 @@ import (
 
 // describe returns the ledger's table for a change in the stream, after it has planned what the change's description of the
 // table requires.
-func (p *plan) describe(ctx context.Context, src *source, r *relation) (*table, error) {
+func (p *plan) describe(ctx context.Context, src *source, c *change) (*table, error) {
+	r := c.relation
 	old := p.tables[r.RelationID]
 	if old != nil && old.relation == r {
 		return old, nil
@@ -32,6 +33,8 @@ func (p *plan) describe(ctx context.Context, src *source, r *relation) (*table, 
 		return nil, err
 	}
 	if len(list) == 1 && old != nil {
+		// If a TRUNCATE explains a new file, the changes go on as they are, and the next snapshot checks the rows.
+		list[0].catalog.Implicit = list[0].catalog.Implicit && !old.emptied && c.kind != truncated
 		next.Stale = old.mayDiffer(list[0]) // this change may be about a row that the ledger was never sent
 	}
 	if len(list) == 1 && list[0].sameColumns(next) {
@@ -53,7 +56,7 @@ func (p *plan) describe(ctx context.Context, src *source, r *relation) (*table, 
 		p.alter(old, next, false)
 	}
 	t := p.tables[next.OID].clone()
-	t.relation = r
+	t.relation, t.catalog = r, next.catalog
 	p.keep(t)
 	return t, nil
 }
@@ -66,7 +69,9 @@ func sameSet(a, b []string) bool {
 func (p *plan) create(t *table, name string) {
 	p.vacate(t)
 	var parts []string
-	for _, c := range t.Columns {
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		c.AsText = c.AsText || t.needsText(*c)
 		parts = append(parts, ingest.Quote(c.Name)+" "+c.sqlType().Declared())
 	}
 	if len(t.Key) > 0 {
@@ -75,7 +80,7 @@ func (p *plan) create(t *table, name string) {
 	p.add("CREATE TABLE " + t.sqlName() + " (" + strings.Join(parts, ", ") + ")")
 	p.save(t)
 	if generated := t.catalog.Generated; len(generated) > 0 {
-		p.notef("the ledger leaves out the generated columns %s of table %s, because PostgreSQL does not publish them", quoteAll(generated), name)
+		p.notef("the ledger leaves out the generated columns %s of table %s, because the publication does not have them", quoteAll(generated), name)
 	}
 }
 
@@ -153,11 +158,18 @@ func (p *plan) alter(old, source *table, exact bool) {
 			if t.Stale { // the rows may lack their new key
 				p.add("TRUNCATE " + t.sqlName())
 			}
+			for i := range t.Columns {
+				if c := &t.Columns[i]; !c.AsText && t.needsText(*c) {
+					c.AsText = true
+					p.retype(t, *c)
+				}
+			}
 			p.add(alter + " ADD " + t.newKey())
 		}
 	}
 	if exact {
 		t.File, t.LastNumber, t.Attributes, t.Shape = source.File, source.LastNumber, source.Attributes, source.Shape
+		t.emptied = false
 	}
 	changed := len(p.statements) > before
 	if changed {

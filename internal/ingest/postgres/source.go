@@ -25,7 +25,7 @@ type Address struct{ config *pgconn.Config }
 var sessionSettings = map[string]string{
 	"client_encoding": "UTF8", "DateStyle": "ISO, MDY", "IntervalStyle": "postgres", "TimeZone": "UTC", "extra_float_digits": "3",
 	"bytea_output": "hex", "search_path": "pg_catalog", "standard_conforming_strings": "on", "row_security": "off", "jit": "off",
-	"statement_timeout": "0", "lock_timeout": "0", "idle_in_transaction_session_timeout": "0",
+	"statement_timeout": "0", "lock_timeout": "0", "idle_in_transaction_session_timeout": "0", "idle_session_timeout": "0",
 }
 
 // ParseAddress reads a URL as libpq does, with its environment variables and its password file.
@@ -45,13 +45,14 @@ func ParseAddress(text string) (*Address, error) {
 		}
 		return nil, errAddress
 	}
-	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool {
+	maps.DeleteFunc(config.RuntimeParams, func(name, value string) bool {
 		for fixed := range sessionSettings {
 			if strings.EqualFold(name, fixed) {
 				return true
 			}
 		}
-		return name == "replication"
+		// pgconn would send these parameters of libpq to the server. It has keepalives of its own, and no GSS encryption.
+		return name == "replication" || name == "fallback_application_name" || strings.HasPrefix(name, "keepalives") || name == "gssencmode" && value != "require"
 	})
 	maps.Copy(config.RuntimeParams, sessionSettings)
 	if config.RuntimeParams["application_name"] == "" {
@@ -71,7 +72,17 @@ func (a *Address) dial(ctx context.Context, replication bool) (*pgconn.PgConn, e
 		config.RuntimeParams["replication"] = "database"
 	}
 	conn, err := pgconn.ConnectConfig(ctx, config)
-	return conn, sourceError(err)
+	if e, is := errors.AsType[*pgconn.PgError](err); is && (e.Code == "42704" || e.Code == "55P02") {
+		return nil, ingest.Errorf(nil, "Remove that parameter from the URL or from PGOPTIONS. Graven does not support it.", "PostgreSQL: %s", e.Message)
+	} else if err != nil {
+		return nil, sourceError(err)
+	}
+	// This setting cannot be among the others, because releases before 17 refuse a connection that names it.
+	if err := conn.Exec(ctx, "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'").Close(); err != nil {
+		hangUp(conn)
+		return nil, sourceError(err)
+	}
+	return conn, nil
 }
 
 func hangUp(conn *pgconn.PgConn) {

@@ -29,6 +29,7 @@ type table struct {
 	Left   bool `json:"left,omitempty"`   // it is no longer published
 
 	catalog  catalogFacts
+	emptied  bool      // the stream has truncated it since the last snapshot
 	relation *relation // the stream's description that it agrees with; may be nil
 }
 
@@ -38,7 +39,7 @@ type column struct {
 	SourceType     uint32     `json:"source_type"`
 	SourceModifier int32      `json:"source_modifier"`
 	Type           storedType `json:"type"`
-	AsText         bool       `json:"as_text,omitempty"` // the column is text for now, because Type does not hold all its values
+	AsText         bool       `json:"as_text,omitempty"` // the column is text for now, because Type does not hold all its values or cannot be in a key
 }
 
 // sqlType is the type that the column has in the ledger.
@@ -105,9 +106,15 @@ func (t *table) sameColumns(other *table) bool {
 }
 
 // mayDiffer reports whether rows of the source table can have changed without a word from the stream. A new file alone
-// is a TRUNCATE, which the stream reports, or a VACUUM FULL.
+// is a TRUNCATE, which the stream reports, or a VACUUM FULL. But it is also all that shows of a time without logging.
 func (t *table) mayDiffer(source *table) bool {
-	return t.Stale || t.Left || t.Shape != source.Shape || t.File != source.File && t.Attributes != source.Attributes
+	return t.Stale || t.Left || t.Shape != source.Shape || t.File != source.File && (t.Attributes != source.Attributes || source.catalog.Implicit)
+}
+
+// needsText reports whether a column is in the key, and has a type that Graven's keys cannot have.
+func (t *table) needsText(c column) bool {
+	own := c.Type.sql()
+	return (own.Array || own.Kind == types.JSON || own.Kind == types.JSONB) && slices.Contains(t.Key, c.Name)
 }
 
 // current reports whether the table needs no work to be like the source's.

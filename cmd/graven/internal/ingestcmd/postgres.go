@@ -169,7 +169,7 @@ func (c *postgresCommand) runCompare(ctx context.Context) error {
 	if err != nil || r.Differences == 0 {
 		return err
 	}
-	hint := "See who changed the ledger's rows in graven.TABLE_history. To record the source's rows in the ledger, run the command with --resync."
+	hint := "graven.TABLE_history shows whether something else changed the ledger's rows. To record the source's rows in the ledger, run the command with --resync."
 	if r.Behind != "" {
 		hint = "The ledger is behind, so these may be ordinary changes. Compare again while graven ingest is running."
 	}
