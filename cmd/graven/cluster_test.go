@@ -46,16 +46,19 @@ type machine struct {
 // freeAddress is one of this machine that nobody listens to.
 func freeAddress(t testing.TB) string {
 	t.Helper()
-	for {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
+	// Below the ports that the system hands out, so that nothing takes it while its node is down.
+	const first, count = 20000, 12000
+	for i := range count {
+		address := fmt.Sprint("127.0.0.1:", first+(os.Getpid()*97+i)%count)
+		if _, again := givenAddresses.LoadOrStore(address, true); again {
+			continue
 		}
-		defer l.Close()
-		if _, again := givenAddresses.LoadOrStore(l.Addr().String(), true); !again {
-			return l.Addr().String()
+		if l, err := net.Listen("tcp", address); err == nil && l.Close() == nil {
+			return address
 		}
 	}
+	t.Fatal("no port is free")
+	return ""
 }
 
 // givenAddresses are those that freeAddress has returned. The kernel may offer a port again before its node listens on it.
