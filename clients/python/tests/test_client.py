@@ -91,6 +91,16 @@ class ClientTest(ServerTest):
             tx.put("k", "1").put("l", str(1 / 0))
         self.assertEqual(ledger.update().size, size)
 
+    def test_a_drained_source_is_refused(self):
+        ledger = self.ledger
+        for source in (io.BytesIO(b"short"), io.BytesIO(bytes(3 << 20)), (part for part in [b"a", b"b"])):
+            ledger.put("drained", source)
+            with self.assertRaisesRegex(ValueError, "already read"):
+                ledger.put("drained", source)
+        for empty in (io.BytesIO(), iter([])):
+            ledger.put("drained", empty)
+            self.assertEqual(ledger.get("drained").value, b"")
+
     def test_conditions(self):
         ledger = self.ledger
         seq = ledger.put("c/1", "one", condition=Condition.absent()).seq

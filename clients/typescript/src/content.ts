@@ -45,10 +45,12 @@ export async function* contentParts(content: Content, signal: Signal): AsyncGene
   }
 }
 
+/** The streams that were read. Reading one again would give an empty value, or only its rest. */
+const consumed = new WeakSet<Stream>();
+
 /** A checked value. It has a copy of the caller's bytes, but reads a Blob or a stream only when asked to. */
 export class Source {
   readonly #from: Content | Stream;
-  #consumed = false;
 
   constructor(value: Value) {
     this.#from = value instanceof Blob ? blobContent(value) : isStream(value) ? value : bytesContent(checkBytes(value, "a value"));
@@ -58,8 +60,10 @@ export class Source {
 
   parts(signal: Signal): AsyncGenerator<Uint8Array, void> {
     if (!isStream(this.#from)) return contentParts(this.#from, signal);
-    if (this.#consumed) throw new TypeError("a stream can be read only once; to repeat the transaction, build it again with a new stream and the same id");
-    this.#consumed = true;
+    if (consumed.has(this.#from) || ("readableEnded" in this.#from && this.#from.readableEnded)) {
+      throw new TypeError("a stream can be read only once; to repeat a write, build its transaction again with a new stream");
+    }
+    consumed.add(this.#from);
     return streamParts(this.#from, signal);
   }
 

@@ -1,4 +1,3 @@
-import { isId } from "./bytes.js";
 import { Source, type Value } from "./content.js";
 import { Digest, type Stored } from "./digest.js";
 import { Download } from "./download.js";
@@ -56,7 +55,8 @@ async function plainId(session: Session, seq: number, op: number, stored: Stored
 
 /** Returns the id to search for. The ledger lacks the id of an encrypted plaintext, so those of the right size are compared. */
 async function queryFor(session: Session, wanted: Value, signal: Signal): Promise<{ id: string; encryptedSize: number }> {
-  if (isId(wanted)) return { id: wanted, encryptedSize: 0 };
+  const digits = typeof wanted === "string" && /^(?:sha256:)?([0-9a-f]{64})$/i.exec(wanted)?.[1];
+  if (digits) return { id: `sha256:${digits.toLowerCase()}`, encryptedSize: 0 };
   const digest = await Digest.start(session.platform.sha256(), null);
   await digest.consume(new Source(wanted).parts(signal));
   return { id: digest.id(), encryptedSize: digest.size + OVERHEAD };

@@ -158,7 +158,8 @@ export class Transport {
     // Node names the cause. A browser hides it, also when it has blocked the response itself.
     const cause = error instanceof Error && error.cause ? messageOf(error.cause) : "";
     const foreign = typeof location !== "undefined" && location.origin !== new URL(this.url).origin;
-    const advice = foreign ? `; if the server is running, start it with --allow-origin ${location.origin}` : "";
+    const untrusted = /self.signed|unable to (verify|get)/.test(cause) ? "; to trust a private CA, name its file in NODE_EXTRA_CA_CERTS" : "";
+    const advice = foreign ? `; if the server is running, start it with --allow-origin ${location.origin}` : untrusted;
     return new UnavailableError(`${this.url}: ${cause || messageOf(error)}${advice}`, { cause: error });
   }
 }

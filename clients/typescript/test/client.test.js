@@ -138,6 +138,12 @@ test("large values are streams", served, async () => {
   const { seq } = await ledger.commit(wide);
   assert.deepEqual((await all(ledger.find(medium))).map((hit) => [hit.seq, hit.keyText]), [[seq, "medium"], [seq, null]]);
   await assert.rejects(ledger.commit(wide), /only once/);
+  const id = sha256(large.subarray(0, 300_000));
+  for (const spelling of [id, `sha256:${id.toUpperCase()}`]) assert.equal((await all(ledger.find(spelling))).length, 2);
+  for (const stream of [Readable.from(["once"]), new Blob(["once"]).stream()]) {
+    await assert.rejects(ledger.commit(new Transaction().put("first", stream).put("second", stream)), /only once/);
+    await assert.rejects(ledger.put("first", stream), /only once/);
+  }
 
   const failing = Readable.from((async function* () {
     yield large;

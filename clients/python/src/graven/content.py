@@ -7,7 +7,7 @@ import os
 import tempfile
 import weakref
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import chain
 from typing import IO, TYPE_CHECKING, cast
@@ -31,6 +31,16 @@ def _parts_of(source: IO[bytes] | Iterable[bytes]) -> Iterator[bytes]:
         if not isinstance(part, (bytes, bytearray, memoryview)):
             raise TypeError(f"the value gave {type(part).__name__} instead of bytes; open a file with mode 'rb'")
         yield bytes(part)
+
+
+_drained: weakref.WeakSet[object] = weakref.WeakSet()
+
+
+def _was_drained(source: object) -> bool:
+    """Tell a source that gave nothing because it was read before from one that is empty."""
+    with suppress(AttributeError, OSError):
+        return cast("IO[bytes]", source).tell() > 0
+    return source in _drained
 
 
 def _can_reread(source: object) -> bool:
@@ -77,9 +87,13 @@ class Content:
         while len(head) <= MAX_INLINE:
             part = next(parts, None)
             if part is None:
+                if not head and _was_drained(source):
+                    raise ValueError("the value was already read to its end; rewind it, or open it again")
                 self.inline, self.size = head, len(head)
                 return
             head += part
+            with suppress(TypeError):  # some iterators allow no weak reference
+                _drained.add(source)
         if not keep:
             file = tempfile.TemporaryFile()
             weakref.finalize(self, file.close)
@@ -103,6 +117,7 @@ class Content:
         with self._opened() as file:
             file.seek(self._start + offset)
             data = file.read(size)
+            file.seek(0, os.SEEK_END)  # so that a caller who passes the file again does not store only its rest
             # Otherwise the ledger could get a mixture of two states that the file never had.
             if len(data) != size or _fingerprint(file) != self._fingerprint:
                 raise GravenError(f"{self._path or 'the file of a value'} changed while it was read; try again")
