@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -53,6 +54,23 @@ const comparePatience = time.Minute
 // Compare passes every difference between a snapshot of the source and the ledger to found. It writes to neither. If an
 // ingest is running, it reads the ledger as of the same source transaction, so concurrent writes make no difference.
 func Compare(ctx context.Context, open Opener, o Options, found func(Difference) error) (result Comparison, err error) {
+	for tries := 1; ; tries++ {
+		result, err = compareOnce(ctx, open, o, found)
+		if !errors.Is(err, errRepairing) || result.Behind != "" || tries == compareTries {
+			return result, err
+		}
+		if err := sleep(ctx, positionEvery); err != nil {
+			return result, err
+		}
+	}
+}
+
+// compareTries is how many snapshots a comparison takes while the running ingest is not consistent at them.
+const compareTries = 5
+
+var errRepairing = cannotTell("a table is being repaired, or a large transaction is only partly written")
+
+func compareOnce(ctx context.Context, open Opener, o Options, found func(Difference) error) (result Comparison, err error) {
 	var ledger state
 	var src *source
 	var before uint64
@@ -193,7 +211,7 @@ func (c *comparer) seek(ctx context.Context, publication string, low uint64) err
 
 func (c *comparer) run(ctx context.Context) error {
 	if !c.ledger.consistent() {
-		return cannotTell("a table is being repaired, or a large transaction is only partly written")
+		return errRepairing
 	}
 	for _, t := range c.ledger.departed(c.snap.tables) {
 		if err := c.report(Difference{Table: t.String(), Kind: Definition, Detail: "the source no longer publishes the table"}); err != nil {

@@ -107,7 +107,7 @@ func sourceError(err error) error {
 		case class == "28":
 			kind, hint = graven.ErrDenied, "Check the user, the password (in the URL, PGPASSWORD or ~/.pgpass) and pg_hba.conf."
 		case e.Code == "42501":
-			kind, hint = graven.ErrDenied, "The role needs REPLICATION, SELECT on every published table, and BYPASSRLS if one has row-level security."
+			kind, hint = graven.ErrDenied, "The role needs REPLICATION, USAGE on every published schema, SELECT on every published table and partition, and BYPASSRLS if one has row-level security."
 		case e.Code == "3D000":
 			kind, hint = graven.ErrNotFound, "Check the name of the database in the URL."
 		case e.Code == "22021", e.Code == "22P05":

@@ -2,8 +2,10 @@ package target
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -107,6 +109,9 @@ func postSQL(ctx context.Context, o client.Options, script string) error {
 		kind = graven.ErrLimit
 	case status == http.StatusTooManyRequests, status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout:
 		kind = graven.ErrBusy
+	}
+	if errors.Is(kind, graven.ErrDenied) && !strings.Contains(said.Message, "append-only") {
+		return ingest.Errorf(kind, "Use a token with the roles append and read, and no prefix; graven grant makes one.", "the server refuses the write: %s", cmp.Or(said.Message, answer.Status))
 	}
 	if said.SQLState != "" {
 		return &sqlstate.Error{Code: said.SQLState, Message: strings.TrimSuffix(said.Message, " ("+said.SQLState+")"), Cause: kind}
