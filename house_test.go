@@ -424,7 +424,7 @@ var light = map[string][]string{
 // randomness through small interfaces. What only tests use may as well.
 var hosts = []string{
 	"graven/cmd/graven/internal/ingestcmd", "graven/internal/ingest", "graven/internal/ingest/immudb", "graven/internal/ingest/postgres",
-	"graven/packaging/wheel",
+	"graven/clients/conformance", "graven/packaging/wheel",
 	"graven/audit/pack/export", "graven/audit/pack/verify",
 	"graven/audit",
 	"graven/client",

@@ -61,7 +61,7 @@ func freeAddress(t testing.TB) string {
 	return ""
 }
 
-// givenAddresses are those that freeAddress has returned. The kernel may offer a port again before its node listens on it.
+// givenAddresses are those that freeAddress has tried. A port is still free until its node listens on it.
 var givenAddresses sync.Map
 
 // newMachines founds a cluster with a vault at the first node. A name may have more behind it, as in
