@@ -451,7 +451,7 @@ var planted = []row{
 	if err := docs.authorized(`,
 	},
 	{
-		"a follower keeps shredded keys", "cluster TestSimulation", "internal/vault/persist.go",
+		"a follower keeps shredded keys", "cluster TestFollowersShredUnasked", "internal/vault/persist.go",
 		`c.finishShreds(g)`,
 		`if !BUG || g.decided == nil { c.finishShreds(g) }`,
 	},
