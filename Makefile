@@ -49,10 +49,11 @@ quick: ## before every commit: make test without the tests in .ci/slow-tests
 test: ## every functional test and a seeded sample of each fault sweep; needs only Go
 	@$(TALLY) $(TEST) $(TESTFLAGS) -short -timeout 30m $(PACKAGES) && $(TABLE) -sample "$$GRAVEN_TALLY"
 
+# BROWSER_TALLY names the GRAVEN_TALLY of a make browser that has already run, which is then not repeated.
 .PHONY: test-faults
 test-faults: ## the full fault sweeps, the browser tests and a short fuzzing run
 	@sweeps=$$($(GO) run ./internal/tally/sweeps) && $(TALLY) $(TEST) $(TESTFLAGS) -run "$$sweeps" -skip '$(CLIENT_TESTS)' -timeout 60m $(PACKAGES) && \
-	  $(MAKE) browser && $(TABLE) "$$GRAVEN_TALLY"
+	  $(if $(BROWSER_TALLY),cat "$(BROWSER_TALLY)" >> "$$GRAVEN_TALLY",$(MAKE) browser) && $(TABLE) "$$GRAVEN_TALLY"
 	$(MAKE) fuzz FUZZED="./record ./state ./proof ./proof/tsa ./proof/evidence" FUZZTIME=5000x
 
 .PHONY: test-cgo
