@@ -61,3 +61,26 @@ func TestOverlappedUploadIsReadBack(t *testing.T) {
 		}
 	}
 }
+
+// TestOverlappedUploadFillsTheDisk refuses one write that runs in the background: early, and in the last chunk.
+func TestOverlappedUploadFillsTheDisk(t *testing.T) {
+	const chunk, inTheForeground = overlapFrom / 2, 3 // the header and two chunks
+	value := make([]byte, 4*chunk)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value)
+	for _, failing := range []int{inTheForeground + 2, inTheForeground + 2*chunk/writePiece} {
+		disk, writes := fsx.NewMem(), 0
+		u, err := openOn(t, fsx.Fault(disk, func(c fsx.Call) error {
+			if c.Op == "write" && strings.Contains(c.Name, "new-") {
+				if writes++; writes == failing {
+					return fsx.ErrNoSpace
+				}
+			}
+			return nil
+		})).NewUpload("main", chunk)
+		must(t, err)
+		_, _ = u.Write(value) // Finish repeats an error
+		if _, err = u.Finish(); !errors.Is(err, fsx.ErrNoSpace) || len(names(t, disk, "blocks/open")) > 0 {
+			t.Errorf("write %d failed, but the upload ends with %v and leaves %v", failing, err, names(t, disk, "blocks/open"))
+		}
+	}
+}
