@@ -31,9 +31,10 @@ type Tx struct {
 	// be encrypted. The ledger stores only a pseudonym of the name.
 	DataSubject string
 
-	// Queued may be nil. Commit calls it when the transaction has its place in this process's queue, ahead of all that
-	// are committed later. A caller can so keep several in flight, in order. It must not block. It is called again for
-	// a retry, and not at all if the transaction is refused before that, or is passed to a cluster's leader.
+	// Queued, if it is not nil, is called by Commit once the transaction is in this process's queue. A transaction that
+	// is committed after that call comes later in the log, so a caller can keep several in flight and in order.
+	// Queued must not block. It is called again for a retry. It is not called if the transaction is refused before it
+	// is queued, or is passed to a cluster's leader.
 	Queued func()
 
 	ops vault.Tx
