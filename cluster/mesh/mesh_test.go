@@ -175,6 +175,8 @@ func TestRequests(t *testing.T) {
 		})
 	})
 	introduce(a, b)
+	// A first attempt may reach b before it knows a, and requests do not wait for the second.
+	eventually(t, "connected", func() bool { return a.status(t, b).Connected })
 	answer, err := a.Client(2).Post("https://peer/some/file", "text/plain", strings.NewReader("please"))
 	if err != nil {
 		t.Fatal(err)

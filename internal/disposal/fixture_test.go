@@ -51,9 +51,10 @@ func (f *fixture) host() base.Host {
 	return base.Host{Disk: f.Disk, Now: f.Clock.Now, Uptime: f.Clock.Uptime, Rand: rand.Reader}
 }
 
-// options has a small write-ahead log, which the public ones do not allow.
+// options has a small write-ahead log, which the public ones do not allow. It has no snapshots by age, for
+// the reason that [retentiontest.New] gives.
 func (f *fixture) options() base.Options {
-	return base.Options{WALBytes: 4096, ReadOnly: f.Options.ReadOnly}
+	return base.Options{WALBytes: 4096, SnapshotEvery: -1, ReadOnly: f.Options.ReadOnly}
 }
 
 func (f *fixture) Reopen() {

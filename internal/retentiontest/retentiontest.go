@@ -3,6 +3,7 @@
 package retentiontest
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -80,9 +81,12 @@ type Fixture struct {
 // By is the author of changes in tests.
 var By = retention.Change{Actor: "officer", Reason: "a test"}
 
-// New creates a store in memory, and closes it when the test ends.
+// New creates a store in memory, and closes it when the test ends. Unless the options ask for it,
+// the store takes no snapshots by age: every jump of the clock would start one in the background,
+// which seals blocks and appends records while the test looks at them.
 func New(t testing.TB, o graven.Options) *Fixture {
 	t.Helper()
+	o.SnapshotEvery = cmp.Or(o.SnapshotEvery, -1)
 	f := &Fixture{T: t, Disk: fsx.NewMem(), Clock: NewClock(), Options: o}
 	f.use(graven.Create(context.Background(), f.Host(), graven.CreateOptions{}, o))
 	t.Cleanup(func() { _ = f.Store.Close() }) // the test may have closed it
