@@ -175,7 +175,7 @@ func Build(ctx context.Context, source string) ([]byte, error) {
 		return nil, err
 	}
 	env := []string{"GOROOT=" + link, "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0"}
-	if _, err := run(ctx, source, env, filepath.Join(link, "bin", "go"), "build", "-overlay", overlay, "-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", module, mainPackage); err != nil {
+	if _, err := run(ctx, source, env, filepath.Join(link, "bin", "go"), "build", "-overlay", overlay, "-trimpath", "-buildvcs=false", "-o", module, mainPackage); err != nil {
 		return nil, err
 	}
 	wasm, err := os.ReadFile(module)

@@ -10,6 +10,7 @@ type emitter struct {
 	*function
 	out    []instr
 	labels []int // for each open block or loop, the segment at which a branch to it continues
+	live   []int // the segments that can be reached, in order
 	resume int64 // a local: the value of localPC until the dispatch has ended, and 0 afterwards
 }
 
@@ -20,19 +21,39 @@ const (
 )
 
 // structure returns the function's code, with a loop for each loop and a block for each part.
-func (f *function) structure() (code []instr, ok bool) {
-	whole, ok := f.regions()
-	if !ok {
-		return nil, false
+//
+// The code that begins a call has no dispatch, so that nothing joins its paths after a call. To resume,
+// it calls a second function, whose index is resumer. There is none if there is nowhere to resume.
+func (f *function) structure(resumer int64) (begin, resume []instr, ok bool) {
+	points := f.resumePoints()
+	fromStart, startOK := f.regions(nil)
+	fromPoints, pointsOK := f.regions(points)
+	if !startOK || !pointsOK {
+		return nil, nil, false
 	}
-	e := &emitter{function: f, out: slices.Clone(f.setup), resume: f.addLocal()}
-	e.probeBases()
+	e := &emitter{function: f, live: reachable(f.jumps(), []int{0})}
+	if len(points) > 0 {
+		e.add(in(opLocalGet, localPC), in(opI32Const, f.segments[0].endPC), in(opI32LtU, 0), in(opIf, typeNone), in(opElse, 0))
+		e.add(in(opLocalGet, localPC), in(opCall, resumer), in(opReturn, 0), in(opEnd, 0))
+	}
+	e.add(findFrame(f.entry)...)
+	if begin = e.body(fromStart); len(points) == 0 {
+		return begin, nil, true
+	}
+	e = &emitter{function: f, live: reachable(f.jumps(), points), resume: f.addLocal()}
 	e.add(in(opLocalGet, localPC), in(opLocalSet, e.resume))
+	e.add(findFrame(returnAddress)...) // the prologue has run
+	return begin, e.body(fromPoints), true
+}
+
+// body completes the code.
+func (e *emitter) body(whole *region) []instr {
+	e.add(e.bases[0].probe()...)
 	e.open(opBlock, unwinding)
 	e.parts(whole)
 	e.close()
 	e.add(in(opI32Const, 1), in(opEnd, 0))
-	return e.out, true
+	return e.out
 }
 
 func (e *emitter) add(code ...instr) { e.out = append(e.out, code...) }
@@ -55,10 +76,26 @@ func (e *emitter) join() {
 	}
 }
 
-func (e *emitter) probeBases() {
+// probeBases checks the bases that the code uses on its way to its end. In most places wazero already
+// knows them, and emits nothing.
+func (e *emitter) probeBases(code []instr) {
 	for _, b := range e.bases {
-		e.add(b.probe()...)
+		if usesLocal(code, b.local) {
+			e.add(b.probe()...)
+		}
 	}
+}
+
+// usesLocal reports whether the code reads a local outside of its blocks.
+func usesLocal(code []instr, local int64) bool {
+	for ; len(code) > 0; code = code[1:] {
+		if code[0].op.opensBlock() {
+			code = code[len(blockBody(code))+1:]
+		} else if startsWith(code, in(opLocalGet, local)) {
+			return true
+		}
+	}
+	return false
 }
 
 // branch goes to the innermost block or loop with a label. There is one, because regions puts every
@@ -79,23 +116,23 @@ func (e *emitter) parts(r *region) {
 	e.dispatch(r)
 	for _, part := range r.parts {
 		if e.join(); part.parts == nil {
-			if len(part.resumes) > 0 {
-				e.add(e.bases[0].probe()...)
+			if _, live := slices.BinarySearch(e.live, part.head); live {
+				e.probeBases(e.segments[part.head].code)
+				e.segment(e.segments[part.head].code)
+			} else {
+				e.add(in(opUnreachable, 0))
 			}
-			e.segment(e.segments[part.head].code)
 			continue
 		}
-		if e.open(opLoop, part.head); len(part.resumes) > 0 {
-			e.probeBases()
-		}
+		e.open(opLoop, part.head)
 		e.parts(part)
 		e.close()
 	}
 }
 
-// dispatch branches to the part in which the function resumes. It does nothing in a normal call.
+// dispatch branches to the part in which the function resumes. Later turns of a loop pass it by.
 func (e *emitter) dispatch(r *region) {
-	if len(r.resumes) == 0 || len(r.resumes) == 1 && r.head == 0 {
+	if len(r.resumes) == 0 {
 		return
 	}
 	partOf := map[int]*region{}
@@ -134,6 +171,9 @@ func (e *emitter) segment(code []instr) {
 			code = code[len(body)+1:]
 		case i.op == opJump:
 			e.branch(opBr, int(i.n))
+		case startsWith(code, in(opUnwindIf, 0), in(opUnreachable, 0)): // the call never returns
+			e.add(in(opDrop, 0))
+			e.branch(opBr, unwinding)
 		case i.op == opUnwindIf:
 			e.branch(opBrIf, unwinding)
 		default:
@@ -155,8 +195,7 @@ func (e *emitter) conditional(body []instr) {
 	e.negate() // Go lets the likelier path fall through, and wazero puts an else out of the way
 	e.open(opIf, inner)
 	e.add(in(opElse, 0))
-	e.segment(body)
-	e.add(in(opUnreachable, 0))
+	e.segment(append(slices.Clip(body), in(opUnreachable, 0)))
 	e.close()
 }
 

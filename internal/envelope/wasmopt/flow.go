@@ -10,30 +10,57 @@ type region struct {
 	resumes []int     // the segments in it at which the runtime may resume
 }
 
-// regions finds the loops of the function.
-func (f *function) regions() (whole *region, ok bool) {
-	jumps, all := make([][]int, len(f.segments)), make([]int, len(f.segments))
+// jumps returns the segments that each segment can jump to.
+func (f *function) jumps() [][]int {
+	jumps := make([][]int, len(f.segments))
 	for s, seg := range f.segments {
-		all[s] = s
 		for _, i := range seg.code {
 			if i.op == opJump {
 				jumps[s] = append(jumps[s], int(i.n))
 			}
 		}
 	}
+	return jumps
+}
+
+// resumePoints returns the segments, other than the first, at which the runtime may resume the function.
+func (f *function) resumePoints() (points []int) {
+	for s, seg := range f.segments {
+		if s > 0 && seg.resumes && seg.code[0].op != opUnreachable {
+			points = append(points, s)
+		}
+	}
+	return points
+}
+
+// reachable returns the given segments and all that they lead to, in order.
+func reachable(jumps [][]int, from []int) (segments []int) {
+	seen := make([]bool, len(jumps))
+	for todo := slices.Clone(from); len(todo) > 0; todo = todo[1:] {
+		if s := todo[0]; !seen[s] {
+			seen[s], segments, todo = true, append(segments, s), append(todo, jumps[s]...)
+		}
+	}
+	slices.Sort(segments)
+	return segments
+}
+
+// regions finds the loops of the function, if it is entered at its start or at one of the points.
+func (f *function) regions(points []int) (whole *region, ok bool) {
+	jumps := f.jumps()
 	whole = &region{}
-	if whole.parts, ok = nest(jumps, all, 0); ok {
-		f.findResumes(whole)
+	if whole.parts, ok = nest(jumps, reachable(jumps, append([]int{0}, points...)), 0); ok {
+		whole.findResumes(points)
 	}
 	return whole, ok
 }
 
-func (f *function) findResumes(r *region) {
-	if seg := f.segments[r.head]; r.parts == nil && (r.head == 0 || seg.resumes && seg.code[0].op != opUnreachable) {
+func (r *region) findResumes(points []int) {
+	if r.parts == nil && slices.Contains(points, r.head) {
 		r.resumes = []int{r.head}
 	}
 	for _, part := range r.parts {
-		f.findResumes(part)
+		part.findResumes(points)
 		r.resumes = append(r.resumes, part.resumes...)
 	}
 }

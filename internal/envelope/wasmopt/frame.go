@@ -44,11 +44,11 @@ func frameSize(code []instr) int64 {
 // fixFrame replaces the stack pointer by offsets from the frame's base, which does not change during
 // an invocation. The global is then set only for calls and returns.
 func (f *function) fixFrame() bool {
-	entry := frameSize(f.segments[0].code) + returnAddress
+	f.entry = frameSize(f.segments[0].code) + returnAddress
 	for s := range f.segments {
 		seg, level := &f.segments[s], int64(returnAddress)
 		if s == 0 {
-			level = entry
+			level = f.entry
 		} else if callLength(seg.code) > 0 {
 			seg.resumes = true // after recover, the runtime resumes at the call of deferreturn, which has no arguments
 		}
@@ -57,13 +57,12 @@ func (f *function) fixFrame() bool {
 			return false
 		}
 	}
-	// The first segment is entered before the prologue, and all others after it.
-	f.setup = []instr{
-		in(opGlobalGet, globalSP), in(opI32Const, entry), in(opI32Const, returnAddress),
-		in(opLocalGet, localPC), in(opI32Const, f.segments[0].endPC), in(opI32LtU, 0), in(opSelect, 0),
-		in(opI32Sub, 0), in(opLocalSet, localSP),
-	}
 	return true
+}
+
+// findFrame sets localSP to the frame's base, which is level bytes below the stack pointer.
+func findFrame(level int64) []instr {
+	return []instr{in(opGlobalGet, globalSP), in(opI32Const, level), in(opI32Sub, 0), in(opLocalSet, localSP)}
 }
 
 // fixSegment rewrites a segment. level is how far the stack pointer is above the frame's base at its start.

@@ -21,8 +21,8 @@ const (
 type function struct {
 	locals   []byte // the types, from localSP on
 	segments []segment
-	setup    []instr // runs first, when the function begins or resumes
-	bases    []base  // the locals that do not change after setup and that accesses start from; the frame is first
+	entry    int64  // how far the frame's base is below the stack pointer when the function begins
+	bases    []base // the locals that are set only once and that accesses start from; the frame is first
 }
 
 // segment is code that is entered only at its start. It ends with a jump, a return or a trap.
@@ -69,7 +69,9 @@ var reloadSP = []instr{in(opGlobalGet, globalSP), in(opLocalSet, localSP)}
 //	  end
 //	  unreachable
 //	end; i32.const 1
-func parse(locals []byte, code []instr) (f *function, ok bool) {
+//
+// ending has the indexes of the functions that never return.
+func parse(locals []byte, code []instr, ending map[int64]bool) (f *function, ok bool) {
 	at := slices.IndexFunc(code, func(i instr) bool { return i.op == opBrTable })
 	if !startsWith(code, reloadSP...) || at < 0 || !startsWith(code[at-1:], in(opLocalGet, localPC), in(opBrTable, 0), in(opEnd, 0)) {
 		return nil, false
@@ -93,11 +95,11 @@ func parse(locals []byte, code []instr) (f *function, ok bool) {
 	for pc, s := range table {
 		f.segments[s].endPC = int64(pc) + 1
 	}
-	return f, f.split(code[:len(code)-len(tail)], outer, table)
+	return f, f.split(code[:len(code)-len(tail)], outer, table, ending)
 }
 
 // split distributes the code over the segments, and replaces the branches that leave a segment.
-func (f *function) split(code, outer []instr, table []int64) bool {
+func (f *function) split(code, outer []instr, table []int64, ending map[int64]bool) bool {
 	s, depth := 0, int64(0)
 	for _, i := range code {
 		seg := &f.segments[s]
@@ -112,8 +114,10 @@ func (f *function) split(code, outer []instr, table []int64) bool {
 			if s++; s == len(f.segments) {
 				return false
 			}
-			f.segments[s].resumes = endsWith(seg.code, in(opUnwindIf, 0))
-			if !leaves(seg.code) {
+			calls := endsWith(seg.code, in(opUnwindIf, 0))
+			if call := slices.Concat([]instr{in(opCall, anyN)}, reloadSP, []instr{in(opUnwindIf, 0)}); endsWith(seg.code, call...) && ending[seg.code[len(seg.code)-len(call)].n] {
+				seg.code = append(seg.code, in(opUnreachable, 0))
+			} else if f.segments[s].resumes = calls; !leaves(seg.code) {
 				seg.code = append(seg.code, in(opJump, int64(s)))
 			}
 			continue

@@ -24,6 +24,7 @@ package wasmopt
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -33,9 +34,12 @@ const header = "\x00asm\x01\x00\x00\x00"
 
 // Section ids.
 const (
-	memorySection = 5
-	globalSection = 6
-	codeSection   = 10
+	customSection   = 0
+	importSection   = 2
+	functionSection = 3
+	memorySection   = 5
+	globalSection   = 6
+	codeSection     = 10
 )
 
 // Stats counts the functions of a module.
@@ -44,66 +48,119 @@ type Stats struct {
 	ReadLimit, ReadFlag  int // how many read a global instead of the stack limit, or the flag of the write barrier
 }
 
-// Rewrite returns the faster module. The same input gives the same bytes.
-func Rewrite(module []byte) ([]byte, Stats, error) {
-	var stats Stats
-	rest, ok := bytes.CutPrefix(module, []byte(header))
-	if !ok {
-		return nil, stats, errors.New("not a WebAssembly module of version 1")
-	}
-	out, r := []byte(header), &reader{rest: rest}
-	var memory int64 // its initial size in bytes
-	var copies mirrors
-	for len(r.rest) > 0 {
-		id := r.byte()
-		section := r.sized()
-		switch s := (&reader{rest: section}); id {
-		case memorySection:
-			count, hasMaximum, pages := s.unsigned(), s.byte(), s.unsigned()
-			memory = pages << 16
-			section = append(binary.AppendUvarint([]byte{byte(count), hasMaximum}, uint64(pages+sparePage>>16)), s.rest...)
-		case globalSection:
-			section = copies.addGlobals(s)
-		case codeSection:
-			var err error
-			if section, stats, err = rewriteCode(s, memory, &copies); err != nil {
-				return nil, stats, err
-			}
-		}
-		out = appendSized(append(out, id), section)
-	}
-	return out, stats, r.err
+// module is what the passes know of the whole module.
+type module struct {
+	imports int64            // how many functions it imports; Go imports nothing else
+	types   []int64          // of each function that it defines
+	bodies  [][]byte         // of each function that it defines
+	names   map[int64]string // by function index
+	memory  int64            // its initial size in bytes
+	copies  mirrors
 }
 
-func rewriteCode(r *reader, memory int64, copies *mirrors) (section []byte, stats Stats, err error) {
-	var bodies [][]byte
-	for count := r.unsigned(); count > 0 && r.err == nil; count-- {
-		bodies = append(bodies, r.sized())
+// Rewrite returns the faster module, without custom sections. The same input gives the same bytes.
+// The input should have the names of its functions, or fewer of them are rewritten.
+func Rewrite(wasm []byte) ([]byte, Stats, error) {
+	rest, ok := bytes.CutPrefix(wasm, []byte(header))
+	if !ok {
+		return nil, Stats{}, errors.New("not a WebAssembly module of version 1")
 	}
-	if r.err != nil {
-		return nil, stats, r.err
+	var m module
+	var order []byte
+	sections := map[byte][]byte{}
+	for r := (&reader{rest: rest}); len(r.rest) > 0; {
+		id, section := r.byte(), r.sized()
+		section, err := m.read(id, section)
+		if err = cmp.Or(r.err, err); err != nil {
+			return nil, Stats{}, err
+		}
+		if id != customSection {
+			order, sections[id] = append(order, id), section
+		}
 	}
-	if err := copies.findFlag(bodies); err != nil {
+	stats, err := m.rewriteCode()
+	if err != nil {
 		return nil, stats, err
 	}
-	section = binary.AppendUvarint(nil, uint64(len(bodies)))
-	for _, body := range bodies {
-		locals, code, _ := decode(body) // findFlag has decoded it
-		code = hideSparePage(copies.rewrite(code))
-		stats.Functions++
-		stats.ReadLimit += reads(code, copies.limit)
-		stats.ReadFlag += reads(code, copies.flag)
-		body = encode(locals, code)
-		if f, ok := parse(locals, code); ok && f.fixFrame() {
-			f.shareChecks(memory)
-			if code, ok := f.structure(); ok {
-				body = encode(f.locals, code)
-				stats.Rewritten++
-			}
-		}
-		section = appendSized(section, body)
+	sections[functionSection] = vector(m.types, func(to []byte, t int64) []byte { return binary.AppendUvarint(to, uint64(t)) })
+	sections[codeSection] = vector(m.bodies, appendSized)
+	out := []byte(header)
+	for _, id := range order {
+		out = appendSized(append(out, id), sections[id])
 	}
-	return section, stats, nil
+	return out, stats, nil
+}
+
+func vector[T any](items []T, encode func(to []byte, item T) []byte) []byte {
+	out := binary.AppendUvarint(nil, uint64(len(items)))
+	for _, item := range items {
+		out = encode(out, item)
+	}
+	return out
+}
+
+// read takes what the passes need from a section, and returns the section's new content.
+func (m *module) read(id byte, section []byte) ([]byte, error) {
+	r := &reader{rest: section}
+	switch id {
+	case customSection:
+		if names := functionNames(r); names != nil {
+			m.names = names
+		}
+	case importSection:
+		m.imports = r.unsigned()
+	case functionSection:
+		for count := r.unsigned(); count > 0 && r.err == nil; count-- {
+			m.types = append(m.types, r.unsigned())
+		}
+	case memorySection:
+		count, hasMaximum, pages := r.unsigned(), r.byte(), r.unsigned()
+		m.memory = pages << 16
+		section = append(binary.AppendUvarint([]byte{byte(count), hasMaximum}, uint64(pages+sparePage>>16)), r.rest...)
+	case globalSection:
+		section = m.copies.addGlobals(r)
+	case codeSection:
+		for count := r.unsigned(); count > 0 && r.err == nil; count-- {
+			m.bodies = append(m.bodies, r.sized())
+		}
+	}
+	return section, r.err
+}
+
+// rewriteCode replaces the bodies, and appends the functions that resume them.
+func (m *module) rewriteCode() (stats Stats, err error) {
+	if err := m.copies.findFlag(m.bodies); err != nil {
+		return stats, err
+	}
+	if stats.Functions = len(m.bodies); len(m.types) != len(m.bodies) {
+		return stats, errors.New("the module declares other functions than it defines")
+	}
+	ending := map[int64]bool{}
+	for n, body := range m.bodies {
+		locals, code, _ := decode(body) // findFlag has decoded it
+		ending[m.imports+int64(n)] = neverReturns(m.names[m.imports+int64(n)], locals, code)
+	}
+	for n := range stats.Functions {
+		locals, code, _ := decode(m.bodies[n])
+		code = hideSparePage(m.copies.rewrite(code))
+		stats.ReadLimit += reads(code, m.copies.limit)
+		stats.ReadFlag += reads(code, m.copies.flag)
+		m.bodies[n] = encode(locals, code)
+		f, ok := parse(locals, code, ending)
+		if !ok || !f.fixFrame() {
+			continue
+		}
+		f.shareChecks(m.memory)
+		begin, resume, ok := f.structure(m.imports + int64(len(m.bodies)))
+		if !ok {
+			continue
+		}
+		stats.Rewritten++
+		if m.bodies[n] = encode(f.locals, begin); resume != nil {
+			m.types, m.bodies = append(m.types, m.types[n]), append(m.bodies, encode(f.locals, resume))
+		}
+	}
+	return stats, nil
 }
 
 // reads returns 1 if the code reads a mirror, and otherwise 0.
