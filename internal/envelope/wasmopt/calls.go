@@ -33,6 +33,6 @@ func neverReturns(name string, locals []byte, code []instr) bool {
 	if slices.ContainsFunc(code, func(i instr) bool { return i.op == opReturn }) {
 		return false
 	}
-	_, ok := parse(locals, code, nil) // any other shape may return by reaching its end
-	return ok
+	f, ok := parse(locals, code, nil)
+	return ok && f.fixFrame() // assembly may return by reaching its end, or may have its caller resumed
 }

@@ -4,12 +4,14 @@
 // Go must be able to suspend a goroutine at any call. So it cuts each function into segments, and
 // reaches every segment through one br_table at the top of the function: when it resumes the function,
 // but also for every if and for. wazero, in turn, checks the bounds of each memory access, and omits
-// a check only if the same value has already passed one at a larger offset. Four passes remove most of both costs:
+// a check only if the same value has already passed one at a larger offset. These passes remove most of both costs:
 //
 //   - mirror.go copies the two words that most functions read into globals.
+//   - calls.go finds the functions that never return, so that no path continues after a panic.
 //   - frame.go computes the address of the stack frame once per invocation.
 //   - access.go expresses addresses as offsets from few values, and checks the largest offset first.
-//   - flow.go finds the loops, and emit.go writes jumps as direct branches. Only resuming needs a dispatch.
+//   - flow.go finds the loops, and emit.go writes jumps as direct branches. Only resuming needs a
+//     dispatch, so emit.go moves it into a second copy of the function.
 //
 // Invariants:
 //   - A function that does not have the expected shape, such as one in assembly, keeps its control flow.
@@ -45,6 +47,7 @@ const (
 // Stats counts the functions of a module.
 type Stats struct {
 	Functions, Rewritten int
+	Irreducible          int // how many keep their control flow because a loop has two entries
 	ReadLimit, ReadFlag  int // how many read a global instead of the stack limit, or the flag of the write barrier
 }
 
@@ -153,6 +156,7 @@ func (m *module) rewriteCode() (stats Stats, err error) {
 		f.shareChecks(m.memory)
 		begin, resume, ok := f.structure(m.imports + int64(len(m.bodies)))
 		if !ok {
+			stats.Irreducible++
 			continue
 		}
 		stats.Rewritten++

@@ -43,6 +43,10 @@ func TestProgramBehavesTheSame(t *testing.T) {
 	if err != nil || stats.Rewritten < stats.Functions*8/10 || stats.ReadLimit < stats.Functions/2 || stats.ReadFlag < stats.Functions/20 {
 		t.Fatalf("%+v, %v", stats, err)
 	}
+	// A false path after a panic gives about one function in twenty a loop with two entries.
+	if stats.Irreducible == 0 || stats.Irreducible > stats.Functions/200 {
+		t.Errorf("%d of %d functions have a loop with two entries, expected twoEntries and hardly any other", stats.Irreducible, stats.Functions)
+	}
 	if again, _, _ := Rewrite(original); !bytes.Equal(again, rewritten) {
 		t.Error("a second rewrite gives other bytes")
 	}
@@ -70,6 +74,7 @@ func TestMalformedModules(t *testing.T) {
 		header + "\x0a\x04\x01\x02\x00\x41":      "truncated",
 		header + "\x0a\x05\x01\x03\x00\xfd\x00":  "unknown instruction 0xfd",
 		header + "\x0a\x06\x01\x04\x01\xff\x7f~": "more than 1000 locals",
+		header + "\x00\x03\x04na":                "truncated",
 	} {
 		if _, _, err := Rewrite([]byte(module)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, expected %q", module, err, want)

@@ -112,6 +112,38 @@ func recovers(kind int, nothing *wide, short []int) (result int) {
 	return result * 10
 }
 
+//go:noinline
+func fail(code int) { panic(code) }
+
+// forever does not return, but is suspended and resumed until it panics.
+//
+//go:noinline
+func forever(turns *int) {
+	for {
+		if runtime.Gosched(); *turns > 20 {
+			fail(*turns)
+		}
+		*turns += deep(50**turns, new([40]int))%3 + 1
+	}
+}
+
+// outlives calls functions that never return, from a loop, and continues in its deferred call.
+func outlives(n int, step func(int) int) (sum int) {
+	defer func() {
+		runtime.Gosched()
+		sum += 1000 * recover().(int)
+	}()
+	for i := 0; ; i = step(i) {
+		switch {
+		case i > 6 && n%2 == 0:
+			fail(i)
+		case i > 9:
+			forever(&sum)
+		}
+		sum += i
+	}
+}
+
 // shuffles moves pointers around while the collector marks. Without write barriers it would free live values.
 func shuffles() (sum uint64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(10))
@@ -142,6 +174,9 @@ func main() {
 	all.Wait()
 	for i, sum := range sums {
 		println("goroutine", i, sum)
+	}
+	for n := range 4 {
+		println("outlived", outlives(n, func(i int) int { runtime.Gosched(); return i + n + 1 }))
 	}
 	for kind := range 5 {
 		println("recovered", recovers(kind, nil, nil))
