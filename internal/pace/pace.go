@@ -78,6 +78,15 @@ func (r *Rounds) Share() int {
 	return (r.callers + 1) / 2
 }
 
+// HashAhead returns how many transactions a group that waits for the disk may have whose state is not hashed yet.
+func (r *Rounds) HashAhead() int {
+	const unsplit = 16 // fewer share too little of the work on the top of the tree
+	if share := r.Share(); share != All {
+		return share / 2
+	}
+	return unsplit
+}
+
 // Gather waits for the callers of the last round to come back. It waits half a round for each
 // next one, and a round in all. When callers do not come back, it stops trying for a while. A lone
 // caller never waits.

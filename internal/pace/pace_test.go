@@ -38,6 +38,13 @@ func TestShare(t *testing.T) {
 	}
 }
 
+func TestHashAhead(t *testing.T) {
+	split, unsplit := steady(256, 600*time.Microsecond, 10*time.Microsecond), steady(256, 0, 0)
+	if split.HashAhead() != 64 || unsplit.HashAhead() != 16 {
+		t.Errorf("a group may have %d and %d transactions that are not hashed, want 64 of a share of 128, and 16", split.HashAhead(), unsplit.HashAhead())
+	}
+}
+
 func TestOneStallChangesNoShare(t *testing.T) {
 	split, whole := steady(64, 600*time.Microsecond, 10*time.Microsecond), steady(16, 600*time.Microsecond, 10*time.Microsecond)
 	split.Begin(time.Unix(0, 0))
