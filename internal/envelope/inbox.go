@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,10 +21,14 @@ import (
 // Waking a thread on an idle core takes about as long as a quick caller does.
 const maxPolling = 150 * time.Microsecond
 
+// maxRoom is the largest batch whose memory is used again, in bytes.
+const maxRoom = 1 << 20
+
 // inbox is the worker's standard input, with a way to interrupt a wait for it. Only wake may be called concurrently.
 type inbox struct {
 	parent *bufio.Reader
 	bell   [2]int // a pipe, whose ends do not block
+	room   []byte // memory for the next batch
 
 	lastReply time.Time
 	quick     bool // the last request came within maxPolling of a reply
@@ -43,6 +48,7 @@ func (in *inbox) wake() { _, _ = unix.Write(in.bell[1], []byte{0}) } // a full p
 func (in *inbox) replied() { in.lastReply = time.Now() }
 
 // next returns all batches that have arrived, as one, or nothing if none arrives in time.
+// The result is valid until the next call.
 func (in *inbox) next(wait time.Duration) ([]byte, error) {
 	if in.parent.Buffered() == 0 {
 		if ready, err := in.await(wait); !ready {
@@ -50,11 +56,12 @@ func (in *inbox) next(wait time.Duration) ([]byte, error) {
 		}
 	}
 	in.quick = time.Since(in.lastReply) < maxPolling
-	batch, err := readParcel(in.parent)
+	batch, err := appendParcel(in.room, in.parent)
 	for err == nil && in.parent.Buffered() > 0 {
-		var more []byte
-		more, err = readParcel(in.parent)
-		batch = append(batch, more...)
+		batch, err = appendParcel(batch, in.parent)
+	}
+	if cap(batch) <= maxRoom {
+		in.room = batch[:0]
 	}
 	return batch, err
 }
@@ -78,16 +85,16 @@ func (in *inbox) await(wait time.Duration) (ready bool, err error) {
 	return ends[0].Revents != 0, nil
 }
 
-func readParcel(parent io.Reader) ([]byte, error) {
-	var length [4]byte
-	_, err := io.ReadFull(parent, length[:])
-	var parcel []byte
+func appendParcel(to []byte, parent io.Reader) ([]byte, error) {
+	var head [4]byte
+	_, err := io.ReadFull(parent, head[:])
 	if err == nil {
-		parcel = make([]byte, binary.BigEndian.Uint32(length[:]))
-		_, err = io.ReadFull(parent, parcel)
+		had, length := len(to), int(binary.BigEndian.Uint32(head[:]))
+		to = slices.Grow(to, length)[:had+length]
+		_, err = io.ReadFull(parent, to[had:])
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading from the parent process: %w", err)
 	}
-	return parcel, nil
+	return to, nil
 }
