@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -23,6 +24,9 @@ func commits(ctx context.Context, t task) ([]metric, error) {
 				return nil, err
 			}
 			metrics = append(metrics, b.figures(t.Work, counted(writers, "writer"))...)
+		}
+		if can[*gravenEnvelope](p) { // its worker process uses most of the CPU time, and is not measured
+			metrics = slices.DeleteFunc(metrics, func(m metric) bool { return strings.HasSuffix(m.Case, "CPU per entry") })
 		}
 		if r, ok := p.(Refuser); ok {
 			metrics = append(metrics, less("refused and repeated", "", float64(r.Refused())))
