@@ -95,7 +95,7 @@ func (f *fixture) host() base.Host {
 }
 
 func (f *fixture) options() base.Options {
-	return base.Options{WALBytes: 16384, ReadOnly: f.Options.ReadOnly}
+	return base.Options{WALBytes: 16384, SnapshotEvery: -1, ReadOnly: f.Options.ReadOnly}
 }
 
 func (f *fixture) use(s *store.Store) *fixture {
