@@ -72,7 +72,7 @@ func TestAuditKilled(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = cmd.Process.Kill() })
+		t.Cleanup(func() { killAndWait(cmd) })
 		var said audited
 		for lines := json.NewDecoder(out); said.Result == "" && lines.Decode(&said) == nil; {
 		}

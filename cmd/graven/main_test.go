@@ -275,6 +275,12 @@ func command(t testing.TB, store string, args ...string) *exec.Cmd {
 	return cmd
 }
 
+// killAndWait ends a process that may still run, so that it writes nothing while its folder is removed.
+func killAndWait(cmd *exec.Cmd) {
+	_ = cmd.Process.Kill()
+	_, _ = cmd.Process.Wait()
+}
+
 // mustRun runs the command and wants exit code 0.
 func mustRun(t testing.TB, store string, args ...string) string {
 	t.Helper()

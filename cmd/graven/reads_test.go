@@ -49,7 +49,7 @@ func readsKilled(t *testing.T, how string) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = cmd.Process.Kill() }() // if the test ends early
+		defer killAndWait(cmd) // if the test ends early
 		var s serving
 		if err := json.NewDecoder(out).Decode(&s); err != nil {
 			t.Fatalf("round %d: %v", round, err)

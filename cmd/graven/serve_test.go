@@ -49,7 +49,7 @@ func TestServe(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = cmd.Process.Kill() }() // if the test ends early
+	defer killAndWait(cmd) // if the test ends early
 	var s serving
 	if err := json.NewDecoder(out).Decode(&s); err != nil || s.Token == "" {
 		t.Fatalf("it says %+v: %v", s, err)

@@ -78,7 +78,7 @@ func serveS3(t *testing.T, store string) (*exec.Cmd, serving) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Process.Kill() }) // if the test ends early
+	t.Cleanup(func() { killAndWait(cmd) }) // if the test ends early
 	var s serving
 	if err := json.NewDecoder(out).Decode(&s); err != nil {
 		t.Fatal(err)

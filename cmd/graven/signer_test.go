@@ -42,7 +42,7 @@ func startSignerAs(t *testing.T, args ...string) *exec.Cmd {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Process.Kill() })
+	t.Cleanup(func() { killAndWait(cmd) })
 	if err := json.NewDecoder(out).Decode(&struct{}{}); err != nil {
 		t.Fatal(err)
 	}

@@ -40,7 +40,7 @@ func serveSQL(t *testing.T, store string) (address string, kill func()) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	}
-	t.Cleanup(func() { _ = cmd.Process.Kill() }) // if the test ends early
+	t.Cleanup(func() { killAndWait(cmd) }) // if the test ends early
 	var said struct{ SQL string }
 	if err := json.NewDecoder(out).Decode(&said); err != nil {
 		t.Fatal(err)

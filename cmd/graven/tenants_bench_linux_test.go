@@ -39,7 +39,7 @@ func BenchmarkTenants(b *testing.B) {
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
 	}
-	defer func() { _ = cmd.Process.Kill() }()
+	defer killAndWait(cmd)
 	var alone serving
 	if err := json.NewDecoder(out).Decode(&alone); err != nil {
 		b.Fatal(err)

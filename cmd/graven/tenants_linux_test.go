@@ -85,7 +85,13 @@ func startTenants(t testing.TB, names, under []string, more ...string) *manyTena
 	if err := m.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = m.cmd.Process.Kill() }) // if the test ends early
+	t.Cleanup(func() {
+		// The tenants outlive a server that is killed, and would close their stores while the folder is removed.
+		if m.cmd.ProcessState == nil {
+			defer time.AfterFunc(time.Minute, func() { _ = m.cmd.Process.Kill() }).Stop()
+			m.end(t)
+		}
+	})
 	if err := json.NewDecoder(out).Decode(m); err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +153,7 @@ func (m *manyTenants) process(t testing.TB, name string) *os.Process {
 }
 
 // end ends the server, and returns what it has said.
-func (m *manyTenants) end(t *testing.T) string {
+func (m *manyTenants) end(t testing.TB) string {
 	t.Helper()
 	if err := m.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)

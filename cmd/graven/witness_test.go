@@ -120,7 +120,7 @@ func startWatcher(t *testing.T, verb string, args ...string) (cmd *exec.Cmd, url
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Process.Kill() })
+	t.Cleanup(func() { killAndWait(cmd) })
 	var said struct {
 		URL   string
 		VKeys []string
