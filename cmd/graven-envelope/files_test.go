@@ -89,7 +89,41 @@ func TestOneBadTenantDoesNotStopTheOthers(t *testing.T) {
 	}
 }
 
-// TestRestoredAndDamagedImage follows "Restoring an older store" in the manual, and then damages a value.
+func TestCopiedTenantsAreNotServed(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, name := range []string{"acme", "beta"} {
+		must(envelope.Folder(name).Init(t.Context(), envelope.InitOptions{}))
+	}
+	must(0, exec.CommandContext(t.Context(), "cp", "-Rp", "acme", "acme2").Run())
+	var warnings strings.Builder
+	cmd := &cobra.Command{}
+	cmd.SetErr(&warnings)
+	tenants := must((&serveFlags{tenants: true}).findTenants(cmd, ".", "secret"))
+	if len(tenants) != 1 || tenants[0].folder != "beta" || !strings.Contains(warnings.String(), "acme and acme2 are not served") {
+		t.Errorf("the tenants are %v, and the warnings %q", tenants, &warnings)
+	}
+	must(0, os.RemoveAll("beta"))
+	if code, out := command(t, "serve . --tenants"); code != 2 || !strings.Contains(out, "the same signing key") {
+		t.Errorf("with copies alone: exit code %d and %q", code, out)
+	}
+}
+
+func TestMissingParts(t *testing.T) {
+	t.Chdir(t.TempDir())
+	command(t, "init keyless --image --size 64M")
+	command(t, "init empty")
+	must(0, errors.Join(os.RemoveAll("keyless/keys"), os.RemoveAll("empty/store")))
+	for _, line := range []string{"serve keyless", "key keyless", "export keyless copy"} {
+		if code, out := command(t, line); code != 3 || !strings.Contains(out, "keyless/keys is missing; restore it") {
+			t.Errorf("%s: exit code %d and %q", line, code, out)
+		}
+	}
+	if _, err := envelope.Folder("empty").Open(); !errors.Is(err, graven.ErrNotFound) || !strings.Contains(err.Error(), "neither store nor store.img") {
+		t.Errorf("without a store: %v", err)
+	}
+}
+
+// TestRestoredAndDamagedImage follows "Restoring a store" in the manual, and then damages a value.
 func TestRestoredAndDamagedImage(t *testing.T) {
 	needGuest(t)
 	t.Chdir(t.TempDir())
@@ -120,4 +154,10 @@ func TestRestoredAndDamagedImage(t *testing.T) {
 		t.Errorf("export: exit code %d and %q", code, out)
 	}
 	output(t, "graven", "--store", "damaged", "checkpoint") // the copy is kept
+
+	// The earlier export takes the image's place. It is the one that the signer has accepted before.
+	must(0, errors.Join(os.Remove(image), os.Rename("restored", "ledger/store")))
+	output(t, "graven", "signer", "accept", "--dir", "ledger/keys", "checkpoint")
+	write()
+	output(t, "graven", "--store", "ledger/store", "check")
 }

@@ -15,12 +15,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"graven"
 	"graven/internal/envelope"
 	"graven/internal/envelope/web"
 )
@@ -179,14 +179,17 @@ func (o *serveFlags) findTenants(cmd *cobra.Command, top, token string) (tenants
 		case exists:
 			folders = append(folders, folder)
 		case o.tenants && e.IsDir():
-			cmd.PrintErrf("graven-envelope: warning: %s is not an envelope, and is not served\n", folder)
+			cmd.PrintErrf("graven-envelope: warning: %s is not served: %v\n", folder, envelope.Folder(folder).Missing())
 		}
 	}
 	if !o.tenants {
 		folders = []string{top}
 	}
 	if len(folders) == 0 || !envelope.Folder(folders[0]).Exists() {
-		return nil, fmt.Errorf("%w: there is no envelope to serve in %s; create one with graven-envelope init", graven.ErrNotFound, top)
+		return nil, envelope.Folder(top).Missing()
+	}
+	if folders = withoutCopies(cmd, folders); len(folders) == 0 {
+		return nil, invalid("no tenant in %s can be served", top)
 	}
 	for _, folder := range folders {
 		access := web.Access{Tokens: map[string]string{token: "admin"}, Public: o.public()}
@@ -201,6 +204,26 @@ func (o *serveFlags) findTenants(cmd *cobra.Command, top, token string) (tenants
 		tenants = append(tenants, tenant{envelope.Folder(folder), access})
 	}
 	return tenants, nil
+}
+
+// withoutCopies leaves out all envelopes that share a signing key. Serving both would sign two histories
+// of one log, and nothing tells which is the original.
+func withoutCopies(cmd *cobra.Command, folders []string) (distinct []string) {
+	keys, byKey := map[string]string{}, map[string][]string{}
+	for _, folder := range folders {
+		if key, err := envelope.Folder(folder).VKey(); err == nil { // otherwise the start of its guest says why
+			keys[folder], byKey[key] = key, append(byKey[key], folder)
+		}
+	}
+	for _, folder := range folders {
+		if same := byKey[keys[folder]]; len(same) < 2 {
+			distinct = append(distinct, folder)
+		} else if folder == same[0] {
+			cmd.PrintErrf("graven-envelope: warning: %s are not served, because they have the same signing key; "+
+				"keep only the original here, and create other tenants with graven-envelope init\n", strings.Join(same, " and "))
+		}
+	}
+	return distinct
 }
 
 func (o *serveFlags) public() web.Level {

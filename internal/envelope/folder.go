@@ -56,10 +56,19 @@ func (f Folder) Exists() bool {
 	return err == nil && info.IsDir()
 }
 
+// Missing returns the error for a folder that holds no envelope.
+func (f Folder) Missing() error {
+	_, unfinished := os.Stat(f.path(newKeysName))
+	if _, err := os.Stat(f.path(storeName)); unfinished != nil && (err == nil || f.hasImage()) {
+		return fmt.Errorf("%w: %s has a store, but %s is missing; restore it from your backup", graven.ErrNotFound, f, f.path(keysName))
+	}
+	return fmt.Errorf("%w: there is no envelope in %s; create one with graven-envelope init", graven.ErrNotFound, f)
+}
+
 // VKey returns the log's verifier key, as [Folder.Init] did. It takes no lock, so the folder may be served meanwhile.
 func (f Folder) VKey() (string, error) {
 	if !f.Exists() {
-		return "", fmt.Errorf("%w: there is no envelope in %s; create one with graven-envelope init", graven.ErrNotFound, f)
+		return "", f.Missing()
 	}
 	keys, err := osfs.Open(f.path(keysName))
 	if err != nil {
@@ -91,6 +100,9 @@ type closingDisk interface {
 func (f Folder) openStore() (closingDisk, error) {
 	if f.hasImage() {
 		return image.OpenFile(f.path(imageName), image.Options{})
+	}
+	if _, err := os.Stat(f.path(storeName)); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: it has neither %s nor %s; see \"Restoring a store\" in docs/envelope.md", graven.ErrNotFound, storeName, imageName)
 	}
 	return osfs.Open(f.path(storeName))
 }

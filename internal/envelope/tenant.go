@@ -26,6 +26,9 @@ type Tenant struct {
 
 // Open opens the signer and the store of a folder.
 func (f Folder) Open() (*Tenant, error) {
+	if !f.Exists() {
+		return nil, f.Missing()
+	}
 	t := &Tenant{}
 	if err := t.open(f); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", f, err), t.Close())
@@ -34,9 +37,6 @@ func (f Folder) Open() (*Tenant, error) {
 }
 
 func (t *Tenant) open(f Folder) error {
-	if !f.Exists() {
-		return fmt.Errorf("%w: it has no folder %s; create an envelope with graven-envelope init", graven.ErrNotFound, keysName)
-	}
 	keys, err := local.Host(f.path(keysName))
 	if err != nil {
 		return err
