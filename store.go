@@ -55,6 +55,11 @@ func (s *Store) Release(name string) error { return s.engine().Release(name) }
 // published checkpoints. It does nothing to a store that was opened for writing.
 func (s *Store) Unlock(ctx context.Context, name string) error { return s.engine().Unlock(ctx, name) }
 
+// Unrecovered returns a warning if the store was opened for reading, and could not recover the named vault after a
+// crash, for example without its signing key. A copy of the vault may then lack acknowledged writes. Otherwise it
+// returns "". Call it after [Store.Vault] or [Store.Unlock].
+func (s *Store) Unrecovered(name string) string { return s.engine().Unrecovered(name) }
+
 // RewriteKeys writes the files of a vault's signing keys again, encrypted with [Options.SealKey], or in plain text if
 // that is nil. It returns their names. A crash leaves each file in its old or its new form. A key that was ever
 // stored in plain text may still be recoverable from the disk.

@@ -40,7 +40,7 @@ type Report struct {
 	Keys    bool     // signing keys are in it
 	Notes   []string // what was met and put right on the way
 
-	Warnings []string // about the vault's clock, retention and keyring
+	Warnings []string // about the vault's clock, retention and keyring, and writes that the backup may lack
 }
 
 // Stream takes a backup that goes elsewhere than into a folder, file by
@@ -176,6 +176,9 @@ func planWithTries(ctx context.Context, s Store, name string, o Options, earlier
 		p, err := planBackup(ctx, v, o, earlier, roots, progress.scan.Add)
 		if err == nil {
 			p.warnings = retentionadmin.New(v).Warnings()
+			if warning := s.Unrecovered(name); warning != "" {
+				p.warnings = append(p.warnings, warning)
+			}
 			return p, nil
 		}
 		err = errors.Join(err, p.close())

@@ -17,6 +17,7 @@ type Store interface {
 	Host() base.Host
 	Options() *base.Options
 	ReaderOf(ctx context.Context, name string) (*vault.Vault, error)
+	Unrecovered(name string) string
 	VaultDir(name string) fsx.Dir
 }
 

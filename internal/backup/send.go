@@ -27,11 +27,13 @@ func Send(ctx context.Context, v *vault.Vault, held *Held, w io.Writer) error {
 	return t.out.Flush()
 }
 
-// openVault stands in for the store of a vault. A backup without a progress report needs only ReaderOf.
+// openVault stands in for the store of a vault. A backup without a progress report needs only these two methods.
 type openVault struct {
 	Store
 	v *vault.Vault
 }
+
+func (openVault) Unrecovered(string) string { return "" }
 
 // ReaderOf publishes the vault, and opens it again at that checkpoint.
 func (s openVault) ReaderOf(ctx context.Context, name string) (*vault.Vault, error) {

@@ -112,6 +112,7 @@ func (s *Store) recoverFirst(ctx context.Context, name string, dir fsx.Dir) (fir
 	if base.CannotWrite(err) {
 		lapse, err = "the vault was not closed cleanly and could not be recovered: "+strings.TrimPrefix(err.Error(), fmt.Sprintf("vault %q: ", name)), nil
 	}
+	s.noteUnrecovered(name, lapse)
 	// Also where it failed: a check that follows must know that nobody else writes.
 	return first, lapse, errors.Join(err, s.shareLock())
 }

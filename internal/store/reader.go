@@ -63,6 +63,30 @@ func (s *Store) Unlock(ctx context.Context, name string) error {
 	return err
 }
 
+// Unrecovered returns a warning if this store, as a reader, has found that a vault was not closed
+// cleanly and could not recover it. Otherwise it returns "".
+func (s *Store) Unrecovered(name string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.behind[name]
+}
+
+// noteUnrecovered records the outcome of a recovery. lapse is why the vault could not be written, or "".
+func (s *Store) noteUnrecovered(name, lapse string) {
+	dir, warning := s.VaultDir(name), ""
+	_, clean := vaultdir.ReadClean(dir)
+	if mirror, _ := vaultdir.ReadMirror(dir); lapse != "" && !clean && mirror == "" { // opening reports a bad mark
+		warning = "the vault was not closed cleanly and cannot be recovered here, so the copy ends at the last published checkpoint " +
+			"and may lack acknowledged writes; start and stop the program that writes to it, and then copy it again"
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.behind == nil {
+		s.behind = map[string]string{}
+	}
+	s.behind[name] = warning
+}
+
 // InCluster reports whether the store is that of a cluster's node.
 func (s *Store) InCluster() bool {
 	_, err := s.host.Disk.Stat(vaultdir.ClusterName)

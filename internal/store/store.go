@@ -33,6 +33,7 @@ type Store struct {
 	vaults map[string]*vault.Vault // those that are open
 	filled map[string]*vault.Vault // mirrors that are open for syncs, see following
 	claims map[string]bool         // names whose vault somebody opens, closes or changes, see claim
+	behind map[string]string       // see Unrecovered
 	freed  sync.Cond               // of mu: a claim has ended
 	closed bool
 	over   bool // Close has come to its end

@@ -95,7 +95,11 @@ func (l *storeSource) send(ctx context.Context, name string, use func(graven.Bac
 		if err != nil {
 			return &graven.BackupReport{}, err
 		}
-		return use(s3archive.Source(v))
+		r, err := use(s3archive.Source(v))
+		if warning := s.Unrecovered(name); err == nil && warning != "" {
+			r.Warnings = append(r.Warnings, warning)
+		}
+		return r, err
 	})
 }
 

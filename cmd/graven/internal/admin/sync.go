@@ -305,7 +305,7 @@ func syncVault(ctx context.Context, a *cli.App, from, to *syncEnd, name string, 
 		defer store.Close() // it was only read
 		v, err := store.Vault(ctx, name)
 		if err == nil {
-			err = store.Unlock(ctx, name) // a slow line must keep no writer out
+			err = target.Unlock(ctx, a, store, name) // a slow line must keep no writer out
 		}
 		if err == nil && to.server != "" && o.vkey != "" {
 			err = checkSourceKey(v, o.vkey)

@@ -242,6 +242,10 @@ func noStoreHint(dir string) string {
 		return fmt.Sprintf("%s is a vault's folder. Use the store that contains it: --store %s", dir, filepath.Join(dir, "..", ".."))
 	case filepath.Base(dir) == "vaults":
 		return fmt.Sprintf("Use the store that contains it: --store %s", filepath.Dir(dir))
+	case has(dir, "keys") && has(dir, "store", "vaults"):
+		return fmt.Sprintf("%s is an envelope. Use the store inside it: --store %s", dir, filepath.Join(dir, "store"))
+	case has(dir, "keys") && has(dir, "store.img"):
+		return fmt.Sprintf("%s is an envelope on an image. Copy it to a store first: graven-envelope export %[1]s NEWDIR", dir)
 	case has(dir, DefaultStore, "vaults"):
 		return fmt.Sprintf("There is a store inside that directory: --store %s", filepath.Join(dir, DefaultStore))
 	}

@@ -94,7 +94,7 @@ func (m *merge) run(ctx context.Context, h *home) error {
 		return err
 	}
 	return closing(s, func() error {
-		found, err := inStore(ctx, s)
+		found, err := inStore(ctx, m.a, s)
 		if err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func (m *merge) run(ctx context.Context, h *home) error {
 	})
 }
 
-func inStore(ctx context.Context, s *graven.Store) (found []arrival, err error) {
+func inStore(ctx context.Context, a *cli.App, s *graven.Store) (found []arrival, err error) {
 	names, err := s.Vaults(ctx)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func inStore(ctx context.Context, s *graven.Store) (found []arrival, err error) 
 			return nil, fmt.Errorf("vault %q: %w", name, err)
 		}
 		found = append(found, arrival{id.ID(), lanes.MirrorName(id.ID(), id.Home), func(to graven.Target) error {
-			if err := s.Unlock(ctx, name); err != nil { // the device may write meanwhile
+			if err := target.Unlock(ctx, a, s, name); err != nil { // the device may write meanwhile
 				return err
 			}
 			_, err := transport.Sync(ctx, v, to, transport.Options{})

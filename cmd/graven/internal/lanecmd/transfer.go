@@ -95,7 +95,7 @@ func pullHome(ctx context.Context, a *cli.App, from place, vault string, lane *l
 	return closing(s, func() error {
 		v, err := s.Vault(ctx, vault)
 		if err == nil {
-			err = s.Unlock(ctx, vault)
+			err = target.Unlock(ctx, a, s, vault)
 		}
 		if err == nil {
 			_, err = transport.Sync(ctx, v, to, tries)
@@ -152,7 +152,8 @@ func pullCarried(ctx context.Context, a *cli.App, dir, vault string, lane *lanes
 	if _, err := os.Stat(deltaFile(dir, lanes.MirrorName(lane.ID(), lane.Home))); err == nil {
 		a.Talk("note: home has not merged what this lane has sent. Carry %s home, and run graven lane merge there.", cli.OneLine(dir))
 	} else {
-		a.Talk("note: %s has nothing new for this lane, and nothing of it waits there for a merge.", cli.OneLine(dir))
+		a.Talk("note: %s has nothing new for this lane, and nothing of it waits there for a merge. "+
+			"A merge brings news only for lanes that were sent, so run graven lane send before the next trip.", cli.OneLine(dir))
 	}
 	return nil
 }

@@ -33,6 +33,15 @@ func OpenWith(ctx context.Context, a *cli.App, o graven.Options) (*graven.Store,
 	return local.OpenWithArchive(ctx, a.Conf.Store, ArchiveReader(ctx), o)
 }
 
+// Unlock is [graven.Store.Unlock] for a command that copies a vault. It warns if the copy may lack writes.
+func Unlock(ctx context.Context, a *cli.App, s *graven.Store, name string) error {
+	err := s.Unlock(ctx, name)
+	if warning := s.Unrecovered(name); warning != "" {
+		a.Talk("warning: vault %q: %s", name, warning)
+	}
+	return err
+}
+
 // WithStore runs fn with the store and closes it.
 func WithStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Store) error) error {
 	if a.Conf.Server != "" {

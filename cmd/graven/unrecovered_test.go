@@ -1,0 +1,41 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// TestCopiesOfAnUnrecoveredVault copies a vault that has crashed, and whose signing key is elsewhere.
+func TestCopiesOfAnUnrecoveredVault(t *testing.T) {
+	s := newStoreSession(t)
+	s.must(os.Rename("s/vaults/main/meta/keys/priv", "keys"))
+	copies := func(when string, want bool) {
+		t.Helper()
+		for _, line := range []string{"backup --vault main b-" + when, "backup --vault main -", "sync s m-" + when + " --vault main"} {
+			if s.do(0, line); strings.Contains(s.err, "may lack acknowledged writes") != want {
+				t.Errorf("%s, %s: expected a warning: %v\n%s", when, line, want, s.err)
+			}
+		}
+	}
+	copies("closed", false)
+
+	s.must(os.WriteFile("s/vaults/main/meta/host/clean", []byte("open\n"), 0o644))
+	copies("crashed", true)
+	s.do(0, "backup --vault main json -o json")
+	s.matches(s.out, `"warnings":\["the vault was not closed cleanly`)
+
+	s.must(os.Rename("keys", "s/vaults/main/meta/keys/priv"))
+	copies("recovered", false)
+}
+
+func TestEnvelopeIsNoStore(t *testing.T) {
+	s := newStoreSession(t)
+	s.must(os.MkdirAll("ledger/keys", 0o700))
+	s.must(os.WriteFile("ledger/store.img", nil, 0o600))
+	s.do(3, "get k --store ledger")
+	s.matches(s.err, "graven-envelope export ledger")
+	s.must(os.Rename("s", "ledger/store"))
+	s.do(3, "get k --store ledger")
+	s.matches(s.err, "--store ledger/store")
+}
