@@ -80,7 +80,7 @@ func (a *accesses) findAddresses(code []instr) (out []instr) {
 			out[last] = in(opI32Const, int64(int32(out[last].n)))
 		case i.op == opWrap && endsWith(out, in(opFrame, anyN), in(opExtend, 0)):
 			out = out[:last]
-		case i.op == opI64Add && endsWith(out, in(opFrame, anyN), in(opExtend, 0), in(opI64Const, anyN)) && out[last].n >= 0:
+		case i.op == opI64Add && endsWith(out, in(opFrame, anyN), in(opExtend, 0), in(opI64Const, anyN)) && uint64(out[last].n) <= maxFrame:
 			out[last-2].n += out[last].n
 			out = out[:last]
 		case i.op == opMemoryCopy && hasSmallSize(out):

@@ -131,6 +131,7 @@ func (e *emitter) parts(r *region) {
 }
 
 // dispatch branches to the part in which the function resumes. Later turns of a loop pass it by.
+// It traps at any other point than the expected ones, so that a missed one cannot run the wrong code.
 func (e *emitter) dispatch(r *region) {
 	if len(r.resumes) == 0 {
 		return
@@ -145,7 +146,8 @@ func (e *emitter) dispatch(r *region) {
 	e.open(opIf, inner)
 	e.add(in(opElse, 0)) // out of the way
 	for _, s := range slices.Sorted(slices.Values(r.resumes)) {
-		e.add(in(opLocalGet, e.resume), in(opI32Const, e.segments[s].endPC), in(opI32LtU, 0))
+		first := e.segments[s-1].endPC
+		e.add(in(opLocalGet, e.resume), in(opI32Const, first), in(opI32Sub, 0), in(opI32Const, e.segments[s].endPC-first), in(opI32LtU, 0))
 		if partOf[s].parts != nil { // the loop has a dispatch of its own
 			e.branch(opBrIf, partOf[s].head)
 			continue

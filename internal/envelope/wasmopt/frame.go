@@ -4,6 +4,10 @@ package wasmopt
 // the stack pointer of the function's body, so that the address for a call is at offset 0.
 const returnAddress = 8
 
+// maxFrame is the largest frame that is rewritten, in bytes. The frame's base is checked before the
+// stack has grown, so it must not wrap around. Every stack lies above more data than this.
+const maxFrame = 64 << 10
+
 func moveSP(op opcode, bytes int64) []instr {
 	return []instr{in(opLocalGet, localSP), in(opI32Const, bytes), in(op, 0), in(opLocalTee, localSP), in(opGlobalSet, globalSP)}
 }
@@ -44,12 +48,14 @@ func frameSize(code []instr) int64 {
 // fixFrame replaces the stack pointer by offsets from the frame's base, which does not change during
 // an invocation. The global is then set only for calls and returns.
 func (f *function) fixFrame() bool {
-	f.entry = frameSize(f.segments[0].code) + returnAddress
+	if f.entry = frameSize(f.segments[0].code) + returnAddress; f.entry > maxFrame {
+		return false
+	}
 	for s := range f.segments {
 		seg, level := &f.segments[s], int64(returnAddress)
 		if s == 0 {
 			level = f.entry
-		} else if callLength(seg.code) > 0 {
+		} else if callLength(withoutNops(seg.code)) > 0 {
 			seg.resumes = true // after recover, the runtime resumes at the call of deferreturn, which has no arguments
 		}
 		var ok bool
@@ -58,6 +64,14 @@ func (f *function) fixFrame() bool {
 		}
 	}
 	return true
+}
+
+// withoutNops skips the nop that Go puts between a final panic and the call of deferreturn.
+func withoutNops(code []instr) []instr {
+	for startsWith(code, in(opNop, 0)) {
+		code = code[1:]
+	}
+	return code
 }
 
 // findFrame sets localSP to the frame's base, which is level bytes below the stack pointer.

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"sync"
+	"unsafe"
 )
 
 type wide struct {
@@ -112,6 +113,35 @@ func recovers(kind int, nothing *wide, short []int) (result int) {
 	return result * 10
 }
 
+// element ends in a bounds check's panic, and must run its first deferred call after the second has recovered.
+//
+//go:noinline
+func element(list []int, i int, cleaned *bool) (value int, failed bool) {
+	defer func() { *cleaned = true }()
+	defer func() { failed = recover() != nil }()
+	return list[i], false
+}
+
+// farAddress adds more to an address in its frame than an offset can hold.
+//
+//go:noinline
+func farAddress() uintptr {
+	var local [4]int
+	return (uintptr(unsafe.Pointer(&local)) + 1<<62) >> 40
+}
+
+//go:noinline
+func lastByte(large [8 << 20]byte) byte { return large[len(large)-1] }
+
+// largeFrame has a frame that is larger than the address of its stack.
+//
+//go:noinline
+func largeFrame() byte {
+	large := new([8 << 20]byte)
+	large[len(large)-1] = 7
+	return lastByte(*large)
+}
+
 //go:noinline
 func fail(code int) { panic(code) }
 
@@ -163,6 +193,12 @@ func shuffles() (sum uint64) {
 }
 
 func main() {
+	large := make(chan byte)
+	go func() { large <- largeFrame() }() // on a stack of its own, so that the others still have to grow
+	println("frames", farAddress(), <-large)
+	var cleaned bool
+	_, failed := element(nil, 1, &cleaned)
+	println("element", failed, cleaned)
 	println("shuffles", shuffles())
 	println("copies", copies())
 	println("deep", deep(3000, new([40]int)))
