@@ -261,6 +261,13 @@ func TestLeadingUnaware(t *testing.T) {
 				return nil
 			})
 		})
+		// Once the network has healed, it could hear that it has left, and hand over by itself.
+		l.until("another one leading the shard", func(context.Context) error {
+			if slices.ContainsFunc([]int{1, 2, 3}, func(i int) bool { return leads(l.node(i), at.Shard) }) {
+				return nil
+			}
+			return errNotHere
+		})
 		if _, err := l.node(0).member(l.machines[0].member.Name); err != nil {
 			t.Errorf("it knows, and the test shows nothing: %v", err)
 		}
