@@ -309,8 +309,10 @@ func (c *Client) Update(ctx context.Context) error {
 	known := c.memory.newest()
 	size := max(known.Size, 1)
 	a, err := c.api.ProveConsistency(ctx, connect.NewRequest(&ledgerpb.ProveConsistencyRequest{Vault: c.vault, OldSizes: []uint64{size}}))
-	if err != nil {
-		return denied(err, known.Size > 0)
+	if known.Size > 0 && connect.CodeOf(err) == connect.CodeNotFound {
+		return lie(fmt.Errorf("the log has signed a checkpoint of %d records, but the server no longer has them all: %w", known.Size, err))
+	} else if err != nil {
+		return err
 	}
 	if n := len(a.Msg.Proofs); n != 1 {
 		return lie(fmt.Errorf("got %d consistency proofs, expected 1", n))

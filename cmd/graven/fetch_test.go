@@ -148,6 +148,7 @@ func TestFetchRefusesAnotherHistory(t *testing.T) {
 
 	a.serve(twin)
 	b.wantNoWrite(a.fetch("k", "--as", "new"), cli.ExitDamage, "rolled back")
+	b.wantNoWrite(a.fetch("k", "--as", "new"), cli.ExitDamage, "a checkpoint of 6 records, but the server no longer has them all")
 	forget() // the custody record has the checkpoint too
 	b.wantNoWrite(a.fetch("k", "--overwrite"), cli.ExitDamage, "rolled back")
 
