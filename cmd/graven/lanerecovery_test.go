@@ -122,3 +122,19 @@ func TestLaneDamagedFolder(t *testing.T) {
 		s.do("", "L lane refresh", 0, "nothing new for this lane")
 	}
 }
+
+func TestLaneSentToTwoDrives(t *testing.T) {
+	s := newLaneScene(t)
+	s.do("", "L lane init --home $D/store", 0, "")
+	s.do("1", "L put x", 0, "")
+	for _, drive := range []string{"first", "second"} {
+		cli.Must(os.Mkdir(filepath.Join(s.dir, drive), 0o700))
+		s.do("", "L lane send $D/"+drive, 0, "")
+	}
+	s.do("", "lane merge $D/first", 0, "1 transaction applied")
+	s.do("", "L lane refresh --home $D/first", 0, "unmerged   0")
+	s.do("", "L lane refresh --home $D/second", 0, "home has not merged "+filepath.Join(s.dir, "second"))
+	s.do("", "lane merge $D/second", 0, "0 transactions applied")
+	s.do("", "L lane refresh --home $D/second", 0, "unmerged   0")
+	s.do("", "L lane refresh --home $D/second", 0, "nothing new for this lane")
+}

@@ -150,7 +150,8 @@ func pullCarried(ctx context.Context, a *cli.App, dir, vault string, lane *lanes
 		return err
 	}
 	if _, err := os.Stat(deltaFile(dir, lanes.MirrorName(lane.ID(), lane.Home))); err == nil {
-		a.Talk("note: home has not merged what this lane has sent. Carry %s home, and run graven lane merge there.", cli.OneLine(dir))
+		// Home may have merged the same records from another drive, so the note is only about this one.
+		a.Talk("note: home has not merged %s since this lane was sent to it. Carry it home, and run graven lane merge there.", cli.OneLine(dir))
 	} else {
 		a.Talk("note: %s has nothing new for this lane, and nothing of it waits there for a merge. "+
 			"A merge brings news only for lanes that were sent, so run graven lane send before the next trip.", cli.OneLine(dir))
