@@ -214,6 +214,21 @@ func (u *archiveUser) awaitMetric(debug, name string, zero bool) {
 	u.t.Fatalf("%s has not changed in two minutes", name)
 }
 
+// A vault that has crashed cannot be recovered without its signing key, so its backup may lack writes.
+func TestArchiveOfAnUnrecoveredVault(t *testing.T) {
+	u := newArchiveUser(t)
+	u.put("k", "v")
+	if out := u.run(0, "backup", archivePlace, "-o", "json"); strings.Contains(out, "warnings") {
+		t.Errorf("the backup of a closed vault says: %s", out)
+	}
+	meta := "graven-data/vaults/main/meta/"
+	sure(0, os.Rename(filepath.Join(u.dir, meta, "keys/priv"), filepath.Join(u.dir, "keys")))
+	u.write(meta+"host/clean", "open\n")
+	if out := u.run(0, "backup", archivePlace, "-o", "json"); !strings.Contains(out, "may lack acknowledged writes") {
+		t.Errorf("the backup of a crashed vault says: %s", out)
+	}
+}
+
 func TestArchiveFromAServer(t *testing.T) {
 	u := newArchiveUser(t)
 	u.run(0, "retention", "set", "main", "--keep", "6y", "--mode", "compliance")

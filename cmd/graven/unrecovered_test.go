@@ -2,8 +2,11 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 // TestCopiesOfAnUnrecoveredVault copies a vault that has crashed, and whose signing key is elsewhere.
@@ -27,6 +30,24 @@ func TestCopiesOfAnUnrecoveredVault(t *testing.T) {
 
 	s.must(os.Rename("keys", "s/vaults/main/meta/keys/priv"))
 	copies("recovered", false)
+}
+
+func TestLaneCopiesOfAnUnrecoveredVault(t *testing.T) {
+	const warning = "may lack acknowledged writes"
+	s := newLaneScene(t)
+	crashWithoutKeys := func(store string) {
+		cli.Must(os.RemoveAll(filepath.Join(s.dir, store, "vaults/main/meta/keys/priv")))
+		s.save(store+"/vaults/main/meta/host/clean", "open\n")
+	}
+	s.do("", "L lane init --home $D/store", 0, "")
+	s.do("", "--store $D/tablet lane init --home $D/store", 0, "")
+	s.do("1", "--store $D/tablet put x", 0, "")
+	crashWithoutKeys("tablet")
+	s.do("", "lane merge $D/tablet", 0, warning)
+
+	crashWithoutKeys("store")
+	s.do("", "L lane refresh", 0, warning)
+	s.do("", "--store $D/phone lane init --home $D/store", 0, warning)
 }
 
 func TestEnvelopeIsNoStore(t *testing.T) {
