@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,10 +30,11 @@ func Small(g *record.Genesis) {
 }
 
 func ScriptHost(d fsx.Disk, seed byte) base.Host {
-	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	var ticks atomic.Int64 // a backup reads the clock while the committer does
 	return base.Host{
 		Disk:  d,
-		Now:   func() time.Time { now = now.Add(time.Millisecond); return now },
+		Now:   func() time.Time { return start.Add(time.Duration(ticks.Add(1)) * time.Millisecond) },
 		Rand:  rand.NewChaCha8([32]byte{seed}),
 		Owner: "a script",
 	}
