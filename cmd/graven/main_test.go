@@ -23,7 +23,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"graven": main, "flood": flood, "relay": relay, "stuck": stuck})
+	testscript.Main(isolatedState{m}, map[string]func(){"graven": main, "flood": flood, "relay": relay, "stuck": stuck})
 }
 
 // TestScripts runs the scripts in testdata/script: what a user types, and what
