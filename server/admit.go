@@ -129,6 +129,10 @@ type body struct {
 	recorded bool
 	owes     *desk // what the caller reads there must be recorded before he has it; nil: there is nothing
 
+	// checking guards what a check of the caller's grant changes: owes and the response header. A SQL statement
+	// makes such checks from several goroutines, all of which end before the response begins.
+	checking sync.Mutex
+
 	mu   sync.Mutex // guards gone
 	gone bool       // the request has ended: its connection is not to be touched
 }

@@ -58,7 +58,9 @@ func (d *desk) owe() error {
 	if d.body == nil {
 		return fmt.Errorf("%w: %w", graven.ErrDenied, errUnrecorded)
 	}
+	d.body.checking.Lock()
 	d.body.owes = d
+	d.body.checking.Unlock()
 	if _, purpose := d.open.Reads(); purpose && d.body.request.Header.Get(purposeHeader) == "" {
 		return invalid("vault %q requires a purpose for each read; send the header %s: …, or use graven --read-for", d.open.Name(), purposeHeader)
 	}

@@ -136,6 +136,8 @@ func (s *Server) position(ctx context.Context, size uint64) {
 	if !ok || b.patient {
 		return
 	}
+	b.checking.Lock()
+	defer b.checking.Unlock()
 	h := b.reader.Header()
 	h.Set(positionHeader, strconv.FormatUint(size, 10))
 	if c := s.opts.Cluster; c != nil {
