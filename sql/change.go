@@ -228,7 +228,10 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 	}
 	if x, is := p.parsed.Statement.(*syntax.CreateIndex); is && s.txn == nil && (errors.Is(err, tables.ErrMany) || lost(err)) {
 		s.statement = nil // it has many positions
-		return tag, s.confirm(ctx, written, s.buildIndex(ctx, x))
+		if err := s.confirm(ctx, written, s.buildIndex(ctx, x)); err != nil {
+			return "", err
+		}
+		return "CREATE INDEX", nil
 	}
 	if err != nil {
 		return "", err
