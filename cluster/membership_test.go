@@ -196,7 +196,9 @@ func TestLeaderWithoutSignature(t *testing.T) {
 				l.signChange(func(*Membership) {})
 				l.signChange(func(m *Membership) { m.Remove(m.Nodes[3]) })
 				l.machines[3].crash(false)
+				l.mu.Lock()
 				l.machines = l.machines[:3]
+				l.mu.Unlock()
 				time.Sleep(3 * time.Second)
 				l.leadAll()
 				n := l.node(0)
