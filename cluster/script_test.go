@@ -16,11 +16,17 @@ import (
 )
 
 // begin lets a lab with a machine for each region found a vault in the first one.
+// It waits until every node of that region has the vault, since CreateVault waits only for a majority.
 func begin(t *testing.T, seed uint64, tune func(*Options, *graven.Options), regions ...string) *lab {
 	l := newLab(t, seed, regions...)
 	l.tune = tune
 	l.start()
 	l.found("main", regions[0])
+	for _, m := range l.all() {
+		if m.member.Region == regions[0] {
+			m.current("main")
+		}
+	}
 	return l
 }
 
