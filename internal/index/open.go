@@ -100,7 +100,7 @@ func Open(dir fsx.Dir, vault record.VaultID, opts Options) (x *Index, notes []st
 		return nil, nil, err
 	}
 	problems := map[address][]string{}
-	for a := range all {
+	for _, a := range sorted(all) { // the order decides how pages are spread over the cache, so keep it reproducible
 		s, p, err := x.openSegment(a)
 		if err != nil {
 			return nil, nil, errors.Join(err, x.Close())

@@ -328,7 +328,7 @@ func TestStartOverOnce(t *testing.T) {
 }
 
 // TestDocumentsThroughDamage damages the table of an index that says where snapshots,
-// policies and every 256th record are, under an open vault that keeps no pages in memory.
+// policies and every 256th record are, under an open vault with the smallest cache (one page per shard).
 func TestDocumentsThroughDamage(t *testing.T) {
 	mem := fsx.NewMem()
 	vaulttest.SnapStory(t, mem).Close()
