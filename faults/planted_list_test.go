@@ -531,7 +531,7 @@ var planted = []row{
 		`s.applied.Store(begin.Index); if BUG { s.applied.Store(n.loop.host.Status(id).Commit) }`,
 	},
 	{
-		"a read asks nobody whether there is something newer", "cluster TestSimulation", "cluster/reads.go",
+		"a read asks nobody whether there is something newer", "cluster TestBarrierWaitsForALaggingFollower", "cluster/reads.go",
 		`if err := s.await(ctx, read); err != nil {`,
 		`if BUG { read = 0 }; if err := s.await(ctx, read); err != nil {`,
 	},
