@@ -424,7 +424,7 @@ var planted = []row{
 	return p.index, err`,
 	},
 	{
-		"a node answers for its log before that is synced", "cluster TestSimulation", "cluster/groups/turn.go",
+		"a node answers for its log before that is synced", "cluster/groups TestOneSync", "cluster/groups/turn.go",
 		`if err := h.persist(turn); err != nil {`,
 		`if BUG { h.post(turn, false, send) }; if err := h.persist(turn); err != nil {`,
 	},
