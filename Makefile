@@ -58,7 +58,7 @@ test-faults: ## the full fault sweeps, the browser tests and a short fuzzing run
 
 .PHONY: test-cgo
 test-cgo: ## tenant isolation in a build with cgo, as a plain go build makes it; needs a C compiler
-	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short ./internal/confine ./tenants
+	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short ./internal/util/confine ./tenants
 	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short -run Tenant ./cmd/graven
 
 .PHONY: test-race

@@ -26,21 +26,21 @@ var floors = map[string][]string{
 	"graven/internal/fsx":   {},
 	"graven/rescue":         {},
 	// Readers for files as people save them, and for files that may change during a read.
-	"graven/textfile":            {},
-	"graven/internal/appendonly": {"graven/record"},
-	"graven/internal/forgetest":  {"graven", "graven/internal/block", "graven/local", "graven/merkle", "graven/proof", "graven/record", "graven/state"},
-	"graven/internal/jsontext":   {},
-	"graven/internal/spelling":   {},
-	"graven/internal/sqlscript":  {"graven/sql/sqlstate", "graven/sql/syntax"},
-	"graven/internal/tableload":  {"graven/internal/spelling", "graven/internal/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
-	"graven/internal/tabular":    {"graven/internal/spelling", "graven/textfile"},
-	"graven/internal/steady":     {},
+	"graven/textfile":               {},
+	"graven/internal/appendonly":    {"graven/record"},
+	"graven/internal/forgetest":     {"graven", "graven/internal/block", "graven/local", "graven/merkle", "graven/proof", "graven/record", "graven/state"},
+	"graven/internal/util/jsontext": {},
+	"graven/internal/spelling":      {},
+	"graven/internal/sqlscript":     {"graven/sql/sqlstate", "graven/sql/syntax"},
+	"graven/internal/tableload":     {"graven/internal/spelling", "graven/internal/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/internal/tabular":       {"graven/internal/spelling", "graven/textfile"},
+	"graven/internal/steady":        {},
 	// Nor does the verifier for browsers, which is JavaScript.
 	"graven/console/verifier": {},
 	// Nor does the batching of syncs, which sees only descriptors.
 	"graven/internal/fsx/syncbatch": {},
 	// Nor does what a process does to itself.
-	"graven/internal/confine": {},
+	"graven/internal/util/confine": {},
 	// The light side: all that a client or an auditor needs.
 	"graven/record": {"graven/merkle"},
 	"graven/state":  {"graven/internal/cache", "graven/merkle"},
@@ -172,7 +172,7 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/internal/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	// The wings stand on the hall, not on each other.
-	"graven/server":                          {"graven/server/accesskey", "graven/server/s3", "graven/server/s3/sigv4", "graven/internal/health", "graven/internal/inspect", "graven/server/maintenance", "graven/cosign/anchors", "graven/cosign/timeproof", "graven/record/anchoring", "graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile", "graven/internal/retain", "graven/internal/retentionwire", "graven/internal/stampkeys", "graven/record/encryption", "graven/record/retention", "graven/cosign/timestamps", "graven/record/stamping", "graven/audit/pack", "graven/audit/pack/export"},
+	"graven/server":                          {"graven/server/accesskey", "graven/server/s3", "graven/server/s3/sigv4", "graven/internal/health", "graven/internal/inspect", "graven/server/maintenance", "graven/cosign/anchors", "graven/cosign/timeproof", "graven/record/anchoring", "graven", "graven/cosign", "graven/proof", "graven/reads", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog", "graven/internal/util/proxy", "graven/server/budget", "graven/server/conditional", "graven/server/digest", "graven/server/idtoken", "graven/textfile", "graven/internal/retain", "graven/internal/retentionwire", "graven/internal/stampkeys", "graven/record/encryption", "graven/record/retention", "graven/cosign/timestamps", "graven/record/stamping", "graven/audit/pack", "graven/audit/pack/export"},
 	"graven/internal/retentionwire":          {"graven/record/anchoring", "graven/record/retention", "graven/server/ledgerpb", "graven/record/stamping"},
 	"graven/server/ledgerpb":                 {},
 	"graven/server/ledgerpb/ledgerpbconnect": {"graven/server/ledgerpb"},
@@ -202,12 +202,12 @@ var floors = map[string][]string{
 	"graven/sql/proven":             {"graven/proof", "graven/record/encryption", "graven/record", "graven/sql/types"}, // all that who verifies rows needs
 	"graven/sql/wire":               {"graven/record/retention", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// A client needs none of the engine.
-	"graven/client": {"graven/server/maintenance", "graven/proof/timed", "graven/record/anchoring", "graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/proxy", "graven/proof/saved", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention", "graven/internal/stampkeys", "graven/proof/evidence", "graven/record/stamping", "graven/audit/pack", "graven/audit/pack/verify"},
+	"graven/client": {"graven/server/maintenance", "graven/proof/timed", "graven/record/anchoring", "graven/merkle", "graven/proof", "graven/record", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/internal/util/proxy", "graven/proof/saved", "graven/internal/retain", "graven/internal/retentionwire", "graven/record/encryption", "graven/record/retention", "graven/internal/stampkeys", "graven/proof/evidence", "graven/record/stamping", "graven/audit/pack", "graven/audit/pack/verify"},
 	// Unless it wants to ask in SQL what is proven.
 	"graven/client/sqlview":   {"graven", "graven/internal/retain", "graven/record/encryption", "graven/record/retention", "graven/client", "graven/proof", "graven/record", "graven/sql", "graven/sql/proven"},
 	"graven/client/sqldriver": {"graven", "graven/client", "graven/client/sqlview", "graven/record", "graven/sql", "graven/sql/proven", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
 	// Many stores, each with processes of its own.
-	"graven/tenants": {"graven/server/accesskey", "graven/server/s3", "graven/server/s3/sigv4", "graven/internal/fsx/osfs", "graven/local", "graven", "graven/internal/confine", "graven/internal/keeper", "graven/record", "graven/internal/proxy"},
+	"graven/tenants": {"graven/server/accesskey", "graven/server/s3", "graven/server/s3/sigv4", "graven/internal/fsx/osfs", "graven/local", "graven", "graven/internal/util/confine", "graven/internal/keeper", "graven/record", "graven/internal/util/proxy"},
 	// What logs, witnesses and mirrors say to each other.
 	"graven/tlog": {"graven/merkle", "graven/proof"},
 	// Who asks them for a server.
@@ -219,9 +219,9 @@ var floors = map[string][]string{
 	// A mirror is a witness that also keeps the entries.
 	"graven/mirror": {"graven", "graven/internal/fsx", "graven/internal/tilestore", "graven/merkle", "graven/proof", "graven/tlog", "graven/witness"},
 	// Web pages, which get all that they show from the API.
-	"graven/console": {"graven", "graven/console/verifier", "graven/tlog", "graven/internal/proxy"},
+	"graven/console": {"graven", "graven/console/verifier", "graven/tlog", "graven/internal/util/proxy"},
 	// A sync between machines.
-	"graven/transport": {"graven", "graven/internal/fsx", "graven/internal/proxy", "graven/textfile"},
+	"graven/transport": {"graven", "graven/internal/fsx", "graven/internal/util/proxy", "graven/textfile"},
 	// A second opinion: it knows nothing of the hall.
 	"graven/audit": {
 		"graven/client", "graven/internal/cache", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/internal/statestore",
@@ -259,12 +259,12 @@ var floors = map[string][]string{
 		"graven/audit/pack",
 		"graven/proof/evidence", "graven/proof/tsa", "graven/record/stamping",
 		"graven/record/encryption",
-		"graven", "graven/client", "graven/internal/replace", "graven/internal/steady", "graven/proof", "graven/proof/saved",
+		"graven", "graven/client", "graven/internal/util/replace", "graven/internal/steady", "graven/proof", "graven/proof/saved",
 		"graven/reads", "graven/record", "graven/sql/proven", "graven/textfile",
 	},
 	"graven/cmd/graven/internal/strictjson": {
 		"graven/cmd/graven/internal/cli",
-		"graven/internal/jsontext",
+		"graven/internal/util/jsontext",
 		"graven/record",
 	},
 	"graven/cmd/graven/internal/target": {
@@ -276,7 +276,7 @@ var floors = map[string][]string{
 		"graven/cosign/anchors", "graven/cosign/timeproof", "graven/record/anchoring",
 		"graven/cosign/timestamps", "graven/record/stamping",
 		"graven/cmd/graven/internal/cli",
-		"graven", "graven/client", "graven/client/sqlview", "graven/internal/proxy", "graven/internal/steady", "graven/local",
+		"graven", "graven/client", "graven/client/sqlview", "graven/internal/util/proxy", "graven/internal/steady", "graven/local",
 		"graven/merkle", "graven/proof", "graven/reads", "graven/record", "graven/server", "graven/server/ledgerpb",
 		"graven/server/ledgerpb/ledgerpbconnect", "graven/signer", "graven/sql", "graven/sql/changes", "graven/textfile",
 		"graven/transport", "graven/record/encryption", "graven/record/retention",
@@ -297,7 +297,7 @@ var floors = map[string][]string{
 		"graven/audit/pack", "graven/audit/pack/export",
 		"graven/internal/stampkeys", "graven/record/stamping",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/strictjson", "graven/cmd/graven/internal/target",
-		"graven", "graven/client", "graven/internal/filetree", "graven/internal/replace", "graven/internal/treemeta", "graven/local",
+		"graven", "graven/client", "graven/internal/filetree", "graven/internal/util/replace", "graven/internal/treemeta", "graven/local",
 		"graven/merkle", "graven/proof", "graven/record", "graven/sql/changes", "graven/sql/proven", "graven/textfile",
 		"graven/internal/retain", "graven/record/encryption", "graven/record/retention",
 	},
@@ -338,19 +338,19 @@ var floors = map[string][]string{
 		"graven/server", "graven/sql/proven", "graven/internal/retain", "graven/record/encryption", "graven/record/retention",
 	},
 	// Packages with one job, for the command, the server and the client.
-	"graven/internal/backupset":       {"graven", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/textfile"},
-	"graven/internal/filetree":        {"graven", "graven/internal/replace", "graven/internal/steady", "graven/internal/treemeta", "graven/record", "graven/record/encryption"},
-	"graven/internal/proxy":           {},
-	"graven/internal/proxy/proxytest": {"graven/internal/proxy"},
-	"graven/internal/replace":         {},
-	"graven/internal/savedtest":       {},
-	"graven/internal/treemeta":        {},
-	"graven/proof/saved":              {"graven/proof", "graven/textfile"},
-	"graven/server/budget":            {},
-	"graven/server/conditional":       {},
-	"graven/server/digest":            {},
-	"graven/server/idtoken":           {},
-	"graven/sql/changes":              {"graven", "graven/record/retention", "graven/record", "graven/sql/proven", "graven/sql/types", "graven/sql/internal/lineage"},
+	"graven/internal/backupset":            {"graven", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/textfile"},
+	"graven/internal/filetree":             {"graven", "graven/internal/util/replace", "graven/internal/steady", "graven/internal/treemeta", "graven/record", "graven/record/encryption"},
+	"graven/internal/util/proxy":           {},
+	"graven/internal/util/proxy/proxytest": {"graven/internal/util/proxy"},
+	"graven/internal/util/replace":         {},
+	"graven/internal/savedtest":            {},
+	"graven/internal/treemeta":             {},
+	"graven/proof/saved":                   {"graven/proof", "graven/textfile"},
+	"graven/server/budget":                 {},
+	"graven/server/conditional":            {},
+	"graven/server/digest":                 {},
+	"graven/server/idtoken":                {},
+	"graven/sql/changes":                   {"graven", "graven/record/retention", "graven/record", "graven/sql/proven", "graven/sql/types", "graven/sql/internal/lineage"},
 	// What make dist runs.
 	"graven/packaging/tarball": {},
 	// For tests alone.
@@ -387,7 +387,7 @@ var floors = map[string][]string{
 	"graven/internal/envelope/image/simdevice": {},
 	"graven/internal/envelope/port":            {"graven/internal/fsx"},
 	"graven/internal/envelope/sandbox":         {"graven/internal/envelope/wire", "graven/internal/envelope/port"},
-	"graven/internal/envelope/web":             {"graven", "graven/internal/envelope/wire", "graven/internal/jsontext", "graven/record", "graven/server/conditional", "graven/server/digest", "graven/tlog"},
+	"graven/internal/envelope/web":             {"graven", "graven/internal/envelope/wire", "graven/internal/util/jsontext", "graven/record", "graven/server/conditional", "graven/server/digest", "graven/tlog"},
 	"graven/internal/envelope/wire":            {"graven", "graven/merkle", "graven/proof", "graven/record"},
 	"graven/internal/federation":               {"graven/internal/lanes", "graven", "graven/client", "graven/proof", "graven/proof/custody", "graven/record", "graven/record/encryption"},
 	"graven/internal/lanes":                    {"graven", "graven/merkle", "graven/proof", "graven/record"},
@@ -452,7 +452,7 @@ var hosts = []string{
 	"graven/cosign/timestamps",
 	"graven/internal/anchortest",
 	"graven/internal/archive", "graven/internal/archive/s3bucket",
-	"graven/internal/confine",
+	"graven/internal/util/confine",
 	"graven/internal/envelope",
 	"graven/internal/envelope/guestbuild",
 	"graven/internal/envelope/image",
@@ -464,9 +464,9 @@ var hosts = []string{
 	"graven/internal/fsx/osfs", "graven/internal/fsx/private",
 	"graven/internal/fsx/syncbatch",
 	"graven/internal/keeper",
-	"graven/internal/proxy",
-	"graven/internal/proxy/proxytest",
-	"graven/internal/replace",
+	"graven/internal/util/proxy",
+	"graven/internal/util/proxy/proxytest",
+	"graven/internal/util/replace",
 	"graven/internal/retentiontest",
 	"graven/internal/retentionwire",
 	"graven/internal/simnet",

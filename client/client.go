@@ -50,7 +50,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 	"graven/proof"
 	"graven/proof/saved"
 	"graven/record/retention"

@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 	"graven/server/ledgerpb"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"graven/client"
-	"graven/internal/proxy/proxytest"
+	"graven/internal/util/proxy/proxytest"
 	"graven/record"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 	"graven/record"
 	"graven/record/encryption"
 )

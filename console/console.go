@@ -19,7 +19,7 @@ import (
 
 	"graven"
 	"graven/console/verifier"
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 	"graven/tlog"
 )
 

@@ -11,7 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 )
 
 // The requests of tus 1.0.0, https://tus.io/protocols/resumable-upload.

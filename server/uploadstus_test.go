@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/proxy/proxytest"
+	"graven/internal/util/proxy/proxytest"
 	"graven/server"
 )
 

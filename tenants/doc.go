@@ -10,7 +10,7 @@
 // folder's owner as its user where the supervisor is root. The sockets that workers answer on
 // belong to the supervisor: requests wait there while a worker that has died is started again.
 //
-// What a worker cannot do is package graven/internal/confine's, and what may happen to the names
+// What a worker cannot do is package graven/internal/util/confine's, and what may happen to the names
 // in its store package graven/internal/keeper's. How much of that is in force is its [Level].
 //
 // A worker cannot create sockets. The supervisor connects for it, to a [Destination] that the operator

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/proxy/proxytest"
+	"graven/internal/util/proxy/proxytest"
 	"graven/tenants"
 )
 

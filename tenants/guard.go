@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 )
 
 // All tenants share one web origin, and the console keeps access tokens and checkpoints in that

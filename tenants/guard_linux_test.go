@@ -18,7 +18,7 @@ import (
 	"testing"
 
 	"graven/console"
-	"graven/internal/proxy/proxytest"
+	"graven/internal/util/proxy/proxytest"
 	"graven/tenants"
 )
 

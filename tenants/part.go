@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/confine"
 	"graven/internal/fsx/osfs"
 	"graven/internal/keeper"
+	"graven/internal/util/confine"
 	"graven/local"
 )
 

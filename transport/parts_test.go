@@ -13,7 +13,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/proxy/proxytest"
+	"graven/internal/util/proxy/proxytest"
 	"graven/server"
 )
 

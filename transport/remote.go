@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 )
 
 // Remote is a vault of a server: a [graven.Source] for who may audit it, and if it is a mirror, or

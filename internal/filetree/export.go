@@ -12,8 +12,8 @@ import (
 	"syscall"
 
 	"graven"
-	"graven/internal/replace"
 	"graven/internal/treemeta"
+	"graven/internal/util/replace"
 )
 
 // ExportOptions say what an export does. The functions may be nil.

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"graven"
-	"graven/internal/replace"
 	"graven/internal/treemeta"
+	"graven/internal/util/replace"
 )
 
 // folder is a folder that an export is writing to.

@@ -14,8 +14,8 @@ import (
 	"syscall"
 
 	"graven"
-	"graven/internal/replace"
 	"graven/internal/treemeta"
+	"graven/internal/util/replace"
 	"graven/record"
 )
 

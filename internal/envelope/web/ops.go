@@ -12,7 +12,7 @@ import (
 	"strconv"
 
 	"graven/internal/envelope/wire"
-	"graven/internal/jsontext"
+	"graven/internal/util/jsontext"
 	"graven/record"
 )
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"graven/internal/replace"
+	"graven/internal/util/replace"
 )
 
 // WriteFile writes to a file: beside it first, so that the name never stands

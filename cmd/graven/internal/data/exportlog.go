@@ -11,7 +11,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/replace"
+	"graven/internal/util/replace"
 	"graven/merkle"
 	"graven/proof"
 )

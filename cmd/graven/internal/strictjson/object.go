@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/jsontext"
+	"graven/internal/util/jsontext"
 )
 
 // Object is a JSON object whose members are taken one by one. It is read strictly:

@@ -12,7 +12,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 )
 
 // knowsKey reports whether [Dial] has a verifier key for the chosen vault of the server, or may take the server's.

@@ -24,7 +24,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 	"graven/proof"
 	"graven/server"
 	"graven/server/ledgerpb"

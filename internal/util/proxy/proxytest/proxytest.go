@@ -25,7 +25,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 )
 
 // Nginx is an [http.Handler]. Set its fields before the first request.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/proxy"
+	"graven/internal/util/proxy"
 )
 
 func TestRelative(t *testing.T) {
