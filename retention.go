@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"graven/internal/disposal"
+	"graven/internal/format/retain"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 	"graven/internal/retentionadmin"
 	"graven/internal/vault"
 	"graven/record"

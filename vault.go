@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"graven/internal/evict"
+	"graven/internal/format/stampkeys"
 	"graven/internal/rules"
-	"graven/internal/stampkeys"
 	"graven/internal/vault"
 	"graven/merkle"
 	"graven/proof"

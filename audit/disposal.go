@@ -7,7 +7,7 @@ import (
 	"iter"
 
 	"graven/client"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
 )

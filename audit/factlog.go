@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

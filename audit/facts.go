@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/internal/statestore"
 	"graven/merkle"
 	"graven/record"

@@ -10,8 +10,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/internal/retain"
-	"graven/internal/stampkeys"
+	"graven/internal/format/retain"
+	"graven/internal/format/stampkeys"
 	"graven/proof"
 	"graven/record"
 )

@@ -16,7 +16,7 @@ import (
 	"graven"
 	"graven/audit"
 	"graven/internal/forgetest"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/local"
 	"graven/record"
 	"graven/record/encryption"

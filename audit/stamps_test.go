@@ -10,7 +10,7 @@ import (
 	"graven"
 	"graven/audit"
 	"graven/cosign/timestamps"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/local"
 	"graven/proof/tsa/tsatest"
 	"graven/record/encryption"

@@ -10,7 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/internal/appendonly"
+	"graven/internal/format/appendonly"
 	"graven/proof"
 	"graven/record"
 )

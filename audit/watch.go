@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"graven/internal/appendonly"
+	"graven/internal/format/appendonly"
 	"graven/proof"
 	"graven/record"
 )

@@ -7,7 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/internal/retentionwire"
 	"graven/record"
 	"graven/record/encryption"

@@ -11,7 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 )
 

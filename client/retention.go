@@ -11,7 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/internal/retentionwire"
 	"graven/record"
 	"graven/record/retention"

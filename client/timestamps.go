@@ -15,7 +15,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/proof"
 	"graven/proof/evidence"
 	"graven/record"

@@ -9,7 +9,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 )
 
 // Errors of this package are those of package graven, so that whoever serves a vault need not

@@ -16,8 +16,8 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/format/retain"
 	"graven/internal/fsx"
-	"graven/internal/retain"
 	"graven/record/encryption"
 	"graven/record/retention"
 )

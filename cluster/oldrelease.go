@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/internal/vault"
 )
 

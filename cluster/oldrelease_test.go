@@ -10,7 +10,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/record"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/retain"
 	"graven/internal/fsx"
-	"graven/internal/retain"
 	"graven/proof"
 	"graven/record/retention"
 )

@@ -627,7 +627,7 @@ var planted = []row{
 		`if err := r.writeMasters(masters[:map[bool]int{true: 1, false: len(masters)}[BUG]], &next); err != nil {`,
 	},
 	{
-		"a value at the end of its marker's window is overlooked", "internal/retentiontest TestAHoldFindsEveryValue", "internal/retain/log.go",
+		"a value at the end of its marker's window is overlooked", "internal/retentiontest TestAHoldFindsEveryValue", "internal/format/retain/log.go",
 		`seq := min(end-1, marker.Seq+Window);`,
 		`seq := min(end-1, marker.Seq+Window-map[bool]uint64{true: 8}[BUG]);`,
 	},
@@ -699,7 +699,7 @@ var planted = []row{
 		`if _, twice := c.seen[e.ID]; BUG && twice { e.ID[0]++ } else if twice || loaded {`,
 	},
 	{
-		"a disposal overlooks a later put of the same bytes", "internal/disposal TestRepeatedValueKeepsItsBlock", "internal/retain/dispose.go",
+		"a disposal overlooks a later put of the same bytes", "internal/disposal TestRepeatedValueKeepsItsBlock", "internal/format/retain/dispose.go",
 		`!s.Shredded && !named[key.id] {`,
 		`!BUG && !s.Shredded && !named[key.id] {`,
 	},
@@ -824,7 +824,7 @@ var planted = []row{
 		`if !BUG { d.tx.RequireRules(d.bucket.Seq(), d.hidden...) }`,
 	},
 	{
-		"an override removes a lock in compliance mode", "internal/retain TestLockVectors", "internal/retain/locks.go",
+		"an override removes a lock in compliance mode", "internal/format/retain TestLockVectors", "internal/format/retain/locks.go",
 		`if earlier.Mode == retention.Compliance || !j.puts(OverrideKey) {`,
 		`if !BUG && earlier.Mode == retention.Compliance || !j.puts(OverrideKey) {`,
 	},

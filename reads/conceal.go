@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/sql/syntax"
 )

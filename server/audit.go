@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/internal/retentionwire"
 	"graven/reads"
 	"graven/record"

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/server/ledgerpb"

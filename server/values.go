@@ -15,7 +15,7 @@ import (
 	"unicode"
 
 	"graven"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/server/conditional"

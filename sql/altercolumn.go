@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"graven/internal/appendonly"
+	"graven/internal/format/appendonly"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
 	"graven/sql/internal/tables"

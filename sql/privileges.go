@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/appendonly"
+	"graven/internal/format/appendonly"
 	"graven/record"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"

@@ -3,7 +3,7 @@ package sql
 import (
 	"slices"
 
-	"graven/internal/appendonly"
+	"graven/internal/format/appendonly"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

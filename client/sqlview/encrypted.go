@@ -6,7 +6,7 @@ import (
 
 	"graven"
 	"graven/client"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

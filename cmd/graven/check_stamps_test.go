@@ -11,7 +11,7 @@ import (
 	"graven"
 	"graven/cosign/timestamps"
 	"graven/internal/forgetest"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/local"
 	"graven/proof/tsa/tsatest"
 	"graven/record"

@@ -31,7 +31,7 @@ import (
 	"unicode/utf8"
 
 	"graven"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/proof"
 	"graven/proof/anchor"
 	"graven/record"

@@ -9,7 +9,7 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/record"
 	"graven/record/anchoring"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/format/stampkeys"
 	"graven/internal/retentiontest"
-	"graven/internal/stampkeys"
 	"graven/proof"
 	"graven/proof/anchor"
 	"graven/record"

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/proof/tsa"
 	"graven/record/stamping"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/proof/tsa/tsatest"
 	"graven/record/stamping"
 )

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record/stamping"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/proof/evidence"
 	"graven/record/stamping"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"graven"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/record"
 	"graven/record/stamping"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/proof/tsa"
 )
 

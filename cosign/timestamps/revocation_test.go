@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/proof/tsa"
 	"graven/proof/tsa/tsatest"
 	"graven/record"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"graven"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/proof/evidence"
 	"graven/record"
 	"graven/record/retention"

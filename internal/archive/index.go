@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/backupwire"
+	"graven/internal/format/backupwire"
 	"graven/record"
 )
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"graven"
-	"graven/internal/backupwire"
+	"graven/internal/format/backupwire"
 	"graven/record/retention"
 )
 

@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/backupwire"
+	"graven/internal/format/backupwire"
 	"graven/proof"
 	"graven/record"
 )

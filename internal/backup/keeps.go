@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"graven/internal/backupwire"
 	"graven/internal/base"
+	"graven/internal/format/backupwire"
+	"graven/internal/format/retain"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 	"graven/record"
 	"graven/record/retention"
 )

@@ -8,8 +8,8 @@ import (
 	"io"
 	"strings"
 
-	"graven/internal/backupwire"
 	"graven/internal/base"
+	"graven/internal/format/backupwire"
 	"graven/internal/vaultdir"
 	"graven/record"
 )

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/internal/backupwire"
 	"graven/internal/base"
+	"graven/internal/format/backupwire"
 	"graven/record"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"graven/internal/backupwire"
 	"graven/internal/base"
+	"graven/internal/format/backupwire"
 	"graven/record"
 )
 

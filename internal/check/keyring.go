@@ -6,8 +6,8 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/datakeys"
+	"graven/internal/format/retain"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 )
 
 // checkKeyring verifies that the keyring has every data key that the log has not shredded. A copy of a vault has no

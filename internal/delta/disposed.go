@@ -9,8 +9,8 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/format/retain"
 	"graven/internal/fsx"
-	"graven/internal/retain"
 	"graven/record"
 )
 

@@ -22,7 +22,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/internal/vault"
 	"graven/record"
 	"graven/record/encryption"

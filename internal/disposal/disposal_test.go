@@ -9,8 +9,8 @@ import (
 
 	"graven"
 	"graven/internal/block"
+	"graven/internal/format/retain"
 	"graven/internal/fsx"
-	"graven/internal/retain"
 	"graven/internal/retentiontest"
 	"graven/internal/vault"
 	"graven/internal/vaulttest"

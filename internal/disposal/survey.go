@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"graven/internal/base"
+	"graven/internal/format/retain"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 	"graven/record"
 	"graven/record/retention"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"graven/internal/block"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 )
 

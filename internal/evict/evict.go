@@ -26,9 +26,9 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 	"graven/internal/vault"
 	"graven/record"
 )

@@ -17,7 +17,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/datakeys"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/merkle"
 	"graven/record"
 	"graven/record/encryption"

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"graven/internal/base"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 )

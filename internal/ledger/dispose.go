@@ -11,8 +11,8 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/format/retain"
 	"graven/internal/fsx"
-	"graven/internal/retain"
 	"graven/internal/vaultdir"
 	"graven/record"
 	"graven/record/encryption"

@@ -3,7 +3,7 @@ package ledger
 import (
 	"crypto/sha256"
 
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 )

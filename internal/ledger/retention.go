@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"graven/internal/base"
+	"graven/internal/format/retain"
 	"graven/internal/index"
-	"graven/internal/retain"
 	"graven/internal/rules"
 	"graven/record"
 )

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"graven/internal/appendonly"
 	"graven/internal/base"
+	"graven/internal/format/appendonly"
 	"graven/internal/rules"
 	"graven/record"
 	"graven/state"

@@ -10,8 +10,8 @@ import (
 	"graven/internal/backup"
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/format/retain"
 	"graven/internal/fsx"
-	"graven/internal/retain"
 	"graven/record"
 )
 

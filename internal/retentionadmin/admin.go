@@ -15,7 +15,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/clockwatch"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/internal/vault"
 	"graven/record"
 	"graven/record/retention"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"graven/internal/base"
+	"graven/internal/format/retain"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 	"graven/internal/vault"
 	"graven/record"
 	"graven/record/retention"

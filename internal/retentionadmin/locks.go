@@ -3,8 +3,8 @@ package retentionadmin
 import (
 	"time"
 
+	"graven/internal/format/retain"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 	"graven/internal/vault"
 	"graven/record"
 	"graven/record/retention"

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 
 	"graven/internal/base"
+	"graven/internal/format/retain"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"graven/internal/base"
+	"graven/internal/format/retain"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

@@ -4,8 +4,8 @@ import (
 	"iter"
 	"time"
 
+	"graven/internal/format/retain"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 	"graven/record/retention"
 )
 

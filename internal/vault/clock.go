@@ -7,7 +7,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/clockwatch"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
 )

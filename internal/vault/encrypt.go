@@ -12,7 +12,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 )

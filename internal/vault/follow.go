@@ -7,11 +7,11 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/journal"
 	"graven/internal/ledger"
 	"graven/internal/logscan"
-	"graven/internal/retain"
 	"graven/internal/vaultdir"
 	"graven/record"
 )

@@ -9,7 +9,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/internal/signingkeys"
 	"graven/record"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"graven/internal/appendonly"
 	"graven/internal/base"
+	"graven/internal/format/appendonly"
 	"graven/internal/ledger"
 	"graven/internal/rules"
 	"graven/record"

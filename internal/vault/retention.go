@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"graven/internal/base"
+	"graven/internal/format/retain"
 	"graven/internal/ledger"
-	"graven/internal/retain"
 	"graven/record"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
+	"graven/internal/format/retain"
+	"graven/internal/format/stampkeys"
 	"graven/internal/ledger"
-	"graven/internal/retain"
-	"graven/internal/stampkeys"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/merkle"

@@ -10,7 +10,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/block"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/internal/rules"
 	"graven/internal/signingkeys"
 	"graven/record"

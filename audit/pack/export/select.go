@@ -10,7 +10,7 @@ import (
 
 	"graven"
 	"graven/audit/pack/internal/layout"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
 	"graven/sql/proven"

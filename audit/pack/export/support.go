@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/audit/pack/internal/layout"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"graven/audit/pack/internal/layout"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 )

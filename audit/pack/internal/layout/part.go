@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"graven/audit/pack"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

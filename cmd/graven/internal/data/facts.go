@@ -11,7 +11,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
 )

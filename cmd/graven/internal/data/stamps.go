@@ -13,7 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/record"
 	"graven/record/stamping"
 )

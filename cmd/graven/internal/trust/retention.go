@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/retain"
+	"graven/internal/format/retain"
 	"graven/proof"
 	"graven/record"
 	"graven/record/encryption"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/appendonly"
 	"graven/internal/forgetest"
+	"graven/internal/format/appendonly"
 	"graven/record"
 )
 
@@ -31,7 +31,7 @@ func (s source) ops(space byte) (ops []record.Op) {
 }
 
 func TestVectors(t *testing.T) {
-	for _, c := range forgetest.Vectors(t, "../..") {
+	for _, c := range forgetest.Vectors(t, "../../..") {
 		var set appendonly.Set
 		live := map[string]bool{}
 		for i, writes := range c.Transactions {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/record"
 	"graven/record/retention"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"graven/internal/stampkeys"
+	"graven/internal/format/stampkeys"
 	"graven/record"
 )
 

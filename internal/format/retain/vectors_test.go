@@ -123,7 +123,7 @@ func TestVectors(t *testing.T) { checkVectors(t, "retention/rules.json") }
 func TestLockVectors(t *testing.T) { checkVectors(t, "s3/locks.json") }
 
 func checkVectors(t *testing.T, name string) {
-	text, err := os.ReadFile("../../testdata/format/" + name)
+	text, err := os.ReadFile("../../../testdata/format/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
