@@ -6,9 +6,9 @@ import (
 	"iter"
 	"time"
 
-	"graven/internal/index"
 	"graven/internal/ledger"
 	"graven/internal/prove"
+	"graven/internal/storage/index"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"graven/internal/format/retain"
-	"graven/internal/statestore"
+	"graven/internal/storage/statestore"
 	"graven/merkle"
 	"graven/record"
 	"graven/state"

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"graven/internal/statestore"
+	"graven/internal/storage/statestore"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

@@ -9,7 +9,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/block"
+	"graven/internal/storage/block"
 	"graven/internal/wal"
 	"graven/record"
 )

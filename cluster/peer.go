@@ -15,8 +15,8 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/block"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/internal/vault"
 	"graven/proof"
 	"graven/record"

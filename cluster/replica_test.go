@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/block"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/internal/wal"
 	"graven/record"
 )

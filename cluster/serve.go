@@ -13,7 +13,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/block"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

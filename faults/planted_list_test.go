@@ -24,12 +24,12 @@ var planted = []row{
 		`if !BUG { t.err = t.file.Sync() }`,
 	},
 	{
-		"the log is not synced", "internal/vault TestCrashStates", "internal/journal/write.go",
+		"the log is not synced", "internal/vault TestCrashStates", "internal/storage/journal/write.go",
 		`err := w.f.Sync()`,
 		`var err error; if !BUG { err = w.f.Sync() }`,
 	},
 	{
-		"a sync of the log that failed is good the next time", "internal/vault TestFailedSyncBesideAnother", "internal/journal/write.go",
+		"a sync of the log that failed is good the next time", "internal/vault TestFailedSyncBesideAnother", "internal/storage/journal/write.go",
 		`if w.failed != nil {`,
 		`if w.failed != nil && !BUG {`,
 	},
@@ -44,17 +44,17 @@ var planted = []row{
 		`last.checkpoint == c && (BUG || bytes.Equal(last.line, p.Commit)) &&`,
 	},
 	{
-		"open blocks are not synced", "internal/vault TestCrashStates", "internal/block/sync.go",
+		"open blocks are not synced", "internal/vault TestCrashStates", "internal/storage/block/sync.go",
 		`return b.w.Sync()`,
 		`if BUG { return nil }; return b.w.Sync()`,
 	},
 	{
-		"a sync of the log is taken for one of what was written beside it", "internal/vault TestWrittenDuringSync", "internal/journal/write.go",
+		"a sync of the log is taken for one of what was written beside it", "internal/vault TestWrittenDuringSync", "internal/storage/journal/write.go",
 		`w.synced = max(w.synced, writes[i])`,
 		`if BUG { writes[i] = w.writes }; w.synced = max(w.synced, writes[i])`,
 	},
 	{
-		"a sync of a block is taken for one of what was written beside it", "internal/vault TestWrittenDuringSync", "internal/block/sync.go",
+		"a sync of a block is taken for one of what was written beside it", "internal/vault TestWrittenDuringSync", "internal/storage/block/sync.go",
 		`d.b.synced = max(d.b.synced, d.gen)`,
 		`if BUG { d.gen = d.b.written }; d.b.synced = max(d.b.synced, d.gen)`,
 	},
@@ -119,7 +119,7 @@ var planted = []row{
 		`if BUG { return s, nil }; return s, r.ledger.Journal.Sync()`,
 	},
 	{
-		"what a recovery finds in a block is not written again", "internal/block TestRestoreAlwaysWrites", "internal/block/restore.go",
+		"what a recovery finds in a block is not written again", "internal/storage/block TestRestoreAlwaysWrites", "internal/storage/block/restore.go",
 		`if !same || s.twinOf(b) == nil {`,
 		`if !same || !BUG && s.twinOf(b) == nil {`,
 	},
@@ -145,7 +145,7 @@ var planted = []row{
 
 	// Something comes too early.
 	{
-		"a log file begins before the last one is synced", "internal/vault TestCrashStates", "internal/journal/write.go",
+		"a log file begins before the last one is synced", "internal/vault TestCrashStates", "internal/storage/journal/write.go",
 		`if err := l.syncAll(); err != nil {`,
 		`if BUG {} else if err := l.syncAll(); err != nil {`,
 	},
@@ -280,17 +280,17 @@ var planted = []row{
 		`if sum := checksum(head[:n-sumLength-1], w.buf); !BUG && sum != h.sum {`,
 	},
 	{
-		"an artifact is not hashed when it is read", "internal/block TestEveryFlippedBit", "internal/block/read.go",
+		"an artifact is not hashed when it is read", "internal/storage/block TestEveryFlippedBit", "internal/storage/block/read.go",
 		`return damage(got.String())`,
 		`if !BUG { return damage(got.String()) }`,
 	},
 	{
-		"the checksum of a page of the index is not checked", "internal/segment TestExchangedPages", "internal/segment/reader.go",
+		"the checksum of a page of the index is not checked", "internal/storage/segment TestExchangedPages", "internal/storage/segment/reader.go",
 		`r.seed.sum(at.off, data); want != got {`,
 		`r.seed.sum(at.off, data); !BUG && want != got {`,
 	},
 	{
-		"a tile is believed though it has another root", "internal/tilestore TestEveryByteOfATileIsChecked", "internal/tilestore/reader.go",
+		"a tile is believed though it has another root", "internal/storage/tilestore TestEveryByteOfATileIsChecked", "internal/storage/tilestore/reader.go",
 		`if got != want {`,
 		`if !BUG && got != want {`,
 	},
@@ -674,12 +674,12 @@ var planted = []row{
 		`if !BUG && stays && slices`,
 	},
 	{
-		"a block is removed before it has its stub", "internal/disposal TestCrashDuringDisposal", "internal/block/dispose.go",
+		"a block is removed before it has its stub", "internal/disposal TestCrashDuringDisposal", "internal/storage/block/dispose.go",
 		`if err := s.ensureStub(rec, seq, table); err != nil {`,
 		`if st, err := s.StubFromBlock(rec); BUG && err == nil { _ = s.dir.WithRules(fsx.DisposalRules()).Discard(sealedName(rec.ID)); st.Seq = seq; _ = s.files.stubs.write(st) }; if err := s.ensureStub(rec, seq, table); err != nil {`,
 	},
 	{
-		"a disposal that a crash interrupted is not finished", "internal/disposal TestCrashDuringDisposal", "internal/block/dispose.go",
+		"a disposal that a crash interrupted is not finished", "internal/disposal TestCrashDuringDisposal", "internal/storage/block/dispose.go",
 		`if len(names) == 0 && s.HasStub(rec.ID) {`,
 		`if (BUG || len(names) == 0) && s.HasStub(rec.ID) {`,
 	},
@@ -689,12 +689,12 @@ var planted = []row{
 		`return BUG || merkle.LeafHash(line[:n]) == f.Commit`,
 	},
 	{
-		"a prefix that ends early is believed", "internal/ledger TestPrefixesAreNotTrusted", "internal/block/prefix.go",
+		"a prefix that ends early is believed", "internal/ledger TestPrefixesAreNotTrusted", "internal/storage/block/prefix.go",
 		`return err == nil && !known`,
 		`return BUG || err == nil && !known`,
 	},
 	{
-		"a skipped prefix is sealed with a duplicate", "internal/ledger TestDamageInASkippedPrefix", "internal/block/prefix.go",
+		"a skipped prefix is sealed with a duplicate", "internal/ledger TestDamageInASkippedPrefix", "internal/storage/block/prefix.go",
 		`if _, twice := c.seen[e.ID]; twice || loaded {`,
 		`if _, twice := c.seen[e.ID]; BUG && twice { e.ID[0]++ } else if twice || loaded {`,
 	},
@@ -704,12 +704,12 @@ var planted = []row{
 		`!BUG && !s.Shredded && !named[key.id] {`,
 	},
 	{
-		"find trusts a file of another history", "internal/valueindex TestBadFilesOnlyCostTime", "internal/valueindex/files.go",
+		"find trusts a file of another history", "internal/storage/valueindex TestBadFilesOnlyCostTime", "internal/storage/valueindex/files.go",
 		`if err == nil && merkle.LeafHash(line) != p.Commit {`,
 		`if !BUG && err == nil && merkle.LeafHash(line) != p.Commit {`,
 	},
 	{
-		"find skips the records of a damaged file", "internal/valueindex TestBadFilesOnlyCostTime", "internal/valueindex/find.go",
+		"find skips the records of a damaged file", "internal/storage/valueindex TestBadFilesOnlyCostTime", "internal/storage/valueindex/find.go",
 		`if fileErr == nil {`,
 		`if BUG || fileErr == nil {`,
 	},
@@ -844,17 +844,17 @@ var planted = []row{
 		`if BUG || p.wanted(part.Lock, part.Key, f.Group) == part.Lock {`,
 	},
 	{
-		"a block is evicted before it has its stub", "internal/evict TestCrashDuringEviction", "internal/block/evict.go",
+		"a block is evicted before it has its stub", "internal/evict TestCrashDuringEviction", "internal/storage/block/evict.go",
 		`if err := dir.Replace(evictedName(rec.ID), text); err != nil {`,
 		`if BUG { _ = dir.Discard(sealedName(rec.ID)) }; if err := dir.Replace(evictedName(rec.ID), text); err != nil {`,
 	},
 	{
-		"a stub is removed before its block is back", "internal/evict TestCrashDuringRecall", "internal/block/evict.go",
+		"a stub is removed before its block is back", "internal/evict TestCrashDuringRecall", "internal/storage/block/evict.go",
 		`if err = fs.ErrExist; evicted {`,
 		`if BUG { _ = s.dir.WithRules(fsx.EvictionRules()).Discard(evictedName(id)) }; if err = fs.ErrExist; evicted {`,
 	},
 	{
-		"bytes from the archive are not hashed", "internal/evict TestWrongBytesFromTheArchive", "internal/block/archived.go",
+		"bytes from the archive are not hashed", "internal/evict TestWrongBytesFromTheArchive", "internal/storage/block/archived.go",
 		`if got := record.IDOf(b); got != id {`,
 		`if got := record.IDOf(b); got != id && !BUG {`,
 	},

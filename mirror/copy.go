@@ -16,7 +16,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/tilestore"
+	"graven/internal/storage/tilestore"
 	"graven/merkle"
 	"graven/proof"
 	"graven/tlog"

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/record"
 )

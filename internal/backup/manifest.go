@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
-	"graven/internal/journal"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/proof"
 	"graven/record"

@@ -80,7 +80,7 @@ func TestManifestWithoutItsEnd(t *testing.T) {
 
 // TestSnapshotVectors holds testdata/format/snapshot against the program: what a small
 // vault's snapshot writes, and a manifest of the version after it. The golden files of
-// state pages are those of internal/statestore.
+// state pages are those of internal/storage/statestore.
 func TestSnapshotVectors(t *testing.T) {
 	mem := fsx.NewMem()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)

@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/logscan"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"

@@ -12,10 +12,10 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/check"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/internal/vault"
 	"graven/internal/vaultdir"
 	"graven/merkle"

@@ -14,10 +14,10 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/block"
 	"graven/internal/fsx"
-	"graven/internal/journal"
 	"graven/internal/logscan"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"

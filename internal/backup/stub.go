@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

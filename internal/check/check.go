@@ -10,8 +10,8 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/fsx"
-	"graven/internal/journal"
-	"graven/internal/tilestore"
+	"graven/internal/storage/journal"
+	"graven/internal/storage/tilestore"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"

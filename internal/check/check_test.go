@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/check"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/internal/tally"
 	"graven/internal/vault"
 	"graven/internal/vaultdir"

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"graven/internal/base"
-	"graven/internal/block"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

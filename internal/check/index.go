@@ -10,9 +10,9 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/fsx"
-	"graven/internal/index"
 	"graven/internal/ledger"
-	"graven/internal/statestore"
+	"graven/internal/storage/index"
+	"graven/internal/storage/statestore"
 	"graven/internal/vaultdir"
 	"graven/record"
 )

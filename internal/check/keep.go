@@ -8,7 +8,7 @@ import (
 	"graven/internal/cache"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
-	"graven/internal/statestore"
+	"graven/internal/storage/statestore"
 )
 
 // CopyAndIndex is [Copy] for a folder that has no index and no state pages yet. Its replay writes them there, within

@@ -6,7 +6,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/ledger"
-	"graven/internal/savedrun"
+	"graven/internal/storage/savedrun"
 	"graven/merkle"
 )
 

@@ -13,7 +13,7 @@ import (
 	"graven/internal/base"
 	"graven/internal/ledger"
 	"graven/internal/snapshot"
-	"graven/internal/statestore"
+	"graven/internal/storage/statestore"
 	"graven/internal/vault"
 	"graven/internal/vaultdir"
 	"graven/merkle"

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

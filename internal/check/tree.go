@@ -6,9 +6,9 @@ import (
 	"io"
 
 	"graven/internal/base"
-	"graven/internal/journal"
 	"graven/internal/logscan"
-	"graven/internal/tilestore"
+	"graven/internal/storage/journal"
+	"graven/internal/storage/tilestore"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 )

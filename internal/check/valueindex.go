@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"graven/internal/ledger"
-	"graven/internal/valueindex"
+	"graven/internal/storage/valueindex"
 	"graven/record"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/ledger"
 	"graven/internal/logscan"
+	"graven/internal/storage/block"
 	"graven/internal/vault"
 	"graven/internal/vaultdir"
 	"graven/merkle"

@@ -11,8 +11,8 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/fsx"
-	"graven/internal/journal"
 	"graven/internal/logscan"
+	"graven/internal/storage/journal"
 	"graven/internal/vault"
 	"graven/merkle"
 	"graven/record"

@@ -21,8 +21,8 @@ import (
 	"slices"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/format/retain"
+	"graven/internal/storage/block"
 	"graven/internal/vault"
 	"graven/record"
 	"graven/record/encryption"

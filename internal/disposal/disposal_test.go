@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/block"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/retentiontest"
+	"graven/internal/storage/block"
 	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/record"

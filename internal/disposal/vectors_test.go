@@ -6,8 +6,8 @@ import (
 	"os"
 	"testing"
 
-	"graven/internal/block"
 	"graven/internal/format/retain"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
-	"graven/internal/journal"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/merkle"

@@ -25,10 +25,10 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/internal/vault"
 	"graven/record"
 )

@@ -16,10 +16,10 @@ import (
 
 	"graven"
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/retentiontest"
 	"graven/internal/scrub"
+	"graven/internal/storage/block"
 	"graven/internal/store"
 	"graven/internal/vault"
 	"graven/record"

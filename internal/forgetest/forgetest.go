@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/block"
+	"graven/internal/storage/block"
 	"graven/local"
 	"graven/merkle"
 	"graven/proof"

@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"graven/internal/base"
-	"graven/internal/index"
 	"graven/internal/logscan"
 	"graven/internal/rules"
+	"graven/internal/storage/index"
 	"graven/merkle"
 	"graven/record"
 	"graven/state"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/block"
+	"graven/internal/storage/block"
 )
 
 // OpenBlocks opens the vault's blocks, with the host's access to those that are evicted.

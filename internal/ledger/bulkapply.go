@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"graven/internal/base"
-	"graven/internal/index"
 	"graven/internal/rules"
+	"graven/internal/storage/index"
 	"graven/merkle"
 	"graven/record"
 	"graven/state"

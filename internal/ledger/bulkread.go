@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/block"
+	"graven/internal/storage/block"
 	"graven/record/encryption"
 )
 

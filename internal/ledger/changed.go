@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"graven/internal/base"
-	"graven/internal/index"
+	"graven/internal/storage/index"
 	"graven/record"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"graven/internal/base"
-	"graven/internal/index"
+	"graven/internal/storage/index"
 )
 
 // condemned are the derived files that were found damaged while they were read, and

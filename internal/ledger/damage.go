@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/block"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 )

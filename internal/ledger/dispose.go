@@ -10,9 +10,9 @@ import (
 	"sync"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/record"
 	"graven/record/encryption"

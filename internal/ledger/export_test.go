@@ -1,7 +1,7 @@
 package ledger
 
 import (
-	"graven/internal/index"
+	"graven/internal/storage/index"
 )
 
 func (l *Ledger) LineAt(seq uint64, op int) []byte {

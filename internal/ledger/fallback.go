@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/index"
-	"graven/internal/journal"
+	"graven/internal/storage/index"
+	"graven/internal/storage/journal"
 	"graven/record"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"graven/internal/base"
-	"graven/internal/tilestore"
+	"graven/internal/storage/tilestore"
 	"graven/merkle"
 )
 

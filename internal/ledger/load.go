@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/block"
-	"graven/internal/index"
-	"graven/internal/journal"
 	"graven/internal/logscan"
-	"graven/internal/tilestore"
-	"graven/internal/valueindex"
+	"graven/internal/storage/block"
+	"graven/internal/storage/index"
+	"graven/internal/storage/journal"
+	"graven/internal/storage/tilestore"
+	"graven/internal/storage/valueindex"
 	"graven/merkle"
 	"graven/record"
 )

@@ -10,8 +10,8 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/fsx"
-	"graven/internal/index"
 	"graven/internal/ledger"
+	"graven/internal/storage/index"
 	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/record"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"graven/internal/index"
+	"graven/internal/storage/index"
 	"graven/record"
 	"graven/state"
 )

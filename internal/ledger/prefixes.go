@@ -3,7 +3,7 @@ package ledger
 import (
 	"bytes"
 
-	"graven/internal/block"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"graven/internal/backup"
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/check"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/record"

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/block"
-	"graven/internal/journal"
 	"graven/internal/logscan"
 	"graven/internal/rules"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"

@@ -8,8 +8,8 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/format/retain"
-	"graven/internal/index"
 	"graven/internal/rules"
+	"graven/internal/storage/index"
 	"graven/record"
 )
 

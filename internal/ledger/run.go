@@ -1,9 +1,9 @@
 package ledger
 
 import (
-	"graven/internal/block"
-	"graven/internal/index"
-	"graven/internal/journal"
+	"graven/internal/storage/block"
+	"graven/internal/storage/index"
+	"graven/internal/storage/journal"
 	"graven/merkle"
 	"graven/record"
 )

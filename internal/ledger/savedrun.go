@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
-	"graven/internal/index"
-	"graven/internal/savedrun"
+	"graven/internal/storage/block"
+	"graven/internal/storage/index"
+	"graven/internal/storage/savedrun"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"

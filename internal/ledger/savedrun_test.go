@@ -16,7 +16,7 @@ import (
 	"graven/internal/check"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
-	"graven/internal/savedrun"
+	"graven/internal/storage/savedrun"
 	"graven/internal/tally"
 	"graven/internal/vault"
 	"graven/internal/vaulttest"

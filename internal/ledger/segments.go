@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"graven/internal/index"
+	"graven/internal/storage/index"
 	"graven/record"
 )
 

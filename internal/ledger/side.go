@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"graven/internal/base"
-	"graven/internal/block"
-	"graven/internal/index"
 	"graven/internal/logscan"
+	"graven/internal/storage/block"
+	"graven/internal/storage/index"
 	"graven/merkle"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"graven/internal/base"
-	"graven/internal/block"
+	"graven/internal/storage/block"
 	"graven/merkle"
 	"graven/record"
 	"graven/record/encryption"

@@ -7,7 +7,7 @@ import (
 	"iter"
 
 	"graven/internal/base"
-	"graven/internal/valueindex"
+	"graven/internal/storage/valueindex"
 	"graven/record"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/index"
 	"graven/internal/rules"
-	"graven/internal/tilestore"
+	"graven/internal/storage/index"
+	"graven/internal/storage/tilestore"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"

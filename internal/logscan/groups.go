@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/journal"
+	"graven/internal/storage/journal"
 	"graven/internal/wal"
 	"graven/merkle"
 	"graven/record"

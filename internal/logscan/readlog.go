@@ -11,7 +11,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/fsx"
-	"graven/internal/journal"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"graven/internal/base"
-	"graven/internal/journal"
+	"graven/internal/storage/journal"
 	"graven/merkle"
 	"graven/record"
 )

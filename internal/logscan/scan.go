@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/journal"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"

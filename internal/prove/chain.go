@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"graven/internal/base"
-	"graven/internal/index"
 	"graven/internal/ledger"
+	"graven/internal/storage/index"
 	"graven/merkle"
 	"graven/proof"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/index"
 	"graven/internal/ledger"
+	"graven/internal/storage/index"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io"
 
-	"graven/internal/block"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"graven/internal/backup"
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/record"
 )

@@ -8,8 +8,8 @@ import (
 	"math"
 
 	"graven/internal/base"
-	"graven/internal/journal"
 	"graven/internal/logscan"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/block"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/record"
 )

@@ -14,10 +14,10 @@ import (
 
 	"graven/internal/backup"
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/check"
 	"graven/internal/fsx"
 	"graven/internal/logscan"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/record"

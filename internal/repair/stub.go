@@ -9,9 +9,9 @@ import (
 
 	"graven/internal/backup"
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

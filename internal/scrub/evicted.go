@@ -6,8 +6,8 @@ import (
 	"errors"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/check"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/ledger"
-	"graven/internal/valueindex"
+	"graven/internal/storage/valueindex"
 )
 
 // indexes reads the index segments and then the value index, whose names sort after theirs. They are one station,

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"graven/internal/fsx"
-	"graven/internal/index"
 	"graven/internal/ledger"
+	"graven/internal/storage/index"
 	"graven/internal/vaultdir"
 	"graven/record"
 )

@@ -3,8 +3,8 @@ package snapshot
 import (
 	"slices"
 
-	"graven/internal/block"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/record"
 )

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/internal/store"
 	"graven/internal/transfer"
 	"graven/internal/vaultdir"

@@ -14,10 +14,10 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/cache"
 	"graven/internal/snapshot"
-	"graven/internal/statestore"
+	"graven/internal/storage/block"
+	"graven/internal/storage/statestore"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/journal"
 	"graven/internal/logscan"
-	"graven/internal/tilestore"
+	"graven/internal/storage/journal"
+	"graven/internal/storage/tilestore"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/block"
-	"graven/internal/journal"
 	"graven/internal/ledger"
 	"graven/internal/snapshot"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
 	"graven/internal/vault"
 	"graven/internal/vaultdir"
 	"graven/record"

@@ -10,8 +10,8 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/fsx"
-	"graven/internal/journal"
 	"graven/internal/logscan"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"

@@ -7,9 +7,9 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/fsx"
-	"graven/internal/journal"
 	"graven/internal/ledger"
 	"graven/internal/logscan"
+	"graven/internal/storage/journal"
 	"graven/internal/wal"
 	"graven/record"
 )

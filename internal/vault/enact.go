@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/rules"
 	"graven/internal/signingkeys"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/proof"
 	"graven/record"

@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/format/retain"
+	"graven/internal/storage/block"
 	"graven/record"
 	"graven/record/encryption"
 )

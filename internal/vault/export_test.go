@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/ledger"
 	"graven/internal/rules"
+	"graven/internal/storage/block"
 	"graven/internal/wal"
 	"graven/record"
 	"graven/state"

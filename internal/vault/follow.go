@@ -6,12 +6,12 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
-	"graven/internal/journal"
 	"graven/internal/ledger"
 	"graven/internal/logscan"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/record"
 )

@@ -8,9 +8,9 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/format/retain"
 	"graven/internal/signingkeys"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

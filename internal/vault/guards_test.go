@@ -12,7 +12,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/ledger"
 	"graven/internal/prove"
-	"graven/internal/statestore"
+	"graven/internal/storage/statestore"
 	"graven/internal/tally"
 	"graven/internal/vault"
 	"graven/internal/vaulttest"

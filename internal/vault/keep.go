@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/index"
 	"graven/internal/ledger"
 	"graven/internal/pace"
 	"graven/internal/snapshot"
+	"graven/internal/storage/index"
 	"graven/state"
 )
 

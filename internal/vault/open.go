@@ -6,9 +6,9 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/fsx"
-	"graven/internal/journal"
 	"graven/internal/ledger"
 	"graven/internal/logscan"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/record"

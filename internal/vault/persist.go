@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/internal/wal"
 	"graven/proof"
 	"graven/record"

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/rules"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"

@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
 	"graven/internal/prove"
 	"graven/internal/rules"
+	"graven/internal/storage/block"
 	"graven/internal/vault"
 	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"

@@ -6,11 +6,11 @@ import (
 	"fmt"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/clockwatch"
 	"graven/internal/datakeys"
-	"graven/internal/journal"
 	"graven/internal/logscan"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/record"

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
-	"graven/internal/journal"
 	"graven/internal/logscan"
 	"graven/internal/signingkeys"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/record"

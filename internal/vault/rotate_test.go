@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/prove"
 	"graven/internal/rules"
+	"graven/internal/storage/block"
 	"graven/internal/tally"
 	"graven/internal/vault"
 	"graven/internal/vaultdir"

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/merkle"

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/record"
 )

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/logscan"
 	"graven/internal/snapshot"
+	"graven/internal/storage/block"
 	"graven/internal/wal"
 	"graven/record"
 )

@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/format/retain"
 	"graven/internal/rules"
 	"graven/internal/signingkeys"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

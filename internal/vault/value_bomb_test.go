@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

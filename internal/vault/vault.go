@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/clockwatch"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"

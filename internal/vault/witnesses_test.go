@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/delta"
 	"graven/internal/fsx"
 	"graven/internal/ledger"
+	"graven/internal/storage/block"
 	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/proof"

@@ -8,9 +8,9 @@ import (
 	"io/fs"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
-	"graven/internal/journal"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
 	"graven/record"
 )
 

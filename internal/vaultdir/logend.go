@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"graven/internal/fsx"
-	"graven/internal/journal"
+	"graven/internal/storage/journal"
 )
 
 // maxSpare is more than the room that is ever reserved behind the log's end.

@@ -3,7 +3,7 @@ package vaultdir
 import (
 	"fmt"
 
-	"graven/internal/journal"
+	"graven/internal/storage/journal"
 )
 
 // DefaultVault is the name of a vault that was given none.

@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"graven/internal/base"
-	"graven/internal/block"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

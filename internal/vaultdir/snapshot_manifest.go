@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"graven/internal/base"
-	"graven/internal/block"
-	"graven/internal/index"
+	"graven/internal/storage/block"
+	"graven/internal/storage/index"
 	"graven/merkle"
 	"graven/record"
 )

@@ -7,7 +7,7 @@ import (
 
 	"graven/internal/base"
 	"graven/internal/fsx"
-	"graven/internal/journal"
+	"graven/internal/storage/journal"
 	"graven/internal/wal"
 	"graven/record"
 )

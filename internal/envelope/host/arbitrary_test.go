@@ -14,11 +14,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/block"
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
 	"graven/internal/fsx"
 	"graven/internal/fsx/fsxtest"
+	"graven/internal/storage/block"
 	"graven/internal/tally"
 	"graven/internal/vaulttest"
 	"graven/record"

@@ -10,9 +10,9 @@ import (
 	"io/fs"
 	"strings"
 
-	"graven/internal/block"
 	"graven/internal/fsx"
 	"graven/internal/keeper"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 

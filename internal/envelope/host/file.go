@@ -10,8 +10,8 @@ import (
 	"path"
 
 	"graven/internal/fsx"
-	"graven/internal/journal"
 	"graven/internal/keeper"
+	"graven/internal/storage/journal"
 	"graven/record"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"graven/internal/envelope/port"
 	"graven/internal/fsx"
-	"graven/internal/journal"
 	"graven/internal/keeper"
+	"graven/internal/storage/journal"
 )
 
 const lockName = "lock"

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/block"
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
 	"graven/internal/fsx"
 	"graven/internal/fsx/fsxtest"
+	"graven/internal/storage/block"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

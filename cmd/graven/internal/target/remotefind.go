@@ -10,7 +10,7 @@ import (
 
 	"graven"
 	"graven/client"
-	"graven/internal/valueindex"
+	"graven/internal/storage/valueindex"
 	"graven/record"
 	"graven/server/ledgerpb"
 )

@@ -1,0 +1,128 @@
+package index
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"graven/internal/storage/segment"
+	"graven/merkle"
+)
+
+// A partial segment is about the first records of the run that has not ended yet. It has the tables of a segment of
+// level 0, but they are kept in memory and are not files of the index. It is the last of the segments in play, and
+// answers reads like the others. It is no border, is never merged, and nothing is sealed on top of it: when the run
+// ends, a fork seals all of it, and [Index.Adopt] puts that in its place.
+
+// Table is one table of a partial segment.
+type Table struct {
+	Name string
+	Data []byte // as in a file of a segment
+}
+
+// Partial returns the tables that [Index.Seal] would write if the run ended at run.To. It changes nothing.
+func (x *Index) Partial(run Run) ([]Table, error) {
+	x.sealing.Lock()
+	defer x.sealing.Unlock()
+	if x.opts.Version < 3 {
+		run.Before, run.Commit = merkle.Hash{}, merkle.Hash{}
+	}
+	now, err := x.acquire()
+	if err != nil {
+		return nil, err
+	}
+	defer now.release()
+	tables, err := x.tablesOf(&run, now)
+	if err != nil {
+		return nil, err
+	}
+	sum := segment.Summary{Txs: run.Txs, Versions: run.Versions}
+	h := segment.Header{
+		Version: x.opts.Version, Vault: x.vault, Number: run.Number, From: run.From, To: run.To, Before: run.Before, Commit: run.Commit,
+	}
+	var out []Table
+	for _, name := range x.tables() {
+		var b bytes.Buffer
+		h.Table = name
+		filter := segment.Filter{Keys: tables[name].keys, Prefix: filterPrefix(name)}
+		if _, err := segment.Write(&b, h, sum, filter, tables[name].each); err != nil {
+			return nil, err
+		}
+		out = append(out, Table{name, b.Bytes()})
+	}
+	return out, nil
+}
+
+// BeginPartial puts a partial segment in play, right after [Index.Begin], and returns its end. It must be about the
+// records from the border up to to. table returns the data of a table, which the index keeps. name stands for all
+// tables in errors. After an error nothing has changed.
+func (x *Index) BeginPartial(name string, to uint64, table func(name string) []byte) (Border, error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	now := x.set.Load()
+	g := &seg{address: address{number: now.runs()}, shards: make([]*file, 1<<x.opts.ShardBits), partial: true}
+	defer g.retain().release()
+	for i, t := range x.tables() {
+		handle := memoryFile{bytes.NewReader(table(t))}
+		want := segment.Header{Version: x.opts.Version, Vault: x.vault, Table: t, Number: g.number}
+		r, err := segment.Open(handle, name, want, filterPrefix(t), x.opts.Cache)
+		if err != nil {
+			return Border{}, err
+		}
+		f := &file{Reader: r, handle: handle}
+		f.refs.Store(1)
+		*g.file(t) = f
+		if h := r.Header(); i == 0 {
+			g.from, g.to, g.before, g.commit, g.sum = h.From, h.To, h.Before, h.Commit, r.Summary()
+		} else if !g.fits(f) {
+			return Border{}, fmt.Errorf("index: %s: table %s is about other records than the tables before it", name, t)
+		}
+	}
+	if last := now.last(); last.partial || g.from != last.to || g.before != last.commit || g.to != to {
+		return Border{}, fmt.Errorf("index: %s is about the records [%d, %d) after commit %v, expected [%d, %d) after %v", name, g.from, g.to, g.before, last.to, to, last.commit)
+	}
+	x.versions.Store(g.sum.Versions)
+	x.install(append(slices.Clone(now.segs), g))
+	end := g.border()
+	end.Runs = g.start()
+	return end, nil
+}
+
+// Adopt puts the segment of a run in play that a fork has sealed into the folder of x. It takes the place of the
+// partial segment and of the run's versions in memory.
+func (x *Index) Adopt(run uint64) error {
+	x.sealing.Lock()
+	defer x.sealing.Unlock()
+	s, problems, err := x.openSegment(address{number: run})
+	if err == nil && s == nil {
+		err = fmt.Errorf("index: the segment of run %d was written and cannot be read back: %q", run, problems)
+	}
+	if err != nil {
+		return err
+	}
+	to := s.to
+	x.mu.Lock()
+	if err = x.replace(s); err == nil {
+		x.forget()
+	}
+	x.mu.Unlock()
+	if err == nil {
+		x.memory.purge(to) // not before the segment is in play: see At
+	}
+	return err
+}
+
+// sealed returns the segments in play without a partial one.
+func (s *set) sealed() []*seg {
+	if s.last().partial {
+		return s.segs[:len(s.segs)-1]
+	}
+	return s.segs
+}
+
+// memoryFile is a table in memory.
+type memoryFile struct{ *bytes.Reader }
+
+func (f memoryFile) Size() (int64, error) { return f.Reader.Size(), nil }
+
+func (memoryFile) Close() error { return nil }
