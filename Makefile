@@ -15,7 +15,7 @@ TEST = GOGC=400 GODEBUG=madvdontneed=0 $(GO) run ./internal/tally/run
 TESTFLAGS = -vet=off -count=1
 # Many tests wait for disks and child processes, so more packages run at once than two cores suggest.
 # The slowest come first.
-PACKAGES = -p 4 ./cmd/graven ./sql ./internal/vault ./faults ./...
+PACKAGES = -p 4 ./cmd/graven ./sql ./internal/engine/vault ./faults ./...
 # test-clients runs these in full, so test-faults leaves them out.
 CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
 # $(TALLY) COMMAND && $(TABLE) FLAGS prints the faults that COMMAND injected, and fails if they were too few.

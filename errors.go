@@ -4,7 +4,7 @@ import (
 	"errors"
 	"reflect"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/record/retention"
 )
 

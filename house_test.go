@@ -60,54 +60,54 @@ var floors = map[string][]string{
 	"graven/internal/storage/index":      {"graven/internal/cache", "graven/internal/fsx", "graven/internal/storage/segment", "graven/merkle", "graven/record"},
 	"graven/internal/storage/valueindex": {"graven/internal/cache", "graven/internal/fsx", "graven/internal/storage/segment", "graven/merkle", "graven/record"},
 	// The engine, from the bottom up; see TestEngineLayers. The root package is its public API.
-	"graven/internal/base": {
+	"graven/internal/engine/base": {
 		"graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/storage/statestore", "graven/internal/storage/tilestore", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/state", "graven/textfile",
 	},
-	"graven/internal/vaultdir": {
-		"graven/internal/base",
+	"graven/internal/engine/vaultdir": {
+		"graven/internal/engine/base",
 		"graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
-	"graven/internal/logscan": {
-		"graven/internal/base", "graven/internal/vaultdir",
+	"graven/internal/engine/logscan": {
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir",
 		"graven/internal/fsx", "graven/internal/storage/journal", "graven/internal/wal", "graven/merkle", "graven/record",
 	},
-	"graven/internal/rules": {
+	"graven/internal/engine/rules": {
 		"graven/internal/format/retain", "graven/internal/format/stampkeys",
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan",
 		"graven/internal/format/appendonly", "graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record",
 	},
-	"graven/internal/ledger": {
+	"graven/internal/engine/ledger": {
 		"graven/internal/storage/savedrun",
 		"graven/internal/storage/valueindex",
 		"graven/rescue",
-		"graven/internal/datakeys", "graven/internal/format/retain", "graven/record/encryption", "graven/record/retention",
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules",
+		"graven/internal/engine/datakeys", "graven/internal/format/retain", "graven/record/encryption", "graven/record/retention",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/rules",
 		"graven/internal/format/appendonly", "graven/internal/storage/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/storage/statestore", "graven/internal/storage/tilestore", "graven/merkle", "graven/proof", "graven/record", "graven/state",
 	},
-	"graven/internal/prove": {
-		"graven/internal/base", "graven/internal/ledger",
+	"graven/internal/engine/prove": {
+		"graven/internal/engine/base", "graven/internal/engine/ledger",
 		"graven/internal/storage/index", "graven/merkle", "graven/proof", "graven/record", "graven/state",
 	},
-	"graven/internal/vault": {
-		"graven/internal/snapshot",
-		"graven/internal/founding", "graven/internal/signingkeys",
-		"graven/internal/clockwatch", "graven/internal/datakeys", "graven/internal/pace", "graven/internal/format/retain", "graven/internal/format/stampkeys", "graven/record/encryption", "graven/record/retention",
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove",
+	"graven/internal/engine/vault": {
+		"graven/internal/engine/snapshot",
+		"graven/internal/engine/founding", "graven/internal/engine/signingkeys",
+		"graven/internal/engine/clockwatch", "graven/internal/engine/datakeys", "graven/internal/engine/pace", "graven/internal/format/retain", "graven/internal/format/stampkeys", "graven/record/encryption", "graven/record/retention",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/prove",
 		"graven/internal/format/appendonly", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
 	// Retention, holds and erasure.
-	"graven/record/encryption":      {},
-	"graven/record/retention":       {"graven/record"},
-	"graven/internal/format/retain": {"graven/internal/format/stampkeys", "graven/record", "graven/record/encryption", "graven/record/retention"},
-	"graven/internal/clockwatch":    {"graven/internal/fsx"},
-	"graven/internal/pace":          {},
-	"graven/internal/datakeys":      {"graven/internal/base", "graven/internal/fsx", "graven/record", "graven/record/encryption", "graven/record/retention"},
+	"graven/record/encryption":          {},
+	"graven/record/retention":           {"graven/record"},
+	"graven/internal/format/retain":     {"graven/internal/format/stampkeys", "graven/record", "graven/record/encryption", "graven/record/retention"},
+	"graven/internal/engine/clockwatch": {"graven/internal/fsx"},
+	"graven/internal/engine/pace":       {},
+	"graven/internal/engine/datakeys":   {"graven/internal/engine/base", "graven/internal/fsx", "graven/record", "graven/record/encryption", "graven/record/retention"},
 	"graven/internal/retentionadmin": {
-		"graven/internal/base", "graven/internal/ledger", "graven/internal/vault",
-		"graven/internal/clockwatch", "graven/internal/format/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
+		"graven/internal/engine/base", "graven/internal/engine/ledger", "graven/internal/engine/vault",
+		"graven/internal/engine/clockwatch", "graven/internal/format/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
 	},
 	"graven/internal/disposal": {
-		"graven/internal/base", "graven/internal/ledger", "graven/internal/vault",
+		"graven/internal/engine/base", "graven/internal/engine/ledger", "graven/internal/engine/vault",
 		"graven/internal/storage/block", "graven/internal/format/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
 	},
 	// Time stamps and evidence records.
@@ -130,45 +130,45 @@ var floors = map[string][]string{
 
 	"graven/internal/retentiontest": {"graven", "graven/internal/fsx", "graven/record/retention"},
 
-	"graven/internal/store": {
-		"graven/internal/datakeys",
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/vault",
+	"graven/internal/engine/store": {
+		"graven/internal/engine/datakeys",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/vault",
 		"graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
 	"graven/internal/check": {
-		"graven/internal/snapshot",
+		"graven/internal/engine/snapshot",
 		"graven/internal/storage/savedrun",
 		"graven/internal/storage/valueindex",
-		"graven/internal/datakeys", "graven/internal/format/retain",
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/vault", "graven/internal/store",
+		"graven/internal/engine/datakeys", "graven/internal/format/retain",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/vault", "graven/internal/engine/store",
 		"graven/internal/storage/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/storage/statestore", "graven/internal/storage/tilestore", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
 	"graven/internal/scrub": {
-		"graven/internal/ledger", "graven/internal/storage/valueindex",
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/vault", "graven/internal/check",
+		"graven/internal/engine/ledger", "graven/internal/storage/valueindex",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/vault", "graven/internal/check",
 		"graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/storage/statestore", "graven/internal/storage/tilestore", "graven/merkle", "graven/record",
 	},
 	"graven/internal/backup": {
 		"graven/internal/format/backupwire", "graven/internal/format/retain", "graven/record/retention",
 		"graven/internal/retentionadmin",
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/ledger", "graven/internal/vault", "graven/internal/store", "graven/internal/check",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/ledger", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/check",
 		"graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/journal", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/textfile",
 	},
 	"graven/internal/repair": {
 		"graven/internal/format/retain",
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/backup",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/check", "graven/internal/backup",
 		"graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven/internal/delta": {
 		"graven/internal/storage/block", "graven/internal/format/retain",
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/logscan", "graven/internal/rules", "graven/internal/ledger", "graven/internal/vault", "graven/internal/store",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/vault", "graven/internal/engine/store",
 		"graven/internal/fsx", "graven/internal/storage/journal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven": {
 		"graven/internal/evict",
 		"graven/internal/disposal", "graven/internal/format/stampkeys",
 		"graven/internal/format/retain", "graven/internal/retentionadmin", "graven/record/encryption", "graven/record/retention",
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/prove", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
 		"graven/internal/fsx", "graven/internal/storage/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	// The wings stand on the hall, not on each other.
@@ -177,7 +177,7 @@ var floors = map[string][]string{
 	"graven/server/ledgerpb":                 {},
 	"graven/server/ledgerpb/ledgerpbconnect": {"graven/server/ledgerpb"},
 	// The cluster stands on rooms of its own, which know nothing of vaults.
-	"graven/cluster":        {"graven/cosign", "graven/internal/health", "graven/internal/ledger", "graven/internal/snapshot", "graven/internal/transfer", "graven/merkle", "graven/internal/signingkeys", "graven/internal/format/stampkeys", "graven", "graven/cluster/groups", "graven/cluster/mesh", "graven/internal/base", "graven/internal/store", "graven/internal/vault", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/wal", "graven/proof", "graven/record", "graven/internal/clockwatch", "graven/internal/datakeys", "graven/internal/format/retain", "graven/internal/vaultdir", "graven/record/retention"},
+	"graven/cluster":        {"graven/cosign", "graven/internal/health", "graven/internal/engine/ledger", "graven/internal/engine/snapshot", "graven/internal/transfer", "graven/merkle", "graven/internal/engine/signingkeys", "graven/internal/format/stampkeys", "graven", "graven/cluster/groups", "graven/cluster/mesh", "graven/internal/engine/base", "graven/internal/engine/store", "graven/internal/engine/vault", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/wal", "graven/proof", "graven/record", "graven/internal/engine/clockwatch", "graven/internal/engine/datakeys", "graven/internal/format/retain", "graven/internal/engine/vaultdir", "graven/record/retention"},
 	"graven/cluster/groups": {"graven/internal/fsx", "graven/internal/wal", "graven/record"},
 	"graven/cluster/mesh":   {"graven/internal/fsx/private", "graven/textfile"},
 	// So does SQL: what it is made of knows nothing of the ledger.
@@ -355,7 +355,7 @@ var floors = map[string][]string{
 	"graven/packaging/tarball": {},
 	// For tests alone.
 	"graven/internal/vaulttest": {
-		"graven/internal/base", "graven/internal/vaultdir", "graven/internal/rules", "graven/internal/ledger", "graven/internal/prove", "graven/internal/vault", "graven/internal/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/prove", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
 		"graven/internal/fsx", "graven/internal/tally", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/state",
 	},
 	"graven/internal/anchortest":               {"graven/merkle", "graven/proof", "graven/record/anchoring"},
@@ -367,20 +367,20 @@ var floors = map[string][]string{
 	"graven/internal/tally/run":                {},
 	"graven/internal/tally/sweeps":             {},
 	"graven/internal/tally/table":              {"graven/internal/tally"},
-	"graven/internal/founding":                 {"graven/internal/ledger", "graven/internal/base", "graven/internal/fsx", "graven/internal/storage/journal", "graven/internal/logscan", "graven/internal/vaultdir", "graven/proof", "graven/record", "graven/rescue"},
-	"graven/internal/signingkeys":              {"graven/internal/base", "graven/internal/fsx", "graven/internal/rules", "graven/internal/vaultdir", "graven/merkle", "graven/proof", "graven/record"},
+	"graven/internal/engine/founding":          {"graven/internal/engine/ledger", "graven/internal/engine/base", "graven/internal/fsx", "graven/internal/storage/journal", "graven/internal/engine/logscan", "graven/internal/engine/vaultdir", "graven/proof", "graven/record", "graven/rescue"},
+	"graven/internal/engine/signingkeys":       {"graven/internal/engine/base", "graven/internal/fsx", "graven/internal/engine/rules", "graven/internal/engine/vaultdir", "graven/merkle", "graven/proof", "graven/record"},
 	"graven/faults/matrix":                     {},
 	"graven/internal/fsx/private":              {},
 	"graven/internal/health":                   {"graven/internal/fsx"},
 	"graven/internal/inspect":                  {"graven", "graven/cosign/timestamps", "graven/merkle", "graven/reads", "graven/record", "graven/server/maintenance"},
-	"graven/internal/snapshot":                 {"graven/internal/base", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/ledger", "graven/internal/logscan", "graven/internal/vaultdir", "graven/record"},
-	"graven/internal/transfer":                 {"graven/internal/base", "graven/internal/storage/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/ledger", "graven/internal/logscan", "graven/internal/signingkeys", "graven/internal/snapshot", "graven/internal/storage/statestore", "graven/internal/storage/tilestore", "graven/internal/vault", "graven/internal/vaultdir", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state"},
+	"graven/internal/engine/snapshot":          {"graven/internal/engine/base", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/engine/ledger", "graven/internal/engine/logscan", "graven/internal/engine/vaultdir", "graven/record"},
+	"graven/internal/transfer":                 {"graven/internal/engine/base", "graven/internal/storage/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/engine/ledger", "graven/internal/engine/logscan", "graven/internal/engine/signingkeys", "graven/internal/engine/snapshot", "graven/internal/storage/statestore", "graven/internal/storage/tilestore", "graven/internal/engine/vault", "graven/internal/engine/vaultdir", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state"},
 	"graven/server/maintenance":                {},
 	"graven/cmd/graven/internal/fetchcmd":      {"graven", "graven/client", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/internal/federation", "graven/proof"},
 	"graven/cmd/graven/internal/lanecmd":       {"graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/internal/lanes", "graven/local", "graven/proof", "graven/record", "graven/transport"},
 	"graven/cmd/graven-envelope":               {"graven", "graven/internal/envelope", "graven/internal/envelope/host", "graven/internal/envelope/image", "graven/internal/envelope/port", "graven/internal/envelope/web", "graven/internal/envelope/wire", "graven/internal/fsx", "graven/internal/fsx/private", "graven/merkle", "graven/proof", "graven/textfile"},
 	"graven/internal/envelope":                 {"graven", "graven/internal/envelope/guest", "graven/internal/envelope/guestbuild", "graven/internal/envelope/host", "graven/internal/envelope/image", "graven/internal/envelope/port", "graven/internal/envelope/sandbox", "graven/internal/envelope/wire", "graven/internal/fsx", "graven/internal/fsx/osfs", "graven/local", "graven/proof", "graven/signer"},
-	"graven/internal/envelope/guest":           {"graven/internal/pace", "graven", "graven/internal/envelope/wire", "graven/merkle", "graven/proof", "graven/record"},
+	"graven/internal/envelope/guest":           {"graven/internal/engine/pace", "graven", "graven/internal/envelope/wire", "graven/merkle", "graven/proof", "graven/record"},
 	"graven/internal/envelope/guestbuild":      {"graven/internal/envelope/wasmopt"},
 	"graven/internal/envelope/host":            {"graven/internal/storage/block", "graven/internal/envelope/port", "graven/internal/fsx", "graven/internal/storage/journal", "graven/internal/keeper", "graven/record"},
 	"graven/internal/envelope/image":           {"graven/internal/fsx", "graven/internal/fsx/osfs"},
@@ -398,7 +398,7 @@ var floors = map[string][]string{
 	"graven/internal/archive/archivetest":      {"graven", "graven/internal/archive", "graven/record/retention"},
 	"graven/internal/archive/s3bucket":         {"graven", "graven/internal/archive", "graven/record/retention"},
 	"graven/internal/format/backupwire":        {},
-	"graven/internal/evict":                    {"graven/internal/base", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/ledger", "graven/internal/format/retain", "graven/internal/vault", "graven/record"},
+	"graven/internal/evict":                    {"graven/internal/engine/base", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/engine/ledger", "graven/internal/format/retain", "graven/internal/engine/vault", "graven/record"},
 	"graven/server/accesskey":                  {"graven/internal/fsx/private"},
 	"graven/server/s3":                         {"graven", "graven/reads", "graven/record", "graven/record/retention", "graven/server/conditional", "graven/server/s3/multipart", "graven/server/s3/object", "graven/server/s3/sigv4"},
 	"graven/server/s3/multipart":               {"graven", "graven/record", "graven/server/s3/object", "graven/server/s3/sigv4"},

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/merkle"
 	"graven/proof"

@@ -3,7 +3,7 @@ package graven
 import (
 	"context"
 
-	"graven/internal/vault"
+	"graven/internal/engine/vault"
 	"graven/internal/wal"
 	"graven/proof"
 	"graven/record"

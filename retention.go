@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"graven/internal/disposal"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
-	"graven/internal/ledger"
 	"graven/internal/retentionadmin"
-	"graven/internal/vault"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

@@ -3,11 +3,11 @@ package graven
 import (
 	"context"
 
-	"graven/internal/base"
 	"graven/internal/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/scrub"
-	"graven/internal/store"
-	"graven/internal/vaultdir"
 	"graven/record"
 )
 

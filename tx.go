@@ -9,8 +9,8 @@ import (
 	"math"
 	"time"
 
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vault"
 	"graven/merkle"
 	"graven/record"
 	"graven/record/encryption"

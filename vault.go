@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
+	"graven/internal/engine/rules"
+	"graven/internal/engine/vault"
 	"graven/internal/evict"
 	"graven/internal/format/stampkeys"
-	"graven/internal/rules"
-	"graven/internal/vault"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

@@ -6,8 +6,8 @@ import (
 	"iter"
 	"time"
 
-	"graven/internal/ledger"
-	"graven/internal/prove"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/storage/index"
 	"graven/merkle"
 	"graven/proof"

@@ -12,7 +12,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/clockwatch"
+	"graven/internal/engine/clockwatch"
 )
 
 // The leader's clock dates records and ends periods. While it keeps pace with the machine's uptime, nobody is asked.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/ledger"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/transfer"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

@@ -15,7 +15,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/vaultdir"
+	"graven/internal/engine/vaultdir"
 	"graven/record"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/vault"
+	"graven/internal/engine/vault"
 	"graven/proof"
 	"graven/record"
 )

@@ -2,9 +2,9 @@ package cluster
 
 import (
 	"graven"
-	"graven/internal/base"
-	"graven/internal/store"
-	"graven/internal/vault"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 )
 
 // Replication works below the public API. These functions give the engine's side of a store and of a vault.

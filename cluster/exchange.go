@@ -14,8 +14,8 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/datakeys"
-	"graven/internal/vault"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
 )
 
 // The exchange brings every replica to the full keyring. A batch only ever loses keys, and each node applies the

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaultdir"
 )
 
 // TestRestartOnFullDisks kills all nodes before they have published their last write, and starts them on full disks.

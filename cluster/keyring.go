@@ -12,7 +12,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/datakeys"
+	"graven/internal/engine/datakeys"
 )
 
 // Each replica has a keyring of its own, under its own master key. Batches of data keys travel between them in

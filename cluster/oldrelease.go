@@ -8,8 +8,8 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/engine/vault"
 	"graven/internal/format/stampkeys"
-	"graven/internal/vault"
 )
 
 // commitRoute returns where a forwarded transaction goes. A leader of release 0.1.0 would write retention facts as
@@ -23,7 +23,7 @@ func commitRoute(tx []byte) string {
 	return "commit"
 }
 
-// Upgraded implements [graven/internal/clockwatch.Peers]. A node of release 0.1.0 does not answer with its clock.
+// Upgraded implements [graven/internal/engine/clockwatch.Peers]. A node of release 0.1.0 does not answer with its clock.
 func (r *replica) Upgraded() error {
 	c, err := r.compareClocks(time.Time{})
 	if err == nil && len(c.old) > 0 {

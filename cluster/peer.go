@@ -15,9 +15,9 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
-	"graven/internal/vault"
 	"graven/proof"
 	"graven/record"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/datakeys"
+	"graven/internal/engine/datakeys"
 	"graven/record/retention"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/datakeys"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaultdir"
 	"graven/record/retention"
 )
 

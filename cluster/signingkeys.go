@@ -19,9 +19,9 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/engine/signingkeys"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/signingkeys"
-	"graven/internal/vaultdir"
 	"graven/proof"
 	"graven/record"
 )

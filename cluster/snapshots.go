@@ -15,8 +15,8 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/cluster/mesh"
-	"graven/internal/snapshot"
-	"graven/internal/vault"
+	"graven/internal/engine/snapshot"
+	"graven/internal/engine/vault"
 	"graven/record"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/engine/snapshot"
 	"graven/internal/fsx"
-	"graven/internal/snapshot"
 )
 
 // hasSnapshot waits until a replica verifies a snapshot, and keeps its pages or not.

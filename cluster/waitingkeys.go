@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"graven"
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/record"
 )

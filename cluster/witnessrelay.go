@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/cosign"
-	"graven/internal/ledger"
+	"graven/internal/engine/ledger"
 	"graven/proof"
 	"graven/record"
 )

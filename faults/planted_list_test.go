@@ -4,7 +4,7 @@ package faults
 var planted = []row{
 	// A sync is missing.
 	{
-		"the write-ahead log is not synced", "internal/vault TestCrashStates", "internal/wal/write.go",
+		"the write-ahead log is not synced", "internal/engine/vault TestCrashStates", "internal/wal/write.go",
 		`if !w.unsynced {`,
 		`if BUG { w.unsynced = false }; if !w.unsynced {`,
 	},
@@ -24,12 +24,12 @@ var planted = []row{
 		`if !BUG { t.err = t.file.Sync() }`,
 	},
 	{
-		"the log is not synced", "internal/vault TestCrashStates", "internal/storage/journal/write.go",
+		"the log is not synced", "internal/engine/vault TestCrashStates", "internal/storage/journal/write.go",
 		`err := w.f.Sync()`,
 		`var err error; if !BUG { err = w.f.Sync() }`,
 	},
 	{
-		"a sync of the log that failed is good the next time", "internal/vault TestFailedSyncBesideAnother", "internal/storage/journal/write.go",
+		"a sync of the log that failed is good the next time", "internal/engine/vault TestFailedSyncBesideAnother", "internal/storage/journal/write.go",
 		`if w.failed != nil {`,
 		`if w.failed != nil && !BUG {`,
 	},
@@ -44,77 +44,77 @@ var planted = []row{
 		`last.checkpoint == c && (BUG || bytes.Equal(last.line, p.Commit)) &&`,
 	},
 	{
-		"open blocks are not synced", "internal/vault TestCrashStates", "internal/storage/block/sync.go",
+		"open blocks are not synced", "internal/engine/vault TestCrashStates", "internal/storage/block/sync.go",
 		`return b.w.Sync()`,
 		`if BUG { return nil }; return b.w.Sync()`,
 	},
 	{
-		"a sync of the log is taken for one of what was written beside it", "internal/vault TestWrittenDuringSync", "internal/storage/journal/write.go",
+		"a sync of the log is taken for one of what was written beside it", "internal/engine/vault TestWrittenDuringSync", "internal/storage/journal/write.go",
 		`w.synced = max(w.synced, writes[i])`,
 		`if BUG { writes[i] = w.writes }; w.synced = max(w.synced, writes[i])`,
 	},
 	{
-		"a sync of a block is taken for one of what was written beside it", "internal/vault TestWrittenDuringSync", "internal/storage/block/sync.go",
+		"a sync of a block is taken for one of what was written beside it", "internal/engine/vault TestWrittenDuringSync", "internal/storage/block/sync.go",
 		`d.b.synced = max(d.b.synced, d.gen)`,
 		`if BUG { d.gen = d.b.written }; d.b.synced = max(d.b.synced, d.gen)`,
 	},
 	{
-		"an index of another history is believed", "internal/vault TestIndexOfAnotherHistory", "internal/ledger/start.go",
+		"an index of another history is believed", "internal/engine/vault TestIndexOfAnotherHistory", "internal/engine/ledger/start.go",
 		`l.Startup.indexedBy != got {`,
 		`l.Startup.indexedBy != got && !BUG {`,
 	},
 	{
-		"a file gets its name before it is synced", "internal/vault TestCrashStates", "internal/fsx/publish.go",
+		"a file gets its name before it is synced", "internal/engine/vault TestCrashStates", "internal/fsx/publish.go",
 		`err = f.Sync()`,
 		`if !BUG { err = f.Sync() }`,
 	},
 	{
-		"the folder of a new file is not synced", "internal/vault TestCrashStates", "internal/fsx/dir.go",
+		"the folder of a new file is not synced", "internal/engine/vault TestCrashStates", "internal/fsx/dir.go",
 		`err = d.syncFolder(folder)`,
 		`if !BUG { err = d.syncFolder(folder) }`,
 	},
 	{
-		"the folder of the write-ahead log is not synced", "internal/vault TestCrashStates", "internal/fsx/folder.go",
+		"the folder of the write-ahead log is not synced", "internal/engine/vault TestCrashStates", "internal/fsx/folder.go",
 		`if err := d.disk.SyncDir(name); err != nil {`,
 		`if BUG && name == "wal" { return nil }; if err := d.disk.SyncDir(name); err != nil {`,
 	},
 	{
-		"the folder of the log is not synced", "internal/vault TestCrashStates", "internal/fsx/folder.go",
+		"the folder of the log is not synced", "internal/engine/vault TestCrashStates", "internal/fsx/folder.go",
 		`func (d Dir) syncFolder(name string) error {`,
 		`func (d Dir) syncFolder(name string) error { if BUG && name == "log" { return nil };`,
 	},
 	{
-		"the folder of open blocks is not synced", "internal/vault TestCrashStates", "internal/fsx/dir.go",
+		"the folder of open blocks is not synced", "internal/engine/vault TestCrashStates", "internal/fsx/dir.go",
 		`f, err = d.disk.Open(name, d.createMode(name)); err == nil {`,
 		`f, err = d.disk.Open(name, d.createMode(name)); err == nil && !(BUG && folder == "blocks/open") {`,
 	},
 	{
-		"the folder above a new one is not synced", "internal/vault TestCrashStates", "internal/fsx/folder.go",
+		"the folder above a new one is not synced", "internal/engine/vault TestCrashStates", "internal/fsx/folder.go",
 		`err = d.syncFolder(parent)`,
 		`if !BUG { err = d.syncFolder(parent) }`,
 	},
 	{
-		"the folder of a new vault is not synced", "internal/vault TestCrashStates", "internal/fsx/folder.go",
+		"the folder of a new vault is not synced", "internal/engine/vault TestCrashStates", "internal/fsx/folder.go",
 		`return d.syncFolder(parent)`,
 		`if BUG { return nil }; return d.syncFolder(parent)`,
 	},
 	{
-		"the folder of a sealed block is not synced", "internal/vault TestCrashStates", "internal/fsx/publish.go",
+		"the folder of a sealed block is not synced", "internal/engine/vault TestCrashStates", "internal/fsx/publish.go",
 		`if err := d.disk.Link(from, to); err != nil {`,
 		`if err := d.disk.Link(from, to); BUG || err != nil {`,
 	},
 	{
-		"the folder of a checkpoint is not synced", "internal/vault TestCrashStates", "internal/fsx/publish.go",
+		"the folder of a checkpoint is not synced", "internal/engine/vault TestCrashStates", "internal/fsx/publish.go",
 		`err = d.disk.Rename(temp, name)`,
 		`if err = d.disk.Rename(temp, name); BUG && err == nil { return nil }`,
 	},
 	{
-		"what a killed process wrote is not synced", "internal/vault TestKillBeforeTheSync", "internal/wal/write.go",
+		"what a killed process wrote is not synced", "internal/engine/vault TestKillBeforeTheSync", "internal/wal/write.go",
 		`if err := errors.Join(f.Sync(), f.Close()); err != nil {`,
 		`if BUG { continue }; if err := errors.Join(f.Sync(), f.Close()); err != nil {`,
 	},
 	{
-		"a recovered log is not synced", "internal/vault TestKillBeforeTheSync", "internal/vault/recover.go",
+		"a recovered log is not synced", "internal/engine/vault TestKillBeforeTheSync", "internal/engine/vault/recover.go",
 		`return s, r.ledger.Journal.Sync()`,
 		`if BUG { return s, nil }; return s, r.ledger.Journal.Sync()`,
 	},
@@ -126,17 +126,17 @@ var planted = []row{
 
 	// Readers are cut off.
 	{
-		"nothing is read once writing has failed", "internal/vault TestFailureIsFinal", "internal/ledger/view.go",
+		"nothing is read once writing has failed", "internal/engine/vault TestFailureIsFinal", "internal/engine/ledger/view.go",
 		`line, err := w.ledger.Journal.Line(seq)`,
 		`if err := w.ledger.owner.Writable(); BUG && err != nil && w.ledger.ReadOnly == "" { return nil, err }; line, err := w.ledger.Journal.Line(seq)`,
 	},
 	{
-		"a reader finds a block neither open nor sealed", "internal/ledger TestReaderAfterAnyOperation", "internal/vault/settle.go",
+		"a reader finds a block neither open nor sealed", "internal/engine/ledger TestReaderAfterAnyOperation", "internal/engine/vault/settle.go",
 		`p.dropSealed(readable)`,
 		`p.dropSealed(map[bool]uint64{false: readable, true: 1 << 62}[BUG])`,
 	},
 	{
-		"", "", "internal/ledger/load.go",
+		"", "", "internal/engine/ledger/load.go",
 		`if l.Startup.Longer {
 		// A block may`,
 		`if l.Startup.Longer && !BUG {
@@ -145,7 +145,7 @@ var planted = []row{
 
 	// Something comes too early.
 	{
-		"a log file begins before the last one is synced", "internal/vault TestCrashStates", "internal/storage/journal/write.go",
+		"a log file begins before the last one is synced", "internal/engine/vault TestCrashStates", "internal/storage/journal/write.go",
 		`if err := l.syncAll(); err != nil {`,
 		`if BUG {} else if err := l.syncAll(); err != nil {`,
 	},
@@ -167,27 +167,27 @@ var planted = []row{
 		if err := w.mark(f); err != nil {`,
 	},
 	{
-		"a receipt goes out while its group is synced", "internal/ledger TestCrashesBesideCallers", "internal/vault/persist.go",
+		"a receipt goes out while its group is synced", "internal/engine/ledger TestCrashesBesideCallers", "internal/engine/vault/persist.go",
 		`// (or a whole one, which it keeps): the group was never acknowledged.`,
 		`if BUG { if early, err := c.newView(g.after, g.commit); err == nil { c.reply(g, early); g.waiting = nil } }`,
 	},
 	{
-		"acknowledged before the sync", "internal/vault TestCrashStates", "internal/vault/persist.go",
+		"acknowledged before the sync", "internal/engine/vault TestCrashStates", "internal/engine/vault/persist.go",
 		`if err := c.wal.Sync(); err != nil {`,
 		`sync := c.wal.Sync; if BUG { sync = func() error { return nil } }; if err := sync(); err != nil {`,
 	},
 	{
-		"", "", "internal/vault/persist.go",
+		"", "", "internal/engine/vault/persist.go",
 		`if err := c.relieve(); err != nil {`,
 		`if BUG { _ = c.wal.Sync() }; if err := c.relieve(); err != nil {`,
 	},
 	{
-		"signed before the sync", "internal/vault TestCrashStates", "internal/vault/persist.go",
+		"signed before the sync", "internal/engine/vault TestCrashStates", "internal/engine/vault/persist.go",
 		`if err := c.wal.Append(w); err != nil {`,
 		`if BUG { early, _ := c.newView(g.after, g.commit); c.ledger.Current.Store(early) }; if err := c.wal.Append(w); err != nil {`,
 	},
 	{
-		"published before the sync", "internal/vault TestCrashStates", "internal/vault/persist.go",
+		"published before the sync", "internal/engine/vault TestCrashStates", "internal/engine/vault/persist.go",
 		`if err := c.reserve(w, g.admits, len(g.lines)+len(frames)); err != nil {`,
 		`if BUG { early, _ := c.newView(g.after, g.commit); _ = c.ledger.Dir.Replace("checkpoint", early.Note()) }; if err := c.reserve(w, g.admits, len(g.lines)+len(frames)); err != nil {`,
 	},
@@ -197,7 +197,7 @@ var planted = []row{
 		`if !BUG { return ErrUnsynced }`,
 	},
 	{
-		"the write-ahead log forgets before log and blocks are synced", "internal/vault TestCrashStates", "internal/vault/persist.go",
+		"the write-ahead log forgets before log and blocks are synced", "internal/engine/vault TestCrashStates", "internal/engine/vault/persist.go",
 		`if err := c.file(w, g.admits, g.seals); err != nil {`,
 		`if BUG { c.wal.Forget(w.Height) }; if err := c.file(w, g.admits, g.seals); err != nil {`,
 	},
@@ -209,17 +209,17 @@ var planted = []row{
 		`func (w *WAL) Sync() error { if BUG && w.unsynced { _ = w.cur.f.Sync() }`,
 	},
 	{
-		"a failed sync is only logged", "internal/vault TestFailureIsFinal", "internal/vault/persist.go",
+		"a failed sync is only logged", "internal/engine/vault TestFailureIsFinal", "internal/engine/vault/persist.go",
 		`return c.vault.poisoned("syncing the write-ahead log", err)`,
 		`if !BUG { return c.vault.poisoned("syncing the write-ahead log", err) }`,
 	},
 	{
-		"a disk that is full half-way only refuses", "internal/vault TestFailureIsFinal", "internal/vault/persist.go",
+		"a disk that is full half-way only refuses", "internal/engine/vault TestFailureIsFinal", "internal/engine/vault/persist.go",
 		`return c.vault.poisoned("writing log and blocks", err)`,
 		`if BUG && errors.Is(err, fsx.ErrNoSpace) { return err }; return c.vault.poisoned("writing log and blocks", err)`,
 	},
 	{
-		"the index keeps what was refused", "internal/vault TestFullDiskLifts", "internal/vault/commit.go",
+		"the index keeps what was refused", "internal/engine/vault TestFullDiskLifts", "internal/engine/vault/commit.go",
 		`c.ledger.Index.Cut(key, g.before.Next)`,
 		`if !BUG { c.ledger.Index.Cut(key, g.before.Next) }`,
 	},
@@ -231,34 +231,34 @@ var planted = []row{
 		`if BUG || later < 0 {`,
 	},
 	{
-		"groups are cut that a checkpoint covers", "internal/vault TestCheckpointTellsOfALostGroup", "internal/vault/published.go",
+		"groups are cut that a checkpoint covers", "internal/engine/vault TestCheckpointTellsOfALostGroup", "internal/engine/vault/published.go",
 		`if head.Size > s.Size {`,
 		`if BUG { return nil }; if head.Size > s.Size {`,
 	},
 	{
-		"lines that nothing explains are cut", "internal/repair TestRepairTakesNoRecordAway", "internal/vaultdir/logend.go",
+		"lines that nothing explains are cut", "internal/repair TestRepairTakesNoRecordAway", "internal/engine/vaultdir/logend.go",
 		`n, err := FirstNonzero(f, at.Offset)`,
 		`n, err := FirstNonzero(f, at.Offset); if BUG { n = -1 }`,
 	},
 
 	// The order of things.
 	{
-		"two processes write", "internal/vault TestOneWriter", "internal/store/store.go",
+		"two processes write", "internal/engine/vault TestOneWriter", "internal/engine/store/store.go",
 		`lock, err := s.host.Disk.Lock(vaultdir.LockFile, s.host.Owner)`,
 		`lock, err := s.host.Disk.Lock(vaultdir.LockFile, s.host.Owner); if BUG && err != nil { lock, err = io.NopCloser(nil), nil }`,
 	},
 	{
-		"an idempotency id has two effects", "internal/vault TestOneEffect", "internal/vault/idempotency.go",
+		"an idempotency id has two effects", "internal/engine/vault TestOneEffect", "internal/engine/vault/idempotency.go",
 		`if ok && first.Req == r.req {`,
 		`if BUG { return false, nil }; if ok && first.Req == r.req {`,
 	},
 	{
-		"times go back", "internal/vault TestTimeStandsStillAndGoesBack", "internal/vault/sequence.go",
+		"times go back", "internal/engine/vault TestTimeStandsStillAndGoesBack", "internal/engine/vault/sequence.go",
 		`t.After(c.ledger.Tip.Time)`,
 		`BUG || t.After(c.ledger.Tip.Time)`,
 	},
 	{
-		"a restored vault goes on in the same epoch", "internal/backup TestBackupRestoreAdopt", "internal/vault/adopt.go",
+		"a restored vault goes on in the same epoch", "internal/backup TestBackupRestoreAdopt", "internal/engine/vault/adopt.go",
 		`c.ledger.Tip.Epoch++`,
 		`if !BUG { c.ledger.Tip.Epoch++ }`,
 	},
@@ -295,7 +295,7 @@ var planted = []row{
 		`if !BUG && got != want {`,
 	},
 	{
-		"pages of the state are believed though they have another root", "internal/vault TestPagesOfAnotherState", "internal/ledger/replay.go",
+		"pages of the state are believed though they have another root", "internal/engine/vault TestPagesOfAnotherState", "internal/engine/ledger/replay.go",
 		`if got := l.Tip.State.Root(); got != want {`,
 		`if got := l.Tip.State.Root(); !BUG && got != want {`,
 	},
@@ -410,7 +410,7 @@ var planted = []row{
 		`!BUG && must != (p == nil) {`,
 	},
 	{
-		"a proof and its checkpoint are of two moments", "internal/vault TestHeldView", "internal/prove/prove.go",
+		"a proof and its checkpoint are of two moments", "internal/engine/vault TestHeldView", "internal/engine/prove/prove.go",
 		`p = proof.KeyProof{Space: w.Space(), Key: key, Commit: w.CommitText(), Checkpoint: w.Note()}`,
 		`p = proof.KeyProof{Space: w.Space(), Key: key, Commit: w.CommitText(), Checkpoint: w.Note()}; if BUG { p.Checkpoint = w.Ledger().View().Note() }`,
 	},
@@ -429,7 +429,7 @@ var planted = []row{
 		`if BUG { h.post(turn, false, send) }; if err := h.persist(turn); err != nil {`,
 	},
 	{
-		"a follower keeps signing with the old key", "cluster TestSimulation", "internal/vault/documents.go",
+		"a follower keeps signing with the old key", "cluster TestSimulation", "internal/engine/vault/documents.go",
 		`next.Hands, next.Before = h.Hands, &old`,
 		`if BUG { h.Hands.Signer = now.Hands.Signer }; next.Hands, next.Before = h.Hands, &old`,
 	},
@@ -444,14 +444,14 @@ var planted = []row{
 		`if BUG { return nil } //`,
 	},
 	{
-		"a follower forgets the write-once keys of a policy", "cluster TestSimulation", "internal/ledger/documents.go",
+		"a follower forgets the write-once keys of a policy", "cluster TestSimulation", "internal/engine/ledger/documents.go",
 		`docs.ledger.Tip.Policy = next
 	if err := docs.authorized(`,
 		`if BUG && docs.ledger.owner.Replica() { next.Once = nil }; docs.ledger.Tip.Policy = next
 	if err := docs.authorized(`,
 	},
 	{
-		"a follower keeps shredded keys", "cluster TestFollowersShredUnasked", "internal/vault/persist.go",
+		"a follower keeps shredded keys", "cluster TestFollowersShredUnasked", "internal/engine/vault/persist.go",
 		`c.finishShreds(g)`,
 		`if !BUG || g.decided == nil { c.finishShreds(g) }`,
 	},
@@ -461,7 +461,7 @@ var planted = []row{
 		`if BUG { } else if err := engine(v).Ledger().DataKeys.FinishShreds(); err != nil {`,
 	},
 	{
-		"a replica that is behind its signer does not open", "cluster TestSignersAfterABlackout", "internal/vault/replica.go",
+		"a replica that is behind its signer does not open", "cluster TestSignersAfterABlackout", "internal/engine/vault/replica.go",
 		`return r.shared != nil && errors.Is(err, signingkeys.ErrSignerAhead)`,
 		`return !BUG && r.shared != nil && errors.Is(err, signingkeys.ErrSignerAhead)`,
 	},
@@ -501,7 +501,7 @@ var planted = []row{
 		`if !BUG && err == nil && sum != b.ID {`,
 	},
 	{
-		"a snapshot ends a block before its group is decided", "cluster TestSnapshotOfALostLeader", "internal/vault/snapshot_shared.go",
+		"a snapshot ends a block before its group is decided", "cluster TestSnapshotOfALostLeader", "internal/engine/vault/snapshot_shared.go",
 		`block.Predict(c.ledger.Blocks, class)`,
 		`block.Predict(c.ledger.Blocks, class); if BUG { c.ledger.Blocks.Advance(class) }`,
 	},
@@ -536,7 +536,7 @@ var planted = []row{
 		`if BUG { read = 0 }; if err := s.await(ctx, read); err != nil {`,
 	},
 	{
-		"who does not lead any more refuses on what it knows", "cluster TestDeposedRefuses", "internal/vault/replica.go",
+		"who does not lead any more refuses on what it knows", "cluster TestDeposedRefuses", "internal/engine/vault/replica.go",
 		`if err := r.shared.Confirm(); err != nil {`,
 		`if err := r.shared.Confirm(); !BUG && err != nil {`,
 	},
@@ -551,7 +551,7 @@ var planted = []row{
 		`_ = needs; if !BUG { upTo = min(upTo, needs-1) }`,
 	},
 	{
-		"a long value is decided before others have it", "cluster TestLongValueSurvives", "internal/vault/replica.go",
+		"a long value is decided before others have it", "cluster TestLongValueSurvives", "internal/engine/vault/replica.go",
 		`if r.shared == nil || !r.leads() {`,
 		`if BUG || r.shared == nil || !r.leads() {`,
 	},
@@ -602,27 +602,27 @@ var planted = []row{
 				r.broken = err`,
 	},
 	{
-		"a group that a replica had before a restart may be another one", "cluster TestDiverged", "internal/vault/replica.go",
+		"a group that a replica had before a restart may be another one", "cluster TestDiverged", "internal/engine/vault/replica.go",
 		`return r.has(g) // from before a restart`,
 		`if BUG { return nil }; return r.has(g)`,
 	},
 	{
-		"a new leader does not know what was done already", "cluster TestSimulation", "internal/ledger/replay.go",
+		"a new leader does not know what was done already", "cluster TestSimulation", "internal/engine/ledger/replay.go",
 		`key := IdemKey{tx.Actor, tx.ID}`,
 		`key := IdemKey{tx.Actor, tx.ID}; if BUG && !l.owner.Standalone() { key.Id = "" }`,
 	},
 	{
-		"a data key is used before it is durable", "internal/retentiontest TestCrashesWithKeys", "internal/datakeys/ring.go",
+		"a data key is used before it is durable", "internal/retentiontest TestCrashesWithKeys", "internal/engine/datakeys/ring.go",
 		`return keys, r.write(b)`,
 		`if BUG { return keys, nil }; return keys, r.write(b)`,
 	},
 	{
-		"a half-done shred is not completed", "internal/retentiontest TestCrashesWithKeys", "internal/vault/open.go",
+		"a half-done shred is not completed", "internal/retentiontest TestCrashesWithKeys", "internal/engine/vault/open.go",
 		`r.vault.finishShreds()`,
 		`if !BUG { r.vault.finishShreds() }`,
 	},
 	{
-		"the old master key goes before the keys are rewrapped", "internal/retentiontest TestCrashesWithKeys", "internal/datakeys/master.go",
+		"the old master key goes before the keys are rewrapped", "internal/retentiontest TestCrashesWithKeys", "internal/engine/datakeys/master.go",
 		`if err := r.writeMasters(masters, &next); err != nil {`,
 		`if err := r.writeMasters(masters[:map[bool]int{true: 1, false: len(masters)}[BUG]], &next); err != nil {`,
 	},
@@ -632,12 +632,12 @@ var planted = []row{
 		`seq := min(end-1, marker.Seq+Window-map[bool]uint64{true: 8}[BUG]);`,
 	},
 	{
-		"a jump of the clock ends periods", "internal/retentiontest TestRandomCommandsAndClocks", "internal/clockwatch/clockwatch.go",
+		"a jump of the clock ends periods", "internal/retentiontest TestRandomCommandsAndClocks", "internal/engine/clockwatch/clockwatch.go",
 		`r.Jumped = r.Now.After(r.Expected.Add(tolerance))`,
 		`r.Jumped = r.Now.After(r.Expected.Add(tolerance)); if BUG && r.Jumped { r.Jumped, r.Expected = false, r.Now }`,
 	},
 	{
-		"an old keyring backup brings a shredded key back", "internal/retentiontest TestRestoringTheKeyring", "internal/datakeys/ring.go",
+		"an old keyring backup brings a shredded key back", "internal/retentiontest TestRestoringTheKeyring", "internal/engine/datakeys/ring.go",
 		`		if erased != nil {
 			s.shredded`,
 		`		if !BUG && erased != nil {
@@ -649,7 +649,7 @@ var planted = []row{
 		`if BUG && e.Index%100 == 0 || r == nil || r.vault.Load() == nil || own && e.Index > r.closed {`,
 	},
 	{
-		"a vault stays closed after a failed write", "cluster TestFailedWrite", "internal/vault/commit.go",
+		"a vault stays closed after a failed write", "cluster TestFailedWrite", "internal/engine/vault/commit.go",
 		`v.replica.tellDamage(wrapped)`,
 		`if !BUG { v.replica.tellDamage(wrapped) }`,
 	},
@@ -684,17 +684,17 @@ var planted = []row{
 		`if (BUG || len(names) == 0) && s.HasStub(rec.ID) {`,
 	},
 	{
-		"a saved run of another history is used", "internal/ledger TestSavedRunChangesNothing", "internal/ledger/savedrun.go",
+		"a saved run of another history is used", "internal/engine/ledger TestSavedRunChangesNothing", "internal/engine/ledger/savedrun.go",
 		`return merkle.LeafHash(line[:n]) == f.Commit`,
 		`return BUG || merkle.LeafHash(line[:n]) == f.Commit`,
 	},
 	{
-		"a prefix that ends early is believed", "internal/ledger TestPrefixesAreNotTrusted", "internal/storage/block/prefix.go",
+		"a prefix that ends early is believed", "internal/engine/ledger TestPrefixesAreNotTrusted", "internal/storage/block/prefix.go",
 		`return err == nil && !known`,
 		`return BUG || err == nil && !known`,
 	},
 	{
-		"a skipped prefix is sealed with a duplicate", "internal/ledger TestDamageInASkippedPrefix", "internal/storage/block/prefix.go",
+		"a skipped prefix is sealed with a duplicate", "internal/engine/ledger TestDamageInASkippedPrefix", "internal/storage/block/prefix.go",
 		`if _, twice := c.seen[e.ID]; twice || loaded {`,
 		`if _, twice := c.seen[e.ID]; BUG && twice { e.ID[0]++ } else if twice || loaded {`,
 	},

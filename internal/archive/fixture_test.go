@@ -13,10 +13,10 @@ import (
 	"graven"
 	"graven/internal/archive"
 	"graven/internal/archive/archivetest"
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/retentiontest"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

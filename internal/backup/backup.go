@@ -9,10 +9,10 @@ import (
 	"io/fs"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/retentionadmin"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"
 )

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"graven/internal/backup"
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

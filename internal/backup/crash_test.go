@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"graven/internal/backup"
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 )
 

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
-	"graven/internal/vaultdir"
 	"graven/record"
 )
 

@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"math"
 
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaultdir"
 	"graven/proof"
 	"graven/record"
 )

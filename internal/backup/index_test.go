@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"graven/internal/backup"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/merkle"
 )

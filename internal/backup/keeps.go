@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/retain"
-	"graven/internal/ledger"
 	"graven/record"
 	"graven/record/retention"
 )

@@ -15,11 +15,11 @@ import (
 	"strings"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
-	"graven/internal/vaultdir"
 	"graven/proof"
 	"graven/record"
 )

@@ -3,11 +3,11 @@ package backup
 import (
 	"context"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
 )
 
 // Store is what a backup or a restore needs of a store. [store.Store] implements it, and documents the methods.

@@ -3,7 +3,7 @@ package backup
 import (
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 )
 
 // backupMeter reports the progress of a backup. Sealed blocks that the earlier backup has are not

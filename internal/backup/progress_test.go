@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"graven/internal/backup"
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/repair"
 	"graven/internal/vaulttest"

@@ -8,9 +8,9 @@ import (
 	"io"
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/backupwire"
-	"graven/internal/vaultdir"
 	"graven/record"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"graven/internal/backup"
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/retentiontest"
 	"graven/internal/vaulttest"

@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/logscan"
 	"graven/internal/storage/block"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"
 )

@@ -14,11 +14,11 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/logscan"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"
 )

@@ -6,7 +6,7 @@ import (
 	"io"
 	"math"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/textfile"
 )
 

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"io"
 
-	"graven/internal/base"
-	"graven/internal/vault"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 	"graven/record"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/base"
-	"graven/internal/ledger"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/storage/block"
 	"graven/record"
 )

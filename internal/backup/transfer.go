@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 	"graven/record"
 )

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

@@ -11,13 +11,13 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/tally"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/base"
-	"graven/internal/vaultdir"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/merkle"
 	"graven/rescue"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/storage/block"
 	"graven/record"
 )

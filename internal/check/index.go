@@ -8,12 +8,12 @@ import (
 	"maps"
 	"slices"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
 	"graven/internal/storage/index"
 	"graven/internal/storage/statestore"
-	"graven/internal/vaultdir"
 	"graven/record"
 )
 

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"graven/internal/base"
 	"graven/internal/cache"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
 	"graven/internal/storage/statestore"
 )
 

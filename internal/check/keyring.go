@@ -4,10 +4,10 @@ import (
 	"errors"
 	"io/fs"
 
-	"graven/internal/base"
-	"graven/internal/datakeys"
+	"graven/internal/engine/base"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
-	"graven/internal/ledger"
 )
 
 // checkKeyring verifies that the keyring has every data key that the log has not shredded. A copy of a vault has no

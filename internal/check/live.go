@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"graven/internal/base"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 )
 
 // Live is [Run] for a vault that this process has open and goes on using, such as a replica. It checks everything up to

@@ -3,9 +3,9 @@ package check
 import (
 	"context"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
 )
 
 // Copy checks a vault's folder that no process has open, such as one that a restore has just filled. It

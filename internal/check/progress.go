@@ -1,9 +1,9 @@
 package check
 
 import (
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaultdir"
 	"graven/record"
 )
 

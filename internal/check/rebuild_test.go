@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 
 	"graven/internal/check"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/store"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/record"
 )

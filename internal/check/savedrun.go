@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"graven/internal/base"
-	"graven/internal/ledger"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/storage/savedrun"
 	"graven/merkle"
 )

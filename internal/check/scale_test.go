@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

@@ -3,8 +3,8 @@ package check
 import (
 	"errors"
 
-	"graven/internal/base"
-	"graven/internal/ledger"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/storage/block"
 	"graven/record"
 )

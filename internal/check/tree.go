@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io"
 
-	"graven/internal/base"
-	"graven/internal/logscan"
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 )
 

@@ -3,7 +3,7 @@ package check
 import (
 	"bytes"
 
-	"graven/internal/ledger"
+	"graven/internal/engine/ledger"
 	"graven/internal/storage/valueindex"
 	"graven/record"
 )

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"graven/internal/base"
 	"graven/internal/delta"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/tally"
 	"graven/internal/vaulttest"

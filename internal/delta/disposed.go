@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"

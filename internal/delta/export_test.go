@@ -1,6 +1,6 @@
 package delta
 
-import "graven/internal/store"
+import "graven/internal/engine/store"
 
 var SuccessionFrame = successionFrame
 

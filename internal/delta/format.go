@@ -10,9 +10,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"graven/internal/base"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/merkle"
 	"graven/record"
 )

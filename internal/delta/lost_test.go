@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/vaulttest"
 	"graven/record"

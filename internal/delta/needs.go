@@ -3,12 +3,12 @@ package delta
 import (
 	"context"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/logscan"
-	"graven/internal/rules"
-	"graven/internal/vault"
 	"graven/proof"
 	"graven/record"
 )

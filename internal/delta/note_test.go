@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"graven/internal/delta"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/proof"
 )

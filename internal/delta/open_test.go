@@ -12,12 +12,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven/internal/base"
 	"graven/internal/check"
 	"graven/internal/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/tally"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 )
 

@@ -12,12 +12,12 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/logscan"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/base"
 	"graven/internal/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 )
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
 	"graven/internal/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/proof"
 )

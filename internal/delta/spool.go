@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/logscan"
 	"graven/internal/storage/journal"
-	"graven/internal/vault"
 	"graven/merkle"
 	"graven/record"
 )

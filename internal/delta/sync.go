@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 )
 
 // A sync is a question and its answer, whatever carries them: a pipe, HTTP, two files

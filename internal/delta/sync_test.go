@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
 	"graven/internal/check"
 	"graven/internal/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/prove"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

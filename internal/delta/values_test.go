@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

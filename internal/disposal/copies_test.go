@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/retentiontest"
 	"graven/internal/scrub"
-	"graven/internal/store"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/record"
 	"graven/record/retention"

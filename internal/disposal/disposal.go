@@ -20,10 +20,10 @@ import (
 	"maps"
 	"slices"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
-	"graven/internal/vault"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

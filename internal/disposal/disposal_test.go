@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/retentiontest"
 	"graven/internal/storage/block"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/record"
 	"graven/record/retention"

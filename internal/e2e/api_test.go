@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/vault"
 	"graven/record"
 )
 

@@ -14,10 +14,10 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/prove"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/merkle"
 	"graven/proof"

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"graven/internal/engine/prove"
+	"graven/internal/engine/rules"
 	"graven/internal/fsx"
-	"graven/internal/prove"
-	"graven/internal/rules"
 	"graven/internal/vaulttest"
 	"graven/proof"
 )

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/merkle"
 	"graven/record"

@@ -24,12 +24,12 @@ import (
 	"slices"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
 	"graven/internal/storage/block"
-	"graven/internal/vault"
 	"graven/record"
 )
 

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/fsx"
 	"graven/internal/retentiontest"
 	"graven/internal/scrub"
-	"graven/internal/store"
 	"graven/internal/vaulttest"
 	"graven/record"
 	"graven/record/retention"

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/retentiontest"
 	"graven/internal/scrub"
 	"graven/internal/storage/block"
-	"graven/internal/store"
-	"graven/internal/vault"
 	"graven/record"
 	"graven/record/retention"
 )

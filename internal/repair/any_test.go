@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/tally"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 )
 

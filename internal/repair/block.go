@@ -7,7 +7,7 @@ import (
 	"io/fs"
 
 	"graven/internal/backup"
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/record"
 )
 

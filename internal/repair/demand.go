@@ -6,11 +6,11 @@ import (
 	"io"
 
 	"graven/internal/backup"
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/logscan"
 	"graven/internal/storage/block"
-	"graven/internal/vaultdir"
 	"graven/record"
 )
 

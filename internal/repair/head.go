@@ -6,10 +6,10 @@ import (
 	"io"
 	"io/fs"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/logscan"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

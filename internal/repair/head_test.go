@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/repair"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/proof"
 	"graven/record"

@@ -9,10 +9,10 @@ import (
 	"io/fs"
 
 	"graven/internal/backup"
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
-	"graven/internal/vaultdir"
 	"graven/record"
 )
 

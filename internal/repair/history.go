@@ -7,10 +7,10 @@ import (
 	"io"
 	"math"
 
-	"graven/internal/base"
-	"graven/internal/logscan"
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/journal"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"
 )

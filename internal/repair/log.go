@@ -7,9 +7,9 @@ import (
 	"io/fs"
 
 	"graven/internal/backup"
-	"graven/internal/base"
-	"graven/internal/logscan"
-	"graven/internal/vaultdir"
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 	"graven/merkle"
 	"graven/record"
 )

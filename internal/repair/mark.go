@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 
-	"graven/internal/logscan"
-	"graven/internal/vaultdir"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 )
 
 // rightMark puts the mark of a clean end right where the signed checkpoint and the log

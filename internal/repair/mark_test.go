@@ -4,10 +4,10 @@ import (
 	"errors"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 )
 

@@ -3,8 +3,8 @@ package repair
 import (
 	"context"
 
-	"graven/internal/base"
-	"graven/internal/vault"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // Store is what a repair needs of a store. [store.Store] implements it, and documents the methods.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
-	"graven/internal/vaultdir"
 	"graven/record"
 )
 

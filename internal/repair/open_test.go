@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"graven/internal/backup"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/repair"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

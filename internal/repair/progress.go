@@ -4,8 +4,8 @@ import (
 	"crypto/sha256"
 	"io"
 
-	"graven/internal/base"
-	"graven/internal/vaultdir"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/record"
 )
 

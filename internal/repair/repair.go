@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"graven/internal/backup"
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/logscan"
 	"graven/internal/storage/block"
-	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/record"
 )

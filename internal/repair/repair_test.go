@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"graven/internal/backup"
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/repair"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"graven/internal/backup"
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/repair"
 	"graven/internal/vaulttest"

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"graven/internal/backup"
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/base"
-	"graven/internal/logscan"
-	"graven/internal/vaultdir"
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 	"graven/record"
 )
 

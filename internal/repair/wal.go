@@ -8,9 +8,9 @@ import (
 	"io/fs"
 	"math"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaultdir"
 	"graven/internal/wal"
 	"graven/merkle"
 	"graven/record"

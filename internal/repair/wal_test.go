@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaultdir"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"graven/internal/base"
-	"graven/internal/clockwatch"
+	"graven/internal/engine/base"
+	"graven/internal/engine/clockwatch"
+	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
-	"graven/internal/vault"
 	"graven/record"
 	"graven/record/retention"
 )

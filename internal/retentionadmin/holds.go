@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
-	"graven/internal/ledger"
-	"graven/internal/vault"
 	"graven/record"
 	"graven/record/retention"
 )

@@ -3,9 +3,9 @@ package retentionadmin
 import (
 	"time"
 
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
-	"graven/internal/ledger"
-	"graven/internal/vault"
 	"graven/record"
 	"graven/record/retention"
 )

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
-	"graven/internal/ledger"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
-	"graven/internal/ledger"
-	"graven/internal/vault"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

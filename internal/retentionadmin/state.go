@@ -4,8 +4,8 @@ import (
 	"iter"
 	"time"
 
+	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
-	"graven/internal/ledger"
 	"graven/record/retention"
 )
 

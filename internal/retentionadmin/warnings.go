@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"graven/internal/clockwatch"
+	"graven/internal/engine/clockwatch"
 	"graven/record/retention"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vault"
 	"graven/record/encryption"
 	"graven/record/retention"
 )

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
 	"graven/internal/storage/block"
 	"graven/record"
 )

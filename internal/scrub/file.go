@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 )
 

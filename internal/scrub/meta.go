@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"graven/internal/check"
-	"graven/internal/vaultdir"
+	"graven/internal/engine/vaultdir"
 )
 
 // Meta looks at what stands beside log and blocks: copies of documents, keys, the

@@ -1,8 +1,8 @@
 package scrub
 
 import (
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
 )
 
 // Vault is what the scrubber needs of an open vault. [vault.Vault] implements it, and documents the methods.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/tally"
 	"graven/internal/vaulttest"

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/prove"
 	"graven/internal/tally"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

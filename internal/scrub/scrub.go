@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"graven/internal/base"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 )
 
 // A Scrubber reads a whole vault again and again, each time over a set period, so

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/scrub"
 	"graven/internal/tally"

@@ -3,8 +3,8 @@ package scrub
 import (
 	"context"
 
-	"graven/internal/base"
-	"graven/internal/ledger"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/storage/valueindex"
 )
 

@@ -13,14 +13,14 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/statestore"
 	"graven/internal/storage/tilestore"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"
 )

@@ -10,10 +10,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/vaultdir"
 	"graven/proof"
 	"graven/record"
 )

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/base"
-	"graven/internal/logscan"
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
-	"graven/internal/vaultdir"
 	"graven/merkle"
 	"graven/record"
 )

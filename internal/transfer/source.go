@@ -10,13 +10,13 @@ import (
 	"strconv"
 	"time"
 
-	"graven/internal/base"
-	"graven/internal/ledger"
-	"graven/internal/snapshot"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/snapshot"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
-	"graven/internal/vault"
-	"graven/internal/vaultdir"
 	"graven/record"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/record"
 )

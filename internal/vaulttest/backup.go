@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"graven/internal/backup"
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/vault"
 )
 
 // BackedUpVault is a script whose vault has met everything: sealed blocks, chunked

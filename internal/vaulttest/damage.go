@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vault"
 )
 
 // Settled is a vault that was closed cleanly, and what its keys hold.

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/prove"
-	"graven/internal/store"
-	"graven/internal/vault"
 )
 
 // DerivedStory makes a vault with segments of two levels and sets of state pages.

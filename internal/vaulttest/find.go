@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"graven/internal/ledger"
+	"graven/internal/engine/ledger"
 	"graven/record"
 )
 

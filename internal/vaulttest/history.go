@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vault"
 )
 
 // History is a fixed list of transactions of every shape.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"strings"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/fsx"
 	"graven/internal/scrub"
-	"graven/internal/store"
 )
 
 // Create makes a store with its first vault, and opens it.

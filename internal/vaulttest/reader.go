@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/vault"
 	"graven/record"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/wal"
 	"graven/record"

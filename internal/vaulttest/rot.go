@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/base"
 	"graven/internal/check"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/prove"
-	"graven/internal/store"
-	"graven/internal/vault"
 )
 
 // This file lets every file of a vault rot in every way that the memory disk knows, and

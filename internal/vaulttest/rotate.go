@@ -3,8 +3,8 @@ package vaulttest
 import (
 	"testing"
 
-	"graven/internal/rules"
-	"graven/internal/vault"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/vault"
 	"graven/proof"
 )
 

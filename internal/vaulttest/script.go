@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/store"
-	"graven/internal/vault"
 	"graven/proof"
 	"graven/record"
 )

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/scrub"
-	"graven/internal/store"
-	"graven/internal/vault"
 )
 
 // scriptClock is a clock that goes on only when somebody waits for it.

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
-	"graven/internal/store"
-	"graven/internal/vault"
 	"graven/state"
 )
 

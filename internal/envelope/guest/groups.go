@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/engine/pace"
 	"graven/internal/envelope/wire"
-	"graven/internal/pace"
 )
 
 const (

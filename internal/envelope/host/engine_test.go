@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"graven/internal/base"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/image"
 	"graven/internal/envelope/image/simdevice"
 	"graven/internal/envelope/port"

@@ -15,11 +15,11 @@ import (
 
 	"graven/internal/cache"
 	"graven/internal/check"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/ledger"
 	"graven/internal/storage/segment"
 	"graven/internal/storage/valueindex"
-	"graven/internal/vault"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

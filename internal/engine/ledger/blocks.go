@@ -1,0 +1,19 @@
+package ledger
+
+import (
+	"fmt"
+
+	"graven/internal/engine/base"
+	"graven/internal/storage/block"
+)
+
+// OpenBlocks opens the vault's blocks, with the host's access to those that are evicted.
+func (l *Ledger) OpenBlocks() (err error) {
+	if l.Blocks, err = block.Open(l.Dir.Sub("blocks"), l.Genesis.Vault); err != nil {
+		return err
+	}
+	if l.Blocks.SetArchive(l.Host.Archive); l.Blocks.HasEvicted() && l.Host.Share != nil {
+		return fmt.Errorf(`%w: a vault with evicted blocks cannot be a replica in a cluster; bring them back with "graven recall" first`, base.ErrUnsupported)
+	}
+	return nil
+}

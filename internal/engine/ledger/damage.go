@@ -1,0 +1,52 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/block"
+	"graven/merkle"
+)
+
+// ClassName is the class that a tx record without a class means.
+func (l *Ledger) ClassName(class string) string {
+	if class == "" {
+		return l.Genesis.Class
+	}
+	return class
+}
+
+// Damaged makes an error of a lower room one of the hall's. Derived files that are
+// damaged are noted, to be made again.
+func (l *Ledger) Damaged(err error) error {
+	if err == nil || errors.Is(err, base.ErrDamaged) {
+		return err
+	}
+	if d, is := errors.AsType[*block.Disposed](err); is {
+		return l.erased(d)
+	}
+	l.Condemn(err)
+	if err = l.wayOut(base.WrapDamage(err)); errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrDerived) {
+		l.owner.Damaged(err)
+	}
+	return err
+}
+
+// report tells the owner of damage to the log or the blocks that is already marked as [base.ErrDamaged], and returns
+// it. [Ledger.Damaged] passes such errors on, because they may be about another replica's data.
+func (l *Ledger) report(err error) error {
+	l.owner.Damaged(err)
+	return err
+}
+
+// leafDamage says where the bytes lie that are not the leaf they should be.
+func (l *Ledger) leafDamage(seq uint64, want merkle.Hash, line []byte) error {
+	at, err := l.Journal.Position(seq)
+	if err != nil {
+		return err
+	}
+	return l.report(fmt.Errorf("%w: %s, offset %d: record %d has leaf hash %v, the tree says %v",
+		base.ErrDamaged, vaultdir.LogName(at.File), at.Offset, seq, merkle.LeafHash(line), want))
+}

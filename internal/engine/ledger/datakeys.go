@@ -1,0 +1,278 @@
+package ledger
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/text/unicode/norm"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/datakeys"
+	"graven/internal/format/retain"
+	"graven/merkle"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// DataKeys joins a vault's keyring with what its ledger says about the keys. It is safe for concurrent use.
+type DataKeys struct {
+	*datakeys.Ring
+	ledger     *Ledger
+	pseudonyms atomic.Pointer[encryption.KeyID] // the key for pseudonyms, once it was read; it never changes
+
+	shredding sync.Mutex // held by FinishShreds
+
+	mu      sync.Mutex // guards current; it is held while a key is looked up or made
+	current map[purpose]currentKey
+}
+
+// purpose is what a data key is shared by.
+type purpose struct{ class, pseudonym string }
+
+type currentKey struct {
+	id    encryption.KeyID
+	first time.Time // when it was first used
+}
+
+// maxCurrent bounds the subjects whose present key is remembered.
+const maxCurrent = 1 << 16
+
+// NewDataKeys returns the keyring of a ledger whose genesis is known. No file is read.
+func NewDataKeys(l *Ledger) *DataKeys {
+	k := &DataKeys{ledger: l, current: map[purpose]currentKey{}}
+	k.Ring = datakeys.New(datakeys.Config{Dir: l.Dir.Sub(datakeys.Folder), Vault: l.Genesis.Vault, Rand: l.Host.Rand, Options: l.Options, Shredded: k.shredded})
+	return k
+}
+
+func (k *DataKeys) shredded(id encryption.KeyID) (*retention.ErasedError, error) {
+	log := k.ledger.View().Facts()
+	f, err := log.Fact(retain.ShredPrefix + id.String())
+	if err != nil || f.Seq == 0 {
+		return nil, err
+	}
+	at, err := retain.TimeOf(log, f.Seq)
+	return &retention.ErasedError{Seq: f.Seq, Time: at, DataKey: id.String()}, err
+}
+
+// Pseudonym returns what the ledger has in place of a data subject's name. The error matches [base.ErrNotFound] if
+// the vault has no encrypted class.
+func (k *DataKeys) Pseudonym(subject string) (string, error) {
+	if err := (retention.Scope{Kind: retention.OfDataSubject, Value: subject}).Check(); err != nil {
+		return "", fmt.Errorf("%w: %w", base.ErrInvalid, err)
+	}
+	id, err := k.pseudonymKey()
+	if err != nil {
+		return "", err
+	}
+	key, err := k.Key(id)
+	if err != nil {
+		return "", fmt.Errorf("the key for the pseudonyms of data subjects: %w", err)
+	}
+	mac := hmac.New(sha256.New, key.Secret[:])
+	mac.Write([]byte(canonicalSubject(subject)))
+	return hex.EncodeToString(mac.Sum(nil)[:16]), nil
+}
+
+var uuidText = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+
+// canonicalSubject gives one spelling to the names that programs spell differently. SQL prints a UUID in lower case, and
+// macOS decomposes accents. A hold in the other spelling would protect nothing.
+func canonicalSubject(subject string) string {
+	if len(subject) == 36 && uuidText.MatchString(subject) {
+		return strings.ToLower(subject)
+	}
+	return norm.NFC.String(subject)
+}
+
+// NeededBatches returns the files of the keyring that hold a key which a log has in use.
+func NeededBatches(log retain.Log) (needed []datakeys.BatchID, err error) {
+	f, err := log.Fact(retain.PseudonymKey)
+	if err != nil || !f.Live {
+		return nil, err
+	}
+	n, err := retain.NoteOf(log, f)
+	if err != nil {
+		return nil, err
+	}
+	id, err := encryption.ParseKeyID(n.DataKey)
+	if err != nil {
+		return nil, err
+	}
+	needed = append(needed, datakeys.BatchOf(id))
+	for f, err := range log.Facts(retain.MarkerPrefix) { // in the order of their ids
+		var b retain.Binding
+		if err == nil {
+			b, err = retain.ParseMarker(f.Key)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if batch := datakeys.BatchOf(b.ID); f.Live && batch != needed[0] && batch != needed[len(needed)-1] {
+			needed = append(needed, batch)
+		}
+	}
+	return needed, nil
+}
+
+// Lacking returns how many files that the ledger needs are not in the keyring.
+func (k *DataKeys) Lacking() (int, error) {
+	w := k.ledger.View()
+	if !w.policy.Retains() {
+		return 0, nil
+	}
+	needed, err := NeededBatches(w.Facts())
+	lacking := 0
+	for i := 0; i < len(needed) && err == nil; i++ {
+		var there bool
+		if there, err = k.ledger.Dir.Exists(needed[i].Path()); !there {
+			lacking++
+		}
+	}
+	return lacking, err
+}
+
+func (k *DataKeys) pseudonymKey() (id encryption.KeyID, err error) {
+	if known := k.pseudonyms.Load(); known != nil {
+		return *known, nil
+	}
+	w := k.ledger.View()
+	f, err := w.Facts().Fact(retain.PseudonymKey)
+	if err != nil {
+		return id, err
+	}
+	if !f.Live || !w.policy.Retains() {
+		return id, fmt.Errorf("data subjects: %w: the vault has no encrypted class", base.ErrNotFound)
+	}
+	n, err := retain.NoteOf(w.Facts(), f)
+	if err == nil {
+		id, err = encryption.ParseKeyID(n.DataKey)
+	}
+	if err == nil {
+		k.pseudonyms.Store(&id)
+	}
+	return id, err
+}
+
+// lifetime says how long one data key takes new values. A key is shredded when its newest value expires, so older
+// values outlive their period by at most this time.
+func lifetime(c *retention.Class) time.Duration {
+	const longest = 30 * 24 * 60 * 60
+	seconds := int64(longest)
+	if c.Expires() {
+		seconds = min(max(1, (c.Keep.Months*longest+c.Keep.Seconds)/32), longest)
+	}
+	return time.Duration(seconds) * time.Second
+}
+
+// For returns the data key for a new value of a class and a subject, which may be [retain.NoSubject].
+func (k *DataKeys) For(ctx context.Context, c *retention.Class, pseudonym string) (*encryption.DataKey, error) {
+	if c.FromEvent && pseudonym == retain.NoSubject {
+		return k.Fresh(ctx) // each value may have an event of its own
+	}
+	p, now := purpose{c.Name, pseudonym}, k.ledger.Host.Now()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	current, known := k.current[p]
+	if !known {
+		var err error
+		if current, known, err = k.newest(p); err != nil {
+			return nil, err
+		}
+	}
+	var key *encryption.DataKey
+	if age := now.Sub(current.first); known && age.Abs() < lifetime(c) {
+		var err error
+		if key, err = k.Key(current.id); err != nil && !errors.Is(err, retention.ErrErased) && !errors.Is(err, retention.ErrNoKey) {
+			return nil, err
+		}
+	}
+	if key == nil {
+		var err error
+		if key, err = k.Fresh(ctx); err != nil {
+			return nil, err
+		}
+		current = currentKey{key.ID, now}
+	}
+	if len(k.current) >= maxCurrent {
+		clear(k.current)
+	}
+	k.current[p] = current
+	return key, nil
+}
+
+// newest returns the data key that the ledger lists last for a purpose.
+func (k *DataKeys) newest(p purpose) (currentKey, bool, error) {
+	q := Query{Prefix: []byte(retain.SubjectPrefix + p.pseudonym + "/" + p.class + "/"), Reverse: true, Limit: 1}
+	for e, err := range k.ledger.View().In(record.SpaceSystem).List(q) {
+		if err != nil {
+			return currentKey{}, false, err
+		}
+		b, first, err := retain.ParseListing(string(e.Key))
+		return currentKey{b.ID, first}, err == nil, err
+	}
+	return currentKey{}, false, nil
+}
+
+// FinishShreds removes from the keyring the keys of all shred records that it has not carried out yet. It runs after
+// each such record, and at every startup for writing.
+func (k *DataKeys) FinishShreds() error {
+	w := k.ledger.View()
+	if !w.policy.Retains() {
+		return nil
+	}
+	k.shredding.Lock()
+	defer k.shredding.Unlock()
+	log, done := w.Facts(), k.Progress()
+	var newest datakeys.Progress
+	var errs []error
+	for f, err := range log.History(retain.ErasureKey) {
+		if err != nil {
+			return err
+		}
+		line, err := log.Line(f.Seq)
+		if err != nil {
+			return err
+		}
+		this := datakeys.Progress{Seq: f.Seq, Leaf: merkle.LeafHash(line).String()}
+		if this == done {
+			break
+		}
+		if newest.Seq == 0 {
+			newest = this
+		}
+		errs = append(errs, k.destroyKeysOf(log, f.Seq))
+	}
+	if err := errors.Join(errs...); err != nil || newest.Seq == 0 {
+		return err
+	}
+	// A crash before this line repeats the work at the next startup.
+	return k.SetProgress(newest)
+}
+
+func (k *DataKeys) destroyKeysOf(log retain.Log, seq uint64) error {
+	ops, err := log.Ops(seq)
+	if err != nil {
+		return err
+	}
+	var ids []encryption.KeyID
+	for i := range ops {
+		if text, ok := strings.CutPrefix(string(ops[i].Key), retain.ShredPrefix); ok && retain.IsFact(&ops[i]) {
+			id, err := encryption.ParseKeyID(text)
+			if err != nil {
+				return fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
+			}
+			ids = append(ids, id)
+		}
+	}
+	return k.Destroy(ids, seq)
+}

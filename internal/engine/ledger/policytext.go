@@ -1,0 +1,25 @@
+package ledger
+
+import (
+	"fmt"
+
+	"graven/internal/engine/base"
+	"graven/record"
+)
+
+// PolicyText returns the document that a genesis or policy record puts into force.
+func (w *View) PolicyText(seq uint64) ([]byte, error) {
+	line, err := w.Record(seq)
+	if err != nil {
+		return nil, err
+	}
+	rec, err := record.Parse(line)
+	if err != nil {
+		return nil, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
+	}
+	id, ok := rec.PolicyID()
+	if !ok {
+		return nil, fmt.Errorf("the policy of record %d: %w: the record is of kind %s, expected genesis or policy", seq, base.ErrNotFound, rec.Kind)
+	}
+	return w.ledger.Artifact(id)
+}

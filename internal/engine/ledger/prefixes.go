@@ -1,0 +1,60 @@
+package ledger
+
+import (
+	"bytes"
+
+	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/block"
+)
+
+// PrefixesFile says where the part of each open block ends that the index covers (docs/format.md §16).
+const PrefixesFile = "meta/host/prefixes"
+
+// maxPrefixesFile has space for more than 100,000 classes.
+const maxPrefixesFile = 32 << 20
+
+// savePrefixes writes [PrefixesFile] for the index as it is, unless the file says that already. The open blocks must
+// be synced. A crash leaves the old file or the new one, and either is compared with the index before it is used.
+func savePrefixes(l *Ledger) error {
+	entered, err := l.Index.Entered()
+	if err != nil {
+		return err
+	}
+	prefixes := block.Prefixes(l.Blocks, markOf(entered))
+	if len(prefixes) == 0 {
+		return nil // an older file matches no mark
+	}
+	text := block.AppendPrefixes(nil, l.Genesis.Vault, prefixes)
+	if old, err := l.Dir.ReadFile(PrefixesFile, maxPrefixesFile); err == nil && bytes.Equal(old, text) {
+		return nil
+	}
+	return l.Dir.Replace(PrefixesFile, text)
+}
+
+// skipPrefixes lets the open blocks be loaded from where the index ends. Whatever is wrong with the file only makes
+// them load from the start. So does a crash: recovery compares the write-ahead log with all that a block holds.
+func skipPrefixes(l *Ledger) {
+	if recovering(l) {
+		return
+	}
+	text := l.Startup.saved.prefixes
+	if text == nil {
+		text, _ = l.Dir.ReadFile(PrefixesFile, maxPrefixesFile) // what is not read does not parse
+	}
+	prefixes, err := block.ParsePrefixes(text, l.Genesis.Vault)
+	if err != nil {
+		return
+	}
+	if entered, err := l.Index.Entered(); err == nil {
+		block.SkipPrefixes(l.Blocks, markOf(entered), prefixes)
+	}
+}
+
+// recovering reports whether the vault is being opened for writing after a crash.
+func recovering(l *Ledger) bool {
+	if l.Options.ReadOnly {
+		return false
+	}
+	_, clean := vaultdir.ReadClean(l.Dir)
+	return !clean
+}

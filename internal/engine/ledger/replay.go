@@ -1,0 +1,476 @@
+package ledger
+
+import (
+	"fmt"
+	"time"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
+	"graven/merkle"
+	"graven/record"
+	"graven/state"
+)
+
+// Replayer applies the records of the log from the start of an open on. It is what
+// a restart costs; every version goes through applyOps, as on the live path.
+type Replayer struct {
+	Ledger  *Ledger
+	Mend    bool // files may be made again
+	late    bool // a keeper comes behind: only that is made which it would be too late for
+	Order   entering
+	Place   func(seq uint64) (journal.Pos, error) // of a record, for errors; nil: in the vault's own log
+	Touched *[][]byte                             // as applyOps wants it
+	Edit    *state.Edit                           // nil below based
+	based   uint64                                // the records whose versions the state began with
+	base    state.Map
+
+	trusting bool // the ledger of the live vault has applied these records, and has no need of their state
+}
+
+// entering lets artifacts enter the blocks in the order of the log: a
+// [block.Order] those that are in them, a sync those that come from its source.
+type entering interface {
+	Mention(class string, id record.ID) error
+	Admit(block record.ID)
+	Mark() block.Mark
+}
+
+// arriving is the entering of a group that comes from elsewhere, whose artifacts are in no block yet.
+type arriving interface {
+	// Artifact returns the bytes of an artifact that enters the blocks with the group, or nil.
+	Artifact(id record.ID) []byte
+}
+
+// replay fills index, state and what else the committer remembers with what stands
+// behind the start, up to size, and checks the state root of the last commit. Index
+// and state may begin later than the start; what they have is passed over. With mend
+// it makes the segments and pages that are due on the way, so memory does not grow
+// with the log.
+func (l *Ledger) replay(size uint64, want merkle.Hash, mend bool, finish func(*block.Order) error) error {
+	r := &Replayer{Ledger: l, Mend: mend, late: mend}
+	var err error
+	if r.base, r.based, err = l.baseState(); err != nil {
+		return err
+	}
+	order, err := l.begin()
+	if err != nil {
+		return err
+	}
+	r.Order = order
+	began := l.runMark
+	if err := r.upTo(size); err != nil {
+		return err
+	}
+	l.Tip.State = r.State()
+	if got := l.Tip.State.Root(); got != want {
+		return fmt.Errorf("%w: the records up to %d give state root %v, the last commit says %v", base.ErrDamaged, size, got, want)
+	}
+	l.Startup.Mentioned = order.Mark()
+	if err := finish(order); err != nil {
+		return err
+	}
+	l.Blocks.Forget(began) // that much is in the index
+	return nil
+}
+
+// upTo applies the records from where startup began up to a size.
+func (r *Replayer) upTo(size uint64) error {
+	const stretch = 1024
+	l := r.Ledger
+	for from := l.Startup.Entry.Size; from < size; from += stretch {
+		lines, err := l.Journal.Lines(from, min(size, from+stretch))
+		if err != nil {
+			return l.Damaged(err)
+		}
+		if err := r.lines(from, lines); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// State is the state so far.
+func (r *Replayer) State() state.Map {
+	if r.Edit == nil {
+		return r.base
+	}
+	return r.Edit.Map()
+}
+
+// lines applies the records from one on. What the state needs to have read for them it
+// reads first, all at a time.
+func (r *Replayer) lines(from uint64, lines [][]byte) error {
+	records := make([]*record.Record, len(lines))
+	var keys [][]byte
+	for i, line := range lines {
+		rec, err := record.Parse(line)
+		if err != nil { // those before it are held against their rules first
+			records = records[:i]
+			break
+		}
+		records[i] = rec
+		if tx, ok := rec.Body.(*record.Tx); ok {
+			keys = appendKeys(keys, tx.Ops)
+		}
+	}
+	if e := r.Edit; e != nil {
+		e.Fetch(keys)
+	}
+	for i, rec := range records {
+		if err := r.record(from+uint64(i), lines[i], rec); err != nil {
+			return err
+		}
+	}
+	if n := len(records); n < len(lines) {
+		return r.Line(from+uint64(n), lines[n])
+	}
+	return nil
+}
+
+// appendKeys appends the keys that ops write.
+func appendKeys(keys [][]byte, ops []record.Op) [][]byte {
+	for i := range ops {
+		if ops[i].Kind.WritesKey() {
+			keys = append(keys, ops[i].StoredKey())
+		}
+	}
+	return keys
+}
+
+// Line applies one record.
+func (r *Replayer) Line(seq uint64, line []byte) error {
+	rec, err := record.Parse(line)
+	if err != nil {
+		return logscan.LineError(seq, r.at(seq), "%v", err)
+	}
+	return r.record(seq, line, rec)
+}
+
+// at is where a record lies that was read a moment ago.
+func (r *Replayer) at(seq uint64) journal.Pos {
+	place := r.Place
+	if place == nil {
+		place = r.Ledger.Journal.Position
+	}
+	p, _ := place(seq)
+	return p
+}
+
+// record applies one that was parsed.
+func (r *Replayer) record(seq uint64, line []byte, rec *record.Record) (err error) {
+	l := r.Ledger
+	if seq >= r.based && r.Edit == nil {
+		r.Edit = r.base.Edit()
+	}
+	covered := seq < l.Startup.indexed // by index segments
+	if !covered {
+		l.Tip.Run.Records++
+	}
+	switch b := rec.Body.(type) {
+	case *record.Genesis:
+		if !covered {
+			err = r.mention(b)
+		}
+	case *record.Document:
+		if !covered {
+			err = r.mention(b)
+		}
+		switch {
+		case err != nil:
+		case b.Kind == record.KindPolicy:
+			err = l.Docs.replayPolicy(seq, line, b)
+		case b.Kind == record.KindWitness:
+			err = l.Docs.replayWitnesses(seq, line, b)
+		case b.Kind == record.KindAuthority:
+			err = l.Docs.replayAuthority(seq, line, b)
+		}
+	case *record.Tx:
+		if err := r.transaction(line, seq, rec.Time, b); err != nil {
+			at := r.at(seq)
+			return fmt.Errorf("%s, offset %d: %w", vaultdir.LogName(at.File), at.Offset, err)
+		}
+		return nil
+	case *record.Commit:
+		return r.commit(seq, line, b)
+	case *record.Block:
+		if !covered && b.Number == nil {
+			r.Order.Admit(b.ID)
+		}
+	case *record.Segment:
+		l.segmentRecorded(b)
+	}
+	if !covered {
+		l.Recent.Other(seq, rec.Kind, rec.V)
+	}
+	return err
+}
+
+// transaction applies a transaction, and remembers it.
+func (r *Replayer) transaction(line []byte, seq uint64, at time.Time, tx *record.Tx) error {
+	l := r.Ledger
+	if err := r.tx(line, seq, at, tx); err != nil {
+		return err
+	}
+	if seq < l.Startup.indexed {
+		return nil
+	}
+	key := IdemKey{tx.Actor, tx.ID}
+	if l.Audit != nil {
+		if err := l.usedOnce(key, tx); err != nil {
+			return fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
+		}
+	}
+	l.Recent.Transaction(key, seq, tx.Req, tx.Sig != nil)
+	return nil
+}
+
+// commit ends a run if it is due and, where files may be made, makes what is due.
+func (r *Replayer) commit(seq uint64, line []byte, c *record.Commit) error {
+	l := r.Ledger
+	if seq >= l.Startup.indexed {
+		if ended := l.EndRun(seq+1, merkle.LeafHash(line)); ended != nil {
+			l.FinishRun(ended, r.Order.Mark())
+		}
+	}
+	if !r.Mend {
+		return nil
+	}
+	runs, times := 1, 1
+	if r.late {
+		runs, times = RunPressure, StatePressure
+	}
+	if l.EndedRuns() >= runs {
+		if err := l.SealRuns(seq + 1); err != nil {
+			return err
+		}
+		if r.late && len(l.Index.Ends()) >= manySegments {
+			made, err := l.Index.Merge(l.Mending.Ctx, l.owner.RecoveryStart)
+			l.RecordSegments(made)
+			if err != nil {
+				return err
+			}
+		}
+	}
+	heavy := r.Edit != nil && (r.Edit.Weight() >= int64(times)*l.Options.StateBytes || r.Edit.Puts() >= times*l.Options.StatePuts)
+	if !heavy && (r.Edit == nil || !l.Pins.asksFor(seq+1)) {
+		return nil
+	}
+	m := r.Edit.Map()
+	if got := m.Root(); got != c.State {
+		return fmt.Errorf("%w: record %d: the earlier records give state root %v, but this commit says %v", base.ErrDamaged, seq, got, c.State)
+	}
+	m, _, err := l.Pages.Write(m, seq+1)
+	if err != nil {
+		return fmt.Errorf("state pages: %w", err)
+	}
+	r.Edit = m.Edit()
+	return nil
+}
+
+// manySegments is how many segments a replay leaves to the merger: each holds at least four
+// files open, and a process may open a thousand.
+const manySegments = 128
+
+// usedOnce refuses a transaction that repeats an id within its window, or a signed
+// request.
+func (l *Ledger) usedOnce(key IdemKey, tx *record.Tx) error {
+	first, ok, err := l.UsedID(key)
+	if err != nil {
+		return err
+	}
+	if ok && key.Id != "" {
+		return fmt.Errorf("id %q of actor %q was already used in record %d", key.Id, key.Actor, first.Seq)
+	}
+	if tx.Sig == nil {
+		return nil
+	}
+	seq, ok, err := l.Spent(tx.Req)
+	if err != nil {
+		return err
+	}
+	if ok {
+		return fmt.Errorf("the signed request %v was already committed as record %d", tx.Req, seq)
+	}
+	return nil
+}
+
+// mention lets documents and op lines enter the blocks, in the order of the log.
+func (r *Replayer) mention(body record.Body) error {
+	for m := range logscan.Mentions(body) {
+		if err := r.Order.Mention(m.Class, m.ID); err != nil {
+			return fmt.Errorf("%w: %w", base.ErrDamaged, err)
+		}
+	}
+	return nil
+}
+
+// Audit is what a check wants of a replay besides index and state: it replays
+// on past artifacts that are missing, and holds requests and conditions against
+// the log.
+type Audit struct {
+	Missing []Missed
+	Chunked map[ChunkedValue]uint64 // and the last record that speaks of it
+}
+
+// ChunkedValue is what an op says of a value in chunks.
+type ChunkedValue struct {
+	List, Whole record.ID
+	Size        uint64
+}
+
+// Missed is what an op of a record names and no block holds as the op says.
+type Missed struct {
+	Seq uint64
+	Err error
+}
+
+func (a *Audit) missed(seq uint64, err error) { a.Missing = append(a.Missing, Missed{seq, err}) }
+
+// tx applies a transaction after holding its op lines against what the
+// ledger knows: the rules of wide transactions and chunked values, the links of
+// every version, and in a check the request's digest.
+func (r *Replayer) tx(line []byte, seq uint64, at time.Time, tx *record.Tx) error {
+	l, covered := r.Ledger, seq < r.Ledger.Startup.indexed
+	if tx.Wide != nil && !covered {
+		if err := r.mention(tx); err != nil {
+			return err
+		}
+	}
+	ops, lines, err := l.OpsOf(line, seq, tx)
+	if err != nil {
+		return err
+	}
+	size, err := l.checkForm(seq, tx, ops, lines)
+	if err != nil {
+		return err
+	}
+	if !covered {
+		l.Tip.Run.Ops += uint64(len(ops))
+		l.Tip.Run.Bytes += size
+	}
+	if l.Audit != nil {
+		if err := l.Conditions(ops, seq, nil); err != nil {
+			return fmt.Errorf("%w: record %d was committed although one of its conditions did not hold: %v", base.ErrDamaged, seq, err)
+		}
+	}
+	if !covered {
+		if err := r.values(seq, tx, ops); err != nil {
+			return err
+		}
+	}
+	var unwritten []bool
+	if r.Edit != nil && tx.Wide != nil {
+		unwritten = r.Edit.FetchUnwritten(storedKeys(ops))
+	}
+	if r.paged(seq) {
+		return r.indexOnly(seq, at, tx, ops)
+	}
+	chain, err := l.Links(ops, seq, r.Edit, unwritten)
+	if err != nil {
+		return err
+	}
+	for i := range ops {
+		op := &ops[i]
+		if says := (rules.Link{Prev: op.Prev, Skip: op.Skip, N: op.N, Created: chain[i].Created}); op.Kind.WritesKey() && says != chain[i] {
+			return fmt.Errorf("%w: record %d op %d: prev, skip, n are %d, %d, %d, the versions before it give %d, %d, %d",
+				base.ErrDamaged, seq, i, says.Prev, says.Skip, says.N, chain[i].Prev, chain[i].Skip, chain[i].N)
+		}
+	}
+	if p := l.Tip.Policy; l.Audit != nil && p.Lacks == "" {
+		if err := p.AllowsOnce(ops, chain); err != nil {
+			return fmt.Errorf("%w: record %d was committed although policy %d did not allow it: %v", base.ErrDamaged, seq, p.Number, err)
+		}
+	}
+	if l.Tip.Tables, err = r.replayTables(seq, ops, chain, l.Tip.Tables); err != nil {
+		return err
+	}
+	if l.Tip.Retention, err = r.replayRetention(seq, at, tx, ops); err != nil {
+		return err
+	}
+	return l.ApplyOps(r.Edit, seq, ops, DigestsOf(lines), chain, r.Touched)
+}
+
+// paged reports whether the state pages that startup began with, or the live vault, hold the versions of a record.
+func (r *Replayer) paged(seq uint64) bool {
+	return r.trusting || r.Ledger.Startup.base != nil && seq < r.based
+}
+
+// indexOnly applies a transaction that the state pages hold. Whoever wrote them has verified its links, and the log
+// has not changed since: so the links are taken from the op lines, which saves a search of every segment for each key.
+func (r *Replayer) indexOnly(seq uint64, at time.Time, tx *record.Tx, ops []record.Op) (err error) {
+	l := r.Ledger
+	chain := make([]rules.Link, len(ops))
+	for i := range ops {
+		chain[i] = rules.Link{Prev: ops[i].Prev, Skip: ops[i].Skip, N: ops[i].N}
+	}
+	if l.Tip.Tables, err = r.replayTables(seq, ops, chain, l.Tip.Tables); err != nil {
+		return err
+	}
+	if l.Tip.Retention, err = r.replayRetention(seq, at, tx, ops); err != nil {
+		return err
+	}
+	return l.ApplyOps(nil, seq, ops, make([]merkle.Hash, len(ops)), chain, r.Touched) // only the state needs digests
+}
+
+// values lets the values of a transaction enter the blocks.
+func (r *Replayer) values(seq uint64, tx *record.Tx, ops []record.Op) error {
+	l := r.Ledger
+	for i := 0; i < len(ops) && l.Audit != nil; i++ {
+		if op := &ops[i]; op.Chunks != nil {
+			l.Audit.Chunked[ChunkedValue{*op.Chunks, op.Value, op.Size}] = seq
+		}
+	}
+	for m := range logscan.ValueMentions(l.Genesis, tx, ops) {
+		class, i, op := m.Class, m.Op, &ops[m.Op]
+		// Of a sealed block that is lost the open has said so already; its
+		// values are missed when they are read.
+		err := r.Order.Mention(class, op.Value)
+		if err != nil && l.Audit == nil && !l.Startup.lost {
+			return fmt.Errorf("%w: record %d op %d: %w", base.ErrDamaged, seq, i, err)
+		}
+		if l.Audit == nil {
+			continue
+		}
+		if err != nil {
+			l.Audit.missed(seq, fmt.Errorf("%w: record %d op %d: %w", base.ErrDamaged, seq, i, err))
+		}
+		ref, ok, err := l.Blocks.Lookup(class, op.Value)
+		if err != nil {
+			return l.Damaged(err)
+		}
+		if ok && uint64(ref.Size()) != op.Size {
+			l.Audit.missed(seq, fmt.Errorf("%w: record %d op %d: value %v has %d bytes, the op says %d", base.ErrDamaged, seq, i, op.Value, ref.Size(), op.Size))
+		}
+	}
+	return nil
+}
+
+// checkForm holds a transaction against the rules that depend on the vault's
+// parameters, and against its request. It returns the bytes of the op lines.
+func (l *Ledger) checkForm(seq uint64, tx *record.Tx, ops []record.Op, lines [][]byte) (size uint64, err error) {
+	for i, line := range lines {
+		size += uint64(len(line)) + 1
+		if err := ops[i].CheckChunks(l.Genesis.ValueLimit); err != nil {
+			return size, fmt.Errorf("%w: record %d op %d: %w", base.ErrDamaged, seq, i, err)
+		}
+	}
+	if wide := size > l.Genesis.OpLines; wide != (tx.Wide != nil) {
+		return size, fmt.Errorf("%w: record %d has %d bytes of op lines and wide is %v; wide must be true exactly when the op lines exceed %d bytes", base.ErrDamaged, seq, size, tx.Wide != nil, l.Genesis.OpLines)
+	}
+	if l.Audit == nil {
+		return size, nil
+	}
+	if err := tx.VerifyReq(lines); err != nil {
+		return size, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
+	}
+	if p := l.Tip.Policy; p.Lacks == "" {
+		if err := p.Allows(l.Genesis.Vault, tx.Actor, tx.Class, tx.Req, tx.Sig, ops); err != nil {
+			return size, fmt.Errorf("%w: record %d was committed although policy %d did not allow it: %v", base.ErrDamaged, seq, p.Number, err)
+		}
+	}
+	return size, nil
+}

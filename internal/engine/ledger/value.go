@@ -1,0 +1,201 @@
+package ledger
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"graven/internal/engine/base"
+	"graven/internal/storage/block"
+	"graven/merkle"
+	"graven/record"
+	"graven/record/encryption"
+)
+
+// Value is a stored value, ready to be read. Every byte that it hands out has
+// been hashed again and belongs to the id that the ledger names.
+type Value struct {
+	size   uint64
+	whole  []byte   // a value that lies in one artifact
+	chunks *chunked // a chunked one
+
+	// dataKey and salt are set if the value is encrypted. size and whole are then those of its plaintext.
+	dataKey *encryption.DataKey
+	salt    *[16]byte
+}
+
+// StoredValue opens the value of an entry as it is stored, which for an encrypted value is its ciphertext.
+func (w *View) StoredValue(e Entry) (*Value, error) {
+	if !e.Live {
+		return nil, fmt.Errorf("key %s: %w: record %d deletes it", base.KeyText(e.Key), base.ErrNotFound, e.Seq)
+	}
+	if e.Place != nil {
+		p := block.Place{Class: e.Place.Class, ID: e.Value, Number: e.Place.Number, Offset: e.Place.Offset, Size: uint32(e.Size)}
+		if b, err := w.ledger.Blocks.ReadPlace(p); err == nil {
+			return &Value{size: e.Size, whole: b}, nil
+		} else if errors.Is(err, block.ErrUnavailable) {
+			return nil, w.ledger.Damaged(err)
+		} // it may lie elsewhere too; if not, what is wrong is said below
+	}
+	return w.ledger.Value(e.Value, e.Size, e.Chunks)
+}
+
+// StoredValueOf is [View.StoredValue] for the value that an op carries, of a put or an append.
+func (w *View) StoredValueOf(op *record.Op) (*Value, error) {
+	if !op.HasValue() {
+		return nil, fmt.Errorf("op %s: %w: this kind of op has no value", op.Kind, base.ErrNotFound)
+	}
+	return w.ledger.Value(op.Value, op.Size, op.Chunks)
+}
+
+func (l *Ledger) Value(id record.ID, size uint64, chunks *record.ID) (*Value, error) {
+	if chunks != nil {
+		c, err := l.Blocks.OpenValue(*chunks, id, size)
+		if err != nil {
+			return nil, l.Damaged(err)
+		}
+		return &Value{size: size, chunks: &chunked{c, l}}, nil
+	}
+	b, err := l.Artifact(id)
+	if errors.Is(err, errNoArtifact) { // a record names it, so it must be there
+		return nil, l.report(err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if uint64(len(b)) != size {
+		return nil, fmt.Errorf("%w: value %v has %d bytes, its record says %d", base.ErrDamaged, id, len(b), size)
+	}
+	return &Value{size: size, whole: b}, nil
+}
+
+// Size is the length of the value in bytes.
+func (v *Value) Size() uint64 { return v.size }
+
+// maxWhole bounds a value in memory. Its size is the word of whoever signs the log, who for a mirror
+// is a stranger, and one chunk may stand in it any number of times.
+const maxWhole = 256 << 20
+
+// Bytes returns the whole value, which must not be changed. One of many megabytes is better
+// written somewhere, with WriteTo; above 256 MiB the error is a [*base.LimitError].
+func (v *Value) Bytes() ([]byte, error) {
+	if v.chunks == nil {
+		return v.whole, nil
+	}
+	if v.size > maxWhole {
+		return nil, &base.LimitError{Field: "value in memory (read larger ones in parts)", Value: v.size, Limit: maxWhole}
+	}
+	b := bytes.NewBuffer(make([]byte, 0, v.size))
+	_, err := v.WriteTo(b)
+	return b.Bytes(), err
+}
+
+// WriteTo writes the whole value. Of a chunked value it writes each chunk once
+// that chunk is verified, so after an error w holds a correct prefix.
+func (v *Value) WriteTo(w io.Writer) (int64, error) {
+	if v.chunks != nil && v.dataKey != nil {
+		return v.decryptTo(w)
+	}
+	if v.chunks != nil {
+		return v.chunks.WriteTo(w)
+	}
+	n, err := w.Write(v.whole)
+	return int64(n), err
+}
+
+// ReadAt reads a range. Of a chunked value it reads and verifies only the
+// chunks that the range touches.
+func (v *Value) ReadAt(p []byte, off int64) (int, error) {
+	if v.chunks != nil && v.dataKey != nil {
+		return v.decryptAt(p, off)
+	}
+	if v.chunks != nil {
+		return v.chunks.ReadAt(p, off)
+	}
+	return bytes.NewReader(v.whole).ReadAt(p, off)
+}
+
+// chunked reads a chunked value, and tells the ledger of the damage that it meets.
+type chunked struct {
+	value  *block.Value
+	ledger *Ledger
+}
+
+func (c *chunked) ReadAt(p []byte, off int64) (int, error) {
+	n, err := c.value.ReadAt(p, off)
+	return n, c.ledger.Damaged(err)
+}
+
+func (c *chunked) WriteTo(w io.Writer) (int64, error) {
+	to := &watchedWriter{w: w}
+	n, err := c.value.WriteTo(to)
+	if to.failed { // the caller's error says nothing about this vault
+		return n, err
+	}
+	return n, c.ledger.Damaged(err)
+}
+
+// watchedWriter remembers whether a write has failed.
+type watchedWriter struct {
+	w      io.Writer
+	failed bool
+}
+
+func (w *watchedWriter) Write(p []byte) (int, error) {
+	n, err := w.w.Write(p)
+	w.failed = err != nil
+	return n, err
+}
+
+// errNoArtifact is damage only if a record of this ledger names the artifact. A peer may ask for a newer one.
+var errNoArtifact = errors.New("not in any block")
+
+// Artifact reads an artifact of any class and hashes it again.
+func (l *Ledger) Artifact(id record.ID) ([]byte, error) { return l.ArtifactBy(id, l.Blocks.Read) }
+
+func (l *Ledger) ArtifactBy(id record.ID, read func(block.Ref, record.ID) ([]byte, error)) ([]byte, error) {
+	if b, ok := l.Arriving.Load(id); ok {
+		return b.([]byte), nil // hashed when it arrived
+	}
+	ref, ok, err := l.Blocks.LookupAny(id)
+	if err != nil {
+		return nil, l.Damaged(err)
+	}
+	if !ok {
+		return nil, fmt.Errorf("%w: artifact %v is %w of vault %q", base.ErrDamaged, id, errNoArtifact, l.Name)
+	}
+	b, err := read(ref, id)
+	if err != nil {
+		return nil, l.Damaged(err)
+	}
+	return b, nil
+}
+
+// OpsOf gives the ops of a transaction's record and their lines. The op lines of
+// a wide one are read and checked against the record.
+func (l *Ledger) OpsOf(line []byte, seq uint64, tx *record.Tx) (ops []record.Op, lines [][]byte, err error) {
+	if tx.Wide == nil {
+		lines, err = record.InlineOps(line)
+		ops = tx.Ops
+	} else {
+		var b []byte
+		if b, err = l.Artifact(tx.Wide.Lines); err != nil {
+			return nil, nil, fmt.Errorf("op lines of record %d: %w", seq, err)
+		}
+		ops, lines, err = tx.Wide.Open(b)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: op lines of record %d: %w", base.ErrDamaged, seq, err)
+	}
+	return ops, lines, nil
+}
+
+// DigestsOf are the RFC 6962 leaf hashes of op lines.
+func DigestsOf(lines [][]byte) []merkle.Hash {
+	digests := make([]merkle.Hash, len(lines))
+	for i, line := range lines {
+		digests[i] = record.OpDigest(line)
+	}
+	return digests
+}

@@ -1,0 +1,93 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/fsx"
+	"graven/record"
+	"graven/rescue"
+)
+
+// Following returns a mirror for whoever adds to it, who has its claim. It is opened once, and like
+// an open for writing that recovers what a crash left and makes derived files again. Its views are
+// not for others: they stand where the log ends, for which there may be no checkpoint.
+//
+// [base.ErrNoVault]: there is no vault of that name. [base.ErrVaultExists]: it is no mirror.
+func (s *Store) Following(name string) (v *vault.Vault, err error) {
+	s.mu.Lock()
+	v = s.filled[name]
+	s.mu.Unlock()
+	if v != nil {
+		return v, nil
+	}
+	if there, err := s.dir.Exists(vaultdir.VaultsName + "/" + name); err != nil || !there {
+		return nil, cmp.Or(err, base.ErrNoVault)
+	}
+	c := s.config(name)
+	c.Following, c.Host.Share = true, nil
+	if c.Mirror, err = vaultdir.ReadMirror(c.Dir); err != nil {
+		return nil, err
+	}
+	if c.Mirror == "" {
+		return nil, fmt.Errorf("%w: the target store has a vault of that name that is not a mirror; it was not changed", base.ErrVaultExists)
+	}
+	if v, err = vault.Open(c); err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.filled[name] = v
+	return v, nil
+}
+
+// MakeMirror makes the folder of a mirror, with the group of genesis: whole, synced,
+// then named. It has no checkpoint, so nobody can read it until its first sync is done.
+func (s *Store) MakeMirror(name, text string, g *record.Genesis, first *logscan.Group, authority, policy []byte, vkeys []string) error {
+	readme, script := rescue.Files()
+	err := s.dir.PublishFolder(vaultdir.VaultsName+"/"+name, func(d fsx.Disk) error {
+		dir := fsx.NewDir(d, fsx.VaultRules())
+		for _, f := range []struct {
+			name string
+			data []byte
+		}{
+			{"README.txt", readme},
+			{"rescue.sh", script},
+			{vaultdir.MirrorFile, []byte(text + "\n")},
+		} {
+			if err := dir.PublishBytes(f.name, f.data); err != nil {
+				return err
+			}
+		}
+		for i, name := range []string{vaultdir.LogPub, vaultdir.CosignerPub} {
+			if i < len(vkeys) {
+				if err := dir.PublishBytes(name, []byte(vkeys[i]+"\n")); err != nil {
+					return err
+				}
+			}
+		}
+		for name, doc := range map[string][]byte{vaultdir.AuthorityFile: authority, vaultdir.PolicyFile: policy} {
+			if err := dir.Replace(name, append(bytes.Clone(doc), '\n')); err != nil {
+				return err
+			}
+		}
+		if err := vaultdir.FileFirstGroup(dir, g, first.Lines, authority, policy); err != nil {
+			return err
+		}
+		return dir.Replace(vaultdir.CleanFile, vaultdir.CleanMark(first.After.Next))
+	})
+	if errors.Is(err, fs.ErrExist) {
+		err = base.ErrVaultExists
+	}
+	if errors.Is(err, fsx.ErrNoSpace) {
+		err = fmt.Errorf("%w: creating the mirror: %w", base.ErrFull, err)
+	}
+	return err
+}

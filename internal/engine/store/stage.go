@@ -1,0 +1,73 @@
+package store
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/fsx"
+)
+
+// stagePrefix begins the folder in which a vault is copied from another replica. A tenant's keeper takes it for a name
+// in the making. [fsx.Dir.Sweep] does not, so a copy resumes after a restart.
+const stagePrefix = ".new-copy-"
+
+func stageOf(name string) string { return vaultdir.VaultsName + "/" + stagePrefix + name }
+
+// Stage returns the folder in which a vault is put together, with whatever an earlier attempt left there.
+func (s *Store) Stage(name string) (fsx.Disk, error) {
+	if err := s.dir.MakeFolder(vaultdir.VaultsName); err != nil {
+		return nil, err
+	}
+	if err := s.host.Disk.Mkdir(stageOf(name), false); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, err
+	}
+	return fsx.Under(s.host.Disk, stageOf(name)), s.host.Disk.SyncDir(vaultdir.VaultsName)
+}
+
+// InstallStage makes that folder the vault. All in it must be durable. A crash leaves either the folder or the vault.
+func (s *Store) InstallStage(name string) error {
+	end, err := s.Claim(name)
+	if err != nil {
+		return err
+	}
+	defer end()
+	err = s.host.Disk.Rename(stageOf(name), vaultdir.VaultsName+"/"+name)
+	if errors.Is(err, fs.ErrExist) {
+		return base.OfVault(name, base.ErrVaultExists)
+	}
+	if err != nil {
+		return err
+	}
+	return s.host.Disk.SyncDir(vaultdir.VaultsName)
+}
+
+// DiscardStage removes that folder, if there is one.
+func (s *Store) DiscardStage(name string) error {
+	if _, err := s.host.Disk.Stat(stageOf(name)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	dir := fsx.NewDir(fsx.Under(s.host.Disk, stageOf(name)), fsx.Rules{{Pattern: "**", Verbs: fsx.Publish | fsx.Discard}})
+	if err := dir.DiscardAll("."); err != nil {
+		return err
+	}
+	return s.host.Disk.Remove(stageOf(name))
+}
+
+// sweepStages removes the copies that will not be resumed: all of them outside a cluster, and those of vaults that exist.
+func (s *Store) sweepStages() error {
+	entries, err := s.host.Disk.ReadDir(vaultdir.VaultsName)
+	for _, e := range entries {
+		if name, ok := strings.CutPrefix(e.Name, stagePrefix); ok && e.Dir {
+			if there, _ := s.dir.Exists(vaultdir.VaultsName + "/" + name); there || !s.InCluster() {
+				err = errors.Join(err, s.DiscardStage(name))
+			}
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

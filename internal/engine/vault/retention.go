@@ -1,0 +1,140 @@
+package vault
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/format/retain"
+	"graven/record"
+)
+
+// errNotFirst makes the committer hold a request back until it can be the first record of a group. The rule may read
+// any earlier line or value for a transaction with facts, and only those of durable groups can be read.
+var errNotFirst = errors.New("the transaction must begin a group")
+
+func (c *committer) beginsGroup() bool { return c.ledger.Tip.Next == c.vault.View().Size() }
+
+// beforeRetention does what must precede the conditions of a request in a vault with retention: it watches the clock,
+// which may write records.
+func (c *committer) beforeRetention(g *group, r *Request) (err error) {
+	tip := &c.ledger.Tip
+	if r.own || !tip.Policy.Retains() && !r.retention {
+		return nil
+	}
+	facts := retain.HasFacts(r.Ops)
+	if facts && r.retention && tip.Policy.Retains() && retain.OnlyNewLocks(c.ledger.FactsBefore(tip.Next), r.Ops) {
+		facts = false // locked puts share their groups
+	}
+	switch {
+	case facts && !r.retention:
+		return fmt.Errorf("%w: the keys under %q in the system space belong to the vault's retention API", base.ErrDenied, retain.Prefix)
+	case facts && !c.beginsGroup():
+		return errNotFirst
+	case tip.Policy.Retains():
+		if tip.Retention, err = ledger.ReadRetention(c.ledger.FactsBefore(tip.Next), tip.Retention); err != nil {
+			return err
+		}
+	}
+	if err := c.watchClock(g, r); err != nil || !facts || c.beginsGroup() {
+		return err
+	}
+	return errNotFirst
+}
+
+// sequenceRetention refuses a request that the rule forbids, and returns the facts after it. If the policy lacks the
+// feature, or a class that the request defines, it first writes the policy with them into the group.
+func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.Retention, error) {
+	tip := &c.ledger.Tip
+	if !tip.Policy.Retains() && !r.retention {
+		return nil, nil
+	}
+	known := tip.Retention
+	if !tip.Policy.Retains() {
+		known = &ledger.Retention{}
+	}
+	tx := &retain.Tx{
+		Actor: r.actor, Class: c.ledger.ClassName(r.class), DefaultClass: c.ledger.Genesis.Class, Ops: r.Ops, Wide: wide, Time: c.clock.trusted,
+		Value: func(op int) ([]byte, error) { return r.Contents[op].bytes, nil }, Bindings: r.bindings,
+	}
+	next, err := known.Judge(c.ledger.FactsBefore(tip.Next), tx)
+	if err == nil && (r.retention || tip.Policy.LacksLocks(r.Ops)) {
+		before := tip.Next
+		if err = c.allowClasses(g, retain.FeatureFor(r.Ops), next, known); err == nil && tip.Next != before { // the classes name their records
+			next, err = known.Judge(c.ledger.FactsBefore(tip.Next), tx)
+		}
+	}
+	return next, refusedByRule(err)
+}
+
+func refusedByRule(err error) error {
+	switch b, is := errors.AsType[*retain.Breach](err); {
+	case !is:
+		return err
+	case b.Stale:
+		return fmt.Errorf("%w: %w; nothing was written, so try again", base.ErrBusy, err)
+	}
+	return fmt.Errorf("%w: %w", base.ErrDenied, err)
+}
+
+// allowClasses writes the policy in force again, if it lacks a feature or a class that has just got rules.
+func (c *committer) allowClasses(g *group, feature string, next, known *ledger.Retention) error {
+	var classes []string
+	for _, class := range next.All() {
+		if next.Get(class.Name) != known.Get(class.Name) {
+			classes = append(classes, class.Name)
+		}
+	}
+	return c.extendPolicy(g, feature, "--retention", classes...)
+}
+
+// markUses writes the markers that a request's data keys need, directly before its record.
+func (c *committer) markUses(g *group, r *Request, wide bool) (written bool, err error) {
+	if len(r.bindings) == 0 || len(r.bindings) == 1 && !wide && r.bindings[0] == g.marked && c.ledger.Tip.Next <= g.markedAt+retain.Window {
+		return false, nil // a shred begins its group, so that marker is still live
+	}
+	keys, err := retain.Unmarked(c.ledger.FactsBefore(c.ledger.Tip.Next), r.bindings, wide, c.ledger.Tip.Time)
+	if err != nil || len(keys) == 0 {
+		return false, refusedByRule(err)
+	}
+	slices.Sort(keys)
+	tx := ownTx()
+	for _, key := range keys {
+		tx.Put([]byte(key), Bytes(nil), PutOptions{})
+	}
+	if err = c.sequenceOwn(g, tx); err == nil && len(r.bindings) == 1 {
+		g.marked, g.markedAt = r.bindings[0], c.ledger.Tip.Next-1
+	}
+	return err == nil, err
+}
+
+// ownTx begins a transaction of the vault's own bookkeeping.
+func ownTx() *Tx {
+	tx := &Tx{own: true}
+	tx.In(record.SpaceSystem)
+	return tx
+}
+
+func (c *committer) sequenceOwn(g *group, tx *Tx) error {
+	r, err := c.vault.Encode(tx)
+	if err != nil {
+		return err
+	}
+	return c.sequence(g, r)
+}
+
+// finishShreds destroys the keys that a durable group has shredded. If that fails, reads already refuse the keys, reports
+// list the keyring as pending, and the next startup tries again.
+func (c *committer) finishShreds(g *group) {
+	if g.after.Policy.Retains() && slices.ContainsFunc(g.touched, func(key []byte) bool { return key[0] == record.SpaceSystem && string(key[1:]) == retain.ErasureKey }) {
+		c.vault.finishShreds()
+	}
+}
+
+func (v *Vault) finishShreds() {
+	if err := v.ledger.DataKeys.FinishShreds(); err != nil {
+		v.ledger.Options.Logger.Error("shredded data keys are still in the keyring; will retry at the next shred or startup", "vault", v.ledger.Name, "err", err)
+	}
+}

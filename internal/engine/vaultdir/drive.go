@@ -1,0 +1,43 @@
+package vaultdir
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"graven/internal/engine/base"
+	"graven/internal/fsx"
+)
+
+// IsDriveEntry reports whether a name is one that a file system, Windows, macOS or a storage appliance
+// puts at the top of a drive by itself. A drive with only such names counts as empty.
+func IsDriveEntry(name string) bool {
+	switch name = strings.ToLower(name); name {
+	case "lost+found", "lost.dir", // fsck, Android
+		"system volume information", "$recycle.bin", "recycler", "recycled", "desktop.ini", "thumbs.db", "autorun.inf", // Windows
+		"network trash folder", "temporary items", "thevolumesettingsfolder", "icon\r", // macOS
+		"@eadir", "#recycle", "#snapshot", "@recycle": // network storage
+		return true
+	}
+	number, recovered := strings.CutPrefix(name, "found.") // chkdsk
+	return strings.HasPrefix(name, ".") || recovered && len(number) == 3 && strings.Trim(number, "0123456789") == ""
+}
+
+// FirstForeign returns the first entry that keeps a folder from counting as empty.
+func FirstForeign(entries []fsx.Entry) (name string, found bool) {
+	i := slices.IndexFunc(entries, func(e fsx.Entry) bool { return !IsDriveEntry(e.Name) })
+	if i < 0 {
+		return "", false
+	}
+	return entries[i].Name, true
+}
+
+// FitToSign refuses to sign for a vault on a file system without hard links. Those are
+// the file systems without a journal and without permissions. A power cut can take back
+// what was synced, and the vault would then sign a second history.
+func FitToSign(disk fsx.Disk) error {
+	if fsx.HasLinks(disk, LockFile) {
+		return nil
+	}
+	return fmt.Errorf("%w: %w (exFAT, FAT and some network shares are like that), so it cannot be trusted with signing keys and new records; keep the store on a file system such as ext4, XFS or btrfs; this disk can hold backups and mirrors", base.ErrReadOnly, fsx.ErrNoLinks)
+}

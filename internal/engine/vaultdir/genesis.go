@@ -1,0 +1,83 @@
+package vaultdir
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"graven/internal/engine/base"
+	"graven/internal/fsx"
+	"graven/internal/storage/block"
+	"graven/internal/storage/journal"
+	"graven/record"
+)
+
+// FileFirstGroup puts the first group where every later one goes, synced.
+func FileFirstGroup(dir fsx.Dir, g *record.Genesis, lines, authority, policy []byte) error {
+	log, err := journal.Open(dir.Sub("log"), journal.Options{FileRecords: g.FileRecords, FileBytes: g.FileBytes})
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	if _, err := log.Scan(nil); err != nil { // of nothing: the log is ready to be written
+		return err
+	}
+	blocks, err := block.Open(dir.Sub("blocks"), g.Vault)
+	if err != nil {
+		return err
+	}
+	defer blocks.Close()
+	number, offset, _ := blocks.Tail(ClassLog)
+	frames := blocks.Encode(ClassLog, []block.Artifact{{ID: g.Authority, Bytes: authority}, {ID: g.Policy, Bytes: policy}})
+	if err := blocks.Append(ClassLog, number, offset, frames); err != nil {
+		return err
+	}
+	if err := log.Append(lines, 2); err != nil {
+		return err
+	}
+	log.EndGroup()
+	if err := blocks.Sync(); err != nil {
+		return err
+	}
+	return log.Sync()
+}
+
+// ReadGenesis reads the first line of the log.
+func ReadGenesis(dir fsx.Dir) (*record.Genesis, error) {
+	name := LogName(0)
+	f, err := dir.Open(name)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s, the first log file: %w", base.ErrDamaged, name, err)
+	}
+	defer f.Close()
+	head := make([]byte, 4<<10) // enough for an ordinary genesis record
+	n, err := f.ReadAt(head, 0)
+	if err == nil && bytes.IndexByte(head, '\n') < 0 {
+		head = make([]byte, record.MaxLine+1)
+		n, err = f.ReadAt(head, 0)
+	}
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	line, _, ok := bytes.Cut(head[:n], []byte{'\n'})
+	if !ok {
+		return nil, fmt.Errorf("%w: %s: the first line is incomplete", base.ErrDamaged, name)
+	}
+	rec, err := record.Parse(line)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s, line 1: %w", base.ErrDamaged, name, err)
+	}
+	if err := record.Unsupported(rec); err != nil {
+		return nil, fmt.Errorf("%w: %s, line 1: %w", base.ErrUnsupported, name, err)
+	}
+	g, ok := rec.Body.(*record.Genesis)
+	if !ok {
+		return nil, fmt.Errorf("%w: %s begins with a record of kind %s, expected genesis", base.ErrDamaged, name, rec.Kind)
+	}
+	return g, nil
+}
