@@ -102,11 +102,11 @@ var floors = map[string][]string{
 	"graven/internal/engine/clockwatch": {"graven/internal/fsx"},
 	"graven/internal/engine/pace":       {},
 	"graven/internal/engine/datakeys":   {"graven/internal/engine/base", "graven/internal/fsx", "graven/record", "graven/record/encryption", "graven/record/retention"},
-	"graven/internal/retentionadmin": {
+	"graven/internal/maintenance/retentionadmin": {
 		"graven/internal/engine/base", "graven/internal/engine/ledger", "graven/internal/engine/vault",
 		"graven/internal/engine/clockwatch", "graven/internal/format/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
 	},
-	"graven/internal/disposal": {
+	"graven/internal/maintenance/disposal": {
 		"graven/internal/engine/base", "graven/internal/engine/ledger", "graven/internal/engine/vault",
 		"graven/internal/storage/block", "graven/internal/format/retain", "graven/record", "graven/record/encryption", "graven/record/retention",
 	},
@@ -135,7 +135,7 @@ var floors = map[string][]string{
 		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/vault",
 		"graven/internal/fsx", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
-	"graven/internal/check": {
+	"graven/internal/maintenance/check": {
 		"graven/internal/engine/snapshot",
 		"graven/internal/storage/savedrun",
 		"graven/internal/storage/valueindex",
@@ -143,32 +143,32 @@ var floors = map[string][]string{
 		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/vault", "graven/internal/engine/store",
 		"graven/internal/storage/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/storage/statestore", "graven/internal/storage/tilestore", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state",
 	},
-	"graven/internal/scrub": {
+	"graven/internal/maintenance/scrub": {
 		"graven/internal/engine/ledger", "graven/internal/storage/valueindex",
-		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/vault", "graven/internal/check",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/vault", "graven/internal/maintenance/check",
 		"graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/storage/statestore", "graven/internal/storage/tilestore", "graven/merkle", "graven/record",
 	},
-	"graven/internal/backup": {
+	"graven/internal/maintenance/backup": {
 		"graven/internal/format/backupwire", "graven/internal/format/retain", "graven/record/retention",
-		"graven/internal/retentionadmin",
-		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/ledger", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/check",
+		"graven/internal/maintenance/retentionadmin",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/ledger", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/maintenance/check",
 		"graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/journal", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/textfile",
 	},
-	"graven/internal/repair": {
+	"graven/internal/maintenance/repair": {
 		"graven/internal/format/retain",
-		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/check", "graven/internal/backup",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/maintenance/check", "graven/internal/maintenance/backup",
 		"graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/journal", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
-	"graven/internal/delta": {
+	"graven/internal/maintenance/delta": {
 		"graven/internal/storage/block", "graven/internal/format/retain",
 		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/logscan", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/vault", "graven/internal/engine/store",
 		"graven/internal/fsx", "graven/internal/storage/journal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	"graven": {
-		"graven/internal/evict",
-		"graven/internal/disposal", "graven/internal/format/stampkeys",
-		"graven/internal/format/retain", "graven/internal/retentionadmin", "graven/record/encryption", "graven/record/retention",
-		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/prove", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
+		"graven/internal/maintenance/evict",
+		"graven/internal/maintenance/disposal", "graven/internal/format/stampkeys",
+		"graven/internal/format/retain", "graven/internal/maintenance/retentionadmin", "graven/record/encryption", "graven/record/retention",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/prove", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/maintenance/check", "graven/internal/maintenance/scrub", "graven/internal/maintenance/backup", "graven/internal/maintenance/repair", "graven/internal/maintenance/delta",
 		"graven/internal/fsx", "graven/internal/storage/index", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record",
 	},
 	// The wings stand on the hall, not on each other.
@@ -177,7 +177,7 @@ var floors = map[string][]string{
 	"graven/server/ledgerpb":                 {},
 	"graven/server/ledgerpb/ledgerpbconnect": {"graven/server/ledgerpb"},
 	// The cluster stands on rooms of its own, which know nothing of vaults.
-	"graven/cluster":        {"graven/cosign", "graven/internal/health", "graven/internal/engine/ledger", "graven/internal/engine/snapshot", "graven/internal/transfer", "graven/merkle", "graven/internal/engine/signingkeys", "graven/internal/format/stampkeys", "graven", "graven/cluster/groups", "graven/cluster/mesh", "graven/internal/engine/base", "graven/internal/engine/store", "graven/internal/engine/vault", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/wal", "graven/proof", "graven/record", "graven/internal/engine/clockwatch", "graven/internal/engine/datakeys", "graven/internal/format/retain", "graven/internal/engine/vaultdir", "graven/record/retention"},
+	"graven/cluster":        {"graven/cosign", "graven/internal/health", "graven/internal/engine/ledger", "graven/internal/engine/snapshot", "graven/internal/maintenance/transfer", "graven/merkle", "graven/internal/engine/signingkeys", "graven/internal/format/stampkeys", "graven", "graven/cluster/groups", "graven/cluster/mesh", "graven/internal/engine/base", "graven/internal/engine/store", "graven/internal/engine/vault", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/wal", "graven/proof", "graven/record", "graven/internal/engine/clockwatch", "graven/internal/engine/datakeys", "graven/internal/format/retain", "graven/internal/engine/vaultdir", "graven/record/retention"},
 	"graven/cluster/groups": {"graven/internal/fsx", "graven/internal/wal", "graven/record"},
 	"graven/cluster/mesh":   {"graven/internal/fsx/private", "graven/textfile"},
 	// So does SQL: what it is made of knows nothing of the ledger.
@@ -355,7 +355,7 @@ var floors = map[string][]string{
 	"graven/packaging/tarball": {},
 	// For tests alone.
 	"graven/internal/vaulttest": {
-		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/prove", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/check", "graven/internal/scrub", "graven/internal/backup", "graven/internal/repair", "graven/internal/delta",
+		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/prove", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/maintenance/check", "graven/internal/maintenance/scrub", "graven/internal/maintenance/backup", "graven/internal/maintenance/repair", "graven/internal/maintenance/delta",
 		"graven/internal/fsx", "graven/internal/tally", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/state",
 	},
 	"graven/internal/anchortest":               {"graven/merkle", "graven/proof", "graven/record/anchoring"},
@@ -374,7 +374,7 @@ var floors = map[string][]string{
 	"graven/internal/health":                   {"graven/internal/fsx"},
 	"graven/internal/inspect":                  {"graven", "graven/cosign/timestamps", "graven/merkle", "graven/reads", "graven/record", "graven/server/maintenance"},
 	"graven/internal/engine/snapshot":          {"graven/internal/engine/base", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/engine/ledger", "graven/internal/engine/logscan", "graven/internal/engine/vaultdir", "graven/record"},
-	"graven/internal/transfer":                 {"graven/internal/engine/base", "graven/internal/storage/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/engine/ledger", "graven/internal/engine/logscan", "graven/internal/engine/signingkeys", "graven/internal/engine/snapshot", "graven/internal/storage/statestore", "graven/internal/storage/tilestore", "graven/internal/engine/vault", "graven/internal/engine/vaultdir", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state"},
+	"graven/internal/maintenance/transfer":     {"graven/internal/engine/base", "graven/internal/storage/block", "graven/internal/cache", "graven/internal/fsx", "graven/internal/storage/index", "graven/internal/storage/journal", "graven/internal/engine/ledger", "graven/internal/engine/logscan", "graven/internal/engine/signingkeys", "graven/internal/engine/snapshot", "graven/internal/storage/statestore", "graven/internal/storage/tilestore", "graven/internal/engine/vault", "graven/internal/engine/vaultdir", "graven/merkle", "graven/proof", "graven/record", "graven/rescue", "graven/state"},
 	"graven/server/maintenance":                {},
 	"graven/cmd/graven/internal/fetchcmd":      {"graven", "graven/client", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/internal/federation", "graven/proof"},
 	"graven/cmd/graven/internal/lanecmd":       {"graven", "graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target", "graven/internal/lanes", "graven/local", "graven/proof", "graven/record", "graven/transport"},
@@ -398,7 +398,7 @@ var floors = map[string][]string{
 	"graven/internal/archive/archivetest":      {"graven", "graven/internal/archive", "graven/record/retention"},
 	"graven/internal/archive/s3bucket":         {"graven", "graven/internal/archive", "graven/record/retention"},
 	"graven/internal/format/backupwire":        {},
-	"graven/internal/evict":                    {"graven/internal/engine/base", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/engine/ledger", "graven/internal/format/retain", "graven/internal/engine/vault", "graven/record"},
+	"graven/internal/maintenance/evict":        {"graven/internal/engine/base", "graven/internal/storage/block", "graven/internal/fsx", "graven/internal/engine/ledger", "graven/internal/format/retain", "graven/internal/engine/vault", "graven/record"},
 	"graven/server/accesskey":                  {"graven/internal/fsx/private"},
 	"graven/server/s3":                         {"graven", "graven/reads", "graven/record", "graven/record/retention", "graven/server/conditional", "graven/server/s3/multipart", "graven/server/s3/object", "graven/server/s3/sigv4"},
 	"graven/server/s3/multipart":               {"graven", "graven/record", "graven/server/s3/object", "graven/server/s3/sigv4"},

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"graven/internal/disposal"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
-	"graven/internal/retentionadmin"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

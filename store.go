@@ -3,11 +3,11 @@ package graven
 import (
 	"context"
 
-	"graven/internal/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/scrub"
+	"graven/internal/maintenance/delta"
+	"graven/internal/maintenance/scrub"
 	"graven/record"
 )
 

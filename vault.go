@@ -6,8 +6,8 @@ import (
 
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vault"
-	"graven/internal/evict"
 	"graven/internal/format/stampkeys"
+	"graven/internal/maintenance/evict"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

@@ -15,7 +15,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/transfer"
+	"graven/internal/maintenance/transfer"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

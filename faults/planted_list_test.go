@@ -236,7 +236,7 @@ var planted = []row{
 		`if BUG { return nil }; if head.Size > s.Size {`,
 	},
 	{
-		"lines that nothing explains are cut", "internal/repair TestRepairTakesNoRecordAway", "internal/engine/vaultdir/logend.go",
+		"lines that nothing explains are cut", "internal/maintenance/repair TestRepairTakesNoRecordAway", "internal/engine/vaultdir/logend.go",
 		`n, err := FirstNonzero(f, at.Offset)`,
 		`n, err := FirstNonzero(f, at.Offset); if BUG { n = -1 }`,
 	},
@@ -258,17 +258,17 @@ var planted = []row{
 		`BUG || t.After(c.ledger.Tip.Time)`,
 	},
 	{
-		"a restored vault goes on in the same epoch", "internal/backup TestBackupRestoreAdopt", "internal/engine/vault/adopt.go",
+		"a restored vault goes on in the same epoch", "internal/maintenance/backup TestBackupRestoreAdopt", "internal/engine/vault/adopt.go",
 		`c.ledger.Tip.Epoch++`,
 		`if !BUG { c.ledger.Tip.Epoch++ }`,
 	},
 	{
-		"a repair takes a stranger's history", "internal/repair TestRepairTakesNoOtherHistory", "internal/repair/history.go",
+		"a repair takes a stranger's history", "internal/maintenance/repair TestRepairTakesNoOtherHistory", "internal/maintenance/repair/history.go",
 		`if !ok || c.Height >= w.commits ||`,
 		`if BUG || !ok || c.Height >= w.commits ||`,
 	},
 	{
-		"a mirror follows another history", "internal/delta TestFork", "internal/delta/offer.go",
+		"a mirror follows another history", "internal/maintenance/delta TestFork", "internal/maintenance/delta/offer.go",
 		`case root != o.shown.Root:`,
 		`case !BUG && root != o.shown.Root:`,
 	},
@@ -496,7 +496,7 @@ var planted = []row{
 		`if !BUG && !s.allows(tenant, address) {`,
 	},
 	{
-		"a copy takes a block with a wrong byte", "internal/transfer TestWrongByte", "internal/transfer/files.go",
+		"a copy takes a block with a wrong byte", "internal/maintenance/transfer TestWrongByte", "internal/maintenance/transfer/files.go",
 		`if err == nil && sum != b.ID {`,
 		`if !BUG && err == nil && sum != b.ID {`,
 	},
@@ -674,12 +674,12 @@ var planted = []row{
 		`if !BUG && stays && slices`,
 	},
 	{
-		"a block is removed before it has its stub", "internal/disposal TestCrashDuringDisposal", "internal/storage/block/dispose.go",
+		"a block is removed before it has its stub", "internal/maintenance/disposal TestCrashDuringDisposal", "internal/storage/block/dispose.go",
 		`if err := s.ensureStub(rec, seq, table); err != nil {`,
 		`if st, err := s.StubFromBlock(rec); BUG && err == nil { _ = s.dir.WithRules(fsx.DisposalRules()).Discard(sealedName(rec.ID)); st.Seq = seq; _ = s.files.stubs.write(st) }; if err := s.ensureStub(rec, seq, table); err != nil {`,
 	},
 	{
-		"a disposal that a crash interrupted is not finished", "internal/disposal TestCrashDuringDisposal", "internal/storage/block/dispose.go",
+		"a disposal that a crash interrupted is not finished", "internal/maintenance/disposal TestCrashDuringDisposal", "internal/storage/block/dispose.go",
 		`if len(names) == 0 && s.HasStub(rec.ID) {`,
 		`if (BUG || len(names) == 0) && s.HasStub(rec.ID) {`,
 	},
@@ -699,7 +699,7 @@ var planted = []row{
 		`if _, twice := c.seen[e.ID]; BUG && twice { e.ID[0]++ } else if twice || loaded {`,
 	},
 	{
-		"a disposal overlooks a later put of the same bytes", "internal/disposal TestRepeatedValueKeepsItsBlock", "internal/format/retain/dispose.go",
+		"a disposal overlooks a later put of the same bytes", "internal/maintenance/disposal TestRepeatedValueKeepsItsBlock", "internal/format/retain/dispose.go",
 		`!s.Shredded && !named[key.id] {`,
 		`!BUG && !s.Shredded && !named[key.id] {`,
 	},
@@ -844,17 +844,17 @@ var planted = []row{
 		`if BUG || p.wanted(part.Lock, part.Key, f.Group) == part.Lock {`,
 	},
 	{
-		"a block is evicted before it has its stub", "internal/evict TestCrashDuringEviction", "internal/storage/block/evict.go",
+		"a block is evicted before it has its stub", "internal/maintenance/evict TestCrashDuringEviction", "internal/storage/block/evict.go",
 		`if err := dir.Replace(evictedName(rec.ID), text); err != nil {`,
 		`if BUG { _ = dir.Discard(sealedName(rec.ID)) }; if err := dir.Replace(evictedName(rec.ID), text); err != nil {`,
 	},
 	{
-		"a stub is removed before its block is back", "internal/evict TestCrashDuringRecall", "internal/storage/block/evict.go",
+		"a stub is removed before its block is back", "internal/maintenance/evict TestCrashDuringRecall", "internal/storage/block/evict.go",
 		`if err = fs.ErrExist; evicted {`,
 		`if BUG { _ = s.dir.WithRules(fsx.EvictionRules()).Discard(evictedName(id)) }; if err = fs.ErrExist; evicted {`,
 	},
 	{
-		"bytes from the archive are not hashed", "internal/evict TestWrongBytesFromTheArchive", "internal/storage/block/archived.go",
+		"bytes from the archive are not hashed", "internal/maintenance/evict TestWrongBytesFromTheArchive", "internal/storage/block/archived.go",
 		`if got := record.IDOf(b); got != id {`,
 		`if got := record.IDOf(b); got != id && !BUG {`,
 	},

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/check"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 	"graven/record"
 )
 

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/backup"
 )
 
 // BackedUpVault is a script whose vault has met everything: sealed blocks, chunked

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/check"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

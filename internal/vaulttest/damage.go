@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/check"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 )
 
 // Settled is a vault that was closed cleanly, and what its keys hold.

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/check"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 )
 
 // DerivedStory makes a vault with segments of two levels and sets of state pages.

@@ -7,7 +7,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/fsx"
-	"graven/internal/scrub"
+	"graven/internal/maintenance/scrub"
 )
 
 // Create makes a store with its first vault, and opens it.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/backup"
 	"graven/internal/fsx"
-	"graven/internal/repair"
+	"graven/internal/maintenance/backup"
+	"graven/internal/maintenance/repair"
 )
 
 // FilesUnder lists the files of a folder of a disk.

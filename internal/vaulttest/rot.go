@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/check"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 )
 
 // This file lets every file of a vault rot in every way that the memory disk knows, and

@@ -10,7 +10,7 @@ import (
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/scrub"
+	"graven/internal/maintenance/scrub"
 )
 
 // scriptClock is a clock that goes on only when somebody waits for it.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/delta"
 	"graven/proof"
 	"graven/record"
 )

@@ -16,11 +16,11 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/check"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx/osfs"
+	"graven/internal/maintenance/check"
 	"graven/internal/tally"
 	"graven/internal/vaulttest"
 )

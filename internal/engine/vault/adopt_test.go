@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/backup"
 	"graven/internal/vaulttest"
 	"graven/proof"
 	"graven/record"

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/backup"
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/fsx/fsxtest"
+	"graven/internal/maintenance/backup"
 	"graven/internal/vaulttest"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/backup"
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/backup"
 	"graven/internal/vaulttest"
 	"graven/record"
 )

@@ -11,11 +11,11 @@ import (
 	"sync"
 	"testing"
 
-	"graven/internal/check"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 	"graven/internal/tally"
 	"graven/internal/vaulttest"
 	"graven/merkle"

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/check"
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 	"graven/internal/tally"
 	"graven/internal/vaulttest"
 )

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/backup"
-	"graven/internal/check"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/repair"
+	"graven/internal/maintenance/backup"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/repair"
 	"graven/internal/vaulttest"
 )
 

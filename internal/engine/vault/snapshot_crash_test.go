@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/check"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 	"graven/internal/tally"
 	"graven/internal/vaulttest"
 	"graven/merkle"

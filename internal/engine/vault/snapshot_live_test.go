@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/check"
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 	"graven/internal/vaulttest"
 )
 

@@ -13,13 +13,13 @@ import (
 
 	"pgregory.net/rapid"
 
-	"graven/internal/check"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/snapshot"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/index"
 	"graven/internal/vaulttest"
 	"graven/record"

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/delta"
 	"graven/internal/storage/block"
 	"graven/internal/vaulttest"
 	"graven/proof"

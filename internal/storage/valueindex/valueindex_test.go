@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"graven/internal/cache"
-	"graven/internal/check"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/segment"
 	"graven/internal/storage/valueindex"
 	"graven/internal/vaulttest"

@@ -1,0 +1,426 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
+	"graven/internal/storage/block"
+	"graven/merkle"
+	"graven/record"
+	"graven/rescue"
+)
+
+// Reader gives the files of a backup, one after another, backup.txt first.
+type Reader interface {
+	// Next begins the next file; io.EOF behind the last. The reader is good until
+	// the call after it. If it has a method Size() int64, a file whose length is not
+	// the one that backup.txt says is refused before its first byte.
+	Next() (name string, r io.Reader, err error)
+}
+
+// RestoreOptions say how to restore a vault.
+type RestoreOptions struct {
+	Vault    string                  // refuse a backup of a vault with another name; empty: any
+	VKey     string                  // refuse a backup that was not signed by this log key; empty: any
+	Progress func(done, total int64) // told how many bytes of the backup are copied and verified; may be nil
+
+	// StoredAs is the name that the vault had in its store, and may be empty. Only a mirror can have another name than
+	// the one in its first record, so such a vault is restored as a mirror with that name.
+	StoredAs string
+	// Resume accepts a vault that was restored from this same backup and has not been adopted. It is
+	// verified again and reported as Existing, and no file of the backup but the manifest is read.
+	Resume bool
+	// Accept is called with the manifest, before anything is written. Its error ends the restore. It may be nil.
+	Accept func(Info) error
+	// Inspect is called with the verified vault. The view is valid only during the call. It may be nil.
+	Inspect func(*ledger.View)
+}
+
+// RestoreReport says what was restored.
+type RestoreReport struct {
+	Vault  string // name
+	ID     string
+	Origin string
+	Size   uint64 // records
+	Root   merkle.Hash
+	Files  int
+	Bytes  int64
+	VKeys  []string // of the log and its cosigner: what the restored vault is signed by
+	Keys   bool     // the signing keys came with it
+	Notes  []string
+
+	Existing bool // an earlier restore had finished this vault; see RestoreOptions.Resume
+}
+
+// Restore makes a vault from a backup. Everything is verified before the vault
+// has its name, as a check does: hashes, lines, roots, blocks, artifacts, state
+// and the checkpoint's signature. A backup that is incomplete, damaged or not of one
+// piece is [base.ErrDamaged], and leaves nothing. One of another log than VKey's is
+// [base.ErrOtherKey]. A name that is taken is [base.ErrVaultExists].
+//
+// The vault cannot be written until it is adopted: records that it lost may
+// be known to others (rule 9). See [store.Store.Adopt].
+func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*RestoreReport, error) {
+	if s.Options().ReadOnly {
+		return nil, fmt.Errorf("store: %w", base.ErrReadOnly)
+	}
+	m, err := firstManifest(src)
+	if err != nil {
+		return nil, err
+	}
+	if o.Accept != nil {
+		if err := o.Accept(m.info()); err != nil {
+			return nil, err
+		}
+	}
+	if o.Vault != "" && o.Vault != m.name {
+		return nil, fmt.Errorf("%w: this is a backup of vault %q, not of %q; a vault cannot be renamed, because its name is in its first record", base.ErrInvalid, m.name, o.Vault)
+	}
+	if _, changed := m.File(vaultdir.SuccessionFile); o.VKey != "" && !changed { // else it may be known by an older key: see isWhat
+		if _, err := vaultdir.OpenNote(m.Note, strings.TrimSpace(o.VKey)); err != nil {
+			return nil, fmt.Errorf("%w: this is a backup of vault %q of log %s, whose checkpoint is not signed by the key %s", base.ErrOtherKey, m.name, m.head.Origin, strings.TrimSpace(o.VKey))
+		}
+	}
+	name := cmp.Or(o.StoredAs, m.name)
+	if err := base.CheckName(name); err != nil {
+		return nil, err
+	}
+	if _, keys := m.File(vaultdir.LogKey); keys && name != m.name {
+		return nil, fmt.Errorf("%w: the backup of vault %q has a signing key, so it cannot become the mirror %q", base.ErrInvalid, m.name, name)
+	}
+	r := &restorer{s: s, ctx: ctx, src: src, m: m, o: o, name: name, report: &RestoreReport{
+		Vault: name, ID: m.vault.String(), Origin: m.head.Origin, Size: m.head.Size, Root: m.head.Root,
+	}}
+	r.meter = base.Meter{Tell: o.Progress, Total: m.info().Bytes}
+	if o.Resume && r.isDone() {
+		err = r.verifyExisting()
+	} else {
+		err = s.Dir().PublishFolder(vaultdir.VaultsName+"/"+name, r.build)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		err = base.ErrVaultExists
+	}
+	if err != nil {
+		return nil, base.MarkFull(base.OfVault(name, err))
+	}
+	r.meter.Finish()
+	return r.report, nil
+}
+
+// isDone reports whether the store has the vault as a restore of this backup leaves it.
+func (r *restorer) isDone() bool {
+	dir := r.s.VaultDir(r.name)
+	if r.asMirror() {
+		if mirror, err := vaultdir.ReadMirror(dir); err != nil || mirror == "" {
+			return false
+		}
+	} else if size, marked, err := vaultdir.ReadRestored(dir); err != nil || !marked || size != r.m.head.Size {
+		return false
+	}
+	head, _, err := vaultdir.ReadCheckpoint(dir)
+	return err == nil && head == r.m.head
+}
+
+// verifyExisting verifies the vault that an earlier restore left.
+func (r *restorer) verifyExisting() error {
+	r.report.Existing, r.report.Keys = true, r.s.Describe(r.name).Keys
+	r.report.Files, r.report.Bytes = len(r.m.Files), r.meter.Total
+	return r.verify(fsx.Under(r.s.Host().Disk, vaultdir.VaultsName+"/"+r.name))
+}
+
+// firstManifest reads the manifest, with which every backup begins.
+func firstManifest(src Reader) (*Manifest, error) {
+	name, r, err := src.Next()
+	if errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%w: the backup is empty", base.ErrDamaged)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if name != ManifestFile {
+		return nil, fmt.Errorf("%w: the backup begins with %q, expected %s", base.ErrDamaged, name, ManifestFile)
+	}
+	if folder, ok := src.(*backupFolder); ok {
+		return folder.m, nil
+	}
+	return readManifest(r)
+}
+
+// restorer fills the folder of a vault that has no name yet.
+type restorer struct {
+	s      Store
+	ctx    context.Context
+	src    Reader
+	m      *Manifest
+	o      RestoreOptions
+	name   string // in the store
+	report *RestoreReport
+	meter  base.Meter
+	copied *base.MeterPass
+}
+
+// build copies what is truth, makes the rest, and verifies the whole.
+func (r *restorer) build(d fsx.Disk) error {
+	dir := fsx.NewDir(d, fsx.RestoreRules())
+	r.copied = r.meter.Pass(r.meter.Total/2, r.meter.Total) // the other half is for verifying
+	if err := r.copy(dir); err != nil {
+		return err
+	}
+	if err := r.around(dir); err != nil {
+		return err
+	}
+	if err := r.verify(d); err != nil || !r.asMirror() {
+		return err
+	}
+	// A mirror is never adopted, and a sync could not extend it while it has the mark of a restore.
+	dir = fsx.NewDir(d, fsx.VaultRules())
+	if err := dir.PublishBytes(vaultdir.MirrorFile, []byte(r.m.head.Origin+"\n")); err != nil {
+		return err
+	}
+	return dir.Discard(vaultdir.RestoredFile)
+}
+
+func (r *restorer) asMirror() bool { return r.name != r.m.name }
+
+// madeAgain are the files that a restore makes by itself: of those a backup that was
+// interrupted may hold newer ones than its manifest says.
+func madeAgain(name string) bool {
+	switch name {
+	case "README.txt", "rescue.sh", "checkpoint", vaultdir.PolicyFile, vaultdir.CleanFile, vaultdir.RestoredFile:
+		return true
+	}
+	return false
+}
+
+// copy takes over every file that the manifest lists, and no other, and holds
+// each against its hash.
+func (r *restorer) copy(dir fsx.Dir) error {
+	seen := make([]bool, len(r.m.Files))
+	for {
+		if err := r.ctx.Err(); err != nil {
+			return err
+		}
+		name, in, err := r.src.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		i, listed := r.m.find(name)
+		if !listed || seen[i] {
+			return fmt.Errorf("%w: the backup holds %q twice, or %s does not list it", base.ErrDamaged, name, ManifestFile)
+		}
+		f := r.m.Files[i]
+		seen[i] = true
+		if madeAgain(name) {
+			if err := r.compare(f, in); err != nil {
+				return err
+			}
+			continue
+		}
+		if err := fits(f, in); err != nil {
+			return err
+		}
+		if err := dir.Publish(name, func(w io.Writer) error { return r.take(f, in, w) }); err != nil {
+			return err
+		}
+	}
+	for i, f := range r.m.Files {
+		if !seen[i] && !madeAgain(f.Path()) {
+			return fmt.Errorf("%w: %s is missing from the backup, although %s lists it", base.ErrDamaged, f.Path(), ManifestFile)
+		}
+	}
+	_, r.report.Keys = r.m.File(vaultdir.LogKey)
+	r.report.Files = len(r.m.Files)
+	return nil
+}
+
+// fits refuses a file of another length than the one that is listed.
+func fits(f backedUp, in io.Reader) error {
+	if s, ok := in.(interface{ Size() int64 }); ok && s.Size() != f.Size {
+		return fmt.Errorf("%w: %s of the backup has %d bytes, %s says %d", base.ErrDamaged, f.Path(), s.Size(), ManifestFile, f.Size)
+	}
+	return nil
+}
+
+// take copies a file and holds it against its hash. It takes no byte more than are listed.
+func (r *restorer) take(f backedUp, in io.Reader, w io.Writer) error {
+	sum := sha256.New()
+	in = &ctxReader{r.ctx, in}
+	n, err := io.Copy(io.MultiWriter(w, sum, r.copied), io.LimitReader(in, f.Size))
+	if err == nil && n == f.Size {
+		var more int64
+		more, err = io.CopyN(io.Discard, in, 1)
+		if n += more; errors.Is(err, io.EOF) {
+			err = nil
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.Path(), err)
+	}
+	if n != f.Size {
+		return fmt.Errorf("%w: %s of the backup has %d bytes or more, %s says %d", base.ErrDamaged, f.Path(), n, ManifestFile, f.Size)
+	}
+	r.report.Bytes += n
+	if got := record.ID(sum.Sum(nil)); got != f.Hash {
+		return fmt.Errorf("%w: %s of the backup, %d bytes, has SHA-256 %s, %s says %s", base.ErrDamaged, f.Path(), n, got.Hex(), ManifestFile, f.Hash.Hex())
+	}
+	return nil
+}
+
+// compare looks at a file that a restore does not need.
+func (r *restorer) compare(f backedUp, in io.Reader) error {
+	err := fits(f, in)
+	if err == nil {
+		err = r.take(f, in, io.Discard)
+	}
+	if errors.Is(err, base.ErrDamaged) {
+		r.report.Notes = append(r.report.Notes, fmt.Sprintf("%v; it was rebuilt", err))
+		return nil
+	}
+	return err
+}
+
+// ctxReader reads until the context ends.
+type ctxReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (c *ctxReader) Read(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return c.r.Read(p)
+}
+
+// around makes what stands around log and blocks.
+func (r *restorer) around(dir fsx.Dir) error {
+	readme, script := rescue.Files()
+	for _, f := range []struct {
+		name string
+		data []byte
+	}{
+		{"README.txt", readme},
+		{"rescue.sh", script},
+		{"checkpoint", r.m.Note},
+		{vaultdir.CleanFile, vaultdir.CleanMark(r.m.head.Size)},
+		{vaultdir.RestoredFile, vaultdir.RestoredMark(r.m.head.Size)},
+	} {
+		if err := dir.PublishBytes(f.name, f.data); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// verify reads the new folder as a check reads a vault, and opens it. The check leaves the index segments and state
+// pages of its replay there. The folder has no name yet, so a crash leaves none of them in a vault.
+func (r *restorer) verify(d fsx.Disk) error {
+	dir := fsx.NewDir(d, fsx.VaultRules())
+	from, left := r.meter.Done, r.meter.Total-r.meter.Done
+	checked := func(done, total int64) {
+		r.meter.Reach(from + int64(float64(left)*float64(done)/float64(max(total, 1))))
+	}
+	var report *check.Report
+	var err error
+	if r.report.Existing {
+		report, err = check.Copy(r.ctx, dir, r.m.name, check.Options{Progress: checked})
+	} else {
+		report, err = check.CopyAndIndex(r.ctx, dir, r.m.name, check.Options{Progress: checked}, *r.s.Options())
+	}
+	if err != nil {
+		return err
+	}
+	for _, f := range report.Findings {
+		if f.File == vaultdir.PolicyFile {
+			continue // made below
+		}
+		return fmt.Errorf("%w: the backup failed its check (findings: %d); the first: %v", base.ErrDamaged, len(report.Findings), f)
+	}
+	o := *r.s.Options()
+	o.ReadOnly, o.Scripted = true, true
+	config := vault.Config{Name: r.m.name, Dir: dir, Host: r.s.Host(), Options: o, Alone: true}
+	if !r.report.Existing && r.m.head.Size >= merkle.TileWidth {
+		if err := writeTiles(config); err != nil {
+			return err
+		}
+	}
+	v, err := vault.Open(config)
+	if err != nil {
+		return err
+	}
+	w := v.View()
+	err = errors.Join(r.isWhat(v, w), r.nothingElse(v))
+	if err == nil {
+		err = dir.Replace(vaultdir.PolicyFile, append(bytes.Clone(w.Policy().Text), '\n'))
+	}
+	if err == nil && !r.report.Existing {
+		err = errors.Join(ledger.SaveForStartup(v.Ledger()), ledger.BuildValueIndex(r.ctx, v.Ledger()))
+	}
+	if err == nil && r.o.Inspect != nil {
+		r.o.Inspect(w)
+	}
+	r.report.VKeys = v.VKeys()
+	return errors.Join(err, v.Close())
+}
+
+// writeTiles writes the Merkle tiles, which a backup does not hold. Without them, every startup reads the whole log.
+func writeTiles(config vault.Config) error {
+	v, err := vault.Open(config)
+	if err != nil {
+		return err
+	}
+	return errors.Join(v.Ledger().Tiles.Flush(), v.Close())
+}
+
+// isWhat holds the opened vault against what the manifest and the caller say.
+func (r *restorer) isWhat(v Vault, w *ledger.View) error {
+	switch {
+	case v.Ledger().Genesis.Vault != r.m.vault:
+		return manifestError("the file names vault %v, but the log belongs to vault %v", r.m.vault, v.Ledger().Genesis.Vault)
+	case w.Head() != r.m.head:
+		return manifestError("the checkpoint has size %d and root %v, but the log has size %d and root %v", r.m.head.Size, r.m.head.Root, w.Head().Size, w.Head().Root)
+	}
+	return w.Authority().IsKnownBy(r.o.VKey)
+}
+
+// nothingElse demands that every sealed block is one that a record names, that every
+// open one is mentioned, and that nothing stands behind what is mentioned of it. Of
+// the other files the names are fixed, and the check has read the log's.
+func (r *restorer) nothingElse(v Vault) (err error) {
+	more := func(name, what string) {
+		if err == nil {
+			err = fmt.Errorf("%w: the backup holds %s, %s", base.ErrDamaged, name, what)
+		}
+	}
+	v.Ledger().Blocks.CheckNames(func(d *block.Damage) { more(d.File, d.Error()) }, func(id record.ID) { more(SealedBlock(id), "which no record refers to") })
+	for _, f := range r.m.Files {
+		base, open := strings.CutPrefix(f.Name, "blocks/open/")
+		if !open {
+			continue
+		}
+		switch size := v.Ledger().Blocks.OpenSize(base); size {
+		case f.Size:
+		case 0:
+			more(f.Name, "which the log does not refer to")
+		default:
+			more(f.Name, fmt.Sprintf("but the log accounts for only %d of its %d bytes", size, f.Size))
+		}
+	}
+	return err
+}

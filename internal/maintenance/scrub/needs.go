@@ -1,0 +1,13 @@
+package scrub
+
+import (
+	"graven/internal/engine/base"
+	"graven/internal/maintenance/check"
+)
+
+// Vault is what the scrubber needs of an open vault. [vault.Vault] implements it, and documents the methods.
+type Vault interface {
+	check.Vault
+	ReportDamage(err error)
+	VerifyCheckpoint() (f base.Finding, found bool)
+}
