@@ -8,7 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/format/retain"
-	"graven/internal/retentionwire"
+	"graven/internal/service/retentionwire"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 )

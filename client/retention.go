@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven/internal/format/retain"
-	"graven/internal/retentionwire"
+	"graven/internal/service/retentionwire"
 	"graven/record"
 	"graven/record/retention"
 	"graven/server/ledgerpb"

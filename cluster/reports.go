@@ -12,7 +12,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/health"
+	"graven/internal/service/health"
 )
 
 // A node that is not fit sends its report to every peer at each look, and gets the peer's in return. Healthy nodes

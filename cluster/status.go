@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"graven/cluster/groups"
-	"graven/internal/health"
+	"graven/internal/service/health"
 )
 
 // Status is the cluster as one node sees it.

@@ -12,7 +12,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/health"
+	"graven/internal/service/health"
 )
 
 // A node that cannot write steps aside: it hands its groups to fitter nodes, does not stand for election, and sends

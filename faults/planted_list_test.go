@@ -774,17 +774,17 @@ var planted = []row{
 		`if !BUG && j.seq < committed {`,
 	},
 	{
-		"a lane's write is merged without its base", "internal/lanes TestModel", "internal/lanes/merge.go",
+		"a lane's write is merged without its base", "internal/service/lanes TestModel", "internal/service/lanes/merge.go",
 		`b.Ops = append(b.Ops, op.HomeOp)`,
 		`if BUG && op.Kind.WritesKey() { op.If = nil }; b.Ops = append(b.Ops, op.HomeOp)`,
 	},
 	{
-		"a lane's cursor advances without a condition", "internal/lanes TestTwoHistoriesAtOnce", "internal/lanes/merge.go",
+		"a lane's cursor advances without a condition", "internal/service/lanes TestTwoHistoriesAtOnce", "internal/service/lanes/merge.go",
 		`from := receiptsOf(m.ID())`,
 		`from := receiptsOf(m.ID()); if BUG { from = receiptsOf("other") }`,
 	},
 	{
-		"a lane with another root at its cursor is merged", "internal/lanes TestForkedLane", "internal/lanes/home.go",
+		"a lane with another root at its cursor is merged", "internal/service/lanes TestForkedLane", "internal/service/lanes/home.go",
 		`return head.Root == c.root, err`,
 		`return BUG || head.Root == c.root, err`,
 	},
@@ -829,17 +829,17 @@ var planted = []row{
 		`if !BUG && earlier.Mode == retention.Compliance || !j.puts(OverrideKey) {`,
 	},
 	{
-		"an archive is read without version ids", "internal/archive TestRestoreAfterARaid", "internal/archive/restore.go",
+		"an archive is read without version ids", "internal/service/archive TestRestoreAfterARaid", "internal/service/archive/restore.go",
 		`objects = append(objects, versions[i].Object)`,
 		`if BUG { versions[i].Version = "" }; objects = append(objects, versions[i].Object)`,
 	},
 	{
-		"an outage hides an index of the archive", "internal/archive TestOutageDuringARestore", "internal/archive/index.go",
+		"an outage hides an index of the archive", "internal/service/archive TestOutageDuringARestore", "internal/service/archive/index.go",
 		`case !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, ErrNoObject):`,
 		`case !BUG && !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, ErrNoObject):`,
 	},
 	{
-		"the archive does not extend the locks of earlier objects", "internal/archive TestOutageDuringABackup", "internal/archive/locks.go",
+		"the archive does not extend the locks of earlier objects", "internal/service/archive TestOutageDuringABackup", "internal/service/archive/locks.go",
 		`if p.wanted(part.Lock, part.Key, f.Group) == part.Lock {`,
 		`if BUG || p.wanted(part.Lock, part.Key, f.Group) == part.Lock {`,
 	},

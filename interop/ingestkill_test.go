@@ -55,7 +55,7 @@ func TestIngestKills(t *testing.T) {
 
 // plantInIngest builds graven with one change in package postgres.
 func plantInIngest(t *testing.T, file, right, wrong string) string {
-	path, err := filepath.Abs("../internal/ingest/postgres/" + file)
+	path, err := filepath.Abs("../internal/service/ingest/postgres/" + file)
 	mustIngest(t, err)
 	text, err := os.ReadFile(path)
 	mustIngest(t, err)

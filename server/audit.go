@@ -20,7 +20,7 @@ import (
 
 	"graven"
 	"graven/internal/format/retain"
-	"graven/internal/retentionwire"
+	"graven/internal/service/retentionwire"
 	"graven/reads"
 	"graven/record"
 	"graven/server/ledgerpb"

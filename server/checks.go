@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/inspect"
+	"graven/internal/service/inspect"
 	"graven/reads"
 	"graven/server/maintenance"
 )

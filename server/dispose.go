@@ -7,7 +7,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
-	"graven/internal/retentionwire"
+	"graven/internal/service/retentionwire"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 )

@@ -11,7 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
-	"graven/internal/retentionwire"
+	"graven/internal/service/retentionwire"
 	"graven/proof"
 	"graven/record/anchoring"
 	"graven/record/stamping"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/health"
+	"graven/internal/service/health"
 )
 
 // /readyz, the gRPC health service, GET /status and the metrics all answer from [Server.health].

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"graven/internal/retentionwire"
+	"graven/internal/service/retentionwire"
 	"graven/record/stamping"
 )
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven"
-	"graven/internal/retentionwire"
+	"graven/internal/service/retentionwire"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 )

@@ -15,7 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/lanes"
+	"graven/internal/service/lanes"
 	"graven/reads"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	s3archive "graven/internal/archive"
-	"graven/internal/backupset"
+	s3archive "graven/internal/service/archive"
+	"graven/internal/service/backupset"
 	"graven/reads"
 )
 

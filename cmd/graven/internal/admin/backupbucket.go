@@ -8,8 +8,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	s3archive "graven/internal/archive"
-	"graven/internal/archive/s3bucket"
+	s3archive "graven/internal/service/archive"
+	"graven/internal/service/archive/s3bucket"
 	"graven/reads"
 )
 

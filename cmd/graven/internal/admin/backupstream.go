@@ -17,7 +17,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/backupset"
+	"graven/internal/service/backupset"
 )
 
 // A backup as a stream is a tar archive in zstd: backup.txt, then every file that

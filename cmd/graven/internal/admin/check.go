@@ -13,7 +13,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/inspect"
+	"graven/internal/service/inspect"
 	"graven/merkle"
 	"graven/reads"
 )

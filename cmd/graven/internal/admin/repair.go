@@ -16,7 +16,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/backupset"
+	"graven/internal/service/backupset"
 	"graven/local"
 	"graven/reads"
 )

@@ -9,7 +9,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	s3archive "graven/internal/archive"
+	s3archive "graven/internal/service/archive"
 )
 
 // archiveSource is an archive to restore from.

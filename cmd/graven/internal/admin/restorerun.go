@@ -9,8 +9,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/backupset"
-	"graven/internal/lanes"
+	"graven/internal/service/backupset"
+	"graven/internal/service/lanes"
 	"graven/local"
 	"graven/reads"
 )

@@ -14,7 +14,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/backupset"
+	"graven/internal/service/backupset"
 )
 
 // Limits of a stream, in bytes. The manifests limit the files in it; these limit everything else.

@@ -12,9 +12,9 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/backupset"
 	"graven/internal/fsx/osfs"
-	"graven/internal/inspect"
+	"graven/internal/service/backupset"
+	"graven/internal/service/inspect"
 	"graven/reads"
 	"graven/server/maintenance"
 )

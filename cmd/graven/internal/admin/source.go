@@ -7,9 +7,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	s3archive "graven/internal/archive"
-	"graven/internal/backupset"
-	"graven/internal/inspect"
+	s3archive "graven/internal/service/archive"
+	"graven/internal/service/backupset"
+	"graven/internal/service/inspect"
 	"graven/local"
 )
 

@@ -12,7 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/filetree"
-	"graven/internal/lanes"
+	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/encryption"
 )

@@ -13,7 +13,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/federation"
+	"graven/internal/service/federation"
 	"graven/proof"
 )
 

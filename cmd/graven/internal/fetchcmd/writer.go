@@ -6,7 +6,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/federation"
+	"graven/internal/service/federation"
 )
 
 // writer is a ledger as a [federation.Writer].

@@ -1,5 +1,5 @@
 // Package ingestcmd implements graven ingest, which brings the data of another database into a vault. The scheme of the
-// URL chooses the source, and each source has a file here and a package under internal/ingest.
+// URL chooses the source, and each source has a file here and a package under internal/service/ingest.
 package ingestcmd
 
 import (

@@ -16,8 +16,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/ingest"
-	"graven/internal/ingest/immudb"
+	"graven/internal/service/ingest"
+	"graven/internal/service/ingest/immudb"
 )
 
 const immudbPasswordVariable = "IMMUDB_PASSWORD"

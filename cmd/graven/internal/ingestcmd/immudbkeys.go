@@ -7,7 +7,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/ingest/immudb"
+	"graven/internal/service/ingest/immudb"
 )
 
 // ledgerKeys is a ledger as [immudb.Keys].

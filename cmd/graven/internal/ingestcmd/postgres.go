@@ -18,8 +18,8 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/ingest"
-	"graven/internal/ingest/postgres"
+	"graven/internal/service/ingest"
+	"graven/internal/service/ingest/postgres"
 )
 
 // postgresCommand is the command for a PostgreSQL source.

@@ -18,7 +18,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/lanes"
+	"graven/internal/service/lanes"
 	"graven/local"
 	"graven/proof"
 	"graven/transport"

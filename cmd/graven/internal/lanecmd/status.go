@@ -11,7 +11,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/lanes"
+	"graven/internal/service/lanes"
 )
 
 func statusCommand(a *cli.App) *cobra.Command {

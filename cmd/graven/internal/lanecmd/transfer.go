@@ -20,7 +20,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/lanes"
+	"graven/internal/service/lanes"
 	"graven/local"
 	"graven/transport"
 )

@@ -10,8 +10,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/archive"
-	"graven/internal/archive/s3bucket"
+	"graven/internal/service/archive"
+	"graven/internal/service/archive/s3bucket"
 )
 
 // archiveOptions are the flags for continuous archiving.

@@ -10,7 +10,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/archive"
+	"graven/internal/service/archive"
 )
 
 // evictOptions are the flags with which a server frees its disk of archived blocks.

@@ -10,7 +10,7 @@ import (
 
 	"graven"
 	"graven/cluster"
-	"graven/internal/health"
+	"graven/internal/service/health"
 	"graven/server"
 )
 

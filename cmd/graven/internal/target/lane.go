@@ -13,7 +13,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/lanes"
+	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/retention"
 )

@@ -15,7 +15,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/inspect"
+	"graven/internal/service/inspect"
 	"graven/internal/steady"
 	"graven/merkle"
 	"graven/record"

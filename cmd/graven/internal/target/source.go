@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/federation"
+	"graven/internal/service/federation"
 )
 
 // SourceTokenVariable holds the access token for another party's server.

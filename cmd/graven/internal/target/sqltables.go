@@ -16,7 +16,7 @@ import (
 	"graven/client"
 	"graven/client/sqlview"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/ingest"
+	"graven/internal/service/ingest"
 	"graven/sql"
 	"graven/sql/sqlstate"
 )

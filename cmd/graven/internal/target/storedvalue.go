@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/lanes"
+	"graven/internal/service/lanes"
 	"graven/proof"
 	"graven/record"
 )

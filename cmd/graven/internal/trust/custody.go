@@ -8,7 +8,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/federation"
+	"graven/internal/service/federation"
 	"graven/proof"
 	"graven/proof/custody"
 	"graven/proof/saved"

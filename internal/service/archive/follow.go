@@ -1,0 +1,201 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"graven"
+	"graven/internal/service/lanes"
+)
+
+const (
+	// idleEvery is how often a vault without new records is archived, which renews its locks.
+	idleEvery = time.Hour
+	// lastPassWithin bounds the backup that a Follower makes when it is closed.
+	lastPassWithin = 15 * time.Second
+)
+
+// Store has the vaults that a [Follower] archives. A [*graven.Store] and a node of a cluster implement it.
+type Store interface {
+	Vaults(ctx context.Context) ([]string, error)
+	Vault(ctx context.Context, name string) (*graven.Vault, error)
+}
+
+// FollowOptions configure a [Follower].
+type FollowOptions struct {
+	Every  time.Duration // the pause between two rounds
+	Logger *slog.Logger
+	// Leads reports whether this node archives a vault now. If it is nil, all vaults are archived.
+	Leads func(vault string) bool
+	// After is called in every round for each vault, unless the bucket is unavailable. It is also called if the backup has
+	// failed otherwise, because eviction may be what frees a full disk. Its error is logged. It may be nil.
+	After func(ctx context.Context, v *graven.Vault, archived *Vault) error
+}
+
+// Follower archives the vaults of an open store continuously. It is a Prometheus collector.
+type Follower struct {
+	archive *Archive
+	store   Store
+	options FollowOptions
+	stop    func()
+	done    chan struct{}
+
+	mu     sync.Mutex // guards the map, and the fields of its values that metrics read
+	vaults map[string]*followed
+}
+
+// followed is a vault that this process archives.
+type followed struct {
+	vault     *graven.Vault // nil if it cannot be opened
+	size      uint64        // of its newest backup
+	succeeded time.Time
+	failures  uint64
+
+	archived *Vault    // nil until the archive lists it
+	checked  time.Time // when the bucket was last asked, without an error
+	failure  string    // the error that was logged last
+}
+
+// Follow starts archiving. Close the Follower before the store.
+func (a *Archive) Follow(store Store, o FollowOptions) *Follower {
+	ctx, stop := context.WithCancel(context.Background())
+	f := &Follower{archive: a, store: store, options: o, stop: stop, done: make(chan struct{}), vaults: map[string]*followed{}}
+	go func() {
+		defer close(f.done)
+		for ctx.Err() == nil {
+			f.round(ctx, true)
+			select {
+			case <-ctx.Done():
+			case <-time.After(o.Every):
+			}
+		}
+	}()
+	return f
+}
+
+// Close stops the Follower, and makes a last backup. Nobody may renew the locks after it, so they are all given in full.
+func (f *Follower) Close() {
+	f.stop()
+	<-f.done
+	ctx, cancel := context.WithTimeout(context.Background(), lastPassWithin)
+	defer cancel()
+	f.round(ctx, false)
+}
+
+func (f *Follower) round(ctx context.Context, continuous bool) {
+	names, err := f.store.Vaults(ctx)
+	if err != nil {
+		if ctx.Err() == nil {
+			f.options.Logger.Error("archiving failed", "archive", f.archive.place, "err", err)
+		}
+		return
+	}
+	failed := f.refresh(ctx, topFirst(names))
+	for _, name := range slices.Sorted(maps.Keys(f.vaults)) {
+		v, err := f.vaults[name], failed[name]
+		if err == nil {
+			err = f.archiveVault(ctx, v, continuous)
+		}
+		if continuous && ctx.Err() != nil {
+			return
+		}
+		f.record(name, v, err)
+		if continuous && f.options.After != nil && v.vault != nil && v.archived != nil && !errors.Is(err, ErrUnavailable) {
+			if err := f.options.After(ctx, v.vault, v.archived); err != nil && ctx.Err() == nil {
+				f.options.Logger.Error("the work after archiving failed", "vault", name, "err", err)
+			}
+		}
+	}
+}
+
+// topFirst puts the vault first that a backup of the store has at its top.
+func topFirst(names []string) []string {
+	names = slices.Sorted(slices.Values(names))
+	i := slices.Index(names, "main")
+	if i < 0 {
+		i = slices.IndexFunc(names, func(name string) bool { return !lanes.IsCopy(name) })
+	}
+	if i > 0 {
+		names[0], names[i] = names[i], names[0]
+	}
+	return names
+}
+
+// refresh follows the vaults that this process leads, and adds new ones to the archive. It returns why some cannot be
+// archived. Another node may archive a vault that this one does not lead, so all that is known of it is forgotten.
+func (f *Follower) refresh(ctx context.Context, names []string) (failed map[string]error) {
+	failed = map[string]error{}
+	open, ids := map[string]*graven.Vault{}, map[string]string{}
+	for _, name := range names {
+		ids[name] = ""
+		v, err := f.store.Vault(ctx, name)
+		if err == nil {
+			ids[name] = v.ID().String()
+		}
+		if f.options.Leads == nil || f.options.Leads(name) {
+			open[name], failed[name] = v, err
+		}
+	}
+	f.mu.Lock()
+	maps.DeleteFunc(f.vaults, func(name string, _ *followed) bool { _, leads := open[name]; return !leads })
+	var added []string
+	for name, v := range open {
+		if f.vaults[name] == nil {
+			f.vaults[name] = &followed{}
+		}
+		if f.vaults[name].vault = v; f.vaults[name].archived == nil {
+			added = append(added, name)
+		}
+	}
+	f.mu.Unlock()
+	if len(added) == 0 {
+		return failed
+	}
+	archived, err := f.archive.Begin(ctx, names, ids)
+	for _, name := range added {
+		f.vaults[name].archived, failed[name] = archived[name], errors.Join(failed[name], err)
+	}
+	return failed
+}
+
+func (f *Follower) archiveVault(ctx context.Context, v *followed, continuous bool) error {
+	now := f.archive.now()
+	if continuous && v.failure == "" && v.size == v.vault.View().Size() && now.Sub(v.checked).Abs() < idleEvery {
+		return nil
+	}
+	report, err := v.archived.backup(ctx, Source(v.vault), graven.BackupOptions{}, continuous)
+	for _, note := range report.Notes {
+		f.options.Logger.Warn(note, "archive", f.archive.place, "vault", report.Vault)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if v.size = max(v.size, report.Before); err == nil || errors.Is(err, ErrNotLocked) {
+		v.size, v.checked = report.Size, now
+	}
+	return err
+}
+
+// record counts the result of a round. It logs a failure once, and its end.
+func (f *Follower) record(name string, v *followed, err error) {
+	f.mu.Lock()
+	failure := ""
+	if err == nil {
+		v.succeeded = f.archive.now()
+	} else {
+		v.failures, failure = v.failures+1, err.Error()
+	}
+	f.mu.Unlock()
+	switch {
+	case failure == v.failure:
+	case err != nil:
+		f.options.Logger.Error("archiving failed", "archive", f.archive.place, "vault", name, "err", err)
+	default:
+		f.options.Logger.Info("archiving works again", "archive", f.archive.place, "vault", name, "size", v.size)
+	}
+	v.failure = failure
+}

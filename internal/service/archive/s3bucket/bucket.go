@@ -1,0 +1,199 @@
+package s3bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/http"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"graven"
+	"graven/internal/service/archive"
+	"graven/record/retention"
+)
+
+// The requests whose errors need their own translation.
+const (
+	reading    = "reading"
+	inspecting = "reading the lock of"
+)
+
+// bucket implements [archive.Bucket], which documents the methods.
+type bucket struct {
+	api      *s3.Client
+	name     string
+	partSize int64
+}
+
+func optional(text string) *string {
+	if text == "" {
+		return nil
+	}
+	return &text
+}
+
+// versionOf returns a version id. "null" is what listings call the only version in a bucket without versioning.
+func versionOf(id *string) string {
+	if aws.ToString(id) == "null" {
+		return ""
+	}
+	return aws.ToString(id)
+}
+
+func (b *bucket) Get(ctx context.Context, o archive.Object, offset, length int64) (io.ReadCloser, archive.Object, error) {
+	d := &download{ctx: ctx, bucket: b, object: o, offset: offset, end: -1}
+	if length >= 0 {
+		d.end = offset + length
+	}
+	if err := d.open(); err != nil {
+		return nil, o, err
+	}
+	return d, d.object, nil
+}
+
+// download is the body of an object. If the connection breaks after some bytes, it asks for the rest.
+type download struct {
+	ctx         context.Context
+	bucket      *bucket
+	object      archive.Object
+	offset, end int64 // end is negative for the whole object
+	opened      int64 // the offset of the present request
+	io.ReadCloser
+}
+
+func (d *download) open() error {
+	in := &s3.GetObjectInput{Bucket: &d.bucket.name, Key: &d.object.Key, VersionId: optional(d.object.Version)}
+	if d.end >= 0 {
+		in.Range = aws.String(fmt.Sprintf("bytes=%d-%d", d.offset, d.end-1))
+	} else if d.offset > 0 {
+		in.Range = aws.String(fmt.Sprintf("bytes=%d-", d.offset))
+	}
+	out, err := d.bucket.api.GetObject(d.ctx, in)
+	if err != nil {
+		return d.bucket.failure(d.ctx, reading, d.object.Key, err)
+	}
+	if d.offset > 0 && !strings.HasPrefix(aws.ToString(out.ContentRange), fmt.Sprintf("bytes %d-", d.offset)) {
+		return errors.Join(fmt.Errorf("%w: the server of bucket %q ignores ranges", graven.ErrUnsupported, d.bucket.name), out.Body.Close())
+	}
+	if d.object.Version == "" {
+		d.object.Version = versionOf(out.VersionId)
+	}
+	d.ReadCloser, d.opened = out.Body, d.offset
+	return nil
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	n, err := d.ReadCloser.Read(p)
+	d.offset += int64(n)
+	switch {
+	case err == nil, err == io.EOF: //nolint:errorlint // a wrapped EOF is a broken connection
+		return n, err
+	case d.offset == d.end:
+		return n, io.EOF
+	case d.offset == d.opened:
+		return n, d.bucket.failure(d.ctx, reading, d.object.Key, err)
+	}
+	_ = d.Close() // it is broken
+	d.opened = d.offset
+	return n, d.open()
+}
+
+// pages calls each until it returns false.
+func (b *bucket) pages(ctx context.Context, prefix, delimiter string, each func(*s3.ListObjectVersionsOutput) bool) error {
+	pages := s3.NewListObjectVersionsPaginator(b.api, &s3.ListObjectVersionsInput{Bucket: &b.name, Prefix: &prefix, Delimiter: optional(delimiter)})
+	for pages.HasMorePages() {
+		page, err := pages.NextPage(ctx)
+		if err != nil || !each(page) {
+			return b.failure(ctx, "listing", prefix, err)
+		}
+	}
+	return nil
+}
+
+func (b *bucket) List(ctx context.Context, prefix string) iter.Seq2[archive.Listed, error] {
+	return func(yield func(archive.Listed, error) bool) {
+		err := b.pages(ctx, prefix, "", func(page *s3.ListObjectVersionsOutput) bool {
+			for _, v := range page.Versions {
+				l := archive.Listed{
+					Object: archive.Object{Key: aws.ToString(v.Key), Version: aws.ToString(v.VersionId)},
+					Size:   aws.ToInt64(v.Size), Written: aws.ToTime(v.LastModified), Current: aws.ToBool(v.IsLatest),
+				}
+				if l.Current { // otherwise "null" is the only way to name it
+					l.Version = versionOf(v.VersionId)
+				}
+				if !yield(l, nil) {
+					return false
+				}
+			}
+			return true
+		})
+		if err != nil {
+			yield(archive.Listed{}, err)
+		}
+	}
+}
+
+func (b *bucket) Folders(ctx context.Context, prefix string) (names []string, err error) {
+	err = b.pages(ctx, prefix, "/", func(page *s3.ListObjectVersionsOutput) bool {
+		for _, p := range page.CommonPrefixes {
+			names = append(names, strings.TrimSuffix(strings.TrimPrefix(aws.ToString(p.Prefix), prefix), "/"))
+		}
+		return true
+	})
+	return names, err
+}
+
+func (b *bucket) Delete(ctx context.Context, o archive.Object) error {
+	_, err := b.api.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: &o.Key, VersionId: optional(o.Version)})
+	return b.failure(ctx, "deleting", o.Key, err)
+}
+
+func (b *bucket) CanLock(ctx context.Context) (bool, error) {
+	out, err := b.api.GetObjectLockConfiguration(ctx, &s3.GetObjectLockConfigurationInput{Bucket: &b.name})
+	switch status, code, _ := answer(err); {
+	case err == nil:
+		return out.ObjectLockConfiguration != nil && out.ObjectLockConfiguration.ObjectLockEnabled == types.ObjectLockEnabledEnabled, nil
+	case code == "ObjectLockConfigurationNotFoundError", status == http.StatusNotImplemented:
+		return false, nil
+	case code == "AccessDenied": // the first locked upload will tell
+		return true, nil
+	}
+	return false, b.failure(ctx, "reading the lock settings of", "", err)
+}
+
+func (b *bucket) Lock(ctx context.Context, o archive.Object) (archive.Lock, error) {
+	out, err := b.api.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: &o.Key, VersionId: optional(o.Version)})
+	if err != nil {
+		return archive.Lock{}, b.failure(ctx, inspecting, o.Key, err)
+	}
+	return archive.Lock{
+		Mode:  retention.Mode(strings.ToLower(string(out.ObjectLockMode))),
+		Until: aws.ToTime(out.ObjectLockRetainUntilDate).UTC(), Hold: out.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn,
+	}, nil
+}
+
+func (b *bucket) Retain(ctx context.Context, o archive.Object, l archive.Lock, override bool) error {
+	in := &s3.PutObjectRetentionInput{Bucket: &b.name, Key: &o.Key, VersionId: optional(o.Version), Retention: &types.ObjectLockRetention{
+		Mode: types.ObjectLockRetentionMode(strings.ToUpper(string(l.Mode))), RetainUntilDate: &l.Until,
+	}}
+	if override {
+		in.BypassGovernanceRetention = &override
+	}
+	_, err := b.api.PutObjectRetention(ctx, in)
+	return b.failure(ctx, "locking", o.Key, err)
+}
+
+func (b *bucket) Hold(ctx context.Context, o archive.Object, on bool) error {
+	hold := &types.ObjectLockLegalHold{Status: types.ObjectLockLegalHoldStatusOff}
+	if on {
+		hold.Status = types.ObjectLockLegalHoldStatusOn
+	}
+	_, err := b.api.PutObjectLegalHold(ctx, &s3.PutObjectLegalHoldInput{Bucket: &b.name, Key: &o.Key, VersionId: optional(o.Version), LegalHold: hold})
+	return b.failure(ctx, "changing the legal hold of", o.Key, err)
+}

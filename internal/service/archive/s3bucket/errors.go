@@ -1,0 +1,64 @@
+package s3bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/aws/smithy-go"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"graven"
+	"graven/internal/service/archive"
+)
+
+// answer returns the status and the error code of a failed request. The status is 0 if there was no answer.
+func answer(err error) (status int, code, message string) {
+	if response := (*smithyhttp.ResponseError)(nil); errors.As(err, &response) && response.Response != nil && response.Response.Response != nil {
+		status = response.HTTPStatusCode()
+	}
+	if api := smithy.APIError(nil); errors.As(err, &api) {
+		code, message = api.ErrorCode(), api.ErrorMessage()
+	}
+	return status, code, message
+}
+
+// failure translates an error of the SDK. It does not wrap the cause, because a broken pipe or an end of file on the
+// network must not be taken for one of this program's own files.
+func (b *bucket) failure(ctx context.Context, doing, key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	what := fmt.Sprintf("%s s3://%s/%s", doing, b.name, key)
+	status, code, message := answer(err)
+	said := fmt.Sprintf("status %d, %.100s: %.300s", status, code, message)
+	switch {
+	case code == "NoSuchBucket":
+		return fmt.Errorf("%w: the bucket %q does not exist; create it with Object Lock enabled", graven.ErrNotFound, b.name)
+	case status == http.StatusNotFound && (code == "NoSuchKey" || code == "NoSuchVersion" || doing == inspecting),
+		doing == reading && (code == "MethodNotAllowed" || code == "InvalidArgument"): // a delete marker, or a version id of another bucket
+		return fmt.Errorf("%s: %w", what, archive.ErrNoObject)
+	case status == http.StatusPreconditionFailed:
+		return fmt.Errorf("%s: %w", what, archive.ErrExists)
+	case status == http.StatusRequestedRangeNotSatisfiable:
+		return fmt.Errorf("%w: %s: the object is too short", graven.ErrDamaged, what)
+	case status < 300:
+		if request := (*url.Error)(nil); errors.As(err, &request) {
+			err = request.Err
+		}
+		return fmt.Errorf("%w: %s: %s", archive.ErrUnavailable, what, err.Error())
+	case status < 400, code == "AuthorizationHeaderMalformed":
+		return fmt.Errorf("%w: %s: %s; check AWS_REGION and AWS_ENDPOINT_URL", graven.ErrInvalid, what, said)
+	case status == http.StatusNotImplemented:
+		return fmt.Errorf("%w: %s: %s", graven.ErrUnsupported, what, said)
+	case status >= 500, status == http.StatusNotFound, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status == http.StatusConflict,
+		code == "RequestTimeout", code == "InvalidObjectState": // the last is an object in a cold storage class
+		return fmt.Errorf("%w: %s: %s", archive.ErrUnavailable, what, said)
+	}
+	return fmt.Errorf("%w: %s: %s", graven.ErrDenied, what, said)
+}

@@ -1,0 +1,195 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+
+	"graven"
+	"graven/internal/service/ingest"
+	"graven/sql/sqlstate"
+)
+
+const (
+	noLimit = pglogrepl.LSN(math.MaxUint64)
+	// A batch of transactions shares its syncs. It ends after so many transactions, changes or bytes.
+	batchEvents  = 128
+	batchChanges = 2000
+	batchBytes   = 4 << 20
+	// While only unpublished tables change, the position is recorded at this interval, so that the slot can advance.
+	idleEvery = 5 * time.Second
+	// idleBytes is the least WAL for which a run with Options.Once does so. PostgreSQL writes some even when it is idle.
+	idleBytes = 4 << 10
+)
+
+// followTo applies all transactions that end up to a position, and no others.
+func (in *ingester) followTo(ctx context.Context, limit pglogrepl.LSN) error {
+	for in.position < limit {
+		if err := in.step(ctx, limit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// step waits briefly for the stream, and applies what it has before limit.
+func (in *ingester) step(ctx context.Context, limit pglogrepl.LSN) error {
+	var batch []*event
+	reached := in.position
+	for changes, size, wait := 0, 0, true; len(batch) < batchEvents && changes < batchChanges && size < batchBytes; wait = false {
+		e, err := in.take(ctx, wait)
+		if err != nil {
+			return err
+		}
+		if e == nil {
+			break
+		}
+		if e.commit >= limit {
+			in.next, reached = e, max(reached, limit)
+			break
+		}
+		if reached = max(reached, e.end); e.commit != 0 {
+			batch, changes, size = append(batch, e), changes+len(e.changes), size+e.size
+		}
+	}
+	if err := in.applyAll(ctx, batch); err != nil {
+		return err
+	}
+	in.position = reached
+	in.Metrics.ledgerAt(reached)
+	if in.position > in.state.lsn && in.state.part == 0 && !in.Once && time.Since(in.written) > idleEvery {
+		return in.recordPosition(ctx)
+	}
+	return nil
+}
+
+// take returns the next event, or nil if none has come.
+func (in *ingester) take(ctx context.Context, wait bool) (e *event, err error) {
+	if e, in.next = in.next, nil; e != nil || !wait && len(in.stream.events) == 0 {
+		return e, ctx.Err()
+	}
+	select {
+	case e = <-in.stream.events:
+	case <-time.After(statusEvery):
+		return nil, ctx.Err()
+	}
+	if e == nil {
+		return nil, in.stream.err
+	}
+	in.stream.taken(e)
+	return e, ctx.Err()
+}
+
+// recordPosition moves the cursor past WAL that has no published changes.
+func (in *ingester) recordPosition(ctx context.Context) error {
+	p := in.state.plan()
+	p.lsn = in.position
+	return in.commit(ctx, p)
+}
+
+// applyAll commits each event as one ledger transaction. It halves one that is too large.
+func (in *ingester) applyAll(ctx context.Context, batch []*event) error {
+	var plans []*plan
+	var planned []*event
+	var unplanned error // it is reported after the transactions before it are durable
+	for s := in.state; len(batch) > 0 && unplanned == nil; batch = batch[1:] {
+		var p *plan
+		if p, unplanned = in.planEvent(ctx, s, batch[0]); p != nil {
+			s, plans, planned = p.state, append(plans, p), append(planned, batch[0])
+		}
+	}
+	done, err := in.commitAll(ctx, plans)
+	for _, e := range planned[:done] {
+		in.count(e)
+	}
+	if err == nil {
+		return unplanned
+	}
+	failed := planned[done]
+	if !ingest.TooLarge(err) || len(failed.changes) < 2 {
+		return refused(failed, err)
+	}
+	head, tail, half := *failed, *failed, len(failed.changes)/2
+	head.changes, head.end = failed.changes[:half], 0
+	tail.changes, tail.first = failed.changes[half:], failed.first+half
+	return cmp.Or(in.applyAll(ctx, slices.Concat([]*event{&head, &tail}, planned[done+1:])), unplanned)
+}
+
+// planEvent returns the ledger transaction for an event after a state, or nil if there is nothing to write.
+func (in *ingester) planEvent(ctx context.Context, after state, e *event) (*plan, error) {
+	if after.part > 0 && e.commit != after.lsn || e.commit < after.lsn {
+		return nil, ingest.Errorf(graven.ErrConflict, resyncHint, "the stream continues with a transaction at LSN %s, which does not follow the ledger's position %s", e.commit, after.lsn)
+	}
+	if known := min(after.part-e.first, len(e.changes)); known > 0 { // an earlier run has written these
+		e.changes, e.first = e.changes[known:], e.first+known
+	}
+	if len(e.changes) == 0 && (e.end == 0 || after.part == 0) {
+		return nil, nil
+	}
+	p := after.plan()
+	if p.xid, p.committed, p.lsn, p.part = e.xid, e.committed, e.end, 0; e.end == 0 {
+		p.lsn, p.part = e.commit, e.first+len(e.changes)
+		if after.part == 0 {
+			p.notef("source transaction %d is too large for one ledger transaction, and is written in parts; graven_ingest.consistent is false until the last", e.xid)
+		}
+	}
+	for i := range e.changes {
+		c := &e.changes[i]
+		t, err := p.describe(ctx, in.src, c)
+		if err == nil {
+			err = p.apply(t, c)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+func (in *ingester) count(e *event) {
+	in.report.Changes += int64(len(e.changes))
+	in.Metrics.changes.Add(float64(len(e.changes)))
+	if e.end != 0 {
+		in.report.Transactions++
+		in.Metrics.transactions.Inc()
+		in.Metrics.completeAt(e.committed)
+	}
+}
+
+// refused explains why the ledger did not take a source transaction.
+func refused(e *event, err error) error {
+	if ingest.Temporary(err) {
+		return err
+	}
+	var names []string
+	for _, c := range e.changes {
+		if name := c.relation.Namespace + "." + c.relation.RelationName; len(names) < 8 && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	what := fmt.Sprintf("source transaction %d at LSN %s, which changes %s", e.xid, e.commit, strings.Join(names, ", "))
+	if errors.Is(err, ingest.ErrNoRow) || sqlstate.Of(err) == sqlstate.UniqueViolation {
+		return ingest.Errorf(graven.ErrConflict, resyncHint, "%s, does not fit the ledger's rows: %v", what, err)
+	}
+	return fmt.Errorf("%s: %w", what, advise(err))
+}
+
+// advise adds what to do to an error with which Graven's SQL has refused a table or a row.
+func advise(err error) error {
+	switch code := sqlstate.Of(err); {
+	case code == sqlstate.DuplicateTable:
+		return ingest.Errorf(graven.ErrConflict, "Rename or drop that table in the vault, or use another vault.", "%v", err)
+	case code == sqlstate.UndefinedTable, code == sqlstate.UndefinedColumn:
+		return ingest.Errorf(graven.ErrConflict, "Something else has altered the table in the vault. Undo that, or use another vault.", "%v", err)
+	case code == sqlstate.LimitExceeded, code == sqlstate.FeatureNotSupported:
+		return ingest.Errorf(nil, "Change the table or its replica identity in the source, or remove it from the publication. Then run the command with --resync.", "%v", err)
+	}
+	return err
+}

@@ -1,0 +1,325 @@
+// Package postgres keeps the tables of a PostgreSQL publication in a vault, by logical replication.
+//
+// [Run] copies the tables under the snapshot of a new replication slot (copy.go), and then follows the slot (stream.go,
+// follow.go). Every ledger transaction also advances a cursor, on condition that nobody else has (state.go).
+//
+// Invariants:
+//
+//  1. The slot is never confirmed beyond the cursor. So a slot that is ahead of the cursor proves that changes are lost.
+//  2. A table whose rows the stream may have left out is marked stale, in the transaction that finds this out
+//     (schema.go). Its changes are still applied, and it is repaired from a snapshot as soon as the stream has reached one.
+//  3. A change that does not fit a table that is not stale stops the ingest.
+//
+// docs/ingest.md is the manual.
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+
+	"graven"
+	"graven/internal/service/ingest"
+)
+
+// Options say what to ingest.
+type Options struct {
+	Source      *Address
+	Publication string
+	Slot        string // for the first run; empty: a new name
+	Once        bool   // return when the ledger has caught up
+	Resync      bool   // replace the slot, and repair all tables from a new snapshot
+
+	Note    func(text string) // tells the operator what happens
+	Metrics *Metrics
+}
+
+// Report says what a run has done.
+type Report struct {
+	Publication  string `json:"publication"`
+	Slot         string `json:"slot"`
+	LSN          string `json:"lsn"`
+	Consistent   bool   `json:"consistent"`
+	Copied       int64  `json:"copied"` // rows that were written from snapshots
+	Transactions int64  `json:"transactions"`
+	Changes      int64  `json:"changes"`
+}
+
+const (
+	firstBackoff = 100 * time.Millisecond
+	lastBackoff  = 5 * time.Second
+	// oncePatience is how long a run that must end waits for a side that is unavailable.
+	oncePatience = 15 * time.Second
+	// The source is asked for its position, and for its definitions, at these intervals.
+	positionEvery = time.Second
+	catalogEvery  = 5 * time.Second
+)
+
+const resyncHint = "Run the command with --compare to see the differences. --resync then records them in the ledger and follows the source again."
+
+// ingester is one run. The fields from src on belong to one connection to the source.
+type ingester struct {
+	Options
+	db      *ingest.DB
+	state   state
+	report  Report
+	written time.Time // of the last commit
+	known   bool      // the source has answered once, in this run or an earlier one
+	healthy bool      // this attempt has come as far as following
+
+	src      *source
+	stream   *stream
+	position pglogrepl.LSN // every transaction that ends up to here is in the ledger
+	next     *event        // taken from the stream, and not applied yet
+}
+
+// Run ingests until ctx ends, or with [Options.Once] until the ledger has all that the source had committed. It reconnects
+// after failures that can pass. The report is valid also with an error.
+func Run(ctx context.Context, db *ingest.DB, o Options) (Report, error) {
+	in := &ingester{Options: o, db: db, report: Report{Publication: o.Publication}}
+	wait, since, said := firstBackoff, time.Now(), ""
+	for {
+		in.healthy = false
+		err := in.attempt(ctx)
+		if in.healthy {
+			wait, since, said = firstBackoff, time.Now(), ""
+		}
+		in.report.Slot, in.report.LSN, in.report.Consistent = in.state.slot, in.state.lsn.String(), in.state.consistent()
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return in.report, ctx.Err()
+		case err == nil, !ingest.Temporary(err), !in.known, o.Once && time.Since(since) > oncePatience:
+			return in.report, err
+		}
+		if text := err.Error(); text != said {
+			said = text
+			o.Note(text + "; trying again")
+		}
+		o.Metrics.retries.Inc()
+		if err := sleep(ctx, wait); err != nil {
+			return in.report, err
+		}
+		wait = min(2*wait, lastBackoff)
+	}
+}
+
+// busy returns an error after which another attempt may succeed.
+func busy(format string, args ...any) error {
+	return ingest.Errorf(graven.ErrBusy, "Run the command again; it resumes where it stopped.", format, args...)
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// attempt connects, and ingests until something fails.
+func (in *ingester) attempt(ctx context.Context) (err error) {
+	if err := in.load(ctx); err != nil {
+		return err
+	}
+	in.known = in.known || in.state.slot != ""
+	if in.src, err = connect(ctx, in.Source, in.Publication); err != nil {
+		return err
+	}
+	defer in.src.close()
+	in.known = true
+	if err := in.claim(ctx); err != nil {
+		return err
+	}
+	if in.state.lsn == 0 {
+		if err := in.firstCopy(ctx); err != nil {
+			return err
+		}
+	}
+	if err := in.src.checkSlot(ctx, in.state); err != nil {
+		return err
+	}
+	if in.stream, err = startStream(ctx, in.src, in.state.slot, in.state.lsn); err != nil {
+		return err
+	}
+	defer func() {
+		in.stream.close()
+		in.stream = nil
+		in.Metrics.connected.Set(0)
+		in.src.awaitRelease(in.state.slot)
+	}()
+	if err := in.src.checkSlot(ctx, in.state); err != nil { // only now can nobody else move it
+		return err
+	}
+	in.position, in.next = in.state.lsn, nil
+	in.Metrics.connected.Set(1)
+	in.Note(fmt.Sprintf("following publication %q from LSN %s, with slot %s", in.Publication, in.state.lsn, in.state.slot))
+	return in.keepUp(ctx)
+}
+
+func (in *ingester) load(ctx context.Context) error {
+	s, err := loadState(ctx, in.db, in.Publication)
+	if err == nil {
+		in.state = s
+		in.Metrics.setConsistent(s.consistent())
+	}
+	return err
+}
+
+// claim makes this process the only one that ingests the publication into the vault, and removes what a crash has left.
+func (in *ingester) claim(ctx context.Context) error {
+	if err := in.src.checkPublication(ctx); err != nil {
+		return err
+	}
+	if in.state.slot == "" {
+		if err := in.register(ctx); err != nil {
+			return err
+		}
+	}
+	if in.Slot != "" && in.Slot != in.state.slot {
+		return ingest.Errorf(graven.ErrInvalid, "Leave out --slot.", "the ledger follows publication %q with slot %s, not %s", in.Publication, in.state.slot, in.Slot)
+	}
+	if err := in.src.lock(ctx, in.state.slot); err != nil {
+		return err
+	}
+	if err := in.load(ctx); err != nil { // the previous holder of the lock may have written
+		return err
+	}
+	if err := in.src.checkIdentity(in.state); err != nil && !in.Resync {
+		return err
+	}
+	p := in.state.plan()
+	for _, t := range p.sorted() {
+		if t.Staged {
+			p.add("DROP TABLE IF EXISTS " + t.sqlName())
+			p.forget(t)
+		}
+	}
+	if in.Resync {
+		if err := in.restart(ctx, p); err != nil {
+			return err
+		}
+	}
+	if p.empty() {
+		return nil
+	}
+	err := in.commit(ctx, p)
+	in.Resync = in.Resync && err != nil
+	return err
+}
+
+// register records the source and the name of its slot, before the slot exists.
+func (in *ingester) register(ctx context.Context) error {
+	name := in.Slot
+	if name == "" {
+		name = newSlotName(in.Publication)
+	}
+	if s, err := in.src.slot(ctx, name); err != nil {
+		return err
+	} else if s != nil {
+		return ingest.Errorf(graven.ErrConflict, "Choose another name with --slot. The first copy needs the snapshot of a new slot.", "replication slot %s exists already", name)
+	}
+	_, err := in.db.Commit(ctx, registration(in.Publication, name, in.src.identity))
+	if loaded := in.load(ctx); loaded != nil || in.state.slot != "" { // also if another process was first
+		return loaded
+	}
+	return err
+}
+
+// restart plans that the ledger forgets its position, so that the next step is a copy.
+func (in *ingester) restart(ctx context.Context, p *plan) error {
+	published, err := in.src.published(ctx, in.src.conn, 0)
+	if err != nil {
+		return err
+	}
+	old := p.sorted()
+	for _, t := range old {
+		p.forget(t)
+	}
+	for _, t := range old {
+		t = t.clone()
+		if t.Stale = true; p.identity != in.src.identity && !t.adopt(published) {
+			continue
+		}
+		p.save(t)
+	}
+	p.setIdentity(in.src.identity)
+	p.lsn, p.part = 0, 0
+	return nil
+}
+
+// keepUp follows the stream, and looks for what the stream does not report whenever it has caught up.
+func (in *ingester) keepUp(ctx context.Context) error {
+	if in.Once {
+		if err := in.src.awaitFlush(ctx); err != nil {
+			return err
+		}
+	}
+	for checked := (time.Time{}); ; {
+		asked := time.Now()
+		goal, err := in.src.flushed(ctx)
+		if err != nil {
+			return err
+		}
+		in.Metrics.sourceAt(goal, in.position)
+		if err := in.followTo(ctx, goal); err != nil {
+			return err
+		}
+		in.Metrics.completeAt(asked)
+		if time.Since(checked) > catalogEvery || !in.state.consistent() {
+			if err := in.checkTables(ctx); err != nil {
+				return err
+			}
+			checked = time.Now()
+		}
+		if in.healthy = true; in.Once {
+			if in.position < in.state.lsn+idleBytes {
+				return nil
+			}
+			return in.recordPosition(ctx)
+		}
+		for pause := time.Now(); time.Since(pause) < positionEvery; {
+			if err := in.step(ctx, noLimit); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// commit commits one plan.
+func (in *ingester) commit(ctx context.Context, p *plan) error {
+	_, err := in.commitAll(ctx, []*plan{p})
+	return err
+}
+
+// commitAll commits plans of which each continues the one before it, and returns how many are durable.
+func (in *ingester) commitAll(ctx context.Context, plans []*plan) (done int, err error) {
+	list := make([]ingest.Transaction, len(plans))
+	for i, p := range plans {
+		list[i] = p.transaction()
+	}
+	// A crash before a commit leaves the old cursor, and the source sends the transaction again. A crash after it leaves
+	// the new one, from which the stream resumes whatever the slot was told.
+	done, err = in.db.Commit(context.WithoutCancel(ctx), list...)
+	for _, p := range plans[:done] {
+		in.state, in.written = p.state, time.Now()
+		for _, text := range p.notes {
+			in.Note(text)
+		}
+	}
+	in.Metrics.setConsistent(in.state.consistent())
+	if in.stream != nil {
+		in.stream.confirm(in.state.lsn)
+	}
+	if errors.Is(err, ingest.ErrNoRow) {
+		if now, loaded := loadState(ctx, in.db, in.Publication); loaded != nil {
+			err = loaded
+		} else if now.step != in.state.step {
+			err = busy("another process has moved the cursor of publication %q", in.Publication)
+		}
+	}
+	return done, err
+}
