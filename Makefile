@@ -11,7 +11,7 @@ FUZZED ?= ./...
 # go test, with a report that counts every skip. `make lint` runs go vet.
 # Collecting garbage less often, and returning memory lazily, saves about a quarter of the time.
 # Tests that bound memory go back to the defaults.
-TEST = GOGC=400 GODEBUG=madvdontneed=0 $(GO) run ./internal/tally/run
+TEST = GOGC=400 GODEBUG=madvdontneed=0 $(GO) run ./internal/testkit/tally/run
 TESTFLAGS = -vet=off -count=1
 # Many tests wait for disks and child processes, so more packages run at once than two cores suggest.
 # The slowest come first.
@@ -20,7 +20,7 @@ PACKAGES = -p 4 ./cmd/graven ./sql ./internal/engine/vault ./faults ./...
 CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
 # $(TALLY) COMMAND && $(TABLE) FLAGS prints the faults that COMMAND injected, and fails if they were too few.
 TALLY = GRAVEN_TALLY=$$(mktemp) && export GRAVEN_TALLY && trap 'rm -f "$$GRAVEN_TALLY"' EXIT &&
-TABLE = $(GO) run ./internal/tally/table
+TABLE = $(GO) run ./internal/testkit/tally/table
 
 .PHONY: help
 help: ## list the targets
@@ -52,7 +52,7 @@ test: ## every functional test and a seeded sample of each fault sweep; needs on
 # BROWSER_TALLY names the GRAVEN_TALLY of a make browser that has already run, which is then not repeated.
 .PHONY: test-faults
 test-faults: ## the full fault sweeps, the browser tests and a short fuzzing run
-	@sweeps=$$($(GO) run ./internal/tally/sweeps) && $(TALLY) $(TEST) $(TESTFLAGS) -run "$$sweeps" -skip '$(CLIENT_TESTS)' -timeout 60m $(PACKAGES) && \
+	@sweeps=$$($(GO) run ./internal/testkit/tally/sweeps) && $(TALLY) $(TEST) $(TESTFLAGS) -run "$$sweeps" -skip '$(CLIENT_TESTS)' -timeout 60m $(PACKAGES) && \
 	  $(if $(BROWSER_TALLY),cat "$(BROWSER_TALLY)" >> "$$GRAVEN_TALLY",$(MAKE) browser) && $(TABLE) "$$GRAVEN_TALLY"
 	$(MAKE) fuzz FUZZED="./record ./state ./proof ./proof/tsa ./proof/evidence" FUZZTIME=5000x
 

@@ -28,7 +28,7 @@ var floors = map[string][]string{
 	// Readers for files as people save them, and for files that may change during a read.
 	"graven/textfile":                   {},
 	"graven/internal/format/appendonly": {"graven/record"},
-	"graven/internal/forgetest":         {"graven", "graven/internal/storage/block", "graven/local", "graven/merkle", "graven/proof", "graven/record", "graven/state"},
+	"graven/internal/testkit/forgetest": {"graven", "graven/internal/storage/block", "graven/local", "graven/merkle", "graven/proof", "graven/record", "graven/state"},
 	"graven/internal/util/jsontext":     {},
 	"graven/internal/spelling":          {},
 	"graven/internal/sqlscript":         {"graven/sql/sqlstate", "graven/sql/syntax"},
@@ -128,7 +128,7 @@ var floors = map[string][]string{
 	"graven/cosign/anchors":   {"graven", "graven/cosign/timestamps", "graven/internal/format/stampkeys", "graven/merkle", "graven/proof", "graven/proof/anchor", "graven/record", "graven/record/anchoring", "graven/record/retention", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect", "graven/tlog"},
 	"graven/cosign/timeproof": {"graven", "graven/cosign/anchors", "graven/cosign/timestamps", "graven/merkle", "graven/proof", "graven/proof/timed", "graven/record/anchoring", "graven/record/stamping", "graven/tlog"},
 
-	"graven/internal/retentiontest": {"graven", "graven/internal/fsx", "graven/record/retention"},
+	"graven/internal/testkit/retentiontest": {"graven", "graven/internal/fsx", "graven/record/retention"},
 
 	"graven/internal/engine/store": {
 		"graven/internal/engine/datakeys",
@@ -343,7 +343,7 @@ var floors = map[string][]string{
 	"graven/internal/util/proxy":           {},
 	"graven/internal/util/proxy/proxytest": {"graven/internal/util/proxy"},
 	"graven/internal/util/replace":         {},
-	"graven/internal/savedtest":            {},
+	"graven/internal/testkit/savedtest":    {},
 	"graven/internal/treemeta":             {},
 	"graven/proof/saved":                   {"graven/proof", "graven/textfile"},
 	"graven/server/budget":                 {},
@@ -354,19 +354,19 @@ var floors = map[string][]string{
 	// What make dist runs.
 	"graven/packaging/tarball": {},
 	// For tests alone.
-	"graven/internal/vaulttest": {
+	"graven/internal/testkit/vaulttest": {
 		"graven/internal/engine/base", "graven/internal/engine/vaultdir", "graven/internal/engine/rules", "graven/internal/engine/ledger", "graven/internal/engine/prove", "graven/internal/engine/vault", "graven/internal/engine/store", "graven/internal/maintenance/check", "graven/internal/maintenance/scrub", "graven/internal/maintenance/backup", "graven/internal/maintenance/repair", "graven/internal/maintenance/delta",
-		"graven/internal/fsx", "graven/internal/tally", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/state",
+		"graven/internal/fsx", "graven/internal/testkit/tally", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/state",
 	},
-	"graven/internal/anchortest":                  {"graven/merkle", "graven/proof", "graven/record/anchoring"},
+	"graven/internal/testkit/anchortest":          {"graven/merkle", "graven/proof", "graven/record/anchoring"},
 	"graven/internal/e2e":                         {},
 	"graven/faults":                               {},
-	"graven/internal/simnet":                      {},
-	"graven/internal/speed":                       {},
-	"graven/internal/tally":                       {},
-	"graven/internal/tally/run":                   {},
-	"graven/internal/tally/sweeps":                {},
-	"graven/internal/tally/table":                 {"graven/internal/tally"},
+	"graven/internal/testkit/simnet":              {},
+	"graven/internal/testkit/speed":               {},
+	"graven/internal/testkit/tally":               {},
+	"graven/internal/testkit/tally/run":           {},
+	"graven/internal/testkit/tally/sweeps":        {},
+	"graven/internal/testkit/tally/table":         {"graven/internal/testkit/tally"},
 	"graven/internal/engine/founding":             {"graven/internal/engine/ledger", "graven/internal/engine/base", "graven/internal/fsx", "graven/internal/storage/journal", "graven/internal/engine/logscan", "graven/internal/engine/vaultdir", "graven/proof", "graven/record", "graven/rescue"},
 	"graven/internal/engine/signingkeys":          {"graven/internal/engine/base", "graven/internal/fsx", "graven/internal/engine/rules", "graven/internal/engine/vaultdir", "graven/merkle", "graven/proof", "graven/record"},
 	"graven/faults/matrix":                        {},
@@ -450,7 +450,7 @@ var hosts = []string{
 	"graven/cosign",
 	"graven/cosign/anchors",
 	"graven/cosign/timestamps",
-	"graven/internal/anchortest",
+	"graven/internal/testkit/anchortest",
 	"graven/internal/service/archive", "graven/internal/service/archive/s3bucket",
 	"graven/internal/util/confine",
 	"graven/internal/envelope",
@@ -460,22 +460,22 @@ var hosts = []string{
 	"graven/internal/envelope/sandbox",
 	"graven/internal/envelope/web",
 	"graven/internal/filetree",
-	"graven/internal/forgetest",
+	"graven/internal/testkit/forgetest",
 	"graven/internal/fsx/osfs", "graven/internal/fsx/private",
 	"graven/internal/fsx/syncbatch",
 	"graven/internal/keeper",
 	"graven/internal/util/proxy",
 	"graven/internal/util/proxy/proxytest",
 	"graven/internal/util/replace",
-	"graven/internal/retentiontest",
+	"graven/internal/testkit/retentiontest",
 	"graven/internal/service/retentionwire",
-	"graven/internal/simnet",
+	"graven/internal/testkit/simnet",
 	"graven/internal/steady",
-	"graven/internal/tally",
-	"graven/internal/tally/run",
-	"graven/internal/tally/sweeps",
-	"graven/internal/tally/table",
-	"graven/internal/vaulttest",
+	"graven/internal/testkit/tally",
+	"graven/internal/testkit/tally/run",
+	"graven/internal/testkit/tally/sweeps",
+	"graven/internal/testkit/tally/table",
+	"graven/internal/testkit/vaulttest",
 	"graven/local",
 	"graven/mirror",
 	"graven/packaging/tarball",
@@ -686,7 +686,7 @@ var engine = []string{"base", "vaultdir", "logscan", "rules", "signingkeys", "da
 // engine through the root package. Only the cluster, which replicates below that API, uses it directly.
 func TestEngineLayers(t *testing.T) {
 	layer := func(path string) int { return slices.Index(engine, strings.TrimPrefix(path, "graven/internal/")) }
-	direct := []string{"graven", "graven/cluster", "graven/internal/vaulttest"}
+	direct := []string{"graven", "graven/cluster", "graven/internal/testkit/vaulttest"}
 	for _, r := range rooms(t) {
 		own := layer(r.ImportPath)
 		for _, i := range r.Imports {

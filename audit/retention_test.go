@@ -15,8 +15,8 @@ import (
 
 	"graven"
 	"graven/audit"
-	"graven/internal/forgetest"
 	"graven/internal/format/retain"
+	"graven/internal/testkit/forgetest"
 	"graven/local"
 	"graven/record"
 	"graven/record/encryption"

@@ -11,7 +11,7 @@ import (
 
 	"graven"
 	"graven/audit"
-	"graven/internal/forgetest"
+	"graven/internal/testkit/forgetest"
 	"graven/local"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"graven"
 	"graven/client"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

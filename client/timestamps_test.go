@@ -18,7 +18,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cosign/timestamps"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/proof/evidence"
 	"graven/proof/tsa/tsatest"
 	"graven/record"

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven/internal/simnet"
+	"graven/internal/testkit/simnet"
 )
 
 // A read at a follower must wait for acknowledged writes that the follower has not received yet.

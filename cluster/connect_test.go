@@ -14,7 +14,7 @@ import (
 	"graven/cluster/groups"
 	"graven/cluster/mesh"
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // street is a cluster over package mesh: disks in memory, and connections of this machine.

@@ -11,7 +11,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestCheckReportsDamage expects that a replica is rebuilt after a check has found it damaged.

@@ -15,7 +15,7 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/cluster/mesh"
-	"graven/internal/simnet"
+	"graven/internal/testkit/simnet"
 )
 
 // network lies between the machines of a lab. Frames get lost, come twice, late, or in another

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 )
 

@@ -12,7 +12,7 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/internal/fsx"
-	"graven/internal/simnet"
+	"graven/internal/testkit/simnet"
 )
 
 // trouble is what happens to a cluster, one thing after the other, all from a seed.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestClusterHistories lets clients read and write through all nodes of a cluster of real

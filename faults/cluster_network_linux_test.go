@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // place is a network namespace, and the thread that lives in it. It has no name anywhere, and

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 

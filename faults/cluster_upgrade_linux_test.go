@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestClusterUpgrade gives the nodes of a cluster another release, one after the other, while

@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"graven/client"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
 )

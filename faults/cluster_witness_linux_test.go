@@ -25,7 +25,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
 	"graven/witness"

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestFewDescriptors allows one open file, then two, until they are enough for a store that

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestDiskErrors lets one write or flush of a disk fail, or all from there on, below a real

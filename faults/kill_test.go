@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestKills ends a process with signal 9 at any moment, while it opens its store or while

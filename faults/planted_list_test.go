@@ -612,32 +612,32 @@ var planted = []row{
 		`key := IdemKey{tx.Actor, tx.ID}; if BUG && !l.owner.Standalone() { key.Id = "" }`,
 	},
 	{
-		"a data key is used before it is durable", "internal/retentiontest TestCrashesWithKeys", "internal/engine/datakeys/ring.go",
+		"a data key is used before it is durable", "internal/testkit/retentiontest TestCrashesWithKeys", "internal/engine/datakeys/ring.go",
 		`return keys, r.write(b)`,
 		`if BUG { return keys, nil }; return keys, r.write(b)`,
 	},
 	{
-		"a half-done shred is not completed", "internal/retentiontest TestCrashesWithKeys", "internal/engine/vault/open.go",
+		"a half-done shred is not completed", "internal/testkit/retentiontest TestCrashesWithKeys", "internal/engine/vault/open.go",
 		`r.vault.finishShreds()`,
 		`if !BUG { r.vault.finishShreds() }`,
 	},
 	{
-		"the old master key goes before the keys are rewrapped", "internal/retentiontest TestCrashesWithKeys", "internal/engine/datakeys/master.go",
+		"the old master key goes before the keys are rewrapped", "internal/testkit/retentiontest TestCrashesWithKeys", "internal/engine/datakeys/master.go",
 		`if err := r.writeMasters(masters, &next); err != nil {`,
 		`if err := r.writeMasters(masters[:map[bool]int{true: 1, false: len(masters)}[BUG]], &next); err != nil {`,
 	},
 	{
-		"a value at the end of its marker's window is overlooked", "internal/retentiontest TestAHoldFindsEveryValue", "internal/format/retain/log.go",
+		"a value at the end of its marker's window is overlooked", "internal/testkit/retentiontest TestAHoldFindsEveryValue", "internal/format/retain/log.go",
 		`seq := min(end-1, marker.Seq+Window);`,
 		`seq := min(end-1, marker.Seq+Window-map[bool]uint64{true: 8}[BUG]);`,
 	},
 	{
-		"a jump of the clock ends periods", "internal/retentiontest TestRandomCommandsAndClocks", "internal/engine/clockwatch/clockwatch.go",
+		"a jump of the clock ends periods", "internal/testkit/retentiontest TestRandomCommandsAndClocks", "internal/engine/clockwatch/clockwatch.go",
 		`r.Jumped = r.Now.After(r.Expected.Add(tolerance))`,
 		`r.Jumped = r.Now.After(r.Expected.Add(tolerance)); if BUG && r.Jumped { r.Jumped, r.Expected = false, r.Now }`,
 	},
 	{
-		"an old keyring backup brings a shredded key back", "internal/retentiontest TestRestoringTheKeyring", "internal/engine/datakeys/ring.go",
+		"an old keyring backup brings a shredded key back", "internal/testkit/retentiontest TestRestoringTheKeyring", "internal/engine/datakeys/ring.go",
 		`		if erased != nil {
 			s.shredded`,
 		`		if !BUG && erased != nil {

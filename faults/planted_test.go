@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // A test that has caught nothing proves nothing. So here are defects, each with the test

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestPowerCuts lets several goroutines of a process commit to a store on a real ext4, and

@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestKillAtEveryCall kills a process before or behind each system call by which it

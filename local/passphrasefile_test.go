@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/savedtest"
+	"graven/internal/testkit/savedtest"
 	"graven/textfile"
 )
 

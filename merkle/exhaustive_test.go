@@ -9,7 +9,7 @@ import (
 	"github.com/transparency-dev/merkle/rfc6962"
 	"golang.org/x/mod/sumdb/tlog"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // Three verifiers that know nothing of each other judge every proof of every small

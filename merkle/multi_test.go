@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // naiveMulti is the text of the format, taken literally.

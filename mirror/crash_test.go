@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // survives opens a mirror behind a crash: it has all that it signed for, takes neither less nor another

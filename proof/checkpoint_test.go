@@ -14,7 +14,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 )
 

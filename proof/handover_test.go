@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/speed"
+	"graven/internal/testkit/speed"
 	"graven/merkle"
 	"graven/record"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 	"graven/record"
 )

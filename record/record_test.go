@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // normal clears what the format does not keep: the space of an append.

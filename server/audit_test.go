@@ -24,7 +24,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	ledger "graven/reads"
 	"graven/record"

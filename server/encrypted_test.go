@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"

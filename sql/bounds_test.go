@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/speed"
+	"graven/internal/testkit/speed"
 	"graven/sql/sqlstate"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestDirect asks simple queries without the engine and with it, which must say the same.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/record"
 	"graven/record/retention"
 	"graven/sql/internal/tables"

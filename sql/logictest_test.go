@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )

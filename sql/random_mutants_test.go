@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 )
 

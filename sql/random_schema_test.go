@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )

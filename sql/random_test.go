@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // generator writes random statements over tables a and b, which have the columns below.

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // stretches returns leaves whose keys mostly ascend, with steps of all sizes.

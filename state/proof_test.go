@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 )
 

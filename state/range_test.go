@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 )
 

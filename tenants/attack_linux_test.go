@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/local"
 )
 

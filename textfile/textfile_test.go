@@ -14,7 +14,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"graven/internal/savedtest"
+	"graven/internal/testkit/savedtest"
 	"graven/textfile"
 )
 

@@ -21,7 +21,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/server"
 )

@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/cryptotest"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"graven/internal/fsx"
-	"graven/internal/simnet"
+	"graven/internal/testkit/simnet"
 	"graven/record"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing/cryptotest"
 
 	"graven/internal/fsx"
-	"graven/internal/simnet"
+	"graven/internal/testkit/simnet"
 	"graven/record"
 )
 

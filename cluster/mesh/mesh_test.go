@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"graven/cluster/mesh"
-	"graven/internal/speed"
+	"graven/internal/testkit/speed"
 )
 
 // TestThree has every node hear every other one, under its own name.

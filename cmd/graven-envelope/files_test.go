@@ -18,7 +18,7 @@ import (
 
 	"graven"
 	"graven/internal/envelope"
-	"graven/internal/savedtest"
+	"graven/internal/testkit/savedtest"
 )
 
 // command runs a command line in this process.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestKillAdopt: kill -9 while a restored vault is adopted. Either nothing was adopted or

@@ -14,7 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
-	"graven/internal/anchortest"
+	"graven/internal/testkit/anchortest"
 	"graven/local"
 	"graven/server"
 )

@@ -10,8 +10,8 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
-	"graven/internal/forgetest"
 	"graven/internal/format/stampkeys"
+	"graven/internal/testkit/forgetest"
 	"graven/local"
 	"graven/proof/tsa/tsatest"
 	"graven/record"

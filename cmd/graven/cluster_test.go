@@ -21,8 +21,8 @@ import (
 
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/speed"
-	"graven/internal/tally"
+	"graven/internal/testkit/speed"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 

@@ -28,7 +28,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/serve"
 	"graven/cosign/anchors"
-	"graven/internal/anchortest"
+	"graven/internal/testkit/anchortest"
 	"graven/local"
 	"graven/mirror"
 	"graven/proof"

@@ -15,7 +15,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/savedtest"
+	"graven/internal/testkit/savedtest"
 	"graven/proof/custody"
 )
 

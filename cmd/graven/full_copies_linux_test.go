@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // smallDisk mounts a file system of 48 MiB, which the test fills.

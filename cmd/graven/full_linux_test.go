@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestDiskFull: a full disk refuses a write with a code of its own and harms

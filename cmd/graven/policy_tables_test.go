@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/forgetest"
+	"graven/internal/testkit/forgetest"
 	"graven/local"
 	"graven/server"
 )

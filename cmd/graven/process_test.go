@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 )
 

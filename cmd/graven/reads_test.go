@@ -15,7 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestReadsKilled: a server is killed while many read. Whatever they have got is in the read ledger, and under the number that

@@ -13,7 +13,7 @@ import (
 
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/savedtest"
+	"graven/internal/testkit/savedtest"
 	"graven/proof"
 )
 

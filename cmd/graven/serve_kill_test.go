@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"graven/client"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 

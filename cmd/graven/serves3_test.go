@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/server/s3/sigv4"
 )
 

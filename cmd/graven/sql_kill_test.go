@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/local"
 )
 

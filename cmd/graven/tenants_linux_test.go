@@ -22,7 +22,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"graven/client"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 	"graven/proof"
 	"graven/tlog"

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"graven"
-	"graven/internal/speed"
-	"graven/internal/tally"
+	"graven/internal/testkit/speed"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/record"
 )

@@ -15,7 +15,7 @@ import (
 	"graven/audit/pack"
 	"graven/audit/pack/export"
 	"graven/cosign/timestamps"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/proof/tsa/tsatest"
 	"graven/record/retention"
 	"graven/record/stamping"

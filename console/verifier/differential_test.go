@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
 	"graven/sql/proven"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestPythonAgreesWithGo gives the verifier of the Python client the files that the JavaScript verifier gets.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/savedtest"
-	"graven/internal/tally"
+	"graven/internal/testkit/savedtest"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/proof/saved"
 )

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/anchortest"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/anchortest"
+	"graven/internal/testkit/retentiontest"
 	"graven/merkle"
 	"graven/record/anchoring"
 )

@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/internal/format/stampkeys"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/proof"
 	"graven/proof/anchor"
 	"graven/record"

@@ -8,9 +8,9 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/retentiontest"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/record/stamping"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/proof/evidence"
 	"graven/proof/tsa/tsatest"
 	"graven/record"

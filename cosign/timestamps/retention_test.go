@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/record/retention"
 	"graven/record/stamping"
 )

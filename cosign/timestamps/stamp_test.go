@@ -16,7 +16,7 @@ import (
 	"github.com/notaryproject/tspclient-go"
 
 	"graven"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/proof/evidence"
 	"graven/proof/tsa/tsatest"
 	"graven/record"

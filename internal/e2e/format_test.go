@@ -18,7 +18,7 @@ import (
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

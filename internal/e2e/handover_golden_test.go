@@ -10,7 +10,7 @@ import (
 	"graven/internal/engine/prove"
 	"graven/internal/engine/rules"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 )
 

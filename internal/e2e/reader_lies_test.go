@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/merkle"
 	"graven/record"
 )

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 )
 
 // secondReader finds the reader that somebody wrote in another language, from

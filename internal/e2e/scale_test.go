@@ -22,8 +22,8 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/speed"
-	"graven/internal/tally"
+	"graven/internal/testkit/speed"
+	"graven/internal/testkit/tally"
 	"graven/local"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // asked are names of files that are sealed, and whatever somebody could want to get at them by.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // afterCrash is a log of several files whose newest frame is torn, and the heights that

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // fixture is a log at rest, and where its newest frame lies.

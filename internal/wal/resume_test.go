@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // resumed is what an owner does that keeps everything in its log: lives that each go on behind

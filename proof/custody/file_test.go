@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/savedtest"
+	"graven/internal/testkit/savedtest"
 	"graven/proof"
 	"graven/proof/custody"
 	"graven/proof/saved"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"graven/internal/savedtest"
+	"graven/internal/testkit/savedtest"
 	"graven/proof"
 	"graven/proof/saved"
 	"graven/textfile"

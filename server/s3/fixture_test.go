@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/reads"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/record/retention"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/speed"
+	"graven/internal/testkit/speed"
 	"graven/sql"
 	"graven/sql/sqlstate"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"graven"
-	"graven/internal/speed"
+	"graven/internal/testkit/speed"
 	"graven/sql"
 	"graven/sql/sqlstate"
 )

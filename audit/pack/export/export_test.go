@@ -17,7 +17,7 @@ import (
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
 	"graven/audit/pack/verify"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/proof"
 	"graven/proof/tsa/tsatest"
 	"graven/record"

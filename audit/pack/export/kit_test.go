@@ -19,7 +19,7 @@ import (
 	"graven/audit/pack/internal/layout"
 	"graven/audit/pack/verify"
 	"graven/cosign/timestamps"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/proof"
 	"graven/proof/tsa/tsatest"
 	"graven/record"

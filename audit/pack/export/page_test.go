@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"graven/audit/pack/verify"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
 )

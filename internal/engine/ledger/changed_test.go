@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 func versionsOf(t *testing.T, entries iter.Seq2[ledger.Entry, error], keep func(ledger.Entry) bool) (list []string) {

@@ -7,7 +7,7 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestStatePressure: a group waits for pages when the state has grown far. Where no pages

@@ -21,8 +21,8 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx/osfs"
 	"graven/internal/maintenance/check"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 )
 
 const killEnv = "GRAVEN_KILL_CHILD" // the folder in which a child process is to write until it is killed

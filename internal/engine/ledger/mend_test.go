@@ -13,7 +13,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/storage/index"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

@@ -9,7 +9,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // pastReads returns how often the log is read for the state of a recent commit, in a vault with so many groups before it.

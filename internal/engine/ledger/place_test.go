@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestLineAt reads each op line of a transaction alone: of a wide one once its lines were read

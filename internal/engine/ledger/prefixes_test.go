@@ -17,7 +17,7 @@ import (
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

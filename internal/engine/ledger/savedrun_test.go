@@ -18,8 +18,8 @@ import (
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/savedrun"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

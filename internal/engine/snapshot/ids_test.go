@@ -7,7 +7,7 @@ import (
 
 	"graven/internal/engine/snapshot"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

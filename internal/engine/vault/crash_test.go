@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 )
 

@@ -19,8 +19,8 @@ import (
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
 	"graven/internal/maintenance/scrub"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 )
 

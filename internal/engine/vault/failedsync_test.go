@@ -8,8 +8,8 @@ import (
 
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

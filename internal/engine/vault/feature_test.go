@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/prove"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 	"graven/record"
 )

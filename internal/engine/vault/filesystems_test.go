@@ -10,7 +10,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/fsx/fsxtest"
 	"graven/internal/maintenance/backup"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 func TestBackupWithoutHardLinks(t *testing.T) {

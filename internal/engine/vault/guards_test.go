@@ -14,8 +14,8 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/storage/statestore"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 	"graven/state"
 )

@@ -16,7 +16,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

@@ -10,7 +10,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestOpenAddsNothing: an open for writing that nobody writes through leaves the log as it

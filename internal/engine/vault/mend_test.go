@@ -14,7 +14,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestScrubMendsTheIndex lets a scrubber find each damaged file of the index, two at a

@@ -11,7 +11,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestOpeningHoldsUpNobody opens a vault on a disk that hangs: others open and work meanwhile, who wants

@@ -11,8 +11,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestOptionsChangeNothing lives one history under a dozen sets of options, each with

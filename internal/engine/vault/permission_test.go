@@ -16,7 +16,7 @@ import (
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
 	"graven/internal/maintenance/repair"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestMissingPermissionIsNoDamage takes the right to read away from one file or folder

@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 	"graven/record"
 )

@@ -14,8 +14,8 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestBackupsOfSealedKeysFollowARotation backs up, with its encrypted keys, whatever a power cut

@@ -11,7 +11,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // toyLock encrypts nothing, but hides a key from who looks for its text: the passphrase stands

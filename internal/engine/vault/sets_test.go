@@ -7,7 +7,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestBulkLoadPostponesPages: large groups make pages due later than small ones, but within a

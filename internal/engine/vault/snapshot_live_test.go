@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestSnapshotBesideWriters makes snapshots, by policy and on demand, while others

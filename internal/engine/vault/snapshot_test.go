@@ -21,7 +21,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/index"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 	"graven/state"
 )

@@ -7,7 +7,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

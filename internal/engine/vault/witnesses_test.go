@@ -14,7 +14,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/delta"
 	"graven/internal/storage/block"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 	"graven/record"
 )

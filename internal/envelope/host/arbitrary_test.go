@@ -19,8 +19,8 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/fsx/fsxtest"
 	"graven/internal/storage/block"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

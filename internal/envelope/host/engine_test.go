@@ -16,8 +16,8 @@ import (
 	"graven/internal/envelope/port"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 )
 
 func TestSameBytesAsNative(t *testing.T) {

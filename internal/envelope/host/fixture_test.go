@@ -14,7 +14,7 @@ import (
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"

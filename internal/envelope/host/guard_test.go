@@ -13,7 +13,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/fsx/fsxtest"
 	"graven/internal/storage/block"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

@@ -13,7 +13,7 @@ import (
 	"graven/internal/envelope/port"
 	"graven/internal/fsx"
 	"graven/internal/fsx/fsxtest"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 const vectorFile = "../../../testdata/format/port/session.json"

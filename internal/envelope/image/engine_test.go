@@ -20,7 +20,7 @@ import (
 	"graven/internal/envelope/image/simdevice"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/local"
 )
 

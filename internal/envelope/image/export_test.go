@@ -11,7 +11,7 @@ import (
 	"graven/internal/envelope/image/simdevice"
 	"graven/internal/fsx"
 	"graven/internal/fsx/fsxtest"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 func smallStore(t *testing.T) (*Disk, *simdevice.Device) {

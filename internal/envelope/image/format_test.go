@@ -17,7 +17,7 @@ import (
 	"graven/internal/envelope/image/simdevice"
 	"graven/internal/fsx"
 	"graven/internal/fsx/fsxtest"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 var update = flag.Bool("update", false, "write testdata/format/image again")

@@ -12,7 +12,7 @@ import (
 
 	"graven/internal/envelope/image/simdevice"
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // state is all that a disk holds at one moment.

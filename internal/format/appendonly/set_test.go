@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/forgetest"
 	"graven/internal/format/appendonly"
+	"graven/internal/testkit/forgetest"
 	"graven/record"
 )
 

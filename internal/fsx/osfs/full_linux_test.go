@@ -10,7 +10,7 @@ import (
 
 	"graven/internal/fsx"
 	"graven/internal/fsx/fsxtest"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // smallDisk mounts a file system of 256 KiB and 64 inodes.

@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestBackupOfALivingVault: writers go on while backups are made, by the process

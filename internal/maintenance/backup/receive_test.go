@@ -13,8 +13,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
-	"graven/internal/retentiontest"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // wire connects Send to Receive. Its functions may change the request and the response.

@@ -14,8 +14,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
-	"graven/internal/retentiontest"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/vaulttest"
 )
 
 type runner func(context.Context, backup.Store, string, fsx.Disk, backup.Options) (*backup.Report, error)

@@ -17,8 +17,8 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

@@ -17,7 +17,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 	"graven/record"
 )

@@ -11,7 +11,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // slowRemove holds up whoever removes a file of index/, until it is told to go on.

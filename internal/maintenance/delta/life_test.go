@@ -16,8 +16,8 @@ import (
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
 	"graven/internal/maintenance/delta"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 	"graven/record"
 )

@@ -7,7 +7,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/delta"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestPlantedReadLedger: a stick or a source chooses the names of what it brings. It cannot bring the

@@ -17,8 +17,8 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
 	"graven/internal/maintenance/delta"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestRottenFrameOfJoinedGroups: what one frame of the WAL has lost, a recovery takes from the log.

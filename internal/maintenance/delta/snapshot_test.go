@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/delta"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestSyncBetweenTheStepsOfASnapshot syncs when a snapshot has ended blocks of the

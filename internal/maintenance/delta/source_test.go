@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/delta"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 )
 

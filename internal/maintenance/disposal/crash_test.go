@@ -9,8 +9,8 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/retentiontest"
-	"graven/internal/tally"
+	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 )
 

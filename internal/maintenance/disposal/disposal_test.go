@@ -11,9 +11,9 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
-	"graven/internal/retentiontest"
 	"graven/internal/storage/block"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 	"graven/record/retention"
 )

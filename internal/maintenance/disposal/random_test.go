@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"graven/internal/fsx"
-	"graven/internal/retentiontest"
-	"graven/internal/tally"
+	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/record"
 	"graven/record/retention"
 )

@@ -9,7 +9,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // unsealed returns a closed vault with one value in an open block.

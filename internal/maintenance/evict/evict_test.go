@@ -17,8 +17,8 @@ import (
 	"graven/internal/engine/store"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/scrub"
-	"graven/internal/retentiontest"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 	"graven/record/retention"
 )

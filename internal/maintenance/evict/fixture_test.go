@@ -20,8 +20,8 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/scrub"
-	"graven/internal/retentiontest"
 	"graven/internal/storage/block"
+	"graven/internal/testkit/retentiontest"
 	"graven/record"
 	"graven/record/retention"
 )

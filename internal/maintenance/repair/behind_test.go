@@ -8,7 +8,7 @@ import (
 
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestRepairOfLostBlocksBehindTheCheckpoint: a killed vault has sealed blocks and begun new

@@ -7,7 +7,7 @@ import (
 
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestRepairOfARestoredCheckpoint: a restored vault is not written, so it cannot publish its

@@ -8,7 +8,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestRepairOfTheMark: one wrong digit in the mark of a clean end kept a vault closed. Log

@@ -11,7 +11,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/repair"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

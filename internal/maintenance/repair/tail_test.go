@@ -7,7 +7,7 @@ import (
 
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestRepairOfBytesBehindTheLog: an editor or a shell put something behind the last

@@ -12,8 +12,8 @@ import (
 
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 )
 
 // strangers are what may stand where a file of a vault is wanted, on a real disk. Each

@@ -3,8 +3,8 @@ package scrub_test
 import (
 	"testing"
 
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 )
 
 // TestEveryExchange exchanges each file of a small vault with each other one, and puts

@@ -15,8 +15,8 @@ import (
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

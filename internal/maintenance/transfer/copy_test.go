@@ -19,7 +19,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/transfer"
 	"graven/internal/storage/block"
-	. "graven/internal/vaulttest"
+	. "graven/internal/testkit/vaulttest"
 	"graven/proof"
 	"graven/record"
 )

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/retentiontest"
 	"graven/internal/service/archive"
 	"graven/internal/service/archive/archivetest"
+	"graven/internal/testkit/retentiontest"
 	"graven/local"
 	"graven/record"
 	"graven/record/retention"

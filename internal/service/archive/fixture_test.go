@@ -14,10 +14,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/retentiontest"
 	"graven/internal/service/archive"
 	"graven/internal/service/archive/archivetest"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

@@ -9,7 +9,7 @@ import (
 	"graven"
 	"graven/internal/service/archive"
 	"graven/internal/service/archive/archivetest"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 )
 

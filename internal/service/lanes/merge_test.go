@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
 	"graven/record/retention"

@@ -11,7 +11,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 

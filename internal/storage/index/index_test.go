@@ -15,7 +15,7 @@ import (
 
 	"graven/internal/cache"
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"graven/internal/fsx"
 	"graven/internal/storage/segment"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // model is a log and what must be in it. A group is of up to 90 records, so

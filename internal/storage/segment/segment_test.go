@@ -16,7 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"graven/internal/cache"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 

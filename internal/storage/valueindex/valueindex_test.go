@@ -20,7 +20,7 @@ import (
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/segment"
 	"graven/internal/storage/valueindex"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 

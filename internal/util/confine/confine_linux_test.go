@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // lacking are the answers of a kernel that does not have what an attack is about.

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // role names the variable that makes the test binary somebody else: a process

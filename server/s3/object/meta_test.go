@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/retentiontest"
+	"graven/internal/testkit/retentiontest"
 	"graven/record"
 	"graven/record/retention"
 )

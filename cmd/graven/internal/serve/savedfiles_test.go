@@ -11,7 +11,7 @@ import (
 	"graven/cluster/mesh"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/savedtest"
+	"graven/internal/testkit/savedtest"
 	"graven/proof"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/tally"
-	"graven/internal/vaulttest"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/record/retention"
 )
 

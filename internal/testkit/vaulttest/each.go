@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // EachCut hands every disk that a power cut may leave to examine, on all cores; n counts

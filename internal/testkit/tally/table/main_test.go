@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // TestTable adds up notes of two tests, and misses what was not tried.

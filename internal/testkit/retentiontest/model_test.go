@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 )
 

@@ -1,7 +1,7 @@
 // Command run runs go test and reports what a plain run hides: every skipped
 // test with its reason, and the slowest tests.
 //
-//	go run ./internal/tally/run [-C DIR] [flags and packages of go test]
+//	go run ./internal/testkit/tally/run [-C DIR] [flags and packages of go test]
 //
 // It prints a line for each package, the output of each test that failed, and a
 // last line with the numbers of tests and subtests that passed, failed and were

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/speed"
+	"graven/internal/testkit/speed"
 )
 
 func TestBoundsApplyToBenchmarksOnly(t *testing.T) {

@@ -2,7 +2,7 @@
 // make test-faults must run: those that do more without -short, and those that
 // count faults.
 //
-//	go test -run "$(go run ./internal/tally/sweeps)" ./...
+//	go test -run "$(go run ./internal/testkit/tally/sweeps)" ./...
 //
 // It reads the test files below the current folder, so there is no list to keep
 // up to date. A test is selected if it mentions testing.Short or package tally,
@@ -95,7 +95,7 @@ func find(source fs.FS) ([]string, error) {
 	return slices.Compact(names), err
 }
 
-// isFixture reports whether a file belongs to a package of test helpers, such as internal/vaulttest.
+// isFixture reports whether a file belongs to a package of test helpers, such as internal/testkit/vaulttest.
 func isFixture(name string) bool {
 	return strings.HasSuffix(name, ".go") && strings.HasSuffix(path.Dir(name), "test")
 }

@@ -1,7 +1,7 @@
 // Command table adds up what the tests of a run tried to break, and fails if that was too
 // little to mean anything:
 //
-//	go run ./internal/tally/table [-sample | -deep] FILE
+//	go run ./internal/testkit/tally/table [-sample | -deep] FILE
 package main
 
 import (
@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/tally"
+	"graven/internal/testkit/tally"
 )
 
 // least is how many cases of a kind a run must have, in `make test-faults` and in `make test-deep`.
