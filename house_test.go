@@ -359,7 +359,7 @@ var floors = map[string][]string{
 		"graven/internal/fsx", "graven/internal/testkit/tally", "graven/internal/wal", "graven/merkle", "graven/proof", "graven/record", "graven/state",
 	},
 	"graven/internal/testkit/anchortest":          {"graven/merkle", "graven/proof", "graven/record/anchoring"},
-	"graven/internal/e2e":                         {},
+	"graven/internal/tests/e2e":                   {},
 	"graven/faults":                               {},
 	"graven/internal/testkit/simnet":              {},
 	"graven/internal/testkit/speed":               {},

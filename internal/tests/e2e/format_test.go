@@ -36,7 +36,7 @@ type sample struct {
 // same bytes. There is one of every kind of record, op, document, file and claim.
 func TestGoldenSamples(t *testing.T) {
 	samples := formatSamples(t)
-	const name = "../../docs/format.md"
+	const name = "../../../docs/format.md"
 	doc, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 // without any would pass without having run.
 func TestFuzzTargetsHaveSeeds(t *testing.T) {
 	targets := 0
-	err := filepath.WalkDir("../..", func(name string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir("../../..", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || !strings.HasSuffix(name, "_test.go") {
 			return err
 		}

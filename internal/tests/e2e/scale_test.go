@@ -31,7 +31,7 @@ import (
 // long an open takes, also after a kill. Each life is a process of its own, so that
 // its memory is its own.
 //
-//	go test ./internal/e2e -run TestScale -scale 10000000 -v
+//	go test ./internal/tests/e2e -run TestScale -scale 10000000 -v
 
 var scaleFlag = flag.Int("scale", 0, "keys of TestScale; 0: as many as the time allows")
 

@@ -19,7 +19,7 @@ import (
 	_ "graven/client"
 )
 
-const repository = "../.."
+const repository = "../../.."
 
 func TestEmbeddingProgram(t *testing.T) {
 	t.Parallel()

@@ -39,7 +39,7 @@ func TestGoldenHandover(t *testing.T) {
 		"handover-next-version": bytes.Replace(handover, []byte("graven-proof 1"), []byte("graven-proof 2"), 1),
 	}
 	for name, want := range files {
-		file := filepath.Join("../../testdata/format/handover", name)
+		file := filepath.Join("../../../testdata/format/handover", name)
 		if *vaulttest.Update {
 			if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, want, 0o644)); err != nil {
 				t.Fatal(err)

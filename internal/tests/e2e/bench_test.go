@@ -21,7 +21,7 @@ import (
 // The benchmarks of the main job, with the limits of the machine beside them:
 // read them as ratios within one run.
 //
-//	go test -run '^$' -bench . ./internal/e2e
+//	go test -run '^$' -bench . ./internal/tests/e2e
 
 func benchVault(b *testing.B) *graven.Vault {
 	b.Helper()

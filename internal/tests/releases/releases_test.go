@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-const repository = "../.."
+const repository = "../../.."
 
 func TestReleasedFormats(t *testing.T) {
 	archives, err := filepath.Glob(filepath.Join(repository, "testdata", "releases", "*.tar.xz"))

@@ -27,7 +27,7 @@ func secondReader(t *testing.T) func(folders ...string) (out, errs string, err e
 	}
 	return func(folders ...string) (string, string, error) {
 		var out, errs bytes.Buffer
-		cmd := exec.Command(python, append([]string{"../../docs/reader.py"}, folders...)...)
+		cmd := exec.Command(python, append([]string{"../../../docs/reader.py"}, folders...)...)
 		cmd.Stdout, cmd.Stderr = &out, &errs
 		err := cmd.Run()
 		return out.String(), errs.String(), err
