@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/treemeta"
+	"graven/cmd/graven/internal/files/treemeta"
 )
 
 // TestTreeComesBack: a tree with links, empty folders, executables and paths that changed their type

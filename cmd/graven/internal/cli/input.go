@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"graven/internal/steady"
+	"graven/cmd/graven/internal/files/steady"
 	"graven/textfile"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"graven/internal/steady"
+	"graven/cmd/graven/internal/files/steady"
 )
 
 // Every command gets its files from these two functions.

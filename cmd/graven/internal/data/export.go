@@ -11,8 +11,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/filetree"
 )
 
 func exportCommand(a *cli.App) *cobra.Command {

@@ -13,9 +13,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/files/filetree"
+	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/filetree"
-	"graven/internal/treemeta"
 )
 
 func importCommand(a *cli.App) *cobra.Command {

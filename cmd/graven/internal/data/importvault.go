@@ -10,8 +10,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/filetree"
 	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/encryption"

@@ -7,8 +7,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/filetree"
 )
 
 // refusingLedger refuses every commit with an error.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"graven"
-	"graven/internal/treemeta"
+	"graven/cmd/graven/internal/files/treemeta"
 	"graven/internal/util/replace"
 )
 

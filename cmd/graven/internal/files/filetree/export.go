@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"graven"
-	"graven/internal/treemeta"
+	"graven/cmd/graven/internal/files/treemeta"
 	"graven/internal/util/replace"
 )
 

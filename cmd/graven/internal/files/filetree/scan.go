@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/treemeta"
+	"graven/cmd/graven/internal/files/treemeta"
 	"graven/record"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/treemeta"
+	"graven/cmd/graven/internal/files/treemeta"
 	"graven/record"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/steady"
+	"graven/cmd/graven/internal/files/steady"
 )
 
 const content = "0123456789"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/treemeta"
+	"graven/cmd/graven/internal/files/treemeta"
 )
 
 // ErrEmpty is the error of an import with Delete from a tree without files, which is how a drive

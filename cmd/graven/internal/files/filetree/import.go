@@ -14,8 +14,8 @@ import (
 	"syscall"
 
 	"graven"
-	"graven/internal/steady"
-	"graven/internal/treemeta"
+	"graven/cmd/graven/internal/files/steady"
+	"graven/cmd/graven/internal/files/treemeta"
 	"graven/record"
 	"graven/record/encryption"
 )
