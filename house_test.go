@@ -26,15 +26,15 @@ var floors = map[string][]string{
 	"graven/internal/fsx":   {},
 	"graven/rescue":         {},
 	// Readers for files as people save them, and for files that may change during a read.
-	"graven/textfile":                         {},
-	"graven/internal/format/appendonly":       {"graven/record"},
-	"graven/internal/testkit/forgetest":       {"graven", "graven/internal/storage/block", "graven/local", "graven/merkle", "graven/proof", "graven/record", "graven/state"},
-	"graven/internal/util/jsontext":           {},
-	"graven/internal/spelling":                {},
-	"graven/internal/sqlscript":               {"graven/sql/sqlstate", "graven/sql/syntax"},
-	"graven/internal/tableload":               {"graven/internal/spelling", "graven/internal/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
-	"graven/internal/tabular":                 {"graven/internal/spelling", "graven/textfile"},
-	"graven/cmd/graven/internal/files/steady": {},
+	"graven/textfile":                             {},
+	"graven/internal/format/appendonly":           {"graven/record"},
+	"graven/internal/testkit/forgetest":           {"graven", "graven/internal/storage/block", "graven/local", "graven/merkle", "graven/proof", "graven/record", "graven/state"},
+	"graven/internal/util/jsontext":               {},
+	"graven/cmd/graven/internal/sqlcmd/spelling":  {},
+	"graven/cmd/graven/internal/sqlcmd/sqlscript": {"graven/sql/sqlstate", "graven/sql/syntax"},
+	"graven/cmd/graven/internal/sqlcmd/tableload": {"graven/cmd/graven/internal/sqlcmd/spelling", "graven/cmd/graven/internal/sqlcmd/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/sql/types"},
+	"graven/cmd/graven/internal/sqlcmd/tabular":   {"graven/cmd/graven/internal/sqlcmd/spelling", "graven/textfile"},
+	"graven/cmd/graven/internal/files/steady":     {},
 	// Nor does the verifier for browsers, which is JavaScript.
 	"graven/console/verifier": {},
 	// Nor does the batching of syncs, which sees only descriptors.
@@ -325,8 +325,8 @@ var floors = map[string][]string{
 	"graven/cmd/graven/internal/sqlcmd": {
 		"graven/record/encryption",
 		"graven/cmd/graven/internal/cli", "graven/cmd/graven/internal/target",
-		"graven", "graven/client", "graven/client/sqlview", "graven/internal/sqlscript", "graven/internal/tableload",
-		"graven/internal/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/textfile",
+		"graven", "graven/client", "graven/client/sqlview", "graven/cmd/graven/internal/sqlcmd/sqlscript", "graven/cmd/graven/internal/sqlcmd/tableload",
+		"graven/cmd/graven/internal/sqlcmd/tabular", "graven/sql", "graven/sql/sqlstate", "graven/sql/syntax", "graven/textfile",
 	},
 	"graven/cmd/graven/internal/trust": {
 		"graven/internal/service/federation", "graven/proof/custody",

@@ -15,7 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/data"
-	"graven/internal/sqlscript"
+	"graven/cmd/graven/internal/sqlcmd/sqlscript"
 	"graven/record"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/tableload"
-	"graven/internal/tabular"
+	"graven/cmd/graven/internal/sqlcmd/tableload"
+	"graven/cmd/graven/internal/sqlcmd/tabular"
 )
 
 func loadCommand(a *cli.App) *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/sqlscript"
+	"graven/cmd/graven/internal/sqlcmd/sqlscript"
 )
 
 // converse runs statements as they are typed. One that fails ends nothing.

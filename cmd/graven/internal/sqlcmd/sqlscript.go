@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/sqlscript"
+	"graven/cmd/graven/internal/sqlcmd/sqlscript"
 	"graven/sql"
 	"graven/sql/syntax"
 	"graven/textfile"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"graven/internal/spelling"
-	"graven/internal/tabular"
+	"graven/cmd/graven/internal/sqlcmd/spelling"
+	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/sql/syntax"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"graven/internal/tabular"
+	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/sql/sqlstate"
 )
 

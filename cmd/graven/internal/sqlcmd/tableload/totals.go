@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/internal/tabular"
+	"graven/cmd/graven/internal/sqlcmd/tabular"
 )
 
 const totalWords = `(?i)^((grand |sub)?totals?|sum|(zwischen)?summe|gesamt(summe|ergebnis)?|totale|totaal|somme|suma|итого|合计|合計)`

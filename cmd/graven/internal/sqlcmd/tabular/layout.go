@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/internal/spelling"
+	"graven/cmd/graven/internal/sqlcmd/spelling"
 )
 
 // The layout is detected from so many bytes and records.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/spelling"
-	"graven/internal/tabular"
+	"graven/cmd/graven/internal/sqlcmd/spelling"
+	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/sql/types"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"graven/internal/spelling"
+	"graven/cmd/graven/internal/sqlcmd/spelling"
 	"graven/sql/types"
 )
 

@@ -21,7 +21,7 @@ import (
 	"io"
 	"time"
 
-	"graven/internal/tabular"
+	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"graven/internal/tabular"
+	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
