@@ -44,7 +44,7 @@ func (l *administration) CreateSnapshot(ctx context.Context, r *connect.Request[
 	if err != nil {
 		return nil, err
 	}
-	made, err := v.Snapshot(ctx)
+	made, err := control(ctx, l.s, v, func() (graven.SnapshotInfo, error) { return v.Snapshot(ctx) })
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,8 @@ func (l *administration) DropSnapshot(ctx context.Context, r *connect.Request[le
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&ledgerpb.DropSnapshotResponse{}), v.DropSnapshot(ctx, r.Msg.Number)
+	err = l.s.write(ctx, v, controlWrite, func() error { return v.DropSnapshot(ctx, r.Msg.Number) })
+	return connect.NewResponse(&ledgerpb.DropSnapshotResponse{}), err
 }
 
 func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[ledgerpb.CreateGrantRequest]) (*connect.Response[ledgerpb.CreateGrantResponse], error) {
@@ -87,7 +88,7 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 			return nil, err
 		}
 	}
-	if g.Seq, err = g.Put(ctx, v, actor); err != nil {
+	if g.Seq, err = control(ctx, l.s, v, func() (uint64, error) { return g.Put(ctx, v, actor) }); err != nil {
 		return nil, err
 	}
 	out.Grant = grantOf(g)
@@ -120,6 +121,6 @@ func (l *administration) RevokeGrant(ctx context.Context, r *connect.Request[led
 	if err != nil {
 		return nil, err
 	}
-	seq, err := Revoke(ctx, v, actor, r.Msg.Credential)
+	seq, err := control(ctx, l.s, v, func() (uint64, error) { return Revoke(ctx, v, actor, r.Msg.Credential) })
 	return connect.NewResponse(&ledgerpb.RevokeGrantResponse{Seq: seq}), err
 }

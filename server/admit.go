@@ -41,28 +41,34 @@ func (s *Server) admit(next http.Handler) http.Handler {
 		if errors.Is(err, errNobody) && s.opts.PublicLogs && strings.HasPrefix(r.URL.Path, "/log/") {
 			who, err = s.anonymous(r), nil
 		}
-		b.who, b.lease = who, term
+		want, malformed := demandOf(r)
+		var ctx context.Context
 		if err == nil {
-			err = s.pace(who)
+			ctx, err = b.enter(who, term, want)
 		}
-		if err == nil {
-			err = b.count(int64(len(r.URL.RawQuery)))
-		}
-		var want demand
-		if err == nil {
-			want, err = demandOf(r)
-		}
-		if err != nil {
+		if err = cmp.Or(err, malformed); err != nil {
+			if strings.HasPrefix(r.URL.Path, "/graven.") { // the observer will not see it
+				s.observe(r.Pattern, err, time.Now())
+			}
 			refuseAs(w, r, err)
 			return
 		}
-		ctx := context.WithValue(context.WithValue(r.Context(), callerKey{}, who), bodyKey{}, b)
-		ctx = context.WithValue(ctx, leaseKey{}, term)
-		r = r.WithContext(context.WithValue(ctx, demandKey{}, want))
+		r = r.WithContext(ctx)
 		r.Body, b.request = b, r
 		b.reader = &reader{ResponseWriter: w, b: b}
 		next.ServeHTTP(b.reader, r)
 	})
+}
+
+// enter applies the limits of an authenticated caller to a request, and returns the context for its handler.
+func (b *body) enter(who caller, term *lease, want demand) (context.Context, error) {
+	b.who, b.lease = who, term
+	if err := b.s.pace(who); err != nil {
+		return nil, err
+	}
+	ctx := context.WithValue(context.WithValue(b.arrived.Context(), callerKey{}, who), bodyKey{}, b)
+	ctx = context.WithValue(context.WithValue(ctx, leaseKey{}, term), demandKey{}, want)
+	return ctx, b.count(int64(len(b.arrived.URL.RawQuery)))
 }
 
 // limiter is a caller's pace; nil: he may do as he likes.
@@ -82,8 +88,8 @@ func (s *Server) pace(who caller) error {
 }
 
 // wait holds up a stream in which requests come too fast.
-func (s *Server) wait(ctx context.Context) error {
-	if l := s.limiter(callerOf(ctx)); l != nil {
+func (s *Server) wait(ctx context.Context, who caller) error {
+	if l := s.limiter(who); l != nil {
 		return l.Wait(ctx)
 	}
 	return nil
@@ -331,7 +337,7 @@ func (o *observer) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if unrecorded := bodyOf(ctx).told(r.Any(), shows, err); unrecorded != nil {
 			answer, err = nil, unrecorded
 		}
-		o.s.metrics.observe(r.Spec().Procedure, err, began)
+		o.s.observe(r.Spec().Procedure, err, began)
 		return answer, asConnect(err)
 	}
 }
@@ -358,7 +364,7 @@ func (o *observer) WrapStreamingHandler(next connect.StreamingHandlerFunc) conne
 		if kept, is := stream.(*recorded); is && b.owes != nil {
 			err = errors.Join(err, b.told(kept.ask, nil, err)) // also that there was nothing to find
 		}
-		o.s.metrics.observe(stream.Spec().Procedure, err, began)
+		o.s.observe(stream.Spec().Procedure, err, began)
 		return asConnect(err)
 	}
 }

@@ -107,8 +107,9 @@ func (s *Server) setAnchoring(r *http.Request) (uint64, error) {
 		return 0, err
 	}
 	ctx, done := s.untilDrained(r.Context())
-	seq, err := s.anchorer(v).Set(ctx, settings, retention.Change{Actor: actor, Reason: sent.Reason})
-	s.position(r.Context(), v.View().Size())
+	seq, err := control(r.Context(), s, v, func() (uint64, error) {
+		return s.anchorer(v).Set(ctx, settings, retention.Change{Actor: actor, Reason: sent.Reason})
+	})
 	return seq, done(err)
 }
 
@@ -142,8 +143,7 @@ func (s *Server) anchorNow(r *http.Request) (*anchoring.Anchor, error) {
 		return nil, errNoAnchoring
 	}
 	ctx, done := s.untilDrained(r.Context())
-	made, err := s.anchorer(v).Anchor(ctx, force)
-	s.position(r.Context(), v.View().Size())
+	made, err := control(r.Context(), s, v, func() (*anchoring.Anchor, error) { return s.anchorer(v).Anchor(ctx, force) })
 	return made, done(err)
 }
 

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -68,16 +67,12 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 	if err != nil {
 		return nil, err
 	}
-	if err := l.s.CanWait(d.open); err != nil {
-		return nil, err
-	}
 	ops := int64(len(r.Ops)) * opMemory
 	if err := l.s.hold(d.who, ops); err != nil {
 		return nil, err
 	}
 	defer l.s.charge(d.who, -ops)
-	b := &builder{uploads: &l.s.uploads, desk: d, tx: &graven.Tx{Actor: d.actor(), ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
-	defer l.s.metrics.wrote(time.Now())
+	b := &builder{s: l.s, desk: d, tx: &graven.Tx{Actor: d.actor(), ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
 	receipt, err := b.commit(ctx, r)
 	if errors.Is(err, errEnded) {
 		err = b.happened(err)
@@ -91,14 +86,10 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 	for _, up := range b.sent {
 		up.taken()
 	}
-	w, err := l.s.Witnessed(ctx, d.open, receipt.Seq, r.KnownSize)
+	receipt, w, err := l.s.confirmReceipt(ctx, d.open, receipt, r.KnownSize)
 	if err != nil {
 		return nil, err
 	}
-	if w != nil {
-		receipt = receipt.Under(w)
-	}
-	l.s.position(ctx, receipt.Size)
 	out := &ledgerpb.CommitResponse{
 		Seq: receipt.Seq, Size: receipt.Size, Root: receipt.Root.String(), Time: timestamppb.New(receipt.Time),
 		Checkpoint: string(receipt.Checkpoint), Replayed: receipt.Replayed,
@@ -111,11 +102,11 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 
 // builder makes a transaction of messages.
 type builder struct {
-	uploads *uploads
-	desk    *desk
-	tx      *graven.Tx
-	staged  []graven.Content
-	sent    []*upload
+	s      *Server
+	desk   *desk
+	tx     *graven.Tx
+	staged []graven.Content
+	sent   []*upload
 }
 
 func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*graven.Receipt, error) {
@@ -145,7 +136,7 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 			return nil, err
 		}
 	}
-	return b.desk.open.Commit(ctx, b.tx) // each op was allowed
+	return b.s.transact(ctx, b.desk.open, b.tx) // each op was allowed
 }
 
 // isProbe reports whether a transaction begins with a put whose condition can never hold. A client
@@ -192,7 +183,7 @@ func (b *builder) content(ctx context.Context, v *graven.Vault, m valued) (grave
 	case one == nil: // a slip of the pen must not empty a key
 		return graven.Content{}, invalid("expected a value in the field text, bytes or upload")
 	case one.Name() == "upload":
-		up, err := b.uploads.whole(ctx, v, b.desk.who, m.GetUpload())
+		up, err := b.s.uploads.whole(ctx, v, b.desk.who, m.GetUpload())
 		if err == nil {
 			err = up.checkClass(b.tx.Class)
 		}

@@ -110,7 +110,7 @@ func (s *commitStream) receive(ctx context.Context) error {
 		}
 		t := &streamed{request: r, known: r.KnownSize, began: time.Now(), held: s.in.take(), done: make(chan struct{})}
 		if !s.calls { // a call is refused instead
-			if err := s.s.wait(ctx); err != nil {
+			if err := s.s.wait(ctx, s.in.who); err != nil {
 				s.s.charge(s.in.who, -t.held)
 				return err
 			}
@@ -224,5 +224,5 @@ func (s *commitStream) finishCall(t *streamed) {
 			s.provenSize = max(s.provenSize, w.Size())
 		}
 	}
-	s.s.metrics.observe(ledgerpbconnect.LedgerServiceCommitProcedure, t.err, t.began)
+	s.s.observe(ledgerpbconnect.LedgerServiceCommitProcedure, t.err, t.began)
 }

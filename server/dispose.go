@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"slices"
 
 	"connectrpc.com/connect"
 
@@ -18,20 +17,15 @@ func (l *retentionService) Dispose(ctx context.Context, r *connect.Request[ledge
 	if err != nil {
 		return nil, err
 	}
-	if m.DryRun { // as for a shred
-		_, done, err := l.longRead(ctx, m.Vault, nil)
-		if err != nil {
-			return nil, err
-		}
-		defer done()
-	}
-	warnings := l.s.stampFirst(ctx, v, m.DryRun)
-	report, err := l.dispose(ctx, v, retention.DisposeRequest{Class: m.Class, DryRun: m.DryRun, Change: by})
-	l.s.position(ctx, v.View().Size())
+	var report *retention.DisposeReport
+	warnings, err := l.erase(ctx, v, m.DryRun, func() (_ bool, err error) {
+		report, err = l.dispose(ctx, v, retention.DisposeRequest{Class: m.Class, DryRun: m.DryRun, Change: by})
+		return err == nil, err
+	})
 	if err != nil {
 		return nil, &changeError{error: err}
 	}
-	report.Shred.Warnings = slices.Concat(report.Shred.Warnings, warnings, l.awaitErasure(ctx, v, m.DryRun))
+	report.Shred.Warnings = append(report.Shred.Warnings, warnings...)
 	return connect.NewResponse(retentionwire.DisposeReport(report)), nil
 }
 

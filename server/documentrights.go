@@ -18,9 +18,6 @@ func (s *Server) mayEnact(who caller, v *graven.Vault, p *proof.Proposal) error 
 	if p.Kind == record.KindWitness {
 		return s.mayEnactWitnesses(who, p)
 	}
-	if err := s.CanWait(v); err != nil {
-		return err
-	}
 	authority, _ := v.Authority()
 	if who.root || proof.VerifyDocument(&authority, p.Message(), p.Sigs) == nil {
 		return nil

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -176,7 +177,15 @@ func (s *Server) change(ctx context.Context, v *graven.Vault, p *proof.Proposal,
 		if err := s.mayEnact(callerOf(ctx), v, p); err != nil {
 			return nil, err
 		}
-		receipt, err := apply(ctx)
+		kind := documentWrite
+		if p.Kind == record.KindWitness { // this is how a vault stops waiting
+			kind = controlWrite
+		}
+		var receipt *graven.Receipt
+		err := s.write(ctx, v, kind, func() (err error) {
+			receipt, err = apply(ctx)
+			return err
+		})
 		if err == nil {
 			seq = receipt.Seq
 		} else if seq, replayed = enactedAt(v, p); !replayed { // an earlier copy of the request may have been faster
@@ -208,12 +217,9 @@ func (s *Server) documentReceipt(ctx context.Context, v *graven.Vault, kind stri
 		return nil, nil, err
 	}
 	if kind != record.KindWitness { // new witnesses may not know the log yet
-		if cosigned, err := s.Witnessed(ctx, v, seq, 0); err != nil {
-			unwitnessed = unwitnessedError(fmt.Sprintf("%s %d IS in force, since record %d of vault %q, but has no quorum of witnesses yet (receipts wait %v); see graven witnesses",
-				kind, number, seq, v.Name(), w.Witnesses().Wait()))
-		} else if cosigned != nil {
-			w = cosigned
-		}
+		var cosigned *graven.View
+		cosigned, unwitnessed = s.confirm(ctx, v, seq, 0, fmt.Sprintf("%s %d IS in force, since", kind, number), "see graven witnesses")
+		w = cmp.Or(cosigned, w)
 	}
 	s.position(ctx, w.Size())
 	file, fileErr := w.ProveRecord(seq)
@@ -322,7 +328,7 @@ func (s *Server) rotateAfter(r *http.Request, v *graven.Vault) (*graven.Receipt,
 			return nil, notInForce(record.KindAuthority, after, number)
 		}
 	}
-	receipt, err := v.Rotate(r.Context())
+	receipt, err := control(r.Context(), s, v, func() (*graven.Receipt, error) { return v.Rotate(r.Context()) })
 	if err != nil {
 		return nil, &changeError{error: err}
 	}

@@ -120,6 +120,7 @@ const retryAfter = "1"
 
 // fail answers a plain request with an error, in the form in which the typed API does.
 func fail(w http.ResponseWriter, err error) {
+	noteFailure(w, err)
 	code, kind := kindOf(err)
 	status, ok := statuses[code]
 	if !ok {

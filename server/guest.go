@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"time"
 
 	"graven"
 	"graven/reads"
@@ -42,6 +43,13 @@ func (s *Server) GatewayGuest(ctx context.Context, vault, credential string) (*G
 // Bind returns a context that is cancelled when the guest's ID token, certificate or grant expires.
 // [context.Cause] then says which. Call stop when the guest leaves, and before calling Bind again.
 func (g *Guest) Bind(ctx context.Context) (_ context.Context, stop func()) { return g.lease.bind(ctx) }
+
+// Pace waits until the guest may run a statement. All requests and statements of one credential share [Options.Rate].
+// It fails if ctx would end first.
+func (g *Guest) Pace(ctx context.Context) error { return g.server.wait(ctx, g.who) }
+
+// Ended counts a statement that did not come in a request, and logs its error if the server is at fault.
+func (g *Guest) Ended(began time.Time, err error) { g.server.observe("SQL", err, began) }
 
 // desk opens the guest's vault.
 func (g *Guest) desk(ctx context.Context) (*desk, error) {

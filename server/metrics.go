@@ -2,14 +2,11 @@ package server
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -67,55 +64,6 @@ func (s *Server) AddMetrics(c prometheus.Collector) { s.metrics.registry.MustReg
 
 // metricNames is the query parameter by which Prometheus selects metrics.
 const metricNames = "name[]"
-
-// observe counts a request that has ended.
-func (m *metrics) observe(method string, err error, began time.Time) {
-	code := "ok"
-	if err != nil {
-		code = codeOf(err).String()
-		if e := new(connect.Error); errors.As(err, &e) {
-			code = e.Code().String()
-		}
-	}
-	method = method[strings.LastIndexByte(method, '/')+1:]
-	m.requests.WithLabelValues(method, code).Inc()
-	m.seconds.WithLabelValues(method).Observe(time.Since(began).Seconds())
-}
-
-// counted counts the requests of a route.
-func (s *Server) counted(route string, next http.Handler) http.Handler {
-	method, path, _ := strings.Cut(route, " ")
-	name := method + " " + strings.Split(path, "/")[1] // PUT values
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		began, answer := time.Now(), &answered{ResponseWriter: w, status: http.StatusOK}
-		next.ServeHTTP(answer, r)
-		s.metrics.observeStatus(name, answer.status, began)
-	})
-}
-
-// observeStatus counts a plain HTTP request that has ended.
-func (m *metrics) observeStatus(name string, status int, began time.Time) {
-	code := "ok"
-	if status >= http.StatusBadRequest {
-		code = http.StatusText(status)
-	}
-	m.requests.WithLabelValues(name, code).Inc()
-	m.seconds.WithLabelValues(name).Observe(time.Since(began).Seconds())
-}
-
-// answered remembers the status of an answer.
-type answered struct {
-	http.ResponseWriter
-	status int
-}
-
-func (a *answered) WriteHeader(status int) {
-	a.status = status
-	a.ResponseWriter.WriteHeader(status)
-}
-
-// Unwrap lets [http.ResponseController] reach the connection.
-func (a *answered) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
 // vaultMetrics tell how each vault is when they are asked for.
 type vaultMetrics struct {

@@ -3,8 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -102,28 +100,36 @@ func (l *retentionService) change(ctx context.Context, m changeRequest, apply fu
 	if err != nil {
 		return nil, err
 	}
-	seq, err := apply(v.Retention(), by)
+	seq, err := control(ctx, l.s, v, func() (uint64, error) { return apply(v.Retention(), by) })
 	if err != nil {
 		return nil, &changeError{error: err}
 	}
-	l.s.position(ctx, v.View().Size())
-	if _, err := l.s.Witnessed(ctx, v, seq, 0); err != nil {
-		return nil, unwitnessedError(fmt.Sprintf("the change IS in force, as record %d of vault %q, but has no quorum of witnesses yet (receipts wait %v); do not repeat it; see graven witnesses",
-			seq, v.Name(), v.View().Witnesses().Wait()))
+	if _, err := l.s.confirm(ctx, v, seq, 0, "the change IS in force, as", "do not repeat it; see graven witnesses"); err != nil {
+		return nil, err
 	}
 	return connect.NewResponse(&ledgerpb.RetentionReceipt{Seq: seq}), nil
 }
 
-// awaitErasure waits for witnesses after a shred or a disposal, if receipts do. It returns a warning instead of an error,
-// because the caller needs the report.
-func (l *retentionService) awaitErasure(ctx context.Context, v *graven.Vault, unchanged bool) (warnings []string) {
-	if unchanged {
-		return nil
+// erase runs a shred or a disposal. destroy reports whether it may have written records. Missing time stamps and
+// cosignatures are warnings instead of errors, because the caller needs the report.
+func (l *retentionService) erase(ctx context.Context, v *graven.Vault, dryRun bool, destroy func() (wrote bool, err error)) (warnings []string, err error) {
+	if dryRun { // it is a read: it names keys, and leaves no record in the vault
+		_, done, err := l.longRead(ctx, v.Name(), nil)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+		_, err = destroy()
+		return nil, err
 	}
-	if _, err := l.s.Witnessed(ctx, v, v.View().Size()-1, 0); err != nil {
-		return []string{"the records of this erasure have no quorum of witnesses yet; see graven witnesses"}
+	warnings = l.s.stampFirst(ctx, v)
+	wrote, err := control(ctx, l.s, v, destroy)
+	if wrote {
+		if _, late := l.s.Witnessed(ctx, v, v.View().Size()-1, 0); late != nil {
+			warnings = append(warnings, "the records of this erasure have no quorum of witnesses yet; see graven witnesses")
+		}
 	}
-	return nil
+	return warnings, err
 }
 
 func (l *retentionService) SetClass(ctx context.Context, r *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
@@ -187,20 +193,15 @@ func (l *retentionService) Shred(ctx context.Context, r *connect.Request[ledgerp
 	if err != nil {
 		return nil, err
 	}
-	if m.DryRun { // it is a read: it names keys, and leaves no record in the vault
-		_, done, err := l.longRead(ctx, m.Vault, nil)
-		if err != nil {
-			return nil, err
-		}
-		defer done()
-	}
 	request := retention.ShredRequest{DataSubject: m.DataSubject, Expired: m.Expired, Class: m.Class, Partial: m.Partial, DryRun: m.DryRun, Change: by}
-	warnings := l.s.stampFirst(ctx, v, m.DryRun)
-	report, err := l.s.opts.Shred(ctx, v, request)
+	var report *retention.Report
+	warnings, err := l.erase(ctx, v, m.DryRun, func() (_ bool, err error) {
+		report, err = l.s.opts.Shred(ctx, v, request)
+		return report != nil && (err == nil || len(report.Shredded) > 0), err
+	})
 	if report != nil {
-		report.Warnings = slices.Concat(report.Warnings, warnings, l.awaitErasure(ctx, v, m.DryRun || err != nil && len(report.Shredded) == 0))
+		report.Warnings = append(report.Warnings, warnings...)
 	}
-	l.s.position(ctx, v.View().Size())
 	out := retentionwire.Report(report)
 	if err == nil {
 		return connect.NewResponse(out), nil

@@ -70,7 +70,6 @@ func (c *s3Caller) Commit(v *graven.Vault, tx *graven.Tx) (*graven.Receipt, erro
 		return nil, d.hush(err)
 	}
 	c.wrote = true
-	c.gate.s.position(c.context(), receipt.Size)
 	return receipt, nil
 }
 

@@ -84,17 +84,11 @@ func (g *s3Gate) admit(c *s3Caller, r *http.Request) (err error) {
 	if err != nil {
 		return err
 	}
-	b.who, b.lease = who, term
-	if err := s.pace(who); err != nil {
-		return err
-	}
-	if err := b.count(int64(len(r.URL.RawQuery))); err != nil {
-		return err
-	}
-	ctx := context.WithValue(context.WithValue(r.Context(), callerKey{}, who), bodyKey{}, b)
-	ctx = context.WithValue(ctx, leaseKey{}, term)
 	// Even writes are linearizable, because they depend on a bucket's settings and locks.
-	ctx = context.WithValue(ctx, demandKey{}, demand{})
+	ctx, err := b.enter(who, term, demand{})
+	if err != nil {
+		return err
+	}
 	b.request = r.WithContext(c.memory.attach(ctx, s))
 	b.request.Body = b
 	c.payload, err = c.signature.Open(b.request)
@@ -177,8 +171,12 @@ func (s *Server) issueAccessKey() (credential, secret string, err error) {
 type s3Answer struct {
 	*reader
 	caller *s3Caller
-	status int // 0 until the header is sent
+	status int   // 0 until the header is sent
+	err    error // see NoteFailure
 }
+
+// NoteFailure is called by [s3.WriteError] with the cause of an internal error.
+func (a *s3Answer) NoteFailure(err error) { a.err = err }
 
 func (a *s3Answer) WriteHeader(status int) {
 	if a.status != 0 {
@@ -236,5 +234,5 @@ func (a *s3Answer) observe(method string, began time.Time) {
 	default:
 		method = "OTHER" // clients must not choose labels
 	}
-	a.b.s.metrics.observeStatus(method+" s3", a.status, began)
+	a.b.s.observeStatus(method+" s3", a.status, a.err, began)
 }

@@ -1,11 +1,13 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/netip"
@@ -17,6 +19,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"golang.org/x/time/rate"
 
 	"graven"
 	"graven/cosign"
@@ -88,6 +91,8 @@ type Options struct {
 	Shred func(ctx context.Context, v *graven.Vault, r retention.ShredRequest) (*retention.Report, error)
 	// AccessKeys derives the secrets of S3 clients; see [Server.S3]. By default they are derived from Token.
 	AccessKeys *accesskey.Keys
+	// Logger gets the requests that fail because of damage or an internal error. If it is nil, nothing is logged.
+	Logger *slog.Logger
 }
 
 // minToken is the least length of a token in bytes.
@@ -131,6 +136,8 @@ type Server struct {
 	watch atomic.Int64  // streams of the health service, which everybody may open
 	turns chan struct{} // of reads that may take seconds
 
+	failures *rate.Limiter // of lines in the log
+
 	downloads    *budget.Pool[caller] // memory of responses
 	downloadWait time.Duration
 
@@ -162,11 +169,12 @@ func New(store Store, o Options) (*Server, error) {
 	if o.AccessKeys == nil {
 		o.AccessKeys = &accesskey.Keys{Token: o.Token}
 	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{store: store, opts: o, token: sha256.Sum256([]byte(o.Token)), mux: http.NewServeMux(), now: time.Now, pause: bodyPause}
 	s.uploads.idle = uploadIdle
 	s.drained, s.setDrain = context.WithCancel(context.Background())
 	s.turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
-	s.metrics = newMetrics(s)
+	s.metrics, s.failures = newMetrics(s), rate.NewLimiter(failuresPerSecond, failureBurst)
 	s.s3 = newS3Gate(s)
 	s.downloads, s.downloadWait = newDownloads(o.Memory), downloadWait
 	for route, h := range s.openRoutes() {

@@ -134,8 +134,7 @@ func (s *Server) putTimestamps(w http.ResponseWriter, r *http.Request) {
 	v, settings, by, err := s.proposedSettings(r)
 	var seq uint64
 	if err == nil {
-		seq, err = s.stamps(v).Set(r.Context(), settings, by)
-		s.position(r.Context(), v.View().Size())
+		seq, err = control(r.Context(), s, v, func() (uint64, error) { return s.stamps(v).Set(r.Context(), settings, by) })
 	}
 	answer(w, r, object{"seq": seq}, err)
 }
@@ -169,9 +168,8 @@ func (s *Server) postStamp(w http.ResponseWriter, r *http.Request) {
 	var report *stamping.Report
 	if err == nil {
 		ctx, done := s.untilDrained(r.Context())
-		report, err = s.stamps(v).Stamp(ctx)
+		report, err = control(r.Context(), s, v, func() (*stamping.Report, error) { return s.stamps(v).Stamp(ctx) })
 		err = done(err)
-		s.position(r.Context(), v.View().Size())
 	}
 	answer(w, r, report, err)
 }
@@ -181,10 +179,10 @@ const stampFirstWithin = 30 * time.Second
 
 // stampFirst brings retention's clock up to date before a destruction. A failure only leaves the clock behind, so it is
 // returned as a warning.
-func (s *Server) stampFirst(ctx context.Context, v *graven.Vault, dryRun bool) (warnings []string) {
+func (s *Server) stampFirst(ctx context.Context, v *graven.Vault) (warnings []string) {
 	settings, err := timestamps.NewReader(v.View()).Settings()
 	switch {
-	case dryRun || err == nil && len(settings.Authorities) == 0:
+	case err == nil && len(settings.Authorities) == 0:
 		return nil
 	case s.opts.Timestamps == nil:
 		err = errNoStamping

@@ -334,7 +334,6 @@ func cutOff(err error) error {
 
 // answer answers with a receipt.
 func (s *Server) answer(w http.ResponseWriter, of *http.Request, r *graven.Receipt) {
-	s.position(of.Context(), r.Size)
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]any{ // who has gone finds it in the log
 		"seq": r.Seq, "size": r.Size, "root": r.Root.String(), "time": r.Time, "replayed": r.Replayed, "checkpoint": string(r.Checkpoint),

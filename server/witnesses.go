@@ -17,58 +17,6 @@ import (
 // noCosigning is said where [Options.Cosigning] is nil.
 const noCosigning = "this server does not contact witnesses"
 
-// CanWait refuses, before anything is written, a vault whose receipts are to wait for witnesses
-// whom this server does not ask. The error is [graven.ErrReadOnly].
-func (s *Server) CanWait(v *graven.Vault) error {
-	if s.opts.Cosigning == nil && v.View().Witnesses().Wait() > 0 && v.Status().Mirror == "" { // a mirror has a better reason
-		return fmt.Errorf("vault %q: %w: its receipts must wait for witnesses, but %s; serve it with graven serve, or run: graven witnesses clear", v.Name(), graven.ErrReadOnly, noCosigning)
-	}
-	return nil
-}
-
-// Witnessed waits, if the vault's receipts are to, until its witnesses have cosigned record seq,
-// which is durable, and a size that the caller knows. The view has their signatures; nil: nothing
-// waits here. The error says that the record stays. It is [graven.ErrUnknown], since the caller does
-// the same: he asks again with his idempotency id.
-func (s *Server) Witnessed(ctx context.Context, v *graven.Vault, seq, known uint64) (*graven.View, error) {
-	now := v.View()
-	wait := now.Witnesses().Wait()
-	if wait == 0 || s.opts.Cosigning == nil {
-		return nil, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	w, err := s.opts.Cosigning.AwaitRecords(ctx, v, max(seq+1, min(known, now.Size())))
-	if err != nil {
-		return nil, unwitnessedError(fmt.Sprintf("the write IS durable, as record %d of vault %q, but has no quorum of witnesses yet (receipts wait %v); retry only with the same idempotency id: %v", seq, v.Name(), wait, err))
-	}
-	return w, nil
-}
-
-// commit is [graven.Vault.Commit] with a receipt that has waited, if it is to.
-func (s *Server) commit(ctx context.Context, v *graven.Vault, tx *graven.Tx) (*graven.Receipt, error) {
-	if err := s.CanWait(v); err != nil {
-		return nil, err
-	}
-	defer s.metrics.wrote(time.Now())
-	receipt, err := v.Commit(ctx, tx)
-	if err != nil {
-		return nil, err
-	}
-	w, err := s.Witnessed(ctx, v, receipt.Seq, 0)
-	if w != nil {
-		receipt = receipt.Under(w)
-	}
-	return receipt, err
-}
-
-type unwitnessedError string
-
-func (e unwitnessedError) Error() string { return string(e) }
-
-// Is makes errors.Is(err, graven.ErrUnknown) hold.
-func (unwitnessedError) Is(target error) bool { return target == graven.ErrUnknown }
-
 // cosigned is a view with all that is durable now, and the quorum of its witnesses if that comes
 // within their time limit. Whether it has enough is for the reader's policy to say.
 func (s *Server) cosigned(ctx context.Context, v *graven.Vault) (*graven.View, error) {
@@ -137,7 +85,7 @@ func (s *Server) setWitnesses(r *http.Request, v *graven.Vault) error {
 	if doc, err := record.ParseWitnesses(p.Text); s.opts.Cosigning == nil && (err != nil || len(doc.Policy) > 1) { // more than `quorum none`
 		return invalid(noCosigning)
 	}
-	_, err = v.Enact(context.WithoutCancel(r.Context()), p)
+	_, err = control(r.Context(), s, v, func() (*graven.Receipt, error) { return v.Enact(context.WithoutCancel(r.Context()), p) })
 	return err
 }
 

@@ -104,12 +104,16 @@ type errorXML struct {
 
 func errorDocument(w http.ResponseWriter, r *http.Request, err error) (status int, document []byte) {
 	status, code := classify(err)
+	if to, ok := w.(interface{ NoteFailure(error) }); ok && status == http.StatusInternalServerError {
+		to.NoteFailure(err)
+	}
 	x := errorXML{Code: code, Message: err.Error(), Resource: r.URL.Path, RequestID: w.Header().Get("X-Amz-Request-Id")}
 	document, _ = xml.Marshal(x) // it has only strings
 	return status, document
 }
 
 // WriteError answers with an error in the form that S3 uses. It knows a [*sigv4.Error], and the errors of package graven.
+// If w has a method NoteFailure(error), it gets the cause of an internal error.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	status, document := errorDocument(w, r, err)
 	sendXML(w, status, document)

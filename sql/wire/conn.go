@@ -46,6 +46,10 @@ type conn struct {
 	lost     bool                     // nothing more can be read
 	skipping bool                     // an error has come: nothing counts until a Sync
 
+	pace  func(ctx context.Context) error  // see Guest.Pace
+	ended func(began time.Time, err error) // see Guest.Ended
+	began time.Time                        // of the running statement; zero if there is none
+
 	reported  reported // the settings as the client last heard them
 	idle      bool     // ReadyForQuery was sent, and no message has come since
 	dismissed bool     // a statement has failed with the fatal error that the credential has expired
@@ -172,6 +176,7 @@ func (c *conn) serve(ctx context.Context) {
 		if !c.handle(msg) {
 			return
 		}
+		c.report(nil)
 	}
 }
 
@@ -237,7 +242,7 @@ func (c *conn) fail(err error, severity string) {
 	if interrupted := e.Code == sqlstate.Canceled || e.Code == sqlstate.InsufficientPrivilege || e.Code == sqlstate.BadAuthorization; interrupted && errors.As(c.expiry(), &e) {
 		severity, c.dismissed = "FATAL", true
 	}
-	if e.Code == sqlstate.Internal {
+	if c.report(e); e.Code == sqlstate.Internal && c.ended == nil {
 		c.server.opts.Logger.Error("a statement failed with an internal error", "err", err)
 	}
 	c.out.Send(response(severity, e))

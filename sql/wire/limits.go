@@ -1,7 +1,9 @@
 package wire
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"golang.org/x/time/rate"
 
@@ -96,7 +98,17 @@ func (c *conn) count(kept int) error {
 
 // turn waits until the user may run another statement. If that would be too late, the statement is stopped.
 func (c *conn) turn(ctx context.Context, stop func()) {
-	if err := c.user.pace.Wait(ctx); err != nil {
+	c.report(nil) // the previous statement of the same message
+	c.began = time.Now()
+	if err := c.pace(ctx); err != nil {
 		stop()
 	}
+}
+
+// report passes on the outcome of the running statement, or an error that came before a statement could run.
+func (c *conn) report(err error) {
+	if c.ended != nil && (err != nil || !c.began.IsZero()) {
+		c.ended(cmp.Or(c.began, time.Now()), err)
+	}
+	c.began = time.Time{}
 }

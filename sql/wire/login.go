@@ -114,7 +114,10 @@ func (c *conn) login(start *pgproto3.StartupMessage) error {
 			})
 		}
 	}
-	c.reads = guest.Reads
+	c.reads, c.pace, c.ended = guest.Reads, guest.Pace, guest.Ended
+	if c.pace == nil {
+		c.pace = c.user.pace.Wait
+	}
 	if err := c.configure(start.Parameters); err != nil {
 		return err
 	}

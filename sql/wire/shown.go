@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
@@ -30,6 +31,10 @@ type Guest struct {
 	// Bind returns a context that is cancelled when the user's credential expires. The connection then ends, and the client
 	// is told the context's cause. Nil: it never expires.
 	Bind func(ctx context.Context) (_ context.Context, stop func())
+	// Pace waits until the user may run a statement, and an error cancels the statement. If it is nil, [Options.Rate] applies.
+	Pace func(ctx context.Context) error
+	// Ended is told the outcome of each statement. If it is nil, internal errors go to [Options.Logger].
+	Ended func(began time.Time, err error)
 }
 
 // Shown is what is about to leave.

@@ -46,6 +46,21 @@ func Identify(w *graven.View) (*Identity, error) {
 	return id, nil
 }
 
+// IsLane reports whether a vault is a device's lane. A mirror of a lane is not.
+func IsLane(v *graven.Vault) bool {
+	_, err := Identify(v.View())
+	return (err == nil || errors.Is(err, graven.ErrUnsupported)) && v.Status().Mirror == ""
+}
+
+// RefuseDirectWrite returns [graven.ErrReadOnly] if v is a lane. Only [Lane.Commit] records the versions that a write is
+// based on, and home needs them for the merge.
+func RefuseDirectWrite(v *graven.Vault) error {
+	if IsLane(v) {
+		return fmt.Errorf("vault %q: %w: it is a lane, and home could not merge this change", v.Name(), graven.ErrReadOnly)
+	}
+	return nil
+}
+
 // foundingSize is the number of records in a new vault.
 const foundingSize = 2
 

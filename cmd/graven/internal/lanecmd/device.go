@@ -178,7 +178,7 @@ func withIdentity(ctx context.Context, a *cli.App, fn func(*graven.Store, *grave
 		return err
 	}
 	return target.WithVaultInStore(ctx, a, false, func(s *graven.Store, v *graven.Vault) error {
-		if !target.IsLane(v) {
+		if !lanes.IsLane(v) {
 			return notALane(v, a.Conf.Store)
 		}
 		id, err := lanes.Identify(v.View())

@@ -43,7 +43,7 @@ func withHome(ctx context.Context, a *cli.App, fn func(*home) error) error {
 		return run(&home{a: a, ledger: remote, source: source})
 	}
 	return target.WithVaultInStore(ctx, a, false, func(s *graven.Store, v *graven.Vault) error {
-		if target.IsLane(v) {
+		if lanes.IsLane(v) {
 			return cli.Usage("vault %q of %s is a lane; run this command at its home, with --store or --server", v.Name(), a.Conf.Store)
 		}
 		if st := v.Status(); !st.Writable {

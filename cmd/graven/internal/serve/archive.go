@@ -2,7 +2,6 @@ package serve
 
 import (
 	"context"
-	"log/slog"
 	"os"
 	"time"
 
@@ -55,11 +54,11 @@ func (o *archiveOptions) check(f *pflag.FlagSet) error {
 }
 
 // startArchiving starts the continuous backup, if there is to be one. In a cluster, each vault is archived by its leader.
-func (s *service) startArchiving(a *cli.App, o *archiveOptions) {
+func (s *service) startArchiving(o *archiveOptions) {
 	if o.archive == nil {
 		return
 	}
-	follow := archive.FollowOptions{Every: o.every, After: o.after, Logger: slog.New(slog.NewTextHandler(a.Err, nil))}
+	follow := archive.FollowOptions{Every: o.every, After: o.after, Logger: s.log}
 	if n, ok := s.store.(*node); ok {
 		follow.Leads = n.Leads
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/http"
 	"time"
 
 	"graven"
@@ -31,6 +32,17 @@ type site interface {
 	// opened is called when the store is open, before any request is served.
 	opened(ctx context.Context, store offered, options *server.Options) error
 }
+
+// transportOf returns the transport for a site's requests to witnesses, time-stamp authorities and other logs.
+func transportOf(s site) *http.Transport {
+	return &http.Transport{
+		DialContext: s.DialContext, Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: 10 * time.Second,
+		IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 16, MaxResponseHeaderBytes: 64 << 10,
+		HTTP2: &http.HTTP2Config{SendPingTimeout: 15 * time.Second}, // notices a dead connection
+	}
+}
+
+func logger(a *cli.App) *slog.Logger { return slog.New(slog.NewTextHandler(a.Err, nil)) }
 
 // machine is the site of a server that is not confined.
 type machine struct {
@@ -60,6 +72,7 @@ type offered interface {
 
 // service is an open store with everything that serves it.
 type service struct {
+	log     *slog.Logger
 	store   offered
 	handler *server.Server
 	tables  *databases
@@ -72,18 +85,22 @@ func assemble(ctx context.Context, a *cli.App, o *serveOptions, options server.O
 	if o.store, err = target.WithKeysThrough(ctx, a, o.store, o.site.DialContext); err != nil {
 		return nil, err
 	}
+	s := &service{log: logger(a)}
+	o.store.Logger, o.cosign.Logger, options.Logger = s.log, s.log, s.log
+	outgoing := transportOf(o.site)
+	o.cosign.Transport = outgoing
 	anchoring := target.AnchorOptions(a)
+	anchoring.Client = target.WithoutRedirects(outgoing)
 	if _, err := anchoring.Token(); err != nil { // now, and not at the first anchor
 		return nil, err
 	}
-	stamps, err := target.StampOptions(a)
+	stamps, err := target.StampOptionsThrough(a, outgoing)
 	if err != nil {
 		return nil, err
 	}
 	if err := o.site.enter(); err != nil {
 		return nil, err
 	}
-	s := &service{}
 	if s.store, err = openServed(ctx, a, o, &options); err != nil {
 		return nil, err
 	}
@@ -95,9 +112,9 @@ func assemble(ctx context.Context, a *cli.App, o *serveOptions, options server.O
 	if err := o.site.opened(ctx, s.store, &options); err != nil {
 		return nil, err
 	}
-	options.Cosigning = startCollector(a, s.store, o.cosign)
+	options.Cosigning = startCollector(s.store, o.cosign)
 	options.Anchors = anchors.NewService(anchoring)
-	options.Timestamps = scheduleStamps(a, s.store, stamps, options.Anchors.Job())
+	options.Timestamps = scheduleStamps(s.log, s.store, stamps, options.Anchors.Job())
 	s.stops = append(s.stops, options.Cosigning.Close, options.Timestamps.Close)
 	options.AccessKeys = o.accessKeys(a.Conf.Store, options.Token)
 	if o.console {
@@ -106,8 +123,8 @@ func assemble(ctx context.Context, a *cli.App, o *serveOptions, options server.O
 	if s.handler, s.tables, err = newHandler(ctx, s.store, options, o); err != nil {
 		return nil, err
 	}
-	o.archive.after = o.evict.afterArchiving(slog.New(slog.NewTextHandler(a.Err, nil)))
-	s.startArchiving(a, &o.archive)
+	o.archive.after = o.evict.afterArchiving(s.log)
+	s.startArchiving(&o.archive)
 	s.stops = append(s.stops, s.handler.Close)
 	return s, nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -99,7 +98,7 @@ func runAudit(ctx context.Context, a *cli.App, o *auditOptions) (err error) {
 		return err
 	}
 	o.Token, o.Transport, o.Patience, o.Memory = way.Token, way.HTTP.Transport, way.Patience, int64(o.memory)<<20
-	o.Logger = slog.New(slog.NewTextHandler(a.Err, nil))
+	o.Logger = logger(a)
 	var unsaid error
 	last := map[string]string{} // of each log: a round that brings no news is not told
 	o.Report = func(r audit.Report) {

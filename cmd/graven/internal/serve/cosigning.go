@@ -1,9 +1,6 @@
 package serve
 
 import (
-	"log/slog"
-
-	"graven/cmd/graven/internal/cli"
 	"graven/cosign"
 	"graven/server"
 )
@@ -11,8 +8,7 @@ import (
 // startCollector starts the collector that asks the witnesses of a store's vaults. If the store is a cluster
 // node, the collector works together with those of the other nodes. A process that cannot dial by itself sets
 // o.Transport. The caller closes the collector after the server and before the store.
-func startCollector(a *cli.App, store server.Store, o cosign.Options) *cosign.Collector {
-	o.Logger = slog.New(slog.NewTextHandler(a.Err, nil))
+func startCollector(store server.Store, o cosign.Options) *cosign.Collector {
 	if n, ok := store.(*node); ok {
 		return n.CollectCosignatures(o)
 	}

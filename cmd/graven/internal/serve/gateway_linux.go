@@ -62,7 +62,7 @@ func gate(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) err
 	}
 	if p.SQL != nil {
 		defer answerSQL(ctx, p.SQL, wire.Options{
-			TLS: secure, Elsewhere: g.Database, Identify: identifyWith(options.OIDC),
+			Logger: g.Logger, TLS: secure, Elsewhere: g.Database, Identify: identifyWith(options.OIDC),
 			Secret: func(user string) (string, bool) { return p.Token, user == sqlAdmin },
 			Enter:  func(_ context.Context, _, user, _ string) (*wire.Guest, error) { return nil, wrongPassword(user) },
 		})()

@@ -130,7 +130,7 @@ func openVaultMirror(ctx context.Context, a *cli.App, host graven.Host, dir stri
 		return nil, err
 	}
 	m := &vaultMirror{store: o.Store}
-	if m.server, _, err = newHandler(ctx, o.Store, server.Options{Token: token}, &serveOptions{}); err == nil {
+	if m.server, _, err = newHandler(ctx, o.Store, server.Options{Token: token, Logger: o.Logger}, &serveOptions{}); err == nil {
 		m.Mirror, err = mirror.Open(host, o)
 	}
 	if err != nil {

@@ -49,7 +49,7 @@ func openNode(ctx context.Context, a *cli.App, o *serveOptions) (*node, error) {
 	if err != nil {
 		return nil, cli.WithHint(err, "Use --cluster-listen to listen on a different local address. The other nodes must still be able to reach this one at "+t.Self.Address+".")
 	}
-	log := slog.New(slog.NewTextHandler(a.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	log := slog.New(slog.NewTextHandler(a.Err, &slog.HandlerOptions{Level: slog.LevelWarn})) // Raft and the mesh report every step at lower levels
 	way, err := cluster.Connect(mesh.Options{Cluster: id, Node: mesh.NodeID(t.Self.ID), Identity: who, Listener: netutil.LimitListener(l, maxPeers), Dial: o.site.DialContext, Logger: log}, append(t.Founders, t.Known...))
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -58,7 +58,6 @@ func openNode(ctx context.Context, a *cli.App, o *serveOptions) (*node, error) {
 	if err != nil {
 		return nil, errors.Join(err, way.Close())
 	}
-	o.store.Logger = log
 	n, err := cluster.Open(ctx, host, o.store, cluster.Options{
 		Self: *t.Self, Founders: t.Founders, Known: t.Known, Shards: t.Shards, Membership: t.Membership,
 		Network: way, Bind: way.Bind, Logger: log,

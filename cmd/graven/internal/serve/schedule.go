@@ -5,14 +5,13 @@ import (
 	"log/slog"
 
 	"graven"
-	"graven/cmd/graven/internal/cli"
 	"graven/cosign/timestamps"
 )
 
 // scheduleStamps starts the periodic work on a store's vaults. The server adds the vaults of a standalone store as it
 // opens them. A node also gets vaults from its peers, so it is asked for them.
-func scheduleStamps(a *cli.App, store offered, stamps timestamps.Options, jobs ...timestamps.Job) *timestamps.Schedule {
-	o := timestamps.ScheduleOptions{Options: stamps, Jobs: jobs, Logger: slog.New(slog.NewTextHandler(a.Err, nil))}
+func scheduleStamps(log *slog.Logger, store offered, stamps timestamps.Options, jobs ...timestamps.Job) *timestamps.Schedule {
+	o := timestamps.ScheduleOptions{Options: stamps, Jobs: jobs, Logger: log}
 	if n, ok := store.(*node); ok {
 		o.Vaults, o.Leads = n.replicas, func(v *graven.Vault) bool { return n.Leads(v.Name()) }
 	}

@@ -300,7 +300,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 		// The tenant gateway gives up its access to files before the provider may first answer.
 		_, _ = x509.SystemCertPool() // it is loaded once; a failure is reported by the first fetch
 		// Requests that arrive while the server drains still need keys.
-		if options.OIDC, err = server.StartOIDC(context.WithoutCancel(ctx), o.issuer, o.audience, slog.New(slog.NewTextHandler(a.Err, nil))); err != nil {
+		if options.OIDC, err = server.StartOIDC(context.WithoutCancel(ctx), o.issuer, o.audience, logger(a)); err != nil {
 			return options, nil, cli.Usage("--oidc-issuer: %w", err)
 		}
 	}
@@ -313,7 +313,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 
 // newHandler answers requests from a store, also in SQL.
 func newHandler(ctx context.Context, store server.Store, options server.Options, o *serveOptions) (*server.Server, *databases, error) {
-	tables := &databases{open: map[string]*database{}, rate: o.rate, timeout: o.sqlTimeout, readCommitted: o.readCommitted}
+	tables := &databases{open: map[string]*database{}, log: cmp.Or(options.Logger, slog.New(slog.DiscardHandler)), timeout: o.sqlTimeout, readCommitted: o.readCommitted}
 	options.SQL, options.Shred, options.TrustedProxies = tables.answer, sql.Shred, o.proxies
 	handler, err := server.New(store, options)
 	if err != nil {

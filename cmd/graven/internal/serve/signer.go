@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"net"
 	"os"
 	"os/user"
@@ -57,7 +56,7 @@ func signerCommand(a *cli.App) *cobra.Command {
 				}); err != nil {
 					return errors.Join(err, l.Close())
 				}
-				return s.Serve(cmd.Context(), l, slog.New(slog.NewTextHandler(a.Err, nil)))
+				return s.Serve(cmd.Context(), l, logger(a))
 			})
 		},
 	}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,8 +27,8 @@ const sqlAdmin = "admin"
 // databases are the vaults of a server as databases. Each is made when somebody asks for it first.
 type databases struct {
 	server  *server.Server
-	url     string        // of the server, as others reach it
-	rate    float64       // statements a second of each user; 0: any number
+	url     string // of the server, as others reach it
+	log     *slog.Logger
 	timeout time.Duration // of statements; 0: none
 
 	readCommitted bool // see sql.Options
@@ -53,14 +52,7 @@ func (d *database) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, 
 	if err := wire.MayWrite(context.WithValue(ctx, committing{}, true)); err != nil {
 		return nil, err
 	}
-	v := d.vault.Load()
-	if err := d.server.CanWait(v); err != nil {
-		return nil, err
-	}
-	if tx.ID == "" && d.server.Replicated() {
-		tx.ID = "sql-" + rand.Text() // if the leader fails, the next one can say whether the transaction committed
-	}
-	return v.Commit(ctx, tx)
+	return d.server.CommitTables(ctx, d.vault.Load(), tx)
 }
 
 // committing is the context key that marks the check of rights just before a commit.
@@ -122,7 +114,7 @@ func (ds *databases) connect(ctx context.Context, guest *server.Guest) (*wire.Gu
 			return server.Shown{Query: "connect", Outcome: sqlstate.Of(err)}
 		}))
 	}
-	return &wire.Guest{DB: db, Actor: actor, May: may, Reads: guest.Reads, Bind: guest.Bind, Shown: func(ctx context.Context, what func() wire.Shown) error {
+	return &wire.Guest{DB: db, Actor: actor, May: may, Reads: guest.Reads, Bind: guest.Bind, Pace: guest.Pace, Ended: guest.Ended, Shown: func(ctx context.Context, what func() wire.Shown) error {
 		return guest.Show(ctx, func() server.Shown { return server.Shown(what()) })
 	}}, nil
 }
@@ -238,13 +230,12 @@ func restriction(limits *server.TableLimits) *sql.RestrictedError {
 func (ds *databases) serve(ctx context.Context, l net.Listener, token string, secure *tls.Config, led bool) (end func()) {
 	return answerSQL(ctx, l, wire.Options{
 		Enter: ds.enter, EnterAs: ds.enterAs, TLS: secure, Led: led, Secret: func(user string) (string, bool) { return token, user == sqlAdmin },
-		Rate: ds.rate, Timeout: ds.timeout,
+		Logger: ds.log, Timeout: ds.timeout,
 	})
 }
 
 // answerSQL answers clients of PostgreSQL until end is called.
 func answerSQL(ctx context.Context, l net.Listener, o wire.Options) (end func()) {
-	o.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	l = netutil.LimitListener(l, maxConnections()/2) // requests have as many again, and more
 	w := wire.New(o)
 	go func() { _ = w.Serve(ctx, l) }() // until the listener is closed

@@ -3,7 +3,6 @@ package serve
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"net"
 	"os"
 	"strconv"
@@ -82,8 +81,6 @@ func listenFile(address string) (at string, f *os.File, err error) {
 	f, err = l.(*net.TCPListener).File()
 	return l.Addr().String(), f, err
 }
-
-func logger(a *cli.App) *slog.Logger { return slog.New(slog.NewTextHandler(a.Err, nil)) }
 
 // takePart is what a process does that serveTenants has started.
 func takePart(ctx context.Context, a *cli.App, o *serveOptions) error {

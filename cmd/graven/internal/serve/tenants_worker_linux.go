@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -31,13 +30,6 @@ func work(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) (er
 	a.Conf.Store = p.Folder
 	for setting, value := range settingsOf(a, o) {
 		*value = p.Settings[setting]
-	}
-	// The clients for time stamps and anchors use this transport, or clones of it.
-	http.DefaultTransport.(*http.Transport).DialContext = p.DialContext
-	o.cosign.Transport = &http.Transport{
-		DialContext: p.DialContext, Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: 10 * time.Second,
-		IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 16, MaxResponseHeaderBytes: 64 << 10,
-		HTTP2: &http.HTTP2Config{SendPingTimeout: 15 * time.Second}, // notices a dead connection
 	}
 	o.console = false                   // the gateway serves it, so that no worker can send scripts to a browser
 	o.store.LockWait = 10 * time.Second // the process before this one may just end

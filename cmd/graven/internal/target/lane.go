@@ -18,22 +18,13 @@ import (
 	"graven/record/retention"
 )
 
-// IsLane reports whether a vault is a device's lane. A mirror of a lane is not.
-func IsLane(v *graven.Vault) bool {
-	_, err := lanes.Identify(v.View())
-	return (err == nil || errors.Is(err, graven.ErrUnsupported)) && v.Status().Mirror == ""
-}
-
 // limitToOwnLog is for commands that know nothing of lanes. They may read the lane's own vault, and not write it.
 func limitToOwnLog(a *cli.App, v *graven.Vault, readOnly bool) error {
 	if readOnly {
 		a.Talk("note: vault %q is a lane, and this command uses only the lane's own log; for its copy of home, add --vault %s", v.Name(), lanes.HomeName(v.Name()))
 		return nil
 	}
-	return cli.WithHint(
-		fmt.Errorf("vault %q: %w: it is a lane, and home could not merge this change", v.Name(), graven.ErrReadOnly),
-		"A lane takes put, delete, append, apply, import and capture. Run other commands at home.",
-	)
+	return cli.WithHint(lanes.RefuseDirectWrite(v), "A lane takes put, delete, append, apply, import and capture. Run other commands at home.")
 }
 
 // WithKeyValues is [WithLedger] for commands that read and write keys. In a lane they see home and the lane's writes.
@@ -64,7 +55,7 @@ func WithKeyValuesAt(ctx context.Context, a *cli.App, at string, fn func(Ledger,
 // WithLaneOrVault opens the chosen vault of the store, and runs the function that fits it.
 func WithLaneOrVault(ctx context.Context, a *cli.App, readOnly bool, lane func(*lanes.Lane) error, vault func(*graven.Vault) error) error {
 	return WithVaultInStore(ctx, a, readOnly, func(s *graven.Store, v *graven.Vault) error {
-		if !IsLane(v) {
+		if !lanes.IsLane(v) {
 			return vault(v)
 		}
 		l, err := lanes.Open(ctx, s, v)

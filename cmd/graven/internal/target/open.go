@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/lanes"
 	"graven/local"
 	"graven/reads"
 )
@@ -66,7 +67,7 @@ func withOptions(ctx context.Context, a *cli.App, o graven.Options, fn func(*gra
 // WithVault runs fn with the chosen vault and closes the store.
 func WithVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vault) error) error {
 	return WithVaultInStore(ctx, a, readOnly, func(_ *graven.Store, v *graven.Vault) error {
-		if IsLane(v) {
+		if lanes.IsLane(v) {
 			if err := limitToOwnLog(a, v, readOnly); err != nil {
 				return err
 			}

@@ -27,9 +27,14 @@ import (
 //
 // A login is sent only to exactly that URL. So whoever may change a vault's authorities cannot obtain it.
 func StampOptions(a *cli.App) (timestamps.Options, error) {
+	return StampOptionsThrough(a, http.DefaultTransport.(*http.Transport))
+}
+
+// StampOptionsThrough is [StampOptions] with another transport than the default.
+func StampOptionsThrough(a *cli.App, base *http.Transport) (timestamps.Options, error) {
 	name := a.Conf.TSACredentials
 	if name == "" {
-		return timestamps.Options{}, nil
+		return timestamps.Options{Client: WithoutRedirects(base)}, nil
 	}
 	f, err := cli.OpenSecret("--tsa-credentials", name)
 	if err != nil {
@@ -37,19 +42,26 @@ func StampOptions(a *cli.App) (timestamps.Options, error) {
 	}
 	defer f.Close()
 	text, err := textfile.Read(f, 64<<10)
-	var all logins
+	all := logins{base: base}
 	if err == nil {
-		all, err = parseLogins(text, filepath.Dir(name))
+		all.byURL, err = parseLogins(text, filepath.Dir(name), base)
 	}
 	if err != nil {
 		return timestamps.Options{}, cli.Usage("--tsa-credentials %s: %w", name, err)
 	}
-	refuse := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return timestamps.Options{Client: &http.Client{Transport: all, CheckRedirect: refuse}}, nil
+	return timestamps.Options{Client: WithoutRedirects(all)}, nil
+}
+
+// WithoutRedirects returns a client that sends requests only to the addresses that it is given.
+func WithoutRedirects(transport http.RoundTripper) *http.Client {
+	return &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
 // logins is a transport that has a login for some URLs.
-type logins map[string]*login
+type logins struct {
+	base  *http.Transport
+	byURL map[string]*login
+}
 
 type login struct {
 	user, password string
@@ -57,9 +69,9 @@ type login struct {
 }
 
 func (all logins) RoundTrip(r *http.Request) (*http.Response, error) {
-	l := all[r.URL.String()]
+	l := all.byURL[r.URL.String()]
 	if l == nil {
-		return http.DefaultTransport.RoundTrip(r)
+		return all.base.RoundTrip(r)
 	}
 	if l.user != "" {
 		r = r.Clone(r.Context())
@@ -68,7 +80,7 @@ func (all logins) RoundTrip(r *http.Request) (*http.Response, error) {
 	return l.transport.RoundTrip(r)
 }
 
-func parseLogins(text []byte, dir string) (logins, error) {
+func parseLogins(text []byte, dir string, base *http.Transport) (map[string]*login, error) {
 	tables, err := toml.Parser().Unmarshal(text)
 	var located interface{ Position() (line, column int) }
 	if errors.As(err, &located) {
@@ -77,21 +89,21 @@ func parseLogins(text []byte, dir string) (logins, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	all := logins{}
+	all := map[string]*login{}
 	for address, table := range tables {
 		u, err := url.Parse(address)
 		fields, isTable := table.(map[string]any)
 		if err != nil || !isTable || u.Host == "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
 			return nil, errors.New(`each login must be under its authority's URL, as in ["https://tsa.example.com/tsr"]`)
 		}
-		if all[u.String()], err = parseLogin(fields, u.Scheme == "https", dir); err != nil {
+		if all[u.String()], err = parseLogin(fields, u.Scheme == "https", dir, base); err != nil {
 			return nil, fmt.Errorf("%s: %w", address, err)
 		}
 	}
 	return all, nil
 }
 
-func parseLogin(fields map[string]any, secure bool, dir string) (*login, error) {
+func parseLogin(fields map[string]any, secure bool, dir string, base *http.Transport) (*login, error) {
 	l := &login{}
 	var cert, key, ca string
 	places := map[string]*string{"user": &l.user, "password": &l.password, "client-cert": &cert, "client-key": &key, "server-ca": &ca}
@@ -115,7 +127,7 @@ func parseLogin(fields map[string]any, secure bool, dir string) (*login, error) 
 	case cert+key+ca != "" && !secure:
 		return nil, errors.New("client-cert, client-key and server-ca require an https URL")
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport := base.Clone()
 	transport.TLSClientConfig, l.transport = &tls.Config{}, transport
 	if cert+key != "" {
 		pair, err := readClientCert(cert, key)
