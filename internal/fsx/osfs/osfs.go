@@ -343,9 +343,13 @@ func (h *held) Close() error {
 	if h.exclusive {
 		_ = h.f.Truncate(0) // the text is for others while we hold it
 	}
+	// A child that another goroutine has just forked shares the open files until it executes its program.
+	// Closing alone would leave them locked for that long.
 	if h.folder != nil {
+		_ = flock(h.folder, syscall.LOCK_UN)
 		_ = h.folder.Close()
 	}
+	_ = flock(h.f, syscall.LOCK_UN)
 	return h.f.Close()
 }
 
