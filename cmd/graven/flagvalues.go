@@ -4,7 +4,6 @@ package main
 // repeated flag, and a misspelled variable.
 
 import (
-	"os"
 	"slices"
 	"strings"
 
@@ -67,7 +66,7 @@ func checkCommandLine(a *cli.App, cmd *cobra.Command, words []string) error {
 // names that begin with GRAVEN_ may belong to the user's own scripts.
 func noteUnusedVariables(a *cli.App) {
 	known := append([]string{"token", "config", "trusted-group"}, cli.Settings...)
-	for _, entry := range os.Environ() {
+	for _, entry := range a.Conf.Env.All() {
 		variable, value, _ := strings.Cut(entry, "=")
 		suffix, ours := strings.CutPrefix(variable, "GRAVEN_")
 		name := strings.ReplaceAll(strings.ToLower(suffix), "_", "-")

@@ -60,7 +60,12 @@ func main() {
 
 // run executes a command line and returns the exit code.
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	a := &cli.App{In: in, Out: out, Err: errOut, Now: time.Now()}
+	return runApp(ctx, &cli.App{In: in, Out: out, Err: errOut}, args)
+}
+
+// runApp is like run, with the streams and the environment of a.
+func runApp(ctx context.Context, a *cli.App, args []string) int {
+	a.Now = time.Now()
 	root := rootCommand(a)
 	load := root.PersistentPreRunE
 	root.PersistentPreRunE = func(cmd *cobra.Command, argv []string) error {
@@ -70,9 +75,9 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 		return checkCommandLine(a, cmd, args)
 	}
 	root.SetArgs(args)
-	root.SetIn(in)
-	root.SetOut(out)
-	root.SetErr(errOut)
+	root.SetIn(a.In)
+	root.SetOut(a.Out)
+	root.SetErr(a.Err)
 	cmd, err := executeWithSuggestions(ctx, root)
 	return a.Finish(ctx, cmd, err)
 }

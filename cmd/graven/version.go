@@ -4,7 +4,6 @@ import (
 	_ "embed"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"runtime"
 	"runtime/debug"
@@ -133,7 +132,7 @@ func versionCommand(a *cli.App) *cobra.Command {
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			output := cmd.Flag("output")
 			a.Conf.Output = output.Value.String()
-			if !output.Changed && os.Getenv("GRAVEN_OUTPUT") == "json" {
+			if !output.Changed && a.Conf.Env.Get("GRAVEN_OUTPUT") == "json" {
 				a.Conf.Output = "json"
 			}
 			if a.Conf.Output != "text" && !a.JSON() {

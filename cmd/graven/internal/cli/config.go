@@ -66,6 +66,8 @@ type Config struct {
 	VaultFlag bool `koanf:"-"`
 	// VaultSetting names the variable or the settings file that sets a vault, if one does.
 	VaultSetting string `koanf:"-"`
+	// Env is where the variables are read from.
+	Env Env `koanf:"-"`
 	// File is the settings file that was read, if any.
 	File string `koanf:"-"`
 	// CheckLogKey is true if a local vault must have LogKey. As a setting, that is a server's key.
@@ -148,11 +150,11 @@ func (c *Config) Load(cmd *cobra.Command) error {
 		return Usage("%w", err)
 	}
 	k := koanf.New(".")
-	defaults := map[string]any{"no-color": os.Getenv("NO_COLOR") != ""}
+	defaults := map[string]any{"no-color": c.Env.Get("NO_COLOR") != ""}
 	if err := k.Load(confmap.Provider(defaults, "."), nil); err != nil {
 		return err
 	}
-	fromEnv := env.Provider(".", env.Opt{Prefix: "GRAVEN_", TransformFunc: func(name, value string) (string, any) {
+	fromEnv := env.Provider(".", env.Opt{Prefix: "GRAVEN_", EnvironFunc: c.Env.All, TransformFunc: func(name, value string) (string, any) {
 		key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, "GRAVEN_")), "_", "-")
 		if value == "" || !slices.Contains(Settings, key) {
 			return "", nil
@@ -165,7 +167,7 @@ func (c *Config) Load(cmd *cobra.Command) error {
 	if err := k.Load(fromEnv, nil); err != nil {
 		return Usage("environment: %w", err)
 	}
-	if os.Getenv("GRAVEN_VAULT") != "" {
+	if c.Env.Get("GRAVEN_VAULT") != "" {
 		c.VaultSetting = "GRAVEN_VAULT"
 	}
 	c.VaultFlag = cmd.Flags().Changed("vault")
@@ -216,7 +218,7 @@ func (c *Config) checkOutput(cmd *cobra.Command) error {
 func (c *Config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Provider) error {
 	name, _ := cmd.Flags().GetString("config")
 	if name == "" {
-		name = os.Getenv("GRAVEN_CONFIG")
+		name = c.Env.Get("GRAVEN_CONFIG")
 	}
 	named := name != ""
 	if !named {

@@ -110,6 +110,7 @@ func (o *options) separateParties(a *cli.App, cmd *cobra.Command, address string
 	}
 	server, vault := target.CutVault(address)
 	o.source.Server, o.source.Vault = server, cmp.Or(vault, "main")
+	o.source.Env = a.Conf.Env
 	f := cmd.Flags()
 	// A purpose in the settings is meant for the user's own server.
 	o.source.ReadFor, _ = f.GetString("read-for")
