@@ -170,6 +170,25 @@ func Raw(o Options) (ledgerpbconnect.LedgerServiceClient, ledgerpbconnect.AdminS
 	return ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer), ledgerpbconnect.NewAdminServiceClient(l, l.url, maxAnswer), nil
 }
 
+// Call sends one request to a plain route that speaks JSON, such as /sql/VAULT, and never repeats it. As with [Raw], the
+// answer is not proven. A refusal wraps a [*connect.Error], whose metadata has Graven-Error and, for SQL, Sqlstate.
+func Call(ctx context.Context, o Options, method, path string, body []byte) ([]byte, error) {
+	l, err := o.dial()
+	if err != nil {
+		return nil, err
+	}
+	a, err := l.ask(ctx, method, path, bytes.NewReader(body), int64(len(body)), "Content-Type", "application/json")
+	if err != nil {
+		return nil, err
+	}
+	defer a.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(a.Body, proof.MaxFile))
+	if err != nil {
+		return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s %s: %w", method, path, err))
+	}
+	return text, nil
+}
+
 // line is the way to a server.
 type line struct {
 	http       *http.Client
@@ -265,12 +284,14 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 		Code    connect.Code
 		Message string
 		Reason  string
+		State   string `json:"sqlstate"`
 		Erased  *retention.ErasedError
 	}{Code: plainCode(a.StatusCode), Message: method + " " + path + ": " + a.Status}
 	_ = json.NewDecoder(io.LimitReader(a.Body, 64<<10)).Decode(&said) // somebody on the way may have answered in its place
 	refused := connect.NewError(said.Code, errors.New(said.Message))
 	refused.Meta().Set("Retry-After", a.Header.Get("Retry-After"))
 	refused.Meta().Set(errorKindHeader, a.Header.Get(errorKindHeader))
+	refused.Meta().Set("Sqlstate", said.State)
 	return nil, explain(&refusal{a.StatusCode, refused}, said.Reason, said.Erased)
 }
 

@@ -13,14 +13,13 @@ import (
 	"net/http"
 	"net/url"
 
-	"connectrpc.com/connect"
-
 	"graven/internal/format/stampkeys"
 	"graven/proof"
 	"graven/proof/evidence"
 	"graven/record"
 	"graven/record/retention"
 	"graven/record/stamping"
+	"graven/server/maintenance"
 )
 
 // Timestamps administers the time stamps of a server's vault. It implements [stamping.Manager], which documents the methods,
@@ -167,8 +166,8 @@ func (t *Timestamps) Renew(ctx context.Context, r stamping.RenewRequest, progres
 
 // lateError is an error in a response whose status had already been sent.
 type lateError struct {
-	Code            connect.Code
-	Message, Reason string
+	maintenance.Error
+	Reason string
 }
 
 // err returns the error as [line.ask] would have. It is nil for nil.
@@ -176,7 +175,7 @@ func (e *lateError) err() error {
 	if e == nil {
 		return nil
 	}
-	return explain(&refusal{http.StatusOK, connect.NewError(e.Code, errors.New(e.Message))}, e.Reason, nil)
+	return explain(EventError(&e.Error), e.Reason, nil)
 }
 
 func (t *Timestamps) renewOnce(ctx context.Context, path string, progress func(stamping.Progress)) (*stamping.Report, error) {

@@ -1,68 +1,18 @@
 package server
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
-	"os"
 	"strings"
 
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/internal/service/errkind"
 	"graven/internal/service/retentionwire"
-	"graven/proof"
-	"graven/record/anchoring"
-	"graven/record/stamping"
 	"graven/server/ledgerpb"
 )
-
-// codes says what the errors of the ledger are over a network. The first row that matches
-// counts.
-var codes = []struct {
-	err  error
-	code connect.Code
-}{
-	{errNobody, connect.CodeUnauthenticated},
-	{errType, connect.CodeInvalidArgument},
-	{graven.ErrUnknown, connect.CodeDeadlineExceeded}, // it may still happen
-	{context.Canceled, connect.CodeCanceled},
-	{context.DeadlineExceeded, connect.CodeDeadlineExceeded},
-	{os.ErrDeadlineExceeded, connect.CodeDeadlineExceeded}, // of a body that stood still
-	{anchoring.ErrUnavailable, connect.CodeUnavailable},
-	{anchoring.ErrNoLog, connect.CodeFailedPrecondition},
-	{anchoring.ErrNotAnchored, connect.CodeFailedPrecondition},
-	{stamping.ErrUnavailable, connect.CodeUnavailable},
-	{stamping.ErrNoAuthority, connect.CodeFailedPrecondition},
-	{stamping.ErrNotStamped, connect.CodeFailedPrecondition},
-	{graven.ErrErased, connect.CodeFailedPrecondition}, // never "not found": the key has the value
-	{graven.ErrNoKey, connect.CodeFailedPrecondition},
-	{graven.ErrConflict, connect.CodeFailedPrecondition},
-	{graven.ErrFork, connect.CodeFailedPrecondition},
-	{graven.ErrLost, connect.CodeFailedPrecondition},
-	{graven.ErrOtherKey, connect.CodeFailedPrecondition},
-	{graven.ErrUnsupported, connect.CodeFailedPrecondition},
-	{graven.ErrInterrupted, connect.CodeUnavailable},
-	{graven.ErrUnfinished, connect.CodeUnavailable},
-	{graven.ErrLimit, connect.CodeInvalidArgument},
-	{graven.ErrInvalid, connect.CodeInvalidArgument},
-	{graven.ErrNotFound, connect.CodeNotFound},
-	{graven.ErrNoVault, connect.CodeNotFound},
-	{graven.ErrVaultExists, connect.CodeAlreadyExists},
-	{graven.ErrFuture, connect.CodeOutOfRange},
-	{graven.ErrDenied, connect.CodePermissionDenied},
-	{errEnding, connect.CodeUnavailable},
-	{graven.ErrBusy, connect.CodeUnavailable},
-	{graven.ErrNotLeader, connect.CodeUnavailable},
-	{graven.ErrFull, connect.CodeResourceExhausted},
-	{graven.ErrPoisoned, connect.CodeUnavailable},
-	{graven.ErrClosed, connect.CodeUnavailable},
-	{os.ErrClosed, connect.CodeUnavailable},
-	{graven.ErrReadOnly, connect.CodeFailedPrecondition},
-	{graven.ErrDamaged, connect.CodeDataLoss},
-	{proof.ErrInvalid, connect.CodeInvalidArgument}, // nobody can prove what was asked for
-}
 
 // statuses are the codes as HTTP has them.
 var statuses = map[connect.Code]int{
@@ -84,14 +34,17 @@ func codeOf(err error) connect.Code {
 	return code
 }
 
-// kindOf is the code of an error, and the text of its row, which tells apart those with one code.
+// kindOf is [errkind.Of] with the errors that only this package has.
 func kindOf(err error) (code connect.Code, kind string) {
-	for _, row := range codes {
-		if errors.Is(err, row.err) {
-			return row.code, row.err.Error()
-		}
+	switch code, kind = errkind.Of(err); {
+	case errors.Is(err, errNobody):
+		return connect.CodeUnauthenticated, ""
+	case errors.Is(err, errType):
+		return errkind.Of(graven.ErrInvalid)
+	case errors.Is(err, errEnding) && kind == "":
+		return connect.CodeUnavailable, "the server is shutting down"
 	}
-	return connect.CodeInternal, ""
+	return code, kind
 }
 
 // asConnect is an error as the typed API answers it.
@@ -100,7 +53,11 @@ func asConnect(err error) error {
 	if err == nil || errors.As(err, &done) {
 		return err
 	}
-	e := connect.NewError(codeOf(err), err)
+	code, kind := kindOf(err)
+	e := connect.NewError(code, err)
+	if kind != "" {
+		e.Meta().Set(errkind.Header, kind)
+	}
 	if e.Code() == connect.CodeUnavailable {
 		e.Meta().Set("Retry-After", retryAfter)
 	}
@@ -147,7 +104,7 @@ func fail(w http.ResponseWriter, err error) {
 	if status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", "Bearer")
 	} else if kind != "" {
-		h.Set("Graven-Error", kind)
+		h.Set(errkind.Header, kind)
 	}
 	if status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", retryAfter)

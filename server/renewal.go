@@ -67,7 +67,8 @@ func (s *Server) postRenewal(w http.ResponseWriter, r *http.Request) {
 
 // errorObject is an error for a response whose status has already been sent.
 func errorObject(err error) object {
-	said := object{"code": codeOf(err).String(), "message": err.Error()}
+	code, kind := kindOf(err)
+	said := object{"code": code.String(), "kind": kind, "message": err.Error()}
 	if reason, _ := retentionwire.Reason(err); reason != "" {
 		said["reason"] = reason
 	}

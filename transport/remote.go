@@ -13,12 +13,12 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"graven"
+	"graven/internal/service/errkind"
 	"graven/internal/util/proxy"
 )
 
@@ -172,12 +172,6 @@ type refused struct {
 func (e *refused) Error() string { return e.text }
 func (e *refused) Unwrap() error { return e.kind }
 
-// kinds are the errors that a server names in the header Graven-Error.
-var kinds = []error{
-	graven.ErrConflict, graven.ErrDamaged, graven.ErrDenied, graven.ErrFork, graven.ErrFull, graven.ErrInvalid, graven.ErrLost,
-	graven.ErrNotFound, graven.ErrNoVault, graven.ErrOtherKey, graven.ErrPoisoned, graven.ErrReadOnly, graven.ErrUnsupported, graven.ErrVaultExists,
-}
-
 func (r *Remote) refusal(a *http.Response) error {
 	var err error
 	e := &refused{text: r.URL + ": "}
@@ -188,9 +182,9 @@ func (r *Remote) refusal(a *http.Response) error {
 	} else {
 		e.text, e.status = e.text+proxy.ReadError(a).Error(), a.StatusCode
 	}
-	switch i := slices.IndexFunc(kinds, func(kind error) bool { return kind.Error() == a.Header.Get("Graven-Error") }); {
-	case i >= 0:
-		e.kind = kinds[i]
+	switch kind := errkind.Named(a.Header.Get(errkind.Header)); {
+	case kind != nil && !errors.Is(kind, graven.ErrBusy): // a busy server only interrupts a sync
+		e.kind = kind
 	case a.StatusCode == http.StatusUnauthorized:
 		e.kind = graven.ErrDenied
 	case a.StatusCode >= http.StatusBadGateway, a.StatusCode == http.StatusTooManyRequests, a.StatusCode == http.StatusRequestTimeout,

@@ -61,9 +61,6 @@ func dialAnyKey(ctx context.Context, a *cli.App) (*Remote, error) {
 	return r, err
 }
 
-// exactKinds are errors that share their code with others. The server names them in the header Graven-Error.
-var exactKinds = []error{graven.ErrConflict, graven.ErrUnsupported, graven.ErrOtherKey, graven.ErrUnfinished, graven.ErrLost, graven.ErrFork}
-
 // AnsweredExactly is [Answered] for the routes of administration, which older servers lack.
 func AnsweredExactly(err error) error {
 	said, is := errors.AsType[*connect.Error](err)
@@ -73,11 +70,6 @@ func AnsweredExactly(err error) error {
 	if page, is := errors.AsType[*proxy.Error](said); is && page.Status == http.StatusNotFound {
 		return cli.WithHint(&AnsweredError{page.Error(), graven.ErrUnsupported},
 			"Check the address in --server. If it is right, the server runs an older version of Graven: upgrade it, or use --store on its machine.")
-	}
-	for _, kind := range exactKinds {
-		if said.Meta().Get("Graven-Error") == kind.Error() {
-			return &AnsweredError{said.Message(), kind}
-		}
 	}
 	return Answered(err)
 }

@@ -1,14 +1,12 @@
 package target
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"net/http"
@@ -24,6 +22,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/errkind"
 	"graven/internal/util/proxy"
 	"graven/proof"
 	"graven/server"
@@ -264,20 +263,6 @@ type AnsweredError struct {
 func (e *AnsweredError) Error() string { return e.Text }
 func (e *AnsweredError) Unwrap() error { return e.Kind }
 
-// kinds are the errors that a code can stand for: the first whose text is in the message, or
-// else the last.
-var kinds = map[connect.Code][]error{
-	connect.CodeFailedPrecondition: {graven.ErrReadOnly},
-	connect.CodeInvalidArgument:    {graven.ErrLimit, graven.ErrInvalid},
-	connect.CodeNotFound:           {graven.ErrNoVault, graven.ErrNotFound},
-	connect.CodeOutOfRange:         {graven.ErrFuture},
-	connect.CodeAlreadyExists:      {graven.ErrVaultExists},
-	connect.CodeResourceExhausted:  {graven.ErrFull},
-	connect.CodeUnavailable:        {graven.ErrPoisoned, graven.ErrBusy},
-	connect.CodeDeadlineExceeded:   {graven.ErrBusy},
-	connect.CodeDataLoss:           {graven.ErrDamaged},
-}
-
 // Answered makes an error of a client what the store's would be, so that it has the same exit
 // code and the same advice.
 func Answered(err error) error {
@@ -323,13 +308,7 @@ func Answered(err error) error {
 			}
 		}
 	}
-	var kind error
-	for _, kind = range kinds[said.Code()] {
-		if strings.Contains(said.Message(), kind.Error()) {
-			break
-		}
-	}
-	return &AnsweredError{said.Message(), kind}
+	return &AnsweredError{said.Message(), errkind.Received(said)}
 }
 
 // proxyAnswered gives an error page of a proxy its exit code. Advice about grants or locks would not fit.
@@ -356,37 +335,12 @@ func AskNode(ctx context.Context, a *cli.App, method, path string, body []byte, 
 	if err != nil {
 		return err
 	}
-	r, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(o.URL, "/")+path, bytes.NewReader(body))
-	if err != nil {
-		return cli.Usage("--server: %w", err)
+	text, err := client.Call(ctx, o, method, path, body)
+	if said, is := errors.AsType[*connect.Error](err); is && said.Code() == connect.CodeFailedPrecondition {
+		return &AnsweredError{said.Message(), graven.ErrConflict} // whatever its kind: scripts rely on this exit code
 	}
-	if o.Token != "" {
-		r.Header.Set("Authorization", "Bearer "+o.Token)
-	}
-	resp, err := o.HTTP.Do(r)
-	if err != nil {
+	if err != nil || answer == nil {
 		return Answered(err)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
-	if err != nil {
-		return Answered(err)
-	}
-	if resp.StatusCode != http.StatusOK {
-		var said struct {
-			Code    connect.Code
-			Message string
-		}
-		if json.Unmarshal(text, &said) != nil {
-			return fmt.Errorf("%s responded with %s: %.200q", a.Conf.Server, resp.Status, text)
-		}
-		if said.Code == connect.CodeFailedPrecondition {
-			return &AnsweredError{said.Message, graven.ErrConflict}
-		}
-		return Answered(connect.NewError(said.Code, errors.New(said.Message)))
-	}
-	if answer == nil {
-		return nil
 	}
 	return json.Unmarshal(text, answer)
 }

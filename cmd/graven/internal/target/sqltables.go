@@ -1,21 +1,21 @@
 package target
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
+
+	"connectrpc.com/connect"
 
 	"graven"
 	"graven/client"
 	"graven/client/sqlview"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/errkind"
 	"graven/internal/service/ingest"
 	"graven/sql"
 	"graven/sql/sqlstate"
@@ -34,7 +34,6 @@ func SQLTables(ctx context.Context, a *cli.App, v Ledger) (*ingest.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return ingest.Remote(ingest.Server{
 		Proven: &sqlview.Ledger{Client: r.Client, Context: ctx},
 		Read: func(ctx context.Context, query func() error) error {
@@ -80,41 +79,25 @@ func postSQL(ctx context.Context, o client.Options, script string) error {
 	if len(body) > maxScript {
 		return fmt.Errorf("%w: a request to the server can have %d bytes, and this one has %d", graven.ErrLimit, maxScript, len(body))
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(o.URL, "/")+"/sql/"+url.PathEscape(o.Vault), bytes.NewReader(body))
-	if err != nil {
+	text, err := client.Call(ctx, o, http.MethodPost, "/sql/"+url.PathEscape(o.Vault), body)
+	var done struct{ Tag string }
+	if err == nil && (json.Unmarshal(text, &done) != nil || done.Tag == "") {
+		return fmt.Errorf("POST /sql: %.200q is not the answer of a Graven server", text)
+	}
+	said, refused := errors.AsType[*connect.Error](err)
+	if err = Answered(err); !refused {
 		return err
 	}
-	request.Header.Set("Content-Type", "application/json")
-	if o.Token != "" {
-		request.Header.Set("Authorization", "Bearer "+o.Token)
+	if errors.Is(err, graven.ErrDenied) && !strings.Contains(said.Message(), "append-only") { // only the advice differs
+		return ingest.Errorf(graven.ErrDenied, "Use a token with the roles append and read, and no prefix; graven grant makes one.", "the server refuses the write: %v", err)
 	}
-	answer, err := o.HTTP.Do(request)
-	if err != nil {
-		return Answered(err)
+	state := said.Meta().Get("Sqlstate")
+	if state == "" {
+		return err
 	}
-	defer answer.Body.Close()
-	var said struct{ Tag, Message, SQLState string }
-	text, err := io.ReadAll(io.LimitReader(answer.Body, 1<<20))
-	if err != nil {
-		return &AnsweredError{"POST /sql: " + err.Error(), graven.ErrBusy}
-	}
-	if json.Unmarshal(text, &said) == nil && answer.StatusCode == http.StatusOK && said.Tag != "" {
-		return nil
-	}
-	var kind error
-	switch status := answer.StatusCode; {
-	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		kind = graven.ErrDenied
-	case status == http.StatusRequestEntityTooLarge:
-		kind = graven.ErrLimit
-	case status == http.StatusTooManyRequests, status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout:
+	kind := errkind.Named(said.Meta().Get(errkind.Header))
+	if errors.Is(err, graven.ErrBusy) { // also after a timeout, or when the server lacks memory or disk space
 		kind = graven.ErrBusy
 	}
-	if errors.Is(kind, graven.ErrDenied) && !strings.Contains(said.Message, "append-only") {
-		return ingest.Errorf(kind, "Use a token with the roles append and read, and no prefix; graven grant makes one.", "the server refuses the write: %s", cmp.Or(said.Message, answer.Status))
-	}
-	if said.SQLState != "" {
-		return &sqlstate.Error{Code: said.SQLState, Message: strings.TrimSuffix(said.Message, " ("+said.SQLState+")"), Cause: kind}
-	}
-	return &AnsweredError{strings.TrimSpace("POST /sql: " + answer.Status + " " + said.Message), kind}
+	return &sqlstate.Error{Code: state, Message: strings.TrimSuffix(said.Message(), " ("+state+")"), Cause: kind}
 }
