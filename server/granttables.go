@@ -95,6 +95,11 @@ func (g *Guest) EnterTables(ctx context.Context, writes bool) (v *graven.Vault, 
 	if err != nil {
 		return nil, "", nil, err
 	}
+	if writes && g.body != nil {
+		if err := checkSQLWrite(g.body.request); err != nil {
+			return nil, "", nil, err
+		}
+	}
 	d.tells = g.body == nil
 	if limits = d.tableLimits(); limits == nil {
 		v, err = d.enter(writes)

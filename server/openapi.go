@@ -20,8 +20,8 @@ func getOpenAPI(w http.ResponseWriter, r *http.Request) { send(w, r, "applicatio
 // object is one of JSON.
 type object = map[string]any
 
-// route is what the document says of a route that is not of the typed API. The server refuses
-// what it does not list: see [rules].
+// route is what the document says of a route that is not of the typed API. The server checks
+// requests against it: see [rules].
 type route struct {
 	pattern string // as in New
 	does    string

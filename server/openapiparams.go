@@ -10,7 +10,7 @@ import (
 
 // A parameter of a route is written as "query NAME: description" or "header NAME: description".
 
-const aboutRequests = "A query parameter or Graven header that a route does not list is refused with 400, as is a body on a route that takes none. " +
+const aboutRequests = "A query parameter or header that a route does not list is ignored, unless that could change the result; then it is refused with 400. " +
 	"Every route checks Content-Digest, Repr-Digest, Digest and Content-MD5 before it changes anything. Every GET route outside the typed API also accepts HEAD."
 
 const (

@@ -2,10 +2,12 @@ package server_test
 
 import (
 	"bytes"
+	"context"
+	"crypto/sha1"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/binary"
 	"io"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -99,18 +101,6 @@ func (s sample) refused(t *testing.T, r *running, says string, headers ...string
 	}
 }
 
-// harmless reports whether a header that a route does not list is accepted on purpose.
-func harmless(s sample, header string) bool {
-	read := s.method == "GET" || s.method == "HEAD"
-	if header == "If-Modified-Since" {
-		return !read
-	}
-	procedure := s.path[strings.LastIndexByte(s.path, '/')+1:]
-	reads := []string{"Get", "List", "Diff", "Find", "Follow", "Prove", "Show", "Watch"}
-	return header == "Idempotency-Key" &&
-		(read || strings.HasPrefix(s.path, "/gr") && slices.ContainsFunc(reads, func(verb string) bool { return strings.HasPrefix(procedure, verb) }))
-}
-
 // TestHarmlessExtras covers what clients add to every request, and what loses nothing if it is not used.
 func TestHarmlessExtras(t *testing.T) {
 	t.Parallel()
@@ -133,59 +123,97 @@ func TestHarmlessExtras(t *testing.T) {
 	}
 }
 
-func TestNothingIsIgnored(t *testing.T) {
+// TestEveryRouteIgnoresHarmlessExtras sends the same requests to two servers, with and without extras.
+func TestEveryRouteIgnoresHarmlessExtras(t *testing.T) {
+	t.Parallel()
+	plain, extra := start(t, server.Options{SQL: enters}), start(t, server.Options{SQL: enters})
+	plain.put(t, "p/a", "v")
+	extra.put(t, "p/a", "v")
+	for _, s := range samples(t, plain) {
+		if strings.HasSuffix(s.path, "/Follow") { // it never ends
+			continue
+		}
+		expected := s.send(t, plain)
+		_, query, _ := strings.Cut(s.path, "?")
+		s = s.withQuery(query + "&" + query + "&t=1&t=2&req=7&utm_source=100%&a=1;b=2&time=&verbose")
+		if at(s.operation, "requestBody") == nil {
+			s.body = `{"comment":"x"}`
+		}
+		sum := sha1.Sum([]byte(s.body))
+		got := s.send(t, extra, "Digest", "SHA="+base64.StdEncoding.EncodeToString(sum[:]), "Repr-Digest", "new=:AAAA:", "Content-MD5", "",
+			"Graven-Trace", "1", "Graven-Tenant", "acme", "Graven-After", "0", "Graven-After", "0", "Graven-Consistency", "", "Graven-Class", "",
+			"Idempotency-Key", "", "Grpc-Timeout", "1H", "Tus-Resumable", "1.0.0", "Content-Encoding", "", "If-Range", `"x"`, "X-HTTP-Method-Override", s.method)
+		if got.Code != expected.Code || strings.Contains(got.Body.String(), `"error":`) != strings.Contains(expected.Body.String(), `"error":`) {
+			t.Errorf("%s: got %d %.200q, expected %d %.200q", s.name, got.Code, got.Body, expected.Code, expected.Body)
+		}
+	}
+}
+
+func TestHeadersThatOnlyReadsIgnore(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{SQL: func(ctx context.Context, who *server.Guest, body []byte) (any, error) {
+		_, _, _, err := who.EnterTables(ctx, string(body) == "INSERT")
+		return nil, err
+	}})
+	r.put(t, "a", "v")
+	stream := sample{method: "POST", path: ledgerAPI + "CommitStream", body: frame("{}"), headers: []string{"Content-Type", "application/connect+json"}}
+	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key", "Graven-Class", "Graven-Clas", "Graven-Data-Subject", "If-None-Match", "Range", "Upload-Offset", "Upload-Checksum", "Graven-Body"} {
+		for _, s := range []sample{{method: "POST", path: "/sql/main", body: "SELECT"}, {method: "GET", path: "/values/main/a?seq=2&time="}} {
+			if w := s.send(t, r, name, "1"); w.Code != http.StatusOK {
+				t.Errorf("%s with %s: %d %.200s", s.path, name, w.Code, w.Body)
+			}
+		}
+		sample{method: "POST", path: "/sql/main", body: "INSERT"}.refused(t, r, name, name, "1")
+		stream.refused(t, r, name, name, "1")
+	}
+	sample{method: "POST", path: "/keys/main"}.refused(t, r, "applied again", "Idempotency-Key", "1")
+	sample{method: "POST", path: "/keys/main?after="}.refused(t, r, "after")
+	sample{method: "PUT", path: "/values/main/a?class=x"}.refused(t, r, "class")
+	sample{method: "DELETE", path: "/values/main/a?dry-run"}.refused(t, r, "dry-run")
+	sample{method: "GET", path: "/packages/main?hold="}.refused(t, r, "empty")
+	sample{method: "GET", path: "/timeproofs/main?stamped"}.refused(t, r, "empty")
+}
+
+func TestNothingSignificantIsIgnored(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{SQL: enters, Console: http.NotFoundHandler()})
 	r.put(t, "p/a", "v")
 	before, all := r.vault.View().Size(), samples(t, r)
-	parameters := map[string]bool{"at": true}
-	headers := map[string]bool{"Graven-Unknown": true, "Graven-Tenant": true, "Graven-Credential": true, "Content-Range": true, "Grpc-Timeout": true, "X-HTTP-Method-Override": true}
 	for _, s := range all {
 		for _, name := range s.lists("query") {
-			parameters[name] = true
-		}
-		for _, name := range s.lists("header") {
-			headers[name] = true
-		}
-	}
-	for _, name := range []string{"Graven-Consistency", "Graven-Purpose", "Graven-Case"} { // sent with every request
-		delete(headers, name)
-	}
-	for _, s := range all {
-		for name := range parameters {
-			if s.path == "/livez" || s.path == "/readyz" {
-				break // see TestHarmlessExtras
-			}
-			if !slices.Contains(s.lists("query"), name) {
-				s.withQuery(name+"=1").refused(t, r, name)
-				continue
-			}
-			if s.name != "GET /packages/{vault}" || name != "table" { // the one that may be repeated
-				s.withQuery(name+"=1&"+name+"=1").refused(t, r, name)
-			}
-			if name != "vkey" {
-				s.withQuery(name+"=").refused(t, r, name)
+			s.withQuery(name+"x=1").refused(t, r, name)
+			s.withQuery(name+"=%zz").refused(t, r, "%zz")
+			if name != "table" { // the one that may be repeated
+				s.withQuery(name+"=1&"+name+"=2").refused(t, r, name)
 			}
 		}
-		for _, name := range slices.Sorted(maps.Keys(headers)) {
-			tus := strings.HasPrefix(s.path, "/uploads/") && (strings.HasPrefix(name, "Upload-") || strings.HasPrefix(name, "Tus-") || strings.HasPrefix(name, "X-"))
-			if harmless(s, name) {
-				continue
+		hasBody := at(s.operation, "requestBody") != nil
+		if slices.Contains(s.lists("header"), "Graven-After") { // it is about a vault
+			for _, name := range []string{"seq", "time", "at", "as_of", "sqe", "ifSeq", "after"} {
+				if !slices.Contains(s.lists("query"), name) {
+					s.withQuery(name+"=1").refused(t, r, name)
+				}
 			}
-			if !tus && !slices.Contains(s.lists("header"), name) && (s.method != "OPTIONS" || !strings.HasPrefix(name, "If-")) {
-				s.refused(t, r, name, name, "1")
+			for _, name := range []string{"If-Match", "If-Unmodified-Since", "Graven-If-Seq", "Graven-Atfer", "Graven-Consistancy"} {
+				if !slices.Contains(s.lists("header"), name) {
+					s.refused(t, r, name, name, "1")
+				}
+			}
+			s.refused(t, r, "Graven-Consistency", "Graven-Consistency", "eventual", "Graven-Consistency", "linearizable")
+			if !hasBody {
+				sample{method: s.method, path: s.path, body: `{"if":{"seq":1}}`}.refused(t, r, "no request body")
+				sample{method: s.method, path: s.path, body: "seq=1"}.refused(t, r, "no request body")
 			}
 		}
-		s.refused(t, r, "Graven-Consistency", "Graven-Consistency", "eventual", "Graven-Consistency", "linearizable")
-		s.refused(t, r, "compressed", "Content-Encoding", "gzip")
+		s.refused(t, r, "method itself", "X-Method-Override", "TRACE")
+		if hasBody && s.body != "" {
+			s.refused(t, r, "compressed", "Content-Encoding", "gzip")
+			s.refused(t, r, "Content-Range", "Content-Range", "bytes 1-2/9")
+		}
 		other := sha256.Sum256([]byte("another body"))
 		s.refused(t, r, "digest", "Content-Digest", digest.SHA256(other))
-		s.refused(t, r, "digest", "Repr-Digest", "crc32c=:AAAAAA==:")
+		s.refused(t, r, "digest", "Repr-Digest", "crc32c=:AAAAAQ==:")
 		s.refused(t, r, "digest", "Content-MD5", "kAFQmDzST7DWlj99KOF/cg==")
-		if at(s.operation, "requestBody") == nil {
-			s.body = "x"
-			s.refused(t, r, "no request body")
-		}
 	}
 	if size := r.vault.View().Size(); size != before || len(all) < 50 {
 		t.Errorf("%d records, there were %d; %d operations", size, before, len(all))
@@ -283,7 +311,7 @@ func TestNoFieldIsIgnored(t *testing.T) {
 		s := sample{method: "POST", path: ledgerAPI + "Commit", body: frame(string(known)), headers: []string{"Content-Type", kind}}
 		before := r.vault.View().Size()
 		s.send(t, r, "Content-Digest", wrong)
-		s.send(t, r, "Connect-Timeout-Ms", "9999")
+		s.send(t, r, "If-Match", "*")
 		s.body = frame(string(unknown))
 		if s.send(t, r); r.vault.View().Size() != before {
 			t.Errorf("%s: a request that must be refused was committed", kind)
@@ -295,7 +323,7 @@ func TestNoFieldIsIgnored(t *testing.T) {
 		{"POST", "/cluster/nodes", `{"name":"d","id":7}`, "id"},
 		{"PUT", "/cluster/nodes/d", `{"region":"eu"}`, "region"},
 		{"PUT", "/cluster/nodes/d", `{"id":0,"name":"e"}`, "renamed"},
-		{"GET", ledgerAPI + "ListVaults?encoding=json&message={}&vault=main", "", "vault"},
+		{"GET", ledgerAPI + "Get?encoding=json&message={}&seq=2", "", "seq"},
 	} {
 		sample{method: c[0], path: c[1], body: c[2]}.refused(t, r, c[3])
 	}

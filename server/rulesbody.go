@@ -2,12 +2,15 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -30,6 +33,8 @@ const (
 const (
 	// maxDigested bounds a piecewise body with a digest, which waits in memory until it is checked.
 	maxDigested = 64 << 20
+	// maxSkipped bounds a body that the route does not use.
+	maxSkipped = 64 << 10
 	// maxSmallJSON bounds a smallJSON body. The largest is a witness policy, with escapes.
 	maxSmallJSON = 2 * proof.MaxPolicy
 )
@@ -52,18 +57,14 @@ func (route *rules) prepareBody(r *http.Request) error {
 		r.Body = io.NopCloser(bytes.NewReader(text))
 		return route.checkFields(text, r.PathValue("name"))
 	case route.body == noBody || r.ContentLength == 0:
-		n := 0
-		if r.ContentLength <= 0 {
-			n, err = io.ReadFull(r.Body, make([]byte, 1))
-		}
-		if r.ContentLength > 0 || n > 0 {
-			return invalid("%s takes no request body; send the request without one", route.name)
-		}
-		if !errors.Is(err, io.EOF) {
-			return cutOff(err)
-		}
+		return route.skipBody(r)
+	case route.body == messages && from.Declared() && r.ContentLength < 0:
+		return invalid("%s acts on each message before the stream ends, so it cannot check a digest of the body; remove the digest, or send Content-Length", route.name)
 	case route.body == messages && from.Declared():
-		return invalid("%s acts on each message before the stream ends, so it cannot check a digest of the body; remove the digest", route.name)
+		err := readAhead(r, maxDigested, "stream with a digest")
+		held := b.take() // or else all of it would be given back with the first message
+		context.AfterFunc(r.Context(), func() { b.s.charge(b.who, -held) })
+		return err
 	case route.body == piecewise && from.Declared():
 		return readAhead(r, maxDigested, "body with a digest (send it in smaller parts)")
 	case route.body == readToEnd && b != nil && b.limit > 0 && r.ContentLength > b.limit+messageHead:
@@ -71,6 +72,23 @@ func (route *rules) prepareBody(r *http.Request) error {
 	case route.body == readToEnd && b != nil && b.limit > maxAsk && r.ContentLength < 0:
 		// connect doubles its buffer, and would take three times the limit to refuse an endless body.
 		return readAhead(r, b.limit+messageHead, "request")
+	}
+	return nil
+}
+
+// skipBody reads a body that the route does not use. It refuses one that has significant parameters,
+// as JSON or as a form.
+func (route *rules) skipBody(r *http.Request) error {
+	text, err := io.ReadAll(io.LimitReader(r.Body, maxSkipped+1))
+	if err != nil || len(text) == 0 {
+		return cutOff(err)
+	}
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(text, &fields)       // any other text has no fields
+	form, _ := url.ParseQuery(string(text)) // likewise
+	names := slices.AppendSeq(slices.Collect(maps.Keys(fields)), maps.Keys(form))
+	if len(text) > maxSkipped || slices.ContainsFunc(names, route.significant) {
+		return invalid("%s takes no request body; /openapi.json lists its query parameters and headers", route.name)
 	}
 	return nil
 }
@@ -131,6 +149,9 @@ func (d *digested) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// nodeFields describe a node of a cluster. Its routes ignore other fields, and those without a value.
+var nodeFields = []string{"id", "name", "address", "api", "region", "bound"}
+
 // checkFields refuses what a JSON decoder would drop: unknown and repeated fields, and text after
 // the object. A name in the body must agree with the one in the path, if there is one.
 func (route *rules) checkFields(text []byte, pathName string) error {
@@ -147,7 +168,8 @@ func (route *rules) checkFields(text []byte, pathName string) error {
 		_ = in.Decode(&value)
 		name := strings.ToLower(fmt.Sprint(token)) // as encoding/json matches names
 		switch {
-		case name == "id" && value == 0.0: // graven cluster sends it for a node that has none yet
+		case !slices.Contains(route.fields, name) && strings.Contains(route.name, " /cluster/nodes") &&
+			(value == nil || value == "" || value == 0.0 || value == false || !resembles(name, nodeFields) && !route.significant(name)):
 		case !slices.Contains(route.fields, name):
 			return invalid("unknown field %.100q: %s", token, expected)
 		case slices.Contains(seen, name):

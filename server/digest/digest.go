@@ -5,8 +5,8 @@
 // is correct only for a body without Content-Encoding and Content-Range, so the caller must refuse
 // those.
 //
-// Every digest with a supported algorithm must match. A field that is malformed, or that has no
-// supported algorithm, is an error: its sender expects a check that would not happen.
+// Every digest with a supported algorithm must match. Other algorithms are ignored, as both RFCs
+// allow, and so are empty fields. A malformed field is an error.
 //
 //	body, err := digest.NewReader(r.Body, r.Header, r.Trailer)
 //	if err == nil {
@@ -16,15 +16,22 @@ package digest
 
 import (
 	"bytes"
-	"crypto/md5" //nolint:gosec // Content-MD5 detects accidents, not attacks
+	"cmp"
+	"crypto/md5"  //nolint:gosec // Content-MD5 detects accidents, not attacks
+	"crypto/sha1" //nolint:gosec // likewise
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"hash"
+	"hash/adler32"
+	"hash/crc32"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -47,18 +54,19 @@ const (
 
 func fields() []string { return []string{"Content-Digest", "Repr-Digest", legacyField, md5Field} }
 
-// newHash returns nil for an algorithm that is not supported.
-func newHash(algorithm string) hash.Hash {
-	switch algorithm {
-	case "sha-256":
-		return sha256.New()
-	case "sha-512":
-		return sha512.New()
-	case "md5":
-		return md5.New() //nolint:gosec // see the import
-	}
-	return nil
+// supported has the algorithms by their names in lower case and without hyphens.
+var supported = map[string]func() hash.Hash{
+	"sha256":  sha256.New,
+	"sha384":  sha512.New384,
+	"sha512":  sha512.New,
+	"sha1":    sha1.New,
+	"md5":     md5.New,
+	"crc32c":  func() hash.Hash { return crc32.New(crc32.MakeTable(crc32.Castagnoli)) },
+	"adler32": func() hash.Hash { return adler32.New() },
 }
+
+// aliases are other registered names of these algorithms.
+var aliases = map[string]string{"sha": "sha1", "adler": "adler32", "idsha256": "sha256", "idsha512": "sha512"}
 
 // claim is one digest that the sender declared.
 type claim struct {
@@ -73,7 +81,6 @@ func parse(h http.Header) (claims []claim, err error) {
 		if len(lines) == 0 {
 			continue
 		}
-		before := len(claims)
 		for member := range strings.SplitSeq(strings.Join(lines, ","), ",") {
 			c, err := parseMember(field, strings.TrimSpace(member))
 			if err != nil {
@@ -83,39 +90,40 @@ func parse(h http.Header) (claims []claim, err error) {
 				claims = append(claims, c)
 			}
 		}
-		if len(claims) == before {
-			return nil, errorf(field, "%.100q has no supported algorithm; use sha-256 or sha-512", strings.Join(lines, ", "))
-		}
 	}
 	return claims, nil
 }
 
 // parseMember parses one element of a field. The sum is nil if its algorithm is not supported.
 func parseMember(field, member string) (claim, error) {
+	if member == "" {
+		return claim{}, nil
+	}
+	if field == md5Field {
+		member = "md5=" + member
+	}
 	algorithm, text, ok := strings.Cut(member, "=")
-	form := "sha-256=BASE64"
-	switch field {
-	case md5Field:
-		algorithm, text, ok, form = "md5", member, true, "the MD5 of the body in base64"
-	case legacyField:
-	default: // a byte sequence in a dictionary, RFC 8941; parameters have no meaning here
-		form = "sha-256=:BASE64:"
-		text, _, _ = strings.Cut(text, ";")
-		if ok = ok && len(text) >= 2 && text[0] == ':' && text[len(text)-1] == ':'; ok {
-			text = text[1 : len(text)-1]
-		}
-	}
 	if !ok || algorithm == "" || strings.ContainsAny(algorithm, " \t") {
-		return claim{}, errorf(field, "%.100q is malformed; expected %s", member, form)
+		return claim{}, errorf(field, "%.100q is malformed; expected a digest such as sha-256=:BASE64:", member)
 	}
-	c := claim{field: field, algorithm: strings.ToLower(algorithm)}
-	h := newHash(c.algorithm)
-	if h == nil {
+	name := strings.ReplaceAll(strings.ToLower(algorithm), "-", "")
+	c := claim{field: field, algorithm: cmp.Or(aliases[name], name)}
+	if supported[c.algorithm] == nil {
 		return c, nil
 	}
-	sum, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "="))
-	if err != nil || len(sum) != h.Size() {
-		return claim{}, errorf(field, "%.100q is not a %s digest; expected %d bytes in base64, not in hexadecimal", text, c.algorithm, h.Size())
+	// RFC 9530 has a byte sequence of RFC 8941 here, whose parameters have no meaning.
+	text, _, _ = strings.Cut(text, ";")
+	text = strings.Trim(text, `:"`)
+	size := supported[c.algorithm]().Size()
+	if field == legacyField && size == 4 && !strings.HasSuffix(text, "=") { // hexadecimal, with optional leading zeros
+		text = fmt.Sprintf("%08s", text)
+	}
+	sum, err := hex.DecodeString(text)
+	if err != nil || len(sum) != size {
+		sum, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "="))
+	}
+	if err != nil || len(sum) != size {
+		return claim{}, errorf(field, "%.100q is not a %s digest; expected %d bytes in base64", text, algorithm, size)
 	}
 	c.sum = sum
 	return c, nil
@@ -148,14 +156,14 @@ func NewReader(body io.Reader, header, trailer http.Header) (*Reader, error) {
 	for _, field := range fields() {
 		if _, ok := trailer[http.CanonicalHeaderKey(field)]; ok { // its algorithm is not known yet
 			r.announced = append(r.announced, field)
-			algorithms = append(algorithms, "sha-256", "sha-512", "md5")
+			algorithms = slices.AppendSeq(algorithms, maps.Keys(supported))
 		}
 	}
 	if len(algorithms) > 0 {
 		r.hashes = map[string]hash.Hash{}
 	}
 	for _, algorithm := range algorithms {
-		r.hashes[algorithm] = newHash(algorithm)
+		r.hashes[algorithm] = supported[algorithm]()
 	}
 	return r, nil
 }

@@ -41,18 +41,23 @@ func TestFields(t *testing.T) {
 	for _, c := range []struct{ field, value, says string }{
 		{"Content-Digest", "sha-256=:" + sha256 + ":", ""},
 		{"Content-Digest", "sha-256=:" + strings.TrimRight(sha256, "=") + ":;a=1", ""},
-		{"Repr-Digest", "crc32c=:AAAAAA==:, sha-512=:" + sha512 + ":", ""},
+		{"Repr-Digest", "unixsum=:AAA=:, sha-512=:" + sha512 + ":", ""},
 		{"Digest", "UNIXsum=30637, SHA-256=" + sha256 + ",MD5=" + md5, ""},
 		{"Content-MD5", md5, ""},
 		{"Content-Digest", "sha-256=:" + sha256 + ":, sha-512=:A" + sha512[1:] + ":", "the body has"},
-		{"Content-Digest", "sha-256=" + sha256, "malformed"},
-		{"Content-Digest", "sha-256=:" + sha256 + ":,", "malformed"},
-		{"Content-Digest", "", "malformed"},
+		{"Content-Digest", "sha-256=" + sha256, ""},
+		{"Content-Digest", "sha-256=:" + sha256 + ":,", ""},
+		{"Content-Digest", "sha-256", "malformed"},
 		{"Content-Digest", "sha-256=::", "32 bytes"},
-		{"Content-Digest", "sha-256=:" + strings.Repeat("ab", 32) + ":", "hexadecimal"},
-		{"Repr-Digest", "crc32c=:AAAAAA==:", "no supported algorithm"},
-		{"Digest", "SHA=" + md5, "no supported algorithm"},
-		{"Content-MD5", "", "16 bytes"},
+		{"Content-Digest", "sha-256=:" + strings.Repeat("ab", 32) + ":", "the body has"},
+		{"Repr-Digest", "crc32c=:AAAAAA==:", "the body has"},
+		{"Digest", "SHA=" + md5, "20 bytes"},
+		{"Content-MD5", "AAAA", "16 bytes"},
+		{"Content-MD5", "900150983cd24fb0d6963f7d28e17f72", ""},
+		{"Digest", "SHA=qZk+NkcGgWq6PiVxeFDCbJzQ2J0=", ""},
+		{"Digest", "ADLER32=24d0127", ""},
+		{"Digest", "CRC32c=364b3fb7", ""},
+		{"Content-Digest", "crc32c=:Nks/tw==:", ""},
 	} {
 		for _, late := range []bool{false, true} {
 			err := read("abc", c.field, c.value, late)
@@ -88,7 +93,8 @@ func FuzzOnlyTheRightBodyPasses(f *testing.F) {
 	f.Add("MD5=" + md5)
 	f.Fuzz(func(t *testing.T, value string) {
 		for _, field := range []string{"Content-Digest", "Digest", "Content-MD5"} {
-			if read("abc", field, value, false) == nil && read("abd", field, value, false) == nil {
+			r, err := digest.NewReader(nil, http.Header{http.CanonicalHeaderKey(field): {value}}, nil)
+			if err == nil && r.Declared() && read("abc", field, value, false) == nil && read("abd", field, value, false) == nil {
 				t.Errorf("%s: %q accepts two bodies", field, value)
 			}
 		}
