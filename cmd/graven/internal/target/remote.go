@@ -43,7 +43,7 @@ const patience = 3 * time.Second
 // Options are how the server is reached.
 func Options(a *cli.App) (o client.Options, err error) {
 	// A variable that was filled from a file may have kept its byte order mark or carriage return.
-	o = client.Options{URL: a.Conf.Server, Vault: a.Conf.Vault, Token: strings.TrimSpace(strings.TrimPrefix(os.Getenv("GRAVEN_TOKEN"), "\ufeff")), Patience: patience}
+	o = client.Options{URL: a.Conf.Server, Vault: a.Conf.Vault, Token: strings.TrimSpace(strings.TrimPrefix(a.Conf.Env.Get("GRAVEN_TOKEN"), "\ufeff")), Patience: patience}
 	if a.Conf.TokenFile != "" {
 		if o.Token, err = ReadToken(a.Conf.TokenFile); err != nil {
 			return o, err
@@ -89,7 +89,7 @@ func readClientCert(certFile, keyFile string) (tls.Certificate, error) {
 
 // stateDir is where it is kept what is known of a vault of a server.
 func stateDir(a *cli.App) (string, error) {
-	base := os.Getenv("XDG_STATE_HOME")
+	base := a.Conf.Env.Get("XDG_STATE_HOME")
 	if !filepath.IsAbs(base) { // the specification wants others ignored
 		home, err := os.UserHomeDir()
 		if err != nil {

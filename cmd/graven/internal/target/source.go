@@ -2,7 +2,6 @@ package target
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -22,7 +21,7 @@ func DialSource(ctx context.Context, a *cli.App, conf cli.Config) (*Remote, erro
 		return nil, err
 	}
 	if conf.TokenFile == "" {
-		o.Token = strings.TrimSpace(strings.TrimPrefix(os.Getenv(SourceTokenVariable), "\ufeff"))
+		o.Token = strings.TrimSpace(strings.TrimPrefix(a.Conf.Env.Get(SourceTokenVariable), "\ufeff"))
 	}
 	return dial(ctx, source, o)
 }
