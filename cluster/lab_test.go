@@ -185,7 +185,7 @@ func (m *machine) boot() *life {
 		Shards: 2, LogBytes: 1 << 15, CutEntries: 200,
 		Tick: 100*time.Millisecond + time.Duration(len(l.machines)*1000+int(id%997))*time.Nanosecond, // never at the same instant as others
 	}
-	vaults := graven.Options{ScrubPeriod: -1, CacheBytes: 1 << 20, Queue: 1024, Logger: logger}
+	vaults := graven.Options{ScrubPeriod: -1, SnapshotEvery: -1, CacheBytes: 1 << 20, Queue: 1024, Logger: logger}
 	if l.tune != nil {
 		l.tune(&o, &vaults)
 	}

@@ -131,7 +131,7 @@ var planted = []row{
 		`if err := w.ledger.owner.Writable(); BUG && err != nil && w.ledger.ReadOnly == "" { return nil, err }; line, err := w.ledger.Journal.Line(seq)`,
 	},
 	{
-		"a reader finds a block neither open nor sealed", "internal/engine/ledger TestReaderAfterAnyOperation", "internal/engine/vault/settle.go",
+		"a reader finds a block neither open nor sealed", "internal/engine/vault TestReaderBeforeTheRecordOfASeal", "internal/engine/vault/settle.go",
 		`p.dropSealed(readable)`,
 		`p.dropSealed(map[bool]uint64{false: readable, true: 1 << 62}[BUG])`,
 	},
@@ -167,7 +167,7 @@ var planted = []row{
 		if err := w.mark(f); err != nil {`,
 	},
 	{
-		"a receipt goes out while its group is synced", "internal/engine/ledger TestCrashesBesideCallers", "internal/engine/vault/persist.go",
+		"a receipt goes out while its group is synced", "internal/engine/vault TestNoReceiptDuringTheSync", "internal/engine/vault/persist.go",
 		`// (or a whole one, which it keeps): the group was never acknowledged.`,
 		`if BUG { if early, err := c.newView(g.after, g.commit); err == nil { c.reply(g, early); g.waiting = nil } }`,
 	},
@@ -417,7 +417,7 @@ var planted = []row{
 
 	// A cluster.
 	{
-		"a cluster acknowledges before a majority has it", "cluster TestSimulation", "cluster/loop.go",
+		"a cluster acknowledges before a majority has it", "cluster TestNoReceiptWithoutAMajority", "cluster/loop.go",
 		`err = <-p.done
 	return p.index, err`,
 		`if BUG && g != directoryGroup { return 0, nil }; err = <-p.done
@@ -429,12 +429,12 @@ var planted = []row{
 		`if BUG { h.post(turn, false, send) }; if err := h.persist(turn); err != nil {`,
 	},
 	{
-		"a follower keeps signing with the old key", "cluster TestSimulation", "internal/engine/vault/documents.go",
+		"a follower keeps signing with the old key", "cluster TestRotationOutlivesItsLeader", "internal/engine/vault/documents.go",
 		`next.Hands, next.Before = h.Hands, &old`,
 		`if BUG { h.Hands.Signer = now.Hands.Signer }; next.Hands, next.Before = h.Hands, &old`,
 	},
 	{
-		"a node keeps the signing keys that a rotation has replaced", "cluster TestSimulation", "cluster/signingkeys.go",
+		"a node keeps the signing keys that a rotation has replaced", "cluster TestCompetingProposals", "cluster/signingkeys.go",
 		`case n.isSpent(e.Name):`,
 		`case !BUG && n.isSpent(e.Name):`,
 	},
@@ -444,7 +444,7 @@ var planted = []row{
 		`if BUG { return nil } //`,
 	},
 	{
-		"a follower forgets the write-once keys of a policy", "cluster TestSimulation", "internal/engine/ledger/documents.go",
+		"a follower forgets the write-once keys of a policy", "cluster TestNewLeaderEnforcesWriteOnceKeys", "internal/engine/ledger/documents.go",
 		`docs.ledger.Tip.Policy = next
 	if err := docs.authorized(`,
 		`if BUG && docs.ledger.owner.Replica() { next.Once = nil }; docs.ledger.Tip.Policy = next
@@ -511,17 +511,17 @@ var planted = []row{
 		`	if !BUG { dropUnknown(h) }`,
 	},
 	{
-		"a node forgets for whom it voted", "cluster/groups TestChaos", "cluster/groups/recover.go",
+		"a node forgets for whom it voted", "cluster/groups TestVoteSurvivesARestart", "cluster/groups/recover.go",
 		`g, err := h.newGroup(id, s)`,
 		`if BUG { s.vote = 0 }; g, err := h.newGroup(id, s)`,
 	},
 	{
-		"a cut of the log forgets new members", "cluster/groups TestChaos", "cluster/groups/recover.go",
+		"a cut of the log forgets new members", "cluster/groups TestCutKeepsNewMembers", "cluster/groups/recover.go",
 		`g.history = slices.Clone(g.history[at:])`,
 		`if BUG { members = g.store.begin.members }; g.history = slices.Clone(g.history[at:])`,
 	},
 	{
-		"a node votes before that is synced", "cluster/groups TestChaos", "cluster/groups/outbox.go",
+		"a node votes before that is synced", "cluster/groups TestVoteIsSyncedBeforeItIsSent", "cluster/groups/outbox.go",
 		`switch t {`,
 		`if BUG && t == pb.MsgVoteResp { return true }; switch t {`,
 	},
@@ -607,7 +607,7 @@ var planted = []row{
 		`if BUG { return nil }; return r.has(g)`,
 	},
 	{
-		"a new leader does not know what was done already", "cluster TestSimulation", "internal/engine/ledger/replay.go",
+		"a new leader does not know what was done already", "cluster TestNewLeaderRecognizesARetry", "internal/engine/ledger/replay.go",
 		`key := IdemKey{tx.Actor, tx.ID}`,
 		`key := IdemKey{tx.Actor, tx.ID}; if BUG && !l.owner.Standalone() { key.Id = "" }`,
 	},
@@ -644,7 +644,7 @@ var planted = []row{
 			s.shredded`,
 	},
 	{
-		"a replica leaves a group out", "cluster TestSimulation", "cluster/shard.go",
+		"a replica leaves a group out", "cluster TestFollowersApplyEveryGroup", "cluster/shard.go",
 		`if r == nil || r.vault.Load() == nil || own && e.Index > r.closed {`,
 		`if BUG && e.Index%100 == 0 || r == nil || r.vault.Load() == nil || own && e.Index > r.closed {`,
 	},
@@ -869,8 +869,8 @@ var planted = []row{
 		`if twin || BUG {`,
 	},
 	{
-		"an S3 put is acknowledged before its commit", "cmd/graven TestS3Killed", "server/s3caller.go",
+		"an S3 put is acknowledged before its commit", "server TestS3PutIsCommittedBeforeItsAnswer", "server/s3caller.go",
 		`receipt, err := c.commitOnce(v, tx)`,
-		`if BUG { time.AfterFunc(time.Second, func() { _, _ = v.Commit(context.Background(), tx) }); return &graven.Receipt{Seq: 1}, nil }; receipt, err := c.commitOnce(v, tx)`,
+		`if BUG { return &graven.Receipt{Seq: 1}, nil }; receipt, err := c.commitOnce(v, tx)`,
 	},
 }

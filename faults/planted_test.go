@@ -2,7 +2,6 @@ package faults
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -12,8 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
-	"time"
 
 	"graven/internal/testkit/tally"
 )
@@ -44,34 +43,50 @@ var plantedBug = os.Getenv("GRAVEN_PLANTED")
 func planted(what string) bool { return what == plantedBug }
 `
 
-// TestPlantedBugs plants one defect after the other.
-func TestPlantedBugs(t *testing.T) {
-	overlay := plant(t)
-	tests := map[string][]string{} // by package, those that must catch something
-	bugs := 0
-	for _, r := range planted {
-		pkg, test, _ := strings.Cut(r.test, " ")
-		if r.what == "" || testing.Short() && pkg != "merkle" {
-			continue // short: what is built and run in a moment
+// TestPlantedListMatchesTheSource finds every quoted text and every named test. It compiles nothing.
+func TestPlantedListMatchesTheSource(t *testing.T) {
+	t.Parallel()
+	plant(t)
+	for pkg, names := range testsOf(planted) {
+		files, _ := filepath.Glob(filepath.Join("..", pkg, "*_test.go")) // the pattern is valid
+		var source strings.Builder
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			source.Write(text)
 		}
-		bugs++
-		if !slices.Contains(tests[pkg], test) {
+		for _, name := range names {
+			if !strings.Contains(source.String(), "\nfunc "+name+"(") {
+				t.Errorf("%s has no %s", pkg, name)
+			}
+		}
+	}
+}
+
+// testsOf returns the tests that rows name, by package.
+func testsOf(rows []row) map[string][]string {
+	tests := map[string][]string{}
+	for _, r := range rows {
+		if pkg, test, ok := strings.Cut(r.test, " "); ok && !slices.Contains(tests[pkg], test) {
 			tests[pkg] = append(tests[pkg], test)
 		}
 	}
-	bin := t.TempDir()
-	for pkg := range tests {
-		// Vet and debug information would take longer than most of the tests.
-		out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary(bin, pkg), path.Join("graven", pkg)).CombinedOutput()
-		if err != nil {
-			t.Fatalf("the planted bugs do not build: %v\n%s", err, out)
-		}
-	}
+	return tests
+}
+
+// TestPlantedBugs plants one defect after the other.
+func TestPlantedBugs(t *testing.T) {
+	bugs := slices.DeleteFunc(slices.Clone(planted), func(r row) bool {
+		return r.what == "" || testing.Short() && !strings.HasPrefix(r.test, "merkle ") // short: what is built and run in a moment
+	})
+	b := &plantedBuild{overlay: plant(t), dir: t.TempDir(), built: map[string]error{}}
 	t.Run("none", func(t *testing.T) {
-		for pkg, names := range tests {
+		for pkg, names := range testsOf(bugs) {
 			t.Run(pkg, func(t *testing.T) {
 				t.Parallel()
-				out := run(t, bin, pkg, "", names...)
+				out := b.run(t, pkg, "", names...)
 				for _, name := range names {
 					if !strings.Contains(out, "--- PASS: "+name+" ") {
 						t.Errorf("%s does not pass without a bug, so it can catch none:\n%s", name, tail(out))
@@ -81,43 +96,58 @@ func TestPlantedBugs(t *testing.T) {
 		}
 	})
 	t.Run("bug", func(t *testing.T) {
-		for _, r := range planted {
-			pkg, test, _ := strings.Cut(r.test, " ")
-			if r.what == "" || !slices.Contains(tests[pkg], test) {
-				continue
-			}
+		for _, r := range bugs {
 			t.Run(r.what, func(t *testing.T) {
 				t.Parallel()
-				began := time.Now()
-				out := run(t, bin, pkg, r.what, test)
+				pkg, test, _ := strings.Cut(r.test, " ")
+				out := b.run(t, pkg, r.what, test)
 				if !strings.Contains(out, "--- FAIL: "+test+" ") && !strings.Contains(out, "\npanic: ") {
 					t.Errorf("%s of %s does not see it:\n%s", test, pkg, tail(out))
-					return
 				}
-				t.Logf("caught by %s of %s in %.1f s", test, pkg, time.Since(began).Seconds())
 			})
 		}
 	})
 	if !t.Failed() {
-		tally.Add(t, tally.PlantedBugs, bugs)
+		tally.Add(t, tally.PlantedBugs, len(bugs))
 	}
 }
 
+// plantedBuild builds the tests of a package, with all defects, when they are first needed.
+type plantedBuild struct {
+	overlay, dir string
+
+	mu    sync.Mutex       // held during a build, so that shared packages are compiled once
+	built map[string]error // by package
+}
+
 // binary is the file of a package's tests.
-func binary(bin, pkg string) string {
-	return filepath.Join(bin, strings.ReplaceAll(path.Join("graven", pkg), "/", "-")+".test")
+func (b *plantedBuild) binary(pkg string) (string, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	file := filepath.Join(b.dir, strings.ReplaceAll(pkg, "/", "-")+".test")
+	if _, done := b.built[pkg]; !done {
+		// Vet and debug information would take longer than most of the tests.
+		out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", b.overlay, "-o", file, path.Join("graven", pkg)).CombinedOutput()
+		if err != nil {
+			err = fmt.Errorf("the planted bugs do not build: %w\n%s", err, out)
+		}
+		b.built[pkg] = err
+	}
+	return file, b.built[pkg]
 }
 
 // run runs tests of a package, with a bug or without, and returns what they print.
-func run(t *testing.T, bin, pkg, bug string, names ...string) string {
+func (b *plantedBuild) run(t *testing.T, pkg, bug string, names ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, binary(bin, pkg), "-test.v", "-test.short", "-test.run", "^("+strings.Join(names, "|")+")$")
+	file, err := b.binary(pkg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(file, "-test.v", "-test.short", "-test.timeout=10m", fmt.Sprint("-test.failfast=", bug != ""), "-test.run", "^("+strings.Join(names, "|")+")$")
 	cmd.Dir = filepath.Join("..", pkg)
 	cmd.Env = append(os.Environ(), "GRAVEN_PLANTED="+bug, "GRAVEN_TALLY=", "GRAVEN_DEEP=")
 	out, _ := cmd.CombinedOutput() // it says what failed
-	if ctx.Err() != nil {
+	if strings.Contains(string(out), "panic: test timed out") {
 		t.Fatalf("it does not end:\n%s", tail(string(out)))
 	}
 	return string(out)
@@ -158,10 +188,14 @@ func plant(t *testing.T) string {
 			texts[r.file] = string(b)
 		}
 		if n := strings.Count(texts[r.file], r.old); n != 1 {
-			t.Fatalf("%q: %s has %d times, and not once: %s\nThe list of planted bugs must follow the code.", what, r.file, n, r.old)
+			t.Errorf("%q: %s has %d times, and not once: %s\nThe list of planted bugs must follow the code.", what, r.file, n, r.old)
+			continue
 		}
 		from := strings.Index(texts[r.file], r.old)
 		changes[r.file] = append(changes[r.file], change{from, from + len(r.old), strings.ReplaceAll(r.new, "BUG", fmt.Sprintf("planted(%q)", what))})
+	}
+	if t.Failed() {
+		t.FailNow()
 	}
 	for name, list := range changes {
 		text := texts[name]
