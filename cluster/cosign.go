@@ -53,8 +53,8 @@ type seat struct {
 	key  proof.VKey
 }
 
-func (n *Node) panel(p *plan) (out panel) {
-	region, nodes := n.region(p), 0
+func (c *cosigning) panel(p *plan) (out panel) {
+	region, nodes := c.node.region(p), 0
 	for _, m := range p.Nodes {
 		if m.Region != region {
 			continue
@@ -79,30 +79,30 @@ func (p *panel) by(sig proof.NoteSignature) (seat, bool) {
 
 // cosign answers for this node. Signatures that come from others are verified; own says that the
 // node asks itself.
-func (n *Node) cosign(list []cosignText, own bool) []cosignAnswer {
-	plan, _, _ := n.directory.snapshot()
-	p := n.panel(&plan)
+func (c *cosigning) cosign(list []cosignText, own bool) []cosignAnswer {
+	plan, _, _ := c.node.directory.snapshot()
+	p := c.panel(&plan)
 	answers := make([]cosignAnswer, len(list))
 	var petitions []petition
 	var of []int // index in list
 	for i, t := range list {
-		one, signed, err := n.petition(&p, t, own, &answers[i])
+		one, signed, err := c.petition(&p, t, own, &answers[i])
 		switch {
 		case err != nil:
 			answers[i].Why = err.Error()
-		case !signed && n.cosigner != nil:
+		case !signed && c.cosigner != nil:
 			petitions, of = append(petitions, one), append(of, i)
 		}
 	}
 	if len(petitions) == 0 {
 		return answers
 	}
-	sigs, errs := n.cosigner.sign(uint64(max(1, n.host.Now().Unix())), petitions)
+	sigs, errs := c.cosigner.sign(uint64(max(1, c.node.host.Now().Unix())), petitions)
 	for k, i := range of {
 		if errs[k] != nil {
 			answers[i].Why = errs[k].Error()
 			if errors.Is(errs[k], graven.ErrDiverged) {
-				n.opts.Logger.Error("this node was asked to cosign a history that differs from its own", "err", errs[k])
+				c.node.opts.Logger.Error("this node was asked to cosign a history that differs from its own", "err", errs[k])
 			}
 			continue
 		}
@@ -116,8 +116,8 @@ func (n *Node) cosign(list []cosignText, own bool) []cosignAnswer {
 //
 // Nobody looks at the log's signature: any node of the region could have made it. What counts is
 // that the replica of this node has the same.
-func (n *Node) petition(p *panel, t cosignText, own bool, answer *cosignAnswer) (one petition, signed bool, err error) {
-	_, v, err := n.replicaOf(t.Vault.String())
+func (c *cosigning) petition(p *panel, t cosignText, own bool, answer *cosignAnswer) (one petition, signed bool, err error) {
+	_, v, err := c.node.replicaOf(t.Vault.String())
 	if err != nil {
 		return one, false, err
 	}
@@ -142,7 +142,7 @@ func (n *Node) petition(p *panel, t cosignText, own bool, answer *cosignAnswer) 
 		if slices.ContainsFunc(sigs, func(o proof.NoteSignature) bool { return o.Name == sig.Name && o.ID == sig.ID }) {
 			return one, false, fmt.Errorf("vault %q: %w: node %d has signed twice", v.Name(), graven.ErrInvalid, s.node)
 		}
-		signed = signed || s.node == n.opts.Self.ID
+		signed = signed || s.node == c.node.opts.Self.ID
 		sigs = append(sigs, sig)
 	}
 	outside, quorum := witnessSignatures(v.View(), one.head, []byte(t.Note))
@@ -157,22 +157,22 @@ func (n *Node) petition(p *panel, t cosignText, own bool, answer *cosignAnswer) 
 }
 
 // serveCosign answers another node of the region.
-func (n *Node) serveCosign(w http.ResponseWriter, r *http.Request) error {
+func (c *cosigning) serveCosign(w http.ResponseWriter, r *http.Request) error {
 	var list []cosignText
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxCosign*proof.MaxNote)).Decode(&list); err != nil || len(list) > maxCosign {
 		return fmt.Errorf("received %d checkpoints to cosign, and the limit is %d: %w", len(list), maxCosign, errors.Join(graven.ErrInvalid, err))
 	}
-	n.awaitSizes(r.Context(), list)
-	return json.NewEncoder(w).Encode(n.cosign(list, false))
+	c.awaitSizes(r.Context(), list)
+	return json.NewEncoder(w).Encode(c.cosign(list, false))
 }
 
 // awaitSizes gives the replicas a moment to reach the checkpoints. A follower hears of the last commit with the
 // leader's next heartbeat.
-func (n *Node) awaitSizes(ctx context.Context, list []cosignText) {
-	ctx, cancel := context.WithTimeout(ctx, 2*n.opts.Tick)
+func (c *cosigning) awaitSizes(ctx context.Context, list []cosignText) {
+	ctx, cancel := context.WithTimeout(ctx, 2*c.node.opts.Tick)
 	defer cancel()
 	for _, t := range list {
-		_, v, err := n.replicaOf(t.Vault.String())
+		_, v, err := c.node.replicaOf(t.Vault.String())
 		if head, bad := headOf([]byte(t.Note)); err == nil && bad == nil && head.Size > 0 {
 			_, _ = v.Await(ctx, head.Size-1) // the answer says what is missing
 		}
@@ -190,17 +190,17 @@ func headOf(note []byte) (proof.Checkpoint, error) {
 
 // tellKey makes the cosigning key of this node known, and reports whether that is done. The first
 // one that the directory is told counts for the node's life.
-func (n *Node) tellKey(ctx context.Context, p *plan) (done bool, err error) {
-	at := slices.IndexFunc(p.Nodes, func(m Member) bool { return m.ID == n.opts.Self.ID })
+func (c *cosigning) tellKey(ctx context.Context, p *plan) (done bool, err error) {
+	at := slices.IndexFunc(p.Nodes, func(m Member) bool { return m.ID == c.node.opts.Self.ID })
 	switch {
-	case n.cosigner == nil:
+	case c.cosigner == nil:
 		return true, nil
 	case at < 0:
 		return false, nil // it has just joined
 	case p.Nodes[at].Cosigner == "":
-		return false, n.tell(ctx, directoryCommand{Cosigns: &cosigns{n.opts.Self.ID, n.cosigner.key.VKey()}})
-	case p.Nodes[at].Cosigner != n.cosigner.key.VKey():
-		n.opts.Logger.Error("the cluster has a different cosigning key for this node, so its cosignatures do not count; remove the node and add it as a new one")
+		return false, c.node.tell(ctx, directoryCommand{Cosigns: &cosigns{c.node.opts.Self.ID, c.cosigner.key.VKey()}})
+	case p.Nodes[at].Cosigner != c.cosigner.key.VKey():
+		c.node.opts.Logger.Error("the cluster has a different cosigning key for this node, so its cosignatures do not count; remove the node and add it as a new one")
 	}
 	return true, nil
 }

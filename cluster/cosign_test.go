@@ -173,7 +173,7 @@ func TestCosign(t *testing.T) {
 		// And nobody helps him, whether he asks before or after the others have written as much.
 		other := l.others(stolen)[0].now().node.Load()
 		for range 2 {
-			answer := other.cosign([]cosignText{{v.ID(), string(forged)}}, false)[0]
+			answer := other.cosigning.cosign([]cosignText{{v.ID(), string(forged)}}, false)[0]
 			if answer.Note != "" || answer.Shown || answer.Why == "" {
 				t.Errorf("a node answers to a forged checkpoint: %+v", answer)
 			}
@@ -181,7 +181,7 @@ func TestCosign(t *testing.T) {
 				l.put(other, "main", fmt.Sprint("more", i), "v")
 			}
 		}
-		foreign := other.cosign([]cosignText{{[16]byte{1}, string(forged)}}, false)[0]
+		foreign := other.cosigning.cosign([]cosignText{{[16]byte{1}, string(forged)}}, false)[0]
 		if foreign.Note != "" || foreign.Why == "" {
 			t.Errorf("a node answers for a vault that it does not have: %+v", foreign)
 		}
@@ -205,7 +205,7 @@ func TestCosign(t *testing.T) {
 		spoilt.Sig[len(spoilt.Sig)-1] ^= 1
 		for what, sig := range map[string]proof.NoteSignature{"the same signature twice": last, "a bad signature": spoilt} {
 			bad := proof.Note{Text: n.Text, Sigs: []proof.NoteSignature{last, sig}}
-			if answer := other.cosign([]cosignText{{v.ID(), string(bad.Bytes())}}, false)[0]; answer.Shown || answer.Why == "" {
+			if answer := other.cosigning.cosign([]cosignText{{v.ID(), string(bad.Bytes())}}, false)[0]; answer.Shown || answer.Why == "" {
 				t.Errorf("%s: %+v", what, answer)
 			}
 		}

@@ -84,14 +84,12 @@ type Node struct {
 	dir    fsx.Dir        // cluster/ of the store
 	store  *graven.Store
 
-	cosigning cosigning // see witnesses.go
-
 	loop      *loop
 	directory *directory
 	watchdog  *watchdog
 	guard     *guard
 	marks     *logWatch
-	cosigner  *cosigner                // nil: this node cosigns nothing
+	cosigning *cosigning
 	toldOf    atomic.Pointer[[]Member] // nodes that peers know; see askAround
 	asking    atomic.Bool              // somebody asks around
 	telling   sync.Map                 // names of vaults that somebody tells the directory of
@@ -149,6 +147,7 @@ func Open(ctx context.Context, host graven.Host, store graven.Options, o Options
 	n := &Node{opts: o, vaults: store, host: host, shards: map[groups.GroupID]*shard{}, unwanted: map[string]bool{}, lent: map[record.VaultID]*replica{}, moves: map[record.VaultID]uint64{}, dead: make(chan struct{})}
 	n.ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
 	n.watchdog = newWatchdog(n)
+	n.cosigning = &cosigning{node: n, wake: make(chan struct{}, 1), urgent: map[record.VaultID]bool{}}
 	host.Disk = n.host.Disk
 	n.dir = fsx.NewDir(fsx.Under(host.Disk, "cluster"), rules())
 	host.Share = n.share
@@ -183,7 +182,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err != nil {
 		return logError(err)
 	}
-	if n.cosigner, err = openCosigner(n.dir, id.Log, n.host.Rand); err != nil {
+	if n.cosigning.cosigner, err = openCosigner(n.dir, id.Log, n.host.Rand); err != nil {
 		n.opts.Logger.Error("this node cannot cosign checkpoints; if its cosigning key or its record of cosigned checkpoints is lost, remove the node and add it as a new one", "err", err)
 	}
 	n.loop = newLoop(h, n)
@@ -238,7 +237,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.work.Go(n.watchdog.run)
 	n.work.Go(n.marks.run)
 	n.work.Go(n.settle)
-	n.work.Go(n.notarize)
+	n.work.Go(n.cosigning.notarize)
 	n.work.Go(n.exchange)
 	n.work.Go(n.sweepKeys)
 	return nil
@@ -291,8 +290,8 @@ func (n *Node) Close() error {
 	if n.loop != nil {
 		n.loop.close()
 	}
-	if n.cosigner != nil {
-		n.cosigner.close()
+	if n.cosigning.cosigner != nil {
+		n.cosigning.cosigner.close()
 	}
 	err := n.store.Close() // ends what waits in vaults
 	n.work.Wait()

@@ -18,10 +18,10 @@ import (
 // notary brings the newest checkpoints of the vaults that a node leads to all nodes of its region.
 // One goroutine has it.
 type notary struct {
-	node   *Node
-	told   bool // the directory knows the node's key
-	panel  panel
-	sheets map[record.VaultID]*sheet
+	cosigning *cosigning
+	told      bool // the directory knows the node's key
+	panel     panel
+	sheets    map[record.VaultID]*sheet
 }
 
 // sheet is the newest checkpoint of a vault.
@@ -51,18 +51,18 @@ const witnessPatience = 8 * time.Second
 
 // notarize collects cosignatures until the node ends: periodically for all vaults, and at once for those that a
 // client waits for.
-func (n *Node) notarize() {
-	t := notary{node: n}
-	next := n.host.After(notaryTicks * n.opts.Tick)
+func (c *cosigning) notarize() {
+	t := notary{cosigning: c}
+	next := c.node.host.After(notaryTicks * c.node.opts.Tick)
 	for {
 		select {
 		case <-next:
 			t.round(nil)
-			n.recallCosignatures()
-			next = n.host.After(notaryTicks * n.opts.Tick)
-		case <-n.cosigning.urged():
-			t.round(n.cosigning.takeUrgent())
-		case <-n.ctx.Done():
+			c.recallCosignatures()
+			next = c.node.host.After(notaryTicks * c.node.opts.Tick)
+		case <-c.wake:
+			t.round(c.takeUrgent())
+		case <-c.node.ctx.Done():
 			return
 		}
 	}
@@ -70,15 +70,15 @@ func (n *Node) notarize() {
 
 // round has the checkpoints of some vaults cosigned; nil: those of all.
 func (t *notary) round(only map[record.VaultID]bool) {
-	n := t.node
+	n := t.cosigning.node
 	plan, _, _ := n.directory.snapshot()
 	if !t.told {
 		var err error
-		if t.told, err = n.tellKey(n.ctx, &plan); err != nil {
+		if t.told, err = t.cosigning.tellKey(n.ctx, &plan); err != nil {
 			n.complain("cannot register this node's cosigning key in the cluster directory", err)
 		}
 	}
-	p := n.panel(&plan)
+	p := t.cosigning.panel(&plan)
 	if !slices.EqualFunc(p.seats, t.panel.seats, func(a, b seat) bool { return a.key.String() == b.key.String() }) {
 		t.sheets = nil // somebody new must sign too
 	}
@@ -97,7 +97,7 @@ func (t *notary) round(only map[record.VaultID]bool) {
 	}
 	for id := range only {
 		if s := t.sheets[id]; s != nil {
-			n.cosigning.of(id).setNotarized(s.signed(&t.panel, true))
+			t.cosigning.of(id).setNotarized(s.signed(&t.panel, true))
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (t *notary) due(only map[record.VaultID]bool) (list []*sheet) {
 	if only == nil || before == nil {
 		t.sheets = map[record.VaultID]*sheet{}
 	}
-	n := t.node
+	n := t.cosigning.node
 	for _, id := range n.shardIDs() {
 		s := n.shard(id)
 		if s == nil || s.leads.Load() == 0 {
@@ -139,11 +139,11 @@ func (t *notary) nextSheet(v *graven.Vault, last *sheet) *sheet {
 	if last == nil {
 		last = &sheet{}
 	}
-	w, c := v.View(), t.node.cosigning.collector.Load()
+	w, c := v.View(), t.cosigning.collector.Load()
 	if c == nil || !w.Witnesses().Any() {
 		return last.advance(v, w)
 	}
-	now := t.node.host.Now()
+	now := t.cosigning.node.host.Now()
 	if witnessed, sigs := c.Newest(v); witnessed != nil && witnessed.Size() >= last.head.Size {
 		next := last.advance(v, witnessed)
 		if !slices.EqualFunc(next.outside, sigs, func(a, b proof.NoteSignature) bool { return bytes.Equal(a.Sig, b.Sig) }) {
@@ -156,7 +156,7 @@ func (t *notary) nextSheet(v *graven.Vault, last *sheet) *sheet {
 	case w.Head() == last.head:
 	case last.stalled.IsZero():
 		last.stalled = now
-	case now.Sub(last.stalled).Abs() >= witnessPatience-notaryTicks*t.node.opts.Tick: // it was noticed a round late
+	case now.Sub(last.stalled).Abs() >= witnessPatience-notaryTicks*t.cosigning.node.opts.Tick: // it was noticed a round late
 		return last.advance(v, w)
 	}
 	return last
@@ -176,7 +176,7 @@ func (s *sheet) advance(v *graven.Vault, w *graven.View) *sheet {
 // pass shows checkpoints to all nodes, this one too, and takes the signatures that come in time.
 // A node publishes a quorum of witnesses as soon as it sees one, so outside is set only after the nodes have signed.
 func (t *notary) pass(sheets []*sheet, outside bool) {
-	n := t.node
+	n := t.cosigning.node
 	texts := make([]cosignText, len(sheets))
 	had := make([]int, len(sheets))
 	for i, s := range sheets {
@@ -194,7 +194,7 @@ func (t *notary) pass(sheets []*sheet, outside bool) {
 	heard := make(chan said, len(t.panel.seats))
 	for _, s := range t.panel.seats {
 		n.work.Go(func() {
-			answers, err := n.askCosign(ctx, s.node, texts)
+			answers, err := t.cosigning.askCosign(ctx, s.node, texts)
 			if err != nil || len(answers) != len(texts) {
 				answers = nil // it is asked again
 			}
@@ -249,15 +249,15 @@ func (s *sheet) take(from seat, a cosignAnswer, had int, own bool) {
 }
 
 // askCosign asks a node, which may be this one.
-func (n *Node) askCosign(ctx context.Context, to groups.NodeID, list []cosignText) (answers []cosignAnswer, err error) {
-	if to == n.opts.Self.ID {
-		return n.cosign(list, true), nil
+func (c *cosigning) askCosign(ctx context.Context, to groups.NodeID, list []cosignText) (answers []cosignAnswer, err error) {
+	if to == c.node.opts.Self.ID {
+		return c.cosign(list, true), nil
 	}
 	text, err := json.Marshal(list)
 	if err != nil {
 		return nil, err
 	}
-	body, _, err := n.request(ctx, to, http.MethodPost, "/cosign", nil, bytes.NewReader(text))
+	body, _, err := c.node.request(ctx, to, http.MethodPost, "/cosign", nil, bytes.NewReader(text))
 	if err != nil {
 		return nil, err
 	}

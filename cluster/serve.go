@@ -61,8 +61,8 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	handle("POST /directory", func(w http.ResponseWriter, r *http.Request) error { return n.serveDirectory(who(r), w, r) })
 	inRegion("PUT /keys/{vault}", n.serveTakeKeys)
 	inRegion("GET /keys/{vault}", n.serveKeys)
-	inRegion("POST /cosign", n.serveCosign)
-	n.routeWitnesses(inRegion)
+	inRegion("POST /cosign", n.cosigning.serveCosign)
+	n.cosigning.routeWitnesses(inRegion)
 	vault("POST /vaults/{vault}/commit", func(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
 		n.loop.awaited.Store(true)
 		return serveCommit(v, w, r)

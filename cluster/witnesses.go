@@ -28,15 +28,18 @@ import (
 // A node verifies the cosignatures that it gets, and compares the checkpoint with its own replica. This file has the
 // leader's side, and witnessrelay.go the side of the node that a client asks.
 
-// cosigning is what a node keeps for clients that wait for cosignatures. Its zero value is ready.
+// cosigning signs checkpoints for a node, and gets the cosignatures of its peers and of witnesses. It implements
+// [cosign.Cluster].
 type cosigning struct {
+	node      *Node
+	cosigner  *cosigner                        // nil: this node cosigns nothing
+	wake      chan struct{}                    // buffered 1: urgent is not empty
 	collector atomic.Pointer[cosign.Collector] // nil: this node contacts no witnesses
 	relays    sync.Map                         // record.VaultID → *relay
 	recalling atomic.Bool                      // recallCosignatures is at work
 
 	mu     sync.Mutex              // guards what follows
 	urgent map[record.VaultID]bool // vaults that wait for the notary
-	wake   chan struct{}           // buffered 1: urgent is not empty
 }
 
 func (c *cosigning) of(id record.VaultID) *relay {
@@ -47,24 +50,13 @@ func (c *cosigning) of(id record.VaultID) *relay {
 	return r.(*relay)
 }
 
-// urged returns the channel that wakes the notary.
-func (c *cosigning) urged() chan struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.wake == nil {
-		c.wake, c.urgent = make(chan struct{}, 1), map[record.VaultID]bool{}
-	}
-	return c.wake
-}
-
 // urge asks the notary to have a vault's checkpoint signed now.
 func (c *cosigning) urge(id record.VaultID) {
-	wake := c.urged()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.urgent[id] = true
 	select {
-	case wake <- struct{}{}:
+	case c.wake <- struct{}{}:
 	default:
 	}
 }
@@ -80,7 +72,10 @@ func (c *cosigning) takeUrgent() map[record.VaultID]bool {
 // CollectCosignatures starts the collector that contacts the witnesses of the vaults that this node leads, and gets
 // the cosignatures for other vaults from their leaders. Call it once. Close the collector before the node.
 func (n *Node) CollectCosignatures(o cosign.Options) *cosign.Collector {
-	o.Cluster = witnessClient{n}
+	o.Cluster = struct {
+		*Node
+		*cosigning
+	}{n, n.cosigning}
 	c := cosign.New(o)
 	n.cosigning.collector.Store(c)
 	return c
@@ -119,7 +114,7 @@ func (q cosignRequest) query() url.Values {
 }
 
 // leadCosigning answers a request as the vault's leader. Errors that are worth another try are [graven.ErrBusy].
-func (n *Node) leadCosigning(ctx context.Context, r *replica, v *graven.Vault, q cosignRequest) (note []byte, err error) {
+func (c *cosigning) leadCosigning(ctx context.Context, r *replica, v *graven.Vault, q cosignRequest) (note []byte, err error) {
 	if r.shard.leads.Load() == 0 {
 		return nil, fmt.Errorf("vault %q: %w", r.name, graven.ErrNotLeader)
 	}
@@ -127,11 +122,11 @@ func (n *Node) leadCosigning(ctx context.Context, r *replica, v *graven.Vault, q
 	defer cancel()
 	w, err := v.Await(ctx, q.size-1)
 	if err == nil && wantsQuorum(w) {
-		c := n.cosigning.collector.Load()
-		if c == nil {
+		collector := c.collector.Load()
+		if collector == nil {
 			return nil, errNoCollector
 		}
-		w, err = c.Collect(ctx, v, q.size)
+		w, err = collector.Collect(ctx, v, q.size)
 	}
 	if err != nil {
 		missing := strings.TrimSuffix(err.Error(), ": "+context.DeadlineExceeded.Error()) // the caller's time is not up
@@ -142,8 +137,8 @@ func (n *Node) leadCosigning(ctx context.Context, r *replica, v *graven.Vault, q
 	}
 	// A round that is under way may have taken an older checkpoint, so the second one counts.
 	for range 2 {
-		done := n.cosigning.of(r.id).nextNotarized()
-		n.cosigning.urge(r.id)
+		done := c.of(r.id).nextNotarized()
+		c.urge(r.id)
 		select {
 		case <-done.over:
 			if head, err := headOf(done.note); err == nil && head.Size >= q.size {
@@ -159,14 +154,14 @@ func (n *Node) leadCosigning(ctx context.Context, r *replica, v *graven.Vault, q
 }
 
 // routeWitnesses registers the requests of this file.
-func (n *Node) routeWitnesses(inRegion func(pattern string, serve func(http.ResponseWriter, *http.Request) error)) {
-	inRegion("GET /vaults/{vault}/cosignatures", n.serveCosignatures)
+func (c *cosigning) routeWitnesses(inRegion func(pattern string, serve func(http.ResponseWriter, *http.Request) error)) {
+	inRegion("GET /vaults/{vault}/cosignatures", c.serveCosignatures)
 	inRegion("GET /vaults/{vault}/witnesses", func(w http.ResponseWriter, r *http.Request) error {
-		rep, v, err := n.replicaOf(r.PathValue("vault"))
+		rep, v, err := c.node.replicaOf(r.PathValue("vault"))
 		if err != nil {
 			return err
 		}
-		st, err := n.leadStatus(rep, v)
+		st, err := c.leadStatus(rep, v)
 		if err != nil {
 			return err
 		}
@@ -174,8 +169,8 @@ func (n *Node) routeWitnesses(inRegion func(pattern string, serve func(http.Resp
 	})
 }
 
-func (n *Node) serveCosignatures(w http.ResponseWriter, r *http.Request) error {
-	rep, v, err := n.replicaOf(r.PathValue("vault"))
+func (c *cosigning) serveCosignatures(w http.ResponseWriter, r *http.Request) error {
+	rep, v, err := c.node.replicaOf(r.PathValue("vault"))
 	if err != nil {
 		return err
 	}
@@ -185,7 +180,7 @@ func (n *Node) serveCosignatures(w http.ResponseWriter, r *http.Request) error {
 	if badSize != nil || badWithin != nil || size == 0 {
 		return fmt.Errorf("%q: %w: expected a size above 0 and a duration", r.URL.RawQuery, errors.Join(graven.ErrInvalid, badSize, badWithin))
 	}
-	note, err := n.leadCosigning(r.Context(), rep, v, cosignRequest{size, query.Get("nodes") == "true", min(within, time.Minute)})
+	note, err := c.leadCosigning(r.Context(), rep, v, cosignRequest{size, query.Get("nodes") == "true", min(within, time.Minute)})
 	if err != nil {
 		return err
 	}
@@ -193,15 +188,15 @@ func (n *Node) serveCosignatures(w http.ResponseWriter, r *http.Request) error {
 }
 
 // leadStatus is the status of a vault's witnesses, if this node leads the vault.
-func (n *Node) leadStatus(r *replica, v *graven.Vault) (cosign.Status, error) {
-	c := n.cosigning.collector.Load()
+func (c *cosigning) leadStatus(r *replica, v *graven.Vault) (cosign.Status, error) {
+	collector := c.collector.Load()
 	if r.shard.leads.Load() == 0 {
 		return cosign.Status{}, fmt.Errorf("vault %q: %w", r.name, graven.ErrNotLeader)
-	} else if c == nil {
+	} else if collector == nil {
 		return cosign.Status{}, errNoCollector
 	}
-	st := c.Status(v)
-	st.Node = n.opts.Self.Name
+	st := collector.Status(v)
+	st.Node = c.node.opts.Self.Name
 	return st, nil
 }
 

@@ -49,45 +49,42 @@ func (r *relay) setNotarized(note []byte) {
 	}
 }
 
-// witnessClient is a node as its collector sees it.
-type witnessClient struct{ *Node }
-
 // WitnessStatus implements [cosign.Cluster].
-func (n witnessClient) WitnessStatus(ctx context.Context, vault string) (st cosign.Status, err error) {
-	err = n.askLeader(ctx, vault, func(_ context.Context, r *replica, v *graven.Vault) (err error) {
-		st, err = n.leadStatus(r, v)
+func (c *cosigning) WitnessStatus(ctx context.Context, vault string) (st cosign.Status, err error) {
+	err = c.node.askLeader(ctx, vault, func(_ context.Context, r *replica, v *graven.Vault) (err error) {
+		st, err = c.leadStatus(r, v)
 		return err
 	}, func(ctx context.Context, e *elder) error {
-		return n.getJSON(ctx, e.peer, e.path("witnesses"), nil, &st)
+		return c.node.getJSON(ctx, e.peer, e.path("witnesses"), nil, &st)
 	})
 	return st, err
 }
 
 // AwaitWitnessed implements [cosign.Cluster]. A node with a fault gives up early, so that the client asks another one.
-func (n witnessClient) AwaitWitnessed(ctx context.Context, vault string, size uint64) (w *graven.View, err error) {
-	err = n.watchdog.guard(ctx, func(ctx context.Context) error {
-		w, err = n.awaitWitnessed(ctx, vault, size)
+func (c *cosigning) AwaitWitnessed(ctx context.Context, vault string, size uint64) (w *graven.View, err error) {
+	err = c.node.watchdog.guard(ctx, func(ctx context.Context) error {
+		w, err = c.awaitWitnessed(ctx, vault, size)
 		return err
 	})
 	return w, err
 }
 
 // AwaitCosigned implements [cosign.Cluster].
-func (n witnessClient) AwaitCosigned(ctx context.Context, vault string, size uint64) (w *graven.View, err error) {
-	err = n.watchdog.guard(ctx, func(ctx context.Context) error {
-		w, err = n.awaitCosigned(ctx, vault, size)
+func (c *cosigning) AwaitCosigned(ctx context.Context, vault string, size uint64) (w *graven.View, err error) {
+	err = c.node.watchdog.guard(ctx, func(ctx context.Context) error {
+		w, err = c.awaitCosigned(ctx, vault, size)
 		return err
 	})
 	return w, err
 }
 
-func (n *Node) awaitWitnessed(ctx context.Context, vault string, size uint64) (*graven.View, error) {
+func (c *cosigning) awaitWitnessed(ctx context.Context, vault string, size uint64) (*graven.View, error) {
 	for {
-		v, w, err := n.replicaWith(ctx, vault, size)
+		v, w, err := c.node.replicaWith(ctx, vault, size)
 		if err != nil || !wantsQuorum(w) {
 			return w, err
 		}
-		r := n.cosigning.of(v.ID())
+		r := c.of(v.ID())
 		r.mu.Lock()
 		r.wanted = max(r.wanted, size)
 		witnessed, wanted, asking := r.witnessed, r.wanted, r.asking
@@ -107,7 +104,7 @@ func (n *Node) awaitWitnessed(ctx context.Context, vault string, size uint64) (*
 				return nil, fmt.Errorf("still waiting for the witnesses; see graven witnesses: %w", ctx.Err())
 			}
 		}
-		v, witnessed, err = n.fetchCosigned(ctx, vault, cosignRequest{size: wanted})
+		v, witnessed, err = c.fetchCosigned(ctx, vault, cosignRequest{size: wanted})
 		r.mu.Lock()
 		if err == nil {
 			r.vault, r.witnessed = v, witnessed
@@ -119,14 +116,14 @@ func (n *Node) awaitWitnessed(ctx context.Context, vault string, size uint64) (*
 	}
 }
 
-func (n *Node) awaitCosigned(ctx context.Context, vault string, size uint64) (*graven.View, error) {
-	v, w, err := n.replicaWith(ctx, vault, size)
+func (c *cosigning) awaitCosigned(ctx context.Context, vault string, size uint64) (*graven.View, error) {
+	v, w, err := c.node.replicaWith(ctx, vault, size)
 	if err != nil {
 		return nil, err
 	}
-	plan, _, _ := n.directory.snapshot()
+	plan, _, _ := c.node.directory.snapshot()
 	if e := engine(v).Ledger().Endorsed.Load(); e != nil && e.Head == w.Head() {
-		p, signed := n.panel(&plan), 0
+		p, signed := c.panel(&plan), 0
 		for _, sig := range e.Sigs {
 			if _, isNode := p.by(sig); isNode {
 				signed++
@@ -136,7 +133,7 @@ func (n *Node) awaitCosigned(ctx context.Context, vault string, size uint64) (*g
 			return w.Endorsed(e.Sigs...)
 		}
 	}
-	_, w, err = n.fetchCosigned(ctx, vault, cosignRequest{size: size, nodes: true})
+	_, w, err = c.fetchCosigned(ctx, vault, cosignRequest{size: size, nodes: true})
 	return w, err
 }
 
@@ -160,32 +157,32 @@ func (n *Node) replicaWith(ctx context.Context, vault string, size uint64) (*gra
 
 // fetchCosigned gets a cosigned checkpoint from the leader, and returns this node's view of it. With q.nodes that view
 // has the state at the checkpoint; otherwise it may only serve proofs of records.
-func (n *Node) fetchCosigned(ctx context.Context, vault string, q cosignRequest) (*graven.Vault, *graven.View, error) {
+func (c *cosigning) fetchCosigned(ctx context.Context, vault string, q cosignRequest) (*graven.Vault, *graven.View, error) {
 	for {
-		v, _, err := n.replicaWith(ctx, vault, q.size)
+		v, _, err := c.node.replicaWith(ctx, vault, q.size)
 		if err != nil {
 			return nil, nil, err
 		}
-		w, err := n.fetchOnce(ctx, v, q)
+		w, err := c.fetchOnce(ctx, v, q)
 		if w != nil || err != nil {
 			return v, w, err
 		}
 		q.size = max(q.size, v.View().Size())
-		if err := n.pause(ctx, n.opts.Tick/10); err != nil {
+		if err := c.node.pause(ctx, c.node.opts.Tick/10); err != nil {
 			return nil, nil, fmt.Errorf("the leader has no checkpoint with a quorum of witnesses yet: %w", err)
 		}
 	}
 }
 
 // fetchOnce is one attempt of fetchCosigned. If it returns neither a view nor an error, a newer checkpoint is needed.
-func (n *Node) fetchOnce(ctx context.Context, v *graven.Vault, q cosignRequest) (*graven.View, error) {
+func (c *cosigning) fetchOnce(ctx context.Context, v *graven.Vault, q cosignRequest) (*graven.View, error) {
 	first := v.View()
 	views := func() map[uint64]*graven.View { return map[uint64]*graven.View{first.Size(): first} }
 	if q.nodes {
 		q.size, views = first.Size(), watchViews(ctx, v, first)
 		defer views()
 	}
-	note, err := n.askCosigned(ctx, v.Name(), q)
+	note, err := c.askCosigned(ctx, v.Name(), q)
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +193,7 @@ func (n *Node) fetchOnce(ctx context.Context, v *graven.Vault, q cosignRequest) 
 	if head.Size < q.size {
 		return nil, nil
 	}
-	current, now, err := n.replicaWith(ctx, v.Name(), head.Size)
+	current, now, err := c.node.replicaWith(ctx, v.Name(), head.Size)
 	if err != nil || current != v {
 		return nil, err
 	}
@@ -220,26 +217,26 @@ func (n *Node) fetchOnce(ctx context.Context, v *graven.Vault, q cosignRequest) 
 		return nil, fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but the leader sent %v", v.Name(), graven.ErrDiverged, head.Size, w.Head().Root, head.Root)
 	}
 	if q.nodes {
-		sigs = proof.JoinSignatures(n.nodeSignatures(head, note), sigs)
+		sigs = proof.JoinSignatures(c.nodeSignatures(head, note), sigs)
 	}
 	return w.Endorsed(sigs...)
 }
 
 // askCosigned sends a request to whichever node leads the vault.
-func (n *Node) askCosigned(ctx context.Context, vault string, q cosignRequest) (note []byte, err error) {
+func (c *cosigning) askCosigned(ctx context.Context, vault string, q cosignRequest) (note []byte, err error) {
 	limited := func(ctx context.Context) cosignRequest {
-		q.within = 20 * n.opts.Tick
+		q.within = 20 * c.node.opts.Tick
 		if end, ok := ctx.Deadline(); ok { // leave time for an answer that names the missing witnesses
-			q.within = min(q.within, max(time.Until(end)*3/4, n.opts.Tick/2))
+			q.within = min(q.within, max(time.Until(end)*3/4, c.node.opts.Tick/2))
 		}
 		return q
 	}
-	err = n.askLeader(ctx, vault, func(ctx context.Context, r *replica, v *graven.Vault) (err error) {
-		note, err = n.leadCosigning(ctx, r, v, limited(ctx))
+	err = c.node.askLeader(ctx, vault, func(ctx context.Context, r *replica, v *graven.Vault) (err error) {
+		note, err = c.leadCosigning(ctx, r, v, limited(ctx))
 		return err
 	}, func(ctx context.Context, e *elder) error {
 		var text string
-		err := n.getJSON(ctx, e.peer, e.path("cosignatures"), limited(ctx).query(), &text)
+		err := c.node.getJSON(ctx, e.peer, e.path("cosignatures"), limited(ctx).query(), &text)
 		note = []byte(text)
 		return err
 	})
@@ -247,9 +244,9 @@ func (n *Node) askCosigned(ctx context.Context, vault string, q cosignRequest) (
 }
 
 // nodeSignatures returns the valid cosignatures of this region's nodes in a note.
-func (n *Node) nodeSignatures(head proof.Checkpoint, note []byte) (sigs []proof.NoteSignature) {
-	plan, _, _ := n.directory.snapshot()
-	p := n.panel(&plan)
+func (c *cosigning) nodeSignatures(head proof.Checkpoint, note []byte) (sigs []proof.NoteSignature) {
+	plan, _, _ := c.node.directory.snapshot()
+	p := c.panel(&plan)
 	parsed, _ := proof.ParseNote(note) // a malformed note has no signatures
 	for _, sig := range parsed.Sigs {
 		if s, isNode := p.by(sig); isNode && s.key.CheckCosignature(head, sig) == nil {
@@ -298,17 +295,17 @@ func watchViews(ctx context.Context, v *graven.Vault, first *graven.View) (stop 
 
 // recallCosignatures gets the published cosignatures for each replica with witnesses that was opened or rebuilt since
 // the last call. The leader's notary does not send the checkpoint of an idle vault twice.
-func (n *Node) recallCosignatures() {
-	if n.cosigning.collector.Load() == nil || n.cosigning.recalling.Swap(true) {
+func (c *cosigning) recallCosignatures() {
+	if c.collector.Load() == nil || c.recalling.Swap(true) {
 		return
 	}
-	n.work.Go(func() {
-		defer n.cosigning.recalling.Store(false)
-		for _, id := range n.shardIDs() {
-			if s := n.shard(id); s != nil {
+	c.node.work.Go(func() {
+		defer c.recalling.Store(false)
+		for _, id := range c.node.shardIDs() {
+			if s := c.node.shard(id); s != nil {
 				for _, r := range s.replicas() {
 					if v := r.vault.Load(); v != nil && wantsQuorum(v.View()) {
-						n.recall(v)
+						c.recall(v)
 					}
 				}
 			}
@@ -316,15 +313,15 @@ func (n *Node) recallCosignatures() {
 	})
 }
 
-func (n *Node) recall(v *graven.Vault) {
-	r := n.cosigning.of(v.ID())
+func (c *cosigning) recall(v *graven.Vault) {
+	r := c.of(v.ID())
 	if r.recalled == v { // only the one goroutine of recallCosignatures uses the field
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, notaryTicks*n.opts.Tick)
+	ctx, cancel := context.WithTimeout(c.node.ctx, notaryTicks*c.node.opts.Tick)
 	defer cancel()
-	note, err := n.askCosigned(ctx, v.Name(), cosignRequest{size: v.View().Size(), nodes: true})
-	if err == nil && n.cosign([]cosignText{{v.ID(), string(note)}}, false)[0].Shown {
+	note, err := c.askCosigned(ctx, v.Name(), cosignRequest{size: v.View().Size(), nodes: true})
+	if err == nil && c.cosign([]cosignText{{v.ID(), string(note)}}, false)[0].Shown {
 		r.recalled = v
 	}
 }
