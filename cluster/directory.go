@@ -21,9 +21,8 @@ const directoryGroup groups.GroupID = 0
 // plan is what the directory says. It is the same on all nodes that have applied the same
 // entries, and small enough to travel as a whole.
 type plan struct {
-	Nodes  []Member    `json:"nodes"`  // by id
-	Shards []shardPlan `json:"shards"` // by group
-	Vaults []placement `json:"vaults"` // by name
+	Nodes []Member `json:"nodes"` // by id
+	layout
 	// Gone are nodes that have left. Their certificates are still good, and may be in other hands: a
 	// name keeps its region, and an id its name and keys, for ever.
 	Gone []Member `json:"gone,omitempty"`
@@ -40,8 +39,14 @@ func (p *plan) clone() plan {
 	return q
 }
 
+// layout says which shards there are, and which vaults they carry.
+type layout struct {
+	Shards []shardPlan `json:"shards"` // by group
+	Vaults []placement `json:"vaults"` // by name
+}
+
 // shard finds a group that carries vaults.
-func (p *plan) shard(g groups.GroupID) (shardPlan, bool) {
+func (p *layout) shard(g groups.GroupID) (shardPlan, bool) {
 	if i := slices.IndexFunc(p.Shards, func(s shardPlan) bool { return s.Group == g }); i >= 0 {
 		return p.Shards[i], true
 	}
@@ -64,6 +69,61 @@ type placement struct {
 	To    groups.GroupID `json:"to,omitempty"`
 	Moves uint64         `json:"moves,omitempty"` // how often it has moved
 	Size  uint64         `json:"size,omitempty"`  // records that it had when it left its last shard
+}
+
+// addShards gives a region count new shards.
+func (p *layout) addShards(region string, founders []groups.NodeID, count int) {
+	slices.Sort(founders)
+	next := groups.GroupID(1) // 0 is the directory
+	if n := len(p.Shards); n > 0 {
+		next = p.Shards[n-1].Group + 1
+	}
+	for range count {
+		p.Shards = append(p.Shards, shardPlan{next, region, founders})
+		next++
+	}
+}
+
+// place gives a new vault to the shard of its region that has the fewest.
+func (p *layout) place(name, region string) {
+	v := placement{Name: name, Region: region}
+	at, there := slices.BinarySearchFunc(p.Vaults, v, func(a, b placement) int { return strings.Compare(a.Name, b.Name) })
+	if there {
+		return
+	}
+	load := map[groups.GroupID]int{}
+	for _, o := range p.Vaults {
+		load[o.Shard]++
+	}
+	for _, s := range p.Shards {
+		if s.Region == v.Region && (v.Shard == 0 || load[s.Group] < load[v.Shard]) {
+			v.Shard = s.Group
+		}
+	}
+	if v.Shard != 0 { // else there is no such region
+		p.Vaults = slices.Insert(p.Vaults, at, v)
+	}
+}
+
+// move starts a vault's move to another shard of its region.
+func (p *layout) move(name string, to groups.GroupID) {
+	for i := range p.Vaults {
+		v := &p.Vaults[i]
+		there := slices.ContainsFunc(p.Shards, func(s shardPlan) bool { return s.Group == to && s.Region == v.Region })
+		if v.Name == name && v.To == 0 && v.Shard != to && there {
+			v.To = to
+		}
+	}
+}
+
+// left completes the move of a vault that has left its shard with size records, after so many earlier moves.
+func (p *layout) left(name string, moves, size uint64) {
+	for i := range p.Vaults {
+		v := &p.Vaults[i]
+		if v.Name == name && v.To != 0 && v.Moves == moves {
+			v.Shard, v.To, v.Moves, v.Size = v.To, 0, v.Moves+1, size
+		}
+	}
 }
 
 // directoryCommand is an entry of the directory: one field is set.
@@ -105,24 +165,12 @@ func firstPlan(founders []Member, shards int) *plan {
 	}
 	slices.SortFunc(p.Nodes, byID)
 	for _, region := range slices.Sorted(maps.Keys(regions)) {
-		p.addShards(region, regions[region])
+		p.addShards(region, regions[region], shards)
 	}
 	return p
 }
 
 func byID(a, b Member) int { return cmp.Compare(a.ID, b.ID) }
-
-func (p *plan) addShards(region string, founders []groups.NodeID) {
-	slices.Sort(founders)
-	next := directoryGroup + 1
-	if n := len(p.Shards); n > 0 {
-		next = p.Shards[n-1].Group + 1
-	}
-	for range p.PerRegion {
-		p.Shards = append(p.Shards, shardPlan{next, region, founders})
-		next++
-	}
-}
 
 // apply changes the plan. What makes no sense changes nothing, on all nodes alike.
 func (p *plan) apply(c directoryCommand) {
@@ -145,10 +193,10 @@ func (p *plan) apply(c directoryCommand) {
 			return // one name and one address, one node
 		}
 		m := c.Node.signedPart() // the rest it says itself
-		alone := !slices.ContainsFunc(p.Nodes, func(o Member) bool { return o.Region == m.Region })
+		alone := !p.inhabited(m.Region)
 		p.Nodes = slices.Insert(p.Nodes, at, m)
 		if alone { // groups that a region had before went with its last node, and no vault was in them
-			p.addShards(m.Region, []groups.NodeID{m.ID})
+			p.addShards(m.Region, []groups.NodeID{m.ID}, p.PerRegion)
 			p.Shards = slices.DeleteFunc(p.Shards, func(s shardPlan) bool { return s.Region == m.Region && s.Founders[0] != m.ID })
 		}
 	case c.Began != nil:
@@ -172,52 +220,23 @@ func (p *plan) apply(c directoryCommand) {
 			}
 		}
 	case c.Move != nil:
-		for i := range p.Vaults {
-			v := &p.Vaults[i]
-			there := slices.ContainsFunc(p.Shards, func(s shardPlan) bool { return s.Group == c.Move.To && s.Region == v.Region })
-			if v.Name == c.Move.Name && v.To == 0 && v.Shard != c.Move.To && there {
-				v.To = c.Move.To
-			}
-		}
+		p.move(c.Move.Name, c.Move.To)
 	case c.Left != nil:
-		for i := range p.Vaults {
-			v := &p.Vaults[i]
-			if v.Name == c.Left.Name && v.To != 0 && v.Moves == c.Left.Moves {
-				v.Shard, v.To, v.Moves, v.Size = v.To, 0, v.Moves+1, c.Left.Size
-			}
-		}
-	case c.Place != nil:
-		v := placement{Name: c.Place.Name, Region: c.Place.Region}
-		at, there := slices.BinarySearchFunc(p.Vaults, v, func(a, b placement) int { return strings.Compare(a.Name, b.Name) })
-		if there {
-			return
-		}
-		load := map[groups.GroupID]int{}
-		for _, o := range p.Vaults {
-			load[o.Shard]++
-		}
-		for _, s := range p.Shards {
-			if s.Region == v.Region && (v.Shard == 0 || load[s.Group] < load[v.Shard]) {
-				v.Shard = s.Group
-			}
-		}
-		inhabited := slices.ContainsFunc(p.Nodes, func(m Member) bool { return m.Region == v.Region })
-		if v.Shard != 0 && inhabited { // else there is no such region
-			p.Vaults = slices.Insert(p.Vaults, at, v)
-		}
+		p.left(c.Left.Name, c.Left.Moves, c.Left.Size)
+	case c.Place != nil && p.inhabited(c.Place.Region):
+		p.place(c.Place.Name, c.Place.Region)
 	}
+}
+
+func (p *plan) inhabited(region string) bool {
+	return slices.ContainsFunc(p.Nodes, func(m Member) bool { return m.Region == region })
 }
 
 // members are the nodes that belong to a group.
 func (p *plan) members(g groups.GroupID) (ids []groups.NodeID) {
-	region, all := "", g == directoryGroup
-	for _, s := range p.Shards {
-		if s.Group == g {
-			region = s.Region
-		}
-	}
+	s, _ := p.shard(g)
 	for _, m := range p.Nodes {
-		if all || m.Region == region {
+		if g == directoryGroup || m.Region == s.Region {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -354,14 +373,10 @@ func (d *directory) place(name string) (placement, bool) {
 func (d *directory) admit(id groups.NodeID, region string) error {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	for _, m := range d.plan.Nodes {
-		switch {
-		case m.ID != id:
-		case m.Region == region:
-			return nil
-		default:
-			return fmt.Errorf("%w: node %d is in region %q, and the vault may not leave region %q", graven.ErrDenied, id, m.Region, region)
-		}
+	if m, ok := findMember(d.plan.Nodes, id); ok && m.Region == region {
+		return nil
+	} else if ok {
+		return fmt.Errorf("%w: node %d is in region %q, and the vault may not leave region %q", graven.ErrDenied, id, m.Region, region)
 	}
 	return fmt.Errorf("the cluster directory on this node does not list node %d, or not yet: %w", id, graven.ErrBusy)
 }
