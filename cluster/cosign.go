@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/cluster/internal/cosigner"
 	"graven/proof"
 	"graven/record"
 )
@@ -83,7 +84,7 @@ func (c *cosigning) cosign(list []cosignText, own bool) []cosignAnswer {
 	plan, _, _ := c.node.directory.snapshot()
 	p := c.panel(&plan)
 	answers := make([]cosignAnswer, len(list))
-	var petitions []petition
+	var petitions []cosigner.Petition
 	var of []int // index in list
 	for i, t := range list {
 		one, signed, err := c.petition(&p, t, own, &answers[i])
@@ -97,7 +98,7 @@ func (c *cosigning) cosign(list []cosignText, own bool) []cosignAnswer {
 	if len(petitions) == 0 {
 		return answers
 	}
-	sigs, errs := c.cosigner.sign(uint64(max(1, c.node.host.Now().Unix())), petitions)
+	sigs, errs := c.cosigner.Sign(uint64(max(1, c.node.host.Now().Unix())), petitions)
 	for k, i := range of {
 		if errs[k] != nil {
 			answers[i].Why = errs[k].Error()
@@ -106,7 +107,7 @@ func (c *cosigning) cosign(list []cosignText, own bool) []cosignAnswer {
 			}
 			continue
 		}
-		answers[i].Note = string(proof.Note{Text: petitions[k].head.Text(), Sigs: sigs[k : k+1]}.Bytes())
+		answers[i].Note = string(proof.Note{Text: petitions[k].Head.Text(), Sigs: sigs[k : k+1]}.Bytes())
 	}
 	return answers
 }
@@ -116,14 +117,14 @@ func (c *cosigning) cosign(list []cosignText, own bool) []cosignAnswer {
 //
 // Nobody looks at the log's signature: any node of the region could have made it. What counts is
 // that the replica of this node has the same.
-func (c *cosigning) petition(p *panel, t cosignText, own bool, answer *cosignAnswer) (one petition, signed bool, err error) {
+func (c *cosigning) petition(p *panel, t cosignText, own bool, answer *cosignAnswer) (one cosigner.Petition, signed bool, err error) {
 	_, v, err := c.node.replicaOf(t.Vault.String())
 	if err != nil {
 		return one, false, err
 	}
 	note, err := proof.ParseNote([]byte(t.Note))
 	if err == nil {
-		one.head, err = proof.ParseCheckpointText(note.Text)
+		one.Head, err = proof.ParseCheckpointText(note.Text)
 	}
 	if err != nil {
 		return one, false, fmt.Errorf("vault %q: %w: %w", v.Name(), graven.ErrInvalid, err)
@@ -135,7 +136,7 @@ func (c *cosigning) petition(p *panel, t cosignText, own bool, answer *cosignAns
 			continue // the log's, or of a node that this one does not know yet
 		}
 		if !own {
-			if err := s.key.CheckCosignature(one.head, sig); err != nil {
+			if err := s.key.CheckCosignature(one.Head, sig); err != nil {
 				return one, false, fmt.Errorf("vault %q: %w: %w", v.Name(), graven.ErrInvalid, err)
 			}
 		}
@@ -145,14 +146,14 @@ func (c *cosigning) petition(p *panel, t cosignText, own bool, answer *cosignAns
 		signed = signed || s.node == c.node.opts.Self.ID
 		sigs = append(sigs, sig)
 	}
-	outside, quorum := witnessSignatures(v.View(), one.head, []byte(t.Note))
+	outside, quorum := witnessSignatures(v.View(), one.Head, []byte(t.Note))
 	if len(sigs) >= p.most || quorum && len(outside) > 0 {
-		if err := v.Endorse(one.head, proof.JoinSignatures(sigs, outside)); err != nil {
+		if err := v.Endorse(one.Head, proof.JoinSignatures(sigs, outside)); err != nil {
 			return one, false, err
 		}
 		answer.Shown = true
 	}
-	one.own = v.View().HeadAt
+	one.Own = v.View().HeadAt
 	return one, signed, nil
 }
 
@@ -198,8 +199,8 @@ func (c *cosigning) tellKey(ctx context.Context, p *plan) (done bool, err error)
 	case at < 0:
 		return false, nil // it has just joined
 	case p.Nodes[at].Cosigner == "":
-		return false, c.node.tell(ctx, directoryCommand{Cosigns: &cosigns{c.node.opts.Self.ID, c.cosigner.key.VKey()}})
-	case p.Nodes[at].Cosigner != c.cosigner.key.VKey():
+		return false, c.node.tell(ctx, directoryCommand{Cosigns: &cosigns{c.node.opts.Self.ID, c.cosigner.VKey()}})
+	case p.Nodes[at].Cosigner != c.cosigner.VKey():
 		c.node.opts.Logger.Error("the cluster has a different cosigning key for this node, so its cosignatures do not count; remove the node and add it as a new one")
 	}
 	return true, nil

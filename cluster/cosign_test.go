@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/cluster/internal/cosigner"
 	"graven/internal/fsx"
 	"graven/proof"
 )
@@ -151,7 +153,7 @@ func TestCosign(t *testing.T) {
 			t.Fatal(err)
 		}
 		forged := v.View().Checkpoint()
-		key, err := stolen.disk.Open("cluster/"+cosignerFile, 0)
+		key, err := stolen.disk.Open("cluster/"+cosigner.CosignerFile, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -225,11 +227,11 @@ func (zeros) Read(p []byte) (int, error) {
 func TestPolicyRefuses(t *testing.T) {
 	var nodes []Member
 	for i := range 3 {
-		c, err := cosignerOn(fsx.NewMem(), byte(i))
+		c, err := cosigner.Open(fsx.NewDir(fsx.NewMem(), rules()), [16]byte{7}, rand.NewChaCha8([32]byte{byte(i)}))
 		if err != nil {
 			t.Fatal(err)
 		}
-		nodes = append(nodes, Member{ID: groups.NodeID(i + 1), Name: fmt.Sprint("a node ", i), Region: "eu", Cosigner: c.key.VKey()})
+		nodes = append(nodes, Member{ID: groups.NodeID(i + 1), Name: fmt.Sprint("a node ", i), Region: "eu", Cosigner: c.VKey()})
 	}
 	keys, err := proof.GenerateKeys("example.com/log", zeros{})
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/cluster/internal/layout"
 	"graven/record"
 )
 
@@ -22,7 +22,7 @@ const directoryGroup groups.GroupID = 0
 // entries, and small enough to travel as a whole.
 type plan struct {
 	Nodes []Member `json:"nodes"` // by id
-	layout
+	layout.Layout
 	// Gone are nodes that have left. Their certificates are still good, and may be in other hands: a
 	// name keeps its region, and an id its name and keys, for ever.
 	Gone []Member `json:"gone,omitempty"`
@@ -39,92 +39,8 @@ func (p *plan) clone() plan {
 	return q
 }
 
-// layout says which shards there are, and which vaults they carry.
-type layout struct {
-	Shards []shardPlan `json:"shards"` // by group
-	Vaults []placement `json:"vaults"` // by name
-}
-
-// shard finds a group that carries vaults.
-func (p *layout) shard(g groups.GroupID) (shardPlan, bool) {
-	if i := slices.IndexFunc(p.Shards, func(s shardPlan) bool { return s.Group == g }); i >= 0 {
-		return p.Shards[i], true
-	}
-	return shardPlan{}, false
-}
-
-// shardPlan is a group that carries vaults. Its members are the nodes of its region.
-type shardPlan struct {
-	Group    groups.GroupID  `json:"group"`
-	Region   string          `json:"region"`
-	Founders []groups.NodeID `json:"founders"` // who begins it; later nodes join
-}
-
-// placement is where a vault belongs.
-type placement struct {
-	Name   string         `json:"name"`
-	Region string         `json:"region"`
-	Shard  groups.GroupID `json:"shard"`
-	// To is the shard that it is on its way to; 0: it stays. See move.go.
-	To    groups.GroupID `json:"to,omitempty"`
-	Moves uint64         `json:"moves,omitempty"` // how often it has moved
-	Size  uint64         `json:"size,omitempty"`  // records that it had when it left its last shard
-}
-
-// addShards gives a region count new shards.
-func (p *layout) addShards(region string, founders []groups.NodeID, count int) {
-	slices.Sort(founders)
-	next := groups.GroupID(1) // 0 is the directory
-	if n := len(p.Shards); n > 0 {
-		next = p.Shards[n-1].Group + 1
-	}
-	for range count {
-		p.Shards = append(p.Shards, shardPlan{next, region, founders})
-		next++
-	}
-}
-
-// place gives a new vault to the shard of its region that has the fewest.
-func (p *layout) place(name, region string) {
-	v := placement{Name: name, Region: region}
-	at, there := slices.BinarySearchFunc(p.Vaults, v, func(a, b placement) int { return strings.Compare(a.Name, b.Name) })
-	if there {
-		return
-	}
-	load := map[groups.GroupID]int{}
-	for _, o := range p.Vaults {
-		load[o.Shard]++
-	}
-	for _, s := range p.Shards {
-		if s.Region == v.Region && (v.Shard == 0 || load[s.Group] < load[v.Shard]) {
-			v.Shard = s.Group
-		}
-	}
-	if v.Shard != 0 { // else there is no such region
-		p.Vaults = slices.Insert(p.Vaults, at, v)
-	}
-}
-
-// move starts a vault's move to another shard of its region.
-func (p *layout) move(name string, to groups.GroupID) {
-	for i := range p.Vaults {
-		v := &p.Vaults[i]
-		there := slices.ContainsFunc(p.Shards, func(s shardPlan) bool { return s.Group == to && s.Region == v.Region })
-		if v.Name == name && v.To == 0 && v.Shard != to && there {
-			v.To = to
-		}
-	}
-}
-
-// left completes the move of a vault that has left its shard with size records, after so many earlier moves.
-func (p *layout) left(name string, moves, size uint64) {
-	for i := range p.Vaults {
-		v := &p.Vaults[i]
-		if v.Name == name && v.To != 0 && v.Moves == moves {
-			v.Shard, v.To, v.Moves, v.Size = v.To, 0, v.Moves+1, size
-		}
-	}
-}
+// placement keeps the field that [VaultStatus] embeds unexported.
+type placement = layout.Placement
 
 // directoryCommand is an entry of the directory: one field is set.
 type directoryCommand struct {
@@ -165,7 +81,7 @@ func firstPlan(founders []Member, shards int) *plan {
 	}
 	slices.SortFunc(p.Nodes, byID)
 	for _, region := range slices.Sorted(maps.Keys(regions)) {
-		p.addShards(region, regions[region], shards)
+		p.AddShards(region, regions[region], shards)
 	}
 	return p
 }
@@ -196,8 +112,8 @@ func (p *plan) apply(c directoryCommand) {
 		alone := !p.inhabited(m.Region)
 		p.Nodes = slices.Insert(p.Nodes, at, m)
 		if alone { // groups that a region had before went with its last node, and no vault was in them
-			p.addShards(m.Region, []groups.NodeID{m.ID}, p.PerRegion)
-			p.Shards = slices.DeleteFunc(p.Shards, func(s shardPlan) bool { return s.Region == m.Region && s.Founders[0] != m.ID })
+			p.AddShards(m.Region, []groups.NodeID{m.ID}, p.PerRegion)
+			p.Shards = slices.DeleteFunc(p.Shards, func(s layout.ShardPlan) bool { return s.Region == m.Region && s.Founders[0] != m.ID })
 		}
 	case c.Began != nil:
 		for i := range p.Nodes {
@@ -220,11 +136,11 @@ func (p *plan) apply(c directoryCommand) {
 			}
 		}
 	case c.Move != nil:
-		p.move(c.Move.Name, c.Move.To)
+		p.Move(c.Move.Name, c.Move.To)
 	case c.Left != nil:
-		p.left(c.Left.Name, c.Left.Moves, c.Left.Size)
+		p.Left(c.Left.Name, c.Left.Moves, c.Left.Size)
 	case c.Place != nil && p.inhabited(c.Place.Region):
-		p.place(c.Place.Name, c.Place.Region)
+		p.Place(c.Place.Name, c.Place.Region)
 	}
 }
 
@@ -234,7 +150,7 @@ func (p *plan) inhabited(region string) bool {
 
 // members are the nodes that belong to a group.
 func (p *plan) members(g groups.GroupID) (ids []groups.NodeID) {
-	s, _ := p.shard(g)
+	s, _ := p.Shard(g)
 	for _, m := range p.Nodes {
 		if g == directoryGroup || m.Region == s.Region {
 			ids = append(ids, m.ID)
@@ -416,7 +332,7 @@ func (d *directory) hears(from groups.NodeID, g groups.GroupID) bool {
 	}
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	shard := slices.IndexFunc(d.plan.Shards, func(s shardPlan) bool { return s.Group == g })
+	shard := slices.IndexFunc(d.plan.Shards, func(s layout.ShardPlan) bool { return s.Group == g })
 	node := slices.IndexFunc(d.plan.Nodes, func(m Member) bool { return m.ID == from })
 	return shard < 0 || node < 0 || d.plan.Shards[shard].Region == d.plan.Nodes[node].Region
 }

@@ -144,7 +144,7 @@ func (g *guard) AllowChange(group groups.GroupID, now groups.Members, c groups.C
 
 // mayBelong returns an error unless all these nodes belong to a group, or once may have.
 func (g *guard) mayBelong(m *Membership, p *plan, group groups.GroupID, ids []groups.NodeID) error {
-	shard, known := p.shard(group)
+	shard, known := p.Shard(group)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range ids {
@@ -175,7 +175,7 @@ func (g *guard) AllowSnapshot(group groups.GroupID, now, next groups.Members, co
 	if len(next.Outgoing) > 0 {
 		return errors.New("members must change one at a time")
 	}
-	shard, _ := p.shard(group)
+	shard, _ := p.Shard(group)
 	for _, id := range slices.Concat(now.Voters, shard.Founders) {
 		if hasMember(m.Nodes, id) && !slices.Contains(next.Voters, id) {
 			return fmt.Errorf("node %d would lose its vote", id)
@@ -226,7 +226,7 @@ func (g *guard) allowDirectory(p *plan, data []byte, voter bool) (*Membership, e
 			return nil, fmt.Errorf("the directory changes the cosigning key or the log of node %d", old.ID)
 		}
 		for _, s := range p.Shards {
-			if now, _ := q.shard(s.Group); s.Region == old.Region && (now.Region != s.Region || !slices.Equal(now.Founders, s.Founders)) {
+			if now, _ := q.Shard(s.Group); s.Region == old.Region && (now.Region != s.Region || !slices.Equal(now.Founders, s.Founders)) {
 				return nil, fmt.Errorf("the directory changes group %d", s.Group)
 			}
 		}

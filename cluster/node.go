@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/cluster/internal/cosigner"
 	"graven/internal/fsx"
 	"graven/record"
 )
@@ -38,7 +39,7 @@ type Member struct {
 	Region  string        `json:"region,omitempty"` // of its vaults
 	// Log is the id of the log that it began with, if it joined later. See began.go.
 	Log *record.VaultID `json:"log,omitempty"`
-	// Cosigner is the verifier key of what it cosigns, once it has told it. See cosigner.go.
+	// Cosigner is the verifier key of what it cosigns, once it has told it. See internal/cosigner.
 	Cosigner string `json:"cosigner,omitempty"`
 	// Former is the address that it had before. Peers use it while the node does not answer at Address.
 	Former string `json:"former,omitempty"`
@@ -118,8 +119,8 @@ func rules() fsx.Rules {
 		{Pattern: membershipFile, Verbs: fsx.Replace},
 		{Pattern: "log/wal-*", Verbs: fsx.Append | fsx.Discard},
 		{Pattern: "keys/*", Verbs: fsx.Publish | fsx.Discard | fsx.Private},
-		{Pattern: cosignedFile, Verbs: fsx.Replace},
-		{Pattern: cosignerFile, Verbs: fsx.Publish | fsx.Private},
+		{Pattern: cosigner.CosignedFile, Verbs: fsx.Replace},
+		{Pattern: cosigner.CosignerFile, Verbs: fsx.Publish | fsx.Private},
 	}
 }
 
@@ -182,7 +183,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err != nil {
 		return logError(err)
 	}
-	if n.cosigning.cosigner, err = openCosigner(n.dir, id.Log, n.host.Rand); err != nil {
+	if n.cosigning.cosigner, err = cosigner.Open(n.dir, id.Log, n.host.Rand); err != nil {
 		n.opts.Logger.Error("this node cannot cosign checkpoints; if its cosigning key or its record of cosigned checkpoints is lost, remove the node and add it as a new one", "err", err)
 	}
 	n.loop = newLoop(h, n)
@@ -291,7 +292,7 @@ func (n *Node) Close() error {
 		n.loop.close()
 	}
 	if n.cosigning.cosigner != nil {
-		n.cosigning.cosigner.close()
+		n.cosigning.cosigner.Close()
 	}
 	err := n.store.Close() // ends what waits in vaults
 	n.work.Wait()

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/cluster/internal/layout"
 )
 
 // tend brings about what the directory says: who is known, which groups run here, and, for
@@ -176,7 +177,7 @@ func (n *Node) shardIDs() []groups.GroupID {
 
 // beginShard lets this node take part in a shard: as one of its first members, or as one that
 // the leader will send everything to.
-func (n *Node) beginShard(s shardPlan) error {
+func (n *Node) beginShard(s layout.ShardPlan) error {
 	var founders []groups.NodeID
 	if slices.Contains(s.Founders, n.opts.Self.ID) {
 		founders = s.Founders

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/cluster/internal/cosigner"
 	"graven/cosign"
 	"graven/proof"
 	"graven/record"
@@ -32,7 +33,7 @@ import (
 // [cosign.Cluster].
 type cosigning struct {
 	node      *Node
-	cosigner  *cosigner                        // nil: this node cosigns nothing
+	cosigner  *cosigner.Cosigner               // nil: this node cosigns nothing
 	wake      chan struct{}                    // buffered 1: urgent is not empty
 	collector atomic.Pointer[cosign.Collector] // nil: this node contacts no witnesses
 	relays    sync.Map                         // record.VaultID → *relay

@@ -1,4 +1,4 @@
-package cluster
+package cosigner
 
 import (
 	"bytes"
@@ -29,22 +29,23 @@ func (h history) at(size uint64) (proof.Checkpoint, error) {
 }
 
 // asks is a request to cosign another history than a replica has, or the same.
-func asks(t *testing.T, other history, size uint64, replica history) petition {
+func asks(t *testing.T, other history, size uint64, replica history) Petition {
 	t.Helper()
 	head, err := other.at(size)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return petition{head: head, own: replica.at}
+	return Petition{Head: head, Own: replica.at}
 }
 
-func cosignerOn(disk fsx.Disk, seed byte) (*cosigner, error) {
-	return openCosigner(fsx.NewDir(disk, rules()), record.VaultID{7}, rand.NewChaCha8([32]byte{seed}))
+func cosignerOn(disk fsx.Disk, seed byte) (*Cosigner, error) {
+	rules := fsx.Rules{{Pattern: CosignedFile, Verbs: fsx.Replace}, {Pattern: CosignerFile, Verbs: fsx.Publish | fsx.Private}}
+	return Open(fsx.NewDir(disk, rules), record.VaultID{7}, rand.NewChaCha8([32]byte{seed}))
 }
 
 // one asks a cosigner for one signature.
-func one(c *cosigner, p petition) (proof.NoteSignature, error) {
-	sigs, errs := c.sign(1_700_000_000, []petition{p})
+func one(c *Cosigner, p Petition) (proof.NoteSignature, error) {
+	sigs, errs := c.Sign(1_700_000_000, []Petition{p})
 	return sigs[0], errs[0]
 }
 
@@ -72,7 +73,7 @@ func TestCosignerRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := key.CheckCosignature(p.head, sig); err != nil || key.Name() != "graven.local/node/"+(record.VaultID{7}).String() {
+	if err := key.CheckCosignature(p.Head, sig); err != nil || key.Name() != "graven.local/node/"+(record.VaultID{7}).String() {
 		t.Errorf("it has signed as %s: %v", key.Name(), err)
 	}
 	for _, life := range []string{"the same life", "a restart"} {
@@ -102,7 +103,7 @@ func TestCosignerRefuses(t *testing.T) {
 		t.Errorf("the same history, longer: %v", err)
 	}
 	// In one request too.
-	_, errs := c.sign(1, []petition{asks(t, ours, 17, ours), asks(t, theirs, 17, theirs)})
+	_, errs := c.Sign(1, []Petition{asks(t, ours, 17, ours), asks(t, theirs, 17, theirs)})
 	if errs[0] != nil || !errors.Is(errs[1], graven.ErrDiverged) {
 		t.Errorf("two roots in one request: %v", errs)
 	}
@@ -110,7 +111,7 @@ func TestCosignerRefuses(t *testing.T) {
 
 // TestCosignerForgets: a key without its memory signs nothing, and a memory gets no other key.
 func TestCosignerForgets(t *testing.T) {
-	for _, lost := range []string{cosignedFile, cosignerFile} {
+	for _, lost := range []string{CosignedFile, CosignerFile} {
 		disk := fsx.NewMem()
 		c, err := cosignerOn(disk, 1)
 		if err != nil {
@@ -164,7 +165,7 @@ func TestCosignerCrash(t *testing.T) {
 		for _, size := range []uint64{5, 5, 8} {
 			p := asks(t, h, size, h)
 			if _, err := one(c, p); err == nil {
-				sent(cosigned{c.key.VKey(), p.head})
+				sent(cosigned{c.key.VKey(), p.Head})
 			}
 		}
 		return nil

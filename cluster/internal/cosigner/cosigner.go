@@ -1,4 +1,5 @@
-package cluster
+// Package cosigner holds a cluster node's own cosigning key, which never signs two histories of one log.
+package cosigner
 
 import (
 	"bytes"
@@ -34,15 +35,15 @@ import (
 // This file is there before the key is. A key without it, and a file with checkpoints without a
 // key, say that something was lost: then this node cosigns no more.
 const (
-	cosignedFile  = "cosigned"
-	cosignerFile  = "cosigner.skey"
+	CosignedFile  = "cosigned"
+	CosignerFile  = "cosigner.skey"
 	cosignedTitle = "graven cosigned 1\n"
 	maxCosigned   = 64 << 20
 )
 
-// cosigner is the cosigning key of a node, and what it must remember. It is safe for concurrent
+// Cosigner is the cosigning key of a node, and what it must remember. It is safe for concurrent
 // use.
-type cosigner struct {
+type Cosigner struct {
 	dir fsx.Dir // cluster/ of the store
 	key *proof.Cosigner
 
@@ -51,98 +52,101 @@ type cosigner struct {
 	closed bool                        // guarded by mu: the file may be another process's
 }
 
-// close returns when nothing is signed any more. Call it while the store is still locked.
-func (c *cosigner) close() {
+// VKey is the verifier key of its signatures.
+func (c *Cosigner) VKey() string { return c.key.VKey() }
+
+// Close returns when nothing is signed any more. Call it while the store is still locked.
+func (c *Cosigner) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
 }
 
-// openCosigner reads the key of a node, or makes it. The log's id gives it a name that no other
+// Open reads the key of a node, or makes it. The log's id gives it a name that no other
 // node has.
-func openCosigner(dir fsx.Dir, log record.VaultID, rand io.Reader) (*cosigner, error) {
-	c := &cosigner{dir: dir, last: map[string]proof.Checkpoint{}}
-	memory, err := dir.ReadFile(cosignedFile, maxCosigned)
+func Open(dir fsx.Dir, log record.VaultID, rand io.Reader) (*Cosigner, error) {
+	c := &Cosigner{dir: dir, last: map[string]proof.Checkpoint{}}
+	memory, err := dir.ReadFile(CosignedFile, maxCosigned)
 	fresh := errors.Is(err, fs.ErrNotExist)
 	if err != nil && !fresh {
 		return nil, err
 	}
-	skey, err := dir.ReadFile(cosignerFile, 4096)
+	skey, err := dir.ReadFile(CosignerFile, 4096)
 	keyless := errors.Is(err, fs.ErrNotExist)
 	if err != nil && !keyless {
 		return nil, err
 	}
 	switch {
 	case fresh && !keyless:
-		return nil, fmt.Errorf("cluster/%s: %w: the file that records what this node has cosigned is missing", cosignedFile, graven.ErrDamaged)
+		return nil, fmt.Errorf("cluster/%s: %w: the file that records what this node has cosigned is missing", CosignedFile, graven.ErrDamaged)
 	case fresh:
-		if err := dir.Replace(cosignedFile, []byte(cosignedTitle)); err != nil {
+		if err := dir.Replace(CosignedFile, []byte(cosignedTitle)); err != nil {
 			return nil, err
 		}
 	default:
 		if c.last, err = parseCosigned(memory); err != nil {
-			return nil, fmt.Errorf("cluster/%s: %w: %w", cosignedFile, graven.ErrDamaged, err)
+			return nil, fmt.Errorf("cluster/%s: %w: %w", CosignedFile, graven.ErrDamaged, err)
 		}
 		// What a killed process left may be gone after a power cut. Who believes it makes it last.
-		if err := dir.Sync(cosignedFile); err != nil {
+		if err := dir.Sync(CosignedFile); err != nil {
 			return nil, err
 		}
 	}
 	if keyless {
 		if len(c.last) > 0 {
-			return nil, fmt.Errorf("cluster/%s: %w: the key file is missing, but this node has cosigned with that key", cosignerFile, graven.ErrDamaged)
+			return nil, fmt.Errorf("cluster/%s: %w: the key file is missing, but this node has cosigned with that key", CosignerFile, graven.ErrDamaged)
 		}
 		pair, err := proof.GenerateKey("graven.local/node/"+log.String(), proof.TypeCosignEd25519, rand)
 		if err != nil {
 			return nil, err
 		}
 		skey = []byte(pair.SKey + "\n")
-		if err := dir.PublishBytes(cosignerFile, skey); err != nil {
+		if err := dir.PublishBytes(CosignerFile, skey); err != nil {
 			return nil, err
 		}
-	} else if err := dir.Sync(cosignerFile); err != nil {
+	} else if err := dir.Sync(CosignerFile); err != nil {
 		return nil, err
 	}
-	if info, err := dir.Stat(cosignerFile); err != nil {
+	if info, err := dir.Stat(CosignerFile); err != nil {
 		return nil, err
 	} else if !info.Private {
-		return nil, fmt.Errorf("cluster/%s: %w: other users can read the file; run chmod 600 on it and consider the key exposed", cosignerFile, graven.ErrInvalid)
+		return nil, fmt.Errorf("cluster/%s: %w: other users can read the file; run chmod 600 on it and consider the key exposed", CosignerFile, graven.ErrInvalid)
 	}
 	if c.key, err = proof.NewCosigner(strings.TrimSuffix(string(skey), "\n")); err != nil {
-		return nil, fmt.Errorf("cluster/%s: %w", cosignerFile, err)
+		return nil, fmt.Errorf("cluster/%s: %w", CosignerFile, err)
 	}
 	return c, nil
 }
 
-// petition is a checkpoint that a node is asked to cosign.
-type petition struct {
-	head proof.Checkpoint
-	// own is the checkpoint that this node's replica had at a size.
-	own func(size uint64) (proof.Checkpoint, error)
+// Petition is a checkpoint that a node is asked to cosign.
+type Petition struct {
+	Head proof.Checkpoint
+	// Own is the checkpoint that this node's replica had at a size.
+	Own func(size uint64) (proof.Checkpoint, error)
 }
 
-// sign cosigns what may be cosigned, at a time in POSIX seconds, with one write for all. Of each
+// Sign cosigns what may be cosigned, at a time in POSIX seconds, with one write for all. Of each
 // petition it returns a signature, or an error that says why there is none.
-func (c *cosigner) sign(seconds uint64, list []petition) ([]proof.NoteSignature, []error) {
+func (c *Cosigner) Sign(seconds uint64, list []Petition) ([]proof.NoteSignature, []error) {
 	sigs, errs := make([]proof.NoteSignature, len(list)), make([]error, len(list))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
 		for i := range errs {
-			errs[i] = errClosed
+			errs[i] = fmt.Errorf("this node: %w", graven.ErrClosed)
 		}
 		return sigs, errs
 	}
 	next := maps.Clone(c.last)
 	for i, p := range list {
-		if errs[i] = p.judge(next[p.head.Origin]); errs[i] == nil {
-			next[p.head.Origin] = p.head
+		if errs[i] = p.judge(next[p.Head.Origin]); errs[i] == nil {
+			next[p.Head.Origin] = p.Head
 		}
 	}
 	if !maps.Equal(next, c.last) {
 		// If this fails the disk has the one or the other, and nothing was signed. A crash behind
 		// it leaves a checkpoint that maybe nobody has a signature of.
-		if err := c.dir.Replace(cosignedFile, appendCosigned(nil, next)); err != nil {
+		if err := c.dir.Replace(CosignedFile, appendCosigned(nil, next)); err != nil {
 			for i := range errs {
 				errs[i] = errors.Join(errs[i], err)
 			}
@@ -152,22 +156,22 @@ func (c *cosigner) sign(seconds uint64, list []petition) ([]proof.NoteSignature,
 	}
 	for i, p := range list {
 		if errs[i] == nil {
-			sigs[i], errs[i] = c.key.Sign(p.head, seconds)
+			sigs[i], errs[i] = c.key.Sign(p.Head, seconds)
 		}
 	}
 	return sigs, errs
 }
 
 // judge says why a checkpoint must not be cosigned by who cosigned last before; one of size 0: nothing.
-func (p *petition) judge(last proof.Checkpoint) error {
-	if p.head.Size < last.Size {
-		return fmt.Errorf("%q at size %d: %w: this node has cosigned size %d", p.head.Origin, p.head.Size, graven.ErrConflict, last.Size)
+func (p *Petition) judge(last proof.Checkpoint) error {
+	if p.Head.Size < last.Size {
+		return fmt.Errorf("%q at size %d: %w: this node has cosigned size %d", p.Head.Origin, p.Head.Size, graven.ErrConflict, last.Size)
 	}
-	for _, c := range []proof.Checkpoint{last, p.head} {
+	for _, c := range []proof.Checkpoint{last, p.Head} {
 		if c.Size == 0 {
 			continue
 		}
-		has, err := p.own(c.Size)
+		has, err := p.Own(c.Size)
 		if err != nil {
 			return err
 		}
