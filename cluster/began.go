@@ -213,10 +213,8 @@ func (n *Node) firstLog(ctx context.Context, peer groups.NodeID, log record.Vaul
 		return log, err
 	}
 	p, _, _ := n.directory.snapshot()
-	for _, m := range p.Nodes {
-		if m.ID == peer && m.Log != nil {
-			return *m.Log, nil
-		}
+	if m, _ := findMember(p.Nodes, peer); m.Log != nil {
+		return *m.Log, nil
 	}
 	return log, fmt.Errorf("node %d: %w by the cluster: the node was removed, or has not been added yet", peer, graven.ErrDenied)
 }

@@ -54,8 +54,9 @@ type seat struct {
 	key  proof.VKey
 }
 
-func (c *cosigning) panel(p *plan) (out panel) {
-	region, nodes := c.node.region(p), 0
+func (c *cosigning) panel() (out panel) {
+	p, _, _ := c.node.directory.snapshot()
+	region, nodes := c.node.region(&p), 0
 	for _, m := range p.Nodes {
 		if m.Region != region {
 			continue
@@ -81,8 +82,7 @@ func (p *panel) by(sig proof.NoteSignature) (seat, bool) {
 // cosign answers for this node. Signatures that come from others are verified; own says that the
 // node asks itself.
 func (c *cosigning) cosign(list []cosignText, own bool) []cosignAnswer {
-	plan, _, _ := c.node.directory.snapshot()
-	p := c.panel(&plan)
+	p := c.panel()
 	answers := make([]cosignAnswer, len(list))
 	var petitions []cosigner.Petition
 	var of []int // index in list

@@ -37,9 +37,7 @@ func (r *replica) at(peer groups.NodeID) *elder {
 }
 
 // hasLeft reports whether a node was removed from the cluster. It gets no more keys, even while groups count on it.
-func (p *plan) hasLeft(id groups.NodeID) bool {
-	return slices.ContainsFunc(p.Gone, func(m Member) bool { return m.ID == id })
-}
+func (p *plan) hasLeft(id groups.NodeID) bool { return hasMember(p.Gone, id) }
 
 // SpreadKeys implements [datakeys.Peers].
 func (r *replica) SpreadKeys(ctx context.Context, id datakeys.BatchID, exported []byte) error {

@@ -78,7 +78,7 @@ func (t *notary) round(only map[record.VaultID]bool) {
 			n.complain("cannot register this node's cosigning key in the cluster directory", err)
 		}
 	}
-	p := t.cosigning.panel(&plan)
+	p := t.cosigning.panel()
 	if !slices.EqualFunc(p.seats, t.panel.seats, func(a, b seat) bool { return a.key.String() == b.key.String() }) {
 		t.sheets = nil // somebody new must sign too
 	}

@@ -79,9 +79,7 @@ func (n *Node) Silent(ctx context.Context) (list []Member) {
 }
 
 // removed reports whether this node has left the cluster, as far as it knows.
-func (n *Node) removed(p *plan) bool {
-	return slices.ContainsFunc(p.Gone, func(m Member) bool { return m.ID == n.opts.Self.ID })
-}
+func (n *Node) removed(p *plan) bool { return p.hasLeft(n.opts.Self.ID) }
 
 // Vaults lists the vaults that this node has, by name.
 func (n *Node) Vaults(context.Context) ([]string, error) {

@@ -68,20 +68,16 @@ func (n *Node) known(p *plan) []Member {
 	if _, signed := n.guard.current(); signed != nil && signed.Serial > p.Signed.serial() {
 		p = &plan{Nodes: signed.Nodes, Gone: signed.Gone}
 	}
-	named := func(id groups.NodeID) bool {
-		return slices.ContainsFunc(p.Nodes, func(m Member) bool { return m.ID == id })
-	}
 	nodes := slices.Clip(p.Nodes)
 	var others []Member
 	if told := n.toldOf.Load(); told != nil {
 		others = slices.Clip(*told)
 	}
-	if !named(n.opts.Self.ID) {
+	if !hasMember(p.Nodes, n.opts.Self.ID) {
 		others = append(others, n.opts.Known...)
 	}
 	for _, m := range others {
-		gone := slices.ContainsFunc(p.Gone, func(o Member) bool { return o.ID == m.ID })
-		if !gone && !slices.ContainsFunc(nodes, func(o Member) bool { return o.ID == m.ID }) {
+		if !p.hasLeft(m.ID) && !hasMember(nodes, m.ID) {
 			nodes = append(nodes, m)
 		}
 	}
@@ -151,10 +147,8 @@ func (n *Node) complain(what string, err error) {
 // region is where this node belongs, by the directory; what it was started with does not count
 // once it is known.
 func (n *Node) region(p *plan) string {
-	for _, m := range p.Nodes {
-		if m.ID == n.opts.Self.ID {
-			return m.Region
-		}
+	if m, ok := findMember(p.Nodes, n.opts.Self.ID); ok {
+		return m.Region
 	}
 	return n.opts.Self.Region
 }

@@ -29,8 +29,7 @@ import (
 // A node verifies the cosignatures that it gets, and compares the checkpoint with its own replica. This file has the
 // leader's side, and witnessrelay.go the side of the node that a client asks.
 
-// cosigning signs checkpoints for a node, and gets the cosignatures of its peers and of witnesses. It implements
-// [cosign.Cluster].
+// cosigning signs checkpoints for a node, and gets the cosignatures of its peers and of witnesses.
 type cosigning struct {
 	node      *Node
 	cosigner  *cosigner.Cosigner               // nil: this node cosigns nothing

@@ -121,9 +121,8 @@ func (c *cosigning) awaitCosigned(ctx context.Context, vault string, size uint64
 	if err != nil {
 		return nil, err
 	}
-	plan, _, _ := c.node.directory.snapshot()
 	if e := engine(v).Ledger().Endorsed.Load(); e != nil && e.Head == w.Head() {
-		p, signed := c.panel(&plan), 0
+		p, signed := c.panel(), 0
 		for _, sig := range e.Sigs {
 			if _, isNode := p.by(sig); isNode {
 				signed++
@@ -245,8 +244,7 @@ func (c *cosigning) askCosigned(ctx context.Context, vault string, q cosignReque
 
 // nodeSignatures returns the valid cosignatures of this region's nodes in a note.
 func (c *cosigning) nodeSignatures(head proof.Checkpoint, note []byte) (sigs []proof.NoteSignature) {
-	plan, _, _ := c.node.directory.snapshot()
-	p := c.panel(&plan)
+	p := c.panel()
 	parsed, _ := proof.ParseNote(note) // a malformed note has no signatures
 	for _, sig := range parsed.Sigs {
 		if s, isNode := p.by(sig); isNode && s.key.CheckCosignature(head, sig) == nil {
