@@ -14,10 +14,11 @@
 // # To add a fault test
 //
 // A path that writes files gets two tests beside it, in its own package. One lives it on a
-// recording disk (fsx.NewMem, Record) and hands what CrashStates gives to eachCut, which
-// opens each of these disks. The other lets each call fail with eachCall. Both are in
-// each_test.go of the hall; crash_test.go and fault_test.go are the models. tally.Add puts
-// what was tried into the tables of `make test` and `make test-faults`.
+// recording disk (fsx.NewMem, Record) and hands what CrashStates gives to EachCut, which
+// opens each of these disks. The other lets each call fail with EachCall. Both are in
+// internal/testkit/vaulttest; crash_test.go and fault_test.go in internal/engine/vault are
+// the models. tally.Add puts what was tried into the tables of `make test` and
+// `make test-faults`.
 //
 // # To add a planted bug
 //
@@ -30,6 +31,10 @@
 //		`if c.Size < v.minSize {`,
 //		`if !BUG && c.Size < v.minSize {`,
 //	},
+//
+// The test must catch the defect in every run, so it scripts the fault or enumerates states from a fixed seed.
+// TestSimulation does not qualify, because one seed gives different histories. TestPlantedListMatchesTheSource checks
+// all rows without compiling them.
 //
 // The text must stand in the file exactly once. A row without a name is one more change
 // for the defect above it. One defect alone, with spaces as _:
