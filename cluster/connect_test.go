@@ -5,19 +5,20 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"graven"
 	"graven/cluster/groups"
 	"graven/cluster/mesh"
 	"graven/internal/fsx"
+	"graven/internal/testkit/memnet"
 	"graven/internal/testkit/tally"
 )
 
-// street is a cluster over package mesh: disks in memory, and connections of this machine.
+// street is a cluster over package mesh: disks and connections in memory, for a synctest bubble.
 type street struct {
 	t        *testing.T
 	cert     []byte
@@ -25,6 +26,7 @@ type street struct {
 	members  []Member
 	disks    map[groups.NodeID]*fsx.Mem
 	founders []Member
+	network  memnet.Network
 }
 
 func newStreet(t *testing.T, n int) *street {
@@ -35,18 +37,12 @@ func newStreet(t *testing.T, n int) *street {
 		t.Fatal(err)
 	}
 	for i := range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0") // an address that is free
-		if err != nil {
-			t.Fatal(err)
-		}
 		id := groups.NodeID(i + 1)
-		s.members = append(s.members, Member{ID: id, Name: fmt.Sprint("n", id), Address: l.Addr().String()})
+		s.members = append(s.members, Member{ID: id, Name: fmt.Sprint("n", id), Address: fmt.Sprintf("n%d.invalid:1", id)})
 		s.disks[id] = fsx.NewMem()
-		if err := l.Close(); err != nil {
-			t.Fatal(err)
-		}
 	}
 	s.founders = s.members
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // net/http closes some connections after a delay
 	return s
 }
 
@@ -60,15 +56,12 @@ func (s *street) open(ctx context.Context, m Member, known []Member) (n *Node, e
 	if err != nil {
 		return nil, nil, err
 	}
-	l, err := net.Listen("tcp", m.Address)
-	if err != nil {
-		return nil, nil, err
-	}
+	l := s.network.ListenAt(m.Address)
 	o := Options{Self: m, Founders: s.founders, Known: known, Shards: 1, Tick: 20 * time.Millisecond, LogBytes: 1 << 20}
 	if known != nil {
 		o.Founders = nil
 	}
-	way, err := Connect(mesh.Options{Cluster: [16]byte{1}, Node: mesh.NodeID(m.ID), Identity: who, Listener: l, Retry: 50 * time.Millisecond}, append(o.Founders, known...))
+	way, err := Connect(mesh.Options{Cluster: [16]byte{1}, Node: mesh.NodeID(m.ID), Identity: who, Listener: l, Dial: s.network.Dial, Retry: 50 * time.Millisecond}, append(o.Founders, known...))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -86,7 +79,9 @@ func (s *street) open(ctx context.Context, m Member, known []Member) (n *Node, e
 
 // TestFirstLife: founders begin together; who has lost his disk, or his log alone, does not begin
 // again, neither a founder nor one that joined.
-func TestFirstLife(t *testing.T) {
+func TestFirstLife(t *testing.T) { synctest.Test(t, testFirstLife) }
+
+func testFirstLife(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	s := newStreet(t, 3)
@@ -141,7 +136,7 @@ func TestFirstLife(t *testing.T) {
 		t.Fatalf("a founder with its disk: %v", err)
 	}
 
-	joins, all, err := nodes[0].Add(ctx, Member{Name: "n4", Address: "127.0.0.1:0"})
+	joins, all, err := nodes[0].Add(ctx, Member{Name: "n4", Address: "joins.invalid:1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,11 +157,13 @@ func TestFirstLife(t *testing.T) {
 
 // TestCrashOfAFirstLife: whatever a crash leaves of the first start of a founder or of a node that
 // joins, it starts again, and from then on notices the loss of its log.
-func TestCrashOfAFirstLife(t *testing.T) {
+func TestCrashOfAFirstLife(t *testing.T) { synctest.Test(t, testCrashOfAFirstLife) }
+
+func testCrashOfAFirstLife(t *testing.T) {
 	s := newStreet(t, 1)
 	live := func(m Member, known []Member, disk *fsx.Mem) error {
 		s.disks[m.ID] = disk
-		m.Address = "127.0.0.1:0" // nobody calls it
+		m.Address = "unknown.invalid:1" // nobody calls it
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_, end, err := s.open(ctx, m, known)
@@ -203,7 +200,7 @@ func TestCrashOfAFirstLife(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer end()
-	joins, all, err := n.Add(t.Context(), Member{Name: "n2", Address: "127.0.0.1:0"})
+	joins, all, err := n.Add(t.Context(), Member{Name: "n2", Address: "joins.invalid:1"})
 	if err != nil {
 		t.Fatal(err)
 	}

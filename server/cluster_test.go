@@ -75,7 +75,9 @@ func (n *node) Manage(r *http.Request) (any, error) {
 }
 
 // TestConsistency: a vault is as new as a request wants, and the answer says how new.
-func TestConsistency(t *testing.T) {
+func TestConsistency(t *testing.T) { inFakeTime(t, testConsistency) }
+
+func testConsistency(t *testing.T) {
 	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -86,9 +88,8 @@ func TestConsistency(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := httptest.NewServer(h)
-	defer s.Close()
-	r := &running{Server: s, handler: h, store: store}
+	r := &running{handler: h, store: store}
+	r.listenInMemory(t)
 
 	if a, text := r.do(t, "PUT", "/values/main/k", strings.NewReader("v")); a.StatusCode != http.StatusOK || a.Header.Get("Graven-Position") != "4" {
 		t.Fatalf("%s at %q: %s", a.Status, a.Header.Get("Graven-Position"), text)

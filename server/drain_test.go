@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -21,7 +22,7 @@ func commitStream(ctx context.Context, t *testing.T, r *running) *connect.BidiSt
 	t.Helper()
 	h2 := &http.Transport{Protocols: new(http.Protocols)}
 	h2.Protocols.SetUnencryptedHTTP2(true)
-	stream := ledgerpbconnect.NewLedgerServiceClient(&http.Client{Transport: h2}, r.URL, connect.WithGRPC()).CommitStream(ctx)
+	stream := ledgerpbconnect.NewLedgerServiceClient(cmp.Or(r.h2, &http.Client{Transport: h2}), r.URL, connect.WithGRPC()).CommitStream(ctx)
 	stream.RequestHeader().Set("Authorization", "Bearer "+token)
 	late := time.AfterFunc(20*time.Second, func() { _ = stream.CloseRequest() })
 	t.Cleanup(func() { late.Stop() })
@@ -54,8 +55,10 @@ func TestDrainEndsCommitStreams(t *testing.T) {
 }
 
 // TestCommitStreamDeadline: a stream ends at its deadline, whatever its client does.
-func TestCommitStreamDeadline(t *testing.T) {
-	r := start(t, server.Options{})
+func TestCommitStreamDeadline(t *testing.T) { inFakeTime(t, testCommitStreamDeadline) }
+
+func testCommitStreamDeadline(t *testing.T) {
+	r := startInMemory(t, server.Options{})
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	stream := commitStream(ctx, t, r)
@@ -97,9 +100,11 @@ func TestCommitStreamsThatEnd(t *testing.T) {
 
 // TestHealthBodies: a stranger whose request does not end keeps nobody, and least of all the end
 // of the server.
-func TestHealthBodies(t *testing.T) {
+func TestHealthBodies(t *testing.T) { inFakeTime(t, testHealthBodies) }
+
+func testHealthBodies(t *testing.T) {
 	for _, drain := range []bool{false, true} {
-		r := start(t, server.Options{})
+		r := startInMemory(t, server.Options{})
 		if !drain {
 			r.handler.SetPause(600 * time.Millisecond)
 		}
@@ -112,7 +117,7 @@ func TestHealthBodies(t *testing.T) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			if a, err := h2.Do(q); err == nil {
+			if a, err := r.h2.Do(q); err == nil {
 				_ = a.Body.Close()
 			}
 		}()

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -17,6 +18,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/internal/testkit/memnet"
 	"graven/local"
 	"graven/record"
 	"graven/server"
@@ -31,12 +33,22 @@ type running struct {
 	store   *graven.Store
 	vault   *graven.Vault
 	dir     string
+
+	network *memnet.Network // nil: it listens on a socket
+	h1, h2  *http.Client    // for network
 }
 
 func start(t *testing.T, o server.Options) *running {
 	t.Helper()
+	r := unstarted(t, o)
+	r.listen(t, httptest.NewUnstartedServer(r.handler))
+	return r
+}
+
+func unstarted(t *testing.T, o server.Options) *running {
+	t.Helper()
 	dir := filepath.Join(t.TempDir(), "store")
-	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{SnapshotEvery: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,13 +66,16 @@ func start(t *testing.T, o server.Options) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := httptest.NewUnstartedServer(h)
+	return &running{handler: h, store: store, vault: v, dir: dir}
+}
+
+func (r *running) listen(t *testing.T, s *httptest.Server) {
 	s.Config.Protocols = new(http.Protocols)
 	s.Config.Protocols.SetHTTP1(true)
 	s.Config.Protocols.SetUnencryptedHTTP2(true)
 	s.Start()
 	t.Cleanup(s.Close)
-	return &running{s, h, store, v, dir}
+	r.Server = s
 }
 
 // do sends a request with the token and returns the answer with its body.
@@ -74,7 +89,7 @@ func (r *running) do(t *testing.T, method, path string, body io.Reader, headers 
 	for i := 0; i < len(headers); i += 2 {
 		q.Header.Set(headers[i], headers[i+1])
 	}
-	a, err := http.DefaultClient.Do(q)
+	a, err := cmp.Or(r.h1, http.DefaultClient).Do(q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +169,7 @@ func (r *running) ask(t *testing.T, as, method, body string) (end said, heard st
 	if as != "" {
 		q.Header.Set("Authorization", "Bearer "+as)
 	}
-	a, err := h2.Do(q)
+	a, err := cmp.Or(r.h2, h2).Do(q)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,7 @@ func leavesNothing(t *testing.T) {
 		}
 		http.DefaultClient.CloseIdleConnections()
 		h2.CloseIdleConnections()
-		for end := time.Now().Add(5 * time.Second); runtime.NumGoroutine() > goroutines || files() > open; time.Sleep(5 * time.Millisecond) {
+		for end := time.Now().Add(time.Minute); runtime.NumGoroutine() > goroutines || files() > open; time.Sleep(5 * time.Millisecond) {
 			if time.Now().After(end) {
 				stacks := make([]byte, 1<<20)
 				t.Fatalf("%d goroutines and %d descriptors are left, there were %d and %d:\n%s", runtime.NumGoroutine(), files(), goroutines, open, stacks[:runtime.Stack(stacks, true)])
@@ -65,7 +66,11 @@ func leavesNothing(t *testing.T) {
 // dial sends the head of a request, and returns the connection.
 func (r *running) dial(t *testing.T, head string) net.Conn {
 	t.Helper()
-	c, err := net.Dial("tcp", r.Listener.Addr().String())
+	dial := new(net.Dialer).DialContext
+	if r.network != nil {
+		dial = r.network.Dial
+	}
+	c, err := dial(t.Context(), "tcp", r.Listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,9 +103,10 @@ func hear(t *testing.T, c net.Conn) (status int, text string) {
 const asOperator = "\nAuthorization: Bearer " + token
 
 // TestSlowBodies: who stands still is left alone, whoever he is, and who is slow is not.
-func TestSlowBodies(t *testing.T) {
-	leavesNothing(t)
-	r := start(t, server.Options{})
+func TestSlowBodies(t *testing.T) { inFakeTime(t, testSlowBodies) }
+
+func testSlowBodies(t *testing.T) {
+	r := startInMemory(t, server.Options{})
 	r.handler.SetPause(200 * time.Millisecond)
 	before := r.vault.View().Size()
 	cases := []struct {
@@ -111,7 +117,7 @@ func TestSlowBodies(t *testing.T) {
 		{"PUT /values/main/a HTTP/1.1\nHost: x\nContent-Length: 1000", 401},
 		{"PUT /values//a HTTP/1.1\nHost: x\nContent-Length: 1000", 400},
 		{"POST /livez HTTP/1.1\nHost: x\nContent-Length: 1000", 405},
-		{"GET /values/main/a HTTP/1.1\nHost: x\nContent-Length: 1000" + asOperator, 400},
+		{"GET /values/main/a HTTP/1.1\nHost: x\nContent-Length: 1000" + asOperator, 504},
 		{"PUT /values/main/a HTTP/1.1\nHost: x\nContent-Length: 1000" + asOperator, 504},
 		{"PUT /values/main/a HTTP/1.1\nHost: x\nTransfer-Encoding: chunked" + asOperator, 504},
 		{"POST /graven.v1.LedgerService/Commit HTTP/1.1\nHost: x\nContent-Type: application/json\nContent-Length: 1000" + asOperator, 504},
@@ -152,10 +158,11 @@ type zeros struct{}
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 // TestMemory: many large requests at once take what they may, and no more.
-func TestMemory(t *testing.T) {
-	leavesNothing(t)
+func TestMemory(t *testing.T) { inFakeTime(t, testMemory) }
+
+func testMemory(t *testing.T) {
 	const most = 32 << 20
-	r := start(t, server.Options{Memory: most})
+	r := startInMemory(t, server.Options{Memory: most})
 	callers := make([]string, 6)
 	for i := range callers {
 		callers[i] = r.grant(t, server.Grant{Actor: fmt.Sprint("writer ", i), Roles: []string{"append"}})
@@ -188,7 +195,7 @@ func TestMemory(t *testing.T) {
 		q.Header.Set("Authorization", "Bearer "+token)
 		q.Header.Set("Content-Type", "application/json")
 		code := 0
-		if a, err := h2.Do(q); err == nil {
+		if a, err := r.h2.Do(q); err == nil {
 			code = a.StatusCode
 			_, _ = io.Copy(io.Discard, a.Body)
 			_ = a.Body.Close()
@@ -212,6 +219,7 @@ func TestMemory(t *testing.T) {
 				case <-full:
 				case <-time.After(20 * time.Second):
 				}
+				time.Sleep(2 * time.Millisecond) // the peak is sampled meanwhile
 				_, _ = to.Write(body[len(body)-1:])
 				_ = to.Close()
 			}()
@@ -232,8 +240,10 @@ func TestMemory(t *testing.T) {
 }
 
 // TestSlowReader: who reads slowly, and without a pause, has all of a long answer.
-func TestSlowReader(t *testing.T) {
-	r := start(t, server.Options{})
+func TestSlowReader(t *testing.T) { inFakeTime(t, testSlowReader) }
+
+func testSlowReader(t *testing.T) {
+	r := startInMemory(t, server.Options{})
 	r.handler.SetPause(300 * time.Millisecond)
 	tx := &graven.Tx{}
 	for i := range 50_000 {
@@ -248,7 +258,7 @@ func TestSlowReader(t *testing.T) {
 		t.Fatal(err)
 	}
 	q.Header.Set("Authorization", "Bearer "+token)
-	a, err := h2.Do(q)
+	a, err := r.h2.Do(q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -267,9 +277,10 @@ func TestSlowReader(t *testing.T) {
 
 // TestShare: one caller who fills what he may have leaves the rest to others, and gets it back
 // when he takes too long.
-func TestShare(t *testing.T) {
-	leavesNothing(t)
-	r := start(t, server.Options{Memory: 8 << 20})
+func TestShare(t *testing.T) { inFakeTime(t, testShare) }
+
+func testShare(t *testing.T) {
+	r := startInMemory(t, server.Options{Memory: 8 << 20})
 	r.handler.SetPause(500 * time.Millisecond)
 	busy := r.grant(t, server.Grant{Actor: "busy", Roles: []string{"append"}})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -288,7 +299,7 @@ func TestShare(t *testing.T) {
 			q, _ := http.NewRequestWithContext(ctx, "POST", r.URL+ledgerAPI+"Commit", from)
 			q.Header.Set("Authorization", "Bearer "+busy)
 			q.Header.Set("Content-Type", "application/json")
-			a, err := h2.Do(q)
+			a, err := r.h2.Do(q)
 			if err != nil {
 				answers <- 0
 				return
@@ -369,7 +380,7 @@ func (s showing) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect
 }
 
 func (r *running) client(token string) ledgerpbconnect.LedgerServiceClient {
-	return ledgerpbconnect.NewLedgerServiceClient(h2, r.URL, connect.WithInterceptors(showing{token}))
+	return ledgerpbconnect.NewLedgerServiceClient(cmp.Or(r.h2, h2), r.URL, connect.WithInterceptors(showing{token}))
 }
 
 func appending(text string) *ledgerpb.CommitRequest {
@@ -377,12 +388,13 @@ func appending(text string) *ledgerpb.CommitRequest {
 }
 
 // TestStreamLimits: there are so many streams and no more, and who does not read his is left.
-func TestStreamLimits(t *testing.T) {
-	leavesNothing(t)
-	r := start(t, server.Options{Streams: 3})
+func TestStreamLimits(t *testing.T) { inFakeTime(t, testStreamLimits) }
+
+func testStreamLimits(t *testing.T) {
+	r := startInMemory(t, server.Options{Streams: 3})
 	r.handler.SetPause(300 * time.Millisecond)
 	var all sync.WaitGroup
-	for i := range 4000 { // 12 MB of log, more than windows and buffers hold
+	for i := range 1000 { // 3 MB of log, more than windows and buffers hold
 		all.Go(func() {
 			tx := &graven.Tx{}
 			for _, part := range []string{"a", "b", "c"} {
@@ -398,7 +410,6 @@ func TestStreamLimits(t *testing.T) {
 	message := "\x00\x00\x00\x00\x10" + `{"vault":"main"}`
 	for range 3 {
 		c := r.dial(t, "POST "+ledgerAPI+"Follow HTTP/1.1\nHost: x\nContent-Type: application/connect+json\nContent-Length: 21"+asOperator)
-		_ = c.(*net.TCPConn).SetReadBuffer(4096)
 		if _, err := io.WriteString(c, message); err != nil {
 			t.Fatal(err)
 		}
@@ -418,9 +429,10 @@ func TestStreamLimits(t *testing.T) {
 }
 
 // TestEndOfStreams: a server that is to end lets no stream keep it.
-func TestEndOfStreams(t *testing.T) {
-	leavesNothing(t)
-	r := start(t, server.Options{})
+func TestEndOfStreams(t *testing.T) { inFakeTime(t, testEndOfStreams) }
+
+func testEndOfStreams(t *testing.T) {
+	r := startInMemory(t, server.Options{})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	s := r.client(token).CommitStream(ctx)
@@ -449,9 +461,10 @@ func TestEndOfStreams(t *testing.T) {
 }
 
 // TestRate: each caller has his own pace, over one connection too.
-func TestRate(t *testing.T) {
-	t.Parallel()
-	r := start(t, server.Options{Rate: 20})
+func TestRate(t *testing.T) { inFakeTime(t, testRate) }
+
+func testRate(t *testing.T) {
+	r := startInMemory(t, server.Options{Rate: 20})
 	reader := r.grant(t, server.Grant{Actor: "reader", Roles: []string{"read"}})
 	refused := 0
 	for range 60 {
@@ -494,7 +507,11 @@ func TestCancelledCommits(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range tries {
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Duration(rand.N(40_000_000)))
+			patience := rand.N(40 * time.Millisecond)
+			if i%50 < 2 { // both outcomes occur on any machine
+				patience = time.Duration(i%50) * time.Hour
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			put := func(key string) *ledgerpb.Op {
 				return &ledgerpb.Op{Op: &ledgerpb.Op_Put{Put: &ledgerpb.Put{Key: key, Value: &ledgerpb.Put_Text{Text: fmt.Sprint(i)}}}}

@@ -398,7 +398,7 @@ func TestIDTokens(t *testing.T) {
 		"another's key":      {other.token(t, "ES256", claims()), 401},
 		"not signed":         {p.token(t, "none", claims()), 401},
 		"another algorithm":  {p.token(t, "HS256", claims()), 401},
-		"changed":            {good[:len(good)-4] + "AAAA", 401},
+		"changed":            {good[:len(good)-24] + strings.Repeat("A", 24), 401},
 		"no token":           {"a.b.c", 401},
 	} {
 		if a, text := r.do(t, "GET", "/values/main/a", nil, "Authorization", "Bearer "+c.token); a.StatusCode != c.status {

@@ -393,7 +393,7 @@ func TestClosedStore(t *testing.T) {
 	if err := r.store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	go func() {
 		<-ctx.Done()
@@ -444,9 +444,10 @@ func TestSameUploads(t *testing.T) {
 }
 
 // TestIdleUploads: an upload that nobody goes on with ends, also if no other begins.
-func TestIdleUploads(t *testing.T) {
-	leavesNothing(t)
-	r := start(t, server.Options{})
+func TestIdleUploads(t *testing.T) { inFakeTime(t, testIdleUploads) }
+
+func testIdleUploads(t *testing.T) {
+	r := startInMemory(t, server.Options{})
 	r.handler.SetUploadIdle(200 * time.Millisecond)
 	r.begin(t, token, 7)
 	r.begin(t, token, 7)

@@ -2,6 +2,7 @@ package mesh_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"graven/cluster/mesh"
+	"graven/internal/testkit/memnet"
 )
 
 var thisCluster = [16]byte{0: 0xc1, 15: 0x01}
@@ -76,14 +78,9 @@ func start(t testing.TB, id mesh.NodeID, who mesh.Identity, change func(*mesh.Op
 
 func startSpeaking(t testing.TB, id mesh.NodeID, who mesh.Identity, lowest, highest uint16, change func(*mesh.Options)) *node {
 	t.Helper()
-	n := &node{id: id, name: who.Name(), address: "127.0.0.1:0", frames: make(chan frame, 1000), log: &logbook{}}
-	listener, err := net.Listen("tcp", n.address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.address = listener.Addr().String()
+	n := &node{id: id, name: who.Name(), frames: make(chan frame, 1000), log: &logbook{}}
 	o := mesh.Options{
-		Cluster: thisCluster, Node: id, Identity: who, Listener: listener,
+		Cluster: thisCluster, Node: id, Identity: who,
 		Receive: func(from mesh.NodeID, b []byte) { n.frames <- frame{from, string(b)} },
 		Logger:  slog.New(slog.NewTextHandler(io.MultiWriter(n.log, t.Output()), nil)),
 		Retry:   100 * time.Millisecond,
@@ -91,6 +88,13 @@ func startSpeaking(t testing.TB, id mesh.NodeID, who mesh.Identity, lowest, high
 	if change != nil {
 		change(&o)
 	}
+	var err error
+	if o.Listener == nil {
+		if o.Listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.address = o.Listener.Addr().String()
 	if n.Mesh, err = mesh.ListenSpeaking(o, lowest, highest); err != nil {
 		t.Fatal(err)
 	}
@@ -180,3 +184,36 @@ func (l *logbook) says(t testing.TB, words ...string) {
 }
 
 func numbered(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }
+
+// memory is a network for tests of timeouts, which run in a synctest bubble.
+type memory struct{ memnet.Network }
+
+func (m *memory) start(t *testing.T, id mesh.NodeID, who mesh.Identity, change func(*mesh.Options)) *node {
+	t.Helper()
+	t.Cleanup(func() { time.Sleep(time.Second) }) // the clock stops with the test, so let the last reads return
+	return start(t, id, who, func(o *mesh.Options) {
+		o.Listener, o.Dial = m.Listen(), m.dial
+		if change != nil {
+			change(o)
+		}
+	})
+}
+
+func (m *memory) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	c, err := m.Dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return distant{c}, nil
+}
+
+// distant gives round trips a duration in fake time.
+type distant struct{ net.Conn }
+
+func (c distant) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if err == nil {
+		time.Sleep(time.Microsecond)
+	}
+	return n, err
+}

@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"graven/cluster/mesh"
@@ -199,12 +200,15 @@ func TestRequests(t *testing.T) {
 }
 
 // TestSlowPeer has a peer that takes one frame and then no more.
-func TestSlowPeer(t *testing.T) {
+func TestSlowPeer(t *testing.T) { synctest.Test(t, testSlowPeer) }
+
+func testSlowPeer(t *testing.T) {
 	const room = 4 << 20
 	ca := newAuthority(t)
 	stuck, free := make(chan struct{}), make(chan struct{})
-	a := start(t, 1, ca.identity(t, "a"), func(o *mesh.Options) { o.QueueBytes, o.Quiet = room, 400*time.Millisecond })
-	b := start(t, 2, ca.identity(t, "b"), func(o *mesh.Options) {
+	network := new(memory)
+	a := network.start(t, 1, ca.identity(t, "a"), func(o *mesh.Options) { o.QueueBytes, o.Quiet = room, 400*time.Millisecond })
+	b := network.start(t, 2, ca.identity(t, "b"), func(o *mesh.Options) {
 		taken := 0
 		o.Receive = func(mesh.NodeID, []byte) {
 			if taken++; taken == 1 {
@@ -215,7 +219,7 @@ func TestSlowPeer(t *testing.T) {
 		o.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })
 	})
 	t.Cleanup(func() { close(free) }) // before b is closed
-	c := start(t, 3, ca.identity(t, "c"), nil)
+	c := network.start(t, 3, ca.identity(t, "c"), nil)
 	introduce(a, b, c)
 	a.Send(2, []byte("stop here"))
 	<-stuck
@@ -249,11 +253,14 @@ func TestSlowPeer(t *testing.T) {
 }
 
 // TestDeadPeer cuts a connection without a word, as a machine does that lost its power.
-func TestDeadPeer(t *testing.T) {
+func TestDeadPeer(t *testing.T) { synctest.Test(t, testDeadPeer) }
+
+func testDeadPeer(t *testing.T) {
 	ca := newAuthority(t)
-	a := start(t, 1, ca.identity(t, "a"), func(o *mesh.Options) { o.Quiet = 300 * time.Millisecond })
-	b, c := start(t, 2, ca.identity(t, "b"), func(o *mesh.Options) { o.Quiet = 300 * time.Millisecond }), start(t, 3, ca.identity(t, "c"), nil)
-	wire := newWire(t, b.address)
+	network := new(memory)
+	a := network.start(t, 1, ca.identity(t, "a"), func(o *mesh.Options) { o.Quiet = 300 * time.Millisecond })
+	b, c := network.start(t, 2, ca.identity(t, "b"), func(o *mesh.Options) { o.Quiet = 300 * time.Millisecond }), network.start(t, 3, ca.identity(t, "c"), nil)
+	wire := newWire(t, network, b.address)
 	introduce(a, b, c)
 	a.SetPeer(2, wire.address, "b")
 	b.hears(t, a, "before")
@@ -274,11 +281,8 @@ type wire struct {
 	open    chan chan struct{} // holds one: closed while bytes pass
 }
 
-func newWire(t *testing.T, to string) *wire {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+func newWire(t *testing.T, network *memory, to string) *wire {
+	listener := network.Listen()
 	w := &wire{address: listener.Addr().String(), open: make(chan chan struct{}, 1)}
 	w.open <- make(chan struct{})
 	w.mend()
@@ -306,7 +310,7 @@ func newWire(t *testing.T, to string) *wire {
 			if err != nil {
 				return
 			}
-			far, err := net.Dial("tcp", to)
+			far, err := network.Dial(ctx, "tcp", to)
 			if err != nil {
 				near.Close()
 				continue

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"graven/cluster/mesh"
@@ -23,7 +24,9 @@ func (a authority) bound(t testing.TB, id mesh.NodeID, name string, from time.Ti
 }
 
 // TestRenewal swaps a node's files through a symbolic link, as Kubernetes does.
-func TestRenewal(t *testing.T) {
+func TestRenewal(t *testing.T) { synctest.Test(t, testRenewal) }
+
+func testRenewal(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("skipped: symbolic links need privileges here")
 	}
@@ -45,7 +48,8 @@ func TestRenewal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := start(t, 1, who, func(o *mesh.Options) { o.CheckRenewals, o.Quiet = true, 20*time.Millisecond })
+	network := new(memory)
+	a := network.start(t, 1, who, func(o *mesh.Options) { o.CheckRenewals, o.Quiet = true, 20*time.Millisecond })
 	a.log.says(t, "certificate expires", "graven cluster renew")
 
 	before := who.Expires()
@@ -75,7 +79,7 @@ func TestRenewal(t *testing.T) {
 	if e := who.Expiry(); e.Warning(now) != "" || !strings.Contains(mesh.Expiry{Node: e.Node, Authority: now}.Warning(now), "authority") {
 		t.Errorf("the warnings of %+v are wrong", e)
 	}
-	b := start(t, 2, first.identity(t, "b"), nil)
+	b := network.start(t, 2, first.identity(t, "b"), nil)
 	for from, to := range map[*node]*node{a: b, b: a} {
 		if err := from.Probe(t.Context(), mesh.Peer{ID: to.id, Name: to.name, Address: to.address}); err != nil {
 			t.Error(err)

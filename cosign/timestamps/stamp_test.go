@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/notaryproject/tspclient-go"
@@ -56,6 +57,10 @@ func TestABadTokenIsNeverStored(t *testing.T) {
 }
 
 func TestTheNextAuthorityAnswersWhileWritesContinue(t *testing.T) {
+	synctest.Test(t, testTheNextAuthorityAnswersWhileWritesContinue)
+}
+
+func testTheNextAuthorityAnswersWhileWritesContinue(t *testing.T) {
 	f := unstamped(t)
 	f.set(settingsFor(f.authority.Root, "slow.test", "tsa.test"))
 	before := f.write(1)

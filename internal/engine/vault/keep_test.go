@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"graven/internal/engine/base"
@@ -15,7 +16,9 @@ import (
 
 // TestOpenAddsNothing: an open for writing that nobody writes through leaves the log as it
 // was, also if a snapshot is due.
-func TestOpenAddsNothing(t *testing.T) {
+func TestOpenAddsNothing(t *testing.T) { synctest.Test(t, testOpenAddsNothing) }
+
+func testOpenAddsNothing(t *testing.T) {
 	mem := fsx.NewMem()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)
 	s.Vault.Ledger().Options.SnapshotCommits, s.Vault.Ledger().Options.SnapshotEvery = -1, -1
@@ -121,7 +124,9 @@ func (d *noPages) Rename(from, to string) error {
 
 // TestKeeperDoesNotSpin: a set of pages that cannot be written is tried again, and not
 // without a pause.
-func TestKeeperDoesNotSpin(t *testing.T) {
+func TestKeeperDoesNotSpin(t *testing.T) { synctest.Test(t, testKeeperDoesNotSpin) }
+
+func testKeeperDoesNotSpin(t *testing.T) {
 	d := &noPages{Disk: fsx.NewMem()}
 	store, v := vaulttest.LiveVault(t, d, base.Options{PublishEvery: 10 * time.Millisecond, SnapshotCommits: -1, SnapshotEvery: -1, StateBytes: 1024, WALBytes: 4096})
 	d.full.Store(true)
