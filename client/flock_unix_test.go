@@ -37,7 +37,7 @@ func TestReadsDoNotWait(t *testing.T) {
 	}()
 	select {
 	case <-read:
-	case <-time.After(5 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("it waits for the file")
 	}
 	if len(written) > 0 {

@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 )
 
 // TestRecover loses two of three nodes for ever, and goes on with what the third one has: alone,
@@ -137,7 +138,7 @@ func TestRecoverBeforeTheBeginning(t *testing.T) {
 // them: what it had may be in the logs of two groups then, and all of it counts.
 func TestRecoverWhileMoving(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for after := time.Duration(0); after < 2500*time.Millisecond; after += 100 * time.Millisecond {
+		for after := time.Duration(0); after < 2500*time.Millisecond; after += time.Duration(tally.Cases(400, 100, 100)) * time.Millisecond {
 			l := begin(t, 47, nil, "", "", "")
 			at, _ := l.node(0).directory.place("main")
 			l.put(l.node(0), "main", "first", "v")

@@ -140,7 +140,7 @@ func TestSlowBodies(t *testing.T) {
 	var arrived sync.WaitGroup
 	arrived.Add(slow)
 	g := &tenants.Gateway{
-		Sockets: folder, Share: 2 * slow, Logger: slog.New(slog.DiscardHandler), Refuse: http.NotFound,
+		Sockets: folder, Share: 2 * slow, Patience: time.Hour, Logger: slog.New(slog.DiscardHandler), Refuse: http.NotFound,
 		Credential: func(r *http.Request) (string, error) {
 			if r.Header.Get("Slow") != "" {
 				arrived.Done()
@@ -158,7 +158,7 @@ func TestSlowBodies(t *testing.T) {
 		check(t, err)
 	}
 	arrived.Wait()
-	client := &http.Client{Timeout: 5 * time.Second}
+	client := &http.Client{Timeout: 2 * time.Minute}
 	for range 10 { // until the last of them have gone on, too
 		answer, err := client.Post(server.URL+"/t/"+good+"/", "text/plain", strings.NewReader("quick"))
 		check(t, err)

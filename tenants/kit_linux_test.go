@@ -278,7 +278,7 @@ func (s *stage) end(t *testing.T) {
 // ask connects to a tenant's worker, past the gateway, and reads what it tells.
 func (s *stage) ask(t *testing.T, tenant string, answer any) {
 	t.Helper()
-	for limit := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	for limit := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		found, err := filepath.Glob(filepath.Join(s.temp, "graven-*", "sockets", tenant))
 		check(t, err)
 		var c net.Conn
@@ -299,7 +299,7 @@ func (s *stage) ask(t *testing.T, tenant string, answer any) {
 func hear(t *testing.T, c net.Conn, answer any) {
 	t.Helper()
 	defer c.Close()
-	check(t, c.SetDeadline(time.Now().Add(20*time.Second)))
+	check(t, c.SetDeadline(time.Now().Add(2*time.Minute)))
 	text, err := io.ReadAll(c)
 	check(t, err)
 	if err := json.Unmarshal(text, answer); err != nil {

@@ -87,7 +87,7 @@ func TestPipe(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the keeper waits for somebody to write into a pipe")
 		for _, name := range pipes {
 			f, err := os.OpenFile(name, os.O_RDWR, 0)

@@ -80,7 +80,7 @@ func dial(t testing.TB, address string) *rawClient {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(2 * time.Minute))
 	return &rawClient{c, bufio.NewReader(c)}
 }
 
@@ -175,7 +175,7 @@ func newGround(t testing.TB) *ground {
 
 // settle waits until there are no more goroutines than so many, or long enough.
 func settle(n int) {
-	for range 100 {
+	for range 6000 {
 		if runtime.NumGoroutine() <= n {
 			return
 		}

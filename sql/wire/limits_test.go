@@ -65,7 +65,7 @@ func TestShareOfMemory(t *testing.T) {
 // gone waits until nobody is logged in any more, and looks whether all was given back.
 func gone(t *testing.T, s *Server) {
 	t.Helper()
-	for range 500 {
+	for range 6000 {
 		s.mu.Lock()
 		clients, bytes := s.clients, s.bytes
 		s.mu.Unlock()

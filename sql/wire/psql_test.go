@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -42,11 +43,13 @@ func TestBackslash(t *testing.T) {
 	if out := shows(t, address, "CREATE TABLE pears (id serial PRIMARY KEY, name text DEFAULT 'x' UNIQUE); CREATE VIEW ripe AS SELECT * FROM pears;"); out != "" {
 		t.Fatal(out)
 	}
+	var script strings.Builder // one psql runs them all
 	for _, command := range strings.Fields(`d d+ dt dt+ di di+ dv dv+ ds ds+ dm dm+ dE dE+ dS dS+ dtS+ dn dn+ dT dT+ dTS+ df df+ dfS+ da do do+ dC dC+ dO dO+ dD dD+ dx dx+ dy dy+ des des+ dew dew+ deu deu+ det det+
 		dF dF+ dFd dFd+ dFp dFp+ dFt dFt+ dRp dRp+ dRs dRs+ dX dL dL+ dP dP+ dAc dAc+ dAf dAf+ dAo dAo+ dAp dAp+ dA dA+ dconfig dconfig+ ddp dp z dd dg du du+ drds db db+ l l+ dl dl+ dc dc+ conninfo encoding`) {
-		if out := shows(t, address, `\`+command); strings.Contains(strings.ToLower(out), "error") {
-			t.Errorf("\\%s: %s", command, out)
-		}
+		fmt.Fprintf(&script, "\\echo %[1]s:\n\\%[1]s\n", command)
+	}
+	if out := shows(t, address, script.String()+`\echo finished`); strings.Contains(strings.ToLower(out), "error") || !strings.Contains(out, "finished") {
+		t.Error(out)
 	}
 	for command, want := range map[string]string{
 		`\dt+`: "public|pears|table|admin|permanent|heap||", `\d+ pears`: "id|integer||not null|nextval('pears_id_seq'::regclass)|plain", `\d+ ripe`: "name|text||||extended|",

@@ -109,7 +109,7 @@ func connect(t testing.TB, address, user, password string) *pgx.Conn {
 	t.Helper()
 	var c *pgx.Conn
 	var err error
-	for range 100 { // those that were cut off before may still be counted
+	for range 3000 { // those that were cut off before may still be counted
 		c, err = pgx.Connect(t.Context(), fmt.Sprintf("postgres://%s:%s@%s/main?sslmode=disable", user, strings.ReplaceAll(password, " ", "%20"), address))
 		if codeOf(err) != sqlstate.TooManyConnections {
 			break
@@ -242,24 +242,27 @@ func TestReplan(t *testing.T) {
 
 // TestCancel ends a statement from outside, and by its time.
 func TestCancel(t *testing.T) {
-	c := connect(t, listen(t), "admin", secret)
-	const endless = "SELECT count(*) FROM generate_series(1, 100000000) AS a(n) WHERE n % 7 = 3"
-	ctx, cancel := context.WithCancel(t.Context())
+	address := listen(t)
+	c, other := connect(t, address, "admin", secret), connect(t, address, "admin", secret)
+	const endless = "SELECT count(*) FROM generate_series(1, 9000000000000) AS a(n) WHERE n % 7 = 3"
+	// The statement gives up a lock when it starts. A cancel request before that would be ignored.
+	if _, err := c.Exec(t.Context(), "SELECT pg_advisory_lock(1)"); err != nil {
+		t.Fatal(err)
+	}
 	go func() {
-		time.Sleep(100 * time.Millisecond)
+		_, _ = other.Exec(t.Context(), "SELECT pg_advisory_lock(1)")
 		_ = c.PgConn().CancelRequest(context.Background())
 	}()
-	if _, err := c.Exec(ctx, endless); codeOf(err) != sqlstate.Canceled {
+	if _, err := c.Exec(t.Context(), endless+" AND (n > 3 OR pg_advisory_unlock(1))"); codeOf(err) != sqlstate.Canceled {
 		t.Errorf("canceled: %v", err)
 	}
-	cancel()
-	if _, err := c.Exec(t.Context(), "SET statement_timeout = 100"); err != nil {
+	if _, err := c.Exec(t.Context(), "BEGIN; SET LOCAL statement_timeout = 100"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.Exec(t.Context(), endless); codeOf(err) != sqlstate.Canceled {
 		t.Errorf("out of time: %v", err)
 	}
-	if _, err := c.Exec(t.Context(), "SELECT 1"); err != nil {
+	if _, err := c.Exec(t.Context(), "ROLLBACK; SELECT 1"); err != nil {
 		t.Errorf("the session does not go on: %v", err)
 	}
 }

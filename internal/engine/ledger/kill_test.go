@@ -5,7 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +19,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
+	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
 	"graven/internal/maintenance/check"
 	"graven/internal/testkit/tally"
@@ -26,6 +27,8 @@ import (
 )
 
 const killEnv = "GRAVEN_KILL_CHILD" // the folder in which a child process is to write until it is killed
+
+const killAtEnv = "GRAVEN_KILL_AT" // the pattern of the file at whose sync the child asks to be killed
 
 // TestKillWhileKeeping kills a process with signal 9 that writes from several
 // goroutines and seals a block with every few groups, each time at a moment at which it
@@ -38,7 +41,6 @@ func TestKillWhileKeeping(t *testing.T) {
 		return
 	}
 	dir := t.TempDir()
-	vault := filepath.Join(dir, "vaults", "main")
 	patterns := map[string]string{
 		"a segment":        "index/*/.new-*-0-*",
 		"a merged segment": "index/*/.new-*-[1-9]-*",
@@ -48,37 +50,32 @@ func TestKillWhileKeeping(t *testing.T) {
 		"a tile":           "tile/0/.new-*",
 	}
 	rounds := tally.Cases(1, 1, 20)
-	acknowledged, kills := map[string]string{}, 0
+	acknowledged := map[string]string{}
 	for range rounds {
-		for what, pattern := range patterns {
-			at, got := killWhen(t, dir, filepath.Join(vault, pattern))
-			if at {
-				kills++
-			} else {
-				t.Logf("%s: it was not met within its time", what)
-			}
+		for _, what := range slices.Sorted(maps.Keys(patterns)) {
+			t.Log("killing at", what)
+			got := killWhen(t, dir, "vaults/main/"+patterns[what])
 			for key, root := range got {
 				acknowledged[key] = root
 			}
 			intact(t, dir, acknowledged)
 		}
 	}
-	if kills < rounds*len(patterns)/2 || len(acknowledged) < 50 {
-		t.Errorf("%d kills at the moment that was meant, %d receipts", kills, len(acknowledged))
+	if len(acknowledged) < 50 {
+		t.Errorf("only %d receipts", len(acknowledged))
 	}
-	t.Logf("%d kills at the moment that was meant, %d receipts", kills, len(acknowledged))
 	tally.Add(t, tally.Kills, rounds*len(patterns))
 }
 
 // realVault opens the store in a folder, or makes it.
-func realVault(t *testing.T, dir string, o base.Options) (*store.Store, *vault.Vault) {
+func realVault(t *testing.T, dir string, watch func(fsx.Call) error, o base.Options) (*store.Store, *vault.Vault) {
 	t.Helper()
 	disk, err := osfs.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx := context.Background()
-	host := base.Host{Disk: disk, Now: time.Now, After: time.After, Rand: rand.Reader, Owner: fmt.Sprint("process ", os.Getpid())}
+	host := base.Host{Disk: fsx.Fault(disk, watch), Now: time.Now, After: time.After, Rand: rand.Reader, Owner: fmt.Sprint("process ", os.Getpid())}
 	store, err := vaulttest.Open(ctx, host, o)
 	if err != nil {
 		store, err = vaulttest.Create(ctx, host, base.CreateOptions{Genesis: vaulttest.Small}, o)
@@ -95,7 +92,15 @@ func realVault(t *testing.T, dir string, o base.Options) (*store.Store, *vault.V
 
 // writeUntilKilled commits, and tells each receipt: key, size, root.
 func writeUntilKilled(t *testing.T, dir string) {
-	_, v := realVault(t, dir, base.Options{
+	var receipts atomic.Int64
+	stop := func(c fsx.Call) error {
+		if met, _ := filepath.Match(os.Getenv(killAtEnv), c.Name); met && c.Op == "sync" && receipts.Load() > 10 {
+			fmt.Println("kill")
+			time.Sleep(time.Minute)
+		}
+		return nil
+	}
+	_, v := realVault(t, dir, stop, base.Options{
 		PublishEvery: 5 * time.Millisecond, SnapshotCommits: 25, SnapshotKeep: 1, StateBytes: 4096, SnapshotBytes: 1, WALBytes: 4096, BatchOps: 4, LockWait: time.Minute,
 	})
 	var out sync.Mutex
@@ -114,18 +119,19 @@ func writeUntilKilled(t *testing.T, dir string) {
 				out.Lock()
 				fmt.Printf("%s %d %v\n", key, r.Size, r.Root)
 				out.Unlock()
+				receipts.Add(1)
 			}
 		})
 	}
 	done.Wait()
 }
 
-// killWhen lets a child write and kills it when a file shows up, or after some
-// seconds. It returns what the child was told before: the size and root of each key.
-func killWhen(t *testing.T, dir, pattern string) (met bool, got map[string]string) {
+// killWhen lets a child write and kills it when a file shows up.
+// It returns what the child was told before: the size and root of each key.
+func killWhen(t *testing.T, dir, pattern string) (got map[string]string) {
 	t.Helper()
-	child := exec.Command(os.Args[0], "-test.run=^TestKillWhileKeeping$")
-	child.Env = append(os.Environ(), killEnv+"="+dir)
+	child := exec.Command(os.Args[0], "-test.run=^TestKillWhileKeeping$", "-test.timeout=5m")
+	child.Env = append(os.Environ(), killEnv+"="+dir, killAtEnv+"="+pattern)
 	out, err := child.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -134,41 +140,29 @@ func killWhen(t *testing.T, dir, pattern string) (met bool, got map[string]strin
 		t.Fatal(err)
 	}
 	got = map[string]string{}
-	read := make(chan struct{})
-	var lines atomic.Int64
-	go func() {
-		defer close(read)
-		r := bufio.NewReader(out)
-		for {
-			line, err := r.ReadString('\n') // the last may be cut off: then nobody was told
-			if err != nil {
-				return
-			}
-			if key, rest, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " "); ok && strings.HasPrefix(key, "key-") {
-				got[key] = rest
-				lines.Add(1)
-			}
-		}
-	}()
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); {
-		if found, _ := filepath.Glob(pattern); len(found) > 0 && lines.Load() > 10 {
-			met = true
+	killed := false
+	for r := bufio.NewReader(out); ; {
+		line, err := r.ReadString('\n') // the last may be cut off: then nobody was told
+		if err != nil {
 			break
 		}
+		if key, rest, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " "); ok && strings.HasPrefix(key, "key-") {
+			got[key] = rest
+		} else if key == "kill" {
+			killed = child.Process.Kill() == nil
+		}
 	}
-	if err := child.Process.Kill(); err != nil {
-		t.Error(err)
+	if !killed {
+		t.Errorf("the child ended without writing %s", pattern)
 	}
-	<-read
-	_, _ = io.Copy(io.Discard, out)
 	_ = child.Wait() // it was killed
-	return met, got
+	return got
 }
 
 // intact opens the store after a kill and holds it against all receipts.
 func intact(t *testing.T, dir string, acknowledged map[string]string) {
 	t.Helper()
-	store, v := realVault(t, dir, base.Options{WALBytes: 4096, StateBytes: 4096, SnapshotCommits: -1, SnapshotEvery: -1, LockWait: time.Minute})
+	store, v := realVault(t, dir, nil, base.Options{WALBytes: 4096, StateBytes: 4096, SnapshotCommits: -1, SnapshotEvery: -1, LockWait: time.Minute})
 	w := v.View()
 	for key, receipt := range acknowledged {
 		e, err := w.Get([]byte(key))

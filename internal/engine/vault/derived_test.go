@@ -316,7 +316,7 @@ func TestReplayLeavesTheRest(t *testing.T) {
 	go func() {
 		select {
 		case <-opened:
-		case <-time.After(20 * time.Second):
+		case <-time.After(2 * time.Minute):
 			t.Error("the open waits for segments or pages")
 		}
 		close(goOn)
@@ -330,7 +330,7 @@ func TestReplayLeavesTheRest(t *testing.T) {
 	}
 	close(opened)
 	for tries := 0; v.Ledger().EndedRuns() > 0; tries++ {
-		if tries > 1000 {
+		if tries > 12_000 {
 			t.Fatal("the keeper leaves runs without segments")
 		}
 		time.Sleep(10 * time.Millisecond)

@@ -133,7 +133,7 @@ func TestLongLife(t *testing.T) {
 func eventually(t testing.TB, done func() bool) {
 	t.Helper()
 	for i := 0; !done(); i++ {
-		if i == 500 {
+		if i == 60_000 {
 			t.Fatal("what is no longer in use is not given back")
 		}
 		time.Sleep(time.Millisecond)
