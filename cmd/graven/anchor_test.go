@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
 	"graven/internal/testkit/anchortest"
+	"graven/internal/testkit/proctest"
 	"graven/local"
 	"graven/server"
 )
@@ -53,11 +55,13 @@ func expectRun(t *testing.T, code int, text string, words ...string) string {
 }
 
 func TestDocsAnchoring(t *testing.T) {
+	t.Parallel()
 	authority := newStampAuthority(t)
 	docsTest(t, "docs/anchoring.md", "127.0.0.1:7411", freeAddress(t), "https://tsa.example.com/tsr", authority.url, "TEST_ROOT", authority.root)
 }
 
 func TestStampedProof(t *testing.T) {
+	t.Parallel()
 	s, authority := newStampedStore(t)
 	key, file := logKeyOf(s), filepath.Join(t.TempDir(), "a.proof")
 	verify := func(code int, text string, more ...string) string {
@@ -130,26 +134,26 @@ func TestAnchorInAnotherVault(t *testing.T) {
 }
 
 func TestAnchoringThroughAServer(t *testing.T) {
+	t.Parallel()
 	s, authority := newStampedStore(t)
 	log, key, file := anchortest.New(t), logKeyOf(s), filepath.Join(t.TempDir(), "a.proof")
 	var admin struct{ Token string }
 	cli.Must(json.Unmarshal([]byte(s.ok("", "grant", "ann", "--role", "admin", "-o", "json")), &admin))
 	s.ok("", "policy", "set", "--reads", "strict")
 	url, handler := serveAnchoring(t, s)
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	remote := func(code int, text string, words ...string) {
 		t.Helper()
 		expectRun(t, code, text, append(words, "--server", url, "--log-key", key)...)
 	}
 	awaitMetric := func(line string) {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		proctest.Eventually(t, func() error {
 			w := httptest.NewRecorder()
-			if handler.Metrics().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil)); strings.Contains(w.Body.String(), line+"\n") {
-				return
+			if handler.Metrics().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil)); !strings.Contains(w.Body.String(), line+"\n") {
+				return fmt.Errorf("the metrics lack %s", line)
 			}
-		}
-		t.Fatalf("the metric %s never came", line)
+			return nil
+		})
 	}
 	log.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Path == "/add" {
@@ -158,11 +162,11 @@ func TestAnchoringThroughAServer(t *testing.T) {
 		return r.URL.Path == "/add"
 	})
 	set := []string{"anchor", "set", "--log", log.URL, "--anchor-key", log.Key}
-	t.Setenv("GRAVEN_TOKEN", admin.Token)
+	setEnv(t, "GRAVEN_TOKEN", admin.Token)
 	remote(cli.ExitDenied, "server's own token", set...)
-	t.Setenv("GRAVEN_TOKEN", fixtureToken)
+	setEnv(t, "GRAVEN_TOKEN", fixtureToken)
 	remote(cli.ExitOK, "anchoring in", set...)
-	t.Setenv("GRAVEN_TOKEN", admin.Token)
+	setEnv(t, "GRAVEN_TOKEN", admin.Token)
 	remote(cli.ExitUnavailable, "status 503", "anchor", "now")
 	awaitMetric(`graven_anchor_failing{vault="main"} 1`)
 	remote(cli.ExitOK, "status 503", "anchor")
@@ -182,6 +186,7 @@ func TestAnchoringThroughAServer(t *testing.T) {
 }
 
 func TestAnchorLeavesTheStoreUnlocked(t *testing.T) {
+	t.Parallel()
 	s, log := newScratchStore(t), anchortest.New(t)
 	s.ok("", "anchor", "set", "--log", log.URL, "--anchor-key", log.Key)
 	log.Intercept(func(_ http.ResponseWriter, r *http.Request) bool {

@@ -23,6 +23,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 	"graven/local"
 	"graven/merkle"
 	"graven/proof"
@@ -32,7 +33,10 @@ import (
 	"graven/tlog"
 )
 
-func TestDocsAudit(t *testing.T) { docsTest(t, "docs/audit.md") }
+func TestDocsAudit(t *testing.T) {
+	t.Parallel()
+	docsTest(t, "docs/audit.md")
+}
 
 // audited is a line of graven audit -o json.
 type audited struct {
@@ -43,6 +47,7 @@ type audited struct {
 // TestAuditKilled: an auditor that is killed at any time accuses nobody, and replays nothing again of
 // which it has told.
 func TestAuditKilled(t *testing.T) {
+	t.Parallel()
 	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -61,20 +66,18 @@ func TestAuditKilled(t *testing.T) {
 		for i := 0; ctx.Err() == nil; i++ {
 			tx := &graven.Tx{}
 			tx.Put(fmt.Append(nil, i%500), graven.Bytes(fmt.Append(nil, i)), graven.PutOptions{})
-			_, _ = v.Commit(ctx, tx) // the last one is cut off
+			_, _ = v.Commit(ctx, tx)         // the last one is cut off
+			time.Sleep(2 * time.Millisecond) // leaves the processors to the auditor
 		}
 	})
 	dir, checked := t.TempDir(), uint64(0)
 	for range 8 {
 		cmd := command(t, "", "audit", web.URL, "--dir", dir, "--vkey", v.VKeys()[0], "--every", "1ms", "--samples", "1", "--debug-listen", "127.0.0.1:0", "-o", "json")
 		cmd.Env = append(cmd.Env, "GRAVEN_TOKEN="+token)
-		out, _ := cmd.StdoutPipe()
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { killAndWait(cmd) })
+		auditor := proctest.Start(t, cmd)
 		var said audited
-		for lines := json.NewDecoder(out); said.Result == "" && lines.Decode(&said) == nil; {
+		for said.Result == "" {
+			auditor.Decode(t, &said)
 		}
 		if said.Result != "ok" || said.Checked != said.Size || said.Checked-said.Records < checked {
 			t.Fatalf("%+v; the one before it had come to %d", said, checked)
@@ -89,13 +92,13 @@ func TestAuditKilled(t *testing.T) {
 			t.Errorf("%s", metrics)
 		}
 		time.Sleep(mathrand.N(30 * time.Millisecond)) // to anywhere in a round
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
+		auditor.Kill()
 	}
 }
 
 // TestAuditEvidence: of a wrong state root, the command in the report says what the report promises.
 func TestAuditEvidence(t *testing.T) {
+	t.Parallel()
 	g := record.DefaultGenesis()
 	g.Name, g.Origin = "main", "liar.example/main"
 	key, _ := proof.GenerateKey(g.Origin, proof.TypeEd25519, rand.Reader)

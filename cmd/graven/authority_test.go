@@ -10,6 +10,7 @@ import (
 // TestProposalOfAnotherVault has somebody sign a proposal that has the name of a vault of no worth, and the
 // id of another one. What is signed has the id alone, so that is what he must be shown.
 func TestProposalOfAnotherVault(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	store, file, key := filepath.Join(dir, "store"), filepath.Join(dir, "p"), filepath.Join(dir, "safe.skey")
 	mustRun(t, store, "init")

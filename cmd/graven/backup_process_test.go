@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 )
 
@@ -15,26 +16,13 @@ import (
 // pattern names it. It reports whether it was killed before its end.
 func killAt(t *testing.T, cmd *exec.Cmd, pattern string) bool {
 	t.Helper()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan struct{})
-	go func() {
-		_ = cmd.Wait() // it was killed
-		close(ended)
-	}()
-	for {
-		select {
-		case <-ended:
-			return !cmd.ProcessState.Success()
-		default:
-		}
+	p := proctest.Start(t, cmd)
+	for !p.Ended() {
 		if found, _ := filepath.Glob(pattern); len(found) > 0 {
-			_ = cmd.Process.Kill()
-			<-ended
-			return !cmd.ProcessState.Success()
+			p.Kill()
 		}
 	}
+	return !p.ProcessState.Success()
 }
 
 // files lists the files below a directory, without what it may keep.
@@ -62,6 +50,7 @@ func files(t *testing.T, dir string, but ...string) (names []string) {
 // TestKillBackup: kill -9 while a backup, a restore and a repair are under way.
 // The next one goes well, and nothing is left over.
 func TestKillBackup(t *testing.T) {
+	// Not parallel: other tests would delay the signals.
 	dir := t.TempDir()
 	store, target, twin := filepath.Join(dir, "store"), filepath.Join(dir, "copy"), filepath.Join(dir, "twin")
 	mustRun(t, store, "init")

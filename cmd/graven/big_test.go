@@ -19,6 +19,7 @@ import (
 // tree. It takes the Go distribution, with GRAVEN_DEEP all of /usr, or the tree that
 // GRAVEN_BIG names.
 func TestBigRoundTrip(t *testing.T) {
+	// Not parallel: a child's peak memory includes that of this process.
 	source := os.Getenv("GRAVEN_BIG")
 	switch {
 	case source != "":

@@ -40,9 +40,8 @@ func TestCheckVerifiesTimeStamps(t *testing.T) {
 	}
 	prints := func(code int, text string, args ...string) {
 		t.Helper()
-		cmd := command(t, dir, args...)
-		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), text) {
-			t.Errorf("graven %s exits with %d, want %d and %q:\n%s", args, cmd.ProcessState.ExitCode(), code, text, out)
+		if out, got := tryRun(t, dir, args...); got != code || !strings.Contains(out, text) {
+			t.Errorf("graven %s exits with %d, want %d and %q:\n%s", args, got, code, text, out)
 		}
 	}
 	prints(0, "time stamps: 2 verified", "check")

@@ -1,17 +1,16 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +20,7 @@ import (
 
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/speed"
 	"graven/internal/testkit/tally"
 	"graven/record"
@@ -39,30 +39,11 @@ type machines struct {
 type machine struct {
 	name, peers, api string // addresses
 	s3               string // URL, while it runs
-	cmd              *exec.Cmd
-	said             *bytes.Buffer // to standard error; read it when the process has ended
+	cmd              *proctest.Process
 }
 
 // freeAddress is one of this machine that nobody listens to.
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	// Below the ports that the system hands out, so that nothing takes it while its node is down.
-	const first, count = 20000, 12000
-	for i := range count {
-		address := fmt.Sprint("127.0.0.1:", first+(os.Getpid()*97+i)%count)
-		if _, again := givenAddresses.LoadOrStore(address, true); again {
-			continue
-		}
-		if l, err := net.Listen("tcp", address); err == nil && l.Close() == nil {
-			return address
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
-}
-
-// givenAddresses are those that freeAddress has tried. A port is still free until its node listens on it.
-var givenAddresses sync.Map
+func freeAddress(t testing.TB) string { return proctest.Address(t) }
 
 // newMachines founds a cluster with a vault at the first node. A name may have more behind it, as in
 // a,region=eu.
@@ -80,22 +61,7 @@ func newMachines(t testing.TB, names ...string) *machines {
 		args = append(args, "--node", strings.TrimSuffix(name+"="+n.peers+",api=http://"+n.api+","+more, ","))
 	}
 	mustRun(t, "", args...)
-	t.Cleanup(func() {
-		for _, n := range m.nodes {
-			if n.cmd != nil {
-				_ = n.cmd.Process.Kill()
-				_ = n.cmd.Wait()
-			}
-		}
-	})
-	var founding sync.WaitGroup
-	for _, n := range m.nodes { // none begins before all are there
-		founding.Go(func() { m.start(n) })
-	}
-	founding.Wait()
-	if t.Failed() {
-		t.FailNow()
-	}
+	m.start(slices.Collect(maps.Values(m.nodes))...) // none begins before all are there
 	m.vkey = strings.TrimSpace(m.ask(names[0], "vault", "create", "main"))
 	return m
 }
@@ -107,47 +73,18 @@ func (m *machines) command(n *machine) *exec.Cmd {
 	return command(m.t, m.path("store-"+n.name), "serve", "--cluster", m.path("tickets/"+n.name), "--cluster-listen", n.peers, "--listen", n.api, "--s3-listen", "127.0.0.1:0", "--token-file", m.path("token"), "--drain", "50ms", "-o", "json")
 }
 
-// start starts a node and waits until it is ready.
-func (m *machines) start(n *machine) {
+// start starts nodes together and waits until they are ready.
+func (m *machines) start(nodes ...*machine) {
 	m.t.Helper()
-	m.startWithin(n, 20*time.Second)
-}
-
-// startWithin gives it that long until it is ready.
-func (m *machines) startWithin(n *machine, limit time.Duration) {
-	m.t.Helper()
-	n.cmd, n.said = m.command(n), &bytes.Buffer{}
-	n.cmd.Stderr = n.said
-	out, err := n.cmd.StdoutPipe()
-	if err == nil {
-		err = n.cmd.Start()
+	for _, n := range nodes {
+		n.cmd = proctest.Start(m.t, m.command(n))
 	}
-	if err != nil {
-		m.t.Error(err)
-		return
+	for _, n := range nodes {
+		var s serving
+		n.cmd.Decode(m.t, &s)
+		n.s3 = s.S3
+		n.cmd.Await(m.t, s.ready)
 	}
-	var s serving
-	if err := json.NewDecoder(out).Decode(&s); err != nil {
-		_ = n.cmd.Wait()
-		m.t.Errorf("node %s: %v\n%s", n.name, err, n.said)
-		return
-	}
-	n.s3 = s.S3
-	why := ""
-	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		a, err := http.Get("http://" + n.api + "/readyz")
-		if err != nil {
-			why = err.Error()
-			continue
-		}
-		text, err := io.ReadAll(a.Body)
-		a.Body.Close()
-		if err == nil && a.StatusCode == http.StatusOK {
-			return
-		}
-		why = string(text)
-	}
-	m.t.Errorf("node %s is not ready: %s", n.name, why)
 }
 
 // stop ends a node, by a signal that leaves it time or not.
@@ -157,7 +94,7 @@ func (m *machines) stop(n *machine, signal syscall.Signal) {
 		m.t.Fatal(err)
 	}
 	if err := n.cmd.Wait(); err != nil && signal != syscall.SIGKILL {
-		m.t.Errorf("the end of node %s: %v\n%s", n.name, err, n.said)
+		m.t.Errorf("the end of node %s: %v\n%s", n.name, err, n.cmd.Logged())
 	}
 	n.cmd = nil
 }
@@ -183,7 +120,7 @@ func (m *machines) client(first string, others ...string) *client.Client {
 		return nil, errors.Join(errs...)
 	}
 	c, err := client.New(client.Options{
-		URL: "http://graven.test", Vault: "main", VKey: m.vkey, Token: clusterToken,
+		URL: "http://graven.test", Vault: "main", VKey: m.vkey, Token: clusterToken, Patience: proctest.Limit,
 		HTTP: &http.Client{Transport: &http.Transport{DialContext: dial}},
 	})
 	if err != nil {
@@ -230,6 +167,9 @@ func (m *machines) load(prefix string) *load {
 				l.mu.Lock()
 				l.longest = max(l.longest, time.Duration(now-l.last.Swap(now)))
 				l.mu.Unlock()
+				if testing.Short() {
+					time.Sleep(20 * time.Millisecond) // leaves the processors to the nodes that start
+				}
 			}
 		})
 	}
@@ -264,15 +204,17 @@ func (m *machines) holds(node, prefix string, l *load) {
 }
 
 // leader is the node that leads the vault.
-func (m *machines) leader(ask string) *machine {
+func (m *machines) leader(ask string) (leader *machine) {
 	m.t.Helper()
-	for line := range strings.Lines(m.ask(ask, "cluster", "residency", "main")) {
-		if words := strings.Fields(line); words[len(words)-1] == "leads" {
-			return m.nodes[words[0]]
+	m.eventually(ask, func(out string) bool {
+		for line := range strings.Lines(out) {
+			if strings.HasSuffix(line, "leads\n") {
+				leader = m.nodes[strings.Fields(line)[0]]
+			}
 		}
-	}
-	m.t.Fatal("nobody leads the vault")
-	return nil
+		return leader != nil
+	}, "cluster", "residency", "main")
+	return leader
 }
 
 // BenchmarkFailover bounds the time without a write after a leader is killed.
@@ -305,6 +247,7 @@ func (m *machines) killLeaders() {
 // started again one by one, one moves to another address, the vault gets another group, one node loses
 // its disk, and another takes its place.
 func TestCluster(t *testing.T) {
+	t.Parallel()
 	m := newMachines(t, "a", "b", "c")
 	m.killLeaders()
 
@@ -356,9 +299,7 @@ func TestCluster(t *testing.T) {
 		t.Errorf("a node without its disk is let in: %v\n%s", err, out)
 	}
 	for _, name := range []string{"a", "c"} {
-		if said := m.ask(name, "cluster", "status"); !strings.Contains(said, "b does not answer") {
-			t.Errorf("node %s does not tell that b is off:\n%s", name, said)
-		}
+		m.eventually(name, func(out string) bool { return strings.Contains(out, "b does not answer") }, "cluster", "status")
 	}
 	m.ask("a", "cluster", "remove", "b")
 	delete(m.nodes, "b")
@@ -372,7 +313,7 @@ func TestCluster(t *testing.T) {
 	}
 	m.ask("a", add...)
 	began := time.Now()
-	m.startWithin(next, 5*time.Minute) // it gets all that was ever written
+	m.start(next) // it gets all that was ever written
 	t.Logf("a new node had everything after %v", time.Since(began))
 	m.holds("d", "group", l)
 	if got := m.ask("d", "cluster", "members"); strings.Contains(got, "b\t") || strings.Count(got, "\n") != 3 {
@@ -390,6 +331,7 @@ func TestCluster(t *testing.T) {
 
 // TestFarVault asks a node for a vault of another region: it says who has it.
 func TestFarVault(t *testing.T) {
+	t.Parallel()
 	m := newMachines(t, "a,region=eu", "b,region=us")
 	cmd := command(t, m.path("nowhere"), "--server", "http://"+m.nodes["b"].api, "--token-file", m.path("token"), "--trust-first-key", "get", "k")
 	out, err := cmd.CombinedOutput()
@@ -401,10 +343,5 @@ func TestFarVault(t *testing.T) {
 // wait returns when so many more writes were acknowledged.
 func (l *load) wait(t testing.TB, n int64) {
 	t.Helper()
-	want := l.sum.Load() + n
-	for end := time.Now().Add(30 * time.Second); l.sum.Load() < want; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) || t.Failed() {
-			t.Fatalf("%d writes, wanted %d", l.sum.Load(), want)
-		}
-	}
+	awaitCount(t, &l.sum, n)
 }

@@ -2,39 +2,41 @@ package main
 
 import (
 	"crypto/tls"
+	"fmt"
 	"os"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 // TestSignedMembers switches three processes to signed changes, mistypes an address, renews
 // certificates, and replaces a node under its old name.
 func TestSignedMembers(t *testing.T) {
+	t.Parallel()
 	m := newMachines(t, "a", "b", "c")
 	authority := "--authority=" + m.path("tickets/authority")
-	try := func(args ...string) (string, error) {
+	try := func(args ...string) (string, int) {
 		args = append([]string{"--server", "http://" + m.nodes["a"].api, "--token-file", m.path("token"), "cluster"}, args...)
-		out, err := command(t, "", args...).CombinedOutput()
-		return string(out), err
+		return tryRun(t, "", args...)
 	}
 	refused := func(says string, args ...string) {
 		t.Helper()
-		if out, err := try(args...); err == nil || !strings.Contains(out, says) || strings.Contains(out, "graven list") {
-			t.Errorf("%v: %v, expected %q in\n%s", args, err, says, out)
+		if out, code := try(args...); code == 0 || !strings.Contains(out, says) || strings.Contains(out, "graven list") {
+			t.Errorf("%v: exit code %d, expected %q in\n%s", args, code, says, out)
 		}
 	}
 	// On a busy machine, a node may seem silent for a moment.
 	succeeds := func(says string, args ...string) {
 		t.Helper()
-		for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-			if out, err := try(args...); err == nil && strings.Contains(out, says) {
-				return
-			} else if time.Now().After(end) {
-				t.Fatalf("%v: %v, expected %q in\n%s", args, err, says, out)
+		proctest.Eventually(t, func() error {
+			if out, code := try(args...); code != 0 || !strings.Contains(out, says) {
+				return fmt.Errorf("%v: exit code %d, expected %q in\n%s", args, code, says, out)
 			}
-		}
+			return nil
+		})
 	}
 	shows := func(text string) { t.Helper(); succeeds(text, "status") }
 	shows("changes are not signed")

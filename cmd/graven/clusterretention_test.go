@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -9,16 +10,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 )
 
 // at runs a command against a node, and returns its exit code and all that it printed.
 func (m *machines) at(node string, args ...string) (int, string) {
-	cmd := command(m.t, "", append(args, "--server", "http://"+m.nodes[node].api, "--token-file", m.path("token"), "--log-key", m.vkey)...)
-	out, _ := cmd.CombinedOutput() // the exit code says it
-	return cmd.ProcessState.ExitCode(), string(out)
+	out, code := tryRun(m.t, "", append(args, "--server", "http://"+m.nodes[node].api, "--token-file", m.path("token"), "--log-key", m.vkey)...)
+	return code, out
 }
 
 func (m *machines) expect(node string, code int, text string, args ...string) string {
@@ -31,17 +31,16 @@ func (m *machines) expect(node string, code int, text string, args ...string) st
 }
 
 // eventually repeats a command until what it prints is accepted.
-func (m *machines) eventually(node string, accept func(out string) bool, args ...string) string {
+func (m *machines) eventually(node string, accept func(out string) bool, args ...string) (out string) {
 	m.t.Helper()
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		code, out := m.at(node, args...)
-		if code == cli.ExitOK && accept(out) {
-			return out
+	proctest.Eventually(m.t, func() error {
+		var code int
+		if code, out = m.at(node, args...); code != cli.ExitOK || !accept(out) {
+			return fmt.Errorf("graven %s at node %s still ends with %d:\n%s", strings.Join(args, " "), node, code, out)
 		}
-		if time.Now().After(end) {
-			m.t.Fatalf("graven %s at node %s still ends with %d:\n%s", strings.Join(args, " "), node, code, out)
-		}
-	}
+		return nil
+	})
+	return out
 }
 
 // filesMatching searches every byte of the nodes' stores.
@@ -67,7 +66,7 @@ func (m *machines) filesMatching(match func(content []byte) bool) (names []strin
 
 // TestClusterRetention runs the commands of retention against three processes, of which one is down for the shred.
 func TestClusterRetention(t *testing.T) {
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	t.Parallel()
 	m := newMachines(t, "a", "b", "c")
 	const plain = "a plaintext to search for"
 	if err := os.WriteFile(m.path("trade"), []byte(plain), 0o600); err != nil {

@@ -79,6 +79,7 @@ func dockerfile(t *testing.T, instruction string) (lines []string) {
 
 // TestDeployedCommands starts a server as the unit and the image do, in other places.
 func TestDeployedCommands(t *testing.T) {
+	t.Parallel()
 	var image []string
 	if err := json.Unmarshal([]byte(dockerfile(t, "CMD")[0]), &image); err != nil {
 		t.Fatal(err)
@@ -89,7 +90,7 @@ func TestDeployedCommands(t *testing.T) {
 			dir := t.TempDir()
 			store := filepath.Join(dir, "store")
 			mustRun(t, store, "init")
-			t.Setenv("GRAVEN_STORE", store)
+			setEnv(t, "GRAVEN_STORE", store)
 			pool := secrets(t, dir)
 			places := strings.NewReplacer("${CREDENTIALS_DIRECTORY}", dir, "/etc/graven", dir, "/var/lib/graven", store, ":7410", "127.0.0.1:0", ":7411", ":0")
 			var moved []string
@@ -100,7 +101,7 @@ func TestDeployedCommands(t *testing.T) {
 			from, to := io.Pipe()
 			ended := make(chan int, 1)
 			go func() {
-				ended <- run(ctx, append(moved, "-o", "json"), strings.NewReader(""), to, os.Stderr)
+				ended <- runFor(ctx, t, append(moved, "-o", "json"), strings.NewReader(""), to, os.Stderr)
 				to.Close()
 			}()
 			line, err := bufio.NewReader(from).ReadString('\n')
@@ -150,6 +151,7 @@ func secrets(t *testing.T, dir string) *x509.CertPool {
 // TestDockerfile: what it copies from the source is there, and the Go that it takes is new
 // enough.
 func TestDockerfile(t *testing.T) {
+	t.Parallel()
 	root := docsRoot(t)
 	copied := 0
 	for _, line := range dockerfile(t, "COPY") {
@@ -180,6 +182,7 @@ func TestDockerfile(t *testing.T) {
 
 // TestUnit: systemd understands the units, and gives the server the time to end that it takes.
 func TestUnit(t *testing.T) {
+	t.Parallel()
 	if patience, err := time.ParseDuration(unit(t, "TimeoutStopSec")[0] + "s"); err != nil || patience < 2*serve.EndWithin {
 		t.Errorf("systemd waits %v for a server that may take %v, and then closes its store: %v", patience, serve.EndWithin, err)
 	}
@@ -275,6 +278,7 @@ func metricsOf(expr string) (names []string) {
 
 // TestWatching: alerts and dashboard ask for metrics that there are.
 func TestWatching(t *testing.T) {
+	t.Parallel()
 	var alerts struct {
 		Groups []struct {
 			Name  string

@@ -7,6 +7,7 @@ import (
 )
 
 func TestDiffText(t *testing.T) {
+	t.Parallel()
 	s := newAuditedStore(t)
 	s.put("", "binary", "a\x00", "gone", "bye\n", "text", "same\nold\n")
 	s.put("", "binary", "\xff", "gone", "-", "new", "no newline", "text", "same\n\tnew \x1b[2J\u009b\u202e\r\n")
@@ -36,6 +37,7 @@ func TestDiffText(t *testing.T) {
 }
 
 func TestSQLChangesAreDecoded(t *testing.T) {
+	t.Parallel()
 	s := newAuditedStore(t)
 	s.sql("CREATE TABLE orders (id int PRIMARY KEY, price numeric(8,2), note text UNIQUE)")
 	inserted := s.sql("INSERT INTO orders VALUES (7, 1, 'x'), (8, 2, NULL)")

@@ -2,4 +2,7 @@ package main
 
 import "testing"
 
-func TestDocsAccess(t *testing.T) { docsPlay(t, "docs/access.md", 9) }
+func TestDocsAccess(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/access.md", 9)
+}

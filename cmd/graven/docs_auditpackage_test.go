@@ -2,4 +2,7 @@ package main
 
 import "testing"
 
-func TestDocsAuditPackage(t *testing.T) { docsTest(t, "docs/audit-package.md") }
+func TestDocsAuditPackage(t *testing.T) {
+	t.Parallel()
+	docsTest(t, "docs/audit-package.md")
+}

@@ -2,4 +2,7 @@ package main
 
 import "testing"
 
-func TestDocsConsole(t *testing.T) { docsPlay(t, "docs/console.md", 7) }
+func TestDocsConsole(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/console.md", 7)
+}

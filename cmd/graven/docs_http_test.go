@@ -2,4 +2,7 @@ package main
 
 import "testing"
 
-func TestDocsHTTP(t *testing.T) { docsPlay(t, "docs/http.md", 20) }
+func TestDocsHTTP(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/http.md", 20)
+}

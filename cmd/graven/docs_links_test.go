@@ -65,6 +65,7 @@ func docsBrokenLinks(t *testing.T, files fs.FS, page string) []string {
 
 // TestDocsLinks checks that relative links resolve, and that the README links to every page.
 func TestDocsLinks(t *testing.T) {
+	t.Parallel()
 	files := os.DirFS(docsRoot(t))
 	pages, err := fs.Glob(files, "docs/*.md")
 	if err != nil || len(pages) == 0 {
@@ -84,6 +85,7 @@ func TestDocsLinks(t *testing.T) {
 }
 
 func TestDocsBrokenLinks(t *testing.T) {
+	t.Parallel()
 	files := fstest.MapFS{
 		"a.md": {Data: []byte("# New, `old` keys\n```sh\n# comment\n```\n")},
 		"docs/b.md": {Data: []byte("# B\n[ok](../a.md#new-old-keys) [ok](#b) [ok](../docs) [ok](https://example.com) `[code](x)`\n" +

@@ -11,6 +11,7 @@ import (
 // TestDocsReadme runs the README's examples, and then its demo on the files
 // that they leave. The lines that install and test Graven have their own tests.
 func TestDocsReadme(t *testing.T) {
+	t.Parallel()
 	s := docsPlay(t, "README.md", 10)
 	demo := regexp.MustCompile(`(?m)^graven demo\b.*$`).FindString(docsPage(t, "README.md"))
 	if demo == "" {
@@ -21,9 +22,13 @@ func TestDocsReadme(t *testing.T) {
 	}
 }
 
-func TestDocsCookbook(t *testing.T) { docsPlay(t, "docs/cookbook.md", 60) }
+func TestDocsCookbook(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/cookbook.md", 60)
+}
 
 func TestDocsCommands(t *testing.T) {
+	t.Parallel()
 	docsPlay(t, "docs/commands.md", 30)
 	page := docsPage(t, "docs/commands.md")
 	for _, name := range cli.Settings {

@@ -1,14 +1,14 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 // docsSession runs the commands of a transcript in one temporary directory.
@@ -21,7 +21,7 @@ type docsSession struct {
 
 func newDocsSession(t *testing.T) *docsSession {
 	// The client keeps the checkpoints that it has seen in XDG_STATE_HOME.
-	env := append(docsEnv(), "XDG_STATE_HOME="+t.TempDir())
+	env := append(docsEnv(), "XDG_STATE_HOME="+t.TempDir(), "DOCS="+filepath.Join(docsRoot(t), "docs"))
 	return &docsSession{dir: t.TempDir(), env: env, actuals: strings.NewReplacer()}
 }
 
@@ -60,11 +60,11 @@ func (s *docsSession) run(ctx context.Context, c docsCommand) error {
 		s.env = append(s.env, variable)
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, proctest.Limit)
 	defer cancel()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", text)
-	cmd.Dir, cmd.Env, cmd.Stderr, cmd.WaitDelay = s.dir, s.env, &stderr, time.Minute
+	cmd.Dir, cmd.Env, cmd.Stderr, cmd.WaitDelay = s.dir, s.env, &stderr, proctest.Limit
 	out, err := cmd.Output()
 	if code := cmd.ProcessState.ExitCode(); code != c.exits {
 		return fmt.Errorf("exit code %d (%v), expected %d\n%s%s", code, err, c.exits, out, &stderr)
@@ -86,30 +86,22 @@ const docsSQLAddress = "127.0.0.1:5432"
 // The server listens on a free port. In the rest of the page, its address
 // replaces the default address, and its token replaces the word TOKEN.
 func (s *docsSession) serve(t *testing.T, c docsCommand) error {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	t.Cleanup(cancel)
 	args := strings.Fields(strings.Replace(c.text, docsSQLAddress, "127.0.0.1:0", 1))[1:]
 	last := map[bool]string{true: "sql", false: "web"}[len(args) > 1] // the line after which it is ready
-	cmd := exec.CommandContext(ctx, "graven", append(args, "--listen", "127.0.0.1:0")...)
-	cmd.Dir, cmd.Env, cmd.Stderr, cmd.WaitDelay = s.dir, s.env, t.Output(), time.Minute
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
+	cmd := exec.Command("graven", append(args, "--listen", "127.0.0.1:0")...)
+	cmd.Dir, cmd.Env = s.dir, s.env
+	server := proctest.Start(t, cmd)
 	t.Cleanup(func() {
-		if err := cmd.Wait(); !cmd.ProcessState.Success() {
+		if err := server.Stop(); err != nil {
 			t.Errorf("graven serve: %v", err)
 		}
 	})
 	var got strings.Builder
 	values := map[string]string{}
-	for lines := bufio.NewScanner(stdout); (values["web"] == "" || values[last] == "") && lines.Scan(); {
-		fmt.Fprintln(&got, lines.Text())
-		name, value, _ := strings.Cut(lines.Text(), " ")
+	for values["web"] == "" || values[last] == "" {
+		line := server.Line(t)
+		fmt.Fprintln(&got, line)
+		name, value, _ := strings.Cut(line, " ")
 		values[name] = strings.TrimSpace(value)
 	}
 	s.actuals = strings.NewReplacer("http://127.0.0.1:7410", values["url"], "=TOKEN", "="+values["token"], " TOKEN", " "+values["token"],
@@ -119,6 +111,7 @@ func (s *docsSession) serve(t *testing.T, c docsCommand) error {
 
 // TestDocsSession shows that a wrong exit code or wrong output fails a transcript.
 func TestDocsSession(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("sh is not installed")
 	}

@@ -12,7 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 // The commands of the documentation are run as they stand there, so that a
@@ -128,7 +129,7 @@ func docsOpenSSL() bool {
 // docsShell runs a block in dir and compares the code that it ends with.
 func docsShell(t testing.TB, dir string, b docsBlock, env []string) error {
 	t.Helper()
-	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, stop := context.WithTimeout(t.Context(), proctest.Limit)
 	defer stop()
 	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", b.text)
 	cmd.Dir, cmd.Env = dir, env
@@ -209,14 +210,24 @@ func docsRun(t *testing.T, dir string, blocks []docsBlock, env []string) {
 	t.Logf("%d of %d blocks were run, %d skipped", len(blocks)-skipped, len(blocks), skipped)
 }
 
-func TestDocsProofs(t *testing.T) { docsTest(t, "docs/proofs.md") }
+func TestDocsProofs(t *testing.T) {
+	t.Parallel()
+	docsTest(t, "docs/proofs.md")
+}
 
-func TestDocsServer(t *testing.T) { docsPlay(t, "docs/server.md", 15) }
+func TestDocsServer(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/server.md", 15)
+}
 
-func TestDocsSQL(t *testing.T) { docsPlay(t, "docs/sql.md", 12) }
+func TestDocsSQL(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/sql.md", 12)
+}
 
 // TestDocsCluster gives the nodes addresses that are free.
 func TestDocsCluster(t *testing.T) {
+	t.Parallel()
 	var free []string
 	for _, port := range []string{"7421", "7422", "7423", "7431", "7432", "7433"} {
 		free = append(free, "127.0.0.1:"+port, freeAddress(t))
@@ -224,31 +235,51 @@ func TestDocsCluster(t *testing.T) {
 	docsTest(t, "docs/cluster.md", free...)
 }
 
-func TestDocsCompliance(t *testing.T) { docsTest(t, "docs/compliance.md") }
+func TestDocsCompliance(t *testing.T) {
+	t.Parallel()
+	docsTest(t, "docs/compliance.md")
+}
 
 func TestDocsCosigning(t *testing.T) {
+	t.Parallel()
 	docsTest(t, "docs/cosigning.md", "127.0.0.1:7410", freeAddress(t), "127.0.0.1:7420", freeAddress(t))
 }
 
-func TestDocsTenants(t *testing.T) { docsTest(t, "docs/tenants.md") }
+func TestDocsTenants(t *testing.T) {
+	t.Parallel()
+	docsTest(t, "docs/tenants.md")
+}
 
 func TestDocsMirror(t *testing.T) {
+	t.Parallel()
 	docsTest(t, "docs/mirror.md", "127.0.0.1:7410", freeAddress(t), "127.0.0.1:7430", freeAddress(t))
 }
 
-func TestDocsSync(t *testing.T) { docsTest(t, "docs/sync.md") }
+func TestDocsSync(t *testing.T) {
+	t.Parallel()
+	docsTest(t, "docs/sync.md")
+}
 
 func TestDocsWitness(t *testing.T) {
+	t.Parallel()
 	docsTest(t, "docs/witness.md", "127.0.0.1:7420", freeAddress(t))
 }
 
-func TestDocsReads(t *testing.T) { docsTest(t, "docs/reads.md", "127.0.0.1:7410", freeAddress(t)) }
+func TestDocsReads(t *testing.T) {
+	t.Parallel()
+	docsTest(t, "docs/reads.md", "127.0.0.1:7410", freeAddress(t))
+}
 
-func TestDocsRetention(t *testing.T) { docsTest(t, "docs/retention.md") }
+func TestDocsRetention(t *testing.T) {
+	t.Parallel()
+	docsTest(t, "docs/retention.md")
+}
 
 // docsTest runs the blocks of a page, with some texts replaced by others: old, new, and so on.
 func docsTest(t *testing.T, page string, replaced ...string) {
-	blocks, err := docsBlocks(strings.NewReplacer(replaced...).Replace(docsPage(t, page)))
+	// The timeouts of a page only end hangs, so they become the limit that all tests have.
+	text := regexp.MustCompile(`timeout \d+ (sh|graven) `).ReplaceAllString(docsPage(t, page), fmt.Sprintf("timeout %.0f $1 ", proctest.Limit.Seconds()))
+	blocks, err := docsBlocks(strings.NewReplacer(replaced...).Replace(text))
 	if err != nil {
 		t.Fatalf("%s: %v", page, err)
 	}
@@ -256,12 +287,13 @@ func docsTest(t *testing.T, page string, replaced ...string) {
 		t.Fatalf("%s has no block that is marked as tested", page)
 	}
 	// Their graven is this test binary, which TestMain puts on the PATH.
-	env := append(docsEnv(), "DOCS="+filepath.Join(docsRoot(t), "docs"))
+	env := append(docsEnv(), "XDG_STATE_HOME="+t.TempDir(), "DOCS="+filepath.Join(docsRoot(t), "docs"))
 	docsRun(t, t.TempDir(), blocks, env)
 }
 
 // TestDocsRunner shows that a block can fail.
 func TestDocsRunner(t *testing.T) {
+	t.Parallel()
 	page := "text\n```\nnot marked\n```\n```sh test\ntrue\n```\n```sh\nnot marked\n```\n```sh test exits=3\nexit 3\n```\n"
 	blocks, err := docsBlocks(page)
 	if err != nil {

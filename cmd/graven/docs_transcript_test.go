@@ -109,6 +109,7 @@ func docsMatches(shown, got string) bool {
 }
 
 func TestDocsTranscriptParser(t *testing.T) {
+	t.Parallel()
 	page := "```sh\n$ not run\n```\n```console\n$ a\none\ntwo\n$ b <<'END'\n$ c\nEND\n$ echo $?\n6\n```\n<!--\n```console\n$ d\n```\n-->\n"
 	want := []docsCommand{{5, "a", "one\ntwo\n", 0}, {8, "b <<'END'\n$ c\nEND", "", 6}, {16, "d", "", 0}}
 	if got, err := docsTranscript(page); err != nil || !slices.Equal(got, want) {
@@ -131,6 +132,7 @@ func TestDocsTranscriptParser(t *testing.T) {
 }
 
 func TestDocsMatches(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		shown, got string
 		want       bool

@@ -26,6 +26,7 @@ import (
 // TestExportedLog: a log behind a plain web server, read by clients that others wrote, who
 // verify every record; and again when it has grown.
 func TestExportedLog(t *testing.T) {
+	t.Parallel()
 	records := 70_000
 	if testing.Short() {
 		records = 3000

@@ -20,11 +20,12 @@ import (
 )
 
 func TestDocsFederation(t *testing.T) {
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	t.Parallel()
 	docsTest(t, "docs/federation.md", "127.0.0.1:7410", freeAddress(t), "127.0.0.1:7411", freeAddress(t))
 }
 
 func TestFetchAcrossTwoVaults(t *testing.T) {
+	t.Parallel()
 	a, b, c := newFetchParties(t)
 	large := strings.Repeat("0123456789", 40_000) // above the limit for a value in one piece
 	a.ok(large, "put", "x", "--type", "text/plain")
@@ -54,6 +55,7 @@ func TestFetchAcrossTwoVaults(t *testing.T) {
 }
 
 func TestFetchAndLocalValues(t *testing.T) {
+	t.Parallel()
 	a, b, other := newFetchParties(t)
 	a.serve(a.dir)
 	a.set("k", "one", "gone", "x", "j", "two")
@@ -91,6 +93,7 @@ func TestFetchAndLocalValues(t *testing.T) {
 }
 
 func TestFetchPrefixAtOneCheckpoint(t *testing.T) {
+	t.Parallel()
 	a, b, _ := newFetchParties(t)
 	a.serve(a.dir)
 	const keys = 140 // more than one transaction takes
@@ -131,6 +134,7 @@ func TestFetchPrefixAtOneCheckpoint(t *testing.T) {
 }
 
 func TestFetchRefusesAnotherHistory(t *testing.T) {
+	t.Parallel()
 	a, b, _ := newFetchParties(t)
 	twin := filepath.Join(t.TempDir(), "twin")
 	a.ok("zero", "put", "k")
@@ -138,8 +142,8 @@ func TestFetchRefusesAnotherHistory(t *testing.T) {
 	a.ok("one", "put", "k")
 	a.serve(a.dir)
 	b.ok("", a.fetch("k")...)
-	forget := func() { t.Setenv("XDG_STATE_HOME", t.TempDir()) }
-	remembered := os.Getenv("XDG_STATE_HOME")
+	forget := func() { setEnv(t, "XDG_STATE_HOME", t.TempDir()) }
+	remembered := envOf(t).Get("XDG_STATE_HOME")
 	wantEvidence := func() {
 		t.Helper()
 		name := forkEvidence(t)
@@ -157,12 +161,13 @@ func TestFetchRefusesAnotherHistory(t *testing.T) {
 	forget()
 	b.wantNoWrite(a.fetch("--prefix", ""), cli.ExitDamage, "two histories")
 	wantEvidence()
-	t.Setenv("XDG_STATE_HOME", remembered)
+	setEnv(t, "XDG_STATE_HOME", remembered)
 	b.wantNoWrite(a.fetch("more"), cli.ExitDamage, "two histories")
 	wantEvidence()
 }
 
 func TestFetchFromLyingSource(t *testing.T) {
+	t.Parallel()
 	a, b, c := newFetchParties(t)
 	a.ok(strings.Repeat("true ", 80_000), "put", "large")
 	a.serve(a.dir)
@@ -199,11 +204,12 @@ func TestFetchFromLyingSource(t *testing.T) {
 }
 
 func TestFetchKeepsCredentialsApart(t *testing.T) {
+	t.Parallel()
 	a, b, _ := newFetchParties(t)
 	a.ok("one", "put", "k")
 	sourceCA, ownCA := a.serveTLS(), b.serveTLS()
-	t.Setenv("GRAVEN_SERVER", b.listening.URL)
-	t.Setenv("GRAVEN_TOKEN", b.token)
+	setEnv(t, "GRAVEN_SERVER", b.listening.URL)
+	setEnv(t, "GRAVEN_TOKEN", b.token)
 	key, err := os.ReadFile(a.key[1:])
 	cli.Must(err)
 	savedKey := "@" + saveFile(t, "a.vkey", "\ufeff"+strings.ReplaceAll(string(key), "\n", "\r\n"))
@@ -218,9 +224,9 @@ func TestFetchKeepsCredentialsApart(t *testing.T) {
 	try(cli.ExitOther, "--source-ca FILE", "--server-ca", sourceCA)
 	try(cli.ExitDenied, "--source-token-file", both...)
 	try(cli.ExitDenied, "--source-token-file", append(both, "--token-file", b.tokenFile)...)
-	t.Setenv("GRAVEN_SOURCE_TOKEN", a.token)
+	setEnv(t, "GRAVEN_SOURCE_TOKEN", a.token)
 	try(cli.ExitUsage, "--server-log-key", both...)
-	t.Setenv("GRAVEN_LOG_KEY", b.key)
+	setEnv(t, "GRAVEN_LOG_KEY", b.key)
 	try(cli.ExitOK, "fetched=1 ", both...)
 	try(cli.ExitOK, "unchanged=1 ", both...)
 	try(cli.ExitDamage, "--server-log-key differs", append(both, "--server-log-key", a.key)...)
@@ -241,6 +247,7 @@ func TestFetchKeepsCredentialsApart(t *testing.T) {
 }
 
 func TestFetchEncryptedValuesAndReferences(t *testing.T) {
+	t.Parallel()
 	a, b, c := newFetchParties(t)
 	for _, p := range []*fetchParty{a, b} {
 		p.ok("", "retention", "set", "people", "--encrypt")

@@ -7,7 +7,6 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -35,9 +34,7 @@ type fetchParty struct {
 	shown  map[string]bool // the credentials that requests had
 }
 
-// newFetchParties also gives the test a state directory of its own.
 func newFetchParties(t *testing.T) (a, b, c *fetchParty) {
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	return newFetchParty(t, "a"), newFetchParty(t, "b"), newFetchParty(t, "c")
 }
 
@@ -167,7 +164,7 @@ func wantLinks(t *testing.T, want string, words ...string) {
 // forkEvidence returns the name of the saved evidence, without its extension.
 func forkEvidence(t *testing.T) string {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(os.Getenv("XDG_STATE_HOME"), "graven/*/main/checkpoint.fork-*.known"))
+	names, err := filepath.Glob(filepath.Join(envOf(t).Get("XDG_STATE_HOME"), "graven/*/main/checkpoint.fork-*.known"))
 	if err != nil || len(names) != 1 {
 		t.Fatalf("evidence: %q, %v", names, err)
 	}

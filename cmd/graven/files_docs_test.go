@@ -2,4 +2,7 @@ package main
 
 import "testing"
 
-func TestDocsFiles(t *testing.T) { docsPlay(t, "docs/files.md", 15) }
+func TestDocsFiles(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/files.md", 15)
+}

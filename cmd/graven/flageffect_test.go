@@ -114,6 +114,7 @@ var unseenFlags = map[string]string{
 // the exit code, the output, the files or the requests. A note that it has no effect is such a
 // change, so this also finds a row of flagUses that claims too much.
 func TestEveryFlagHasAnEffect(t *testing.T) {
+	// Not parallel: the signer sets the process's umask.
 	fixture := newFlagFixture(t)
 	cli.Must(os.WriteFile(filepath.Join(string(fixture), "rows.csv"), []byte("id,name\n1, a\n2,a\n"), 0o600))
 	for i, cmd := range runnableCommands() {

@@ -97,7 +97,6 @@ func newFlagFixture(t *testing.T) flagFixture {
 	copyPrivately(filepath.Join(dir, "unrecorded"), s.dir)
 	do("policy set --reads strict")
 	url, stop := serveFixture(t, dir)
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	for _, key := range []string{"a", "tree/gone"} {
 		words := []string{"get", key, "--server", url, "--log-key", strings.TrimSpace(vkey), "--token-file", filepath.Join(dir, "secret")}
 		if code, _, stderr := runWords(t, words...); code != cli.ExitOK {
@@ -157,12 +156,12 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "merged"))
 		sample = strings.Replace(sample, "$CONFLICT", string(readFile(t, filepath.Join(string(f), "conflict"))), 1)
 	}
-	t.Setenv("GRAVEN_STORE", filepath.Join(dir, "store"))
-	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
-	t.Setenv("GRAVEN_TOKEN", fixtureToken)
-	t.Setenv("GRAVEN_LOG_KEY", "@"+filepath.Join(dir, "log.vkey"))
+	setEnv(t, "GRAVEN_STORE", filepath.Join(dir, "store"))
+	setEnv(t, "XDG_STATE_HOME", filepath.Join(dir, "state"))
+	setEnv(t, "GRAVEN_TOKEN", fixtureToken)
+	setEnv(t, "GRAVEN_LOG_KEY", "@"+filepath.Join(dir, "log.vkey"))
 	if name == "reads" { // its log has another key
-		t.Setenv("GRAVEN_LOG_KEY", "")
+		setEnv(t, "GRAVEN_LOG_KEY", "")
 		mode = strings.Replace(mode, "$URL", "$URL --trust-first-key", 1)
 	}
 	url, stop := "", func() string { return "" }
@@ -186,11 +185,11 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	stdout, stderr := &watchedOutput{wrote: func() {}}, &watchedOutput{wrote: func() {}}
+	stdout, stderr := &watchedOutput{}, &watchedOutput{}
 	if slices.Contains([]string{"serve", "witness", "mirror", "signer"}, name) || slices.Contains(words, "--follow=true") {
 		stdout.wrote = cancel // it has started, and would never end
 	}
-	code := run(ctx, words, strings.NewReader(""), stdout, stderr)
+	code := runFor(ctx, t, words, strings.NewReader(""), stdout, stderr)
 	said := regexp.MustCompile(`(?m)^time=.*\n`).ReplaceAllString(stderr.text.String(), "") // log lines, in any order
 	all := fmt.Sprintf("exit code %d\nstdout: %s\nstderr: %s\n%s\n%s", code, &stdout.text, said, stop(), describeFiles(dir))
 	return varying.ReplaceAllString(strings.ReplaceAll(all, dir, " D "), "…")
@@ -247,18 +246,4 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 		cli.Must(store.Close())
 		return strings.Join(slices.Sorted(maps.Keys(seen)), "")
 	}
-}
-
-// watchedOutput collects what any goroutine prints.
-type watchedOutput struct {
-	mu    sync.Mutex
-	text  bytes.Buffer
-	wrote func()
-}
-
-func (w *watchedOutput) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	defer w.wrote()
-	return w.text.Write(p)
 }

@@ -29,6 +29,7 @@ func runnableCommands() (all []*cobra.Command) {
 }
 
 func TestFlagUsesAreComplete(t *testing.T) {
+	t.Parallel()
 	rows := map[string]int{}
 	global := rootCommand(&cli.App{}).PersistentFlags()
 	for _, use := range flagUses {
@@ -53,6 +54,7 @@ func TestFlagUsesAreComplete(t *testing.T) {
 }
 
 func TestDroppedValues(t *testing.T) {
+	t.Parallel()
 	s, other := newScratchStore(t), newScratchStore(t)
 	firstKey := func(s scratchStore) string { return strings.Fields(s.ok("", "key"))[0] }
 	old := firstKey(s)
@@ -89,8 +91,8 @@ func TestDroppedValues(t *testing.T) {
 			t.Errorf("%q: exit code %d, expected %d and %q in:\n%s", c.words, code, c.code, c.stderr, stderr)
 		}
 	}
-	t.Setenv("GRAVEN_VALUT", "finance")
-	t.Setenv("GRAVEN_BIN", "a variable of the user's")
+	setEnv(t, "GRAVEN_VALUT", "finance")
+	setEnv(t, "GRAVEN_BIN", "a variable of the user's")
 	if _, _, stderr := s.run(nil, "get", "a"); stderr != "note: GRAVEN_VALUT is not a setting; did you mean GRAVEN_VAULT?\n" {
 		t.Errorf("a misspelled variable: %s", stderr)
 	}

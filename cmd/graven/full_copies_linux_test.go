@@ -81,16 +81,14 @@ func (c *copying) meetsFullDisks(t *testing.T, disk, source string) {
 		if try < len(c.room) {
 			free = leave(t, disk, c.room[try])
 		}
-		cmd := command(t, c.store, c.args...)
-		out, err := cmd.CombinedOutput()
-		if err == nil {
+		text, code := tryRun(t, c.store, c.args...)
+		if code == cli.ExitOK {
 			free()
 			break
 		}
 		if try >= len(c.room) {
-			t.Fatalf("with plenty of room: %v: %s", err, out)
+			t.Fatalf("with plenty of room: exit code %d: %s", code, text)
 		}
-		text, code := string(out), cmd.ProcessState.ExitCode()
 		if code != cli.ExitUnavailable || !strings.HasPrefix(text, "graven: "+c.target+": ") || !strings.Contains(text, "disk full: ") || !regexp.MustCompile(`Free some disk space (on the target|for the store|at TO)`).MatchString(text) {
 			t.Errorf("try %d: exit code %d, wanted %d and that %s is full: %s", try, code, cli.ExitUnavailable, c.target, text)
 		}
@@ -127,6 +125,7 @@ func mustCheck(t *testing.T, store string, args ...string) {
 // TestDiskFullOfCopies: backup, restore and sync meet a disk that becomes full half-way,
 // where there is nothing yet, and where something older or other is.
 func TestDiskFullOfCopies(t *testing.T) {
+	// Not parallel: a child of another test could keep the disk busy.
 	disk := smallDisk(t)
 	dir := t.TempDir()
 	source, newest := filepath.Join(dir, "source"), filepath.Join(dir, "newest")
@@ -147,7 +146,7 @@ func TestDiskFullOfCopies(t *testing.T) {
 
 	refused := func(t *testing.T, store string, args ...string) {
 		t.Helper()
-		if out, err := command(t, store, args...).CombinedOutput(); err == nil {
+		if out, code := tryRun(t, store, args...); code == cli.ExitOK {
 			t.Errorf("graven %s of half a copy: %s", strings.Join(args, " "), out)
 		}
 	}

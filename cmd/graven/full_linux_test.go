@@ -14,6 +14,7 @@ import (
 // TestDiskFull: a full disk refuses a write with a code of its own and harms
 // nothing, and the refusal ends by itself when there is room.
 func TestDiskFull(t *testing.T) {
+	// Not parallel: a child of another test could keep the disk busy.
 	mount := t.TempDir()
 	if err := syscall.Mount("graven-test", mount, "tmpfs", 0, "size=24m"); err != nil {
 		tally.Skip(t, tally.FullDisks, 1, "a small disk needs the right to mount a tmpfs (CAP_SYS_ADMIN): "+err.Error())
@@ -36,9 +37,7 @@ func TestDiskFull(t *testing.T) {
 		if err := os.WriteFile(value, data, 0o666); err != nil {
 			t.Fatal(err)
 		}
-		cmd := command(t, store, "put", "k", value)
-		out, _ := cmd.CombinedOutput()
-		return string(out), cmd.ProcessState.ExitCode()
+		return tryRun(t, store, "put", "k", value)
 	}
 	n := 0
 	for ; ; n++ {

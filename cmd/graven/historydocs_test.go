@@ -2,4 +2,7 @@ package main
 
 import "testing"
 
-func TestDocsHistory(t *testing.T) { docsPlay(t, "docs/history.md", 15) }
+func TestDocsHistory(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/history.md", 15)
+}

@@ -55,6 +55,7 @@ func imageRoot(t *testing.T) string {
 // TestImageTemporaryFiles runs commands that need temporary files with only the
 // environment and the directories of the container image.
 func TestImageTemporaryFiles(t *testing.T) {
+	// Not parallel: a child of another test could keep the copied program open for writing.
 	root := imageRoot(t)
 	env := dockerfile(t, "ENV")
 	inImage := func(env []string, args ...string) (string, error) {

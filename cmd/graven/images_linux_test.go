@@ -62,6 +62,7 @@ func mountImage(t *testing.T, kind, mounter string, mebibytes int) (folder strin
 
 // TestExFAT makes every kind of copy on a real exFAT file system, and uses each of them.
 func TestExFAT(t *testing.T) {
+	t.Parallel()
 	usb, err := mountImage(t, "exfat", "mount.exfat-fuse", 64)
 	if err != nil {
 		t.Skip(err)
@@ -117,6 +118,7 @@ func TestExFAT(t *testing.T) {
 // TestFullImage fills real file systems under an open vault. Where it can, it first makes
 // the vault's files share their space with a copy.
 func TestFullImage(t *testing.T) {
+	t.Parallel()
 	type image struct {
 		kind      string
 		mebibytes int

@@ -34,7 +34,7 @@ func newScratchStore(t *testing.T) scratchStore {
 
 func (s scratchStore) run(in io.Reader, words ...string) (code int, stdout, stderr string) {
 	var out, errOut strings.Builder
-	code = run(s.t.Context(), append([]string{"--store", s.dir}, words...), in, &out, &errOut)
+	code = runFor(s.t.Context(), s.t, append([]string{"--store", s.dir}, words...), in, &out, &errOut)
 	return code, out.String(), errOut.String()
 }
 
@@ -65,6 +65,7 @@ func inputForms(text string) map[string]string {
 }
 
 func TestInputForms(t *testing.T) {
+	// Not parallel: apply sets the process's memory limit.
 	s := newScratchStore(t)
 	s.ok("", "put", "a")
 	settings := filepath.Join(t.TempDir(), "graven.toml")
@@ -144,6 +145,7 @@ func (e *endlessInput) Read(p []byte) (n int, err error) {
 }
 
 func TestEndlessInput(t *testing.T) {
+	// Not parallel: apply sets the process's memory limit.
 	same := func(text string) func(int) []byte {
 		b := []byte(text)
 		return func(int) []byte { return b }

@@ -9,6 +9,7 @@ import (
 )
 
 func TestLaneBackupAndRestore(t *testing.T) {
+	t.Parallel()
 	s := newLaneScene(t)
 	const home, device = "--store $D/home2 ", "--store $D/laptop2 "
 	s.do("0", "put k", 0, "")

@@ -30,6 +30,7 @@ func (s laneScene) change(pattern string, edit func([]byte) []byte) string {
 }
 
 func TestLaneImportOfRefusedCopy(t *testing.T) {
+	t.Parallel()
 	s := newLaneScene(t)
 	for _, key := range []string{"changed", "deleted", "disputed", "dropped"} {
 		s.do("old", "put "+key, 0, "")
@@ -73,6 +74,7 @@ func TestLaneImportOfRefusedCopy(t *testing.T) {
 
 // TestLaneImportFailsIfItSkips imports a lane that has a write without bases, which the import cannot save.
 func TestLaneImportFailsIfItSkips(t *testing.T) {
+	t.Parallel()
 	s := newLaneScene(t)
 	s.do("", "L lane init --home $D/store", 0, "")
 	s.do("1", "L put kept", 0, "")
@@ -95,6 +97,7 @@ func TestLaneImportFailsIfItSkips(t *testing.T) {
 }
 
 func TestLaneDamagedFolder(t *testing.T) {
+	t.Parallel()
 	s := newLaneScene(t)
 	cli.Must(os.Mkdir(filepath.Join(s.dir, "usb"), 0o700))
 	s.do("", "sync $D/store files:$D/usb --vault main", 0, "")
@@ -124,6 +127,7 @@ func TestLaneDamagedFolder(t *testing.T) {
 }
 
 func TestLaneSentToTwoDrives(t *testing.T) {
+	t.Parallel()
 	s := newLaneScene(t)
 	s.do("", "L lane init --home $D/store", 0, "")
 	s.do("1", "L put x", 0, "")

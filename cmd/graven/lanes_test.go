@@ -10,7 +10,10 @@ import (
 	"graven/cmd/graven/internal/cli"
 )
 
-func TestDocsLanes(t *testing.T) { docsPlay(t, "docs/lanes.md", 38) }
+func TestDocsLanes(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/lanes.md", 38)
+}
 
 // laneScene is a folder with a home in "store", in which a test runs command lines.
 type laneScene struct {
@@ -20,8 +23,8 @@ type laneScene struct {
 
 func newLaneScene(t *testing.T) laneScene {
 	s := laneScene{t, t.TempDir()}
-	t.Setenv("GRAVEN_STORE", filepath.Join(s.dir, "store"))
-	t.Setenv("XDG_STATE_HOME", filepath.Join(s.dir, "state"))
+	setEnv(t, "GRAVEN_STORE", filepath.Join(s.dir, "store"))
+	setEnv(t, "XDG_STATE_HOME", filepath.Join(s.dir, "state"))
 	s.save("home.vkey", s.do("", "init", 0, ""))
 	return s
 }
@@ -44,7 +47,7 @@ func (s laneScene) do(in, line string, code int, text string) string {
 	for i := range words {
 		words[i] = strings.NewReplacer("$D", s.dir, "~", " ").Replace(words[i])
 	}
-	got := run(s.t.Context(), words, strings.NewReader(in), &out, &errOut)
+	got := runFor(s.t.Context(), s.t, words, strings.NewReader(in), &out, &errOut)
 	if got != code || !strings.Contains(out.String()+errOut.String(), text) {
 		s.t.Fatalf("graven %s: exit code %d, expected %d and %q:\n%.2000s%s", line, got, code, text, &out, &errOut)
 	}
@@ -52,6 +55,7 @@ func (s laneScene) do(in, line string, code int, text string) string {
 }
 
 func TestLaneWritesAndRefusals(t *testing.T) {
+	t.Parallel()
 	s := newLaneScene(t)
 	s.do("", "retention set people --encrypt", 0, "")
 	s.save("tree/kept", "kept")
@@ -106,6 +110,7 @@ func TestLaneWritesAndRefusals(t *testing.T) {
 
 // TestLaneThroughServer carries a folder to a home that is being served, and merges with limited rights.
 func TestLaneThroughServer(t *testing.T) {
+	t.Parallel()
 	s := newLaneScene(t)
 	s.save("merger", s.do("", "grant merger --role read --role append --role audit", 0, ""))
 	s.save("reader", s.do("", "grant reader --role read", 0, ""))

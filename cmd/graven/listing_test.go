@@ -10,6 +10,7 @@ import (
 )
 
 func TestListingsAsCSV(t *testing.T) {
+	t.Parallel()
 	s := newAuditedStore(t)
 	for line, header := range map[string]string{
 		"list":             "key,seq,n,time,value,size,type",
@@ -44,6 +45,7 @@ func TestListingsAsCSV(t *testing.T) {
 }
 
 func TestJSONEscapesControls(t *testing.T) {
+	t.Parallel()
 	const hostile = "\x1b\x7f\u009b\u061c\u200e\u2028\u202e\u2066\U000e0041"
 	s := newAuditedStore(t)
 	s.put("ü"+hostile, "k", "x")

@@ -13,6 +13,7 @@ const loadSample = "id,name,zip,price,born\n1,Müller,01234,12.50,2021-03-04\n2,
 
 // TestLoadForms loads the same rows from every form, into a new table and into one that exists.
 func TestLoadForms(t *testing.T) {
+	t.Parallel()
 	const german = "ID;Name;ZIP;Price;Born;\n1;Müller;01234;12,50;04.03.2021;\n;;;;;\n2;plum, dried;20095;-1.234,56;31.12.2020;\n3;\"a \"\"b\"\"\";80331;;15.1.1999;\n"
 	forms := map[string]string{
 		"cr": strings.ReplaceAll(loadSample, "\n", "\r"), "german": german, "sep": "sep=;\r\n" + german, "1252": strings.ReplaceAll(german, "ü", "\xfc"),
@@ -38,6 +39,7 @@ func TestLoadForms(t *testing.T) {
 }
 
 func TestLoadQuestions(t *testing.T) {
+	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "sql", "CREATE TABLE t (id int, day date, at timestamptz, n numeric, tags text[], note text DEFAULT 'none')")
 	s.ok("", "sql", "CREATE SCHEMA books; CREATE TABLE books.prices (n numeric(6,2))")
@@ -113,6 +115,7 @@ func TestLoadQuestions(t *testing.T) {
 
 // TestLoadResumes uses a table without a key, in which nothing else would notice a doubled row.
 func TestLoadResumes(t *testing.T) {
+	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "sql", "CREATE TABLE t (n int CHECK (n > 0))")
 	file := saveFile(t, "t.csv", "")
@@ -142,6 +145,7 @@ func TestLoadResumes(t *testing.T) {
 
 // TestLoadRecognizesRows changes the table and the spelling of the file between two loads of the same rows.
 func TestLoadRecognizesRows(t *testing.T) {
+	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "sql", "CREATE SCHEMA books; CREATE TABLE t (spare int, id int, amount numeric)")
 	s.wantRun("id;amount\n1;1,5\n2;20\n", []string{"load", "t", "-"}, cli.ExitOK, "loaded 2 rows")
@@ -159,6 +163,7 @@ func TestLoadRecognizesRows(t *testing.T) {
 
 // TestLoadKilled kills a load as soon as it has committed more rows, until it completes.
 func TestLoadKilled(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("it starts several processes")
 	}
@@ -182,8 +187,7 @@ func TestLoadKilled(t *testing.T) {
 				break
 			}
 		}
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
+		killAndWait(cmd)
 	}
 	s.wantRun("", words, cli.ExitOK)
 	if got, want := count(), fmt.Sprintf("a,b\r\n%d,%[1]d\r\n", rows); got != want {
@@ -191,4 +195,7 @@ func TestLoadKilled(t *testing.T) {
 	}
 }
 
-func TestDocsLoad(t *testing.T) { docsPlay(t, "docs/load.md", 15) }
+func TestDocsLoad(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/load.md", 15)
+}

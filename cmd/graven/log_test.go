@@ -16,14 +16,15 @@ import (
 )
 
 func TestLogFilters(t *testing.T) {
+	t.Parallel()
 	s := newAuditedStore(t)
 	s.put("alice", "a/1", "x") // record 2
 	s.nextDay()
 	s.put("bob", "b/1", "x", "a/2", "x") // 4
 	s.put("", "a/1", "-")                // 6
 	s.nextDay()
-	s.put("alice", "b/1", "y")                      // 8
-	t.Setenv("GRAVEN_ACTOR", "somebody who writes") // never a filter
+	s.put("alice", "b/1", "y")                       // 8
+	setEnv(t, "GRAVEN_ACTOR", "somebody who writes") // never a filter
 	for flags, want := range map[string]string{
 		"":                                       "9 8 7 6 5 4 3 2 1 0",
 		"--actor alice":                          "8 2",
@@ -70,6 +71,7 @@ func TestLogFilters(t *testing.T) {
 }
 
 func TestLogPrefixInLargeTransaction(t *testing.T) {
+	t.Parallel()
 	s := newAuditedStore(t)
 	var pairs []string
 	for i := range 60 {
@@ -88,7 +90,7 @@ func startFollow(t *testing.T, words ...string) (next func() string, stop func()
 	code := make(chan int, 1)
 	go func() {
 		defer w.Close()
-		code <- run(ctx, append([]string{"log", "--follow"}, words...), strings.NewReader(""), w, t.Output())
+		code <- runFor(ctx, t, append([]string{"log", "--follow"}, words...), strings.NewReader(""), w, t.Output())
 	}()
 	lines := bufio.NewScanner(r)
 	next = func() string {
@@ -103,6 +105,7 @@ func startFollow(t *testing.T, words ...string) (next func() string, stop func()
 }
 
 func TestFollowStoreAndServer(t *testing.T) {
+	t.Parallel()
 	s := newAuditedStore(t)
 	s.sql("CREATE TABLE t (id int PRIMARY KEY)")
 	for i, place := range s.places() {
@@ -121,6 +124,7 @@ func TestFollowStoreAndServer(t *testing.T) {
 
 // The follower is stuck in a write to its pipe while each writer runs, and the writers do not wait.
 func TestFollowDoesNotBlockWriters(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	write := func(words ...string) {
 		if code, _, stderr := runWords(t, append(words, "--store", store)...); code != cli.ExitOK {
@@ -139,13 +143,14 @@ func TestFollowDoesNotBlockWriters(t *testing.T) {
 }
 
 func TestFollowEndsWhenThePipeCloses(t *testing.T) {
+	t.Parallel()
 	s := newAuditedStore(t)
 	for _, place := range s.places() {
 		r, w, err := os.Pipe()
 		s.check(err)
 		s.check(r.Close())
 		// No record matches, so no failed write tells the command.
-		code := run(t.Context(), append([]string{"log", "--follow", "--actor", "nobody"}, place...), strings.NewReader(""), w, t.Output())
+		code := runFor(t.Context(), t, append([]string{"log", "--follow", "--actor", "nobody"}, place...), strings.NewReader(""), w, t.Output())
 		if s.check(w.Close()); code != 141 {
 			t.Errorf("%s: exit code %d", place[0], code)
 		}
@@ -153,6 +158,7 @@ func TestFollowEndsWhenThePipeCloses(t *testing.T) {
 }
 
 func TestHistoryShowsTheActor(t *testing.T) {
+	t.Parallel()
 	s := newAuditedStore(t)
 	s.put("", "k", "")
 	s.put("Ada L", "k", "-")

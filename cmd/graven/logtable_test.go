@@ -9,6 +9,7 @@ import (
 )
 
 func TestTableNames(t *testing.T) {
+	t.Parallel()
 	s := newAuditedStore(t)
 	first := s.sql(`CREATE TABLE "Old" (id int PRIMARY KEY)`)
 	s.sql(`DROP TABLE "Old"`)

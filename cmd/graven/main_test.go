@@ -5,39 +5,48 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"math/rand"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 	"graven/local"
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(isolatedState{m}, map[string]func(){"graven": main, "flood": flood, "relay": relay, "stuck": stuck})
+	// Many tests wait for disks and servers, so more of them run at once than there are cores.
+	cli.Must(flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+2)))
+	testscript.Main(isolatedState{m}, map[string]func(){"graven": main, "flood": flood, "relay": relay, "stuck": stuck, "script-worker": workerMain})
 }
 
 // TestScripts runs the scripts in testdata/script: what a user types, and what
 // comes back.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	scripts, err := filepath.Glob("testdata/script/*.txt")
 	if err != nil || len(scripts) == 0 {
 		t.Fatal("no scripts", err)
 	}
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata/script",
+		Dir: scriptsForWorkers(t, scripts),
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("NO_COLOR", "1")
-			return nil
+			e.Setenv("GOGC", os.Getenv("GOGC"))
+			return startWorker(e)
 		},
 		Condition: func(cond string) (bool, error) {
 			if cond == "coreutils" {
@@ -51,7 +60,7 @@ func TestScripts(t *testing.T) {
 			"code": scriptCode, "json": scriptJSON, "oddtree": scriptOddTree, "sametree": scriptSameTree,
 			"flip": scriptFlip, "edit": scriptEdit, "hold": scriptHold, "commits": scriptCommits, "save": scriptSave,
 			"witness": scriptWitness, "cosign": scriptCosign, "serve": scriptServe, "same": scriptSame, "alike": scriptAlike, "big": scriptBig,
-			"sleep": scriptSleep,
+			"sleep": scriptSleep, "call": scriptCall,
 		},
 	})
 }
@@ -71,9 +80,12 @@ func scriptCode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || err != nil {
 		ts.Fatalf("usage: code N COMMAND ARG…")
 	}
-	got := 0
+	got, stderr := 0, ""
 	var exit *exec.ExitError
-	if err := ts.Exec(args[1], args[2:]...); errors.As(err, &exit) {
+	if args[1] == "graven" {
+		r := runIn(ts, args[2:]...).shown(ts)
+		got, stderr = r.code, r.talked
+	} else if err := ts.Exec(args[1], args[2:]...); errors.As(err, &exit) {
 		got = exit.ExitCode()
 	} else if err != nil {
 		ts.Fatalf("%v", err)
@@ -82,7 +94,7 @@ func scriptCode(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("exit code %d, want %d", got, want)
 	}
 	// Whatever goes wrong is said in one line, and maybe another with what to do.
-	if stderr := ts.ReadFile("stderr"); want != 0 && args[1] == "graven" && !strings.Contains("\n"+stderr, "\ngraven: ") && !strings.Contains(stderr, "recorded") {
+	if want != 0 && args[1] == "graven" && !strings.Contains("\n"+stderr, "\ngraven: ") && !strings.Contains(stderr, "recorded") {
 		ts.Fatalf("standard error has no line that begins with %q", "graven: ")
 	}
 }
@@ -270,8 +282,8 @@ func scriptSave(ts *testscript.TestScript, _ bool, args []string) {
 func command(t testing.TB, store string, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command("graven", args...)
-	cmd.Env = append(os.Environ(), "GRAVEN_STORE="+store, "NO_COLOR=1")
-	cmd.WaitDelay = time.Minute
+	cmd.Env = append(envOf(t).All(), "GRAVEN_STORE="+store, "NO_COLOR=1")
+	cmd.WaitDelay = proctest.Limit
 	return cmd
 }
 
@@ -281,15 +293,25 @@ func killAndWait(cmd *exec.Cmd) {
 	_, _ = cmd.Process.Wait()
 }
 
-// mustRun runs the command and wants exit code 0.
-func mustRun(t testing.TB, store string, args ...string) string {
+// startServer starts a command that serves, and waits until it has printed its addresses.
+func startServer(t testing.TB, store string, args ...string) (p *proctest.Process, s serving) {
 	t.Helper()
-	cmd := command(t, store, args...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("graven %s: %v\n%s%s", strings.Join(args, " "), err, out, stderr.String())
-	}
-	return string(out)
+	p = proctest.Start(t, command(t, store, append(args, "-o", "json")...))
+	p.Decode(t, &s)
+	return p, s
+}
+
+// awaitCount waits until a counter has grown by n. It stops the test if that has failed meanwhile.
+func awaitCount(t testing.TB, counter *atomic.Int64, n int64) {
+	t.Helper()
+	want := counter.Load() + n
+	proctest.Eventually(t, func() error {
+		if t.Failed() {
+			t.FailNow()
+		}
+		if got := counter.Load(); got < want {
+			return fmt.Errorf("the count is %d, expected %d", got, want)
+		}
+		return nil
+	})
 }

@@ -11,6 +11,7 @@ import (
 )
 
 func TestAddressHints(t *testing.T) {
+	t.Parallel()
 	// Like the web console, this server refuses the client's POST requests.
 	console := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusMethodNotAllowed)

@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 )
 
 // TestPassphraseAtTerminal: who writes is asked, and what he types is not shown. New keys are
 // encrypted with it, too.
 func TestPassphraseAtTerminal(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	store, pass := filepath.Join(dir, "store"), filepath.Join(dir, "pass")
 	if err := os.WriteFile(pass, []byte("geheim\n"), 0o600); err != nil {
@@ -46,7 +48,7 @@ func TestPassphraseAtTerminal(t *testing.T) {
 		if err := p.cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		for end := time.Now().Add(time.Minute); reflect.DeepEqual(p.mode(), before) && time.Now().Before(end); {
+		for end := time.Now().Add(proctest.Limit); reflect.DeepEqual(p.mode(), before) && time.Now().Before(end); {
 			time.Sleep(time.Millisecond) // the prompt comes before the mode in which nothing is shown
 		}
 		p.types(tc.typed)

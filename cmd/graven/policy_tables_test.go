@@ -12,10 +12,14 @@ import (
 	"graven/server"
 )
 
-func TestDocsAppendOnly(t *testing.T) { docsPlay(t, "docs/append-only.md", 6) }
+func TestDocsAppendOnly(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/append-only.md", 6)
+}
 
 // TestForgedAppendOnlyTable runs check and audit on a forged log for each kind of breach.
 func TestForgedAppendOnlyTable(t *testing.T) {
+	t.Parallel()
 	for _, c := range forgetest.Vectors(t, "../..") {
 		if c.Breach == "" || testing.Short() && c.Name != "change a row" {
 			continue
@@ -41,10 +45,8 @@ func TestForgedAppendOnlyTable(t *testing.T) {
 
 			reports := func(token string, args ...string) {
 				t.Helper()
-				cmd := command(t, dir, args...)
-				cmd.Env = append(cmd.Env, "GRAVEN_TOKEN="+token)
-				out, _ := cmd.CombinedOutput()
-				if code := cmd.ProcessState.ExitCode(); code != 1 || !strings.Contains(string(out), c.Breach) {
+				setEnv(t, "GRAVEN_TOKEN", token)
+				if out, code := tryRun(t, dir, args...); code != 1 || !strings.Contains(out, c.Breach) {
 					t.Errorf("graven %s exits with %d:\n%s", args[0], code, out)
 				}
 			}

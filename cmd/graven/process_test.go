@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"fmt"
-	"io"
 	"math/rand"
 	"os"
 	"os/exec"
@@ -112,6 +111,7 @@ func holds(t *testing.T, store string, receipts []receipt) {
 // TestKill: kill -9 at several moments of an import. The store opens, checks,
 // and holds what every receipt said; the next import goes on.
 func TestKill(t *testing.T) {
+	// Not parallel: other tests would delay the signals.
 	dir := sourceTree(t, 3000)
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
@@ -161,6 +161,7 @@ func sameExport(t *testing.T, store, dir, prefix string, more ...string) {
 // TestInterrupt: a first signal ends an import between two transactions; what
 // was acknowledged is there, nothing is torn, and the next import goes on.
 func TestInterrupt(t *testing.T) {
+	// Not parallel: other tests would delay the signals.
 	dir := sourceTree(t, 1200)
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
 		store := filepath.Join(t.TempDir(), "store")
@@ -181,6 +182,7 @@ func TestInterrupt(t *testing.T) {
 
 // TestInterruptedInput: a signal ends a put that waits for its standard input.
 func TestInterruptedInput(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
 	cmd := command(t, store, "put", "k")
@@ -210,26 +212,29 @@ func TestInterruptedInput(t *testing.T) {
 	mustRun(t, store, "check")
 }
 
+// brokenPipe returns a pipe whose reader is gone.
+func brokenPipe(t *testing.T) *os.File {
+	r, w, err := os.Pipe()
+	cli.Must(err)
+	t.Cleanup(func() { _ = w.Close() })
+	cli.Must(r.Close())
+	for err == nil { // a child that another test has just forked may still have the reading end
+		_, err = w.Write(make([]byte, 4096))
+	}
+	return w
+}
+
 // TestBrokenPipe: when the reader goes, the command ends without a word.
 func TestBrokenPipe(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
 	mustRun(t, store, "import", sourceTree(t, 1600))
 	for _, args := range [][]string{{"list", "-o", "json"}, {"get", "00/file 1591"}, {"log"}} {
 		cmd := command(t, store, args...)
-		out, err := cmd.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
 		var stderr bytes.Buffer
-		cmd.Stderr = &stderr
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		if err := out.(io.Closer).Close(); err != nil {
-			t.Fatal(err)
-		}
-		_ = cmd.Wait()
+		cmd.Stdout, cmd.Stderr = brokenPipe(t), &stderr
+		_ = cmd.Run()
 		if got := cmd.ProcessState.ExitCode(); got != 141 || stderr.Len() > 0 {
 			t.Errorf("graven %s: exit code %d, want 141; standard error %q", strings.Join(args, " "), got, &stderr)
 		}
@@ -238,6 +243,7 @@ func TestBrokenPipe(t *testing.T) {
 
 // TestDenied: another user may not write, and is told so; what may be read, is.
 func TestDenied(t *testing.T) {
+	// Not parallel: a child of another test could keep the copied program open for writing.
 	if os.Getuid() != 0 {
 		t.Skip("only root can run a command as another user")
 	}

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/term"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 )
 
 // person is somebody at a terminal at which graven runs in the foreground.
@@ -84,7 +85,7 @@ func (p *person) signals(s syscall.Signal) {
 // sees waits until the screen shows a text behind the one before.
 func (p *person) sees(text string) {
 	p.t.Helper()
-	if err := p.master.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+	if err := p.master.SetReadDeadline(time.Now().Add(proctest.Limit)); err != nil {
 		p.t.Fatal(err)
 	}
 	buf := make([]byte, 1000)
@@ -116,6 +117,7 @@ func (p *person) leaves(code int) {
 
 // TestCaptureAtTerminal: keys and sizes reach the command and nobody else.
 func TestCaptureAtTerminal(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	p := newPerson(t, store, `
 		trap 'stty size; echo resized' WINCH
@@ -145,6 +147,7 @@ func TestCaptureAtTerminal(t *testing.T) {
 
 // TestCaptureSignals: what we are sent the command is sent, each time.
 func TestCaptureSignals(t *testing.T) {
+	t.Parallel()
 	type sent struct {
 		signal syscall.Signal
 		says   string
@@ -179,10 +182,11 @@ func TestCaptureSignals(t *testing.T) {
 // TestCaptureLeftBehind: a process that keeps the terminal open keeps nobody
 // waiting, whether it is silent or not; what the command wrote is all there.
 func TestCaptureLeftBehind(t *testing.T) {
+	t.Parallel()
 	for _, left := range []string{"sleep 600", "yes"} {
 		store := filepath.Join(t.TempDir(), "store")
 		mustRun(t, store, "init")
-		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		ctx, stop := context.WithTimeout(t.Context(), proctest.Limit)
 		cmd := exec.CommandContext(ctx, "graven", "--store", store, "capture", "k", "--pty", "--", "sh", "-c", `trap '' HUP; echo "began"; `+left+` & echo "left $!."; echo end`)
 		err := cmd.Run()
 		stop()
@@ -201,16 +205,11 @@ func TestCaptureLeftBehind(t *testing.T) {
 
 // TestCaptureUnseen: whoever watches may go; the record is whole.
 func TestCaptureUnseen(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = r.Close()
-	defer w.Close()
 	cmd := command(t, store, "capture", "k", "--pty", "--", "seq", "1", "30000")
-	cmd.Stdout = w
+	cmd.Stdout = brokenPipe(t)
 	var talk strings.Builder
 	cmd.Stderr = &talk
 	if err := cmd.Run(); err != nil || !strings.Contains(talk.String(), "recorded but could not be shown") {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,11 +21,17 @@ import (
 
 // TestReadsKilled: a server is killed while many read. Whatever they have got is in the read ledger, and under the number that
 // their receipts say.
-func TestReadsKilled(t *testing.T) { readsKilled(t, "strict") }
+func TestReadsKilled(t *testing.T) {
+	t.Parallel()
+	readsKilled(t, "strict")
+}
 
 // TestBoundedReadsKilled: the same, where answers may leave ahead. What the ledger lacks it knows of: how much of each life of
 // the server at most, and when.
-func TestBoundedReadsKilled(t *testing.T) { readsKilled(t, "bounded") }
+func TestBoundedReadsKilled(t *testing.T) {
+	t.Parallel()
+	readsKilled(t, "bounded")
+}
 
 func readsKilled(t *testing.T, how string) {
 	const readers = 8
@@ -37,23 +44,13 @@ func readsKilled(t *testing.T, how string) {
 		t.Fatal(err)
 	}
 	var mu sync.Mutex
-	got := map[uint64]string{}      // purposes, by the records that the receipts name
-	ahead := map[string]time.Time{} // when those without a receipt had come, by their purposes
+	got := map[uint64]string{} // purposes, by the records that the receipts name
+	type span struct{ asked, came time.Time }
+	ahead := map[string]span{} // when those without a receipt were under way, by their purposes
 	rounds := tally.Cases(2, 6, 100)
 	for round := range rounds {
-		cmd := command(t, store, "serve", "--listen", "127.0.0.1:0", "--token-file", token, "-o", "json")
-		out, err := cmd.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		defer killAndWait(cmd) // if the test ends early
-		var s serving
-		if err := json.NewDecoder(out).Decode(&s); err != nil {
-			t.Fatalf("round %d: %v", round, err)
-		}
+		cmd, s := startServer(t, store, "serve", "--listen", "127.0.0.1:0", "--token-file", token)
+		var answers atomic.Int64
 		var reading sync.WaitGroup
 		for i := range readers {
 			reading.Go(func() {
@@ -67,6 +64,7 @@ func readsKilled(t *testing.T, how string) {
 					q.Header.Set("Authorization", "Bearer 0123456789abcdef")
 					q.Header.Set("Range", "bytes=0-99")
 					q.Header.Set("Graven-Purpose", purpose)
+					asked := time.Now()
 					a, err := http.DefaultClient.Do(q)
 					if err != nil {
 						return // it is dead
@@ -81,13 +79,14 @@ func readsKilled(t *testing.T, how string) {
 					if err == nil {
 						got[seq] = purpose
 					} else {
-						ahead[purpose] = time.Now()
+						ahead[purpose] = span{asked, time.Now()}
 					}
 					mu.Unlock()
+					answers.Add(1)
 				}
 			})
 		}
-		time.Sleep(500 * time.Millisecond)
+		awaitCount(t, &answers, 50*readers)
 		if err := cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
@@ -119,14 +118,14 @@ func readsKilled(t *testing.T, how string) {
 		}
 	}
 	lost := 0
-	for purpose, came := range ahead {
+	for purpose, read := range ahead {
 		if has[purpose] {
 			continue
 		}
 		lost++
-		i := slices.IndexFunc(gaps, func(g gapLine) bool { return !came.Before(g.From) && came.Before(g.To.Add(time.Second)) }) // it was on its way
+		i := slices.IndexFunc(gaps, func(g gapLine) bool { return !read.came.Before(g.From) && read.asked.Before(g.To.Add(time.Second)) })
 		if i < 0 || gaps[i].Answers == 0 {
-			t.Errorf("read %s got its answer at %v, and has no record and no gap: %v", purpose, came, gaps)
+			t.Errorf("read %s got its answer at %v, and has no record and no gap: %v", purpose, read.came, gaps)
 			continue
 		}
 		gaps[i].Answers--
@@ -148,6 +147,7 @@ type gapLine struct {
 
 // TestSQLReads: rows leave when it is durable that they do, with the statement that asked for them.
 func TestSQLReads(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
 	mustRun(t, store, "sql", "CREATE TABLE a (id int PRIMARY KEY, name text); INSERT INTO a VALUES (1, 'ada'), (2, 'alan')")

@@ -7,7 +7,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,12 +15,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 	"graven/local"
 	"graven/server"
 	"graven/server/ledgerpb"
@@ -98,25 +97,9 @@ func startNginxSite(t *testing.T) *nginxSite {
 http { access_log off; client_body_temp_path t1; proxy_temp_path t2; fastcgi_temp_path t3; uwsgi_temp_path t4; scgi_temp_path t5;
 server { listen %s; %s }
 %s }`, plain, blocks[0][1], blocks[1][1]))
-	cmd := exec.Command(nginx, "-p", s.dir, "-c", config)
-	cmd.Stderr = t.Output()
-	s.check(cmd.Start())
-	exited := make(chan struct{})
-	go func() { _ = cmd.Wait(); close(exited) }()
-	t.Cleanup(func() { _ = cmd.Process.Kill(); <-exited })
-	for _, address := range []string{plain, secure} {
-		for {
-			if c, err := net.Dial("tcp", address); err == nil {
-				s.check(c.Close())
-				break
-			}
-			select {
-			case <-exited:
-				t.Fatal("nginx has exited")
-			case <-time.After(10 * time.Millisecond):
-			}
-		}
-	}
+	proxy := proctest.Start(t, exec.Command(nginx, "-p", s.dir, "-c", config))
+	proxy.Await(t, proctest.Listening(plain))
+	proxy.Await(t, proctest.Listening(secure))
 	return s
 }
 
@@ -124,17 +107,17 @@ server { listen %s; %s }
 func (s *nginxSite) graven(args ...string) string {
 	s.t.Helper()
 	var out, messages bytes.Buffer
-	if code := run(s.t.Context(), args, strings.NewReader(""), &out, &messages); code != cli.ExitOK {
+	if code := runFor(s.t.Context(), s.t, args, strings.NewReader(""), &out, &messages); code != cli.ExitOK {
 		s.t.Fatalf("graven %s: exit code %d\n%s", strings.Join(args, " "), code, &messages)
 	}
 	return out.String()
 }
 
 func TestNginx(t *testing.T) {
+	t.Parallel()
 	s := startNginxSite(t)
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	t.Setenv("GRAVEN_TOKEN", s.token+"\r") // as $(cat token) leaves a file with CRLF
-	t.Setenv("GRAVEN_SERVER_CA", filepath.Join(s.dir, "ca.pem"))
+	setEnv(t, "GRAVEN_TOKEN", s.token+"\r") // as $(cat token) leaves a file with CRLF
+	setEnv(t, "GRAVEN_SERVER_CA", filepath.Join(s.dir, "ca.pem"))
 	value := make([]byte, 3<<20+1) // too large for one request, and for an answer of the typed API
 	_, _ = rand.Read(value)        // it never fails
 	large := s.write("large", value)

@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/pem"
-	"errors"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"regexp"
 	"strconv"
 	"strings"
@@ -59,19 +57,6 @@ type ran struct {
 	out, talked string
 }
 
-func runIn(ts *testscript.TestScript, args ...string) ran {
-	var exit *exec.ExitError
-	err := ts.Exec("graven", args...)
-	if err != nil && !errors.As(err, &exit) {
-		ts.Fatalf("%v", err)
-	}
-	r := ran{out: ts.ReadFile("stdout"), talked: ts.ReadFile("stderr")}
-	if exit != nil {
-		r.code = exit.ExitCode()
-	}
-	return r
-}
-
 func (r ran) compare(ts *testscript.TestScript, other ran) {
 	if r != other {
 		ts.Fatalf("of the store: code %d\n%s%s\nof the server: code %d\n%s%s", r.code, r.out, r.talked, other.code, other.out, other.talked)
@@ -86,7 +71,7 @@ func scriptSame(ts *testscript.TestScript, _ bool, args []string) {
 	}
 	ts.Check(s.(*served).vault.Publish()) // for who reads beside it
 	there := runIn(ts, append([]string{"--server", s.(*served).url}, args[1:]...)...)
-	runIn(ts, append([]string{"--store", args[0]}, args[1:]...)...).compare(ts, there)
+	runIn(ts, append([]string{"--store", args[0]}, args[1:]...)...).shown(ts).compare(ts, there)
 }
 
 // ownWords are what no two stores have in common.
@@ -103,7 +88,7 @@ func scriptAlike(ts *testscript.TestScript, _ bool, args []string) {
 		return ran{r.code, ownWords.ReplaceAllString(r.out, "…"), ownWords.ReplaceAllString(strings.ReplaceAll(r.talked, s.(*served).url, args[0]), "…")}
 	}
 	there := masked(runIn(ts, append([]string{"--server", s.(*served).url}, args[1:]...)...))
-	masked(runIn(ts, append([]string{"--store", args[0]}, args[1:]...)...)).compare(ts, there)
+	masked(runIn(ts, append([]string{"--store", args[0]}, args[1:]...)...).shown(ts)).compare(ts, there)
 }
 
 // scriptBig: big FILE N; writes a file of so many bytes.

@@ -21,6 +21,7 @@ func says(s scratchStore, code int, text string, words ...string) {
 }
 
 func TestWriterIsWarnedOfRecordsFromTheFuture(t *testing.T) {
+	t.Parallel()
 	s := scratchStore{t, filepath.Join(t.TempDir(), "store")}
 	host, err := local.Host(s.dir)
 	cli.Must(err)
@@ -34,6 +35,7 @@ func TestWriterIsWarnedOfRecordsFromTheFuture(t *testing.T) {
 
 // TestRetentionWithAuthorityElsewhere follows the advice of the error.
 func TestRetentionWithAuthorityElsewhere(t *testing.T) {
+	t.Parallel()
 	s, dir := newScratchStore(t), t.TempDir()
 	skey, vkey, proposal := filepath.Join(dir, "safe.skey"), filepath.Join(dir, "safe.vkey"), filepath.Join(dir, "proposal")
 	cli.Must(os.WriteFile(vkey, []byte(s.ok("", "keygen", "safe", "--out", skey)), 0o600))

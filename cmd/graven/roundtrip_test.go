@@ -12,6 +12,7 @@ import (
 )
 
 func TestWrongScheme(t *testing.T) {
+	t.Parallel()
 	plain, secure := httptest.NewServer(http.NotFoundHandler()), httptest.NewUnstartedServer(http.NotFoundHandler())
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
 	secure.StartTLS()
@@ -29,7 +30,7 @@ func TestWrongScheme(t *testing.T) {
 			t.Run(args[0], func(t *testing.T) {
 				t.Parallel()
 				var said bytes.Buffer
-				if code := run(t.Context(), args, nil, io.Discard, &said); code == 0 || !strings.Contains(said.String(), want) {
+				if code := runFor(t.Context(), t, args, nil, io.Discard, &said); code == 0 || !strings.Contains(said.String(), want) {
 					t.Errorf("%v ends with %d and says %q, wanted %q", args, code, &said, want)
 				}
 			})

@@ -58,7 +58,7 @@ func (d savedDesk) try(line string) (string, error) {
 		words[i] = strings.Replace(words[i], "./", d.dir+"/", 1)
 	}
 	var out, messages bytes.Buffer
-	if code := run(d.t.Context(), words, strings.NewReader(""), &out, &messages); code != cli.ExitOK {
+	if code := runFor(d.t.Context(), d.t, words, strings.NewReader(""), &out, &messages); code != cli.ExitOK {
 		return out.String(), fmt.Errorf("exit %d: %s", code, &messages)
 	}
 	return out.String(), nil
@@ -97,6 +97,7 @@ func (d savedDesk) command(line string) func() (string, error) {
 }
 
 func TestSavedFiles(t *testing.T) {
+	t.Parallel()
 	d := newSavedDesk(t)
 	d.save("old.vkey", d.load("log.vkey"))
 	d.save("log.vkey", d.must("key rotate"))
@@ -143,6 +144,7 @@ func TestSavedFiles(t *testing.T) {
 }
 
 func TestArmoredProofs(t *testing.T) {
+	t.Parallel()
 	d := newSavedDesk(t)
 	d.must("policy set --key alice=@./alice.vkey")
 	receipt := strings.Fields(d.must("put b ./value --actor alice --sign ./alice.skey"))
@@ -167,18 +169,29 @@ func TestArmoredProofs(t *testing.T) {
 }
 
 func TestWitnessesAsCSV(t *testing.T) {
+	t.Parallel()
 	if got, want := newSavedDesk(t).must("witnesses -o csv"), "name,url,mirror,size,time,failures,disputes,error\r\n"; got != want {
 		t.Errorf("got %q, expected %q", got, want)
 	}
 }
 
-func TestDocsProofsByHand(t *testing.T) { docsTest(t, "docs/proofs-by-hand.md") }
+func TestDocsProofsByHand(t *testing.T) {
+	t.Parallel()
+	docsTest(t, "docs/proofs-by-hand.md")
+}
 
-func TestDocsLogWithJQ(t *testing.T) { docsTest(t, "docs/log-with-jq.md") }
+func TestDocsLogWithJQ(t *testing.T) {
+	t.Parallel()
+	docsTest(t, "docs/log-with-jq.md")
+}
 
-func TestDocsSavedFiles(t *testing.T) { docsPlay(t, "docs/saved-files.md", 8) }
+func TestDocsSavedFiles(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/saved-files.md", 8)
+}
 
 func TestSavedFilesAreNeverCutOff(t *testing.T) {
+	t.Parallel()
 	d := newSavedDesk(t)
 	d.must("prove a --out ./a.proof")
 	d.save("long.vkey", d.load("log.vkey")+strings.Repeat("x", 1<<20))

@@ -2,32 +2,36 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"graven/client"
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
 // TestServeKilled: a server is killed again and again while clients write through it. What
 // they were told is written is there and proven, and what they sent again happened once.
-func TestServeKilled(t *testing.T) { serveKilled(t, false) }
+func TestServeKilled(t *testing.T) {
+	t.Parallel()
+	serveKilled(t, false)
+}
 
 // TestSignerKilled: the same, and the process that has the keys is killed while the server writes on.
-func TestSignerKilled(t *testing.T) { serveKilled(t, true) }
+func TestSignerKilled(t *testing.T) {
+	t.Parallel()
+	serveKilled(t, true)
+}
 
 func serveKilled(t *testing.T, apart bool) {
 	const writers = 8
@@ -38,9 +42,9 @@ func serveKilled(t *testing.T, apart bool) {
 	if err := os.WriteFile(token, []byte("0123456789abcdef"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"serve", "--listen", "127.0.0.1:0", "--token-file", token, "-o", "json"}
+	args := []string{"serve", "--listen", "127.0.0.1:0", "--token-file", token}
 	keys, socket := filepath.Join(t.TempDir(), "keys"), filepath.Join(t.TempDir(), "s")
-	var signer *exec.Cmd
+	var signer *proctest.Process
 	if apart {
 		moveKeys(t, store, keys)
 		signer = startSigner(t, keys, socket)
@@ -52,7 +56,7 @@ func serveKilled(t *testing.T, apart bool) {
 	}
 	connect := func() *client.Client {
 		c, err := client.New(client.Options{
-			URL: "http://graven.test", Vault: "main", VKey: vkey, Token: "0123456789abcdef",
+			URL: "http://graven.test", Vault: "main", VKey: vkey, Token: "0123456789abcdef", Patience: proctest.Limit,
 			HTTP: &http.Client{Transport: &http.Transport{DialContext: dial}},
 		})
 		if err != nil {
@@ -72,19 +76,8 @@ func serveKilled(t *testing.T, apart bool) {
 	name := func(w, i int) string { return fmt.Sprintf("%d/%d", w, i) }
 	random := rand.New(rand.NewPCG(1, 2))
 	for round := range rounds + 1 {
-		cmd := command(t, store, args...)
-		out, err := cmd.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		defer killAndWait(cmd) // if the test ends early
-		var s serving
-		if err := json.NewDecoder(out).Decode(&s); err != nil {
-			t.Fatalf("round %d: %v", round, err)
-		}
+		cmd, s := startServer(t, store, args...)
+		var acknowledged atomic.Int64
 		address.Store(strings.TrimPrefix(s.URL, "http://"))
 		ctx, cancel := context.WithCancel(t.Context())
 		var writing sync.WaitGroup
@@ -102,17 +95,18 @@ func serveKilled(t *testing.T, apart bool) {
 						return
 					}
 					w.done, w.pending = w.done+1, nil
+					acknowledged.Add(1)
 				}
 			})
 		}
-		time.Sleep(time.Duration(50+random.IntN(200)) * time.Millisecond)
+		awaitCount(t, &acknowledged, 2*writers+random.Int64N(100))
 		if apart {
 			if err := signer.Process.Kill(); err != nil {
 				t.Fatal(err)
 			}
 			_ = signer.Wait() // killed, as was asked for
 			signer = startSigner(t, keys, socket)
-			time.Sleep(time.Duration(50+random.IntN(200)) * time.Millisecond)
+			awaitCount(t, &acknowledged, 2*writers+random.Int64N(100))
 		}
 		if round == rounds { // the last one lives
 			cancel()

@@ -1,7 +1,8 @@
 package main
 
 import (
-	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -9,13 +10,27 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 )
 
 // serving is a server in a process of its own.
-type serving struct{ URL, Token, S3 string }
+type serving struct{ URL, Token, S3, SQL string }
+
+// ready returns an error unless the server says that it is ready.
+func (s serving) ready() error {
+	a, err := http.Get(s.URL + "/readyz")
+	if err != nil {
+		return err
+	}
+	defer a.Body.Close()
+	text, err := io.ReadAll(a.Body)
+	if a.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s is not ready: %s", s.URL, text)
+	}
+	return err
+}
 
 func (s serving) do(t *testing.T, method, path string, body io.Reader) (int, string) {
 	t.Helper()
@@ -24,7 +39,10 @@ func (s serving) do(t *testing.T, method, path string, body io.Reader) (int, str
 		t.Fatal(err)
 	}
 	r.Header.Set("Authorization", "Bearer "+s.Token)
-	a, err := http.DefaultClient.Do(r)
+	if body != nil {
+		r.Header.Set("Expect", "100-continue") // the body is read only when a handler asks for it
+	}
+	a, err := (&http.Transport{ExpectContinueTimeout: proctest.Limit, DisableKeepAlives: true}).RoundTrip(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,20 +57,12 @@ func (s serving) do(t *testing.T, method, path string, body io.Reader) (int, str
 // TestServe: a server answers what was asked before its end, ends well, and what it
 // acknowledged is there.
 func TestServe(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
-	cmd := command(t, store, "serve", "--listen", "127.0.0.1:0", "-o", "json")
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer killAndWait(cmd) // if the test ends early
-	var s serving
-	if err := json.NewDecoder(out).Decode(&s); err != nil || s.Token == "" {
-		t.Fatalf("it says %+v: %v", s, err)
+	cmd, s := startServer(t, store, "serve", "--listen", "127.0.0.1:0")
+	if s.Token == "" {
+		t.Fatalf("it says %+v", s)
 	}
 	if code, text := s.do(t, "PUT", "/values/main/a", strings.NewReader("before")); code != http.StatusOK {
 		t.Fatalf("%d: %s", code, text)
@@ -66,11 +76,15 @@ func TestServe(t *testing.T) {
 	if _, err := io.WriteString(in, "one half "); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(100 * time.Millisecond) // the request has come in
 	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(100 * time.Millisecond)
+	proctest.Eventually(t, func() error {
+		if s.ready() == nil {
+			return errors.New("the server has not begun to stop")
+		}
+		return nil
+	})
 	if _, err := io.WriteString(in, "and the other"); err != nil {
 		t.Fatal(err)
 	}
@@ -90,6 +104,7 @@ func TestServe(t *testing.T) {
 
 // TestServeRefuses what would let others in.
 func TestServeRefuses(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
 	open, short := filepath.Join(t.TempDir(), "open"), filepath.Join(t.TempDir(), "short")
@@ -106,10 +121,8 @@ func TestServeRefuses(t *testing.T) {
 		"chmod 600":             {"--token-file", open},
 		"ASCII without spaces":  {"--token-file", short},
 	} {
-		cmd := command(t, store, append([]string{"serve"}, args...)...)
-		out, err := cmd.CombinedOutput()
-		if err == nil || cmd.ProcessState.ExitCode() != cli.ExitUsage || !strings.Contains(string(out), says) {
-			t.Errorf("%q: %v: %s", args, err, out)
+		if out, code := tryRun(t, store, append([]string{"serve"}, args...)...); code != cli.ExitUsage || !strings.Contains(out, says) {
+			t.Errorf("%q: exit code %d: %s", args, code, out)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestIneffectiveServiceFlags(t *testing.T) {
 	} {
 		args := strings.Fields(strings.NewReplacer("DIR", dir, "URL", "http://127.0.0.1:0").Replace(line))
 		var out strings.Builder
-		if code := run(t.Context(), args, strings.NewReader(""), &out, &out); code != 2 || !strings.Contains(out.String(), want) {
+		if code := runFor(t.Context(), t, args, strings.NewReader(""), &out, &out); code != 2 || !strings.Contains(out.String(), want) {
 			t.Errorf("%s: exit code %d, expected 2 and %q: %s", line, code, want, &out)
 		}
 	}

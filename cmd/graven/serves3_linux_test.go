@@ -9,10 +9,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 // TestS3ForTenants uses one key that a worker has issued, and one that was granted on the store.
 func TestS3ForTenants(t *testing.T) {
+	t.Parallel()
 	m := startTenants(t, []string{"acme"}, nil, "--s3-listen", "127.0.0.1:0")
 	staging := filepath.Join(m.folder, ".new", "zeta")
 	mustRun(t, staging, "init")
@@ -26,13 +29,7 @@ func TestS3ForTenants(t *testing.T) {
 	}
 	bucket := m.S3 + "/main/"
 	for _, name := range []string{"acme", "zeta"} {
-		for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-			if a, body := m.ask(t, "GET", "/t/"+name+"/status", ""); a.StatusCode == http.StatusOK {
-				break
-			} else if time.Now().After(end) {
-				t.Fatalf("tenant %s is not served: %s", name, body)
-			}
-		}
+		m.await(t, "/t/"+name+"/status", http.StatusOK)
 	}
 	acme := parseS3Key(t, mustRun(t, "", "--server", m.URL+"/t/acme", "--token-file", token, "--log-key", m.vkeys["acme"], "grant", "ann", "--role", "admin", "--s3"))
 	long := strings.Repeat("long", 10_000) // takes another way to the worker
@@ -62,7 +59,7 @@ func firstStatus(t *testing.T, r *http.Request) int {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(time.Minute))
+	_ = conn.SetDeadline(time.Now().Add(proctest.Limit))
 	var head strings.Builder
 	_ = r.Header.Write(&head)
 	fmt.Fprintf(conn, "PUT %s HTTP/1.1\r\nHost: %s\r\nExpect: 100-continue\r\nContent-Length: %d\r\n%s\r\n", r.URL.RequestURI(), r.Host, r.ContentLength, &head)

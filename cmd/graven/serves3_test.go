@@ -1,12 +1,9 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/server/s3/sigv4"
 )
@@ -68,27 +66,15 @@ func expectS3(t testing.TB, r *http.Request, status int, text string) {
 }
 
 // serveS3 starts a server with a new token of its own.
-func serveS3(t *testing.T, store string) (*exec.Cmd, serving) {
+func serveS3(t *testing.T, store string) (*proctest.Process, serving) {
 	t.Helper()
-	cmd := command(t, store, "serve", "--listen", "127.0.0.1:0", "--s3-listen", "127.0.0.1:0", "--drain", "0s", "-o", "json")
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { killAndWait(cmd) }) // if the test ends early
-	var s serving
-	if err := json.NewDecoder(out).Decode(&s); err != nil {
-		t.Fatal(err)
-	}
-	return cmd, s
+	return startServer(t, store, "serve", "--listen", "127.0.0.1:0", "--s3-listen", "127.0.0.1:0", "--drain", "0s")
 }
 
 // TestS3Killed kills a server while clients put objects. Every acknowledged object is there afterwards,
 // and any other is whole or absent. The access key outlasts the server and its token.
 func TestS3Killed(t *testing.T) {
+	t.Parallel()
 	const writers = 4
 	rounds := tally.Cases(1, 4, 50)
 	store := filepath.Join(t.TempDir(), "store")
@@ -163,16 +149,16 @@ func TestS3Killed(t *testing.T) {
 }
 
 func TestS3InCluster(t *testing.T) {
+	t.Parallel()
 	m := newMachines(t, "a", "b", "c")
 	at := func(node string) string { return m.nodes[node].s3 + "/main/" }
 	for _, n := range m.nodes { // each must have heard of the new vault
-		for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-			if status, body := sendS3(s3Key{"admin", clusterToken}.sign("GET", n.s3+"/", "")); status == http.StatusOK && strings.Contains(body, ">main<") {
-				break
-			} else if time.Now().After(end) {
-				t.Fatalf("node %s: %d %s", n.name, status, body)
+		proctest.Eventually(t, func() error {
+			if status, body := sendS3(s3Key{"admin", clusterToken}.sign("GET", n.s3+"/", "")); status != http.StatusOK || !strings.Contains(body, ">main<") {
+				return fmt.Errorf("node %s: %d %s", n.name, status, body)
 			}
-		}
+			return nil
+		})
 	}
 	key := parseS3Key(t, m.ask("a", "--log-key", m.vkey, "grant", "ann", "--role", "append,read", "--s3"))
 	first := key.sign("PUT", at("b")+"k", "first")
@@ -192,6 +178,7 @@ func TestS3InCluster(t *testing.T) {
 }
 
 func TestS3UsageErrors(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
 	for args, want := range map[string]string{
@@ -202,9 +189,8 @@ func TestS3UsageErrors(t *testing.T) {
 		"grant ann --role read --s3 --access-key K":  "only one",
 		"grant ann --role read --access-key AKIAXYZ": "AWS_ACCESS_KEY_ID",
 	} {
-		cmd := command(t, store, strings.Fields(args)...)
-		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 2 || !bytes.Contains(out, []byte(want)) {
-			t.Errorf("graven %s: exit code %d: %s", args, cmd.ProcessState.ExitCode(), out)
+		if out, code := tryRun(t, store, strings.Fields(args)...); code != 2 || !strings.Contains(out, want) {
+			t.Errorf("graven %s: exit code %d: %s", args, code, out)
 		}
 	}
 }

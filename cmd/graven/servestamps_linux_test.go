@@ -8,8 +8,8 @@ import (
 
 // TestTenantPackage gets an audit package through the gateway.
 func TestTenantPackage(t *testing.T) {
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	t.Setenv("GRAVEN_TOKEN", tenantsToken)
+	t.Parallel()
+	setEnv(t, "GRAVEN_TOKEN", tenantsToken)
 	m := startTenants(t, []string{"acme"}, nil)
 	_, root := loopbackAuthority(t)
 	dir := filepath.Join(t.TempDir(), "package")

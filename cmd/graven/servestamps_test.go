@@ -3,7 +3,7 @@ package main
 import (
 	"encoding/json"
 	"encoding/pem"
-	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -81,19 +81,15 @@ func TestServeStampsWhatItFinds(t *testing.T) {
 	mustRun(t, store, "init")
 	mustRun(t, store, "timestamp", "set", "--tsa", url, "--tsa-root", root, "--every", "1d")
 	mustRun(t, store, "put", "root.pem", root)
-	server := command(t, store, "serve", "--listen", "127.0.0.1:0", "--drain", "0s")
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := errors.Join(server.Process.Signal(syscall.SIGTERM), server.Wait()); err != nil {
-			t.Error(err)
+	server, _ := startServer(t, store, "serve", "--listen", "127.0.0.1:0", "--drain", "0s")
+	server.Await(t, func() error {
+		if status := mustRun(t, store, "timestamp", "status", "-o", "json"); !allStamped(status) {
+			return fmt.Errorf("the records were not stamped: %s", status)
 		}
-	}()
-	for end := time.Now().Add(30 * time.Second); !allStamped(mustRun(t, store, "timestamp", "status", "-o", "json")); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the records were not stamped")
-		}
+		return nil
+	})
+	if err := server.Stop(); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -104,7 +100,7 @@ func allStamped(out string) bool {
 
 // TestClusterTimestamps lets the schedule outlive a leader, and asks a follower for everything else.
 func TestClusterTimestamps(t *testing.T) {
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	t.Parallel()
 	m := newMachines(t, "a", "b", "c")
 	url, root := loopbackAuthority(t)
 	if err := os.WriteFile(m.path("trade"), []byte("buy 100"), 0o600); err != nil {

@@ -1,15 +1,15 @@
 package main
 
 import (
-	"encoding/json"
 	"os"
-	"os/exec"
 	"os/user"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+
+	"graven/internal/testkit/proctest"
 )
 
 // moveKeys moves the signing keys of vault main to a signer's folder, which begins where the vault is.
@@ -27,30 +27,20 @@ func moveKeys(t *testing.T, store, keys string) {
 }
 
 // startSigner returns when the signer listens. It is killed when the test ends.
-func startSigner(t *testing.T, keys, socket string) *exec.Cmd {
+func startSigner(t *testing.T, keys, socket string) *proctest.Process {
 	t.Helper()
 	return startSignerAs(t, "signer", "--dir", keys, "--socket", socket)
 }
 
-func startSignerAs(t *testing.T, args ...string) *exec.Cmd {
+func startSignerAs(t *testing.T, args ...string) *proctest.Process {
 	t.Helper()
-	cmd := command(t, "", append(args, "-o", "json")...)
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { killAndWait(cmd) })
-	if err := json.NewDecoder(out).Decode(&struct{}{}); err != nil {
-		t.Fatal(err)
-	}
-	return cmd
+	signer, _ := startServer(t, "", args...)
+	return signer
 }
 
 // TestDeployedSigner starts a signer as its unit does, in other places and for a group of ours.
 func TestDeployedSigner(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	store, keys, socket := filepath.Join(dir, "store"), filepath.Join(dir, "keys"), filepath.Join(dir, "s")
 	mustRun(t, store, "init")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -28,29 +27,14 @@ func serveSQL(t *testing.T, store string) (address string, kill func()) {
 	if err := os.WriteFile(token, []byte("0123456789abcdef"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := command(t, store, "serve", "--listen", "127.0.0.1:0", "--sql-listen", "127.0.0.1:0", "--token-file", token, "-o", "json")
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	kill = func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	}
-	t.Cleanup(func() { killAndWait(cmd) }) // if the test ends early
-	var said struct{ SQL string }
-	if err := json.NewDecoder(out).Decode(&said); err != nil {
-		t.Fatal(err)
-	}
-	return strings.Replace(said.SQL, "admin@", "admin:0123456789abcdef@", 1), kill
+	server, said := startServer(t, store, "serve", "--listen", "127.0.0.1:0", "--sql-listen", "127.0.0.1:0", "--token-file", token)
+	return strings.Replace(said.SQL, "admin@", "admin:0123456789abcdef@", 1), server.Kill
 }
 
 // TestSQLKilled kills a server again and again while clients move money between accounts with SQL. Of what was
 // committed nothing is missing, and nothing is half there: what each account has follows from the list of moves.
 func TestSQLKilled(t *testing.T) {
+	t.Parallel()
 	const writers, accounts, each = 6, 8, 100
 	rounds := tally.Cases(2, 5, 60)
 	store := filepath.Join(t.TempDir(), "store")
@@ -117,9 +101,7 @@ func TestSQLKilled(t *testing.T) {
 				}
 			})
 		}
-		for end, enough := time.Now().Add(20*time.Second), moved.Load()+3*writers; moved.Load() < enough && time.Now().Before(end); {
-			time.Sleep(5 * time.Millisecond)
-		}
+		awaitCount(t, &moved, 3*writers)
 		time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
 		kill()
 		writing.Wait()

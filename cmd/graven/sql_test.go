@@ -11,6 +11,7 @@ import (
 
 // TestSQLOnTerminal types statements, one of them over two lines and one that is wrong.
 func TestSQLOnTerminal(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
 	cmd := command(t, store, "sql")
@@ -35,6 +36,7 @@ func TestSQLOnTerminal(t *testing.T) {
 
 // What is verified says nothing that only a name says.
 func TestVerifiedRowsQuoteTheTable(t *testing.T) {
+	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "sql", `CREATE TABLE "a with id > 100" (id int PRIMARY KEY); INSERT INTO "a with id > 100" VALUES (1)`)
 	file := saveFile(t, "rows.proof", s.ok("", "sql", `SELECT graven_prove('SELECT * FROM "a with id > 100"')`))

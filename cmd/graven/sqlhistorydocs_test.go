@@ -2,6 +2,12 @@ package main
 
 import "testing"
 
-func TestDocsSQLHistory(t *testing.T) { docsPlay(t, "docs/sql-history.md", 20) }
+func TestDocsSQLHistory(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/sql-history.md", 20)
+}
 
-func TestDocsSQLTransactions(t *testing.T) { docsPlay(t, "docs/sql-transactions.md", 3) }
+func TestDocsSQLTransactions(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/sql-transactions.md", 3)
+}

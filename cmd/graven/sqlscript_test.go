@@ -33,6 +33,7 @@ func saveFile(t *testing.T, name, text string) string {
 }
 
 func TestSQLCopy(t *testing.T) {
+	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "sql", "CREATE TABLE t (id int PRIMARY KEY, name text)")
 	const rows = "id,name\n1,é\n2,\"a\n\\.\nb\"\n3,\n"
@@ -57,6 +58,7 @@ func TestSQLCopy(t *testing.T) {
 }
 
 func TestSQLScript(t *testing.T) {
+	t.Parallel()
 	s := newScratchStore(t)
 	const script = "\\restrict key\nDROP TABLE IF EXISTS t;\nCREATE TABLE t (id int PRIMARY KEY, name text);\n" +
 		"COPY t (id, name) FROM stdin;\n1\ta;\\\nb\n%s\t'\n\\.\nSELECT $$;$$ || count(*) FROM t;\n\\unrestrict key\n"
@@ -78,6 +80,7 @@ func TestSQLScript(t *testing.T) {
 
 // TestSQLLongResult has one row more than a block.
 func TestSQLLongResult(t *testing.T) {
+	t.Parallel()
 	s := newScratchStore(t)
 	query := fmt.Sprintf("SELECT n FROM generate_series(1, %d) AS n", sqlcmd.ResultRows+1)
 	for output, headers := range map[string]int{"text": 1, "csv": 1, "json": 0} {

@@ -14,7 +14,7 @@ import (
 func runWords(t *testing.T, words ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errOut strings.Builder
-	code = run(t.Context(), words, strings.NewReader(""), &out, &errOut)
+	code = runFor(t.Context(), t, words, strings.NewReader(""), &out, &errOut)
 	return code, out.String(), errOut.String()
 }
 
@@ -35,6 +35,7 @@ func commandWords(cmd *cobra.Command, more ...string) []string {
 }
 
 func TestSuggestions(t *testing.T) {
+	t.Parallel()
 	for line, want := range map[string]string{
 		"veriy":                    `"graven verify"`,
 		"VERIFY":                   `"graven verify"`,
@@ -79,6 +80,7 @@ func TestSuggestions(t *testing.T) {
 }
 
 func TestNoGroupAcceptsAnUnknownSubcommand(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	if code, _, stderr := runWords(t, "init", "--store", store); code != cli.ExitOK {
 		t.Fatal(stderr)
@@ -112,6 +114,7 @@ func TestNoGroupAcceptsAnUnknownSubcommand(t *testing.T) {
 }
 
 func TestEditDistance(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		a, b string
 		want int

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/local"
 )
@@ -22,23 +23,30 @@ import (
 // TestKillSync: kill -9 at several moments of syncs. The next sync goes on, nothing
 // is lost or left over, and in the end the mirror has its source's bytes.
 func TestKillSync(t *testing.T) {
+	// Not parallel: other tests would delay the signals.
 	dir := sourceTree(t, 1500)
 	from, to := filepath.Join(t.TempDir(), "from"), filepath.Join(t.TempDir(), "to")
 	mustRun(t, from, "init")
 	mustRun(t, from, "import", dir, "--prefix", "r/")
 	kills, begun := 0, 0
-	for wait := 4 * time.Millisecond; ; wait += min(wait/4, 8*time.Millisecond) { // a fast machine wants small steps
-		cmd := command(t, to, "sync", from, to)
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
+	killed := func() {
+		kills++
+		if _, err := os.Stat(filepath.Join(to, "vaults", "main")); err == nil {
+			begun++
 		}
-		timer := time.AfterFunc(wait, func() { _ = cmd.Process.Kill() })
+	}
+	for _, at := range []string{".", "vaults/*", "vaults/main"} {
+		if killAt(t, command(t, to, "sync", from, to), filepath.Join(to, at)) {
+			killed()
+		}
+	}
+	// The steps grow with the wait, so that a slow machine needs only a few more of them.
+	for wait := 4 * time.Millisecond; ; wait += wait / time.Duration(tally.Cases(3, 8, 16)) {
+		cmd := proctest.Start(t, command(t, to, "sync", from, to))
+		timer := time.AfterFunc(wait, cmd.Kill)
 		err := cmd.Wait()
 		if !timer.Stop() && err != nil {
-			kills++
-			if _, err := os.Stat(filepath.Join(to, "vaults", "main")); err == nil {
-				begun++
-			}
+			killed()
 			continue
 		}
 		if err != nil {
@@ -77,6 +85,7 @@ func TestKillSync(t *testing.T) {
 
 // TestMistakesWithCopies: a slip is named with advice that can be followed, and makes no store.
 func TestMistakesWithCopies(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	edge := filepath.Join(dir, "edge")
 	vkey, _, _ := strings.Cut(mustRun(t, edge, "init"), "\n")
@@ -85,7 +94,7 @@ func TestMistakesWithCopies(t *testing.T) {
 		t.Fatal(err)
 	}
 	witness, _, _ := startWitness(t, "--dir", filepath.Join(dir, "w"), "--logs", logs, "--name", "w.example/w")
-	_, _ = witness.Process.Kill(), witness.Wait()
+	witness.Kill()
 	if err := os.RemoveAll(filepath.Join(dir, "w", "logs")); err != nil {
 		t.Fatal(err)
 	}

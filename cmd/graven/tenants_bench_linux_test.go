@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 // BenchmarkTenants reports, from one run:
@@ -31,31 +31,8 @@ func BenchmarkTenants(b *testing.B) {
 	if err := os.WriteFile(token, []byte(tenantsToken), 0o600); err != nil {
 		b.Fatal(err)
 	}
-	cmd := command(b, store, "serve", "--listen", "127.0.0.1:0", "--token-file", token, "-o", "json")
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		b.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		b.Fatal(err)
-	}
-	defer killAndWait(cmd)
-	var alone serving
-	if err := json.NewDecoder(out).Decode(&alone); err != nil {
-		b.Fatal(err)
-	}
-	between := exec.Command("relay", strings.TrimPrefix(alone.URL, "http://"))
-	if out, err = between.StdoutPipe(); err != nil {
-		b.Fatal(err)
-	}
-	if err := between.Start(); err != nil {
-		b.Fatal(err)
-	}
-	defer func() { _ = between.Process.Kill() }()
-	var relayed string
-	if _, err := fmt.Fscan(out, &relayed); err != nil {
-		b.Fatal(err)
-	}
+	_, alone := startServer(b, store, "serve", "--listen", "127.0.0.1:0", "--token-file", token)
+	relayed := proctest.Start(b, exec.Command("relay", strings.TrimPrefix(alone.URL, "http://"))).Line(b)
 	tenant, single, relay := m.URL+"/t/acme/values/main/a", alone.URL+"/values/main/a", "http://"+relayed+"/values/main/a"
 	for _, url := range []string{tenant, single} {
 		if err := request(b.Context(), "PUT", url, "value"); err != nil {
@@ -68,13 +45,9 @@ func BenchmarkTenants(b *testing.B) {
 	b.ReportMetric(float64(quantile(quiet[2], 0.5)-quantile(quiet[1], 0.5))/1000, "limit-us")
 
 	// From another process, which stands back: its clients would be on other machines.
-	flood := exec.Command("nice", "-n", "19", "flood", m.URL+"/t/beta/values/main/none")
-	if err := flood.Start(); err != nil {
-		b.Fatal(err)
-	}
+	flood := proctest.Start(b, exec.Command("nice", "-n", "19", "flood", m.URL+"/t/beta/values/main/none"))
 	busy := ask(b, tenant, single)
-	_ = flood.Process.Kill()
-	_ = flood.Wait()
+	flood.Kill()
 	b.ReportMetric(float64(quantile(busy[0], 0.99))/float64(quantile(quiet[0], 0.99)), "flood-times")
 	b.ReportMetric(float64(quantile(busy[1], 0.99))/float64(quantile(quiet[1], 0.99)), "apart-times")
 

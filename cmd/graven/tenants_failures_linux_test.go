@@ -12,8 +12,8 @@ import (
 
 // TestTenantConnections lets a confined worker reach a time-stamp authority only once the operator allows it.
 func TestTenantConnections(t *testing.T) {
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	t.Setenv("GRAVEN_TOKEN", tenantsToken)
+	t.Parallel()
+	setEnv(t, "GRAVEN_TOKEN", tenantsToken)
 	allowed := filepath.Join(t.TempDir(), "allowed")
 	url, root := loopbackAuthority(t)
 	address := strings.TrimPrefix(url, "http://")
@@ -79,7 +79,7 @@ func TestTenantSettingsAreDirectories(t *testing.T) {
 	} {
 		args := append([]string{"serve", "--tenants", dir, "--listen", "127.0.0.1:0", "--token-file", file + ".missing"}, strings.Fields(flags)...)
 		var out strings.Builder
-		if code := run(t.Context(), args, strings.NewReader(""), &out, &out); code != 2 || !strings.Contains(out.String(), want) {
+		if code := runFor(t.Context(), t, args, strings.NewReader(""), &out, &out); code != 2 || !strings.Contains(out.String(), want) {
 			t.Errorf("%s: exit code %d, expected 2 and %q: %s", flags, code, want, &out)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"graven/client"
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/server/ledgerpb"
@@ -34,8 +35,7 @@ type manyTenants struct {
 	S3       string
 	folder   string            // of the tenants
 	vkeys    map[string]string // of each tenant's vault main
-	cmd      *exec.Cmd
-	said     *bytes.Buffer // what it said on standard error; read it when it has ended
+	cmd      *proctest.Process
 }
 
 const tenantsToken = "0123456789abcdef"
@@ -62,7 +62,7 @@ func startTenants(t testing.TB, names, under []string, more ...string) *manyTena
 	if err := os.WriteFile(token, []byte(tenantsToken), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	m := &manyTenants{folder: dir, vkeys: map[string]string{}, said: &bytes.Buffer{}}
+	m := &manyTenants{folder: dir, vkeys: map[string]string{}}
 	for i, name := range names {
 		store := filepath.Join(dir, name)
 		m.vkeys[name] = strings.TrimSpace(mustRun(t, store, "init"))
@@ -73,34 +73,20 @@ func startTenants(t testing.TB, names, under []string, more ...string) *manyTena
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	m.cmd = command(t, "unused", append([]string{"serve", "--tenants", dir, "--listen", "127.0.0.1:0", "--sql-listen", "127.0.0.1:0", "--token-file", token, "--drain", "10ms", "-o", "json"}, more...)...)
+	cmd := command(t, "unused", append([]string{"serve", "--tenants", dir, "--listen", "127.0.0.1:0", "--sql-listen", "127.0.0.1:0", "--token-file", token, "--drain", "10ms", "-o", "json"}, more...)...)
 	if len(under) > 0 {
-		m.cmd.Path, m.cmd.Args = under[0], append(under, m.cmd.Args...)
+		cmd.Path, cmd.Args = under[0], append(under, cmd.Args...)
 	}
-	m.cmd.Stderr = m.said
-	out, err := m.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := m.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		// The tenants outlive a server that is killed, and would close their stores while the folder is removed.
-		if m.cmd.ProcessState == nil {
-			defer time.AfterFunc(time.Minute, func() { _ = m.cmd.Process.Kill() }).Stop()
-			m.end(t)
-		}
-	})
-	if err := json.NewDecoder(out).Decode(m); err != nil {
-		t.Fatal(err)
-	}
+	m.cmd = proctest.Start(t, cmd)
+	// The tenants outlive a server that is killed, and would close their stores while the folder is removed.
+	t.Cleanup(func() { _ = m.cmd.Stop() })
+	m.cmd.Decode(t, m)
 	return m
 }
 
 func (m *manyTenants) client(t *testing.T, tenant string) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Options{URL: m.URL + "/t/" + tenant, Vault: "main", VKey: m.vkeys[tenant], Token: tenantsToken})
+	c, err := client.New(client.Options{URL: m.URL + "/t/" + tenant, Vault: "main", VKey: m.vkeys[tenant], Token: tenantsToken, Patience: proctest.Limit})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,12 +145,15 @@ func (m *manyTenants) end(t testing.TB) string {
 		t.Fatal(err)
 	}
 	_ = m.cmd.Wait() // 143, as was asked for
-	return m.said.String()
+	return m.cmd.Logged()
 }
 
 // TestTenants uses a server with tenants in all ways, while its processes are killed.
 func TestTenants(t *testing.T) {
+	t.Parallel()
 	m := startTenants(t, []string{"acme", "beta"}, nil)
+	m.await(t, "/t/acme/readyz", http.StatusOK)
+	m.await(t, "/t/beta/readyz", http.StatusOK)
 	var status struct {
 		Apart struct {
 			Level int
@@ -216,7 +205,7 @@ func TestTenants(t *testing.T) {
 			for range 5 {
 				select {
 				case <-commits:
-				case <-time.After(time.Minute):
+				case <-time.After(proctest.Limit):
 					t.Fatalf("%s commits nothing", tenant)
 				}
 			}
@@ -224,12 +213,7 @@ func TestTenants(t *testing.T) {
 		if err := m.process(t, "worker acme").Kill(); err != nil {
 			t.Fatal(err)
 		}
-		for {
-			a, _ := m.ask(t, "GET", "/t/acme/readyz", "")
-			if a.StatusCode == http.StatusOK {
-				break
-			}
-		}
+		m.await(t, "/t/acme/readyz", http.StatusOK)
 	}
 	tally.Add(t, tally.Kills, rounds)
 	cancel()
@@ -287,7 +271,7 @@ func TestTenants(t *testing.T) {
 	follow := connect.NewRequest(&ledgerpb.FollowRequest{Vault: "main"})
 	follow.Header().Set("Graven-Tenant", "acme")
 	follow.Header().Set("Authorization", "Bearer "+tenantsToken)
-	ctx, cancel = context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel = context.WithTimeout(t.Context(), proctest.Limit)
 	defer cancel()
 	stream, err := grpc.Follow(ctx, follow)
 	if err != nil {
@@ -314,16 +298,12 @@ func TestTenants(t *testing.T) {
 	if err := m.process(t, "keeper").Kill(); err != nil { // all workers have to begin anew
 		t.Fatal(err)
 	}
-	for i := 0; ; i++ {
-		a, text := m.ask(t, "PUT", "/t/beta/values/main/after", "x")
-		if a.StatusCode == http.StatusOK {
-			break
+	m.cmd.Await(t, func() error {
+		if a, text := m.ask(t, "PUT", "/t/beta/values/main/after", "x"); a.StatusCode != http.StatusOK {
+			return fmt.Errorf("without a keeper for good: %s %s", a.Status, text)
 		}
-		if i > 200 {
-			t.Fatalf("without a keeper for good: %s %s", a.Status, text)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+		return nil
+	})
 	// A tenant can be taken away, for work on its store, and comes back.
 	aside := m.folder + "-aside"
 	for _, move := range []struct {
@@ -333,16 +313,7 @@ func TestTenants(t *testing.T) {
 		if err := os.Rename(move.from, move.to); err != nil {
 			t.Fatal(err)
 		}
-		for i := 0; ; i++ {
-			a, text := m.ask(t, "GET", "/t/beta/values/main/after", "")
-			if a.StatusCode == move.code {
-				break
-			}
-			if i > 500 {
-				t.Fatalf("moved to %s: %s %s", move.to, a.Status, text)
-			}
-			time.Sleep(20 * time.Millisecond)
-		}
+		m.await(t, "/t/beta/values/main/after", move.code)
 	}
 	temporary := filepath.Dir(filepath.Dir(socketOf(t, m)))
 	said := m.end(t)
@@ -380,6 +351,7 @@ func socketOf(t *testing.T, m *manyTenants) string {
 
 // TestTenantsApart asks for a level that cannot be had: whoever starts the server may not make files immutable.
 func TestTenantsApart(t *testing.T) {
+	t.Parallel()
 	var under []string
 	if os.Geteuid() == 0 {
 		setpriv, err := exec.LookPath("setpriv")
@@ -394,13 +366,12 @@ func TestTenantsApart(t *testing.T) {
 			t.Errorf("it is served: %s", text)
 		}
 	}
-	if said := m.end(t); !strings.Contains(said, "--apart requires W2") {
-		t.Errorf("it said: %s", said)
-	}
+	m.awaitLog(t, "--apart requires W2")
 }
 
 // TestDeployedTenants starts a server with the unit's umask, and no more rights than the unit gives it.
 func TestDeployedTenants(t *testing.T) {
+	t.Parallel()
 	setpriv, err := exec.LookPath("setpriv")
 	if os.Geteuid() != 0 || err != nil {
 		t.Skip("wanted root, and setpriv")
@@ -434,6 +405,7 @@ func TestDeployedTenants(t *testing.T) {
 
 // TestTenantFull fills the disk of one tenant. The others write on, and so does he when there is room.
 func TestTenantFull(t *testing.T) {
+	t.Parallel()
 	m := startTenants(t, []string{"acme"}, nil)
 	folder := filepath.Join(m.folder, "full")
 	if err := os.Mkdir(folder, 0o700); err != nil {
@@ -453,10 +425,12 @@ func TestTenantFull(t *testing.T) {
 		a, _ := m.ask(t, "PUT", "/t/"+tenant+"/values/main/k", fmt.Sprint(i)+strings.Repeat("x", 200_000))
 		return a.StatusCode
 	}
-	limit := time.Now().Add(30 * time.Second)
-	for put("full", 0) != http.StatusOK && time.Now().Before(limit) { // the server has to find it first
-		time.Sleep(20 * time.Millisecond)
-	}
+	m.cmd.Await(t, func() error {
+		if code := put("full", 0); code != http.StatusOK { // the server has to find it first
+			return fmt.Errorf("status %d", code)
+		}
+		return nil
+	})
 	n := 1
 	for ; ; n++ {
 		code := put("full", n)
@@ -482,6 +456,7 @@ func TestTenantFull(t *testing.T) {
 // TestTenantsTemporary gives the server a folder for temporary files that the gateway's user cannot pass through. It must say so,
 // and not that there are no tenants.
 func TestTenantsTemporary(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("all processes have one user, who made the folder")
 	}
@@ -489,10 +464,7 @@ func TestTenantsTemporary(t *testing.T) {
 	if err := os.Chmod(closed, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("TMPDIR", closed)
+	setEnv(t, "TMPDIR", closed)
 	m := startTenants(t, []string{"acme"}, nil)
-	time.Sleep(500 * time.Millisecond) // it begins again and again
-	if said := m.end(t); !strings.Contains(said, "set TMPDIR") {
-		t.Errorf("it said: %s", said)
-	}
+	m.awaitLog(t, "set TMPDIR")
 }

@@ -1,15 +1,17 @@
 package main
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
-	"time"
 )
 
 // TestTenantsReadiness follows /readyz of a real server while its only tenant goes away.
 func TestTenantsReadiness(t *testing.T) {
+	t.Parallel()
 	m := startTenants(t, []string{"acme"}, nil)
 	defer m.end(t)
 	m.await(t, "/readyz", http.StatusOK)
@@ -25,6 +27,7 @@ func TestTenantsReadiness(t *testing.T) {
 
 // TestTenantsDamagedIsNotReady gives a server one tenant, whose worker runs but cannot open its vault.
 func TestTenantsDamagedIsNotReady(t *testing.T) {
+	t.Parallel()
 	m := startTenants(t, nil, nil)
 	defer m.end(t)
 	staged := filepath.Join(m.folder, "Not Served Yet")
@@ -46,13 +49,21 @@ func TestTenantsDamagedIsNotReady(t *testing.T) {
 // await asks for a path until the answer has a status code.
 func (m *manyTenants) await(t *testing.T, path string, code int) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		a, text := m.ask(t, "GET", path, "")
-		if a.StatusCode == code {
-			return
+	m.cmd.Await(t, func() error {
+		if a, text := m.ask(t, "GET", path, ""); a.StatusCode != code {
+			return fmt.Errorf("%s answers %s %q, expected %d", path, a.Status, text, code)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s answers %s %q, expected %d", path, a.Status, text, code)
+		return nil
+	})
+}
+
+// awaitLog waits until the server has logged a text.
+func (m *manyTenants) awaitLog(t *testing.T, text string) {
+	t.Helper()
+	m.cmd.Await(t, func() error {
+		if !strings.Contains(m.cmd.Logged(), text) {
+			return fmt.Errorf("the server has not logged %q", text)
 		}
-	}
+		return nil
+	})
 }

@@ -78,12 +78,14 @@ func wantNoFile(t *testing.T, name string) {
 }
 
 func TestDocsEvidence(t *testing.T) {
+	t.Parallel()
 	first, second := newStampAuthority(t), newStampAuthority(t)
 	docsTest(t, "docs/evidence.md",
 		"https://tsa.example.com/tsr", first.url, "TEST_ROOT_1", first.root, "https://backup.example.net/tsr", second.url, "TEST_ROOT_2", second.root)
 }
 
 func TestTimestampSettings(t *testing.T) {
+	t.Parallel()
 	s, a, b := newScratchStore(t), newStampAuthority(t), newStampAuthority(t)
 	for text, words := range map[string][]string{
 		"another setting":        {},
@@ -133,6 +135,7 @@ func TestTimestampSettings(t *testing.T) {
 }
 
 func TestTimestampNowLetsOthersWrite(t *testing.T) {
+	t.Parallel()
 	s, a := newStampedStore(t)
 	a.onRequest(func(*http.Request) bool {
 		says(s, cli.ExitOK, "seq=7", "put", "b", "--lock-wait", "0s")
@@ -148,6 +151,7 @@ func TestTimestampNowLetsOthersWrite(t *testing.T) {
 }
 
 func TestTimestampRenewResumes(t *testing.T) {
+	t.Parallel()
 	s, a := newStampedStore(t)
 	ctx, interrupt := context.WithCancelCause(t.Context())
 	var requests atomic.Int32
@@ -160,7 +164,7 @@ func TestTimestampRenewResumes(t *testing.T) {
 	})
 	var out strings.Builder
 	words := []string{"timestamp", "renew", "--hash", "sha512", "--store", s.dir}
-	if code := run(ctx, words, nil, &out, &out); code != 130 || !strings.Contains(out.String(), "again to resume") {
+	if code := runFor(ctx, t, words, nil, &out, &out); code != 130 || !strings.Contains(out.String(), "again to resume") {
 		t.Errorf("exit code %d: %s", code, &out)
 	}
 	says(s, cli.ExitOK, "resumed    after 7 records", words[:4]...)
@@ -169,6 +173,7 @@ func TestTimestampRenewResumes(t *testing.T) {
 }
 
 func TestEvidenceFiles(t *testing.T) {
+	t.Parallel()
 	s, a := newStampedStore(t)
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
@@ -215,12 +220,13 @@ func TestEvidenceFiles(t *testing.T) {
 	defer tty.Close()
 	says(s, cli.ExitUsage, "is a terminal", "evidence", "a", "--out", tty.Name())
 	var stderr strings.Builder
-	if code := run(t.Context(), []string{"evidence", "a", "--store", s.dir}, nil, tty, &stderr); code != cli.ExitUsage {
+	if code := runFor(t.Context(), t, []string{"evidence", "a", "--store", s.dir}, nil, tty, &stderr); code != cli.ExitUsage {
 		t.Errorf("on a terminal: exit code %d: %s", code, &stderr)
 	}
 }
 
 func TestEvidenceOfEncryptedValue(t *testing.T) {
+	t.Parallel()
 	s, a := newStampedStore(t)
 	dir := t.TempDir()
 	record, data := filepath.Join(dir, "ers"), filepath.Join(dir, "data")
@@ -249,6 +255,7 @@ func TestEvidenceOfEncryptedValue(t *testing.T) {
 }
 
 func TestStatusWarnsOfExpiry(t *testing.T) {
+	t.Parallel()
 	s, a := newStampedStore(t)
 	a.Reissue(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(time.Hour) })
 	s.ok("", "timestamp", "now")
@@ -261,6 +268,7 @@ func TestStatusWarnsOfExpiry(t *testing.T) {
 }
 
 func TestTimestampSkew(t *testing.T) {
+	t.Parallel()
 	s, a := newStampedStore(t)
 	a.ahead.Store(int64(time.Hour))
 	says(s, cli.ExitUnavailable, "allowed skew", "timestamp", "now")
@@ -270,6 +278,7 @@ func TestTimestampSkew(t *testing.T) {
 
 // TestTimestampsWithAuthorityElsewhere follows the advice of the error.
 func TestTimestampsWithAuthorityElsewhere(t *testing.T) {
+	t.Parallel()
 	s, a, dir := newScratchStore(t), newStampAuthority(t), t.TempDir()
 	skey, proposal := filepath.Join(dir, "safe.skey"), filepath.Join(dir, "proposal")
 	vkey := saveFile(t, "safe.vkey", s.ok("", "keygen", "safe", "--out", skey))
@@ -290,6 +299,7 @@ func TestTimestampsWithAuthorityElsewhere(t *testing.T) {
 }
 
 func TestTSACredentials(t *testing.T) {
+	t.Parallel()
 	s, a := newStampedStore(t)
 	a.onRequest(func(r *http.Request) bool {
 		user, password, _ := r.BasicAuth()
@@ -329,6 +339,7 @@ func TestTSACredentials(t *testing.T) {
 
 // TestEvidenceThroughServer also has the server answer with a token whose signature is damaged.
 func TestEvidenceThroughServer(t *testing.T) {
+	t.Parallel()
 	s, a := newScratchStore(t), newStampAuthority(t)
 	s.ok("", "retention", "set", "people", "--encrypt")
 	s.ok("value", "put", "p", "--class", "people")
@@ -354,8 +365,7 @@ func TestEvidenceThroughServer(t *testing.T) {
 		_, _ = w.Write(file)
 	}))
 	defer listening.Close()
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	t.Setenv("GRAVEN_TOKEN", fixtureToken)
+	setEnv(t, "GRAVEN_TOKEN", fixtureToken)
 	remote := func(code int, text string, words ...string) {
 		t.Helper()
 		got, stdout, stderr := runWords(t, append(words, "--server", listening.URL, "--trust-first-key")...)
@@ -383,6 +393,7 @@ func TestEvidenceThroughServer(t *testing.T) {
 }
 
 func TestEvidenceReplacesOnlyEvidence(t *testing.T) {
+	t.Parallel()
 	s, _ := newStampedStore(t)
 	name := filepath.Join(t.TempDir(), "contract.txt")
 	if err := os.WriteFile(name, []byte("the contract"), 0o600); err != nil {

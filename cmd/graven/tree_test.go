@@ -11,6 +11,7 @@ import (
 // again: identical, now and as it was before a change; a second import writes
 // nothing.
 func TestGoTree(t *testing.T) {
+	t.Parallel()
 	src, least := filepath.Join(goroot(t), "src"), 10_000
 	if testing.Short() {
 		src, least = partOfTree(t, src, "fmt", "os", "net"), 500

@@ -33,6 +33,7 @@ func TestCopiesOfAnUnrecoveredVault(t *testing.T) {
 }
 
 func TestLaneCopiesOfAnUnrecoveredVault(t *testing.T) {
+	t.Parallel()
 	const warning = "may lack acknowledged writes"
 	s := newLaneScene(t)
 	crashWithoutKeys := func(store string) {

@@ -14,6 +14,7 @@ import (
 )
 
 func TestEverydayFlagsComeFirst(t *testing.T) {
+	t.Parallel()
 	for line, heading := range map[string]string{"--help": "\nFlags:\n", "put --help": "\nGlobal Flags:\n", "help key rotate": "\nGlobal Flags:\n"} {
 		code, rest, stderr := runWords(t, strings.Fields(line)...)
 		if code != cli.ExitOK || stderr != "" {
@@ -32,6 +33,7 @@ func TestEverydayFlagsComeFirst(t *testing.T) {
 }
 
 func TestEveryFlagIsInHelpCompletionAndManPages(t *testing.T) {
+	t.Parallel()
 	pages := t.TempDir()
 	if code, _, stderr := runWords(t, "man", pages); code != cli.ExitOK {
 		t.Fatal(stderr)
@@ -66,6 +68,7 @@ func TestEveryFlagIsInHelpCompletionAndManPages(t *testing.T) {
 
 // The quick start is run exactly as the help prints it.
 func TestQuickStart(t *testing.T) {
+	t.Parallel()
 	_, help, _ := runWords(t, "--help")
 	paragraphs := strings.Split(help, "\n\n")
 	if !strings.HasPrefix(help, "Graven is ") || !strings.Contains(help, "docs/glossary.md") || strings.Count(paragraphs[1], "\n") != 3 {
@@ -78,6 +81,7 @@ func TestQuickStart(t *testing.T) {
 }
 
 func TestWrapSynopsis(t *testing.T) {
+	t.Parallel()
 	long := strings.Repeat("x", 70)
 	for synopsis, want := range map[string]string{
 		"graven put KEY [FILE|-]":                     "  graven put KEY [FILE|-]",

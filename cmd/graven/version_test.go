@@ -15,6 +15,7 @@ import (
 )
 
 func TestFindBuildSource(t *testing.T) {
+	t.Parallel()
 	const (
 		tag         = "v" + release
 		dev         = release + "-dev"
@@ -63,9 +64,10 @@ func TestFindBuildSource(t *testing.T) {
 
 // TestVersionCommand checks both output forms, with settings that any other command rejects.
 func TestVersionCommand(t *testing.T) {
+	t.Parallel()
 	missing := filepath.Join(t.TempDir(), "missing")
-	t.Setenv("GRAVEN_CONFIG", missing)
-	t.Setenv("GRAVEN_LOCK_WAIT", "soon")
+	setEnv(t, "GRAVEN_CONFIG", missing)
+	setEnv(t, "GRAVEN_LOCK_WAIT", "soon")
 
 	text := mustRun(t, missing, "version")
 	if !regexp.MustCompile(`^graven version \d+\.\d+\.\d+(-dev)? \(commit .+\)\n$`).MatchString(text) {
@@ -95,6 +97,7 @@ func TestVersionCommand(t *testing.T) {
 // TestStampScript checks that the program understands the stamps that
 // packaging/stamp and `git archive` produce.
 func TestStampScript(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("git is not installed")
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -21,6 +19,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/merkle"
 	"graven/proof"
@@ -104,30 +103,20 @@ func (l *twoFaced) submit(ctx context.Context, p *tlog.Peer, way int, size uint6
 }
 
 // startWitness returns when the witness answers. It is killed when the test ends.
-func startWitness(t *testing.T, args ...string) (cmd *exec.Cmd, url string, keys []proof.VKey) {
+func startWitness(t *testing.T, args ...string) (cmd *proctest.Process, url string, keys []proof.VKey) {
 	t.Helper()
 	return startWatcher(t, "witness", args...)
 }
 
 // startWatcher is startWitness, also of a mirror.
-func startWatcher(t *testing.T, verb string, args ...string) (cmd *exec.Cmd, url string, keys []proof.VKey) {
+func startWatcher(t *testing.T, verb string, args ...string) (cmd *proctest.Process, url string, keys []proof.VKey) {
 	t.Helper()
-	cmd = command(t, "", append([]string{verb, "--listen", "127.0.0.1:0", "-o", "json"}, args...)...)
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { killAndWait(cmd) })
+	cmd = proctest.Start(t, command(t, "", append([]string{verb, "--listen", "127.0.0.1:0", "-o", "json"}, args...)...))
 	var said struct {
 		URL   string
 		VKeys []string
 	}
-	if err := json.NewDecoder(out).Decode(&said); err != nil {
-		t.Fatal(err)
-	}
+	cmd.Decode(t, &said)
 	for _, vkey := range said.VKeys {
 		k, err := proof.ParseVKey(vkey)
 		if err != nil {
@@ -190,10 +179,16 @@ func (l *watched) submitAll(t *testing.T, p *tlog.Peer, way int) {
 
 // TestWitnessKilled: a witness is killed again and again while two logs, each with two histories, want
 // signatures. No size ever gets two roots, none is cosigned behind a greater one, and all are of one history.
-func TestWitnessKilled(t *testing.T) { watcherKilled(t, "witness") }
+func TestWitnessKilled(t *testing.T) {
+	t.Parallel()
+	watcherKilled(t, "witness")
+}
 
 // TestMirrorKilled is the same for a mirror, which behind each kill also has all entries that it signed for.
-func TestMirrorKilled(t *testing.T) { watcherKilled(t, "mirror") }
+func TestMirrorKilled(t *testing.T) {
+	t.Parallel()
+	watcherKilled(t, "mirror")
+}
 
 // mirrored holds the bundles of a mirror against what it has cosigned last.
 func (l *watched) mirrored(t *testing.T, url string) {
@@ -249,7 +244,7 @@ func watcherKilled(t *testing.T, verb string) {
 		await := func(event <-chan struct{}, what string) {
 			select {
 			case <-event:
-			case <-time.After(time.Minute):
+			case <-time.After(proctest.Limit):
 				t.Fatalf("round %d: nothing was %s", round, what)
 			}
 		}
@@ -285,6 +280,7 @@ func watcherKilled(t *testing.T, verb string) {
 
 // TestWitnessForked: a witness that has seen two histories says so when it ends, and with its exit code.
 func TestWitnessForked(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	l, vkey := newTwoFaced(t, "a.example/log", 20, 5)
 	if err := os.WriteFile(filepath.Join(dir, "logs"), []byte("log "+vkey+"\nquorum none\n"), 0o644); err != nil {
@@ -317,6 +313,7 @@ func TestWitnessForked(t *testing.T) {
 
 // TestWitnessRefuses: what cannot be served well is refused before anything is made.
 func TestWitnessRefuses(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	folder, logs := filepath.Join(dir, "w"), filepath.Join(dir, "logs")
 	_, vkey := newTwoFaced(t, "a.example/log", 1, 1)
@@ -338,7 +335,7 @@ func TestWitnessRefuses(t *testing.T) {
 		"there are no signing keys": {"--dir", filepath.Join(dir, "new"), "--logs", logs},
 	} {
 		var said strings.Builder
-		if code := run(t.Context(), append([]string{"witness"}, args...), strings.NewReader(""), io.Discard, &said); code == cli.ExitOK || !strings.Contains(said.String(), want) {
+		if code := runFor(t.Context(), t, append([]string{"witness"}, args...), strings.NewReader(""), io.Discard, &said); code == cli.ExitOK || !strings.Contains(said.String(), want) {
 			t.Errorf("%v: %d, %s, wanted %q", args, code, said.String(), want)
 		}
 	}
@@ -349,9 +346,15 @@ func TestWitnessRefuses(t *testing.T) {
 
 // TestDeployedWitness starts a witness as its unit does, in other places, behind a link as systemd makes it for
 // a user of the moment.
-func TestDeployedWitness(t *testing.T) { deployedWatcher(t, "witness", "witness.example/w1", ":742") }
+func TestDeployedWitness(t *testing.T) {
+	t.Parallel()
+	deployedWatcher(t, "witness", "witness.example/w1", ":742")
+}
 
-func TestDeployedMirror(t *testing.T) { deployedWatcher(t, "mirror", "mirror.example/m1", ":743") }
+func TestDeployedMirror(t *testing.T) {
+	t.Parallel()
+	deployedWatcher(t, "mirror", "mirror.example/m1", ":743")
+}
 
 func deployedWatcher(t *testing.T, verb, name, ports string) {
 	dir := t.TempDir()

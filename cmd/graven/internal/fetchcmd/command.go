@@ -126,7 +126,7 @@ func (o *options) separateParties(a *cli.App, cmd *cobra.Command, address string
 	// The flag has replaced the setting of the same name, so the settings are loaded again without it.
 	sourceKey, flag := o.source.LogKey, f.Lookup("log-key")
 	o.source.LogKey, flag.Changed = "", false
-	var own cli.Config
+	own := cli.Config{Env: a.Conf.Env}
 	err := own.Load(cmd)
 	o.source.LogKey, a.Conf.LogKey = sourceKey, cmp.Or(o.ownKey, own.LogKey)
 	return err
