@@ -19,8 +19,12 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/keeper"
+	"graven/internal/maintenance/scrub"
 	"graven/local"
+	"graven/record"
 )
 
 // folder is one that is removed at the end, whatever is immutable in it.
@@ -66,9 +70,15 @@ func keep(t *testing.T, folder string) *keeper.Names {
 	return keeper.Ask(ends[0])
 }
 
+// create makes a store whose log files and blocks fill up soon.
 func create(t *testing.T, folder string) {
 	t.Helper()
-	s, err := local.Create(t.Context(), folder, graven.CreateOptions{}, graven.Options{})
+	host, err := local.Host(folder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	small := base.CreateOptions{Genesis: func(g *record.Genesis) { g.FileRecords, g.BlockBytes, g.RunRecords = 1024, 4<<20, 256 }}
+	s, err := store.Create(t.Context(), base.Host{Disk: host.Disk, Now: host.Now, Rand: host.Rand, Close: host.Close}, small, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +87,7 @@ func create(t *testing.T, folder string) {
 	}
 }
 
-// write lets many write at a time, some thousand records or more.
+// write lets many write at a time.
 func write(t *testing.T, v *graven.Vault, each, size int) {
 	t.Helper()
 	var writers sync.WaitGroup
@@ -119,8 +129,8 @@ func TestStore(t *testing.T) {
 	create(t, dir)
 	names := keep(t, dir)
 	s, v, immutable := open(t, dir, names)
-	write(t, v, 10, 120<<10)
-	write(t, v, 3100, 10)
+	write(t, v, 1, 120<<10)
+	write(t, v, 50, 10)
 	if _, err := s.CreateVault(t.Context(), graven.CreateOptions{Vault: "other"}); err != nil {
 		t.Fatal(err)
 	}
@@ -286,7 +296,7 @@ func TestRecovery(t *testing.T) {
 		if got := v.View().Size(); got < size {
 			t.Errorf("%d records, wanted %d", got, size)
 		}
-		write(t, v, 700, 10)
+		write(t, v, 12, 10)
 		size = v.View().Size()
 		names.Close()
 		_ = s.Close() // it can say nowhere that it has ended
