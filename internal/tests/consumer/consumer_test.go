@@ -1,5 +1,6 @@
 // Package consumer_test builds and runs the programs of docs/go.md as a user would: in a module
-// outside the checkout that depends on this one through a replace directive.
+// outside the checkout that depends on this one through a replace directive. With -short it uses a
+// workspace instead, which shares the build cache of the checkout.
 package consumer_test
 
 import (
@@ -93,6 +94,12 @@ func build(t *testing.T, program string) string {
 	must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o600))
 	offline := []string{"GOPROXY=off", "GONOPROXY=none", "GOSUMDB=off", "GOWORK=off"}
 	run(t, dir, offline, "go", "mod", "init", "example.com/ledger")
+	if testing.Short() {
+		workspace := append(offline, "GOWORK="+filepath.Join(dir, "go.work"))
+		run(t, dir, workspace, "go", "work", "init", ".", checkout)
+		run(t, dir, workspace, "go", "build", "-mod=readonly", "-ldflags=-s -w")
+		return dir
+	}
 	run(t, dir, offline, "go", "mod", "edit", "-replace", "graven="+checkout)
 	run(t, dir, offline, "go", "build", "-mod=mod")
 	return dir
