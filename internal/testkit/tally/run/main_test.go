@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestRun runs the real go test on a small module, with each way that a test can end.
@@ -36,7 +37,7 @@ func TestExit(t *testing.T) { t.Log("last words"); os.Exit(3) }
 		shown []string
 	}{
 		{"-run Pass|Skip", true, []string{
-			"ok  \tsample", "skipped: sample TestSkip: no tape drive\n", "skipped: sample TestSkipNow/sub: no reason given\n", "2 passed, 0 failed, 2 skipped\n",
+			"ok  \tsample", "s CPU\n", "skipped: sample TestSkip: no tape drive\n", "skipped: sample TestSkipNow/sub: no reason given\n", "2 passed, 0 failed, 2 skipped\n",
 		}},
 		{"-run Pass|Fail", false, []string{"wrong sum", "1 passed, 1 failed, 0 skipped\n"}},
 		{"-run Pass|Exit", false, []string{"last words", "1 passed, 1 failed, 0 skipped\n"}},
@@ -53,5 +54,12 @@ func TestExit(t *testing.T) { t.Log("last words"); os.Exit(3) }
 				t.Errorf("%s: the output lacks %q:\n%s", c.args, text, &out)
 			}
 		}
+	}
+}
+
+func TestCutTimes(t *testing.T) {
+	rest, sum := cutTimes([]string{"PASS\n", "0m0,25s 0m0,00s\n", "1m1.500000s 0m2.250000s\n", "3s\n"})
+	if strings.Join(rest, "") != "PASS\n3s\n" || sum != 64*time.Second {
+		t.Errorf("got %q and %v", rest, sum)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // event is one line of go test -json; see go doc cmd/test2json.
@@ -32,6 +33,7 @@ type report struct {
 	passed, failed int
 	skips          []string
 	slow           []event
+	cpu            time.Duration // of the packages that have ended
 }
 
 // slowSeconds is how long a test must take to be listed, and slowListed how many are listed.
@@ -90,7 +92,11 @@ func (r *report) endTest(e event, output []string) {
 }
 
 func (r *report) endPackage(e event) {
-	own := r.output[testID{pkg: e.Package}]
+	own, cpu := cutTimes(r.output[testID{pkg: e.Package}])
+	if last := len(own) - 1; last >= 0 && !strings.Contains(own[last], "(cached)") {
+		r.cpu += cpu
+		own[last] = fmt.Sprintf("%s\t%.1fs CPU\n", strings.TrimSuffix(own[last], "\n"), cpu.Seconds())
+	}
 	switch {
 	case e.Action == "pass" && len(own) > 0:
 		fmt.Fprint(r.w, own[len(own)-1]) // "ok", the package and its time
@@ -107,6 +113,19 @@ func (r *report) endPackage(e event) {
 	}
 }
 
+// cutTimes removes the lines of the shell's times, such as "0m1.50s 0m0.25s", and returns their sum.
+func cutTimes(output []string) (rest []string, sum time.Duration) {
+	for _, line := range output {
+		// The user and the system time parse as one duration. The locale may have a decimal comma.
+		if d, err := time.ParseDuration(strings.NewReplacer(" ", "", ",", ".", "\n", "").Replace(line)); err == nil && strings.Contains(line, "s ") {
+			sum += d
+		} else {
+			rest = append(rest, line)
+		}
+	}
+	return rest, sum
+}
+
 // logLine matches what a test logs, and captures the text after the file and line.
 var logLine = regexp.MustCompile(`^\s+\S+\.go:\d+: (\S.*)`)
 
@@ -121,7 +140,8 @@ func skipReason(output []string) string {
 }
 
 // finish prints the summary, and returns an error if the run was not a success.
-func (r *report) finish() error {
+func (r *report) finish(total time.Duration) error {
+	fmt.Fprintf(r.w, "CPU: %.0f s in tests, %.0f s with compiling and linking\n", r.cpu.Seconds(), total.Seconds())
 	slices.SortFunc(r.slow, func(a, b event) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
 	for _, e := range r.slow[:min(slowListed, len(r.slow))] {
 		fmt.Fprintf(r.w, "slow: %s %s: %.0f s\n", e.Package, e.Test, e.Elapsed)
