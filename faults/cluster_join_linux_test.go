@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"graven/client"
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/record"
 )
@@ -30,7 +31,7 @@ func TestClusterJoin(t *testing.T) {
 		t.Skip("a smaller vault is copied before the node can be killed; make test-faults runs this one")
 	}
 	newWires(t, 1, tally.Kills, 3)
-	c := newNodes(t, buildGraven(t), 3, tally.Kills, 3)
+	c := newNodes(t, proctest.Program(t), 3, tally.Kills, 3)
 	began := time.Now()
 	keys, size := c.fill(int64(mebibytes) << 20)
 	t.Logf("%d values with %d MiB were written in %v", len(keys), size>>20, time.Since(began))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 )
 
@@ -16,7 +17,7 @@ import (
 func TestClusterHistories(t *testing.T) {
 	histories := tally.Cases(1, 8, 200)
 	newWires(t, 1, tally.Histories, histories) // or skip all of them
-	program := buildGraven(t)
+	program := proctest.Program(t)
 	t.Run("seed", func(t *testing.T) {
 		for seed := range histories {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -39,7 +40,7 @@ func TestStaleReads(t *testing.T) {
 		t.Skip("make test plants a sample of the bugs; make test-faults plants this one too")
 	}
 	newWires(t, 1, tally.PlantedBugs, 1)
-	program := buildGraven(t, edit{"cluster/reads.go", "read, err := n.readIndex(ctx, s.id)", "read, err := uint64(0), error(nil)"})
+	program := proctest.Variant(t, proctest.Edit{File: "cluster/reads.go", Old: "read, err := n.readIndex(ctx, s.id)", New: "read, err := uint64(0), error(nil)"})
 	for seed := range uint64(5) {
 		if err := history(t, program, 3, rand.New(rand.NewPCG(seed, 1))); err != nil {
 			t.Log(tail(err.Error()))

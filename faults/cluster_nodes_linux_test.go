@@ -2,7 +2,6 @@ package faults
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -17,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/record"
 )
@@ -25,7 +25,7 @@ const (
 	nodePort   = "7410" // where clients come in
 	peerPort   = "7412" // where other nodes do
 	nodeToken  = "0123456789abcdef"
-	longEnough = 2 * time.Minute // for whatever must happen at last, on a machine that has much to do
+	longEnough = proctest.Limit
 )
 
 // nodes are processes of `graven serve --cluster`, each on a machine of its own in a network of
@@ -42,46 +42,7 @@ type node struct {
 	name    string
 	place   *place
 	program string // that it runs when it is started the next time
-	cmd     *exec.Cmd
-	ended   chan struct{} // closed when the process has ended
-}
-
-// edit is a change of a source file on its way to the compiler.
-type edit struct{ file, old, new string }
-
-// buildGraven builds the command, with changes, and returns its file.
-func buildGraven(t *testing.T, edits ...edit) string {
-	t.Helper()
-	root, err := filepath.Abs("..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, replace := t.TempDir(), map[string]string{}
-	for i, e := range edits {
-		text, err := os.ReadFile(filepath.Join(root, e.file))
-		if err != nil || strings.Count(string(text), e.old) != 1 {
-			t.Fatalf("%s: %v; wanted once: %s", e.file, err, e.old)
-		}
-		temp := filepath.Join(dir, fmt.Sprint(i, ".go"))
-		if err := os.WriteFile(temp, []byte(strings.Replace(string(text), e.old, e.new, 1)), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		replace[filepath.Join(root, e.file)] = temp
-	}
-	overlay, err := json.Marshal(map[string]any{"Replace": replace})
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	program := filepath.Join(dir, "graven")
-	cmd := exec.Command("go", "build", "-ldflags=-s -w", "-overlay", filepath.Join(dir, "overlay.json"), "-o", program, "./cmd/graven")
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return program
+	cmd     *proctest.Process
 }
 
 // newNodes founds a cluster of n nodes, with a vault and a place for one more, or skips the test,
@@ -116,8 +77,7 @@ func (c *nodes) path(name string) string { return filepath.Join(c.dir, name) }
 func (c *nodes) end() {
 	for _, m := range c.all {
 		if m.cmd != nil {
-			_ = m.cmd.Process.Kill()
-			<-m.ended
+			m.cmd.Kill()
 		}
 		if said, err := os.ReadFile(c.path(m.name + ".said")); err == nil && c.t.Failed() {
 			c.t.Logf("node %s said:\n%s", m.name, tail(string(said)))
@@ -159,14 +119,7 @@ func (c *nodes) start(m *node) {
 	cmd := exec.Command(m.program, "--store", c.path(m.name), "serve", "--cluster", c.path("tickets/"+m.name),
 		"--listen", "127.0.0.1:"+nodePort, "--token-file", c.path("token"), "--drain", "50ms")
 	cmd.Stderr = said
-	if err := m.place.start(cmd); err != nil {
-		c.t.Fatal(err)
-	}
-	m.cmd, m.ended = cmd, make(chan struct{})
-	go func(ended chan struct{}) {
-		_ = cmd.Wait() // stop looks how it ended
-		close(ended)
-	}(m.ended)
+	m.cmd = proctest.StartWith(c.t, cmd, m.place.start)
 }
 
 // stop ends a node, by a signal that leaves it time or not.
@@ -174,13 +127,8 @@ func (c *nodes) stop(m *node, signal syscall.Signal) {
 	c.t.Helper()
 	c.alive(m)
 	c.signal(m, signal)
-	select {
-	case <-m.ended:
-	case <-time.After(longEnough):
-		c.t.Fatalf("node %s does not end", m.name)
-	}
-	if signal != syscall.SIGKILL && !m.cmd.ProcessState.Success() {
-		c.t.Errorf("node %s: %v", m.name, m.cmd.ProcessState)
+	if err := m.cmd.Wait(); err != nil && signal != syscall.SIGKILL {
+		c.t.Errorf("node %s: %v", m.name, err)
 	}
 	m.cmd = nil
 }
@@ -195,10 +143,8 @@ func (c *nodes) signal(m *node, signal syscall.Signal) {
 // alive fails the test if a node has ended that nobody ended.
 func (c *nodes) alive(m *node) {
 	c.t.Helper()
-	select {
-	case <-m.ended:
+	if m.cmd.Ended() {
 		c.t.Fatalf("node %s has ended: %v", m.name, m.cmd.ProcessState)
-	default:
 	}
 }
 
@@ -234,11 +180,12 @@ func (c *nodes) problem(m *node) string {
 // until waits for what must happen at last. why is what to say if it does not.
 func (c *nodes) until(what string, happened func() bool, why *string) {
 	c.t.Helper()
-	for end := time.Now().Add(longEnough); !happened(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			c.t.Fatalf("it never happens that %s: %s", what, *why)
+	proctest.Eventually(c.t, func() error {
+		if !happened() {
+			return fmt.Errorf("it never happens that %s: %s", what, *why)
 		}
-	}
+		return nil
+	})
 }
 
 // lines reads the log of a node's replica, from its files.

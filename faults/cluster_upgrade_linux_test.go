@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 )
 
@@ -17,9 +18,9 @@ func TestClusterUpgrade(t *testing.T) {
 		t.Skip("it compiles two modified releases; make test-faults runs this one")
 	}
 	newWires(t, 1, tally.Histories, 1)
-	tells := edit{"cmd/graven/internal/serve/node.go", "Level: slog.LevelWarn", "Level: slog.LevelInfo"} // which protocol it speaks
-	older := buildGraven(t, tells)
-	newer := buildGraven(t, tells, edit{"cluster/mesh/frame.go", "lowestProtocol, highestProtocol = 1, 1", "lowestProtocol, highestProtocol = 1, 2"})
+	tells := proctest.Edit{File: "cmd/graven/internal/serve/node.go", Old: "Level: slog.LevelWarn", New: "Level: slog.LevelInfo"} // which protocol it speaks
+	older := proctest.Variant(t, tells)
+	newer := proctest.Variant(t, tells, proctest.Edit{File: "cluster/mesh/frame.go", Old: "lowestProtocol, highestProtocol = 1, 1", New: "lowestProtocol, highestProtocol = 1, 2"})
 
 	c := newNodes(t, older, 3, tally.Histories, 1)
 	crowd := newCrowd(c, 4, 0)

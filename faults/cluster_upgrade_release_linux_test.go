@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"graven/client"
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
@@ -40,7 +41,7 @@ func TestUpgradeFromFirstRelease(t *testing.T) {
 		t.Skip("it compiles release 0.1.0; make test-faults runs this one")
 	}
 	newWires(t, 1, tally.Histories, 1)
-	older, newer := buildFirstRelease(t), buildGraven(t)
+	older, newer := buildFirstRelease(t), proctest.Program(t)
 	c := newNodes(t, older, 3, tally.Histories, 1)
 	crowd, files := newCrowd(c, 3, 20*time.Millisecond), newFileWriter(c)
 	endCrowd := sync.OnceValues(crowd.end)

@@ -25,6 +25,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/internal/fsx"
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
@@ -183,7 +184,7 @@ type trio struct {
 	nodes        [3]struct {
 		host string
 		disk *os.File
-		cmd  *exec.Cmd
+		cmd  *proctest.Process
 	}
 }
 
@@ -201,7 +202,7 @@ func newTrio(t *testing.T) *trio {
 		c.nodes[i].disk, c.nodes[i].host = disk, fmt.Sprintf("127.%d.%d.%d", 64*(i+1)+pid>>16, pid>>8&255, pid&255)
 		args = append(args, "--node", fmt.Sprintf("n%d=%s:%s", i, c.nodes[i].host, peerPort))
 	}
-	c.program = buildGraven(t)
+	c.program = proctest.Program(t)
 	c.write("token", nodeToken)
 	c.run(args...)
 	t.Cleanup(func() {
@@ -257,27 +258,24 @@ func (c *trio) start(i int) {
 	cmd := exec.Command(c.program, "--store", fdPath(3)+"/store", "serve", "--cluster", c.path("tickets/"+name),
 		"--listen", n.host+":"+nodePort, "--sql-listen", n.host+":"+trioSQLPort, "--token-file", c.path("token"))
 	cmd.Stderr, cmd.ExtraFiles = said, []*os.File{n.disk}
-	if err := cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	n.cmd = cmd
+	n.cmd = proctest.Start(c.t, cmd)
 }
 
 func (c *trio) kill(i int) {
 	if cmd := c.nodes[i].cmd; cmd != nil {
-		_ = cmd.Process.Kill() // a node with a full disk may have ended by itself
-		_ = cmd.Wait()
+		cmd.Kill() // a node with a full disk may have ended by itself
 		c.nodes[i].cmd = nil
 	}
 }
 
 func (c *trio) until(what string, happened func() bool) {
 	c.t.Helper()
-	for end := time.Now().Add(longEnough); !happened(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			c.t.Fatalf("it never happens that %s", what)
+	proctest.Eventually(c.t, func() error {
+		if !happened() {
+			return fmt.Errorf("it never happens that %s", what)
 		}
-	}
+		return nil
+	})
 }
 
 func (c *trio) ready(i int) {

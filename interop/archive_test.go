@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/xml"
 	"fmt"
@@ -15,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 const archivePlace = "s3://records/ledger"
@@ -186,32 +187,22 @@ func TestArchiveRestoresADeletedStore(t *testing.T) {
 func (u *archiveUser) serve(flags ...string) (said map[string]string, kill func()) {
 	u.write("token", "a-dummy-token-for-the-archive")
 	cmd := u.command(append([]string{"serve", "--listen", "127.0.0.1:0", "--debug-listen", "127.0.0.1:0", "--token-file", "token"}, flags...)...)
-	lines := bufio.NewScanner(sure(cmd.StdoutPipe()))
-	sure(0, cmd.Start())
-	kill = func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
-	u.t.Cleanup(kill)
-	for said = map[string]string{}; said["debug"] == ""; {
-		if !lines.Scan() {
-			u.t.Fatalf("graven serve said only %q", said)
-		}
-		name, address, _ := strings.Cut(lines.Text(), " ")
-		said[name] = strings.TrimSpace(address)
-	}
-	return said, kill
+	server := proctest.Start(u.t, cmd)
+	return server.Fields(u.t, "debug"), server.Kill
 }
 
 // awaitMetric waits until a metric of the vault main is zero, or until it is not.
 func (u *archiveUser) awaitMetric(debug, name string, zero bool) {
 	u.t.Helper()
-	for limit := time.Now().Add(2 * time.Minute); time.Now().Before(limit); time.Sleep(50 * time.Millisecond) {
+	proctest.Eventually(u.t, func() error {
 		response := sure(http.Get(debug + "/metrics"))
 		text := string(sure(io.ReadAll(response.Body)))
 		response.Body.Close()
 		if _, value, found := strings.Cut(text, fmt.Sprintf("\ngraven_archive_%s{vault=\"main\"} ", name)); found && strings.HasPrefix(value, "0\n") == zero {
-			return
+			return nil
 		}
-	}
-	u.t.Fatalf("%s has not changed in two minutes", name)
+		return fmt.Errorf("%s has not changed", name)
+	})
 }
 
 // A vault that has crashed cannot be recovered without its signing key, so its backup may lack writes.

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"graven"
+	"graven/internal/testkit/proctest"
 )
 
 func sure[T any](v T, err error) T {
@@ -54,19 +55,15 @@ func startLitewitness(t *testing.T, origin, log string) (vkey, url string) {
 			_ = agent.ServeAgent(ring, c)
 		}
 	}()
-	free := sure(net.Listen("tcp", "127.0.0.1:0"))
-	free.Close()
+	address := proctest.Address(t)
 	cmd := exec.Command(filepath.Join(dir, "litewitness"), "-name", name, "-db", db, "-ssh-agent", socket,
-		"-listen", free.Addr().String(), "-key", ssh.FingerprintSHA256(sure(ssh.NewPublicKey(key.Public()))))
-	cmd.Stderr = t.Output()
-	sure(0, cmd.Start())
+		"-listen", address, "-key", ssh.FingerprintSHA256(sure(ssh.NewPublicKey(key.Public()))))
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
 		l.Close()
 		<-gone
 	})
-	return sure(torchwood.NewCosignatureSigner(name, key)).Verifier().String(), "http://" + free.Addr().String()
+	proctest.Start(t, cmd)
+	return sure(torchwood.NewCosignatureSigner(name, key)).Verifier().String(), "http://" + address
 }
 
 // TestCosignedByLitewitness: receipts wait for somebody else's witness and for ours, and others'

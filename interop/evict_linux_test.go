@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"bufio"
 	"bytes"
 	"crypto/sha256"
 	"errors"
@@ -13,10 +12,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 const (
@@ -72,25 +72,11 @@ func (s *evictingStore) expect(code int, text string, args ...string) {
 
 // serve starts the server, and returns what stops it.
 func (s *evictingStore) serve(flags ...string) (stop func()) {
-	var log bytes.Buffer
 	cmd := s.command(append([]string{"serve", "--listen", "127.0.0.1:0", "--drain", "0s", "--token-file", "token"}, flags...)...)
-	cmd.Stderr = &log
-	lines := bufio.NewScanner(sure(cmd.StdoutPipe()))
-	sure(0, cmd.Start())
-	stop = sync.OnceFunc(func() {
-		if err := (&serving{cmd: cmd}).stop(); err != nil || s.t.Failed() {
-			s.t.Errorf("graven serve ended with %v:\n%s", cmd.ProcessState, &log)
-		}
-	})
-	s.t.Cleanup(stop)
-	for lines.Scan() {
-		if url, is := strings.CutPrefix(lines.Text(), "url "); is {
-			s.url = strings.TrimSpace(url)
-			return stop
-		}
-	}
-	s.t.Fatal("graven serve printed no URL")
-	return nil
+	server := proctest.Start(s.t, cmd)
+	stop = stopOnce(s.t, server)
+	s.url = server.Fields(s.t, "url")["url"]
+	return stop
 }
 
 // request returns the status 0 if the connection broke, as it may when an upload is refused.
@@ -111,7 +97,7 @@ func (s *evictingStore) request(method, key string, body []byte) (status int, an
 // put writes a value. While the disk is full, it waits for an eviction.
 func (s *evictingStore) put(key string, value []byte) {
 	s.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(proctest.Limit); ; time.Sleep(50 * time.Millisecond) {
 		status, answer := s.request("PUT", key, value)
 		if status/100 == 2 {
 			return
@@ -196,7 +182,7 @@ func TestVaultFourTimesItsDisk(t *testing.T) {
 		}
 	}
 	// A check needs some space.
-	for deadline := time.Now().Add(2 * time.Minute); freeBytes(disk) < smallDisk/8 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(proctest.Limit); freeBytes(disk) < smallDisk/8 && time.Now().Before(deadline); {
 		time.Sleep(50 * time.Millisecond)
 	}
 	stop()

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 // transferScript is pgbench's built-in transaction on few accounts, so that summing them at every record is cheap.
@@ -55,24 +57,7 @@ func TestIngestKills(t *testing.T) {
 
 // plantInIngest builds graven with one change in package postgres.
 func plantInIngest(t *testing.T, file, right, wrong string) string {
-	path, err := filepath.Abs("../internal/service/ingest/postgres/" + file)
-	mustIngest(t, err)
-	text, err := os.ReadFile(path)
-	mustIngest(t, err)
-	if strings.Count(string(text), right) != 1 {
-		t.Fatalf("%s does not have %q exactly once", file, right)
-	}
-	dir := t.TempDir()
-	changed, overlay, built := filepath.Join(dir, file), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "graven")
-	replace, _ := json.Marshal(map[string]any{"Replace": map[string]string{path: changed}})
-	mustIngest(t, os.WriteFile(changed, []byte(strings.Replace(string(text), right, wrong, 1)), 0o600))
-	mustIngest(t, os.WriteFile(overlay, replace, 0o600))
-	build := exec.Command("go", "build", "-overlay", overlay, "-ldflags=-s -w", "-o", built, "./cmd/graven")
-	build.Dir = ".."
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return built
+	return proctest.Variant(t, proctest.Edit{File: "internal/service/ingest/postgres/" + file, Old: right, New: wrong})
 }
 
 // underKills returns what is wrong with the ledger at the end.

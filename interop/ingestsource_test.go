@@ -14,10 +14,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 const postgresPrograms = "/usr/lib/postgresql/15/bin"
@@ -53,10 +53,7 @@ func newSourceCluster(t *testing.T) *sourceCluster {
 		c.user = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
 		mustIngest(t, os.Chown(dir, uid, gid))
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	mustIngest(t, err)
-	c.port = l.Addr().(*net.TCPAddr).Port
-	mustIngest(t, l.Close())
+	c.port = sure(net.ResolveTCPAddr("tcp", proctest.Address(t))).Port
 	if out, err := c.command("initdb", "-D", "data", "-A", "trust", "-U", "postgres", "--locale=C", "--encoding=UTF8", "-N").CombinedOutput(); err != nil {
 		t.Fatalf("initdb: %v\n%s", err, out)
 	}
@@ -100,58 +97,28 @@ func (c *sourceCluster) start(walLevel string) {
 // awaitIngest polls for something that another process brings about.
 func awaitIngest(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(25 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("gave up waiting for %s", what)
+	proctest.Eventually(t, func() error {
+		if !done() {
+			return fmt.Errorf("gave up waiting for %s", what)
 		}
-	}
+		return nil
+	})
 }
 
 // ingestProcess is a program in the background.
-type ingestProcess struct {
-	cmd  *exec.Cmd
-	done chan struct{}
-	mu   sync.Mutex
-	said bytes.Buffer
-}
+type ingestProcess struct{ cmd *proctest.Process }
 
 func startIngestProcess(t *testing.T, cmd *exec.Cmd) *ingestProcess {
-	p := &ingestProcess{cmd: cmd, done: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = p, p
-	mustIngest(t, cmd.Start())
-	go func() {
-		_ = cmd.Wait() // tests look at the exit code
-		close(p.done)
-	}()
-	t.Cleanup(func() { p.end(syscall.SIGKILL) })
-	return p
+	return &ingestProcess{proctest.Start(t, cmd)}
 }
 
-func (p *ingestProcess) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.said.Write(b)
-}
-
-func (p *ingestProcess) output() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.said.String()
-}
-
-func (p *ingestProcess) ended() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
-}
+func (p *ingestProcess) output() string { return p.cmd.Printed() + p.cmd.Logged() }
+func (p *ingestProcess) ended() bool    { return p.cmd.Ended() }
 
 // end returns the exit code, which is -1 after a kill.
 func (p *ingestProcess) end(signal syscall.Signal) int {
 	_ = p.cmd.Process.Signal(signal) // it may have ended
-	<-p.done
+	_ = p.cmd.Wait()
 	return p.cmd.ProcessState.ExitCode()
 }
 

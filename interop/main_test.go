@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -17,11 +16,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"graven"
+	"graven/internal/testkit/proctest"
 	"graven/local"
 )
 
@@ -39,7 +38,7 @@ type serving struct {
 	origin                string
 	database              string   // as clients of PostgreSQL write it
 	vkeys                 []string // from the store itself: a client must not take them from the server
-	cmd                   *exec.Cmd
+	cmd                   *proctest.Process
 }
 
 // shared is the server with the large log. Tests may commit to it.
@@ -58,11 +57,8 @@ func run(m *testing.M) (code int) {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	program = filepath.Join(dir, "graven")
-	build := exec.Command("go", "build", "-o", program, "./cmd/graven")
-	build.Dir = ".." // with the versions that it is released with, not those of this module
-	if out, err := build.CombinedOutput(); err != nil {
-		log.Printf("go build: %v\n%s", err, out)
+	if program, err = proctest.Build(dir); err != nil {
+		log.Print(err)
 		return 1
 	}
 	began := time.Now()
@@ -96,37 +92,33 @@ func serve(dir string, fill func(context.Context, *graven.Vault) error) (*servin
 	if err := errors.Join(err, store.Close(), os.WriteFile(s.tokenFile, []byte(s.token), 0o600)); err != nil {
 		return nil, err
 	}
-	s.cmd = exec.Command(program, "--store", dir, "serve", "--listen", "127.0.0.1:0", "--sql-listen", "127.0.0.1:0", "--token-file", s.tokenFile)
-	s.cmd.Stderr = os.Stderr
-	out, err := s.cmd.StdoutPipe()
+	cmd := exec.Command(program, "--store", dir, "serve", "--listen", "127.0.0.1:0", "--sql-listen", "127.0.0.1:0", "--token-file", s.tokenFile)
+	cmd.Stderr = os.Stderr
+	if s.cmd, err = proctest.Launch(cmd); err != nil {
+		return nil, err
+	}
+	said, err := s.cmd.ReadFields("url", "sql")
 	if err != nil {
+		s.cmd.Kill()
 		return nil, err
-	}
-	if err := s.cmd.Start(); err != nil {
-		return nil, err
-	}
-	lines := bufio.NewScanner(out)
-	said := map[string]string{}
-	for len(said) < 2 && lines.Scan() {
-		word, at, _ := strings.Cut(lines.Text(), " ")
-		said[word] = strings.TrimSpace(at)
 	}
 	user, address, _ := strings.Cut(said["sql"], "@")
 	s.url, s.database = said["url"], user+":"+s.token+"@"+address+"?sslmode=disable"
-	if s.url == "" || address == "" {
-		return nil, errors.Join(fmt.Errorf("the server said %q: %w", said, lines.Err()), s.cmd.Process.Kill(), s.cmd.Wait())
-	}
 	return s, nil
 }
 
 // stop ends the server as an operator does. Its exit code must be 0.
-func (s *serving) stop() error {
-	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		return err
-	}
-	late := time.AfterFunc(40*time.Second, func() { _ = s.cmd.Process.Kill() })
-	defer late.Stop()
-	return s.cmd.Wait()
+func (s *serving) stop() error { return s.cmd.Stop() }
+
+// stopOnce returns a function that stops a server, whose exit code must be 0. The end of the test calls it too.
+func stopOnce(t *testing.T, server *proctest.Process) func() {
+	stop := sync.OnceFunc(func() {
+		if err := server.Stop(); err != nil {
+			t.Errorf("stopping graven serve: %v", err)
+		}
+	})
+	t.Cleanup(stop)
+	return stop
 }
 
 // fill commits transactions of all shapes that a log can have.

@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"bufio"
 	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -14,9 +13,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 // s3Token is the server's own token, which is the secret of the access key "admin".
@@ -68,27 +68,11 @@ func (g *s3Graven) start(t *testing.T, flags ...string) {
 func (g *s3Graven) listen(t *testing.T, flags ...string) {
 	t.Helper()
 	cmd := exec.Command(program, append([]string{"serve", "--listen", "127.0.0.1:0", "--s3-listen", "127.0.0.1:0"}, flags...)...)
-	var stderr bytes.Buffer
-	cmd.Dir, cmd.Env, cmd.Stderr = g.dir, g.clientEnv(g.s3Endpoint), &stderr
-	lines := bufio.NewScanner(sure(cmd.StdoutPipe()))
-	sure(0, cmd.Start())
-	g.stop = sync.OnceFunc(func() {
-		if err := (&serving{cmd: cmd}).stop(); err != nil {
-			t.Errorf("stopping graven serve: %v", err)
-		}
-		if t.Failed() {
-			t.Logf("graven serve printed:\n%s", &stderr)
-		}
-	})
-	t.Cleanup(g.stop)
-	printed := map[string]string{}
-	for (printed["url"] == "" || printed["s3"] == "") && lines.Scan() {
-		name, value, _ := strings.Cut(lines.Text(), " ")
-		printed[name] = strings.TrimSpace(value)
-	}
-	if g.api, g.url = printed["url"], printed["s3"]; g.api == "" || g.url == "" {
-		t.Fatalf("graven serve printed %q, expected the lines url and s3", printed)
-	}
+	cmd.Dir, cmd.Env = g.dir, g.clientEnv(g.s3Endpoint)
+	server := proctest.Start(t, cmd)
+	g.stop = stopOnce(t, server)
+	printed := server.Fields(t, "url", "s3")
+	g.api, g.url = printed["url"], printed["s3"]
 }
 
 // write creates a file in the server's folder, and returns its path.

@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 // s3Region is the region that every client in these tests signs for.
@@ -60,8 +61,7 @@ type versitygw struct {
 	s3Endpoint
 	dir    string // buckets are in dir/buckets, and older versions in dir/versions
 	socket string
-	cmd    *exec.Cmd
-	exited chan struct{}
+	cmd    *proctest.Process
 }
 
 // startVersitygw starts a server that runs until the test ends.
@@ -124,41 +124,24 @@ func (g *versitygw) start(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = os.Remove(g.socket)
-	var output bytes.Buffer
 	cmd := exec.Command(path, "--port", g.socket, "--quiet", "--keep-alive", "--region", s3Region,
 		"--access", g.accessKey, "--secret", g.secretKey,
 		"posix", "--versioning-dir", filepath.Join(g.dir, "versions"), filepath.Join(g.dir, "buckets"))
-	cmd.Env, cmd.Stdout, cmd.Stderr = g.env(), &output, &output
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	exited := make(chan struct{})
-	g.cmd, g.exited = cmd, exited
-	go func() {
-		_ = cmd.Wait()
-		close(exited)
-	}()
-	limit := time.After(2 * time.Minute)
-	for {
-		if c, err := net.Dial("unix", g.socket); err == nil {
-			c.Close()
-			return
+	cmd.Env = g.env()
+	g.cmd = sure(proctest.Launch(cmd))
+	g.cmd.Await(t, func() error {
+		c, err := net.Dial("unix", g.socket)
+		if err != nil {
+			return err
 		}
-		select {
-		case <-exited:
-			t.Fatalf("versitygw ended at startup: %v\n%s", cmd.ProcessState, &output)
-		case <-limit:
-			t.Fatal("versitygw is not listening after two minutes")
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
+		return c.Close()
+	})
 }
 
 // stop kills the server. Until start is called, every connection is closed without a reply.
 func (g *versitygw) stop() {
 	if g.cmd != nil {
-		_ = g.cmd.Process.Kill()
-		<-g.exited
+		g.cmd.Kill()
 		g.cmd = nil
 	}
 }

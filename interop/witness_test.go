@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"bufio"
 	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
@@ -21,6 +20,8 @@ import (
 	"github.com/transparency-dev/tessera/storage/posix"
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
+
+	"graven/internal/testkit/proctest"
 )
 
 // witness is a graven witness, in a process of its own.
@@ -44,29 +45,14 @@ func startWatcher(t *testing.T, verb string, logs ...string) *witness {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(program, verb, "--dir", filepath.Join(dir, "w"), "--logs", policy, "--name", "witness.example/w1", "--listen", "127.0.0.1:0")
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	w := &witness{}
-	for lines := bufio.NewScanner(out); len(w.vkeys) < 2 && lines.Scan(); {
-		word, text, _ := strings.Cut(lines.Text(), " ")
+	p, w := proctest.Start(t, cmd), &witness{}
+	for len(w.vkeys) < 2 {
+		word, text, _ := strings.Cut(p.Line(t), " ")
 		if text = strings.TrimSpace(text); word == "url" {
 			w.url = text
 		} else {
 			w.vkeys = append(w.vkeys, text)
 		}
-	}
-	if len(w.vkeys) < 2 {
-		t.Fatalf("it said %+v", w)
 	}
 	return w
 }

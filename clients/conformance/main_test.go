@@ -1,12 +1,13 @@
 package conformance
 
 import (
-	"bufio"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/proctest"
 )
 
 // run runs a command in dir with additional variables, and returns its output.
@@ -45,8 +46,7 @@ func newCheckout(t *testing.T) checkout {
 	}
 	c := checkout{root: root, graven: os.Getenv("GRAVEN_BINARY")}
 	if c.graven == "" {
-		c.graven = filepath.Join(t.TempDir(), "graven")
-		run(t, root, nil, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", c.graven, "./cmd/graven")
+		c.graven = proctest.Program(t)
 	}
 	c.version = strings.Fields(run(t, root, nil, c.graven, "--version"))[2]
 	c.dist = c.buildPackages(t, "022", "UTC")
@@ -61,29 +61,8 @@ func (c checkout) serve(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := exec.Command(c.graven, "--store", store, "serve", "--listen", "127.0.0.1:0")
-	stdout, err := server.StdoutPipe()
-	if err == nil {
-		err = server.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = server.Process.Kill()
-		_ = server.Wait() // it reports the kill
-	})
-	env := []string{"GRAVEN_LOG_KEY=" + strings.TrimSpace(string(key))}
-	for lines := bufio.NewScanner(stdout); lines.Scan(); {
-		switch name, value, _ := strings.Cut(lines.Text(), " "); name {
-		case "url":
-			env = append(env, "GRAVEN_URL="+strings.TrimSpace(value))
-		case "token":
-			return append(env, "GRAVEN_TOKEN="+strings.TrimSpace(value))
-		}
-	}
-	t.Fatal("the server ended before it printed its token")
-	return nil
+	at := proctest.Start(t, exec.Command(c.graven, "--store", store, "serve", "--listen", "127.0.0.1:0")).Fields(t, "url", "token")
+	return []string{"GRAVEN_LOG_KEY=" + strings.TrimSpace(string(key)), "GRAVEN_URL=" + at["url"], "GRAVEN_TOKEN=" + at["token"]}
 }
 
 // TestClients runs everything that needs the graven program.

@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"graven/client"
+	"graven/internal/testkit/proctest"
 	"graven/record"
 )
 
@@ -54,10 +54,7 @@ var features = []struct {
 // TestFeatures uses every feature in every kind of deployment, while the servers run. In a cluster it
 // sends commands to a follower, and looks for their effect on every node.
 func TestFeatures(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "graven")
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "graven/cmd/graven").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	program := proctest.Program(t)
 	for _, d := range deployments {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()

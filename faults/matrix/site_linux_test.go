@@ -1,30 +1,27 @@
 package matrix
 
 import (
-	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
+
+	"graven/internal/testkit/proctest"
 )
 
 const (
 	token      = "the-token-of-this-test"
 	tenant     = "acme"
-	longEnough = time.Minute // for what must happen, on a busy machine
+	longEnough = proctest.Limit
 )
 
 // deployment is a column of the table.
@@ -56,10 +53,7 @@ type node struct {
 
 // process is a command that serves until it is stopped.
 type process struct {
-	cmd   *exec.Cmd
-	out   *os.File
-	log   string // the file with its standard error
-	ended chan struct{}
+	*proctest.Process `json:"-"`
 
 	URL   string   `json:"url"`
 	VKeys []string `json:"vkeys"`
@@ -75,13 +69,7 @@ func must(t *testing.T, err error) {
 // eventually waits until try returns nil.
 func eventually(t *testing.T, try func() error) {
 	t.Helper()
-	end := time.Now().Add(longEnough)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(end) {
-			t.Fatalf("after %v: %v", longEnough, err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+	proctest.Eventually(t, try)
 }
 
 // newSite starts a deployment, which ends with the test.
@@ -126,22 +114,10 @@ func (s *site) newNode(t *testing.T, name string) *node {
 		must(t, os.MkdirAll(n.store, 0o700))
 	}
 	if s.replicated {
-		n.peer = peerAddress(t)
+		n.peer = proctest.Address(t)
 		s.give(t, n, "--cluster", s.path("tickets", name))
 	}
 	return n
-}
-
-var peers atomic.Int32
-
-// peerAddress returns a free port on a loopback address that nothing else uses, so that it stays free.
-func peerAddress(t *testing.T) string {
-	t.Helper()
-	pid := os.Getpid()
-	l, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+pid>>8%250, pid%256, 1+peers.Add(1)%250))
-	must(t, err)
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // give adds a flag that names a file to a node's next start. With tenants, the flag names a directory with an
@@ -166,15 +142,12 @@ func (s *site) command(args ...string) *exec.Cmd {
 // run returns a command's output and exit code. If the code is not 0, the output includes standard error.
 func (s *site) run(t *testing.T, args ...string) (string, int) {
 	t.Helper()
-	var out, log strings.Builder
-	cmd := s.command(args...)
-	cmd.Stdout, cmd.Stderr = &out, &log
-	must(t, cmd.Start())
-	defer time.AfterFunc(longEnough, func() { _ = cmd.Process.Kill() }).Stop()
-	if cmd.Wait() != nil {
-		out.WriteString(log.String())
+	p, err := proctest.Launch(s.command(args...))
+	must(t, err)
+	if p.Wait() != nil {
+		return p.Printed() + p.Logged(), p.ProcessState.ExitCode()
 	}
-	return out.String(), cmd.ProcessState.ExitCode()
+	return p.Printed(), 0
 }
 
 // local runs a command that must succeed.
@@ -191,53 +164,25 @@ func (s *site) local(t *testing.T, args ...string) string {
 func (s *site) spawn(t *testing.T, name string, args ...string) *process {
 	t.Helper()
 	p := s.launch(t, name, args...)
-	p.awaitAddress(t)
+	p.Decode(t, p)
 	return p
 }
 
 func (s *site) launch(t *testing.T, name string, args ...string) *process {
 	t.Helper()
-	p := &process{cmd: s.command(append(args, "-o", "json")...), log: s.path(fmt.Sprint(len(s.started), "-", name, ".log")), ended: make(chan struct{})}
-	log, err := os.Create(p.log)
-	must(t, err)
-	defer log.Close()
-	out, in, err := os.Pipe()
-	must(t, err)
-	p.out, p.cmd.Stdout, p.cmd.Stderr = out, in, log
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(t, errors.Join(p.cmd.Start(), in.Close()))
+	cmd := s.command(append(args, "-o", "json")...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	started, err := proctest.Launch(cmd) // it may outlive the cell that starts it
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	p := &process{Process: started}
 	s.started = append(s.started, p)
-	go func() {
-		_ = p.cmd.Wait() // stop looks at the exit code
-		close(p.ended)
-	}()
 	return p
 }
 
-func (p *process) awaitAddress(t *testing.T) {
-	t.Helper()
-	defer p.out.Close()
-	must(t, p.out.SetReadDeadline(time.Now().Add(longEnough)))
-	line, err := bufio.NewReader(p.out).ReadBytes('\n')
-	if err = errors.Join(err, json.Unmarshal(line, p)); err != nil {
-		t.Fatalf("%v: %v\n%s", p.cmd, err, p.said())
-	}
-}
-
-func (p *process) said() string {
-	text, _ := os.ReadFile(p.log) // nothing, if it is missing
-	return string(text)
-}
-
-// stop ends a process as a service manager would.
-func (p *process) stop() error {
-	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
-	defer time.AfterFunc(longEnough, func() { _ = p.cmd.Process.Kill() }).Stop()
-	if <-p.ended; !p.cmd.ProcessState.Success() {
-		return fmt.Errorf("%s: %v\n%s", filepath.Base(p.log), p.cmd.ProcessState, p.said())
-	}
-	return nil
-}
+func (p *process) said() string { return p.Logged() }
+func (p *process) stop() error  { return p.Stop() }
 
 // start starts nodes together, as founders must be, and waits until they are ready.
 func (s *site) start(t *testing.T, nodes ...*node) {
@@ -246,7 +191,7 @@ func (s *site) start(t *testing.T, nodes ...*node) {
 		n.server = s.launch(t, n.name, append([]string{"serve", "--listen", "127.0.0.1:0", "--token-file", s.path("token"), "--drain", "0s"}, n.flags...)...)
 	}
 	for _, n := range nodes {
-		n.server.awaitAddress(t)
+		n.server.Decode(t, n.server)
 		n.gateway, n.url = n.server.URL, n.server.URL
 		if s.tenant {
 			n.url += "/t/" + tenant
@@ -257,12 +202,7 @@ func (s *site) start(t *testing.T, nodes ...*node) {
 
 func (n *node) awaitReady(t *testing.T) {
 	t.Helper()
-	eventually(t, func() error {
-		select {
-		case <-n.server.ended:
-			t.Fatalf("node %s has ended:\n%s", n.name, n.server.said())
-		default:
-		}
+	n.server.Await(t, func() error {
 		if a, text := n.requestOnce(t, http.MethodGet, "/readyz", ""); a.StatusCode != http.StatusOK {
 			return fmt.Errorf("node %s is not ready: %s", n.name, text)
 		}
@@ -303,17 +243,13 @@ func (n *node) requestOnce(t *testing.T, method, path, body string) (*http.Respo
 func (s *site) end(t *testing.T) {
 	for _, p := range s.started {
 		if t.Failed() {
-			said := p.said()
-			t.Logf("%s:\n%s", filepath.Base(p.log), said[max(0, len(said)-2000):])
+			t.Log(p.Report())
 		}
-		_ = p.cmd.Process.Signal(syscall.SIGTERM) // all at once, so that no node waits for a successor
+		_ = p.Cmd.Process.Signal(syscall.SIGTERM) // all at once, so that no node waits for a successor
 	}
 	for _, p := range s.started {
-		select {
-		case <-p.ended:
-		case <-time.After(longEnough):
-			t.Errorf("%s does not end", filepath.Base(p.log))
-			_ = p.cmd.Process.Kill()
+		if err := p.Wait(); errors.Is(err, proctest.ErrHangs) {
+			t.Errorf("%v: %v", p.Cmd, err)
 		}
 	}
 	// A tenant's sealed files are immutable if the test runs as root.

@@ -104,6 +104,31 @@ func (p *Process) Line(t testing.TB) string {
 	return line
 }
 
+// ReadFields reads lines such as "url   http://127.0.0.1:7410" until it has seen all the names. It returns the
+// values by name.
+func (p *Process) ReadFields(names ...string) (map[string]string, error) {
+	fields := map[string]string{}
+	for _, wanted := range names {
+		for fields[wanted] == "" {
+			line, err := p.ReadLine()
+			if err != nil {
+				return nil, err
+			}
+			name, value, _ := strings.Cut(line, " ")
+			fields[name] = strings.TrimSpace(value)
+		}
+	}
+	return fields, nil
+}
+
+// Fields is like [Process.ReadFields], but fails the test if a name does not come.
+func (p *Process) Fields(t testing.TB, names ...string) map[string]string {
+	t.Helper()
+	fields, err := p.ReadFields(names...)
+	must(t, err)
+	return fields
+}
+
 // Decode reads the next line as JSON. With -o json, a server's first line has its addresses.
 func (p *Process) Decode(t testing.TB, into any) {
 	t.Helper()
@@ -147,6 +172,9 @@ func (p *Process) Ended() bool {
 	}
 }
 
+// ErrHangs is the error of [Process.Wait] if it had to kill the process.
+var ErrHangs = fmt.Errorf("the process did not end within %v", Limit)
+
 // Wait waits for the process to end, and kills it after [Limit]. It may be called more than once.
 func (p *Process) Wait() error {
 	select {
@@ -154,7 +182,7 @@ func (p *Process) Wait() error {
 		return p.err
 	case <-time.After(Limit):
 		p.Kill()
-		return fmt.Errorf("the process did not end within %v", Limit)
+		return ErrHangs
 	}
 }
 

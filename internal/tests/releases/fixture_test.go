@@ -10,7 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 // Exit codes of the command.
@@ -18,24 +19,6 @@ const (
 	exitDenied   = 4
 	exitConflict = 6
 )
-
-// buildCommand builds cmd/graven from the current source and returns the path of the binary.
-func buildCommand(t *testing.T) string {
-	t.Helper()
-	binary := filepath.Join(t.TempDir(), "graven")
-	if out, err := exec.Command("go", "-C", repository, "build", "-o", binary, "./cmd/graven").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	// The go command reuses a cached test result until something that the test process opened
-	// changes. Opening the source folders makes a change to the command run this test again.
-	dirs, err := exec.Command("go", "-C", repository, "list", "-deps", "-f", "{{if not .Standard}}{{.Dir}}{{end}}", "./cmd/graven").Output()
-	must(t, err)
-	for dir := range strings.Lines(string(dirs)) {
-		_, err := os.ReadDir(strings.TrimSuffix(dir, "\n"))
-		must(t, err)
-	}
-	return binary
-}
 
 // fixture is an unpacked archive and the binary under test.
 type fixture struct {
@@ -52,7 +35,7 @@ type result struct {
 // exec runs the command in the fixture's folder, with store as its default store.
 func (f fixture) exec(t *testing.T, store string, args ...string) result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), proctest.Limit)
 	defer cancel()
 	var stdout, stderr strings.Builder
 	cmd := exec.CommandContext(ctx, f.binary, args...)

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/proctest"
 )
 
 const repository = "../../.."
@@ -17,7 +19,7 @@ func TestReleasedFormats(t *testing.T) {
 	if len(archives) == 0 {
 		t.Fatal("testdata/releases holds no archive")
 	}
-	binary := buildCommand(t)
+	binary := proctest.Program(t)
 	for _, archive := range archives {
 		t.Run(filepath.Base(archive), func(t *testing.T) {
 			t.Parallel()
