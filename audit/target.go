@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"connectrpc.com/connect"
@@ -36,7 +37,9 @@ type place struct {
 	listed bool // the last try to find out what is there went well
 }
 
-var vaultURL = regexp.MustCompile(`^(https?://.+)/log/([a-z0-9][a-z0-9._-]{0,127})$`)
+var vaultURL = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(https?://.+)/log/([a-z0-9][a-z0-9._-]{0,127})$`)
+})
 
 // name takes a URL of the options.
 func (a *Auditor) name(text string) error {
@@ -44,7 +47,7 @@ func (a *Auditor) name(text string) error {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(text, "?#") {
 		return fmt.Errorf("%w: URL %q, expected a URL such as https://ledger.example or https://ledger.example/log/main", ErrOptions, text)
 	}
-	if text = strings.TrimRight(text, "/"); a.o.Tiles || vaultURL.MatchString(text) {
+	if text = strings.TrimRight(text, "/"); a.o.Tiles || vaultURL().MatchString(text) {
 		a.add(text, "")
 	} else {
 		a.places = append(a.places, &place{url: text})
@@ -60,7 +63,7 @@ func (a *Auditor) add(url, said string) {
 		return
 	}
 	t := &target{url: url, said: said}
-	if m := vaultURL.FindStringSubmatch(url); m != nil && !a.o.Tiles {
+	if m := vaultURL().FindStringSubmatch(url); m != nil && !a.o.Tiles {
 		t.server, t.vault = m[1], m[2]
 	}
 	a.byURL[url], a.targets = t, append(a.targets, t)
@@ -81,7 +84,7 @@ func (a *Auditor) recall() error {
 		if err != nil {
 			return err
 		}
-		m := vaultURL.FindStringSubmatch(k.URL)
+		m := vaultURL().FindStringSubmatch(k.URL)
 		for _, p := range a.places {
 			if k.URL == p.url || m != nil && m[1] == p.url {
 				p.server = m != nil
@@ -114,7 +117,7 @@ func (a *Auditor) explore(ctx context.Context, p *place) error {
 	}
 	for _, v := range vaults {
 		url := p.url + "/log/" + v.Name
-		if m := vaultURL.FindStringSubmatch(url); m == nil || m[1] != p.url {
+		if m := vaultURL().FindStringSubmatch(url); m == nil || m[1] != p.url {
 			return fmt.Errorf("the server lists %.80q, which is not a valid vault name", v.Name)
 		}
 		if len(a.targets) >= maxLogs && a.byURL[url] == nil {

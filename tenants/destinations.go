@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // Destination is a rule that lets workers connect somewhere.
@@ -18,7 +19,9 @@ type Destination struct {
 	port    uint16       // 0: every port
 }
 
-var hostName = regexp.MustCompile(`^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_.])?$`)
+var hostName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_.])?$`)
+})
 
 // ParseDestination parses [TENANT=]HOST:PORT. HOST is a DNS name, an IP address or a CIDR network.
 // PORT is a number, or * for every port.
@@ -44,7 +47,7 @@ func ParseDestination(text string) (d Destination, err error) {
 		d.network = netip.PrefixFrom(ip.Unmap(), ip.Unmap().BitLen())
 	} else if network, err := netip.ParsePrefix(host); err == nil && !network.Addr().Is4In6() {
 		d.network = network
-	} else if d.host = strings.ToLower(host); !hostName.MatchString(d.host) {
+	} else if d.host = strings.ToLower(host); !hostName().MatchString(d.host) {
 		return d, fmt.Errorf("host %q: expected a DNS name without wildcards, an IP address or a network", host)
 	}
 	return d, nil

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -108,7 +109,9 @@ func IsURL(text string) bool {
 
 func hasScheme(text string) bool { return strings.HasPrefix(strings.ToLower(text), scheme) }
 
-var bucketName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{2,254}$`)
+var bucketName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{2,254}$`)
+})
 
 // maxPrefix leaves space for the longest names of an archive in a key of 1,024 bytes.
 const maxPrefix = 640
@@ -120,7 +123,7 @@ func ParsePlace(text string) (Place, error) {
 		return Place{}, fmt.Errorf("%w: expected s3://BUCKET/PREFIX", graven.ErrInvalid)
 	}
 	bucket, prefix, _ := strings.Cut(text[len(scheme):], "/")
-	if !bucketName.MatchString(bucket) { // it is not quoted, because it may have a password
+	if !bucketName().MatchString(bucket) { // it is not quoted, because it may have a password
 		return Place{}, fmt.Errorf("%w: expected s3://BUCKET/PREFIX with a bucket name of at least 3 letters, digits, dots and hyphens; "+
 			"the server's address belongs in AWS_ENDPOINT_URL", graven.ErrInvalid)
 	}
@@ -156,7 +159,7 @@ func (l Location) String() string {
 func ParseLocation(text string) (Location, error) {
 	if u, err := url.Parse(text); err == nil {
 		l := Location{u.Host, Object{strings.TrimPrefix(u.Path, "/"), u.Query().Get("versionId")}}
-		if bucketName.MatchString(l.Bucket) && l.Key != "" && l.String() == text {
+		if bucketName().MatchString(l.Bucket) && l.Key != "" && l.String() == text {
 			return l, nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // The files that every package has, except Authorities, which only one with root certificates has.
@@ -113,10 +114,12 @@ func Extension(key, mediaType string, text bool) string {
 	return "bin"
 }
 
-var nameInPackage = regexp.MustCompile(`^(?:checkpoint|authorities\.pem|trail\.(?:csv|jsonl)|index\.html|README\.txt|SHA256SUMS|report\.txt` +
-	`|proofs/(?:basis\.txt|lists/\d{6,16}\.proof|records/\d{6,16}\.txt)|pages/(?:index|\d{6,16})\.js` +
-	`|tables/\d[\w.-]{0,100}\.csv|stored/\d{6,16}/[\d-]{3,40}\.bin|evidence/\d{6,16}/[\d-]{3,40}\.ers` +
-	`|files/\d{6,16}/\d[\w.-]{2,110}\.(?:` + strings.Join(safeExtensions, "|") + `))$`)
+var nameInPackage = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:checkpoint|authorities\.pem|trail\.(?:csv|jsonl)|index\.html|README\.txt|SHA256SUMS|report\.txt` +
+		`|proofs/(?:basis\.txt|lists/\d{6,16}\.proof|records/\d{6,16}\.txt)|pages/(?:index|\d{6,16})\.js` +
+		`|tables/\d[\w.-]{0,100}\.csv|stored/\d{6,16}/[\d-]{3,40}\.bin|evidence/\d{6,16}/[\d-]{3,40}\.ers` +
+		`|files/\d{6,16}/\d[\w.-]{2,110}\.(?:` + strings.Join(safeExtensions, "|") + `))$`)
+})
 
 // IsName reports whether a package can have a file of this name. No such name leads out of the package.
-func IsName(name string) bool { return nameInPackage.MatchString(name) }
+func IsName(name string) bool { return nameInPackage().MatchString(name) }

@@ -3,6 +3,7 @@ package trust
 import (
 	"regexp"
 	"strings"
+	"sync"
 
 	"graven/cmd/graven/internal/cli"
 	"graven/server"
@@ -11,12 +12,14 @@ import (
 const sqlNamePart = `(\*|"(?:[^"]|"")+"|[\pL_][\pL\pN_$]*)`
 
 // tableGrantForm matches the value of grant --table: a name of one or two parts, and the actions.
-var tableGrantForm = regexp.MustCompile(`^(?:` + sqlNamePart + `\.)?` + sqlNamePart + `=([^=]+)$`)
+var tableGrantForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:` + sqlNamePart + `\.)?` + sqlNamePart + `=([^=]+)$`)
+})
 
 // parseTableGrants reads the values of grant --table. As in SQL, names without quotes are folded to lower case.
 func parseTableGrants(values []string) (list []server.TableGrant, err error) {
 	for _, value := range values {
-		m := tableGrantForm.FindStringSubmatch(value)
+		m := tableGrantForm().FindStringSubmatch(value)
 		if m == nil || m[1] == "*" || m[2] == `"*"` {
 			return nil, cli.Usage("--table %q: expected NAME=ACTION[,ACTION…], such as orders=select,insert; NAME is written as in SQL, or is SCHEMA.* or *", value)
 		}
