@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/record/retention"
 	"graven/server/accesskey"
 )
 
@@ -131,7 +133,7 @@ func isCertificateName(s string) bool {
 func parseGrant(e graven.Entry, doc []byte) (g Grant, err error) {
 	g.Credential, g.Seq = strings.TrimPrefix(string(e.Key), grantPrefix), e.Seq
 	if err = json.Unmarshal(doc, &g); err == nil {
-		g.Expires, g.Tables = g.Expires.UTC().Truncate(time.Second), canonicalTables(g.Tables)
+		g = g.canonical()
 		if again := g.text(); !bytes.Equal(again, doc) {
 			err = fmt.Errorf("%.200q is not in canonical form: expected %s", doc, again)
 		}
@@ -197,15 +199,31 @@ func Grants(v *graven.Vault) (list []Grant, err error) {
 
 // Put writes a grant into a vault, in the place of what the credential was granted before.
 func (g Grant) Put(ctx context.Context, v *graven.Vault, by string) (seq uint64, err error) {
+	return g.PutAs(ctx, v, retention.Change{Actor: by})
+}
+
+// canonical returns the grant with its fields as they are stored.
+func (g Grant) canonical() Grant {
 	g.Expires, g.Tables = g.Expires.UTC().Truncate(time.Second), canonicalTables(g.Tables)
+	return g
+}
+
+// Stored returns the key in [record.SpaceSystem] and the value that [Grant.Put] writes.
+func (g Grant) Stored() (key string, value []byte) {
+	g = g.canonical()
+	return grantPrefix + g.Credential, g.text()
+}
+
+// PutAs is [Grant.Put] for an author who may sign. A grant stores no reason.
+func (g Grant) PutAs(ctx context.Context, v *graven.Vault, by retention.Change) (seq uint64, err error) {
+	g = g.canonical()
 	if err := g.check(); err != nil {
 		return 0, err
 	}
 	if size := len(g.text()); size > maxGrant {
 		return 0, invalid("grant of %d bytes: expected at most %d; name a schema's tables as SCHEMA.*, or use several grants", size, maxGrant)
 	}
-	tx := &graven.Tx{Actor: by}
-	tx.In(record.SpaceSystem)
+	tx := grantTx(by)
 	tx.Put([]byte(grantPrefix+g.Credential), graven.Bytes(g.text()), graven.PutOptions{Type: "application/json"})
 	r, err := v.Commit(ctx, tx)
 	if err != nil {
@@ -216,20 +234,49 @@ func (g Grant) Put(ctx context.Context, v *graven.Vault, by string) (seq uint64,
 
 // Revoke takes back what a credential was granted in a vault.
 func Revoke(ctx context.Context, v *graven.Vault, by, credential string) (seq uint64, err error) {
+	return RevokeAs(ctx, v, retention.Change{Actor: by}, credential)
+}
+
+// RevokeAs is [Revoke] for an author who may sign.
+func RevokeAs(ctx context.Context, v *graven.Vault, by retention.Change, credential string) (seq uint64, err error) {
 	if credential == "" {
 		return 0, invalid("credential: a value is required")
 	}
 	if !strings.Contains(credential, ":") {
 		return 0, invalid("credential %q: expected the form shown in the list of grants: token:…, cert:…, oidc:… or s3:…", credential)
 	}
-	tx := &graven.Tx{Actor: by}
-	tx.In(record.SpaceSystem)
+	tx := grantTx(by)
 	tx.Delete([]byte(grantPrefix+credential), graven.DeleteOptions{})
 	r, err := v.Commit(ctx, tx)
 	if err != nil {
 		return 0, err
 	}
 	return r.Seq, nil
+}
+
+func grantTx(by retention.Change) *graven.Tx {
+	tx := &graven.Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign}
+	if by.Sign != nil && by.ID == "" {
+		tx.ID = rand.Text() // a signature counts once, and the same grant may be made again
+	}
+	tx.In(record.SpaceSystem)
+	return tx
+}
+
+// RoleActions returns the [TableActions] that the grant's roles allow on every SQL table, in addition to [Grant.Tables].
+func (g Grant) RoleActions() []string {
+	may := func(a action) bool {
+		return g.Prefix == "" && slices.ContainsFunc(g.Roles, func(role string) bool { return slices.Contains(roles[role], a) })
+	}
+	switch {
+	case may(read) && may(write):
+		return TableActions()
+	case may(read):
+		return []string{"select"}
+	case may(write):
+		return []string{"insert"}
+	}
+	return []string{}
 }
 
 // TokenCredential is the credential of who shows a token.

@@ -45,6 +45,9 @@ type Change struct {
 	Override bool `json:"override,omitempty"`
 	// Sign signs the change for Actor in an embedded vault, as [graven.Tx.Sign] does. It may be nil.
 	Sign func(vault record.VaultID, req record.ID) (record.Sig, error) `json:"-"`
+	// ID is an idempotency id, and may be empty. A signed change without one gets a random id. Shreds and disposals
+	// ignore it, because they can take several transactions and are safe to repeat.
+	ID string `json:"-"`
 }
 
 // HoldPrefix begins the keys of all holds in the system space. A proof of that list shows which holds existed at a time.

@@ -179,7 +179,7 @@ func listGrants(ctx context.Context, a *cli.App) error {
 		}
 		l := a.Listing(columns...)
 		for _, g := range list {
-			item := map[string]any{"credential": g.Credential, "actor": g.Actor, "roles": g.Roles, "seq": g.Seq}
+			item := map[string]any{"credential": g.Credential, "actor": g.Actor, "roles": g.Roles, "seq": g.Seq, "all_tables": g.RoleActions()}
 			text := fmt.Sprintf("%s  %s", cli.OneLine(g.Actor), strings.Join(g.Roles, ","))
 			if len(g.Tables) > 0 {
 				item["tables"], item["roles"] = g.Tables, append([]string{}, g.Roles...)
@@ -196,6 +196,9 @@ func listGrants(ctx context.Context, a *cli.App) error {
 			cells := []any{g.Actor, strings.Join(g.Roles, ","), g.Prefix, item["expires"], g.Credential, g.Seq, formatTableGrants(g.Tables)}
 			if err := l.Print(item, func(w io.Writer) { fmt.Fprintf(w, "%s  %s\n", text, cli.OneLine(g.Credential)) }, cells[:len(columns)]...); err != nil {
 				return err
+			}
+			if actions := g.RoleActions(); len(actions) > 0 && !a.JSON() && !a.CSV() { // scripts parse standard output
+				a.Talk("  in SQL, these roles allow %s on every table", strings.ToUpper(strings.Join(actions, ", ")))
 			}
 		}
 		return l.End(nil)
