@@ -219,6 +219,13 @@ func (v *Vault) CommitAsync(ctx context.Context, tx *Tx) (wait func() (*Receipt,
 // retry, so write-once keys are not tested. A vault that was opened for reading answers as if it could be written.
 func (v *Vault) Admits(tx *Tx) error { return public(v.engine().Admits(tx.engine())) }
 
+// CheckFiling returns the error that [Vault.Commit] would return because of the transaction's class or data subject, and
+// reports whether the class is encrypted. It ignores the ops. Call it before [Vault.StageFor], so that a value that was
+// meant to be encrypted never reaches the disk in clear text. [Vault.Admits] includes this check.
+func (v *Vault) CheckFiling(tx *Tx) (encrypted bool, err error) {
+	return publicResult(v.engine().CheckFiling(tx.engine()))
+}
+
 // Used finds the record in which an actor used an idempotency id. A new request with that id would get that record's
 // receipt, or be refused.
 func (v *Vault) Used(actor, id string) (seq uint64, used bool, err error) {

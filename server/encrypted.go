@@ -2,10 +2,8 @@ package server
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -54,48 +52,6 @@ func className(v *graven.Vault, class string) (string, error) {
 		return "", err
 	}
 	return rec.Body.(*record.Genesis).Class, nil // the vault would not have opened otherwise
-}
-
-// encrypts reports whether a class is encrypted.
-func encrypts(v *graven.Vault, class string) (bool, error) {
-	if !retains(v) {
-		return false, nil
-	}
-	class, err := className(v, class)
-	if err != nil {
-		return false, err
-	}
-	w := v.View().In(record.SpaceSystem)
-	e, err := w.Get([]byte(retain.ClassPrefix + class))
-	if errors.Is(err, graven.ErrNotFound) {
-		return false, nil
-	} else if err != nil {
-		return false, err
-	}
-	text, _, err := readValue(w, e)
-	if err != nil {
-		return false, err
-	}
-	note, err := retain.ParseNote(text)
-	return err == nil && note.Class != nil && note.Class.Encrypt, err
-}
-
-// checkFiling refuses a class or a data subject that the commit would refuse. By then a large value would be on the disk
-// in clear text.
-func checkFiling(v *graven.Vault, class, subject string) error {
-	if class != "" {
-		if policy, _ := v.Policy(); !slices.Contains(policy.Classes, class) {
-			return invalid("class %.70q: the vault policy allows only %q", class, policy.Classes)
-		}
-	}
-	if subject == "" {
-		return nil
-	}
-	if encrypted, err := encrypts(v, class); err != nil || encrypted {
-		return err
-	}
-	name, err := className(v, class)
-	return cmp.Or(err, invalid("class %q is not encrypted, so its values cannot have a data subject; name a class that encrypts", name))
 }
 
 // readValue returns the plaintext of an entry, and the text of its key if it is encrypted.
@@ -211,7 +167,7 @@ func refuseOldCommit(ctx context.Context, v *graven.Vault, r *ledgerpb.CommitReq
 	if !r.Prove || r.Class != "" || r.DataSubject != "" || !isOldCall(ctx) || !slices.ContainsFunc(r.Ops, hasValue) {
 		return nil
 	}
-	if encrypted, err := encrypts(v, ""); err != nil || !encrypted {
+	if encrypted, err := v.CheckFiling(&graven.Tx{}); err != nil || !encrypted {
 		return err
 	}
 	return errOldClient

@@ -121,7 +121,7 @@ func (s *Server) describeUpload(r *http.Request) (up *upload, first io.Reader, e
 		return nil, nil, err
 	}
 	up.class = r.Header.Get(classHeader)
-	if err := checkFiling(up.vault, up.class, ""); err != nil {
+	if _, err := up.vault.CheckFiling(&graven.Tx{Class: up.class}); err != nil {
 		return nil, nil, err
 	}
 	if hasTusType(r) {

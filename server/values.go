@@ -262,7 +262,7 @@ func etag(id record.ID) string { return `"` + id.String() + `"` }
 
 // putValue sets a key to the body of the request.
 func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
-	v, key, _, err := s.asked(r, write)
+	v, key, d, err := s.asked(r, write)
 	if err != nil {
 		fail(w, err)
 		return
@@ -273,7 +273,7 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 	}
 	class := r.Header.Get(classHeader)
 	if err == nil {
-		err = checkFiling(v, class, r.Header.Get(subjectHeader))
+		_, err = v.CheckFiling(&graven.Tx{Actor: d.actor(), ID: r.Header.Get(idempotencyHeader), Class: class, DataSubject: r.Header.Get(subjectHeader)})
 	}
 	if err != nil {
 		fail(w, err)
@@ -284,7 +284,7 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 		fail(w, cutOff(err))
 		return
 	}
-	_, _, d, err := s.asked(r, write) // again: what was granted may have ended while the body came
+	_, _, d, err = s.asked(r, write) // again: what was granted may have ended while the body came
 	if err != nil {
 		content.Discard()
 		fail(w, err)

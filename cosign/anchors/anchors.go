@@ -114,8 +114,8 @@ func (a *Anchorer) Set(ctx context.Context, settings *anchoring.Settings, by ret
 			return 0, err
 		}
 	}
-	tx := &graven.Tx{Actor: by.Actor, Sign: by.Sign}
-	if tx.In(record.SpaceSystem); by.Sign != nil {
+	tx := &graven.Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign}
+	if tx.In(record.SpaceSystem); by.Sign != nil && by.ID == "" {
 		tx.ID = rand.Text() // a signature counts once, and the same settings may be set again
 	}
 	err = a.with(false, func(v *graven.Vault) (err error) {

@@ -77,7 +77,7 @@ func (s *Stamper) Set(ctx context.Context, settings stamping.Settings, by retent
 	}
 	w := s.write()
 	defer w.discard()
-	if w.tx.Actor, w.tx.Sign = by.Actor, by.Sign; by.Sign != nil {
+	if w.tx.Actor, w.tx.ID, w.tx.Sign = by.Actor, by.ID, by.Sign; by.Sign != nil && by.ID == "" {
 		w.tx.ID = rand.Text() // a signature counts once, and the same settings may be set again
 	}
 	if len(settings.Authorities) == 0 {

@@ -29,6 +29,7 @@ type DataKeys struct {
 	*datakeys.Ring
 	ledger     *Ledger
 	pseudonyms atomic.Pointer[encryption.KeyID] // the key for pseudonyms, once it was read; it never changes
+	proposed   atomic.Pointer[encryption.KeyID] // see ProposePseudonymKey
 
 	shredding sync.Mutex // held by FinishShreds
 
@@ -275,4 +276,17 @@ func (k *DataKeys) destroyKeysOf(log retain.Log, seq uint64) error {
 		}
 	}
 	return k.Destroy(ids, seq)
+}
+
+// ProposePseudonymKey returns the key for pseudonyms of a vault that has none yet. Every call returns the same key, so
+// that a request which names it is still valid when a remote actor has signed it.
+func (k *DataKeys) ProposePseudonymKey(ctx context.Context) (*encryption.KeyID, error) {
+	if k.proposed.Load() == nil {
+		key, err := k.Fresh(ctx)
+		if err != nil {
+			return nil, err
+		}
+		k.proposed.CompareAndSwap(nil, new(key.ID))
+	}
+	return k.proposed.Load(), nil
 }

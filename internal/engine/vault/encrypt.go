@@ -45,6 +45,42 @@ func (c *Content) stagedKey() *encryption.KeyID {
 	return c.secret.key
 }
 
+// CheckFiling refuses the class or the data subject of a transaction if its commit would, and reports whether the
+// class is encrypted. It ignores the ops, so it can be called before a value is staged.
+func (v *Vault) CheckFiling(tx *Tx) (encrypted bool, err error) {
+	facts, err := v.View().Retention()
+	if err != nil {
+		return false, err
+	}
+	name := v.ledger.ClassName(tx.Class)
+	class := facts.Get(name)
+	encrypted = class != nil && class.Encrypt
+	switch err = v.knowsClass(name); {
+	case err != nil:
+	case tx.DataSubject != "" && !encrypted:
+		return false, errNotEncrypted(name)
+	case class != nil && class.Closed:
+		err = fmt.Errorf("%w: class %q is closed, and takes no more values", base.ErrDenied, name)
+	}
+	if err != nil && tx.ID != "" {
+		if _, retry, err := v.Used(tx.Actor, tx.ID); retry || err != nil { // the class may have been open at the first attempt
+			return encrypted, err
+		}
+	}
+	return encrypted, err
+}
+
+func (v *Vault) knowsClass(name string) error {
+	if allowed := v.View().Policy().Classes; name != v.ledger.Genesis.Class && !slices.Contains(allowed, name) {
+		return fmt.Errorf("%w: class %.70q: the vault policy allows only %q", base.ErrInvalid, name, allowed)
+	}
+	return nil
+}
+
+func errNotEncrypted(class string) error {
+	return fmt.Errorf("%w: class %q is not encrypted, so its values cannot have a data subject; name a class that encrypts", base.ErrInvalid, class)
+}
+
 // stageLarge writes a value that begins with head to a chunk block. For an encrypted class, no plaintext reaches the disk.
 // The value gets a data key of its own, because its subject is not known yet.
 func (v *Vault) stageLarge(ctx context.Context, head []byte, rest io.Reader, class string) (Content, error) {
@@ -140,10 +176,11 @@ func (e *encrypter) run(ctx context.Context) error {
 			err = fmt.Errorf("%w: the value was staged in clear text, but class %q is encrypted; stage it again for that class", base.ErrInvalid, name)
 		case class != nil && class.Encrypt:
 			err = e.encrypt(ctx, i, facts.Classes, name, subject)
-		case class == nil && name != e.vault.ledger.Genesis.Class && (c.secret != nil || subject != "") && !slices.Contains(e.vault.View().Policy().Classes, name):
-			return fmt.Errorf("%w: class %q: the vault policy allows only %q", base.ErrInvalid, name, e.vault.View().Policy().Classes)
 		case c.secret != nil || subject != "":
-			err = fmt.Errorf("%w: class %q is not encrypted, so its values cannot have a data subject; name a class that encrypts", base.ErrInvalid, name)
+			if err := e.vault.knowsClass(name); err != nil && class == nil {
+				return err
+			}
+			err = errNotEncrypted(name)
 		}
 		if err != nil {
 			return &base.OpError{Op: i, Err: err}

@@ -45,6 +45,8 @@ type group struct {
 	marked    retain.Binding // a data key whose marker is in this group,
 	markedAt  uint64         // in this record
 
+	defaultLock *retain.Default // at the tip; nil until a put needs it
+
 	waiting []waiter // whom to answer, in order
 	hashed  int      // how many of them have their part of the state hashed
 	touched [][]byte // stored keys that got a version
@@ -159,6 +161,10 @@ func (com *committer) sequence(g *group, r *Request) error {
 	if err := com.ledger.Tip.Policy.AllowsOnce(r.Ops, chain); err != nil {
 		return err
 	}
+	locks, err := com.defaultLocks(g, r, chain)
+	if err != nil {
+		return err
+	}
 	full, joined := ledger.FinishOps(r.lines, chain)
 	size := len(joined)
 	isWide := uint64(size) > com.ledger.Genesis.OpLines
@@ -227,6 +233,10 @@ func (com *committer) sequence(g *group, r *Request) error {
 		return err
 	}
 	com.noteTransaction(g, r, seq)
+	if err := com.writeLocks(g, locks); err != nil {
+		g.broken = err // no version becomes durable without its lock
+		return err
+	}
 	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: at})
 	g.ops += len(r.Ops)
 	g.bytes += r.bytes

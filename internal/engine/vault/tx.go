@@ -2,6 +2,7 @@ package vault
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -266,6 +267,12 @@ func (r *Request) lookedFor(content int) (forgotten uint64) {
 	return 0
 }
 
+// draftError is the error of a [Tx.Sign] whose key is elsewhere. The key's holder must see the request lines first.
+type draftError interface {
+	error
+	SetDraft(lines [][]byte)
+}
+
 // Encode checks a transaction against the limits and makes a request of it.
 func (v *Vault) Encode(tx *Tx) (*Request, error) {
 	if tx == nil || len(tx.ops) == 0 {
@@ -310,6 +317,9 @@ func (v *Vault) Encode(tx *Tx) (*Request, error) {
 	r.req = digest.Sum()
 	if tx.Sign != nil {
 		sig, err := tx.Sign(v.ledger.Genesis.Vault, r.req)
+		if remote, is := errors.AsType[draftError](err); is {
+			remote.SetDraft(r.lines)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("signing the request of actor %q: %w", r.actor, err)
 		}
@@ -323,6 +333,10 @@ func (v *Vault) Encode(tx *Tx) (*Request, error) {
 	r.denied = r.judged.Allows(v.ledger.Genesis.Vault, r.actor, r.class, r.req, r.sig, r.Ops)
 	if r.denied == nil {
 		r.denied = r.judged.AllowsOnce(r.Ops, nil)
+	}
+	if op := &r.Ops[0]; r.denied != nil && r.actor == "" && op.Kind == record.OpPut && op.Space == record.SpaceSystem {
+		// A server writes these in the background, where nobody may be waiting for the error.
+		v.ledger.Options.Logger.Warn("the policy refused a system record without an actor", "vault", v.ledger.Name, "key", string(op.Key), "err", r.denied)
 	}
 	if r.denied != nil && r.id == "" { // with an id it may be a retry of what is written
 		return nil, r.denied
@@ -342,6 +356,9 @@ func (v *Vault) Admits(tx *Tx) error {
 		}
 	}
 	r, err := v.Encode(tx)
+	if err == nil && slices.ContainsFunc(tx.ops, func(op record.Op) bool { return retain.IsUsers(&op) }) {
+		_, err = v.CheckFiling(tx)
+	}
 	if err != nil {
 		return err
 	}

@@ -44,8 +44,8 @@ type facts struct {
 }
 
 func (a *Admin) newFacts(by retention.Change) *facts {
-	f := &facts{Tx: vault.Tx{Actor: by.Actor, Sign: by.Sign}}
-	if by.Sign != nil { // a signature counts once, and a hold may be placed again with the same words
+	f := &facts{Tx: vault.Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign}}
+	if by.Sign != nil && by.ID == "" { // a signature counts once, and a hold may be placed again with the same words
 		var id [16]byte
 		_, f.err = io.ReadFull(a.vault.Ledger().Host.Rand, id[:])
 		f.ID = hex.EncodeToString(id[:])
@@ -122,11 +122,11 @@ func (a *Admin) SetClass(ctx context.Context, c retention.Class, by retention.Ch
 		return 0, err
 	}
 	if c.Encrypt && !known.Live {
-		key, err := a.vault.Ledger().DataKeys.Fresh(ctx)
+		key, err := a.vault.Ledger().DataKeys.ProposePseudonymKey(ctx)
 		if err != nil {
 			return 0, err
 		}
-		f.note(retain.PseudonymKey, retain.Note{DataKey: key.ID.String()}, &record.Cond{Kind: record.Absent})
+		f.note(retain.PseudonymKey, retain.Note{DataKey: key.String()}, &record.Cond{Kind: record.Absent})
 	}
 	return a.commit(ctx, f)
 }
@@ -189,7 +189,10 @@ func (a *Admin) Event(ctx context.Context, s retention.Scope, by retention.Chang
 
 // ConfirmClock implements [retention.Manager].
 func (a *Admin) ConfirmClock(ctx context.Context, by retention.Change) (uint64, error) {
-	now := a.vault.Clock()
+	var now clockwatch.Reading
+	if by.ID == "" { // otherwise a repeated request must be the same, and only the record has the time
+		now = a.vault.Clock()
+	}
 	f := a.newFacts(by)
 	f.note(retain.ClockConfirmKey, retain.Note{From: now.Expected, To: now.Now, Reason: by.Reason}, nil)
 	f.Delete([]byte(retain.ClockJumpKey), vault.DeleteOptions{AllowAbsent: true})

@@ -20,6 +20,7 @@ type plan struct {
 	*state
 	report *retention.Report
 	free   []retain.Binding // of report.Shredded, in its order
+	listed uint64           // the newest record that lists a key of the subject
 }
 
 func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, err error) {
@@ -54,6 +55,7 @@ func (p *plan) addSubject(ctx context.Context, class string) error {
 		if err != nil {
 			return err
 		}
+		p.listed = max(p.listed, f.Seq)
 		b, _, err := retain.ParseListing(f.Key)
 		if err != nil {
 			return fmt.Errorf("%w: the fact %q: %w", base.ErrDamaged, f.Key, err)

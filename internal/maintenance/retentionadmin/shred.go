@@ -80,9 +80,10 @@ func refusal(subject string, blocked []retention.KeyReport) error {
 func (a *Admin) carryOut(ctx context.Context, p *plan, r retention.ShredRequest, with Companion) (done int, err error) {
 	for batch := range slices.Chunk(p.free, maxShreds) {
 		f := a.newFacts(r.Change)
+		f.ID = ""                    // a key is shredded only once, so no two of these requests are equal
 		if !r.Expired && done == 0 { // a key that the subject got meanwhile must not be left out
 			prefix := p.subjectPrefix()
-			f.RequireUnchanged([]byte(prefix), []byte(prefix[:len(prefix)-1]+"0"), p.view.Seq())
+			f.RequireUnchanged([]byte(prefix), []byte(prefix[:len(prefix)-1]+"0"), p.listed)
 		}
 		f.note(retain.ErasureKey, retain.Note{Reason: r.Reason}, nil)
 		keys := make([]encryption.KeyID, len(batch))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -144,9 +145,6 @@ func (p *Protection) SetHold(tx *graven.Tx, on bool) error {
 	return tx.Hold(version, on)
 }
 
-// defaultKey holds the bucket's [Default] in the system space.
-const defaultKey = "s3/default-retention"
-
 // Default is the lock of new objects whose request names none. Without a mode there is none. At most one of Days and
 // Years is set.
 type Default struct {
@@ -157,16 +155,11 @@ type Default struct {
 }
 
 // Lock returns the lock of an object that is written now.
-func (d Default) Lock(now time.Time) retention.Lock {
-	if d.Mode == "" {
-		return retention.Lock{}
-	}
-	return retention.Lock{Mode: d.Mode, Until: now.UTC().AddDate(d.Years, 0, d.Days).Truncate(time.Millisecond)}
-}
+func (d Default) Lock(now time.Time) retention.Lock { return retain.Default(d).Lock(now) }
 
 // Default returns the bucket's default retention.
 func (b *Bucket) Default() (d Default, err error) {
-	e, err := b.view.In(record.SpaceSystem).Get([]byte(defaultKey))
+	e, err := b.view.In(record.SpaceSystem).Get([]byte(retain.DefaultKey))
 	if errors.Is(err, graven.ErrNotFound) {
 		return d, nil
 	}
@@ -174,10 +167,11 @@ func (b *Bucket) Default() (d Default, err error) {
 	if err == nil {
 		text, err = b.read(e)
 	}
-	if err == nil && (json.Unmarshal(text, &d) != nil || d.V != 1) {
+	stored, known := retain.ParseDefault(text)
+	if err == nil && !known {
 		err = fmt.Errorf("%w: the default retention in record %d is not of version 1; upgrade Graven", graven.ErrUnsupported, e.Seq)
 	}
-	return d, err
+	return Default(stored), err
 }
 
 // SetDefault adds a new default retention to a transaction.
@@ -185,6 +179,6 @@ func SetDefault(tx *graven.Tx, d Default) {
 	d.V = 1
 	text, _ := json.Marshal(d) // it has only strings and numbers
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(defaultKey), graven.Bytes(text), graven.PutOptions{Type: "application/json"})
+	tx.Put([]byte(retain.DefaultKey), graven.Bytes(text), graven.PutOptions{Type: "application/json"})
 	tx.In(record.SpaceUser)
 }

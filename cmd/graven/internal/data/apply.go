@@ -2,6 +2,7 @@ package data
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -71,11 +72,13 @@ type batch struct {
 	filing     target.Filing // from the flags
 	class      string        // of the values so far
 	budget     applyBudget
+	id         string
+	asked      *target.Filing // what the vault was last asked about
 }
 
 // apply commits the ops of in.
 func apply(ctx context.Context, a *cli.App, v target.Ledger, in io.Reader, id string, f target.Filing) (err error) {
-	b := &batch{v: v, keys: map[record.ID]int{}, filing: f, class: f.Class}
+	b := &batch{v: v, id: id, keys: map[record.ID]int{}, filing: f, class: f.Class}
 	if _, err = v.Begin(id, f); err != nil { // a wrong --actor or --sign is found before the input is read
 		return err
 	}
@@ -269,7 +272,7 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 		if op.key != nil || cond != nil {
 			return cli.Usage("an append cannot have a key or a condition")
 		}
-		c, err := b.value(ctx, op)
+		c, err := b.value(ctx, op, nil)
 		if err != nil {
 			return err
 		}
@@ -281,7 +284,7 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 		if err != nil {
 			return err
 		}
-		c, err := b.value(ctx, op)
+		c, err := b.value(ctx, op, key)
 		if err != nil {
 			return err
 		}
@@ -376,7 +379,7 @@ func (b *batch) requireRange(op *appliedOp) error {
 }
 
 // value stages the value of an op.
-func (b *batch) value(ctx context.Context, op *appliedOp) (c target.Content, err error) {
+func (b *batch) value(ctx context.Context, op *appliedOp, key []byte) (c target.Content, err error) {
 	given := 0
 	for _, s := range []*string{op.text, op.bytes, op.file} {
 		if s != nil {
@@ -388,6 +391,13 @@ func (b *batch) value(ctx context.Context, op *appliedOp) (c target.Content, err
 	}
 	if err := b.settleClass(op); err != nil {
 		return c, err
+	}
+	f := target.Filing{Class: b.class, DataSubject: *cmp.Or(op.subject, &b.filing.DataSubject)}
+	if b.asked == nil || b.asked.DataSubject == "" && f.DataSubject != "" { // a class that takes one subject takes all
+		b.asked = &f
+		if err := askFiling(b.v, b.id, key, f); err != nil {
+			return c, err
+		}
 	}
 	switch {
 	case op.text != nil:

@@ -163,7 +163,7 @@ func (c *capture) check(ctx context.Context, v target.Ledger) error {
 	}
 	seq, used, err := v.Admits(tx)
 	if err == nil && !used {
-		c.encrypted, err = checkFiling(ctx, v, c.filing)
+		c.encrypted = mayEncrypt(ctx, v, c.filing)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was run: %w", err)

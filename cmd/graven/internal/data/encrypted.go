@@ -7,11 +7,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"slices"
 
 	"graven"
-	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/record"
 	"graven/record/encryption"
@@ -93,31 +91,34 @@ func (c *filingCheck) ofSubject(enc string) bool {
 	return c.hidden || c.subjectKeys[enc]
 }
 
-// checkFiling refuses early what the rules of a class would refuse at the commit, and reports whether the class is
-// encrypted. A caller that may not read the rules finds out then; any class that it names counts as encrypted.
-func checkFiling(ctx context.Context, v target.Ledger, f target.Filing) (encrypted bool, err error) {
+// askFiling asks the vault whether it takes a class and a data subject, before a value for key is staged. An empty key
+// stands for any. What is wrong with the key itself is left to the commit.
+func askFiling(v target.Ledger, id string, key []byte, f target.Filing) error {
+	tx, err := v.Begin(id, f)
+	if err != nil || f == (target.Filing{}) {
+		return err
+	}
+	if len(key) == 0 {
+		key = []byte("-")
+	}
+	tx.Put(key, nil, graven.PutOptions{})
+	_, _, err = v.Admits(tx)
+	if errors.Is(err, graven.ErrDenied) && (id != "" || opNumber.MatchString(err.Error())) { // a retry gets its first receipt
+		return nil
+	}
+	return err
+}
+
+// mayEncrypt reports whether a class is encrypted. For a caller that may not read the rules, any class that it names is.
+func mayEncrypt(ctx context.Context, v target.Ledger, f target.Filing) bool {
 	o, err := v.Retention().Overview(ctx)
-	if err != nil {
-		return f != (target.Filing{}), ctx.Err()
+	if err != nil || f.DataSubject != "" {
+		return f != (target.Filing{})
 	}
-	if len(o.Classes) == 0 && f == (target.Filing{}) {
-		return false, nil
+	if f.Class == "" && len(o.Classes) > 0 {
+		f.Class = defaultClass(ctx, v)
 	}
-	var class retention.Class
-	name := f.Class
-	if name == "" {
-		name = defaultClass(ctx, v)
-	}
-	if i := slices.IndexFunc(o.Classes, func(c retention.Class) bool { return c.Name == name }); i >= 0 {
-		class = o.Classes[i]
-	}
-	switch {
-	case class.Closed:
-		return false, fmt.Errorf("%w: class %q is closed, and takes no more values", graven.ErrDenied, name)
-	case name != "" && f.DataSubject != "" && !class.Encrypt:
-		return false, cli.Usage("class %q is not encrypted, so its values cannot have a data subject; name a class that encrypts with --class", name)
-	}
-	return class.Encrypt || name == "" && f.DataSubject != "", nil
+	return slices.ContainsFunc(o.Classes, func(c retention.Class) bool { return c.Name == f.Class && c.Encrypt })
 }
 
 // defaultClass returns the class of a transaction that names none. It is empty if the caller may not read the log.

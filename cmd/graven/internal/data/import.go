@@ -109,10 +109,7 @@ func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
 
 // importTree imports dir and prints the summary.
 func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o filetree.ImportOptions, f target.Filing) error {
-	if _, err := v.Begin("", f); err != nil { // a wrong --actor or --sign is found before any file is read
-		return err
-	}
-	if _, err := checkFiling(ctx, v, f); err != nil {
+	if err := askFiling(v, "", []byte(o.Prefix), f); err != nil { // a wrong --actor or --sign is found before any file is read
 		return err
 	}
 	if f != (target.Filing{}) {

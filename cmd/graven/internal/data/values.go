@@ -51,7 +51,7 @@ func filingFlags(cmd *cobra.Command, f *target.Filing) {
 }
 
 // stage reads a value from FILE or standard input and commits it.
-func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, f target.Filing, add func(target.Transaction, target.Content)) error {
+func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key []byte, f target.Filing, add func(target.Transaction, target.Content)) error {
 	in, err := a.Input(ctx, argv, i)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w; give the value as a file or on standard input (echo TEXT | graven …)", err)
@@ -61,6 +61,9 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, f t
 	}
 	defer in.Close()
 	return target.WithKeyValues(ctx, a, false, func(v target.Ledger) error {
+		if err := askFiling(v, id, key, f); err != nil {
+			return err
+		}
 		c, err := v.Stage(ctx, in, f.Class)
 		if err != nil {
 			return err
@@ -131,7 +134,7 @@ func putCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return stage(cmd.Context(), a, argv, 1, id, filing, func(tx target.Transaction, c target.Content) {
+			return stage(cmd.Context(), a, argv, 1, id, key, filing, func(tx target.Transaction, c target.Content) {
 				tx.Put(key, c, graven.PutOptions{Type: media, If: cond})
 			})
 		},
@@ -154,7 +157,7 @@ func appendCommand(a *cli.App) *cobra.Command {
 		Example: "  echo \"door opened\" | graven append --type text/plain",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			return stage(cmd.Context(), a, argv, 0, id, filing, func(tx target.Transaction, c target.Content) { tx.Append(c, media) })
+			return stage(cmd.Context(), a, argv, 0, id, nil, filing, func(tx target.Transaction, c target.Content) { tx.Append(c, media) })
 		},
 	}
 	cmd.Flags().StringVar(&media, "type", "", "media type of the value, up to 255 bytes")
