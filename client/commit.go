@@ -10,6 +10,7 @@ import (
 	"sort"
 	"time"
 
+	"graven/internal/service/signedwire"
 	"graven/proof"
 	"graven/record"
 	"graven/server/ledgerpb"
@@ -153,7 +154,8 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 		t.ID = rand.Text()
 	}
 	known := c.memory.newest().Size
-	a, err := c.sendCommit(ctx, &ledgerpb.CommitRequest{Vault: c.vault, Id: t.ID, Ops: t.sent, Prove: true, KnownSize: known, Class: t.Class, DataSubject: t.DataSubject})
+	expecting := signedwire.Expect(ctx, signedwire.Expected{ID: &t.ID, Class: t.Class, Accepts: t.isDraft})
+	a, err := c.sendCommit(expecting, &ledgerpb.CommitRequest{Vault: c.vault, Id: t.ID, Ops: t.sent, Prove: true, KnownSize: known, Class: t.Class, DataSubject: t.DataSubject})
 	if err != nil {
 		return nil, errors.Join(err, ctx.Err())
 	}
@@ -238,4 +240,14 @@ func (t *Tx) sameOps(claim *proof.RecordProven, tx *record.Tx, ops []record.Op) 
 		}
 	}
 	return nil
+}
+
+// isDraft reports whether a server asks for a signature on exactly this transaction.
+func (t *Tx) isDraft(draft []record.Op) bool {
+	return slices.EqualFunc(t.ops, draft, func(own, drafted record.Op) bool {
+		own.Chunks = drafted.Chunks // the vault may cut values that are shorter
+		want, err1 := own.AppendRequest(nil)
+		got, err2 := drafted.AppendRequest(nil)
+		return err1 == nil && err2 == nil && slices.Equal(got, want)
+	})
 }

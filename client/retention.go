@@ -13,6 +13,7 @@ import (
 
 	"graven/internal/format/retain"
 	"graven/internal/service/retentionwire"
+	"graven/internal/service/signedwire"
 	"graven/record"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
@@ -92,7 +93,11 @@ func (r *Retention) Holds(ctx context.Context, at uint64) ([]retention.Hold, err
 func (r *Retention) SetClass(ctx context.Context, c retention.Class, by retention.Change) (uint64, error) {
 	q := &ledgerpb.SetClassRequest{Vault: r.c.vault, Class: retentionwire.Class(c), Reason: by.Reason, Override: by.Override}
 	c.Officers = slices.Compact(slices.Sorted(slices.Values(c.Officers)))
-	return change(ctx, r, r.changes.SetClass, q, putsNote(named(retain.ClassPrefix+c.Name), retain.Note{Class: &c, Reason: by.Reason}))
+	class := putsNote(named(retain.ClassPrefix+c.Name), retain.Note{Class: &c, Reason: by.Reason})
+	ctx = signedwire.ExpectOnly(ctx, class, func(op record.Op) bool {
+		return c.Encrypt && puts(retain.PseudonymKey)(op) || by.Override && putsNote(named(retain.OverrideKey), retain.Note{Reason: by.Reason})(op)
+	})
+	return change(ctx, r, r.changes.SetClass, q, class)
 }
 
 // Extend keeps the values of a scope at least until a time.
@@ -127,6 +132,7 @@ func (r *Retention) ReleaseHold(ctx context.Context, matter string, s *retention
 
 // ConfirmClock records that the server's clock is right.
 func (r *Retention) ConfirmClock(ctx context.Context, by retention.Change) (uint64, error) {
+	ctx = signedwire.ExpectOnly(ctx, putsNote(named(retain.ClockConfirmKey), retain.Note{Reason: by.Reason}), signedwire.Writes(retain.ClockJumpKey, nil))
 	return change(ctx, r, r.changes.ConfirmClock, &ledgerpb.ConfirmClockRequest{Vault: r.c.vault, Reason: by.Reason}, puts(retain.ClockConfirmKey))
 }
 
@@ -135,7 +141,7 @@ func change[Request any](ctx context.Context, r *Retention, send func(context.Co
 	q *Request, expected ...func(record.Op) bool,
 ) (uint64, error) {
 	known := r.c.memory.newest().Size
-	a, err := send(ctx, connect.NewRequest(q))
+	a, err := send(signedwire.ExpectOnly(ctx, expected...), connect.NewRequest(q))
 	if err != nil {
 		return 0, err
 	}

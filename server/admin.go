@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/reads"
+	"graven/record/retention"
 	"graven/server/ledgerpb"
 )
 
@@ -16,13 +17,13 @@ import (
 type administration struct{ ledger }
 
 // desk is a vault with the right to manage it, and who has it.
-func (l *administration) desk(ctx context.Context, name string) (v *graven.Vault, actor string, err error) {
+func (l *administration) desk(ctx context.Context, name string) (v *graven.Vault, by retention.Change, err error) {
 	d, err := l.s.desk(ctx, name)
 	if err != nil {
-		return nil, "", err
+		return nil, by, err
 	}
 	v, err = d.vault(manage, nil)
-	return v, d.actor(), err
+	return v, d.author(ctx), err
 }
 
 func (l *administration) CreateVault(ctx context.Context, r *connect.Request[ledgerpb.CreateVaultRequest]) (*connect.Response[ledgerpb.CreateVaultResponse], error) {
@@ -61,7 +62,7 @@ func (l *administration) DropSnapshot(ctx context.Context, r *connect.Request[le
 }
 
 func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[ledgerpb.CreateGrantRequest]) (*connect.Response[ledgerpb.CreateGrantResponse], error) {
-	v, actor, err := l.desk(ctx, r.Msg.Vault)
+	v, by, err := l.desk(ctx, r.Msg.Vault)
 	if err != nil {
 		return nil, err
 	}
@@ -84,11 +85,11 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 		out.Token = NewToken()
 		g.Credential = TokenCredential(out.Token)
 	case S3Credential:
-		if g.Credential, out.Token, err = l.s.issueAccessKey(); err != nil {
+		if g.Credential, out.Token, err = l.s.issueAccessKey(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if g.Seq, err = control(ctx, l.s, v, func() (uint64, error) { return g.Put(ctx, v, actor) }); err != nil {
+	if g.Seq, err = control(ctx, l.s, v, func() (uint64, error) { return g.PutAs(ctx, v, by) }); err != nil {
 		return nil, err
 	}
 	out.Grant = grantOf(g)
@@ -117,10 +118,10 @@ func (l *administration) ListGrants(ctx context.Context, r *connect.Request[ledg
 }
 
 func (l *administration) RevokeGrant(ctx context.Context, r *connect.Request[ledgerpb.RevokeGrantRequest]) (*connect.Response[ledgerpb.RevokeGrantResponse], error) {
-	v, actor, err := l.desk(ctx, r.Msg.Vault)
+	v, by, err := l.desk(ctx, r.Msg.Vault)
 	if err != nil {
 		return nil, err
 	}
-	seq, err := control(ctx, l.s, v, func() (uint64, error) { return Revoke(ctx, v, actor, r.Msg.Credential) })
+	seq, err := control(ctx, l.s, v, func() (uint64, error) { return RevokeAs(ctx, v, by, r.Msg.Credential) })
 	return connect.NewResponse(&ledgerpb.RevokeGrantResponse{Seq: seq}), err
 }

@@ -12,7 +12,6 @@ import (
 	"graven"
 	"graven/cosign/anchors"
 	"graven/record/anchoring"
-	"graven/record/retention"
 )
 
 // errNoAnchoring is the error where [Options.Anchors] is nil.
@@ -84,7 +83,7 @@ func (s *Server) putAnchoring(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) setAnchoring(r *http.Request) (uint64, error) {
-	v, actor, err := (&administration{ledger{s}}).desk(r.Context(), r.PathValue("vault"))
+	v, by, err := (&administration{ledger{s}}).desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return 0, err
 	}
@@ -108,7 +107,8 @@ func (s *Server) setAnchoring(r *http.Request) (uint64, error) {
 	}
 	ctx, done := s.untilDrained(r.Context())
 	seq, err := control(r.Context(), s, v, func() (uint64, error) {
-		return s.anchorer(v).Set(ctx, settings, retention.Change{Actor: actor, Reason: sent.Reason})
+		by.Reason = sent.Reason
+		return s.anchorer(v).Set(ctx, settings, by)
 	})
 	return seq, done(err)
 }

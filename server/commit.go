@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -72,7 +73,8 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 		return nil, err
 	}
 	defer l.s.charge(d.who, -ops)
-	b := &builder{s: l.s, desk: d, tx: &graven.Tx{Actor: d.actor(), ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
+	by := d.author(ctx)
+	b := &builder{s: l.s, desk: d, tx: &graven.Tx{Actor: by.Actor, Sign: by.Sign, ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
 	receipt, err := b.commit(ctx, r)
 	if errors.Is(err, errEnded) {
 		err = b.happened(err)
@@ -115,6 +117,11 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 	}
 	if err := refuseOldCommit(ctx, b.desk.open, r); err != nil {
 		return nil, err
+	}
+	if r.Class != "" && slices.ContainsFunc(r.Ops, func(op *ledgerpb.Op) bool { return op.GetPut() != nil || op.GetAppend() != nil }) {
+		if _, err := b.desk.open.CheckFiling(b.tx); err != nil { // before a value is staged
+			return nil, err
+		}
 	}
 	ops, ranges := r.Ops, 0
 	for i, op := range ops {

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/internal/service/retentionwire"
+	"graven/internal/service/signedwire"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 )
@@ -80,14 +81,15 @@ type changeRequest interface {
 	GetReason() string
 }
 
-// author admits a change, and returns it with the caller as its actor.
+// author admits a change, and returns it with its author.
 func (l *retentionService) author(ctx context.Context, m changeRequest) (v *graven.Vault, by retention.Change, err error) {
 	d, err := l.s.desk(ctx, m.GetVault())
 	if err != nil {
 		return nil, by, err
 	}
 	class, _ := m.(*ledgerpb.SetClassRequest)
-	by = retention.Change{Actor: d.actor(), Reason: m.GetReason(), Override: class.GetOverride()}
+	by = d.author(ctx)
+	by.Reason, by.Override = m.GetReason(), class.GetOverride()
 	if v, err = d.vault(manage, nil); err == nil && by.Override {
 		v, err = d.vault(override, nil)
 	}
@@ -122,7 +124,9 @@ func (l *retentionService) erase(ctx context.Context, v *graven.Vault, dryRun bo
 		_, err = destroy()
 		return nil, err
 	}
-	warnings = l.s.stampFirst(ctx, v)
+	if _, repeated := signedwire.Nonce(ctx); !repeated { // another stamp could outdate the signed draft
+		warnings = l.s.stampFirst(ctx, v)
+	}
 	wrote, err := control(ctx, l.s, v, destroy)
 	if wrote {
 		if _, late := l.s.Witnessed(ctx, v, v.View().Size()-1, 0); late != nil {

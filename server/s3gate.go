@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/service/signedwire"
 	"graven/reads"
 	"graven/record"
 	"graven/server/accesskey"
@@ -158,8 +160,9 @@ func unknownAccessKey(message string) error {
 }
 
 // issueAccessKey returns the credential and the secret of a new access key.
-func (s *Server) issueAccessKey() (credential, secret string, err error) {
-	id, secret, err := s.opts.AccessKeys.Issue()
+func (s *Server) issueAccessKey(ctx context.Context) (credential, secret string, err error) {
+	nonce, _ := signedwire.Nonce(ctx) // the rounds of a signed request must name the same key
+	id, secret, err := s.opts.AccessKeys.IssueFrom(callerOf(ctx).credential + "\n" + cmp.Or(nonce, NewToken()))
 	if errors.Is(err, accesskey.ErrNoServerKey) {
 		err = fmt.Errorf("%w: %w", graven.ErrUnsupported, err)
 	}

@@ -88,7 +88,7 @@ func answer(w http.ResponseWriter, r *http.Request, value any, err error) {
 
 // proposedSettings admits a request whose body has settings.
 func (s *Server) proposedSettings(r *http.Request) (v *graven.Vault, settings stamping.Settings, by retention.Change, err error) {
-	if v, by.Actor, err = (&administration{ledger{s}}).desk(r.Context(), r.PathValue("vault")); err != nil {
+	if v, by, err = (&administration{ledger{s}}).desk(r.Context(), r.PathValue("vault")); err != nil {
 		return nil, settings, by, err
 	}
 	var sent struct {

@@ -12,6 +12,8 @@ import (
 
 	"graven"
 	"graven/internal/service/lanes"
+	"graven/internal/service/signedwire"
+	"graven/record/retention"
 )
 
 // writeKind selects the rules that apply to a write.
@@ -26,6 +28,11 @@ const (
 	// must work while witnesses cannot be reached.
 	controlWrite
 )
+
+// author returns who writes: the caller, or the actor who signs the request. The caller's grant decides what is allowed.
+func (d *desk) author(ctx context.Context) retention.Change {
+	return signedwire.Author(ctx, d.actor(), graven.ErrDenied)
+}
 
 // write admits a change that the caller has the right to make, lets apply make it, and counts it.
 func (s *Server) write(ctx context.Context, v *graven.Vault, kind writeKind, apply func() error) error {

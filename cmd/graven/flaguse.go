@@ -35,7 +35,7 @@ type flagUse struct {
 
 // flagUses has one row for every command that can be run; a test checks that.
 var flagUses = []flagUse{
-	// The next three rows refuse --actor and --sign with --server, so a note would be wrong.
+	// The next three rows refuse --actor without --sign through --server, so a note would be wrong.
 	{"put, append, delete, apply, capture, import, ingest", "vault output actor sign", storeFlags, serverFlags},
 	{
 		"retention set, retention extend, retention event, retention confirm-clock, hold place, hold release, timestamp off",
@@ -44,15 +44,15 @@ var flagUses = []flagUse{
 	{"shred, dispose, timestamp set", "vault output actor sign", storeFlags + " tsa-credentials", serverFlags},
 	{"fetch", "vault output actor sign read-for read-case", storeFlags, serverFlags},
 	{"sql", "vault output", storeFlags + " actor sign", serverFlags},
-	{"anchor set", "vault output", storeFlags + " actor sign anchor-token-file", serverFlags},
-	{"anchor off", "vault output", storeFlags + " actor sign", serverFlags},
+	{"anchor set", "vault output actor sign", storeFlags + " anchor-token-file", serverFlags},
+	{"anchor off", "vault output actor sign", storeFlags, serverFlags},
 	{"anchor now", "vault output", storeFlags + " anchor-token-file", serverFlags},
 	{"anchor, anchor status, anchor list", "vault output", storeFlags, serverFlags},
 	{"timestamp now, timestamp renew", "vault output", storeFlags + " tsa-credentials", serverFlags},
 	{"timestamp, timestamp status, timestamp roots, evidence", "vault output", storeFlags, serverFlags},
 	{"retention, retention list, retention show, hold, hold list, keyring, keyring status", "vault output", storeFlags, serverFlags},
 	{"keyring backup, keyring restore, keyring forget, keyring rotate", "vault output" + storeFlags, "", ""},
-	{"grant, grant revoke", "vault output", storeFlags + " actor", serverFlags},
+	{"grant, grant revoke", "vault output sign", storeFlags + " actor", serverFlags},
 	{"load", "vault output actor sign server" + storeFlags, "", ""}, // it refuses --server
 	{"log", "vault output actor", storeFlags, serverFlags},
 	{
@@ -116,6 +116,7 @@ func noteUnusedFlags(a *cli.App, cmd *cobra.Command) {
 		switch value := f.Value.String(); {
 		case !global, !f.Changed, value == "", f.Name == "output" && value == "text":
 		case listsFlag(use.always+" config no-color", f.Name):
+		case f.Name == "actor" && a.Conf.Sign != "" && listsFlag(use.always, "sign") && listsFlag(use.local, f.Name):
 		case listsFlag(use.local, f.Name) && !remote, listsFlag(use.remote, f.Name) && remote:
 		case f.Name == "log-key" && !remote && listsFlag(use.remote, f.Name):
 			a.Conf.CheckLogKey = true

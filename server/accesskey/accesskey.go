@@ -88,7 +88,11 @@ type Keys struct {
 }
 
 // Issue returns a new access key. It allows nothing until a vault grants something to the id.
-func (k *Keys) Issue() (id, secret string, err error) {
+func (k *Keys) Issue() (id, secret string, err error) { return k.IssueFrom(rand.Text()) }
+
+// IssueFrom is [Keys.Issue] for a request that is sent several times: equal seeds give the same key. The seed must be
+// random, and as secret as the key.
+func (k *Keys) IssueFrom(seed string) (id, secret string, err error) {
 	prefix := tokenPrefix
 	if !k.Shared {
 		if _, err := k.fromStore(k.Create); err == nil {
@@ -100,7 +104,8 @@ func (k *Keys) Issue() (id, secret string, err error) {
 	if prefix == tokenPrefix && k.Token == "" {
 		return "", "", ErrNoServerKey
 	}
-	id = prefix + Tag(k.name()) + rand.Text()[:randomLength]
+	sum := sha256.Sum256([]byte("graven s3 id v1\n" + seed))
+	id = prefix + Tag(k.name()) + base32.StdEncoding.EncodeToString(sum[:])[:randomLength]
 	secret, err = k.Secret(id)
 	return id, secret, err
 }

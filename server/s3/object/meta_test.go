@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/format/retain"
 	"graven/internal/testkit/retentiontest"
 	"graven/record"
 	"graven/record/retention"
@@ -68,7 +69,7 @@ func TestDefaultVectors(t *testing.T) {
 	}
 	tx = &graven.Tx{}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(defaultKey), graven.Bytes([]byte(v.DefaultUnknown)), graven.PutOptions{})
+	tx.Put([]byte(retain.DefaultKey), graven.Bytes([]byte(v.DefaultUnknown)), graven.PutOptions{})
 	_, err = f.Vault.Commit(t.Context(), tx)
 	f.Must(err)
 	if _, err := Open(f.Vault).Default(); !errors.Is(err, graven.ErrUnsupported) {

@@ -9,6 +9,7 @@ import (
 	"graven"
 	"graven/internal/fsx/private"
 	"graven/proof"
+	"graven/record/retention"
 )
 
 // Author makes a transaction the actor's who writes, signed if there is a key, with
@@ -29,6 +30,13 @@ func (a *App) Author(tx *graven.Tx) error {
 		tx.ID = rand.Text()
 	}
 	return nil
+}
+
+// Change is [App.Author] for an administrative change.
+func (a *App) Change(reason string) (retention.Change, error) {
+	var tx graven.Tx
+	err := a.Author(&tx)
+	return retention.Change{Actor: tx.Actor, Sign: tx.Sign, Reason: reason}, err
 }
 
 // ReadSigner reads the signing key of --sign.

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven"
+	"graven/internal/service/signedwire"
+	"graven/record"
 	"graven/server"
 	"graven/server/accesskey"
 	"graven/server/ledgerpb"
@@ -40,6 +42,15 @@ func (r *Remote) grantAccessKey(ctx context.Context, g server.Grant) (_ server.G
 	if !g.Expires.IsZero() {
 		m.Expires = timestamppb.New(g.Expires)
 	}
+	if _, _, err := r.signer(); err != nil {
+		return g, "", err
+	}
+	g.Credential = server.S3Credential
+	prefix, value := g.Stored()
+	ctx = signedwire.Expect(ctx, signedwire.Expected{Accepts: func(draft []record.Op) bool { // the server chooses the id
+		key := string(draft[0].Key)
+		return len(draft) == 1 && draft[0].Space == record.SpaceSystem && strings.HasPrefix(key, prefix) && signedwire.Writes(key, value)(draft[0])
+	}})
 	a, err := r.desk.CreateGrant(ctx, connect.NewRequest(&ledgerpb.CreateGrantRequest{Vault: r.Name(), Grant: m}))
 	if err != nil {
 		if err = Answered(err); errors.Is(err, graven.ErrInvalid) && strings.Contains(err.Error(), `credential "s3:"`) {

@@ -2,7 +2,6 @@ package target
 
 import (
 	"context"
-	"os"
 	"strings"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign/anchors"
 	"graven/cosign/timeproof"
+	"graven/internal/format/stampkeys"
 	"graven/record/anchoring"
 	"graven/record/retention"
 	"graven/server"
@@ -21,7 +21,7 @@ import (
 func AnchorOptions(a *cli.App) anchors.Options {
 	return anchors.Options{Token: func() (token string, err error) {
 		source := "GRAVEN_ANCHOR_TOKEN"
-		if token = strings.TrimPrefix(os.Getenv(source), "\ufeff"); a.Conf.AnchorTokenFile != "" {
+		if token = strings.TrimPrefix(a.Conf.Env.Get(source), "\ufeff"); a.Conf.AnchorTokenFile != "" {
 			source = "--anchor-token-file " + a.Conf.AnchorTokenFile
 			if token, err = cli.ReadSecret("--anchor-token-file", a.Conf.AnchorTokenFile); err != nil {
 				return "", err
@@ -86,6 +86,11 @@ func (m remoteAnchors) Set(ctx context.Context, s *anchoring.Settings, by retent
 	if _, err := Author(m.r.App, m.r, by.Reason); err != nil {
 		return 0, err
 	}
+	ctx = expectSettings(ctx, stampkeys.Anchoring, struct {
+		V int `json:"v"`
+		*anchoring.Settings
+		Reason string `json:"reason,omitempty"`
+	}{1, s, by.Reason}, s == nil)
 	return answeredResult(m.r.Client.Anchors().Set(ctx, s, by))
 }
 

@@ -12,13 +12,10 @@ import (
 
 // Author returns a change by the actor of the settings, with its signature if there is a key.
 func Author(a *cli.App, v Ledger, reason string) (retention.Change, error) {
-	if _, local := v.(Stored); !local {
-		_, err := v.Begin("", Filing{}) // a server refuses --actor and --sign
-		return retention.Change{Reason: reason}, err
+	if _, err := v.Begin("", Filing{}); err != nil { // a server refuses --actor without --sign
+		return retention.Change{}, err
 	}
-	var tx graven.Tx
-	err := a.Author(&tx)
-	return retention.Change{Actor: tx.Actor, Sign: tx.Sign, Reason: reason}, err
+	return a.Change(reason)
 }
 
 // PrintReceipt prints the receipt of a change that was just committed.

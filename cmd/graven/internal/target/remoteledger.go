@@ -17,6 +17,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/steady"
 	"graven/internal/service/inspect"
+	"graven/internal/service/signedwire"
 	"graven/merkle"
 	"graven/record"
 	"graven/record/retention"
@@ -35,6 +36,7 @@ type Remote struct {
 	desk   ledgerpbconnect.AdminServiceClient
 	// encrypted maps the id of each encrypted value that a proof has shown to its Enc, which a [graven.Entry] lacks.
 	encrypted sync.Map
+	genesis   func() (*record.Genesis, error) // proven once; nil without a signing key
 }
 
 func (r *Remote) Name() string    { return r.App.Conf.Vault }
@@ -81,8 +83,11 @@ func (t *remoteTx) RequireUnchanged(from, to []byte, since uint64) {
 
 // Begin implements [Ledger].
 func (r *Remote) Begin(id string, f Filing) (Transaction, error) {
-	if r.App.Conf.Actor != "" || r.App.Conf.Sign != "" {
-		return nil, cli.Usage("--actor and --sign work only with --store; omit them with --server, which records the actor that the token or certificate was granted to")
+	if r.App.Conf.Actor != "" && r.App.Conf.Sign == "" {
+		return nil, cli.Usage("with --server, --actor and --sign work only together; give both, or omit them to record the actor that the token or certificate was granted to")
+	}
+	if _, _, err := r.signer(); err != nil {
+		return nil, err
 	}
 	return &remoteTx{Tx: client.Tx{ID: id, Class: f.Class, DataSubject: f.DataSubject}}, nil
 }
@@ -122,7 +127,9 @@ func (r *Remote) Encrypted(c Content, f Filing) Content {
 }
 
 // Retention implements [Ledger].
-func (r *Remote) Retention() retention.Manager { return remoteRetention{r.Client.Retention()} }
+func (r *Remote) Retention() retention.Manager {
+	return remoteRetention{r.Client.Retention(), r.App.Conf.Sign != ""}
+}
 
 // Warnings implements [Ledger].
 func (r *Remote) Warnings() ([]string, error) {
@@ -300,6 +307,10 @@ func (r *Remote) Grant(ctx context.Context, g server.Grant) (uint64, error) {
 	if !g.Expires.IsZero() {
 		m.Expires = timestamppb.New(g.Expires)
 	}
+	if _, _, err := r.signer(); err != nil {
+		return 0, err
+	}
+	ctx = signedwire.ExpectOnly(ctx, signedwire.Writes(g.Stored()))
 	a, err := r.desk.CreateGrant(ctx, connect.NewRequest(&ledgerpb.CreateGrantRequest{Vault: r.Name(), Grant: m}))
 	if err != nil {
 		return 0, Answered(err)
@@ -309,6 +320,11 @@ func (r *Remote) Grant(ctx context.Context, g server.Grant) (uint64, error) {
 
 // Revoke implements [Ledger].
 func (r *Remote) Revoke(ctx context.Context, credential string) (uint64, error) {
+	if _, _, err := r.signer(); err != nil {
+		return 0, err
+	}
+	key, _ := server.Grant{Credential: credential}.Stored()
+	ctx = signedwire.ExpectOnly(ctx, signedwire.Writes(key, nil))
 	a, err := r.desk.RevokeGrant(ctx, connect.NewRequest(&ledgerpb.RevokeGrantRequest{Vault: r.Name(), Credential: credential}))
 	if err != nil {
 		return 0, Answered(err)

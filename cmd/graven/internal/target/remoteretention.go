@@ -3,6 +3,7 @@ package target
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"graven"
@@ -13,7 +14,10 @@ import (
 )
 
 // remoteRetention administers the retention of a server's vault, with the errors of a local store.
-type remoteRetention struct{ remote *client.Retention }
+type remoteRetention struct {
+	remote *client.Retention
+	signs  bool
+}
 
 func answeredResult[T any](result T, err error) (T, error) { return result, Answered(err) }
 
@@ -65,13 +69,30 @@ func (r remoteRetention) Holds(ctx context.Context, at uint64) ([]retention.Hold
 }
 
 func (r remoteRetention) Shred(ctx context.Context, request retention.ShredRequest) (*retention.Report, error) {
-	return answeredResult(r.remote.Shred(ctx, request))
+	e := &erasure{ShredRequest: request}
+	report, err := r.remote.Shred(e.expect(ctx), request)
+	e.annotate(report)
+	return report, Answered(err)
 }
 
 func (r remoteRetention) ConfirmClock(ctx context.Context, by retention.Change) (uint64, error) {
 	return answeredResult(r.remote.ConfirmClock(ctx, by))
 }
 
-func (r remoteRetention) Dispose(ctx context.Context, request retention.DisposeRequest) (*retention.DisposeReport, error) {
-	return answeredResult(r.remote.Dispose(ctx, request))
+func (r remoteRetention) Dispose(ctx context.Context, request retention.DisposeRequest) (_ *retention.DisposeReport, err error) {
+	e := &erasure{ShredRequest: retention.ShredRequest{Expired: true, Class: request.Class, DryRun: request.DryRun, Change: request.Change}, disposes: true}
+	var shredded *retention.Report
+	if r.signs && !request.DryRun { // only the last signed step of a request is reported, so the shred gets its own request
+		if shredded, err = r.Shred(ctx, e.ShredRequest); err != nil {
+			return nil, err
+		}
+	}
+	report, err := r.remote.Dispose(e.expect(ctx), request)
+	if err == nil && shredded != nil {
+		shredded.Shredded = append(shredded.Shredded, report.Shred.Shredded...)
+		shredded.Warnings = slices.Compact(slices.Sorted(slices.Values(append(shredded.Warnings, report.Shred.Warnings...))))
+		report.Shred = shredded
+		e.annotate(shredded)
+	}
+	return report, Answered(err)
 }

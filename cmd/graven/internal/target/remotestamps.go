@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"graven/client"
+	"graven/internal/format/stampkeys"
 	"graven/record"
 	"graven/record/retention"
 	"graven/record/stamping"
@@ -20,6 +21,11 @@ func (r remoteStamps) Status(ctx context.Context) (*stamping.Status, error) {
 }
 
 func (r remoteStamps) Set(ctx context.Context, s stamping.Settings, by retention.Change) (uint64, error) {
+	ctx = expectSettings(ctx, stampkeys.Settings, struct {
+		V int `json:"v"`
+		stamping.Settings
+		Reason string `json:"reason,omitempty"`
+	}{1, s, by.Reason}, len(s.Authorities) == 0)
 	return answeredResult(r.remote.Set(ctx, s, by))
 }
 

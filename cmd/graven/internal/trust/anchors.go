@@ -8,11 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/record/anchoring"
-	"graven/record/retention"
 )
 
 func anchorCommand(a *cli.App) *cobra.Command {
@@ -128,13 +126,11 @@ func (s *anchorFlags) run(ctx context.Context, a *cli.App) error {
 }
 
 func setAnchoring(ctx context.Context, a *cli.App, m anchoring.Manager, settings *anchoring.Settings, reason string) error {
-	var author graven.Tx
-	if a.Conf.Server == "" {
-		if err := a.Author(&author); err != nil {
-			return err
-		}
+	by, err := a.Change(reason)
+	if err != nil {
+		return err
 	}
-	seq, err := m.Set(ctx, settings, retention.Change{Actor: author.Actor, Sign: author.Sign, Reason: reason})
+	seq, err := m.Set(ctx, settings, by)
 	if err != nil {
 		return err
 	}
