@@ -15,7 +15,6 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/internal/engine/datakeys"
-	"graven/internal/engine/vault"
 )
 
 // The exchange brings every replica to the full keyring. A batch only ever loses keys, and each node applies the
@@ -130,7 +129,7 @@ func (n *Node) exchange() {
 					x.visit(r, v)
 				}
 				if v != nil && i%manifestRounds == 0 {
-					vault.SnapshotsOf(engine(v)).Recheck()
+					engine(v).ReplicaSnapshots().Recheck()
 				}
 			}
 		}

@@ -48,7 +48,7 @@ func (r *replica) MakeSnapshot(ctx context.Context) (vault.SnapshotInfo, error) 
 		if err != nil {
 			return err
 		}
-		info, err := vault.SnapshotsOf(v).Make(ctx)
+		info, err := v.ReplicaSnapshots().Make(ctx)
 		seq = info.Seq
 		return err
 	}, func(peer groups.NodeID) (err error) {
@@ -65,7 +65,7 @@ func (r *replica) MakeSnapshot(ctx context.Context) (vault.SnapshotInfo, error) 
 	var info vault.SnapshotInfo
 	v, err := r.serving()
 	if err == nil {
-		info, err = vault.SnapshotsOf(v).Keep(ctx, seq)
+		info, err = v.ReplicaSnapshots().Keep(ctx, seq)
 	}
 	if err != nil {
 		err = fmt.Errorf("the snapshot was made as record %d, but this node could not keep its state pages: %w", seq, err)
@@ -108,7 +108,7 @@ func (r *replica) DropSnapshot(ctx context.Context, number uint64) error {
 	}
 	q := url.Values{"number": {strconv.FormatUint(number, 10)}, "seq": {strconv.FormatUint(info.Seq, 10)}}
 	defer r.tellPeers(ctx, http.MethodDelete, q, "a node was not told to drop a snapshot; run graven snapshot drop again when it is back")()
-	return vault.SnapshotsOf(v).Drop(number)
+	return v.ReplicaSnapshots().Drop(number)
 }
 
 // tellPeers sends a request about a snapshot to all other members, and logs those that fail. The caller must call wait.
@@ -175,7 +175,7 @@ func numberIn(r *http.Request, name string) (uint64, error) {
 }
 
 func serveMakeSnapshot(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
-	info, err := vault.SnapshotsOf(engine(v)).Make(r.Context())
+	info, err := engine(v).ReplicaSnapshots().Make(r.Context())
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func serveMakeSnapshot(v *graven.Vault, w http.ResponseWriter, r *http.Request) 
 func serveKeepSnapshot(v *graven.Vault, _ http.ResponseWriter, r *http.Request) error {
 	seq, err := numberIn(r, "seq")
 	if err == nil {
-		_, err = vault.SnapshotsOf(engine(v)).Keep(r.Context(), seq)
+		_, err = engine(v).ReplicaSnapshots().Keep(r.Context(), seq)
 	}
 	return err
 }
@@ -199,7 +199,7 @@ func serveDropSnapshot(v *graven.Vault, _ http.ResponseWriter, r *http.Request) 
 	if _, err := engine(v).Await(r.Context(), seq); err != nil {
 		return err
 	}
-	return vault.SnapshotsOf(engine(v)).Drop(number)
+	return engine(v).ReplicaSnapshots().Drop(number)
 }
 
 func serveManifest(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {

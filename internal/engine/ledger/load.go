@@ -165,7 +165,7 @@ func (l *Ledger) load(s *logscan.Scanner, mend bool, r Recovery) error {
 		}
 		l.Startup.Entry = start{} // all of it was scanned
 	}
-	skipPrefixes(l)
+	l.skipPrefixes()
 	err := l.loadBlocks(s.Blocks, mend)
 	if err == nil && mend {
 		err = r.RestoreBlocks()
@@ -248,7 +248,7 @@ func (l *Ledger) FindMissing() {
 	if _, err := l.Dir.Stat("tile"); errors.Is(err, fs.ErrNotExist) && l.Tip.Next >= merkle.TileWidth {
 		l.Notes.Missing = append(l.Notes.Missing, "tile")
 	}
-	if lacksValueIndex(l) {
+	if l.lacksValueIndex() {
 		l.Notes.Missing = append(l.Notes.Missing, valueindex.Folder)
 	}
 }

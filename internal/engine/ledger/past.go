@@ -114,8 +114,8 @@ func (w *View) StateAt(commit uint64) (state.Map, error) {
 	}
 	m, err := state.Map{}, errNoPages
 	paged, _ := w.PagedBefore(commit)
-	if later := stateAfter(w, commit); later.Commit-commit < commit-max(from.Commit, paged.Commit) {
-		m, err = undoTo(w, later, commit) // after any failure the way forward is still open
+	if later := w.stateAfter(commit); later.Commit-commit < commit-max(from.Commit, paged.Commit) {
+		m, err = w.undoTo(later, commit) // after any failure the way forward is still open
 	}
 	if err != nil && paged.Commit > from.Commit {
 		m, err = w.StateFrom(paged, commit)
@@ -169,7 +169,7 @@ func (w *View) StateFrom(from PastState, commit uint64) (state.Map, error) {
 }
 
 // opsAt returns the ops of a record and their lines. A record that is no transaction has none.
-func opsAt(w *View, seq uint64) ([]record.Op, [][]byte, error) {
+func (w *View) opsAt(seq uint64) ([]record.Op, [][]byte, error) {
 	line, err := w.Record(seq)
 	if err != nil {
 		return nil, nil, err
@@ -187,7 +187,7 @@ func opsAt(w *View, seq uint64) ([]record.Op, [][]byte, error) {
 
 // replayInto puts the versions that a record made into a state.
 func (w *View) replayInto(edit *state.Edit, seq uint64) error {
-	ops, lines, err := opsAt(w, seq)
+	ops, lines, err := w.opsAt(seq)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 var errCannotUndo = errors.New("the later state cannot be taken back to this commit")
 
 // stateAfter returns the nearest state after a commit that is in pages, or else the view's own.
-func stateAfter(w *View, commit uint64) PastState {
+func (w *View) stateAfter(commit uint64) PastState {
 	best := PastState{w.head.Size - 1, w.state}
 	for _, set := range w.ledger.Pages.Sets() {
 		if set.Position <= commit+1 || set.Position > best.Commit {
@@ -32,8 +32,8 @@ func stateAfter(w *View, commit uint64) PastState {
 
 // undoTo returns the state of a commit by undoing the versions between it and a later state. The result is compared
 // with the commit line. The error is errCannotUndo if a key was first written in between.
-func undoTo(w *View, later PastState, commit uint64) (state.Map, error) {
-	items, err := replacedAfter(w, commit, later.Commit)
+func (w *View) undoTo(later PastState, commit uint64) (state.Map, error) {
+	items, err := w.replacedAfter(commit, later.Commit)
 	if err != nil {
 		return state.Map{}, err
 	}
@@ -65,9 +65,9 @@ func undoTo(w *View, later PastState, commit uint64) (state.Map, error) {
 }
 
 // replacedAfter returns the versions that were the newest at a commit and were replaced before the record until.
-func replacedAfter(w *View, commit, until uint64) (items []index.Item, err error) {
+func (w *View) replacedAfter(commit, until uint64) (items []index.Item, err error) {
 	for seq := commit + 1; seq < until; seq++ {
-		ops, _, err := opsAt(w, seq)
+		ops, _, err := w.opsAt(seq)
 		if err != nil {
 			return nil, err
 		}

@@ -15,7 +15,7 @@ const maxPrefixesFile = 32 << 20
 
 // savePrefixes writes [PrefixesFile] for the index as it is, unless the file says that already. The open blocks must
 // be synced. A crash leaves the old file or the new one, and either is compared with the index before it is used.
-func savePrefixes(l *Ledger) error {
+func (l *Ledger) savePrefixes() error {
 	entered, err := l.Index.Entered()
 	if err != nil {
 		return err
@@ -33,8 +33,8 @@ func savePrefixes(l *Ledger) error {
 
 // skipPrefixes lets the open blocks be loaded from where the index ends. Whatever is wrong with the file only makes
 // them load from the start. So does a crash: recovery compares the write-ahead log with all that a block holds.
-func skipPrefixes(l *Ledger) {
-	if recovering(l) {
+func (l *Ledger) skipPrefixes() {
+	if l.recovering() {
 		return
 	}
 	text := l.Startup.saved.prefixes
@@ -51,7 +51,7 @@ func skipPrefixes(l *Ledger) {
 }
 
 // recovering reports whether the vault is being opened for writing after a crash.
-func recovering(l *Ledger) bool {
+func (l *Ledger) recovering() bool {
 	if l.Options.ReadOnly {
 		return false
 	}

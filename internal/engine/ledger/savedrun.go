@@ -52,9 +52,9 @@ func ReadSavedRun(dir fsx.Dir, vault record.VaultID) *savedrun.File {
 
 // resumeRun puts the saved run in play if it continues the index from border, ends within limit and belongs to the log.
 // It returns where the index ends then. Whatever is wrong with the file only makes startup replay the run.
-func resumeRun(l *Ledger, border index.Border, limit uint64) index.Border {
+func (l *Ledger) resumeRun(border index.Border, limit uint64) index.Border {
 	l.Startup.saved = savedRun{}
-	if limit <= border.To || !l.Options.ReadOnly && !l.owner.Standalone() || recovering(l) {
+	if limit <= border.To || !l.Options.ReadOnly && !l.owner.Standalone() || l.recovering() {
 		return border
 	}
 	f := ReadSavedRun(l.Dir, l.Genesis.Vault)
@@ -87,7 +87,7 @@ func inLog(dir fsx.Dir, f *savedrun.File) bool {
 
 // SaveForStartup writes [PrefixesFile] and [SavedRunFile] if they are due. Nobody may commit any more, and the log and
 // the blocks must be synced. A crash leaves the old or the new version of each file, and either is verified before use.
-func SaveForStartup(l *Ledger) error {
+func (l *Ledger) SaveForStartup() error {
 	saved := &l.Startup.saved
 	resumed := saved.begins(l.Tip.Run.Number)
 	if l.Condemned.has(SavedRunFile) {
@@ -95,14 +95,14 @@ func SaveForStartup(l *Ledger) error {
 	}
 	var err error
 	if !resumed { // otherwise the border has not moved
-		err = savePrefixes(l)
+		err = l.savePrefixes()
 	}
 	unsaved := l.Tip.Run.Ops
 	if resumed {
 		unsaved -= saved.run.Ops
 	}
 	if unsaved >= uint64(l.Options.SaveOps) && l.EndedRuns() == 0 && l.owner.Standalone() && l.Tip.Next == l.View().Size() {
-		return errors.Join(err, saveRun(l, resumed))
+		return errors.Join(err, l.saveRun(resumed))
 	}
 	if there, _ := l.Dir.Exists(SavedRunFile); there && !resumed {
 		err = errors.Join(err, l.Dir.Discard(SavedRunFile))
@@ -111,17 +111,17 @@ func SaveForStartup(l *Ledger) error {
 }
 
 // saveRun replaces [SavedRunFile].
-func saveRun(l *Ledger, resumed bool) error {
+func (l *Ledger) saveRun(resumed bool) error {
 	mark := l.Blocks.Mark()
 	var f *savedrun.File
 	var err error
 	if resumed {
-		err = replaySavedRun(l, l.Tip.Next, l.Tip.Prev, mark, l.Dir.Sub(Scratch), func(side *Ledger, mark block.Mark) (err error) {
-			f, err = RunSoFar(side, l.Tip.Next, mark)
+		err = l.replaySavedRun(l.Tip.Next, l.Tip.Prev, mark, l.Dir.Sub(Scratch), func(side *Ledger, mark block.Mark) (err error) {
+			f, err = side.RunSoFar(l.Tip.Next, mark)
 			return err
 		})
 	} else {
-		f, err = RunSoFar(l, l.Tip.Next, mark)
+		f, err = l.RunSoFar(l.Tip.Next, mark)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", SavedRunFile, err)
@@ -139,7 +139,7 @@ func saveRun(l *Ledger, resumed bool) error {
 
 // RunSoFar returns the saved run, without prefixes, of a ledger that has applied the records up to to and has all of its
 // unfinished run in memory. mark is what has entered the blocks.
-func RunSoFar(l *Ledger, to uint64, mark block.Mark) (*savedrun.File, error) {
+func (l *Ledger) RunSoFar(to uint64, mark block.Mark) (*savedrun.File, error) {
 	line, err := l.Journal.Line(to - 1)
 	if err != nil {
 		return nil, err
@@ -168,13 +168,13 @@ func RunSoFar(l *Ledger, to uint64, mark block.Mark) (*savedrun.File, error) {
 }
 
 // sealSavedRun makes the segment of a run that began as the saved run, and puts it in play.
-func sealSavedRun(l *Ledger, r *EndedRun) (made index.Made, err error) {
-	err = replaySavedRun(l, r.To, r.commit, r.End, l.Dir.Sub("index"), func(side *Ledger, _ block.Mark) (err error) {
+func (l *Ledger) sealSavedRun(r *EndedRun) (made index.Made, err error) {
+	err = l.replaySavedRun(r.To, r.commit, r.End, l.Dir.Sub("index"), func(side *Ledger, _ block.Mark) (err error) {
 		ended := side.nextEnded(r.To)
 		if ended == nil || ended.To != r.To { // the file's counts were wrong
 			return &index.DamageError{File: SavedRunFile, Want: "the counts that the log gives", Got: fmt.Sprintf("counts by which run %d ends at record %d", r.number, r.To)}
 		}
-		made, err = sealSegment(side, ended)
+		made, err = side.sealSegment(ended)
 		return err
 	})
 	if err != nil {
@@ -186,7 +186,7 @@ func sealSavedRun(l *Ledger, r *EndedRun) (made index.Made, err error) {
 // replaySavedRun replays the run that began as the saved run into a second ledger, from its first record up to to, and
 // calls use with that ledger and with what has entered the blocks. commit is the leaf hash of the last record, and until
 // is the mark that l had there. What the second ledger seals goes to dir.
-func replaySavedRun(l *Ledger, to uint64, commit merkle.Hash, until block.Mark, dir fsx.Dir, use func(*Ledger, block.Mark) error) (err error) {
+func (l *Ledger) replaySavedRun(to uint64, commit merkle.Hash, until block.Mark, dir fsx.Dir, use func(*Ledger, block.Mark) error) (err error) {
 	from := l.Startup.saved.border
 	fork, err := l.Index.Fork(dir, from.Runs)
 	if err != nil {
@@ -202,7 +202,7 @@ func replaySavedRun(l *Ledger, to uint64, commit merkle.Hash, until block.Mark, 
 	if got := merkle.LeafHash(s.Commit); s.Size != to || got != commit {
 		return fmt.Errorf("%w: the log has commit %v at size %d, expected %v at size %d", base.ErrDamaged, got, s.Size, commit, to)
 	}
-	skipPrefixes(side)
+	side.skipPrefixes()
 	if err := side.loadSide(s, &until); err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func (l *Ledger) EndedRuns() int {
 
 // sealRun makes the segment of a run, and lets go of what it holds.
 func (l *Ledger) sealRun(r *EndedRun) error {
-	made, err := sealSegment(l, r)
+	made, err := l.sealSegment(r)
 	if err != nil {
 		return l.Damaged(fmt.Errorf("index segment of run %d: %w", r.number, err))
 	}
@@ -55,9 +55,9 @@ func (l *Ledger) sealRun(r *EndedRun) error {
 }
 
 // sealSegment writes the segment of a run and puts it in play.
-func sealSegment(l *Ledger, r *EndedRun) (index.Made, error) {
+func (l *Ledger) sealSegment(r *EndedRun) (index.Made, error) {
 	if l.Startup.saved.begins(r.number) {
-		return sealSavedRun(l, r)
+		return l.sealSavedRun(r)
 	}
 	rows, err := l.rowsOf(r)
 	if err != nil {
@@ -110,7 +110,7 @@ const (
 )
 
 // SegmentsWait reports whether index segments wait for their records.
-func SegmentsWait(l *Ledger) bool {
+func (l *Ledger) SegmentsWait() bool {
 	l.segmentsMu.Lock()
 	defer l.segmentsMu.Unlock()
 	return len(l.segments) > 0

@@ -100,7 +100,7 @@ func (l *Ledger) choose(limit uint64) error {
 	if err := l.Index.Begin(border.Runs); err != nil {
 		return err
 	}
-	border = resumeRun(l, border, limit)
+	border = l.resumeRun(border, limit)
 	l.Startup.indexed, l.Startup.Runs, l.Startup.indexedBy, l.Tip.Versions = border.To, border.Runs, border.Commit, border.Versions
 	l.Recent = newRecent(border.Txs)
 	l.Startup.base, l.Startup.Entry = nil, start{}

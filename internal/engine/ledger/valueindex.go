@@ -40,7 +40,7 @@ func (w *View) newestLog() valueLog {
 // encrypted values with that stored size.
 func (w *View) Find(ctx context.Context, value record.ID, encryptedSize uint64) iter.Seq2[Hit, error] {
 	return func(yield func(Hit, error) bool) {
-		defer replaceDamagedValues(w.ledger)
+		defer w.ledger.replaceDamagedValues()
 		q := valueindex.Query{Value: value, EncryptedSize: encryptedSize, End: w.pos + 1}
 		for h, err := range w.ledger.Values.Find(ctx, w.newestLog(), q) {
 			if !yield(Hit(h), malformed(err)) {
@@ -51,9 +51,9 @@ func (w *View) Find(ctx context.Context, value record.ID, encryptedSize uint64) 
 }
 
 // replaceDamagedValues replaces the files in which a search has met damage, so that the vault's status names them at once.
-func replaceDamagedValues(l *Ledger) {
+func (l *Ledger) replaceDamagedValues() {
 	if l.Values.HasDamage() {
-		TendValueIndex(l.Context(), l, ValueStep)
+		l.TendValueIndex(l.Context(), ValueStep)
 	}
 }
 
@@ -80,7 +80,7 @@ func malformed(err error) error {
 	return err
 }
 
-// Limits for [UpdateValueIndex].
+// Limits for [Ledger.UpdateValueIndex].
 var (
 	// ValueStep is about a second of work. It lets other background work take turns with a long update.
 	ValueStep = valueindex.Job{Work: 1 << 21}
@@ -92,23 +92,23 @@ var (
 
 // UpdateValueIndex makes the value index cover all runs that have index segments. It does nothing if the ledger is
 // read-only. done is false if there is more to do.
-func UpdateValueIndex(ctx context.Context, l *Ledger, job valueindex.Job) (done bool, err error) {
+func (l *Ledger) UpdateValueIndex(ctx context.Context, job valueindex.Job) (done bool, err error) {
 	if l.ReadOnly != "" {
 		return true, nil
 	}
-	return updateValueIndex(ctx, l, job)
+	return l.updateValueIndex(ctx, job)
 }
 
 // BuildValueIndex writes the whole value index, although the ledger is read-only. The caller must own the folder, as a
 // restore does before the vault has its name.
-func BuildValueIndex(ctx context.Context, l *Ledger) error {
-	if _, err := updateValueIndex(ctx, l, AllValues); err != nil {
+func (l *Ledger) BuildValueIndex(ctx context.Context) error {
+	if _, err := l.updateValueIndex(ctx, AllValues); err != nil {
 		return err
 	}
 	return ctx.Err()
 }
 
-func updateValueIndex(ctx context.Context, l *Ledger, job valueindex.Job) (done bool, err error) {
+func (l *Ledger) updateValueIndex(ctx context.Context, job valueindex.Job) (done bool, err error) {
 	ends := l.Index.Ends()
 	w := l.View()
 	for _, e := range ends {
@@ -128,10 +128,10 @@ func updateValueIndex(ctx context.Context, l *Ledger, job valueindex.Job) (done 
 	return done, nil
 }
 
-// TendValueIndex is [UpdateValueIndex] for background work. A failure only makes searches slower, so it is logged. It
+// TendValueIndex is [Ledger.UpdateValueIndex] for background work. A failure only makes searches slower, so it is logged. It
 // reports whether there is more to do.
-func TendValueIndex(ctx context.Context, l *Ledger, job valueindex.Job) (more bool) {
-	done, err := UpdateValueIndex(ctx, l, job)
+func (l *Ledger) TendValueIndex(ctx context.Context, job valueindex.Job) (more bool) {
+	done, err := l.UpdateValueIndex(ctx, job)
 	if err != nil && ctx.Err() == nil {
 		l.Options.Logger.Error("the value index could not be written, so find is slower; will retry after the next run", "vault", l.Name, "err", err)
 	}
@@ -139,7 +139,7 @@ func TendValueIndex(ctx context.Context, l *Ledger, job valueindex.Job) (more bo
 }
 
 // RepairValueIndex replaces a faulty file of the value index, and returns the finding to report.
-func RepairValueIndex(l *Ledger, fault valueindex.Fault) base.Finding {
+func (l *Ledger) RepairValueIndex(fault valueindex.Fault) base.Finding {
 	f := base.Finding{File: fault.File, Offset: fault.Offset, What: fault.What}
 	l.Values.Condemn(fault)
 	if l.ReadOnly != "" {
@@ -148,7 +148,7 @@ func RepairValueIndex(l *Ledger, fault valueindex.Fault) base.Finding {
 	}
 	job := AllValues
 	job.Replaced = func(string, error) {} // the caller reports it
-	if _, err := UpdateValueIndex(l.Context(), l, job); err != nil {
+	if _, err := l.UpdateValueIndex(l.Context(), job); err != nil {
 		f.What += "; it could not be rebuilt: " + err.Error()
 	} else {
 		f.Mended = l.Context().Err() == nil
@@ -160,4 +160,6 @@ func RepairValueIndex(l *Ledger, fault valueindex.Fault) base.Finding {
 const ValueIndexAdvice = "; the file is derived from the log: delete it, and the next write or sync rebuilds it"
 
 // lacksValueIndex reports whether runs with index segments have no file in the value index.
-func lacksValueIndex(l *Ledger) bool { return l.Startup.Runs > 0 && l.Values.Runs() < l.Startup.Runs }
+func (l *Ledger) lacksValueIndex() bool {
+	return l.Startup.Runs > 0 && l.Values.Runs() < l.Startup.Runs
+}

@@ -265,7 +265,7 @@ func (c *compactor) merge(ctx context.Context) error {
 	for {
 		made, err := c.ledger.Index.Merge(ctx, c.vault.committer.crashFrom)
 		c.ledger.RecordSegments(made)
-		if ledger.TendValueIndex(ctx, c.ledger, ledger.ValueStep) && err == nil {
+		if c.ledger.TendValueIndex(ctx, ledger.ValueStep) && err == nil {
 			continue
 		}
 		var d *index.DamageError

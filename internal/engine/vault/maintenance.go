@@ -25,7 +25,7 @@ func (v *Vault) WALLost() bool { return v.recovery.walLost }
 func (v *Vault) Compact(ctx context.Context) error { return v.compactor.makeAll(ctx) }
 
 // SaveState writes the state pages of the newest commit, if a clean close would write them.
-func SaveState(v *Vault) error {
+func (v *Vault) SaveState() error {
 	if v.View().State().Puts() < v.ledger.Options.ClosePuts || v.ledger.StateCondemned() {
 		return nil
 	}

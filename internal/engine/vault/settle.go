@@ -398,3 +398,21 @@ func sortedClasses(classes []string) []string {
 	slices.Sort(out)
 	return out
 }
+
+// publishLater is for a replica that was opened on a full disk. It calls Settle once every PublishEvery until that
+// succeeds, and reports false if ctx ends first.
+func (p *publisher) publishLater(ctx context.Context) bool {
+	l := p.ledger
+	l.Options.Logger.Warn("the replica serves reads, and will publish its checkpoint when the disk has space", "vault", l.Name)
+	for l.Host.After != nil {
+		select {
+		case <-l.Host.After(l.Options.PublishEvery):
+		case <-ctx.Done():
+			return false
+		}
+		if p.Settle() == nil {
+			return true
+		}
+	}
+	return false
+}

@@ -3,7 +3,6 @@ package vault
 import (
 	"context"
 
-	"graven/internal/engine/ledger"
 	"graven/internal/engine/snapshot"
 	"graven/record"
 )
@@ -85,7 +84,7 @@ func (c *committer) atBorder(g *group) {
 // somebody waits for the records of sealed blocks.
 func (c *committer) mustRecord(g *group) bool {
 	for _, e := range g.errands {
-		if e.flush && c.vault.publisher.hasWaiting() || e.Segments && ledger.SegmentsWait(c.ledger) {
+		if e.flush && c.vault.publisher.hasWaiting() || e.Segments && c.ledger.SegmentsWait() {
 			return true
 		}
 	}

@@ -28,8 +28,8 @@ type SnapshotPeers interface {
 	FetchManifest(ctx context.Context, number uint64, hash record.ID) ([]byte, error)
 }
 
-// SnapshotsOf gives a cluster the steps that concern one replica.
-func SnapshotsOf(v *Vault) *snapshots { return &v.snapshots }
+// ReplicaSnapshots gives a cluster the steps that concern one replica.
+func (v *Vault) ReplicaSnapshots() *snapshots { return &v.snapshots }
 
 // peers returns nil on a single machine.
 func (s *snapshots) peers() (peers SnapshotPeers) {

@@ -110,7 +110,7 @@ func (v *Vault) start() {
 	go v.compactor.mergeLoop(ctx)
 	v.tasks.Go(func() {
 		// The task starts only after a settle: the scrubber would report an outdated meta/ as damage.
-		if !v.recovery.unsettled || ledger.PublishLater(ctx, v.ledger, v.publisher.Settle) {
+		if !v.recovery.unsettled || v.publisher.publishLater(ctx) {
 			v.task.Run(ctx)
 		}
 	})
@@ -146,7 +146,7 @@ func (v *Vault) Close() error {
 		_ = v.ledger.Dir.DropSpare() // first, since closing needs disk space; the file holds no data
 		if v.Writable() == nil {
 			errs = append(errs, v.closeClean())
-			ledger.TendValueIndex(context.Background(), v.ledger, ledger.ValuesAtClose)
+			v.ledger.TendValueIndex(context.Background(), ledger.ValuesAtClose)
 		}
 	}
 	v.publisher.settling.Lock() // a Publish under way ends first, a later one finds the vault closed
@@ -160,7 +160,7 @@ func (v *Vault) closeClean() error {
 	if err := v.publisher.Settle(); err != nil {
 		return err
 	}
-	if err := errors.Join(v.compactor.keepAtEnd(), ledger.SaveForStartup(v.ledger)); err != nil {
+	if err := errors.Join(v.compactor.keepAtEnd(), v.ledger.SaveForStartup()); err != nil {
 		v.ledger.Options.Logger.Error("index and state on disk are out of date; the next startup will take longer", "vault", v.ledger.Name, "err", err)
 	}
 	if err := v.snapshots.retainPins(); err != nil {

@@ -370,7 +370,7 @@ func (r *restorer) verify(d fsx.Disk) error {
 		err = dir.Replace(vaultdir.PolicyFile, append(bytes.Clone(w.Policy().Text), '\n'))
 	}
 	if err == nil && !r.report.Existing {
-		err = errors.Join(ledger.SaveForStartup(v.Ledger()), ledger.BuildValueIndex(r.ctx, v.Ledger()))
+		err = errors.Join(v.Ledger().SaveForStartup(), v.Ledger().BuildValueIndex(r.ctx))
 	}
 	if err == nil && r.o.Inspect != nil {
 		r.o.Inspect(w)

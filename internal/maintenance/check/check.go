@@ -357,6 +357,3 @@ func (c *checker) run() error {
 	}
 	return nil
 }
-
-// sizeOf is what a folder's files come to, for the progress only.
-func (c *checker) sizeOf(folder string) int64 { return vaultdir.SizeBelow(c.dir, folder) }

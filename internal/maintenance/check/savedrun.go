@@ -17,7 +17,7 @@ func (s *stateChecker) compareSavedRun(size uint64) {
 	if got == nil || got.To != size || got.Commit != merkle.LeafHash(s.held) || s.ledger.Pages == nil {
 		return
 	}
-	want, err := ledger.RunSoFar(s.ledger, size, s.r.Order.Mark())
+	want, err := s.ledger.RunSoFar(size, s.r.Order.Mark())
 	if err != nil && s.ledger.Tip.Run.Records > 0 {
 		return // the blocks are damaged, which is reported
 	}

@@ -22,7 +22,7 @@ func (c *checker) checkValueIndex(v *ledger.Ledger, size uint64) {
 	}
 	for _, f := range faults {
 		if c.live != nil {
-			c.add(ledger.RepairValueIndex(c.live.Ledger(), f))
+			c.add(c.live.Ledger().RepairValueIndex(f))
 		} else {
 			c.find(f.File, f.Offset, "%s%s", f.What, ledger.ValueIndexAdvice)
 		}

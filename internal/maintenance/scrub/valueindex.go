@@ -17,7 +17,7 @@ func (s *Scrubber) indexes(ctx context.Context, after string) error {
 	l := s.v.Ledger()
 	job := ledger.ValueStep
 	job.Again = true // notices files that have vanished
-	ledger.TendValueIndex(ctx, l, job)
+	l.TendValueIndex(ctx, job)
 	names, err := l.Values.Names()
 	if err != nil {
 		s.find(base.Finding{File: valueindex.Folder, Offset: -1, What: err.Error()})
@@ -29,6 +29,6 @@ func (s *Scrubber) indexes(ctx context.Context, after string) error {
 		if !found || ctx.Err() != nil {
 			return nil
 		}
-		return []base.Finding{ledger.RepairValueIndex(l, fault)}
+		return []base.Finding{l.RepairValueIndex(fault)}
 	})
 }

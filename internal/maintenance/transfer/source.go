@@ -78,8 +78,8 @@ const recordWithin = 2 * time.Second
 // [base.ErrConflict]: this replica cannot be a source now.
 func List(ctx context.Context, v *vault.Vault) (*Listing, error) {
 	l := v.Ledger()
-	_ = vault.SaveState(v)      // with older pages a copy is only slower
-	if ledger.SegmentsWait(l) { // only the leader can record them
+	_ = v.SaveState()     // with older pages a copy is only slower
+	if l.SegmentsWait() { // only the leader can record them
 		limited, cancel := context.WithTimeout(ctx, recordWithin)
 		_, _ = v.Committer().Ask(limited, &vault.Errand{Segments: true})
 		cancel()

@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	"graven/internal/cache"
-	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
@@ -288,7 +287,7 @@ func TestUpdateInSteps(t *testing.T) {
 	intact := files(mem)
 	must(t, s.Vault.Ledger().Dir.DiscardAll(valueindex.Folder))
 	steps := 0
-	for ledger.TendValueIndex(t.Context(), s.Vault.Ledger(), valueindex.Job{Work: 20, Again: true}) {
+	for s.Vault.Ledger().TendValueIndex(t.Context(), valueindex.Job{Work: 20, Again: true}) {
 		steps++
 		must(t, vaulttest.FindsAsScan(s.Vault.View(), values...))
 	}
