@@ -85,7 +85,7 @@ func (x HealthCheckResponse_ServingStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthCheckResponse_ServingStatus.Descriptor instead.
 func (HealthCheckResponse_ServingStatus) EnumDescriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83, 0}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85, 0}
 }
 
 type ListVaultsRequest struct {
@@ -372,6 +372,7 @@ type CommitStreamResponse struct {
 	Conflict      *Conflict       `protobuf:"bytes,4,opt,name=conflict,proto3" json:"conflict,omitempty"`
 	Retention     *RetentionError `protobuf:"bytes,5,opt,name=retention,proto3" json:"retention,omitempty"`
 	RetryAfter    string          `protobuf:"bytes,6,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"` // seconds
+	Kind          string          `protobuf:"bytes,7,opt,name=kind,proto3" json:"kind,omitempty"`                               // as in the header Graven-Error
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -444,6 +445,13 @@ func (x *CommitStreamResponse) GetRetention() *RetentionError {
 func (x *CommitStreamResponse) GetRetryAfter() string {
 	if x != nil {
 		return x.RetryAfter
+	}
+	return ""
+}
+
+func (x *CommitStreamResponse) GetKind() string {
+	if x != nil {
+		return x.Kind
 	}
 	return ""
 }
@@ -3192,7 +3200,7 @@ type GetStatusResponse struct {
 	BlockBytes  uint64                 `protobuf:"varint,15,opt,name=block_bytes,json=blockBytes,proto3" json:"block_bytes,omitempty"`
 	Time        *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=time,proto3" json:"time,omitempty"`                                  // of the newest record
 	NotWritable string                 `protobuf:"bytes,17,opt,name=not_writable,json=notWritable,proto3" json:"not_writable,omitempty"` // why; empty if it can be written
-	Findings    []string               `protobuf:"bytes,18,rep,name=findings,proto3" json:"findings,omitempty"`                          // what a scrub has found
+	Findings    []string               `protobuf:"bytes,18,rep,name=findings,proto3" json:"findings,omitempty"`                          // the damage as text, and the other findings of the scrub
 	// The pass of the scrub that is under way, or the last; and the last whole one.
 	ScrubStarted  *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=scrub_started,json=scrubStarted,proto3" json:"scrub_started,omitempty"`
 	ScrubFinished *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=scrub_finished,json=scrubFinished,proto3" json:"scrub_finished,omitempty"`
@@ -3200,6 +3208,7 @@ type GetStatusResponse struct {
 	Missing       []string               `protobuf:"bytes,22,rep,name=missing,proto3" json:"missing,omitempty"`                        // folders that lack derived files: opens take longer
 	Mirror        string                 `protobuf:"bytes,23,opt,name=mirror,proto3" json:"mirror,omitempty"`                          // of what it is a mirror; empty: of nothing
 	Warnings      []string               `protobuf:"bytes,24,rep,name=warnings,proto3" json:"warnings,omitempty"`                      // about the clock and the keyring
+	Damage        []*Damage              `protobuf:"bytes,25,rep,name=damage,proto3" json:"damage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3402,6 +3411,167 @@ func (x *GetStatusResponse) GetWarnings() []string {
 	return nil
 }
 
+func (x *GetStatusResponse) GetDamage() []*Damage {
+	if x != nil {
+		return x.Damage
+	}
+	return nil
+}
+
+// Damage is remembered until it is repaired, or a full check is clean.
+type Damage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`      // in the vault's folder; empty if no single file is at fault
+	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"` // in bytes; -1 if it concerns the whole file
+	What          string                 `protobuf:"bytes,3,opt,name=what,proto3" json:"what,omitempty"`
+	FoundBy       string                 `protobuf:"bytes,4,opt,name=found_by,json=foundBy,proto3" json:"found_by,omitempty"` // such as read, check, scrub, backup or sync
+	Time          *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=time,proto3" json:"time,omitempty"`
+	Keys          []*DamagedKey          `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`                          // at most 20; none if the vault's reads are recorded
+	MoreKeys      uint64                 `protobuf:"varint,7,opt,name=more_keys,json=moreKeys,proto3" json:"more_keys,omitempty"` // affected versions that are not listed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Damage) Reset() {
+	*x = Damage{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Damage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Damage) ProtoMessage() {}
+
+func (x *Damage) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Damage.ProtoReflect.Descriptor instead.
+func (*Damage) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *Damage) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
+}
+
+func (x *Damage) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Damage) GetWhat() string {
+	if x != nil {
+		return x.What
+	}
+	return ""
+}
+
+func (x *Damage) GetFoundBy() string {
+	if x != nil {
+		return x.FoundBy
+	}
+	return ""
+}
+
+func (x *Damage) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Damage) GetKeys() []*DamagedKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *Damage) GetMoreKeys() uint64 {
+	if x != nil {
+		return x.MoreKeys
+	}
+	return 0
+}
+
+// DamagedKey is a version of a key whose value or record is damaged.
+type DamagedKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Space         uint32                 `protobuf:"varint,1,opt,name=space,proto3" json:"space,omitempty"` // the first byte of the stored key; 107 for users' keys
+	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`      // empty for an appended value
+	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DamagedKey) Reset() {
+	*x = DamagedKey{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DamagedKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DamagedKey) ProtoMessage() {}
+
+func (x *DamagedKey) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DamagedKey.ProtoReflect.Descriptor instead.
+func (*DamagedKey) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *DamagedKey) GetSpace() uint32 {
+	if x != nil {
+		return x.Space
+	}
+	return 0
+}
+
+func (x *DamagedKey) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *DamagedKey) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
 type Snapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -3416,7 +3586,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3428,7 +3598,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3441,7 +3611,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Snapshot) GetNumber() uint64 {
@@ -3495,7 +3665,7 @@ type ListSnapshotsRequest struct {
 
 func (x *ListSnapshotsRequest) Reset() {
 	*x = ListSnapshotsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3507,7 +3677,7 @@ func (x *ListSnapshotsRequest) String() string {
 func (*ListSnapshotsRequest) ProtoMessage() {}
 
 func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3520,7 +3690,7 @@ func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListSnapshotsRequest) GetVault() string {
@@ -3539,7 +3709,7 @@ type ListSnapshotsResponse struct {
 
 func (x *ListSnapshotsResponse) Reset() {
 	*x = ListSnapshotsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3551,7 +3721,7 @@ func (x *ListSnapshotsResponse) String() string {
 func (*ListSnapshotsResponse) ProtoMessage() {}
 
 func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3564,7 +3734,7 @@ func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListSnapshotsResponse) GetSnapshots() []*Snapshot {
@@ -3584,7 +3754,7 @@ type CreateVaultRequest struct {
 
 func (x *CreateVaultRequest) Reset() {
 	*x = CreateVaultRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3596,7 +3766,7 @@ func (x *CreateVaultRequest) String() string {
 func (*CreateVaultRequest) ProtoMessage() {}
 
 func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3609,7 +3779,7 @@ func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultRequest.ProtoReflect.Descriptor instead.
 func (*CreateVaultRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CreateVaultRequest) GetName() string {
@@ -3635,7 +3805,7 @@ type CreateVaultResponse struct {
 
 func (x *CreateVaultResponse) Reset() {
 	*x = CreateVaultResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3647,7 +3817,7 @@ func (x *CreateVaultResponse) String() string {
 func (*CreateVaultResponse) ProtoMessage() {}
 
 func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3660,7 +3830,7 @@ func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultResponse.ProtoReflect.Descriptor instead.
 func (*CreateVaultResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CreateVaultResponse) GetVault() *Vault {
@@ -3679,7 +3849,7 @@ type CreateSnapshotRequest struct {
 
 func (x *CreateSnapshotRequest) Reset() {
 	*x = CreateSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3691,7 +3861,7 @@ func (x *CreateSnapshotRequest) String() string {
 func (*CreateSnapshotRequest) ProtoMessage() {}
 
 func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3704,7 +3874,7 @@ func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CreateSnapshotRequest) GetVault() string {
@@ -3723,7 +3893,7 @@ type CreateSnapshotResponse struct {
 
 func (x *CreateSnapshotResponse) Reset() {
 	*x = CreateSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3735,7 +3905,7 @@ func (x *CreateSnapshotResponse) String() string {
 func (*CreateSnapshotResponse) ProtoMessage() {}
 
 func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3748,7 +3918,7 @@ func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateSnapshotResponse) GetSnapshot() *Snapshot {
@@ -3768,7 +3938,7 @@ type DropSnapshotRequest struct {
 
 func (x *DropSnapshotRequest) Reset() {
 	*x = DropSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3780,7 +3950,7 @@ func (x *DropSnapshotRequest) String() string {
 func (*DropSnapshotRequest) ProtoMessage() {}
 
 func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3793,7 +3963,7 @@ func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*DropSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DropSnapshotRequest) GetVault() string {
@@ -3818,7 +3988,7 @@ type DropSnapshotResponse struct {
 
 func (x *DropSnapshotResponse) Reset() {
 	*x = DropSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3830,7 +4000,7 @@ func (x *DropSnapshotResponse) String() string {
 func (*DropSnapshotResponse) ProtoMessage() {}
 
 func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3843,7 +4013,7 @@ func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*DropSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
 }
 
 // Grant lets whoever shows a credential do something in a vault.
@@ -3864,7 +4034,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3876,7 +4046,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3889,7 +4059,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Grant) GetCredential() string {
@@ -3952,7 +4122,7 @@ type TableGrant struct {
 
 func (x *TableGrant) Reset() {
 	*x = TableGrant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3964,7 +4134,7 @@ func (x *TableGrant) String() string {
 func (*TableGrant) ProtoMessage() {}
 
 func (x *TableGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3977,7 +4147,7 @@ func (x *TableGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableGrant.ProtoReflect.Descriptor instead.
 func (*TableGrant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *TableGrant) GetTable() string {
@@ -4005,7 +4175,7 @@ type CreateGrantRequest struct {
 
 func (x *CreateGrantRequest) Reset() {
 	*x = CreateGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4017,7 +4187,7 @@ func (x *CreateGrantRequest) String() string {
 func (*CreateGrantRequest) ProtoMessage() {}
 
 func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4030,7 +4200,7 @@ func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantRequest.ProtoReflect.Descriptor instead.
 func (*CreateGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CreateGrantRequest) GetVault() string {
@@ -4057,7 +4227,7 @@ type CreateGrantResponse struct {
 
 func (x *CreateGrantResponse) Reset() {
 	*x = CreateGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4069,7 +4239,7 @@ func (x *CreateGrantResponse) String() string {
 func (*CreateGrantResponse) ProtoMessage() {}
 
 func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4082,7 +4252,7 @@ func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantResponse.ProtoReflect.Descriptor instead.
 func (*CreateGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CreateGrantResponse) GetGrant() *Grant {
@@ -4108,7 +4278,7 @@ type ListGrantsRequest struct {
 
 func (x *ListGrantsRequest) Reset() {
 	*x = ListGrantsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4120,7 +4290,7 @@ func (x *ListGrantsRequest) String() string {
 func (*ListGrantsRequest) ProtoMessage() {}
 
 func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4133,7 +4303,7 @@ func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsRequest.ProtoReflect.Descriptor instead.
 func (*ListGrantsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListGrantsRequest) GetVault() string {
@@ -4152,7 +4322,7 @@ type ListGrantsResponse struct {
 
 func (x *ListGrantsResponse) Reset() {
 	*x = ListGrantsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4164,7 +4334,7 @@ func (x *ListGrantsResponse) String() string {
 func (*ListGrantsResponse) ProtoMessage() {}
 
 func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4177,7 +4347,7 @@ func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsResponse.ProtoReflect.Descriptor instead.
 func (*ListGrantsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListGrantsResponse) GetGrants() []*Grant {
@@ -4197,7 +4367,7 @@ type RevokeGrantRequest struct {
 
 func (x *RevokeGrantRequest) Reset() {
 	*x = RevokeGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4209,7 +4379,7 @@ func (x *RevokeGrantRequest) String() string {
 func (*RevokeGrantRequest) ProtoMessage() {}
 
 func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4222,7 +4392,7 @@ func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantRequest.ProtoReflect.Descriptor instead.
 func (*RevokeGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RevokeGrantRequest) GetVault() string {
@@ -4248,7 +4418,7 @@ type RevokeGrantResponse struct {
 
 func (x *RevokeGrantResponse) Reset() {
 	*x = RevokeGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4260,7 +4430,7 @@ func (x *RevokeGrantResponse) String() string {
 func (*RevokeGrantResponse) ProtoMessage() {}
 
 func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4273,7 +4443,7 @@ func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantResponse.ProtoReflect.Descriptor instead.
 func (*RevokeGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RevokeGrantResponse) GetSeq() uint64 {
@@ -4299,7 +4469,7 @@ type RetentionClass struct {
 
 func (x *RetentionClass) Reset() {
 	*x = RetentionClass{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4311,7 +4481,7 @@ func (x *RetentionClass) String() string {
 func (*RetentionClass) ProtoMessage() {}
 
 func (x *RetentionClass) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4324,7 +4494,7 @@ func (x *RetentionClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionClass.ProtoReflect.Descriptor instead.
 func (*RetentionClass) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RetentionClass) GetName() string {
@@ -4387,7 +4557,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4399,7 +4569,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4412,7 +4582,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Scope) GetKind() string {
@@ -4439,7 +4609,7 @@ type RetentionReceipt struct {
 
 func (x *RetentionReceipt) Reset() {
 	*x = RetentionReceipt{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4451,7 +4621,7 @@ func (x *RetentionReceipt) String() string {
 func (*RetentionReceipt) ProtoMessage() {}
 
 func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4464,7 +4634,7 @@ func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionReceipt.ProtoReflect.Descriptor instead.
 func (*RetentionReceipt) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RetentionReceipt) GetSeq() uint64 {
@@ -4483,7 +4653,7 @@ type GetRetentionRequest struct {
 
 func (x *GetRetentionRequest) Reset() {
 	*x = GetRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4495,7 +4665,7 @@ func (x *GetRetentionRequest) String() string {
 func (*GetRetentionRequest) ProtoMessage() {}
 
 func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4508,7 +4678,7 @@ func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*GetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GetRetentionRequest) GetVault() string {
@@ -4532,7 +4702,7 @@ type GetRetentionResponse struct {
 
 func (x *GetRetentionResponse) Reset() {
 	*x = GetRetentionResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4544,7 +4714,7 @@ func (x *GetRetentionResponse) String() string {
 func (*GetRetentionResponse) ProtoMessage() {}
 
 func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4557,7 +4727,7 @@ func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*GetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *GetRetentionResponse) GetClasses() []*RetentionClass {
@@ -4617,7 +4787,7 @@ type Keyring struct {
 
 func (x *Keyring) Reset() {
 	*x = Keyring{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4629,7 +4799,7 @@ func (x *Keyring) String() string {
 func (*Keyring) ProtoMessage() {}
 
 func (x *Keyring) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4642,7 +4812,7 @@ func (x *Keyring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keyring.ProtoReflect.Descriptor instead.
 func (*Keyring) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Keyring) GetFiles() uint64 {
@@ -4700,7 +4870,7 @@ type KeyringBackup struct {
 
 func (x *KeyringBackup) Reset() {
 	*x = KeyringBackup{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4712,7 +4882,7 @@ func (x *KeyringBackup) String() string {
 func (*KeyringBackup) ProtoMessage() {}
 
 func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4725,7 +4895,7 @@ func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringBackup.ProtoReflect.Descriptor instead.
 func (*KeyringBackup) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *KeyringBackup) GetName() string {
@@ -4769,7 +4939,7 @@ type SetClassRequest struct {
 
 func (x *SetClassRequest) Reset() {
 	*x = SetClassRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4781,7 +4951,7 @@ func (x *SetClassRequest) String() string {
 func (*SetClassRequest) ProtoMessage() {}
 
 func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4794,7 +4964,7 @@ func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClassRequest.ProtoReflect.Descriptor instead.
 func (*SetClassRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SetClassRequest) GetVault() string {
@@ -4836,7 +5006,7 @@ type ShowRetentionRequest struct {
 
 func (x *ShowRetentionRequest) Reset() {
 	*x = ShowRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4848,7 +5018,7 @@ func (x *ShowRetentionRequest) String() string {
 func (*ShowRetentionRequest) ProtoMessage() {}
 
 func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4861,7 +5031,7 @@ func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ShowRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ShowRetentionRequest) GetVault() string {
@@ -4894,7 +5064,7 @@ type ShowRetentionResponse struct {
 
 func (x *ShowRetentionResponse) Reset() {
 	*x = ShowRetentionResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4906,7 +5076,7 @@ func (x *ShowRetentionResponse) String() string {
 func (*ShowRetentionResponse) ProtoMessage() {}
 
 func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4919,7 +5089,7 @@ func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRetentionResponse.ProtoReflect.Descriptor instead.
 func (*ShowRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ShowRetentionResponse) GetVersions() []*RetainedVersion {
@@ -4948,7 +5118,7 @@ type RetainedVersion struct {
 
 func (x *RetainedVersion) Reset() {
 	*x = RetainedVersion{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4960,7 +5130,7 @@ func (x *RetainedVersion) String() string {
 func (*RetainedVersion) ProtoMessage() {}
 
 func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4973,7 +5143,7 @@ func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainedVersion.ProtoReflect.Descriptor instead.
 func (*RetainedVersion) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RetainedVersion) GetSeq() uint64 {
@@ -5062,7 +5232,7 @@ type RetentionRule struct {
 
 func (x *RetentionRule) Reset() {
 	*x = RetentionRule{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5074,7 +5244,7 @@ func (x *RetentionRule) String() string {
 func (*RetentionRule) ProtoMessage() {}
 
 func (x *RetentionRule) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5087,7 +5257,7 @@ func (x *RetentionRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
 func (*RetentionRule) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RetentionRule) GetKind() string {
@@ -5151,7 +5321,7 @@ type Erased struct {
 
 func (x *Erased) Reset() {
 	*x = Erased{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5163,7 +5333,7 @@ func (x *Erased) String() string {
 func (*Erased) ProtoMessage() {}
 
 func (x *Erased) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5176,7 +5346,7 @@ func (x *Erased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erased.ProtoReflect.Descriptor instead.
 func (*Erased) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Erased) GetSeq() uint64 {
@@ -5212,7 +5382,7 @@ type ExtendRetentionRequest struct {
 
 func (x *ExtendRetentionRequest) Reset() {
 	*x = ExtendRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5224,7 +5394,7 @@ func (x *ExtendRetentionRequest) String() string {
 func (*ExtendRetentionRequest) ProtoMessage() {}
 
 func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5237,7 +5407,7 @@ func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ExtendRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ExtendRetentionRequest) GetVault() string {
@@ -5279,7 +5449,7 @@ type RecordEventRequest struct {
 
 func (x *RecordEventRequest) Reset() {
 	*x = RecordEventRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5291,7 +5461,7 @@ func (x *RecordEventRequest) String() string {
 func (*RecordEventRequest) ProtoMessage() {}
 
 func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5304,7 +5474,7 @@ func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordEventRequest.ProtoReflect.Descriptor instead.
 func (*RecordEventRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RecordEventRequest) GetVault() string {
@@ -5340,7 +5510,7 @@ type PlaceHoldRequest struct {
 
 func (x *PlaceHoldRequest) Reset() {
 	*x = PlaceHoldRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5352,7 +5522,7 @@ func (x *PlaceHoldRequest) String() string {
 func (*PlaceHoldRequest) ProtoMessage() {}
 
 func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5365,7 +5535,7 @@ func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceHoldRequest.ProtoReflect.Descriptor instead.
 func (*PlaceHoldRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PlaceHoldRequest) GetVault() string {
@@ -5408,7 +5578,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5420,7 +5590,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5433,7 +5603,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReleaseHoldRequest) GetVault() string {
@@ -5474,7 +5644,7 @@ type ListHoldsRequest struct {
 
 func (x *ListHoldsRequest) Reset() {
 	*x = ListHoldsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5486,7 +5656,7 @@ func (x *ListHoldsRequest) String() string {
 func (*ListHoldsRequest) ProtoMessage() {}
 
 func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5499,7 +5669,7 @@ func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsRequest.ProtoReflect.Descriptor instead.
 func (*ListHoldsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListHoldsRequest) GetVault() string {
@@ -5525,7 +5695,7 @@ type ListHoldsResponse struct {
 
 func (x *ListHoldsResponse) Reset() {
 	*x = ListHoldsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5537,7 +5707,7 @@ func (x *ListHoldsResponse) String() string {
 func (*ListHoldsResponse) ProtoMessage() {}
 
 func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5550,7 +5720,7 @@ func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsResponse.ProtoReflect.Descriptor instead.
 func (*ListHoldsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListHoldsResponse) GetHolds() []*Hold {
@@ -5575,7 +5745,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5587,7 +5757,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5600,7 +5770,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Hold) GetMatter() string {
@@ -5661,7 +5831,7 @@ type ShredRequest struct {
 
 func (x *ShredRequest) Reset() {
 	*x = ShredRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5673,7 +5843,7 @@ func (x *ShredRequest) String() string {
 func (*ShredRequest) ProtoMessage() {}
 
 func (x *ShredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5686,7 +5856,7 @@ func (x *ShredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredRequest.ProtoReflect.Descriptor instead.
 func (*ShredRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ShredRequest) GetVault() string {
@@ -5757,7 +5927,7 @@ type ShredReport struct {
 
 func (x *ShredReport) Reset() {
 	*x = ShredReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5769,7 +5939,7 @@ func (x *ShredReport) String() string {
 func (*ShredReport) ProtoMessage() {}
 
 func (x *ShredReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5782,7 +5952,7 @@ func (x *ShredReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredReport.ProtoReflect.Descriptor instead.
 func (*ShredReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ShredReport) GetDryRun() bool {
@@ -5871,7 +6041,7 @@ type DataKeyReport struct {
 
 func (x *DataKeyReport) Reset() {
 	*x = DataKeyReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5883,7 +6053,7 @@ func (x *DataKeyReport) String() string {
 func (*DataKeyReport) ProtoMessage() {}
 
 func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5896,7 +6066,7 @@ func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyReport.ProtoReflect.Descriptor instead.
 func (*DataKeyReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DataKeyReport) GetDataKey() string {
@@ -5958,7 +6128,7 @@ type ConfirmClockRequest struct {
 
 func (x *ConfirmClockRequest) Reset() {
 	*x = ConfirmClockRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5970,7 +6140,7 @@ func (x *ConfirmClockRequest) String() string {
 func (*ConfirmClockRequest) ProtoMessage() {}
 
 func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5983,7 +6153,7 @@ func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmClockRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmClockRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ConfirmClockRequest) GetVault() string {
@@ -6017,7 +6187,7 @@ type RetentionError struct {
 
 func (x *RetentionError) Reset() {
 	*x = RetentionError{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6029,7 +6199,7 @@ func (x *RetentionError) String() string {
 func (*RetentionError) ProtoMessage() {}
 
 func (x *RetentionError) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6042,7 +6212,7 @@ func (x *RetentionError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionError.ProtoReflect.Descriptor instead.
 func (*RetentionError) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RetentionError) GetReason() string {
@@ -6077,7 +6247,7 @@ type HealthCheckRequest struct {
 
 func (x *HealthCheckRequest) Reset() {
 	*x = HealthCheckRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6089,7 +6259,7 @@ func (x *HealthCheckRequest) String() string {
 func (*HealthCheckRequest) ProtoMessage() {}
 
 func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6102,7 +6272,7 @@ func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckRequest.ProtoReflect.Descriptor instead.
 func (*HealthCheckRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *HealthCheckRequest) GetService() string {
@@ -6122,7 +6292,7 @@ type HealthCheckResponse struct {
 
 func (x *HealthCheckResponse) Reset() {
 	*x = HealthCheckResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6134,7 +6304,7 @@ func (x *HealthCheckResponse) String() string {
 func (*HealthCheckResponse) ProtoMessage() {}
 
 func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6147,7 +6317,7 @@ func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckResponse.ProtoReflect.Descriptor instead.
 func (*HealthCheckResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *HealthCheckResponse) GetStatus() HealthCheckResponse_ServingStatus {
@@ -6170,7 +6340,7 @@ type DisposeRequest struct {
 
 func (x *DisposeRequest) Reset() {
 	*x = DisposeRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6182,7 +6352,7 @@ func (x *DisposeRequest) String() string {
 func (*DisposeRequest) ProtoMessage() {}
 
 func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6195,7 +6365,7 @@ func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeRequest.ProtoReflect.Descriptor instead.
 func (*DisposeRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DisposeRequest) GetVault() string {
@@ -6243,7 +6413,7 @@ type DisposeReport struct {
 
 func (x *DisposeReport) Reset() {
 	*x = DisposeReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6255,7 +6425,7 @@ func (x *DisposeReport) String() string {
 func (*DisposeReport) ProtoMessage() {}
 
 func (x *DisposeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6268,7 +6438,7 @@ func (x *DisposeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeReport.ProtoReflect.Descriptor instead.
 func (*DisposeReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *DisposeReport) GetDryRun() bool {
@@ -6346,7 +6516,7 @@ type BlockReport struct {
 
 func (x *BlockReport) Reset() {
 	*x = BlockReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6358,7 +6528,7 @@ func (x *BlockReport) String() string {
 func (*BlockReport) ProtoMessage() {}
 
 func (x *BlockReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6371,7 +6541,7 @@ func (x *BlockReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockReport.ProtoReflect.Descriptor instead.
 func (*BlockReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *BlockReport) GetBlock() string {
@@ -6456,7 +6626,7 @@ type PendingFile struct {
 
 func (x *PendingFile) Reset() {
 	*x = PendingFile{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6468,7 +6638,7 @@ func (x *PendingFile) String() string {
 func (*PendingFile) ProtoMessage() {}
 
 func (x *PendingFile) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6481,7 +6651,7 @@ func (x *PendingFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingFile.ProtoReflect.Descriptor instead.
 func (*PendingFile) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PendingFile) GetFile() string {
@@ -6531,7 +6701,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
 	"known_size\x18\x05 \x01(\x04R\tknownSize\x12\x14\n" +
 	"\x05class\x18\x06 \x01(\tR\x05class\x12!\n" +
-	"\fdata_subject\x18\a \x01(\tR\vdataSubject\"\x84\x02\n" +
+	"\fdata_subject\x18\a \x01(\tR\vdataSubject\"\x98\x02\n" +
 	"\x14CommitStreamResponse\x123\n" +
 	"\areceipt\x18\x01 \x01(\v2\x19.graven.v1.CommitResponseR\areceipt\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
@@ -6539,7 +6709,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\bconflict\x18\x04 \x01(\v2\x13.graven.v1.ConflictR\bconflict\x127\n" +
 	"\tretention\x18\x05 \x01(\v2\x19.graven.v1.RetentionErrorR\tretention\x12\x1f\n" +
 	"\vretry_after\x18\x06 \x01(\tR\n" +
-	"retryAfter\"\x84\x02\n" +
+	"retryAfter\x12\x12\n" +
+	"\x04kind\x18\a \x01(\tR\x04kind\"\x84\x02\n" +
 	"\x02Op\x12\"\n" +
 	"\x03put\x18\x01 \x01(\v2\x0e.graven.v1.PutH\x00R\x03put\x12+\n" +
 	"\x06delete\x18\x02 \x01(\v2\x11.graven.v1.DeleteH\x00R\x06delete\x12+\n" +
@@ -6742,7 +6913,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x18ProveConsistencyResponse\x12\x16\n" +
 	"\x06proofs\x18\x01 \x03(\tR\x06proofs\"(\n" +
 	"\x10GetStatusRequest\x12\x14\n" +
-	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xe2\x05\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\"\x8d\x06\n" +
 	"\x11GetStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -6770,7 +6941,21 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"scrub_done\x18\x15 \x01(\x01R\tscrubDone\x12\x18\n" +
 	"\amissing\x18\x16 \x03(\tR\amissing\x12\x16\n" +
 	"\x06mirror\x18\x17 \x01(\tR\x06mirror\x12\x1a\n" +
-	"\bwarnings\x18\x18 \x03(\tR\bwarnings\"\xb2\x01\n" +
+	"\bwarnings\x18\x18 \x03(\tR\bwarnings\x12)\n" +
+	"\x06damage\x18\x19 \x03(\v2\x11.graven.v1.DamageR\x06damage\"\xdb\x01\n" +
+	"\x06Damage\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\tR\x04file\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x12\n" +
+	"\x04what\x18\x03 \x01(\tR\x04what\x12\x19\n" +
+	"\bfound_by\x18\x04 \x01(\tR\afoundBy\x12.\n" +
+	"\x04time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12)\n" +
+	"\x04keys\x18\x06 \x03(\v2\x15.graven.v1.DamagedKeyR\x04keys\x12\x1b\n" +
+	"\tmore_keys\x18\a \x01(\x04R\bmoreKeys\"F\n" +
+	"\n" +
+	"DamagedKey\x12\x14\n" +
+	"\x05space\x18\x01 \x01(\rR\x05space\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\"\xb2\x01\n" +
 	"\bSnapshot\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\x04R\bposition\x12.\n" +
@@ -7052,7 +7237,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -7095,62 +7280,64 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*ProveConsistencyResponse)(nil),       // 38: graven.v1.ProveConsistencyResponse
 	(*GetStatusRequest)(nil),               // 39: graven.v1.GetStatusRequest
 	(*GetStatusResponse)(nil),              // 40: graven.v1.GetStatusResponse
-	(*Snapshot)(nil),                       // 41: graven.v1.Snapshot
-	(*ListSnapshotsRequest)(nil),           // 42: graven.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),          // 43: graven.v1.ListSnapshotsResponse
-	(*CreateVaultRequest)(nil),             // 44: graven.v1.CreateVaultRequest
-	(*CreateVaultResponse)(nil),            // 45: graven.v1.CreateVaultResponse
-	(*CreateSnapshotRequest)(nil),          // 46: graven.v1.CreateSnapshotRequest
-	(*CreateSnapshotResponse)(nil),         // 47: graven.v1.CreateSnapshotResponse
-	(*DropSnapshotRequest)(nil),            // 48: graven.v1.DropSnapshotRequest
-	(*DropSnapshotResponse)(nil),           // 49: graven.v1.DropSnapshotResponse
-	(*Grant)(nil),                          // 50: graven.v1.Grant
-	(*TableGrant)(nil),                     // 51: graven.v1.TableGrant
-	(*CreateGrantRequest)(nil),             // 52: graven.v1.CreateGrantRequest
-	(*CreateGrantResponse)(nil),            // 53: graven.v1.CreateGrantResponse
-	(*ListGrantsRequest)(nil),              // 54: graven.v1.ListGrantsRequest
-	(*ListGrantsResponse)(nil),             // 55: graven.v1.ListGrantsResponse
-	(*RevokeGrantRequest)(nil),             // 56: graven.v1.RevokeGrantRequest
-	(*RevokeGrantResponse)(nil),            // 57: graven.v1.RevokeGrantResponse
-	(*RetentionClass)(nil),                 // 58: graven.v1.RetentionClass
-	(*Scope)(nil),                          // 59: graven.v1.Scope
-	(*RetentionReceipt)(nil),               // 60: graven.v1.RetentionReceipt
-	(*GetRetentionRequest)(nil),            // 61: graven.v1.GetRetentionRequest
-	(*GetRetentionResponse)(nil),           // 62: graven.v1.GetRetentionResponse
-	(*Keyring)(nil),                        // 63: graven.v1.Keyring
-	(*KeyringBackup)(nil),                  // 64: graven.v1.KeyringBackup
-	(*SetClassRequest)(nil),                // 65: graven.v1.SetClassRequest
-	(*ShowRetentionRequest)(nil),           // 66: graven.v1.ShowRetentionRequest
-	(*ShowRetentionResponse)(nil),          // 67: graven.v1.ShowRetentionResponse
-	(*RetainedVersion)(nil),                // 68: graven.v1.RetainedVersion
-	(*RetentionRule)(nil),                  // 69: graven.v1.RetentionRule
-	(*Erased)(nil),                         // 70: graven.v1.Erased
-	(*ExtendRetentionRequest)(nil),         // 71: graven.v1.ExtendRetentionRequest
-	(*RecordEventRequest)(nil),             // 72: graven.v1.RecordEventRequest
-	(*PlaceHoldRequest)(nil),               // 73: graven.v1.PlaceHoldRequest
-	(*ReleaseHoldRequest)(nil),             // 74: graven.v1.ReleaseHoldRequest
-	(*ListHoldsRequest)(nil),               // 75: graven.v1.ListHoldsRequest
-	(*ListHoldsResponse)(nil),              // 76: graven.v1.ListHoldsResponse
-	(*Hold)(nil),                           // 77: graven.v1.Hold
-	(*ShredRequest)(nil),                   // 78: graven.v1.ShredRequest
-	(*ShredReport)(nil),                    // 79: graven.v1.ShredReport
-	(*DataKeyReport)(nil),                  // 80: graven.v1.DataKeyReport
-	(*ConfirmClockRequest)(nil),            // 81: graven.v1.ConfirmClockRequest
-	(*RetentionError)(nil),                 // 82: graven.v1.RetentionError
-	(*HealthCheckRequest)(nil),             // 83: graven.v1.HealthCheckRequest
-	(*HealthCheckResponse)(nil),            // 84: graven.v1.HealthCheckResponse
-	(*DisposeRequest)(nil),                 // 85: graven.v1.DisposeRequest
-	(*DisposeReport)(nil),                  // 86: graven.v1.DisposeReport
-	(*BlockReport)(nil),                    // 87: graven.v1.BlockReport
-	(*PendingFile)(nil),                    // 88: graven.v1.PendingFile
-	(*timestamppb.Timestamp)(nil),          // 89: google.protobuf.Timestamp
+	(*Damage)(nil),                         // 41: graven.v1.Damage
+	(*DamagedKey)(nil),                     // 42: graven.v1.DamagedKey
+	(*Snapshot)(nil),                       // 43: graven.v1.Snapshot
+	(*ListSnapshotsRequest)(nil),           // 44: graven.v1.ListSnapshotsRequest
+	(*ListSnapshotsResponse)(nil),          // 45: graven.v1.ListSnapshotsResponse
+	(*CreateVaultRequest)(nil),             // 46: graven.v1.CreateVaultRequest
+	(*CreateVaultResponse)(nil),            // 47: graven.v1.CreateVaultResponse
+	(*CreateSnapshotRequest)(nil),          // 48: graven.v1.CreateSnapshotRequest
+	(*CreateSnapshotResponse)(nil),         // 49: graven.v1.CreateSnapshotResponse
+	(*DropSnapshotRequest)(nil),            // 50: graven.v1.DropSnapshotRequest
+	(*DropSnapshotResponse)(nil),           // 51: graven.v1.DropSnapshotResponse
+	(*Grant)(nil),                          // 52: graven.v1.Grant
+	(*TableGrant)(nil),                     // 53: graven.v1.TableGrant
+	(*CreateGrantRequest)(nil),             // 54: graven.v1.CreateGrantRequest
+	(*CreateGrantResponse)(nil),            // 55: graven.v1.CreateGrantResponse
+	(*ListGrantsRequest)(nil),              // 56: graven.v1.ListGrantsRequest
+	(*ListGrantsResponse)(nil),             // 57: graven.v1.ListGrantsResponse
+	(*RevokeGrantRequest)(nil),             // 58: graven.v1.RevokeGrantRequest
+	(*RevokeGrantResponse)(nil),            // 59: graven.v1.RevokeGrantResponse
+	(*RetentionClass)(nil),                 // 60: graven.v1.RetentionClass
+	(*Scope)(nil),                          // 61: graven.v1.Scope
+	(*RetentionReceipt)(nil),               // 62: graven.v1.RetentionReceipt
+	(*GetRetentionRequest)(nil),            // 63: graven.v1.GetRetentionRequest
+	(*GetRetentionResponse)(nil),           // 64: graven.v1.GetRetentionResponse
+	(*Keyring)(nil),                        // 65: graven.v1.Keyring
+	(*KeyringBackup)(nil),                  // 66: graven.v1.KeyringBackup
+	(*SetClassRequest)(nil),                // 67: graven.v1.SetClassRequest
+	(*ShowRetentionRequest)(nil),           // 68: graven.v1.ShowRetentionRequest
+	(*ShowRetentionResponse)(nil),          // 69: graven.v1.ShowRetentionResponse
+	(*RetainedVersion)(nil),                // 70: graven.v1.RetainedVersion
+	(*RetentionRule)(nil),                  // 71: graven.v1.RetentionRule
+	(*Erased)(nil),                         // 72: graven.v1.Erased
+	(*ExtendRetentionRequest)(nil),         // 73: graven.v1.ExtendRetentionRequest
+	(*RecordEventRequest)(nil),             // 74: graven.v1.RecordEventRequest
+	(*PlaceHoldRequest)(nil),               // 75: graven.v1.PlaceHoldRequest
+	(*ReleaseHoldRequest)(nil),             // 76: graven.v1.ReleaseHoldRequest
+	(*ListHoldsRequest)(nil),               // 77: graven.v1.ListHoldsRequest
+	(*ListHoldsResponse)(nil),              // 78: graven.v1.ListHoldsResponse
+	(*Hold)(nil),                           // 79: graven.v1.Hold
+	(*ShredRequest)(nil),                   // 80: graven.v1.ShredRequest
+	(*ShredReport)(nil),                    // 81: graven.v1.ShredReport
+	(*DataKeyReport)(nil),                  // 82: graven.v1.DataKeyReport
+	(*ConfirmClockRequest)(nil),            // 83: graven.v1.ConfirmClockRequest
+	(*RetentionError)(nil),                 // 84: graven.v1.RetentionError
+	(*HealthCheckRequest)(nil),             // 85: graven.v1.HealthCheckRequest
+	(*HealthCheckResponse)(nil),            // 86: graven.v1.HealthCheckResponse
+	(*DisposeRequest)(nil),                 // 87: graven.v1.DisposeRequest
+	(*DisposeReport)(nil),                  // 88: graven.v1.DisposeReport
+	(*BlockReport)(nil),                    // 89: graven.v1.BlockReport
+	(*PendingFile)(nil),                    // 90: graven.v1.PendingFile
+	(*timestamppb.Timestamp)(nil),          // 91: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
 	6,   // 1: graven.v1.CommitRequest.ops:type_name -> graven.v1.Op
 	14,  // 2: graven.v1.CommitStreamResponse.receipt:type_name -> graven.v1.CommitResponse
 	13,  // 3: graven.v1.CommitStreamResponse.conflict:type_name -> graven.v1.Conflict
-	82,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
+	84,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
 	7,   // 5: graven.v1.Op.put:type_name -> graven.v1.Put
 	8,   // 6: graven.v1.Op.delete:type_name -> graven.v1.Delete
 	9,   // 7: graven.v1.Op.append:type_name -> graven.v1.Append
@@ -7159,9 +7346,9 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12,  // 10: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12,  // 11: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12,  // 12: graven.v1.Require.if:type_name -> graven.v1.Condition
-	89,  // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	91,  // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
 	15,  // 14: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	89,  // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	91,  // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
 	16,  // 16: graven.v1.GetRequest.at:type_name -> graven.v1.At
 	19,  // 17: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
 	16,  // 18: graven.v1.ListRequest.at:type_name -> graven.v1.At
@@ -7172,125 +7359,128 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	16,  // 23: graven.v1.DiffRequest.from:type_name -> graven.v1.At
 	16,  // 24: graven.v1.DiffRequest.to:type_name -> graven.v1.At
 	26,  // 25: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	89,  // 26: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	91,  // 26: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
 	31,  // 27: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
 	36,  // 28: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
-	89,  // 29: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	89,  // 30: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	89,  // 31: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
-	89,  // 32: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
-	41,  // 33: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
-	3,   // 34: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
-	41,  // 35: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	89,  // 36: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	51,  // 37: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
-	50,  // 38: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	50,  // 39: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	50,  // 40: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	58,  // 41: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	89,  // 42: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
-	63,  // 43: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
-	64,  // 44: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	89,  // 45: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
-	58,  // 46: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
-	68,  // 47: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	89,  // 48: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	89,  // 49: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
-	69,  // 50: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
-	70,  // 51: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
-	59,  // 52: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	89,  // 53: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	89,  // 54: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
-	59,  // 55: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	89,  // 56: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
-	59,  // 57: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
-	59,  // 58: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
-	59,  // 59: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
-	77,  // 60: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
-	59,  // 61: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	89,  // 62: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	89,  // 63: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	80,  // 64: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	80,  // 65: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	80,  // 66: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	80,  // 67: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	69,  // 68: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	70,  // 69: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	79,  // 70: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,   // 71: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	89,  // 72: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	79,  // 73: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	87,  // 74: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	87,  // 75: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	88,  // 76: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	69,  // 77: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	1,   // 78: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 79: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 80: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 81: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	20,  // 82: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	22,  // 83: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	27,  // 84: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	29,  // 85: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	24,  // 86: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	32,  // 87: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	34,  // 88: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	37,  // 89: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	39,  // 90: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	42,  // 91: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	44,  // 92: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	46,  // 93: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	48,  // 94: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	52,  // 95: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	54,  // 96: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	56,  // 97: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	61,  // 98: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	65,  // 99: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	66,  // 100: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	71,  // 101: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	72,  // 102: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	73,  // 103: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	74,  // 104: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	75,  // 105: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	78,  // 106: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	85,  // 107: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	81,  // 108: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 109: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 110: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 111: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 112: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	21,  // 113: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	23,  // 114: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	28,  // 115: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	30,  // 116: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	25,  // 117: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	33,  // 118: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	35,  // 119: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	38,  // 120: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	40,  // 121: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	43,  // 122: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	45,  // 123: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	47,  // 124: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	49,  // 125: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	53,  // 126: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	55,  // 127: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	57,  // 128: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	62,  // 129: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	60,  // 130: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	67,  // 131: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	60,  // 132: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	60,  // 133: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	60,  // 134: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	60,  // 135: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	76,  // 136: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	79,  // 137: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	86,  // 138: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	60,  // 139: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	109, // [109:140] is the sub-list for method output_type
-	78,  // [78:109] is the sub-list for method input_type
-	78,  // [78:78] is the sub-list for extension type_name
-	78,  // [78:78] is the sub-list for extension extendee
-	0,   // [0:78] is the sub-list for field type_name
+	91,  // 29: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	91,  // 30: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	91,  // 31: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	41,  // 32: graven.v1.GetStatusResponse.damage:type_name -> graven.v1.Damage
+	91,  // 33: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
+	42,  // 34: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
+	91,  // 35: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	43,  // 36: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
+	3,   // 37: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
+	43,  // 38: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
+	91,  // 39: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	53,  // 40: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	52,  // 41: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	52,  // 42: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	52,  // 43: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	60,  // 44: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
+	91,  // 45: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	65,  // 46: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
+	66,  // 47: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
+	91,  // 48: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	60,  // 49: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
+	70,  // 50: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
+	91,  // 51: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	91,  // 52: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	71,  // 53: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
+	72,  // 54: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
+	61,  // 55: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	91,  // 56: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	91,  // 57: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	61,  // 58: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	91,  // 59: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	61,  // 60: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	61,  // 61: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	61,  // 62: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	79,  // 63: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	61,  // 64: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	91,  // 65: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	91,  // 66: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	82,  // 67: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	82,  // 68: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	82,  // 69: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	82,  // 70: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	71,  // 71: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	72,  // 72: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	81,  // 73: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 74: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	91,  // 75: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	81,  // 76: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	89,  // 77: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	89,  // 78: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	90,  // 79: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	71,  // 80: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	1,   // 81: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 82: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 83: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 84: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	20,  // 85: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	22,  // 86: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	27,  // 87: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	29,  // 88: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	24,  // 89: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	32,  // 90: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	34,  // 91: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	37,  // 92: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	39,  // 93: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	44,  // 94: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	46,  // 95: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	48,  // 96: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	50,  // 97: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	54,  // 98: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	56,  // 99: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	58,  // 100: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	63,  // 101: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	67,  // 102: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	68,  // 103: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	73,  // 104: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	74,  // 105: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	75,  // 106: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	76,  // 107: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	77,  // 108: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	80,  // 109: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	87,  // 110: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	83,  // 111: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 112: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 113: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 114: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 115: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	21,  // 116: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	23,  // 117: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	28,  // 118: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	30,  // 119: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	25,  // 120: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	33,  // 121: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	35,  // 122: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	38,  // 123: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	40,  // 124: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	45,  // 125: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	47,  // 126: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	49,  // 127: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	51,  // 128: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	55,  // 129: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	57,  // 130: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	59,  // 131: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	64,  // 132: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	62,  // 133: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	69,  // 134: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	62,  // 135: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	62,  // 136: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	62,  // 137: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	62,  // 138: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	78,  // 139: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	81,  // 140: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	88,  // 141: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	62,  // 142: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	112, // [112:143] is the sub-list for method output_type
+	81,  // [81:112] is the sub-list for method input_type
+	81,  // [81:81] is the sub-list for extension type_name
+	81,  // [81:81] is the sub-list for extension extendee
+	0,   // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -7325,14 +7515,14 @@ func file_server_ledgerpb_ledger_proto_init() {
 		(*At_Seq)(nil),
 		(*At_Time)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[86].OneofWrappers = []any{}
+	file_server_ledgerpb_ledger_proto_msgTypes[88].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   88,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   3,
 		},
