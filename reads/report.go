@@ -155,7 +155,7 @@ func at(w Log, seq uint64) (r Read, is bool, err error) {
 		return r, false, nil
 	}
 	doc, err := w.Document(seq, &ops[0])
-	if err != nil {
+	if err != nil || isIsolationNote(tx, ops, doc) {
 		return r, false, err
 	}
 	r = Read{Seq: seq, Time: rec.Time, Actor: tx.Actor}

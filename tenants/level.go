@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/reads"
 	"graven/record"
 )
 
@@ -29,8 +30,11 @@ type Level struct {
 const levelKey = "apart"
 
 // Record writes the level into a vault, unless it stands there already: so the log tells how it was
-// kept, and since when.
+// kept, and since when. A read ledger holds only events, and is left alone.
 func (l Level) Record(ctx context.Context, v *graven.Vault) error {
+	if _, isLedger := reads.Of(v.Name()); isLedger {
+		return nil
+	}
 	text, err := json.Marshal(struct {
 		V int `json:"v"`
 		Level
