@@ -95,7 +95,7 @@ type backupRun struct {
 }
 
 // copyFunc copies one vault to the target.
-type copyFunc func(o graven.BackupOptions) (*graven.BackupReport, error)
+type copyFunc func(name string, o graven.BackupOptions) (*graven.BackupReport, error)
 
 func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err error) {
 	if b.source, b.coverage, err = openSource(ctx, a); err != nil {
@@ -152,39 +152,46 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 		earlier, _ := folder.Describe(name) // without one, everything is copied
 		return b.info[name].LogBytes + max(0, b.info[name].BlockBytes-earlier.SealedBytes)
 	})
+	err = b.each(ctx, func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
+		return b.source.backup(ctx, name, folder.Dir(name), o)
+	}, backupAdvice, set)
+	if err == nil && set != nil {
+		b.noteSet(set, target)
+	}
+	return err
+}
+
+// each backs up every vault to a target that may hold earlier backups. set is nil unless that is a folder with
+// several vaults. It returns only errors that end the command.
+func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error, *graven.BackupReport) error, set *backupset.Writer) error {
 	diverged := map[string]bool{}
 	for i, name := range b.names {
 		if of, isLedger := reads.Of(name); isLedger && diverged[of] {
 			b.fail(name, cli.WithHint(fmt.Errorf("%w: the read ledger was left out, because the backup of vault %q is of another history", graven.ErrConflict, of), ""))
 			continue
 		}
-		r, err := b.vault(name, func(o graven.BackupOptions) (*graven.BackupReport, error) {
-			return b.source.backup(ctx, name, folder.Dir(name), o)
-		})
-		diverged[name] = errors.Is(err, graven.ErrConflict)
+		r, err := b.vault(name, copyTo)
+		diverged[name] = errors.Is(err, graven.ErrConflict) && !errors.Is(err, s3archive.ErrNotLocked)
 		switch {
 		case endsCommand(ctx, err):
 			return err
 		case diverged[name] && i == 0 && set != nil && set.Extended: // the folder belongs to another copy of the store
-			return errors.Join(backupAdvice(err, r), set.Undo())
+			return errors.Join(advice(err, r), set.Undo())
 		case err != nil:
-			b.fail(name, backupAdvice(err, r))
+			b.fail(name, advice(err, r))
 		}
-	}
-	if set != nil {
-		b.noteSet(set, target)
 	}
 	return nil
 }
 
-// vault backs up one vault, and records the result if there is no error.
+// vault backs up one vault, and records the result if the copy is complete.
 func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, error) {
 	b.progress.Begin(name)
 	defer b.progress.End()
 	// One of several vaults is still backed up if its keys are elsewhere.
 	noKeys := b.withKeys && b.several && !b.info[name].Keys
-	r, err := copyTo(graven.BackupOptions{WithKeys: b.withKeys && !noKeys, Verify: b.verify, Progress: b.progress.Progress})
-	if err != nil {
+	r, err := copyTo(name, graven.BackupOptions{WithKeys: b.withKeys && !noKeys, Verify: b.verify, Progress: b.progress.Progress})
+	if err != nil && !errors.Is(err, s3archive.ErrNotLocked) { // an archive without locks is still a backup
 		return r, err
 	}
 	for _, note := range r.Notes {
@@ -216,7 +223,7 @@ func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, e
 			"If a signer has the keys, copy them from there. To back up only the data, leave out --with-keys.",
 		))
 	}
-	return r, nil
+	return r, err
 }
 
 // noteSet explains a new layout, and names the vaults of the folder that were not updated.

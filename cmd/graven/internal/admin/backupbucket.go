@@ -10,7 +10,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
-	"graven/reads"
 )
 
 // openBucket reads an argument that begins with s3://, and the AWS variables. It makes no request.
@@ -40,29 +39,9 @@ func (b *backupRun) toBucket(ctx context.Context) error {
 		return bucketAdvice(err, nil)
 	}
 	b.progress = b.a.NewVaultsProgress("uploaded", b.names, func(name string) int64 { return b.info[name].LogBytes + b.info[name].BlockBytes })
-	diverged := map[string]bool{}
-	for _, name := range b.names {
-		if of, isLedger := reads.Of(name); isLedger && diverged[of] {
-			b.fail(name, cli.WithHint(fmt.Errorf("%w: the read ledger was left out, because the backup of vault %q is of another history", graven.ErrConflict, of), ""))
-			continue
-		}
-		var unlocked error // the backup counts all the same
-		r, err := b.vault(name, func(o graven.BackupOptions) (*graven.BackupReport, error) {
-			r, err := b.source.send(ctx, name, func(from graven.BackupSource) (*graven.BackupReport, error) { return vaults[name].Backup(ctx, from, o) })
-			if errors.Is(err, s3archive.ErrNotLocked) {
-				unlocked, err = err, nil
-			}
-			return r, err
-		})
-		diverged[name] = errors.Is(err, graven.ErrConflict)
-		if endsCommand(ctx, err) {
-			return err
-		}
-		if err = errors.Join(err, unlocked); err != nil {
-			b.fail(name, bucketAdvice(err, r))
-		}
-	}
-	return nil
+	return b.each(ctx, func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
+		return b.source.send(ctx, name, func(from graven.BackupSource) (*graven.BackupReport, error) { return vaults[name].Backup(ctx, from, o) })
+	}, bucketAdvice, nil)
 }
 
 const bucketAccessAdvice = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. docs/archive.md lists the permissions that they need."
