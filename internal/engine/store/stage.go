@@ -34,7 +34,11 @@ func (s *Store) InstallStage(name string) error {
 		return err
 	}
 	defer end()
-	err = s.host.Disk.Rename(stageOf(name), vaultdir.VaultsName+"/"+name)
+	return s.installStage(name)
+}
+
+func (s *Store) installStage(name string) error {
+	err := s.host.Disk.Rename(stageOf(name), vaultdir.VaultsName+"/"+name)
 	if errors.Is(err, fs.ErrExist) {
 		return base.OfVault(name, base.ErrVaultExists)
 	}
@@ -44,16 +48,35 @@ func (s *Store) InstallStage(name string) error {
 	return s.host.Disk.SyncDir(vaultdir.VaultsName)
 }
 
+// ReplaceByStage makes that folder the vault, and removes the vault that had the name. The caller has its claim. A
+// crash may leave the old vault under aside/, and then the name may be free.
+func (s *Store) ReplaceByStage(name string) error {
+	s.LetGo(name)
+	folder := vaultdir.VaultsName + "/" + name
+	aside, err := s.moveAside(folder)
+	if err != nil {
+		return err
+	}
+	if err := s.installStage(name); err != nil {
+		return errors.Join(err, s.dir.MoveFolder(aside, folder))
+	}
+	return s.discardFolder(aside)
+}
+
 // DiscardStage removes that folder, if there is one.
 func (s *Store) DiscardStage(name string) error {
 	if _, err := s.host.Disk.Stat(stageOf(name)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	dir := fsx.NewDir(fsx.Under(s.host.Disk, stageOf(name)), fsx.Rules{{Pattern: "**", Verbs: fsx.Publish | fsx.Discard}})
+	return s.discardFolder(stageOf(name))
+}
+
+func (s *Store) discardFolder(folder string) error {
+	dir := fsx.NewDir(fsx.Under(s.host.Disk, folder), fsx.Rules{{Pattern: "**", Verbs: fsx.Publish | fsx.Discard}})
 	if err := dir.DiscardAll("."); err != nil {
 		return err
 	}
-	return s.host.Disk.Remove(stageOf(name))
+	return s.host.Disk.Remove(folder)
 }
 
 // sweepStages removes the copies that will not be resumed: all of them outside a cluster, and those of vaults that exist.

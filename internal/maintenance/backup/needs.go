@@ -12,11 +12,15 @@ import (
 
 // Store is what a backup or a restore needs of a store. [store.Store] implements it, and documents the methods.
 type Store interface {
+	Claim(name string) (end func(), err error)
 	Describe(name string) vaultdir.VaultInfo
 	Dir() fsx.Dir
+	DiscardStage(name string) error
 	Host() base.Host
 	Options() *base.Options
 	ReaderOf(ctx context.Context, name string) (*vault.Vault, error)
+	ReplaceByStage(name string) error
+	Stage(name string) (fsx.Disk, error)
 	Unrecovered(name string) string
 	VaultDir(name string) fsx.Dir
 }
