@@ -29,11 +29,13 @@ type Finding struct {
 }
 
 // String returns the finding as one line.
-func (f Finding) String() string { return base.Finding(f).String() }
-
-func findingsOf(list []base.Finding) []Finding {
-	return each(list, func(f base.Finding) Finding { return Finding(f) })
+func (f Finding) String() string {
+	return base.Finding{File: f.File, Offset: f.Offset, What: f.What, Mended: f.Mended}.String()
 }
+
+func findingOf(f base.Finding) Finding { return Finding{f.File, f.Offset, f.What, f.Mended} }
+
+func findingsOf(list []base.Finding) []Finding { return each(list, findingOf) }
 
 // CheckOptions say how to check a vault.
 type CheckOptions struct {
@@ -79,7 +81,7 @@ func (s *Store) Check(ctx context.Context, name string, o CheckOptions) (*Report
 func (v *Vault) Check(ctx context.Context, o CheckOptions, found func(Finding)) (*Report, error) {
 	return reportOf(check.Live(ctx, v.engine(), check.Options(o), func(f base.Finding) {
 		if found != nil {
-			found(Finding(f))
+			found(findingOf(f))
 		}
 	}))
 }
