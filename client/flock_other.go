@@ -6,6 +6,3 @@ package client
 // checkpoint, and the next client knows less than it could. A lock that is a file would stay
 // behind a process that was killed, and stop all others.
 func flock(string) (unlock func() error, err error) { return func() error { return nil }, nil }
-
-// syncFolder does nothing here: Windows cannot sync a folder.
-func syncFolder(string) error { return nil }

@@ -19,12 +19,3 @@ func flock(name string) (unlock func() error, err error) {
 	}
 	return f.Close, nil // which lets go of it
 }
-
-// syncFolder makes the names in a folder durable.
-func syncFolder(name string) error {
-	f, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
-}

@@ -12,6 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/util/durable"
 	"graven/proof"
 	"graven/proof/saved"
 	"graven/server/ledgerpb"
@@ -134,21 +135,7 @@ func (m *memory) keep(k, with known) (done bool, err error) {
 
 // replace puts a file in the place of another, durably.
 func replace(name string, b []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return syncFolder(filepath.Dir(name))
+	return durable.WriteFiles(filepath.Dir(name), map[string][]byte{filepath.Base(name): b}, nil)
 }
 
 // ForkError: the log has signed two histories. Known and Shown are signed notes that

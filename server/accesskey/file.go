@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"graven/internal/fsx/private"
+	"graven/internal/util/durable"
 )
 
 // FileName is the file of the store key, at the top of a store. It is not part of any vault or backup.
@@ -55,31 +56,12 @@ func fileError(err error) error {
 	return fmt.Errorf("the store's file %s: %w", FileName, err)
 }
 
-// createKey writes a new store key. A crash leaves the whole key or none, and perhaps a temporary file
-// that the next call replaces.
+// createKey writes a new store key. A crash leaves the whole key or none, and perhaps a temporary file.
 func createKey(dir string) ([]byte, error) {
 	key := make([]byte, keyBytes)
 	rand.Read(key)
-	name := filepath.Join(dir, FileName)
-	_ = os.Remove(name + ".tmp") // if it stays, the next line says why
-	f, err := os.OpenFile(name+".tmp", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return nil, fileError(err)
-	}
-	_, err = fmt.Fprintf(f, "%s%x\n", filePrefix, key)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-		return nil, fileError(err)
-	}
-	d, err := os.Open(dir)
-	if err == nil {
-		err = errors.Join(d.Sync(), d.Close())
-	}
-	if err != nil {
-		_ = os.Remove(name) // it may not be durable, so nobody must use it
+	if err := durable.WriteFiles(dir, map[string][]byte{FileName: fmt.Appendf(nil, "%s%x\n", filePrefix, key)}, nil); err != nil {
+		_ = os.Remove(filepath.Join(dir, FileName)) // it may not be durable, so nobody must use it
 		return nil, fileError(err)
 	}
 	return readKey(dir) // a file system may have ignored the mode

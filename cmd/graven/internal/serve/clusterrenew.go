@@ -1,16 +1,14 @@
 package serve
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/util/durable"
 )
 
 func clusterRenewCommand(a *cli.App) *cobra.Command {
@@ -69,12 +67,12 @@ func renewTickets(a *cli.App, from string, dirs []string, days int) error {
 	}
 	if !ca.expires.Equal(before) {
 		a.Talk("The authority's certificate was extended to %s. Renew all other tickets before %s, when their copy of it expires.", ca.expires.Format(time.DateOnly), before.Format(time.DateOnly))
-		if err := replaceFiles(from, map[string][]byte{authorityCert: ca.cert}); err != nil {
+		if err := durable.WriteFiles(from, map[string][]byte{authorityCert: ca.cert}, keepOwner); err != nil {
 			a.Talk("The authority directory keeps its old certificate, which does no harm: %v", err)
 		}
 	}
 	for _, r := range list {
-		if err := replaceFiles(r.Ticket, r.files); err != nil {
+		if err := durable.WriteFiles(r.Ticket, r.files, keepOwner); err != nil {
 			return cli.WithHint(err, "Run the command again. A running node keeps its old certificate until the files match.")
 		}
 	}
@@ -84,32 +82,4 @@ func renewTickets(a *cli.App, from string, dirs []string, days int) error {
 			fmt.Fprintf(w, "%s\tvalid until %s\n", r.Ticket, r.Expires.Format(time.DateOnly))
 		}
 	})
-}
-
-// replaceFiles writes and syncs all files under other names before it renames any, so that a full
-// disk changes nothing.
-func replaceFiles(dir string, files map[string][]byte) error {
-	temps := map[string]string{}
-	defer func() {
-		for _, temp := range temps {
-			_ = os.Remove(temp) // it is gone if it was renamed
-		}
-	}()
-	for name, content := range files {
-		f, err := os.CreateTemp(dir, "."+name+"-*")
-		if err != nil {
-			return err
-		}
-		temps[name] = f.Name()
-		_, err = f.Write(content)
-		if err = errors.Join(err, keepOwner(f, filepath.Join(dir, name)), f.Sync(), f.Close()); err != nil {
-			return err
-		}
-	}
-	for name, temp := range temps {
-		if err := os.Rename(temp, filepath.Join(dir, name)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
