@@ -139,7 +139,7 @@ func importImmudb(ctx context.Context, a *cli.App, from *immudb.Source, l target
 	if err := os.Remove(scratch.Name()); err != nil {
 		return nil, err
 	}
-	if o.Tables, err = target.SQLTables(ctx, a, l); err != nil {
+	if o.Tables, err = l.SQLTables(ctx); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, o.Tables.Close()) }()

@@ -13,12 +13,7 @@ import (
 // ledgerKeys is a ledger as [immudb.Keys].
 type ledgerKeys struct{ ledger target.Ledger }
 
-func (k ledgerKeys) Refresh(ctx context.Context) error {
-	if remote, is := k.ledger.(*target.Remote); is {
-		return target.Answered(remote.Client.Update(ctx))
-	}
-	return nil
-}
+func (k ledgerKeys) Refresh(ctx context.Context) error { return k.ledger.Refresh(ctx) }
 
 func (k ledgerKeys) Any(prefix []byte) (bool, error) {
 	for _, err := range k.ledger.View().List(graven.Query{Prefix: prefix, Limit: 1}) {

@@ -77,7 +77,7 @@ func (c *postgresCommand) run(ctx context.Context, address string) (err error) {
 
 func (c *postgresCommand) withTables(ctx context.Context, readOnly bool, fn func(*ingest.DB) error) error {
 	return target.WithLedger(ctx, c.a, readOnly, func(v target.Ledger) error {
-		db, err := target.SQLTables(ctx, c.a, v)
+		db, err := v.SQLTables(ctx)
 		if err != nil {
 			return err
 		}

@@ -73,10 +73,8 @@ func (h *home) withInbox(ctx context.Context, mirror string, fn func(s *graven.S
 
 // View implements [lanes.Home].
 func (h *home) View(ctx context.Context) (lanes.Reader, error) {
-	if remote, ok := h.ledger.(*target.Remote); ok {
-		if err := remote.Client.Update(ctx); err != nil {
-			return nil, target.Answered(err)
-		}
+	if err := h.ledger.Refresh(ctx); err != nil {
+		return nil, err
 	}
 	return reader{h.ledger.View()}, ctx.Err()
 }

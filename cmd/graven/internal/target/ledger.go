@@ -9,6 +9,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/ingest"
 	"graven/proof"
 	"graven/record"
 	"graven/record/encryption"
@@ -26,6 +27,10 @@ type Ledger interface {
 	Origin() string
 	VKeys() []string
 	View() View
+	// Refresh makes View include what others have written.
+	Refresh(ctx context.Context) error
+	// SQLTables returns the SQL tables, for an importer. Close the result before the vault.
+	SQLTables(ctx context.Context) (*ingest.DB, error)
 	Status() (graven.Status, error)
 
 	// Begin begins a transaction of whoever the settings say. An empty id is none.
@@ -118,6 +123,7 @@ type Stored struct {
 }
 
 func (v Stored) View() View                     { return StoredView{v.Vault.View()} }
+func (v Stored) Refresh(context.Context) error  { return nil }
 func (v Stored) Status() (graven.Status, error) { return v.Vault.Status(), nil }
 
 func (v Stored) Begin(id string, f Filing) (Transaction, error) {

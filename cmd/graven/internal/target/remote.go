@@ -156,6 +156,9 @@ func dial(ctx context.Context, a *cli.App, o client.Options) (*Remote, error) {
 	return r, err
 }
 
+// Refresh implements [Ledger].
+func (r *Remote) Refresh(ctx context.Context) error { return Answered(r.Client.Update(ctx)) }
+
 // settledKey is the log's key in the settings; empty: there is none.
 func settledKey(ctx context.Context, a *cli.App) (string, error) {
 	if a.Conf.LogKey == "" {

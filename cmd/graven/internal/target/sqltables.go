@@ -21,29 +21,35 @@ import (
 	"graven/sql/sqlstate"
 )
 
-// SQLTables returns the SQL tables of a vault, for an importer. Close the result before the vault.
-func SQLTables(ctx context.Context, a *cli.App, v Ledger) (*ingest.DB, error) {
-	r, remote := v.(*Remote)
-	if !remote {
-		return ingest.Local(SignedTables(a, v.(Stored).Vault), v.Name(), a.Conf.Actor)
-	}
-	if _, err := v.Begin("", Filing{}); err != nil { // a server refuses --actor and --sign
-		return nil, err
-	}
-	o, err := Options(a)
+// SQLTables implements [Ledger].
+func (v Stored) SQLTables(context.Context) (*ingest.DB, error) {
+	return ingest.Local(SignedTables(v.App, v.Vault), v.Name(), v.App.Conf.Actor)
+}
+
+// SQLTables implements [Ledger].
+func (r *Remote) SQLTables(ctx context.Context) (*ingest.DB, error) {
+	o, err := SQLOptions(r.App)
 	if err != nil {
 		return nil, err
 	}
 	return ingest.Remote(ingest.Server{
 		Proven: &sqlview.Ledger{Client: r.Client, Context: ctx},
 		Read: func(ctx context.Context, query func() error) error {
-			if err := r.Client.Update(ctx); err != nil {
-				return Answered(err)
+			if err := r.Refresh(ctx); err != nil {
+				return err
 			}
 			return Answered(query())
 		},
 		Send: func(ctx context.Context, script string) error { return postSQL(ctx, o, script) },
-	}, v.Name())
+	}, r.Name())
+}
+
+// SQLOptions is [Options] for SQL that writes. The server builds those transactions, so the caller cannot sign them.
+func SQLOptions(a *cli.App) (client.Options, error) {
+	if a.Conf.Actor != "" || a.Conf.Sign != "" {
+		return client.Options{}, cli.Usage("for SQL, --actor and --sign work only with --store; omit them with --server, which records the actor that the token or certificate was granted to")
+	}
+	return Options(a)
 }
 
 // SignedTables returns a vault for SQL, whose transactions are signed with the key of --sign if there is one.
