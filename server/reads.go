@@ -442,8 +442,10 @@ func scopeOf(subject string) (a action, prefix []byte) {
 			}
 		}
 	case "history", "past": // which show whole records
-		if of, key, _, err := record.ParseSubjectAt(rest); err == nil && !isFact(of, key) {
-			space = of
+		if of, key, at, err := record.ParseSubjectAt(rest); err == nil && !isFact(of, key) {
+			if space = of; word == "past" && at == (record.Moment{}) { // the same proof as for the bare key
+				prefix = key
+			}
 		}
 	case "b64":
 		prefix, _ = base64.StdEncoding.Strict().DecodeString(rest)
