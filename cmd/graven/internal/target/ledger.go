@@ -156,11 +156,19 @@ func (v Stored) Admits(tx Transaction) (seq uint64, used bool, err error) {
 func (v Stored) Grants() ([]server.Grant, error) { return server.Grants(v.Vault) }
 
 func (v Stored) Grant(ctx context.Context, g server.Grant) (uint64, error) {
-	return g.Put(ctx, v.Vault, v.App.Conf.Actor)
+	by, err := v.App.Change("")
+	if err != nil {
+		return 0, err
+	}
+	return g.PutAs(ctx, v.Vault, by)
 }
 
 func (v Stored) Revoke(ctx context.Context, credential string) (uint64, error) {
-	return server.Revoke(ctx, v.Vault, v.App.Conf.Actor, credential)
+	by, err := v.App.Change("")
+	if err != nil {
+		return 0, err
+	}
+	return server.RevokeAs(ctx, v.Vault, by, credential)
 }
 
 // storedTx is a transaction for the store.

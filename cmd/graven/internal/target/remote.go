@@ -133,6 +133,7 @@ func dial(ctx context.Context, a *cli.App, o client.Options) (*Remote, error) {
 	}
 	o.State = filepath.Join(dir, keptCheckpoint)
 	r := &Remote{App: a, ctx: ctx}
+	o.HTTP = r.signing(o)
 	if r.api, r.desk, err = client.Raw(o); err != nil {
 		return nil, cli.Usage("%w", err)
 	}
