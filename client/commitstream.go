@@ -172,6 +172,7 @@ func refusalOf(a *ledgerpb.CommitStreamResponse) *connect.Error {
 		code = connect.CodeUnknown
 	}
 	e := connect.NewWireError(code, errors.New(a.Message))
+	e.Meta().Set(errorKindHeader, a.Kind)
 	if a.RetryAfter != "" {
 		e.Meta().Set("Retry-After", a.RetryAfter)
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven"
+	"graven/internal/service/errkind"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
@@ -166,6 +167,7 @@ func (s *commitStream) refusal(err error) *ledgerpb.CommitStreamResponse {
 		return answer
 	}
 	answer.Code, answer.Message, answer.RetryAfter = e.Code().String(), e.Message(), e.Meta().Get("Retry-After")
+	answer.Kind = e.Meta().Get(errkind.Header)
 	for _, d := range e.Details() {
 		switch m, _ := d.Value(); m := m.(type) {
 		case *ledgerpb.Conflict:

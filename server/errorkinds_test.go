@@ -74,6 +74,9 @@ func TestErrorKindsRoundTrip(t *testing.T) {
 		key += err.Error() + "/"
 	}
 	for sent, want := range expected {
+		if name := (&commitStream{calls: true}).refusal(sent).Kind; name != sent.Error() {
+			t.Errorf("CommitStream: %q has the name %q", sent, name)
+		}
 		for way, said := range refusalsOf(t, fmt.Errorf("key %s: %w", key, sent)) {
 			// Released clients compare the name with the error's text. If a text changes, give its old one here.
 			if name := said.Meta().Get("Graven-Error"); name != sent.Error() {
