@@ -68,6 +68,7 @@ type Status struct {
 	Notes                []string // what was noticed then, and left unchanged
 	Missing              []string // folders that lack derived files, which makes opening slower
 	Scrub                ScrubStatus
+	Damage               []Damage // what any process has found and nobody has repaired; [Vault.Damage] adds the keys
 }
 
 // ScrubStatus is the progress of the background verification.
@@ -76,7 +77,7 @@ type ScrubStatus struct {
 	Started  time.Time     // of the current or last pass; zero if there was none
 	Finished time.Time     // of the last complete pass; zero if there was none
 	Done     float64       // the share of the current pass, from 0 to 1; 1 between passes
-	Findings []Finding     // of this pass and the previous one, at most 100
+	Findings []Finding     // those of [Status.Damage], and up to 100 others of this pass and the previous one
 	More     int           // how many more findings there were
 }
 
@@ -87,7 +88,7 @@ func (v *Vault) Status() Status {
 		Name: s.Name, Vault: s.Vault, Origin: s.Origin, Size: s.Size, Published: s.Published, Height: s.Height, Epoch: s.Epoch,
 		Root: s.Root, State: s.State, Keys: s.Keys, Live: s.Live, Versions: s.Versions, Artifacts: s.Artifacts,
 		LogBytes: s.LogBytes, BlockBytes: s.BlockBytes, Time: s.Time, Writable: s.Writable, Why: s.Why, Mirror: s.Mirror,
-		Recovered: s.Recovered, Notes: s.Notes, Missing: s.Missing,
+		Recovered: s.Recovered, Notes: s.Notes, Missing: s.Missing, Damage: each(s.Damage, damageOf),
 		Scrub: ScrubStatus{
 			Period: s.Scrub.Period, Started: s.Scrub.Started, Finished: s.Scrub.Finished, Done: s.Scrub.Done,
 			Findings: findingsOf(s.Scrub.Findings), More: s.Scrub.More,

@@ -40,6 +40,20 @@ func (d Dir) PublishBytes(name string, data []byte) error {
 	return d.publish(name, fillWith(data))
 }
 
+// PublishReadable is PublishBytes for a file that the folder's owner must be able to read even if root writes it.
+func (d Dir) PublishReadable(name string, data []byte) error {
+	name, err := d.allow(Publish, name)
+	if err != nil {
+		return err
+	}
+	return d.publish(name, func(f File) error {
+		if f, can := f.(interface{ IgnoreUmask() }); can {
+			f.IgnoreUmask()
+		}
+		return fillWith(data)(f)
+	})
+}
+
 func (d Dir) publish(name string, fill func(File) error) error {
 	if err := d.place(name, fill); err != nil {
 		return err

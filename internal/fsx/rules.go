@@ -90,6 +90,7 @@ func VaultRules() Rules {
 		{"meta/host/prefixes", Replace},
 		{"meta/host/run", Replace | Discard},
 		{"meta/host/check", Replace | Discard},
+		{"meta/host/damage-*", Publish | Discard},
 		// What can be made again.
 		{"tile/**", Publish | Discard},
 		{"index/**", Publish | Replace | Discard},

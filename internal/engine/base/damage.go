@@ -3,6 +3,7 @@ package base
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"strings"
 
@@ -93,4 +94,16 @@ func OfVault(name string, err error) error {
 		return err
 	}
 	return fmt.Errorf("%s%w", prefix, err)
+}
+
+// WatchedWriter remembers whether a write has failed.
+type WatchedWriter struct {
+	W      io.Writer
+	Failed bool
+}
+
+func (w *WatchedWriter) Write(p []byte) (int, error) {
+	n, err := w.W.Write(p)
+	w.Failed = err != nil
+	return n, err
 }

@@ -12,6 +12,7 @@ type Finding struct {
 	Offset int64  // in bytes; -1 if it concerns the whole file
 	What   string
 	Mended bool // it was derived data and has been made again
+	Benign bool // it needs attention or ends by itself, but is not remembered as damage
 }
 
 func (f Finding) String() string {

@@ -5,9 +5,11 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
 	"graven/merkle"
+	"graven/record"
 )
 
 // ClassName is the class that a tx record without a class means.
@@ -20,7 +22,12 @@ func (l *Ledger) ClassName(class string) string {
 
 // Damaged makes an error of a lower room one of the hall's. Derived files that are
 // damaged are noted, to be made again.
-func (l *Ledger) Damaged(err error) error {
+func (l *Ledger) Damaged(err error) error { return l.DamagedIn(readOf(record.ID{}), err) }
+
+func readOf(value record.ID) damage.Source { return damage.Source{By: "read", Value: value} }
+
+// DamagedIn is [Ledger.Damaged] for a caller that knows more about how the error arose.
+func (l *Ledger) DamagedIn(from damage.Source, err error) error {
 	if err == nil || errors.Is(err, base.ErrDamaged) {
 		return err
 	}
@@ -29,15 +36,15 @@ func (l *Ledger) Damaged(err error) error {
 	}
 	l.Condemn(err)
 	if err = l.wayOut(base.WrapDamage(err)); errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrDerived) {
-		l.owner.Damaged(err)
+		l.owner.Damaged(from, err)
 	}
 	return err
 }
 
-// report tells the owner of damage to the log or the blocks that is already marked as [base.ErrDamaged], and returns
+// Report tells the owner of damage to the log or the blocks that is already marked as [base.ErrDamaged], and returns
 // it. [Ledger.Damaged] passes such errors on, because they may be about another replica's data.
-func (l *Ledger) report(err error) error {
-	l.owner.Damaged(err)
+func (l *Ledger) Report(from damage.Source, err error) error {
+	l.owner.Damaged(from, err)
 	return err
 }
 
@@ -47,6 +54,6 @@ func (l *Ledger) leafDamage(seq uint64, want merkle.Hash, line []byte) error {
 	if err != nil {
 		return err
 	}
-	return l.report(fmt.Errorf("%w: %s, offset %d: record %d has leaf hash %v, the tree says %v",
+	return l.Report(readOf(record.ID{}), fmt.Errorf("%w: %s, offset %d: record %d has leaf hash %v, the tree says %v",
 		base.ErrDamaged, vaultdir.LogName(at.File), at.Offset, seq, merkle.LeafHash(line), want))
 }

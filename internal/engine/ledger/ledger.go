@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/cache"
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
@@ -105,7 +106,7 @@ type Owner interface {
 	// Writable says why the vault cannot be written now, or returns nil.
 	Writable() error
 	// Damaged reports damage to the log or the blocks that a read has met.
-	Damaged(err error)
+	Damaged(from damage.Source, err error)
 	// Repaired reports a derived file that was rebuilt while the vault was in use.
 	Repaired(f base.Finding)
 	// RecoveryStart is the first record that recovery after a crash may write again. Segments and state pages that
@@ -122,7 +123,7 @@ type scratchOwner struct{}
 
 func (scratchOwner) Writable() error { return base.ErrReadOnly }
 
-func (scratchOwner) Damaged(error) {}
+func (scratchOwner) Damaged(damage.Source, error) {}
 
 func (scratchOwner) Repaired(base.Finding) {}
 

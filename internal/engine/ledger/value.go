@@ -53,13 +53,13 @@ func (l *Ledger) Value(id record.ID, size uint64, chunks *record.ID) (*Value, er
 	if chunks != nil {
 		c, err := l.Blocks.OpenValue(*chunks, id, size)
 		if err != nil {
-			return nil, l.Damaged(err)
+			return nil, l.DamagedIn(readOf(id), err)
 		}
-		return &Value{size: size, chunks: &chunked{c, l}}, nil
+		return &Value{size: size, chunks: &chunked{c, l, id}}, nil
 	}
 	b, err := l.Artifact(id)
 	if errors.Is(err, errNoArtifact) { // a record names it, so it must be there
-		return nil, l.report(err)
+		return nil, l.Report(readOf(id), err)
 	}
 	if err != nil {
 		return nil, err
@@ -120,32 +120,21 @@ func (v *Value) ReadAt(p []byte, off int64) (int, error) {
 type chunked struct {
 	value  *block.Value
 	ledger *Ledger
+	id     record.ID
 }
 
 func (c *chunked) ReadAt(p []byte, off int64) (int, error) {
 	n, err := c.value.ReadAt(p, off)
-	return n, c.ledger.Damaged(err)
+	return n, c.ledger.DamagedIn(readOf(c.id), err)
 }
 
 func (c *chunked) WriteTo(w io.Writer) (int64, error) {
-	to := &watchedWriter{w: w}
+	to := &base.WatchedWriter{W: w}
 	n, err := c.value.WriteTo(to)
-	if to.failed { // the caller's error says nothing about this vault
+	if to.Failed { // the caller's error says nothing about this vault
 		return n, err
 	}
-	return n, c.ledger.Damaged(err)
-}
-
-// watchedWriter remembers whether a write has failed.
-type watchedWriter struct {
-	w      io.Writer
-	failed bool
-}
-
-func (w *watchedWriter) Write(p []byte) (int, error) {
-	n, err := w.w.Write(p)
-	w.failed = err != nil
-	return n, err
+	return n, c.ledger.DamagedIn(readOf(c.id), err)
 }
 
 // errNoArtifact is damage only if a record of this ledger names the artifact. A peer may ask for a newer one.
@@ -167,7 +156,7 @@ func (l *Ledger) ArtifactBy(id record.ID, read func(block.Ref, record.ID) ([]byt
 	}
 	b, err := read(ref, id)
 	if err != nil {
-		return nil, l.Damaged(err)
+		return nil, l.DamagedIn(readOf(id), err)
 	}
 	return b, nil
 }

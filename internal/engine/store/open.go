@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -61,6 +62,9 @@ func (s *Store) open(ctx context.Context, name string) (*vault.Vault, error) {
 			return v, nil
 		}
 		if tries--; tries == 0 || ctx.Err() != nil {
+			if f := damage.FindingOf(err, true); s.lock == nil && tries == 0 && f.File != "" { // the writer may not know
+				c.Damage.Add(damage.Source{By: "read"}, 0, f)
+			}
 			return nil, err
 		}
 	}
@@ -81,7 +85,7 @@ func (s *Store) endAlone(name string) error {
 
 // config describes a vault of the store that no other process writes to.
 func (s *Store) config(name string) vault.Config {
-	return vault.Config{Name: name, Dir: s.VaultDir(name), Host: s.host, Options: s.opts, Task: s.task, Alone: true}
+	return vault.Config{Name: name, Dir: s.VaultDir(name), Host: s.host, Options: s.opts, Task: s.task, Damage: s.Damage(name), Alone: true}
 }
 
 // recoverFirst lets a reader see what a crash left in the WAL: if no process

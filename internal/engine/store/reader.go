@@ -24,7 +24,7 @@ func (s *Store) ReaderOf(ctx context.Context, name string) (*vault.Vault, error)
 	} else if err := s.Unlock(ctx, name); err != nil {
 		return nil, err
 	}
-	beside := &Store{host: s.host, opts: s.opts, task: s.task, dir: s.dir, vaults: map[string]*vault.Vault{}}
+	beside := &Store{host: s.host, opts: s.opts, task: s.task, dir: s.dir, registers: s.registers, vaults: map[string]*vault.Vault{}}
 	beside.opts.ReadOnly = true
 	v, err := beside.open(ctx, name)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -37,6 +38,8 @@ type Store struct {
 	freed  sync.Cond               // of mu: a claim has ended
 	closed bool
 	over   bool // Close has come to its end
+
+	registers *sync.Map // vault name → *damage.Register
 
 	checks sync.RWMutex // held by checks; alone by one that lets go of an open vault
 }
@@ -110,7 +113,7 @@ func Open(ctx context.Context, host base.Host, o base.Options, task vault.NewTas
 func newStore(host base.Host, o base.Options, task vault.NewTask) *Store {
 	s := &Store{
 		host: host, opts: o.WithDefaults(), task: task, vaults: map[string]*vault.Vault{}, filled: map[string]*vault.Vault{}, claims: map[string]bool{},
-		dir: fsx.NewDir(host.Disk, fsx.StoreRules()),
+		dir: fsx.NewDir(host.Disk, fsx.StoreRules()), registers: new(sync.Map),
 	}
 	s.freed.L = &s.mu
 	return s
@@ -307,6 +310,7 @@ func (s *Store) Retire(name string) (to string, err error) {
 	}
 	defer end()
 	s.LetGo(name)
+	s.registers.Delete(name) // the damage leaves with the folder
 	return s.moveAside(vaultdir.VaultsName + "/" + name)
 }
 
@@ -323,6 +327,12 @@ func (s *Store) moveAside(folder string) (to string, err error) {
 // VaultDir is a vault's folder under its own rules.
 func (s *Store) VaultDir(name string) fsx.Dir {
 	return fsx.NewDir(fsx.Under(s.host.Disk, vaultdir.VaultsName+"/"+name), fsx.VaultRules())
+}
+
+// Damage returns a vault's register of damage. The vault need not be open.
+func (s *Store) Damage(name string) *damage.Register {
+	r, _ := s.registers.LoadOrStore(name, damage.New(name, s.VaultDir(name), s.host.Now, s.opts.Logger))
+	return r.(*damage.Register)
 }
 
 // Close closes the store's vaults, which publishes their last checkpoints, and

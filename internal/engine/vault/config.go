@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -16,8 +17,9 @@ type Config struct {
 	Name    string
 	Dir     fsx.Dir // the vault's folder
 	Host    base.Host
-	Options base.Options // with their defaults
-	Task    NewTask      // may be nil
+	Options base.Options     // with their defaults
+	Task    NewTask          // may be nil
+	Damage  *damage.Register // shared by all that open the folder in this process; may be nil
 
 	// Alone is set if no other process can write to the folder meanwhile.
 	Alone bool
@@ -59,6 +61,9 @@ func Open(c Config) (*Vault, error) {
 		return nil, errors.Join(v.ledger.Damaged(err), v.closeRooms())
 	}
 	v.start()
+	v.damage.Clear(func(e damage.Entry) bool { // this also logs the entries
+		return slices.ContainsFunc(v.ledger.Notes.Remade, func(f base.Finding) bool { return f.File == e.File })
+	})
 	if !c.Following {
 		return v, nil
 	}
@@ -70,7 +75,10 @@ func Open(c Config) (*Vault, error) {
 
 // newVault returns a vault that is not open yet.
 func newVault(c Config) *Vault {
-	v := &Vault{mirror: c.Mirror, following: c.Following, newTask: c.Task}
+	v := &Vault{mirror: c.Mirror, following: c.Following, newTask: c.Task, damage: c.Damage}
+	if v.damage == nil {
+		v.damage = damage.New(c.Name, c.Dir, c.Host.Now, c.Options.Logger)
+	}
 	v.attach(ledger.New(c.Name, c.Dir, c.Host, c.Options, owner{v}))
 	v.recovery.lapse = c.Lapse
 	if c.After != nil {
@@ -110,7 +118,7 @@ type owner struct{ v *Vault }
 
 func (o owner) Writable() error { return o.v.Writable() }
 
-func (o owner) Damaged(err error) { o.v.replica.tellDamage(err) }
+func (o owner) Damaged(from damage.Source, err error) { o.v.ReportDamage(from, err) }
 
 func (o owner) Repaired(f base.Finding) { o.v.task.Found(f) }
 

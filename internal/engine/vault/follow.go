@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
@@ -71,7 +72,8 @@ func (f *follower) apply(ctx context.Context, groups ...*logscan.Group) (n int, 
 	if err != nil {
 		f.giveBack(g)
 		v.committer.revert(g)
-		return 0, fmt.Errorf("records %d to %d: %w", groups[0].First, groups[max(n, 1)-1].After.Next-1, v.ledger.Damaged(err))
+		err = v.ledger.DamagedIn(damage.Source{}, err) // the damaged bytes may be the sender's
+		return 0, fmt.Errorf("records %d to %d: %w", groups[0].First, groups[max(n, 1)-1].After.Next-1, err)
 	}
 	v.committer.forgetPending(g)
 	f.move.Bytes += int64(len(g.lines))

@@ -41,9 +41,6 @@ func (v *Vault) SaveState() error {
 	return errors.Join(v.ledger.SealRuns(v.Published()), v.compactor.writeState())
 }
 
-// ReportDamage tells the vault's cluster, if it has one, that the log or the blocks are damaged.
-func (v *Vault) ReportDamage(err error) { v.replica.tellDamage(err) }
-
 // FindSnapshot looks a snapshot up by its number, as far as a view knows.
 func (v *Vault) FindSnapshot(w *ledger.View, number uint64) (SnapshotInfo, error) {
 	return v.snapshots.findSnapshot(w, number)
@@ -103,6 +100,7 @@ func (v *Vault) VerifyCheckpoint() (f base.Finding, found bool) {
 		// may not have synced all.
 		if view.Size() != size {
 			f.What += "; a new checkpoint will be published automatically"
+			f.Benign = true
 			return f, true
 		}
 		v.publisher.published.Store(0)

@@ -32,7 +32,7 @@ func (v *Vault) ShownView() *ledger.View {
 // writes, over the same rooms, whose view is that of the published checkpoint. In the middle of a
 // sync the first one is that of a reader of the folder, which is closed with the front.
 func (v *Vault) NewFront(view *ledger.View, early *Vault) *Vault {
-	f := &Vault{mirror: v.mirror, front: true, early: early, newTask: v.newTask}
+	f := &Vault{mirror: v.mirror, front: true, early: early, newTask: v.newTask, damage: v.damage}
 	f.attach(v.ledger.Share(onlySynced(v.mirror), owner{f}))
 	if early != nil {
 		f.ledger.Notes.Found = early.ledger.Notes.Found

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -228,7 +229,7 @@ func (p *publisher) SealFull() error {
 			// damaged artifact is refused when it is read, check names it.
 			if !errors.Is(err, block.ErrPlaceholder) {
 				p.ledger.Options.Logger.Error("a full block is damaged and cannot be sealed", "vault", p.ledger.Name, "class", open.Class, "number", open.Number, "err", err)
-				p.vault.replica.tellDamage(base.WrapDamage(err))
+				p.vault.ReportDamage(damage.Source{By: "seal"}, base.WrapDamage(err))
 			}
 			p.sealsMu.Lock()
 			p.unsealed[open.Class] = unsealed{open, heals, err}

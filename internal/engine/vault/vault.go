@@ -14,6 +14,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/clockwatch"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -37,6 +38,9 @@ type Vault struct {
 	compactor compactor
 	snapshots snapshots
 	replica   replication
+
+	damage   *damage.Register // fixed
+	affected affectedCache
 
 	mirror    string // fixed: what it is a mirror of, for people; empty: it is none
 	following bool   // fixed: a mirror, open for a sync, which alone adds to it
@@ -314,6 +318,7 @@ type Status struct {
 	Notes                []string // what it met and left as it is
 	Missing              []string // folders of derived files that lack some, so that opens read more of the log
 	Scrub                base.ScrubStatus
+	Damage               []damage.Entry
 }
 
 // Status describes the vault now.
@@ -327,7 +332,7 @@ func (v *Vault) Status() Status {
 		Root: w.Head().Root, State: w.State().Root(), Keys: w.State().Len(), Live: w.State().Live(), Versions: w.Versions(),
 		Artifacts: artifacts, LogBytes: v.ledger.Journal.Bytes(), BlockBytes: blockBytes, Time: at,
 		Writable: true, Mirror: v.mirror, Recovered: v.ledger.Notes.Recovered, Notes: v.ledger.Notes.Found,
-		Missing: v.ledger.Notes.Missing,
+		Missing: v.ledger.Notes.Missing, Damage: v.damage.List(),
 	}
 	v.task.Report(&st)
 	for _, f := range v.ledger.Notes.Remade {

@@ -93,3 +93,7 @@ func named(op, name string, err error) error {
 	}
 	return &fs.PathError{Op: op, Path: name, Err: failure(err)}
 }
+
+// IgnoreUmask is for [fsx.Dir.PublishReadable]. It fails only in a sandbox or on a file system without modes, where the
+// file has no other readers.
+func (f *file) IgnoreUmask() { _ = f.f.Chmod(0o644) }

@@ -181,6 +181,14 @@ func planWithTries(ctx context.Context, s Store, name string, o Options, earlier
 			}
 			return p, nil
 		}
+		// A wrong length in the earlier manifest also looks like damage, so a plan without that manifest decides.
+		if p.resumed && errors.Is(base.WrapDamage(err), base.ErrDamaged) {
+			full, err := planBackup(ctx, v, o, nil, nil, func(int64) {})
+			p.open = append(p.open, full.open...)
+			p.report(base.WrapDamage(err))
+		} else {
+			p.report(base.WrapDamage(err))
+		}
 		err = errors.Join(err, p.close())
 		if tries--; tries == 0 || ctx.Err() != nil || !errors.Is(err, fs.ErrNotExist) {
 			return nil, base.WrapDamage(err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -133,6 +134,13 @@ func planBackup(ctx context.Context, v Vault, o Options, earlier *earlierBackup,
 	return p, nil
 }
 
+// report remembers an error from reading the vault, if it is damage.
+func (p *backupPlan) report(err error) {
+	if errors.Is(err, base.ErrDamaged) {
+		_ = p.v.Ledger().Report(damage.Source{By: "backup"}, err)
+	}
+}
+
 func (p *backupPlan) add(f planned) {
 	p.files = append(p.files, f)
 	p.total += f.Size
@@ -183,11 +191,15 @@ func (p *backupPlan) copyOf(name string, from, size int64) func(w io.Writer) err
 func (p *backupPlan) sealed(rec record.Block) planned {
 	f := planned{backedUp: backedUp{Name: SealedBlock(rec.ID), Hash: rec.ID, Size: int64(rec.Size)}, block: &rec}
 	f.write = func(w io.Writer) error {
-		mended, err := p.v.Ledger().Blocks.CopySealed(rec, w)
+		to := &base.WatchedWriter{W: w}
+		mended, err := p.v.Ledger().Blocks.CopySealed(rec, to)
 		if mended > 0 {
 			p.mended(f.Name, mended)
 		}
-		return disposedMeanwhile(err)
+		if err = disposedMeanwhile(err); !to.Failed {
+			p.report(err)
+		}
+		return err
 	}
 	f.explain = func(got record.ID) error {
 		err := fmt.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run graven repair --from with another backup to restore the file", base.ErrDamaged, f.Name, rec.Size, got.Hex())
@@ -196,6 +208,7 @@ func (p *backupPlan) sealed(rec record.Block) planned {
 				err = errors.Join(err, d) // where in it
 			}
 		})
+		p.report(err)
 		return err
 	}
 	return f

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/record"
 )
@@ -41,7 +42,7 @@ func (s openVault) ReaderOf(ctx context.Context, name string) (*vault.Vault, err
 		return nil, err
 	}
 	l := s.v.Ledger()
-	c := vault.Config{Name: name, Dir: l.Dir, Host: l.Host, Options: l.Options, Mirror: s.v.Mirror()}
+	c := vault.Config{Name: name, Dir: l.Dir, Host: l.Host, Options: l.Options, Mirror: s.v.Mirror(), Damage: s.v.Damage()}
 	c.Options.ReadOnly = true
 	for tries := 4; ; tries-- { // the writer may seal a block while the reader opens it
 		reader, err := vault.Open(c)
@@ -49,6 +50,9 @@ func (s openVault) ReaderOf(ctx context.Context, name string) (*vault.Vault, err
 			return reader, nil
 		}
 		if tries == 1 || ctx.Err() != nil {
+			if f := damage.FindingOf(err, true); tries == 1 && f.File != "" {
+				c.Damage.Add(damage.Source{By: "backup"}, 0, f)
+			}
 			return nil, base.OfVault(name, err)
 		}
 	}

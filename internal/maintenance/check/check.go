@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/storage/journal"
@@ -76,6 +77,7 @@ func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) 
 			return nil, base.OfVault(name, fmt.Errorf("the vault cannot be checked: %w; run the check as a user who can read the vault's entire directory", err))
 		}
 	}
+	pass := s.Damage(name).Begin(damage.Source{By: "check"})
 	err = func() error {
 		defer s.BeginCheck()()
 		if !alone || s.Options().ReadOnly || !c.openFirst(s, name) {
@@ -94,6 +96,7 @@ func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) 
 	if s.IsClosed() {
 		return nil, base.ErrClosed // what it found may only be that
 	}
+	c.remember(pass, err)
 	return c.report, err
 }
 
@@ -206,8 +209,9 @@ func (c *checker) openFirst(s Store, name string) bool {
 	}
 	if err != nil {
 		c.find("", -1, "the vault cannot be opened: %v", err)
+		c.inconclusive = !errors.Is(err, base.ErrDamaged)
 	} else if v.WALLost() {
-		c.find("wal", -1, "%s", v.Ledger().ReadOnly)
+		c.findBenign("wal", v.Ledger().ReadOnly)
 	}
 	if err == nil && opened {
 		c.report.Findings = append(c.report.Findings, v.Ledger().Notes.Remade...)
@@ -258,6 +262,11 @@ type checker struct {
 	blocks    []record.Block         // of all block records
 	broken    uint64                 // the first record that is not what was committed; noLimit if none
 	meter     checkMeter
+
+	// For the register of damage, which needs the affected values:
+	chunked      []base.Finding // damaged chunks, with the value that they belong to
+	unreachable  []base.Finding // values after a frame that cannot be read
+	inconclusive bool           // the vault did not open for another reason than damage, such as a newer format
 
 	formerIndex []string // the files below index/ and state/, as they were then after a clean end; nil: nobody has looked
 	formerTiles []string // the files below tile/, as they were then; nil: nobody has looked

@@ -19,8 +19,9 @@ type archiveReader struct {
 	failures int           // in a row
 	last     error
 
-	unread int   // blocks and values that could not be fetched
-	why    error // of the first of them
+	skipped bool  // only the stub of some block was verified
+	unread  int   // blocks and values that could not be fetched
+	why     error // of the first of them
 }
 
 func (a *archiveReader) port() block.Archive {
@@ -82,6 +83,7 @@ func (c *checker) checkEvicted(blocks *block.Store, rec record.Block, loaded err
 	switch {
 	case err != nil:
 	case c.opts.Quick || c.opts.Rebuild:
+		c.archive.skipped = true
 		err = blocks.CheckEvictedStub(rec.ID)
 	case !c.verifiedBefore(rec):
 		pass := c.meter.sealedPass(rec)

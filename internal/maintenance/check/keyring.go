@@ -40,7 +40,7 @@ func (c *checker) checkKeyring(log retain.Log, o base.Options, mayLag bool) erro
 		case errors.Is(err, fs.ErrNotExist) && mayLag:
 			lagging++
 		case errors.Is(err, fs.ErrNotExist):
-			c.find(id.Path(), -1, `the file is missing, so the values under its data keys cannot be read; run "graven keyring restore DIR"`)
+			c.findBenign(id.Path(), `the file is missing, so the values under its data keys cannot be read; run "graven keyring restore DIR"`)
 		case errors.Is(err, base.ErrDamaged):
 			c.find(id.Path(), -1, "%v", err)
 		case err != nil:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 )
@@ -22,6 +23,7 @@ func Live(ctx context.Context, v *vault.Vault, o Options, found func(base.Findin
 	}
 	_, restored, _ := vaultdir.ReadRestored(l.Dir)
 	c.keysMayLag = restored || v.Mirror() != "" || l.Host.Share != nil
+	pass := v.Damage().Begin(damage.Source{By: "check"})
 	told := 0
 	c.opts.Progress = func(done, total int64) {
 		for ; told < len(c.report.Findings); told++ {
@@ -33,7 +35,7 @@ func Live(ctx context.Context, v *vault.Vault, o Options, found func(base.Findin
 	}
 	if err := v.Publish(); err != nil {
 		if v.WALLost() {
-			c.find("wal", -1, "%s", l.ReadOnly)
+			c.findBenign("wal", l.ReadOnly)
 		} else {
 			c.note("nothing is rebuilt: %v", err)
 		}
@@ -52,6 +54,7 @@ func Live(ctx context.Context, v *vault.Vault, o Options, found func(base.Findin
 	if v.Closed() {
 		return nil, base.OfVault(l.Name, base.ErrClosed) // the findings may only be a result of that
 	}
+	c.remember(pass, err)
 	if err == nil {
 		reportDamage(v, c.report.Findings)
 	}
@@ -63,7 +66,7 @@ func Live(ctx context.Context, v *vault.Vault, o Options, found func(base.Findin
 func reportDamage(v *vault.Vault, findings []base.Finding) {
 	for _, f := range findings {
 		if !f.Mended && !strings.HasPrefix(f.File, "meta/") {
-			v.ReportDamage(fmt.Errorf("%w: %v", base.ErrDamaged, f))
+			v.ReportDamage(damage.Source{}, fmt.Errorf("%w: %v", base.ErrDamaged, f)) // it is recorded already
 			return
 		}
 	}

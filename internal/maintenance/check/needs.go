@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
@@ -16,6 +17,7 @@ type Store interface {
 	CheckVault(ctx context.Context, name string) error
 	Claim(name string) (end func(), err error)
 	CloseVault(name string) (err error)
+	Damage(name string) *damage.Register
 	Describe(name string) vaultdir.VaultInfo
 	ExcludeChecks() (end func())
 	HoldsLock() bool
@@ -34,6 +36,7 @@ type Vault interface {
 	ClaimScratch() bool
 	Closed() bool
 	Compact(ctx context.Context) error
+	Damage() *damage.Register
 	FindSnapshot(w *ledger.View, number uint64) (vault.SnapshotInfo, error)
 	Ledger() *ledger.Ledger
 	PausePublishing() (authority uint64, resume func())

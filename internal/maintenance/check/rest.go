@@ -202,6 +202,7 @@ func (c *checker) sayMissed(all []ledger.Missed) {
 			c.find("", -1, "%v", m.Err)
 			continue
 		}
+		c.unreachable = append(c.unreachable, base.Finding{File: d.File, Offset: -1, What: m.Err.Error()})
 		b := frames[*d]
 		if b == nil {
 			b = &behind{first: m.Seq}
@@ -242,6 +243,9 @@ func (c *checker) checkChunked(v *ledger.Ledger) error {
 		}
 		if c.opts.Rebuild && errors.Is(err, block.ErrUnavailable) || c.archive.missed(err) {
 			continue
+		}
+		if d, is := errors.AsType[*block.Damage](err); is {
+			c.chunked = append(c.chunked, base.Finding{File: d.File, Offset: d.Offset, What: fmt.Sprintf("value %v: %s", it.Whole, DamageText(d))})
 		}
 		if err != nil && !errors.Is(err, block.ErrDamaged) && !block.IsDisposed(err) { // those were found where they lie
 			c.find("", -1, "record %d: value %v: %v", v.Audit.Chunked[it], it.Whole, err)
@@ -356,7 +360,7 @@ func (c *checker) checkSigner(name string, vkeys []string, open func(string) (st
 		return
 	}
 	if info, err := c.dir.Stat(name); err == nil && !info.Private {
-		c.find(name, -1, "other users can read this signing key; restrict it with chmod 600 and consider the key exposed")
+		c.findBenign(name, "other users can read this signing key; restrict it with chmod 600 and consider the key exposed")
 	}
 	if base.IsSealed(b) {
 		return // the next open for writing shows what is in it

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/snapshot"
 	"graven/internal/engine/vault"
@@ -55,6 +56,7 @@ func VerifySnapshot(ctx context.Context, v Vault, number uint64, o SnapshotOptio
 	if err != nil {
 		return nil, err
 	}
+	pass := v.Damage().Begin(damage.Source{By: fmt.Sprint("snapshot verify ", number), Scope: fmt.Sprint("snapshot ", number)})
 	c := &snapshotVerifier{v: v, w: w, ctx: ctx, report: &SnapshotReport{SnapshotInfo: info}}
 	for _, step := range []func() error{c.readManifest, c.holdAgainstLog, c.readBlocks, c.readSegments, c.readState} {
 		if err := errors.Join(step(), ctx.Err()); err != nil {
@@ -63,6 +65,9 @@ func VerifySnapshot(ctx context.Context, v Vault, number uint64, o SnapshotOptio
 	}
 	if o.Replay {
 		c.replay()
+	}
+	if ctx.Err() == nil && !v.Closed() {
+		c.remember(pass)
 	}
 	return c.report, ctx.Err()
 }

@@ -2,12 +2,14 @@ package delta
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
@@ -77,11 +79,18 @@ func (d *sender) block(rec record.Block) error {
 	if _, err := io.WriteString(d.out, kind.header(int64(rec.Size))); err != nil {
 		return err
 	}
-	_, err := l.Blocks.CopySealed(rec, d.out)
+	to, sum, from := &base.WatchedWriter{W: d.out}, sha256.New(), damage.Source{By: "sync"}
+	_, err := l.Blocks.CopySealed(rec, io.MultiWriter(sum, to))
+	if to.Failed { // the receiver's error says nothing about this vault
+		return err
+	}
+	if got := record.ID(sum.Sum(nil)); err == nil && got != rec.ID { // the receiver refuses the block
+		d.v.ReportDamage(from, fmt.Errorf("%w: blocks/sealed/%.2s/%[2]s.blk: the file has SHA-256 %v, which does not match its name", base.ErrDamaged, rec.ID.Hex(), got))
+	}
 	if gone, is := errors.AsType[*block.Disposed](err); is {
 		return fmt.Errorf("%w: %v during the sync; run the sync again", base.ErrInterrupted, gone)
 	}
-	return l.Damaged(err)
+	return l.DamagedIn(from, err)
 }
 
 // offerStubs prepares a mirror for the disposed blocks of a stretch.

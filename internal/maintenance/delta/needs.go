@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/rules"
@@ -33,6 +34,7 @@ type Vault interface {
 	Ledger() *ledger.Ledger
 	Mirror() string
 	Publish() error
+	ReportDamage(from damage.Source, err error)
 	Show(head proof.Checkpoint, note []byte) error
 	Shown() uint64
 	View() *ledger.View

@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vault"
@@ -182,6 +183,9 @@ func (d *sender) stretches(ctx context.Context, size uint64, root merkle.Hash) e
 		first := d.tree.Size()
 		s = outgoing{lines: s.lines[:0], artifacts: s.artifacts[:0]}
 		if err := errors.Join(ctx.Err(), d.gather(&s, size)); err != nil {
+			if errors.Is(err, base.ErrDamaged) {
+				d.locate(first)
+			}
 			return err
 		}
 		path, err := merkle.ConsistencyProof(d.tree.Size(), size, d.view.Hashes())
@@ -189,6 +193,7 @@ func (d *sender) stretches(ctx context.Context, size uint64, root merkle.Hash) e
 			return d.v.Ledger().Damaged(err)
 		}
 		if err := merkle.VerifyConsistency(d.tree.Size(), size, d.tree.Root(), root, path); err != nil {
+			d.locate(first)
 			return fmt.Errorf("%w: records %d to %d do not match the checkpoint: %w", base.ErrDamaged, first, d.tree.Size()-1, err)
 		}
 		frames = pathFrame.append(recordsFrame.append(frames[:0], s.lines), merkle.TileBytes(path))
@@ -203,6 +208,16 @@ func (d *sender) stretches(ctx context.Context, size uint64, root merkle.Hash) e
 		}
 	}
 	return nil
+}
+
+// locate reads the records of a failed stretch again. The view compares them with the tree, and records the first
+// damaged one with its file and offset.
+func (d *sender) locate(first uint64) {
+	for seq := first; seq < d.tree.Size(); seq++ {
+		if _, err := d.view.Record(seq); err != nil {
+			return
+		}
+	}
 }
 
 // gather reads groups until the stretch is long enough, an eighth of a file of the WAL, or has a chunk
@@ -266,8 +281,13 @@ func (d *sender) mentions(s *outgoing, line []byte, rec *record.Record) (err err
 func (d *sender) artifact(s *outgoing, class string, id record.ID) error {
 	blocks := d.v.Ledger().Blocks
 	ref, ok, err := blocks.Lookup(class, id)
-	if err != nil || !ok {
-		return cmp.Or(d.v.Ledger().Damaged(err), fmt.Errorf("%w: artifact %v is not in any block of class %s", base.ErrDamaged, id, class))
+	if err != nil {
+		return d.v.Ledger().DamagedIn(damage.Source{By: "sync", Value: id}, err)
+	}
+	if !ok {
+		err = fmt.Errorf("%w: artifact %v is not in any block of class %s", base.ErrDamaged, id, class)
+		d.v.ReportDamage(damage.Source{By: "sync"}, err)
+		return err
 	}
 	number, offset := blocks.Start(class, ref)
 	if (blockPlace{number, uint64(offset)}).before(d.tails[class]) {
@@ -284,7 +304,7 @@ func (d *sender) artifact(s *outgoing, class string, id record.ID) error {
 		return d.disposedArtifact(s, id, gone)
 	}
 	s.artifacts = append(append(strconv.AppendInt(s.artifacts, int64(len(b)), 10), '\n'), b...)
-	return d.v.Ledger().Damaged(err)
+	return d.v.Ledger().DamagedIn(damage.Source{By: "sync", Value: id}, err)
 }
 
 // errNotKept: the frames do not begin with what the mirror has kept. Nothing was written.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 )
 
@@ -12,6 +13,7 @@ type Store interface {
 	CheckVault(ctx context.Context, name string) error
 	Claim(name string) (end func(), err error)
 	CloseVault(name string) (err error)
+	Damage(name string) *damage.Register
 	Host() base.Host
 	Opened(name string) *vault.Vault
 	Options() *base.Options

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -63,6 +64,23 @@ func (r *Report) Failed() bool {
 	return slices.ContainsFunc(r.Files, func(f Repaired) bool { return f.Err != nil })
 }
 
+// repaired reports whether a finished repair has removed the damage of an entry.
+func (r *Report) repaired(e damage.Entry) (replaced bool) {
+	for _, f := range r.Files {
+		// A block has its hash in the names of its stubs and of its archived copy too.
+		if f.File == e.File || strings.HasPrefix(f.File, "blocks/") && strings.Contains(e.File, "/"+strings.TrimSuffix(path.Base(f.File), path.Ext(f.File))) {
+			if f.Err != nil {
+				return false
+			}
+			replaced = true
+		}
+	}
+	// Damage to one file also causes findings about these, all of which a successful repair has verified.
+	follows := strings.HasPrefix(e.File, "log/log-") || strings.HasPrefix(e.File, "blocks/open") ||
+		slices.Contains([]string{"", "log", "blocks", "checkpoint", vaultdir.CleanFile}, e.File)
+	return replaced || follows && e.Scope == "" && len(r.Files) > 0 && !r.Failed()
+}
+
 // Run replaces damaged log files, sealed blocks and open blocks of a vault with
 // the bytes of a backup of it, or of any other copy of its folder. Nobody's word
 // is taken for those bytes: a log file must continue the chain of commits up to
@@ -108,6 +126,7 @@ func Run(ctx context.Context, s Store, name string, from fsx.Disk, o Options) (*
 		return r.report, base.MarkFull(base.OfVault(name, err))
 	}
 	r.meter.Finish()
+	s.Damage(name).Clear(r.report.repaired)
 	return r.report, nil
 }
 

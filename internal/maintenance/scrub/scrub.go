@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 )
@@ -78,8 +79,15 @@ func (s *Scrubber) Run(ctx context.Context) {
 // Found implements [vault.Task].
 func (s *Scrubber) Found(f base.Finding) { s.find(f) }
 
-// Report implements [vault.Task].
-func (s *Scrubber) Report(st *vault.Status) { st.Scrub = s.status() }
+// Report implements [vault.Task]. The findings include the register's, because older clients look only there.
+func (s *Scrubber) Report(st *vault.Status) {
+	st.Scrub = s.status()
+	for _, e := range st.Damage {
+		if !slices.Contains(st.Scrub.Findings, e.Finding) { // an earlier release may have left it in the scrub's file
+			st.Scrub.Findings = append(st.Scrub.Findings, e.Finding)
+		}
+	}
+}
 
 // load reads what an earlier process has left. Callers hold mu. A process that only
 // reads looks each time: another one may be scrubbing.
@@ -218,12 +226,16 @@ func (s *Scrubber) did(after string) {
 }
 
 // find notes a finding, and logs it if it is new. Who mends a file on the way tells it
-// here too.
+// here too. Damage goes to the vault's register, and only the other findings are kept here.
 func (s *Scrubber) find(f base.Finding) {
 	f.What = strings.ReplaceAll(f.What, "\n", "; ")
 	if !f.Mended { // also if it is known, because an earlier report may not have led to a repair
-		defer s.v.ReportDamage(fmt.Errorf("%w: %v", base.ErrDamaged, f))
+		defer s.v.ReportDamage(damage.Source{}, fmt.Errorf("%w: %v", base.ErrDamaged, f))
 	}
+	if s.v.Damage().Add(damage.Source{By: "scrub"}, s.v.Published(), f) {
+		return
+	}
+	f.Benign = false // the file does not store it
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.load()

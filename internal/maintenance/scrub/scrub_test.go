@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/testkit/tally"
@@ -55,6 +56,7 @@ func TestScrubFindsEveryFlippedByte(t *testing.T) {
 			kind, _, _ := strings.Cut(name, "/")
 			for off := flips % step; off < len(content); off += step {
 				*vaulttest.ScrubberOf(v).State() = scrub.ScrubState{}
+				v.Damage().Clear(func(damage.Entry) bool { return true })
 				vaulttest.Overwrite(t, disk, file, int64(off), []byte{content[off] ^ 1<<(off%8)})
 				flipped := vaulttest.ReadAll(disk, file)
 				found := vaulttest.ScrubOnce(t, v)

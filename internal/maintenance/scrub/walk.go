@@ -316,6 +316,7 @@ func (s *Scrubber) mend(damage error) base.Finding {
 		return f
 	}
 	s.v.Ledger().Condemn(damage)
+	f.Benign = true
 	f.What += "; the file is derived from the log and is rebuilt when the vault is next opened for writing"
 	return f
 }

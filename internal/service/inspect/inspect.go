@@ -9,6 +9,9 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
+	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
+	"graven/internal/engine/vault"
 	"graven/reads"
 )
 
@@ -74,8 +77,24 @@ func Run(ctx context.Context, s Store, name string, o Options) []Result {
 	return results
 }
 
+// remember begins a part of the check. The function that it returns records the findings that r has gained since. If
+// there are none and the part was complete, it clears the part's earlier findings.
+func remember(v *graven.Vault, scope string, r *graven.Report) (end func(complete bool)) {
+	pass := (*vault.Vault)(v).Damage().Begin(damage.Source{By: "check", Scope: scope})
+	before := len(r.Findings)
+	return func(complete bool) {
+		var found []base.Finding
+		for _, f := range r.Findings[before:] {
+			found = append(found, base.Finding{Offset: -1, What: f.What})
+		}
+		if pass.Record(r.Size, found) && complete {
+			pass.Clear(r.Size)
+		}
+	}
+}
+
 // compareWithLedger checks a vault against its read ledger, if it has one, and adds the results to r.
-func compareWithLedger(ctx context.Context, s Store, r *graven.Report, o Options) error {
+func compareWithLedger(ctx context.Context, s Store, r *graven.Report, o Options) (err error) {
 	of, err := s.Vault(ctx, r.Vault)
 	if errors.Is(err, graven.ErrReadOnly) {
 		r.Notes = append(r.Notes, fmt.Sprintf("the vault was not checked against its read ledger: %v", err))
@@ -84,6 +103,8 @@ func compareWithLedger(ctx context.Context, s Store, r *graven.Report, o Options
 	if err != nil {
 		return err
 	}
+	end := remember(of, "read ledger", r)
+	defer func() { end(err == nil && !o.Quick) }()
 	known := reads.Known(of.View()) // first, because a server may create the ledger at any moment
 	own, err := s.Vault(ctx, r.Vault+reads.Suffix)
 	if errors.Is(err, graven.ErrNoVault) {
@@ -123,6 +144,7 @@ func checkStamps(ctx context.Context, s Store, r *graven.Report, o Options) erro
 	if err != nil {
 		return err
 	}
+	end := remember(v, "time stamps", r)
 	report, err := timestamps.Check(ctx, v.View(), timestamps.CheckOptions{Quick: o.Quick, Progress: o.Stamps})
 	if err == nil && report.Stamps > 0 && len(report.Findings) == 0 {
 		r.Notes = append(r.Notes, fmt.Sprintf("%s%d verified", StampsPrefix, report.Stamps))
@@ -133,5 +155,6 @@ func checkStamps(ctx context.Context, s Store, r *graven.Report, o Options) erro
 	for _, what := range report.Findings {
 		r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: StampsPrefix + what})
 	}
+	end(err == nil && !o.Quick)
 	return err
 }

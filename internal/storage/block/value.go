@@ -179,3 +179,18 @@ func (v *Value) fill(ref Ref, id record.ID) error {
 	v.buf = healed
 	return nil
 }
+
+// ChunkedValueIn returns the value that a chunk block belongs to. It reports false for any other block, and if the list
+// at the block's end cannot be read.
+func (s *Store) ChunkedValueIn(block record.ID) (whole record.ID, ok bool) {
+	rec, err := s.describe(block)
+	if err != nil || rec.Number != nil {
+		return whole, false
+	}
+	st, err := s.StubOf(rec)
+	if err != nil || len(st.Entries) == 0 {
+		return whole, false
+	}
+	list, err := s.ReadList(st.Entries[len(st.Entries)-1].ID)
+	return list.Whole, err == nil
+}
