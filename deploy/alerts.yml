@@ -16,12 +16,20 @@ groups:
           summary: Graven is down
           description: Prometheus has been unable to scrape Graven for two minutes. Check the service's log for the cause.
 
+      # Servers up to 0.2.0 export only graven_vault_findings.
       - alert: GravenDamage
-        expr: graven_vault_findings > 0
+        expr: (graven_vault_damage or graven_vault_findings) > 0
         labels: { severity: critical }
         annotations:
           summary: Vault {{ $labels.vault }} is damaged
-          description: The background scrub has {{ $value }} findings. List them with `graven status`, and fix them with `graven repair --from BACKUP`.
+          description: Damage was found in {{ $value }} places. List the affected keys with `graven status`, and fix them with `graven repair --from BACKUP`.
+
+      - alert: GravenScrubFindings
+        expr: graven_vault_findings > graven_vault_damage
+        labels: { severity: warning }
+        annotations:
+          summary: The scrub of vault {{ $labels.vault }} has findings
+          description: The scrub has rebuilt a derived file, could not open a file, or found a signing key that others can read. Run `graven status`.
 
       # The server opens what it can; a vault that fails later, on a write or a sync, ends here too.
       - alert: GravenNotWritable

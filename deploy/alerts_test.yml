@@ -101,3 +101,17 @@ tests:
         exp_samples:
           - { labels: '{alertname="GravenAnchorsLate", vault="late"}', value: 1 }
           - { labels: '{alertname="GravenAnchorFailing", vault="down"}', value: 1 }
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="graven"}', values: "1x30" }
+      - { series: 'graven_vault_damage{vault="altered"}', values: "0x10 1x9 0x10" }
+      - { series: 'graven_vault_findings{vault="altered"}', values: "0x10 1x9 0x10" }
+      - { series: 'graven_vault_damage{vault="rebuilt"}', values: "0x30" }
+      - { series: 'graven_vault_findings{vault="rebuilt"}', values: "0x10 1x9 0x10" }
+    promql_expr_test:
+      - expr: 'count by (alertname, vault) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="GravenDamage", vault="altered"}', value: 1 }
+          - { labels: '{alertname="GravenScrubFindings", vault="rebuilt"}', value: 1 }
+      - { expr: 'count(ALERTS)', eval_time: 25m, exp_samples: [] }

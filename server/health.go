@@ -141,6 +141,9 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
 	}
 	if callerOf(r.Context()).root { // it is about all vaults
 		said["writes"] = map[string]any{"count": s.metrics.writes.Load(), "seconds": float64(s.metrics.writing.Load()) / 1e6}
+		if found := s.knownDamage(); len(found) > 0 {
+			said["damage"] = found
+		}
 		if all := s.witnessStatuses(); len(all) > 0 {
 			said["witnesses"] = all
 		}

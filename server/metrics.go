@@ -82,7 +82,8 @@ var vaultGauges = []struct {
 	gauge("log_bytes", "Size of the log in bytes.", func(st graven.Status) float64 { return float64(st.LogBytes) }),
 	gauge("block_bytes", "Total size of all artifact blocks in bytes.", func(st graven.Status) float64 { return float64(st.BlockBytes) }),
 	gauge("newest_record_timestamp_seconds", "Time of the newest record.", func(st graven.Status) float64 { return float64(st.Time.UnixNano()) / 1e9 }),
-	gauge("findings", "Damage that the scrub has found and that has not been repaired.", func(st graven.Status) float64 { return float64(uint64(len(st.Scrub.Findings)) + uint64(st.Scrub.More)) }),
+	gauge("damage", "Damage that was found and has not been repaired.", func(st graven.Status) float64 { return float64(len(st.Damage)) }),
+	gauge("findings", "Known damage, and the other findings of the scrub, such as files that it has rebuilt.", func(st graven.Status) float64 { return float64(uint64(len(st.Scrub.Findings)) + uint64(st.Scrub.More)) }),
 	gauge("writable", "1 if the vault can be written, else 0.", func(st graven.Status) float64 {
 		if st.Writable {
 			return 1

@@ -35,6 +35,9 @@ type readiness struct {
 	work      sync.WaitGroup
 	vaults    atomic.Pointer[Health] // what the last survey found
 	failed    map[string]time.Time   // when a vault could not be opened; owned by the running survey
+
+	listing health.Task                         // of damage
+	damage  atomic.Pointer[map[string][]string] // what the last listing found
 }
 
 // obstacles returns why requests should not come here; with writes, why writes should not.
@@ -123,6 +126,7 @@ func (s *Server) surveyVaults() (h Health) {
 // close waits for a survey that is running.
 func (r *readiness) close() {
 	r.surveying.Stop()
+	r.listing.Stop()
 	r.work.Wait()
 }
 

@@ -8,7 +8,7 @@ const atOnce = 8; // vaults
 
 function health(status, well) {
   const problems = [status.notWritable, ...(status.findings ?? [])].filter(Boolean);
-  return [problems.length > 0 ? problems.map(foreign) : well, ' ', word()];
+  return [status.damage && [link('storage', { vault: status.name }, 'Damaged'), ': '], problems.length > 0 ? problems.map(foreign) : well, ' ', word()];
 }
 
 const cosigners = ({ origin, signatures }) => signatures.slice(1).map((s) => h('div', {}, s.name === origin ? 'the log itself' : foreign(s.name), quiet(` ${s.algorithm}, ${s.checked ? 'verified' : 'not checked'}`)));

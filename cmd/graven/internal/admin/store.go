@@ -177,6 +177,9 @@ func statusCommand(a *cli.App) *cobra.Command {
 				if stamp != nil {
 					out["stamp"] = stamp
 				}
+				if len(st.Damage) > 0 {
+					out["damage"] = damageJSON(st.Damage)
+				}
 				out["scrub"] = scrubJSON(st.Scrub)
 				if why := notWritable(st); why != "" {
 					out["not_writable"] = why
@@ -211,6 +214,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 					if st.Scrub.More > 0 {
 						fmt.Fprintf(w, "found      %d more; run graven check\n", st.Scrub.More)
 					}
+					printDamage(w, st.Damage)
 					if why := notWritable(st); why != "" {
 						fmt.Fprintf(w, "writing    not possible: %s\n", cli.OneLine(why))
 					}
