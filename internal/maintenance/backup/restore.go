@@ -43,6 +43,8 @@ type RestoreOptions struct {
 	// Resume accepts a vault that was restored from this same backup and has not been adopted. It is
 	// verified again and reported as Existing, and no file of the backup but the manifest is read.
 	Resume bool
+	// Update accepts an unadopted restore of another backup of the same history. The newer of the two stays.
+	Update bool
 	// Accept is called with the manifest, before anything is written. Its error ends the restore. It may be nil.
 	Accept func(Info) error
 	// Inspect is called with the verified vault. The view is valid only during the call. It may be nil.
@@ -105,7 +107,9 @@ func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*Resto
 		Vault: name, ID: m.vault.String(), Origin: m.head.Origin, Size: m.head.Size, Root: m.head.Root,
 	}}
 	r.meter = base.Meter{Tell: o.Progress, Total: m.info().Bytes}
-	if o.Resume && r.isDone() {
+	if o.Update && r.canUpdate() {
+		err = r.update()
+	} else if o.Resume && r.isDone() {
 		err = r.verifyExisting()
 	} else {
 		err = s.Dir().PublishFolder(vaultdir.VaultsName+"/"+name, r.build)
@@ -176,7 +180,7 @@ type restorer struct {
 func (r *restorer) build(d fsx.Disk) error {
 	dir := fsx.NewDir(d, fsx.RestoreRules())
 	r.copied = r.meter.Pass(r.meter.Total/2, r.meter.Total) // the other half is for verifying
-	if err := r.copy(dir); err != nil {
+	if err := r.copy(dir.Publish); err != nil {
 		return err
 	}
 	if err := r.around(dir); err != nil {
@@ -207,7 +211,7 @@ func madeAgain(name string) bool {
 
 // copy takes over every file that the manifest lists, and no other, and holds
 // each against its hash.
-func (r *restorer) copy(dir fsx.Dir) error {
+func (r *restorer) copy(publish func(name string, write func(io.Writer) error) error) error {
 	seen := make([]bool, len(r.m.Files))
 	for {
 		if err := r.ctx.Err(); err != nil {
@@ -235,7 +239,7 @@ func (r *restorer) copy(dir fsx.Dir) error {
 		if err := fits(f, in); err != nil {
 			return err
 		}
-		if err := dir.Publish(name, func(w io.Writer) error { return r.take(f, in, w) }); err != nil {
+		if err := publish(name, func(w io.Writer) error { return r.take(f, in, w) }); err != nil {
 			return err
 		}
 	}
