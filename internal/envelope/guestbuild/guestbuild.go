@@ -1,7 +1,7 @@
 // Package guestbuild builds the guest's WebAssembly module from Graven's source.
 //
 // It runs go build for wasip1 with an overlay, which changes a few files of the standard library for
-// that build alone, and passes the result through package wasmopt. The engine is compiled as it is.
+// that build alone. The engine is compiled as it is.
 //
 //   - Package syscall gets no functions for files. Any program that links package log would
 //     otherwise import some, although it never calls them.
@@ -24,8 +24,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-
-	"graven/internal/envelope/wasmopt"
 )
 
 const mainPackage = "./internal/envelope/guest/wasm"
@@ -178,14 +176,7 @@ func Build(ctx context.Context, source string) ([]byte, error) {
 	if _, err := run(ctx, source, env, filepath.Join(link, "bin", "go"), "build", "-overlay", overlay, "-trimpath", "-buildvcs=false", "-o", module, mainPackage); err != nil {
 		return nil, err
 	}
-	wasm, err := os.ReadFile(module)
-	if err != nil {
-		return nil, err
-	}
-	if wasm, _, err = wasmopt.Rewrite(wasm); err != nil {
-		return nil, fmt.Errorf("optimizing the guest: %w", err)
-	}
-	return wasm, nil
+	return os.ReadFile(module)
 }
 
 // writeOverlay writes the file for go build's -overlay, and the edited files next to it.
