@@ -8,9 +8,6 @@
 //   - SHA-256 and the verification of Ed25519 signatures are calls to the host. They are pure
 //     functions, so they give the guest no authority. In WebAssembly they would take about a third
 //     of a commit's time.
-//   - The runtime never shrinks a stack, which wasmopt relies on.
-//   - Most atomic operations are inlined, since there is one thread. Small ranges are cleared by one
-//     copy, and bytes are compared and lines counted a word at a time.
 //
 // If a release of Go changes one of those files so that an edit no longer applies, the build fails.
 package guestbuild
@@ -73,73 +70,6 @@ $0
 	if len(publicKey) == PublicKeySize && len(sig) == SignatureSize && len(message) > 0 {
 		return hostVerify(&publicKey[0], &sig[0], &message[0], uint32(len(message))) == 1
 	}`,
-	},
-	{"runtime/stack.go", `if debug\.gcshrinkstackoff > 0 {`, "if true {"},
-	{"internal/runtime/atomic/atomic_wasm.go", `//go:noinline\n(func (?:Load|Xadd|Cas\(|Cas64))`, "$1"},
-	{
-		"internal/bytealg/equal_wasm.s",
-		`loop:\n\tLoop\n`,
-		`$0
-		Get R2
-		I64Const $$8
-		I64GeU
-		If
-			Get R0
-			I32WrapI64
-			I64Load $$0
-			Get R1
-			I32WrapI64
-			I64Load $$0
-			I64Eq
-			If
-				Get R0
-				I64Const $$8
-				I64Add
-				Set R0
-				Get R1
-				I64Const $$8
-				I64Add
-				Set R1
-				Get R2
-				I64Const $$8
-				I64Sub
-				Set R2
-				Br $$2
-			End
-		End
-`,
-	},
-	{
-		"internal/bytealg/count_generic.go",
-		`func Count\(b \[\]byte, c byte\) int {`,
-		`$0
-	for n := 0; c == '\n'; n++ {
-		i := IndexByte(b, c)
-		if i < 0 {
-			return n
-		}
-		b = b[i+1:]
-	}`,
-	},
-	{
-		"runtime/memclr_wasm.s",
-		`\tMOVD n\+8\(FP\), R1\n`,
-		`$0
-	Get R1
-	I64Const $$1024 // the size of zeroVal
-	I64LeU
-	If
-		MOVD $$runtime·zeroVal(SB), R2
-		Get R0
-		I32WrapI64
-		Get R2
-		I32WrapI64
-		Get R1
-		I32WrapI64
-		MemoryCopy
-		RET
-	End
-`,
 	},
 }
 
