@@ -16,8 +16,16 @@ import (
 	"github.com/ulikunitz/xz"
 )
 
-// unpack extracts a .tar.xz archive into dir, without the archive's top-level folder.
+// additions is the folder of an archive with the data that 0.1.0 could not store.
+const additions = "more/"
+
+// unpack extracts a .tar.xz archive into dir, without the archive's top-level folder and its additions.
 func unpack(t *testing.T, archive, dir string) {
+	t.Helper()
+	unpackFolder(t, archive, "", dir)
+}
+
+func unpackFolder(t *testing.T, archive, folder, dir string) {
 	t.Helper()
 	file, err := os.Open(archive)
 	must(t, err)
@@ -32,7 +40,8 @@ func unpack(t *testing.T, archive, dir string) {
 		}
 		must(t, err)
 		_, name, _ := strings.Cut(header.Name, "/")
-		if name == "" {
+		name, inside := strings.CutPrefix(name, folder)
+		if !inside || name == "" || strings.HasPrefix(name, additions) {
 			continue
 		}
 		supported := []byte{tar.TypeDir, tar.TypeReg, tar.TypeGNUSparse}
