@@ -1,10 +1,7 @@
 package multipart
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
 	"crypto/md5"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -13,6 +10,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/util/spool"
 	"graven/server/s3/sigv4"
 )
 
@@ -34,47 +32,29 @@ type Part struct {
 	Checksum sigv4.Checksum
 	Modified time.Time
 
-	file *graven.Spool
-	key  [32]byte // for AES-256 in counter mode; it encrypts nothing else, so the counter starts at 0
-	crc  uint32   // CRC-32C of the file
+	file    *graven.Spool
+	key     spool.Key
+	written measured
 }
 
-// crypter encrypts or decrypts a part, and measures its ciphertext.
-type crypter struct {
-	from    io.Reader
-	stream  cipher.Stream
-	encrypt bool
-	size    int64
-	crc     uint32
+// measured counts and sums the ciphertext of a part.
+type measured struct {
+	size int64
+	crc  uint32
 }
 
-func (p *Part) crypter(from io.Reader, encrypt bool) *crypter {
-	block, _ := aes.NewCipher(p.key[:]) // the key has a valid length
-	return &crypter{from: from, stream: cipher.NewCTR(block, make([]byte, aes.BlockSize)), encrypt: encrypt}
-}
-
-func (c *crypter) Read(b []byte) (int, error) {
-	n, err := c.from.Read(b)
-	b = b[:n]
-	if c.encrypt {
-		c.stream.XORKeyStream(b, b)
-	}
-	c.size, c.crc = c.size+int64(n), crc32.Update(c.crc, crc32.MakeTable(crc32.Castagnoli), b)
-	if !c.encrypt {
-		c.stream.XORKeyStream(b, b)
-	}
-	return n, err
+func (m *measured) Write(b []byte) (int, error) {
+	m.size, m.crc = m.size+int64(len(b)), crc32.Update(m.crc, crc32.MakeTable(crc32.Castagnoli), b)
+	return len(b), nil
 }
 
 // Receive spools a part in a vault's folder. Pass the result to [Uploads.Add].
 func Receive(v *graven.Vault, number int, body Source) (p *Part, err error) {
-	p = &Part{Number: number}
-	_, _ = rand.Read(p.key[:]) // it never fails
-	c := p.crypter(body, true)
-	if p.file, err = v.Spool(c); err != nil {
+	p = &Part{Number: number, key: spool.NewKey()}
+	if p.file, err = v.Spool(io.TeeReader(p.key.Reader(body), &p.written)); err != nil {
 		return nil, err
 	}
-	p.Size, p.crc, p.MD5, p.Checksum = c.size, c.crc, body.MD5(), body.Checksum()
+	p.Size, p.MD5, p.Checksum = p.written.size, body.MD5(), body.Checksum()
 	return p, nil
 }
 
@@ -84,7 +64,8 @@ func Join(parts []*Part) io.ReadCloser { return &joined{parts: parts} }
 type joined struct {
 	parts []*Part       // that are left
 	file  io.ReadCloser // of the first; nil if it is not open
-	plain *crypter
+	plain io.Reader
+	read  measured
 }
 
 func (j *joined) Read(b []byte) (n int, err error) {
@@ -99,10 +80,10 @@ func (j *joined) Read(b []byte) (n int, err error) {
 			} else if err != nil {
 				return 0, err
 			}
-			j.plain = p.crypter(j.file, false)
+			j.plain, j.read = p.key.Reader(io.TeeReader(j.file, &j.read)), measured{}
 		}
 		if n, err = j.plain.Read(b); errors.Is(err, io.EOF) {
-			if j.plain.size != p.Size || j.plain.crc != p.crc {
+			if j.read != p.written {
 				return 0, fmt.Errorf("part %d: %w", p.Number, ErrLostPart)
 			}
 			j.parts, err = j.parts[1:], j.Close()
