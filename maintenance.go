@@ -277,6 +277,9 @@ type RestoreOptions struct {
 	// Resume accepts a vault that was restored from this same backup and has not been adopted. It is verified again and
 	// reported as Existing, and only the manifest of the backup is read.
 	Resume bool
+	// Update accepts a vault that was restored from any backup of the same history and has not been adopted. A newer
+	// backup replaces it. Otherwise it is verified again, and reported as Existing unless it gains signing keys.
+	Update bool
 	// Accept is called with the manifest before anything is written. Its error ends the restore. It may be nil.
 	Accept func(BackupInfo) error
 	// Inspect is called with the verified vault. The view is valid only during the call. It may be nil.
@@ -309,7 +312,7 @@ func OpenForRestore(ctx context.Context, host Host, o Options) (*Store, error) {
 //
 // The vault is read-only until [Store.Adopt], because others may know records that the backup lacks.
 func (s *Store) Restore(ctx context.Context, src BackupReader, o RestoreOptions) (*RestoreReport, error) {
-	options := backup.RestoreOptions{Vault: o.Vault, VKey: o.VKey, Progress: o.Progress, StoredAs: o.StoredAs, Resume: o.Resume}
+	options := backup.RestoreOptions{Vault: o.Vault, VKey: o.VKey, Progress: o.Progress, StoredAs: o.StoredAs, Resume: o.Resume, Update: o.Update}
 	if o.Accept != nil {
 		options.Accept = func(info backup.Info) error { return o.Accept(BackupInfo(info)) }
 	}

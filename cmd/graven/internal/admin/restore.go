@@ -21,8 +21,9 @@ func restoreCommand(a *cli.App) *cobra.Command {
 		Short: "Restore the vaults of a backup",
 		Long: "Restore every vault of a backup. SOURCE is a backup directory, a .tar.zst file, or - to read such a\n" +
 			"file from standard input. With --vault, only that vault and its read ledger are restored. The store\n" +
-			"is created if it does not exist. A vault keeps its name, so the store must not already have a vault\n" +
-			"of that name. --vault '' restores all vaults even if GRAVEN_VAULT or the vault setting selects one.\n\n" +
+			"is created if it does not exist. A vault keeps its name. An earlier restore of it that has not been\n" +
+			"adopted is replaced if this backup continues it; no other vault is ever replaced.\n" +
+			"--vault '' restores all vaults even if GRAVEN_VAULT or the vault setting selects one.\n\n" +
 			"Each vault is verified before it appears in the store: file hashes, log lines, root hashes, blocks,\n" +
 			"values, states and the checkpoint's signature. A vault that is damaged, incomplete or missing from\n" +
 			"the backup is reported and not restored; the others are. To finish an interrupted restore, run it\n" +

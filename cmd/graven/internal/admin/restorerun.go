@@ -102,7 +102,7 @@ func (r *restoreRun) single(restore restoreFunc) error {
 	return restoreAdvice(r.vault(restore, o))
 }
 
-// choose selects the vaults to restore, and refuses a store in which one of them is in use.
+// choose selects the vaults to restore, and refuses a store in which the first is in use.
 func (r *restoreRun) choose(ctx context.Context, list backupset.List) error {
 	r.list, r.names = list, list
 	if name := r.a.Conf.Vault; r.a.Conf.VaultGiven {
@@ -117,14 +117,10 @@ func (r *restoreRun) choose(ctx context.Context, list backupset.List) error {
 	noteNarrowed(r.a, r.names, list)
 	r.several = len(r.names) > 1
 	present, _ := r.store.Vaults(ctx) // a new store has no folder of vaults
-	for _, name := range r.names {
-		if !slices.Contains(present, name) || r.accompanies(name) {
-			continue
-		}
-		// An earlier run may have restored it, which the restore of that vault finds out.
-		if info := r.store.Describe(name); !info.Restored && (!info.Mirror || info.Name == name) {
-			return r.existsError(name, present)
-		}
+	// An earlier run may have restored it, which the restore of that vault finds out.
+	first := r.names[0]
+	if info := r.store.Describe(first); slices.Contains(present, first) && !r.accompanies(first) && !info.Restored && (!info.Mirror || info.Name == first) {
+		return r.existsError(first, present)
 	}
 	return nil
 }
@@ -173,6 +169,8 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 		return cli.WithHint(err, fmt.Sprintf("Nothing was restored. The verifier key does not belong to vault %s. If it belongs to another vault of the backup, name that vault with --vault.", name))
 	case exists && r.accompanies(name) && r.store.Describe(name).ID == backup.ID:
 		r.a.Talk("note: the store already has the read ledger %s, which was kept", name)
+	case exists && name != r.names[0] && r.store.Describe(name).ID == backup.ID && !r.store.Describe(name).Restored:
+		r.a.Talk("warning: vault %s is in use in the store, so it was kept and not compared with the backup", name)
 	default:
 		if exists {
 			r.refused = append(r.refused, name)
@@ -200,6 +198,7 @@ func memberAdvice(err error, name string) error {
 // vault restores one vault, and records the result if there is no error.
 func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 	audited := false
+	o.Update = true
 	o.Progress, o.Inspect = r.progress.Progress, func(w *graven.View) { audited = reads.Known(w) }
 	v, err := restore(o)
 	r.progress.End()
@@ -235,7 +234,11 @@ func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 func (r *restoreRun) finish(ctx context.Context) error {
 	present, _ := r.store.Vaults(ctx) // a new store has no folder of vaults
 	if r.fresh == 0 && len(r.errs) == 0 {
-		return r.existsError(r.names[0], present)
+		// A script that restores vault by vault finds that the backup of the default vault has brought the others.
+		name := slices.Concat(r.names, r.restored)[0]
+		if cameAlong := len(r.list) <= 1 && len(present) > 1 && name != "main"; !cameAlong {
+			return r.existsError(name, present)
+		}
 	}
 	for _, name := range r.audited {
 		if ledger, found := ledgerOf(name, present); !found {
