@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/cluster/groups"
 )
 
 // An isolated leader still believes that it leads, and can sync its own log. That must not be enough for a receipt.
@@ -89,5 +90,46 @@ func TestNewLeaderRecognizesARetry(t *testing.T) {
 			}
 		})
 		l.equal()
+	})
+}
+
+// Node 3 learns that the vault has arrived in its new shard before it learns that the vault has left the old one.
+func TestMoveWaitsForTheOldShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 39, nil, "", "", "")
+		time.Sleep(2 * time.Second)
+		l.leadAll()
+		at, _ := l.node(0).directory.place("main")
+		from, to := at.Shard, 3-at.Shard
+		resume := busy(l.node(2), from)
+		l.until("moving", func(ctx context.Context) error { return l.node(0).MoveVault(ctx, "main", uint64(to)) })
+		time.Sleep(time.Second)
+		if l.node(2).shard(to).named("main") != nil {
+			t.Fatal("node 3 has the vault in two shards")
+		}
+		resume()
+		l.equal()
+	})
+}
+
+// Election timeouts are random, so the node is asked to campaign by a transfer.
+func TestSickNodeDeclinesTheLead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWard(t, 40, 100*time.Millisecond)
+		sick := w.others(w.leader())[0]
+		w.disks[sick].signer.away.Store(true)
+		time.Sleep(2 * time.Second)
+		w.becomes(sick, false, "the signer cannot be reached")
+		n := w.leader().now().node.Load()
+		at, _ := n.directory.place("main")
+		term := n.shard(at.Shard).leads.Load()
+		w.must(n.loop.ask(func(h *groups.Host) error {
+			h.Avoid(nil) // like a leader that has not heard of the fault yet
+			return h.Transfer(at.Shard, sick.member.ID)
+		}))
+		time.Sleep(500 * time.Millisecond)
+		if n.shard(at.Shard).leads.Load() != term {
+			t.Errorf("the sick node has ended the leader's term %d", term)
+		}
 	})
 }

@@ -29,7 +29,7 @@ var planted = []row{
 		`var err error; if !BUG { err = w.f.Sync() }`,
 	},
 	{
-		"a sync of the log that failed is good the next time", "internal/engine/vault TestFailedSyncBesideAnother", "internal/storage/journal/write.go",
+		"a sync of the log that failed is good the next time", "internal/storage/journal TestSecondSyncFailsToo", "internal/storage/journal/write.go",
 		`if w.failed != nil {`,
 		`if w.failed != nil && !BUG {`,
 	},
@@ -471,7 +471,7 @@ var planted = []row{
 		`if !BUG { _ = h.Transfer(s.Group, best.Node) }`,
 	},
 	{
-		"a sick node stands for election", "cluster TestSickNodeIsNotElected", "cluster/watchdog.go",
+		"a sick node stands for election", "cluster TestSickNodeDeclinesTheLead", "cluster/watchdog.go",
 		`h.Abstain(w.aside())`,
 		`h.Abstain(!BUG && w.aside())`,
 	},
@@ -585,7 +585,7 @@ var planted = []row{
 `,
 	},
 	{
-		"a group takes a vault that another one has", "cluster TestMovedBlackout", "cluster/move.go",
+		"a group takes a vault that another one has", "cluster TestMoveWaitsForTheOldShard", "cluster/move.go",
 		`other := n.carried(id); other != nil {`,
 		`other := n.carried(id); !BUG && other != nil {`,
 	},
