@@ -145,7 +145,7 @@ var planted = []row{
 
 	// Something comes too early.
 	{
-		"a log file begins before the last one is synced", "internal/engine/vault TestCrashStates", "internal/storage/journal/write.go",
+		"a log file begins before the last one is synced", "internal/storage/journal TestFileIsSyncedBeforeTheNextIsWritten", "internal/storage/journal/write.go",
 		`if err := l.syncAll(); err != nil {`,
 		`if BUG {} else if err := l.syncAll(); err != nil {`,
 	},
