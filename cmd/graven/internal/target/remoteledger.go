@@ -225,7 +225,7 @@ func (r *Remote) Status() (st graven.Status, err error) {
 		Name: m.Name, Vault: m.Id, Origin: m.Origin, Size: m.Size, Published: m.Published, Height: m.Height, Epoch: m.Epoch,
 		Root: root, State: state, Keys: m.KeysEver, Live: m.Keys, Versions: m.Versions, Artifacts: m.Artifacts,
 		LogBytes: int64(m.LogBytes), BlockBytes: int64(m.BlockBytes), Time: m.Time.AsTime(),
-		Writable: m.NotWritable == "", Why: m.NotWritable, Mirror: m.Mirror, Missing: m.Missing,
+		Writable: m.NotWritable == "", Why: m.NotWritable, Mirror: m.Mirror, Missing: m.Missing, Damage: damageOf(m.Damage),
 	}
 	st.Scrub.Started, st.Scrub.Finished, st.Scrub.Done = timeOf(m.ScrubStarted), timeOf(m.ScrubFinished), m.ScrubDone
 	for _, what := range m.Findings {
