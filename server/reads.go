@@ -506,7 +506,7 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 		Root: st.Root.String(), State: st.State.String(), Keys: st.Live, KeysEver: st.Keys, Versions: st.Versions, Artifacts: st.Artifacts,
 		LogBytes: uint64(st.LogBytes), BlockBytes: uint64(st.BlockBytes), Time: timestamppb.New(st.Time), NotWritable: st.Why,
 		ScrubStarted: timeOf(st.Scrub.Started), ScrubFinished: timeOf(st.Scrub.Finished), ScrubDone: st.Scrub.Done, Missing: st.Missing, Mirror: st.Mirror,
-		Warnings: append(l.s.warnings(ctx, v), l.s.anchorWarnings(ctx, v)...),
+		Warnings: append(l.s.warnings(ctx, v), l.s.anchorWarnings(ctx, v)...), Damage: damageOf(ctx, v),
 	}
 	for _, f := range st.Scrub.Findings {
 		out.Findings = append(out.Findings, f.String())

@@ -122,9 +122,13 @@ type Stored struct {
 	App *cli.App
 }
 
-func (v Stored) View() View                     { return StoredView{v.Vault.View()} }
-func (v Stored) Refresh(context.Context) error  { return nil }
-func (v Stored) Status() (graven.Status, error) { return v.Vault.Status(), nil }
+func (v Stored) View() View                    { return StoredView{v.Vault.View()} }
+func (v Stored) Refresh(context.Context) error { return nil }
+func (v Stored) Status() (graven.Status, error) {
+	st := v.Vault.Status()
+	st.Damage = v.Damage(context.Background()) // with the keys
+	return st, nil
+}
 
 func (v Stored) Begin(id string, f Filing) (Transaction, error) {
 	tx := &graven.Tx{ID: id, Class: f.Class, DataSubject: f.DataSubject}
