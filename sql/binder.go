@@ -375,7 +375,9 @@ func (b *binder) asArray(n *node) *node {
 
 // cases is CASE. The engine computes only what is chosen.
 func (b *binder) cases(x *syntax.Case, s *scope) (*node, error) {
-	s = s.withoutSets()
+	if !b.inView() {
+		s = s.withoutSets()
+	}
 	if _, row := x.X.(*syntax.Row); x.X == nil || row {
 		return b.branches(x, x.X, s)
 	}

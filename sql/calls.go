@@ -37,7 +37,7 @@ func (b *binder) call(x *syntax.Call, s *scope) (*node, error) {
 		return nil, b.wrong(x.At, sqlstate.WrongObjectType, "%s is not an aggregate or window function", name)
 	case setFunctions[name] != nil:
 		return b.setItem(x, s)
-	case name == "coalesce":
+	case name == "coalesce" && !b.inView():
 		s = s.withoutSets()
 	}
 	in := x.Args

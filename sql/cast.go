@@ -18,7 +18,7 @@ func (b *binder) cast(n *node, to types.Type, how int) (*node, error) {
 		return b.castToUserType(n, to, how)
 	}
 	if from.Kind != types.Unknown && from.Plain() != to.Plain() && builtin.IsStableCast(from, to) {
-		b.env.Uses("cast from " + from.Plain().String() + " to " + to.Plain().String())
+		b.env.Uses("cast from "+from.Plain().String()+" to "+to.Plain().String(), false, from, to)
 	}
 	if m, err := b.registeredCast(n, to, how); m != nil || err != nil {
 		return m, err

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"graven"
+	"graven/record"
+	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -38,7 +40,32 @@ func (s *Session) submit(ctx context.Context, r *tables.Reader) error {
 
 // record commits the permanent writes of a reader to the ledger.
 func (s *Session) record(ctx context.Context, r *tables.Reader) error {
-	tx := &graven.Tx{}
+	if r.WritesVersion2() {
+		// These errors have written nothing, and may come from the additional keys alone.
+		err := s.recordInPlace(ctx, r)
+		if !errors.Is(err, tables.ErrNeedsVersion2) && !errors.Is(err, graven.ErrLimit) && !errors.Is(err, graven.ErrConflict) {
+			return err
+		}
+	}
+	return s.recordWith(ctx, r, &graven.Tx{})
+}
+
+// recordInPlace commits the writes of a reader in version 1 of the format, which release 0.1.0 can read.
+func (s *Session) recordInPlace(ctx context.Context, r *tables.Reader) error {
+	tx, newest := &graven.Tx{}, s.db.view().In(record.SpaceSQL)
+	before, err := s.catalogAt(newest)
+	if err != nil {
+		return err
+	}
+	r, err = r.InPlace(tx, newest, before, func(from, to types.Type) bool { return lineage.Widens(from, to) && lineage.SameKeys(from, to) })
+	if err != nil {
+		return err
+	}
+	return s.recordWith(ctx, r, tx)
+}
+
+// recordWith adds the writes of a reader to tx, and commits it.
+func (s *Session) recordWith(ctx context.Context, r *tables.Reader, tx *graven.Tx) error {
 	err := r.AddTo(ctx, tx, outlet{s}.Stage)
 	if r.Reserved() > 0 {
 		s.largeTries++

@@ -104,11 +104,10 @@ func (d *definer) save(prefix, name string, doc any) error {
 			return err
 		}
 	}
-	text, err := json.Marshal(doc)
+	text, err := tables.Document(doc)
 	if err != nil {
 		return err
 	}
-	text = canonical(text)
 	if t, is := doc.(*tables.Table); is && !t.Temporary() && slices.ContainsFunc(expressionsOf(t.Clone()), func(x *string) bool {
 		return strings.Contains(*x, tables.Temp) && readsTemporary(*x, refs.Expression)
 	}) {
@@ -127,26 +126,6 @@ func (d *definer) save(prefix, name string, doc any) error {
 	}
 	d.counters.V = max(d.counters.V, tables.VersionOf(doc, text))
 	return d.changed()
-}
-
-// canonical writes the strings of a document as those of the log are written.
-func canonical(text []byte) (out []byte) {
-	for i := 0; i < len(text); i++ {
-		if text[i] != '"' {
-			out = append(out, text[i])
-			continue
-		}
-		end := i + 1
-		for ; text[end] != '"'; end++ {
-			if text[end] == '\\' {
-				end++
-			}
-		}
-		var s string
-		_ = json.Unmarshal(text[i:end+1], &s) // it was just made
-		out, i = record.AppendString(out, s), end
-	}
-	return out
 }
 
 // needed refuses a definition without what foreign keys rest on: each wants an index that begins with its columns,

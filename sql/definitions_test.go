@@ -160,7 +160,7 @@ func TestCatalogVersion(t *testing.T) {
 		"COMMENT ON TABLE t IS 'x'":          2,
 		"ALTER TABLE t ADD ip inet":          2,
 		"ALTER TABLE t SET (append_only)":    2,
-		"TRUNCATE t; CREATE TABLE u (a int)": 2,
+		"TRUNCATE t; CREATE TABLE u (a int)": 1,
 	} {
 		k := newKit(t)
 		k.must("CREATE TABLE t (a int); " + text)

@@ -291,6 +291,10 @@ func (b *binder) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *sc
 	return b.named(s, "("+text+")", columns, alias, f.Columns, f.Name.At)
 }
 
+// inView reports whether the query of a view is bound. Release 0.1.0 stored views with some constructs that
+// PostgreSQL refuses. Those with a clear meaning stay valid in views.
+func (b *binder) inView() bool { return b.depth > 0 }
+
 // joinText writes a join.
 func (b *binder) joinText(j *syntax.Join, s *scope) (string, error) {
 	in := &scope{outer: s.outer, with: s.with, noAggs: "JOIN conditions", noWindows: "JOIN conditions", beside: s.aside(), mentions: s.mentions}

@@ -234,7 +234,7 @@ var goldenStatements2 = []string{
 // TestGoldenTables: these statements make these keys and values, and they mean these tables.
 func TestGoldenTables(t *testing.T) {
 	t.Run("version 1", func(t *testing.T) {
-		// The vector is what release 0.1.0 wrote. A rewrite is now stored as version 2, so only the statements before
+		// The vector is what release 0.1.0 wrote. A rewrite now leaves a mark in the definition, so only the statements before
 		// the first one are run, and they must still write what the vector has.
 		var want goldenTables
 		readGolden(t, "tables.json", &want)
@@ -252,18 +252,20 @@ func TestGoldenTables(t *testing.T) {
 			t.Errorf("written are\n%s\nwanted\n%s", got, want)
 		}
 	})
-	t.Run("version 2", func(t *testing.T) {
-		now := writesGolden(t, goldenStatements2)
-		if *update {
-			writeGolden(t, "tables2.json", now)
-		}
-		var want goldenTables
-		readGolden(t, "tables2.json", &want)
-		if got, want := fmt.Sprint(now.Entries), fmt.Sprint(want.Entries); got != want || len(now.Tables) != 2 {
-			t.Errorf("written are\n%s\nwanted\n%s", got, want)
-		}
-		readsGolden(t, want)
-	})
+	for file, statements := range map[string][]string{"tables2.json": goldenStatements2, "replaced.json": goldenReplacements} {
+		t.Run(file, func(t *testing.T) {
+			now := writesGolden(t, statements)
+			if *update {
+				writeGolden(t, file, now)
+			}
+			var want goldenTables
+			readGolden(t, file, &want)
+			if got, want := fmt.Sprint(now.Entries), fmt.Sprint(want.Entries); got != want || len(now.Tables) != 2 {
+				t.Errorf("written are\n%s\nwanted\n%s", got, want)
+			}
+			readsGolden(t, want)
+		})
+	}
 }
 
 // writesGolden runs statements with a fixed clock and fixed randomness.

@@ -25,7 +25,7 @@ var functions = func() builtin.Registry {
 	builtin.MoreTexts(pure)
 	for name, list := range m {
 		for _, f := range list {
-			f.Stable = pure[name] == nil && !slices.Contains(immutableHostFunctions, name)
+			f.Varies = pure[name] == nil && !slices.Contains(immutableHostFunctions, name)
 		}
 		all[name] = append(all[name], list...)
 	}

@@ -76,7 +76,7 @@ func (b *binder) rowDocument(a *node) (*node, error) {
 
 // makeJSON is one of jsonMakers.
 func (b *binder) makeJSON(name string, args []*node, at int) (*node, error) {
-	b.env.Uses(name)
+	b.env.Uses(name, false, typesOf(args)...)
 	t, finish := builtin.DocumentType(name)
 	object := strings.HasSuffix(name, "_object")
 	if name == "row_to_json" && len(args) == 2 {

@@ -250,6 +250,7 @@ func (l countingLedger) View() View { return countingView{l.Ledger.View(), l.rea
 // TestAlterWithoutRows counts the rows that a statement reads and the keys that it writes.
 func TestAlterWithoutRows(t *testing.T) {
 	k := newKit(t)
+	k.must("CREATE SCHEMA s") // version 1 of the format needs more writes
 	k.must(`CREATE TABLE a (id smallint PRIMARY KEY CHECK (id > 0), s varchar(5) UNIQUE CHECK (s <> ''), c char(2), n numeric(6,2), at timestamp(0), i int, list int[], gone int NOT NULL);
 		INSERT INTO a SELECT i, i, 'x', i, '2026-01-02', i, ARRAY[i], i FROM generate_series(1, 50) AS i;
 		CREATE TABLE b (a smallint REFERENCES a); INSERT INTO b VALUES (1); CREATE UNIQUE INDEX a_n ON a (n)`)

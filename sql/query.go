@@ -224,7 +224,9 @@ func (b *binder) output(x syntax.Expr, columns []*attribute, same func(i, j int)
 			}
 			return int(n) - 1, nil
 		}
-		return -1, b.wrong(x.At, sqlstate.Syntax, "non-integer constant in ORDER BY")
+		if !b.inView() {
+			return -1, b.wrong(x.At, sqlstate.Syntax, "non-integer constant in ORDER BY")
+		}
 	case *syntax.Column:
 		if x.Schema != "" {
 			return -1, nil

@@ -78,6 +78,23 @@ func unwrapped(q *syntax.Query) *syntax.Query {
 	}
 }
 
+// viewRecursion returns the query to bind for a WITH query of a view that reads its own name, and whether that is a
+// recursion. Outside the recursive term, the name means a table. A LIMIT or OFFSET applies to the result.
+func viewRecursion(c syntax.CTE) (_ *syntax.Query, recursive bool) {
+	q := unwrapped(c.Query)
+	if op, ok := q.Body.(*syntax.SetOp); !ok || readsOf(op.Right, c.Name) == nil {
+		return q, false
+	}
+	if q.Limit == nil && q.Offset == nil {
+		return q, true
+	}
+	limited := *q
+	c.Query = &syntax.Query{With: q.With, Recursive: q.Recursive, Body: q.Body}
+	limited.With, limited.Recursive = []syntax.CTE{c}, true
+	limited.Body = &syntax.Select{Items: []syntax.Item{{Star: true}}, From: []syntax.From{&syntax.TableRef{Name: syntax.Name{Name: c.Name}}}}
+	return &limited, false
+}
+
 // recursiveForm applies PostgreSQL's rules for a recursive query, and returns its UNION.
 func (b *binder) recursiveForm(q *syntax.Query, c syntax.CTE) (*syntax.SetOp, error) {
 	op, ok := q.Body.(*syntax.SetOp)
@@ -90,10 +107,10 @@ func (b *binder) recursiveForm(q *syntax.Query, c syntax.CTE) (*syntax.SetOp, er
 	if reads := readsOf(&syntax.Query{With: q.With, Recursive: q.Recursive}, c.Name); reads != nil {
 		return nil, misplaced(reads[0], "within a subquery")
 	}
-	if q.Order != nil || q.Limit != nil || q.Offset != nil || q.Locks != nil {
+	if !b.inView() && (q.Order != nil || q.Limit != nil || q.Offset != nil || q.Locks != nil) {
 		return nil, b.wrong(c.At, sqlstate.FeatureNotSupported, "ORDER BY, LIMIT, OFFSET and FOR UPDATE in a recursive query are not implemented")
 	}
-	if reads := readsOf(op.Left, c.Name); reads != nil {
+	if reads := readsOf(op.Left, c.Name); reads != nil && !b.inView() {
 		return nil, misplaced(reads[0], "within its non-recursive term")
 	}
 	for i, r := range readsOf(op.Right, c.Name) {

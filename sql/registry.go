@@ -107,8 +107,8 @@ func (b *binder) applied(name string, f *builtin.Overload, args []*node) (*node,
 	if err != nil {
 		return nil, err
 	}
-	if f.Stable || f.Wild || f.Shown {
-		b.env.Uses(name)
+	if f.Stable || f.Varies || f.Wild || f.Shown {
+		b.env.Uses(name, f.Varies || f.Wild, append(typesOf(args), f.Ret)...)
 	}
 	t := f.Ret
 	if t.Kind == types.Unknown {
@@ -146,4 +146,11 @@ func (b *binder) noFunction(name string, args []*node, at int) error {
 	err := b.wrong(at, sqlstate.UndefinedFunction, "function %s(%s) does not exist", name, strings.Join(list, ", "))
 	err.Hint = "No function matches the given name and argument types. You might need to add explicit type casts."
 	return err
+}
+
+func typesOf(nodes []*node) (list []types.Type) {
+	for _, n := range nodes {
+		list = append(list, n.typ)
+	}
+	return list
 }

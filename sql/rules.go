@@ -110,7 +110,7 @@ func (b *binder) computedColumns(r *rules) error {
 			n, err = in.assign(n, c, builtin.Assigned)
 		}
 		if err == nil && (n.wild || n.volatile || hasQuery(c.Computed)) {
-			err = sqlstate.New(sqlstate.InvalidDefinition, "generation expression is not immutable")
+			err = sqlstate.New(sqlstate.InvalidDefinition, mutableGeneration)
 		}
 		if err != nil {
 			return err

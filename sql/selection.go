@@ -297,7 +297,7 @@ func (b *binder) groupItem(x syntax.Expr, items []output, s *scope) (int, error)
 			case it.name() != x.Name.Name:
 			case found < 0:
 				found = i
-			case !syntax.Same(items[found].Expr, it.Expr):
+			case !syntax.Same(items[found].Expr, it.Expr) && !b.inView():
 				return -1, b.wrong(x.At, sqlstate.AmbiguousColumn, "GROUP BY %q is ambiguous", x.Name.Name)
 			}
 		}

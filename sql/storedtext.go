@@ -69,6 +69,7 @@ func (s *Session) inspect(c *tables.Catalog, bind func(b *binder) error) (*built
 // pinQuery returns the stored text of a new view with its literals pinned.
 func (s *Session) pinQuery(c *tables.Catalog, text string) (string, error) {
 	d, err := s.inspect(c, func(b *binder) error {
+		b.depth++
 		list, err := syntax.Parse(text)
 		if err == nil {
 			_, _, err = b.query(list[0].Statement.(*syntax.Query), nil)
@@ -77,6 +78,8 @@ func (s *Session) pinQuery(c *tables.Catalog, text string) (string, error) {
 	})
 	return syntax.ReplaceLiterals(text, d.Pins, 0), err
 }
+
+const mutableGeneration = "generation expression is not immutable"
 
 // pinner pins the literals in the new expressions of one table or domain.
 type pinner struct {
@@ -110,6 +113,9 @@ func (p *pinner) expression(text *string, to types.Type, refusal string) {
 		}
 		return err
 	})
+	if refusal == mutableGeneration { // release 0.1.0 accepted more than PostgreSQL, and computed it in UTC and ISO
+		d.Mutable = d.Unfixed
+	}
 	if *text, p.err = syntax.ReplaceLiterals(*text, d.Pins, len("select ")), err; err == nil && refusal != "" && d.Mutable != "" {
 		e := sqlstate.New(sqlstate.InvalidDefinition, "%s", refusal)
 		e.Detail = "The result of " + d.Mutable + " can depend on the session or the time."
@@ -128,7 +134,7 @@ func (p *pinner) addTable(name string) {
 
 func (p *pinner) column(c *syntax.ColumnDef, t types.Type) {
 	p.expression(&c.Default, t, "")
-	p.expression(&c.Computed, t, "generation expression is not immutable")
+	p.expression(&c.Computed, t, mutableGeneration)
 }
 
 func (p *pinner) checks(list []syntax.Constraint) {

@@ -38,6 +38,7 @@ func (d *definer) createView(st *syntax.CreateView) error {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a view that calls nextval or setval is not supported")
 	}
 	b := d.session.binder(d.catalog, st.Text)
+	b.depth++
 	_, columns, err := b.query(st.Query, nil)
 	if err != nil {
 		return err

@@ -169,18 +169,18 @@ func (b *binder) resolved(w *syntax.Window, base string, defined []syntax.Window
 		return from, err
 	case w.Partition != nil:
 		return nil, b.wrong(at, sqlstate.Windowing, "cannot override PARTITION BY clause of window %q", base)
-	case w.Order != nil && from.Order != nil:
+	case w.Order != nil && from.Order != nil && !b.inView():
 		return nil, b.wrong(at, sqlstate.Windowing, "cannot override ORDER BY clause of window %q", base)
-	case from.Frame != "":
+	case from.Frame != "" && (w.Frame != "" || !b.inView()):
 		return nil, b.wrong(at, sqlstate.Windowing, "cannot copy window %q because it has a frame clause", base)
 	}
-	return &syntax.Window{Partition: from.Partition, Order: slices.Concat(from.Order, w.Order), Frame: w.Frame, Offsets: w.Offsets}, nil
+	return &syntax.Window{Partition: from.Partition, Order: slices.Concat(from.Order, w.Order), Frame: from.Frame + w.Frame, Offsets: slices.Concat(from.Offsets, w.Offsets)}, nil
 }
 
 // namedWindows checks the names in a WINDOW clause.
 func (b *binder) namedWindows(sel *syntax.Select) error {
 	for i, w := range sel.Windows {
-		if slices.ContainsFunc(sel.Windows[:i], func(o syntax.Window) bool { return o.Name == w.Name }) {
+		if !b.inView() && slices.ContainsFunc(sel.Windows[:i], func(o syntax.Window) bool { return o.Name == w.Name }) {
 			return b.wrong(sel.At, sqlstate.Windowing, "window %q is already defined", w.Name)
 		}
 		if _, err := b.resolved(&w, w.Base, sel.Windows[:i], sel.At); err != nil {

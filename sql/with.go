@@ -31,6 +31,9 @@ func (b *binder) commonTables(q *syntax.Query, s *scope) (texts []string, err er
 		var text string
 		var before []string
 		recursive := q.Recursive && readsOf(c.Query, c.Name) != nil
+		if recursive && b.inView() {
+			c.Query, recursive = viewRecursion(c)
+		}
 		if recursive {
 			before, text, err = b.recursive(w, c, s)
 		} else if text, w.columns, err = b.query(c.Query, s); err == nil {

@@ -50,6 +50,7 @@ type document struct {
 	Comment string
 
 	Earlier    []int64
+	Members    []string
 	AppendOnly bool
 	Options    []string
 

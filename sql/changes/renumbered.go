@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/sql/internal/lineage"
+	"graven/sql/internal/tables"
 	"graven/sql/proven"
 )
 
@@ -18,7 +19,7 @@ import (
 // markBulk notes whether a change of a table at record seq has rows that no op of the record stands for. If the
 // definition is otherwise unchanged, it names the action after what happened to the rows.
 func (d *Decoder) markBulk(c *Change, seq uint64, before *catalog) error {
-	if c.Object != Table || c.now == nil || c.was != nil && c.was.number == c.now.number {
+	if c.Object != Table || c.now == nil || c.was != nil && !c.now.replaces(c.was) {
 		return nil
 	}
 	if c.was == nil {
@@ -47,9 +48,14 @@ func (d *Decoder) markBulk(c *Change, seq uint64, before *catalog) error {
 	return cmp.Or(err1, err2)
 }
 
-// onlyRenumbered reports whether a table got a new number and is otherwise defined as it was.
+// replaces reports whether all rows were replaced between another definition of the table and d.
+func (d *definition) replaces(o *definition) bool {
+	return d.number != o.number || tables.Replacements(d.Members) != tables.Replacements(o.Members)
+}
+
+// onlyRenumbered reports whether a table had all rows replaced and is otherwise defined as it was.
 func (c *Change) onlyRenumbered() bool {
-	return c.was != nil && c.now != nil && c.Object == Table && c.was.number != c.now.number && slices.Equal(c.was.lines(), c.now.lines())
+	return c.was != nil && c.now != nil && c.Object == Table && c.now.replaces(c.was) && slices.Equal(c.was.lines(), c.now.lines())
 }
 
 func (d *Decoder) hasRows(at uint64, table *definition) (bool, error) {
@@ -78,10 +84,10 @@ func (d *Decoder) Rows(table *Change) iter.Seq2[Change, error] {
 // changedRows yields the rows that differ between two versions of a table, either of which may be nil.
 func (d *Decoder) changedRows(from, to uint64, was, now *definition) iter.Seq2[Change, error] {
 	pairs := graven.Diff(d.rows(from, was), d.rows(to, now))
-	if differ, ok := d.source.(Differ); ok && was != nil && now != nil && was.number == now.number {
+	if differ, ok := d.source.(Differ); ok && was != nil && now != nil && !now.replaces(was) {
 		pairs = differ.Diff(from, to, proven.RowPrefix(now.number))
 	}
-	if was != nil && now != nil && was.number != now.number {
+	if was != nil && now != nil && now.replaces(was) {
 		if pairs = d.unequalRows(from, to, was, now); !sameKeys(was, now) {
 			pairs = d.unmatched(pairs, was, now)
 		}

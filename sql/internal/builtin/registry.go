@@ -19,6 +19,7 @@ type Overload struct {
 	Lenient bool
 	Wild    bool
 	Stable  bool    // the result can depend on the session or the catalogue, so it is not immutable
+	Varies  bool    // as Stable, but also where the time zone and the styles of dates are fixed
 	Beside  string  // its name, if it does something for the session that calls it
 	Columns []Field // of a function that returns rows; nil: one that has its name
 }

@@ -21,7 +21,7 @@ func times(m Registry) {
 	m.Add("age", "timestamp timestamp", "interval", func(_ *Env, a []any) (any, error) { return age(datetime.Zone{}, a[0].(int64), a[1].(int64)), nil })
 	m.Add("age", "timestamp", "interval", func(e *Env, a []any) (any, error) {
 		return age(datetime.Zone{}, types.MidnightOf(today(e)), a[0].(int64)), nil
-	}).Stable = true
+	}).Varies = true
 	m.Add("to_timestamp", "float8", "timestamptz", func(_ *Env, a []any) (any, error) {
 		const unixEpoch = 946684800 // seconds before 2000
 		f := a[0].(float64)

@@ -16,7 +16,7 @@ func today(e *Env) int64 { return types.DateOf(localNow(e)) }
 // present adds the functions that tell the time.
 func present(m Registry) {
 	add := func(name, ret string, value func(e *Env) int64) {
-		m.Add(name, "", ret, func(e *Env, _ []any) (any, error) { return value(e), nil }).Stable = true
+		m.Add(name, "", ret, func(e *Env, _ []any) (any, error) { return value(e), nil }).Varies = true
 	}
 	for _, name := range []string{"now", "current_timestamp", "transaction_timestamp"} {
 		add(name, "timestamptz", func(e *Env) int64 { return types.Moment(e.Began()) })
@@ -75,7 +75,7 @@ func zoneFunctions(m Registry) {
 	m.Add("age", "timestamptz timestamptz", "interval", func(e *Env, a []any) (any, error) { return age(e.Zone(), a[0].(int64), a[1].(int64)), nil })
 	m.Add("age", "timestamptz", "interval", func(e *Env, a []any) (any, error) {
 		return age(e.Zone(), e.Zone().Instant(types.MidnightOf(today(e))), a[0].(int64)), nil
-	}).Stable = true
+	}).Varies = true
 	m.Add("make_timestamptz", timestampFields, "timestamptz", makeTimestampTZ).Stable = true
 	m.Add("make_timestamptz", timestampFields+" text", "timestamptz", makeTimestampTZ).Stable = true
 	m.Add("date", "timestamptz", "date", func(e *Env, a []any) (any, error) {

@@ -122,7 +122,7 @@ func (c *comparison) findAdded() error {
 // addedDefault returns the default that a column was added with, if the version was still current then.
 func (c *comparison) addedDefault(v *Version, column *tables.Column) (*string, error) {
 	e := c.added[column.Number]
-	if e.since == 0 || e.table.Number != v.table.Number {
+	if e.since == 0 || e.table.Replaces(v.table) {
 		return nil, nil
 	}
 	first := e.table.ByNumber(column.Number)

@@ -4,7 +4,8 @@
 // its row keys. A large transaction may write rows under that number before the record that publishes it. The
 // ledger stores no link between the rows under two numbers. This package derives the link from the data: it
 // compares the rows under the old number just before the publishing record with those under the new number at
-// that record. A writer therefore cannot pass off a changed row as one that was only carried over.
+// that record. A writer therefore cannot pass off a changed row as one that was only carried over. In version 1 of the
+// format the number stays and the definition marks the replacement, which is read in the same way.
 //
 // The invariants are:
 //

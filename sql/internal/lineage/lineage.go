@@ -21,7 +21,7 @@ type era struct {
 	end   tables.View // its last position
 }
 
-// A stage is the time in which a table had one number: the records from since up to, but not including, until.
+// A stage is the time between two replacements of all rows: the records from since up to, but not including, until.
 type stage struct {
 	eras         []era // the oldest first
 	since, until uint64
@@ -68,7 +68,7 @@ func Read(w tables.View, t *tables.Table, catalogs Catalogs) (*Lineage, error) {
 	}
 	l.Keyed = l.Keyed && sameKeys(t, l.Table)
 	for _, e := range eras {
-		if n := len(l.stages); n == 0 || l.stages[n-1].last().Number != e.table.Number {
+		if n := len(l.stages); n == 0 || e.table.Replaces(l.stages[n-1].last()) {
 			if n > 0 {
 				l.stages[n-1].until = e.since
 			}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"graven/record"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -264,4 +265,30 @@ func (c *Column) Always() string {
 		return "Column \"" + c.Name + "\" is an identity column defined as GENERATED ALWAYS."
 	}
 	return "Column \"" + c.Name + "\" is a generated column."
+}
+
+// Document returns the stored text of a definition.
+func Document(doc any) ([]byte, error) {
+	text, err := json.Marshal(doc)
+	return canonical(text), err
+}
+
+// canonical writes the strings of a document as those of the log are written.
+func canonical(text []byte) (out []byte) {
+	for i := 0; i < len(text); i++ {
+		if text[i] != '"' {
+			out = append(out, text[i])
+			continue
+		}
+		end := i + 1
+		for ; text[end] != '"'; end++ {
+			if text[end] == '\\' {
+				end++
+			}
+		}
+		var s string
+		_ = json.Unmarshal(text[i:end+1], &s) // it was just made
+		out, i = record.AppendString(out, s), end
+	}
+	return out
 }

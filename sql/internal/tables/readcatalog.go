@@ -167,6 +167,8 @@ var (
 	firstMembers = strings.Fields(`table name columns primary primaryName indexes checks foreign last members column member type notNull
 		default identity computed missing index unique rule building shown check notValid references refs onDelete onUpdate match
 		deferrable view query sequence start increment min max`)
+	// These members do not change how rows and entries are read, so a reader of version 1 can ignore them.
+	remarks    = []string{"options", "primaryOptions", "keys"}
 	firstKinds = []types.Kind{
 		types.Bool, types.Int2, types.Int4, types.Int8, types.Float4, types.Float8, types.Numeric, types.Text, types.Varchar, types.Padded,
 		types.Name, types.Char, types.Bytea, types.UUIDs, types.Date, types.Timestamp, types.TimestampTZ, types.Time64, types.JSON, types.JSONB,
@@ -175,9 +177,9 @@ var (
 
 // VersionOf returns the oldest version of the format that has a definition. text is its document.
 func VersionOf(doc any, text []byte) int {
-	if t, ok := doc.(*Table); ok && slices.ContainsFunc(t.Columns, func(c Column) bool {
+	if t, ok := doc.(*Table); ok && (slices.ContainsFunc(t.Columns, func(c Column) bool {
 		return !slices.Contains(firstKinds, c.Typ.Kind) || strings.HasPrefix(c.Type, "bpchar")
-	}) {
+	}) || slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.Computed() })) {
 		return 2
 	}
 	var tree any
@@ -193,7 +195,7 @@ func hasNewMember(v any) bool {
 		return slices.ContainsFunc(v, hasNewMember)
 	case map[string]any:
 		for name, member := range v {
-			if !slices.Contains(firstMembers, name) || hasNewMember(member) {
+			if !slices.Contains(remarks, name) && (!slices.Contains(firstMembers, name) || hasNewMember(member)) {
 				return true
 			}
 		}
