@@ -91,7 +91,7 @@ func (b *binder) quantify(op string, all bool, l, r *node, at int) (*node, error
 	t, which := one.typ, map[bool]string{true: " all", false: " any"}[all]
 	fits := func(_ *builtin.Env, x, y any) (bool, error) { return holds(op, pgfmt.Order(t, x, y)), nil }
 	if engineOps[op] == "" || op == "is distinct from" {
-		f := pick(builtin.Operators[op], []*node{one, one})
+		f := pick(builtin.Operators()[op], []*node{one, one})
 		if f == nil {
 			return nil, b.noOperator(op, l, r, at)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -41,7 +42,7 @@ func (b *binder) direct(q *syntax.Query) *direct {
 		return nil
 	}
 	ref, ok := sel.From[0].(*syntax.TableRef)
-	if !ok || ref.AsOf != nil || ref.Columns != nil || systemTables[ref.Name.Name] != nil {
+	if !ok || ref.AsOf != nil || ref.Columns != nil || pgcatalog.Tables()[ref.Name.Name] != nil {
 		return nil
 	}
 	t := b.catalog.Tables[b.session.relationName(b.catalog, ref.Name)]

@@ -112,7 +112,7 @@ func unlockable(q *syntax.Query) (what string) {
 	syntax.Walk(own, func(x any) bool {
 		if c, is := x.(*syntax.Call); is && c.Over != nil {
 			what = "window functions"
-		} else if is && setFunctions[c.Name.Name] != nil {
+		} else if is && setFunctions()[c.Name.Name] != nil {
 			what = "set-returning functions in the target list"
 		}
 		sub, is := x.(*syntax.Query)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -163,7 +164,7 @@ func (b *binder) tableRef(f *syntax.TableRef, s *scope) (_ string, err error) {
 	if f.Alias == "" {
 		schema = b.schemaOf(at.catalog, f.Name)
 	}
-	if t, ok := systemTables[f.Name.Name]; ok && t.Schema == f.Name.Schema || ok && f.Name.Schema == "" && t.Schema == "pg_catalog" {
+	if t, ok := pgcatalog.Tables()[f.Name.Name]; ok && t.Schema == f.Name.Schema || ok && f.Name.Schema == "" && t.Schema == "pg_catalog" {
 		if f.AsOf != nil && presentOnly(t.Name) {
 			return "", b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF is not supported on %s, which shows the present state of the server", t.Name)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"graven/sql/internal/builtin"
@@ -12,7 +13,7 @@ import (
 )
 
 // functions are the scalar functions by name: the built-in ones, and those that read or change the session.
-var functions = func() builtin.Registry {
+var functions = sync.OnceValue(func() builtin.Registry {
 	m := builtin.Registry{}
 	proofFunctions(m)
 	checkFunctions(m)
@@ -30,17 +31,17 @@ var functions = func() builtin.Registry {
 		all[name] = append(all[name], list...)
 	}
 	return all
-}()
+})
 
 // immutableHostFunctions are the functions of this package that depend on neither the session nor the catalogue.
 var immutableHostFunctions = []string{"initcap", "name_letter", "pg_size_pretty", "similar_to"}
 
 // setFunctions are the functions that return rows, by name.
-var setFunctions = func() builtin.Registry {
+var setFunctions = sync.OnceValue(func() builtin.Registry {
 	m := builtin.Sets()
 	toolSets(m)
 	return m
-}()
+})
 
 // host is a session as the built-in functions see it. It keeps their methods out of the public API of [Session].
 type host struct{ session *Session }

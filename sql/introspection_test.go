@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/types"
 )
 
@@ -93,7 +94,7 @@ func TestIntrospection(t *testing.T) {
 	}
 
 	// Programs read columns of catalogues by name, and expect all of them.
-	for name, table := range systemTables {
+	for name, table := range pgcatalog.Tables() {
 		all := "SELECT * FROM " + table.Schema + "." + name + " LIMIT 0"
 		ours, err := answer(k.Session, all)
 		if err != nil {

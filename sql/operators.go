@@ -133,7 +133,7 @@ func (b *binder) operate(op string, l, r *node, at int) (*node, error) {
 	if l.typ.Kind == types.Unknown && r.typ.Kind == types.Unknown && strings.Contains("+-*/%^", op) {
 		return nil, b.wrong(at, sqlstate.AmbiguousFunction, "operator is not unique: unknown %s unknown", op)
 	}
-	if l.typ.Kind == types.Unknown && r.typ.Kind != types.Unknown && builtin.Operators[op] != nil && r.typ.IsNumber() && strings.Contains("+-*/%^", op) {
+	if l.typ.Kind == types.Unknown && r.typ.Kind != types.Unknown && builtin.Operators()[op] != nil && r.typ.IsNumber() && strings.Contains("+-*/%^", op) {
 		if l2, err := b.cast(l, r.typ, builtin.Implicitly); err == nil {
 			l = l2
 		}
@@ -159,9 +159,9 @@ func (b *binder) operate(op string, l, r *node, at int) (*node, error) {
 	if l.typ.Array && r.typ.Array || literal && strings.Contains(" || @> <@ && ", " "+op+" ") {
 		return b.arrays(op, l, r, at)
 	}
-	f := alike(builtin.Operators[op], l.typ, r.typ)
+	f := alike(builtin.Operators()[op], l.typ, r.typ)
 	if f == nil {
-		f = pick(builtin.Operators[op], []*node{l, r})
+		f = pick(builtin.Operators()[op], []*node{l, r})
 	}
 	if f == nil {
 		return nil, b.noOperator(op, l, r, at)
@@ -221,7 +221,7 @@ func (b *binder) unary(op string, x *node, at int) (*node, error) {
 		}
 		op = "sqrt"
 	}
-	f := pick(functions[op], []*node{x})
+	f := pick(functions()[op], []*node{x})
 	if f == nil {
 		return nil, b.wrong(at, sqlstate.UndefinedFunction, "operator does not exist: %s %s", op, x.typ.Plain())
 	}

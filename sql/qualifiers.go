@@ -3,6 +3,7 @@ package sql
 import (
 	"strings"
 
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -77,7 +78,7 @@ func (b *binder) schemaOf(c *tables.Catalog, n syntax.Name) string {
 	if n.Schema != "" {
 		return tables.TempAlias(n.Schema)
 	}
-	if t := systemTables[n.Name]; t != nil && t.Schema == "pg_catalog" {
+	if t := pgcatalog.Tables()[n.Name]; t != nil && t.Schema == "pg_catalog" {
 		return t.Schema
 	}
 	if name, _ := b.session.readName(c, n, "_history"); name != "" {

@@ -112,16 +112,6 @@ func numbered(prefix string, n int) (names []string) {
 	return names
 }
 
-// mentions reports whether a query reads a table of that name.
-func mentions(q *syntax.Query, name string) (found bool) {
-	syntax.Walk(q, func(x any) bool {
-		t, ok := x.(*syntax.TableRef)
-		found = found || ok && t.Name.Schema == "" && t.Name.Name == name
-		return true
-	})
-	return found
-}
-
 // renamed gives columns the names of a list, which may be shorter.
 func (b *binder) renamed(columns []*attribute, names []string, at int, what string) (out []*attribute, err error) {
 	available := len(columns)

@@ -137,7 +137,7 @@ func byRow(q *syntax.Query, name string) bool {
 	check := func(x any) bool {
 		switch x := x.(type) {
 		case *syntax.Call:
-			plain = plain && x.Over == nil && setFunctions[x.Name.Name] == nil && !aggregateNames[x.Name.Name]
+			plain = plain && x.Over == nil && setFunctions()[x.Name.Name] == nil && !aggregateNames[x.Name.Name]
 		case *syntax.Join:
 			_, nested := x.Right.(*syntax.Join)
 			plain = plain && !nested && !keepsRight(x)

@@ -74,7 +74,7 @@ func (s *Session) registeredAs(kind types.Kind, name string) (any, error) {
 	}
 	switch kind {
 	case types.Regclass:
-		t := systemTables[n.Name]
+		t := pgcatalog.Tables()[n.Name]
 		if t != nil && (n.Schema == t.Schema || n.Schema == "" && t.Schema == "pg_catalog") {
 			return t.OID, nil
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -66,7 +67,7 @@ func (r *resolver) existing(n *syntax.Name, optional bool) {
 		return
 	}
 	err := noSchema(r.catalog, n.Schema)
-	switch t := systemTables[n.Name]; {
+	switch t := pgcatalog.Tables()[n.Name]; {
 	case t != nil && (n.Schema == t.Schema || n.Schema == "" && t.Schema == "pg_catalog"):
 		r.fail(sqlstate.New(sqlstate.InsufficientPrivilege, "permission denied: %q is a system catalog", n.Name))
 		return
@@ -223,7 +224,7 @@ func (s *Session) storedText(c *tables.Catalog, text string, form refs.Form) (st
 		case name == "" && r.Kind == refs.Type:
 			_, _, err := s.userType(c, syntax.UserType(syntax.Name{Schema: r.Schema, Name: r.Name}))
 			return "", err
-		case name == "" && r.Kind == refs.Regclass && systemTables[r.Name] == nil:
+		case name == "" && r.Kind == refs.Regclass && pgcatalog.Tables()[r.Name] == nil:
 			return "", sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", syntax.Name{Schema: r.Schema, Name: r.Name})
 		case name == "", r.Kind != refs.Regclass && c.SchemaOf(name) == tables.Public:
 			return "", nil
@@ -238,7 +239,7 @@ func (s *Session) storedText(c *tables.Catalog, text string, form refs.Form) (st
 // reads that table's past, suffix is _history or _diff.
 func (s *Session) referent(c *tables.Catalog, r refs.Ref) (name, suffix string) {
 	n := syntax.Name{Schema: r.Schema, Name: r.Name}
-	switch t := systemTables[r.Name]; {
+	switch t := pgcatalog.Tables()[r.Name]; {
 	case r.Kind == refs.Type:
 		return s.typeName(c, r.Schema, r.Name), ""
 	case t != nil && r.Schema == "" && t.Schema == "pg_catalog":

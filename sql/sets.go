@@ -32,7 +32,7 @@ func (b *binder) setCalls(f *syntax.FuncRef, s *scope) ([]*setCall, error) {
 	if many, is := builtin.RecordFunctions[name]; is || f.Types != nil {
 		return b.recordCall(f, is, many, s)
 	}
-	if setFunctions[name] == nil {
+	if setFunctions()[name] == nil {
 		n, err := b.expr(f.Call, s)
 		if err != nil {
 			return nil, err
@@ -94,7 +94,7 @@ func (b *binder) recordCall(f *syntax.FuncRef, is, many bool, s *scope) ([]*setC
 
 // setCall finds the function.
 func (b *binder) setCall(name string, args []*node, at int) (*setCall, error) {
-	f := pick(overloads(setFunctions, name, args), args)
+	f := pick(overloads(setFunctions(), name, args), args)
 	if f == nil {
 		return nil, b.noFunction(name, args, at)
 	}

@@ -100,8 +100,8 @@ func (s *spellingScope) Parameters(name string, args []syntax.Expr) (want []type
 	if name == "nextval" || name == "currval" {
 		return []types.Type{types.Of(types.Regclass)}
 	}
-	f := pick(functions[name], nodes)
-	if operators := builtin.Operators[name]; operators != nil && len(nodes) == 2 {
+	f := pick(functions()[name], nodes)
+	if operators := builtin.Operators()[name]; operators != nil && len(nodes) == 2 {
 		if f = alike(operators, nodes[0].typ, nodes[1].typ); f == nil {
 			f = pick(operators, nodes)
 		}

@@ -17,9 +17,6 @@ import (
 
 // This file connects the tables of package pgcatalog to the binder, and gives that package what only a session knows.
 
-// systemTables are the tables of pg_catalog and information_schema by name.
-var systemTables = pgcatalog.Tables()
-
 func tableOID(t *tables.Table) int64       { return pgcatalog.TableOID(t) }
 func sequenceOID(q *tables.Sequence) int64 { return tables.OID(q.Number) }
 func typeLabel(t types.Type) string        { return pgcatalog.TypeLabel(t.Elem()) }

@@ -20,7 +20,7 @@ import (
 // their result, but return the same value throughout a statement. PostgreSQL calls those stable.
 func isVolatile(name string) bool {
 	stable := name == "current_setting" || strings.HasPrefix(name, "to_reg")
-	return !stable && slices.ContainsFunc(functions[name], func(f *builtin.Overload) bool { return f.Wild })
+	return !stable && slices.ContainsFunc(functions()[name], func(f *builtin.Overload) bool { return f.Wild })
 }
 
 // subquery is a query inside another one.

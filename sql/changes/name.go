@@ -4,10 +4,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // publicSchema matches the only schema that a table's name can be qualified with.
-var publicSchema = regexp.MustCompile(`^((?i:public)|"public")\.`)
+var publicSchema = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^((?i:public)|"public")\.`) })
 
 // FindTable returns the name of the table that text means, among all tables that existed at any time
 // up to record at. An exact name comes first. Otherwise text is read as SQL reads it: "public." is
@@ -33,7 +34,7 @@ func (d *Decoder) FindTable(at uint64, text string) (name string, found bool, er
 
 // readings returns the names that text can mean, from the literal one to that of SQL.
 func readings(text string) []string {
-	bare := publicSchema.ReplaceAllString(text, "")
+	bare := publicSchema().ReplaceAllString(text, "")
 	switch {
 	case bare == "":
 		return []string{text}

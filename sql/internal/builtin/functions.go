@@ -98,7 +98,7 @@ func numbers(m Registry) {
 	powerFunctions(m)
 	m.Add("sign", "float8", "float8", func(_ *Env, a []any) (any, error) { return float64(types.Cmp(types.Of(types.Float8), a[0], 0.0)), nil })
 	exact("sign", func(d types.Decimal) types.Decimal { return types.DecimalOf(int64(d.Sign())) })
-	m["mod"] = Operators["%"]
+	m["mod"] = Operators()["%"]
 	m.Add("div", "numeric numeric", "numeric", func(_ *Env, a []any) (any, error) {
 		rest, err := a[0].(types.Decimal).Mod(a[1].(types.Decimal))
 		if err != nil {
@@ -178,7 +178,9 @@ func texts(m Registry) {
 	})
 	m.Add("starts_with", "text text", "boolean", func(_ *Env, a []any) (any, error) { return strings.HasPrefix(a[0].(string), a[1].(string)), nil })
 	for _, name := range []string{"substr", "substring"} {
-		m.Add(name, "text integer", "text", func(_ *Env, a []any) (any, error) { return substring(a[0].(string), max(a[1].(int64), 1), math.MaxInt32) })
+		m.Add(name, "text integer", "text", func(_ *Env, a []any) (any, error) {
+			return substring(a[0].(string), max(a[1].(int64), 1), math.MaxInt32)
+		})
 		m.Add(name, "text integer integer", "text", func(_ *Env, a []any) (any, error) { return substring(a[0].(string), a[1].(int64), a[2].(int64)) })
 	}
 	m.Add("left", "text integer", "text", func(_ *Env, a []any) (any, error) {

@@ -36,7 +36,7 @@ func documents(m Registry) {
 			return int64(len(list)), nil
 		})
 		for op, name := range map[string]string{"#>": "_extract_path", "#>>": "_extract_path_text"} {
-			f := Operators[op][slices.IndexFunc(Operators[op], func(f *Overload) bool { return f.Args[0] == TypeNamed(t) })]
+			f := Operators()[op][slices.IndexFunc(Operators()[op], func(f *Overload) bool { return f.Args[0] == TypeNamed(t) })]
 			m.Add(t+name, t+" text ...", f.Ret.String(), func(e *Env, a []any) (any, error) { return f.Do(e, []any{a[0], a[1:]}) })
 		}
 	}
@@ -279,11 +279,6 @@ func documentSets(m Registry) {
 
 // RecordFunctions make rows of documents, with columns that the statement says. true: of an array of objects.
 var RecordFunctions = map[string]bool{"json_to_record": false, "jsonb_to_record": false, "json_to_recordset": true, "jsonb_to_recordset": true}
-
-// Records are the rows that such a function makes.
-func Records(doc string, many bool, columns []Field) (any, error) {
-	return RecordsIn(&Env{Fixed: true}, doc, many, columns)
-}
 
 // RecordsIn is Records with the session's settings.
 func RecordsIn(e *Env, doc string, many bool, columns []Field) (any, error) {

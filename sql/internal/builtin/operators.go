@@ -5,13 +5,14 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
+	"sync"
 
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
 
 // Operators that compute, by name; see funcs.go for how they are written down.
-var Operators = func() map[string][]*Overload {
+var Operators = sync.OnceValue(func() map[string][]*Overload {
 	m := Registry{}
 	reckon := func(op string, whole func(a, b int64) (int64, bool), exact func(a, b types.Decimal) (types.Decimal, error), float func(a, b float64) float64) {
 		for _, kinds := range []string{"smallint smallint smallint", "smallint integer integer", "integer smallint integer", "integer integer integer", "bigint bigint bigint"} {
@@ -158,7 +159,7 @@ var Operators = func() map[string][]*Overload {
 	networkOperators(m)
 	jsonOperators(m)
 	return m
-}()
+})
 
 func multiply(a, b int64) (int64, bool) {
 	if a == 0 || b == 0 {

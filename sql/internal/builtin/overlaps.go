@@ -6,7 +6,7 @@ import "graven/sql/types"
 func overlapFunctions(m Registry) {
 	for _, t := range []string{"timestamptz", "timestamp", "time"} {
 		var plus *Overload
-		for _, f := range Operators["+"] {
+		for _, f := range Operators()["+"] {
 			if f.Args[0] == TypeNamed(t) && f.Args[1].Kind == types.IntervalKind {
 				plus = f
 			}

@@ -46,7 +46,7 @@ func powerFunctions(m Registry) {
 	}
 	m.Add("log", "numeric numeric", "numeric", func(_ *Env, a []any) (any, error) { return logarithmTo(a[0].(types.Decimal), a[1].(types.Decimal)) })
 	for _, name := range []string{"power", "pow"} {
-		m[name] = append(m[name], Operators["^"]...)
+		m[name] = append(m[name], Operators()["^"]...)
 	}
 }
 

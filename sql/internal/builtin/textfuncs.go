@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"graven/sql/sqlstate"
@@ -104,7 +105,7 @@ func split(_ *Env, a []any) (any, error) {
 
 // placeholder is what may stand between % and its letter: the number of a value, a minus, and a width or * for one that
 // is a value too, which may have its number.
-var placeholder = regexp.MustCompile(`^(?:(\d+)\$)?(-*)(\*(?:(\d+)\$)?|\d+)?`)
+var placeholder = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:(\d+)\$)?(-*)(\*(?:(\d+)\$)?|\d+)?`) })
 
 // formatted puts values into a text: %s as they are, %I as names, %L as literals.
 func formatted(text string, values []any) (any, error) {
@@ -137,7 +138,7 @@ func formatted(text string, values []any) (any, error) {
 			b.WriteByte('%')
 			continue
 		}
-		how := placeholder.FindStringSubmatch(rest)
+		how := placeholder().FindStringSubmatch(rest)
 		letter, size := utf8.DecodeRuneInString(rest[len(how[0]):])
 		if size == 0 {
 			return nil, sqlstate.New(sqlstate.InvalidParameter, "unterminated format() type specifier")

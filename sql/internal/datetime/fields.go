@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -18,7 +19,7 @@ var (
 	errOffset = errors.New("zone offset out of range")
 )
 
-var dayOrMonthFirst = regexp.MustCompile(`^\s*\d\d?[-./]\d\d?[-./]`)
+var dayOrMonthFirst = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*\d\d?[-./]\d\d?[-./]`) })
 
 func inputError(err error, t types.Type, text string) error {
 	switch {
@@ -28,7 +29,7 @@ func inputError(err error, t types.Type, text string) error {
 		return sqlstate.New("22015", "interval field value out of range: %.200q", text)
 	case errors.Is(err, errField):
 		e := sqlstate.New(sqlstate.DatetimeOverflow, "date/time field value out of range: %.200q", text)
-		if dayOrMonthFirst.MatchString(text) {
+		if dayOrMonthFirst().MatchString(text) {
 			e.Hint = "Perhaps you need a different DateStyle, such as 'ISO, DMY'."
 		}
 		return e

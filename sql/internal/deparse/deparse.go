@@ -13,6 +13,7 @@ import (
 	"errors"
 	"regexp"
 	"strings"
+	"sync"
 
 	"graven/sql/internal/builtin"
 	"graven/sql/syntax"
@@ -59,7 +60,7 @@ func Expr(list string, s Scope, pretty bool) ([]string, error) {
 	}
 	var texts []string
 	for _, item := range selected.Items {
-		texts = append(texts, lineBreaks.ReplaceAllString(p.expr(item.Expr).text, "\n"))
+		texts = append(texts, lineBreaks().ReplaceAllString(p.expr(item.Expr).text, "\n"))
 	}
 	return texts, p.err
 }
@@ -68,7 +69,7 @@ func Expr(list string, s Scope, pretty bool) ([]string, error) {
 // a nested CASE changes no literal.
 const lineBreak = "\x00"
 
-var lineBreaks = regexp.MustCompile(` *\x00`)
+var lineBreaks = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(` *\x00`) })
 
 type printer struct {
 	Scope

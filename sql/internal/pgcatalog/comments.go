@@ -121,7 +121,7 @@ func (c *Catalog) Describe(table, oid, column int64) string {
 			}
 		}
 	case knownOIDs["pg_opclass"]:
-		for _, k := range operatorClasses {
+		for _, k := range operatorClasses() {
 			if k.oid == oid {
 				return "operator class " + c.extensionPrefix(k.extension) + k.name + " for access method " + methodNames()[k.method]
 			}

@@ -83,7 +83,7 @@ func dependRows(c *Catalog) [][]any {
 	for _, x := range sorted(c.Extensions) {
 		extension := object{"pg_extension", tables.OID(x.Number), 0}
 		d.add(extension, object{"pg_namespace", c.schemaOID(x.Schema), 0}, "n")
-		for _, k := range operatorClasses {
+		for _, k := range operatorClasses() {
 			if k.extension == x.Name {
 				d.add(object{"pg_opclass", k.oid, 0}, extension, "e")
 				d.add(object{"pg_opfamily", k.oid, 0}, extension, "e")

@@ -19,7 +19,7 @@ func systemTableWith(oid int64) *Table {
 	if oid >= tempOID {
 		return nil
 	}
-	for _, t := range systemTables {
+	for _, t := range Tables() {
 		if t.OID == oid {
 			return t
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
@@ -48,7 +49,7 @@ type operatorClass struct {
 	extension        string // that provides it, if any
 }
 
-var operatorClasses = func() []operatorClass {
+var operatorClasses = sync.OnceValue(func() []operatorClass {
 	var list []operatorClass
 	for _, m := range methods {
 		for _, entry := range strings.Fields(m.classes) {
@@ -60,7 +61,7 @@ var operatorClasses = func() []operatorClass {
 	return append(list,
 		operatorClass{name: "gist_trgm_ops", oid: 16380, method: 783, typ: 25, extension: "pg_trgm"},
 		operatorClass{name: "gin_trgm_ops", oid: 16381, method: 2742, typ: 25, extension: "pg_trgm"})
-}()
+})
 
 // number reads a number in one of this package's lists.
 func number(text string) int64 {
@@ -98,7 +99,7 @@ func classOf(x *tables.Index, name string, t types.Type) operatorClass {
 		typ = inet
 	}
 	m := methodOf(x).oid
-	for _, k := range operatorClasses {
+	for _, k := range operatorClasses() {
 		if k.method == m && (k.name == name || name == "" && k.isDefault && k.typ == typ) {
 			return k
 		}
@@ -122,7 +123,7 @@ func methodRows(*Catalog) [][]any {
 // installedClasses returns the operator classes that exist, with the schema of each.
 func (c *Catalog) installedClasses() iter.Seq2[operatorClass, int64] {
 	return func(yield func(operatorClass, int64) bool) {
-		for _, k := range operatorClasses {
+		for _, k := range operatorClasses() {
 			x := c.Extensions[k.extension]
 			if k.extension == "" && !yield(k, catalogOID) || x != nil && !yield(k, c.schemaOID(x.Schema)) {
 				return

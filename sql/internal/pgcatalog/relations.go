@@ -54,7 +54,7 @@ func (c *Catalog) relations() (list []relation) {
 
 // systemRelations returns the tables and views of pg_catalog and information_schema.
 func systemRelations() (list []relation) {
-	for _, t := range sorted(systemTables) {
+	for _, t := range sorted(Tables()) {
 		r := relation{oid: t.OID, name: t.Name, kind: "r", system: t}
 		if t.Schema != "pg_catalog" || strings.HasPrefix(t.Name, "pg_stat_") || strings.HasSuffix(t.Name, "s") && knownOIDs[t.Name] == 0 {
 			r.kind = "v"

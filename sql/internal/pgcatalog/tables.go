@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"graven/sql/internal/builtin"
 )
@@ -33,12 +34,18 @@ func (t *Table) Rows(c *Catalog) (rows [][]any) {
 }
 
 // Tables returns the system tables by name. No name is in both schemas. The caller must not change the map.
-func Tables() map[string]*Table { return systemTables }
+func Tables() map[string]*Table {
+	systemTablesOnce.Do(defineTables)
+	return systemTables
+}
 
-// systemTables is filled by init, because the rows of pg_class refer to it.
-var systemTables = map[string]*Table{}
+// systemTables is not a sync.OnceValue, because the rows of pg_class refer to it.
+var (
+	systemTables     = map[string]*Table{}
+	systemTablesOnce sync.Once
+)
 
-func init() {
+func defineTables() {
 	add := func(schema, name, columns string, rows func(*Catalog) [][]any) {
 		t := &Table{Schema: schema, Name: name, OID: knownOIDs[name], Live: rows == nil, rows: rows}
 		for def := range strings.SplitSeq(columns, ",") {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"graven/sql/internal/tables"
 	"graven/sql/types"
@@ -187,7 +188,7 @@ func collation(t types.Type) int64 {
 
 // ioFunctions lists PostgreSQL's input, output, receive and send functions of each type, as the common start of their
 // names and four identifiers. They cannot be called, but drivers choose a decoder by them.
-var ioFunctions = func() map[string][4]int64 {
+var ioFunctions = sync.OnceValue(func() map[string][4]int64 {
 	m := map[string][4]int64{}
 	for _, entry := range strings.Fields(`bool:1242:1243:2436:2437 bytea:1244:31:2412:2413 char:1245:33:2434:2435 name:34:35:2422:2423 int8:460:461:2408:2409
 		int2:38:39:2404:2405 int2vector:40:41:2410:2411 int4:42:43:2406:2407 regproc:44:45:2444:2445 text:46:47:2414:2415 oid:1798:1799:2418:2419
@@ -200,28 +201,28 @@ var ioFunctions = func() map[string][4]int64 {
 		m[parts[0]] = [4]int64{number(parts[1]), number(parts[2]), number(parts[3]), number(parts[4])}
 	}
 	return m
-}()
+})
 
 const arraySubscripts = int64(6179)
 
 // procedures are the names of the functions that have an identifier.
-var procedures = func() map[int64]string {
+var procedures = sync.OnceValue(func() map[int64]string {
 	m := map[int64]string{arraySubscripts: "array_subscript_handler", 3: "heap_tableam_handler", 330: "bthandler", 331: "hashhandler", 332: "gisthandler", 333: "ginhandler", 334: "spghandler", 335: "brinhandler"}
-	for prefix, oids := range ioFunctions {
+	for prefix, oids := range ioFunctions() {
 		for i, suffix := range []string{"in", "out", "recv", "send"} {
 			m[oids[i]] = prefix + suffix
 		}
 	}
 	delete(m, 0)
 	return m
-}()
+})
 
 // FunctionName returns the name of the function with an identifier, or "".
-func FunctionName(oid int64) string { return procedures[oid] }
+func FunctionName(oid int64) string { return procedures()[oid] }
 
 // FunctionOID returns the identifier of a function. Only functions that the catalogues refer to have one.
 func FunctionOID(name string) (int64, bool) {
-	for oid, known := range procedures {
+	for oid, known := range procedures() {
 		if known == name {
 			return oid, true
 		}
@@ -230,8 +231,8 @@ func FunctionOID(name string) (int64, bool) {
 }
 
 func procedureRows(*Catalog) (rows [][]any) {
-	for _, oid := range slices.Sorted(maps.Keys(procedures)) {
-		rows = append(rows, []any{oid, procedures[oid], catalogOID, UserOID, int64(12), 1.0, 0.0, int64(0), int64(0), "f", false, false, true, false})
+	for _, oid := range slices.Sorted(maps.Keys(procedures())) {
+		rows = append(rows, []any{oid, procedures()[oid], catalogOID, UserOID, int64(12), 1.0, 0.0, int64(0), int64(0), "f", false, false, true, false})
 	}
 	return rows
 }
@@ -278,10 +279,10 @@ func ioOf(t types.Type) [4]int64 {
 	case t.Kind == types.Enum:
 		name = "enum"
 	}
-	if io, ok := ioFunctions[name]; ok {
+	if io, ok := ioFunctions()[name]; ok {
 		return io
 	}
-	return ioFunctions[name+"_"]
+	return ioFunctions()[name+"_"]
 }
 
 func typeRows(c *Catalog) (rows [][]any) {
@@ -302,14 +303,14 @@ func typeRows(c *Catalog) (rows [][]any) {
 	}
 	add := func(name string, number int64, r typeRow) {
 		r.name, r.oid, r.namespace, r.array = c.Local(name), tables.OID(number), c.namespaceOf(name), tables.OID(number)+1
-		list := typeRow{typ: types.ArrayOf(r.typ), name: "_" + r.name, kind: "b", oid: r.array, namespace: r.namespace, elem: r.oid, io: ioFunctions["array_"]}
+		list := typeRow{typ: types.ArrayOf(r.typ), name: "_" + r.name, kind: "b", oid: r.array, namespace: r.namespace, elem: r.oid, io: ioFunctions()["array_"]}
 		rows = append(rows, c.typeValues(r), c.typeValues(list))
 	}
 	for _, e := range sorted(c.Enums) {
 		add(e.Name, e.Number, typeRow{typ: e.Typ, kind: "e", io: ioOf(e.Typ)})
 	}
 	for _, d := range sorted(c.Domains) {
-		io, own := ioOf(d.Typ), ioFunctions["domain_"]
+		io, own := ioOf(d.Typ), ioFunctions()["domain_"]
 		add(d.Name, d.Number, typeRow{typ: d.Typ, kind: "d", io: [4]int64{own[0], io[1], own[2], io[3]}, domain: d})
 	}
 	return rows
