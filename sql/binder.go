@@ -16,6 +16,8 @@ import (
 // binder checks a statement against the catalogue, and writes the query that the engine runs.
 type binder struct {
 	session *Session
+	host    bindHost
+	conn    engineConn
 	env     *builtin.Env
 	text    string // of the statement, for the places of errors
 	catalog *tables.Catalog
@@ -44,7 +46,7 @@ type binder struct {
 
 // binder gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.
 func (s *Session) binder(c *tables.Catalog, text string) *binder {
-	return &binder{session: s, env: s.env(), text: text, catalog: c, calls: map[string]int64{}}
+	return &binder{session: s, host: host{s}, conn: s.conn, env: s.env(), text: text, catalog: c, calls: map[string]int64{}}
 }
 
 // relation is what stands in a FROM.

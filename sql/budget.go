@@ -77,7 +77,7 @@ func spend[T any](b *binder, owner *T, bytes int) error {
 	if m.pending += int64(bytes); m.pending < engine.CountedBy {
 		return nil
 	}
-	if !engine.Hold(&b.session.db.engine.Memory, owner, m.counted, m.pending) {
+	if !engine.Hold(b.host.Made().memory, owner, m.counted, m.pending) {
 		return errStatementMemory()
 	}
 	m.counted, m.pending, m.owners = m.counted+m.pending, 0, append(m.owners, owner)

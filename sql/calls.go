@@ -31,11 +31,11 @@ func (b *binder) call(x *syntax.Call, s *scope) (*node, error) {
 	case windowFunctions[name] != nil:
 		return b.windowCall(x, s)
 	case x.Over != nil, x.Filter != nil, x.Distinct, x.Order != nil, x.Star:
-		if functions()[name] == nil && setFunctions()[name] == nil {
+		if b.host.Functions()[name] == nil && b.host.SetFunctions()[name] == nil {
 			return nil, b.wrong(x.At, sqlstate.UndefinedFunction, "aggregate or window function %s does not exist", name)
 		}
 		return nil, b.wrong(x.At, sqlstate.WrongObjectType, "%s is not an aggregate or window function", name)
-	case setFunctions()[name] != nil:
+	case b.host.SetFunctions()[name] != nil:
 		return b.setItem(x, s)
 	case name == "coalesce" && !b.inView():
 		s = s.withoutSets()
@@ -74,7 +74,7 @@ func (b *binder) call(x *syntax.Call, s *scope) (*node, error) {
 		return b.once(args[0], func(value *node) (*node, error) { return b.nullIf(value, args[1], x.At) })
 	}
 	n, err := b.function(name, args, x.At)
-	if err == nil && n.wild && isVolatile(name) {
+	if err == nil && n.wild && b.isVolatile(name) {
 		n.volatile = true
 		b.volatiles++
 	}

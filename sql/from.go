@@ -270,7 +270,7 @@ func (b *binder) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *sc
 		return "", b.wrong(f.Name.At, sqlstate.TooComplex, "view %q refers to itself", v.Name)
 	}
 	defer func() { b.depth-- }()
-	defer b.session.storedNames()()
+	defer b.host.StoredNames()()
 	leave, err := b.enterView(v)
 	if err != nil {
 		return "", err

@@ -9,6 +9,7 @@ import (
 
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/datetime"
+	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
 
@@ -43,7 +44,7 @@ var setFunctions = sync.OnceValue(func() builtin.Registry {
 	return m
 })
 
-// host is a session as the built-in functions see it. It keeps their methods out of the public API of [Session].
+// host is a session as the binder and the built-in functions see it. It keeps their methods out of the public API of [Session].
 type host struct{ session *Session }
 
 func (h host) Context() context.Context { return h.session.ctx }
@@ -65,6 +66,17 @@ func (h host) WithNames(t types.Type, v any) (any, error) {
 		return v, nil
 	}
 	return h.session.withNames(t.Kind, v)
+}
+
+func (h host) Database() string               { return h.session.db.opts.Name }
+func (h host) Functions() builtin.Registry    { return functions() }
+func (h host) SetFunctions() builtin.Registry { return setFunctions() }
+func (h host) StoredNames() (end func())      { return h.session.storedNames() }
+func (h host) Made() *made                    { return &h.session.made }
+func (h host) Tick() error                    { return h.session.tick() }
+
+func (h host) UserType(c *tables.Catalog, t types.Type) (types.Type, *tables.Domain, error) {
+	return h.session.userType(c, t)
 }
 
 // env returns the environment in which the session calls functions.

@@ -60,7 +60,7 @@ func (b *binder) storedNodes(text string, split bool, s *scope) ([]*node, error)
 	if text == "" {
 		return nil, nil
 	}
-	defer b.session.storedNames()()
+	defer b.host.StoredNames()()
 	x, err := syntax.ParseExpr(text)
 	if err != nil {
 		return nil, err

@@ -67,7 +67,7 @@ func (b *binder) literalColumn(what string, n int, literal func(i int) syntax.Ex
 // literalTable writes a query that returns columns of equal length.
 func (b *binder) literalTable(columns ...[]driver.Value) (string, error) {
 	list := columnList(numbered("c", len(columns)))
-	name, number, err := b.session.conn.Table(list, literals(columns))
+	name, number, err := b.conn.Table(list, literals(columns))
 	b.numbers = append(b.numbers, number)
 	return "SELECT " + list + " FROM " + name, err
 }

@@ -105,11 +105,12 @@ func (n *node) settled() bool {
 
 // eval computes a settled node.
 func (n *node) eval(e *builtin.Env, params []any) (any, error) {
-	defer sessionOf(e).forget(sessionOf(e).made.bytes)
-	return n.settle(e, params)
+	m := e.Host.(bindHost).Made()
+	defer m.forget(m.bytes)
+	return n.settle(e, m, params)
 }
 
-func (n *node) settle(e *builtin.Env, params []any) (any, error) {
+func (n *node) settle(e *builtin.Env, m *made, params []any) (any, error) {
 	switch {
 	case n.isConst:
 		return n.value, nil
@@ -119,9 +120,9 @@ func (n *node) settle(e *builtin.Env, params []any) (any, error) {
 	if n.foldsToNull() {
 		return nil, nil
 	}
-	args, before := make([]any, len(n.args)), sessionOf(e).made.bytes
+	args, before := make([]any, len(n.args)), m.bytes
 	for i, a := range n.args {
-		v, err := a.settle(e, params)
+		v, err := a.settle(e, m, params)
 		if err != nil {
 			return nil, err
 		}
@@ -131,7 +132,7 @@ func (n *node) settle(e *builtin.Env, params []any) (any, error) {
 		return nil, nil
 	}
 	v, err := n.do(e, args)
-	return sessionOf(e).keep(before, v, err)
+	return m.keep(before, v, err)
 }
 
 // foldsToNull reports whether a call has the constant NULL where that makes its result NULL. PostgreSQL evaluates none
@@ -175,16 +176,16 @@ func (b *binder) emit(n *node) string {
 	}
 	number, known := b.calls[key]
 	if !known {
-		s, kinds, t := b.session, make([]types.Type, len(leaves)), n.typ
+		m, kinds, t := b.host.Made(), make([]types.Type, len(leaves)), n.typ
 		for i, l := range leaves {
 			kinds[i] = l.typ
 		}
-		number = b.session.conn.Func(func(args []driver.Value) (driver.Value, error) {
-			defer s.forget(s.made.bytes)
+		number = b.conn.Func(func(args []driver.Value) (driver.Value, error) {
+			defer m.forget(m.bytes)
 			in := make([]any, len(args))
 			for i, a := range args {
 				var err error
-				if in[i], err = s.keep(s.made.bytes, fromEngine(kinds[i], a), nil); err != nil {
+				if in[i], err = m.keep(m.bytes, fromEngine(kinds[i], a), nil); err != nil {
 					return nil, err
 				}
 			}
@@ -223,9 +224,9 @@ func (b *binder) closure(n *node, leaves *[]*node) func(in []any) (any, error) {
 			args[i] = b.closure(a, leaves)
 		}
 	}
-	e, do, lenient := b.env, n.do, n.lenient
+	e, m, do, lenient := b.env, b.host.Made(), n.do, n.lenient
 	return func(in []any) (any, error) {
-		values, before := make([]any, len(args)), sessionOf(e).made.bytes
+		values, before := make([]any, len(args)), m.bytes
 		for i, a := range args {
 			v, err := a(in)
 			if err != nil {
@@ -237,7 +238,7 @@ func (b *binder) closure(n *node, leaves *[]*node) func(in []any) (any, error) {
 			return nil, nil
 		}
 		v, err := do(e, values)
-		return sessionOf(e).keep(before, v, err)
+		return m.keep(before, v, err)
 	}
 }
 

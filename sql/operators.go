@@ -221,7 +221,7 @@ func (b *binder) unary(op string, x *node, at int) (*node, error) {
 		}
 		op = "sqrt"
 	}
-	f := pick(functions()[op], []*node{x})
+	f := pick(b.host.Functions()[op], []*node{x})
 	if f == nil {
 		return nil, b.wrong(at, sqlstate.UndefinedFunction, "operator does not exist: %s %s", op, x.typ.Plain())
 	}

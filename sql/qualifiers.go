@@ -20,7 +20,7 @@ type qualifier struct {
 
 // qualifier returns the qualifier of a table's name. outer is what stands before that name.
 func (b *binder) qualifier(outer, table string) qualifier {
-	return qualifier{tables.TempAlias(strings.TrimPrefix(outer, b.session.db.opts.Name+".")), table}
+	return qualifier{tables.TempAlias(strings.TrimPrefix(outer, b.host.Database()+".")), table}
 }
 
 func (q qualifier) matches(r *relation) bool {

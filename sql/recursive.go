@@ -47,7 +47,7 @@ func (b *binder) recursive(w *common, c syntax.CTE, outer *scope) (before []stri
 	}
 	first := columnList(list) + " FROM (" + seed.text + ")"
 	right := unwrapped(op.Right)
-	if !byRow(right, c.Name) {
+	if !b.byRow(right, c.Name) {
 		rounds, text, err := b.byRound(r, w, first, op, s)
 		return append(before, rounds), text, err
 	}
@@ -128,7 +128,7 @@ func (b *binder) recursiveForm(q *syntax.Query, c syntax.CTE) (*syntax.SetOp, er
 
 // byRow reports whether the engine's own recursion can run a recursive term. It runs the term for one row at a time,
 // and requires a plain SELECT with the query itself directly in FROM.
-func byRow(q *syntax.Query, name string) bool {
+func (b *binder) byRow(q *syntax.Query, name string) bool {
 	sel, ok := q.Body.(*syntax.Select)
 	if !ok || q.With != nil || q.Order != nil || q.Limit != nil || q.Offset != nil || q.Locks != nil || readsOf(q, name)[0].In != sel {
 		return false
@@ -137,7 +137,7 @@ func byRow(q *syntax.Query, name string) bool {
 	check := func(x any) bool {
 		switch x := x.(type) {
 		case *syntax.Call:
-			plain = plain && x.Over == nil && setFunctions()[x.Name.Name] == nil && !aggregateNames[x.Name.Name]
+			plain = plain && x.Over == nil && b.host.SetFunctions()[x.Name.Name] == nil && !aggregateNames[x.Name.Name]
 		case *syntax.Join:
 			_, nested := x.Right.(*syntax.Join)
 			plain = plain && !nested && !keepsRight(x)

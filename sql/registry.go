@@ -124,7 +124,7 @@ func (b *binder) function(name string, args []*node, at int) (*node, error) {
 	if n, err := b.enumFunction(name, args); n != nil || err != nil {
 		return n, err
 	}
-	f := pick(overloads(functions(), name, args), args)
+	f := pick(overloads(b.host.Functions(), name, args), args)
 	if f == nil {
 		return nil, b.noFunction(name, args, at)
 	}

@@ -197,6 +197,7 @@ func (db *DB) Session(actor string) (*Session, error) {
 		return nil, err
 	}
 	s := &Session{db: db, actor: actor, conn: conn, configured: configured{defaults, defaults}, first: configured{defaults, defaults}, tables: map[tableAt]string{}, numbers: map[int64]int64{}, ctx: context.Background()}
+	s.made.memory = &db.engine.Memory
 	s.owner = &locks.Owner{Group: actor}
 	if db.opts.ReadCommitted {
 		s.put(defaultIsolation, readCommitted, false)

@@ -32,7 +32,7 @@ func (b *binder) setCalls(f *syntax.FuncRef, s *scope) ([]*setCall, error) {
 	if many, is := builtin.RecordFunctions[name]; is || f.Types != nil {
 		return b.recordCall(f, is, many, s)
 	}
-	if setFunctions()[name] == nil {
+	if b.host.SetFunctions()[name] == nil {
 		n, err := b.expr(f.Call, s)
 		if err != nil {
 			return nil, err
@@ -77,7 +77,7 @@ func (b *binder) recordCall(f *syntax.FuncRef, is, many bool, s *scope) ([]*setC
 	}
 	c := &setCall{args: args}
 	for i, t := range f.Types {
-		t, domain, err := b.session.userType(b.catalog, t)
+		t, domain, err := b.host.UserType(b.catalog, t)
 		if err != nil {
 			return nil, b.at(err, at)
 		}
@@ -94,7 +94,7 @@ func (b *binder) recordCall(f *syntax.FuncRef, is, many bool, s *scope) ([]*setC
 
 // setCall finds the function.
 func (b *binder) setCall(name string, args []*node, at int) (*setCall, error) {
-	f := pick(overloads(setFunctions(), name, args), args)
+	f := pick(overloads(b.host.SetFunctions(), name, args), args)
 	if f == nil {
 		return nil, b.noFunction(name, args, at)
 	}
@@ -108,7 +108,7 @@ func (b *binder) setCall(name string, args []*node, at int) (*setCall, error) {
 
 // set writes calls as a table of the engine.
 func (b *binder) set(calls []*setCall, ordinal bool) (text string, columns []*attribute, err error) {
-	t := &setTable{session: b.session, calls: calls}
+	t := &setTable{host: b.host, calls: calls}
 	var names, hidden, args []string
 	for _, c := range calls {
 		for _, column := range c.columns {
@@ -125,7 +125,7 @@ func (b *binder) set(calls []*setCall, ordinal bool) (text string, columns []*at
 	}
 	t.columns, t.args = len(names), len(args)
 	hidden = append(hidden, "here HIDDEN")
-	text, number, err := b.session.conn.Table(strings.Join(append(names, hidden...), ","), t)
+	text, number, err := b.conn.Table(strings.Join(append(names, hidden...), ","), t)
 	b.numbers = append(b.numbers, number)
 	if args != nil {
 		text += "(" + strings.Join(args, ",") + ")"
@@ -135,7 +135,7 @@ func (b *binder) set(calls []*setCall, ordinal bool) (text string, columns []*at
 
 // setTable is a table that functions make of their arguments, which the engine gives as limits of hidden columns.
 type setTable struct {
-	session *Session
+	host    bindHost
 	calls   []*setCall
 	types   []types.Type
 	columns int // with the row's number, if that is asked for
@@ -171,7 +171,7 @@ func (t *setTable) Scan(plan string, args []driver.Value) (engine.Cursor, error)
 		args = args[len(in):]
 		rows := builtin.Each(nil)
 		if !missing || call.lenient {
-			made, err := call.do(t.session.env(), in)
+			made, err := call.do(&builtin.Env{Host: t.host}, in)
 			if err != nil {
 				c.Close()
 				return nil, err
@@ -203,7 +203,7 @@ func (c *setCursor) Next() (bool, error) {
 		}
 		c.row, there = append(c.row, row...), there || ok
 	}
-	return there, c.table.session.tick()
+	return there, c.table.host.Tick()
 }
 
 // Field implements [engine.Cursor].

@@ -18,9 +18,9 @@ import (
 
 // isVolatile reports whether a function is volatile. Some functions depend on the session, so that no plan may keep
 // their result, but return the same value throughout a statement. PostgreSQL calls those stable.
-func isVolatile(name string) bool {
+func (b *binder) isVolatile(name string) bool {
 	stable := name == "current_setting" || strings.HasPrefix(name, "to_reg")
-	return !stable && slices.ContainsFunc(functions()[name], func(f *builtin.Overload) bool { return f.Wild })
+	return !stable && slices.ContainsFunc(b.host.Functions()[name], func(f *builtin.Overload) bool { return f.Wild })
 }
 
 // subquery is a query inside another one.
@@ -86,7 +86,7 @@ func (b *binder) register(n *node) (put, get *node) {
 	number, known := b.calls[key]
 	if !known {
 		var value driver.Value
-		number = b.session.conn.Func(func(args []driver.Value) (driver.Value, error) {
+		number = b.conn.Func(func(args []driver.Value) (driver.Value, error) {
 			if len(args) > 0 {
 				switch value = args[0]; x := value.(type) { // arguments may not be kept
 				case string:

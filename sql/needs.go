@@ -1,0 +1,32 @@
+package sql
+
+import (
+	"graven/sql/engine"
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
+	"graven/sql/types"
+)
+
+// bindHost is the session for which a statement is bound. Every [builtin.Env] that evaluates a node has one as its host.
+type bindHost interface {
+	builtin.Host
+	// Database returns the name that can qualify a schema.
+	Database() string
+	// Functions and SetFunctions return the scalar and the set-returning functions.
+	Functions() builtin.Registry
+	SetFunctions() builtin.Registry
+	// UserType resolves a type's name. For a domain it returns the base type and the domain.
+	UserType(c *tables.Catalog, t types.Type) (types.Type, *tables.Domain, error)
+	// StoredNames resolves names as text in the catalogue means them, until end is called.
+	StoredNames() (end func())
+	// Made returns the session's account of memory.
+	Made() *made
+	// Tick counts a row that is produced. An error ends the statement.
+	Tick() error
+}
+
+// engineConn registers the functions and tables that the text of a query refers to. See [engine.Conn].
+type engineConn interface {
+	Func(f engine.Func) int64
+	Table(columns string, t engine.Table) (name string, number int64, err error)
+}
