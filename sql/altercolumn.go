@@ -249,12 +249,6 @@ func (d *alteration) mayRetype(t *tables.Table, column *tables.Column, c syntax.
 	return nil
 }
 
-// sameMeaning reports whether an expression means the same for columns of two types.
-func sameMeaning(a, b types.Type) bool {
-	varying := func(t types.Type) bool { return t.Kind == types.Text || t.Kind == types.Varchar }
-	return a.Plain().Same(b.Plain()) || !a.Array && !b.Array && (varying(a) && varying(b) || a.IsInteger() && b.IsInteger())
-}
-
 // owesCheck reports whether a deferred foreign key check holds a value of a column, in the column's present type.
 func (d *definer) owesCheck(t *tables.Table, column int) bool {
 	return d.session.txn != nil && slices.ContainsFunc(d.session.txn.owed, func(o owed) bool {

@@ -15,14 +15,15 @@ import (
 
 // binder checks a statement against the catalogue, and writes the query that the engine runs.
 type binder struct {
-	session *Session
-	host    bindHost
-	conn    engineConn
-	env     *builtin.Env
-	text    string // of the statement, for the places of errors
-	catalog *tables.Catalog
-	params  []types.Type // of kind Unknown: not known yet
-	args    []any        // their values; nil: they come later
+	session  *Session
+	host     bindHost
+	resolver relationResolver
+	conn     engineConn
+	env      *builtin.Env
+	text     string // of the statement, for the places of errors
+	catalog  *tables.Catalog
+	params   []types.Type // of kind Unknown: not known yet
+	args     []any        // their values; nil: they come later
 
 	relations int              // so many have a name in the engine
 	calls     map[string]int64 // functions that were given to the engine, by what they compute
@@ -46,7 +47,9 @@ type binder struct {
 
 // binder gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.
 func (s *Session) binder(c *tables.Catalog, text string) *binder {
-	return &binder{session: s, host: host{s}, conn: s.conn, env: s.env(), text: text, catalog: c, calls: map[string]int64{}}
+	b := &binder{session: s, host: host{s}, conn: s.conn, env: s.env(), text: text, catalog: c, calls: map[string]int64{}}
+	b.resolver = b
+	return b
 }
 
 // relation is what stands in a FROM.

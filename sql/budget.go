@@ -24,7 +24,7 @@ func errStatementMemory() error {
 }
 
 // parseCounted parses a text. The tree of a long one counts against the engine's memory until nobody refers to it.
-func parseCounted(text string) ([]syntax.Parsed, error) {
+func parseCounted(text string, engines func() (*engine.Engine, error)) ([]syntax.Parsed, error) {
 	if len(text)*(bytesPerToken+treeBytesOfToken) < engine.CountedBy {
 		return syntax.Parse(text)
 	}

@@ -15,12 +15,12 @@ import (
 func (b *binder) cast(n *node, to types.Type, how int) (*node, error) {
 	from := n.typ
 	if to.Kind == types.Unresolved {
-		return b.castToUserType(n, to, how)
+		return b.resolver.castToUserType(n, to, how)
 	}
 	if from.Kind != types.Unknown && from.Plain() != to.Plain() && builtin.IsStableCast(from, to) {
 		b.env.Uses("cast from "+from.Plain().String()+" to "+to.Plain().String(), false, from, to)
 	}
-	if m, err := b.registeredCast(n, to, how); m != nil || err != nil {
+	if m, err := b.resolver.registeredCast(n, to, how); m != nil || err != nil {
 		return m, err
 	}
 	switch {

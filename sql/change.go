@@ -104,6 +104,7 @@ func (b *binder) target(name syntax.Name) (*tables.Table, error) {
 func (b *binder) sub() *binder {
 	c := *b
 	c.calls, c.numbers, c.slots = map[string]int64{}, nil, nil
+	c.resolver = &c
 	return &c
 }
 

@@ -158,34 +158,6 @@ func (d *definer) dropType(name string, cascade bool) error {
 	return d.forget(tables.DomainPrefix, name)
 }
 
-// enumToEngine converts a label, or an array of labels, to positions. The engine then sorts them in the enum's order.
-func enumToEngine(t types.Type, v any) any {
-	switch v := v.(type) {
-	case string:
-		return int64(t.Def.Position(v))
-	case []any:
-		positions := make([]any, len(v))
-		for i, label := range v {
-			positions[i] = enumToEngine(t, label)
-		}
-		return positions
-	}
-	return v
-}
-
-// enumFromEngine converts positions back to labels.
-func enumFromEngine(t types.Type, v any) any {
-	switch v := v.(type) {
-	case int64:
-		return t.Def.Labels[v]
-	case []any:
-		for i, position := range v {
-			v[i] = enumFromEngine(t, position)
-		}
-	}
-	return v
-}
-
 // currentType returns the type of a parameter as a catalogue defines it: an enum may have new labels by now.
 func (s *Session) currentType(c *tables.Catalog, t types.Type) (types.Type, error) {
 	if t.Kind != types.Enum {

@@ -32,6 +32,9 @@ type rowLocker struct {
 // locking writes a query that has FOR UPDATE or another locking clause. Rows are locked after ORDER BY and before
 // OFFSET and LIMIT, so a row that is skipped or no longer qualifies is replaced by the next one.
 func (b *binder) locking(q *syntax.Query, outer *scope) (string, []*attribute, error) {
+	if err := b.mayLock(q); err != nil {
+		return "", nil, err
+	}
 	plain := *q
 	plain.Locks = nil
 	if b.locked == nil {

@@ -2,15 +2,11 @@ package sql
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"graven/sql/internal/builtin"
-	"graven/sql/internal/pgcatalog"
-	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
-	"graven/sql/types"
 )
 
 // from writes a FROM, and makes its relations known.
@@ -82,13 +78,13 @@ func (b *binder) relation(f syntax.From, s *scope) (string, error) {
 		}
 		text, err := b.named(s, "("+q.text+")", q.columns, f.Alias, f.Columns, f.At)
 		if err == nil && f.Of != nil {
-			s.inSchema(b.schemaOf(b.catalog, *f.Of))
+			s.inSchema(b.resolver.schemaOf(b.catalog, *f.Of))
 		}
 		return text, err
 	case *syntax.FuncRef:
 		text, err := b.funcRef(f, s)
 		if err == nil && f.Of != nil {
-			s.inSchema(b.schemaOf(b.catalog, *f.Of))
+			s.inSchema(b.resolver.schemaOf(b.catalog, *f.Of))
 		}
 		return text, err
 	case *syntax.Join:
@@ -141,156 +137,23 @@ func (b *binder) named(s *scope, text string, columns []*attribute, alias string
 }
 
 // tableRef finds a table: of the WITH queries around it, then of the catalogue.
-func (b *binder) tableRef(f *syntax.TableRef, s *scope) (_ string, err error) {
-	if err := b.session.otherDatabase(f.Name); err != nil {
-		return "", b.at(err, f.Name.At)
-	}
-	alias, schema := aliasOf(f), ""
-	defer func() {
-		if err == nil {
-			s.inSchema(schema)
-		}
-	}()
-	if w, err := b.commonTable(f, s); err != nil {
-		return "", err
-	} else if w != nil {
-		schema = w.schema
-		return b.named(s, w.text, w.columns, alias, f.Columns, f.Name.At)
-	}
-	at, err := b.position(f)
+func (b *binder) tableRef(f *syntax.TableRef, s *scope) (string, error) {
+	w, err := b.commonTable(f, s)
 	if err != nil {
 		return "", err
 	}
-	if f.Alias == "" {
-		schema = b.schemaOf(at.catalog, f.Name)
+	if w == nil {
+		return b.resolver.storedRef(f, s)
 	}
-	if t, ok := pgcatalog.Tables()[f.Name.Name]; ok && t.Schema == f.Name.Schema || ok && f.Name.Schema == "" && t.Schema == "pg_catalog" {
-		if f.AsOf != nil && presentOnly(t.Name) {
-			return "", b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF is not supported on %s, which shows the present state of the server", t.Name)
-		}
-		if at.slot == 0 {
-			b.depends(tables.CatalogKey)
-		}
-		defer b.then(at)()
-		text, columns, err := b.systemTable(t)
-		if err != nil {
-			return "", err
-		}
-		return b.named(s, text, columns, alias, f.Columns, f.Name.At)
-	}
-	if t := ledgerTables[f.Name.Name]; t != nil && f.Name.Schema == "graven" {
-		text, columns, err := b.shownTable(t, at.slot)
-		if err != nil {
-			return "", err
-		}
-		return b.named(s, text, columns, alias, f.Columns, f.Name.At)
-	}
-	missing := func(n syntax.Name) error {
-		e := b.wrong(n.At, sqlstate.UndefinedTable, "relation %q does not exist", n)
-		if at.view != nil {
-			e.Message += " at record " + strconv.FormatUint(at.view.Seq(), 10)
-		}
-		return e
-	}
-	written := f.Name
-	if f = b.catalogRef(f, at.catalog); f == nil {
-		return "", missing(written)
-	}
-	ours := f.Name.Schema == ""
-	if v := at.catalog.Views[f.Name.Name]; v != nil && ours {
-		if at.slot == 0 {
-			b.depends(string(tables.DocKey(tables.ViewPrefix, v.Name)))
-		}
-		defer b.then(at)()
-		return b.view(v, f, alias, s)
-	}
-	t := at.catalog.Tables[f.Name.Name]
-	if t == nil || !ours {
-		text, columns, err := b.pastTable(f, at)
-		if err == nil && text == "" {
-			err = missing(written)
-		}
-		if err != nil {
-			return "", err
-		}
-		text, err = b.named(s, text, columns, alias, f.Columns, f.Name.At)
-		return b.explains(text, at.catalog.Tables[strings.TrimSuffix(f.Name.Name, "_history")]), err
-	}
-	if at.slot == 0 {
-		b.depends(string(tables.DocKey(tables.TablePrefix, t.Name)))
-	}
-	if err := b.mayRead(t, s); err != nil {
-		return "", err
-	}
-	text, err := b.ledgerTable(t, at.slot)
-	if err != nil {
-		return "", err
-	}
-	text, err = b.named(s, text, attributesOf(t), alias, f.Columns, f.Name.At)
+	text, err := b.named(s, w.text, w.columns, aliasOf(f), f.Columns, f.Name.At)
 	if err == nil {
-		noteIndexes(s, f, t, at.slot)
+		s.inSchema(w.schema)
 	}
-	return b.explains(text, t), err
-}
-
-// presentOnly reports whether a system table shows something that the catalogue of a past position does not have.
-func presentOnly(name string) bool {
-	return strings.HasPrefix(name, "pg_stat") || slices.Contains([]string{"pg_settings", "pg_cursors", "pg_prepared_statements", "pg_locks", "pg_sequences", "pg_database", "pg_timezone_names"}, name)
-}
-
-// explains notes for EXPLAIN by which table's keys a relation is found.
-func (b *binder) explains(text string, t *tables.Table) string {
-	if b.reads != nil {
-		b.reads[text[strings.LastIndexByte(text, ' ')+1:]] = t
-	}
-	return text
-}
-
-// depends notes a definition that the statement's meaning hangs on.
-func (b *binder) depends(key string) {
-	if b.defined != nil {
-		b.defined[key] = true
-	}
-}
-
-// attributesOf are the columns of a table as a query sees them. Behind them stands the key of the row, hidden.
-func attributesOf(t *tables.Table) (columns []*attribute) {
-	for i, c := range t.Columns {
-		columns = append(columns, &attribute{name: c.Name, typ: c.Typ, text: "c" + itoa(i+1), notNull: c.NotNull, key: slices.Contains(t.Primary, c.Number), table: tableOID(t), place: i + 1})
-	}
-	return append(columns, &attribute{name: rowID, typ: types.Of(types.Text), text: "k", hidden: true})
+	return text, err
 }
 
 // rowID is the name of the hidden column that has the key of a row.
 const rowID = "graven_key"
-
-// view writes a view's query in place of its name. Its tables are read at the position that the view is.
-func (b *binder) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *scope) (string, error) {
-	if b.depth++; b.depth > 50 {
-		return "", b.wrong(f.Name.At, sqlstate.TooComplex, "view %q refers to itself", v.Name)
-	}
-	defer func() { b.depth-- }()
-	defer b.host.StoredNames()()
-	leave, err := b.enterView(v)
-	if err != nil {
-		return "", err
-	}
-	defer leave()
-	list, err := syntax.Parse(v.Query)
-	if err != nil || len(list) != 1 {
-		return "", sqlstate.New(sqlstate.DataCorrupted, "the query of view %q cannot be read: %v", v.Name, err)
-	}
-	defer b.readStored(false)()
-	q, err := b.subquery(list[0].Statement.(*syntax.Query), nil)
-	if err != nil {
-		return "", err
-	}
-	text, columns := q.text, q.columns
-	if columns, err = b.renamed(columns, v.Columns, f.Name.At, v.Name); err != nil {
-		return "", err
-	}
-	return b.named(s, "("+text+")", columns, alias, f.Columns, f.Name.At)
-}
 
 // inView reports whether the query of a view is bound. Release 0.1.0 stored views with some constructs that
 // PostgreSQL refuses. Those with a clear meaning stay valid in views.
@@ -465,7 +328,7 @@ func (b *binder) funcRef(f *syntax.FuncRef, s *scope) (string, error) {
 	if alias == "" {
 		alias = name
 	}
-	if text, columns, err := b.diffTable(f); text != "" || err != nil {
+	if text, columns, err := b.resolver.diffTable(f); text != "" || err != nil {
 		if err != nil {
 			return "", err
 		}
@@ -497,4 +360,11 @@ func (b *binder) funcRef(f *syntax.FuncRef, s *scope) (string, error) {
 	}
 	s.relations[len(s.relations)-1].scalar = single && !f.Ordinal && f.Types == nil
 	return text, nil
+}
+
+func aliasOf(ref *syntax.TableRef) string {
+	if ref.Alias != "" {
+		return ref.Alias
+	}
+	return ref.Name.Name
 }

@@ -16,14 +16,8 @@ import (
 // indexedTable is a relation that is a table with a computed index.
 type indexedTable struct {
 	table *tables.Table
-	slot  int // of the session's readers
-}
-
-// noteIndexes remembers the table of the relation that was last added to a scope, if it has a computed index.
-func noteIndexes(s *scope, f *syntax.TableRef, t *tables.Table, slot int) {
-	if f.Columns == nil && slices.ContainsFunc(t.Indexes, usableComputed) {
-		s.relations[len(s.relations)-1].indexed = &indexedTable{table: t, slot: slot}
-	}
+	// lookup returns a function that lists the keys of the rows whose entries in x begin with its arguments.
+	lookup func(x *tables.Index, values []*node) builtin.Function
 }
 
 func usableComputed(x tables.Index) bool { return x.Computed() && !x.Unbuilt && !x.Building }
@@ -149,36 +143,4 @@ func (b *binder) knownKeys(m indexMeaning, facts whereFacts) (values []*node) {
 		values = append(values, v)
 	}
 	return values
-}
-
-// lookup returns a function that lists the keys of the rows whose entries in an index begin with its arguments.
-func (it *indexedTable) lookup(x *tables.Index, values []*node) builtin.Function {
-	return func(e *builtin.Env, args []any) (_ any, err error) {
-		from := it.table.RowPrefix(x.Number)
-		for i, v := range args {
-			if from, err = types.AppendKey(from, values[i].typ, v); err != nil {
-				return nil, err
-			}
-		}
-		s := sessionOf(e)
-		c := &cursor{source: &source{table: it.table}, reader: s.readers[it.slot], index: x.Number, skip: len(x.Keys)}
-		var keys []any
-		if len(from) > tables.MaxKey { // no entry is that long
-			return builtin.Each(keys), nil
-		}
-		for entry, err := range c.reader.Scan(from, tables.After(from), false) {
-			if err == nil {
-				err = s.tick()
-			}
-			if err != nil {
-				return nil, err
-			}
-			key, err := c.rowKey(entry)
-			if err != nil {
-				return nil, err
-			}
-			keys = append(keys, string(key))
-		}
-		return builtin.Each(keys), nil
-	}
 }

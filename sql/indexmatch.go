@@ -1,10 +1,7 @@
 package sql
 
 import (
-	"slices"
-
 	"graven/sql/internal/tables"
-	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
@@ -104,41 +101,8 @@ func (b *binder) indexMeaning(keys []tables.Key, where string, s *scope) (m inde
 	return m, err
 }
 
-func subset(some, all []string) bool {
-	return !slices.ContainsFunc(some, func(key string) bool { return !slices.Contains(all, key) })
-}
-
-// computedArbiter finds the partial or expression index that ON CONFLICT (…) WHERE … means.
-func (b *binder) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables.Index, error) {
-	s := &scope{noAggs: "index expressions", noWindows: "index expressions"}
-	if _, err := b.named(s, "t", attributesOf(t), "", nil, st.At); err != nil {
-		return nil, err
-	}
-	r := &resolver{session: b.session, catalog: b.catalog}
-	keys, where := make([]tables.Key, len(st.Keys)), st.IndexWhere
-	for i, k := range st.Keys {
-		keys[i].Expr = k.Expr
-		r.expression(&keys[i].Expr)
-	}
-	if r.expression(&where); r.err != nil {
-		return nil, r.err
-	}
-	given, err := b.indexMeaning(keys, where, s)
-	if err != nil {
-		return nil, err
-	}
-	for i := range t.Indexes {
-		x := &t.Indexes[i]
-		if !x.Unique || !x.Computed() || x.Building {
-			continue
-		}
-		m, err := b.indexMeaning(x.Keys, x.Where, s)
-		if err != nil {
-			return nil, err
-		}
-		if own, wanted := nodeKeys(m.keys), nodeKeys(given.keys); subset(own, wanted) && subset(wanted, own) && subset(m.conditions, given.conditions) {
-			return x, nil
-		}
-	}
-	return nil, b.wrong(st.At, sqlstate.BadColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+// sameMeaning reports whether an expression means the same for columns of two types.
+func sameMeaning(a, b types.Type) bool {
+	varying := func(t types.Type) bool { return t.Kind == types.Text || t.Kind == types.Varchar }
+	return a.Plain().Same(b.Plain()) || !a.Array && !b.Array && (varying(a) && varying(b) || a.IsInteger() && b.IsInteger())
 }

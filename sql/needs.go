@@ -4,6 +4,7 @@ import (
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
+	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
@@ -29,4 +30,22 @@ type bindHost interface {
 type engineConn interface {
 	Func(f engine.Func) int64
 	Table(columns string, t engine.Table) (name string, number int64, err error)
+}
+
+// relationResolver binds what depends on the ledger, the user's rights or locks. It calls back into the binder.
+type relationResolver interface {
+	// storedRef writes a name in FROM that is no WITH query, and adds its relation to s.
+	storedRef(f *syntax.TableRef, s *scope) (string, error)
+	// diffTable writes the difference of a table. text is empty if f is another function.
+	diffTable(f *syntax.FuncRef) (text string, columns []*attribute, err error)
+	// states replaces the sequences in a FROM by functions.
+	states(list []syntax.From, s *scope) []syntax.From
+	// schemaOf returns the schema of the relation that a name in FROM means.
+	schemaOf(c *tables.Catalog, n syntax.Name) string
+	// locking writes a query that has a locking clause.
+	locking(q *syntax.Query, outer *scope) (string, []*attribute, error)
+	// castToUserType casts to an enum or a domain.
+	castToUserType(n *node, to types.Type, how int) (*node, error)
+	// registeredCast converts between names and the reg* types. It returns nil for any other conversion.
+	registeredCast(n *node, to types.Type, how int) (*node, error)
 }

@@ -101,7 +101,7 @@ func takesNumbers(q *syntax.Query) (found bool) {
 }
 
 // Parse reads statements that are separated by semicolons; prepare each by itself.
-func Parse(text string) ([]syntax.Parsed, error) { return parseCounted(text) }
+func Parse(text string) ([]syntax.Parsed, error) { return parseCounted(text, engines) }
 
 // Prepare checks a statement. given are the types of its parameters as far as the client knows them.
 func (s *Session) Prepare(st syntax.Parsed, given []types.Type) (*Prepared, error) {

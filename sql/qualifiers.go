@@ -3,7 +3,6 @@ package sql
 import (
 	"strings"
 
-	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -73,32 +72,10 @@ func (b *binder) qualifiedColumn(name syntax.Name, s *scope) (*node, error) {
 	return b.seen(found, in, s)
 }
 
-// schemaOf returns the schema of the relation that a name after FROM means in a catalogue.
-func (b *binder) schemaOf(c *tables.Catalog, n syntax.Name) string {
-	if n.Schema != "" {
-		return tables.TempAlias(n.Schema)
-	}
-	if t := pgcatalog.Tables()[n.Name]; t != nil && t.Schema == "pg_catalog" {
-		return t.Schema
-	}
-	if name, _ := b.session.readName(c, n, "_history"); name != "" {
-		return c.SchemaOf(name)
-	}
-	return ""
-}
-
 // inSchema lets a schema qualify the relation that was added last.
 func (s *scope) inSchema(schema string) { s.relations[len(s.relations)-1].schema = schema }
 
 // clashes reports whether two relations cannot be in one FROM, because no qualifier tells them apart.
 func (r *relation) clashes(other *relation) bool {
 	return r.name == other.name && r.name != "" && (r.schema == other.schema || r.schema == "" || other.schema == "")
-}
-
-// otherDatabase refuses a relation's name that begins with another database.
-func (s *Session) otherDatabase(n syntax.Name) error {
-	if n.Outer == "" || n.Outer == s.db.opts.Name {
-		return nil
-	}
-	return sqlstate.New(sqlstate.FeatureNotSupported, "cross-database references are not implemented: %q", n.Outer+"."+n.String())
 }

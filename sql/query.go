@@ -15,11 +15,8 @@ import (
 // query writes a query for the engine. Its columns are called c1, c2 and so on there.
 func (b *binder) query(q *syntax.Query, outer *scope) (text string, columns []*attribute, err error) {
 	q = unwrapped(q)
-	if err := b.mayLock(q); err != nil {
-		return "", nil, err
-	}
 	if q.Locks != nil {
-		return b.locking(q, outer)
+		return b.resolver.locking(q, outer)
 	}
 	s := &scope{outer: outer}
 	with, err := b.with(q, s)

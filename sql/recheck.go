@@ -33,13 +33,6 @@ func (b *binder) rowSource(t *tables.Table, ref *syntax.TableRef, nullable bool)
 	return source
 }
 
-func aliasOf(ref *syntax.TableRef) string {
-	if ref.Alias != "" {
-		return ref.Alias
-	}
-	return ref.Name.Name
-}
-
 // key is the expression for the key of the source's row.
 func (s *rowSource) key() syntax.Expr {
 	return &syntax.Column{Name: syntax.Name{Outer: s.schema, Schema: aliasOf(s.ref), Name: rowID}}

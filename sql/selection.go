@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -34,7 +35,7 @@ func (b *binder) selection(sel *syntax.Select, order []syntax.Order, s *scope) (
 	st := &steps{name: b.relationName()}
 	st.first = b.relations + 1
 	var err error
-	if st.from, err = b.from(b.states(sel.From, s), s); err != nil {
+	if st.from, err = b.from(b.resolver.states(sel.From, s), s); err != nil {
 		return "", nil, err
 	}
 	st.last, s.steps, s.ordered = b.relations, st, order != nil
@@ -194,7 +195,7 @@ func nameOf(x syntax.Expr) string {
 		if name := nameOf(x.X); name != "?column?" {
 			return name
 		}
-		return typeLabel(x.Type)
+		return pgcatalog.TypeLabel(x.Type.Elem())
 	case *syntax.Case:
 		if x.Else != nil {
 			if name := nameOf(x.Else); name != "?column?" {

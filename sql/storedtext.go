@@ -15,44 +15,6 @@ import (
 // The catalogue stores defaults, checks, generated columns, index expressions and views as text. That text must mean
 // the same in every session. So its date and time literals are pinned when it is defined, and read in UTC and ISO ever after.
 
-// readStored makes the binder read text from the catalogue, until the returned function is called. With fixed, the
-// expression is also computed in UTC and ISO, which is required where its result is stored.
-func (b *binder) readStored(fixed bool) (restore func()) {
-	old := b.env
-	b.env = &builtin.Env{Host: old.Host, Stored: true, Fixed: fixed}
-	return func() { b.env = old }
-}
-
-// literal reads the text of a quoted literal as a value of a type. at is its offset in the statement.
-func (b *binder) literal(t types.Type, text string, at int) (any, error) {
-	switch {
-	case !datetime.AffectsInput(t):
-		return types.Parse(t, text)
-	case b.env.Stored:
-		v, err := datetime.Style{}.Parse(t, text)
-		if err != nil { // release 0.1.0 accepted a few more spellings
-			if old, oldErr := types.Parse(t, text); oldErr == nil {
-				return old, nil
-			}
-		}
-		return v, err
-	}
-	v, err := b.env.Parse(t, text)
-	if d := b.env.Definition; d != nil && err == nil {
-		if t.Kind != types.IntervalKind { // the precision of the column may change later
-			t = t.Plain()
-		}
-		exact, _ := b.env.Parse(t, text)
-		pin := datetime.Pin(t, exact)
-		for _, parse := range []func(types.Type, string) (any, error){types.Parse, datetime.Style{}.Parse} {
-			if same, err := parse(t, text); err != nil || datetime.Pin(t, same) != pin {
-				d.Pins[at] = pin
-			}
-		}
-	}
-	return v, err
-}
-
 // inspect lets bind read a new definition with the session's settings, and returns what it found. Of bind's errors it
 // returns only those about values: the others are reported, in their context, when the definition is checked.
 func (s *Session) inspect(c *tables.Catalog, bind func(b *binder) error) (*builtin.Definition, error) {

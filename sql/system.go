@@ -19,7 +19,6 @@ import (
 
 func tableOID(t *tables.Table) int64       { return pgcatalog.TableOID(t) }
 func sequenceOID(q *tables.Sequence) int64 { return tables.OID(q.Number) }
-func typeLabel(t types.Type) string        { return pgcatalog.TypeLabel(t.Elem()) }
 
 // constraint is a constraint as SET CONSTRAINTS sees it.
 type constraint struct{ name, deferrable string }

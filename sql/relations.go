@@ -1,0 +1,210 @@
+package sql
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgcatalog"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// storedRef finds a system table, a table of the ledger, a view, a table or its history.
+func (b *binder) storedRef(f *syntax.TableRef, s *scope) (_ string, err error) {
+	if err := b.session.otherDatabase(f.Name); err != nil {
+		return "", b.at(err, f.Name.At)
+	}
+	alias, schema := aliasOf(f), ""
+	defer func() {
+		if err == nil {
+			s.inSchema(schema)
+		}
+	}()
+	at, err := b.position(f)
+	if err != nil {
+		return "", err
+	}
+	if f.Alias == "" {
+		schema = b.schemaOf(at.catalog, f.Name)
+	}
+	if t, ok := pgcatalog.Tables()[f.Name.Name]; ok && t.Schema == f.Name.Schema || ok && f.Name.Schema == "" && t.Schema == "pg_catalog" {
+		if f.AsOf != nil && presentOnly(t.Name) {
+			return "", b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF is not supported on %s, which shows the present state of the server", t.Name)
+		}
+		if at.slot == 0 {
+			b.depends(tables.CatalogKey)
+		}
+		defer b.then(at)()
+		text, columns, err := b.systemTable(t)
+		if err != nil {
+			return "", err
+		}
+		return b.named(s, text, columns, alias, f.Columns, f.Name.At)
+	}
+	if t := ledgerTables[f.Name.Name]; t != nil && f.Name.Schema == "graven" {
+		text, columns, err := b.shownTable(t, at.slot)
+		if err != nil {
+			return "", err
+		}
+		return b.named(s, text, columns, alias, f.Columns, f.Name.At)
+	}
+	missing := func(n syntax.Name) error {
+		e := b.wrong(n.At, sqlstate.UndefinedTable, "relation %q does not exist", n)
+		if at.view != nil {
+			e.Message += " at record " + strconv.FormatUint(at.view.Seq(), 10)
+		}
+		return e
+	}
+	written := f.Name
+	if f = b.catalogRef(f, at.catalog); f == nil {
+		return "", missing(written)
+	}
+	ours := f.Name.Schema == ""
+	if v := at.catalog.Views[f.Name.Name]; v != nil && ours {
+		if at.slot == 0 {
+			b.depends(string(tables.DocKey(tables.ViewPrefix, v.Name)))
+		}
+		defer b.then(at)()
+		return b.view(v, f, alias, s)
+	}
+	t := at.catalog.Tables[f.Name.Name]
+	if t == nil || !ours {
+		text, columns, err := b.pastTable(f, at)
+		if err == nil && text == "" {
+			err = missing(written)
+		}
+		if err != nil {
+			return "", err
+		}
+		text, err = b.named(s, text, columns, alias, f.Columns, f.Name.At)
+		return b.explains(text, at.catalog.Tables[strings.TrimSuffix(f.Name.Name, "_history")]), err
+	}
+	if at.slot == 0 {
+		b.depends(string(tables.DocKey(tables.TablePrefix, t.Name)))
+	}
+	if err := b.mayRead(t, s); err != nil {
+		return "", err
+	}
+	text, err := b.ledgerTable(t, at.slot)
+	if err != nil {
+		return "", err
+	}
+	text, err = b.named(s, text, attributesOf(t), alias, f.Columns, f.Name.At)
+	if err == nil {
+		noteIndexes(s, f, t, at.slot)
+	}
+	return b.explains(text, t), err
+}
+
+// presentOnly reports whether a system table shows something that the catalogue of a past position does not have.
+func presentOnly(name string) bool {
+	return strings.HasPrefix(name, "pg_stat") || slices.Contains([]string{"pg_settings", "pg_cursors", "pg_prepared_statements", "pg_locks", "pg_sequences", "pg_database", "pg_timezone_names"}, name)
+}
+
+// explains notes for EXPLAIN by which table's keys a relation is found.
+func (b *binder) explains(text string, t *tables.Table) string {
+	if b.reads != nil {
+		b.reads[text[strings.LastIndexByte(text, ' ')+1:]] = t
+	}
+	return text
+}
+
+// depends notes a definition that the statement's meaning hangs on.
+func (b *binder) depends(key string) {
+	if b.defined != nil {
+		b.defined[key] = true
+	}
+}
+
+// attributesOf are the columns of a table as a query sees them. Behind them stands the key of the row, hidden.
+func attributesOf(t *tables.Table) (columns []*attribute) {
+	for i, c := range t.Columns {
+		columns = append(columns, &attribute{name: c.Name, typ: c.Typ, text: "c" + itoa(i+1), notNull: c.NotNull, key: slices.Contains(t.Primary, c.Number), table: tableOID(t), place: i + 1})
+	}
+	return append(columns, &attribute{name: rowID, typ: types.Of(types.Text), text: "k", hidden: true})
+}
+
+// view writes a view's query in place of its name. Its tables are read at the position that the view is.
+func (b *binder) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *scope) (string, error) {
+	if b.depth++; b.depth > 50 {
+		return "", b.wrong(f.Name.At, sqlstate.TooComplex, "view %q refers to itself", v.Name)
+	}
+	defer func() { b.depth-- }()
+	defer b.host.StoredNames()()
+	leave, err := b.enterView(v)
+	if err != nil {
+		return "", err
+	}
+	defer leave()
+	list, err := syntax.Parse(v.Query)
+	if err != nil || len(list) != 1 {
+		return "", sqlstate.New(sqlstate.DataCorrupted, "the query of view %q cannot be read: %v", v.Name, err)
+	}
+	defer b.readStored(false)()
+	q, err := b.subquery(list[0].Statement.(*syntax.Query), nil)
+	if err != nil {
+		return "", err
+	}
+	text, columns := q.text, q.columns
+	if columns, err = b.renamed(columns, v.Columns, f.Name.At, v.Name); err != nil {
+		return "", err
+	}
+	return b.named(s, "("+text+")", columns, alias, f.Columns, f.Name.At)
+}
+
+// schemaOf returns the schema of the relation that a name after FROM means in a catalogue.
+func (b *binder) schemaOf(c *tables.Catalog, n syntax.Name) string {
+	if n.Schema != "" {
+		return tables.TempAlias(n.Schema)
+	}
+	if t := pgcatalog.Tables()[n.Name]; t != nil && t.Schema == "pg_catalog" {
+		return t.Schema
+	}
+	if name, _ := b.session.readName(c, n, "_history"); name != "" {
+		return c.SchemaOf(name)
+	}
+	return ""
+}
+
+// noteIndexes remembers the table of the relation that was last added to a scope, if it has a computed index.
+func noteIndexes(s *scope, f *syntax.TableRef, t *tables.Table, slot int) {
+	if f.Columns == nil && slices.ContainsFunc(t.Indexes, usableComputed) {
+		s.relations[len(s.relations)-1].indexed = &indexedTable{table: t, lookup: tableAt{t, slot}.lookup}
+	}
+}
+
+// lookup returns a function that lists the keys of the rows whose entries in an index begin with its arguments.
+func (it tableAt) lookup(x *tables.Index, values []*node) builtin.Function {
+	return func(e *builtin.Env, args []any) (_ any, err error) {
+		from := it.table.RowPrefix(x.Number)
+		for i, v := range args {
+			if from, err = types.AppendKey(from, values[i].typ, v); err != nil {
+				return nil, err
+			}
+		}
+		s := sessionOf(e)
+		c := &cursor{source: &source{table: it.table}, reader: s.readers[it.slot], index: x.Number, skip: len(x.Keys)}
+		var keys []any
+		if len(from) > tables.MaxKey { // no entry is that long
+			return builtin.Each(keys), nil
+		}
+		for entry, err := range c.reader.Scan(from, tables.After(from), false) {
+			if err == nil {
+				err = s.tick()
+			}
+			if err != nil {
+				return nil, err
+			}
+			key, err := c.rowKey(entry)
+			if err != nil {
+				return nil, err
+			}
+			keys = append(keys, string(key))
+		}
+		return builtin.Each(keys), nil
+	}
+}
