@@ -36,7 +36,7 @@ func (d *alteration) newColumn(t *tables.Table, c syntax.Change) error {
 	if columnsIn(added.Default) != nil {
 		return d.verify(t) // it has the error for this
 	}
-	r, err := d.session.binder(d.catalog, "").tableRules(alone)
+	r, err := d.session.planner(d.catalog, "").tableRules(alone)
 	if err != nil {
 		return err
 	}
@@ -276,7 +276,7 @@ func (d *definer) retypeDefault(column *tables.Column, to types.Type) error {
 	if column.Default == "" || column.Typ.Same(to) {
 		return nil
 	}
-	n, err := d.session.binder(d.catalog, "").defaultValue(column.Default)
+	n, err := d.session.planner(d.catalog, "").defaultValue(column.Default)
 	switch {
 	case err != nil || n.typ.Kind != types.Unknown:
 	case n.value == nil && column.Typ.Mod == 0: // PostgreSQL does not record such a default

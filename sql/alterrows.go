@@ -208,7 +208,7 @@ func (d *definer) storedRules(t *tables.Table, fresh []int) (*rules, error) {
 			t.Columns[i].Computed = ""
 		}
 	}
-	return d.session.binder(d.catalog, "").tableRules(t)
+	return d.session.planner(d.catalog, "").tableRules(t)
 }
 
 // referAll checks all rows against a foreign key.

@@ -15,7 +15,6 @@ import (
 
 // binder checks a statement against the catalogue, and writes the query that the engine runs.
 type binder struct {
-	session  *Session
 	host     bindHost
 	resolver relationResolver
 	conn     engineConn
@@ -23,33 +22,31 @@ type binder struct {
 	text     string // of the statement, for the places of errors
 	catalog  *tables.Catalog
 	params   []types.Type // of kind Unknown: not known yet
-	args     []any        // their values; nil: they come later
 
 	relations int              // so many have a name in the engine
 	calls     map[string]int64 // functions that were given to the engine, by what they compute
 	numbers   []int64          // what the engine is to forget when the statement goes
-	slots     []*node          // older positions that are read
 	depth     int              // of views in views
-	defined   map[string]bool  // keys of the definitions that say what the names mean; nil: nobody asks
 	beside    *string          // gets the name of a function that does something for the session that calls it; nil: nobody asks
-	around    moment           // what tables are read at that say nothing themselves
 	late      bool             // constants that cannot be converted are an error when they are needed, not before
 
-	reads map[string]*tables.Table // what is read, by the engine's name; nil: nobody asks
-	names map[string]string
-
-	locked *lockedRows // what the statement's locking clauses require; nil: they are ignored
+	names map[string]string // aliases, by the engine's name; nil: nobody asks
 
 	budget    budget
 	volatiles int // calls of volatile functions so far
 	registers int // in use around the expression that is checked, see once
 }
 
-// binder gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.
-func (s *Session) binder(c *tables.Catalog, text string) *binder {
-	b := &binder{session: s, host: host{s}, conn: s.conn, env: s.env(), text: text, catalog: c, calls: map[string]int64{}}
-	b.resolver = b
-	return b
+// newBinder returns a binder that gives names the meaning that they have in a catalogue.
+func newBinder(h bindHost, conn engineConn, r relationResolver, c *tables.Catalog, text string) binder {
+	return binder{host: h, conn: conn, resolver: r, env: &builtin.Env{Host: h}, text: text, catalog: c, calls: map[string]int64{}}
+}
+
+// fork returns a binder for another query of the same statement, with its own functions in the engine.
+func (b *binder) fork(r relationResolver) binder {
+	c := *b
+	c.resolver, c.calls, c.numbers = r, map[string]int64{}, nil
+	return c
 }
 
 // relation is what stands in a FROM.

@@ -41,6 +41,18 @@ func (s *chain) find(name string) *chained {
 	return s.list[i]
 }
 
+// chainedRef returns the part of the statement's chain that a name means, or nil.
+func (b *planner) chainedRef(name syntax.Name) (*common, error) {
+	part := b.around.chain.find(name.Name)
+	switch {
+	case part == nil:
+		return nil, nil
+	case part.change.columns == nil:
+		return nil, b.wrong(name.At, sqlstate.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", part.name)
+	}
+	return &part.common, nil
+}
+
 func (s *chain) close(conn *engine.Conn) error {
 	if s == nil {
 		return nil
@@ -57,7 +69,7 @@ func (s *chain) moves() bool {
 }
 
 // chain checks a statement and what stands before it.
-func (b *binder) chain(st *syntax.Chain) (*change, error) {
+func (b *planner) chain(st *syntax.Chain) (*change, error) {
 	s := &chain{}
 	b.around.chain = s
 	list, err := b.inReadingOrder(st.With)
@@ -92,7 +104,7 @@ func (b *binder) chain(st *syntax.Chain) (*change, error) {
 }
 
 // link checks one statement of a chain, and finds the parts that it reads.
-func (b *binder) link(st syntax.Statement) (c *change, reads []*chained, err error) {
+func (b *planner) link(st syntax.Statement) (c *change, reads []*chained, err error) {
 	in := b.sub()
 	in.around.chain.found = nil
 	if q, is := st.(*syntax.Query); is {
@@ -105,7 +117,7 @@ func (b *binder) link(st syntax.Statement) (c *change, reads []*chained, err err
 }
 
 // asked makes a change of a query, which changes nothing.
-func (b *binder) asked(q *syntax.Query) (*change, error) {
+func (b *planner) asked(q *syntax.Query) (*change, error) {
 	text, columns, err := b.query(q, nil)
 	if err != nil {
 		return nil, err
@@ -116,7 +128,7 @@ func (b *binder) asked(q *syntax.Query) (*change, error) {
 }
 
 // kept lets the engine read the rows of a part, if it gives any. Its columns may get other names.
-func (b *binder) kept(o *chained, names []string, at int) (err error) {
+func (b *planner) kept(o *chained, names []string, at int) (err error) {
 	if o.change.columns == nil {
 		return nil
 	}

@@ -64,7 +64,7 @@ func (c *change) moves() bool {
 }
 
 // change checks a statement that changes rows; nil: it is none.
-func (b *binder) change(st syntax.Statement) (*change, error) {
+func (b *planner) change(st syntax.Statement) (*change, error) {
 	if err := b.mayChange(st); err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (b *binder) change(st syntax.Statement) (*change, error) {
 }
 
 // target finds the table that is to be changed.
-func (b *binder) target(name syntax.Name) (*tables.Table, error) {
+func (b *planner) target(name syntax.Name) (*tables.Table, error) {
 	if err := b.session.otherDatabase(name); err != nil {
 		return nil, b.at(err, name.At)
 	}
@@ -100,16 +100,8 @@ func (b *binder) target(name syntax.Name) (*tables.Table, error) {
 	return t, nil
 }
 
-// sub makes a binder for another query of the same statement: the engine's functions are its own.
-func (b *binder) sub() *binder {
-	c := *b
-	c.calls, c.numbers, c.slots = map[string]int64{}, nil, nil
-	c.resolver = &c
-	return &c
-}
-
 // memory makes a relation of rows in memory.
-func (b *binder) memory(t *tables.Table, alias string, s *scope, rows func() [][]any) (string, error) {
+func (b *planner) memory(t *tables.Table, alias string, s *scope, rows func() [][]any) (string, error) {
 	f := &fixed{rows: func() ([][]any, error) { return rows(), nil }}
 	for _, c := range t.Columns {
 		f.types = append(f.types, c.Typ)
@@ -128,7 +120,7 @@ func (b *binder) memory(t *tables.Table, alias string, s *scope, rows func() [][
 }
 
 // returningPlan checks a RETURNING.
-func (b *binder) returningPlan(c *change, items []syntax.Item) error {
+func (b *planner) returningPlan(c *change, items []syntax.Item) error {
 	if items == nil {
 		return nil
 	}
@@ -177,7 +169,7 @@ func orNull(items string) string {
 }
 
 // list writes the columns of a result over relations that are known.
-func (b *binder) list(items []syntax.Item, s *scope) (text string, columns []*attribute, err error) {
+func (b *planner) list(items []syntax.Item, s *scope) (text string, columns []*attribute, err error) {
 	all, err := b.expand(items, s)
 	if err != nil {
 		return "", nil, err

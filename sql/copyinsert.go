@@ -187,7 +187,7 @@ type copyFilter struct {
 	rows  [][]any
 }
 
-func (f *copyFilter) bind(b *binder, t *tables.Table) (err error) {
+func (f *copyFilter) bind(b *planner, t *tables.Table) (err error) {
 	const place = "COPY FROM WHERE conditions"
 	syntax.Walk(f.condition, func(x any) bool {
 		switch x := x.(type) {
@@ -228,7 +228,7 @@ func (f *copyFilter) bind(b *binder, t *tables.Table) (err error) {
 // test sets keep[i] if rows[i] meets the condition.
 func (f *copyFilter) test(w *writer, t *tables.Table, rows [][]any, keep []bool) error {
 	if t != f.table {
-		if err := f.bind(w.session.binder(w.catalog, ""), t); err != nil {
+		if err := f.bind(w.session.planner(w.catalog, ""), t); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // copyBinder returns a binder for the catalogue that the session sees now.
-func (s *Session) copyBinder(st *syntax.Copy) (*binder, error) {
+func (s *Session) copyBinder(st *syntax.Copy) (*planner, error) {
 	if err := s.aborted(st); err != nil {
 		return nil, err
 	}
@@ -22,11 +22,11 @@ func (s *Session) copyBinder(st *syntax.Copy) (*binder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.binder(c, ""), nil
+	return s.planner(c, ""), nil
 }
 
 // copyTable finds the table that a COPY names.
-func (b *binder) copyTable(st *syntax.Copy) (*tables.Table, error) {
+func (b *planner) copyTable(st *syntax.Copy) (*tables.Table, error) {
 	t, err := b.target(st.Table)
 	if err == nil || sqlstate.Of(err) != sqlstate.FeatureNotSupported {
 		return t, withoutPosition(err)

@@ -41,7 +41,7 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 	if st.IfNotExists && c.HasRelation(name.Name) {
 		return "CREATE TABLE AS", s.unless(true, exists(st.Name.Name))
 	}
-	b := s.binder(c, p.parsed.Text)
+	b := s.planner(c, p.parsed.Text)
 	b.args = []any{}
 	columns, err := s.describe(b, syntax.Parsed{Statement: st.Query})
 	if err != nil {

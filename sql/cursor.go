@@ -371,7 +371,7 @@ func (s *Session) execute(ctx context.Context, st *syntax.Execute, text string, 
 	if err != nil {
 		return "", err
 	}
-	b := s.binder(c, text)
+	b := s.planner(c, text)
 	args := make([]any, len(st.Args))
 	for i, x := range st.Args {
 		n, err := b.expr(x, &scope{noAggs: "EXECUTE parameters", noWindows: "EXECUTE parameters"})

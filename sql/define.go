@@ -441,7 +441,7 @@ func (d *definer) verify(t *tables.Table) error {
 	c := *d.catalog
 	c.Tables = maps.Clone(c.Tables)
 	c.Tables[t.Name] = t
-	b := d.session.binder(&c, "")
+	b := d.session.planner(&c, "")
 	r, err := b.tableRules(t)
 	if err != nil {
 		return err

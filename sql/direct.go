@@ -36,7 +36,7 @@ type test struct {
 }
 
 // direct plans a query that was checked; nil: the engine has to run it.
-func (b *binder) direct(q *syntax.Query) *direct {
+func (b *planner) direct(q *syntax.Query) *direct {
 	sel, ok := q.Body.(*syntax.Select)
 	if !ok || q.With != nil || q.Ties || len(sel.From) != 1 || sel.Distinct || sel.DistinctOn != nil || sel.Group != nil || sel.Having != nil || sel.Windows != nil {
 		return nil
@@ -112,7 +112,7 @@ func (b *binder) direct(q *syntax.Query) *direct {
 }
 
 // place is that of a column of the table; -1: the expression is another one.
-func (b *binder) place(x syntax.Expr, s *scope) int {
+func (b *planner) place(x syntax.Expr, s *scope) int {
 	if _, is := x.(*syntax.Column); !is {
 		return -1
 	}
@@ -136,7 +136,7 @@ func placeOf(n *node) int {
 var turned = map[string]string{"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
 // tests takes a condition apart; false: there is more in it than comparisons.
-func (b *binder) tests(d *direct, x syntax.Expr, s *scope) bool {
+func (b *planner) tests(d *direct, x syntax.Expr, s *scope) bool {
 	switch x := x.(type) {
 	case nil:
 		return true
@@ -151,7 +151,7 @@ func (b *binder) tests(d *direct, x syntax.Expr, s *scope) bool {
 	return false
 }
 
-func (b *binder) test(d *direct, op string, x, y syntax.Expr, s *scope) bool {
+func (b *planner) test(d *direct, op string, x, y syntax.Expr, s *scope) bool {
 	l, err1 := b.expr(x, s)
 	r, err2 := b.expr(y, s)
 	if err1 != nil || err2 != nil {

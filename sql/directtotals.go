@@ -28,7 +28,7 @@ type accumulator interface {
 
 // totals plans a query whose items are all totals. It reports false if the query is of another
 // kind, or if an index serves it better than a scan of the table.
-func (b *binder) totals(d *direct, q *syntax.Query, items []syntax.Item, s *scope) bool {
+func (b *planner) totals(d *direct, q *syntax.Query, items []syntax.Item, s *scope) bool {
 	if len(items) == 0 || q.Order != nil || q.Limit != nil || q.Offset != nil {
 		return false
 	}
@@ -52,7 +52,7 @@ func (b *binder) totals(d *direct, q *syntax.Query, items []syntax.Item, s *scop
 }
 
 // total plans one call. The binder chooses the aggregate function, as it does for the engine.
-func (b *binder) total(t *tables.Table, call *syntax.Call, s *scope) (total, bool) {
+func (b *planner) total(t *tables.Table, call *syntax.Call, s *scope) (total, bool) {
 	name, count := call.Name.Name, func() accumulator { return new(valueCount) }
 	if !slices.Contains([]string{"count", "sum", "avg", "min", "max"}, name) || call.Distinct || call.Over != nil || call.Filter != nil || call.Order != nil {
 		return total{}, false

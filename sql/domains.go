@@ -159,7 +159,7 @@ func domainViolated(domain, check string) error {
 }
 
 // castToUserType casts to an enum or a domain that a statement names.
-func (b *binder) castToUserType(n *node, to types.Type, how int) (*node, error) {
+func (b *planner) castToUserType(n *node, to types.Type, how int) (*node, error) {
 	t, m, err := b.session.userType(b.catalog, to)
 	if err != nil {
 		return nil, b.at(err, to.Def.At)

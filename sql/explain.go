@@ -20,7 +20,7 @@ type explained struct {
 }
 
 // explain asks the engine how it would run a query.
-func (b *binder) explain(q *syntax.Query) (*explained, error) {
+func (b *planner) explain(q *syntax.Query) (*explained, error) {
 	b.reads, b.names = map[string]*tables.Table{}, map[string]string{}
 	text, _, err := b.query(q, nil)
 	if err != nil {

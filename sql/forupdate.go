@@ -23,7 +23,7 @@ type rowLocker struct {
 	sources []rowSource
 	clause  string // for errors
 
-	binder  *binder // of the query over pinned rows; nil: there is none
+	binder  *planner // of the query over pinned rows; nil: there is none
 	text    string
 	columns []*attribute
 	fresh   []any // the result for the present row if it was evaluated again, else nil
@@ -31,7 +31,7 @@ type rowLocker struct {
 
 // locking writes a query that has FOR UPDATE or another locking clause. Rows are locked after ORDER BY and before
 // OFFSET and LIMIT, so a row that is skipped or no longer qualifies is replaced by the next one.
-func (b *binder) locking(q *syntax.Query, outer *scope) (string, []*attribute, error) {
+func (b *planner) locking(q *syntax.Query, outer *scope) (string, []*attribute, error) {
 	if err := b.mayLock(q); err != nil {
 		return "", nil, err
 	}
@@ -125,7 +125,7 @@ func unlockable(q *syntax.Query) (what string) {
 }
 
 // assignLocks applies the locking clauses of q to the FROM of sel, which is a copy of its body.
-func (b *binder) assignLocks(k *rowLocker, q *syntax.Query, sel *syntax.Select, outer *scope) (err error) {
+func (b *planner) assignLocks(k *rowLocker, q *syntax.Query, sel *syntax.Select, outer *scope) (err error) {
 	refuse := func(format string, args ...any) {
 		if err == nil {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, k.clause+" "+format, args...)
@@ -193,7 +193,7 @@ func (b *binder) assignLocks(k *rowLocker, q *syntax.Query, sel *syntax.Select, 
 }
 
 // lockSource gives a source the strongest lock that some clauses ask for. NOWAIT goes before SKIP LOCKED.
-func (b *binder) lockSource(s *rowSource, clauses []syntax.Locking) error {
+func (b *planner) lockSource(s *rowSource, clauses []syntax.Locking) error {
 	for _, l := range clauses {
 		s.mode = max(s.mode, map[string]locks.Mode{
 			"key share": locks.ForKeyShare, "share": locks.ForShare, "no key update": locks.ForNoKeyUpdate, "update": locks.ForUpdate,
@@ -207,7 +207,7 @@ func (b *binder) lockSource(s *rowSource, clauses []syntax.Locking) error {
 }
 
 // bindRecheck writes the query over pinned rows. The engine prepares it only when a row has changed.
-func (b *binder) bindRecheck(k *rowLocker, q *syntax.Query, sel syntax.Select, outer *scope) {
+func (b *planner) bindRecheck(k *rowLocker, q *syntax.Query, sel syntax.Select, outer *scope) {
 	r := b.sub()
 	r.locked = nil
 	var queries []*common
@@ -221,7 +221,7 @@ func (b *binder) bindRecheck(k *rowLocker, q *syntax.Query, sel syntax.Select, o
 
 // lockingText wraps the text of a query so that each of its rows is locked before it is returned. OFFSET keeps the
 // engine from merging a query with the one around it, which would change the order of the calls.
-func (b *binder) lockingText(k *rowLocker, text string, columns, keys []*attribute) string {
+func (b *planner) lockingText(k *rowLocker, text string, columns, keys []*attribute) string {
 	lock := b.session.conn.Func(func(keys []driver.Value) (driver.Value, error) {
 		if kept, err := k.lock(keys); err != nil || !kept {
 			return int64(0), err

@@ -26,7 +26,7 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 	if x.Where != "" {
 		texts = append(texts, x.Where)
 	}
-	b := s.binder(c, "")
+	b := s.planner(c, "")
 	b.readStored(true)
 	p, err := b.rowProgram(t, texts)
 	if err != nil {
@@ -154,7 +154,7 @@ func subset(some, all []string) bool {
 }
 
 // computedArbiter finds the partial or expression index that ON CONFLICT (…) WHERE … means.
-func (b *binder) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables.Index, error) {
+func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables.Index, error) {
 	s := &scope{noAggs: "index expressions", noWindows: "index expressions"}
 	if _, err := b.named(s, "t", attributesOf(t), "", nil, st.At); err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ import (
 const generatedAlways = "428C9"
 
 // insert checks an INSERT.
-func (b *binder) insert(st *syntax.Insert) (*change, error) {
+func (b *planner) insert(st *syntax.Insert) (*change, error) {
 	t, err := b.target(st.Table)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func allDefault(q *syntax.Query, place int) bool {
 }
 
 // newRows checks where the new rows come from.
-func (b *binder) newRows(c *change, st *syntax.Insert) error {
+func (b *planner) newRows(c *change, st *syntax.Insert) error {
 	count := func(n int) error {
 		if n > len(c.targets) {
 			return b.wrong(st.Table.At, sqlstate.Syntax, "INSERT has more expressions than target columns")
@@ -119,7 +119,7 @@ func (b *binder) newRows(c *change, st *syntax.Insert) error {
 }
 
 // newValues checks rows that are written down. What needs no engine is computed without it.
-func (b *binder) newValues(c *change, v *syntax.Values, count func(int) error) error {
+func (b *planner) newValues(c *change, v *syntax.Values, count func(int) error) error {
 	if err := count(len(v.Rows[0])); err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (b *binder) newValues(c *change, v *syntax.Values, count func(int) error) e
 }
 
 // computedValues gives rows with queries in them to the engine.
-func (b *binder) computedValues(c *change, v *syntax.Values) error {
+func (b *planner) computedValues(c *change, v *syntax.Values) error {
 	c.rows = nil
 	var texts []string
 	var columns []*attribute
@@ -180,7 +180,7 @@ func (b *binder) computedValues(c *change, v *syntax.Values) error {
 }
 
 // assign converts a value to the type of a column.
-func (b *binder) assign(n *node, c *tables.Column, how int) (*node, error) {
+func (b *planner) assign(n *node, c *tables.Column, how int) (*node, error) {
 	if n.typ.Kind != types.Unknown && !builtin.Converts(n.typ, c.Typ, how) {
 		err := b.wrong(n.at, sqlstate.DatatypeMismatch, "column %q is of type %s but expression is of type %s", c.Name, c.Typ.Plain(), n.typ.Plain())
 		err.Hint = "You will need to rewrite or cast the expression."
@@ -190,7 +190,7 @@ func (b *binder) assign(n *node, c *tables.Column, how int) (*node, error) {
 }
 
 // onConflict checks an ON CONFLICT.
-func (b *binder) onConflict(c *change, st *syntax.Conflict) error {
+func (b *planner) onConflict(c *change, st *syntax.Conflict) error {
 	t := c.table
 	k := &conflict{}
 	c.conflict = k

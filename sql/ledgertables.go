@@ -229,7 +229,7 @@ func (c *ledgerCursor) ID() (int64, error) {
 func (c *ledgerCursor) Close() { c.stop() }
 
 // shownTable is how the engine names a table of the schema graven.
-func (b *binder) shownTable(t *ledgerTable, slot int) (text string, columns []*attribute, err error) {
+func (b *planner) shownTable(t *ledgerTable, slot int) (text string, columns []*attribute, err error) {
 	var names []string
 	for i, c := range t.columns {
 		names = append(names, "c"+itoa(i+1))

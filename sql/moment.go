@@ -20,7 +20,7 @@ type moment struct {
 }
 
 // then makes tables that say nothing themselves be read at a moment, until the function that it returns is called.
-func (b *binder) then(m moment) (back func()) {
+func (b *planner) then(m moment) (back func()) {
 	around, c := b.around, b.catalog
 	b.around, b.catalog = m, m.catalog
 	return func() { b.around, b.catalog = around, c }

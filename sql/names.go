@@ -192,7 +192,7 @@ func (s *Session) readName(c *tables.Catalog, n syntax.Name, suffix string) (nam
 }
 
 // catalogRef returns a reference that has the catalogue name of what f means in place of f's name, or nil.
-func (b *binder) catalogRef(f *syntax.TableRef, c *tables.Catalog) *syntax.TableRef {
+func (b *planner) catalogRef(f *syntax.TableRef, c *tables.Catalog) *syntax.TableRef {
 	name, past := b.session.readName(c, f.Name, "_history")
 	if name == "" {
 		return nil

@@ -36,6 +36,8 @@ type engineConn interface {
 type relationResolver interface {
 	// storedRef writes a name in FROM that is no WITH query, and adds its relation to s.
 	storedRef(f *syntax.TableRef, s *scope) (string, error)
+	// chainedRef finds a query of a WITH that changes rows. It returns nil if none has the name.
+	chainedRef(name syntax.Name) (*common, error)
 	// diffTable writes the difference of a table. text is empty if f is another function.
 	diffTable(f *syntax.FuncRef) (text string, columns []*attribute, err error)
 	// states replaces the sequences in a FROM by functions.

@@ -13,7 +13,7 @@ import (
 
 // pastTable finds the history of a table: graven.orders_history has all versions of the rows of orders, and so has
 // orders_history where no other table has that name. text is "" if the name is none of that kind.
-func (b *binder) pastTable(f *syntax.TableRef, at moment) (text string, columns []*attribute, err error) {
+func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns []*attribute, err error) {
 	name, ok := strings.CutSuffix(f.Name.Name, "_history")
 	t := at.catalog.Tables[name]
 	if !ok || t == nil || f.Name.Schema != "" && f.Name.Schema != "graven" {
@@ -58,7 +58,7 @@ var historyColumns = []Column{
 
 // diffTable finds orders_diff(from, to): the rows of orders that are there at one position, and at the other one are not
 // there or different. text is "" if the function is none of that kind.
-func (b *binder) diffTable(f *syntax.FuncRef) (text string, columns []*attribute, err error) {
+func (b *planner) diffTable(f *syntax.FuncRef) (text string, columns []*attribute, err error) {
 	name, ok := strings.CutSuffix(f.Call.Name.Name, "_diff")
 	if !ok || len(f.Call.Args) != 2 {
 		return "", nil, nil
@@ -103,7 +103,7 @@ func (b *binder) diffTable(f *syntax.FuncRef) (text string, columns []*attribute
 
 // everyType returns a table's columns with types that hold all of its versions, or nil if it no longer exists. A
 // statement must announce its result types before it knows a position that a parameter or now() gives.
-func (b *binder) everyType(identity int64) (*tables.Table, error) {
+func (b *planner) everyType(identity int64) (*tables.Table, error) {
 	t := b.catalog.TableNumbered(identity)
 	r, err := b.session.reader(false)
 	if t == nil || err != nil {
@@ -118,7 +118,7 @@ func (b *binder) everyType(identity int64) (*tables.Table, error) {
 
 // past is how the engine names a table of old rows. The ledger's own columns go by two names: with graven_ before it
 // always, and without it unless the table has such a column.
-func (b *binder) past(p *pastRows) (text string, columns []*attribute, err error) {
+func (b *planner) past(p *pastRows) (text string, columns []*attribute, err error) {
 	if err := b.maySelect(p.table); err != nil {
 		return "", nil, err
 	}

@@ -205,7 +205,7 @@ func (p *Prepared) prepare() (err error) {
 		}
 	}()
 	p.beside = ""
-	b := s.binder(c, p.parsed.Text)
+	b := s.planner(c, p.parsed.Text)
 	b.defined, b.beside = map[string]bool{}, &p.beside
 	if _, explains := p.parsed.Statement.(*syntax.Explain); s.db.opts.ReadCommitted && !explains {
 		b.locked = &lockedRows{}
@@ -268,7 +268,7 @@ func resultColumns(columns []*attribute) []Column {
 func (s *Session) undo(made int64) { _ = s.conn.Undo(made, s.numbered) }
 
 // plan gives a query to the engine.
-func (b *binder) plan(text string, columns []*attribute) (*plan, error) {
+func (b *planner) plan(text string, columns []*attribute) (*plan, error) {
 	stmt, err := b.session.conn.Prepare(text)
 	if err != nil {
 		return nil, engineError(err, text)
@@ -432,9 +432,9 @@ func (p *Prepared) then(ctx context.Context, args []any, give func(row []any) er
 var errOtherColumns = sqlstate.New(sqlstate.FeatureNotSupported, "the table had different columns at that position; write the position into the statement, or select only columns that it has had since then")
 
 // known is a binder for the statement that has the values of its parameters.
-func (p *Prepared) known(args []any) *binder {
+func (p *Prepared) known(args []any) *planner {
 	s := p.session
-	b := s.binder(p.catalog, p.parsed.Text)
+	b := s.planner(p.catalog, p.parsed.Text)
 	b.params, b.args = slices.Clone(p.params), append([]any{}, args...)
 	if p.forRows {
 		b.locked = &lockedRows{}
@@ -524,7 +524,7 @@ func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []
 }
 
 // position finds what a table is to be read at.
-func (b *binder) position(f *syntax.TableRef) (m moment, err error) {
+func (b *planner) position(f *syntax.TableRef) (m moment, err error) {
 	if f.AsOf == nil {
 		return moment{slot: b.around.slot, catalog: b.catalog, view: b.around.view}, nil
 	}
@@ -562,7 +562,7 @@ func (b *binder) position(f *syntax.TableRef) (m moment, err error) {
 }
 
 // ledgerTable is how the engine names a table that it reads from the ledger.
-func (b *binder) ledgerTable(t *tables.Table, slot int) (string, error) {
+func (b *planner) ledgerTable(t *tables.Table, slot int) (string, error) {
 	s := b.session
 	key := tableAt{t, slot}
 	if name := s.tables[key]; name != "" {
@@ -589,7 +589,7 @@ func (s *Session) tidy() error {
 }
 
 // describe finds the columns of a query that is not to run.
-func (s *Session) describe(b *binder, st syntax.Parsed) ([]*attribute, error) {
+func (s *Session) describe(b *planner, st syntax.Parsed) ([]*attribute, error) {
 	_, columns, err := b.query(st.Statement.(*syntax.Query), nil)
 	return columns, errors.Join(err, s.conn.Forget(b.numbers))
 }

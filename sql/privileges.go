@@ -110,13 +110,13 @@ func (s *Session) definedHere(t *tables.Table) bool {
 }
 
 // maySelect refuses a user who may not read the rows of a table, present or past.
-func (b *binder) maySelect(t *tables.Table) error {
+func (b *planner) maySelect(t *tables.Table) error {
 	return b.session.mayTable(b.catalog, t, ActionSelect)
 }
 
 // mayRead is maySelect for a table that is about to join the scope s. The target of an UPDATE or DELETE is left
 // to mayChange.
-func (b *binder) mayRead(t *tables.Table, s *scope) error {
+func (b *planner) mayRead(t *tables.Table, s *scope) error {
 	if s.target && len(s.relations) == 0 {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (b *binder) mayRead(t *tables.Table, s *scope) error {
 // enterView refuses a user who may not select from a view. Until leave is called, the view's tables need no
 // rights: whoever created the view could read them. That holds only for the view's present definition, since
 // an older one may have shown more, and not for a temporary view.
-func (b *binder) enterView(v *tables.ViewDef) (leave func(), err error) {
+func (b *planner) enterView(v *tables.ViewDef) (leave func(), err error) {
 	s := b.session
 	rights := s.rights()
 	if rights == nil {
@@ -146,7 +146,7 @@ func (b *binder) enterView(v *tables.ViewDef) (leave func(), err error) {
 }
 
 // mayLock refuses FOR UPDATE and FOR SHARE on a table that the user may not update.
-func (b *binder) mayLock(q *syntax.Query) error {
+func (b *planner) mayLock(q *syntax.Query) error {
 	if len(q.Locks) == 0 || b.session.rights() == nil {
 		return nil
 	}
@@ -155,7 +155,7 @@ func (b *binder) mayLock(q *syntax.Query) error {
 }
 
 // mayLockIn checks the relations in x that locks name, or all of them. Subqueries in FROM are locked too.
-func (b *binder) mayLockIn(x any, locks []syntax.Locking, all bool) (err error) {
+func (b *planner) mayLockIn(x any, locks []syntax.Locking, all bool) (err error) {
 	named := func(name string) bool {
 		return all || slices.ContainsFunc(locks, func(l syntax.Locking) bool { return slices.Contains(l.Of, name) })
 	}

@@ -9,7 +9,7 @@ import (
 
 // mayChange refuses an INSERT, UPDATE or DELETE that the user's rights do not cover. As in PostgreSQL, a statement
 // that reads a column of its own table also requires select. Other statements pass.
-func (b *binder) mayChange(st syntax.Statement) error {
+func (b *planner) mayChange(st syntax.Statement) error {
 	if b.session.rights() == nil {
 		return nil
 	}

@@ -25,7 +25,7 @@ type rowSource struct {
 	pin      []any  // the values and the key of the pinned row; nil: there is none
 }
 
-func (b *binder) rowSource(t *tables.Table, ref *syntax.TableRef, nullable bool) rowSource {
+func (b *planner) rowSource(t *tables.Table, ref *syntax.TableRef, nullable bool) rowSource {
 	source := rowSource{rowLock: rowLock{table: t}, ref: ref, nullable: nullable}
 	if ref.Alias == "" {
 		source.schema = b.catalog.SchemaOf(t.Name)
@@ -60,7 +60,7 @@ func mapFrom(list []syntax.From, visit func(f syntax.From, nullable, named bool)
 
 // presentTable returns the table whose present rows a reference reads. It returns nil for anything else, and then
 // tells whether that is a view.
-func (b *binder) presentTable(ref *syntax.TableRef, with *syntax.Query, outer *scope) (t *tables.Table, view bool) {
+func (b *planner) presentTable(ref *syntax.TableRef, with *syntax.Query, outer *scope) (t *tables.Table, view bool) {
 	if ref.AsOf != nil || b.around.slot != 0 || ref.Name.Schema == "" && b.namesQuery(ref.Name.Name, with, outer) {
 		return nil, false
 	}
@@ -69,7 +69,7 @@ func (b *binder) presentTable(ref *syntax.TableRef, with *syntax.Query, outer *s
 }
 
 // namesQuery reports whether a name is that of a WITH query.
-func (b *binder) namesQuery(name string, with *syntax.Query, outer *scope) bool {
+func (b *planner) namesQuery(name string, with *syntax.Query, outer *scope) bool {
 	for s := outer; s != nil; s = s.outer {
 		if slices.ContainsFunc(s.with, func(c *common) bool { return c.name == name }) {
 			return true
@@ -80,7 +80,7 @@ func (b *binder) namesQuery(name string, with *syntax.Query, outer *scope) bool 
 }
 
 // rowSources lists the tables of a FROM whose keys can be selected. plain is set if the FROM has nothing else.
-func (b *binder) rowSources(from []syntax.From, with *syntax.Query, outer *scope) (sources []rowSource, plain bool) {
+func (b *planner) rowSources(from []syntax.From, with *syntax.Query, outer *scope) (sources []rowSource, plain bool) {
 	plain = true
 	mapFrom(from, func(f syntax.From, nullable, named bool) syntax.From {
 		if ref, is := f.(*syntax.TableRef); is && !named {
@@ -101,7 +101,7 @@ func repeatable(text string) bool {
 }
 
 // pinned returns a FROM that reads the pinned rows in place of the sources, and the queries that it names.
-func (b *binder) pinned(from []syntax.From, sources []rowSource) (out []syntax.From, queries []*common) {
+func (b *planner) pinned(from []syntax.From, sources []rowSource) (out []syntax.From, queries []*common) {
 	out = mapFrom(from, func(f syntax.From, _, _ bool) syntax.From {
 		source := &sources[len(queries)]
 		columns := attributesOf(source.table)

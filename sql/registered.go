@@ -186,7 +186,7 @@ func (s *Session) named(columns []Column, give func(row []any) error) func(row [
 }
 
 // registeredCast converts between names and the reg* types. It returns nil for any other conversion.
-func (b *binder) registeredCast(n *node, to types.Type, how int) (*node, error) {
+func (b *planner) registeredCast(n *node, to types.Type, how int) (*node, error) {
 	from := n.typ
 	var convert func(s *Session, v any) (any, error)
 	switch literal := n.isConst && from.Kind == types.Unknown && n.value != nil; {

@@ -14,7 +14,7 @@ import (
 )
 
 // storedRef finds a system table, a table of the ledger, a view, a table or its history.
-func (b *binder) storedRef(f *syntax.TableRef, s *scope) (_ string, err error) {
+func (b *planner) storedRef(f *syntax.TableRef, s *scope) (_ string, err error) {
 	if err := b.session.otherDatabase(f.Name); err != nil {
 		return "", b.at(err, f.Name.At)
 	}
@@ -106,7 +106,7 @@ func presentOnly(name string) bool {
 }
 
 // explains notes for EXPLAIN by which table's keys a relation is found.
-func (b *binder) explains(text string, t *tables.Table) string {
+func (b *planner) explains(text string, t *tables.Table) string {
 	if b.reads != nil {
 		b.reads[text[strings.LastIndexByte(text, ' ')+1:]] = t
 	}
@@ -114,7 +114,7 @@ func (b *binder) explains(text string, t *tables.Table) string {
 }
 
 // depends notes a definition that the statement's meaning hangs on.
-func (b *binder) depends(key string) {
+func (b *planner) depends(key string) {
 	if b.defined != nil {
 		b.defined[key] = true
 	}
@@ -129,12 +129,12 @@ func attributesOf(t *tables.Table) (columns []*attribute) {
 }
 
 // view writes a view's query in place of its name. Its tables are read at the position that the view is.
-func (b *binder) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *scope) (string, error) {
+func (b *planner) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *scope) (string, error) {
 	if b.depth++; b.depth > 50 {
 		return "", b.wrong(f.Name.At, sqlstate.TooComplex, "view %q refers to itself", v.Name)
 	}
 	defer func() { b.depth-- }()
-	defer b.host.StoredNames()()
+	defer b.session.storedNames()()
 	leave, err := b.enterView(v)
 	if err != nil {
 		return "", err
@@ -157,7 +157,7 @@ func (b *binder) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *sc
 }
 
 // schemaOf returns the schema of the relation that a name after FROM means in a catalogue.
-func (b *binder) schemaOf(c *tables.Catalog, n syntax.Name) string {
+func (b *planner) schemaOf(c *tables.Catalog, n syntax.Name) string {
 	if n.Schema != "" {
 		return tables.TempAlias(n.Schema)
 	}

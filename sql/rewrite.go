@@ -150,8 +150,8 @@ func (d *alteration) rewrite(t *tables.Table) (err error) {
 }
 
 // overOldRows prepares the binding of USING expressions, which see the columns as they were before the statement.
-func (d *alteration) overOldRows(rows func() [][]any) (b *binder, s *scope, from string, err error) {
-	b, s = d.session.binder(d.catalog, ""), &scope{noAggs: "transform expressions", noWindows: "transform expressions"}
+func (d *alteration) overOldRows(rows func() [][]any) (b *planner, s *scope, from string, err error) {
+	b, s = d.session.planner(d.catalog, ""), &scope{noAggs: "transform expressions", noWindows: "transform expressions"}
 	from, err = b.memory(d.was, d.catalog.Local(d.was.Name), s, rows)
 	return b, s, from, err
 }

@@ -17,7 +17,7 @@ import (
 // A rowProgram computes stored expressions from the values of one row. The columns are bound as parameters, so it
 // needs no table in the engine, and can run while another statement does.
 type rowProgram struct {
-	binder *binder
+	binder *planner
 	nodes  []*node
 	inputs []int // the place in the row of each parameter
 
@@ -52,9 +52,9 @@ func (ps *programs) release(c *engine.Conn) error {
 }
 
 // rowProgram binds expressions over the columns of a table.
-func (b *binder) rowProgram(t *tables.Table, texts []string) (*rowProgram, error) {
+func (b *planner) rowProgram(t *tables.Table, texts []string) (*rowProgram, error) {
 	defer b.session.storedNames()()
-	p := &rowProgram{binder: b.session.binder(b.catalog, "")}
+	p := &rowProgram{binder: b.session.planner(b.catalog, "")}
 	p.binder.readStored(b.env.Fixed)
 	s := &scope{merged: map[string]*node{}, noAggs: "index expressions", noWindows: "index expressions"}
 	for _, text := range texts {

@@ -30,7 +30,7 @@ func (r *rules) close(c *engine.Conn) error {
 }
 
 // tableRules reads the rules of a table.
-func (b *binder) tableRules(t *tables.Table) (*rules, error) {
+func (b *planner) tableRules(t *tables.Table) (*rules, error) {
 	t = withDomains(b.catalog, t)
 	r := &rules{table: t, defaults: make([]*node, len(t.Columns))}
 	late := b.sub()
@@ -81,7 +81,7 @@ func (b *binder) tableRules(t *tables.Table) (*rules, error) {
 }
 
 // computedColumns reads the expressions of columns that are computed.
-func (b *binder) computedColumns(r *rules) error {
+func (b *planner) computedColumns(r *rules) error {
 	t := r.table
 	in := b.sub()
 	in.readStored(true)
@@ -126,7 +126,7 @@ func (b *binder) computedColumns(r *rules) error {
 }
 
 // standing checks an expression of the catalogue.
-func (b *binder) standing(text string, s *scope) (*node, error) {
+func (b *planner) standing(text string, s *scope) (*node, error) {
 	defer b.session.storedNames()()
 	if strings.Contains(text, "val(") { // release 0.1.0 stored nextval('s') without a cast, which would follow the search path
 		var err error
@@ -142,7 +142,7 @@ func (b *binder) standing(text string, s *scope) (*node, error) {
 }
 
 // defaultValue checks a column's DEFAULT.
-func (b *binder) defaultValue(text string) (*node, error) {
+func (b *planner) defaultValue(text string) (*node, error) {
 	return b.standing(text, &scope{noAggs: "DEFAULT", noWindows: "DEFAULT"})
 }
 

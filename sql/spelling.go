@@ -42,7 +42,7 @@ func (h catalogSession) TypeOf(text string, over *tables.Table) types.Type {
 func (h catalogSession) within(over *tables.Table, use func(*spellingScope) error) (err error) {
 	defer caught(&err)
 	defer h.session.unchecked()()
-	b := h.session.binder(h.catalog, "")
+	b := h.session.planner(h.catalog, "")
 	defer func() { _ = h.session.conn.Forget(b.numbers) }() // Nothing was run, so nothing depends on it.
 	s := &spellingScope{system: h.session.system(h.catalog), binder: b, columns: &scope{}, table: over}
 	if over != nil {
@@ -57,7 +57,7 @@ func (h catalogSession) within(over *tables.Table, use func(*spellingScope) erro
 // spellingScope implements [deparse.Scope] with the binder.
 type spellingScope struct {
 	system  *pgcatalog.Catalog
-	binder  *binder
+	binder  *planner
 	columns *scope
 	table   *tables.Table // nil if there are no columns
 }

@@ -17,9 +17,9 @@ import (
 
 // inspect lets bind read a new definition with the session's settings, and returns what it found. Of bind's errors it
 // returns only those about values: the others are reported, in their context, when the definition is checked.
-func (s *Session) inspect(c *tables.Catalog, bind func(b *binder) error) (*builtin.Definition, error) {
+func (s *Session) inspect(c *tables.Catalog, bind func(b *planner) error) (*builtin.Definition, error) {
 	defer s.storedNames()()
-	b := s.binder(c, "")
+	b := s.planner(c, "")
 	b.late, b.env.Definition = true, &builtin.Definition{Pins: map[int]string{}}
 	err := bind(b)
 	if !strings.HasPrefix(sqlstate.Of(err), "22") {
@@ -30,7 +30,7 @@ func (s *Session) inspect(c *tables.Catalog, bind func(b *binder) error) (*built
 
 // pinQuery returns the stored text of a new view with its literals pinned.
 func (s *Session) pinQuery(c *tables.Catalog, text string) (string, error) {
-	d, err := s.inspect(c, func(b *binder) error {
+	d, err := s.inspect(c, func(b *planner) error {
 		b.depth++
 		list, err := syntax.Parse(text)
 		if err == nil {
@@ -57,7 +57,7 @@ func (p *pinner) expression(text *string, to types.Type, refusal string) {
 	if *text == "" || p.err != nil {
 		return
 	}
-	d, err := p.session.inspect(p.catalog, func(b *binder) error {
+	d, err := p.session.inspect(p.catalog, func(b *planner) error {
 		x, err := syntax.ParseExpr(*text)
 		if err != nil {
 			return err

@@ -49,7 +49,7 @@ func sorted[V any](m map[string]V) (list []V) {
 }
 
 // systemTable is how the engine names a table of the system.
-func (b *binder) systemTable(t *pgcatalog.Table) (string, []*attribute, error) {
+func (b *planner) systemTable(t *pgcatalog.Table) (string, []*attribute, error) {
 	c := b.session.system(b.catalog)
 	r := &systemRows{live: t.Live}
 	var columns []Column
@@ -71,7 +71,7 @@ func (b *binder) systemTable(t *pgcatalog.Table) (string, []*attribute, error) {
 }
 
 // known makes a table known to the engine.
-func (b *binder) known(columns []Column, t engine.Table) (text string, as []*attribute, err error) {
+func (b *planner) known(columns []Column, t engine.Table) (text string, as []*attribute, err error) {
 	var names []string
 	for i, c := range columns {
 		names = append(names, "c"+itoa(i+1))
@@ -87,7 +87,7 @@ func (s *Session) viewColumns(c *tables.Catalog, v *tables.ViewDef) []*attribute
 	defer s.unchecked()()
 	schema, name := c.Split(v.Name)
 	all := &syntax.Select{Items: []syntax.Item{{Star: true}}, From: []syntax.From{&syntax.TableRef{Name: syntax.Name{Schema: schema, Name: name}}}}
-	columns, err := s.describe(s.binder(c, ""), syntax.Parsed{Statement: &syntax.Query{Body: all}})
+	columns, err := s.describe(s.planner(c, ""), syntax.Parsed{Statement: &syntax.Query{Body: all}})
 	if err != nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ type tableLock struct {
 func tableKey(t *tables.Table) string { return string(tables.DocKey(tables.TablePrefix, t.Name)) }
 
 // tableLocks lists the locks that the statement needs which b has bound, in the order of their keys.
-func (b *binder) tableLocks(c *change) (list []tableLock) {
+func (b *planner) tableLocks(c *change) (list []tableLock) {
 	if b.locked == nil {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (s *Session) lockTables(ctx context.Context, st *syntax.TableLock) error {
 		return err
 	}
 	for _, name := range st.Tables {
-		b := s.binder(c, "")
+		b := s.planner(c, "")
 		b.defined, b.locked = map[string]bool{}, &lockedRows{}
 		_, err := b.from([]syntax.From{&syntax.TableRef{Name: name}}, &scope{})
 		if err = errors.Join(err, s.conn.Forget(b.numbers)); err != nil {

@@ -118,7 +118,7 @@ func optionRows(_ *builtin.Env, a []any) (any, error) {
 }
 
 // states makes calls of sequence_state of the names of sequences in a FROM: SELECT last_value, is_called FROM orders_id_seq.
-func (b *binder) states(list []syntax.From, s *scope) []syntax.From {
+func (b *planner) states(list []syntax.From, s *scope) []syntax.From {
 	list = slices.Clone(list)
 	for i, f := range list {
 		t, is := f.(*syntax.TableRef)

@@ -19,13 +19,13 @@ type search struct {
 	set       []syntax.Assign
 	returning bool
 
-	binder  binder // as it was for the statement
+	binder  planner // as it was for the statement
 	sources []rowSource
 }
 
 // found writes the query that finds the rows to change: their keys, their values, and then more. pinned are queries
 // that stand for tables.
-func (b *binder) found(c *change, q *search, pinned []*common) error {
+func (b *planner) found(c *change, q *search, pinned []*common) error {
 	s := &scope{target: true, with: pinned}
 	before := ""
 	if q.with != nil {
@@ -107,7 +107,7 @@ func (b *binder) found(c *change, q *search, pinned []*common) error {
 }
 
 // searching checks how an UPDATE or DELETE finds its rows. q.from has only the other tables so far.
-func (b *binder) searching(c *change, name syntax.Name, alias string, q *search) error {
+func (b *planner) searching(c *change, name syntax.Name, alias string, q *search) error {
 	if err := onlyGrows(c.table, map[string]string{"UPDATE": "update", "DELETE": "delete from"}[c.verb]); err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (b *binder) searching(c *change, name syntax.Name, alias string, q *search)
 }
 
 // update checks an UPDATE.
-func (b *binder) update(st *syntax.Update) (*change, error) {
+func (b *planner) update(st *syntax.Update) (*change, error) {
 	t, err := b.target(st.Table)
 	if err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (b *binder) update(st *syntax.Update) (*change, error) {
 }
 
 // assignments writes the new values of a SET.
-func (b *binder) assignments(t *tables.Table, list []syntax.Assign, s *scope) (text string, columns []*attribute, targets []int, err error) {
+func (b *planner) assignments(t *tables.Table, list []syntax.Assign, s *scope) (text string, columns []*attribute, targets []int, err error) {
 	var texts []string
 	for i, a := range list {
 		column := t.Column(a.Column)
@@ -171,7 +171,7 @@ func (b *binder) assignments(t *tables.Table, list []syntax.Assign, s *scope) (t
 }
 
 // columnValue checks a value for a column, which may be DEFAULT.
-func (b *binder) columnValue(t *tables.Table, column *tables.Column, x syntax.Expr, s *scope) (n *node, err error) {
+func (b *planner) columnValue(t *tables.Table, column *tables.Column, x syntax.Expr, s *scope) (n *node, err error) {
 	text := column.Default
 	if m := b.catalog.Domains[column.Domain]; m != nil && text == "" {
 		text = m.Default
@@ -267,7 +267,7 @@ func (c *change) update(w *writer, p *Prepared, args []any) (done [][]any, err e
 }
 
 // delete checks a DELETE.
-func (b *binder) delete(st *syntax.Delete) (*change, error) {
+func (b *planner) delete(st *syntax.Delete) (*change, error) {
 	t, err := b.target(st.Table)
 	if err != nil {
 		return nil, err

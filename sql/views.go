@@ -37,7 +37,7 @@ func (d *definer) createView(st *syntax.CreateView) error {
 	if takesNumbers(st.Query) { // who reads it must not have to be allowed to write
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a view that calls nextval or setval is not supported")
 	}
-	b := d.session.binder(d.catalog, st.Text)
+	b := d.session.planner(d.catalog, st.Text)
 	b.depth++
 	_, columns, err := b.query(st.Query, nil)
 	if err != nil {

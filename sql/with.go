@@ -144,12 +144,8 @@ func (b *binder) commonTable(f *syntax.TableRef, s *scope) (w *common, err error
 		}
 	}
 	if w == nil {
-		part := b.around.chain.find(f.Name.Name)
-		if part == nil {
-			return nil, nil
-		}
-		if w = &part.common; part.change.columns == nil {
-			return nil, b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", w.name)
+		if w, err = b.resolver.chainedRef(f.Name); w == nil {
+			return nil, err
 		}
 	}
 	if f.AsOf != nil {

@@ -531,7 +531,7 @@ func (w *writer) rulesOf(t *tables.Table) (r *rules, err error) {
 	if r = w.rules[t]; r != nil {
 		return r, nil
 	}
-	if r, err = w.session.binder(w.catalog, "").tableRules(t); err != nil {
+	if r, err = w.session.planner(w.catalog, "").tableRules(t); err != nil {
 		return nil, err
 	}
 	if w.rules == nil {

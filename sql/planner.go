@@ -1,0 +1,32 @@
+package sql
+
+import (
+	"graven/sql/internal/tables"
+)
+
+// planner plans the statements of a session. Its binder checks expressions and queries, and calls back for stored
+// relations (relations.go). Use a copy only through sub, because the binder refers to its planner.
+type planner struct {
+	binder
+	session *Session
+	args    []any                    // their values; nil: they come later
+	slots   []*node                  // older positions that are read
+	defined map[string]bool          // keys of the definitions that say what the names mean; nil: nobody asks
+	around  moment                   // what tables are read at that say nothing themselves
+	reads   map[string]*tables.Table // what is read, by the engine's name; nil: nobody asks
+	locked  *lockedRows              // what the statement's locking clauses require; nil: they are ignored
+}
+
+// planner gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.
+func (s *Session) planner(c *tables.Catalog, text string) *planner {
+	b := &planner{session: s}
+	b.binder = newBinder(host{s}, s.conn, b, c, text)
+	return b
+}
+
+// sub makes a planner for another query of the same statement: the engine's functions are its own.
+func (b *planner) sub() *planner {
+	c := *b
+	c.binder, c.slots = b.fork(&c), nil
+	return &c
+}
