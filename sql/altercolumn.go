@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"graven/internal/format/appendonly"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
@@ -40,11 +41,11 @@ func (d *alteration) newColumn(t *tables.Table, c syntax.Change) error {
 	if err != nil {
 		return err
 	}
-	if n := r.defaults[0]; n != nil && n.wild {
+	if n := r.defaults[0]; n != nil && n.Wild {
 		d.fresh = append(d.fresh, added.Number)
 	} else if n != nil {
 		var v any
-		if v, err = n.eval(d.session.env(), nil); v != nil {
+		if v, err = n.Eval(d.session.env(), nil); v != nil {
 			text := tables.StoredText(added.Typ, v)
 			added.Missing = &text
 		}
@@ -152,11 +153,11 @@ func (d *alteration) checkConversion(c syntax.Change) error {
 			return err
 		}
 		n, err := b.standing(using, s)
-		if err == nil && n.typ.Kind != types.Unknown && !builtin.Converts(n.typ, to, builtin.Assigned) {
+		if err == nil && n.Typ.Kind != types.Unknown && !builtin.Converts(n.Typ, to, builtin.Assigned) {
 			e := sqlstate.New(sqlstate.DatatypeMismatch, "result of USING clause for column %q cannot be cast automatically to type %s", column.Name, to)
 			e.Hint, err = "You might need to add an explicit cast.", e
 		}
-		return errors.Join(err, d.session.conn.Forget(b.numbers))
+		return errors.Join(err, d.session.conn.Forget(b.Numbers))
 	case !builtin.Converts(column.Typ, to, builtin.Assigned):
 		e := sqlstate.New(sqlstate.DatatypeMismatch, "column %q cannot be cast automatically to type %s", column.Name, to)
 		e.Hint = "You might need to specify \"USING " + builtin.QuoteName(column.Name) + "::" + to.String() + "\"."
@@ -179,7 +180,7 @@ func (d *alteration) retype(t *tables.Table, column *tables.Column, c syntax.Cha
 	}
 	indexed := slices.Contains(t.Primary, column.Number) || slices.ContainsFunc(t.Indexes, func(x tables.Index) bool { return indexReads(x, column) })
 	computed := slices.ContainsFunc(t.Indexes, func(x tables.Index) bool { return x.Computed() && !x.Unbuilt && indexReads(x, column) })
-	if !onlyWidens(using, column, to) || indexed && !lineage.SameKeys(from, to) || computed && !sameMeaning(from, to) {
+	if !onlyWidens(using, column, to) || indexed && !lineage.SameKeys(from, to) || computed && !bind.SameMeaning(from, to) {
 		d.using[column.Number], column.Missing = using, nil
 	}
 	d.typed = append(d.typed, column.Number)
@@ -230,7 +231,7 @@ func (d *alteration) mayRetype(t *tables.Table, column *tables.Column, c syntax.
 	if views := d.viewsOf(t, column.Name); len(views) > 0 {
 		return refused("view " + views[0].Name + " uses it")
 	}
-	if sameMeaning(column.Typ, to) {
+	if bind.SameMeaning(column.Typ, to) {
 		return nil
 	}
 	for _, k := range t.Checks {
@@ -278,8 +279,8 @@ func (d *definer) retypeDefault(column *tables.Column, to types.Type) error {
 	}
 	n, err := d.session.planner(d.catalog, "").defaultValue(column.Default)
 	switch {
-	case err != nil || n.typ.Kind != types.Unknown:
-	case n.value == nil && column.Typ.Mod == 0: // PostgreSQL does not record such a default
+	case err != nil || n.Typ.Kind != types.Unknown:
+	case n.Value == nil && column.Typ.Mod == 0: // PostgreSQL does not record such a default
 		column.Default = ""
 	default:
 		column.Default = "(" + syntax.Plain(column.Default) + ")::" + column.Typ.Plain().String()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"graven"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -124,7 +125,7 @@ func (d *alteration) stillHolds(t *tables.Table, k tables.Check) bool {
 			return false
 		}
 		was := d.was.ByNumber(c.Number)
-		if was == nil || !sameMeaning(was.Typ, c.Typ) {
+		if was == nil || !bind.SameMeaning(was.Typ, c.Typ) {
 			return false
 		}
 		if was.Name != name {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -20,7 +21,7 @@ type chain struct {
 
 // chained is one of them, as others read it.
 type chained struct {
-	common
+	bind.Common
 	change *change
 	reads  []*chained
 	number int64 // of the engine's table for its rows; 0: there is none
@@ -33,7 +34,7 @@ func (s *chain) find(name string) *chained {
 	if s == nil {
 		return nil
 	}
-	i := slices.IndexFunc(s.list, func(o *chained) bool { return o.name == name })
+	i := slices.IndexFunc(s.list, func(o *chained) bool { return o.Name == name })
 	if i < 0 {
 		return nil
 	}
@@ -41,16 +42,16 @@ func (s *chain) find(name string) *chained {
 	return s.list[i]
 }
 
-// chainedRef returns the part of the statement's chain that a name means, or nil.
-func (b *planner) chainedRef(name syntax.Name) (*common, error) {
+// ChainedRef returns the part of the statement's chain that a name means, or nil.
+func (b *planner) ChainedRef(name syntax.Name) (*bind.Common, error) {
 	part := b.around.chain.find(name.Name)
 	switch {
 	case part == nil:
 		return nil, nil
 	case part.change.columns == nil:
-		return nil, b.wrong(name.At, sqlstate.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", part.name)
+		return nil, b.Wrong(name.At, sqlstate.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", part.Name)
 	}
-	return &part.common, nil
+	return &part.Common, nil
 }
 
 func (s *chain) close(conn *engine.Conn) error {
@@ -72,15 +73,15 @@ func (s *chain) moves() bool {
 func (b *planner) chain(st *syntax.Chain) (*change, error) {
 	s := &chain{}
 	b.around.chain = s
-	list, err := b.inReadingOrder(st.With)
+	list, err := b.InReadingOrder(st.With)
 	if err != nil {
 		return nil, err
 	}
 	for _, c := range list {
 		if c.Change != nil && st.With.Recursive && slices.ContainsFunc(syntax.Reads(c.Change), func(r syntax.Read) bool { return r.Table.Name.Name == c.Name }) {
-			return nil, b.wrong(c.At, sqlstate.BadRecursion, "recursive query %q must not contain data-modifying statements", c.Name)
+			return nil, b.Wrong(c.At, sqlstate.BadRecursion, "recursive query %q must not contain data-modifying statements", c.Name)
 		}
-		o := &chained{common: common{name: c.Name}}
+		o := &chained{Common: bind.Common{Name: c.Name}}
 		what, names := c.Change, c.Columns
 		if what == nil { // it may read itself
 			all := &syntax.Select{Items: []syntax.Item{{Star: true, At: c.At}}, From: []syntax.From{&syntax.TableRef{Name: syntax.Name{Name: c.Name, At: c.At}}}}
@@ -112,13 +113,13 @@ func (b *planner) link(st syntax.Statement) (c *change, reads []*chained, err er
 	} else {
 		c, err = in.change(st)
 	}
-	b.params, b.relations = in.params, in.relations
+	b.Params, b.Relations = in.Params, in.Relations
 	return c, in.around.chain.found, err
 }
 
 // asked makes a change of a query, which changes nothing.
 func (b *planner) asked(q *syntax.Query) (*change, error) {
-	text, columns, err := b.query(q, nil)
+	text, columns, err := b.Query(q, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -133,15 +134,15 @@ func (b *planner) kept(o *chained, names []string, at int) (err error) {
 		return nil
 	}
 	t, f := &tables.Table{}, &fixed{rows: func() ([][]any, error) { return o.rows, nil }}
-	o.columns = []*attribute{}
+	o.Columns = []*bind.Attribute{}
 	for i, c := range o.change.columns {
 		t.Columns, f.types = append(t.Columns, tables.Column{Typ: c.Type}), append(f.types, c.Type)
-		o.columns = append(o.columns, &attribute{name: c.Name, typ: c.Type, text: "c" + itoa(i+1), table: c.Table, place: c.Place})
+		o.Columns = append(o.Columns, &bind.Attribute{Name: c.Name, Typ: c.Type, Text: "c" + itoa(i+1), Table: c.Table, Place: c.Place})
 	}
-	if o.columns, err = b.renamed(o.columns, names, at, o.name); err != nil {
+	if o.Columns, err = b.Renamed(o.Columns, names, at, o.Name); err != nil {
 		return err
 	}
-	o.text, o.number, err = b.session.conn.Table(declaration(t), f)
+	o.Text, o.number, err = b.session.conn.Table(declaration(t), f)
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -20,16 +21,16 @@ type change struct {
 	chain   *chain // what stands before it; nil: nothing does
 	table   *tables.Table
 	alias   string
-	source  *plan     // finds the rows that change, or gives the new ones
-	rows    [][]*node // an INSERT of values that need no engine: these instead
-	targets []int     // places of the columns that get values, in the order of the source
+	source  *plan          // finds the rows that change, or gives the new ones
+	rows    [][]*bind.Node // an INSERT of values that need no engine: these instead
+	targets []int          // places of the columns that get values, in the order of the source
 	rules   *rules
 	recheck *search // finds a row again that another transaction has changed; nil: the statement starts again
 	joined  int     // how many keys of other tables the source gives for that, behind the new values
 
 	conflict  *conflict
-	others    []*relation // tables of FROM or USING, whose columns the source gives behind all else, for returning
-	merges    bool        // others are not there, since columns of theirs are merged
+	others    []*bind.Relation // tables of FROM or USING, whose columns the source gives behind all else, for returning
+	merges    bool             // others are not there, since columns of theirs are merged
 	returning *plan
 	looks     bool     // there are queries in it
 	columns   []Column // of returning
@@ -84,24 +85,24 @@ func (b *planner) change(st syntax.Statement) (*change, error) {
 // target finds the table that is to be changed.
 func (b *planner) target(name syntax.Name) (*tables.Table, error) {
 	if err := b.session.otherDatabase(name); err != nil {
-		return nil, b.at(err, name.At)
+		return nil, b.At(err, name.At)
 	}
 	if slices.Contains(systemSchemas, name.Schema) {
-		return nil, b.wrong(name.At, sqlstate.InsufficientPrivilege, "schema %q cannot be written", name.Schema)
+		return nil, b.Wrong(name.At, sqlstate.InsufficientPrivilege, "schema %q cannot be written", name.Schema)
 	}
-	full := b.session.relationName(b.catalog, name)
-	if b.catalog.Views[full] != nil {
-		return nil, b.wrong(name.At, sqlstate.FeatureNotSupported, "changing view %q is not supported; change its table", name.Name)
+	full := b.session.relationName(b.Catalog, name)
+	if b.Catalog.Views[full] != nil {
+		return nil, b.Wrong(name.At, sqlstate.FeatureNotSupported, "changing view %q is not supported; change its table", name.Name)
 	}
-	t := b.catalog.Tables[full]
+	t := b.Catalog.Tables[full]
 	if t == nil {
-		return nil, b.wrong(name.At, sqlstate.UndefinedTable, "relation %q does not exist", name)
+		return nil, b.Wrong(name.At, sqlstate.UndefinedTable, "relation %q does not exist", name)
 	}
 	return t, nil
 }
 
 // memory makes a relation of rows in memory.
-func (b *planner) memory(t *tables.Table, alias string, s *scope, rows func() [][]any) (string, error) {
+func (b *planner) memory(t *tables.Table, alias string, s *bind.Scope, rows func() [][]any) (string, error) {
 	f := &fixed{rows: func() ([][]any, error) { return rows(), nil }}
 	for _, c := range t.Columns {
 		f.types = append(f.types, c.Typ)
@@ -110,11 +111,11 @@ func (b *planner) memory(t *tables.Table, alias string, s *scope, rows func() []
 	if err != nil {
 		return "", err
 	}
-	b.numbers = append(b.numbers, number)
+	b.Numbers = append(b.Numbers, number)
 	columns := attributesOf(t)
-	text, err := b.named(s, name, columns[:len(t.Columns)], alias, nil, 0)
-	if schema, local := b.catalog.Split(t.Name); err == nil && alias == local {
-		s.inSchema(schema)
+	text, err := b.Named(s, name, columns[:len(t.Columns)], alias, nil, 0)
+	if schema, local := b.Catalog.Split(t.Name); err == nil && alias == local {
+		s.InSchema(schema)
 	}
 	return text, err
 }
@@ -125,25 +126,25 @@ func (b *planner) returningPlan(c *change, items []syntax.Item) error {
 		return nil
 	}
 	r := b.sub()
-	s := &scope{noAggs: "RETURNING", noWindows: "RETURNING"}
+	s := &bind.Scope{NoAggs: "RETURNING", NoWindows: "RETURNING"}
 	wide := *c.table // one row of it has those of all tables
 	wide.Columns = slices.Clone(wide.Columns)
 	for _, o := range c.others {
-		for _, a := range o.columns {
-			wide.Columns = append(wide.Columns, tables.Column{Name: a.name, Typ: a.typ})
+		for _, a := range o.Columns {
+			wide.Columns = append(wide.Columns, tables.Column{Name: a.Name, Typ: a.Typ})
 		}
 	}
 	from, err := r.memory(&wide, c.alias, s, func() [][]any { return c.given })
 	if err != nil {
 		return err
 	}
-	own := s.relations[0]
+	own := s.Relations[0]
 	at := len(c.table.Columns)
 	for _, o := range c.others {
-		s.relations = append(s.relations, &relation{name: o.name, schema: o.schema, columns: own.columns[at : at+len(o.columns)]})
-		at += len(o.columns)
+		s.Relations = append(s.Relations, &bind.Relation{Name: o.Name, Schema: o.Schema, Columns: own.Columns[at : at+len(o.Columns)]})
+		at += len(o.Columns)
 	}
-	own.columns = own.columns[:len(c.table.Columns)]
+	own.Columns = own.Columns[:len(c.table.Columns)]
 	text, columns, err := r.list(items, s)
 	if all := func(i syntax.Item) bool { return i.Star }; c.merges && (err != nil || slices.ContainsFunc(items, all)) {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "RETURNING has no columns of tables that are joined by USING")
@@ -152,11 +153,11 @@ func (b *planner) returningPlan(c *change, items []syntax.Item) error {
 		return err
 	}
 	for _, a := range columns {
-		c.columns = append(c.columns, Column{Name: a.name, Type: a.typ})
+		c.columns = append(c.columns, Column{Name: a.Name, Type: a.Typ})
 	}
 	c.looks = strings.Contains(text, "SELECT ")
 	c.returning, err = r.plan("SELECT "+orNull(text)+" FROM "+from, columns)
-	b.params, b.relations = r.params, r.relations
+	b.Params, b.Relations = r.Params, r.Relations
 	return err
 }
 
@@ -169,29 +170,29 @@ func orNull(items string) string {
 }
 
 // list writes the columns of a result over relations that are known.
-func (b *planner) list(items []syntax.Item, s *scope) (text string, columns []*attribute, err error) {
-	all, err := b.expand(items, s)
+func (b *planner) list(items []syntax.Item, s *bind.Scope) (text string, columns []*bind.Attribute, err error) {
+	all, err := b.Expand(items, s)
 	if err != nil {
 		return "", nil, err
 	}
 	for i, it := range all {
-		n := it.node
+		n := it.Node
 		if n == nil {
-			if n, err = b.expr(it.Expr, s); err != nil {
+			if n, err = b.Expr(it.Expr, s); err != nil {
 				return "", nil, err
 			}
 		}
-		if n.typ.Kind == types.Unknown {
-			if n, err = b.cast(n, types.Of(types.Text), builtin.Implicitly); err != nil {
+		if n.Typ.Kind == types.Unknown {
+			if n, err = b.Cast(n, types.Of(types.Text), builtin.Implicitly); err != nil {
 				return "", nil, err
 			}
 		}
-		a := &attribute{name: it.name(), typ: n.typ, text: "c" + itoa(i+1)}
+		a := &bind.Attribute{Name: it.Name(), Typ: n.Typ, Text: "c" + itoa(i+1)}
 		columns = append(columns, a)
 		if i > 0 {
 			text += ","
 		}
-		text += b.emit(n) + " AS " + a.text
+		text += b.Emit(n) + " AS " + a.Text
 	}
 	return text, columns, nil
 }

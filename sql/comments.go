@@ -3,6 +3,7 @@ package sql
 import (
 	"slices"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -78,7 +79,7 @@ func (d *definer) commentRelation(st *syntax.Comment, name string) error {
 		return d.save(tables.ViewPrefix, name, &own)
 	case v != nil && st.Kind == "column":
 		columns := d.session.viewColumns(c, v)
-		i := slices.IndexFunc(columns, func(a *attribute) bool { return a.name == st.Part })
+		i := slices.IndexFunc(columns, func(a *bind.Attribute) bool { return a.Name == st.Part })
 		if i < 0 {
 			return sqlstate.New(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", st.Part, name)
 		}

@@ -62,7 +62,7 @@ func (s *Session) CopyIn(st *syntax.Copy) (in *CopyIn, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.mayTable(b.catalog, t, ActionInsert); err != nil {
+	if err := s.mayTable(b.Catalog, t, ActionInsert); err != nil {
 		return nil, err
 	}
 	c := &CopyIn{session: s, table: st.Table.Name, parts: s.txn == nil && s.settings["graven.copy_in_parts"] == "on"}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -115,7 +116,7 @@ func (c *CopyIn) fill(ch *change, w *writer, row *copyRow) (filled []any, err er
 			}
 		}
 		if err == nil && ch.source == nil && (row.Default == nil || !row.Default[i]) {
-			values[i], err = ch.rows[0][i].eval(env, row.args)
+			values[i], err = ch.rows[0][i].Eval(env, row.args)
 		}
 		if err != nil {
 			row.args[i] = nil
@@ -211,17 +212,17 @@ func (f *copyFilter) bind(b *planner, t *tables.Table) (err error) {
 			b.session.undo(made)
 		}
 	}()
-	s := &scope{}
+	s := &bind.Scope{}
 	from, err := b.memory(t, f.alias, s, func() [][]any { return f.rows })
 	if err != nil {
 		return err
 	}
-	n, err := b.condition(f.condition, s, place)
+	n, err := b.Condition(f.condition, s, place)
 	if err != nil {
 		return err
 	}
 	f.table = t
-	f.plan, err = b.plan("SELECT "+b.emit(n)+" FROM "+from, []*attribute{{typ: n.typ}})
+	f.plan, err = b.plan("SELECT "+b.Emit(n)+" FROM "+from, []*bind.Attribute{{Typ: n.Typ}})
 	return err
 }
 

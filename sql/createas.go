@@ -48,15 +48,15 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 		return "", err
 	}
 	if len(st.Columns) > len(columns) {
-		return "", b.wrong(st.Name.At, sqlstate.Syntax, "too many column names were specified")
+		return "", b.Wrong(st.Name.At, sqlstate.Syntax, "too many column names were specified")
 	}
 	name.Schema, name.Name = c.Split(name.Name)
 	create := &syntax.CreateTable{Name: name, Options: st.Options, OnCommit: st.OnCommit}
 	for i, a := range columns {
 		if i < len(st.Columns) {
-			a.name = st.Columns[i]
+			a.Name = st.Columns[i]
 		}
-		create.Columns = append(create.Columns, syntax.ColumnDef{Name: a.name, Type: a.typ})
+		create.Columns = append(create.Columns, syntax.ColumnDef{Name: a.Name, Type: a.Typ})
 	}
 	steps := []syntax.Statement{create}
 	if !st.Empty {

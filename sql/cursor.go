@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -374,18 +375,18 @@ func (s *Session) execute(ctx context.Context, st *syntax.Execute, text string, 
 	b := s.planner(c, text)
 	args := make([]any, len(st.Args))
 	for i, x := range st.Args {
-		n, err := b.expr(x, &scope{noAggs: "EXECUTE parameters", noWindows: "EXECUTE parameters"})
+		n, err := b.Expr(x, &bind.Scope{NoAggs: "EXECUTE parameters", NoWindows: "EXECUTE parameters"})
 		if err == nil && i < len(p.declared) && p.declared[i].Kind == types.Unresolved {
-			n, err = b.cast(n, p.declared[i], builtin.Assigned) // it checks the constraints of a domain
+			n, err = b.Cast(n, p.declared[i], builtin.Assigned) // it checks the constraints of a domain
 		}
 		if err == nil {
-			n, err = b.cast(n, p.Params()[i], builtin.Assigned)
+			n, err = b.Cast(n, p.Params()[i], builtin.Assigned)
 		}
-		if err == nil && !n.settled() {
+		if err == nil && !n.Settled() {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "a subquery as a parameter of EXECUTE is not supported")
 		}
 		if err == nil {
-			args[i], err = n.eval(b.env, nil)
+			args[i], err = n.Eval(b.Env, nil)
 		}
 		if err != nil {
 			return "", err

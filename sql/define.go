@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"graven/record"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -270,7 +271,7 @@ func inCreationOrder(list []syntax.Constraint) []syntax.Constraint {
 func (d *definer) like(t *tables.Table, l *syntax.Like) error {
 	if v := d.catalog.Views[l.Table.Name]; v != nil {
 		for _, a := range d.session.viewColumns(d.catalog, v) {
-			if err := addColumn(t, syntax.ColumnDef{Name: a.name, Type: a.typ}); err != nil {
+			if err := addColumn(t, syntax.ColumnDef{Name: a.Name, Type: a.Typ}); err != nil {
 				return err
 			}
 		}
@@ -317,7 +318,7 @@ func (d *definer) like(t *tables.Table, l *syntax.Like) error {
 
 // addColumn adds a column. Its member in the documents of rows has a name that no column has had.
 func addColumn(t *tables.Table, def syntax.ColumnDef) error {
-	if t.Column(def.Name) != nil || def.Name == rowID {
+	if t.Column(def.Name) != nil || def.Name == bind.RowID {
 		return sqlstate.New(sqlstate.DuplicateColumn, "column %q of relation %q already exists", def.Name, t.Name)
 	}
 	if k := def.Type.Kind; k == types.Unknown || k > types.JSONB && k != types.Enum && k != types.Inet && k != types.CIDR {

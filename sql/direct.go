@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
@@ -22,9 +23,9 @@ type direct struct {
 	plan   string
 	uses   []int // numbers of the tests whose values the plan wants
 	tests  []test
-	items  []int // places of the columns
-	limit  *node // nil: all
-	offset *node
+	items  []int      // places of the columns
+	limit  *bind.Node // nil: all
+	offset *bind.Node
 	totals []total // in place of items: the query gives one row, see directtotals.go
 }
 
@@ -32,7 +33,7 @@ type direct struct {
 type test struct {
 	column int // its place
 	op     string
-	value  *node
+	value  *bind.Node
 }
 
 // direct plans a query that was checked; nil: the engine has to run it.
@@ -45,13 +46,13 @@ func (b *planner) direct(q *syntax.Query) *direct {
 	if !ok || ref.AsOf != nil || ref.Columns != nil || pgcatalog.Tables()[ref.Name.Name] != nil {
 		return nil
 	}
-	t := b.catalog.Tables[b.session.relationName(b.catalog, ref.Name)]
+	t := b.Catalog.Tables[b.session.relationName(b.Catalog, ref.Name)]
 	if t == nil {
 		return nil
 	}
 	d := &direct{source: &source{session: b.session, table: t}}
-	s := &scope{}
-	if _, err := b.from(sel.From, s); err != nil {
+	s := &bind.Scope{}
+	if _, err := b.From(sel.From, s); err != nil {
 		return nil
 	}
 	if !b.tests(d, sel.Where, s) {
@@ -78,16 +79,16 @@ func (b *planner) direct(q *syntax.Query) *direct {
 	}
 	for _, x := range []struct {
 		expr syntax.Expr
-		to   **node
+		to   **bind.Node
 	}{{q.Limit, &d.limit}, {q.Offset, &d.offset}} {
 		if x.expr == nil {
 			continue
 		}
-		n, err := b.expr(x.expr, &scope{})
+		n, err := b.Expr(x.expr, &bind.Scope{})
 		if err == nil {
-			n, err = b.cast(n, types.Of(types.Int8), builtin.Implicitly)
+			n, err = b.Cast(n, types.Of(types.Int8), builtin.Implicitly)
 		}
-		if err != nil || !n.settled() {
+		if err != nil || !n.Settled() {
 			return nil
 		}
 		*x.to = n
@@ -112,31 +113,31 @@ func (b *planner) direct(q *syntax.Query) *direct {
 }
 
 // place is that of a column of the table; -1: the expression is another one.
-func (b *planner) place(x syntax.Expr, s *scope) int {
+func (b *planner) place(x syntax.Expr, s *bind.Scope) int {
 	if _, is := x.(*syntax.Column); !is {
 		return -1
 	}
-	n, err := b.expr(x, s)
+	n, err := b.Expr(x, s)
 	if err != nil {
 		return -1
 	}
 	return placeOf(n)
 }
 
-func placeOf(n *node) int {
-	if len(n.cols) != 1 || n.do != nil || n.text != n.cols[0].text {
+func placeOf(n *bind.Node) int {
+	if len(n.Cols) != 1 || n.Do != nil || n.Text != n.Cols[0].Text {
 		return -1
 	}
-	if a, b := n.typ, n.cols[0].typ; a.Plain() != b.Plain() && !(a.IsText() && b.IsText()) && !(a.IsInteger() && b.IsInteger()) {
+	if a, b := n.Typ, n.Cols[0].Typ; a.Plain() != b.Plain() && !(a.IsText() && b.IsText()) && !(a.IsInteger() && b.IsInteger()) {
 		return -1
 	}
-	return n.cols[0].place - 1
+	return n.Cols[0].Place - 1
 }
 
 var turned = map[string]string{"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
 // tests takes a condition apart; false: there is more in it than comparisons.
-func (b *planner) tests(d *direct, x syntax.Expr, s *scope) bool {
+func (b *planner) tests(d *direct, x syntax.Expr, s *bind.Scope) bool {
 	switch x := x.(type) {
 	case nil:
 		return true
@@ -151,13 +152,13 @@ func (b *planner) tests(d *direct, x syntax.Expr, s *scope) bool {
 	return false
 }
 
-func (b *planner) test(d *direct, op string, x, y syntax.Expr, s *scope) bool {
-	l, err1 := b.expr(x, s)
-	r, err2 := b.expr(y, s)
+func (b *planner) test(d *direct, op string, x, y syntax.Expr, s *bind.Scope) bool {
+	l, err1 := b.Expr(x, s)
+	r, err2 := b.Expr(y, s)
 	if err1 != nil || err2 != nil {
 		return false
 	}
-	l, r, err := b.match(op, l, r, 0)
+	l, r, err := b.Match(op, l, r, 0)
 	if err != nil {
 		return false
 	}
@@ -165,7 +166,7 @@ func (b *planner) test(d *direct, op string, x, y syntax.Expr, s *scope) bool {
 		l, r, op = r, l, turned[op]
 	}
 	i := placeOf(l)
-	if i < 0 || !r.settled() || r.wild || d.source.table.Columns[i].Typ.Array || l.typ.Kind >= types.IntervalKind {
+	if i < 0 || !r.Settled() || r.Wild || d.source.table.Columns[i].Typ.Array || l.Typ.Kind >= types.IntervalKind {
 		return false
 	}
 	d.tests = append(d.tests, test{i, op, r})
@@ -197,7 +198,7 @@ func (d *direct) choose(order []engine.Order) bool {
 			ordered = c
 		}
 	}
-	if parseAccess(best.Plan).equal == 0 && len(d.tests) > 0 && slices.ContainsFunc(t.Indexes, usableComputed) {
+	if parseAccess(best.Plan).equal == 0 && len(d.tests) > 0 && slices.ContainsFunc(t.Indexes, bind.UsableComputed) {
 		return false // the engine's plan may use a partial index
 	}
 	d.plan, d.uses = ordered.Plan, ordered.Uses
@@ -220,11 +221,11 @@ func indexOrder(t *tables.Table, columns []int, equal int, order []engine.Order)
 }
 
 // bound is how many rows a LIMIT or OFFSET says; -1: nothing.
-func bound(n *node, e *builtin.Env, args []any, word, code string) (int64, error) {
+func bound(n *bind.Node, e *builtin.Env, args []any, word, code string) (int64, error) {
 	if n == nil {
 		return -1, nil
 	}
-	v, err := n.eval(e, args)
+	v, err := n.Eval(e, args)
 	if err != nil || v == nil {
 		return -1, err
 	}
@@ -247,14 +248,14 @@ func (d *direct) run(ctx context.Context, s *Session, r *tables.Reader, args []a
 	}
 	values := make([]any, len(d.tests))
 	for i, x := range d.tests {
-		if values[i], err = x.value.eval(e, args); err != nil {
+		if values[i], err = x.value.Eval(e, args); err != nil {
 			return err
 		}
 	}
 	t := d.source.table
 	known := make([]driver.Value, len(d.uses))
 	for i, n := range d.uses {
-		known[i] = toEngine(t.Columns[d.tests[n].column].Typ, values[n])
+		known[i] = bind.ToEngine(t.Columns[d.tests[n].column].Typ, values[n])
 	}
 	if d.totals != nil {
 		return d.runTotals(r, values, known, give)
@@ -283,7 +284,7 @@ next:
 			if err != nil {
 				return err
 			}
-			if v == nil || !holds(x.op, types.Cmp(x.value.typ, v, values[i])) {
+			if v == nil || !bind.Holds(x.op, types.Cmp(x.value.Typ, v, values[i])) {
 				continue next
 			}
 		}

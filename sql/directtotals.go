@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
@@ -28,7 +29,7 @@ type accumulator interface {
 
 // totals plans a query whose items are all totals. It reports false if the query is of another
 // kind, or if an index serves it better than a scan of the table.
-func (b *planner) totals(d *direct, q *syntax.Query, items []syntax.Item, s *scope) bool {
+func (b *planner) totals(d *direct, q *syntax.Query, items []syntax.Item, s *bind.Scope) bool {
 	if len(items) == 0 || q.Order != nil || q.Limit != nil || q.Offset != nil {
 		return false
 	}
@@ -52,7 +53,7 @@ func (b *planner) totals(d *direct, q *syntax.Query, items []syntax.Item, s *sco
 }
 
 // total plans one call. The binder chooses the aggregate function, as it does for the engine.
-func (b *planner) total(t *tables.Table, call *syntax.Call, s *scope) (total, bool) {
+func (b *planner) total(t *tables.Table, call *syntax.Call, s *bind.Scope) (total, bool) {
 	name, count := call.Name.Name, func() accumulator { return new(valueCount) }
 	if !slices.Contains([]string{"count", "sum", "avg", "min", "max"}, name) || call.Distinct || call.Over != nil || call.Filter != nil || call.Order != nil {
 		return total{}, false
@@ -64,13 +65,13 @@ func (b *planner) total(t *tables.Table, call *syntax.Call, s *scope) (total, bo
 	if place < 0 {
 		return total{}, false
 	}
-	arg, err := b.expr(call.Args[0], s)
+	arg, err := b.Expr(call.Args[0], s)
 	if err != nil {
 		return total{}, false
 	}
-	text, typ, err := b.aggregateText(call, name, []*node{arg})
+	text, typ, err := b.AggregateText(call, name, []*bind.Node{arg})
 	function, _, _ := strings.Cut(text, "(")
-	if err != nil || text != function+"("+b.ordered(arg)+")" { // it converts the argument first
+	if err != nil || text != function+"("+b.Ordered(arg)+")" { // it converts the argument first
 		return total{}, false
 	}
 	switch column, begin := &t.Columns[place], builtin.Aggregates[function]; {
@@ -151,7 +152,7 @@ func (d *direct) runTotals(r *tables.Reader, values []any, known []driver.Value,
 		if err != nil {
 			return err
 		}
-		row[i] = fromEngine(t.typ, v)
+		row[i] = bind.FromEngine(t.typ, v)
 	}
 	return give(row)
 }
@@ -237,7 +238,7 @@ func (t *totalling) add(column func(place int) (any, tables.Member)) (err error)
 				return err
 			}
 		}
-		if v == nil || !holds(x.op, types.Cmp(x.value.typ, v, t.values[i])) {
+		if v == nil || !bind.Holds(x.op, types.Cmp(x.value.Typ, v, t.values[i])) {
 			return nil
 		}
 	}
@@ -245,7 +246,7 @@ func (t *totalling) add(column func(place int) (any, tables.Member)) (err error)
 		if place := t.totals[i].column; place < 0 {
 			t.arg[0] = true
 		} else if v, m := column(place); v != nil {
-			t.arg[0] = toEngine(columns[place].Typ, v)
+			t.arg[0] = bind.ToEngine(columns[place].Typ, v)
 		} else if t.arg[0], err = engineValue(columns[place].Typ, m); err != nil {
 			return err
 		}

@@ -7,8 +7,8 @@
 //	p, err := s.Prepare(list[0], nil)
 //	tag, err := p.Run(ctx, args, func(row []any) error { … })
 //
-// Package syntax parses a statement. The binder (binder.go, query.go, steps.go) checks it against the catalogue, which is
-// in the ledger too, and writes a query for package engine, whose tables read the ledger (scan.go). Changed rows pass
+// Package syntax parses a statement. The planner (planner.go) and package bind check it against the catalogue, which is
+// in the ledger too, and write a query for package engine, whose tables read the ledger (scan.go). Changed rows pass
 // the table's rules (rules.go) and the writer (writer.go) into the transaction. The definer (define.go) changes the catalogue.
 //
 // A transaction commits on condition that nothing which it has read has changed, so it is serializable and waits for no

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
@@ -158,14 +159,14 @@ func domainViolated(domain, check string) error {
 	return e
 }
 
-// castToUserType casts to an enum or a domain that a statement names.
-func (b *planner) castToUserType(n *node, to types.Type, how int) (*node, error) {
-	t, m, err := b.session.userType(b.catalog, to)
+// CastToUserType casts to an enum or a domain that a statement names.
+func (b *planner) CastToUserType(n *bind.Node, to types.Type, how int) (*bind.Node, error) {
+	t, m, err := b.session.userType(b.Catalog, to)
 	if err != nil {
-		return nil, b.at(err, to.Def.At)
+		return nil, b.At(err, to.Def.At)
 	}
 	// A default is checked when its row is.
-	if n, err = b.cast(n, t, how); err != nil || m == nil || b.late || !m.NotNull && len(m.Checks) == 0 {
+	if n, err = b.Cast(n, t, how); err != nil || m == nil || b.Late || !m.NotNull && len(m.Checks) == 0 {
 		return n, err
 	}
 	value := &tables.Table{Columns: []tables.Column{{Name: "value", Typ: t}}}
@@ -177,7 +178,7 @@ func (b *planner) castToUserType(n *node, to types.Type, how int) (*node, error)
 	if err != nil {
 		return nil, err
 	}
-	checked := apply("domain "+m.Name, t, func(_ *builtin.Env, a []any) (any, error) {
+	checked := bind.Apply("domain "+m.Name, t, func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == nil && m.NotNull {
 			return nil, sqlstate.New(sqlstate.NotNullViolation, "domain %s does not allow null values", m.Name)
 		}
@@ -187,6 +188,6 @@ func (b *planner) castToUserType(n *node, to types.Type, how int) (*node, error)
 		}
 		return a[0], err
 	}, n)
-	checked.lenient, checked.at = true, n.at
+	checked.Lenient, checked.At = true, n.At
 	return checked, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -21,14 +22,14 @@ type explained struct {
 
 // explain asks the engine how it would run a query.
 func (b *planner) explain(q *syntax.Query) (*explained, error) {
-	b.reads, b.names = map[string]*tables.Table{}, map[string]string{}
-	text, _, err := b.query(q, nil)
+	b.reads, b.Names = map[string]*tables.Table{}, map[string]string{}
+	text, _, err := b.Query(q, nil)
 	if err != nil {
 		return nil, err
 	}
 	number := types.Of(types.Int8)
-	p, err := b.plan("EXPLAIN QUERY PLAN "+text, []*attribute{{typ: number}, {typ: number}, {typ: number}, {typ: types.Of(types.Text)}})
-	return &explained{p, b.reads, b.names}, err
+	p, err := b.plan("EXPLAIN QUERY PLAN "+text, []*bind.Attribute{{Typ: number}, {Typ: number}, {Typ: number}, {Typ: types.Of(types.Text)}})
+	return &explained{p, b.reads, b.Names}, err
 }
 
 // show gives a line for each step, moved in behind the step that it belongs to.

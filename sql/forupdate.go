@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -25,26 +26,26 @@ type rowLocker struct {
 
 	binder  *planner // of the query over pinned rows; nil: there is none
 	text    string
-	columns []*attribute
+	columns []*bind.Attribute
 	fresh   []any // the result for the present row if it was evaluated again, else nil
 }
 
-// locking writes a query that has FOR UPDATE or another locking clause. Rows are locked after ORDER BY and before
+// Locking writes a query that has FOR UPDATE or another locking clause. Rows are locked after ORDER BY and before
 // OFFSET and LIMIT, so a row that is skipped or no longer qualifies is replaced by the next one.
-func (b *planner) locking(q *syntax.Query, outer *scope) (string, []*attribute, error) {
+func (b *planner) Locking(q *syntax.Query, outer *bind.Scope) (string, []*bind.Attribute, error) {
 	if err := b.mayLock(q); err != nil {
 		return "", nil, err
 	}
 	plain := *q
 	plain.Locks = nil
 	if b.locked == nil {
-		return b.query(&plain, outer)
+		return b.Query(&plain, outer)
 	}
 	clause := "FOR " + strings.ToUpper(q.Locks[0].Strength)
 	if inner, is := q.Body.(*syntax.Query); is {
 		c := *inner
 		c.Locks, plain.Body = slices.Concat(c.Locks, q.Locks), &c
-		return b.query(&plain, outer)
+		return b.Query(&plain, outer)
 	}
 	if what := unlockable(q); what != "" {
 		return "", nil, sqlstate.New(sqlstate.FeatureNotSupported, "%s is not allowed with %s", clause, what)
@@ -58,7 +59,7 @@ func (b *planner) locking(q *syntax.Query, outer *scope) (string, []*attribute, 
 		return "", nil, err
 	}
 	if !slices.ContainsFunc(k.sources, func(s rowSource) bool { return s.mode != 0 }) {
-		return b.query(&plain, outer)
+		return b.Query(&plain, outer)
 	}
 
 	keyed, inner := sel, plain
@@ -69,9 +70,9 @@ func (b *planner) locking(q *syntax.Query, outer *scope) (string, []*attribute, 
 	if !q.Ties {
 		inner.Limit, inner.Offset = nil, nil
 	}
-	text, columns, err := b.query(&inner, outer)
+	text, columns, err := b.Query(&inner, outer)
 	if sqlstate.Of(err) == sqlstate.Grouping {
-		if _, _, plainErr := b.query(&plain, outer); plainErr == nil {
+		if _, _, plainErr := b.Query(&plain, outer); plainErr == nil {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "%s is not allowed with aggregate functions", clause)
 		}
 	}
@@ -79,7 +80,7 @@ func (b *planner) locking(q *syntax.Query, outer *scope) (string, []*attribute, 
 		return "", nil, err
 	}
 	keys, columns := columns[len(columns)-len(k.sources):], columns[:len(columns)-len(k.sources)]
-	if pinnable && repeatable(text) && len(names(columns)) == len(columns) {
+	if pinnable && repeatable(text) && len(bind.Names(columns)) == len(columns) {
 		b.bindRecheck(k, q, sel, outer)
 	}
 	text = b.lockingText(k, text, columns, keys)
@@ -88,10 +89,10 @@ func (b *planner) locking(q *syntax.Query, outer *scope) (string, []*attribute, 
 	}
 	const name = "\x00locked"
 	all := &syntax.Select{Items: []syntax.Item{{Star: true}}, From: []syntax.From{&syntax.TableRef{Name: syntax.Name{Name: name}}}}
-	around := &scope{outer: outer, with: []*common{{name: name, text: "(" + text + ")", columns: columns}}}
-	text, limited, err := b.query(&syntax.Query{Body: all, Limit: q.Limit, Offset: q.Offset}, around)
+	around := &bind.Scope{Outer: outer, With: []*bind.Common{{Name: name, Text: "(" + text + ")", Columns: columns}}}
+	text, limited, err := b.Query(&syntax.Query{Body: all, Limit: q.Limit, Offset: q.Offset}, around)
 	for i := range limited {
-		limited[i].loose = columns[i].loose
+		limited[i].Loose = columns[i].Loose
 	}
 	return text, limited, err
 }
@@ -125,7 +126,7 @@ func unlockable(q *syntax.Query) (what string) {
 }
 
 // assignLocks applies the locking clauses of q to the FROM of sel, which is a copy of its body.
-func (b *planner) assignLocks(k *rowLocker, q *syntax.Query, sel *syntax.Select, outer *scope) (err error) {
+func (b *planner) assignLocks(k *rowLocker, q *syntax.Query, sel *syntax.Select, outer *bind.Scope) (err error) {
 	refuse := func(format string, args ...any) {
 		if err == nil {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, k.clause+" "+format, args...)
@@ -137,7 +138,7 @@ func (b *planner) assignLocks(k *rowLocker, q *syntax.Query, sel *syntax.Select,
 		alias := ""
 		switch f := f.(type) {
 		case *syntax.TableRef:
-			alias = aliasOf(f)
+			alias = bind.AliasOf(f)
 		case *syntax.SubQuery:
 			alias = f.Alias
 		case *syntax.FuncRef:
@@ -185,7 +186,7 @@ func (b *planner) assignLocks(k *rowLocker, q *syntax.Query, sel *syntax.Select,
 	for _, l := range q.Locks {
 		for _, name := range l.Of {
 			if !found[name] {
-				return b.wrong(l.At, sqlstate.UndefinedTable, "relation %q in %s clause not found in FROM clause", name, k.clause)
+				return b.Wrong(l.At, sqlstate.UndefinedTable, "relation %q in %s clause not found in FROM clause", name, k.clause)
 			}
 		}
 	}
@@ -203,17 +204,17 @@ func (b *planner) lockSource(s *rowSource, clauses []syntax.Locking) error {
 		}
 	}
 	b.locked.tables = append(b.locked.tables, s.table)
-	return b.session.mayLock(b.catalog, s.table)
+	return b.session.mayLock(b.Catalog, s.table)
 }
 
 // bindRecheck writes the query over pinned rows. The engine prepares it only when a row has changed.
-func (b *planner) bindRecheck(k *rowLocker, q *syntax.Query, sel syntax.Select, outer *scope) {
+func (b *planner) bindRecheck(k *rowLocker, q *syntax.Query, sel syntax.Select, outer *bind.Scope) {
 	r := b.sub()
 	r.locked = nil
-	var queries []*common
+	var queries []*bind.Common
 	sel.From, queries = r.pinned(sel.From, k.sources)
-	text, columns, err := r.query(&syntax.Query{With: q.With, Recursive: q.Recursive, Body: &sel}, &scope{outer: outer, with: queries})
-	b.numbers, b.relations, r.numbers = append(b.numbers, r.numbers...), r.relations, nil
+	text, columns, err := r.Query(&syntax.Query{With: q.With, Recursive: q.Recursive, Body: &sel}, &bind.Scope{Outer: outer, With: queries})
+	b.Numbers, b.Relations, r.Numbers = append(b.Numbers, r.Numbers...), r.Relations, nil
 	if err == nil {
 		k.binder, k.text, k.columns = r, text, columns
 	}
@@ -221,7 +222,7 @@ func (b *planner) bindRecheck(k *rowLocker, q *syntax.Query, sel syntax.Select, 
 
 // lockingText wraps the text of a query so that each of its rows is locked before it is returned. OFFSET keeps the
 // engine from merging a query with the one around it, which would change the order of the calls.
-func (b *planner) lockingText(k *rowLocker, text string, columns, keys []*attribute) string {
+func (b *planner) lockingText(k *rowLocker, text string, columns, keys []*bind.Attribute) string {
 	lock := b.session.conn.Func(func(keys []driver.Value) (driver.Value, error) {
 		if kept, err := k.lock(keys); err != nil || !kept {
 			return int64(0), err
@@ -230,18 +231,18 @@ func (b *planner) lockingText(k *rowLocker, text string, columns, keys []*attrib
 	})
 	value := b.session.conn.Func(func(args []driver.Value) (driver.Value, error) {
 		if i := args[0].(int64); k.fresh != nil {
-			return toEngine(k.columns[i].typ, k.fresh[i]), nil
+			return bind.ToEngine(k.columns[i].Typ, k.fresh[i]), nil
 		}
 		return args[1], nil
 	})
-	b.numbers = append(b.numbers, lock, value)
-	items := names(columns)
+	b.Numbers = append(b.Numbers, lock, value)
+	items := bind.Names(columns)
 	for i := 0; k.binder != nil && i < len(items); i++ {
 		items[i] = "v(" + itoa(int(value)) + "," + itoa(i) + "," + items[i] + ") AS " + items[i]
 	}
 	const barrier = " LIMIT -1 OFFSET 0"
 	return "SELECT " + orNull(strings.Join(items, ",")) + " FROM (SELECT * FROM (" + text + ")" + barrier + ") WHERE v(" +
-		itoa(int(lock)) + "," + strings.Join(names(keys), ",") + ")" + barrier
+		itoa(int(lock)) + "," + strings.Join(bind.Names(keys), ",") + ")" + barrier
 }
 
 // lock locks the rows that one row of the query is made of, and reports whether it stays in the result.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -66,7 +67,7 @@ func hashKey(t *tables.Table, columns []int, value func(i int) (driver.Value, er
 			return "", err
 		}
 		typ := t.ByNumber(n).Typ
-		if key, err = types.AppendKey(key, typ, fromEngine(typ, v)); err != nil {
+		if key, err = types.AppendKey(key, typ, bind.FromEngine(typ, v)); err != nil {
 			return "", err
 		}
 	}

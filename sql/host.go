@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/datetime"
 	"graven/sql/internal/tables"
@@ -72,7 +73,7 @@ func (h host) Database() string               { return h.session.db.opts.Name }
 func (h host) Functions() builtin.Registry    { return functions() }
 func (h host) SetFunctions() builtin.Registry { return setFunctions() }
 func (h host) StoredNames() (end func())      { return h.session.storedNames() }
-func (h host) Made() *made                    { return &h.session.made }
+func (h host) Made() *bind.Made               { return &h.session.made }
 func (h host) Tick() error                    { return h.session.tick() }
 
 func (h host) UserType(c *tables.Catalog, t types.Type) (types.Type, *tables.Domain, error) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -27,7 +28,7 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 		texts = append(texts, x.Where)
 	}
 	b := s.planner(c, "")
-	b.readStored(true)
+	b.ReadStored(true)
 	p, err := b.rowProgram(t, texts)
 	if err != nil {
 		return nil, err
@@ -36,7 +37,7 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 		what := "expression"
 		if i == len(x.Keys) {
 			what = "predicate"
-			if p.nodes[i], err = p.binder.boolean(n, "WHERE"); err != nil {
+			if p.nodes[i], err = p.binder.Boolean(n, "WHERE"); err != nil {
 				return nil, err
 			}
 		}
@@ -155,11 +156,11 @@ func subset(some, all []string) bool {
 
 // computedArbiter finds the partial or expression index that ON CONFLICT (…) WHERE … means.
 func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables.Index, error) {
-	s := &scope{noAggs: "index expressions", noWindows: "index expressions"}
-	if _, err := b.named(s, "t", attributesOf(t), "", nil, st.At); err != nil {
+	s := &bind.Scope{NoAggs: "index expressions", NoWindows: "index expressions"}
+	if _, err := b.Named(s, "t", attributesOf(t), "", nil, st.At); err != nil {
 		return nil, err
 	}
-	r := &resolver{session: b.session, catalog: b.catalog}
+	r := &resolver{session: b.session, catalog: b.Catalog}
 	keys, where := make([]tables.Key, len(st.Keys)), st.IndexWhere
 	for i, k := range st.Keys {
 		keys[i].Expr = k.Expr
@@ -168,7 +169,7 @@ func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables
 	if r.expression(&where); r.err != nil {
 		return nil, r.err
 	}
-	given, err := b.indexMeaning(keys, where, s)
+	given, err := b.IndexMeaning(keys, where, s)
 	if err != nil {
 		return nil, err
 	}
@@ -177,13 +178,13 @@ func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables
 		if !x.Unique || !x.Computed() || x.Building {
 			continue
 		}
-		m, err := b.indexMeaning(x.Keys, x.Where, s)
+		m, err := b.IndexMeaning(x.Keys, x.Where, s)
 		if err != nil {
 			return nil, err
 		}
-		if own, wanted := nodeKeys(m.keys), nodeKeys(given.keys); subset(own, wanted) && subset(wanted, own) && subset(m.conditions, given.conditions) {
+		if own, wanted := bind.NodeKeys(m.Keys), bind.NodeKeys(given.Keys); subset(own, wanted) && subset(wanted, own) && subset(m.Conditions, given.Conditions) {
 			return x, nil
 		}
 	}
-	return nil, b.wrong(st.At, sqlstate.BadColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+	return nil, b.Wrong(st.At, sqlstate.BadColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -145,7 +146,7 @@ func keyNames(st *syntax.CreateIndex) (names []string) {
 	for _, k := range keysOf(st) {
 		base := k.Column
 		if x, err := syntax.ParseExpr(k.Expr); base == "" && err == nil {
-			base = strings.Replace(output{Item: syntax.Item{Expr: x}}.name(), "?column?", "expr", 1)
+			base = strings.Replace(bind.Output{Item: syntax.Item{Expr: x}}.Name(), "?column?", "expr", 1)
 		}
 		name := base
 		for n := 1; slices.Contains(names, name); n++ {

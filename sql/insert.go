@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"
@@ -28,7 +29,7 @@ func (b *planner) insert(st *syntax.Insert) (*change, error) {
 	names := st.Columns
 	numbers, err := t.NumbersOf(names)
 	if err != nil {
-		return nil, b.at(err, st.Table.At)
+		return nil, b.At(err, st.Table.At)
 	}
 	for _, n := range numbers {
 		c.targets = append(c.targets, t.Place(n))
@@ -43,11 +44,11 @@ func (b *planner) insert(st *syntax.Insert) (*change, error) {
 			return nil, err
 		}
 	} else {
-		c.targets, c.rows = nil, [][]*node{{}}
+		c.targets, c.rows = nil, [][]*bind.Node{{}}
 	}
 	for i, at := range c.targets {
 		if k := &t.Columns[at]; (k.Identity == "always" && !st.Overriding || k.Computed != "") && !allDefault(st.Query, i) {
-			e := b.wrong(st.Table.At, generatedAlways, "cannot insert a non-DEFAULT value into column %q", k.Name)
+			e := b.Wrong(st.Table.At, generatedAlways, "cannot insert a non-DEFAULT value into column %q", k.Name)
 			if e.Detail = k.Always(); k.Identity != "" {
 				e.Hint = "Use OVERRIDING SYSTEM VALUE to override."
 			}
@@ -78,10 +79,10 @@ func allDefault(q *syntax.Query, place int) bool {
 func (b *planner) newRows(c *change, st *syntax.Insert) error {
 	count := func(n int) error {
 		if n > len(c.targets) {
-			return b.wrong(st.Table.At, sqlstate.Syntax, "INSERT has more expressions than target columns")
+			return b.Wrong(st.Table.At, sqlstate.Syntax, "INSERT has more expressions than target columns")
 		}
 		if n < len(c.targets) && st.Columns != nil {
-			return b.wrong(st.Table.At, sqlstate.Syntax, "INSERT has more target columns than expressions")
+			return b.Wrong(st.Table.At, sqlstate.Syntax, "INSERT has more target columns than expressions")
 		}
 		c.targets = c.targets[:n]
 		return nil
@@ -90,7 +91,7 @@ func (b *planner) newRows(c *change, st *syntax.Insert) error {
 	if ok && st.Query.With == nil && st.Query.Order == nil && st.Query.Limit == nil && st.Query.Offset == nil {
 		return b.newValues(c, v, count)
 	}
-	text, columns, err := b.query(st.Query, nil)
+	text, columns, err := b.Query(st.Query, nil)
 	if err != nil {
 		return err
 	}
@@ -99,20 +100,20 @@ func (b *planner) newRows(c *change, st *syntax.Insert) error {
 	}
 	items := ""
 	for i, a := range columns {
-		n := native(a.typ, a.text)
-		n.at = st.Table.At
+		n := bind.Native(a.Typ, a.Text)
+		n.At = st.Table.At
 		how := builtin.Assigned
-		if a.loose {
+		if a.Loose {
 			how = builtin.Explicitly
 		}
 		if n, err = b.assign(n, &c.table.Columns[c.targets[i]], how); err != nil {
 			return err
 		}
-		columns[i] = &attribute{typ: n.typ}
+		columns[i] = &bind.Attribute{Typ: n.Typ}
 		if i > 0 {
 			items += ","
 		}
-		items += b.emit(n)
+		items += b.Emit(n)
 	}
 	c.source, err = b.plan("SELECT "+orNull(items)+" FROM ("+text+")", columns)
 	return err
@@ -125,25 +126,25 @@ func (b *planner) newValues(c *change, v *syntax.Values, count func(int) error) 
 	}
 	for _, row := range v.Rows {
 		if len(row) != len(c.targets) {
-			return b.wrong(v.At, sqlstate.Syntax, "VALUES lists must all be the same length")
+			return b.Wrong(v.At, sqlstate.Syntax, "VALUES lists must all be the same length")
 		}
 	}
 	for _, row := range v.Rows {
-		var out []*node
+		var out []*bind.Node
 		for i, x := range row {
 			column := &c.table.Columns[c.targets[i]]
 			if _, is := x.(*syntax.Default); is {
 				out = append(out, nil)
 				continue
 			}
-			n, err := b.expr(x, &scope{noAggs: "VALUES", noWindows: "VALUES"})
+			n, err := b.Expr(x, &bind.Scope{NoAggs: "VALUES", NoWindows: "VALUES"})
 			if err != nil {
 				return err
 			}
 			if n, err = b.assign(n, column, builtin.Assigned); err != nil {
 				return err
 			}
-			if !n.settled() {
+			if !n.Settled() {
 				return b.computedValues(c, v)
 			}
 			out = append(out, n)
@@ -157,20 +158,20 @@ func (b *planner) newValues(c *change, v *syntax.Values, count func(int) error) 
 func (b *planner) computedValues(c *change, v *syntax.Values) error {
 	c.rows = nil
 	var texts []string
-	var columns []*attribute
+	var columns []*bind.Attribute
 	for _, row := range v.Rows {
 		items := ""
 		columns = nil
 		for j, x := range row {
-			n, err := b.columnValue(c.table, &c.table.Columns[c.targets[j]], x, &scope{noAggs: "VALUES", noWindows: "VALUES"})
+			n, err := b.columnValue(c.table, &c.table.Columns[c.targets[j]], x, &bind.Scope{NoAggs: "VALUES", NoWindows: "VALUES"})
 			if err != nil {
 				return err
 			}
 			if j > 0 {
 				items += ","
 			}
-			items += b.emit(n)
-			columns = append(columns, &attribute{typ: n.typ})
+			items += b.Emit(n)
+			columns = append(columns, &bind.Attribute{Typ: n.Typ})
 		}
 		texts = append(texts, "("+items+")")
 	}
@@ -180,13 +181,13 @@ func (b *planner) computedValues(c *change, v *syntax.Values) error {
 }
 
 // assign converts a value to the type of a column.
-func (b *planner) assign(n *node, c *tables.Column, how int) (*node, error) {
-	if n.typ.Kind != types.Unknown && !builtin.Converts(n.typ, c.Typ, how) {
-		err := b.wrong(n.at, sqlstate.DatatypeMismatch, "column %q is of type %s but expression is of type %s", c.Name, c.Typ.Plain(), n.typ.Plain())
+func (b *planner) assign(n *bind.Node, c *tables.Column, how int) (*bind.Node, error) {
+	if n.Typ.Kind != types.Unknown && !builtin.Converts(n.Typ, c.Typ, how) {
+		err := b.Wrong(n.At, sqlstate.DatatypeMismatch, "column %q is of type %s but expression is of type %s", c.Name, c.Typ.Plain(), n.Typ.Plain())
 		err.Hint = "You will need to rewrite or cast the expression."
 		return nil, err
 	}
-	return b.cast(n, c.Typ, how)
+	return b.Cast(n, c.Typ, how)
 }
 
 // onConflict checks an ON CONFLICT.
@@ -200,12 +201,12 @@ func (b *planner) onConflict(c *change, st *syntax.Conflict) error {
 		if k.primary = st.Constraint == t.PrimaryName; i >= 0 {
 			k.index = &t.Indexes[i]
 		} else if !k.primary {
-			return b.wrong(st.At, sqlstate.UndefinedObject, "constraint %q for table %q does not exist", st.Constraint, t.Name)
+			return b.Wrong(st.At, sqlstate.UndefinedObject, "constraint %q for table %q does not exist", st.Constraint, t.Name)
 		}
 	case st.Columns != nil || st.Keys != nil:
 		numbers, err := t.NumbersOf(slices.Compact(slices.Sorted(slices.Values(st.Columns))))
 		if err != nil {
-			return b.at(err, st.At)
+			return b.At(err, st.At)
 		}
 		i := slices.IndexFunc(t.Indexes, func(x tables.Index) bool {
 			return x.Unique && !x.Building && !x.Computed() && tables.SameSet(x.Columns, numbers)
@@ -218,7 +219,7 @@ func (b *planner) onConflict(c *change, st *syntax.Conflict) error {
 			}
 		}
 	case st.Update != nil:
-		return b.wrong(st.At, sqlstate.Syntax, "ON CONFLICT DO UPDATE requires inference specification or constraint name")
+		return b.Wrong(st.At, sqlstate.Syntax, "ON CONFLICT DO UPDATE requires inference specification or constraint name")
 	}
 	if st.Update == nil {
 		return nil
@@ -227,7 +228,7 @@ func (b *planner) onConflict(c *change, st *syntax.Conflict) error {
 		return err
 	}
 	r := b.sub()
-	s := &scope{noAggs: "ON CONFLICT", noWindows: "ON CONFLICT"}
+	s := &bind.Scope{NoAggs: "ON CONFLICT", NoWindows: "ON CONFLICT"}
 	old, err := r.memory(t, c.alias, s, func() [][]any { return k.old })
 	if err != nil {
 		return err
@@ -242,16 +243,16 @@ func (b *planner) onConflict(c *change, st *syntax.Conflict) error {
 	}
 	where := ""
 	if st.Where != nil {
-		n, err := r.condition(st.Where, s, "ON CONFLICT")
+		n, err := r.Condition(st.Where, s, "ON CONFLICT")
 		if err != nil {
 			return err
 		}
-		where = " WHERE " + r.emit(n)
+		where = " WHERE " + r.Emit(n)
 	}
 	k.targets = targets
 	k.asks = strings.Contains(items+where, "SELECT ")
 	k.update, err = r.plan("SELECT "+orNull(items)+" FROM "+old+" JOIN "+fresh+where, columns)
-	b.params, b.relations = r.params, r.relations
+	b.Params, b.Relations = r.Params, r.Relations
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -34,7 +35,7 @@ func (c *change) insert(w *writer, p *Prepared, args []any) (n int, done [][]any
 			if n == nil {
 				continue
 			}
-			if values[i], err = n.eval(w.session.env(), args); err != nil {
+			if values[i], err = n.Eval(w.session.env(), args); err != nil {
 				return 0, nil, err
 			}
 		}
@@ -53,7 +54,7 @@ func (c *change) insert(w *writer, p *Prepared, args []any) (n int, done [][]any
 	return in.count, in.done, err
 }
 
-func (in *insertion) add(values []any, given []*node) error {
+func (in *insertion) add(values []any, given []*bind.Node) error {
 	row, err := in.rules.filled(in.w, in.targets, values, given)
 	if err != nil {
 		return err

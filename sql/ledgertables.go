@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/record"
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -212,7 +213,7 @@ func (c *ledgerCursor) Column(i int) (driver.Value, error) {
 		c.source.session.noteErased(keysTable, key, by)
 		return nil, err
 	}
-	return toEngine(c.source.table.columns[i].Type, v), err
+	return bind.ToEngine(c.source.table.columns[i].Type, v), err
 }
 
 // ID implements [engine.Cursor].
@@ -229,13 +230,13 @@ func (c *ledgerCursor) ID() (int64, error) {
 func (c *ledgerCursor) Close() { c.stop() }
 
 // shownTable is how the engine names a table of the schema graven.
-func (b *planner) shownTable(t *ledgerTable, slot int) (text string, columns []*attribute, err error) {
+func (b *planner) shownTable(t *ledgerTable, slot int) (text string, columns []*bind.Attribute, err error) {
 	var names []string
 	for i, c := range t.columns {
 		names = append(names, "c"+itoa(i+1))
-		columns = append(columns, &attribute{name: c.Name, typ: c.Type, text: names[i], notNull: i == 0 && c.Type.IsInteger()})
+		columns = append(columns, &bind.Attribute{Name: c.Name, Typ: c.Type, Text: names[i], NotNull: i == 0 && c.Type.IsInteger()})
 	}
 	text, number, err := b.session.conn.Table(strings.Join(names, ","), &ledgerSource{b.session, t, slot})
-	b.numbers = append(b.numbers, number)
+	b.Numbers = append(b.Numbers, number)
 	return text, columns, err
 }

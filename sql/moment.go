@@ -21,9 +21,9 @@ type moment struct {
 
 // then makes tables that say nothing themselves be read at a moment, until the function that it returns is called.
 func (b *planner) then(m moment) (back func()) {
-	around, c := b.around, b.catalog
-	b.around, b.catalog = m, m.catalog
-	return func() { b.around, b.catalog = around, c }
+	around, c := b.around, b.Catalog
+	b.around, b.Catalog = m, m.catalog
+	return func() { b.around, b.Catalog = around, c }
 }
 
 // then finds an older position. What is still to come is refused, and so is what came after a transaction began: the

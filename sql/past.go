@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"graven/record"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -13,7 +14,7 @@ import (
 
 // pastTable finds the history of a table: graven.orders_history has all versions of the rows of orders, and so has
 // orders_history where no other table has that name. text is "" if the name is none of that kind.
-func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns []*attribute, err error) {
+func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns []*bind.Attribute, err error) {
 	name, ok := strings.CutSuffix(f.Name.Name, "_history")
 	t := at.catalog.Tables[name]
 	if !ok || t == nil || f.Name.Schema != "" && f.Name.Schema != "graven" {
@@ -56,9 +57,9 @@ var historyColumns = []Column{
 	{Name: "operation", Type: types.Of(types.Text)},
 }
 
-// diffTable finds orders_diff(from, to): the rows of orders that are there at one position, and at the other one are not
+// DiffTable finds orders_diff(from, to): the rows of orders that are there at one position, and at the other one are not
 // there or different. text is "" if the function is none of that kind.
-func (b *planner) diffTable(f *syntax.FuncRef) (text string, columns []*attribute, err error) {
+func (b *planner) DiffTable(f *syntax.FuncRef) (text string, columns []*bind.Attribute, err error) {
 	name, ok := strings.CutSuffix(f.Call.Name.Name, "_diff")
 	if !ok || len(f.Call.Args) != 2 {
 		return "", nil, nil
@@ -74,17 +75,17 @@ func (b *planner) diffTable(f *syntax.FuncRef) (text string, columns []*attribut
 	}
 	switch {
 	case sides[0] == nil && sides[1] == nil:
-		return "", nil, b.wrong(f.Call.At, sqlstate.UndefinedTable, "relation %q does not exist at the requested position", name)
+		return "", nil, b.Wrong(f.Call.At, sqlstate.UndefinedTable, "relation %q does not exist at the requested position", name)
 	case sides[1] == nil: // it was dropped, or had another name
 		sides[1] = at[1].catalog.TableNumbered(sides[0].Identity())
 	case sides[0] == nil:
 		sides[0] = at[0].catalog.TableNumbered(sides[1].Identity())
 	case sides[0].Identity() != sides[1].Identity():
-		return "", nil, b.wrong(f.Call.At, sqlstate.FeatureNotSupported, "table %q was dropped and recreated between the two positions", name)
+		return "", nil, b.Wrong(f.Call.At, sqlstate.FeatureNotSupported, "table %q was dropped and recreated between the two positions", name)
 	}
 	s := b.session
 	var typesOf *tables.Table
-	if !b.slots[at[0].slot-1].isConst && sides[0] != nil {
+	if !b.slots[at[0].slot-1].IsConst && sides[0] != nil {
 		if typesOf, err = b.everyType(sides[0].Identity()); err != nil {
 			return "", nil, err
 		}
@@ -104,7 +105,7 @@ func (b *planner) diffTable(f *syntax.FuncRef) (text string, columns []*attribut
 // everyType returns a table's columns with types that hold all of its versions, or nil if it no longer exists. A
 // statement must announce its result types before it knows a position that a parameter or now() gives.
 func (b *planner) everyType(identity int64) (*tables.Table, error) {
-	t := b.catalog.TableNumbered(identity)
+	t := b.Catalog.TableNumbered(identity)
 	r, err := b.session.reader(false)
 	if t == nil || err != nil {
 		return nil, err
@@ -118,34 +119,34 @@ func (b *planner) everyType(identity int64) (*tables.Table, error) {
 
 // past is how the engine names a table of old rows. The ledger's own columns go by two names: with graven_ before it
 // always, and without it unless the table has such a column.
-func (b *planner) past(p *pastRows) (text string, columns []*attribute, err error) {
+func (b *planner) past(p *pastRows) (text string, columns []*bind.Attribute, err error) {
 	if err := b.maySelect(p.table); err != nil {
 		return "", nil, err
 	}
 	p.erased = b.session.leaveOut
 	var declared []string
-	add := func(name string, t types.Type) *attribute {
-		a := &attribute{name: name, typ: t, text: "c" + itoa(len(declared)+1)}
-		one := a.text
+	add := func(name string, t types.Type) *bind.Attribute {
+		a := &bind.Attribute{Name: name, Typ: t, Text: "c" + itoa(len(declared)+1)}
+		one := a.Text
 		if t.Kind == types.Numeric && !t.Array {
 			one += " COLLATE numeric"
 		}
 		declared, columns = append(declared, one), append(columns, a)
 		return a
 	}
-	var always []*attribute
+	var always []*bind.Attribute
 	own := func() {
 		for _, c := range p.own {
 			a := add(c.Name, c.Type)
 			long := *a
-			for long.name = "graven_" + c.Name; p.table.Column(long.name) != nil; {
-				long.name = "graven_" + long.name
+			for long.Name = "graven_" + c.Name; p.table.Column(long.Name) != nil; {
+				long.Name = "graven_" + long.Name
 			}
 			if p.table.Column(c.Name) != nil {
-				a.name = long.name
+				a.Name = long.Name
 				continue
 			}
-			long.hidden = true
+			long.Hidden = true
 			always = append(always, &long)
 		}
 	}
@@ -159,6 +160,6 @@ func (b *planner) past(p *pastRows) (text string, columns []*attribute, err erro
 		own()
 	}
 	text, number, err := b.session.conn.Table(strings.Join(declared, ","), p)
-	b.numbers = append(b.numbers, number)
+	b.Numbers = append(b.Numbers, number)
 	return text, append(columns, always...), err
 }

@@ -1,16 +1,19 @@
 package sql
 
 import (
+	"strconv"
+
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 )
 
 // planner plans the statements of a session. Its binder checks expressions and queries, and calls back for stored
 // relations (relations.go). Use a copy only through sub, because the binder refers to its planner.
 type planner struct {
-	binder
+	bind.Binder
 	session *Session
 	args    []any                    // their values; nil: they come later
-	slots   []*node                  // older positions that are read
+	slots   []*bind.Node             // older positions that are read
 	defined map[string]bool          // keys of the definitions that say what the names mean; nil: nobody asks
 	around  moment                   // what tables are read at that say nothing themselves
 	reads   map[string]*tables.Table // what is read, by the engine's name; nil: nobody asks
@@ -20,13 +23,15 @@ type planner struct {
 // planner gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.
 func (s *Session) planner(c *tables.Catalog, text string) *planner {
 	b := &planner{session: s}
-	b.binder = newBinder(host{s}, s.conn, b, c, text)
+	b.Binder = bind.New(host{s}, s.conn, b, c, text)
 	return b
 }
 
 // sub makes a planner for another query of the same statement: the engine's functions are its own.
 func (b *planner) sub() *planner {
 	c := *b
-	c.binder, c.slots = b.fork(&c), nil
+	c.Binder, c.slots = b.Fork(&c), nil
 	return &c
 }
+
+func itoa(n int) string { return strconv.Itoa(n) }

@@ -10,6 +10,7 @@ import (
 
 	"graven/record"
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -55,7 +56,7 @@ type Prepared struct {
 type plan struct {
 	stmt    *engine.Stmt
 	types   []types.Type
-	slots   []*node // older positions that it reads
+	slots   []*bind.Node // older positions that it reads
 	numbers []int64
 }
 
@@ -101,7 +102,7 @@ func takesNumbers(q *syntax.Query) (found bool) {
 }
 
 // Parse reads statements that are separated by semicolons; prepare each by itself.
-func Parse(text string) ([]syntax.Parsed, error) { return parseCounted(text, engines) }
+func Parse(text string) ([]syntax.Parsed, error) { return bind.ParseCounted(text, engines) }
 
 // Prepare checks a statement. given are the types of its parameters as far as the client knows them.
 func (s *Session) Prepare(st syntax.Parsed, given []types.Type) (*Prepared, error) {
@@ -206,28 +207,28 @@ func (p *Prepared) prepare() (err error) {
 	}()
 	p.beside = ""
 	b := s.planner(c, p.parsed.Text)
-	b.defined, b.beside = map[string]bool{}, &p.beside
+	b.defined, b.Beside = map[string]bool{}, &p.beside
 	if _, explains := p.parsed.Statement.(*syntax.Explain); s.db.opts.ReadCommitted && !explains {
 		b.locked = &lockedRows{}
 	}
-	b.params = append(make([]types.Type, 0, p.parsed.Params), p.given...)
-	for i, t := range b.params {
-		if b.params[i], err = s.currentType(c, t); err != nil {
+	b.Params = append(make([]types.Type, 0, p.parsed.Params), p.given...)
+	for i, t := range b.Params {
+		if b.Params[i], err = s.currentType(c, t); err != nil {
 			return err
 		}
 	}
-	for len(b.params) < p.parsed.Params {
-		b.params = append(b.params, types.Type{})
+	for len(b.Params) < p.parsed.Params {
+		b.Params = append(b.Params, types.Type{})
 	}
 	switch st := p.parsed.Statement.(type) {
 	case *syntax.Query:
-		text, columns, err := b.query(st, nil)
+		text, columns, err := b.Query(st, nil)
 		if err != nil {
 			return err
 		}
 		p.columns = resultColumns(columns)
 		if p.direct = b.sub().direct(st); p.direct != nil && !s.indirect && !b.locked.any() {
-			p.plan = &plan{numbers: b.numbers}
+			p.plan = &plan{numbers: b.Numbers}
 		} else if p.plan, err = b.plan(text, columns); err != nil {
 			return err
 		}
@@ -244,7 +245,7 @@ func (p *Prepared) prepare() (err error) {
 		}
 	}
 	p.locks, p.forRows = b.tableLocks(p.change), b.locked.any()
-	p.params, p.catalog, p.defined, p.tidied = b.params, c, b.defined, s.tidied
+	p.params, p.catalog, p.defined, p.tidied = b.Params, c, b.defined, s.tidied
 	for i, t := range p.params {
 		if t.Kind == types.Unknown {
 			p.params[i] = types.Of(types.Text)
@@ -256,10 +257,10 @@ func (p *Prepared) prepare() (err error) {
 }
 
 // resultColumns are what a query gives back. There may be none of them, and still rows.
-func resultColumns(columns []*attribute) []Column {
+func resultColumns(columns []*bind.Attribute) []Column {
 	out := []Column{}
 	for _, a := range columns {
-		out = append(out, Column{a.name, a.typ, a.table, a.place})
+		out = append(out, Column{a.Name, a.Typ, a.Table, a.Place})
 	}
 	return out
 }
@@ -268,14 +269,14 @@ func resultColumns(columns []*attribute) []Column {
 func (s *Session) undo(made int64) { _ = s.conn.Undo(made, s.numbered) }
 
 // plan gives a query to the engine.
-func (b *planner) plan(text string, columns []*attribute) (*plan, error) {
+func (b *planner) plan(text string, columns []*bind.Attribute) (*plan, error) {
 	stmt, err := b.session.conn.Prepare(text)
 	if err != nil {
 		return nil, engineError(err, text)
 	}
-	p := &plan{stmt: stmt, slots: b.slots, numbers: b.numbers}
+	p := &plan{stmt: stmt, slots: b.slots, numbers: b.Numbers}
 	for _, c := range columns {
-		p.types = append(p.types, c.typ)
+		p.types = append(p.types, c.Typ)
 	}
 	return p, nil
 }
@@ -401,7 +402,7 @@ func (p *Prepared) attempt(ctx context.Context, args []any, give func(row []any)
 
 // moves reports whether the plan reads a position that only its parameters say.
 func (p *plan) moves() bool {
-	return p != nil && slices.ContainsFunc(p.slots, func(n *node) bool { return !n.isConst })
+	return p != nil && slices.ContainsFunc(p.slots, func(n *bind.Node) bool { return !n.IsConst })
 }
 
 // then runs a query of tables as they were at a time that a parameter says: now is when that is known.
@@ -414,11 +415,11 @@ func (p *Prepared) then(ctx context.Context, args []any, give func(row []any) er
 		}
 	}()
 	b := p.known(args)
-	text, columns, err := b.query(p.parsed.Statement.(*syntax.Query), nil)
+	text, columns, err := b.Query(p.parsed.Statement.(*syntax.Query), nil)
 	if err != nil {
 		return "", err
 	}
-	if !slices.EqualFunc(columns, p.columns, func(a *attribute, c Column) bool { return a.name == c.Name && a.typ == c.Type }) {
+	if !slices.EqualFunc(columns, p.columns, func(a *bind.Attribute, c Column) bool { return a.Name == c.Name && a.Typ == c.Type }) {
 		return "", errOtherColumns
 	}
 	old, err := b.plan(text, columns)
@@ -435,7 +436,7 @@ var errOtherColumns = sqlstate.New(sqlstate.FeatureNotSupported, "the table had 
 func (p *Prepared) known(args []any) *planner {
 	s := p.session
 	b := s.planner(p.catalog, p.parsed.Text)
-	b.params, b.args = slices.Clone(p.params), append([]any{}, args...)
+	b.Params, b.args = slices.Clone(p.params), append([]any{}, args...)
 	if p.forRows {
 		b.locked = &lockedRows{}
 	}
@@ -483,14 +484,14 @@ func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []
 	defer func(readers []*tables.Reader, outer arguments) { s.readers, s.arguments = readers, outer }(s.readers, s.arguments)
 	s.readers, s.arguments = []*tables.Reader{now}, arguments{kinds, args} // another plan may be running
 	for _, n := range p.slots {
-		at, err := n.eval(s.env(), args)
+		at, err := n.Eval(s.env(), args)
 		if err != nil {
 			return err
 		}
 		if at == nil {
 			return sqlstate.New(sqlstate.InvalidParameter, "AS OF NULL: expected a time or a record number")
 		}
-		w, err := s.then(types.Format(n.typ, at))
+		w, err := s.then(types.Format(n.Typ, at))
 		if err != nil {
 			return err
 		}
@@ -498,7 +499,7 @@ func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []
 	}
 	in := make([]any, len(args))
 	for i, a := range args {
-		in[i] = toEngine(kinds[i], a)
+		in[i] = bind.ToEngine(kinds[i], a)
 	}
 	rows, err := p.stmt.Run(ctx, in)
 	if err != nil {
@@ -515,7 +516,7 @@ func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []
 			return nil
 		}
 		for i, t := range p.types {
-			out[i] = fromEngine(t, row[i])
+			out[i] = bind.FromEngine(t, row[i])
 		}
 		if err := give(out); err != nil {
 			return err
@@ -526,32 +527,32 @@ func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []
 // position finds what a table is to be read at.
 func (b *planner) position(f *syntax.TableRef) (m moment, err error) {
 	if f.AsOf == nil {
-		return moment{slot: b.around.slot, catalog: b.catalog, view: b.around.view}, nil
+		return moment{slot: b.around.slot, catalog: b.Catalog, view: b.around.view}, nil
 	}
-	n, err := b.expr(f.AsOf, &scope{noAggs: "AS OF", noWindows: "AS OF"})
+	n, err := b.Expr(f.AsOf, &bind.Scope{NoAggs: "AS OF", NoWindows: "AS OF"})
 	if err != nil {
 		return m, err
 	}
-	if n.typ.Kind == types.Unknown {
-		if n, err = b.cast(n, types.Of(types.Text), builtin.Implicitly); err != nil {
+	if n.Typ.Kind == types.Unknown {
+		if n, err = b.Cast(n, types.Of(types.Text), builtin.Implicitly); err != nil {
 			return m, err
 		}
 	}
-	if !n.settled() || n.wild {
-		return m, b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF requires a value that is the same for all rows")
+	if !n.Settled() || n.Wild {
+		return m, b.Wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF requires a value that is the same for all rows")
 	}
 	b.slots = append(b.slots, n)
-	m = moment{slot: len(b.slots), catalog: b.catalog}
-	value := n.value
-	if b.args != nil && !n.isConst {
-		if value, err = n.eval(b.env, b.args); err != nil {
+	m = moment{slot: len(b.slots), catalog: b.Catalog}
+	value := n.Value
+	if b.args != nil && !n.IsConst {
+		if value, err = n.Eval(b.Env, b.args); err != nil {
 			return m, err
 		}
 	}
 	if value != nil { // the tables of that time
-		w, err := b.session.then(types.Format(n.typ, value))
+		w, err := b.session.then(types.Format(n.Typ, value))
 		if err != nil {
-			return m, b.at(err, f.Name.At)
+			return m, b.At(err, f.Name.At)
 		}
 		m.view = w.In(record.SpaceSQL)
 		if m.catalog, err = b.session.catalogAt(m.view); err != nil {
@@ -589,7 +590,7 @@ func (s *Session) tidy() error {
 }
 
 // describe finds the columns of a query that is not to run.
-func (s *Session) describe(b *planner, st syntax.Parsed) ([]*attribute, error) {
-	_, columns, err := b.query(st.Statement.(*syntax.Query), nil)
-	return columns, errors.Join(err, s.conn.Forget(b.numbers))
+func (s *Session) describe(b *planner, st syntax.Parsed) ([]*bind.Attribute, error) {
+	_, columns, err := b.Query(st.Statement.(*syntax.Query), nil)
+	return columns, errors.Join(err, s.conn.Forget(b.Numbers))
 }

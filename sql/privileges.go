@@ -7,6 +7,7 @@ import (
 
 	"graven/internal/format/appendonly"
 	"graven/record"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -111,13 +112,13 @@ func (s *Session) definedHere(t *tables.Table) bool {
 
 // maySelect refuses a user who may not read the rows of a table, present or past.
 func (b *planner) maySelect(t *tables.Table) error {
-	return b.session.mayTable(b.catalog, t, ActionSelect)
+	return b.session.mayTable(b.Catalog, t, ActionSelect)
 }
 
 // mayRead is maySelect for a table that is about to join the scope s. The target of an UPDATE or DELETE is left
 // to mayChange.
-func (b *planner) mayRead(t *tables.Table, s *scope) error {
-	if s.target && len(s.relations) == 0 {
+func (b *planner) mayRead(t *tables.Table, s *bind.Scope) error {
+	if s.Target && len(s.Relations) == 0 {
 		return nil
 	}
 	return b.maySelect(t)
@@ -132,7 +133,7 @@ func (b *planner) enterView(v *tables.ViewDef) (leave func(), err error) {
 	if rights == nil {
 		return func() {}, nil
 	}
-	if err := rights.require(b.catalog, "view", v.Name, ActionSelect); err != nil {
+	if err := rights.require(b.Catalog, "view", v.Name, ActionSelect); err != nil {
 		return nil, err
 	}
 	now, err := s.newestCatalog()
@@ -178,12 +179,12 @@ func (b *planner) mayLockIn(x any, locks []syntax.Locking, all bool) (err error)
 		if !named(x.Alias) && (x.Alias != "" || !named(x.Name.Name)) {
 			return nil
 		}
-		name := b.session.relationName(b.catalog, x.Name)
-		if t := b.catalog.Tables[name]; t != nil {
-			return b.session.mayTable(b.catalog, t, ActionUpdate)
+		name := b.session.relationName(b.Catalog, x.Name)
+		if t := b.Catalog.Tables[name]; t != nil {
+			return b.session.mayTable(b.Catalog, t, ActionUpdate)
 		}
-		if b.catalog.Views[name] != nil {
-			return b.session.rights().require(b.catalog, "view", name, ActionUpdate)
+		if b.Catalog.Views[name] != nil {
+			return b.session.rights().require(b.Catalog, "view", name, ActionUpdate)
 		}
 	}
 	return err

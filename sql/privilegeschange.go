@@ -3,6 +3,7 @@ package sql
 import (
 	"reflect"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 )
@@ -39,7 +40,7 @@ func (b *planner) mayChange(st syntax.Statement) error {
 	if err != nil {
 		return err
 	}
-	if err := b.session.mayTable(b.catalog, t, actions); err != nil {
+	if err := b.session.mayTable(b.Catalog, t, actions); err != nil {
 		return err
 	}
 	if alias == "" {
@@ -65,7 +66,7 @@ func readsRow(t *tables.Table, alias string, returning []syntax.Item, parts []an
 			reads = reads || x.Star && ours(x.Table)
 		case syntax.Column:
 			name := x.Name.Name
-			reads = reads || ours(x.Schema) || x.Schema == "" && (ours(name) || name == rowID || t.Column(name) != nil)
+			reads = reads || ours(x.Schema) || x.Schema == "" && (ours(name) || name == bind.RowID || t.Column(name) != nil)
 		}
 	})
 	return reads

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/sql/internal/bind"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -51,7 +52,7 @@ func TestLongLists(t *testing.T) {
 	k.must("CREATE TABLE t (id int PRIMARY KEY, n numeric, d date); INSERT INTO t SELECT g, g / 2.0, date '2026-01-01' + g FROM generate_series(1, 50) g")
 	list := func(item string) string {
 		var items []string
-		for i := range longList {
+		for i := range bind.LongList {
 			items = append(items, strings.ReplaceAll(item, "#", itoa(i+48)))
 		}
 		return strings.Join(items, ",")

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/internal/tables"
@@ -28,14 +29,14 @@ type rowSource struct {
 func (b *planner) rowSource(t *tables.Table, ref *syntax.TableRef, nullable bool) rowSource {
 	source := rowSource{rowLock: rowLock{table: t}, ref: ref, nullable: nullable}
 	if ref.Alias == "" {
-		source.schema = b.catalog.SchemaOf(t.Name)
+		source.schema = b.Catalog.SchemaOf(t.Name)
 	}
 	return source
 }
 
 // key is the expression for the key of the source's row.
 func (s *rowSource) key() syntax.Expr {
-	return &syntax.Column{Name: syntax.Name{Outer: s.schema, Schema: aliasOf(s.ref), Name: rowID}}
+	return &syntax.Column{Name: syntax.Name{Outer: s.schema, Schema: bind.AliasOf(s.ref), Name: bind.RowID}}
 }
 
 // mapFrom returns a copy of a FROM in which everything but joins is replaced by what visit makes of it. named is
@@ -60,27 +61,27 @@ func mapFrom(list []syntax.From, visit func(f syntax.From, nullable, named bool)
 
 // presentTable returns the table whose present rows a reference reads. It returns nil for anything else, and then
 // tells whether that is a view.
-func (b *planner) presentTable(ref *syntax.TableRef, with *syntax.Query, outer *scope) (t *tables.Table, view bool) {
+func (b *planner) presentTable(ref *syntax.TableRef, with *syntax.Query, outer *bind.Scope) (t *tables.Table, view bool) {
 	if ref.AsOf != nil || b.around.slot != 0 || ref.Name.Schema == "" && b.namesQuery(ref.Name.Name, with, outer) {
 		return nil, false
 	}
-	name := b.session.relationName(b.catalog, ref.Name)
-	return b.catalog.Tables[name], b.catalog.Views[name] != nil
+	name := b.session.relationName(b.Catalog, ref.Name)
+	return b.Catalog.Tables[name], b.Catalog.Views[name] != nil
 }
 
 // namesQuery reports whether a name is that of a WITH query.
-func (b *planner) namesQuery(name string, with *syntax.Query, outer *scope) bool {
-	for s := outer; s != nil; s = s.outer {
-		if slices.ContainsFunc(s.with, func(c *common) bool { return c.name == name }) {
+func (b *planner) namesQuery(name string, with *syntax.Query, outer *bind.Scope) bool {
+	for s := outer; s != nil; s = s.Outer {
+		if slices.ContainsFunc(s.With, func(c *bind.Common) bool { return c.Name == name }) {
 			return true
 		}
 	}
 	return with != nil && slices.ContainsFunc(with.With, func(c syntax.CTE) bool { return c.Name == name }) ||
-		b.around.chain != nil && slices.ContainsFunc(b.around.chain.list, func(c *chained) bool { return c.name == name })
+		b.around.chain != nil && slices.ContainsFunc(b.around.chain.list, func(c *chained) bool { return c.Name == name })
 }
 
 // rowSources lists the tables of a FROM whose keys can be selected. plain is set if the FROM has nothing else.
-func (b *planner) rowSources(from []syntax.From, with *syntax.Query, outer *scope) (sources []rowSource, plain bool) {
+func (b *planner) rowSources(from []syntax.From, with *syntax.Query, outer *bind.Scope) (sources []rowSource, plain bool) {
 	plain = true
 	mapFrom(from, func(f syntax.From, nullable, named bool) syntax.From {
 		if ref, is := f.(*syntax.TableRef); is && !named {
@@ -101,25 +102,25 @@ func repeatable(text string) bool {
 }
 
 // pinned returns a FROM that reads the pinned rows in place of the sources, and the queries that it names.
-func (b *planner) pinned(from []syntax.From, sources []rowSource) (out []syntax.From, queries []*common) {
+func (b *planner) pinned(from []syntax.From, sources []rowSource) (out []syntax.From, queries []*bind.Common) {
 	out = mapFrom(from, func(f syntax.From, _, _ bool) syntax.From {
 		source := &sources[len(queries)]
 		columns := attributesOf(source.table)
 		number := b.session.conn.Func(func(args []driver.Value) (driver.Value, error) {
 			if i := args[0].(int64); i >= 0 && source.pin != nil {
-				return toEngine(columns[i].typ, source.pin[i]), nil
+				return bind.ToEngine(columns[i].Typ, source.pin[i]), nil
 			}
-			return toEngine(columns[0].typ, source.pin != nil), nil
+			return bind.ToEngine(columns[0].Typ, source.pin != nil), nil
 		})
-		b.numbers = append(b.numbers, number)
+		b.Numbers = append(b.Numbers, number)
 		call := func(i int) string { return "v(" + itoa(int(number)) + "," + itoa(i) + ")" }
 		var items []string
 		for i, c := range columns {
-			items = append(items, call(i)+pgfmt.Collate(c.typ)+" AS "+c.text)
+			items = append(items, call(i)+pgfmt.Collate(c.Typ)+" AS "+c.Text)
 		}
 		name := "\x00" + itoa(len(queries)) // no statement can use it
-		queries = append(queries, &common{name: name, schema: source.schema, columns: columns, text: "(SELECT " + strings.Join(items, ",") + " WHERE " + call(-1) + " LIMIT 1 OFFSET 0)"})
-		return &syntax.TableRef{Name: syntax.Name{Name: name}, Alias: aliasOf(source.ref), Columns: source.ref.Columns}
+		queries = append(queries, &bind.Common{Name: name, Schema: source.schema, Columns: columns, Text: "(SELECT " + strings.Join(items, ",") + " WHERE " + call(-1) + " LIMIT 1 OFFSET 0)"})
+		return &syntax.TableRef{Name: syntax.Name{Name: name}, Alias: bind.AliasOf(source.ref), Columns: source.ref.Columns}
 	})
 	return out, queries
 }
@@ -200,11 +201,11 @@ func (c *change) lockAll(w *writer, p *Prepared, args []any, list []changing) (l
 func (q *search) bind(c *change, sources []rowSource) error {
 	b, over := q.binder.sub(), *q
 	b.locked, b.defined = nil, nil
-	var queries []*common
+	var queries []*bind.Common
 	over.from, queries = b.pinned(q.from, sources)
 	err := b.found(c, &over, queries)
 	if err != nil {
-		return errors.Join(err, b.session.conn.Forget(b.numbers))
+		return errors.Join(err, b.session.conn.Forget(b.Numbers))
 	}
 	return nil
 }

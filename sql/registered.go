@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
@@ -185,11 +186,11 @@ func (s *Session) named(columns []Column, give func(row []any) error) func(row [
 	}
 }
 
-// registeredCast converts between names and the reg* types. It returns nil for any other conversion.
-func (b *planner) registeredCast(n *node, to types.Type, how int) (*node, error) {
-	from := n.typ
+// RegisteredCast converts between names and the reg* types. It returns nil for any other conversion.
+func (b *planner) RegisteredCast(n *bind.Node, to types.Type, how int) (*bind.Node, error) {
+	from := n.Typ
 	var convert func(s *Session, v any) (any, error)
-	switch literal := n.isConst && from.Kind == types.Unknown && n.value != nil; {
+	switch literal := n.IsConst && from.Kind == types.Unknown && n.Value != nil; {
 	case to.Elem().IsRegistered() && (literal || from.IsText() && builtin.Converts(from, to, how)):
 		convert = func(s *Session, v any) (any, error) {
 			if !to.Array {
@@ -203,11 +204,11 @@ func (b *planner) registeredCast(n *node, to types.Type, how int) (*node, error)
 		}
 		if literal {
 			b.depends(tables.CatalogKey)
-			v, err := convert(b.session, n.value)
+			v, err := convert(b.session, n.Value)
 			if err != nil {
-				return nil, b.at(err, n.at)
+				return nil, b.At(err, n.At)
 			}
-			return constant(to, v), nil
+			return bind.Constant(to, v), nil
 		}
 	case to.Array && to.Elem().IsRegistered() && from.Array && from.Elem().IsText() && how == builtin.Explicitly:
 		convert = func(s *Session, v any) (any, error) { return s.numbersOf(to.Kind, v) }
@@ -222,8 +223,8 @@ func (b *planner) registeredCast(n *node, to types.Type, how int) (*node, error)
 	default:
 		return nil, nil
 	}
-	m := apply("registered", to, func(e *builtin.Env, a []any) (any, error) { return convert(sessionOf(e), a[0]) }, n)
-	m.at = n.at
+	m := bind.Apply("registered", to, func(e *builtin.Env, a []any) (any, error) { return convert(sessionOf(e), a[0]) }, n)
+	m.At = n.At
 	return m, nil
 }
 

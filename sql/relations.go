@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
@@ -13,15 +14,15 @@ import (
 	"graven/sql/types"
 )
 
-// storedRef finds a system table, a table of the ledger, a view, a table or its history.
-func (b *planner) storedRef(f *syntax.TableRef, s *scope) (_ string, err error) {
+// StoredRef finds a system table, a table of the ledger, a view, a table or its history.
+func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err error) {
 	if err := b.session.otherDatabase(f.Name); err != nil {
-		return "", b.at(err, f.Name.At)
+		return "", b.At(err, f.Name.At)
 	}
-	alias, schema := aliasOf(f), ""
+	alias, schema := bind.AliasOf(f), ""
 	defer func() {
 		if err == nil {
-			s.inSchema(schema)
+			s.InSchema(schema)
 		}
 	}()
 	at, err := b.position(f)
@@ -29,11 +30,11 @@ func (b *planner) storedRef(f *syntax.TableRef, s *scope) (_ string, err error) 
 		return "", err
 	}
 	if f.Alias == "" {
-		schema = b.schemaOf(at.catalog, f.Name)
+		schema = b.SchemaOf(at.catalog, f.Name)
 	}
 	if t, ok := pgcatalog.Tables()[f.Name.Name]; ok && t.Schema == f.Name.Schema || ok && f.Name.Schema == "" && t.Schema == "pg_catalog" {
 		if f.AsOf != nil && presentOnly(t.Name) {
-			return "", b.wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF is not supported on %s, which shows the present state of the server", t.Name)
+			return "", b.Wrong(f.Name.At, sqlstate.FeatureNotSupported, "AS OF is not supported on %s, which shows the present state of the server", t.Name)
 		}
 		if at.slot == 0 {
 			b.depends(tables.CatalogKey)
@@ -43,17 +44,17 @@ func (b *planner) storedRef(f *syntax.TableRef, s *scope) (_ string, err error) 
 		if err != nil {
 			return "", err
 		}
-		return b.named(s, text, columns, alias, f.Columns, f.Name.At)
+		return b.Named(s, text, columns, alias, f.Columns, f.Name.At)
 	}
 	if t := ledgerTables[f.Name.Name]; t != nil && f.Name.Schema == "graven" {
 		text, columns, err := b.shownTable(t, at.slot)
 		if err != nil {
 			return "", err
 		}
-		return b.named(s, text, columns, alias, f.Columns, f.Name.At)
+		return b.Named(s, text, columns, alias, f.Columns, f.Name.At)
 	}
 	missing := func(n syntax.Name) error {
-		e := b.wrong(n.At, sqlstate.UndefinedTable, "relation %q does not exist", n)
+		e := b.Wrong(n.At, sqlstate.UndefinedTable, "relation %q does not exist", n)
 		if at.view != nil {
 			e.Message += " at record " + strconv.FormatUint(at.view.Seq(), 10)
 		}
@@ -80,7 +81,7 @@ func (b *planner) storedRef(f *syntax.TableRef, s *scope) (_ string, err error) 
 		if err != nil {
 			return "", err
 		}
-		text, err = b.named(s, text, columns, alias, f.Columns, f.Name.At)
+		text, err = b.Named(s, text, columns, alias, f.Columns, f.Name.At)
 		return b.explains(text, at.catalog.Tables[strings.TrimSuffix(f.Name.Name, "_history")]), err
 	}
 	if at.slot == 0 {
@@ -93,7 +94,7 @@ func (b *planner) storedRef(f *syntax.TableRef, s *scope) (_ string, err error) 
 	if err != nil {
 		return "", err
 	}
-	text, err = b.named(s, text, attributesOf(t), alias, f.Columns, f.Name.At)
+	text, err = b.Named(s, text, attributesOf(t), alias, f.Columns, f.Name.At)
 	if err == nil {
 		noteIndexes(s, f, t, at.slot)
 	}
@@ -121,19 +122,19 @@ func (b *planner) depends(key string) {
 }
 
 // attributesOf are the columns of a table as a query sees them. Behind them stands the key of the row, hidden.
-func attributesOf(t *tables.Table) (columns []*attribute) {
+func attributesOf(t *tables.Table) (columns []*bind.Attribute) {
 	for i, c := range t.Columns {
-		columns = append(columns, &attribute{name: c.Name, typ: c.Typ, text: "c" + itoa(i+1), notNull: c.NotNull, key: slices.Contains(t.Primary, c.Number), table: tableOID(t), place: i + 1})
+		columns = append(columns, &bind.Attribute{Name: c.Name, Typ: c.Typ, Text: "c" + itoa(i+1), NotNull: c.NotNull, Key: slices.Contains(t.Primary, c.Number), Table: tableOID(t), Place: i + 1})
 	}
-	return append(columns, &attribute{name: rowID, typ: types.Of(types.Text), text: "k", hidden: true})
+	return append(columns, &bind.Attribute{Name: bind.RowID, Typ: types.Of(types.Text), Text: "k", Hidden: true})
 }
 
 // view writes a view's query in place of its name. Its tables are read at the position that the view is.
-func (b *planner) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *scope) (string, error) {
-	if b.depth++; b.depth > 50 {
-		return "", b.wrong(f.Name.At, sqlstate.TooComplex, "view %q refers to itself", v.Name)
+func (b *planner) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *bind.Scope) (string, error) {
+	if b.Depth++; b.Depth > 50 {
+		return "", b.Wrong(f.Name.At, sqlstate.TooComplex, "view %q refers to itself", v.Name)
 	}
-	defer func() { b.depth-- }()
+	defer func() { b.Depth-- }()
 	defer b.session.storedNames()()
 	leave, err := b.enterView(v)
 	if err != nil {
@@ -144,20 +145,20 @@ func (b *planner) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *s
 	if err != nil || len(list) != 1 {
 		return "", sqlstate.New(sqlstate.DataCorrupted, "the query of view %q cannot be read: %v", v.Name, err)
 	}
-	defer b.readStored(false)()
-	q, err := b.subquery(list[0].Statement.(*syntax.Query), nil)
+	defer b.ReadStored(false)()
+	q, err := b.Subquery(list[0].Statement.(*syntax.Query), nil)
 	if err != nil {
 		return "", err
 	}
-	text, columns := q.text, q.columns
-	if columns, err = b.renamed(columns, v.Columns, f.Name.At, v.Name); err != nil {
+	text, columns := q.Text, q.Columns
+	if columns, err = b.Renamed(columns, v.Columns, f.Name.At, v.Name); err != nil {
 		return "", err
 	}
-	return b.named(s, "("+text+")", columns, alias, f.Columns, f.Name.At)
+	return b.Named(s, "("+text+")", columns, alias, f.Columns, f.Name.At)
 }
 
-// schemaOf returns the schema of the relation that a name after FROM means in a catalogue.
-func (b *planner) schemaOf(c *tables.Catalog, n syntax.Name) string {
+// SchemaOf returns the schema of the relation that a name after FROM means in a catalogue.
+func (b *planner) SchemaOf(c *tables.Catalog, n syntax.Name) string {
 	if n.Schema != "" {
 		return tables.TempAlias(n.Schema)
 	}
@@ -171,18 +172,18 @@ func (b *planner) schemaOf(c *tables.Catalog, n syntax.Name) string {
 }
 
 // noteIndexes remembers the table of the relation that was last added to a scope, if it has a computed index.
-func noteIndexes(s *scope, f *syntax.TableRef, t *tables.Table, slot int) {
-	if f.Columns == nil && slices.ContainsFunc(t.Indexes, usableComputed) {
-		s.relations[len(s.relations)-1].indexed = &indexedTable{table: t, lookup: tableAt{t, slot}.lookup}
+func noteIndexes(s *bind.Scope, f *syntax.TableRef, t *tables.Table, slot int) {
+	if f.Columns == nil && slices.ContainsFunc(t.Indexes, bind.UsableComputed) {
+		s.Relations[len(s.Relations)-1].Indexed = &bind.IndexedTable{Table: t, Lookup: tableAt{t, slot}.lookup}
 	}
 }
 
 // lookup returns a function that lists the keys of the rows whose entries in an index begin with its arguments.
-func (it tableAt) lookup(x *tables.Index, values []*node) builtin.Function {
+func (it tableAt) lookup(x *tables.Index, values []*bind.Node) builtin.Function {
 	return func(e *builtin.Env, args []any) (_ any, err error) {
 		from := it.table.RowPrefix(x.Number)
 		for i, v := range args {
-			if from, err = types.AppendKey(from, values[i].typ, v); err != nil {
+			if from, err = types.AppendKey(from, values[i].Typ, v); err != nil {
 				return nil, err
 			}
 		}

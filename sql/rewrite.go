@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 )
@@ -150,8 +151,8 @@ func (d *alteration) rewrite(t *tables.Table) (err error) {
 }
 
 // overOldRows prepares the binding of USING expressions, which see the columns as they were before the statement.
-func (d *alteration) overOldRows(rows func() [][]any) (b *planner, s *scope, from string, err error) {
-	b, s = d.session.planner(d.catalog, ""), &scope{noAggs: "transform expressions", noWindows: "transform expressions"}
+func (d *alteration) overOldRows(rows func() [][]any) (b *planner, s *bind.Scope, from string, err error) {
+	b, s = d.session.planner(d.catalog, ""), &bind.Scope{NoAggs: "transform expressions", NoWindows: "transform expressions"}
 	from, err = b.memory(d.was, d.catalog.Local(d.was.Name), s, rows)
 	return b, s, from, err
 }
@@ -167,7 +168,7 @@ func (d *alteration) transformation(t *tables.Table, rows func() [][]any) (p *pl
 		return nil, nil, err
 	}
 	var texts []string
-	var columns []*attribute
+	var columns []*bind.Attribute
 	for _, number := range d.typed {
 		c, expr, how := t.ByNumber(number), d.using[number], builtin.Assigned
 		if expr == "" { // the text stays, but a value of the new type may have another form in memory
@@ -177,10 +178,10 @@ func (d *alteration) transformation(t *tables.Table, rows func() [][]any) (p *pl
 		if err != nil {
 			return nil, nil, err
 		}
-		if n, err = b.cast(n, c.Typ, how); err != nil {
+		if n, err = b.Cast(n, c.Typ, how); err != nil {
 			return nil, nil, err
 		}
-		texts, columns, places = append(texts, b.emit(n)), append(columns, &attribute{typ: n.typ}), append(places, t.Place(number))
+		texts, columns, places = append(texts, b.Emit(n)), append(columns, &bind.Attribute{Typ: n.Typ}), append(places, t.Place(number))
 	}
 	p, err = b.plan("SELECT "+strings.Join(texts, ",")+" FROM "+from, columns)
 	return p, places, err

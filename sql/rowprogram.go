@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -18,10 +19,10 @@ import (
 // needs no table in the engine, and can run while another statement does.
 type rowProgram struct {
 	binder *planner
-	nodes  []*node
+	nodes  []*bind.Node
 	inputs []int // the place in the row of each parameter
 
-	prepared map[*node]*engine.Stmt // by the first node that each computes; see [programs]
+	prepared map[*bind.Node]*engine.Stmt // by the first node that each computes; see [programs]
 }
 
 // programs is what the row programs of a session hold in the engine. They hold it until the statement ends.
@@ -44,7 +45,7 @@ func (ps *programs) release(c *engine.Conn) error {
 		for _, stmt := range p.prepared {
 			errs = append(errs, stmt.Close())
 		}
-		errs = append(errs, c.Forget(p.binder.numbers))
+		errs = append(errs, c.Forget(p.binder.Numbers))
 		p.prepared, p.binder = nil, p.binder.sub()
 	}
 	*ps = programs{}
@@ -54,9 +55,9 @@ func (ps *programs) release(c *engine.Conn) error {
 // rowProgram binds expressions over the columns of a table.
 func (b *planner) rowProgram(t *tables.Table, texts []string) (*rowProgram, error) {
 	defer b.session.storedNames()()
-	p := &rowProgram{binder: b.session.planner(b.catalog, "")}
-	p.binder.readStored(b.env.Fixed)
-	s := &scope{merged: map[string]*node{}, noAggs: "index expressions", noWindows: "index expressions"}
+	p := &rowProgram{binder: b.session.planner(b.Catalog, "")}
+	p.binder.ReadStored(b.Env.Fixed)
+	s := &bind.Scope{Merged: map[string]*bind.Node{}, NoAggs: "index expressions", NoWindows: "index expressions"}
 	for _, text := range texts {
 		x, err := syntax.ParseExpr(text)
 		if err != nil {
@@ -71,7 +72,7 @@ func (b *planner) rowProgram(t *tables.Table, texts []string) (*rowProgram, erro
 			}
 			return true
 		})
-		n, err := p.binder.expr(x, s)
+		n, err := p.binder.Expr(x, s)
 		if err != nil {
 			return nil, err
 		}
@@ -81,34 +82,34 @@ func (b *planner) rowProgram(t *tables.Table, texts []string) (*rowProgram, erro
 }
 
 // declare makes a column a parameter.
-func (p *rowProgram) declare(s *scope, t *tables.Table, c *syntax.Column) {
-	if c.Schema == p.binder.catalog.Local(t.Name) {
+func (p *rowProgram) declare(s *bind.Scope, t *tables.Table, c *syntax.Column) {
+	if c.Schema == p.binder.Catalog.Local(t.Name) {
 		c.Schema = ""
 	}
 	at := slices.IndexFunc(t.Columns, func(k tables.Column) bool { return k.Name == c.Name.Name })
-	if at < 0 || s.merged[c.Name.Name] != nil {
+	if at < 0 || s.Merged[c.Name.Name] != nil {
 		return
 	}
 	p.inputs = append(p.inputs, at)
-	p.binder.params = append(p.binder.params, t.Columns[at].Typ)
-	s.merged[c.Name.Name] = &node{typ: t.Columns[at].Typ, param: len(p.inputs), key: "column " + builtin.QuoteName(c.Name.Name)}
+	p.binder.Params = append(p.binder.Params, t.Columns[at].Typ)
+	s.Merged[c.Name.Name] = &bind.Node{Typ: t.Columns[at].Typ, Param: len(p.inputs), Key: "column " + builtin.QuoteName(c.Name.Name)}
 }
 
 // run returns the value of each expression for a row.
 func (p *rowProgram) run(row []any) ([]any, error) { return p.values(p.nodes, row) }
 
 // values computes some of the program's expressions.
-func (p *rowProgram) values(nodes []*node, row []any) (out []any, err error) {
+func (p *rowProgram) values(nodes []*bind.Node, row []any) (out []any, err error) {
 	args := make([]any, len(p.inputs))
 	for i, at := range p.inputs {
 		args[i] = row[at]
 	}
-	if slices.ContainsFunc(nodes, func(n *node) bool { return !n.settled() }) {
+	if slices.ContainsFunc(nodes, func(n *bind.Node) bool { return !n.Settled() }) {
 		return p.inEngine(nodes, args)
 	}
 	out = make([]any, len(nodes))
 	for i, n := range nodes {
-		if out[i], err = n.eval(p.binder.env, args); err != nil {
+		if out[i], err = n.Eval(p.binder.Env, args); err != nil {
 			return nil, err
 		}
 	}
@@ -116,14 +117,14 @@ func (p *rowProgram) values(nodes []*node, row []any) (out []any, err error) {
 }
 
 // inEngine computes expressions with comparisons or CASE in them, which only the engine can.
-func (p *rowProgram) inEngine(nodes []*node, args []any) (out []any, err error) {
+func (p *rowProgram) inEngine(nodes []*bind.Node, args []any) (out []any, err error) {
 	b := p.binder
 	stmt, err := p.statement(nodes)
 	if err != nil {
 		return nil, err
 	}
-	for i, t := range b.params {
-		args[i] = toEngine(t, args[i])
+	for i, t := range b.Params {
+		args[i] = bind.ToEngine(t, args[i])
 	}
 	rows, err := stmt.Run(b.session.ctx, args)
 	if err != nil {
@@ -135,22 +136,22 @@ func (p *rowProgram) inEngine(nodes []*node, args []any) (out []any, err error) 
 		return nil, engineError(err, "")
 	}
 	for i, n := range nodes {
-		out = append(out, fromEngine(n.typ, row[i]))
+		out = append(out, bind.FromEngine(n.Typ, row[i]))
 	}
 	return out, nil
 }
 
-func (p *rowProgram) statement(nodes []*node) (*engine.Stmt, error) {
+func (p *rowProgram) statement(nodes []*bind.Node) (*engine.Stmt, error) {
 	if stmt := p.prepared[nodes[0]]; stmt != nil {
 		return stmt, nil
 	}
 	s := p.binder.session
 	if p.prepared == nil {
-		p.prepared, s.programs.open = map[*node]*engine.Stmt{}, append(s.programs.open, p)
+		p.prepared, s.programs.open = map[*bind.Node]*engine.Stmt{}, append(s.programs.open, p)
 	}
 	texts := make([]string, len(nodes))
 	for i, n := range nodes {
-		texts[i] = p.binder.emit(n)
+		texts[i] = p.binder.Emit(n)
 	}
 	text := "SELECT " + strings.Join(texts, ",")
 	stmt, err := s.conn.Prepare(text)
@@ -162,11 +163,11 @@ func (p *rowProgram) statement(nodes []*node) (*engine.Stmt, error) {
 }
 
 // immutable reports whether an expression gives the same value for a row whenever and wherever it is computed.
-func (p *rowProgram) immutable(i int) bool { return !p.nodes[i].wild && !p.nodes[i].volatile }
+func (p *rowProgram) immutable(i int) bool { return !p.nodes[i].Wild && !p.nodes[i].Volatile }
 
 // typeOf returns the type of an expression's values.
 func (p *rowProgram) typeOf(i int) types.Type {
-	if t := p.nodes[i].typ; t.Kind != types.Unknown {
+	if t := p.nodes[i].Typ; t.Kind != types.Unknown {
 		return t
 	}
 	return types.Of(types.Text)

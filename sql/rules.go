@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
@@ -18,8 +19,8 @@ import (
 // rules are what a table wants of its rows by themselves: values for columns that get none, and conditions.
 type rules struct {
 	table    *tables.Table
-	defaults []*node // by column; nil: none
-	computed *plan   // gives the values of the columns in places for each row; nil: none is computed
+	defaults []*bind.Node // by column; nil: none
+	computed *plan        // gives the values of the columns in places for each row; nil: none is computed
 	places   []int
 	checks   *plan   // gives a row of truths for each row; nil: there are none
 	rows     [][]any // that these look at, while they run
@@ -31,11 +32,11 @@ func (r *rules) close(c *engine.Conn) error {
 
 // tableRules reads the rules of a table.
 func (b *planner) tableRules(t *tables.Table) (*rules, error) {
-	t = withDomains(b.catalog, t)
-	r := &rules{table: t, defaults: make([]*node, len(t.Columns))}
+	t = withDomains(b.Catalog, t)
+	r := &rules{table: t, defaults: make([]*bind.Node, len(t.Columns))}
 	late := b.sub()
-	late.late = true
-	late.readStored(false)
+	late.Late = true
+	late.ReadStored(false)
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		if c.Default == "" {
@@ -45,7 +46,7 @@ func (b *planner) tableRules(t *tables.Table) (*rules, error) {
 		if err == nil {
 			n, err = late.assign(n, c, builtin.Assigned)
 		}
-		if err == nil && !n.settled() {
+		if err == nil && !n.Settled() {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "DEFAULT %s of column %q is not supported", c.Default, c.Name)
 		}
 		if err != nil {
@@ -57,26 +58,26 @@ func (b *planner) tableRules(t *tables.Table) (*rules, error) {
 		return r, err
 	}
 	in := b.sub()
-	in.readStored(false)
-	s := &scope{noAggs: "check constraints", noWindows: "check constraints"}
-	from, err := in.memory(t, b.catalog.Local(t.Name), s, func() [][]any { return r.rows })
+	in.ReadStored(false)
+	s := &bind.Scope{NoAggs: "check constraints", NoWindows: "check constraints"}
+	from, err := in.memory(t, b.Catalog.Local(t.Name), s, func() [][]any { return r.rows })
 	if err != nil {
 		return nil, err
 	}
 	var texts []string
-	var columns []*attribute
+	var columns []*bind.Attribute
 	for _, k := range t.Checks {
 		n, err := in.standing(k.Expr, s)
 		if err == nil {
-			n, err = in.boolean(n, "CHECK")
+			n, err = in.Boolean(n, "CHECK")
 		}
 		if err != nil {
 			return nil, err
 		}
-		texts, columns = append(texts, in.emit(n)), append(columns, &attribute{typ: n.typ})
+		texts, columns = append(texts, in.Emit(n)), append(columns, &bind.Attribute{Typ: n.Typ})
 	}
 	r.checks, err = in.plan("SELECT "+strings.Join(texts, ",")+" FROM "+from, columns)
-	b.relations = in.relations
+	b.Relations = in.Relations
 	return r, err
 }
 
@@ -84,10 +85,10 @@ func (b *planner) tableRules(t *tables.Table) (*rules, error) {
 func (b *planner) computedColumns(r *rules) error {
 	t := r.table
 	in := b.sub()
-	in.readStored(true)
-	s := &scope{noAggs: "column generation expressions", noWindows: "column generation expressions"}
+	in.ReadStored(true)
+	s := &bind.Scope{NoAggs: "column generation expressions", NoWindows: "column generation expressions"}
 	var texts []string
-	var columns []*attribute
+	var columns []*bind.Attribute
 	from := ""
 	for i := range t.Columns {
 		c := &t.Columns[i]
@@ -96,7 +97,7 @@ func (b *planner) computedColumns(r *rules) error {
 		}
 		var err error
 		if from == "" {
-			if from, err = in.memory(t, b.catalog.Local(t.Name), s, func() [][]any { return r.rows }); err != nil {
+			if from, err = in.memory(t, b.Catalog.Local(t.Name), s, func() [][]any { return r.rows }); err != nil {
 				return err
 			}
 		}
@@ -109,13 +110,13 @@ func (b *planner) computedColumns(r *rules) error {
 		if err == nil {
 			n, err = in.assign(n, c, builtin.Assigned)
 		}
-		if err == nil && (n.wild || n.volatile || hasQuery(c.Computed)) {
+		if err == nil && (n.Wild || n.Volatile || hasQuery(c.Computed)) {
 			err = sqlstate.New(sqlstate.InvalidDefinition, mutableGeneration)
 		}
 		if err != nil {
 			return err
 		}
-		r.places, texts, columns = append(r.places, i), append(texts, in.emit(n)), append(columns, &attribute{typ: n.typ})
+		r.places, texts, columns = append(r.places, i), append(texts, in.Emit(n)), append(columns, &bind.Attribute{Typ: n.Typ})
 	}
 	if from == "" {
 		return nil
@@ -126,11 +127,11 @@ func (b *planner) computedColumns(r *rules) error {
 }
 
 // standing checks an expression of the catalogue.
-func (b *planner) standing(text string, s *scope) (*node, error) {
+func (b *planner) standing(text string, s *bind.Scope) (*bind.Node, error) {
 	defer b.session.storedNames()()
 	if strings.Contains(text, "val(") { // release 0.1.0 stored nextval('s') without a cast, which would follow the search path
 		var err error
-		if text, err = b.session.storedText(b.catalog, text, refs.Expression); err != nil {
+		if text, err = b.session.storedText(b.Catalog, text, refs.Expression); err != nil {
 			return nil, err
 		}
 	}
@@ -138,16 +139,16 @@ func (b *planner) standing(text string, s *scope) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.expr(x, s)
+	return b.Expr(x, s)
 }
 
 // defaultValue checks a column's DEFAULT.
-func (b *planner) defaultValue(text string) (*node, error) {
-	return b.standing(text, &scope{noAggs: "DEFAULT", noWindows: "DEFAULT"})
+func (b *planner) defaultValue(text string) (*bind.Node, error) {
+	return b.standing(text, &bind.Scope{NoAggs: "DEFAULT", NoWindows: "DEFAULT"})
 }
 
 // filled makes a whole row of the values for some columns. given says which of them are there; nil: all.
-func (r *rules) filled(w *writer, targets []int, values []any, given []*node) ([]any, error) {
+func (r *rules) filled(w *writer, targets []int, values []any, given []*bind.Node) ([]any, error) {
 	row := make([]any, len(r.table.Columns))
 	set := make([]bool, len(row))
 	for i, at := range targets {
@@ -164,7 +165,7 @@ func (r *rules) filled(w *writer, targets []int, values []any, given []*node) ([
 		case c.Identity != "":
 			row[i], err = w.session.nextNumber(w.ctx, w.catalog.SequenceOf(r.table, c.Number))
 		case r.defaults[i] != nil:
-			row[i], err = r.defaults[i].eval(w.session.env(), nil)
+			row[i], err = r.defaults[i].Eval(w.session.env(), nil)
 		}
 		if err != nil {
 			return nil, err
@@ -241,8 +242,8 @@ func (r *rules) domainError(w *writer, row []any) error {
 // its column cannot hold is an error even if no row is inserted.
 func (r *rules) checkDefaults(w *writer, targets []int) error {
 	for i, n := range r.defaults {
-		if n != nil && !n.wild && !n.volatile && !slices.Contains(targets, i) {
-			if _, err := n.eval(w.session.env(), nil); err != nil {
+		if n != nil && !n.Wild && !n.Volatile && !slices.Contains(targets, i) {
+			if _, err := n.Eval(w.session.env(), nil); err != nil {
 				return err
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -197,7 +198,7 @@ func keySpan(t *tables.Table, a access, args []driver.Value) (equal []byte, s ta
 	columns := t.ColumnsOf(a.index)
 	equal = t.RowPrefix(a.index)
 	add := func(key []byte, n int, arg driver.Value) ([]byte, error) {
-		return types.AppendKey(key, t.ByNumber(n).Typ, fromEngine(t.ByNumber(n).Typ, arg))
+		return types.AppendKey(key, t.ByNumber(n).Typ, bind.FromEngine(t.ByNumber(n).Typ, arg))
 	}
 	for i := range a.equal {
 		if equal, err = add(equal, columns[i], args[i]); err != nil {
@@ -414,7 +415,7 @@ func engineValue(t types.Type, m tables.Member) (driver.Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	return toEngine(t, v), nil
+	return bind.ToEngine(t, v), nil
 }
 
 // ids makes numbers of keys. Two keys of one number would be taken for one row by an outer join: of a billion rows
@@ -453,7 +454,7 @@ type fixedCursor struct {
 
 func (c *fixedCursor) Next() (bool, error) { c.at++; return c.at < len(c.rows), nil }
 func (c *fixedCursor) Column(i int) (driver.Value, error) {
-	return toEngine(c.fixed.types[i], c.rows[c.at][i]), nil
+	return bind.ToEngine(c.fixed.types[i], c.rows[c.at][i]), nil
 }
 func (c *fixedCursor) ID() (int64, error) { return int64(c.at), nil }
 func (c *fixedCursor) Close()             {}

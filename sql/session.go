@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/pgfmt"
@@ -146,7 +147,7 @@ type Session struct {
 	defining    *tables.Catalog     // that a statement is changing; nil: none is
 	written     uint64              // the last record that it has written
 	numbers     map[int64]int64     // that it took last, by sequence; 0: of whichever
-	made        made                // by functions, for the value that is computed
+	made        bind.Made           // by functions, for the value that is computed
 	hashing     []*source           // tables whose rows the statement has hashed
 	erased      map[string]*leftOut // by table: the rows that the statement has left out
 	naming      naming
@@ -197,7 +198,7 @@ func (db *DB) Session(actor string) (*Session, error) {
 		return nil, err
 	}
 	s := &Session{db: db, actor: actor, conn: conn, configured: configured{defaults, defaults}, first: configured{defaults, defaults}, tables: map[tableAt]string{}, numbers: map[int64]int64{}, ctx: context.Background()}
-	s.made.memory = &db.engine.Memory
+	s.made.Memory = &db.engine.Memory
 	s.owner = &locks.Owner{Group: actor}
 	if db.opts.ReadCommitted {
 		s.put(defaultIsolation, readCommitted, false)

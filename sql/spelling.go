@@ -3,6 +3,7 @@ package sql
 import (
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/deparse"
 	"graven/sql/internal/pgcatalog"
@@ -30,8 +31,8 @@ func (h catalogSession) TypeOf(text string, over *tables.Table) types.Type {
 	t := types.Of(types.Text)
 	_ = h.within(over, func(scope *spellingScope) error {
 		n, err := scope.binder.standing(text, scope.columns)
-		if err == nil && n.typ.Kind != types.Unknown {
-			t = n.typ
+		if err == nil && n.Typ.Kind != types.Unknown {
+			t = n.Typ
 		}
 		return err
 	})
@@ -43,13 +44,13 @@ func (h catalogSession) within(over *tables.Table, use func(*spellingScope) erro
 	defer caught(&err)
 	defer h.session.unchecked()()
 	b := h.session.planner(h.catalog, "")
-	defer func() { _ = h.session.conn.Forget(b.numbers) }() // Nothing was run, so nothing depends on it.
-	s := &spellingScope{system: h.session.system(h.catalog), binder: b, columns: &scope{}, table: over}
+	defer func() { _ = h.session.conn.Forget(b.Numbers) }() // Nothing was run, so nothing depends on it.
+	s := &spellingScope{system: h.session.system(h.catalog), binder: b, columns: &bind.Scope{}, table: over}
 	if over != nil {
-		if _, err := b.named(s.columns, "", attributesOf(over), h.catalog.Local(over.Name), nil, 0); err != nil {
+		if _, err := b.Named(s.columns, "", attributesOf(over), h.catalog.Local(over.Name), nil, 0); err != nil {
 			return err
 		}
-		s.columns.inSchema(h.catalog.SchemaOf(over.Name))
+		s.columns.InSchema(h.catalog.SchemaOf(over.Name))
 	}
 	return use(s)
 }
@@ -58,17 +59,17 @@ func (h catalogSession) within(over *tables.Table, use func(*spellingScope) erro
 type spellingScope struct {
 	system  *pgcatalog.Catalog
 	binder  *planner
-	columns *scope
+	columns *bind.Scope
 	table   *tables.Table // nil if there are no columns
 }
 
 func (s *spellingScope) TypeOf(x syntax.Expr) (types.Type, error) {
 	defer s.binder.session.storedNames()()
-	n, err := s.binder.expr(x, s.columns)
+	n, err := s.binder.Expr(x, s.columns)
 	if err != nil {
 		return types.Type{}, err
 	}
-	return n.typ, nil
+	return n.Typ, nil
 }
 
 func (s *spellingScope) InDomain() bool { return s.table != nil && s.table.Name == "" }
@@ -93,17 +94,17 @@ func (s *spellingScope) Domain(x syntax.Expr) string {
 
 func (s *spellingScope) Parameters(name string, args []syntax.Expr) (want []types.Type) {
 	defer s.binder.session.storedNames()()
-	nodes, err := s.binder.exprs(args, s.columns)
+	nodes, err := s.binder.Exprs(args, s.columns)
 	if err != nil {
 		return nil
 	}
 	if name == "nextval" || name == "currval" {
 		return []types.Type{types.Of(types.Regclass)}
 	}
-	f := pick(functions()[name], nodes)
+	f := bind.Pick(functions()[name], nodes)
 	if operators := builtin.Operators()[name]; operators != nil && len(nodes) == 2 {
-		if f = alike(operators, nodes[0].typ, nodes[1].typ); f == nil {
-			f = pick(operators, nodes)
+		if f = bind.Alike(operators, nodes[0].Typ, nodes[1].Typ); f == nil {
+			f = bind.Pick(operators, nodes)
 		}
 	}
 	for i := 0; f != nil && i < len(args); i++ {
@@ -113,9 +114,9 @@ func (s *spellingScope) Parameters(name string, args []syntax.Expr) (want []type
 	return want
 }
 
-func (s *spellingScope) bindLiteral(text string, t types.Type) (*node, error) {
+func (s *spellingScope) bindLiteral(text string, t types.Type) (*bind.Node, error) {
 	defer s.binder.session.storedNames()()
-	return s.binder.cast(constant(types.Of(types.Unknown), text), t, builtin.Explicitly)
+	return s.binder.Cast(bind.Constant(types.Of(types.Unknown), text), t, builtin.Explicitly)
 }
 
 func (s *spellingScope) Literal(text string, t types.Type) (string, error) {
@@ -123,10 +124,10 @@ func (s *spellingScope) Literal(text string, t types.Type) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if !n.isConst { // It depends on when it is read, as 'now' does.
+	if !n.IsConst { // It depends on when it is read, as 'now' does.
 		return text, nil
 	}
-	session, value := s.binder.session, n.value
+	session, value := s.binder.session, n.Value
 	if t.Elem().IsRegistered() {
 		if value, err = session.withNames(t.Kind, value); err != nil {
 			return "", err

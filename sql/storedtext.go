@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/datetime"
 	"graven/sql/internal/tables"
@@ -15,26 +16,26 @@ import (
 // The catalogue stores defaults, checks, generated columns, index expressions and views as text. That text must mean
 // the same in every session. So its date and time literals are pinned when it is defined, and read in UTC and ISO ever after.
 
-// inspect lets bind read a new definition with the session's settings, and returns what it found. Of bind's errors it
+// inspect lets check read a new definition with the session's settings, and returns what it found. Of check's errors it
 // returns only those about values: the others are reported, in their context, when the definition is checked.
-func (s *Session) inspect(c *tables.Catalog, bind func(b *planner) error) (*builtin.Definition, error) {
+func (s *Session) inspect(c *tables.Catalog, check func(b *planner) error) (*builtin.Definition, error) {
 	defer s.storedNames()()
 	b := s.planner(c, "")
-	b.late, b.env.Definition = true, &builtin.Definition{Pins: map[int]string{}}
-	err := bind(b)
+	b.Late, b.Env.Definition = true, &builtin.Definition{Pins: map[int]string{}}
+	err := check(b)
 	if !strings.HasPrefix(sqlstate.Of(err), "22") {
 		err = nil
 	}
-	return b.env.Definition, errors.Join(err, s.conn.Forget(b.numbers))
+	return b.Env.Definition, errors.Join(err, s.conn.Forget(b.Numbers))
 }
 
 // pinQuery returns the stored text of a new view with its literals pinned.
 func (s *Session) pinQuery(c *tables.Catalog, text string) (string, error) {
 	d, err := s.inspect(c, func(b *planner) error {
-		b.depth++
+		b.Depth++
 		list, err := syntax.Parse(text)
 		if err == nil {
-			_, _, err = b.query(list[0].Statement.(*syntax.Query), nil)
+			_, _, err = b.Query(list[0].Statement.(*syntax.Query), nil)
 		}
 		return err
 	})
@@ -62,16 +63,16 @@ func (p *pinner) expression(text *string, to types.Type, refusal string) {
 		if err != nil {
 			return err
 		}
-		s := &scope{merged: map[string]*node{}, noAggs: "definitions", noWindows: "definitions"}
+		s := &bind.Scope{Merged: map[string]*bind.Node{}, NoAggs: "definitions", NoWindows: "definitions"}
 		syntax.Walk(x, func(x any) bool {
 			if c, ok := x.(*syntax.Column); ok && p.columns[c.Name.Name].Kind != types.Unknown {
-				c.Schema, s.merged[c.Name.Name] = "", native(p.columns[c.Name.Name], builtin.QuoteName(c.Name.Name))
+				c.Schema, s.Merged[c.Name.Name] = "", bind.Native(p.columns[c.Name.Name], builtin.QuoteName(c.Name.Name))
 			}
 			return true
 		})
-		n, err := b.expr(x, s)
-		if err == nil && to.Kind != types.Unknown && (n.typ.Kind != types.Unknown || datetime.AffectsInput(to)) {
-			_, err = b.cast(n, to, builtin.Assigned)
+		n, err := b.Expr(x, s)
+		if err == nil && to.Kind != types.Unknown && (n.Typ.Kind != types.Unknown || datetime.AffectsInput(to)) {
+			_, err = b.Cast(n, to, builtin.Assigned)
 		}
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/datetime"
 	"graven/sql/internal/pgcatalog"
@@ -49,8 +50,8 @@ func sorted[V any](m map[string]V) (list []V) {
 }
 
 // systemTable is how the engine names a table of the system.
-func (b *planner) systemTable(t *pgcatalog.Table) (string, []*attribute, error) {
-	c := b.session.system(b.catalog)
+func (b *planner) systemTable(t *pgcatalog.Table) (string, []*bind.Attribute, error) {
+	c := b.session.system(b.Catalog)
 	r := &systemRows{live: t.Live}
 	var columns []Column
 	for _, f := range append(slices.Clip(t.Columns), builtin.Field{Name: "tableoid", Type: types.Of(types.OID)}) {
@@ -65,25 +66,25 @@ func (b *planner) systemTable(t *pgcatalog.Table) (string, []*attribute, error) 
 	}
 	text, as, err := b.known(columns, r)
 	if err == nil {
-		as[len(t.Columns)].hidden = true
+		as[len(t.Columns)].Hidden = true
 	}
 	return text, as, err
 }
 
 // known makes a table known to the engine.
-func (b *planner) known(columns []Column, t engine.Table) (text string, as []*attribute, err error) {
+func (b *planner) known(columns []Column, t engine.Table) (text string, as []*bind.Attribute, err error) {
 	var names []string
 	for i, c := range columns {
 		names = append(names, "c"+itoa(i+1))
-		as = append(as, &attribute{name: c.Name, typ: c.Type, text: names[i]})
+		as = append(as, &bind.Attribute{Name: c.Name, Typ: c.Type, Text: names[i]})
 	}
 	text, number, err := b.session.conn.Table(strings.Join(names, ","), t)
-	b.numbers = append(b.numbers, number)
+	b.Numbers = append(b.Numbers, number)
 	return text, as, err
 }
 
 // viewColumns finds out what a view has; nothing if its query does not hold any more.
-func (s *Session) viewColumns(c *tables.Catalog, v *tables.ViewDef) []*attribute {
+func (s *Session) viewColumns(c *tables.Catalog, v *tables.ViewDef) []*bind.Attribute {
 	defer s.unchecked()()
 	schema, name := c.Split(v.Name)
 	all := &syntax.Select{Items: []syntax.Item{{Star: true}}, From: []syntax.From{&syntax.TableRef{Name: syntax.Name{Schema: schema, Name: name}}}}
@@ -122,7 +123,7 @@ func (h catalogSession) SchemaVisible(name string) bool {
 
 func (h catalogSession) ViewColumns(v *tables.ViewDef) (columns []tables.Column) {
 	for _, a := range h.session.viewColumns(h.catalog, v) {
-		columns = append(columns, tables.Column{Name: a.name, Typ: a.typ})
+		columns = append(columns, tables.Column{Name: a.Name, Typ: a.Typ})
 	}
 	return columns
 }

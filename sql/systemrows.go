@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/types"
 )
 
@@ -33,7 +34,7 @@ func (t *systemRows) index(column int) map[driver.Value][]int {
 	if t.by[column] == nil {
 		x := map[driver.Value][]int{}
 		for i, row := range t.rows {
-			v := toEngine(t.types[column], row[column])
+			v := bind.ToEngine(t.types[column], row[column])
 			x[v] = append(x[v], i)
 		}
 		t.by[column] = x
@@ -107,7 +108,7 @@ func (c *systemCursor) Next() (bool, error) {
 
 // Column implements [engine.Cursor].
 func (c *systemCursor) Column(i int) (driver.Value, error) {
-	return toEngine(c.table.types[i], c.rows[c.row()][i]), nil
+	return bind.ToEngine(c.table.types[i], c.rows[c.row()][i]), nil
 }
 
 // ID implements [engine.Cursor].

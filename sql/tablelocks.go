@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -89,8 +90,8 @@ func (s *Session) lockTables(ctx context.Context, st *syntax.TableLock) error {
 	for _, name := range st.Tables {
 		b := s.planner(c, "")
 		b.defined, b.locked = map[string]bool{}, &lockedRows{}
-		_, err := b.from([]syntax.From{&syntax.TableRef{Name: name}}, &scope{})
-		if err = errors.Join(err, s.conn.Forget(b.numbers)); err != nil {
+		_, err := b.From([]syntax.From{&syntax.TableRef{Name: name}}, &bind.Scope{})
+		if err = errors.Join(err, s.conn.Forget(b.Numbers)); err != nil {
 			return err
 		}
 		for _, t := range sorted(c.Tables) {

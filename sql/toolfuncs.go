@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -117,16 +118,16 @@ func optionRows(_ *builtin.Env, a []any) (any, error) {
 	}), nil
 }
 
-// states makes calls of sequence_state of the names of sequences in a FROM: SELECT last_value, is_called FROM orders_id_seq.
-func (b *planner) states(list []syntax.From, s *scope) []syntax.From {
+// States makes calls of sequence_state of the names of sequences in a FROM: SELECT last_value, is_called FROM orders_id_seq.
+func (b *planner) States(list []syntax.From, s *bind.Scope) []syntax.From {
 	list = slices.Clone(list)
 	for i, f := range list {
 		t, is := f.(*syntax.TableRef)
-		if !is || b.catalog.Sequences[b.session.relationName(b.catalog, t.Name)] == nil || t.AsOf != nil || slices.ContainsFunc(s.with, func(w *common) bool { return w.name == t.Name.Name }) {
+		if !is || b.Catalog.Sequences[b.session.relationName(b.Catalog, t.Name)] == nil || t.AsOf != nil || slices.ContainsFunc(s.With, func(w *bind.Common) bool { return w.Name == t.Name.Name }) {
 			continue
 		}
-		call := &syntax.Call{Name: syntax.Name{Name: "sequence_state"}, Args: []syntax.Expr{&syntax.Const{Kind: syntax.StringConst, Text: b.session.relationName(b.catalog, t.Name)}}, At: t.Name.At}
-		ref := &syntax.FuncRef{Call: call, Alias: aliasOf(t), Columns: t.Columns}
+		call := &syntax.Call{Name: syntax.Name{Name: "sequence_state"}, Args: []syntax.Expr{&syntax.Const{Kind: syntax.StringConst, Text: b.session.relationName(b.Catalog, t.Name)}}, At: t.Name.At}
+		ref := &syntax.FuncRef{Call: call, Alias: bind.AliasOf(t), Columns: t.Columns}
 		if list[i] = ref; t.Alias == "" {
 			ref.Of = &t.Name
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -25,40 +26,40 @@ type search struct {
 
 // found writes the query that finds the rows to change: their keys, their values, and then more. pinned are queries
 // that stand for tables.
-func (b *planner) found(c *change, q *search, pinned []*common) error {
-	s := &scope{target: true, with: pinned}
+func (b *planner) found(c *change, q *search, pinned []*bind.Common) error {
+	s := &bind.Scope{Target: true, With: pinned}
 	before := ""
 	if q.with != nil {
 		var err error
-		if before, err = b.with(q.with, s); err != nil {
+		if before, err = b.With(q.with, s); err != nil {
 			return err
 		}
 	}
-	from, err := b.from(q.from, s)
+	from, err := b.From(q.from, s)
 	if err != nil {
 		return err
 	}
-	own := s.relations[0]
+	own := s.Relations[0]
 	var items []string
-	columns := []*attribute{own.columns[len(own.columns)-1]}
-	columns = append(columns, own.columns[:len(own.columns)-1]...)
+	columns := []*bind.Attribute{own.Columns[len(own.Columns)-1]}
+	columns = append(columns, own.Columns[:len(own.Columns)-1]...)
 	for _, a := range columns {
-		items = append(items, a.text)
+		items = append(items, a.Text)
 	}
 	condition := ""
 	if q.where != nil {
-		n, err := b.condition(q.where, s, "WHERE")
+		n, err := b.Condition(q.where, s, "WHERE")
 		if err != nil {
 			return err
 		}
-		indexed, err := b.indexConditions(q.where, s)
+		indexed, err := b.IndexConditions(q.where, s)
 		if err != nil {
 			return err
 		}
-		condition = " WHERE " + b.emit(n) + indexed
+		condition = " WHERE " + b.Emit(n) + indexed
 	}
 	if q.set != nil {
-		s.noAggs, s.noWindows = "UPDATE", "UPDATE"
+		s.NoAggs, s.NoWindows = "UPDATE", "UPDATE"
 		text, list, targets, err := b.assignments(c.table, q.set, s)
 		if c.targets = targets; err != nil {
 			return err
@@ -68,31 +69,31 @@ func (b *planner) found(c *change, q *search, pinned []*common) error {
 		}
 	}
 	for i := 1; i < len(q.sources); i++ {
-		n, err := b.expr(q.sources[i].key(), s)
+		n, err := b.Expr(q.sources[i].key(), s)
 		if err != nil {
 			return err
 		}
-		items, columns, c.joined = append(items, b.emit(n)), append(columns, &attribute{typ: n.typ}), i
+		items, columns, c.joined = append(items, b.Emit(n)), append(columns, &bind.Attribute{Typ: n.Typ}), i
 	}
 	if q.returning {
 		shown := 0
-		for _, r := range s.relations {
-			for _, a := range r.columns {
-				if !a.hidden {
+		for _, r := range s.Relations {
+			for _, a := range r.Columns {
+				if !a.Hidden {
 					shown++
 				}
 			}
 		}
-		c.merges = shown != len(s.columns) // USING has made one of two
-		for _, r := range s.relations[1:] {
+		c.merges = shown != len(s.Columns) // USING has made one of two
+		for _, r := range s.Relations[1:] {
 			if c.merges {
 				break
 			}
-			o := &relation{name: r.name, schema: r.schema}
-			for _, a := range r.columns {
-				if !a.hidden {
-					o.columns = append(o.columns, a)
-					items, columns = append(items, a.text), append(columns, a)
+			o := &bind.Relation{Name: r.Name, Schema: r.Schema}
+			for _, a := range r.Columns {
+				if !a.Hidden {
+					o.Columns = append(o.Columns, a)
+					items, columns = append(items, a.Text), append(columns, a)
 				}
 			}
 			c.others = append(c.others, o)
@@ -140,16 +141,16 @@ func (b *planner) update(st *syntax.Update) (*change, error) {
 }
 
 // assignments writes the new values of a SET.
-func (b *planner) assignments(t *tables.Table, list []syntax.Assign, s *scope) (text string, columns []*attribute, targets []int, err error) {
+func (b *planner) assignments(t *tables.Table, list []syntax.Assign, s *bind.Scope) (text string, columns []*bind.Attribute, targets []int, err error) {
 	var texts []string
 	for i, a := range list {
 		column := t.Column(a.Column)
 		if column == nil {
-			return "", nil, nil, b.wrong(a.At, sqlstate.UndefinedColumn, "column %q of relation %q does not exist", a.Column, t.Name)
+			return "", nil, nil, b.Wrong(a.At, sqlstate.UndefinedColumn, "column %q of relation %q does not exist", a.Column, t.Name)
 		}
 		at := t.Place(column.Number)
 		if slices.ContainsFunc(list[:i], func(o syntax.Assign) bool { return o.Column == a.Column }) {
-			return "", nil, nil, b.wrong(a.At, sqlstate.Syntax, "multiple assignments to same column %q", a.Column)
+			return "", nil, nil, b.Wrong(a.At, sqlstate.Syntax, "multiple assignments to same column %q", a.Column)
 		}
 		value := a.Value
 		_, is := value.(*syntax.Default)
@@ -157,7 +158,7 @@ func (b *planner) assignments(t *tables.Table, list []syntax.Assign, s *scope) (
 		case is && column.Computed != "":
 			continue // it is computed anyway
 		case !is && (column.Identity == "always" || column.Computed != ""):
-			e := b.wrong(a.At, generatedAlways, "column %q can only be updated to DEFAULT", column.Name)
+			e := b.Wrong(a.At, generatedAlways, "column %q can only be updated to DEFAULT", column.Name)
 			e.Detail = column.Always()
 			return "", nil, nil, e
 		}
@@ -165,31 +166,31 @@ func (b *planner) assignments(t *tables.Table, list []syntax.Assign, s *scope) (
 		if err != nil {
 			return "", nil, nil, err
 		}
-		targets, texts, columns = append(targets, at), append(texts, b.emit(n)), append(columns, &attribute{typ: n.typ})
+		targets, texts, columns = append(targets, at), append(texts, b.Emit(n)), append(columns, &bind.Attribute{Typ: n.Typ})
 	}
 	return strings.Join(texts, ","), columns, targets, nil
 }
 
 // columnValue checks a value for a column, which may be DEFAULT.
-func (b *planner) columnValue(t *tables.Table, column *tables.Column, x syntax.Expr, s *scope) (n *node, err error) {
+func (b *planner) columnValue(t *tables.Table, column *tables.Column, x syntax.Expr, s *bind.Scope) (n *bind.Node, err error) {
 	text := column.Default
-	if m := b.catalog.Domains[column.Domain]; m != nil && text == "" {
+	if m := b.Catalog.Domains[column.Domain]; m != nil && text == "" {
 		text = m.Default
 	}
 	switch _, is := x.(*syntax.Default); {
 	case !is:
-		n, err = b.expr(x, s)
+		n, err = b.Expr(x, s)
 	case column.Identity != "":
-		q := b.catalog.SequenceOf(t, column.Number)
-		n = apply("identity "+q.Name, types.Of(types.Int8), func(e *builtin.Env, _ []any) (any, error) {
+		q := b.Catalog.SequenceOf(t, column.Number)
+		n = bind.Apply("identity "+q.Name, types.Of(types.Int8), func(e *builtin.Env, _ []any) (any, error) {
 			return sessionOf(e).nextNumber(sessionOf(e).ctx, q)
 		})
-		n.wild = true
+		n.Wild = true
 	case text != "":
-		defer b.readStored(false)()
+		defer b.ReadStored(false)()
 		n, err = b.defaultValue(text)
 	default:
-		n, err = b.expr(&syntax.Const{Kind: syntax.NullConst}, s)
+		n, err = b.Expr(&syntax.Const{Kind: syntax.NullConst}, s)
 	}
 	if err != nil {
 		return nil, err

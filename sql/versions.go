@@ -9,6 +9,7 @@ import (
 
 	"graven/record"
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
@@ -93,10 +94,10 @@ func (c *pastCursor) Column(i int) (driver.Value, error) {
 	}
 	if own >= 0 && own < len(p.own) {
 		v, err := c.own(c.at, own)
-		return toEngine(p.own[own].Type, v), err
+		return bind.ToEngine(p.own[own].Type, v), err
 	}
 	v, err := c.at.Value(&p.table.Columns[i])
-	return toEngine(p.table.Columns[i].Typ, v), err
+	return bind.ToEngine(p.table.Columns[i].Typ, v), err
 }
 
 // ID implements [engine.Cursor].

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
@@ -38,25 +39,25 @@ func (d *definer) createView(st *syntax.CreateView) error {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a view that calls nextval or setval is not supported")
 	}
 	b := d.session.planner(d.catalog, st.Text)
-	b.depth++
-	_, columns, err := b.query(st.Query, nil)
+	b.Depth++
+	_, columns, err := b.Query(st.Query, nil)
 	if err != nil {
 		return err
 	}
-	if len(b.params) > 0 {
+	if len(b.Params) > 0 {
 		return sqlstate.New(sqlstate.UndefinedParameter, "there is no parameter $1")
 	}
-	named, err := b.renamed(columns, st.Columns, 0, st.Name.Name)
+	named, err := b.Renamed(columns, st.Columns, 0, st.Name.Name)
 	if err != nil {
 		return err
 	}
-	if err := d.session.conn.Forget(b.numbers); err != nil {
+	if err := d.session.conn.Forget(b.Numbers); err != nil {
 		return err
 	}
 	if allColumns(st.Query) { // those of now, whatever the tables get
 		var names []string
 		for _, c := range columns {
-			names = append(names, builtin.QuoteName(c.name))
+			names = append(names, builtin.QuoteName(c.Name))
 		}
 		text = "SELECT " + strings.Join(names, ", ") + " FROM (" + text + "\n) AS " + builtin.QuoteName(st.Name.Name)
 	}
@@ -74,15 +75,15 @@ func (d *definer) createView(st *syntax.CreateView) error {
 }
 
 // replaces refuses a new query for a view unless it begins with the view's present columns.
-func replaces(old, columns []*attribute) error {
+func replaces(old, columns []*bind.Attribute) error {
 	for i, c := range old {
 		switch {
 		case i >= len(columns):
 			return sqlstate.New(sqlstate.BadTableDefinition, "cannot drop columns from view")
-		case columns[i].name != c.name:
-			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change name of view column %q to %q", c.name, columns[i].name)
-		case !columns[i].typ.Same(c.typ):
-			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change data type of view column %q from %s to %s", c.name, c.typ, columns[i].typ)
+		case columns[i].Name != c.Name:
+			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change name of view column %q to %q", c.Name, columns[i].Name)
+		case !columns[i].Typ.Same(c.Typ):
+			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change data type of view column %q from %s to %s", c.Name, c.Typ, columns[i].Typ)
 		}
 	}
 	return nil

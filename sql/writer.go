@@ -500,7 +500,7 @@ func (w *writer) setDefault(c *touched, f tables.ForeignKey) error {
 		if c.now[at] = nil; r.defaults[at] == nil {
 			continue
 		}
-		if c.now[at], err = r.defaults[at].eval(w.session.env(), nil); err != nil {
+		if c.now[at], err = r.defaults[at].Eval(w.session.env(), nil); err != nil {
 			return err
 		}
 	}

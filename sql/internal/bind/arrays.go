@@ -1,0 +1,109 @@
+package bind
+
+import (
+	"slices"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgfmt"
+	"graven/sql/types"
+)
+
+// appendElement is array || element, or the reverse.
+func (b *Binder) appendElement(l, r *Node, at int) (*Node, error) {
+	array, one := l, r
+	if r.Typ.Array {
+		array, one = r, l
+	}
+	one, err := b.Cast(one, array.Typ.Plain().Elem(), builtin.Implicitly)
+	if err != nil {
+		return nil, b.noOperator("||", l, r, at)
+	}
+	n := Apply("append", array.Typ.Plain(), builtin.AppendElement, array, one)
+	if r.Typ.Array {
+		n = Apply("prepend", array.Typ.Plain(), builtin.PrependElement, one, array)
+	}
+	n.Lenient = true
+	return n, nil
+}
+
+// arrays checks an operator between two arrays.
+func (b *Binder) arrays(op string, l, r *Node, at int) (*Node, error) {
+	t, err := b.common("array", l, r)
+	if err != nil {
+		return nil, err
+	}
+	if l, err = b.Cast(l, t, builtin.Implicitly); err != nil {
+		return nil, err
+	}
+	if r, err = b.Cast(r, t, builtin.Implicitly); err != nil {
+		return nil, err
+	}
+	has := func(p *builtin.Patience, list []any, v any) bool {
+		return v != nil && slices.ContainsFunc(list, func(e any) bool { return p.Ended() || e != nil && pgfmt.Order(t.Elem(), e, v) == 0 })
+	}
+	all := func(e *builtin.Env, list, in []any) (any, error) {
+		p := &builtin.Patience{Ctx: e.Context()}
+		in = types.Elements(in)
+		return !slices.ContainsFunc(types.Elements(list), func(v any) bool { return !has(p, in, v) }), p.Err
+	}
+	boolean := types.Of(types.Bool)
+	switch op {
+	case "||":
+		n := Apply(op, t, builtin.Concatenate, l, r)
+		n.Lenient = true
+		return n, nil
+	case "@>":
+		return Apply(op, boolean, func(e *builtin.Env, a []any) (any, error) { return all(e, a[1].([]any), a[0].([]any)) }, l, r), nil
+	case "<@":
+		return Apply(op, boolean, func(e *builtin.Env, a []any) (any, error) { return all(e, a[0].([]any), a[1].([]any)) }, l, r), nil
+	case "&&":
+		return Apply(op, boolean, func(e *builtin.Env, a []any) (any, error) {
+			p := &builtin.Patience{Ctx: e.Context()}
+			in := types.Elements(a[1].([]any))
+			return slices.ContainsFunc(types.Elements(a[0].([]any)), func(v any) bool { return has(p, in, v) }), p.Err
+		}, l, r), nil
+	}
+	return nil, b.noOperator(op, l, r, at)
+}
+
+// quantify is value op ANY (array) or ALL (array).
+func (b *Binder) quantify(op string, all bool, l, r *Node, at int) (*Node, error) {
+	if r.Typ.Kind == types.Unknown {
+		t := types.ArrayOf(l.Typ.Plain())
+		if l.Typ.Kind == types.Unknown {
+			t = types.ArrayOf(types.Of(types.Text))
+		}
+		var err error
+		if r, err = b.Cast(r, t, builtin.Implicitly); err != nil {
+			return nil, err
+		}
+	}
+	if !r.Typ.Array {
+		return nil, b.Wrong(at, "42809", "op ANY/ALL (array) requires array on right side")
+	}
+	one, _, err := b.Match(op, l, &Node{Typ: r.Typ.Elem(), Text: "0", Key: "element", At: r.At}, at)
+	if err != nil {
+		return nil, err
+	}
+	if r, err = b.Cast(r, types.ArrayOf(one.Typ), builtin.Implicitly); err != nil {
+		return nil, err
+	}
+	t, which := one.Typ, map[bool]string{true: " all", false: " any"}[all]
+	fits := func(_ *builtin.Env, x, y any) (bool, error) { return Holds(op, pgfmt.Order(t, x, y)), nil }
+	if engineOps[op] == "" || op == "is distinct from" {
+		f := Pick(builtin.Operators()[op], []*Node{one, one})
+		if f == nil {
+			return nil, b.noOperator(op, l, r, at)
+		}
+		if f.Ret != types.Of(types.Bool) {
+			return nil, b.Wrong(at, "42809", "op ANY/ALL (array) requires operator to yield boolean")
+		}
+		fits = func(e *builtin.Env, x, y any) (bool, error) {
+			v, err := f.Do(e, []any{x, y})
+			return v == true, err
+		}
+	}
+	n := Apply(op+which, types.Of(types.Bool), builtin.AnyOf(all, fits), one, r)
+	n.Lenient = true
+	return n, nil
+}

@@ -1,0 +1,121 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/datetime"
+	"graven/sql/sqlstate"
+	"graven/sql/types"
+)
+
+// Cast gives a node another type.
+func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
+	from := n.Typ
+	if to.Kind == types.Unresolved {
+		return b.resolver.CastToUserType(n, to, how)
+	}
+	if from.Kind != types.Unknown && from.Plain() != to.Plain() && builtin.IsStableCast(from, to) {
+		b.Env.Uses("cast from "+from.Plain().String()+" to "+to.Plain().String(), false, from, to)
+	}
+	if m, err := b.resolver.RegisteredCast(n, to, how); m != nil || err != nil {
+		return m, err
+	}
+	switch {
+	case n.Param > 0 && from.Kind == types.Unknown:
+		if b.Params[n.Param-1].Kind == types.Unknown {
+			b.Params[n.Param-1] = to.Plain()
+		}
+		n = &Node{Typ: b.Params[n.Param-1], Param: n.Param, Key: n.Key, At: n.At}
+		return b.Cast(n, to, how)
+	case n.IsConst && n.Value == nil:
+		return Constant(to, nil), nil
+	case n.IsConst && from.Kind == types.Unknown:
+		v, err := b.literal(to, n.Value.(string), n.At)
+		if text := n.Value.(string); to == types.Of(types.Padded) && how == builtin.Explicitly && strings.HasSuffix(text, " ") {
+			to.Mod = int32(utf8.RuneCountInString(text)) + 1 // only the type can remember the spaces
+		}
+		switch {
+		case to.IsText() && how != builtin.Implicitly && to.Kind != types.Text:
+			v, err = builtin.Convert(n.Value, types.Of(types.Text), to, how) // it may be cut
+		case to.Array && to.Elem().IsText() && to.Mod > 0 && how == builtin.Explicitly:
+			if v, err = types.Parse(to.Plain(), n.Value.(string)); err == nil {
+				v, err = builtin.Convert(v, to.Plain(), to, how)
+			}
+		}
+		if err != nil {
+			return nil, b.At(err, n.At)
+		}
+		return Constant(to, v), nil
+	case from == to, to == types.Of(types.Padded) && from.Plain() == to && how == builtin.Explicitly:
+		return n, nil
+	case !builtin.Converts(from, to, how):
+		return nil, b.Wrong(n.At, sqlstate.CannotCoerce, "cannot cast type %s to %s", from.Plain(), to.Plain())
+	case from.Plain() == to.Plain() && to.Mod == 0:
+		same := *n
+		same.Typ = to
+		return &same, nil
+	case from.IsText() && to.IsText() && to.Mod == 0 && to.Kind != types.Char && (to.Kind != types.Padded || from.Kind == types.Padded), to.Kind == types.JSON && from.Kind == types.JSONB, from.IsInteger() && to.IsInteger() && builtin.Rank(from.Kind) <= builtin.Rank(to.Kind),
+		from == types.Of(types.Float4) && to == types.Of(types.Float8):
+		same := *n
+		same.Typ = to
+		return &same, nil
+	}
+	do := func(e *builtin.Env, args []any) (any, error) { return e.Convert(args[0], from, to, how) }
+	if n.IsConst && !dependsOnSettings(from, to) {
+		v, err := do(b.Env, []any{n.Value})
+		if err == nil {
+			return Constant(to, v), nil
+		}
+		if !b.Late {
+			return nil, b.At(err, n.At)
+		}
+	}
+	m := Apply("cast"+itoa(how), to, do, n)
+	m.At = n.At
+	return m, nil
+}
+
+// dependsOnSettings reports whether a cast must wait until the statement runs, when the time zone or the date style may be another.
+func dependsOnSettings(from, to types.Type) bool {
+	return builtin.IsStableCast(from, to) && (datetime.AffectsInput(from) || datetime.AffectsInput(to))
+}
+
+// common finds the type that several expressions become in a CASE, a UNION, or an IN.
+func (b *Binder) common(what string, list ...*Node) (types.Type, error) {
+	t := types.Of(types.Unknown)
+	for _, n := range list {
+		switch {
+		case n == nil || n.Typ.Kind == types.Unknown || n.IsConst && n.Value == nil && t.Kind != types.Unknown:
+		case t.Kind == types.Unknown, t.Plain() != n.Typ.Plain() && builtin.Converts(t, n.Typ, builtin.Implicitly) && !builtin.Converts(n.Typ, t, builtin.Implicitly):
+			t = n.Typ
+		case builtin.Converts(n.Typ, t, builtin.Implicitly):
+			if t != n.Typ {
+				t = t.Plain()
+			}
+		case builtin.Converts(t, n.Typ, builtin.Implicitly):
+			t = n.Typ.Plain()
+		default:
+			return t, b.Wrong(n.At, sqlstate.DatatypeMismatch, "%s types %s and %s cannot be matched", what, t.Plain(), n.Typ.Plain())
+		}
+	}
+	if t.Kind == types.Unknown {
+		t = types.Of(types.Text)
+	}
+	if slices.ContainsFunc(list, func(n *Node) bool { return n != nil && n.needsPlain(t) }) {
+		t = t.Plain()
+	}
+	return t, nil
+}
+
+// needsPlain reports whether a quoted literal or a parameter keeps others from giving it their length or precision,
+// which would cut or round it. Only char(n) stays for a literal that fits, because its padding is shown by its type.
+func (n *Node) needsPlain(t types.Type) bool {
+	if n.Typ.Kind != types.Unknown || n.IsConst && n.Value == nil {
+		return false
+	}
+	text, _ := n.Value.(string)
+	return t.Kind != types.Padded || !n.IsConst || utf8.RuneCountInString(text) >= int(t.Mod)
+}

@@ -1,0 +1,50 @@
+package bind
+
+import (
+	"strings"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// aside is what a LATERAL query, or a function, in a FROM sees: the tables before it.
+func (s *Scope) aside() *Scope {
+	seen := &Scope{Outer: s.Outer, With: s.With}
+	for _, at := range []*Scope{s.beside, s} {
+		if at == nil {
+			continue
+		}
+		seen.Relations = append(seen.Relations, at.Relations...)
+		seen.Columns = append(seen.Columns, at.Columns...)
+	}
+	return seen
+}
+
+// lateral writes a query that may use the tables before it. The engine has none such, but an argument of a table may
+// hold a query that does: it packs all rows into one value, and the table unpacks them.
+func (b *Binder) lateral(f *syntax.SubQuery, s *Scope) (string, error) {
+	q, err := b.Subquery(f.Query, s.aside())
+	if err != nil {
+		return "", err
+	}
+	var packed []string
+	copied(q.Columns, func(a *Attribute) string { packed = append(packed, a.Text); return "" })
+	text, columns, err := b.unpacked(q.Columns, Native(types.Of(types.Bytea), "(SELECT pack("+strings.Join(packed, ",")+") FROM ("+q.Text+"))"))
+	if err != nil {
+		return "", err
+	}
+	return b.Named(s, text, columns, f.Alias, f.Columns, f.At)
+}
+
+// unpacked writes a table of the rows that the aggregate pack has made one value of. Each column is followed by its
+// fields there.
+func (b *Binder) unpacked(columns []*Attribute, packed *Node) (string, []*Attribute, error) {
+	unpack := &setCall{args: []*Node{packed}, do: func(_ *builtin.Env, a []any) (any, error) { return builtin.Unpacked(a[0].([]byte)), nil }}
+	columns = copied(columns, func(a *Attribute) string {
+		unpack.columns = append(unpack.columns, builtin.Field{Name: a.Name}) // without a type: the values are the engine's already
+		return "c" + itoa(len(unpack.columns))
+	})
+	text, _, err := b.set([]*setCall{unpack}, false)
+	return text, columns, err
+}

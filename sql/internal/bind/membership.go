@@ -1,0 +1,239 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/layers"
+	"graven/sql/internal/pgfmt"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
+	not := map[bool]string{true: "NOT "}[x.Not]
+	if x.Query != nil {
+		return b.inQuery(x, s, not)
+	}
+	if l, ok := x.X.(*syntax.Row); ok {
+		return b.rowIn(x, l, s)
+	}
+	n, err := b.Expr(x.X, s)
+	if err != nil {
+		return nil, err
+	}
+	if long, err := b.inLiterals(n, x, not); long != nil || err != nil {
+		return long, err
+	}
+	list, err := b.Exprs(x.List, s)
+	if err != nil {
+		return nil, err
+	}
+	t, err := b.common("IN", append([]*Node{n}, list...)...)
+	volatile := slices.ContainsFunc(list, func(e *Node) bool { return e.Volatile || n.Volatile && b.varies(e, s) })
+	if err != nil || volatile || t.Kind == types.Float4 {
+		return b.inByParts(n, list, x, s)
+	}
+	if n, err = b.comparableAs(n, t, x.At); err != nil {
+		return nil, err
+	}
+	var texts []string
+	for i := range list {
+		if list[i], err = b.Cast(list[i], t.Plain(), builtin.Implicitly); err != nil {
+			return nil, err
+		}
+		texts = append(texts, b.Emit(list[i]))
+	}
+	return Native(types.Of(types.Bool), "("+b.Ordered(n)+" "+not+"IN ("+strings.Join(texts, ",")+"))", append(list, n)...), nil
+}
+
+// comparableAs converts the left operand of IN to the type of the list.
+func (b *Binder) comparableAs(n *Node, t types.Type, at int) (*Node, error) {
+	if err := pgfmt.Comparable(t); err != nil {
+		return nil, b.At(err, at)
+	}
+	return b.Cast(n, t.Plain(), builtin.Implicitly)
+}
+
+// inByParts is IN as PostgreSQL rewrites it: the items without columns become one array if they have a common type,
+// and each other item a comparison of its own. That shows in the types, and in how often operands are evaluated.
+func (b *Binder) inByParts(n *Node, list []*Node, x *syntax.In, s *Scope) (*Node, error) {
+	fixed := slices.DeleteFunc(slices.Clone(list), func(e *Node) bool { return b.varies(e, s) })
+	var parts []*Node
+	if t, err := b.common("IN", append([]*Node{n}, fixed...)...); err == nil && len(fixed) > 1 && !t.Array {
+		array := &syntax.Array{At: x.At}
+		for _, e := range fixed {
+			if e, err = b.Cast(e, t.Plain(), builtin.Implicitly); err != nil {
+				return nil, err
+			}
+			array.List = append(array.List, checked{e})
+		}
+		one, err := b.quantified(&syntax.Quantified{Op: "=", L: checked{n}, R: array, At: x.At}, s)
+		if err != nil {
+			return nil, err
+		}
+		parts, list = append(parts, one), slices.DeleteFunc(list, func(e *Node) bool { return !b.varies(e, s) })
+	}
+	for _, e := range list {
+		one, err := b.leftToRight("=", n, e, x.At)
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, one)
+	}
+	return b.anyOf(parts, x, s)
+}
+
+// varies reports whether an expression uses a column of its own query, possibly in a subquery.
+func (b *Binder) varies(n *Node, s *Scope) bool {
+	return n.Cols != nil || s.steps != nil && layers.Uses(b.Emit(n), s.steps.first, s.steps.last)
+}
+
+// anyOf joins the comparisons of an IN list with OR, as a balanced tree since the engine limits the depth.
+func (b *Binder) anyOf(parts []*Node, x *syntax.In, s *Scope) (n *Node, err error) {
+	for len(parts) > 1 {
+		var pairs []*Node
+		for two := range slices.Chunk(parts, 2) {
+			if n = two[0]; len(two) == 2 {
+				if n, err = b.logical("or", n, two[1], s, x.At); err != nil {
+					return nil, err
+				}
+			}
+			pairs = append(pairs, n)
+		}
+		parts = pairs
+	}
+	if x.Not {
+		return b.unary("not", parts[0], x.At)
+	}
+	return parts[0], nil
+}
+
+// exists is EXISTS. The engine simplifies a query directly inside it: it drops DISTINCT even before OFFSET, and may
+// turn it into a join, which evaluates its conditions another number of times.
+func (b *Binder) exists(q *syntax.Query, s *Scope) (*Node, error) {
+	calls := b.volatiles
+	text, _, err := b.Query(q, s)
+	if err != nil {
+		return nil, err
+	}
+	sub := subquery{volatile: b.volatiles != calls}
+	if sub.volatile || unwrapped(q).Offset != nil {
+		text = "SELECT 1 FROM (" + text + ")"
+	}
+	return sub.in(types.Of(types.Bool), "EXISTS ("+text+")"), nil
+}
+
+func (b *Binder) inQuery(x *syntax.In, s *Scope, not string) (*Node, error) {
+	left := []syntax.Expr{x.X}
+	if r, ok := x.X.(*syntax.Row); ok {
+		left = r.List
+	}
+	nodes, err := b.Exprs(left, s)
+	if err != nil {
+		return nil, err
+	}
+	q, err := b.Subquery(x.Query, s)
+	if err != nil {
+		return nil, err
+	}
+	text, columns := q.Text, q.Columns
+	if len(columns) != len(nodes) {
+		return nil, b.Wrong(x.At, sqlstate.Syntax, "subquery has %d columns, expected %d", len(columns), len(nodes))
+	}
+	var lefts, rights []string
+	name := b.relationName()
+	for i, n := range nodes {
+		c := Native(columns[i].Typ, name+"."+columns[i].Text)
+		l, r, err := b.Match("=", n, c, x.At)
+		if err != nil {
+			return nil, err
+		}
+		if err := pgfmt.Comparable(l.Typ); err != nil {
+			return nil, b.At(err, x.At)
+		}
+		nodes[i] = l
+		lefts, rights = append(lefts, b.Ordered(l)), append(rights, b.Ordered(r))
+	}
+	l := strings.Join(lefts, ",")
+	if len(lefts) > 1 {
+		l = "(" + l + ")"
+	}
+	n := q.in(types.Of(types.Bool), "("+l+" "+not+"IN (SELECT "+strings.Join(rights, ",")+" FROM ("+text+") AS "+name+"))", nodes...)
+	n.lookup = q.constant && len(nodes) == 1 && nodes[0].isColumn()
+	return n, nil
+}
+
+func (b *Binder) quantified(x *syntax.Quantified, s *Scope) (*Node, error) {
+	if x.Query != nil {
+		if x.Op == "=" && !x.All || x.Op == "<>" && x.All {
+			return b.in(&syntax.In{X: x.L, Query: x.Query, Not: x.All, At: x.At}, s)
+		}
+		return b.quantifiedQuery(x, s)
+	}
+	l, err := b.Expr(x.L, s)
+	if err != nil {
+		return nil, err
+	}
+	r, err := b.Expr(x.R, s)
+	if err != nil {
+		return nil, err
+	}
+	return b.quantify(x.Op, x.All, l, r, x.At)
+}
+
+// quantifiedQuery is x < ANY (query): true, false and unknown are the greatest, least and NULL among the answers.
+func (b *Binder) quantifiedQuery(x *syntax.Quantified, s *Scope) (*Node, error) {
+	if _, ok := x.L.(*syntax.Row); ok {
+		return nil, b.Wrong(x.At, sqlstate.FeatureNotSupported, "this comparison of a row with a query is not supported")
+	}
+	l, err := b.Expr(x.L, s)
+	if err != nil {
+		return nil, err
+	}
+	q, err := b.Subquery(x.Query, s)
+	if err != nil {
+		return nil, err
+	}
+	text, columns := q.Text, q.Columns
+	if len(columns) != 1 {
+		return nil, b.Wrong(x.At, sqlstate.Syntax, "subquery must return only one column")
+	}
+	name := b.relationName()
+	one, err := b.binary(x.Op, l, Native(columns[0].Typ, name+"."+columns[0].Text), x.At)
+	if err != nil {
+		return nil, err
+	}
+	if one, err = b.Boolean(one, "ANY or ALL"); err != nil {
+		return nil, err
+	}
+	if l.Volatile {
+		return nil, b.Wrong(x.At, sqlstate.FeatureNotSupported, "%s ANY or ALL of a subquery is not supported for a volatile left operand; compute it in a subquery in FROM", x.Op)
+	}
+	if q.constant { // the comparison runs again for each outer row, and the query must not
+		text = "WITH m AS MATERIALIZED (" + text + ") SELECT * FROM m"
+	}
+	function, empty, decided := "max", "0", "1"
+	if x.All {
+		function, empty, decided = "min", "1", "0"
+	}
+	c := b.Emit(one)
+	return q.in(types.Of(types.Bool), "(SELECT CASE WHEN count(*) = 0 THEN "+empty+" WHEN "+function+"("+c+") = "+decided+" THEN "+decided+
+		" WHEN count(*) > count("+c+") THEN NULL ELSE "+function+"("+c+") END FROM ("+text+") AS "+name+")", l), nil
+}
+
+// scalar is a query whose one value is used. More rows than one are an error.
+func (b *Binder) scalar(query *syntax.Query, s *Scope, at int) (*Node, error) {
+	q, err := b.Subquery(query, s)
+	if err != nil {
+		return nil, err
+	}
+	if len(q.Columns) != 1 {
+		return nil, b.Wrong(at, sqlstate.Syntax, "subquery must return only one column")
+	}
+	n := q.in(q.Columns[0].Typ, "(SELECT single("+q.Columns[0].Text+") FROM ("+q.Text+"))")
+	n.single, n.At = q.constant, at
+	return n, nil
+}

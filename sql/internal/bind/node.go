@@ -1,0 +1,358 @@
+package bind
+
+import (
+	"database/sql/driver"
+	"encoding/hex"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgfmt"
+	"graven/sql/sqlstate"
+	"graven/sql/types"
+)
+
+// Node is an expression that was checked: its type is known, and how its value is found. It is one of
+//
+//	a constant         isConst, with its value
+//	a parameter        param, its number
+//	a text             what the engine makes of it: a column, a comparison, a CASE, a query
+//	a function of ours do, over args
+//
+// Functions that lie in each other become one call of the engine, over the texts and parameters in them.
+type Node struct {
+	Typ     types.Type
+	IsConst bool
+	Value   any
+	Param   int
+	Text    string
+	Do      builtin.Function
+	args    []*Node
+	Lenient bool // do wants to see NULL; otherwise NULL in is NULL out
+	Wild    bool // each call may give another value
+	Key     string
+	Cols    []*Attribute // those of the query that it stands in, outside of aggregates
+	far     bool         // there are columns of a query around that one in it
+	fields  []*Attribute // of a row: what it is made of
+	At      int          // in the statement, for errors
+
+	Volatile  bool    // it must be evaluated exactly once for each row, see volatile.go
+	single    bool    // a scalar subquery that is volatile, but runs only once
+	lookup    bool    // a column compared with the result of such a query: an index may be searched for that
+	conjuncts []*Node // of a volatile AND
+}
+
+func Constant(t types.Type, v any) *Node {
+	n := &Node{Typ: t, IsConst: true, Value: v}
+	var buffer [64]byte
+	key := append(append(buffer[:0], t.String()...), ':')
+	switch x := v.(type) { // long VALUES lists consist of the first kinds
+	case nil:
+		key = append(key, "null"...)
+	case int64:
+		key = strconv.AppendInt(key, x, 10)
+	case string:
+		key = append(append(strconv.AppendInt(key, int64(len(x)), 10), ':'), x...)
+	case types.Decimal:
+		if digits := x.Coefficient(); digits.IsInt64() {
+			key = strconv.AppendInt(append(strconv.AppendInt(key, digits.Int64(), 10), 'e'), -int64(x.Scale()), 10)
+		} else {
+			key = append(key, x.String()...)
+		}
+	default:
+		key = strconv.AppendQuote(key, types.Format(t, v))
+	}
+	n.Key = string(key)
+	return n
+}
+
+// maxText bounds an expression as the engine reads it, in bytes. NULLIF and its like have a part of theirs twice, so
+// that some that lie in each other are long.
+const maxText = 8 << 20
+
+// Native makes an expression that the engine computes, over others.
+func Native(t types.Type, text string, over ...*Node) *Node {
+	if len(text) > maxText {
+		panic(sqlstate.New(sqlstate.TooComplex, "an expression is too long, or expands too much because of its nested subexpressions"))
+	}
+	n := &Node{Typ: t, Text: text, Key: text}
+	for _, o := range over {
+		n.Cols, n.far, n.Volatile = append(n.Cols, o.Cols...), n.far || o.far, n.Volatile || o.Volatile
+	}
+	return n
+}
+
+// Apply makes a call of a function of ours.
+func Apply(name string, t types.Type, do builtin.Function, args ...*Node) *Node {
+	n := &Node{Typ: t, Do: do, args: args}
+	keys := make([]string, len(args))
+	for i, a := range args {
+		keys[i] = a.Typ.String() + " " + a.Key
+		n.Cols = append(n.Cols, a.Cols...)
+		n.Wild, n.far, n.Volatile = n.Wild || a.Wild, n.far || a.far, n.Volatile || a.Volatile
+	}
+	n.Key = name + ":" + t.String() + "(" + strings.Join(keys, ",") + ")"
+	return n
+}
+
+// Settled reports whether a node has a value without any row and without the engine.
+func (n *Node) Settled() bool {
+	return n.IsConst || n.Param > 0 || n.Do != nil && !slices.ContainsFunc(n.args, func(a *Node) bool { return !a.Settled() })
+}
+
+// Eval computes a settled node.
+func (n *Node) Eval(e *builtin.Env, params []any) (any, error) {
+	m := e.Host.(Host).Made()
+	defer m.forget(m.bytes)
+	return n.settle(e, m, params)
+}
+
+func (n *Node) settle(e *builtin.Env, m *Made, params []any) (any, error) {
+	switch {
+	case n.IsConst:
+		return n.Value, nil
+	case n.Param > 0:
+		return params[n.Param-1], nil
+	}
+	if n.foldsToNull() {
+		return nil, nil
+	}
+	args, before := make([]any, len(n.args)), m.bytes
+	for i, a := range n.args {
+		v, err := a.settle(e, m, params)
+		if err != nil {
+			return nil, err
+		}
+		args[i] = v
+	}
+	if !n.Lenient && hasNull(args) {
+		return nil, nil
+	}
+	v, err := n.Do(e, args)
+	return m.keep(before, v, err)
+}
+
+// foldsToNull reports whether a call has the constant NULL where that makes its result NULL. PostgreSQL evaluates none
+// of the other arguments then. If a NULL is found only while the statement runs, it evaluates all of them.
+func (n *Node) foldsToNull() bool {
+	return n.IsConst && n.Value == nil || n.Do != nil && !n.Lenient && slices.ContainsFunc(n.args, func(a *Node) bool { return a.IsConst && a.Value == nil })
+}
+
+func hasNull(values []any) bool {
+	for _, v := range values {
+		if v == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// isColumn reports whether a node is just a column of its query.
+func (n *Node) isColumn() bool { return len(n.Cols) == 1 && n.Text == n.Cols[0].Text }
+
+// hasVolatileLeaf reports whether the engine evaluates something volatile for a call.
+func (n *Node) hasVolatileLeaf() bool {
+	return n.Volatile && (n.Do == nil || slices.ContainsFunc(n.args, (*Node).hasVolatileLeaf))
+}
+
+// Emit writes a node as the engine reads it.
+func (b *Binder) Emit(n *Node) string {
+	switch {
+	case n.IsConst:
+		return literalOf(ToEngine(n.Typ, n.Value))
+	case n.Param > 0:
+		return "?" + strconv.Itoa(n.Param)
+	case n.Do == nil:
+		return n.Text
+	}
+	var leaves []*Node
+	run := b.closure(n, &leaves)
+	key := n.Key // a grouping expression has the same key whether it is computed here or is a leaf
+	for _, l := range leaves {
+		key += "\x00" + l.Key
+	}
+	number, known := b.calls[key]
+	if !known {
+		m, kinds, t := b.host.Made(), make([]types.Type, len(leaves)), n.Typ
+		for i, l := range leaves {
+			kinds[i] = l.Typ
+		}
+		number = b.conn.Func(func(args []driver.Value) (driver.Value, error) {
+			defer m.forget(m.bytes)
+			in := make([]any, len(args))
+			for i, a := range args {
+				var err error
+				if in[i], err = m.keep(m.bytes, FromEngine(kinds[i], a), nil); err != nil {
+					return nil, err
+				}
+			}
+			v, err := run(in)
+			if err != nil {
+				return nil, err
+			}
+			return ToEngine(t, v), nil
+		})
+		b.calls[key] = number
+		b.Numbers = append(b.Numbers, number)
+	}
+	text := "x(" + strconv.FormatInt(number, 10)
+	if n.Wild {
+		text = "v(" + strconv.FormatInt(number, 10)
+	}
+	for _, l := range leaves {
+		text += "," + b.Emit(l)
+	}
+	return text + ")"
+}
+
+// closure puts functions that lie in each other together. What the engine has to give them is appended to leaves.
+func (b *Binder) closure(n *Node, leaves *[]*Node) func(in []any) (any, error) {
+	switch {
+	case n.IsConst, n.foldsToNull():
+		return func([]any) (any, error) { return n.Value, nil }
+	case n.Do == nil:
+		return leaf(n, leaves)
+	}
+	args, inOrder := make([]func([]any) (any, error), len(n.args)), n.hasVolatileLeaf()
+	for i, a := range n.args {
+		if inOrder && a.Volatile { // the engine evaluates all leaves first, so it must evaluate the others too
+			args[i] = leaf(a, leaves)
+		} else {
+			args[i] = b.closure(a, leaves)
+		}
+	}
+	e, m, do, lenient := b.Env, b.host.Made(), n.Do, n.Lenient
+	return func(in []any) (any, error) {
+		values, before := make([]any, len(args)), m.bytes
+		for i, a := range args {
+			v, err := a(in)
+			if err != nil {
+				return nil, err
+			}
+			values[i] = v
+		}
+		if !lenient && hasNull(values) {
+			return nil, nil
+		}
+		v, err := do(e, values)
+		return m.keep(before, v, err)
+	}
+}
+
+// leaf makes a node an argument that the engine evaluates. Equal ones share an argument unless they are volatile.
+func leaf(n *Node, leaves *[]*Node) func(in []any) (any, error) {
+	i := slices.IndexFunc(*leaves, func(l *Node) bool { return l.Key == n.Key && !n.Volatile })
+	if i < 0 {
+		i = len(*leaves)
+		*leaves = append(*leaves, n)
+	}
+	return func(in []any) (any, error) { return in[i], nil }
+}
+
+// ToEngine converts a value to what the engine has: see package engine.
+func ToEngine(t types.Type, v any) any {
+	if t.Kind == types.Enum {
+		t, v = types.Type{Kind: types.Int4, Array: t.Array}, enumToEngine(t, v)
+	}
+	switch x := v.(type) {
+	case bool:
+		if x {
+			return int64(1)
+		}
+		return int64(0)
+	case types.UUID:
+		return x[:]
+	case nil, int64, float64, string, []byte:
+		return v
+	}
+	return types.Format(t.Plain(), v)
+}
+
+// FromEngine is the way back.
+func FromEngine(t types.Type, v any) any {
+	if t.Kind == types.Enum {
+		return enumFromEngine(t, FromEngine(types.Type{Kind: types.Int4, Array: t.Array}, v))
+	}
+	switch x := v.(type) {
+	case nil:
+		return nil
+	case int64:
+		switch {
+		case t.Kind == types.Bool && !t.Array:
+			return x != 0
+		case (t.Kind == types.Float4 || t.Kind == types.Float8) && !t.Array:
+			return float64(x)
+		}
+		return x
+	case float64:
+		return x
+	case []byte:
+		if t.Kind == types.UUIDs && !t.Array {
+			return types.UUID(x)
+		}
+		return append([]byte{}, x...)
+	case string:
+		if !t.Array && (t.IsText() || t.Kind == types.JSON || t.Kind == types.JSONB || t.Kind == types.Unknown) {
+			return x
+		}
+		plain := t.Plain()
+		value, err := types.Parse(plain, x)
+		if err != nil {
+			panic(fmt.Sprintf("sql: the engine gives %q as %s", x, t))
+		}
+		return value
+	}
+	panic(fmt.Sprintf("sql: the engine gives a %T", v))
+}
+
+// literalOf writes a value of the engine into a statement.
+func literalOf(v any) string {
+	switch x := v.(type) {
+	case nil:
+		return "NULL"
+	case int64:
+		if x == math.MinInt64 {
+			return "(-9223372036854775807-1)"
+		}
+		return strconv.FormatInt(x, 10)
+	case float64:
+		switch {
+		case math.IsInf(x, 1):
+			return "9e999"
+		case math.IsInf(x, -1):
+			return "(-9e999)"
+		}
+		text := strconv.FormatFloat(x, 'e', -1, 64)
+		return "(" + text + ")"
+	case []byte:
+		return "x'" + hex.EncodeToString(x) + "'"
+	case string:
+		return "'" + strings.ReplaceAll(x, "'", "''") + "'"
+	}
+	panic(fmt.Sprintf("sql: a literal of %T", v))
+}
+
+// Ordered is a node's text where values are compared: numbers with their scale stand as strings.
+func (b *Binder) Ordered(n *Node) string { return b.Emit(n) + collated(n.Typ) }
+
+// collated says how the engine compares values of a type. Text needs it too: the engine would otherwise use the
+// collation of a number that is compared somewhere inside the expression.
+func collated(t types.Type) string {
+	if c := pgfmt.Collate(t); c != "" || !t.IsText() {
+		return c
+	}
+	return " COLLATE BINARY"
+}
+
+// term is ordered for GROUP BY and ORDER BY. There the engine takes a whole number for that of a column, also one that
+// it has computed itself, as of (x AND false).
+func (b *Binder) term(n *Node) string {
+	text := b.Emit(n)
+	if !n.isColumn() {
+		text = "coalesce(" + text + ",NULL)"
+	}
+	return text + collated(n.Typ)
+}
