@@ -20,27 +20,33 @@ func TestMemoryOfStatement(t *testing.T) {
 		}
 		return strings.Join(list, between)
 	}
-	for _, text := range []string{
-		"SELECT array_length(ARRAY[" + many(100, "repeat('x', 60000000)", ",") + "], 1)",
-		"SELECT array_length(" + many(100, "a", "||") + ", 1) FROM (SELECT ARRAY[repeat('x', 30000000)] AS a) q",
-		"SELECT " + many(20, "array_length(array_agg(repeat('1', 1000000) || #), 1)", ",") + " FROM generate_series(1, 60) AS g",
-		"SELECT " + many(20, "length(json_agg(repeat('1', 1000000) || #)::text)", ",") + " FROM generate_series(1, 60) AS g",
-		"SELECT " + many(20, "(SELECT max(repeat('x', 60000000) || #) FROM generate_series(1, 1))", ","),
-		"SELECT array_length(('{' || repeat('1e100000,', 100000) || '1}')::numeric[], 1)",
-	} {
-		if testing.Short() && strings.Contains(text, "numeric") {
-			continue
-		}
+	free := int64(512 << 20)
+	exceeds := func(text string) {
 		if _, _, err := run(k.Session, text); sqlstate.Of(err) != sqlstate.OutOfMemory && sqlstate.Of(err) != sqlstate.LimitExceeded {
 			t.Errorf("%.100s… ends with %v", text, err)
 		}
-		const half = 256 << 20
-		if !k.db.engine.Memory.Change(0, half) {
+		if !k.db.engine.Memory.Change(0, free/2) {
 			t.Fatalf("%.100s… keeps memory", text)
 		}
-		k.db.engine.Memory.Change(half, 0)
+		k.db.engine.Memory.Change(free/2, 0)
 	}
-	k.wants("300", "SELECT count(length(repeat('x', 1000000) || g::text)) FROM generate_series(1, 300) AS g")
+	exceeds("SELECT " + many(20, "(SELECT max(repeat('x', 60000000) || #) FROM generate_series(1, 1))", ","))
+	unit := 1_000_000
+	for testing.Short() && free > 32<<20 { // less memory is exceeded by smaller values
+		if free, unit = free/2, unit/2; !k.db.engine.Memory.Change(0, free) {
+			t.Fatalf("%d bytes are not available", free)
+		}
+		defer k.db.engine.Memory.Change(free, 0)
+	}
+	text := func(units int) string { return "repeat('1', " + itoa(units*unit) + ")" }
+	exceeds("SELECT array_length(ARRAY[" + many(100, text(60), ",") + "], 1)")
+	exceeds("SELECT array_length(" + many(100, "a", "||") + ", 1) FROM (SELECT ARRAY[" + text(30) + "] AS a) q")
+	exceeds("SELECT " + many(20, "array_length(array_agg("+text(1)+" || #), 1)", ",") + " FROM generate_series(1, 60) AS g")
+	exceeds("SELECT " + many(20, "length(json_agg("+text(1)+" || #)::text)", ",") + " FROM generate_series(1, 60) AS g")
+	if !testing.Short() {
+		exceeds("SELECT array_length(('{' || repeat('1e100000,', 100000) || '1}')::numeric[], 1)")
+	}
+	k.wants("300", "SELECT count(length("+text(1)+" || g::text)) FROM generate_series(1, 300) AS g")
 }
 
 // TestEndOfLongSteps: what compares everything with everything else ends when its statement is to.

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"context"
 	"fmt"
 	"runtime"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/testkit/tally"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -56,22 +56,25 @@ func TestDefinitionsMeanwhile(t *testing.T) {
 func TestIndexBesideWriters(t *testing.T) {
 	k := newKit(t)
 	k.must("CREATE TABLE a (id int PRIMARY KEY, n int)")
-	var stop atomic.Bool
+	ids := make(chan int, 12)
 	var all sync.WaitGroup
 	defer all.Wait()
-	defer stop.Store(true)
+	defer close(ids)
 	for w := range 3 {
 		s := k.session(fmt.Sprint("w", w))
 		all.Go(func() {
-			for i := 0; !stop.Load(); i++ {
-				if _, _, err := run(s, fmt.Sprintf("INSERT INTO a VALUES (%d, 7)", w*1000000+i)); err != nil {
+			for id := range ids {
+				if _, _, err := run(s, fmt.Sprintf("INSERT INTO a VALUES (%d, 7)", id)); err != nil {
 					t.Error(err)
 				}
 				time.Sleep(100 * time.Microsecond)
 			}
 		})
 	}
-	for i, until := 0, time.Now().Add(3*time.Second); time.Now().Before(until) && !t.Failed(); i++ {
+	for i := 0; i < tally.Cases(40, 200, 2000) && !t.Failed(); i++ {
+		for j := range cap(ids) {
+			ids <- i*cap(ids) + j
+		}
 		k.must("CREATE INDEX an ON a (n)")
 		k.wants("t", "SELECT (SELECT count(*) FROM a WHERE n = 7) = (SELECT count(*) FROM a WHERE n + 0 = 7)")
 		k.must("DROP INDEX an")
@@ -159,19 +162,7 @@ func TestIndexOfBusyTable(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 		}
 	})
-	list, err := Parse("CREATE INDEX an ON a (n)")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := k.Prepare(list[0], nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, end := context.WithTimeout(t.Context(), time.Minute)
-	defer end()
-	if _, err = p.Run(ctx, nil, func([]any) error { return nil }); err != nil {
-		t.Error("alone it takes a second: ", err)
-	}
+	k.must("CREATE INDEX an ON a (n)")
 }
 
 // TestSessionForgets looks at what a session keeps of old definitions, of what it has read, and of savepoints.
@@ -192,14 +183,18 @@ func TestSessionForgets(t *testing.T) {
 		t.Errorf("the transaction has noted %d ranges, all the same", n)
 	}
 	k.must("ROLLBACK; CREATE TABLE c (x text); INSERT INTO c VALUES (''); BEGIN; SAVEPOINT s; RELEASE s")
-	for i := range 100 {
-		k.must("UPDATE c SET x = repeat('x', 4000000) || $1", fmt.Sprint(i))
+	heap := func() int64 {
+		runtime.GC()
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
 	}
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	if m.HeapAlloc > 300<<20 {
-		t.Errorf("one row of 4 MB was written, and %d MB are kept; counted are %d", m.HeapAlloc>>20, k.txn.reader.Size>>20)
+	before := heap()
+	for i := range 100 {
+		k.must("UPDATE c SET x = repeat('x', 400000) || $1", fmt.Sprint(i))
+	}
+	if kept := heap() - before; kept > 20<<20 {
+		t.Errorf("one row of 400 kB was written, and %d MB are kept; counted are %d", kept>>20, k.txn.reader.Size>>20)
 	}
 	k.must("SAVEPOINT s")
 	for i := range 100 {

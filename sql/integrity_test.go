@@ -134,7 +134,7 @@ func TestReadableAgain(t *testing.T) {
 	}
 	k.must("CREATE TABLE b (n int); INSERT INTO b VALUES (1)")
 	k.fails(sqlstate.LimitExceeded, "SELECT length(array_agg(repeat('x', 30000000))::text) FROM generate_series(1, 100)")
-	k.fails(sqlstate.LimitExceeded, "SELECT length((('[1' || repeat(',1e131071', 2000) || ']')::jsonb)::text)")
+	k.fails(sqlstate.LimitExceeded, "SELECT length((('[1' || repeat(',1e1000', 100000) || ']')::jsonb)::text)")
 }
 
 // TestNewerTable: what a later program has added to a table's document may be a rule for its rows.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -58,6 +59,17 @@ func newOracle(t testing.TB) *oracle {
 
 func notice(parts ...string) string { return strings.Join(parts, " ") }
 
+// emptyCluster is the result of one initdb. Each server starts from a copy of it.
+var emptyCluster struct {
+	sync.Once
+	dir string
+}
+
+func TestMain(m *testing.M) {
+	m.Run()
+	_ = os.RemoveAll(emptyCluster.dir)
+}
+
 // startPostgres runs PostgreSQL as a user who is not root, as it demands.
 func startPostgres(t testing.TB) string {
 	t.Helper()
@@ -89,10 +101,21 @@ func startPostgres(t testing.TB) string {
 		return cmd
 	}
 	data := filepath.Join(dir, "data")
-	if out, err := as("initdb", "-D", data, "-A", "trust", "-U", "postgres", "--locale=C", "--encoding=UTF8", "-N").CombinedOutput(); err != nil {
-		t.Fatalf("initdb: %v\n%s", err, out)
+	emptyCluster.Do(func() {
+		if out, err := as("initdb", "-D", data, "-A", "trust", "-U", "postgres", "--locale=C", "--encoding=UTF8", "-N").CombinedOutput(); err != nil {
+			t.Fatalf("initdb: %v\n%s", err, out)
+		}
+		if emptyCluster.dir, err = os.MkdirTemp("", "graven-oracle"); err == nil {
+			err = os.Rename(data, filepath.Join(emptyCluster.dir, "data"))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+	if out, err := exec.Command("cp", "-a", filepath.Join(emptyCluster.dir, "data"), data).CombinedOutput(); err != nil {
+		t.Fatalf("copying the empty cluster: %v\n%s", err, out)
 	}
-	if out, err := as("pg_ctl", "-D", data, "-w", "-l", filepath.Join(dir, "log"), "-o", "-k "+dir+" -c listen_addresses= -c fsync=off -c timezone=UTC", "start").CombinedOutput(); err != nil {
+	if out, err := as("pg_ctl", "-D", data, "-w", "-t", "600", "-l", filepath.Join(dir, "log"), "-o", "-k "+dir+" -c listen_addresses= -c fsync=off -c timezone=UTC", "start").CombinedOutput(); err != nil {
 		t.Fatalf("pg_ctl: %v\n%s", err, out)
 	}
 	t.Cleanup(func() { _ = as("pg_ctl", "-D", data, "-m", "immediate", "stop").Run() })

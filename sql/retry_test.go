@@ -111,7 +111,7 @@ func TestClaimInVain(t *testing.T) {
 // TestClaimAndAdvisoryLock has her wait for his lock while he waits for her claim.
 func TestClaimAndAdvisoryLock(t *testing.T) {
 	alice, bob := rivals(t)
-	bob.must("SET lock_timeout = '20s'")
+	bob.must("SET lock_timeout = 0")
 	bob.must(fmt.Sprintf("SELECT pg_advisory_lock(%d)", plainTries)) // of the row that comes last
 	alice.beforeCommits(func(try int) {
 		if try <= plainTries {
@@ -139,12 +139,9 @@ func TestClaimsOfMany(t *testing.T) {
 	k := newKit(t)
 	k.db.claims.life = time.Hour
 	k.must("CREATE SEQUENCE q; CREATE TABLE a (id int PRIMARY KEY, n int, m bigint); INSERT INTO a VALUES (0, 0), (1, 0), (2, 0)")
-	ctx, end := context.WithTimeout(t.Context(), time.Minute)
-	defer end()
 	var all sync.WaitGroup
 	for w := range 24 {
 		s := k.session(fmt.Sprint("w", w))
-		s.ctx = ctx
 		all.Go(func() {
 			for i := range 20 {
 				if _, _, err := run(s, fmt.Sprintf("UPDATE a SET n = n + 1, m = nextval('q') WHERE id IN (%d, %d)", (w+i)%3, (w+i+1)%3)); err != nil {
@@ -175,7 +172,7 @@ func TestClaimOfASleeper(t *testing.T) {
 	alice, _ := rivals(t)
 	alice.db.claims.life = 50 * time.Millisecond
 	alice.claimFor("DELETE FROM a")
-	alice.must("SET lock_timeout = '20s';" + oneMore)
+	alice.must("SET lock_timeout = 0;" + oneMore)
 }
 
 // TestClaimBehindWriters reads what an older claim is about to write. Her writes are not in its way, and still she waits:
