@@ -120,6 +120,7 @@ story('tables: a history across renames, new columns and truncation', async ({ p
   await visit('tables?vault=changing');
   await sees('#range', 'has no tables');
   if (deep) await visit('compare?vault=changing', () => sees('#range', 'no changes'));
+  await sql('CREATE SCHEMA s', 'changing'); // from version 2 of the format on, TRUNCATE gives a table a new number
   const start = await sql("CREATE TABLE a (id int PRIMARY KEY, x text); INSERT INTO a VALUES (1, 'one'), (2, 'two')", 'changing');
   for (const step of ['ALTER TABLE a ADD y int DEFAULT 7', 'ALTER TABLE a RENAME TO b', 'UPDATE b SET y = 8', 'DELETE FROM b WHERE id = 1', 'TRUNCATE b', "INSERT INTO b VALUES (1, 'again', 9)"]) await query(step, 'changing');
   await visit('row?vault=changing&table=b&id=a1');
