@@ -165,7 +165,15 @@ func TestAwkwardKeys(t *testing.T) {
 	}
 }
 
+// TRUNCATE deletes each row in version 1 of the table format, and gives the table a new number in version 2.
 func TestTables(t *testing.T) {
+	t.Run("version 1", func(t *testing.T) { exportTables(t, "TRUNCATE orders", "tables/1-sales_x.csv", 6, 4) })
+	t.Run("version 2", func(t *testing.T) {
+		exportTables(t, "COMMENT ON SCHEMA public IS 'x'; TRUNCATE orders", "tables/3-sales_x.csv", 7, 1)
+	})
+}
+
+func exportTables(t *testing.T, truncate, renamed string, earlierRows, latestRows int) {
 	f := newFixture(t)
 	f.put("key", "value")
 	f.sql(`CREATE TABLE orders (id int PRIMARY KEY, item text UNIQUE);
@@ -192,15 +200,15 @@ clerk put table orders true
 		t.Errorf("the counts are %+v", r.Counts)
 	}
 
-	f.sql(`TRUNCATE orders; INSERT INTO orders VALUES (1, 'new', 0); ALTER TABLE orders RENAME TO "sales/../x"; DROP TABLE notes`)
+	f.sql(truncate + `; INSERT INTO orders VALUES (1, 'new', 0); ALTER TABLE orders RENAME TO "sales/../x"; DROP TABLE notes`)
 	m, _ = f.export(pack.Selection{}, before)
 	expect(t, "the earlier orders", m.text("tables/1-orders.csv"), orders)
 	expect(t, "the earlier notes", m.text("tables/2-notes.csv"), "body\n\n\"\"\n")
 	for _, s := range []pack.Selection{{}, {Tables: []string{"sales/../x", "notes"}, Prefix: []byte("k")}} {
 		m, r = f.export(s, 0)
-		expect(t, "the renamed table", m.text("tables/3-sales_x.csv"), "id,item,n\n1,new,0\n")
+		expect(t, "the renamed table", m.text(renamed), "id,item,n\n1,new,0\n")
 		trail := m.outline("kind", "latest")
-		if r.Tables != 1 || r.Keys != 1 || strings.Count(trail, "row false") != 7 || strings.Count(trail, "row true") != 1 {
+		if r.Tables != 1 || r.Keys != 1 || strings.Count(trail, "row false") != earlierRows || strings.Count(trail, "row true") != latestRows {
 			t.Errorf("%v: the counts are %+v, and the trail is\n%s", s, r.Counts, trail)
 		}
 	}
