@@ -20,7 +20,7 @@ type Archive func(location string, p []byte, off int64) error
 var ErrUnavailable = errors.New("the archive is unavailable")
 
 // SetArchive says how evicted blocks are read. Call it before any read. Without it they are unavailable.
-func (s *Store) SetArchive(a Archive) { s.archive = a }
+func (s *removal) SetArchive(a Archive) { s.archive = a }
 
 const (
 	// EvictedFolder holds the stubs of evicted blocks, relative to the vault's folder.
@@ -40,11 +40,11 @@ func EvictedFile(id record.ID) string { return "blocks/" + evictedName(id) }
 func evictedName(id record.ID) string { return "evicted/" + id.Hex() + ".stub" }
 
 // HasEvicted reports whether any block may have been evicted when the store was opened.
-func (s *Store) HasEvicted() bool { return s.marked }
+func (s *removal) HasEvicted() bool { return s.marked }
 
 // IsEvicted reports whether only the archive has a block. The block's own file counts for more than such a stub, and so
 // does the stub of a disposal.
-func (s *Store) IsEvicted(id record.ID) bool {
+func (s *blockDir) IsEvicted(id record.ID) bool {
 	if there, err := s.dir.Exists(sealedName(id)); there || err != nil {
 		return false
 	}
@@ -53,7 +53,7 @@ func (s *Store) IsEvicted(id record.ID) bool {
 }
 
 // evictedStubs lists the blocks that have such a stub, in the order of their ids.
-func (s *Store) evictedStubs() (ids []record.ID, err error) {
+func (s *blockDir) evictedStubs() (ids []record.ID, err error) {
 	if there, err := s.dir.Exists(path.Base(EvictedFolder)); !there {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func stream(to io.Writer, from io.ReaderAt, size int64) (int64, error) {
 }
 
 // download writes the archive's copy of a block. What was written is the block only if there is no error.
-func (s *Store) download(r *remnant, to io.Writer) error {
+func (s *removal) download(r *remnant, to io.Writer) error {
 	sum := sha256.New()
 	if _, err := stream(io.MultiWriter(sum, to), remote{s.archive, r}, r.size); err != nil {
 		return err
@@ -138,16 +138,16 @@ func (r *remnant) readKept(ref Ref, id record.ID, b []byte) error {
 
 // readAway reads an artifact of an evicted block. Any copy on this disk comes first: the same bytes may be a document
 // or a fact in another class, and those must never need the network.
-func (s *Store) readAway(r *remnant, ref Ref, id record.ID) ([]byte, error) {
+func (s *removal) readAway(r *remnant, ref Ref, id record.ID) ([]byte, error) {
 	if b, err := s.readHealed(id, ref.Size()); err == nil {
 		return b, nil
 	}
-	refs, _ := s.copiesOf(id) // the archive still has it
+	refs, _ := s.store.copiesOf(id) // the archive still has it
 	for _, other := range refs {
 		if other == ref {
 			continue
 		}
-		if b, err := s.readAt(other, id); err == nil {
+		if b, err := s.store.readAt(other, id); err == nil {
 			return b, nil
 		}
 	}
@@ -162,7 +162,7 @@ type fetched struct {
 
 // fetch reads an artifact from the archive, and hashes it. While reads follow each other through a block, as those of a
 // sync or an export do, each request takes twice as much as the one before.
-func (s *Store) fetch(r *remnant, ref Ref, id record.ID) ([]byte, error) {
+func (s *removal) fetch(r *remnant, ref Ref, id record.ID) ([]byte, error) {
 	b, end, last := make([]byte, ref.size), ref.off+ref.Size(), r.ahead.Load()
 	if last != nil && last.bytes != nil && last.off <= ref.off && end <= last.end {
 		if copy(b, last.bytes[ref.off-last.off:]); record.IDOf(b) == id {
@@ -208,7 +208,7 @@ func (s *Store) Recheck(ref Ref, id record.ID, bytes func() ([]byte, error)) err
 
 // withRemnant calls fn with the stub of an evicted block, whose kept bytes it has verified. It does nothing if the block
 // is not evicted any more.
-func (s *Store) withRemnant(id record.ID, fn func(*remnant) error) error {
+func (s *removal) withRemnant(id record.ID, fn func(*remnant) error) error {
 	f, err := s.files.openFile(sealedName(id))
 	if err != nil {
 		return err
@@ -225,13 +225,13 @@ func (s *Store) withRemnant(id record.ID, fn func(*remnant) error) error {
 }
 
 // CheckEvictedStub verifies the stub of an evicted block against its checksums, without the archive.
-func (s *Store) CheckEvictedStub(id record.ID) error {
+func (s *removal) CheckEvictedStub(id record.ID) error {
 	return s.withRemnant(id, func(*remnant) error { return nil })
 }
 
 // CheckEvicted reads all of an evicted block from the archive, and verifies it and its stub. The bytes also go to
 // progress. The error is a [*Damage], [ErrUnavailable], or that of progress or the disk.
-func (s *Store) CheckEvicted(id record.ID, progress io.Writer) error {
+func (s *removal) CheckEvicted(id record.ID, progress io.Writer) error {
 	return s.withRemnant(id, func(r *remnant) error {
 		g := &gather{spans: r.spans}
 		if err := s.download(r, io.MultiWriter(g, progress)); err != nil {
@@ -246,7 +246,7 @@ func (s *Store) CheckEvicted(id record.ID, progress io.Writer) error {
 
 // SampleEvicted verifies the stub of an evicted block, and one artifact in the archive. pick chooses it. It returns
 // the number of bytes that it has read.
-func (s *Store) SampleEvicted(id record.ID, pick uint64) (read int64, err error) {
+func (s *removal) SampleEvicted(id record.ID, pick uint64) (read int64, err error) {
 	err = s.withRemnant(id, func(r *remnant) error {
 		read = r.spans.total()
 		rec, err := s.describe(id)

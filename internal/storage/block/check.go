@@ -12,20 +12,29 @@ import (
 	"graven/record"
 )
 
+// checker verifies the files of blocks. It changes nothing.
+type checker struct {
+	*blockDir
+	store interface {
+		loadedIDs() map[record.ID]bool
+		openEntries(class string, number uint64, f fsx.File) []Entry
+	}
+}
+
 // CheckSealed verifies the sealed block that a record names, whether it is
 // loaded or not. See Verify. A missing file is reported as well.
-func (s *Store) CheckSealed(rec record.Block, report func(*Damage)) {
+func (s *checker) CheckSealed(rec record.Block, report func(*Damage)) {
 	s.CheckSealedThrough(rec, func(r io.ReaderAt) io.ReaderAt { return r }, report)
 }
 
 // CheckOpen verifies the first count frames of an open block, header and
 // artifacts, against what is loaded of it.
-func (s *Store) CheckOpen(class string, number uint64, count int, report func(*Damage)) {
+func (s *checker) CheckOpen(class string, number uint64, count int, report func(*Damage)) {
 	s.CheckOpenThrough(class, number, count, func(r io.ReaderAt) io.ReaderAt { return r }, report)
 }
 
 // CheckOpenThrough is CheckOpen for who wants to see, or to slow down, what is read.
-func (s *Store) CheckOpenThrough(class string, number uint64, count int, through func(io.ReaderAt) io.ReaderAt, report func(*Damage)) {
+func (s *checker) CheckOpenThrough(class string, number uint64, count int, through func(io.ReaderAt) io.ReaderAt, report func(*Damage)) {
 	name := openName(class, number)
 	f, size, ok := s.openToCheck(name, report)
 	if !ok {
@@ -33,9 +42,7 @@ func (s *Store) CheckOpenThrough(class string, number uint64, count int, through
 	}
 	defer f.Close()
 	a := &audit{file: s.files.path(name), w: newWindow(through(f), size), report: report}
-	if b, _, _ := s.openAt(class, number); b != nil {
-		a.known = b.entries(s, f)
-	}
+	a.known = s.store.openEntries(class, number, f)
 	header := AppendHeader(nil, s.header(class, number))
 	a.text("header", 0, header)
 	if found, end, _ := a.frames(int64(len(header)), uint64(count)); len(found) < count {
@@ -44,7 +51,7 @@ func (s *Store) CheckOpenThrough(class string, number uint64, count int, through
 }
 
 // openToCheck opens a file or reports why not.
-func (s *Store) openToCheck(name string, report func(*Damage)) (f fsx.File, size int64, ok bool) {
+func (s *checker) openToCheck(name string, report func(*Damage)) (f fsx.File, size int64, ok bool) {
 	f, err := s.dir.Open(name)
 	if err == nil {
 		if size, err = f.Size(); err == nil {
@@ -61,7 +68,7 @@ func (s *Store) openToCheck(name string, report func(*Damage)) (f fsx.File, size
 }
 
 // CheckHealed verifies every second copy.
-func (s *Store) CheckHealed(report func(*Damage)) {
+func (s *checker) CheckHealed(report func(*Damage)) {
 	s.folder("healed", report, func(name string) {
 		var id record.ID
 		if base := path.Base(name); len(base) != 2*len(id) || !decodeHex(id[:], []byte(base)) || healedName(id) != name {
@@ -82,18 +89,8 @@ func (s *Store) CheckHealed(report func(*Damage)) {
 // not a regular file, and passes the ids of well-named blocks that are not
 // loaded to extra. Those are left by a crash between Seal and its record; no
 // record names them and nothing reads them.
-func (s *Store) CheckNames(report func(*Damage), extra func(id record.ID)) {
-	s.mu.RLock()
-	loaded := map[record.ID]bool{}
-	for _, c := range s.classes {
-		for _, b := range c.sealed {
-			loaded[b.id] = true
-		}
-	}
-	for id := range s.chunkAt {
-		loaded[id] = true
-	}
-	s.mu.RUnlock()
+func (s *checker) CheckNames(report func(*Damage), extra func(id record.ID)) {
+	loaded := s.store.loadedIDs()
 	s.folder("sealed", report, func(name string) {
 		var id record.ID
 		base := path.Base(name)
@@ -107,18 +104,11 @@ func (s *Store) CheckNames(report func(*Damage), extra func(id record.ID)) {
 
 // SealedNames returns the names of the sealed blocks that are known and of those
 // that are there, relative to the vault's folder, in byte order.
-func (s *Store) SealedNames() []string {
+func (s *checker) SealedNames() []string {
 	names := map[string]bool{}
-	s.mu.RLock()
-	for _, c := range s.classes {
-		for _, b := range c.sealed {
-			names[sealedName(b.id)] = true
-		}
-	}
-	for id := range s.chunkAt {
+	for id := range s.store.loadedIDs() {
 		names[sealedName(id)] = true
 	}
-	s.mu.RUnlock()
 	s.folder("sealed", func(*Damage) {}, func(name string) { names[name] = true })
 	list := make([]string, 0, len(names))
 	for name := range names {
@@ -129,7 +119,7 @@ func (s *Store) SealedNames() []string {
 }
 
 // CheckNamed verifies a sealed block by what the file says of itself and by its id.
-func (s *Store) CheckNamed(id record.ID, report func(*Damage)) error {
+func (s *checker) CheckNamed(id record.ID, report func(*Damage)) error {
 	rec, err := s.describe(id)
 	if err == nil {
 		s.CheckSealed(rec, report)
@@ -160,7 +150,7 @@ func (s *Store) LoadUnnamedWithin(m Mark) {
 }
 
 // describe makes the record of a sealed block from its header and trailer.
-func (s *Store) describe(id record.ID) (record.Block, error) {
+func (s *blockDir) describe(id record.ID) (record.Block, error) {
 	f, err := s.files.openFile(sealedName(id))
 	if err != nil {
 		return record.Block{}, err
@@ -186,12 +176,12 @@ func (s *Store) describe(id record.ID) (record.Block, error) {
 	return rec, err
 }
 
-func (s *Store) foreign(name string, report func(*Damage)) {
+func (s *blockDir) foreign(name string, report func(*Damage)) {
 	report(&Damage{File: s.files.path(name), What: "file", Wanted: "no file with this name", Got: ErrForeign.Error()})
 }
 
 // folder visits the files two levels below a folder, in order.
-func (s *Store) folder(top string, report func(*Damage), visit func(name string)) {
+func (s *blockDir) folder(top string, report func(*Damage), visit func(name string)) {
 	list := func(name string) []fsx.Entry {
 		entries, err := s.dir.ReadDir(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -214,4 +204,22 @@ func (s *Store) folder(top string, report func(*Damage), visit func(name string)
 			visit(name)
 		}
 	}
+}
+
+// CheckSealedThrough is CheckSealed for a caller that counts or slows down what is read.
+func (s *checker) CheckSealedThrough(rec record.Block, through func(io.ReaderAt) io.ReaderAt, report func(*Damage)) {
+	name := sealedName(rec.ID)
+	if s.HasStub(rec.ID) {
+		return // only the ledger can verify a stub
+	}
+	f, size, ok := s.openToCheck(name, func(d *Damage) {
+		if !s.HasStub(rec.ID) && !s.IsEvicted(rec.ID) { // else it went just now; see also CheckEvicted
+			report(d)
+		}
+	})
+	if !ok {
+		return
+	}
+	defer f.Close()
+	Verify(s.files.path(name), through(f), size, s.headerOf(rec), rec, report)
 }

@@ -123,7 +123,7 @@ func disposed(f fsx.File, size int64) error {
 }
 
 // HasStub reports whether a block has a stub.
-func (s *Store) HasStub(id record.ID) bool {
+func (s *blockDir) HasStub(id record.ID) bool {
 	if s.files.stubs.has(id) {
 		return true
 	}
@@ -135,7 +135,7 @@ func (s *Store) HasStub(id record.ID) bool {
 }
 
 // Stubs lists the blocks that are known to have a stub, in the order of their ids.
-func (s *Store) Stubs() []record.ID {
+func (s *blockDir) Stubs() []record.ID {
 	st := s.files.stubs
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -143,10 +143,10 @@ func (s *Store) Stubs() []record.ID {
 }
 
 // ReadStub reads a block's stub, and verifies it against its own checksum.
-func (s *Store) ReadStub(id record.ID) (*Stub, error) { return s.files.stubs.read(id) }
+func (s *blockDir) ReadStub(id record.ID) (*Stub, error) { return s.files.stubs.read(id) }
 
 // StubOf returns the stub that a sealed block has, or would get. Its Seq is 0 in the second case.
-func (s *Store) StubOf(rec record.Block) (*Stub, error) {
+func (s *blockDir) StubOf(rec record.Block) (*Stub, error) {
 	if s.HasStub(rec.ID) {
 		st, err := s.ReadStub(rec.ID)
 		if err != nil {
@@ -158,7 +158,7 @@ func (s *Store) StubOf(rec record.Block) (*Stub, error) {
 }
 
 // StubFromBlock makes a stub from the file of a sealed block. Its Seq is 0.
-func (s *Store) StubFromBlock(rec record.Block) (*Stub, error) {
+func (s *blockDir) StubFromBlock(rec record.Block) (*Stub, error) {
 	name := sealedName(rec.ID)
 	f, err := s.files.openSealed(rec.ID)
 	if err != nil {
@@ -172,10 +172,27 @@ func (s *Store) StubFromBlock(rec record.Block) (*Stub, error) {
 	return newStub(s.headerOf(rec), rec, entries, end), nil
 }
 
+// removal disposes of sealed blocks, evicts and recalls them, and reads their artifacts from elsewhere.
+type removal struct {
+	*blockDir
+	store interface {
+		usable() error
+		Admitted(id record.ID) bool
+		SealedOf(class string, number uint64) (id record.ID, count uint64, ok bool)
+		copiesOf(id record.ID) ([]Ref, error)
+		readAt(ref Ref, id record.ID) ([]byte, error)
+	}
+	tempName func() string // returns a name that the next startup discards
+
+	archive  Archive    // see SetArchive
+	marked   bool       // Open met evictionMark
+	removing sync.Mutex // held while a disposal, an eviction or a recall changes which files a block has
+}
+
 // Dispose is told that a published record disposes of a block, and which table that record names. It gives the block its
 // stub, and then removes the block's files. It may be called again, also after a crash.
-func (s *Store) Dispose(rec record.Block, seq uint64, table record.ID) error {
-	if err := s.usable(); err != nil {
+func (s *removal) Dispose(rec record.Block, seq uint64, table record.ID) error {
+	if err := s.store.usable(); err != nil {
 		return err
 	}
 	s.removing.Lock()
@@ -205,7 +222,7 @@ func (s *Store) Dispose(rec record.Block, seq uint64, table record.ID) error {
 }
 
 // ensureStub makes sure that a block has an intact and durable stub.
-func (s *Store) ensureStub(rec record.Block, seq uint64, table record.ID) error {
+func (s *removal) ensureStub(rec record.Block, seq uint64, table record.ID) error {
 	st, err := s.ReadStub(rec.ID)
 	if err == nil && st.Table == table && st.Seq == seq {
 		s.files.stubs.add(rec.ID)
@@ -227,7 +244,7 @@ func (s *Store) ensureStub(rec record.Block, seq uint64, table record.ID) error 
 
 // dropOpen discards the open file of a block that is sealed. If the block has a stub, the file may hold the only copy of
 // some artifacts. It then stays until a record has confirmed the stub.
-func (s *Store) dropOpen(name string, sealed record.ID) error {
+func (s *blockDir) dropOpen(name string, sealed record.ID) error {
 	if s.files.stubs.has(sealed) {
 		return nil
 	}
@@ -248,12 +265,12 @@ func (f *files) forget(name string) {
 
 // DisposeHealed removes the second copies of artifacts that only disposed blocks had. recorded reports whether a record
 // confirms a block's stub. It returns the files that could not be removed, relative to the vault's folder, and why.
-func (s *Store) DisposeHealed(recorded func(block record.ID) bool) map[string]error {
+func (s *removal) DisposeHealed(recorded func(block record.ID) bool) map[string]error {
 	failed := map[string]error{}
 	for id := range s.secondCopies() {
-		refs, err := s.copiesOf(id)
+		refs, err := s.store.copiesOf(id)
 		needed := len(refs) == 0 || slices.ContainsFunc(refs, func(ref Ref) bool {
-			_, err := s.readAt(ref, id)
+			_, err := s.store.readAt(ref, id)
 			d, is := errors.AsType[*Disposed](err)
 			return !is || !recorded(d.Block)
 		})
@@ -305,13 +322,13 @@ func (s *Store) copiesOf(id record.ID) (refs []Ref, err error) {
 
 // readElsewhere reads an artifact of a disposed block from a block that still has it. If none does, the error is gone.
 // A copy that is damaged or lost is reported as that, because a value may still need it.
-func (s *Store) readElsewhere(id record.ID, gone error) ([]byte, error) {
-	refs, err := s.copiesOf(id)
+func (s *removal) readElsewhere(id record.ID, gone error) ([]byte, error) {
+	refs, err := s.store.copiesOf(id)
 	if err != nil {
 		return nil, err
 	}
 	for _, ref := range refs {
-		b, err := s.readAt(ref, id)
+		b, err := s.store.readAt(ref, id)
 		if a, is := errors.AsType[away](err); is {
 			b, err = s.readAway(a.remnant, ref, id)
 		}
@@ -368,14 +385,7 @@ func (s *Store) DisposedIn(class string, id record.ID, chunks bool) (block recor
 // eachUnnamed visits the sealed blocks and the stubs whose blocks are not loaded.
 func (s *Store) eachUnnamed(visit func(id record.ID)) {
 	s.CheckNames(func(*Damage) {}, visit)
-	s.mu.RLock()
-	loaded := map[record.ID]bool{}
-	for _, c := range s.classes {
-		for _, b := range c.sealed {
-			loaded[b.id] = true
-		}
-	}
-	s.mu.RUnlock()
+	loaded := s.loadedIDs()
 	evicted, _ := s.evictedStubs() // listed after the blocks, so that none slips between the two
 	for _, id := range slices.AppendSeq(evicted, maps.Keys(openStubs(s.dir, s.vault).known)) {
 		if !loaded[id] && !s.Admitted(id) {
@@ -385,7 +395,7 @@ func (s *Store) eachUnnamed(visit func(id record.ID)) {
 }
 
 // bytesOf returns what a sealed block counts in [Store.Stats].
-func (s *Store) bytesOf(id record.ID, size uint64) int64 {
+func (s *blockDir) bytesOf(id record.ID, size uint64) int64 {
 	if s.files.stubs.has(id) {
 		return 0
 	}

@@ -16,10 +16,10 @@ var ErrStays = errors.New("most of the block must stay on this disk")
 
 // Evictable reports whether a sealed block has reached its final name, and has no other one. A file with a second name
 // would not free its space, and the vault may still need it to finish a seal.
-func (s *Store) Evictable(rec record.Block) bool {
-	other, known := upName(rec.ID), s.Admitted(rec.ID)
+func (s *removal) Evictable(rec record.Block) bool {
+	other, known := upName(rec.ID), s.store.Admitted(rec.ID)
 	if rec.Number != nil {
-		id, _, _ := s.SealedOf(rec.Class, *rec.Number)
+		id, _, _ := s.store.SealedOf(rec.Class, *rec.Number)
 		other, known = openName(rec.Class, *rec.Number), id == rec.ID
 	}
 	there, err := s.dir.Exists(other)
@@ -30,7 +30,7 @@ func (s *Store) Evictable(rec record.Block) bool {
 // hash. A published checkpoint must cover the block's record. keep chooses the artifacts that stay in the stub, by the
 // offset that [Store.BlockOf] returns. If the disk is full, release is asked for space until it has none. Evict returns
 // the number of bytes freed, which is 0 if the block was disposed of.
-func (s *Store) Evict(rec record.Block, location string, keep func(offset int64) bool, release func(n int64) bool) (freed int64, err error) {
+func (s *removal) Evict(rec record.Block, location string, keep func(offset int64) bool, release func(n int64) bool) (freed int64, err error) {
 	if !validLocation(location) || !s.Evictable(rec) {
 		return 0, invalid("evict block %v to %q", rec.ID, location)
 	}
@@ -50,7 +50,7 @@ func (s *Store) Evict(rec record.Block, location string, keep func(offset int64)
 
 	s.removing.Lock()
 	defer s.removing.Unlock()
-	if err := s.usable(); err != nil || s.HasStub(rec.ID) {
+	if err := s.store.usable(); err != nil || s.HasStub(rec.ID) {
 		return 0, err
 	}
 	err = s.replaceByStub(rec, text)
@@ -64,7 +64,7 @@ func (s *Store) Evict(rec record.Block, location string, keep func(offset int64)
 	return r.size - int64(len(text)), nil
 }
 
-func (s *Store) replaceByStub(rec record.Block, text []byte) error {
+func (s *removal) replaceByStub(rec record.Block, text []byte) error {
 	dir := s.dir.WithRules(fsx.EvictionRules())
 	mark, err := dir.Append(evictionMark, true)
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *Store) replaceByStub(rec record.Block, text []byte) error {
 
 // spansToKeep returns the header, the chosen artifacts, the table of contents and the trailer of a block. The list of a
 // chunked value always stays, so that opening the value takes no request.
-func (s *Store) spansToKeep(rec record.Block, keep func(offset int64) bool) (spans, error) {
+func (s *removal) spansToKeep(rec record.Block, keep func(offset int64) bool) (spans, error) {
 	st, err := s.StubFromBlock(rec)
 	if err != nil {
 		return nil, err
@@ -117,17 +117,17 @@ func (s *Store) Kept(class string, id record.ID) (bool, error) {
 
 // EvictSecondCopies removes the second copies that [Store.Recheck] made, except those to keep. One goes only if every
 // block with its artifact is evicted, and the archive returns the artifact intact from each of them.
-func (s *Store) EvictSecondCopies(keep func(record.ID) bool) (freed int64, err error) {
+func (s *removal) EvictSecondCopies(keep func(record.ID) bool) (freed int64, err error) {
 	for id := range s.secondCopies() {
 		if keep(id) {
 			continue
 		}
-		refs, err := s.copiesOf(id)
+		refs, err := s.store.copiesOf(id)
 		if err != nil {
 			return freed, err
 		}
 		needed := len(refs) == 0 || slices.ContainsFunc(refs, func(ref Ref) bool {
-			_, local := s.readAt(ref, id)
+			_, local := s.store.readAt(ref, id)
 			a, is := errors.AsType[away](local)
 			if is {
 				_, err = s.fetch(a.remnant, ref, id)
@@ -150,14 +150,14 @@ func (s *Store) EvictSecondCopies(keep func(record.ID) bool) (freed int64, err e
 
 // Recall brings all evicted blocks back from the archive, and tells done of each. A block that is damaged there, or
 // whose stub is, does not hold up the others. It may be called again, also after a crash.
-func (s *Store) Recall(stop func() error, done func(size int64)) error {
+func (s *removal) Recall(stop func() error, done func(size int64)) error {
 	ids, err := s.evictedStubs()
 	if err != nil {
 		return err
 	}
 	var damage error
 	for _, id := range ids {
-		if err := errors.Join(stop(), s.usable()); err != nil {
+		if err := errors.Join(stop(), s.store.usable()); err != nil {
 			return err
 		}
 		switch size, err := s.recall(id); {
@@ -179,13 +179,13 @@ func (s *Store) Recall(stop func() error, done func(size int64)) error {
 }
 
 // recall gives a block its file again, and then removes its stub. It returns 0 if there was nothing to download.
-func (s *Store) recall(id record.ID) (size int64, err error) {
+func (s *removal) recall(id record.ID) (size int64, err error) {
 	f, err := s.files.openFile(sealedName(id))
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close()
-	temp := s.uploads.name()
+	temp := s.tempName()
 	r, evicted := f.(*remnant)
 	if evicted {
 		defer func() { _ = s.dir.Discard(temp) }() // or the next startup does
@@ -213,7 +213,7 @@ func (s *Store) recall(id record.ID) (size int64, err error) {
 	return size, s.dir.WithRules(fsx.EvictionRules()).Discard(evictedName(id))
 }
 
-func (s *Store) downloadTo(name string, r *remnant) error {
+func (s *removal) downloadTo(name string, r *remnant) error {
 	w, err := s.dir.Append(name, true)
 	if err != nil {
 		return err

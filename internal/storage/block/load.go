@@ -139,7 +139,7 @@ func (s *Store) checkFrame(c *class, e Entry) error {
 }
 
 // checkHeader compares the first line of a block with what it must be.
-func (s *Store) checkHeader(r io.ReaderAt, name string, want Header) error {
+func (s *blockDir) checkHeader(r io.ReaderAt, name string, want Header) error {
 	text := AppendHeader(nil, want)
 	b := make([]byte, maxHeader)
 	n, err := r.ReadAt(b, 0)

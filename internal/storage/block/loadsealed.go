@@ -164,7 +164,7 @@ func (s *Store) leftOf(rec record.Block) bool {
 }
 
 // headerOf is the header of the block that a record is about.
-func (s *Store) headerOf(rec record.Block) Header {
+func (s *blockDir) headerOf(rec record.Block) Header {
 	h := Header{Vault: s.vault, Class: rec.Class, Chunks: rec.Number == nil}
 	if rec.Number != nil {
 		h.Number = *rec.Number
@@ -175,7 +175,7 @@ func (s *Store) headerOf(rec record.Block) Header {
 // readTOC reads and checks header, table of contents and trailer of a sealed
 // block against its record. It returns the entries and where the last frame
 // ends; together with a *Damage, if there is any, whatever of it is usable.
-func (s *Store) readTOC(name string, f io.ReaderAt, rec record.Block) (entries []Entry, end int64, err error) {
+func (s *blockDir) readTOC(name string, f io.ReaderAt, rec record.Block) (entries []Entry, end int64, err error) {
 	file := s.files.path(name)
 	var damage error
 	note := func(err error) {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"graven/internal/fsx"
 	"graven/record"
 )
 
@@ -252,4 +253,28 @@ func (s *Store) EndedCount(class string, number uint64) (count uint64, ok bool) 
 		return b.twin.count, true
 	}
 	return uint64(b.count), true
+}
+
+// loadedIDs returns the ids of the sealed blocks and chunk blocks that are loaded.
+func (s *Store) loadedIDs() map[record.ID]bool {
+	s.mu.RLock()
+	loaded := map[record.ID]bool{}
+	for _, c := range s.classes {
+		for _, b := range c.sealed {
+			loaded[b.id] = true
+		}
+	}
+	for id := range s.chunkAt {
+		loaded[id] = true
+	}
+	s.mu.RUnlock()
+	return loaded
+}
+
+// openEntries returns what is loaded of the open block in f, or nil.
+func (s *Store) openEntries(class string, number uint64, f fsx.File) []Entry {
+	if b, _, _ := s.openAt(class, number); b != nil {
+		return b.entries(s, f)
+	}
+	return nil
 }

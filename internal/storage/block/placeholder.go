@@ -22,14 +22,14 @@ const expectingName = "disposed/unconfirmed"
 var ErrPlaceholder = errors.New("the block holds a placeholder for a disposed artifact")
 
 // Unconfirmed reports whether the store may hold placeholders or stubs whose records have not arrived.
-func (s *Store) Unconfirmed() bool {
+func (s *blockDir) Unconfirmed() bool {
 	st := s.files.stubs
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	return st.expecting
 }
 
-func (s *Store) setUnconfirmed(now bool) (err error) {
+func (s *blockDir) setUnconfirmed(now bool) (err error) {
 	if s.Unconfirmed() == now {
 		return nil
 	}
@@ -47,11 +47,11 @@ func (s *Store) setUnconfirmed(now bool) (err error) {
 }
 
 // Placeholder returns the bytes to append in place of a disposed artifact.
-func (s *Store) Placeholder(size int64) ([]byte, error) {
+func (s *blockDir) Placeholder(size int64) ([]byte, error) {
 	return make([]byte, size), s.setUnconfirmed(true)
 }
 
-func (s *Store) isPlaceholder(b []byte) bool {
+func (s *blockDir) isPlaceholder(b []byte) bool {
 	return s.Unconfirmed() && len(bytes.Trim(b, "\x00")) == 0
 }
 
@@ -82,7 +82,7 @@ func (s *Store) Confirm(recorded func(block record.ID) error) (err error) {
 }
 
 // readStubFrom reads the stub that a source has sent in place of a block. It returns nil if the file is no stub.
-func (s *Store) readStubFrom(rec record.Block, from fsx.File, size int64) (*Stub, error) {
+func (s *blockDir) readStubFrom(rec record.Block, from fsx.File, size int64) (*Stub, error) {
 	text := make([]byte, min(size, int64(len(magicStub))))
 	if err := readFull(from, text, 0); err != nil {
 		return nil, err
@@ -102,12 +102,12 @@ func (s *Store) readStubFrom(rec record.Block, from fsx.File, size int64) (*Stub
 }
 
 // receiveStub is [Store.Receive] for a chunk block of which the source has only the stub.
-func (s *Store) receiveStub(rec record.Block, from fsx.File, size int64) (Uploaded, error) {
+func (s *uploads) receiveStub(rec record.Block, from fsx.File, size int64) (Uploaded, error) {
 	st, err := s.readStubFrom(rec, from, size)
 	if st == nil && err == nil {
 		return Uploaded{}, lengthDamage(s.files.path(sealedName(rec.ID)), size, rec)
 	}
-	if err == nil && !s.Admitted(rec.ID) {
+	if err == nil && !s.store.Admitted(rec.ID) {
 		if err = s.setUnconfirmed(true); err == nil {
 			err = s.files.stubs.write(st)
 		}

@@ -177,9 +177,9 @@ func (s *Store) readInto(h *handle, src *source, ref Ref, id record.ID, b []byte
 
 // ReadHealed returns the second copy of an artifact, hashed. ErrNotFound if
 // there is none.
-func (s *Store) ReadHealed(id record.ID) ([]byte, error) { return s.readHealed(id, maxArtifact) }
+func (s *blockDir) ReadHealed(id record.ID) ([]byte, error) { return s.readHealed(id, maxArtifact) }
 
-func (s *Store) readHealed(id record.ID, limit int64) ([]byte, error) {
+func (s *blockDir) readHealed(id record.ID, limit int64) ([]byte, error) {
 	name := healedName(id)
 	b, err := s.dir.ReadFile(name, limit)
 	if errors.Is(err, fs.ErrNotExist) {

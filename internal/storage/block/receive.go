@@ -12,7 +12,7 @@ import (
 // OpenFile opens the file of a sealed block, or of a chunk block that waits for its
 // transaction, for somebody who copies it whole. What is in it is not looked at. ErrMissing
 // says that it is not there. Of a disposed block it opens the stub. Close it after use.
-func (s *Store) OpenFile(rec record.Block) (fsx.File, error) {
+func (s *blockDir) OpenFile(rec record.Block) (fsx.File, error) {
 	if s.HasStub(rec.ID) {
 		return s.files.openPlain(stubName(rec.ID))
 	}
@@ -28,8 +28,8 @@ func (s *Store) OpenFile(rec record.Block) (fsx.File, error) {
 
 // Waits reports whether a chunk block waits here already, whole. Then it counts on that as
 // Receive does. One that is damaged is removed.
-func (s *Store) Waits(rec record.Block) (bool, error) {
-	s.uploads.claim(rec.ID)
+func (s *uploads) Waits(rec record.Block) (bool, error) {
+	s.claim(rec.ID)
 	err := s.confirmUp(upName(rec.ID), rec)
 	if err == nil {
 		return true, nil
@@ -46,14 +46,14 @@ func (s *Store) Waits(rec record.Block) (bool, error) {
 // an upload. DropUpload gives it back.
 //
 // A *Damage says what of the file is not as the record says; then nothing waits.
-func (s *Store) Receive(rec record.Block, from fsx.File) (up Uploaded, err error) {
-	if err := s.usable(); err != nil {
+func (s *uploads) Receive(rec record.Block, from fsx.File) (up Uploaded, err error) {
+	if err := s.store.usable(); err != nil {
 		return Uploaded{}, err
 	}
 	if rec.Number != nil || !validClass(rec.Class) {
 		return Uploaded{}, invalid("Receive is for chunk blocks of a class")
 	}
-	u := &Upload{s: s, name: s.uploads.name(), class: rec.Class}
+	u := &Upload{s: s, name: s.name(), class: rec.Class}
 	f, err := s.dir.Append(u.name, true)
 	if err != nil {
 		return Uploaded{}, errors.Join(err, s.dir.Discard(u.name))

@@ -284,7 +284,7 @@ func (s *Store) confirm(name string, rec record.Block) error {
 }
 
 // checkFile compares length and hash of a whole file with its record.
-func (s *Store) checkFile(name string, f fsx.File, rec record.Block) error {
+func (s *blockDir) checkFile(name string, f fsx.File, rec record.Block) error {
 	file := s.files.path(name)
 	size, err := f.Size()
 	if err != nil {

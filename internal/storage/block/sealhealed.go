@@ -66,7 +66,7 @@ func (s *Store) CopySealed(rec record.Block, to io.Writer) (mended int, err erro
 }
 
 // secondCopies are the artifacts that have one, sound or not.
-func (s *Store) secondCopies() map[record.ID]bool {
+func (s *blockDir) secondCopies() map[record.ID]bool {
 	ids := map[record.ID]bool{}
 	s.folder("healed", func(*Damage) {}, func(name string) {
 		var id record.ID

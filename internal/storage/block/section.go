@@ -128,11 +128,11 @@ func (s *Store) tableOf(class string, number uint64, b *sealedBlock) ([]Entry, e
 }
 
 // header is the header of a numbered block of this vault.
-func (s *Store) header(class string, number uint64) Header {
+func (s *blockDir) header(class string, number uint64) Header {
 	return Header{Vault: s.vault, Class: class, Number: number}
 }
 
-func (s *Store) headerLen(class string, number uint64) int64 {
+func (s *blockDir) headerLen(class string, number uint64) int64 {
 	var buf [128]byte
 	return int64(len(AppendHeader(buf[:0], s.header(class, number))))
 }

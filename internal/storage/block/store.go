@@ -16,9 +16,11 @@ import (
 
 // Store is the blocks of one vault.
 type Store struct {
-	dir   fsx.Dir
-	vault record.VaultID
-	files *files
+	*blockDir
+	// These parts own their state, and reach the fields below only through their store interfaces.
+	uploads
+	removal
+	checker
 
 	// write is held by every call that changes which artifact lies where. It is
 	// taken before openBlock.io and before mu.
@@ -41,11 +43,13 @@ type Store struct {
 
 	sealing sync.Mutex // held by Seal: one block at a time; taken before openBlock.io
 	heals   atomic.Uint64
-	uploads *uploads
+}
 
-	archive  Archive    // see SetArchive
-	marked   bool       // Open met evictionMark
-	removing sync.Mutex // held while a disposal, an eviction or a recall changes which files a block has
+// blockDir is the files of a store. Its methods do not depend on which blocks are loaded.
+type blockDir struct {
+	dir   fsx.Dir
+	vault record.VaultID
+	files *files
 }
 
 // class is the blocks of one retention class. Guarded by Store.mu.
@@ -122,16 +126,16 @@ const maxNumber = 99_999_999
 // fsx.ErrNotRegular), and changes and loads nothing.
 func Open(dir fsx.Dir, vault record.VaultID) (*Store, error) {
 	s := &Store{
-		dir:     dir,
-		vault:   vault,
-		files:   newFiles(dir),
-		classes: map[string]*class{},
-		chunkAt: map[record.ID]uint32{},
-		lost:    map[record.ID]error{},
-		uploads: newUploads(),
+		blockDir: &blockDir{dir: dir, vault: vault, files: newFiles(dir)},
+		classes:  map[string]*class{},
+		chunkAt:  map[record.ID]uint32{},
+		lost:     map[record.ID]error{},
 
 		forgotten: 1,
 	}
+	s.uploads = uploads{blockDir: s.blockDir, store: s, users: map[record.ID]int{}}
+	s.removal = removal{blockDir: s.blockDir, store: s, tempName: s.uploads.name}
+	s.checker = checker{blockDir: s.blockDir, store: s}
 	s.files.stubs = openStubs(dir, vault)
 	entries, err := dir.ReadDir("open")
 	if errors.Is(err, fs.ErrNotExist) {

@@ -27,7 +27,7 @@ type Uploaded struct {
 // memory. It belongs to one goroutine; several uploads may run side by side.
 // End it with Finish or Abort.
 type Upload struct {
-	s     *Store
+	s     *uploads
 	name  string
 	f     fsx.File
 	class string
@@ -49,15 +49,15 @@ type Upload struct {
 
 // NewUpload begins the upload of a value in chunks of so many bytes: the chunk
 // size of the vault.
-func (s *Store) NewUpload(class string, chunk uint64) (*Upload, error) {
-	if err := s.usable(); err != nil {
+func (s *uploads) NewUpload(class string, chunk uint64) (*Upload, error) {
+	if err := s.store.usable(); err != nil {
 		return nil, err
 	}
 	if !validClass(class) || chunk < 1 || chunk > maxArtifact {
 		return nil, invalid("upload to class %q in chunks of %d bytes", class, chunk)
 	}
 	u := &Upload{
-		s: s, name: s.uploads.name(), class: class,
+		s: s, name: s.name(), class: class,
 		list: List{Chunk: chunk}, whole: sha256.New(), chunk: sha256.New(), seen: map[record.ID]struct{}{},
 	}
 	f, err := s.dir.Append(u.name, true)

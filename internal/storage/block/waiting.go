@@ -13,6 +13,14 @@ import (
 // uploads keeps track of files in the making and of chunk blocks that wait for
 // their transaction.
 type uploads struct {
+	*blockDir
+	store interface {
+		usable() error
+		fail(err error) error
+		Admitted(id record.ID) bool
+		healFrom(u *Upload, rec record.Block) error
+	}
+
 	mending sync.Mutex // held while a damaged leftover is replaced
 
 	mu   sync.Mutex
@@ -25,43 +33,41 @@ type uploads struct {
 	left []record.ID
 }
 
-func newUploads() *uploads { return &uploads{users: map[record.ID]int{}} }
-
 // name returns a name for a file in the making.
-func (u *uploads) name() string {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.next++
-	return newName(u.next - 1)
+func (s *uploads) name() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.next++
+	return newName(s.next - 1)
 }
 
 // claim counts one more upload on a waiting file, so that no other one's end
 // removes it.
-func (u *uploads) claim(id record.ID) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.users[id]++
+func (s *uploads) claim(id record.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.users[id]++
 }
 
 // giveUp takes a claim back and, if it was the last, removes the waiting file
 // before anybody can claim it again. Admit has ended all claims before.
-func (u *uploads) giveUp(id record.ID, remove func()) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	switch n := u.users[id]; n {
+func (s *uploads) giveUp(id record.ID, remove func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch n := s.users[id]; n {
 	case 0:
 	case 1:
-		delete(u.users, id)
+		delete(s.users, id)
 		remove()
 	default:
-		u.users[id] = n - 1
+		s.users[id] = n - 1
 	}
 }
 
 // wait lets a finished upload wait under its hash, unless it is known. The
 // claim comes before the look at what is there: then a file that is found stays.
-func (s *Store) wait(u *Upload, rec record.Block) (known bool, err error) {
-	s.uploads.claim(rec.ID)
+func (s *uploads) wait(u *Upload, rec record.Block) (known bool, err error) {
+	s.claim(rec.ID)
 	known, err = s.waitOrKnown(u, rec)
 	if known || err != nil {
 		s.dropClaim(rec.ID)
@@ -70,19 +76,19 @@ func (s *Store) wait(u *Upload, rec record.Block) (known bool, err error) {
 }
 
 // dropClaim gives up a waiting file. What an error leaves the next open sweeps.
-func (s *Store) dropClaim(id record.ID) {
-	s.uploads.giveUp(id, func() { _ = s.dir.Discard(upName(id)) })
+func (s *uploads) dropClaim(id record.ID) {
+	s.giveUp(id, func() { _ = s.dir.Discard(upName(id)) })
 }
 
-func (s *Store) waitOrKnown(u *Upload, rec record.Block) (known bool, err error) {
+func (s *uploads) waitOrKnown(u *Upload, rec record.Block) (known bool, err error) {
 	to := upName(rec.ID)
 	for {
-		if s.Admitted(rec.ID) {
-			return true, s.healFrom(u, rec)
+		if s.store.Admitted(rec.ID) {
+			return true, s.store.healFrom(u, rec)
 		}
 		err := s.dir.PublishLink(u.name, to)
 		switch {
-		case err == nil && s.Admitted(rec.ID):
+		case err == nil && s.store.Admitted(rec.ID):
 			// An equal upload was admitted, and its name given back, just before.
 			if err := s.dropWaiting(rec.ID); err != nil {
 				return false, err
@@ -103,9 +109,9 @@ func (s *Store) waitOrKnown(u *Upload, rec record.Block) (known bool, err error)
 }
 
 // replaceUp puts a good file in the place of a damaged leftover.
-func (s *Store) replaceUp(from, to string, rec record.Block) error {
-	s.uploads.mending.Lock()
-	defer s.uploads.mending.Unlock()
+func (s *uploads) replaceUp(from, to string, rec record.Block) error {
+	s.mending.Lock()
+	defer s.mending.Unlock()
 	err := s.confirmUp(to, rec) // another upload may have been faster
 	if !errors.Is(err, ErrDamaged) {
 		return err
@@ -117,7 +123,7 @@ func (s *Store) replaceUp(from, to string, rec record.Block) error {
 }
 
 // confirmUp verifies a waiting file and makes it durable.
-func (s *Store) confirmUp(name string, rec record.Block) error {
+func (s *uploads) confirmUp(name string, rec record.Block) error {
 	f, err := s.dir.Open(name)
 	if err != nil {
 		return err
@@ -160,7 +166,7 @@ func (s *Store) healFrom(u *Upload, rec record.Block) error {
 // DropUpload says that a finished upload will not be used: its transaction was
 // refused. The waiting file is removed when no other equal upload counts on it;
 // should that fail, the next open sweeps it. After Admit it does nothing.
-func (s *Store) DropUpload(up Uploaded) {
+func (s *uploads) DropUpload(up Uploaded) {
 	if !up.Known {
 		s.dropClaim(up.Block.ID)
 	}
@@ -186,10 +192,15 @@ func (s *Store) Admit(rec record.Block) error {
 			return err
 		}
 	}
-	s.uploads.mu.Lock()
-	delete(s.uploads.users, rec.ID)
-	s.uploads.mu.Unlock()
-	return s.dropWaiting(rec.ID)
+	return s.endClaims(rec.ID)
+}
+
+// endClaims removes the waiting name of an admitted block, whichever uploads count on it.
+func (s *uploads) endClaims(id record.ID) error {
+	s.mu.Lock()
+	delete(s.users, id)
+	s.mu.Unlock()
+	return s.dropWaiting(id)
 }
 
 // publishWaiting gives a waiting block its name under sealed/, durably.
@@ -211,7 +222,7 @@ func (s *Store) publishWaiting(id record.ID) error {
 // dropWaiting removes a waiting name, if it is there. A block that is under
 // sealed/ as well is made durable there first: the process that linked it may
 // have been killed before it synced the folder.
-func (s *Store) dropWaiting(id record.ID) error {
+func (s *uploads) dropWaiting(id record.ID) error {
 	up, to := upName(id), sealedName(id)
 	if there, err := s.dir.Exists(up); err != nil || !there {
 		return err
@@ -220,7 +231,7 @@ func (s *Store) dropWaiting(id record.ID) error {
 		return err
 	} else if there {
 		if err := s.dir.Sync(to); err != nil {
-			return s.fail(err)
+			return s.store.fail(err)
 		}
 	}
 	return s.dir.Discard(up)
@@ -234,16 +245,20 @@ func (s *Store) SweepUploads(keep func(block record.ID) bool) error {
 		return err
 	}
 	defer s.write.Unlock()
-	s.uploads.mu.Lock()
-	defer s.uploads.mu.Unlock()
-	for _, name := range s.uploads.made {
+	return s.sweep(keep)
+}
+
+func (s *uploads) sweep(keep func(block record.ID) bool) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range s.made {
 		if err := s.dir.Discard("open/" + name); err != nil {
 			return err
 		}
 	}
 	var kept []record.ID
-	for _, id := range s.uploads.left {
-		if s.uploads.users[id] > 0 {
+	for _, id := range s.left {
+		if s.users[id] > 0 {
 			continue
 		}
 		if keep != nil && keep(id) {
@@ -254,13 +269,13 @@ func (s *Store) SweepUploads(keep func(block record.ID) bool) error {
 			return err
 		}
 	}
-	s.uploads.made, s.uploads.left = nil, kept
+	s.made, s.left = nil, kept
 	return nil
 }
 
 // Waiting lists the chunk blocks that an earlier process left waiting.
-func (s *Store) Waiting() []record.ID {
-	s.uploads.mu.Lock()
-	defer s.uploads.mu.Unlock()
-	return slices.Clone(s.uploads.left)
+func (s *uploads) Waiting() []record.ID {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.left)
 }
