@@ -2,12 +2,15 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"graven/internal/testkit/proctest"
 )
 
 // TestTenantConnections lets a confined worker reach a time-stamp authority only once the operator allows it.
@@ -49,6 +52,15 @@ func TestTenantHangs(t *testing.T) {
 	if err := stopped.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
+	proctest.Eventually(t, func() error { // a thread can still answer until it has taken the signal
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", stopped.Pid))
+		for _, name := range threads {
+			if status, err := os.ReadFile(name); err == nil && !strings.Contains(string(status), "State:\tT") {
+				return fmt.Errorf("%s does not say that the thread is stopped", name)
+			}
+		}
+		return nil
+	})
 	m.await(t, "/t/acme/status", http.StatusOK)
 	if a, text := m.ask(t, "PUT", "/t/acme/values/main/a", "x"); a.StatusCode != http.StatusOK {
 		t.Errorf("%s: %s", a.Status, text)
