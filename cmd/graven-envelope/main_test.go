@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"graven/internal/envelope"
+	"graven/internal/testkit/proctest"
 )
 
 // bin is a temporary folder for the programs, the guest and its cache. The tests share them.
@@ -33,7 +34,10 @@ func must[T any](value T, err error) T {
 }
 
 var build = sync.OnceValue(func() string {
-	out, err := exec.Command("go", "build", "-o", bin, ".", "../graven").CombinedOutput()
+	out, err := exec.Command("go", "build", "-o", bin, ".").CombinedOutput()
+	if err == nil {
+		_, err = proctest.Build(bin)
+	}
 	if err == nil {
 		out, err = exec.Command(program(), "build-guest", filepath.Join(bin, envelope.GuestFile)).CombinedOutput()
 	}
