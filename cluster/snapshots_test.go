@@ -62,7 +62,9 @@ func TestSnapshotAtAnyNode(t *testing.T) {
 // The leader counts commits and minutes. Its successor continues from the same snapshot.
 func TestAutomaticSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 92, func(o *Options, v *graven.Options) { o.Shards, v.SnapshotCommits = 1, 10 }, "", "", "")
+		l := begin(t, 92, func(o *Options, v *graven.Options) {
+			o.Shards, v.SnapshotCommits, v.SnapshotEvery = 1, 10, 5*time.Minute
+		}, "", "", "")
 		write := func(prefix string, commits, expected int) {
 			t.Helper()
 			for i := range commits {

@@ -205,7 +205,7 @@ func TestRolledBack(t *testing.T) {
 	s = serve(t, s.dir, patient())
 	s.put("lost")
 	s.stop()
-	s = serve(t, old, &cosign.Options{Timeout: 2 * time.Minute, Every: time.Millisecond})
+	s = serve(t, old, brisk())
 	defer s.stop()
 	for i, said := range []string{"it was sent size", "status 422"} {
 		s.until(said, func(st cosign.Status) bool { return st.Witnesses[0].Disputes && strings.Contains(st.Problems[0], said) })
