@@ -97,6 +97,7 @@ func (g *Guest) EnterTables(ctx context.Context, writes bool) (v *graven.Vault, 
 	}
 	if writes && g.body != nil {
 		if err := checkSQLWrite(g.body.request); err != nil {
+			g.refusal.Store(&err)
 			return nil, "", nil, err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"graven"
@@ -19,6 +20,8 @@ type Guest struct {
 	who    caller
 	lease  *lease
 	body   *body // of his request; nil: he came another way, and whoever lets him read calls Show
+
+	refusal atomic.Pointer[error] // why the request may not write, once a statement has tried
 }
 
 // Guest finds out who shows a token.
@@ -58,7 +61,7 @@ func (g *Guest) desk(ctx context.Context) (*desk, error) {
 
 // guest is who sends a request.
 func (s *Server) guest(r *http.Request) *Guest {
-	return &Guest{s, r.PathValue("vault"), callerOf(r.Context()), leaseOf(r.Context()), bodyOf(r.Context())}
+	return &Guest{server: s, vault: r.PathValue("vault"), who: callerOf(r.Context()), lease: leaseOf(r.Context()), body: bodyOf(r.Context())}
 }
 
 // Keep counts bytes of an answer to his request, until he has read it. An error says that there is no room for them: ask
@@ -77,7 +80,10 @@ func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 	body, err := readWhole(r, maxRequest)
 	var answer any
 	if err == nil {
-		answer, err = s.opts.SQL(r.Context(), s.guest(r), body)
+		g := s.guest(r)
+		if answer, err = s.opts.SQL(r.Context(), g, body); err != nil && g.refusal.Load() != nil {
+			err = *g.refusal.Load() // SQL takes it for a lack of rights
+		}
 	}
 	var out []byte
 	if err == nil {

@@ -16,6 +16,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"graven"
 	"graven/server"
 	"graven/server/digest"
 	"graven/server/ledgerpb"
@@ -153,6 +154,9 @@ func TestHeadersThatOnlyReadsIgnore(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{SQL: func(ctx context.Context, who *server.Guest, body []byte) (any, error) {
 		_, _, _, err := who.EnterTables(ctx, string(body) == "INSERT")
+		if err != nil { // as a session of SQL reports it
+			err = graven.ErrDenied
+		}
 		return nil, err
 	}})
 	r.put(t, "a", "v")

@@ -36,23 +36,16 @@ func hasTusType(r *http.Request) bool {
 	return err == nil && kind == tusType
 }
 
-// checkUploadHeaders refuses the Tus- and Upload- headers that the request's handler has no use for.
+// checkUploadHeaders refuses the headers that ask for another kind of upload.
 func checkUploadHeaders(r *http.Request) error {
 	for name := range r.Header {
 		switch name {
-		case "Tus-Resumable", "Upload-Length", "Upload-Offset", "Upload-Metadata":
-		case "Upload-Checksum":
-			if r.Method != http.MethodPost && r.Method != http.MethodPatch {
-				return invalid("Upload-Checksum describes a body, and %s has none; remove the header", r.Method)
-			}
 		case "Upload-Defer-Length":
 			return invalid("Upload-Defer-Length is not supported: send Upload-Length when you create the upload, or stream the value with PUT /values/")
 		case "Upload-Concat":
 			return invalid("Upload-Concat is not supported: send the parts of one upload in order")
-		default:
-			if strings.HasPrefix(name, "Upload-") || strings.HasPrefix(name, "Tus-") {
-				return invalid("the header %.80q is not supported; this server implements tus %s with the extensions %s", name, tusVersion, tusExtensions)
-			}
+		case "Upload-Complete", "Upload-Incomplete": // of the IETF's resumable uploads
+			return invalid("the header %.80q is not supported; this server implements tus %s with the extensions %s", name, tusVersion, tusExtensions)
 		}
 	}
 	if _, announced := r.Trailer["Upload-Checksum"]; announced {
@@ -65,22 +58,11 @@ func checkUploadHeaders(r *http.Request) error {
 // nginx's default buffer of 4 KiB for response headers.
 const maxMetadata = 3 << 10
 
-// uploadMetadata returns Upload-Metadata if it is well formed.
+// uploadMetadata returns Upload-Metadata, which the server only repeats to the client.
 func uploadMetadata(r *http.Request) (string, error) {
 	text, _ := headerValue(r, "Upload-Metadata")
-	if text == "" { // some clients send an empty header when they have no metadata
-		return "", nil
-	}
 	if len(text) > maxMetadata {
 		return "", invalid("Upload-Metadata has %d bytes, but the limit is %d", len(text), maxMetadata)
-	}
-	seen := map[string]bool{}
-	for pair := range strings.SplitSeq(text, ",") {
-		key, value, _ := strings.Cut(strings.TrimSpace(pair), " ")
-		if _, err := base64.StdEncoding.DecodeString(value); err != nil || key == "" || seen[key] {
-			return "", invalid("Upload-Metadata has the entry %.80q: expected a unique key, then optionally a space and a value in base64", pair)
-		}
-		seen[key] = true
 	}
 	return text, nil
 }

@@ -165,9 +165,6 @@ func (s *Server) asksForUpload(r *http.Request) (*upload, error) {
 	if length, given := headerValue(r, "Upload-Length"); given && length != strconv.FormatInt(up.length, 10) {
 		return nil, invalid("Upload-Length %.40q: the upload has %d bytes, and its length cannot change", length, up.length)
 	}
-	if metadata, given := headerValue(r, "Upload-Metadata"); given && metadata != up.metadata {
-		return nil, invalid("Upload-Metadata differs from the metadata that the upload was created with, which cannot change")
-	}
 	if class := r.Header.Get(classHeader); class != "" && class != up.class {
 		return nil, invalid("%s %.70q differs from the class that the upload was created with, which cannot change", classHeader, class)
 	}
@@ -264,8 +261,8 @@ func (s *Server) patchUpload(w http.ResponseWriter, r *http.Request) {
 }
 
 func (up *upload) patch(w http.ResponseWriter, r *http.Request) error {
-	// A caller that sends neither header is a plain HTTP client, which Graven 0.1.0 accepted.
-	if plain := r.Header["Tus-Resumable"] == nil && r.Header["Content-Type"] == nil; !plain && !hasTusType(r) {
+	// A caller without Tus-Resumable is a plain HTTP client, from which Graven 0.1.0 accepted any type.
+	if r.Header["Tus-Resumable"] != nil && !hasTusType(r) {
 		return &statusError{http.StatusUnsupportedMediaType, invalid("Content-Type %.80q: expected %s", r.Header.Get("Content-Type"), tusType)}
 	}
 	up.sending.Lock() // a line that was cut may not have ended here yet

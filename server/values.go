@@ -38,7 +38,7 @@ func (s *Server) asked(r *http.Request, a action) (v *graven.Vault, key []byte, 
 func namedKey(r *http.Request) ([]byte, error) {
 	q := r.URL.Query()
 	key := r.PathValue("key")
-	if key != "" && q.Has("key") {
+	if key != "" && q.Get("key") != "" {
 		return nil, invalid("the request names more than one key: put the key either in the path or in ?key=")
 	}
 	if key += q.Get("key"); key == "" {
