@@ -25,6 +25,7 @@ import (
 	"graven/cosign"
 	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
+	"graven/internal/service/signedwire"
 	"graven/reads"
 	"graven/record/retention"
 	"graven/server/accesskey"
@@ -357,7 +358,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if isStream(r) {
 		unbuffered(w.Header())
 	}
-	s.mux.ServeHTTP(w, r)
+	if err := signedwire.Serve(w, r, s.mux); err != nil {
+		refuseAs(w, r, invalid("%v", err))
+	}
 }
 
 // isStream reports whether a request uses a protocol that can carry a stream of messages.
