@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/util/typo"
 )
 
 const (
@@ -73,7 +74,7 @@ func noteUnusedVariables(a *cli.App) {
 		if !ours || value == "" || slices.Contains(known, name) {
 			continue
 		}
-		similar := slices.IndexFunc(known, func(s string) bool { return len(name) < 64 && editDistance(name, s) == 1 })
+		similar := slices.IndexFunc(known, func(s string) bool { return len(name) < 64 && typo.Distance(name, s) == 1 })
 		if name == "trust-first-key" {
 			a.Talk("note: %s is not read; pass --trust-first-key once instead", variable)
 		} else if similar >= 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/util/typo"
 )
 
 // executeWithSuggestions runs the command line that was set on root. A mistyped command or flag, at
@@ -203,7 +204,7 @@ func similarFlags(cmd *cobra.Command, err error) []string {
 // closest returns the names that are nearest to word, each with lead in front. A name qualifies if
 // it begins with word, or differs by one edit (two edits for a word of five or more letters).
 func closest(word string, names []string, lead string) []string {
-	const longestWord = 64 // no name is near this long, and editDistance is quadratic
+	const longestWord = 64 // no name is near this long, and typo.Distance is quadratic
 	if len(word) < 2 || len(word) > longestWord {
 		return nil
 	}
@@ -214,7 +215,7 @@ func closest(word string, names []string, lead string) []string {
 	}
 	var found []string
 	for _, name := range names {
-		distance := editDistance(word, name)
+		distance := typo.Distance(word, name)
 		if strings.HasPrefix(name, word) {
 			distance = min(distance, 1)
 		}
@@ -226,31 +227,6 @@ func closest(word string, names []string, lead string) []string {
 		}
 	}
 	return found
-}
-
-// editDistance counts the insertions, deletions, substitutions and swaps of adjacent bytes that turn
-// a into b (the optimal string alignment distance). Cobra's own measure counts a swap as two edits,
-// and a limit of two would make most three-letter commands suggestions for each other.
-func editDistance(a, b string) int {
-	d := make([][]int, len(a)+1)
-	for i := range d {
-		d[i] = make([]int, len(b)+1)
-		for j := range d[i] {
-			if i == 0 || j == 0 {
-				d[i][j] = i + j
-				continue
-			}
-			substitution := d[i-1][j-1]
-			if a[i-1] != b[j-1] {
-				substitution++
-			}
-			d[i][j] = min(substitution, d[i-1][j]+1, d[i][j-1]+1)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				d[i][j] = min(d[i][j], d[i-2][j-2]+1)
-			}
-		}
-	}
-	return d[len(a)][len(b)]
 }
 
 // unknownFlagHint returns advice for an unknown flag that needs more than a similar name, or "".

@@ -112,23 +112,3 @@ func TestNoGroupAcceptsAnUnknownSubcommand(t *testing.T) {
 		t.Errorf("grant lisa: exit code %d\n%s", code, stderr)
 	}
 }
-
-func TestEditDistance(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		a, b string
-		want int
-	}{
-		{"", "", 0},
-		{"", "get", 3},
-		{"list", "list", 0},
-		{"lsit", "list", 1},
-		{"veriy", "verify", 1},
-		{"get", "put", 2},
-		{"sotre", "stoer", 2},
-	} {
-		if got, back := editDistance(c.a, c.b), editDistance(c.b, c.a); got != c.want || back != c.want {
-			t.Errorf("%q and %q: distances %d and %d, expected %d", c.a, c.b, got, back, c.want)
-		}
-	}
-}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/util/spool"
 )
 
 // outputFiles keeps the output of a captured command in a temporary directory until it is recorded.
@@ -14,12 +15,12 @@ type outputFiles struct {
 	dir     string
 	encrypt bool // the class is encrypted, so the files are too
 	files   map[string]*os.File
-	spools  map[string]*cli.Spool
+	spools  map[string]*spool.File
 }
 
 func newOutputFiles(encrypt bool) (*outputFiles, error) {
 	dir, err := cli.MakeTempDir("graven-capture-")
-	return &outputFiles{dir, encrypt, map[string]*os.File{}, map[string]*cli.Spool{}}, err
+	return &outputFiles{dir, encrypt, map[string]*os.File{}, map[string]*spool.File{}}, err
 }
 
 // create returns the writer of a new output.
@@ -35,7 +36,7 @@ func (o *outputFiles) create(name string) (io.Writer, error) {
 	if o.files[name] = f; !o.encrypt {
 		return f, nil
 	}
-	o.spools[name] = cli.NewSpool(f)
+	o.spools[name] = spool.New(f)
 	return o.spools[name], nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd/tableload"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
+	"graven/internal/util/spool"
 )
 
 func loadCommand(a *cli.App) *cobra.Command {
@@ -166,10 +167,10 @@ func rereadable(ctx context.Context, a *cli.App, name string) (data *io.SectionR
 			_ = os.Remove(f.Name())
 		}
 	}
-	spool := cli.NewSpool(f)
-	if _, err = io.Copy(spool, in); err != nil {
+	copied := spool.New(f)
+	if _, err = io.Copy(copied, in); err != nil {
 		release()
 		return nil, "", nil, err
 	}
-	return spool.Reader(), "", release, nil
+	return copied.Reader(), "", release, nil
 }

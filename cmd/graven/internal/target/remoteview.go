@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	encrypted "graven/internal/util/spool"
 	"graven/proof"
 	"graven/record"
 	"graven/record/encryption"
@@ -283,7 +284,7 @@ func spool(ctx context.Context, r io.Reader) (all io.ReaderAt, size int64, err e
 	if err := os.Remove(f.Name()); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
-	s := cli.NewSpool(f)
+	s := encrypted.New(f)
 	if size, err = io.Copy(&cli.CtxWriter{Ctx: ctx, W: s}, io.MultiReader(bytes.NewReader(head), r)); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
