@@ -18,7 +18,7 @@ import (
 
 // release is the version that this source tree is, or will become. It is defined
 // only here: the packaging scripts ask the binary.
-const release = "0.2.0"
+const release = "0.3.0"
 
 // A stamp describes the source of a build as a list separated by commas: the
 // commit, its Unix time, any tags, and the word "modified" if the tree had changes.
