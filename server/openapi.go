@@ -139,6 +139,11 @@ var dataTable = []route{
 		pattern: "POST /sql/{vault}", does: "Runs SQL. The body is {sql, args}, with parameters $1, $2 and so on, or a list of such objects that run as one transaction. The response has columns, rows and a tag, or is a list with one result per object.",
 		body: anyJSON, use: readToEnd, status: "200", gives: anyJSON,
 	},
+	{pattern: "POST /sql/{vault}/sessions", does: "Opens an SQL session, which lasts as long as the response. The header Graven-Session has its id, and the body has the server's messages in PostgreSQL's protocol.", status: "200", gives: anyBytes},
+	{
+		pattern: "POST /sql/{vault}/sessions/{id}", does: "Sends the client's next bytes of PostgreSQL's protocol to its session. The request is safe to repeat.",
+		takes: []string{"query offset: the number of bytes that were sent before; required"}, body: anyBytes, use: readToEnd, status: "200", gives: anyJSON,
+	},
 	{pattern: "GET /sync/{vault}/position", does: "Returns the position of a mirror in this store, in one line. Requires the credential of the mirror's edge or the server's own token.", status: "200", gives: plainText},
 	{
 		pattern: "POST /sync/{vault}/delta", does: "Applies a delta to a mirror, and creates the mirror if it does not exist. If the body is cut off, the part that was received is kept.",

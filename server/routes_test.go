@@ -83,8 +83,8 @@ var entries = map[string]entry{
 	"POST /witnesses/{vault}/proposals": {right: manages, path: "/witnesses/VAULT/proposals", body: `{"policy":"none"}`, gone: "invalid_argument"},
 	"POST /documents/{vault}":           {right: manages, path: "/documents/VAULT", body: "none", gone: "invalid_argument"},
 
-	"GET /vaults":          {right: right{all: true}, path: "/vaults"},
-	"POST /checks/{vault}": {right: manages, path: "/checks/VAULT?quick=true"},
+	"GET /vaults":                             {right: right{all: true}, path: "/vaults"},
+	"POST /checks/{vault}":                    {right: manages, path: "/checks/VAULT?quick=true"},
 	"POST /checks/{vault}/snapshots/{number}": {right: manages, path: "/checks/VAULT/snapshots/99", gone: "not_found"},
 	"POST /backups/{vault}":                   {right: audits, path: "/backups/VAULT", body: `{}`, gone: "invalid_argument"},
 
@@ -104,6 +104,10 @@ var entries = map[string]entry{
 	"GET /timeproofs/{vault}":         {right: right{roles: proves.roles}, path: "/timeproofs/VAULT?subject=p%2Fa&stamped=true", gone: "failed_precondition"},
 
 	"GET /status": {right: right{all: true}, path: "/status"},
+
+	// This server has no SQL sessions, in which each statement is checked by itself.
+	"POST /sql/{vault}/sessions":      {right: right{all: true}, path: "/sql/VAULT/sessions", gone: "not_found"},
+	"POST /sql/{vault}/sessions/{id}": {right: right{all: true}, path: "/sql/VAULT/sessions/none?offset=0", body: "v", gone: "not_found"},
 
 	// This server is of no cluster.
 	"GET /cluster/status":               {right: nobodys, path: "/cluster/status", gone: "not_found"},

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"net/http"
 	"net/netip"
 	"runtime"
@@ -87,6 +88,9 @@ type Options struct {
 	// here. Its errors may have a method SQLState, for the code that PostgreSQL has for them. It
 	// counts its answers by [Guest.Keep].
 	SQL func(ctx context.Context, who *Guest, body []byte) (answer any, err error)
+	// SQLSession answers PostgreSQL's protocol on conn for a guest of /sql/VAULT/sessions, and closes conn; nil: there
+	// are no such sessions. It checks the guest's rights and records its reads, as for the SQL port.
+	SQLSession func(ctx context.Context, who *Guest, conn net.Conn)
 	// Shred carries out an erasure. The default destroys only data keys. For vaults with encrypted tables use sql.Shred,
 	// which also deletes their rows.
 	Shred func(ctx context.Context, v *graven.Vault, r retention.ShredRequest) (*retention.Report, error)
@@ -142,6 +146,7 @@ type Server struct {
 	downloads    *budget.Pool[caller] // memory of responses
 	downloadWait time.Duration
 
+	sessions sync.Map // id → its *sqlSession
 	ledgers  sync.Map // name of a vault → its *reads.Ledger
 	founding sync.Map // name of a vault → chan struct{}, with one place for who takes its ledger up
 	rotating sync.Map // name of a vault → chan struct{}, with one place for a rotation of its keys
@@ -254,6 +259,8 @@ func (s *Server) routes() map[string]http.HandlerFunc {
 		"GET /timeproofs/{vault}":                s.getTimeProof,
 		"GET /packages/{vault}":                  s.getPackage,
 		"POST /sql/{vault}":                      s.postSQL,
+		"POST /sql/{vault}/sessions":             s.openSQLSession,
+		"POST /sql/{vault}/sessions/{id}":        answerJSON(s.feedSQLSession),
 		"GET /sql/{vault}/proof":                 s.getRows,
 		"GET /values/{vault}/{key...}":           s.getValue,
 		"PUT /values/{vault}/{key...}":           s.putValue,

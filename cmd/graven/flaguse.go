@@ -36,7 +36,7 @@ type flagUse struct {
 // flagUses has one row for every command that can be run; a test checks that.
 var flagUses = []flagUse{
 	// The next three rows refuse --actor without --sign through --server, so a note would be wrong.
-	{"put, append, delete, apply, capture, import, ingest", "vault output actor sign", storeFlags, serverFlags},
+	{"put, append, delete, apply, capture, import, ingest, load", "vault output actor sign", storeFlags, serverFlags},
 	{
 		"retention set, retention extend, retention event, retention confirm-clock, hold place, hold release, timestamp off",
 		"vault output actor sign", storeFlags, serverFlags,
@@ -53,7 +53,6 @@ var flagUses = []flagUse{
 	{"retention, retention list, retention show, hold, hold list, keyring, keyring status", "vault output", storeFlags, serverFlags},
 	{"keyring backup, keyring restore, keyring forget, keyring rotate", "vault output" + storeFlags, "", ""},
 	{"grant, grant revoke", "vault output sign", storeFlags + " actor", serverFlags},
-	{"load", "vault output actor sign server" + storeFlags, "", ""}, // it refuses --server
 	{"log", "vault output actor", storeFlags, serverFlags},
 	{
 		"get, list, history, diff, find, show, export, prove, reads, status, key, checkpoint, grant list, " +

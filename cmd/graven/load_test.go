@@ -108,7 +108,7 @@ func TestLoadQuestions(t *testing.T) {
 		}
 	}
 	s.wantRun("a\n1\n", []string{"load", "new", "-"}, cli.ExitUsage, "--create")
-	if code, _, stderr := runWords(t, "load", "t", "-", "--server", "http://127.0.0.1:1"); code != cli.ExitUsage || !strings.Contains(stderr, "cannot write through") {
+	if code, _, stderr := runWords(t, "load", "t", "-", "--server", "no-url", "--trust-first-key"); code != cli.ExitUsage || !strings.Contains(stderr, "expected a URL") {
 		t.Errorf("with --server: exit code %d: %s", code, stderr)
 	}
 }

@@ -28,7 +28,8 @@ type conn struct {
 	early  *early // what it reads from
 	out    *outlet
 	secure bool
-	number uint32 // it and the secret end a statement from outside
+	tunnel *tunnel // nil unless it came through ServeTunnel
+	number uint32  // it and the secret end a statement from outside
 	secret []byte
 
 	ctx      context.Context
@@ -152,6 +153,8 @@ func (c *conn) serve(ctx context.Context) {
 	start, ok, err := c.greet()
 	switch {
 	case err != nil || !ok:
+	case c.tunnel != nil:
+		err = c.tunnel.login(c, start)
 	case c.server.opts.Elsewhere != nil:
 		err = c.forward(start)
 	default:
@@ -245,7 +248,11 @@ func (c *conn) fail(err error, severity string) {
 	if c.report(e); e.Code == sqlstate.Internal && c.ended == nil {
 		c.server.opts.Logger.Error("a statement failed with an internal error", "err", err)
 	}
-	c.out.Send(response(severity, e))
+	said := response(severity, e)
+	if c.tunnel != nil {
+		said.UnknownFields = c.tunnel.errorFields(errors.Join(e, err))
+	}
+	c.out.Send(said)
 }
 
 // notify tells what is no error.

@@ -92,7 +92,7 @@ func (c *conn) copyIn(st *syntax.Copy) error {
 	defer c.cancellable(stop)()
 	c.turn(ctx, stop)
 	control.Waiting = func() func() { return c.watched(stop, copyAhead) }
-	tag, err := in.Load(ctx, data, control)
+	tag, err := c.tunnel.load(ctx, in, data, control)
 	if err != nil {
 		return in.Told(err)
 	}

@@ -94,6 +94,11 @@ func (c *conn) login(start *pgproto3.StartupMessage) error {
 	if err != nil {
 		return err
 	}
+	return c.open(guest, database, user, trusted, start)
+}
+
+// open starts the session of a client that has been identified.
+func (c *conn) open(guest *Guest, database, user string, trusted bool, start *pgproto3.StartupMessage) (err error) {
 	if err := c.server.enter(c, database+"/"+guest.Actor, trusted); err != nil { // actors of two vaults are not the same person
 		return err
 	}

@@ -234,6 +234,16 @@ func (ds *databases) serve(ctx context.Context, l net.Listener, token string, se
 	})
 }
 
+// sessions returns [server.Options.SQLSession].
+func (ds *databases) sessions() func(context.Context, *server.Guest, net.Conn) {
+	w := wire.New(wire.Options{Logger: ds.log, Timeout: ds.timeout})
+	return func(ctx context.Context, guest *server.Guest, conn net.Conn) {
+		w.ServeTunnel(ctx, conn, guest.Vault(), func() (*wire.Guest, error) {
+			return ds.login(ctx, guest.Vault(), "", func() (*server.Guest, error) { return guest, nil })
+		})
+	}
+}
+
 // answerSQL answers clients of PostgreSQL until end is called.
 func answerSQL(ctx context.Context, l net.Listener, o wire.Options) (end func()) {
 	l = netutil.LimitListener(l, maxConnections()/2) // requests have as many again, and more

@@ -16,6 +16,8 @@ import (
 	"graven/cmd/graven/internal/sqlcmd/tableload"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/internal/util/spool"
+	"graven/sql/sqlstate"
+	"graven/sql/wire"
 )
 
 func loadCommand(a *cli.App) *cobra.Command {
@@ -35,9 +37,6 @@ func loadCommand(a *cli.App) *cobra.Command {
 			"  gunzip -c events.jsonl.gz | graven load events -",
 		Args: cli.Args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			if a.Conf.Server != "" {
-				return cli.Usage(`graven load cannot write through --server; use psql's \copy with the address given to graven serve --sql-listen, or stop the server and use --store`)
-			}
 			o.Table = argv[0]
 			return loadFile(cmd.Context(), a, argv[1], o, dryRun)
 		},
@@ -92,7 +91,10 @@ func loadFile(ctx context.Context, a *cli.App, name string, o tableload.Options,
 		bar.Show(0, done, size)
 	}
 	// A dry run also opens the vault for writing, because only then can it check an insert.
-	return withSQL(ctx, a, true, func(ctx context.Context, s sqlSession) error {
+	return withSQL(ctx, a, loads, map[string]string{wire.BatchParameter: "on"}, func(ctx context.Context, s *sqlSession) error {
+		if s.server != nil {
+			o.Writer = s.server
+		}
 		load, err := tableload.Prepare(ctx, s.Session, data, o)
 		if err != nil {
 			return loadError(name, interruption(ctx, err))
@@ -103,6 +105,9 @@ func loadFile(ctx context.Context, a *cli.App, name string, o tableload.Options,
 		added := load.Rows - load.Loaded
 		if !dryRun {
 			if added, err = load.Run(ctx); err != nil {
+				if sqlstate.Of(err) == sqlstate.Unknown {
+					a.Talk("note: the last batch may have been committed too; a resumed load finds that out")
+				}
 				a.Talk("%d of %d rows are loaded. Run the same command again to resume; correct the file first if the error is in it.", load.Loaded+added, load.Rows)
 				return loadError(name, interruption(ctx, err))
 			}

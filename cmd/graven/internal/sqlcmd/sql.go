@@ -2,23 +2,18 @@ package sqlcmd
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"graven"
-	"graven/client"
-	"graven/client/sqlview"
 	"graven/cmd/graven/internal/cli"
-	"graven/cmd/graven/internal/target"
 	"graven/sql"
 	"graven/sql/sqlstate"
+	"graven/sql/types"
 )
 
 func sqlCommand(a *cli.App) *cobra.Command {
@@ -32,8 +27,9 @@ func sqlCommand(a *cli.App) *cobra.Command {
 			"COPY in STATEMENT reads standard input or writes standard output. In a script, the rows of COPY FROM\n" +
 			"STDIN follow the statement, as pg_dump writes them. \\copy reads or writes a file, as in psql.\n" +
 			"docs/load.md has examples. For a file from a spreadsheet, use \"graven load\".\n\n" +
-			"With --server, queries run on this machine, over rows that the server has proven. To change tables\n" +
-			"on a server, use psql or another PostgreSQL client; see \"graven serve --sql-listen\".",
+			"With --server, the server runs the changes, and what it reports of them is unverified. Queries run on\n" +
+			"this machine, over rows that the server has proven. A note marks each result that has no proof,\n" +
+			"such as that of RETURNING.",
 		Example: "  graven sql 'CREATE TABLE orders (id int PRIMARY KEY, name text)'\n" +
 			"  graven sql \"SELECT * FROM orders AS OF SYSTEM TIME '2026-11-21'\"\n" +
 			"  graven sql 'COPY orders FROM STDIN (FORMAT csv, HEADER)' < orders.csv\n" +
@@ -52,7 +48,7 @@ func sqlCommand(a *cli.App) *cobra.Command {
 			case given:
 				return runFile(ctx, a, file)
 			case cli.IsTerminal(a.In):
-				return withSQL(ctx, a, true, func(ctx context.Context, s sqlSession) error { return converse(ctx, a, s) })
+				return withSQL(ctx, a, mayWrite, nil, func(ctx context.Context, s *sqlSession) error { return converse(ctx, a, s) })
 			default:
 				return runFile(ctx, a, "-")
 			}
@@ -62,67 +58,59 @@ func sqlCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// sqlSession is a session of the vault here, or of a server's, which only reads.
-type sqlSession struct {
-	*sql.Session
-	server *client.Client // nil: there is none
-}
-
-// withSQL opens a session.
-func withSQL(ctx context.Context, a *cli.App, writes bool, do func(ctx context.Context, s sqlSession) error) error {
-	on := func(l sql.Ledger, server *client.Client) (err error) {
-		db, err := sql.Open(l, sql.Options{Rand: rand.Reader, Now: time.Now, Name: a.Conf.Vault, ReadOnly: a.Conf.Server != ""})
-		if err != nil {
-			return err
-		}
-		s, err := db.Session(a.Conf.Actor)
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, s.Close()) }()
-		s.Notify = func(severity string, what *sqlstate.Error) {
-			a.Talk("%s: %s", severity, cli.OneLine(strings.TrimSuffix(what.Error(), " ("+what.Code+")")))
-		}
-		return do(ctx, sqlSession{s, server})
-	}
-	if a.Conf.Server == "" {
-		err := target.WithVault(ctx, a, !writes, func(v *graven.Vault) error {
-			return on(target.SignedTables(a, v), nil)
-		})
-		if errors.Is(err, graven.ErrLocked) {
-			err = cli.WithHint(err, "If that process is graven serve, change tables with psql or another PostgreSQL client, at the server's --sql-listen address.")
-		}
-		return err
-	}
-	r, err := target.Dial(ctx, a)
-	if err != nil {
-		return err
-	}
-	return on(&sqlview.Ledger{Client: r.Client, Context: ctx}, r.Client)
-}
-
-// refresh lets the next statement see the server's newest state. A transaction stays where it began.
-func (s sqlSession) refresh(ctx context.Context) error {
-	if s.server == nil || s.Status() != 'I' {
-		return nil
-	}
-	if err := s.server.Update(ctx); err != nil {
-		return target.Answered(err)
-	}
-	return nil
-}
-
 // A result is printed in blocks of so many rows or bytes. A result of one block appears whole or not at all.
 const (
 	ResultRows  = 10_000
 	resultBytes = 8 << 20
 )
 
-// oneStatement runs a statement and prints its rows.
-func oneStatement(ctx context.Context, a *cli.App, s sqlSession, st sql.Statement) (err error) {
-	if err := s.refresh(ctx); err != nil {
+// result collects the rows of a statement, and prints full blocks.
+type result struct {
+	a       *cli.App
+	names   []string
+	numeric []bool
+	rows    [][]*string
+	size    int
+	begun   bool // a block has been printed
+}
+
+func (r *result) column(name string, t types.Type) {
+	r.names, r.numeric = append(r.names, name), append(r.numeric, t.IsNumber())
+}
+
+func (r *result) add(row []*string) error {
+	if len(r.names) == 0 {
+		return nil
+	}
+	if len(r.rows) == ResultRows || r.size >= resultBytes {
+		if err := printResult(r.a, r.names, r.rows, r.numeric, !r.begun, false); err != nil {
+			return err
+		}
+		r.rows, r.size, r.begun = r.rows[:0], 0, true
+	}
+	for _, text := range row {
+		if text != nil {
+			r.size += len(*text)
+		}
+	}
+	r.rows = append(r.rows, row)
+	return nil
+}
+
+// end prints the last block, or the tag of a statement without columns.
+func (r *result) end(tag string, err error) error {
+	if err != nil {
 		return err
 	}
+	if len(r.names) == 0 {
+		r.a.Talk("%s", tag)
+		return nil
+	}
+	return printResult(r.a, r.names, r.rows, r.numeric, !r.begun, true)
+}
+
+// oneStatement runs a statement and prints its rows.
+func oneStatement(ctx context.Context, a *cli.App, s *sqlSession, st sql.Statement) (err error) {
 	p, err := s.Prepare(st, nil)
 	if err != nil {
 		return err
@@ -131,42 +119,19 @@ func oneStatement(ctx context.Context, a *cli.App, s sqlSession, st sql.Statemen
 	if len(p.Params()) > 0 {
 		return sqlstate.New(sqlstate.UndefinedParameter, "there is no parameter $1")
 	}
-	columns := p.Columns()
-	var names []string
-	var numeric []bool
+	columns, out := p.Columns(), &result{a: a}
 	for _, c := range columns {
-		names, numeric = append(names, c.Name), append(numeric, c.Type.IsNumber())
+		out.column(c.Name, c.Type)
 	}
-	var rows [][]*string
-	size, first := 0, true
-	tag, err := p.Run(ctx, nil, func(row []any) error {
-		if len(columns) == 0 {
-			return nil
-		}
-		if len(rows) == ResultRows || size >= resultBytes {
-			if err := printResult(a, names, rows, numeric, first, false); err != nil {
-				return err
-			}
-			rows, size, first = rows[:0], 0, false
-		}
-		out := make([]*string, len(row))
-		for i, v := range row {
-			if v != nil {
-				text := s.FormatValue(columns[i].Type, v)
-				out[i], size = &text, size+len(text)
+	return out.end(p.Run(ctx, nil, func(row []any) error {
+		texts := make([]*string, len(columns))
+		for i, c := range columns {
+			if row[i] != nil {
+				texts[i] = new(s.FormatValue(c.Type, row[i]))
 			}
 		}
-		rows = append(rows, out)
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	if len(columns) == 0 {
-		a.Talk("%s", tag)
-		return nil
-	}
-	return printResult(a, names, rows, numeric, first, true)
+		return out.add(texts)
+	}))
 }
 
 // printResult prints a block of rows: a table, CSV, or with --output json an object each. One value alone is

@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/sqlcmd/sqlscript"
 	"graven/local"
 	"graven/server"
 	"graven/sql"
@@ -50,13 +51,13 @@ func TestSQLOfServer(t *testing.T) {
 	defer s.Close()
 	var out bytes.Buffer
 	a := &cli.App{Out: &out, Err: io.Discard, Conf: cli.Config{Server: s.URL, Vault: "main", LogKey: v.VKeys()[0]}}
-	run := func(s sqlSession, text string) string {
+	run := func(s *sqlSession, text string) string {
 		t.Helper()
 		list, err := sql.Parse(text)
 		out.Reset()
 		for _, st := range list {
 			if err == nil {
-				err = oneStatement(t.Context(), a, s, st)
+				_, err = runCommand(t.Context(), a, s, &sqlscript.Command{Text: st.Text})
 			}
 		}
 		if err != nil {
@@ -64,9 +65,9 @@ func TestSQLOfServer(t *testing.T) {
 		}
 		return strings.Join(strings.Fields(out.String()), " ")
 	}
-	here := sqlSession{Session: own}
+	here := &sqlSession{Session: own}
 	run(here, `CREATE TABLE "a with id > 100" (id int PRIMARY KEY); INSERT INTO "a with id > 100" VALUES (1)`)
-	if err := withSQL(t.Context(), a, false, func(_ context.Context, there sqlSession) error {
+	if err := withSQL(t.Context(), a, onlyReads, nil, func(_ context.Context, there *sqlSession) error {
 		count := `SELECT count(*) AS n FROM "a with id > 100"`
 		for _, x := range []struct{ do, want string }{{"", "n 1"}, {"", "n 2"}, {"BEGIN", "n 3"}, {"", "n 3"}, {"COMMIT", "n 5"}} {
 			if got := run(there, x.do+";"+count); got != x.want {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
@@ -19,12 +20,14 @@ import (
 )
 
 // copyFrom runs a COPY FROM. line is the script's line that an error is about.
-func copyFrom(ctx context.Context, a *cli.App, s sqlSession, st *syntax.Copy, c *sqlscript.Command) (line int, err error) {
-	in, err := s.CopyIn(st)
-	if err != nil {
-		return c.Line, err
+func copyFrom(ctx context.Context, a *cli.App, s *sqlSession, server *serverSession, st *syntax.Copy, c *sqlscript.Command) (line int, err error) {
+	var in *sql.CopyIn
+	if server == nil {
+		if in, err = s.CopyIn(st); err != nil {
+			return c.Line, err
+		}
+		defer func() { err = errors.Join(err, in.Close()) }()
 	}
-	defer func() { err = errors.Join(err, in.Close()) }()
 	data := c.Data
 	if data == nil {
 		file, err := copyInput(ctx, a, c.File)
@@ -36,16 +39,22 @@ func copyFrom(ctx context.Context, a *cli.App, s sqlSession, st *syntax.Copy, c 
 			data = textfile.NewReader(file)
 		}
 	}
-	counted := &copyProgress{Reader: data, bar: a.NewProgress("copying")}
-	defer counted.bar.End()
-	// The session's notices come from another goroutine, so progress is shown only between batches.
-	tag, err := in.Load(ctx, counted, sql.CopyControl{Check: counted.show})
-	if err == nil {
+	var tag string
+	if server != nil {
+		tag, err = server.run(ctx, c.Text, request{commits: server.status == 'I', data: data})
+		line = server.line
+	} else {
+		counted := &copyProgress{Reader: data, bar: a.NewProgress("copying")}
+		defer counted.bar.End()
+		// The session's notices come from another goroutine, so progress is shown only between batches.
+		tag, err = in.Load(ctx, counted, sql.CopyControl{Check: counted.show})
+		line, _ = in.Failed()
+		err = in.Told(err)
+	}
+	switch {
+	case err == nil:
 		a.Talk("%s", tag)
 		return c.Line, nil
-	}
-	err = in.Told(err)
-	switch line, _ = in.Failed(); {
 	case line == 0:
 		return c.Line, err
 	case c.Data != nil:
@@ -86,23 +95,29 @@ func (c *copyProgress) show() error {
 	return nil
 }
 
-// copyTo runs a COPY TO, into a file or, if file is empty, to standard output.
-func copyTo(ctx context.Context, a *cli.App, s sqlSession, st *syntax.Copy, file string) (err error) {
-	if err := s.refresh(ctx); err != nil {
-		return err
+// copyTo runs a COPY TO, into the command's file or, if it has none, to standard output.
+func copyTo(ctx context.Context, a *cli.App, s *sqlSession, server *serverSession, st *syntax.Copy, c *sqlscript.Command) (err error) {
+	run := func(ctx context.Context, give func([]byte) error) (string, error) {
+		return server.show(ctx, sql.Statement{Statement: st}, c.Text, nil, give)
 	}
-	out, err := s.CopyOut(st)
-	if err != nil {
-		return err
+	if server == nil {
+		out, failed := s.CopyOut(st)
+		if failed != nil {
+			return failed
+		}
+		defer func() { err = errors.Join(err, out.Close()) }()
+		run = out.Run
 	}
-	defer func() { err = errors.Join(err, out.Close()) }()
-	to := a.Out
-	if file != "" {
-		f, failed := os.Create(expandHome(file))
+	to, empty := a.Out, func() error { return nil }
+	if c.File != "" {
+		f, failed := os.OpenFile(expandHome(c.File), os.O_RDWR|os.O_CREATE, 0o666)
 		if failed != nil {
 			return failed
 		}
 		defer func() { err = errors.Join(err, f.Close()) }()
+		if info, err := f.Stat(); err != nil || info.Mode().IsRegular() {
+			empty = sync.OnceValue(func() error { return f.Truncate(0) }) // not before a server has accepted the statement
+		}
 		to = f
 	} else if a.JSON() || a.CSV() {
 		a.Talk("note: --output has no effect on COPY, which has its own FORMAT option")
@@ -112,7 +127,10 @@ func copyTo(ctx context.Context, a *cli.App, s sqlSession, st *syntax.Copy, file
 		return cli.Usage("binary COPY data is not shown on a terminal; redirect it to a file")
 	}
 	w := bufio.NewWriterSize(to, 64<<10)
-	tag, err := out.Run(ctx, func(data []byte) error {
+	tag, err := run(ctx, func(data []byte) error {
+		if err := empty(); err != nil {
+			return err
+		}
 		if terminal {
 			data = []byte(cli.EscapeText(string(data), "\t\n"))
 		}
@@ -120,7 +138,7 @@ func copyTo(ctx context.Context, a *cli.App, s sqlSession, st *syntax.Copy, file
 		return err
 	})
 	if err == nil {
-		err = w.Flush()
+		err = errors.Join(empty(), w.Flush())
 	}
 	if err == nil {
 		a.Talk("%s", tag)

@@ -13,7 +13,7 @@ import (
 )
 
 // converse runs statements as they are typed. One that fails ends nothing.
-func converse(ctx context.Context, a *cli.App, s sqlSession) error {
+func converse(ctx context.Context, a *cli.App, s *sqlSession) error {
 	in := cli.UntilDone(ctx, a.In)
 	defer in.Close()
 	p := &prompter{a: a, in: bufio.NewReader(in)}

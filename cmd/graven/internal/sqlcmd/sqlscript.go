@@ -10,6 +10,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
 	"graven/sql"
+	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/textfile"
 )
@@ -42,17 +43,20 @@ func runFile(ctx context.Context, a *cli.App, name string) error {
 
 // runScript runs commands until one fails. A syntax error in the part that is read ahead lets none run.
 func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSource, o sqlscript.Options) error {
-	writes := false
-	o.Inspect = func(st sql.Statement) { writes = writes || sql.Writes(st) }
+	want := onlyReads
+	o.Inspect = func(st sql.Statement) {
+		if sql.Writes(st) {
+			want = writes
+		}
+	}
 	script, err := sqlscript.Open(in, o)
 	if err != nil {
 		return source.unreadable(err)
 	}
-	if a.Conf.Server != "" && writes {
-		return cli.Usage("with --server, graven sql can only read; to change tables, use psql with the address given to graven serve --sql-listen")
+	if !script.Whole() {
+		want = max(want, mayWrite)
 	}
-	writes = writes || !script.Whole()
-	return withSQL(ctx, a, writes, func(ctx context.Context, s sqlSession) error {
+	return withSQL(ctx, a, want, nil, func(ctx context.Context, s *sqlSession) error {
 		for {
 			c, err := script.Next()
 			if errors.Is(err, io.EOF) {
@@ -64,7 +68,7 @@ func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSourc
 				return source.failed(ctx, line, err)
 			}
 		}
-		if writes && s.Status() != 'I' {
+		if want != onlyReads && s.inTransaction() {
 			a.Talk("note: the statements end inside a transaction, so its changes were rolled back; add COMMIT to keep them")
 		}
 		return nil
@@ -72,7 +76,7 @@ func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSourc
 }
 
 // runCommand runs one command of a script. line is the script's line that an error is about.
-func runCommand(ctx context.Context, a *cli.App, s sqlSession, c *sqlscript.Command) (line int, err error) {
+func runCommand(ctx context.Context, a *cli.App, s *sqlSession, c *sqlscript.Command) (line int, err error) {
 	if err := ctx.Err(); err != nil {
 		return c.Line, err
 	}
@@ -87,30 +91,46 @@ func runCommand(ctx context.Context, a *cli.App, s sqlSession, c *sqlscript.Comm
 	if err != nil {
 		return c.Line, err
 	}
-	switch cp, isCopy := st.Statement.(*syntax.Copy); {
-	case !isCopy:
-		return c.Line, oneStatement(ctx, a, s, st)
-	case cp.From:
-		return copyFrom(ctx, a, s, cp, c)
-	default:
-		return c.Line, copyTo(ctx, a, s, cp, c.File)
+	if s.server != nil {
+		return s.route(ctx, a, st, c)
 	}
+	if err := s.refresh(ctx); err != nil {
+		return c.Line, err
+	}
+	if line, err = runStatement(ctx, a, s, nil, st, c); s.noServer != nil && sqlstate.Of(err) == sqlstate.ReadOnlyTransaction {
+		err = fmt.Errorf("cannot write through the server: %w", s.noServer)
+	}
+	return line, err
+}
+
+// runStatement runs a command's statement on the server, or here if server is nil.
+func runStatement(ctx context.Context, a *cli.App, s *sqlSession, server *serverSession, st sql.Statement, c *sqlscript.Command) (line int, err error) {
+	switch cp, isCopy := st.Statement.(*syntax.Copy); {
+	case isCopy && cp.From:
+		return copyFrom(ctx, a, s, server, cp, c)
+	case isCopy:
+		return c.Line, copyTo(ctx, a, s, server, cp, c)
+	case server != nil:
+		out := &result{a: a}
+		return c.Line, out.end(server.show(ctx, st, c.Text, out, nil))
+	}
+	return c.Line, oneStatement(ctx, a, s, st)
 }
 
 // reconnect resets the session, as a new connection of psql would.
-func reconnect(ctx context.Context, a *cli.App, s sqlSession, database string) error {
-	if s.Status() != 'I' {
+func reconnect(ctx context.Context, a *cli.App, s *sqlSession, database string) error {
+	if s.inTransaction() {
 		return errors.New(`\connect would roll back the open transaction; add COMMIT or ROLLBACK before it`)
 	}
 	if database != "" && database != a.Conf.Vault {
 		a.Talk(`note: \connect %s continues in vault %s; choose the vault with --vault`, cli.OneLine(database), a.Conf.Vault)
 	}
-	p, err := s.Prepare(sql.Statement{Statement: &syntax.Discard{What: "all"}}, nil)
-	if err != nil {
-		return err
+	if s.server != nil {
+		if _, err := s.server.run(ctx, "DISCARD ALL", request{}); err != nil || s.unverified {
+			return err
+		}
 	}
-	_, err = p.Run(ctx, nil, nil)
-	return errors.Join(err, p.Close())
+	return s.exec(ctx, sql.Statement{Statement: &syntax.Discard{What: "all"}})
 }
 
 // unreadable turns a mistake in the script into a usage error.

@@ -90,6 +90,7 @@ func (l *Load) describeTable(ctx context.Context) (table, error) {
 	for _, c := range result {
 		t = append(t, &column{name: c.Name, typ: c.Type, position: len(t), generated: !slices.Contains(in.Columns(), c.Name)})
 	}
+	l.limit = in.BatchRows()
 	return t, in.Close()
 }
 

@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"graven/cmd/graven/internal/sqlcmd/tabular"
@@ -53,6 +54,8 @@ type Options struct {
 	Again  bool // load every row, whatever was loaded before
 	Resume bool // skip the rows that a completed load of another file has brought
 
+	Writer Writer // nil: the session that examines the table
+
 	BatchRows int                                 // 0: as many as a COPY takes
 	Note      func(text string)                   // hears what was detected; may be nil
 	Progress  func(what string, done, size int64) // in bytes of the file; may be nil
@@ -70,6 +73,7 @@ type Load struct {
 	file     *tabular.File
 	size     int64
 	checksum uint32
+	limit    int       // rows that one transaction can take
 	columns  []*column // that are loaded
 	position position
 	zone     *time.Location // of TimeZone; nil: it has none, or a fixed offset
@@ -77,7 +81,10 @@ type Load struct {
 
 // Prepare examines a file and the table. An error about the file or the options is a [*tabular.Error].
 func Prepare(ctx context.Context, s *sql.Session, data *io.SectionReader, o Options) (*Load, error) {
-	l := &Load{session: s, opts: o, size: data.Size()}
+	l := &Load{session: s, opts: o, size: data.Size(), limit: newTableBatch}
+	if o.Writer == nil {
+		l.opts.Writer = sessionWriter{l}
+	}
 	if err := l.checkOptions(); err != nil {
 		return nil, err
 	}
@@ -161,6 +168,9 @@ func (l *Load) each(ctx context.Context, what string, do func(row tabular.Row) e
 // errChanged reports that two readings of the file differ.
 var errChanged = errors.New("the file changed while it was loaded; run the same command again when it is complete")
 
+// newTableBatch is [sql.CopyIn.BatchRows] for a table without indexes.
+const newTableBatch = 5000
+
 // batchBytes ends a batch of wide rows early.
 const batchBytes = 4 << 20
 
@@ -170,7 +180,7 @@ func (l *Load) Run(ctx context.Context) (committed int64, err error) {
 		return 0, nil
 	}
 	w := &batchWriter{load: l, hash: newRowHash(l.columns)}
-	defer func() { committed, err = w.committed, errors.Join(err, w.close(ctx)) }()
+	defer func() { committed = w.committed }()
 	if err := w.begin(ctx); err != nil {
 		return 0, err
 	}
@@ -210,7 +220,7 @@ func (l *Load) Run(ctx context.Context) (committed int64, err error) {
 // batchWriter commits rows together with the position after them.
 type batchWriter struct {
 	load      *Load
-	copy      *sql.CopyIn
+	copy      string // the statement
 	limit     int
 	batch     []sql.CopyRow
 	hash      *rowHash
@@ -220,6 +230,9 @@ type batchWriter struct {
 // begin opens the first transaction. It creates the table there, so that an early error leaves none.
 func (w *batchWriter) begin(ctx context.Context) (err error) {
 	l := w.load
+	if err := l.exec(ctx, "SELECT set_config('timezone', $1, false)", l.session.Setting("timezone")); err != nil {
+		return err
+	}
 	if err := l.exec(ctx, "BEGIN"); err != nil {
 		return err
 	}
@@ -231,14 +244,12 @@ func (w *batchWriter) begin(ctx context.Context) (err error) {
 	if err := l.preparePositions(ctx); err != nil {
 		return err
 	}
-	st := &syntax.Copy{Table: l.table, From: true}
+	var names []string
 	for _, c := range l.columns {
-		st.Columns = append(st.Columns, c.name)
+		names = append(names, quote(c.name))
 	}
-	if w.copy, err = l.session.CopyIn(st); err != nil {
-		return err
-	}
-	if w.limit = w.copy.BatchRows(); l.opts.BatchRows > 0 {
+	w.copy = "COPY " + l.Table() + " (" + strings.Join(names, ", ") + ") FROM STDIN"
+	if w.limit = l.limit; l.opts.BatchRows > 0 {
 		w.limit = min(w.limit, l.opts.BatchRows)
 	}
 	return nil
@@ -246,8 +257,7 @@ func (w *batchWriter) begin(ctx context.Context) (err error) {
 
 func (w *batchWriter) commit(ctx context.Context, complete bool) error {
 	l := w.load
-	if _, err := w.copy.Run(ctx, w.batch); err != nil {
-		line, column := w.copy.Failed()
+	if line, column, err := l.opts.Writer.Copy(ctx, w.copy, w.batch); err != nil {
 		bad, ok := errors.AsType[*sqlstate.Error](err)
 		if !ok || line == 0 {
 			return err
@@ -269,16 +279,6 @@ func (w *batchWriter) commit(ctx context.Context, complete bool) error {
 	w.committed += int64(len(w.batch))
 	w.batch = w.batch[:0]
 	return nil
-}
-
-func (w *batchWriter) close(ctx context.Context) (err error) {
-	if w.copy != nil {
-		err = w.copy.Close()
-	}
-	if w.load.session.Status() != 'I' {
-		err = errors.Join(err, w.load.exec(context.WithoutCancel(ctx), "ROLLBACK"))
-	}
-	return err
 }
 
 // RowError reports a row that the table has refused.

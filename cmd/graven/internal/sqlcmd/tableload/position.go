@@ -3,8 +3,10 @@ package tableload
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
+	"graven"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/sql/sqlstate"
 )
@@ -13,7 +15,7 @@ const createPositions = `CREATE TABLE graven_loads (table_name text, load_number
 	row_count bigint NOT NULL, digest text NOT NULL, complete boolean NOT NULL, table_oid bigint NOT NULL, PRIMARY KEY (table_name, load_number))`
 
 // ofTable selects the loads of the table named $1. They include those under a name that it no longer has.
-const ofTable = " WHERE table_name = $1 OR table_oid = to_regclass($1)::oid::bigint AND to_regclass(table_name) IS NULL"
+const ofTable = " WHERE (table_name = $1 OR table_oid = to_regclass($1)::oid::bigint AND to_regclass(table_name) IS NULL)"
 
 // position is one row of graven_loads, and what must be done before it is first saved.
 type position struct {
@@ -135,14 +137,19 @@ func (l *Load) preparePositions(ctx context.Context) error {
 	case l.position.noTable:
 		return l.exec(ctx, createPositions)
 	case l.position.forget:
-		return l.exec(ctx, "DELETE FROM graven_loads"+ofTable, l.Table())
+		return l.exec(ctx, "DELETE FROM graven_loads"+ofTable+" AND load_number < $2", l.Table(), l.position.number)
 	}
 	return nil
 }
 
+// savePosition fails if another load has moved the position, as one through the same server can.
 func (l *Load) savePosition(ctx context.Context, h *rowHash, complete bool) error {
-	return l.exec(ctx, `INSERT INTO graven_loads VALUES ($1, $2, $3, $4, $5, $6, $7::text::regclass::oid::bigint) ON CONFLICT (table_name, load_number)
+	tag, err := l.opts.Writer.Exec(ctx, `INSERT INTO graven_loads VALUES ($1, $2, $3, $4, $5, $6, $7::text::regclass::oid::bigint) ON CONFLICT (table_name, load_number)
 		DO UPDATE SET source = excluded.source, row_count = excluded.row_count, digest = excluded.digest, complete = excluded.complete,
-		table_oid = excluded.table_oid`,
-		l.position.table, l.position.number, l.opts.Source, h.rows, h.sum(), complete, l.Table())
+		table_oid = excluded.table_oid WHERE graven_loads.row_count = $8`,
+		l.position.table, l.position.number, l.opts.Source, h.rows, h.sum(), complete, l.Table(), l.position.rows)
+	if l.position.rows = h.rows; err == nil && tag != "INSERT 0 1" {
+		return fmt.Errorf("%w: another load has written to %s since this one began", graven.ErrConflict, l.Table())
+	}
+	return err
 }

@@ -31,8 +31,43 @@ func (l *Load) query(ctx context.Context, give func(row []any), text string, arg
 	return errors.Join(err, p.Close())
 }
 
+// Writer runs the statements that change tables, in one session. After an error of [Load.Run], that session may be
+// in a transaction, which closing it rolls back.
+type Writer interface {
+	Exec(ctx context.Context, text string, args ...any) (tag string, err error)
+	// Copy runs a COPY FROM with these rows. line and column are those of [sql.CopyIn.Failed].
+	Copy(ctx context.Context, statement string, rows []sql.CopyRow) (line int, column string, err error)
+}
+
+// sessionWriter is the [Writer] of the load's own session.
+type sessionWriter struct{ *Load }
+
+func (w sessionWriter) Exec(ctx context.Context, text string, args ...any) (string, error) {
+	p, err := w.prepare(text)
+	if err != nil {
+		return "", err
+	}
+	tag, err := p.Run(ctx, args, func([]any) error { return nil })
+	return tag, errors.Join(err, p.Close())
+}
+
+func (w sessionWriter) Copy(ctx context.Context, statement string, rows []sql.CopyRow) (line int, column string, err error) {
+	list, err := sql.Parse(statement)
+	if err != nil {
+		return 0, "", err
+	}
+	in, err := w.session.CopyIn(list[0].Statement.(*syntax.Copy))
+	if err != nil {
+		return 0, "", err
+	}
+	_, err = in.Run(ctx, rows)
+	line, column = in.Failed()
+	return line, column, errors.Join(err, in.Close())
+}
+
 func (l *Load) exec(ctx context.Context, text string, args ...any) error {
-	return l.query(ctx, func([]any) {}, text, args...)
+	_, err := l.opts.Writer.Exec(ctx, text, args...)
+	return err
 }
 
 // resultOf returns the columns that a query would have.

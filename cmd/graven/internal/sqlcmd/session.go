@@ -1,0 +1,104 @@
+package sqlcmd
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"strings"
+	"time"
+
+	"graven"
+	"graven/client/sqlview"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/sql"
+	"graven/sql/sqlstate"
+)
+
+// sqlSession is a session of the vault here. With --server it only reads, and a second one on the server writes.
+type sqlSession struct {
+	*sql.Session                // nil if the grant allows no proofs
+	remote       *target.Remote // nil without --server
+
+	server     *serverSession  // nil if there is none
+	noServer   error           // why it could not be opened
+	pending    []sql.Statement // see replay
+	changed    bool            // the server's transaction has done more than the one here
+	unverified bool            // all queries must run on the server
+}
+
+// intent is what is known of a session's statements before it begins.
+type intent int
+
+const (
+	onlyReads intent = iota
+	mayWrite
+	writes
+	loads // writes, and examines the tables here
+)
+
+// withSQL opens a session. parameters are for the session on a server.
+func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string]string, do func(ctx context.Context, s *sqlSession) error) (err error) {
+	s := &sqlSession{}
+	on := func(l sql.Ledger) (err error) {
+		db, err := sql.Open(l, sql.Options{Rand: rand.Reader, Now: time.Now, Name: a.Conf.Vault, ReadOnly: a.Conf.Server != "" && want != loads})
+		if err != nil {
+			return err
+		}
+		if s.Session, err = db.Session(a.Conf.Actor); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, s.Close()) }()
+		s.Notify = func(severity string, what *sqlstate.Error) { notify(a, severity, what) }
+		return do(ctx, s)
+	}
+	if a.Conf.Server == "" {
+		return target.WithVault(ctx, a, want == onlyReads, func(v *graven.Vault) error { return on(target.SignedTables(a, v)) })
+	}
+	s.remote, err = target.Dial(ctx, a)
+	// A grant on tables alone gets no checkpoints, but may write.
+	s.unverified = errors.Is(err, graven.ErrDenied) && (want == mayWrite || want == writes)
+	if err != nil && !s.unverified {
+		return err
+	}
+	if want != onlyReads {
+		if s.server, s.noServer = dialSession(ctx, a, parameters); s.noServer == nil {
+			defer s.server.end()
+		} else if want != mayWrite || s.unverified { // otherwise queries still work, as with an older server
+			return s.noServer
+		}
+	}
+	if s.unverified {
+		return do(ctx, s)
+	}
+	return on(&sqlview.Ledger{Client: s.remote.Client, Context: ctx})
+}
+
+func notify(a *cli.App, severity string, what *sqlstate.Error) {
+	a.Talk("%s", cli.OneLine(severity+": "+strings.TrimSuffix(what.Error(), " ("+what.Code+")")))
+}
+
+// refresh lets the next statement see the server's newest state. A transaction stays where it began.
+func (s *sqlSession) refresh(ctx context.Context) error {
+	if s.remote == nil || s.Status() != 'I' && len(s.pending) == 0 {
+		return nil
+	}
+	return s.remote.Refresh(ctx)
+}
+
+func (s *sqlSession) inTransaction() bool {
+	if s.server != nil {
+		return s.server.status != 'I'
+	}
+	return s.Status() != 'I'
+}
+
+// exec runs a statement here that has no rows.
+func (s *sqlSession) exec(ctx context.Context, st sql.Statement) error {
+	p, err := s.Prepare(st, nil)
+	if err != nil {
+		return err
+	}
+	_, err = p.Run(ctx, nil, nil)
+	return errors.Join(err, p.Close())
+}
