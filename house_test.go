@@ -294,7 +294,7 @@ func TestDiskIsPlain(t *testing.T) {
 }
 
 // engine lists the packages of the engine from the bottom up.
-var engine = []string{"base", "vaultdir", "logscan", "rules", "signingkeys", "datakeys", "clockwatch", "pace", "ledger", "founding", "snapshot", "prove", "vault", "store"}
+var engine = []string{"base", "damage", "vaultdir", "logscan", "rules", "signingkeys", "datakeys", "clockwatch", "pace", "ledger", "founding", "snapshot", "prove", "vault", "store"}
 
 // TestEngineLayers keeps the engine's packages in their order. Other packages use the engine through the root package.
 // Only the cluster, which replicates below that API, uses it directly. The envelope's guest sizes its groups with pace.
