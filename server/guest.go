@@ -27,17 +27,20 @@ type Guest struct {
 // Guest finds out who shows a token.
 func (s *Server) Guest(ctx context.Context, vault, token string) (*Guest, error) {
 	who, term, err := s.bearer(ctx, token)
-	if err != nil {
-		return nil, err
-	}
-	return &Guest{server: s, vault: vault, who: who, lease: term}, nil
+	return s.login(vault, who, term, err)
 }
 
 // GatewayGuest is like [Server.Guest] for a client whose ID token a gateway has verified. The credential
 // is a result of [GatewayTokenCredential], and must not come from the client.
 func (s *Server) GatewayGuest(ctx context.Context, vault, credential string) (*Guest, error) {
 	who, term, err := s.known(ctx, decodeIdentity(credential))
+	return s.login(vault, who, term, err)
+}
+
+// login counts a login that has failed with err, or else returns the guest.
+func (s *Server) login(vault string, who caller, term *lease, err error) (*Guest, error) {
 	if err != nil {
+		s.observe("SQL", err, time.Now())
 		return nil, err
 	}
 	return &Guest{server: s, vault: vault, who: who, lease: term}, nil
