@@ -23,6 +23,7 @@ import (
 	"graven/internal/service/retentionwire"
 	"graven/reads"
 	"graven/record"
+	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
 )
 
@@ -31,9 +32,7 @@ import (
 // records nothing is an error, and no leak.
 
 const (
-	purposeHeader = "Graven-Purpose" // what somebody reads for
-	caseHeader    = "Graven-Case"    // and the case that it belongs to
-	readHeader    = "Graven-Read"    // the record of the read ledger that has the read
+	readHeader    = "Graven-Read" // the record of the read ledger that has the read
 	receiptHeader = "Graven-Read-Checkpoint"
 )
 
@@ -61,8 +60,8 @@ func (d *desk) owe() error {
 	d.body.checking.Lock()
 	d.body.owes = d
 	d.body.checking.Unlock()
-	if _, purpose := d.open.Reads(); purpose && d.body.request.Header.Get(purposeHeader) == "" {
-		return invalid("vault %q requires a purpose for each read; send the header %s: …, or use graven --read-for", d.open.Name(), purposeHeader)
+	if _, purpose := d.open.Reads(); purpose && d.body.request.Header.Get(routes.PurposeHeader) == "" {
+		return invalid("vault %q requires a purpose for each read; send the header %s: …, or use graven --read-for", d.open.Name(), routes.PurposeHeader)
 	}
 	return nil
 }
@@ -119,7 +118,7 @@ func (b *body) record(e reads.Event, items *reads.Items) error {
 	if d == nil {
 		return nil
 	}
-	e.Purpose, e.Case = b.request.Header.Get(purposeHeader), b.request.Header.Get(caseHeader)
+	e.Purpose, e.Case = b.request.Header.Get(routes.PurposeHeader), b.request.Header.Get(routes.CaseHeader)
 	concealSQL(d, b.request, &e, items)
 	r, err := b.s.record(b.request.Context(), d, e, items)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"graven/audit/pack/export"
 	"graven/reads"
 	"graven/server/conditional"
+	"graven/server/internal/routes"
 )
 
 // An export reads much of a vault, and holds some tens of MiB outside the budget of responses.
@@ -49,11 +50,8 @@ func (e *exports) enter(who caller, what string) (leave func(), err error) {
 	}, nil
 }
 
-// packageTables is the query parameter that may be repeated.
-const packageTables = "table"
-
 func parsePackageQuery(q url.Values) (s pack.Selection, o export.Options, err error) {
-	s = pack.Selection{Prefix: []byte(q.Get("prefix")), Tables: q[packageTables], Hold: q.Get("hold")}
+	s = pack.Selection{Prefix: []byte(q.Get("prefix")), Tables: q[routes.PackageTables], Hold: q.Get("hold")}
 	if err := flagsOf(q, map[string]*bool{"log": &s.WithLog, "unsigned": &o.Unsigned}); err != nil {
 		return s, o, err
 	}

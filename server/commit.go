@@ -14,13 +14,14 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
 )
 
 func (l *ledger) Commit(ctx context.Context, r *connect.Request[ledgerpb.CommitRequest]) (*connect.Response[ledgerpb.CommitResponse], error) {
-	if id := r.Header().Get(idempotencyHeader); id != "" {
+	if id := r.Header().Get(routes.IdempotencyHeader); id != "" {
 		if r.Msg.Id != "" && r.Msg.Id != id {
-			return nil, invalid("the header %s is %.100q, but the field id is %.100q; set only one of them", idempotencyHeader, id, r.Msg.Id)
+			return nil, invalid("the header %s is %.100q, but the field id is %.100q; set only one of them", routes.IdempotencyHeader, id, r.Msg.Id)
 		}
 		r.Msg.Id = id
 	}

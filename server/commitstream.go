@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/service/errkind"
+	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
@@ -22,10 +23,7 @@ import (
 //   - Each transaction is authenticated, rate-limited and counted as a call is, and its error has the same details.
 //   - A consistency proof starts at the newest checkpoint that the stream has carried for the vault, if
 //     that is newer than known_size. So each checkpoint is proven once, and the proofs form a chain.
-const (
-	streamHeader  = "Graven-Stream"
-	streamOfCalls = "calls"
-)
+const ()
 
 const (
 	// streamAhead is how many transactions of a stream may wait for their answers.
@@ -67,9 +65,9 @@ type streamed struct {
 func (l *ledger) CommitStream(ctx context.Context, conn *connect.BidiStream[ledgerpb.CommitRequest, ledgerpb.CommitStreamResponse]) error {
 	in, ahead := bodyOf(ctx), streamAhead
 	s := &commitStream{ledger: l, conn: conn, in: in, idle: make(chan *streamed)}
-	if kind := conn.RequestHeader().Get(streamHeader); kind != "" {
-		if kind != streamOfCalls {
-			return invalid("%s %.100q: expected %s", streamHeader, kind, streamOfCalls)
+	if kind := conn.RequestHeader().Get(routes.StreamHeader); kind != "" {
+		if kind != routes.StreamOfCalls {
+			return invalid("%s %.100q: expected %s", routes.StreamHeader, kind, routes.StreamOfCalls)
 		}
 		if err := conn.Send(&ledgerpb.CommitStreamResponse{}); err != nil {
 			return err

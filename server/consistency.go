@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/server/internal/routes"
 )
 
 // Where several machines hold a vault, each answers from its own replica, and a request says how new
@@ -25,10 +26,8 @@ import (
 // What writes is decided by the leader, whichever node it came to. For that alone who may write is
 // known here as it was a second ago, or later.
 const (
-	consistencyHeader = "Graven-Consistency"
-	afterHeader       = "Graven-After"
-	positionHeader    = "Graven-Position"
-	nodeHeader        = "Graven-Node"
+	positionHeader = "Graven-Position"
+	nodeHeader     = "Graven-Node"
 )
 
 // grantsWithin is how old the grants may be by which a write is allowed.
@@ -57,23 +56,23 @@ func demandOf(r *http.Request) (d demand, err error) {
 	} else if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		d.age, writes = grantsWithin, true
 	}
-	switch text := r.Header.Get(consistencyHeader); {
+	switch text := r.Header.Get(routes.ConsistencyHeader); {
 	case text == "" || text == "linearizable":
 	case text == "eventual":
 		d.age = -1
 	default:
 		bound, ok := strings.CutPrefix(text, "bounded=")
 		if d.age, err = time.ParseDuration(bound); err != nil || !ok || d.age <= 0 {
-			return d, invalid("%s %q: expected linearizable, eventual, or a bound such as bounded=5s", consistencyHeader, text)
+			return d, invalid("%s %q: expected linearizable, eventual, or a bound such as bounded=5s", routes.ConsistencyHeader, text)
 		}
 	}
 	if writes && (d.age < 0 || d.age > grantsWithin) { // what a request asks for must not outlive a grant
 		d.age = grantsWithin
 	}
-	if text := r.Header.Get(afterHeader); text != "" {
+	if text := r.Header.Get(routes.AfterHeader); text != "" {
 		seq, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			return d, invalid("%s %q: expected a record number", afterHeader, text)
+			return d, invalid("%s %q: expected a record number", routes.AfterHeader, text)
 		}
 		d.after = &seq
 	}
@@ -118,13 +117,13 @@ func (s *Server) reach(ctx context.Context, v *graven.Vault) error {
 	case want.after == nil || size > *want.after:
 		return nil
 	case s.opts.Cluster == nil:
-		return fmt.Errorf("%s %d: %w: the log has %d records", afterHeader, *want.after, graven.ErrFuture, size)
+		return fmt.Errorf("%s %d: %w: the log has %d records", routes.AfterHeader, *want.after, graven.ErrFuture, size)
 	}
 	within, cancel := context.WithTimeout(ctx, freshWithin)
 	defer cancel()
 	_, err := s.await(within, v, *want.after)
 	if err != nil && within.Err() != nil && ctx.Err() == nil { // the deadline is not the caller's
-		err = fmt.Errorf("%s %d: %w: this node had %d records, and did not catch up within %v", afterHeader, *want.after, graven.ErrBusy, size, freshWithin)
+		err = fmt.Errorf("%s %d: %w: this node had %d records, and did not catch up within %v", routes.AfterHeader, *want.after, graven.ErrBusy, size, freshWithin)
 	}
 	return err
 }

@@ -253,7 +253,7 @@ func (s *Server) proposeWitnesses(r *http.Request) (*proof.Proposal, error) {
 		return nil, err
 	}
 	var change cosign.Change
-	if err := json.NewDecoder(r.Body).Decode(&change); err != nil { // see rules.prepareBody
+	if err := json.NewDecoder(r.Body).Decode(&change); err != nil { // see prepareBody
 		return nil, invalid("expected {policy, mirrors, wait_ms}: %v", err)
 	}
 	return change.Propose(v)
@@ -265,7 +265,7 @@ func (s *Server) proposeAuthority(r *http.Request) (*proof.Proposal, error) {
 		return nil, err
 	}
 	var change graven.AuthorityChange
-	if err := json.NewDecoder(r.Body).Decode(&change); err != nil { // see rules.prepareBody
+	if err := json.NewDecoder(r.Body).Decode(&change); err != nil { // see prepareBody
 		return nil, invalid("expected {newKeys, logKey, cosignerKey, add, remove, threshold}: %v", err)
 	}
 	if change.NewKeys && !callerOf(r.Context()).root {

@@ -21,8 +21,6 @@ import (
 // the key of each value, with which a client encrypts the plaintext again and compares the result with a proof.
 
 const (
-	classHeader    = "Graven-Class"
-	subjectHeader  = "Graven-Data-Subject" // a header, because proxies log queries
 	valueKeyHeader = "Graven-Value-Key"
 )
 

@@ -1,14 +1,21 @@
 package server
 
 import (
-	"maps"
 	"slices"
 	"testing"
 	"time"
 )
 
 // Routes are the plain ones, for tests that must not forget any.
-func (s *Server) Routes() []string { return slices.Sorted(maps.Keys(s.routes())) }
+func (s *Server) Routes() (patterns []string) {
+	for _, route := range append(s.adminRoutes(), s.dataRoutes()...) {
+		if !route.Open {
+			patterns = append(patterns, route.Pattern)
+		}
+	}
+	slices.Sort(patterns)
+	return patterns
+}
 
 // SetLookAgain says how long TLS files are taken as they were, for a test.
 func SetLookAgain(t *testing.T, d time.Duration) {

@@ -96,7 +96,7 @@ func (g *Guest) EnterTables(ctx context.Context, writes bool) (v *graven.Vault, 
 		return nil, "", nil, err
 	}
 	if writes && g.body != nil {
-		if err := checkSQLWrite(g.body.request); err != nil {
+		if err := g.server.sqlWrites.Check(g.body.request); err != nil {
 			g.refusal.Store(&err)
 			return nil, "", nil, err
 		}

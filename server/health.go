@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
@@ -35,7 +36,7 @@ func (s *Server) offerHealth() {
 	checker := &healthChecker{health: s.health, drained: s.drained}
 	mux := checker.handler(func(ctx context.Context) (func(), error) { return s.enterWatch(bodyOf(ctx).who) })
 	for _, name := range []string{"Check", "Watch"} { // the caller is unknown, so it gets little time
-		s.mux.Handle(healthPath+name, s.public(&rules{name: name, typed: true, unary: name == "Check", body: readToEnd}, maxHealth, 1.0/6, mux))
+		s.mux.Handle(healthPath+name, s.public(&routes.Rules{Name: name, Typed: true, Unary: name == "Check", Body: routes.ReadToEnd}, maxHealth, 1.0/6, mux))
 	}
 }
 
@@ -181,7 +182,7 @@ func (c *healthChecker) watch(ctx context.Context, service string, stream *conne
 // serving is the status of a service.
 func serving(service string, health func() Health) ledgerpb.HealthCheckResponse_ServingStatus {
 	known := service == "" || service == forWrites
-	for offered := range each(ledgerpb.File_server_ledgerpb_ledger_proto.Services()) {
+	for offered := range routes.Each(ledgerpb.File_server_ledgerpb_ledger_proto.Services()) {
 		known = known || service == string(offered.FullName())
 	}
 	switch {

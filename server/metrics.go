@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"graven"
+	"graven/server/internal/routes"
 )
 
 // metrics are what an operator watches. Their names begin with graven_.
@@ -56,14 +57,11 @@ func newMetrics(s *Server) *metrics {
 // Metrics answers with the server's metrics, for Prometheus. They name vaults: it belongs on
 // an address of its own.
 func (s *Server) Metrics() http.Handler {
-	return s.checked(&rules{name: "/metrics", query: []string{metricNames}}, promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{}))
+	return s.checked(&routes.Rules{Name: "/metrics", Query: []string{routes.MetricNames}}, promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{}))
 }
 
 // AddMetrics adds those of a collector to [Server.Metrics]. It panics if their names are taken.
 func (s *Server) AddMetrics(c prometheus.Collector) { s.metrics.registry.MustRegister(c) }
-
-// metricNames is the query parameter by which Prometheus selects metrics.
-const metricNames = "name[]"
 
 // vaultMetrics tell how each vault is when they are asked for.
 type vaultMetrics struct {

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/grpcreflect"
 
 	"graven"
+	"graven/server/internal/routes"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
 
@@ -31,8 +32,8 @@ func (s *Server) offerReflection() {
 			defer release()
 			handler.ServeHTTP(w, r)
 		})
-		route := &rules{name: "ServerReflectionInfo", typed: true, body: messages}
-		s.mux.Handle(path+route.name, s.public(route, maxAsk, wholeBody, counted))
+		route := &routes.Rules{Name: "ServerReflectionInfo", Typed: true, Body: routes.Messages}
+		s.mux.Handle(path+route.Name, s.public(route, maxAsk, wholeBody, counted))
 	}
 }
 
@@ -62,7 +63,7 @@ func healthReflection() *http.ServeMux {
 
 // public serves a procedure that requires no credential. Its request may have limit bytes, and has
 // so many pauses to arrive.
-func (s *Server) public(route *rules, limit int64, pauses float64, next http.Handler) http.Handler {
+func (s *Server) public(route *routes.Rules, limit int64, pauses float64, next http.Handler) http.Handler {
 	next = s.checked(route, next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b := s.newBody(w, r)

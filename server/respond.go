@@ -18,6 +18,7 @@ import (
 	"graven/record"
 	"graven/server/conditional"
 	"graven/server/digest"
+	"graven/server/internal/routes"
 )
 
 // vary adds request headers to Vary. It keeps them in one line, since some caches read only one.
@@ -32,7 +33,7 @@ func private(w http.ResponseWriter, r *http.Request, policy string) {
 		policy = "no-store"
 	}
 	w.Header().Set("Cache-Control", "private, "+policy)
-	vary(w.Header(), "Authorization", consistencyHeader, afterHeader)
+	vary(w.Header(), "Authorization", routes.ConsistencyHeader, routes.AfterHeader)
 }
 
 // selection is what the preconditions and the Range header of a GET or HEAD select of a resource.

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -31,6 +30,7 @@ import (
 	"graven/record/retention"
 	"graven/server/accesskey"
 	"graven/server/budget"
+	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
@@ -141,7 +141,9 @@ type Server struct {
 	watch atomic.Int64  // streams of the health service, which everybody may open
 	turns chan struct{} // of reads that may take seconds
 
-	failures *rate.Limiter // of lines in the log
+	openAPI   func() []byte
+	sqlWrites *routes.Rules // for a request to /sql/ once a statement writes
+	failures  *rate.Limiter // of lines in the log
 
 	downloads    *budget.Pool[caller] // memory of responses
 	downloadWait time.Duration
@@ -183,29 +185,20 @@ func New(store Store, o Options) (*Server, error) {
 	s.metrics, s.failures = newMetrics(s), rate.NewLimiter(failuresPerSecond, failureBurst)
 	s.s3 = newS3Gate(s)
 	s.downloads, s.downloadWait = newDownloads(o.Memory), downloadWait
-	for route, h := range s.openRoutes() {
-		s.mux.Handle(route, s.checked(rulesOf(strings.TrimSuffix(route, "{$}")), h))
-	}
-	if o.Console != nil {
-		s.mux.Handle("/console/", o.Console)
-		s.mux.Handle("/console", s.checked(rulesOf("GET /"), http.HandlerFunc(toConsole))) // the mux would redirect to an absolute path
-	}
-	for route, h := range s.routes() {
-		s.mux.Handle(route, s.counted(route, s.admit(s.checked(rulesOf(route), h))))
-	}
+	s.offerRoutes()
 	with := connect.WithHandlerOptions(connect.WithReadMaxBytes(maxRequest+messageHead+1), connect.WithCompressMinBytes(minCompressed), languages,
 		connect.WithInterceptors(&observer{s}, connect.UnaryInterceptorFunc(metered)))
 	services := map[string]http.Handler{}
 	_, services[ledgerpbconnect.LedgerServiceName] = ledgerpbconnect.NewLedgerServiceHandler(&ledger{s}, with)
 	_, services[ledgerpbconnect.AdminServiceName] = ledgerpbconnect.NewAdminServiceHandler(&administration{ledger{s}}, with)
 	_, services[ledgerpbconnect.RetentionServiceName] = ledgerpbconnect.NewRetentionServiceHandler(&retentionService{ledger{s}}, with)
-	for service := range each(ledgerpb.File_server_ledgerpb_ledger_proto.Services()) {
-		for m := range each(service.Methods()) {
-			h := s.checked(typedRules(m), services[string(service.FullName())])
+	for service := range routes.Each(ledgerpb.File_server_ledgerpb_ledger_proto.Services()) {
+		for m := range routes.Each(service.Methods()) {
+			h := s.checked(routes.TypedRules(m), services[string(service.FullName())])
 			if m.Name() == "Commit" {
 				h = s.withUploadedBody(h)
 			}
-			s.mux.Handle(procedure(m), s.admit(h))
+			s.mux.Handle(routes.Procedure(m), s.admit(h))
 		}
 	}
 	s.offerHealth()
@@ -219,79 +212,14 @@ func New(store Store, o Options) (*Server, error) {
 	return s, nil
 }
 
-// openRoutes are the plain routes that require no credential.
-func (s *Server) openRoutes() map[string]http.HandlerFunc {
-	open := map[string]http.HandlerFunc{
-		"GET /livez":                    func(w http.ResponseWriter, r *http.Request) { send(w, r, plainUTF8, []byte("ok\n")) },
-		"GET /readyz":                   s.readyz,
-		"GET /openapi.json":             getOpenAPI,
-		"OPTIONS /uploads/{vault}":      s.optionsUpload,
-		"OPTIONS /uploads/{vault}/{id}": s.optionsUpload,
-	}
-	if s.opts.Console != nil {
-		open["GET /{$}"] = toConsole
-	}
-	return open
-}
-
 // toConsole redirects to the console. The location is relative, because a proxy may have added a path prefix.
 func toConsole(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Location", "console/")
 	w.WriteHeader(http.StatusFound)
 }
 
-// routes are the plain ones that somebody must be known for. Those of the typed API stand in
-// ledger.proto.
-func (s *Server) routes() map[string]http.HandlerFunc {
-	routes := map[string]http.HandlerFunc{
-		"GET /log/{vault}/{path...}":             s.getLog,
-		"GET /witnesses/{vault}":                 s.witnesses,
-		"PUT /witnesses/{vault}":                 s.witnesses,
-		"GET /timestamps/{vault}":                s.getTimestamps,
-		"PUT /timestamps/{vault}":                s.putTimestamps,
-		"POST /timestamps/{vault}/stamps":        s.postStamp,
-		"POST /timestamps/{vault}/renewals":      s.postRenewal,
-		"GET /timestamps/{vault}/evidence/{seq}": s.getEvidence,
-		"GET /anchoring/{vault}":                 s.getAnchoring,
-		"PUT /anchoring/{vault}":                 s.putAnchoring,
-		"GET /anchoring/{vault}/anchors":         s.getAnchors,
-		"POST /anchoring/{vault}/anchors":        s.postAnchor,
-		"GET /timeproofs/{vault}":                s.getTimeProof,
-		"GET /packages/{vault}":                  s.getPackage,
-		"POST /sql/{vault}":                      s.postSQL,
-		"POST /sql/{vault}/sessions":             s.openSQLSession,
-		"POST /sql/{vault}/sessions/{id}":        answerJSON(s.feedSQLSession),
-		"GET /sql/{vault}/proof":                 s.getRows,
-		"GET /values/{vault}/{key...}":           s.getValue,
-		"PUT /values/{vault}/{key...}":           s.putValue,
-		"DELETE /values/{vault}/{key...}":        s.deleteValue,
-		"GET /values/{vault}":                    s.getValue,
-		"PUT /values/{vault}":                    s.putValue,
-		"DELETE /values/{vault}":                 s.deleteValue,
-		"GET /records/{vault}/{seq}":             s.getOps,
-		"GET /records/{vault}/{seq}/{op}":        s.getOp,
-		"GET /records/{vault}/{seq}/policy":      s.getPolicy,
-		"GET /reads/{vault}":                     s.getReads,
-		"POST /uploads/{vault}":                  s.createUpload,
-		"HEAD /uploads/{vault}/{id}":             s.headUpload,
-		"PATCH /uploads/{vault}/{id}":            s.patchUpload,
-		"DELETE /uploads/{vault}/{id}":           s.deleteUpload,
-		"GET /sync/{vault}/position":             s.getPosition,
-		"POST /sync/{vault}/delta":               s.postDelta,
-		"GET /sync/{vault}/delta":                s.getDelta,
-		"GET /sync/{vault}/files/{path...}":      s.getFile,
-		"GET /status":                            s.getStatus,
-		"GET /cluster/status":                    s.manage,
-		"POST /cluster/nodes":                    s.manage,
-		"PUT /cluster/nodes/{name}":              s.manage,
-		"DELETE /cluster/nodes/{name}":           s.manage,
-		"PUT /cluster/membership":                s.manage,
-		"POST /cluster/transfer":                 s.manage,
-		"POST /cluster/vaults/{vault}/move":      s.manage,
-	}
-	maps.Copy(routes, s.adminRoutes())
-	return routes
-}
+// tenantHeader is read by the gateway, which passes it on.
+const tenantHeader = "Graven-Tenant"
 
 // exposed are the response headers that pages of other origins may read.
 const exposed = "Accept-Ranges, Content-Digest, Content-Range, ETag, Graven-Chunks, Graven-Error, Graven-Node, Graven-Position, Graven-Read, " +
@@ -362,18 +290,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fail(w, invalid("path %q: expected /log/VAULT/ or /sync/VAULT/files/ followed by a path", path))
 		return
 	}
-	if isStream(r) {
+	if routes.IsStream(r) {
 		unbuffered(w.Header())
 	}
 	if err := signedwire.Serve(w, r, s.mux); err != nil {
 		refuseAs(w, r, invalid("%v", err))
 	}
-}
-
-// isStream reports whether a request uses a protocol that can carry a stream of messages.
-func isStream(r *http.Request) bool {
-	kind := strings.ToLower(r.Header.Get("Content-Type"))
-	return !strings.HasPrefix(r.URL.Path, "/values/") && (strings.HasPrefix(kind, "application/connect+") || strings.HasPrefix(kind, "application/grpc"))
 }
 
 // Drain says on /readyz that no new requests should come, and ends the streams that would not

@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/reads"
+	"graven/server/internal/routes"
 )
 
 // newest returns a vault that shows everything that was acknowledged before the call, whatever the request demands.
@@ -25,7 +26,7 @@ func (s *Server) Replicated() bool { return s.opts.Cluster != nil }
 // The only errors are [graven.ErrBusy] and those of ctx: whether the vault exists is for those who may know.
 func (s *Server) CatchUp(ctx context.Context, vault string, age time.Duration) error {
 	b, _ := ctx.Value(bodyKey{}).(*body)
-	if !s.Replicated() || b != nil && b.request.Header.Get(consistencyHeader) != "" {
+	if !s.Replicated() || b != nil && b.request.Header.Get(routes.ConsistencyHeader) != "" {
 		return nil
 	}
 	_, err := s.find(context.WithValue(ctx, demandKey{}, demand{age: age}), vault)

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"graven"
+	"graven/server/internal/routes"
 )
 
 // sqlSession carries PostgreSQL's protocol over HTTP. The server's messages are one long response, and the client's
@@ -69,7 +70,7 @@ func (s *Server) openSQLSession(w http.ResponseWriter, r *http.Request) {
 
 // reachIfAsked honours Graven-After. Without it, only the session's statements open the vault.
 func (s *Server) reachIfAsked(r *http.Request) (err error) {
-	if r.Header.Get(afterHeader) != "" {
+	if r.Header.Get(routes.AfterHeader) != "" {
 		_, err = s.desk(r.Context(), r.PathValue("vault"))
 	}
 	return err

@@ -95,7 +95,7 @@ func (s *Server) proposedSettings(r *http.Request) (v *graven.Vault, settings st
 		stamping.Settings
 		Reason string `json:"reason"`
 	}
-	body := json.NewDecoder(r.Body) // see rules.prepareBody
+	body := json.NewDecoder(r.Body) // see prepareBody
 	body.DisallowUnknownFields()
 	if err := body.Decode(&sent); err != nil {
 		return nil, settings, by, invalid("expected {authorities, everySeconds, maxSkewSeconds, reason}: %v", err)

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/util/proxy"
+	"graven/server/internal/routes"
 )
 
 // The requests of tus 1.0.0, https://tus.io/protocols/resumable-upload.
@@ -20,8 +21,6 @@ const (
 	tusExtensions = "creation,creation-with-upload,expiration,checksum,termination"
 	// tusType is the media type of a body that holds bytes of an upload.
 	tusType = "application/offset+octet-stream"
-	// overrideHeader carries the method of a tus client that cannot send PATCH or DELETE.
-	overrideHeader = "X-Http-Method-Override"
 )
 
 // tusRequest prepares a request to /uploads/ before it is routed or authenticated. It returns the
@@ -29,11 +28,11 @@ const (
 func tusRequest(w http.ResponseWriter, r *http.Request) *http.Request {
 	w.Header().Set("Tus-Resumable", tusVersion)
 	w.Header().Set("Tus-Version", tusVersion) // required with OPTIONS and 412, and harmless elsewhere
-	if r.Header[overrideHeader] == nil {
+	if r.Header[routes.OverrideHeader] == nil {
 		return r
 	}
 	r = r.WithContext(r.Context()) // a copy: net/http still needs the method that was sent
-	r.Method = strings.Join(r.Header[overrideHeader], ",")
+	r.Method = strings.Join(r.Header[routes.OverrideHeader], ",")
 	return r
 }
 
@@ -120,7 +119,7 @@ func (s *Server) describeUpload(r *http.Request) (up *upload, first io.Reader, e
 	if up.metadata, err = uploadMetadata(r); err != nil {
 		return nil, nil, err
 	}
-	up.class = r.Header.Get(classHeader)
+	up.class = r.Header.Get(routes.ClassHeader)
 	if _, err := up.vault.CheckFiling(&graven.Tx{Class: up.class}); err != nil {
 		return nil, nil, err
 	}
@@ -165,8 +164,8 @@ func (s *Server) asksForUpload(r *http.Request) (*upload, error) {
 	if length, given := headerValue(r, "Upload-Length"); given && length != strconv.FormatInt(up.length, 10) {
 		return nil, invalid("Upload-Length %.40q: the upload has %d bytes, and its length cannot change", length, up.length)
 	}
-	if class := r.Header.Get(classHeader); class != "" && class != up.class {
-		return nil, invalid("%s %.70q differs from the class that the upload was created with, which cannot change", classHeader, class)
+	if class := r.Header.Get(routes.ClassHeader); class != "" && class != up.class {
+		return nil, invalid("%s %.70q differs from the class that the upload was created with, which cannot change", routes.ClassHeader, class)
 	}
 	return up, checkUploadHeaders(r)
 }

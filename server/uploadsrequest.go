@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"graven/server/internal/routes"
 )
 
 // A transaction can be larger than a proxy allows for one request. The client then uploads the body of
@@ -15,8 +17,6 @@ const (
 	// uploadKindHeader, with the value uploadKindRequest, creates an upload that holds a request body.
 	// The server repeats it in its responses, which tells the client that it was understood.
 	uploadKindHeader, uploadKindRequest = "Graven-Upload", "request"
-	// uploadedBodyHeader names such an upload as VAULT/ID.
-	uploadedBodyHeader = "Graven-Body"
 	// requestIdle is how long such an upload is kept after its last byte. It is short because the
 	// upload occupies the caller's share of memory.
 	requestIdle = 5 * time.Minute
@@ -47,7 +47,7 @@ func (s *Server) reserveRequest(r *http.Request, up *upload) error {
 // client can repeat the request.
 func (s *Server) withUploadedBody(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if name, given := headerValue(r, uploadedBodyHeader); given {
+		if name, given := headerValue(r, routes.UploadedBodyHeader); given {
 			body, err := s.uploadedBody(r, name)
 			if err != nil {
 				refuseAs(w, r, err)
@@ -62,10 +62,10 @@ func (s *Server) withUploadedBody(next http.Handler) http.Handler {
 func (s *Server) uploadedBody(r *http.Request, name string) ([]byte, error) {
 	vault, id, ok := strings.Cut(name, "/")
 	if !ok {
-		return nil, invalid("%s %.120q: expected VAULT/UPLOAD", uploadedBodyHeader, name)
+		return nil, invalid("%s %.120q: expected VAULT/UPLOAD", routes.UploadedBodyHeader, name)
 	}
 	if n, _ := io.ReadFull(r.Body, make([]byte, 1)); n > 0 {
-		return nil, invalid("a request with %s must have an empty body", uploadedBodyHeader)
+		return nil, invalid("a request with %s must have an empty body", routes.UploadedBodyHeader)
 	}
 	d, err := s.desk(r.Context(), vault)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"graven"
 	"graven/record"
 	"graven/server/conditional"
+	"graven/server/internal/routes"
 )
 
 // stateOf describes a version of a key for the evaluation of preconditions.
@@ -72,7 +73,7 @@ func (g *guardedWrite) evaluate(v *graven.Vault, key []byte) (cond *record.Cond,
 			return nil, err
 		}
 	}
-	if id := g.r.Header.Get(idempotencyHeader); id != "" {
+	if id := g.r.Header.Get(routes.IdempotencyHeader); id != "" {
 		if cond, used, err := g.firstCondition(v, id); used || err != nil {
 			return cond, err
 		}
@@ -134,7 +135,7 @@ func (g *guardedWrite) commit(d *desk, key []byte, add func(*graven.Tx, *record.
 				return nil, err
 			}
 		}
-		tx := &graven.Tx{Actor: d.actor(), ID: g.r.Header.Get(idempotencyHeader), Class: g.r.Header.Get(classHeader), DataSubject: g.r.Header.Get(subjectHeader)}
+		tx := &graven.Tx{Actor: d.actor(), ID: g.r.Header.Get(routes.IdempotencyHeader), Class: g.r.Header.Get(routes.ClassHeader), DataSubject: g.r.Header.Get(routes.SubjectHeader)}
 		add(tx, cond)
 		receipt, err = g.s.commit(g.r.Context(), d.open, tx)
 		if conflict, ok := errors.AsType[*graven.ConflictError](err); !ok || conflict.Key == "" {

@@ -19,6 +19,7 @@ import (
 	"graven/record"
 	"graven/record/encryption"
 	"graven/server/conditional"
+	"graven/server/internal/routes"
 )
 
 // asked finds what a request to /values/ is about, and who asks.
@@ -271,9 +272,9 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = guarded.beforeBody(v, key)
 	}
-	class := r.Header.Get(classHeader)
+	class := r.Header.Get(routes.ClassHeader)
 	if err == nil {
-		_, err = v.CheckFiling(&graven.Tx{Actor: d.actor(), ID: r.Header.Get(idempotencyHeader), Class: class, DataSubject: r.Header.Get(subjectHeader)})
+		_, err = v.CheckFiling(&graven.Tx{Actor: d.actor(), ID: r.Header.Get(routes.IdempotencyHeader), Class: class, DataSubject: r.Header.Get(routes.SubjectHeader)})
 	}
 	if err != nil {
 		fail(w, err)

@@ -69,7 +69,7 @@ func (s *Server) setWitnesses(r *http.Request, v *graven.Vault) error {
 		return fmt.Errorf("%w: only the server's own token can change a vault's witnesses", graven.ErrDenied)
 	}
 	var change cosign.Change
-	body := json.NewDecoder(r.Body) // see rules.prepareBody
+	body := json.NewDecoder(r.Body) // see prepareBody
 	body.DisallowUnknownFields()
 	if err := body.Decode(&change); err != nil {
 		return invalid("expected {policy, mirrors, wait_ms}: %v", err)

@@ -5,30 +5,39 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"graven"
 	"graven/proof"
 	"graven/server/digest"
+	"graven/server/internal/routes"
 )
 
-// bodyUse says how a handler reads its request body, and so when a digest must be checked.
-type bodyUse int
-
-const (
-	noBody    bodyUse = iota
-	readToEnd         // it changes nothing until it has read the entire body
-	piecewise         // it keeps each piece as it arrives
-	messages          // it answers each message of a stream as it arrives
-	smallJSON         // it decodes one small JSON object
-)
+// checked refuses a request that breaks the rules of its route, and passes on any other.
+func (s *Server) checked(route *routes.Rules, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		route.TidyHeaders(r)
+		err := route.Check(r)
+		var d download
+		defer d.release()
+		if r = r.WithContext(d.attach(r.Context(), s)); err == nil {
+			err = prepareBody(route, r)
+		}
+		switch {
+		case err == nil:
+			next.ServeHTTP(w, r)
+		case route.Typed:
+			refuseAs(w, r, err)
+		default:
+			fail(w, err)
+		}
+	})
+}
 
 const (
 	// maxDigested bounds a piecewise body with a digest, which waits in memory until it is checked.
@@ -41,35 +50,35 @@ const (
 
 // prepareBody checks the body of a request as far as possible now. It replaces r.Body so that a
 // wrong digest is an error before the handler changes anything.
-func (route *rules) prepareBody(r *http.Request) error {
+func prepareBody(route *routes.Rules, r *http.Request) error {
 	from, err := digest.NewReader(r.Body, r.Header, r.Trailer)
 	if err != nil {
 		return invalid("%v", err)
 	}
-	r.Body = &digested{from, r.Body, route.typed}
+	r.Body = &digested{from, r.Body, route.Typed}
 	b, _ := r.Context().Value(bodyKey{}).(*body) // nil on a route that needs no credential
 	switch {
-	case route.body == smallJSON:
+	case route.Body == routes.SmallJSON:
 		text, err := readWhole(r, maxSmallJSON)
 		if err != nil {
 			return err
 		}
 		r.Body = io.NopCloser(bytes.NewReader(text))
-		return route.checkFields(text, r.PathValue("name"))
-	case route.body == noBody || r.ContentLength == 0:
-		return route.skipBody(r)
-	case route.body == messages && from.Declared() && r.ContentLength < 0:
-		return invalid("%s acts on each message before the stream ends, so it cannot check a digest of the body; remove the digest, or send Content-Length", route.name)
-	case route.body == messages && from.Declared():
+		return route.CheckFields(text, r.PathValue("name"))
+	case route.Body == routes.NoBody || r.ContentLength == 0:
+		return skipBody(route, r)
+	case route.Body == routes.Messages && from.Declared() && r.ContentLength < 0:
+		return invalid("%s acts on each message before the stream ends, so it cannot check a digest of the body; remove the digest, or send Content-Length", route.Name)
+	case route.Body == routes.Messages && from.Declared():
 		err := readAhead(r, maxDigested, "stream with a digest")
 		held := b.take() // or else all of it would be given back with the first message
 		context.AfterFunc(r.Context(), func() { b.s.charge(b.who, -held) })
 		return err
-	case route.body == piecewise && from.Declared():
+	case route.Body == routes.Piecewise && from.Declared():
 		return readAhead(r, maxDigested, "body with a digest (send it in smaller parts)")
-	case route.body == readToEnd && b != nil && b.limit > 0 && r.ContentLength > b.limit+messageHead:
+	case route.Body == routes.ReadToEnd && b != nil && b.limit > 0 && r.ContentLength > b.limit+messageHead:
 		return &graven.LimitError{Field: "request", Value: uint64(r.ContentLength), Limit: uint64(b.limit)}
-	case route.body == readToEnd && b != nil && b.limit > maxAsk && r.ContentLength < 0:
+	case route.Body == routes.ReadToEnd && b != nil && b.limit > maxAsk && r.ContentLength < 0:
 		// connect doubles its buffer, and would take three times the limit to refuse an endless body.
 		return readAhead(r, b.limit+messageHead, "request")
 	}
@@ -78,7 +87,7 @@ func (route *rules) prepareBody(r *http.Request) error {
 
 // skipBody reads a body that the route does not use. It refuses one that has significant parameters,
 // as JSON or as a form.
-func (route *rules) skipBody(r *http.Request) error {
+func skipBody(route *routes.Rules, r *http.Request) error {
 	text, err := io.ReadAll(io.LimitReader(r.Body, maxSkipped+1))
 	if err != nil || len(text) == 0 {
 		return cutOff(err)
@@ -87,8 +96,8 @@ func (route *rules) skipBody(r *http.Request) error {
 	_ = json.Unmarshal(text, &fields)       // any other text has no fields
 	form, _ := url.ParseQuery(string(text)) // likewise
 	names := slices.AppendSeq(slices.Collect(maps.Keys(fields)), maps.Keys(form))
-	if len(text) > maxSkipped || slices.ContainsFunc(names, route.significant) {
-		return invalid("%s takes no request body; /openapi.json lists its query parameters and headers", route.name)
+	if len(text) > maxSkipped || slices.ContainsFunc(names, route.Significant) {
+		return invalid("%s takes no request body; /openapi.json lists its query parameters and headers", route.Name)
 	}
 	return nil
 }
@@ -147,37 +156,4 @@ func (d *digested) Read(p []byte) (int, error) {
 		}
 	}
 	return n, err
-}
-
-// nodeFields describe a node of a cluster. Its routes ignore other fields, and those without a value.
-var nodeFields = []string{"id", "name", "address", "api", "region", "bound"}
-
-// checkFields refuses what a JSON decoder would drop: unknown and repeated fields, and text after
-// the object. A name in the body must agree with the one in the path, if there is one.
-func (route *rules) checkFields(text []byte, pathName string) error {
-	expected := fmt.Sprintf("expected one JSON object {%s}", strings.Join(route.fields, ", "))
-	if err := json.Unmarshal(text, new(map[string]json.RawMessage)); err != nil {
-		return invalid("%s: %v", expected, err)
-	}
-	in := json.NewDecoder(bytes.NewReader(text))
-	_, _ = in.Token() // the text is a valid object or null, so no call below fails
-	var seen []string
-	for in.More() {
-		var value any
-		token, _ := in.Token()
-		_ = in.Decode(&value)
-		name := strings.ToLower(fmt.Sprint(token)) // as encoding/json matches names
-		switch {
-		case !slices.Contains(route.fields, name) && strings.Contains(route.name, " /cluster/nodes") &&
-			(value == nil || value == "" || value == 0.0 || value == false || !resembles(name, nodeFields) && !route.significant(name)):
-		case !slices.Contains(route.fields, name):
-			return invalid("unknown field %.100q: %s", token, expected)
-		case slices.Contains(seen, name):
-			return invalid("field %q is given twice; give it once", name)
-		case name == "name" && pathName != "" && value != "" && value != pathName:
-			return invalid("the body names the node %.100q, but the path names %.100q; a node cannot be renamed", fmt.Sprint(value), pathName)
-		}
-		seen = append(seen, name)
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package server
+package routes
 
 import (
 	"cmp"
@@ -35,20 +35,20 @@ func resembles(name string, names []string) bool {
 	})
 }
 
-// significant reports whether ignoring a parameter of this name could change the result.
-func (route *rules) significant(name string) bool {
-	return resembles(name, route.query) ||
+// Significant reports whether ignoring a parameter of this name could change the result.
+func (route *Rules) Significant(name string) bool {
+	return resembles(name, route.Query) ||
 		(route.ofVault || route.effect != reading) && (resembles(name, positionNames) || resembles(name, conditionNames)) ||
 		route.effect != reading && resembles(name, writeNames) ||
-		strings.Contains(route.name, " /values/") && resembles(name, valueNames)
+		strings.Contains(route.Name, " /values/") && resembles(name, valueNames)
 }
 
-func (route *rules) checkQuery(r *http.Request) error {
+func (route *Rules) checkQuery(r *http.Request) error {
 	if r.URL.RawQuery == "" {
 		return nil
 	}
-	known := route.query
-	if route.typed && r.Method == http.MethodGet {
+	known := route.Query
+	if route.Typed && r.Method == http.MethodGet {
 		known = []string{"connect", "encoding", "message", "base64", "compression"}
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
@@ -56,7 +56,7 @@ func (route *rules) checkQuery(r *http.Request) error {
 		seen := map[string]int{}
 		for pair := range strings.FieldsFuncSeq(r.URL.RawQuery, func(c rune) bool { return c == '&' || c == ';' }) {
 			name, _, _ := strings.Cut(pair, "=")
-			if seen[name]++; seen[name] > len(query[name]) && (slices.Contains(known, name) || route.significant(name)) {
+			if seen[name]++; seen[name] > len(query[name]) && (slices.Contains(known, name) || route.Significant(name)) {
 				return invalid("query: %v", err)
 			}
 		}
@@ -66,12 +66,12 @@ func (route *rules) checkQuery(r *http.Request) error {
 		empty := len(values) == 1 && values[0] == ""
 		switch {
 		case !slices.Contains(known, name):
-			if route.significant(name) && (!empty || resembles(name, []string{"dryrun", "ifabsent", "ifpresent"})) { // these need no value
-				return invalid("query parameter %.100q does not apply to %s, which takes %s", name, route.name, cmp.Or(strings.Join(known, ", "), "none"))
+			if route.Significant(name) && (!empty || resembles(name, []string{"dryrun", "ifabsent", "ifpresent"})) { // these need no value
+				return invalid("query parameter %.100q does not apply to %s, which takes %s", name, route.Name, cmp.Or(strings.Join(known, ", "), "none"))
 			}
 		case empty && slices.Contains(route.needValue, name):
 			return invalid("query parameter %q is empty; give it a value or leave it out", name)
-		case empty, name == metricNames, name == packageTables: // the last two are lists
+		case empty, name == MetricNames, name == PackageTables: // the last two are lists
 		case len(values) > 1:
 			return invalid("query parameter %q has several values; give it once", name)
 		case name == "base64" && values[0] != "0" && values[0] != "1":

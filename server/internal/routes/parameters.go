@@ -1,4 +1,4 @@
-package server
+package routes
 
 import (
 	"net/http"
@@ -21,10 +21,10 @@ const (
 	byteRange    = "header Range: such as bytes=0-99"
 	ifRange      = "header If-Range: apply Range only if the content has this ETag or Last-Modified"
 
-	consistency = "header " + consistencyHeader + ": linearizable, eventual, or a bound such as bounded=5s"
-	afterRecord = "header " + afterHeader + ": answer only from a vault that has this record"
-	readPurpose = "header " + purposeHeader + ": the purpose of a read, for a vault that records its reads"
-	readCase    = "header " + caseHeader + ": the case that a read belongs to, for a vault that records its reads"
+	consistency = "header " + ConsistencyHeader + ": linearizable, eventual, or a bound such as bounded=5s"
+	afterRecord = "header " + AfterHeader + ": answer only from a vault that has this record"
+	readPurpose = "header " + PurposeHeader + ": the purpose of a read, for a vault that records its reads"
+	readCase    = "header " + CaseHeader + ": the case that a read belongs to, for a vault that records its reads"
 )
 
 // parameter splits the text of a parameter.
@@ -35,20 +35,20 @@ func parameter(text string) (in, name, description string) {
 }
 
 // parameters returns all parameters of a route: its own, and those that follow from its kind.
-func (r route) parameters() []string {
-	method, path, _ := strings.Cut(r.pattern, " ")
-	list := slices.Clone(r.takes)
-	content := method == http.MethodGet && r.gives != nil
+func (r Route) parameters() []string {
+	method, path, _ := strings.Cut(r.Pattern, " ")
+	list := slices.Clone(r.Takes)
+	content := method == http.MethodGet && r.Gives != nil
 	if content || strings.HasPrefix(path, "/values/") {
 		list = append(list, ifMatch, ifNoneMatch, ifModified, ifUnmodified)
 	}
 	if content && path != "/sync/{vault}/delta" && path != "/packages/{vault}" { // these are made while they are sent
 		list = append(list, byteRange, ifRange)
 	}
-	if r.open {
+	if r.Open {
 		return list
 	}
-	mirror := path == "/sync/{vault}/position" || r.pattern == "POST /sync/{vault}/delta"
+	mirror := path == "/sync/{vault}/position" || r.Pattern == "POST /sync/{vault}/delta"
 	if strings.Contains(path, "{vault}") && !strings.HasPrefix(path, "/cluster/") && !mirror {
 		list = append(list, afterRecord)
 	}
@@ -62,11 +62,11 @@ func typedParameters(m protoreflect.MethodDescriptor) []string {
 		list = append(list, afterRecord)
 	}
 	if m.Name() == "Commit" {
-		list = append(list, "header "+idempotencyHeader+": the same as the field id",
+		list = append(list, "header "+IdempotencyHeader+": the same as the field id",
 			"header Graven-Body: VAULT/UPLOAD, to use an upload as the body of this request")
 	}
 	if m.Name() == "CommitStream" {
-		list = append(list, "header "+streamHeader+": "+streamOfCalls+", to treat each transaction as a call of Commit")
+		list = append(list, "header "+StreamHeader+": "+StreamOfCalls+", to treat each transaction as a call of Commit")
 	}
 	return list
 }
