@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/record"
 	"graven/server/internal/routes"
+	"graven/server/internal/uploads"
 	"graven/server/ledgerpb"
 )
 
@@ -77,7 +78,7 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 	by := d.author(ctx)
 	b := &builder{s: l.s, desk: d, tx: &graven.Tx{Actor: by.Actor, Sign: by.Sign, ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
 	receipt, err := b.commit(ctx, r)
-	if errors.Is(err, errEnded) {
+	if errors.Is(err, uploads.ErrEnded) {
 		err = b.happened(err)
 	}
 	if err != nil {
@@ -87,7 +88,7 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 		return nil, d.hush(err)
 	}
 	for _, up := range b.sent {
-		up.taken()
+		up.Taken()
 	}
 	receipt, w, err := l.s.confirmReceipt(ctx, d.open, receipt, r.KnownSize)
 	if err != nil {
@@ -109,7 +110,7 @@ type builder struct {
 	desk   *desk
 	tx     *graven.Tx
 	staged []graven.Content
-	sent   []*upload
+	sent   []*uploads.Upload
 }
 
 func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*graven.Receipt, error) {
@@ -191,18 +192,19 @@ func (b *builder) content(ctx context.Context, v *graven.Vault, m valued) (grave
 	case one == nil: // a slip of the pen must not empty a key
 		return graven.Content{}, invalid("expected a value in the field text, bytes or upload")
 	case one.Name() == "upload":
-		up, err := b.s.uploads.whole(ctx, v, b.desk.who, m.GetUpload())
+		up, err := b.s.uploads.Whole(ctx, v, b.desk.who, m.GetUpload())
+		var content graven.Content
 		if err == nil {
-			err = up.checkClass(b.tx.Class)
+			content, err = up.Content(b.tx.Class)
 		}
 		if err != nil {
 			return graven.Content{}, err
 		}
 		b.sent = append(b.sent, up)
 		if subject := m.GetDataSubject(); subject != "" {
-			return up.content.Encrypted("", subject), nil
+			return content.Encrypted("", subject), nil
 		}
-		return up.content, nil
+		return content, nil
 	}
 	value := m.GetBytes()
 	if text := m.GetText(); text != "" {

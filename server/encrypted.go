@@ -20,10 +20,6 @@ import (
 // Clients send and receive plaintext, but the ledger and its proofs are about ciphertext. So the server also hands out
 // the key of each value, with which a client encrypts the plaintext again and compares the result with a proof.
 
-const (
-	valueKeyHeader = "Graven-Value-Key"
-)
-
 // retains reports whether a vault can have encrypted or erased values.
 func retains(v *graven.Vault) bool {
 	policy, _ := v.Policy()
@@ -34,22 +30,6 @@ func retains(v *graven.Vault) bool {
 // who may read the entire vault.
 func isFact(space byte, key []byte) bool {
 	return space == record.SpaceSystem && bytes.HasPrefix(key, []byte(retain.Prefix))
-}
-
-// className returns the name of a class, which is the vault's default if it is empty.
-func className(v *graven.Vault, class string) (string, error) {
-	if class != "" {
-		return class, nil
-	}
-	line, err := v.View().Record(0)
-	if err != nil {
-		return "", err
-	}
-	rec, err := record.Parse(line)
-	if err != nil {
-		return "", err
-	}
-	return rec.Body.(*record.Genesis).Class, nil // the vault would not have opened otherwise
 }
 
 // readValue returns the plaintext of an entry, and the text of its key if it is encrypted.

@@ -25,14 +25,10 @@ func SetLookAgain(t *testing.T, d time.Duration) {
 }
 
 // SetUploadIdle says how long uploads wait, before the first.
-func (s *Server) SetUploadIdle(d time.Duration) { s.uploads.idle = d }
+func (s *Server) SetUploadIdle(d time.Duration) { s.uploads.Idle = d }
 
 // Uploads is how many there are.
-func (s *Server) Uploads() int {
-	s.uploads.mu.Lock()
-	defer s.uploads.mu.Unlock()
-	return len(s.uploads.list)
-}
+func (s *Server) Uploads() int { return s.uploads.Len() }
 
 // SetPause says how long clients may pause, before the first request.
 func (s *Server) SetPause(d time.Duration) { s.pause = d }

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"graven"
+	"graven/server/internal/uploads"
 	"graven/server/ledgerpb"
 )
 
@@ -22,7 +23,7 @@ const (
 	// that clients of gRPC take unless they are told otherwise.
 	maxValue = 3 << 20
 	// maxChunk is what a value takes that streams into a vault.
-	maxChunk = 8 << 20
+	maxChunk = uploads.MaxChunk
 	// maxPage bounds a list in an answer.
 	maxPage = 1000
 	// maxLines bounds the records in an answer, in bytes, for the same reason; one more may

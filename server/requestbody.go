@@ -11,11 +11,13 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"graven"
 	"graven/proof"
 	"graven/server/digest"
 	"graven/server/internal/routes"
+	"graven/server/internal/uploads"
 )
 
 // checked refuses a request that breaks the rules of its route, and passes on any other.
@@ -156,4 +158,41 @@ func (d *digested) Read(p []byte) (int, error) {
 		}
 	}
 	return n, err
+}
+
+// withUploadedBody replaces the body of a request that has the header Graven-Body. It runs inside
+// [Server.admit], so the limits on a body apply to the replacement. The upload stays, so that the
+// client can repeat the request.
+func (s *Server) withUploadedBody(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if name := r.Header.Values(routes.UploadedBodyHeader); name != nil {
+			body, err := s.uploads.RequestBody(r, strings.Join(name, ","))
+			if err != nil {
+				refuseAs(w, r, err)
+				return
+			}
+			bodyOf(r.Context()).ReadCloser, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// uploadHost is what uploads need of the server.
+func (s *Server) uploadHost() uploads.Host {
+	return uploads.Host{
+		Open: func(ctx context.Context, vault string) (*graven.Vault, uploads.Owner, error) {
+			d, err := s.desk(ctx, vault)
+			if err != nil {
+				return nil, nil, err
+			}
+			v, err := d.may(write, []byte(d.grant.Prefix))
+			return v, d.who, err
+		},
+		Hold: func(ctx context.Context, n int64) (func(), error) {
+			who := callerOf(ctx)
+			return func() { s.charge(who, -n) }, s.hold(who, n)
+		},
+		Fail: func(w http.ResponseWriter, err error) { fail(w, cutOff(err)) }, Refuse: refuse,
+		ErrClosed: errEnding, MaxRequest: maxRequest, BehindGateway: s.opts.Gateway != "",
+	}
 }

@@ -31,6 +31,7 @@ import (
 	"graven/server/accesskey"
 	"graven/server/budget"
 	"graven/server/internal/routes"
+	"graven/server/internal/uploads"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
@@ -126,7 +127,8 @@ type Server struct {
 	now     func() time.Time
 	pause   time.Duration
 	metrics *metrics
-	uploads uploads
+	uploads *uploads.Set
+	deltas  deltaTransfers
 	exports exports
 	backups exports
 	s3      *s3Gate
@@ -179,7 +181,7 @@ func New(store Store, o Options) (*Server, error) {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{store: store, opts: o, token: sha256.Sum256([]byte(o.Token)), mux: http.NewServeMux(), now: time.Now, pause: bodyPause}
-	s.uploads.idle = uploadIdle
+	s.uploads = uploads.New(s.uploadHost())
 	s.drained, s.setDrain = context.WithCancel(context.Background())
 	s.turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	s.metrics, s.failures = newMetrics(s), rate.NewLimiter(failuresPerSecond, failureBurst)
@@ -263,7 +265,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r.Trailer = http.Header{} // so that copies of the request see a trailer that was not announced
 	}
 	if strings.HasPrefix(r.URL.Path, "/uploads/") {
-		r = tusRequest(w, r)
+		r = uploads.TusRequest(w, r)
 	}
 	if r.ProtoMajor == 1 && r.ContentLength != 0 {
 		// Before it answers, a server of HTTP/1 reads what is left of a body. Who is refused must
@@ -318,7 +320,8 @@ func (s *Server) await(ctx context.Context, v *graven.Vault, size uint64) (*grav
 // more.
 func (s *Server) Close() {
 	s.ready.close()
-	s.uploads.close()
+	s.deltas.close()
+	s.uploads.Close()
 	s.s3.handler.Close()
 	ctx, end := context.WithTimeout(context.Background(), lastWords)
 	defer end()

@@ -93,7 +93,7 @@ func (s *Server) getPosition(w http.ResponseWriter, r *http.Request) {
 	var at graven.Position
 	m, err := s.mirror(r)
 	if err == nil {
-		s.uploads.deltas.abandon(r.PathValue("vault"))
+		s.deltas.abandon(r.PathValue("vault"))
 		at, err = m.Position(r.Context())
 	}
 	if err != nil {

@@ -154,7 +154,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *graven.Va
 		policy = "no-store" // a shred cannot reach a cache
 		selected.digest = sync.OnceValue(func() *record.ID { return plainDigest(value, size) })
 		if r.Method == http.MethodGet && selected.status == 0 {
-			h.Set(valueKeyHeader, key.Text())
+			h.Set(routes.ValueKeyHeader, key.Text())
 		}
 	}
 	private(w, r, policy)

@@ -6,8 +6,9 @@
 //	err := rules.Check(r)
 package routes
 
-// The request headers that both the rules and the handlers know.
+// The headers that several parts of the server know.
 const (
+	ValueKeyHeader    = "Graven-Value-Key"
 	IdempotencyHeader = "Idempotency-Key"
 	ConsistencyHeader = "Graven-Consistency"
 	AfterHeader       = "Graven-After"

@@ -1,4 +1,4 @@
-package server
+package uploads
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -19,13 +20,13 @@ import (
 const (
 	tusVersion    = "1.0.0"
 	tusExtensions = "creation,creation-with-upload,expiration,checksum,termination"
-	// tusType is the media type of a body that holds bytes of an upload.
-	tusType = "application/offset+octet-stream"
+	// TusType is the media type of a body that holds bytes of an upload.
+	TusType = "application/offset+octet-stream"
 )
 
-// tusRequest prepares a request to /uploads/ before it is routed or authenticated. It returns the
+// TusRequest prepares a request to /uploads/ before it is routed or authenticated. It returns the
 // request to route, which has the method that X-HTTP-Method-Override names.
-func tusRequest(w http.ResponseWriter, r *http.Request) *http.Request {
+func TusRequest(w http.ResponseWriter, r *http.Request) *http.Request {
 	w.Header().Set("Tus-Resumable", tusVersion)
 	w.Header().Set("Tus-Version", tusVersion) // required with OPTIONS and 412, and harmless elsewhere
 	if r.Header[routes.OverrideHeader] == nil {
@@ -36,8 +37,8 @@ func tusRequest(w http.ResponseWriter, r *http.Request) *http.Request {
 	return r
 }
 
-// optionsUpload tells a tus client what the server supports. It requires no credential.
-func (s *Server) optionsUpload(w http.ResponseWriter, _ *http.Request) {
+// OptionsUpload tells a tus client what the server supports. It requires no credential.
+func (u *Set) OptionsUpload(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Tus-Extension", tusExtensions)
 	w.Header().Set("Tus-Checksum-Algorithm", checksumNames)
 	w.WriteHeader(http.StatusNoContent)
@@ -50,15 +51,15 @@ type statusError struct {
 }
 
 // failUpload answers a request to /uploads/ with an error.
-func failUpload(w http.ResponseWriter, err error) {
+func (u *Set) failUpload(w http.ResponseWriter, err error) {
 	e, ok := errors.AsType[*statusError](err)
 	switch {
 	case !ok:
-		fail(w, err)
+		u.host.Fail(w, err)
 	case e.status == http.StatusConflict:
-		refuse(w, e.status, connect.CodeFailedPrecondition, err)
+		u.host.Refuse(w, e.status, connect.CodeFailedPrecondition, err)
 	default:
-		refuse(w, e.status, connect.CodeInvalidArgument, err)
+		u.host.Refuse(w, e.status, connect.CodeInvalidArgument, err)
 	}
 }
 
@@ -67,44 +68,40 @@ func failUpload(w http.ResponseWriter, err error) {
 //
 // A request without Tus-Resumable counts as version 1.0.0, because Graven 0.1.0 omits the header in
 // HEAD and DELETE.
-func (s *Server) uploader(r *http.Request) (*graven.Vault, caller, error) {
+func (u *Set) uploader(r *http.Request) (*graven.Vault, Owner, error) {
 	if v, given := headerValue(r, "Tus-Resumable"); given && v != tusVersion {
-		return nil, caller{}, fmt.Errorf("%w: Tus-Resumable %.40q: expected %s", graven.ErrConflict, v, tusVersion)
+		return nil, nil, fmt.Errorf("%w: Tus-Resumable %.40q: expected %s", graven.ErrConflict, v, tusVersion)
 	}
-	d, err := s.desk(r.Context(), r.PathValue("vault"))
-	if err != nil {
-		return nil, caller{}, err
-	}
-	v, err := d.vault(write, []byte(d.grant.Prefix))
-	return v, d.who, err
+	return u.host.Open(r.Context(), r.PathValue("vault"))
 }
 
-func (s *Server) createUpload(w http.ResponseWriter, r *http.Request) {
-	up, first, err := s.describeUpload(r)
+// CreateUpload begins an upload.
+func (u *Set) CreateUpload(w http.ResponseWriter, r *http.Request) {
+	up, first, err := u.describeUpload(r)
 	if err != nil {
-		failUpload(w, err)
+		u.failUpload(w, err)
 		return
 	}
-	id, err := s.uploads.begin(up, s.now())
+	id, err := u.begin(up, time.Now())
 	if err != nil {
 		up.release()
-		failUpload(w, err)
+		u.failUpload(w, err)
 		return
 	}
 	if err := up.receive(first); err != nil { // no other request knows the id yet
-		s.uploads.remove(id, up) // and none will, because an error has no Location
-		failUpload(w, err)
+		u.remove(id, up) // and none will, because an error has no Location
+		u.failUpload(w, err)
 		return
 	}
-	w.Header().Set("Location", s.uploadLocation(r, id))
+	w.Header().Set("Location", u.uploadLocation(r, id))
 	up.sayProgress(w)
 	w.WriteHeader(http.StatusCreated)
 }
 
 // describeUpload checks a creation request. It returns the upload to begin, and its first bytes.
-func (s *Server) describeUpload(r *http.Request) (up *upload, first io.Reader, err error) {
-	up = &upload{release: func() {}}
-	if up.vault, up.owner, err = s.uploader(r); err != nil {
+func (u *Set) describeUpload(r *http.Request) (up *Upload, first io.Reader, err error) {
+	up = &Upload{release: func() {}}
+	if up.vault, up.owner, err = u.uploader(r); err != nil {
 		return nil, nil, err
 	}
 	if err := checkUploadHeaders(r); err != nil {
@@ -126,14 +123,14 @@ func (s *Server) describeUpload(r *http.Request) (up *upload, first io.Reader, e
 	if hasTusType(r) {
 		first, err = checkedPart(r, r.Body)
 	} else if n, _ := r.Body.Read(make([]byte, 1)); n > 0 {
-		err = invalid("a body in this request requires Content-Type: %s; or send the value afterwards with PATCH", tusType)
+		err = invalid("a body in this request requires Content-Type: %s; or send the value afterwards with PATCH", TusType)
 	} else {
 		first, err = checkedPart(r, http.NoBody)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	return up, first, s.reserveRequest(r, up)
+	return up, first, u.reserveRequest(r, up)
 }
 
 // uploadLocation is the Location of a new upload.
@@ -141,23 +138,23 @@ func (s *Server) describeUpload(r *http.Request) (up *upload, first io.Reader, e
 // Behind a proxy it is relative, so that it resolves under a path prefix that the server cannot see.
 // Graven 0.1.0 instead appends it to the server's URL and requires it to begin with /uploads/. That
 // client is recognized by Go's default User-Agent. The tenant gateway rewrites the location itself.
-func (s *Server) uploadLocation(r *http.Request, id string) string {
+func (u *Set) uploadLocation(r *http.Request, id string) string {
 	location := "/uploads/" + r.PathValue("vault") + "/" + id
 	oldClient := strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header["Upload-Metadata"] == nil
 	plain := r.Header["Tus-Resumable"] == nil // a script that appends the location to its URL, as it could with 0.1.0
-	if !proxy.Forwarded(r) || oldClient || plain || s.opts.Gateway != "" {
+	if !proxy.Forwarded(r) || oldClient || plain || u.host.BehindGateway {
 		return location
 	}
 	return proxy.Relative(r.URL.EscapedPath(), location)
 }
 
 // asksForUpload finds the upload that a request names, and checks the headers that describe it.
-func (s *Server) asksForUpload(r *http.Request) (*upload, error) {
-	v, who, err := s.uploader(r) // the grant may have ended since the upload began
+func (u *Set) asksForUpload(r *http.Request) (*Upload, error) {
+	v, who, err := u.uploader(r) // the grant may have ended since the upload began
 	if err != nil {
 		return nil, err
 	}
-	up, err := s.uploads.find(v, who, r.PathValue("id"))
+	up, err := u.find(v, who, r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +168,7 @@ func (s *Server) asksForUpload(r *http.Request) (*upload, error) {
 }
 
 // checkOffset refuses a request whose Upload-Offset is not the upload's. Only PATCH must have one.
-func (up *upload) checkOffset(w http.ResponseWriter, r *http.Request) error {
+func (up *Upload) checkOffset(w http.ResponseWriter, r *http.Request) error {
 	text, given := headerValue(r, "Upload-Offset")
 	if !given && r.Method != http.MethodPatch {
 		return nil
@@ -189,7 +186,7 @@ func (up *upload) checkOffset(w http.ResponseWriter, r *http.Request) error {
 
 // sayProgress sets the headers that tell how far an upload is. For a finished value they name its list
 // of chunks and its key, which a client needs to verify the digest of its transaction.
-func (up *upload) sayProgress(w http.ResponseWriter) {
+func (up *Upload) sayProgress(w http.ResponseWriter) {
 	h, at := w.Header(), up.at()
 	h.Set("Upload-Offset", strconv.FormatInt(at, 10))
 	h.Set("Upload-Expires", up.expires().UTC().Format(http.TimeFormat))
@@ -202,19 +199,20 @@ func (up *upload) sayProgress(w http.ResponseWriter) {
 	if <-up.staged; up.err == nil && up.content.Chunks() != nil {
 		h.Set("Graven-Chunks", up.content.Chunks().String())
 		if key := up.content.Key(); key != nil {
-			h.Set(valueKeyHeader, key.Text())
+			h.Set(routes.ValueKeyHeader, key.Text())
 		}
 	}
 }
 
-func (s *Server) headUpload(w http.ResponseWriter, r *http.Request) {
+// HeadUpload tells how far an upload is.
+func (u *Set) HeadUpload(w http.ResponseWriter, r *http.Request) {
 	w = uncached{w}
-	up, err := s.asksForUpload(r)
+	up, err := u.asksForUpload(r)
 	if err == nil {
 		err = up.checkOffset(w, r)
 	}
 	if err != nil {
-		failUpload(w, err)
+		u.failUpload(w, err)
 		return
 	}
 	up.sayProgress(w)
@@ -233,36 +231,38 @@ func (w uncached) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-func (s *Server) deleteUpload(w http.ResponseWriter, r *http.Request) {
-	up, err := s.asksForUpload(r)
+// DeleteUpload discards an upload.
+func (u *Set) DeleteUpload(w http.ResponseWriter, r *http.Request) {
+	up, err := u.asksForUpload(r)
 	if err == nil {
 		err = up.checkOffset(w, r)
 	}
 	if err != nil {
-		failUpload(w, err)
+		u.failUpload(w, err)
 		return
 	}
-	s.uploads.remove(r.PathValue("id"), up)
+	u.remove(r.PathValue("id"), up)
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (s *Server) patchUpload(w http.ResponseWriter, r *http.Request) {
-	up, err := s.asksForUpload(r)
+// PatchUpload appends to an upload.
+func (u *Set) PatchUpload(w http.ResponseWriter, r *http.Request) {
+	up, err := u.asksForUpload(r)
 	if err == nil {
 		err = up.patch(w, r)
 	}
 	if err != nil {
-		failUpload(w, err)
+		u.failUpload(w, err)
 		return
 	}
 	up.sayProgress(w)
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (up *upload) patch(w http.ResponseWriter, r *http.Request) error {
+func (up *Upload) patch(w http.ResponseWriter, r *http.Request) error {
 	// A caller without Tus-Resumable is a plain HTTP client, from which Graven 0.1.0 accepted any type.
 	if r.Header["Tus-Resumable"] != nil && !hasTusType(r) {
-		return &statusError{http.StatusUnsupportedMediaType, invalid("Content-Type %.80q: expected %s", r.Header.Get("Content-Type"), tusType)}
+		return &statusError{http.StatusUnsupportedMediaType, invalid("Content-Type %.80q: expected %s", r.Header.Get("Content-Type"), TusType)}
 	}
 	up.sending.Lock() // a line that was cut may not have ended here yet
 	defer up.sending.Unlock()

@@ -1,4 +1,4 @@
-package server
+package uploads
 
 import (
 	"context"
@@ -10,19 +10,21 @@ import (
 	"time"
 
 	"graven"
+	"graven/record"
 )
 
-// uploads are values on their way in that can go on after the line was cut: tus 1.0
-// (https://tus.io/protocols/resumable-upload), whose requests uploadshttp.go handles.
+// Set holds values on their way in that can go on after the line was cut: tus 1.0
+// (https://tus.io/protocols/resumable-upload), whose requests http.go handles.
 // What has arrived is in the vault's folder already; which uploads there are is in memory, so
 // they end with the server.
-type uploads struct {
+type Set struct {
+	host Host
+
 	mu     sync.Mutex
-	list   map[string]*upload
-	idle   time.Duration // uploadIdle, and less in tests
+	list   map[string]*Upload
+	Idle   time.Duration // uploadIdle, and less in tests
 	sweep  *time.Timer   // runs as long as there are any
 	closed bool
-	deltas deltaTransfers
 }
 
 const (
@@ -40,10 +42,10 @@ const (
 	uploadIdle = time.Hour
 )
 
-// upload is a value on its way in.
-type upload struct {
+// Upload is a value on its way in.
+type Upload struct {
 	vault  *graven.Vault
-	owner  caller
+	owner  Owner
 	length int64
 	to     *io.PipeWriter
 	idle   time.Duration // how long it is kept after its last byte
@@ -65,20 +67,20 @@ type upload struct {
 }
 
 // begin registers up, whose description the caller has filled in, and starts to store its bytes.
-func (u *uploads) begin(up *upload, now time.Time) (id string, err error) {
+func (u *Set) begin(up *Upload, now time.Time) (id string, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.closed {
-		return "", errEnding
+		return "", u.host.ErrClosed
 	}
 	u.forgetIdle(now)
 	if err := u.makeRoom(up.owner); err != nil {
 		return "", err
 	}
 	from, to := io.Pipe()
-	up.to, up.staged, up.last, up.idle = to, make(chan struct{}), now, u.idle
+	up.to, up.staged, up.last, up.idle = to, make(chan struct{}), now, u.Idle
 	if up.request != nil {
-		up.idle = min(u.idle, requestIdle)
+		up.idle = min(u.Idle, requestIdle)
 	}
 	go func() {
 		defer close(up.staged)
@@ -94,7 +96,7 @@ func (u *uploads) begin(up *upload, now time.Time) (id string, err error) {
 	}
 	id = rand.Text()
 	if u.list == nil {
-		u.list = map[string]*upload{}
+		u.list = map[string]*Upload{}
 	}
 	u.list[id] = up
 	if u.sweep == nil {
@@ -103,7 +105,7 @@ func (u *uploads) begin(up *upload, now time.Time) (id string, err error) {
 	return id, nil
 }
 
-func (u *uploads) sweepInterval() time.Duration { return min(u.idle/4, time.Minute) }
+func (u *Set) sweepInterval() time.Duration { return min(u.Idle/4, time.Minute) }
 
 // uploadUsage is what a set of uploads counts against the limits.
 type uploadUsage struct {
@@ -111,7 +113,7 @@ type uploadUsage struct {
 	memory           int64 // bytes of finished values
 }
 
-func (t *uploadUsage) add(up *upload) {
+func (t *uploadUsage) add(up *Upload) {
 	select {
 	case <-up.staged:
 		t.finished++
@@ -125,7 +127,7 @@ func (t *uploadUsage) add(up *upload) {
 
 // makeRoom refuses a new upload for owner if a limit is reached. Uploads that a transaction has used
 // do not count. They are kept only for a repeated commit, and the oldest gives way.
-func (u *uploads) makeRoom(owner caller) error {
+func (u *Set) makeRoom(owner Owner) error {
 	var all, own, used uploadUsage
 	var oldest string
 	var since time.Time
@@ -157,7 +159,7 @@ func (u *uploads) makeRoom(owner caller) error {
 }
 
 // forgetIdle ends the uploads that nobody goes on with.
-func (u *uploads) forgetIdle(now time.Time) {
+func (u *Set) forgetIdle(now time.Time) {
 	for id, up := range u.list {
 		up.mu.Lock()
 		idle := now.Sub(up.last) >= up.idle
@@ -169,7 +171,7 @@ func (u *uploads) forgetIdle(now time.Time) {
 }
 
 // sweepIdle does so also when no other upload begins: each holds memory, and a file.
-func (u *uploads) sweepIdle() {
+func (u *Set) sweepIdle() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.forgetIdle(time.Now())
@@ -178,17 +180,24 @@ func (u *uploads) sweepIdle() {
 	}
 }
 
-// errEnded: an upload is no more.
-var errEnded = fmt.Errorf("%w: the upload has ended, or the server was restarted; start a new upload", graven.ErrNotFound)
+// ErrEnded: an upload is no more.
+var ErrEnded = fmt.Errorf("%w: the upload has ended, or the server was restarted; start a new upload", graven.ErrNotFound)
 
 // forget ends an upload that nobody needs.
-func (u *uploads) forget(id string) {
+func (u *Set) forget(id string) {
 	go u.list[id].discard()
 	delete(u.list, id)
 }
 
-func (u *uploads) close() {
-	u.deltas.close()
+// Len is the number of uploads.
+func (u *Set) Len() int {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return len(u.list)
+}
+
+// Close discards all uploads.
+func (u *Set) Close() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.closed = true
@@ -202,8 +211,8 @@ func (u *uploads) close() {
 }
 
 // discard ends an upload. A value that a transaction has taken stays.
-func (up *upload) discard() {
-	up.to.CloseWithError(errEnded)
+func (up *Upload) discard() {
+	up.to.CloseWithError(ErrEnded)
 	if <-up.staged; up.request != nil {
 		up.release()
 	} else if up.err == nil {
@@ -212,18 +221,18 @@ func (up *upload) discard() {
 }
 
 // find finds an upload of a caller.
-func (u *uploads) find(v *graven.Vault, who caller, id string) (*upload, error) {
+func (u *Set) find(v *graven.Vault, who Owner, id string) (*Upload, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	up := u.list[id]
 	if up == nil || up.owner != who || up.vault != v {
-		return nil, fmt.Errorf("upload %q: %w", id, errEnded)
+		return nil, fmt.Errorf("upload %q: %w", id, ErrEnded)
 	}
 	return up, nil
 }
 
-// whole finds a value of a caller that is all there.
-func (u *uploads) whole(ctx context.Context, v *graven.Vault, who caller, id string) (*upload, error) {
+// Whole finds a value of a caller that is all there.
+func (u *Set) Whole(ctx context.Context, v *graven.Vault, who Owner, id string) (*Upload, error) {
 	up, err := u.finished(ctx, v, who, id)
 	if err == nil && up.request != nil {
 		return nil, invalid("upload %q holds a request body, not a value; upload the value without the header %s", id, uploadKindHeader)
@@ -232,7 +241,7 @@ func (u *uploads) whole(ctx context.Context, v *graven.Vault, who caller, id str
 }
 
 // finished finds an upload of either kind whose last byte has arrived.
-func (u *uploads) finished(ctx context.Context, v *graven.Vault, who caller, id string) (*upload, error) {
+func (u *Set) finished(ctx context.Context, v *graven.Vault, who Owner, id string) (*Upload, error) {
 	up, err := u.find(v, who, id)
 	if err != nil {
 		return nil, err
@@ -248,34 +257,50 @@ func (u *uploads) finished(ctx context.Context, v *graven.Vault, who caller, id 
 	}
 }
 
-// checkClass refuses a transaction of another class than the upload was created for. The vault checks that only for
+// Content returns the value. It refuses a transaction of another class than the upload was created for. The vault checks that only for
 // large values, and would store a small one in clear text.
-func (up *upload) checkClass(class string) error {
+func (up *Upload) Content(class string) (graven.Content, error) {
 	if up.class == "" {
-		return nil
+		return up.content, nil
 	}
 	name, err := className(up.vault, class)
 	if err == nil && name != up.class {
 		err = invalid("the upload is for class %q, but the transaction has class %q; set the field class", up.class, name)
 	}
-	return err
+	return up.content, err
 }
 
-// taken says that the value is in a durable transaction.
-func (up *upload) taken() {
+// className returns the name of a class, which is the vault's default if it is empty.
+func className(v *graven.Vault, class string) (string, error) {
+	if class != "" {
+		return class, nil
+	}
+	line, err := v.View().Record(0)
+	if err != nil {
+		return "", err
+	}
+	rec, err := record.Parse(line)
+	if err != nil {
+		return "", err
+	}
+	return rec.Body.(*record.Genesis).Class, nil // the vault would not have opened otherwise
+}
+
+// Taken says that the value is in a durable transaction.
+func (up *Upload) Taken() {
 	up.mu.Lock()
 	defer up.mu.Unlock()
 	up.used = true
 }
 
-func (up *upload) at() int64 {
+func (up *Upload) at() int64 {
 	up.mu.Lock()
 	defer up.mu.Unlock()
 	return up.offset
 }
 
 // Write passes on what has arrived.
-func (up *upload) Write(b []byte) (int, error) {
+func (up *Upload) Write(b []byte) (int, error) {
 	n, err := up.to.Write(b)
 	up.mu.Lock()
 	defer up.mu.Unlock()
@@ -285,7 +310,7 @@ func (up *upload) Write(b []byte) (int, error) {
 }
 
 // expires is when the upload is forgotten unless more bytes arrive.
-func (up *upload) expires() time.Time {
+func (up *Upload) expires() time.Time {
 	up.mu.Lock()
 	defer up.mu.Unlock()
 	return up.last.Add(up.idle)
@@ -293,7 +318,7 @@ func (up *upload) expires() time.Time {
 
 // receive appends body to the upload. The caller holds up.sending. Bytes that arrived before an error
 // are kept.
-func (up *upload) receive(body io.Reader) error {
+func (up *Upload) receive(body io.Reader) error {
 	_, err := io.Copy(up, io.LimitReader(body, up.length-up.at()))
 	at := up.at()
 	if at == up.length {
@@ -308,11 +333,11 @@ func (up *upload) receive(body io.Reader) error {
 			err = invalid("the body is longer than Upload-Length, %d bytes; the excess was ignored", up.length)
 		}
 	}
-	return cutOff(err)
+	return err
 }
 
 // remove ends an upload at its owner's request.
-func (u *uploads) remove(id string, up *upload) {
+func (u *Set) remove(id string, up *Upload) {
 	u.mu.Lock()
 	delete(u.list, id)
 	u.mu.Unlock()

@@ -1,4 +1,4 @@
-package server
+package uploads
 
 import (
 	"bytes"
@@ -33,7 +33,7 @@ func byteCount(r *http.Request, name string) (int64, error) {
 func hasTusType(r *http.Request) bool {
 	text, _ := headerValue(r, "Content-Type")
 	kind, _, err := mime.ParseMediaType(text)
-	return err == nil && kind == tusType
+	return err == nil && kind == TusType
 }
 
 // checkUploadHeaders refuses the headers that ask for another kind of upload.
@@ -73,6 +73,8 @@ const (
 	checksumNames = "sha256,sha512,sha1,md5"
 	// statusChecksumMismatch is defined by the checksum extension of tus.
 	statusChecksumMismatch = 460
+	// MaxChunk is what a value takes that streams into a vault.
+	MaxChunk = 8 << 20
 )
 
 func newChecksum(name string) hash.Hash {
@@ -91,7 +93,7 @@ func newChecksum(name string) hash.Hash {
 
 // checkedPart returns the bytes of body to append to an upload. With Upload-Checksum it reads and
 // verifies all of them first, because an upload cannot take bytes back. Such a part may have up to
-// maxChunk bytes, which is the memory that a request's body is charged for.
+// MaxChunk bytes, which is the memory that a request's body is charged for.
 func checkedPart(r *http.Request, body io.Reader) (io.Reader, error) {
 	text, given := headerValue(r, "Upload-Checksum")
 	if !given {
@@ -104,13 +106,13 @@ func checkedPart(r *http.Request, body io.Reader) (io.Reader, error) {
 		return nil, invalid("Upload-Checksum %.120q: expected one of %s, a space, and the checksum in base64", text, checksumNames)
 	}
 	var part []byte
-	if r.ContentLength <= maxChunk {
-		if part, err = io.ReadAll(io.LimitReader(body, maxChunk+1)); err != nil {
-			return nil, cutOff(err)
+	if r.ContentLength <= MaxChunk {
+		if part, err = io.ReadAll(io.LimitReader(body, MaxChunk+1)); err != nil {
+			return nil, err
 		}
 	}
-	if r.ContentLength > maxChunk || len(part) > maxChunk {
-		return nil, &statusError{http.StatusRequestEntityTooLarge, invalid("a request with Upload-Checksum may have at most %d bytes; send the upload in smaller parts", maxChunk)}
+	if r.ContentLength > MaxChunk || len(part) > MaxChunk {
+		return nil, &statusError{http.StatusRequestEntityTooLarge, invalid("a request with Upload-Checksum may have at most %d bytes; send the upload in smaller parts", MaxChunk)}
 	}
 	sum.Write(part)
 	if got := sum.Sum(nil); !bytes.Equal(got, want) {

@@ -1,7 +1,6 @@
-package server
+package uploads
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"strings"
@@ -24,42 +23,27 @@ const (
 
 // reserveRequest allocates up.request if r creates an upload for a request body. The buffer counts as
 // memory of the caller until up.release is called.
-func (s *Server) reserveRequest(r *http.Request, up *upload) error {
+func (u *Set) reserveRequest(r *http.Request, up *Upload) error {
 	kind, given := headerValue(r, uploadKindHeader)
 	switch {
 	case !given:
 		return nil
 	case kind != uploadKindRequest:
 		return invalid("%s %.40q: expected %q, or no such header to upload a value", uploadKindHeader, kind, uploadKindRequest)
-	case up.length > maxRequest:
-		return &statusError{http.StatusRequestEntityTooLarge, invalid("the request has %d bytes, but the limit is %d; split the transaction", up.length, maxRequest)}
+	case up.length > u.host.MaxRequest:
+		return &statusError{http.StatusRequestEntityTooLarge, invalid("the request has %d bytes, but the limit is %d; split the transaction", up.length, u.host.MaxRequest)}
 	}
-	if err := s.hold(up.owner, up.length); err != nil {
+	release, err := u.host.Hold(r.Context(), up.length)
+	if err != nil {
 		return err
 	}
 	up.request = make([]byte, up.length)
-	up.release = sync.OnceFunc(func() { s.charge(up.owner, -up.length) })
+	up.release = sync.OnceFunc(release)
 	return nil
 }
 
-// withUploadedBody replaces the body of a request that has the header Graven-Body. It runs inside
-// [Server.admit], so the limits on a body apply to the replacement. The upload stays, so that the
-// client can repeat the request.
-func (s *Server) withUploadedBody(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if name, given := headerValue(r, routes.UploadedBodyHeader); given {
-			body, err := s.uploadedBody(r, name)
-			if err != nil {
-				refuseAs(w, r, err)
-				return
-			}
-			bodyOf(r.Context()).ReadCloser, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-func (s *Server) uploadedBody(r *http.Request, name string) ([]byte, error) {
+// RequestBody returns the uploaded body that a request names as VAULT/ID.
+func (u *Set) RequestBody(r *http.Request, name string) ([]byte, error) {
 	vault, id, ok := strings.Cut(name, "/")
 	if !ok {
 		return nil, invalid("%s %.120q: expected VAULT/UPLOAD", routes.UploadedBodyHeader, name)
@@ -67,15 +51,11 @@ func (s *Server) uploadedBody(r *http.Request, name string) ([]byte, error) {
 	if n, _ := io.ReadFull(r.Body, make([]byte, 1)); n > 0 {
 		return nil, invalid("a request with %s must have an empty body", routes.UploadedBodyHeader)
 	}
-	d, err := s.desk(r.Context(), vault)
+	v, who, err := u.host.Open(r.Context(), vault)
 	if err != nil {
 		return nil, err
 	}
-	v, err := d.may(write, []byte(d.grant.Prefix))
-	if err != nil {
-		return nil, err
-	}
-	up, err := s.uploads.finished(r.Context(), v, d.who, id)
+	up, err := u.finished(r.Context(), v, who, id)
 	if err != nil {
 		return nil, err
 	}
