@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -16,20 +15,12 @@ import (
 
 	"graven"
 	"graven/reads"
+	"graven/server/internal/access"
 )
 
-// action is what somebody wants to do in a vault.
-type action int
+type action = access.Action
 
-const (
-	look     action = iota // at checkpoints and hashes, and that the log has only grown
-	write                  // commit ops
-	read                   // keys and their values
-	prove                  // anything about keys and records, without values
-	readLog                // the records as they are, and how the vault is
-	manage                 // grants and snapshots, and retention
-	override               // weaken a class in governance mode
-)
+const look, write, read, prove, readLog, manage, override = access.Look, access.Write, access.Read, access.Prove, access.ReadLog, access.Manage, access.Override
 
 // Roles are what a grant can give. Nobody may do what is not said here:
 //
@@ -44,17 +35,7 @@ const (
 // With a prefix it is so for the keys that begin with it. A proof names some keys beside those
 // that it is about, so then nobody gets one whose grant does not name the role prove, and who
 // does gets those of the newest state alone: the others hold whole transactions.
-var Roles = []string{"append", "read", "prove", "audit", "admin", "governance"}
-
-var roles = map[string][]action{
-	"append": {look, write},
-	"read":   {look, read, prove},
-	"prove":  {look, prove},
-	"audit":  {look, read, prove, readLog},
-	"admin":  {look, read, prove, readLog, write, manage},
-
-	"governance": {override},
-}
+var Roles = slices.Clone(access.Roles)
 
 // caller is who sends a request, by what he showed.
 type caller struct {
@@ -209,11 +190,10 @@ func (s *Server) anyGrant(ctx context.Context, credential string) (Grant, error)
 // desk is a vault as a caller has it before him. Whatever is done to the vault goes through
 // [desk.vault], which decides.
 type desk struct {
+	access.Desk
 	who   caller
-	open  *graven.Vault
 	grant Grant
 	now   time.Time
-	all   bool  // everybody may read the log
 	body  *body // of the request; nil: there is none
 	tells bool  // whoever reads here calls [Guest.Show] before he shows something
 }
@@ -227,17 +207,17 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 	if err := leaseOf(ctx).check(); err != nil {
 		return nil, err
 	}
-	d := &desk{who: callerOf(ctx), now: s.now(), all: s.opts.PublicLogs}
+	d := &desk{who: callerOf(ctx), now: s.now()}
 	d.body, _ = ctx.Value(bodyKey{}).(*body)
-	var err error
-	if d.open, err = s.vault(ctx, name, d.who.root); err == nil && !d.who.root {
-		grants := d.open
+	v, err := s.vault(ctx, name, d.who.root)
+	if err == nil && !d.who.root {
+		grants := v
 		if of, self := reads.Of(name); self { // who may audit a vault may see who has read it
 			if grants, err = s.vault(ctx, of, false); err != nil {
 				return nil, fmt.Errorf("%w: you have no grant in a vault named %q", graven.ErrDenied, name)
 			}
 		}
-		if d.grant, err = s.grantTo(grants, d.who.credential); err != nil && !nothing(err) && !d.all {
+		if d.grant, err = s.grantTo(grants, d.who.credential); err != nil && !nothing(err) && !s.opts.PublicLogs {
 			return nil, err
 		}
 		// A CommitStream may write to several vaults, so it does not end with the grant in one.
@@ -245,23 +225,28 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 			leaseOf(ctx).use(grants.Name(), &d.grant)
 		}
 	}
-	if err != nil && !d.who.root && (!d.all || d.open == nil) {
+	if err != nil && !d.who.root && (!s.opts.PublicLogs || v == nil) {
 		return nil, fmt.Errorf("%w: you have no grant in a vault named %q", graven.ErrDenied, name)
 	}
-	if d.open == nil {
+	if v == nil {
 		return nil, err
 	}
-	if err := s.reach(ctx, d.open); err != nil {
+	if err := s.reach(ctx, v); err != nil {
 		return nil, err
 	}
-	s.position(ctx, d.open.View().Size())
+	s.position(ctx, v.View().Size())
+	g := &d.grant
+	d.Desk = access.NewDesk(v, access.Rights{
+		Root: d.who.root, Public: s.opts.PublicLogs,
+		Actor: g.Actor, Prefix: g.Prefix, Roles: g.Roles, Tables: len(g.Tables) > 0, Expires: g.Expires, Expired: !g.live(d.now),
+	})
 	return d, nil
 }
 
 // vault returns the vault if the caller may do something to the keys that begin with a
 // prefix; nil: to all of it.
 func (d *desk) vault(a action, prefix []byte) (*graven.Vault, error) {
-	v, err := d.may(a, prefix)
+	v, err := d.May(a, prefix)
 	if a != read && a != readLog && a != prove {
 		return v, err
 	}
@@ -269,52 +254,6 @@ func (d *desk) vault(a action, prefix []byte) (*graven.Vault, error) {
 		return nil, owing
 	}
 	return v, err
-}
-
-// may is the one place that decides.
-func (d *desk) may(a action, prefix []byte) (*graven.Vault, error) {
-	g := &d.grant
-	how, _ := d.open.Reads()
-	_, self := reads.Of(d.open.Name())
-	all := d.all && (a == look || a == readLog && how == "" && !self)
-	can := slices.ContainsFunc(g.Roles, func(role string) bool { return slices.Contains(roles[role], a) })
-	if a == prove && g.Prefix != "" {
-		can = slices.Contains(g.Roles, "prove")
-	}
-	within := bytes.HasPrefix(prefix, []byte(g.Prefix)) || a == look
-	live := g.live(d.now)
-	switch {
-	case self && (a == write || a == manage):
-		return nil, fmt.Errorf("%w: vault %q is a read ledger, and only the server writes to it", graven.ErrDenied, d.open.Name())
-	case self && !d.who.root && !all && (g.Prefix != "" || !slices.Contains(g.Roles, "audit") && !slices.Contains(g.Roles, "admin")):
-		return nil, fmt.Errorf("%w: reading a read ledger requires the audit or admin role for the entire vault", graven.ErrDenied)
-	case d.who.root, all, can && within && live:
-		return d.open, nil
-	case !live:
-		return nil, fmt.Errorf("%w: the grant to %q in vault %q expired at %s", graven.ErrDenied, g.Actor, d.open.Name(), g.Expires.Format(time.RFC3339))
-	case len(g.Roles) == 0 && len(g.Tables) > 0:
-		return nil, fmt.Errorf("%w: the grant to %q in vault %q covers only SQL tables; connect with a PostgreSQL client, or send statements to /sql/%s", graven.ErrDenied, g.Actor, d.open.Name(), d.open.Name())
-	case !can:
-		wanted := slices.DeleteFunc(slices.Clone(Roles), func(role string) bool {
-			return !slices.Contains(roles[role], a) || a == prove && g.Prefix != "" && role != "prove"
-		})
-		return nil, fmt.Errorf("%w: %q has the roles %q in vault %q, but this request requires %s", graven.ErrDenied, g.Actor, g.Roles, d.open.Name(), strings.Join(wanted, " or "))
-	case len(prefix) == 0:
-		return nil, fmt.Errorf("%w: %q may see in vault %q only keys that begin with %q, but this request covers other keys too", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
-	}
-	return nil, fmt.Errorf("%w: %q may do this in vault %q only to keys that begin with %q", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
-}
-
-// hush takes out of an error what a key holds that the caller may write and not read, or that he would have read without a
-// record of it.
-func (d *desk) hush(err error) error {
-	if c := new(graven.ConflictError); errors.As(err, &c) && c.Key != "" {
-		how, _ := d.open.Reads()
-		if _, no := d.may(read, []byte(d.grant.Prefix)); no != nil || how != "" {
-			return fmt.Errorf("%w: a condition is not met", graven.ErrConflict)
-		}
-	}
-	return err
 }
 
 // actor is the caller's name in the records that he writes.

@@ -50,7 +50,7 @@ func (s *Server) seeAnchors(r *http.Request) (*graven.Vault, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.may(prove, nil)
+	return d.May(prove, nil)
 }
 
 func (s *Server) getAnchoring(w http.ResponseWriter, r *http.Request) {

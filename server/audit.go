@@ -23,6 +23,7 @@ import (
 	"graven/internal/service/retentionwire"
 	"graven/reads"
 	"graven/record"
+	"graven/server/internal/access"
 	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
 )
@@ -40,7 +41,7 @@ const (
 var errUnrecorded = errors.New("reads of this vault are recorded, and this server cannot record this kind of response")
 
 // audited reports whether reads of a vault are recorded now. Those of a read ledger always are.
-func audited(v *graven.Vault) bool {
+func audited(v access.Facts) bool {
 	how, _ := v.Reads()
 	_, self := reads.Of(v.Name())
 	return self || how != ""
@@ -48,7 +49,7 @@ func audited(v *graven.Vault) bool {
 
 // owe notes that an answer to the caller must be recorded first.
 func (d *desk) owe() error {
-	if !audited(d.open) || !d.who.root && d.grant.Actor == "" {
+	if !audited(d.About()) || !d.who.root && d.grant.Actor == "" {
 		return nil
 	}
 	if d.tells {
@@ -60,8 +61,8 @@ func (d *desk) owe() error {
 	d.body.checking.Lock()
 	d.body.owes = d
 	d.body.checking.Unlock()
-	if _, purpose := d.open.Reads(); purpose && d.body.request.Header.Get(routes.PurposeHeader) == "" {
-		return invalid("vault %q requires a purpose for each read; send the header %s: …, or use graven --read-for", d.open.Name(), routes.PurposeHeader)
+	if _, purpose := d.About().Reads(); purpose && d.body.request.Header.Get(routes.PurposeHeader) == "" {
+		return invalid("vault %q requires a purpose for each read; send the header %s: …, or use graven --read-for", d.About().Name(), routes.PurposeHeader)
 	}
 	return nil
 }
@@ -136,25 +137,25 @@ func (b *body) record(e reads.Event, items *reads.Items) error {
 
 // record makes a read durable, or lets its record follow where the policy allows that: then there is no receipt.
 func (s *Server) record(ctx context.Context, d *desk, e reads.Event, items *reads.Items) (*graven.Receipt, error) {
-	l, err := s.readLedger(ctx, d.open.Name())
+	l, err := s.readLedger(ctx, d.About().Name())
 	if err != nil {
 		return nil, err
 	}
-	head := d.open.View().Head()
-	_, e.Self = reads.Of(d.open.Name())
+	head := d.Head()
+	_, e.Self = reads.Of(d.About().Name())
 	e.Size, e.Root, e.Auth = head.Size, head.Root, admin
 	if !d.who.root {
 		e.Auth, _, _ = strings.Cut(d.who.credential, ":")
 	}
 	e.Show(items)
 	write := (*reads.Ledger).Record
-	if how, _ := d.open.Reads(); how == "bounded" {
+	if how, _ := d.About().Reads(); how == "bounded" {
 		write = (*reads.Ledger).RecordAhead
 	}
 	r, err := write(l, ctx, d.actor(), &e)
 	if errors.Is(err, graven.ErrClosed) && s.opts.Cluster == nil { // the store may have opened the vault again
 		s.ledgers.CompareAndDelete(l.Name(), l)
-		if l, err = s.readLedger(ctx, d.open.Name()); err == nil {
+		if l, err = s.readLedger(ctx, d.About().Name()); err == nil {
 			r, err = write(l, ctx, d.actor(), &e)
 		}
 	}
@@ -365,7 +366,7 @@ func (c *recorded) Send(m any) error {
 		c.d = c.b.owes
 	}
 	if c.b.owes = c.d; c.d != nil && !first {
-		if _, self := reads.Of(c.d.open.Name()); self {
+		if _, self := reads.Of(c.d.About().Name()); self {
 			c.b.owes = nil
 		}
 	}

@@ -88,7 +88,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	if err != nil {
 		return err
 	}
-	d.all = false // public logs have no values
+	d.Public = false // public logs have no values
 	// The proofs name keys beyond any selection, so even a narrow one needs the right to everything.
 	v, err := d.vault(readLog, nil)
 	if err != nil {

@@ -37,7 +37,7 @@ func (s *Server) admitBackup(r *http.Request) (*backupRequest, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.all = false // public logs have no values
+	d.Public = false // public logs have no values
 	v, err := d.vault(readLog, nil)
 	if err != nil {
 		return nil, err

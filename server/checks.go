@@ -39,8 +39,8 @@ func (s *Server) listVaults(r *http.Request) (any, error) {
 		var v *graven.Vault
 		d, err := s.desk(ctx, name)
 		if err == nil {
-			d.all = false
-			v, err = d.may(readLog, nil)
+			d.Public = false
+			v, err = d.May(readLog, nil)
 		}
 		if err == nil {
 			st := v.Status()

@@ -70,13 +70,17 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 	if err != nil {
 		return nil, err
 	}
+	v, err := d.May(write, []byte(d.grant.Prefix)) // conditions alone are a record too
+	if err != nil {
+		return nil, err
+	}
 	ops := int64(len(r.Ops)) * opMemory
 	if err := l.s.hold(d.who, ops); err != nil {
 		return nil, err
 	}
 	defer l.s.charge(d.who, -ops)
 	by := d.author(ctx)
-	b := &builder{s: l.s, desk: d, tx: &graven.Tx{Actor: by.Actor, Sign: by.Sign, ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
+	b := &builder{s: l.s, desk: d, vault: v, tx: &graven.Tx{Actor: by.Actor, Sign: by.Sign, ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
 	receipt, err := b.commit(ctx, r)
 	if errors.Is(err, uploads.ErrEnded) {
 		err = b.happened(err)
@@ -85,12 +89,12 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 		for _, c := range b.staged {
 			c.Discard() // does nothing if the transaction took it
 		}
-		return nil, d.hush(err)
+		return nil, d.Hush(err)
 	}
 	for _, up := range b.sent {
 		up.Taken()
 	}
-	receipt, w, err := l.s.confirmReceipt(ctx, d.open, receipt, r.KnownSize)
+	receipt, w, err := l.s.confirmReceipt(ctx, v, receipt, r.KnownSize)
 	if err != nil {
 		return nil, err
 	}
@@ -99,13 +103,14 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 		Checkpoint: string(receipt.Checkpoint), Replayed: receipt.Replayed,
 	}
 	if r.Prove {
-		out.Encrypted, err = l.s.encryptedOps(ctx, d.open, receipt.Seq)
+		out.Encrypted, err = l.s.encryptedOps(ctx, v, receipt.Seq)
 	}
-	return &committed{receipt: out, prove: r.Prove, vault: d.open, witnessed: w}, err
+	return &committed{receipt: out, prove: r.Prove, vault: v, witnessed: w}, err
 }
 
 // builder makes a transaction of messages.
 type builder struct {
+	vault  *graven.Vault
 	s      *Server
 	desk   *desk
 	tx     *graven.Tx
@@ -114,14 +119,11 @@ type builder struct {
 }
 
 func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*graven.Receipt, error) {
-	if _, err := b.desk.may(write, []byte(b.desk.grant.Prefix)); err != nil { // conditions alone are a record too
-		return nil, err
-	}
-	if err := refuseOldCommit(ctx, b.desk.open, r); err != nil {
+	if err := refuseOldCommit(ctx, b.vault, r); err != nil {
 		return nil, err
 	}
 	if r.Class != "" && slices.ContainsFunc(r.Ops, func(op *ledgerpb.Op) bool { return op.GetPut() != nil || op.GetAppend() != nil }) {
-		if _, err := b.desk.open.CheckFiling(b.tx); err != nil { // before a value is staged
+		if _, err := b.vault.CheckFiling(b.tx); err != nil { // before a value is staged
 			return nil, err
 		}
 	}
@@ -141,11 +143,11 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 		return nil, invalid("ops: at least one op is required")
 	}
 	if isProbe(ops) {
-		if err := b.desk.open.Admits(b.tx); err != nil {
+		if err := b.vault.Admits(b.tx); err != nil {
 			return nil, err
 		}
 	}
-	return b.s.transact(ctx, b.desk.open, b.tx) // each op was allowed
+	return b.s.transact(ctx, b.vault, b.tx) // each op was allowed
 }
 
 // isProbe reports whether a transaction begins with a put whose condition can never hold. A client
@@ -161,7 +163,7 @@ func (b *builder) happened(gone error) error {
 	if b.tx.ID == "" {
 		return gone
 	}
-	seq, used, err := b.desk.open.Used(b.tx.Actor, b.tx.ID)
+	seq, used, err := b.vault.Used(b.tx.Actor, b.tx.ID)
 	if err != nil || !used {
 		return errors.Join(err, gone)
 	}
@@ -227,7 +229,7 @@ func (b *builder) target(a action, text string, raw []byte, c *ledgerpb.Conditio
 	if key, err = keyOf(text, raw); err != nil {
 		return nil, nil, nil, err
 	}
-	if v, err = b.desk.may(a, key); err != nil {
+	if v, err = b.desk.May(a, key); err != nil {
 		return nil, nil, nil, err
 	}
 	cond, err = condOf(c)
@@ -255,7 +257,7 @@ func (b *builder) add(ctx context.Context, op *ledgerpb.Op) error {
 		}
 		tx.Delete(key, graven.DeleteOptions{If: cond, AllowAbsent: op.Delete.AllowAbsent})
 	case *ledgerpb.Op_Append:
-		v, err := b.desk.may(write, nil)
+		v, err := b.desk.May(write, nil)
 		if err != nil {
 			return err
 		}
@@ -275,7 +277,7 @@ func (b *builder) add(ctx context.Context, op *ledgerpb.Op) error {
 		tx.Require(key, *cond)
 	case *ledgerpb.Op_RequireUnchanged:
 		from, to := op.RequireUnchanged.From64, op.RequireUnchanged.To64
-		if _, err := b.desk.may(read, within(from, to)); err != nil {
+		if _, err := b.desk.May(read, within(from, to)); err != nil {
 			return err
 		}
 		if len(to) > 0 && bytes.Compare(from, to) >= 0 { // this always holds, and was meant to say something

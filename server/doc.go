@@ -27,7 +27,8 @@
 //   - Nothing is answered with success that is not durable.
 //   - Nothing is shown of a vault whose reads are recorded before that record is durable (audit.go).
 //   - What a request can make the server hold in memory has a limit, and so do all responses together (downloads.go).
-//   - A query parameter, header or body that a route would ignore is refused (rules.go).
+//   - A parameter, header or body is refused if ignoring it could change the result (internal/routes).
+//   - Every change of a vault goes through write.go, and every request ends in outcome.go.
 //   - To who is not known nothing is answered but whether the server lives and what it offers, and
 //     the logs if [Options.PublicLogs] says so.
 //   - A request that has ended is not touched any more: see body.cut.

@@ -91,8 +91,8 @@ func (s *Server) currentPolicy(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.all = false // a public log has only the document's hash
-	v, err := d.may(readLog, nil)
+	d.Public = false // a public log has only the document's hash
+	v, err := d.May(readLog, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"graven/record"
 	"graven/record/retention"
 	"graven/server/accesskey"
+	"graven/server/internal/access"
 )
 
 // Grant lets whoever shows a credential do something in a vault. It is a key of the vault's
@@ -53,7 +54,7 @@ const maxGrant = 64 << 10
 // check refuses a grant that nobody could use, or that says something else than was meant.
 func (g *Grant) check() error {
 	for _, role := range g.Roles {
-		if _, ok := roles[role]; !ok {
+		if !slices.Contains(access.Roles, role) {
 			return invalid("role %q: expected one of %s", role, strings.Join(Roles, ", "))
 		}
 	}
@@ -265,9 +266,7 @@ func grantTx(by retention.Change) *graven.Tx {
 
 // RoleActions returns the [TableActions] that the grant's roles allow on every SQL table, in addition to [Grant.Tables].
 func (g Grant) RoleActions() []string {
-	may := func(a action) bool {
-		return g.Prefix == "" && slices.ContainsFunc(g.Roles, func(role string) bool { return slices.Contains(roles[role], a) })
-	}
+	may := func(a action) bool { return g.Prefix == "" && access.Allows(g.Roles, a) }
 	switch {
 	case may(read) && may(write):
 		return TableActions()

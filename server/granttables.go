@@ -8,7 +8,6 @@ import (
 	"unicode/utf8"
 
 	"graven"
-	"graven/reads"
 	"graven/record"
 )
 
@@ -102,35 +101,23 @@ func (g *Guest) EnterTables(ctx context.Context, writes bool) (v *graven.Vault, 
 		}
 	}
 	d.tells = g.body == nil
-	if limits = d.tableLimits(); limits == nil {
+	if v = d.ForTables(); v == nil {
 		v, err = d.enter(writes)
 		return v, d.actor(), nil, err
 	}
 	if err := d.owe(); err != nil {
 		return nil, "", nil, err
 	}
-	return d.open, d.actor(), limits, nil
+	return v, d.actor(), d.grant.tableLimits(), nil
 }
 
-// tableLimits returns the caller's limits in SQL, or nil if the roles alone decide.
-func (d *desk) tableLimits() *TableLimits {
-	g := &d.grant
-	if _, readLedger := reads.Of(d.open.Name()); d.who.root || readLedger || !g.live(d.now) {
-		return nil
-	}
-	everywhere := func(a action) bool {
-		return g.Prefix == "" && slices.ContainsFunc(g.Roles, func(role string) bool { return slices.Contains(roles[role], a) })
-	}
-	mayRead, mayWrite := everywhere(read), everywhere(write)
-	if mayRead && mayWrite || len(g.Tables) == 0 && !mayWrite {
-		return nil
-	}
+// tableLimits returns the limits in SQL of a grant whose roles do not decide alone.
+func (g *Grant) tableLimits() *TableLimits {
+	everywhere := g.RoleActions()
+	mayRead := slices.Contains(everywhere, "select")
 	limits := &TableLimits{Tables: slices.Clone(g.Tables), Keys: mayRead, Proofs: mayRead || slices.Contains(g.Roles, "prove")}
-	if mayRead {
-		limits.Tables = append(limits.Tables, TableGrant{"*", []string{"select"}})
-	}
-	if mayWrite {
-		limits.Tables = append(limits.Tables, TableGrant{"*", []string{"insert"}})
+	if len(everywhere) > 0 {
+		limits.Tables = append(limits.Tables, TableGrant{"*", everywhere})
 	}
 	return limits
 }

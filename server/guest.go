@@ -181,7 +181,7 @@ func (g *Guest) Reads(ctx context.Context, purpose string) error {
 	if err != nil {
 		return err
 	}
-	if _, wanted := d.open.Reads(); wanted && purpose == "" {
+	if _, wanted := d.About().Reads(); wanted && purpose == "" {
 		return invalid("vault %q requires a purpose for each read: SET graven.purpose = '…'", g.vault)
 	}
 	return nil
@@ -203,7 +203,7 @@ func (g *Guest) Show(ctx context.Context, what func() Shown) error {
 		items.Line(row)
 	}
 	e := reads.Event{How: "SQL", Query: s.Query, Outcome: s.Outcome, Purpose: s.Purpose, Case: s.Case}
-	if reads.Encrypts(d.open.View()) {
+	if d.Encrypts() {
 		e.Conceal(&items, s.Query)
 	}
 	_, err = g.server.record(ctx, d, e, &items)

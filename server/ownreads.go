@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/reads"
+	"graven/server/internal/access"
 )
 
 // ownRead is a line of what somebody hears of his own reads: an event, or a gap.
@@ -56,16 +57,16 @@ func (s *Server) ownReads(r *http.Request) (list []ownRead, err error) {
 		return nil, err
 	}
 	if d.actor() == "" { // he may only look since everybody may
-		return nil, fmt.Errorf("%w: you have no grant in vault %q", graven.ErrDenied, d.open.Name())
+		return nil, fmt.Errorf("%w: you have no grant in vault %q", graven.ErrDenied, d.About().Name())
 	}
-	own, err := s.find(r.Context(), d.open.Name()+reads.Suffix)
+	own, err := s.find(r.Context(), d.About().Name()+reads.Suffix)
 	if errors.Is(err, graven.ErrNoVault) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	d.open = own
+	d.Desk = access.NewDesk(own, d.Rights)
 	if err := d.owe(); err != nil {
 		return nil, err
 	}

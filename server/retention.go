@@ -31,7 +31,7 @@ func (l *retentionService) GetRetention(ctx context.Context, r *connect.Request[
 		return nil, err
 	}
 	out := retentionwire.Overview(o)
-	if _, err := d.may(readLog, nil); err != nil { // these are part of the vault's status
+	if _, err := d.May(readLog, nil); err != nil { // these are part of the vault's status
 		out.Keyring, out.Warnings = nil, nil
 	}
 	return connect.NewResponse(out), nil

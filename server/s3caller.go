@@ -36,7 +36,7 @@ func (c *s3Caller) context() context.Context { return c.body.request.Context() }
 // has read more of its body or has committed, and for at most [grantsWithin].
 func (c *s3Caller) deskOf(bucket string) (*desk, error) {
 	s := c.gate.s
-	if d := c.desk; d != nil && d.open.Name() == bucket && c.deskRead == c.body.read && s.now().Sub(d.now) < grantsWithin {
+	if d := c.desk; d != nil && d.About().Name() == bucket && c.deskRead == c.body.read && s.now().Sub(d.now) < grantsWithin {
 		return d, c.body.lease.check()
 	}
 	d, err := s.desk(c.context(), bucket)
@@ -67,7 +67,7 @@ func (c *s3Caller) Commit(v *graven.Vault, tx *graven.Tx) (*graven.Receipt, erro
 	c.desk = nil
 	receipt, err := c.commitOnce(v, tx)
 	if err != nil {
-		return nil, d.hush(err)
+		return nil, d.Hush(err)
 	}
 	c.wrote = true
 	return receipt, nil
@@ -108,15 +108,12 @@ func (c *s3Caller) Buckets() (list []*graven.Vault, err error) {
 		if _, ledger := reads.Of(name); ledger {
 			continue
 		}
-		if d, err := s.desk(ctx, name); err == nil && d.granted() {
-			list = append(list, d.open)
+		if d, err := s.desk(ctx, name); err == nil && d.Granted() != nil {
+			list = append(list, d.Granted())
 		}
 	}
 	return list, ctx.Err()
 }
-
-// granted reports whether the caller has a role in the vault now.
-func (d *desk) granted() bool { return d.who.root || len(d.grant.Roles) > 0 && d.grant.live(d.now) }
 
 func (c *s3Caller) CreateBucket(name string) (*graven.Vault, error) {
 	if _, ledger := reads.Of(name); ledger {
@@ -127,7 +124,7 @@ func (c *s3Caller) CreateBucket(name string) (*graven.Vault, error) {
 	}
 	d, err := c.deskOf(name)
 	switch {
-	case err == nil && d.granted():
+	case err == nil && d.Granted() != nil:
 		return nil, fmt.Errorf("bucket %q: %w", name, graven.ErrVaultExists)
 	case err != nil && !errors.Is(err, graven.ErrDenied):
 		return nil, err

@@ -39,7 +39,7 @@ func (s *Server) CatchUp(ctx context.Context, vault string, age time.Duration) e
 // concealSQL keeps the values in a request for SQL out of the read ledger of a vault that encrypts. For a POST, the
 // event's query must be the request's body.
 func concealSQL(d *desk, r *http.Request, e *reads.Event, answer *reads.Items) {
-	if !strings.HasPrefix(r.URL.Path, "/sql/") || !reads.Encrypts(d.open.View()) {
+	if !strings.HasPrefix(r.URL.Path, "/sql/") || !d.Encrypts() {
 		return
 	}
 	if r.Method != http.MethodPost {

@@ -135,7 +135,7 @@ func (s *Server) whole(w http.ResponseWriter, r *http.Request, what string) (*gr
 	if err != nil {
 		return nil, err
 	}
-	d.all = false // public logs have no values
+	d.Public = false // public logs have no values
 	v, err := d.vault(readLog, nil)
 	if err != nil {
 		return nil, err

@@ -66,9 +66,9 @@ func (s *Server) getTimestamps(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	v, err := d.may(read, []byte(d.grant.Prefix))
+	v, err := d.May(read, []byte(d.grant.Prefix))
 	if err != nil {
-		v, err = d.may(prove, []byte(d.grant.Prefix))
+		v, err = d.May(prove, []byte(d.grant.Prefix))
 	}
 	var status *stamping.Status
 	if err == nil {

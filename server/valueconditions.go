@@ -128,21 +128,25 @@ const maxRaces = 8
 
 // commit commits the op that add puts into a transaction, if the preconditions hold at that moment.
 func (g *guardedWrite) commit(d *desk, key []byte, add func(*graven.Tx, *record.Cond)) (receipt *graven.Receipt, err error) {
+	v, err := d.May(write, key)
+	if err != nil {
+		return nil, err
+	}
 	cond, direct := g.direct()
 	for range maxRaces {
 		if !direct {
-			if cond, err = g.evaluate(d.open, key); err != nil {
+			if cond, err = g.evaluate(v, key); err != nil {
 				return nil, err
 			}
 		}
 		tx := &graven.Tx{Actor: d.actor(), ID: g.r.Header.Get(routes.IdempotencyHeader), Class: g.r.Header.Get(routes.ClassHeader), DataSubject: g.r.Header.Get(routes.SubjectHeader)}
 		add(tx, cond)
-		receipt, err = g.s.commit(g.r.Context(), d.open, tx)
+		receipt, err = g.s.commit(g.r.Context(), v, tx)
 		if conflict, ok := errors.AsType[*graven.ConflictError](err); !ok || conflict.Key == "" {
 			break
 		}
 		if g.r.Method == http.MethodDelete { // 404 takes precedence over 412: RFC 9110, section 13.2.1
-			if _, absent := d.open.View().Get(key); errors.Is(absent, graven.ErrNotFound) {
+			if _, absent := v.View().Get(key); errors.Is(absent, graven.ErrNotFound) {
 				return nil, absent
 			}
 		}
@@ -150,5 +154,5 @@ func (g *guardedWrite) commit(d *desk, key []byte, add func(*graven.Tx, *record.
 			break
 		}
 	}
-	return receipt, d.hush(err)
+	return receipt, d.Hush(err)
 }

@@ -285,7 +285,7 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 		fail(w, cutOff(err))
 		return
 	}
-	_, _, d, err = s.asked(r, write) // again: what was granted may have ended while the body came
+	v, _, d, err = s.asked(r, write) // again: what was granted may have ended while the body came
 	if err != nil {
 		content.Discard()
 		fail(w, err)
@@ -299,7 +299,7 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	if id, err := storedID(d.open, receipt.Seq, content); err == nil { // the write is durable even if its record cannot be read
+	if id, err := storedID(v, receipt.Seq, content); err == nil { // the write is durable even if its record cannot be read
 		w.Header().Set("ETag", etag(id))
 	}
 	s.answer(w, r, receipt)
