@@ -5,4 +5,6 @@
 // To add a feature, add a row to features in matrix_linux_test.go. To run one cell:
 //
 //	go test ./faults/matrix -run 'TestFeatures/cluster/rotation' -v
+//
+// TestRules checks the rules for writes against every way in. A new way in needs a row in ways_linux_test.go.
 package matrix

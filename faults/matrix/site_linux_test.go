@@ -29,6 +29,7 @@ type deployment struct {
 	name       string
 	tenant     bool
 	replicated bool
+	listeners  []string // flags of graven serve that get an address
 }
 
 // site is a running deployment. Its cells run one after the other.
@@ -112,6 +113,9 @@ func (s *site) newNode(t *testing.T, name string) *node {
 		n.store = s.path(name, "tenants", tenant)
 		n.flags = []string{"--tenants", filepath.Dir(n.store), "--allow-connect", "127.0.0.0/8:*"}
 		must(t, os.MkdirAll(n.store, 0o700))
+	}
+	for _, flag := range s.listeners {
+		n.flags = append(n.flags, flag, proctest.Address(t))
 	}
 	if s.replicated {
 		n.peer = proctest.Address(t)

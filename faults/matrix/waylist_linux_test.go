@@ -1,0 +1,82 @@
+package matrix
+
+import (
+	"go/ast"
+	"go/parser"
+	gotoken "go/token"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// notWaysIn are the listeners and the writers that take no data from a server's clients, with the reason.
+var notWaysIn = map[string]string{
+	"--debug-listen": "metrics and profiles", "--cluster-listen": "replication of what a node has admitted",
+	".": "the API", "internal/engine/vault": "the engine", "server/write.go": "the common path",
+	"proof": "verifies commit lines", "internal/engine/logscan": "verifies commit lines",
+	"internal/envelope/guest": "graven-envelope is another program",
+	"server/grants.go":        "grants", "reads": "the read ledger", "tenants": "the isolation level",
+	"cosign/anchors": "anchors", "cosign/timestamps": "time stamps",
+	"internal/maintenance/disposal": "disposals", "internal/maintenance/retentionadmin": "classes, holds and shreds",
+}
+
+// TestEveryWayInHasARow finds in the source each listener flag, and each package that commits a transaction. In the
+// server, it finds each such file. All of them must be covered by a row of ways, or be listed in notWaysIn.
+func TestEveryWayInHasARow(t *testing.T) {
+	found, source := map[string]bool{}, os.DirFS("../..")
+	must(t, fs.WalkDir(source, ".", func(name string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case e.IsDir() && name != "." && (e.Name()[0] == '.' || slices.Contains([]string{"bench", "interop", "node_modules", "testdata", "testkit"}, e.Name())):
+			return fs.SkipDir
+		case !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
+			return nil
+		}
+		file, err := parser.ParseFile(gotoken.NewFileSet(), path.Join("../..", name), nil, parser.SkipObjectResolution)
+		if err == nil {
+			findEntrances(name, file, found)
+		}
+		return err
+	}))
+	var listed []string
+	for name := range notWaysIn {
+		listed = append(listed, name)
+	}
+	for _, w := range ways {
+		listed = append(listed, w.covers...)
+	}
+	for name := range found {
+		if !slices.Contains(listed, name) {
+			t.Errorf("%s is a way in without a row in ways", name)
+		}
+	}
+	for _, name := range listed {
+		if !found[name] {
+			t.Errorf("%s is listed, but neither listens nor commits", name)
+		}
+	}
+}
+
+func findEntrances(name string, file *ast.File, found map[string]bool) {
+	place, commits := path.Dir(name), []string{"Commit", "CommitAsync", "CommitTables"}
+	if place == "server" || place == "cmd/graven/internal/serve" {
+		place, commits = name, append(commits, "commit", "transact")
+	}
+	for n := range ast.Preorder(file) {
+		call, ok := n.(*ast.CallExpr)
+		if !ok || len(call.Args) < 2 {
+			continue
+		}
+		method, ok := call.Fun.(*ast.SelectorExpr)
+		if ok && slices.Contains(commits, method.Sel.Name) {
+			found[place] = true
+		}
+		if flag, literal := call.Args[1].(*ast.BasicLit); ok && literal && strings.Contains(method.Sel.Name, "Var") && strings.HasSuffix(flag.Value, `listen"`) {
+			found["--"+strings.Trim(flag.Value, `"`)] = true
+		}
+	}
+}
