@@ -120,4 +120,6 @@ func (h *home) Commit(ctx context.Context, b *lanes.Batch) (uint64, error) {
 // reader is a view as a [lanes.Reader].
 type reader struct{ target.View }
 
+func (r reader) Record(seq uint64) ([]byte, error) { return target.OneRecord(r.View, seq) }
+
 func (r reader) Open(e graven.Entry) (lanes.Value, error) { return r.Value(e) }

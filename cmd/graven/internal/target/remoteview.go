@@ -186,11 +186,7 @@ func (w *remoteView) Record(seq uint64) ([]byte, error) {
 	case seq+1 == last:
 		first = max(seq, most-1) - (most - 1)
 	default:
-		r, err := w.Client.Record(w.ctx, seq)
-		if err != nil {
-			return nil, Answered(err)
-		}
-		return r.Line, nil
+		return OneRecord(w, seq)
 	}
 	f.first, f.lines = first, nil
 	end := min(first+most, w.head.Size)
@@ -289,4 +285,17 @@ func spool(ctx context.Context, r io.Reader) (all io.ReaderAt, size int64, err e
 		return nil, 0, errors.Join(err, f.Close())
 	}
 	return s, size, nil // its file is closed when nobody has it any more
+}
+
+// OneRecord is [View.Record] without reading ahead, for which a server requires the audit role.
+func OneRecord(v View, seq uint64) ([]byte, error) {
+	w, remote := v.(*remoteView)
+	if !remote {
+		return v.Record(seq)
+	}
+	r, err := w.Client.Record(w.ctx, seq)
+	if err != nil {
+		return nil, Answered(err)
+	}
+	return r.Line, nil
 }
