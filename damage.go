@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 )
@@ -41,4 +42,18 @@ func (v *Vault) Damage(ctx context.Context) []Damage {
 		d.MoreKeys = a.More
 		return d
 	})
+}
+
+// ExtendCheck begins a further part of a check, for what the engine cannot verify itself, such as time stamps. end
+// remembers the findings that r has gained since, as damage. If there are none and the part was complete, it clears what
+// earlier checks have found under the same scope.
+func (v *Vault) ExtendCheck(scope string, r *Report) (end func(complete bool)) {
+	pass := v.engine().Damage().Begin(damage.Source{By: "check", Scope: scope})
+	before := len(r.Findings)
+	return func(complete bool) {
+		found := each(r.Findings[before:], func(f Finding) base.Finding { return base.Finding{Offset: -1, What: f.What} })
+		if pass.Record(r.Size, found) && complete {
+			pass.Clear(r.Size)
+		}
+	}
 }

@@ -9,9 +9,6 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
-	"graven/internal/engine/base"
-	"graven/internal/engine/damage"
-	"graven/internal/engine/vault"
 	"graven/reads"
 )
 
@@ -77,22 +74,6 @@ func Run(ctx context.Context, s Store, name string, o Options) []Result {
 	return results
 }
 
-// remember begins a part of the check. The function that it returns records the findings that r has gained since. If
-// there are none and the part was complete, it clears the part's earlier findings.
-func remember(v *graven.Vault, scope string, r *graven.Report) (end func(complete bool)) {
-	pass := (*vault.Vault)(v).Damage().Begin(damage.Source{By: "check", Scope: scope})
-	before := len(r.Findings)
-	return func(complete bool) {
-		var found []base.Finding
-		for _, f := range r.Findings[before:] {
-			found = append(found, base.Finding{Offset: -1, What: f.What})
-		}
-		if pass.Record(r.Size, found) && complete {
-			pass.Clear(r.Size)
-		}
-	}
-}
-
 // compareWithLedger checks a vault against its read ledger, if it has one, and adds the results to r.
 func compareWithLedger(ctx context.Context, s Store, r *graven.Report, o Options) (err error) {
 	of, err := s.Vault(ctx, r.Vault)
@@ -103,7 +84,7 @@ func compareWithLedger(ctx context.Context, s Store, r *graven.Report, o Options
 	if err != nil {
 		return err
 	}
-	end := remember(of, "read ledger", r)
+	end := of.ExtendCheck("read ledger", r)
 	defer func() { end(err == nil && !o.Quick) }()
 	known := reads.Known(of.View()) // first, because a server may create the ledger at any moment
 	own, err := s.Vault(ctx, r.Vault+reads.Suffix)
@@ -144,7 +125,7 @@ func checkStamps(ctx context.Context, s Store, r *graven.Report, o Options) erro
 	if err != nil {
 		return err
 	}
-	end := remember(v, "time stamps", r)
+	end := v.ExtendCheck("time stamps", r)
 	report, err := timestamps.Check(ctx, v.View(), timestamps.CheckOptions{Quick: o.Quick, Progress: o.Stamps})
 	if err == nil && report.Stamps > 0 && len(report.Findings) == 0 {
 		r.Notes = append(r.Notes, fmt.Sprintf("%s%d verified", StampsPrefix, report.Stamps))
