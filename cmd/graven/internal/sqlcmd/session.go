@@ -56,8 +56,9 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		return target.WithVault(ctx, a, want == onlyReads, func(v *graven.Vault) error { return on(target.SignedTables(a, v)) })
 	}
 	s.remote, err = target.Dial(ctx, a)
-	// A grant on tables alone gets no checkpoints, but may write.
-	s.unverified = errors.Is(err, graven.ErrDenied) && (want == mayWrite || want == writes)
+	// A grant on tables alone gets no checkpoints, but may write. A refusal must not turn a script of queries into
+	// unverified ones, where nobody reads the note.
+	s.unverified = errors.Is(err, graven.ErrDenied) && (want == writes || want == mayWrite && cli.IsTerminal(a.In))
 	if err != nil && !s.unverified {
 		return err
 	}
