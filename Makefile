@@ -18,13 +18,16 @@ TESTFLAGS = -vet=off -count=1
 PACKAGES = -p 4 ./cmd/graven ./sql ./internal/engine/vault ./faults ./...
 # test-clients runs these in full, so test-faults leaves them out.
 CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
+CONCURRENT = ./sql ./server ./sql/wire ./server/s3
+# SQLite is translated C with its own heap, which the race detector cannot see. Instrumenting it only takes minutes.
+RACE = -race -gcflags='modernc.org/...=-race=false'
 # $(TALLY) COMMAND && $(TABLE) FLAGS prints the faults that COMMAND injected, and fails if they were too few.
 TALLY = GRAVEN_TALLY=$$(mktemp) && export GRAVEN_TALLY && trap 'rm -f "$$GRAVEN_TALLY"' EXIT &&
 TABLE = $(GO) run ./internal/testkit/tally/table
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 include packaging/packaging.mk
 
@@ -60,6 +63,16 @@ test-faults: ## the full fault sweeps, the browser tests and a short fuzzing run
 test-cgo: ## tenant isolation in a build with cgo, as a plain go build makes it; needs a C compiler
 	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short ./internal/util/confine ./tenants
 	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short -run Tenant ./cmd/graven
+
+.PHONY: test-concurrent
+test-concurrent: ## the concurrent tests of the server and SQL under the race detector; needs a C compiler
+	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) $(RACE) -short -timeout 20m -run "$$($(GO) run ./internal/testkit/tally/sweeps -concurrent $(CONCURRENT))" $(CONCURRENT)
+
+.PHONY: test-release
+test-release: ## before a release: packages, the Helm chart, old S3 clients and the build for ARM; needs what .ci/run installs
+	.ci/install-helm
+	$(MAKE) test-packages test-chart interop GRAVEN_RELEASE=1 GRAVEN_CLIENTS=required GRAVEN_S3_CLIENTS=required
+	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 30m -run TestBuildsElsewhere .
 
 .PHONY: test-race
 test-race: ## the tests of make test under the race detector; needs a C compiler

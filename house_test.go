@@ -77,7 +77,7 @@ var hosts = []string{
 	"graven/internal/fsx/osfs", "graven/internal/fsx/private", "graven/internal/fsx/syncbatch",
 	"graven/internal/keeper",
 	"graven/internal/service/archive", "graven/internal/service/archive/s3bucket", "graven/internal/service/ingest", "graven/internal/service/ingest/immudb",
-	"graven/internal/service/ingest/postgres", "graven/internal/service/retentionwire",
+	"graven/internal/service/ingest/postgres", "graven/internal/service/retentionwire", "graven/internal/service/errkind", "graven/internal/service/signedwire",
 	"graven/local",
 	"graven/mirror",
 	"graven/proof/tsa",
@@ -243,6 +243,9 @@ func TestBuildsElsewhere(t *testing.T) {
 		t.Run(b.os+"/"+b.arch, func(t *testing.T) {
 			if b.deep && os.Getenv("GRAVEN_DEEP") == "" {
 				t.Skip("a cross build takes minutes; make test-deep runs this one")
+			}
+			if b.os != "wasip1" && os.Getenv("GRAVEN_RELEASE")+os.Getenv("GRAVEN_DEEP") == "" {
+				t.Skip("a cross build takes minutes; make test-release runs this one")
 			}
 			if testing.Short() {
 				t.Skip("a cross build takes minutes; make test-faults runs this one")

@@ -50,6 +50,9 @@ func inBothGenerations(t *testing.T, name string, test func(t *testing.T, c s3Ge
 	t.Parallel()
 	for _, c := range []s3Generation{oldClients, currentClients} {
 		t.Run(c.name, func(t *testing.T) {
+			if c.name == oldClients.name && os.Getenv("GRAVEN_RELEASE") == "" {
+				t.Skip("make test-release runs the old version of each client")
+			}
 			t.Parallel()
 			test(t, c, c.find(t, name))
 		})

@@ -10,10 +10,14 @@
 // a package of test helpers that they import. Names are
 // matched without type information, which can select too many tests but not
 // too few.
+//
+// With -concurrent FOLDER..., it selects the tests of those folders that start
+// goroutines in a loop, for make test-concurrent.
 package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -27,7 +31,13 @@ import (
 )
 
 func main() {
-	names, err := find(os.DirFS("."))
+	concurrent := flag.Bool("concurrent", false, "select the concurrent tests of the folders")
+	flag.Parse()
+	wanted := marker
+	if *concurrent {
+		wanted = goroutines
+	}
+	names, err := find(os.DirFS("."), wanted, flag.Args()...)
 	if err == nil && len(names) == 0 {
 		err = errors.New("found no sweeps; run this in the top folder of the source")
 	}
@@ -44,10 +54,13 @@ type users map[string][]string
 // marker stands in users for a mention of testing.Short or package tally. It is not an identifier.
 const marker = "a sweep"
 
+// goroutines stands likewise for a loop that starts goroutines.
+const goroutines = "many goroutines"
+
 var testName = regexp.MustCompile(`^(Test|Fuzz)`)
 
-// find returns the sorted names of the sweeps in all folders of source.
-func find(source fs.FS) ([]string, error) {
+// find returns the sorted names of the tests that reach a marker, in some folders of source or in all.
+func find(source fs.FS, marker string, only ...string) ([]string, error) {
 	folders, fixtures, imports := map[string]users{}, map[string][]*ast.File{}, map[string][]string{}
 	err := fs.WalkDir(source, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
@@ -81,6 +94,9 @@ func find(source fs.FS) ([]string, error) {
 	})
 	var names []string
 	for folder, u := range folders {
+		if len(only) > 0 && !slices.Contains(only, "./"+folder) {
+			continue
+		}
 		for fixture, files := range fixtures {
 			if !slices.Contains(imports[folder], fixture) {
 				continue
@@ -89,7 +105,7 @@ func find(source fs.FS) ([]string, error) {
 				u.addFile(file)
 			}
 		}
-		names = append(names, u.tests()...)
+		names = append(names, u.tests(marker)...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names), err
@@ -123,6 +139,10 @@ func (u users) add(user string, decl ast.Node) {
 		switch n := n.(type) {
 		case *ast.Ident:
 			u[n.Name] = append(u[n.Name], user)
+		case *ast.ForStmt, *ast.RangeStmt:
+			if startsGoroutine(n) {
+				u[goroutines] = append(u[goroutines], user)
+			}
 		case *ast.SelectorExpr:
 			if pkg, ok := n.X.(*ast.Ident); ok && (pkg.Name == "tally" || pkg.Name == "testing" && n.Sel.Name == "Short") {
 				u[marker] = append(u[marker], user)
@@ -132,8 +152,18 @@ func (u users) add(user string, decl ast.Node) {
 	})
 }
 
+func startsGoroutine(loop ast.Node) bool {
+	for n := range ast.Preorder(loop) {
+		_, statement := n.(*ast.GoStmt)
+		if method, is := n.(*ast.SelectorExpr); statement || is && method.Sel.Name == "Go" {
+			return true
+		}
+	}
+	return false
+}
+
 // tests returns the tests from which the marker can be reached.
-func (u users) tests() []string {
+func (u users) tests(marker string) []string {
 	var tests []string
 	seen := map[string]bool{}
 	for queue := []string{marker}; len(queue) > 0; queue = queue[1:] {
