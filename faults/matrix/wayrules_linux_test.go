@@ -238,8 +238,10 @@ func ruleLanes(c *cell) {
 	c.start(c.t, c.entry)
 	as := c.login("clerk", "append", "read")
 	c.eachWay(func(c *cell, w way) {
-		if w.prepare != nil {
-			w.prepare(c, w.name)
+		if w.name == "lane_merge" { // no lane can have a lane as its home
+			out, _ := c.run(c.t, "--store", "second", "--vault", c.vault, "--token-file", "token", "lane", "init", "--home", c.entry.url, "--log-key", c.vkey)
+			c.contains(out, "home is itself a lane")
+			return
 		}
 		c.refused(w, as, w.codes.readOnly)
 	})
