@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"graven"
-	"graven/server/internal/routes"
 )
 
 // sqlSession carries PostgreSQL's protocol over HTTP. The server's messages are one long response, and the client's
@@ -27,7 +26,7 @@ type sqlSession struct {
 // openSQLSession runs a session for as long as the client reads the response. So a client that is killed leaves no
 // transaction and no lock behind.
 func (s *Server) openSQLSession(w http.ResponseWriter, r *http.Request) {
-	if err := s.reachIfAsked(r); err != nil {
+	if _, err := s.desk(r.Context(), r.PathValue("vault")); err != nil {
 		fail(w, err)
 		return
 	}
@@ -68,17 +67,13 @@ func (s *Server) openSQLSession(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// reachIfAsked honours Graven-After. Without it, only the session's statements open the vault.
-func (s *Server) reachIfAsked(r *http.Request) (err error) {
-	if r.Header.Get(routes.AfterHeader) != "" {
-		_, err = s.desk(r.Context(), r.PathValue("vault"))
-	}
-	return err
-}
-
 // feedSQLSession passes a request's body to its session. A request that is repeated is not passed on again.
 func (s *Server) feedSQLSession(r *http.Request) (any, error) {
-	if err := s.reachIfAsked(r); err != nil {
+	if _, err := s.desk(r.Context(), r.PathValue("vault")); err != nil {
+		return nil, err
+	}
+	data, err := readWhole(r, maxRequest)
+	if err != nil {
 		return nil, err
 	}
 	ended := fmt.Errorf("%w: the SQL session has ended, or is on another node; all its requests must reach one server", graven.ErrNotFound)
@@ -86,10 +81,6 @@ func (s *Server) feedSQLSession(r *http.Request) (any, error) {
 	session, ok := found.(*sqlSession)
 	if !ok || session.owner != callerOf(r.Context()) || session.vault != r.PathValue("vault") {
 		return nil, ended
-	}
-	data, err := readWhole(r, maxRequest)
-	if err != nil {
-		return nil, err
 	}
 	session.mu.Lock()
 	defer session.mu.Unlock()
