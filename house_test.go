@@ -72,7 +72,7 @@ var hosts = []string{
 	"graven/cluster", "graven/cluster/mesh",
 	"graven/console",
 	"graven/cosign", "graven/cosign/anchors", "graven/cosign/timestamps",
-	"graven/internal/envelope", "graven/internal/envelope/guestbuild", "graven/internal/envelope/image", "graven/internal/envelope/image/simdevice",
+	"graven/internal/envelope", "graven/internal/envelope/guestbuild", "graven/internal/envelope/image",
 	"graven/internal/envelope/sandbox", "graven/internal/envelope/web",
 	"graven/internal/fsx/osfs", "graven/internal/fsx/private", "graven/internal/fsx/syncbatch",
 	"graven/internal/keeper",

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"graven/client"
-	"graven/internal/util/proxy/proxytest"
+	"graven/internal/testkit/proxytest"
 	"graven/record"
 )
 

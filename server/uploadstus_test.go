@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/util/proxy/proxytest"
+	"graven/internal/testkit/proxytest"
 	"graven/server"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/util/proxy/proxytest"
+	"graven/internal/testkit/proxytest"
 	"graven/tenants"
 )
 

@@ -18,7 +18,7 @@ import (
 	"testing"
 
 	"graven/console"
-	"graven/internal/util/proxy/proxytest"
+	"graven/internal/testkit/proxytest"
 	"graven/tenants"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/util/proxy/proxytest"
+	"graven/internal/testkit/proxytest"
 	"graven/server"
 )
 

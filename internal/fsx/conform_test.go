@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
+	"graven/internal/testkit/fsxtest"
 )
 
 func newMem(*testing.T) fsx.Disk { return fsx.NewMem() }

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
+	"graven/internal/testkit/fsxtest"
 )
 
 // A toy ledger that appends payloads to a file, and the ways to build it wrong.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
+	"graven/internal/testkit/fsxtest"
 )
 
 // everyCall makes each kind of call once, in this order.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
+	"graven/internal/testkit/fsxtest"
 )
 
 const (

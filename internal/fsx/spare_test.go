@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
+	"graven/internal/testkit/fsxtest"
 )
 
 func appendTo(t *testing.T, d fsx.Dir, name string) fsx.File {

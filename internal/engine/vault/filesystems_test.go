@@ -8,8 +8,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
 	"graven/internal/maintenance/backup"
+	"graven/internal/testkit/fsxtest"
 	"graven/internal/testkit/vaulttest"
 )
 

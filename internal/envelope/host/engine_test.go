@@ -12,10 +12,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/envelope/image"
-	"graven/internal/envelope/image/simdevice"
 	"graven/internal/envelope/port"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
+	"graven/internal/testkit/simdevice"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )

@@ -11,8 +11,8 @@ import (
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
 	"graven/internal/storage/block"
+	"graven/internal/testkit/fsxtest"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )

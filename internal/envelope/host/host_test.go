@@ -14,7 +14,7 @@ import (
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
+	"graven/internal/testkit/fsxtest"
 )
 
 func diskOf(t testing.TB, call port.Call) fsx.Disk {

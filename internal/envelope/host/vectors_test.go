@@ -12,7 +12,7 @@ import (
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
+	"graven/internal/testkit/fsxtest"
 	"graven/internal/testkit/vaulttest"
 )
 

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/envelope/image/simdevice"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
+	"graven/internal/testkit/simdevice"
 	"graven/internal/testkit/tally"
 	"graven/local"
 )

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/envelope/image/simdevice"
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
+	"graven/internal/testkit/fsxtest"
+	"graven/internal/testkit/simdevice"
 	"graven/internal/testkit/tally"
 )
 

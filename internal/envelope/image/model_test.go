@@ -10,8 +10,8 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/envelope/image/simdevice"
 	"graven/internal/fsx"
+	"graven/internal/testkit/simdevice"
 	"graven/internal/testkit/tally"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
+	"graven/internal/testkit/fsxtest"
 	"graven/internal/testkit/tally"
 )
 

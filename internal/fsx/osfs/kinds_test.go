@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
 	"graven/internal/fsx/osfs"
+	"graven/internal/testkit/fsxtest"
 )
 
 // refusingLinks stands for a keeper whose rules refuse a link.

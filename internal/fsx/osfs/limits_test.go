@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
 	"graven/internal/fsx/osfs"
+	"graven/internal/testkit/fsxtest"
 )
 
 // TestMain lets the test program be a second process that holds a lock.

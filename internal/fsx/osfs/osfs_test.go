@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
-	"graven/internal/fsx/fsxtest"
 	"graven/internal/fsx/osfs"
+	"graven/internal/testkit/fsxtest"
 )
 
 func newDisk(t *testing.T) fsx.Disk {

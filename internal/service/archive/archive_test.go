@@ -17,7 +17,7 @@ import (
 
 	"graven"
 	"graven/internal/service/archive"
-	"graven/internal/service/archive/archivetest"
+	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/retentiontest"
 	"graven/local"
 	"graven/record"

@@ -15,7 +15,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/service/archive"
-	"graven/internal/service/archive/archivetest"
+	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"

@@ -11,7 +11,7 @@ import (
 
 	"graven"
 	"graven/internal/service/archive"
-	"graven/internal/service/archive/archivetest"
+	"graven/internal/testkit/archivetest"
 	"graven/record/retention"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/internal/service/archive"
-	"graven/internal/service/archive/archivetest"
+	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/tally"
 	"graven/record/retention"
 )
