@@ -15,7 +15,7 @@ const cachedKeyBytes = 180
 // PrefetchForCaller brings the pages for a small transaction into the cache. It runs in the
 // caller's goroutine, so many callers wait for the disk at the same time, and the committer does
 // not. It does nothing while the whole state is small beside the cache.
-func PrefetchForCaller(w *View, ops []record.Op) {
+func (w *View) PrefetchForCaller(ops []record.Op) {
 	m := w.State()
 	if len(ops) >= state.MinFetch || int64(m.Len())*cachedKeyBytes < w.ledger.Options.CacheBytes {
 		return

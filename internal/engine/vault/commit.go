@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/engine/ledger"
 	"graven/internal/engine/pace"
 )
 
@@ -118,7 +117,7 @@ func (c *committer) enqueueTransaction(ctx context.Context, r *Request, queued f
 	if err := r.TakeContents(); err != nil {
 		return err
 	}
-	ledger.PrefetchForCaller(c.vault.View(), r.Ops)
+	c.vault.View().PrefetchForCaller(r.Ops)
 	err := c.enqueue(ctx, r)
 	if err == nil && queued != nil {
 		queued()
