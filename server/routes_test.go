@@ -22,6 +22,8 @@ type right struct {
 	part  bool     // it is enough to have it for the keys that begin with p/
 	named bool     // but then the role must be named for it
 	all   bool     // anybody who is known has it in all vaults
+
+	granted bool // any grant in the vault is enough
 }
 
 var (
@@ -106,8 +108,8 @@ var entries = map[string]entry{
 	"GET /status": {right: right{all: true}, path: "/status"},
 
 	// This server has no SQL sessions, in which each statement is checked by itself.
-	"POST /sql/{vault}/sessions":      {right: right{all: true}, path: "/sql/VAULT/sessions", gone: "not_found"},
-	"POST /sql/{vault}/sessions/{id}": {right: right{all: true}, path: "/sql/VAULT/sessions/none?offset=0", body: "v", gone: "not_found"},
+	"POST /sql/{vault}/sessions":      {right: right{granted: true}, path: "/sql/VAULT/sessions", gone: "not_found"},
+	"POST /sql/{vault}/sessions/{id}": {right: right{granted: true}, path: "/sql/VAULT/sessions/none?offset=0", body: "v", gone: "not_found"},
 
 	// This server is of no cluster.
 	"GET /cluster/status":               {right: nobodys, path: "/cluster/status", gone: "not_found"},
@@ -262,6 +264,9 @@ func TestRights(t *testing.T) {
 			may := who.role == "root" || e.all || slices.Contains(e.roles, role) && (!who.part || e.part && !elsewhere)
 			if elsewhere && (e.path == "/log/VAULT/checkpoint" || e.path == "/reads/VAULT" || route == "GET /timestamps/{vault}" || strings.HasSuffix(route, "/ProveConsistency") || strings.Contains(route, " /uploads/")) {
 				may = slices.Contains(e.roles, role) // it is about no key
+			}
+			if e.granted {
+				may = !strings.HasSuffix(who.name, "another vault")
 			}
 			if who.part && e.named && role != "prove" {
 				may = false
