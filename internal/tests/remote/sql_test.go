@@ -85,6 +85,8 @@ func grantsApply(admin user) {
 	admin.grant("part", "--role=append,read", "--prefix=p/").want(4, "denied", "DELETE FROM t", "sql")
 	admin.want(2, "--store", "DELETE FROM t", "sql", "--actor=x")
 	admin.want(0, "\n2\n", "SELECT count(*) FROM t", "sql")
+	admin.want(0, "\nadmin\n", "SELECT current_user", "sql")
+	admin.want(0, "\n1\n", "CREATE TABLE u AS SELECT current_user::text AS who; SELECT count(*) FROM u WHERE who = current_user", "sql")
 }
 
 // through puts a proxy before the server. sent gets each request that has bytes for a session, and returns a status to

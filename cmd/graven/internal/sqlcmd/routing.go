@@ -3,6 +3,7 @@ package sqlcmd
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -133,6 +134,15 @@ func placeOfCall(name string) place {
 		return mirrored
 	}
 	return verified
+}
+
+func namesUser(st sql.Statement) (names bool) {
+	syntax.Walk(st.Statement, func(x any) bool {
+		call, is := x.(*syntax.Call)
+		names = names || is && slices.Contains([]string{"current_user", "session_user", "current_role", "user"}, call.Name.Name)
+		return true
+	})
+	return names
 }
 
 // leavesState reports whether later queries may depend on what a statement does only to the server's session.

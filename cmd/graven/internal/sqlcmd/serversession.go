@@ -33,7 +33,8 @@ type serverSession struct {
 	in     *pgproto3.Frontend
 	close  context.CancelCauseFunc
 	alive  context.Context
-	status byte // as of [sql.Session.Status]
+	actor  string // the name that the server gives the caller
+	status byte   // as of [sql.Session.Status]
 
 	line   int // where the last COPY failed
 	column string
@@ -122,6 +123,10 @@ func (s *serverSession) exchange(ctx context.Context, r request, messages ...pgp
 		case *pgproto3.ReadyForQuery:
 			s.status = m.TxStatus
 			return tag, failed
+		case *pgproto3.ParameterStatus:
+			if m.Name == "session_authorization" {
+				s.actor = m.Value
+			}
 		case *pgproto3.CommandComplete:
 			tag = cli.OneLine(string(m.CommandTag))
 		case *pgproto3.NoticeResponse:

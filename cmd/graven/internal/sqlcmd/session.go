@@ -45,7 +45,11 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		if err != nil {
 			return err
 		}
-		if s.Session, err = db.Session(a.Conf.Actor); err != nil {
+		actor := a.Conf.Actor
+		if s.server != nil {
+			actor = s.server.actor
+		}
+		if s.Session, err = db.Session(actor); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, s.Close()) }()

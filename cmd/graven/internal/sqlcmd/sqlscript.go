@@ -47,6 +47,8 @@ func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSourc
 	o.Inspect = func(st sql.Statement) {
 		if sql.Writes(st) {
 			want = writes
+		} else if a.Conf.Server != "" && namesUser(st) {
+			want = max(want, mayWrite) // only a session on the server tells the user's name
 		}
 	}
 	script, err := sqlscript.Open(in, o)
