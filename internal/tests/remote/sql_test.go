@@ -60,6 +60,10 @@ func sameAsLocally(remote user) {
 		{"load t - --batch 2", "id,s\n20,a\n21,b\n22,c\n23,d\n", 0, 0},
 		{"load t -", "{\"id\":30}\n{\"id\":31,\"s\":null}\n{\"id\":32,\"s\":\"x\"}\n", 0, 0},
 		{"load z - --create --type at=timestamptz --time-zone Asia/Tokyo", "n,at\n1,2020-01-01 12:00\n", 0, 0},
+		{"load e - --create --key id", "id\n1\n2\n", 0, 0},
+		{"sql", "DELETE FROM e WHERE id = 1", 0, 0},
+		{"load e - --resume", "id\n1\n2\n3\n", 0, 0},
+		{"sql", "SELECT 1 / (sum(id) = 5)::int FROM e", 0, 0},
 		{"sql", "SELECT id, md5(s) FROM t; SELECT count(*) FROM w; TABLE z", 0, 0},
 	} {
 		want, got := local.run(c.stdin, strings.Fields(c.args)...), remote.run(c.stdin, strings.Fields(c.args)...)

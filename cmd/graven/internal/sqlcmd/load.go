@@ -67,7 +67,7 @@ func loadCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.TimeZone, "time-zone", "", "the `ZONE` of timestamps that have no UTC offset")
 	f.IntVar(&o.BatchRows, "batch", 0, "commit at most `N` rows at a time; the default and the maximum is 5000")
 	f.BoolVar(&o.Again, "again", false, "add every row of the file, even if it was loaded before")
-	f.BoolVar(&o.Resume, "resume", false, "skip the first rows if they were loaded from another file")
+	f.BoolVar(&o.Resume, "resume", false, "skip the first rows if they were loaded from another file, or deleted since")
 	return cmd
 }
 
